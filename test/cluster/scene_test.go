@@ -252,15 +252,15 @@ func (s *scene) do(code int, args ...string) string {
 
 func (s *scene) observe() *observe.Cluster {
 	s.Helper()
-	seen, err := observe.Stored(s.Context(), s.store, s.name)
+	seen, err := observe.ReadStore(s.Context(), s.store, s.name)
 	if err != nil {
 		s.Fatal(err)
 	}
-	if err := seen.Look(s.Context(), s.provider); err != nil {
+	if err := seen.Observe(s.Context(), s.provider); err != nil {
 		s.Fatal(err)
 	}
 	if seen.Cloud == nil {
-		s.Fatal(seen.Blind)
+		s.Fatal(seen.CloudError)
 	}
 	return seen
 }

@@ -52,7 +52,7 @@ func (s *scene) discovery() string {
 	s.Helper()
 	seen := s.observe()
 	var b strings.Builder
-	fmt.Fprintf(&b, "kOps %s, dns-controller %s\n", seen.Version, seen.Controller())
+	fmt.Fprintf(&b, "kOps %s, dns-controller %s\n", seen.Version, seen.HasDNSController())
 	for _, g := range seen.Cloud.Groups {
 		boot, first := g.Template.Boot, g.Living()[0]
 		fmt.Fprintf(&b, "%s: kOps %s by %s, servers %v, gossip %v, instances %s\n", g.Name, boot.KopsVersion, bootconfig.Path(boot), boot.Servers, seen.Configs[g.Name].Gossip, first.Generation)

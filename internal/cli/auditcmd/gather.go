@@ -65,8 +65,8 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 		problem = observe.ProblemOfSpec(in, plan.Options{})
 	}
 	in.Plan = observe.Outline(problem)
-	if seen.Blind != "" {
-		readErr = fmt.Errorf("could not read the cloud: %s", seen.Blind)
+	if seen.CloudError != "" {
+		readErr = fmt.Errorf("could not read the cloud: %s", seen.CloudError)
 	}
 	if api == nil {
 		return in, readErr, nil

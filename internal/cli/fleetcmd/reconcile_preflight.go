@@ -52,7 +52,7 @@ func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.
 	if expires := client.Expiry(); !expires.IsZero() && time.Now().After(expires) {
 		return fmt.Errorf("the credentials of context %s have expired; renew them: %s", console.Quote(config.Context), c.Export)
 	}
-	seen, err := observe.Stored(ctx, st, m.Name)
+	seen, err := observe.ReadStore(ctx, st, m.Name)
 	if err != nil {
 		return ctx.Err()
 	}

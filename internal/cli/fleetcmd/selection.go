@@ -94,8 +94,8 @@ func openStores(ctx context.Context, s console.Streams, urls []string) (all []st
 // observeQuietly observes a cluster's cloud as single-cluster commands do, but prints no progress.
 func observeQuietly(ctx context.Context, c *observe.Cluster) error {
 	err := statestore.ObserveCloud(ctx, console.Streams{}, c, statestore.CloudTimeout)
-	if c.Blind != "" {
-		return errors.New(c.Blind)
+	if c.CloudError != "" {
+		return errors.New(c.CloudError)
 	}
 	return err
 }

@@ -33,9 +33,9 @@ func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
 // evidence from a node passes on the plan's stated assumption: a boothook is not a safe default for an image that may
 // lack cloud-init.
 func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
-	seen, err := observe.Stored(ctx, r.store, r.spec.Name)
+	seen, err := observe.ReadStore(ctx, r.store, r.spec.Name)
 	if err == nil {
-		err = seen.Look(ctx, r.provider)
+		err = seen.Observe(ctx, r.provider)
 	}
 	if err == nil {
 		err = preflight.InspectNodes(ctx, seen, r.kubeConfig())
@@ -44,7 +44,7 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Ve
 	case err != nil:
 		return journal.Unknown, err.Error()
 	case seen.Cloud == nil:
-		return journal.Unknown, seen.Blind
+		return journal.Unknown, seen.CloudError
 	}
 	switch unprotected, unknown := r.problem.CheckHosts(seen.Spec, seen.Nodes); {
 	case len(unprotected) > 0:

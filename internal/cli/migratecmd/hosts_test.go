@@ -34,7 +34,7 @@ func withWorkerLog(t *testing.T, log string) liveCluster {
 			t.Fatal(err)
 		}
 	}
-	seen, err := observe.Stored(t.Context(), st, name)
+	seen, err := observe.ReadStore(t.Context(), st, name)
 	if err != nil {
 		t.Fatal(err)
 	}

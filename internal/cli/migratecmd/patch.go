@@ -78,7 +78,7 @@ func patchTerraform(ctx context.Context, s console.Streams, path string, yes boo
 		return err
 	}
 	if seen.Cloud == nil {
-		return fmt.Errorf("read the load balancer of %s: %s", spec.Name, seen.Blind)
+		return fmt.Errorf("read the load balancer of %s: %s", spec.Name, seen.CloudError)
 	}
 	lb, err := terraform.BalancerOf(seen.Cloud)
 	if err != nil {

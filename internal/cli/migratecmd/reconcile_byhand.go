@@ -53,11 +53,11 @@ type manualObserver struct {
 
 // observe reads the cluster as muster plan cluster does. Its caller sets the deadline.
 func (w *manualObserver) observe(ctx context.Context) (reconcile.World, error) {
-	seen, err := observe.Stored(ctx, w.store, w.spec.Name)
+	seen, err := observe.ReadStore(ctx, w.store, w.spec.Name)
 	if err != nil {
 		return reconcile.World{}, err
 	}
-	if err := seen.Look(ctx, w.provider); err != nil {
+	if err := seen.Observe(ctx, w.provider); err != nil {
 		return reconcile.World{}, err
 	}
 	if err := w.controllers.MarkAnswering(ctx, seen.Cloud); err != nil {
@@ -77,9 +77,9 @@ func (w *manualObserver) observe(ctx context.Context) (reconcile.World, error) {
 
 // joinProblem says why a new node might not join, by the last observation; empty if all would.
 func (w *manualObserver) joinProblem(ctx context.Context) (whyNot string) {
-	check := w.last.NoLinkBroken
+	check := w.last.CheckNoLinkBroken
 	if w.spec.Cloud == cluster.AWS {
-		check = w.last.NewNodesJoin
+		check = w.last.CheckNewNodesJoin
 	}
 	if verdict, reason := check(ctx); verdict != journal.Pass {
 		return reason

@@ -161,7 +161,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		}
 	}
 	if o.beginsMigration(*cfg) && seen.Cloud != nil {
-		seen.Adopt(provider, seen.Cloud)
+		seen.SetObservation(provider, seen.Cloud)
 		if err := o.checkUpgrade(ctx, w, cfg, seen); err != nil {
 			return err
 		}
@@ -175,7 +175,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 func readStoredCluster(ctx context.Context, st store.Store, name string) (*observe.Cluster, error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	return observe.Stored(ctx, st, name)
+	return observe.ReadStore(ctx, st, name)
 }
 
 // liveCluster is a real cluster, and how it is reached.

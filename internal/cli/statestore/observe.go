@@ -27,7 +27,7 @@ func (f *Flags) Observe(ctx context.Context, s console.Streams, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
-	seen, err := observe.Stored(reading, st, f.Name)
+	seen, err := observe.ReadStore(reading, st, f.Name)
 	if errors.Is(err, cloud.ErrUsage) {
 		err = console.UsageError{Err: err}
 	}
@@ -46,7 +46,7 @@ func ObserveCloud(ctx context.Context, s console.Streams, c *observe.Cluster, ti
 	case errors.Is(err, cloud.ErrUsage):
 		return console.UsageError{Err: err}
 	case err != nil:
-		c.Blind = err.Error()
+		c.CloudError = err.Error()
 		return nil
 	}
 	if console.IsTerminal(s.Err) {
@@ -54,7 +54,7 @@ func ObserveCloud(ctx context.Context, s console.Streams, c *observe.Cluster, ti
 	}
 	observing, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	if err := c.Look(observing, provider); err != nil {
+	if err := c.Observe(observing, provider); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}

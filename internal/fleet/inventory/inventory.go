@@ -153,7 +153,7 @@ func (t *collector) readCluster(ctx context.Context, f folder) *result {
 	}
 	reading, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	seen, err := observe.Stored(reading, f.store, f.name)
+	seen, err := observe.ReadStore(reading, f.store, f.name)
 	switch {
 	case errors.Is(err, store.ErrNotFound):
 		return nil

@@ -9,7 +9,7 @@ func (c *Cluster) CABundle() (bundle []byte) {
 		var config struct {
 			CAs map[string]string `yaml:"CAs"`
 		}
-		if yaml.Unmarshal(c.raw[group], &config) == nil {
+		if yaml.Unmarshal(c.rawConfigs[group], &config) == nil {
 			bundle = append(bundle, config.CAs["kubernetes-ca"]+"\n"...)
 		}
 	}

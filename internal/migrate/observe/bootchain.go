@@ -125,7 +125,7 @@ func (c *Cluster) newObjectIndex() objectIndex {
 // as a denied listing, is recorded in the result. Any other failure is returned as an error, with the partial result.
 func (x objectIndex) findBootObjects(ctx context.Context, group string) (result audit.GroupObjects, _ error) {
 	base := x.cluster.configBase(group)
-	objects, err := audit.BootObjects(x.cluster.raw[group], base)
+	objects, err := audit.BootObjects(x.cluster.rawConfigs[group], base)
 	if err != nil {
 		result.ReadError = err.Error()
 	}

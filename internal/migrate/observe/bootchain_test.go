@@ -110,9 +110,9 @@ func withBootChain(t *testing.T, changed map[string]string, st *faultyStore) *ob
 	}
 	l.seen.Network.Rules = []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}
 	st.Store = l.store
-	c, err := observe.Stored(t.Context(), st, "lyra.k8s.local")
+	c, err := observe.ReadStore(t.Context(), st, "lyra.k8s.local")
 	if err == nil {
-		err = c.Look(t.Context(), l)
+		err = c.Observe(t.Context(), l)
 	}
 	if err != nil {
 		t.Fatal(err)
@@ -152,7 +152,7 @@ func TestCompleteBootChainPassesAndIsNotReadByThePolledObservation(t *testing.T)
 	if v, findings := auditBootChain(t, c, nil); v.Link(audit.LinkObjects).State != audit.Satisfied || findings != "" {
 		t.Errorf("link %v, findings %q", v.Link(audit.LinkObjects), findings)
 	}
-	if v, why := c.NoLinkBroken(t.Context()); v != journal.Pass {
+	if v, why := c.CheckNoLinkBroken(t.Context()); v != journal.Pass {
 		t.Errorf("the run's check: %s: %s", v, why)
 	}
 }
@@ -167,7 +167,7 @@ func TestControlPlaneDoesNotJoinWithoutAnObjectThatItReadsAtBoot(t *testing.T) {
 	} {
 		t.Run(key, func(t *testing.T) {
 			c := withBootChain(t, map[string]string{key: ""}, &faultyStore{})
-			if v, why := c.NewNodesJoin(t.Context()); v != journal.Fail || !strings.Contains(why, key) || !strings.Contains(why, fix) {
+			if v, why := c.CheckNewNodesJoin(t.Context()); v != journal.Fail || !strings.Contains(why, key) || !strings.Contains(why, fix) {
 				t.Errorf("the run's check: %s: %s", v, why)
 			}
 			v, findings := auditBootChain(t, c, nil)
@@ -184,7 +184,7 @@ func TestControlPlaneDoesNotJoinWithoutAnObjectThatItReadsAtBoot(t *testing.T) {
 
 func TestChannelAheadOfItsManifestsIsABlocker(t *testing.T) {
 	c := withBootChain(t, map[string]string{controllerKey: controllerManifest("kops-controller:1.35.1"), limitRangeKey: ""}, &faultyStore{})
-	v, why := c.NewNodesJoin(t.Context())
+	v, why := c.CheckNewNodesJoin(t.Context())
 	_, findings := auditBootChain(t, c, nil)
 	for _, want := range []string{
 		controllerKey + " does not match", limitRangeKey + " is missing", "would record the add-on as up to date",
@@ -203,7 +203,7 @@ func TestUnreadableBootChainIsUnknown(t *testing.T) {
 	for _, err := range []error{store.ErrDenied, store.ErrTransient} {
 		for _, folder := range []string{"manifests", "pki", limitRangeKey} {
 			c := withBootChain(t, nil, &faultyStore{folder: folder, err: err})
-			if v, why := c.NoLinkBroken(t.Context()); v != journal.Unknown || !strings.Contains(why, err.Error()) {
+			if v, why := c.CheckNoLinkBroken(t.Context()); v != journal.Unknown || !strings.Contains(why, err.Error()) {
 				t.Errorf("%s, %v: the run's check: %s: %s", folder, err, v, why)
 			}
 			v, findings := auditBootChain(t, c, nil)

@@ -30,11 +30,11 @@ func seen(t *testing.T, name string) *observe.Cluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := observe.Stored(t.Context(), site.Store, g.Spec.Name)
+	c, err := observe.ReadStore(t.Context(), site.Store, g.Spec.Name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := c.Look(t.Context(), p); err != nil {
+	if err := c.Observe(t.Context(), p); err != nil {
 		t.Fatal(err)
 	}
 	return c
@@ -89,9 +89,9 @@ type inSwift struct{ store.Store }
 
 func (inSwift) URL() string { return "swift://kops" }
 
-func TestAPlanSaysFirstThatAStoreInSwiftIsOnlyRead(t *testing.T) {
+func TestAPlanReportsFirstThatASwiftStoreIsReadOnly(t *testing.T) {
 	site := cloudtest.ReadGolden(t, "1.35/minimal_openstack").Build(t, "1.35.2")
-	c, err := observe.Stored(t.Context(), inSwift{site.Store}, site.Spec.Name)
+	c, err := observe.ReadStore(t.Context(), inSwift{site.Store}, site.Spec.Name)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -31,11 +31,11 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectOperatingSystems,
 	(*Cluster).inspectBackups,
 	(*Cluster).inspectSubnets,
-	(*Cluster).noteUnreadWorkloads,
+	(*Cluster).noteUnreadableWorkloads,
 }
 
 // Inspect reads what only the checks of the upgrade need, from the state store and the cloud that c was read from, and from
-// an API, which may be nil. Call it after [Cluster.Look]. It fails only if ctx ends.
+// an API, which may be nil. Call it after [Cluster.Observe]. It fails only if ctx ends.
 func (c *Cluster) Inspect(ctx context.Context, api API) error {
 	from := Sources{Store: c.store, Provider: c.provider, API: api}
 	c.Inspection = audit.Inspection{}
@@ -55,7 +55,7 @@ func (c *Cluster) AddInspectionGap(what, why string) {
 // GapWorkloads is the What of a gap about what package workloads reads.
 const GapWorkloads = "PodDisruptionBudgets and cluster validation"
 
-func (c *Cluster) noteUnreadWorkloads(_ context.Context, from Sources) {
+func (c *Cluster) noteUnreadableWorkloads(_ context.Context, from Sources) {
 	switch {
 	case !c.Audit().NeedsMigration():
 	case from.API == nil:

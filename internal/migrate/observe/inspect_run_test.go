@@ -83,11 +83,11 @@ func (l *liveCluster) Get(_ context.Context, collection string, _ url.Values, _ 
 // topic or "not checked", and then its text.
 func (l *liveCluster) wantReport(t *testing.T, to cluster.DNSMode, subjects []string, want string) {
 	t.Helper()
-	c, err := observe.Stored(t.Context(), l.store, "lyra.k8s.local")
+	c, err := observe.ReadStore(t.Context(), l.store, "lyra.k8s.local")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := errors.Join(c.Look(t.Context(), l), workloads.Inspect(t.Context(), c, l)); err != nil {
+	if err := errors.Join(c.Observe(t.Context(), l), workloads.Inspect(t.Context(), c, l)); err != nil {
 		t.Fatal(err)
 	}
 	var lines []string

@@ -31,11 +31,11 @@ func (c *Cluster) inspectSubnets(ctx context.Context, from Sources) {
 		c.AddInspectionGap(what, err.Error())
 		return
 	}
-	c.Inspection.Run.Capacity = &audit.Capacity{Subnets: subnets, Surge: c.surges()}
+	c.Inspection.Run.Capacity = &audit.Capacity{Subnets: subnets, Surge: c.maxSurgeByGroup()}
 }
 
-// surges returns the maxSurge of the worker groups that a run replaces.
-func (c *Cluster) surges() map[string]int {
+// maxSurgeByGroup returns the maxSurge of the worker groups that a run replaces.
+func (c *Cluster) maxSurgeByGroup() map[string]int {
 	policies, _ := limit.Policies(c.Spec) // the plan refuses a value that cannot be parsed
 	surges := map[string]int{}
 	for _, g := range c.Cloud.Groups {

@@ -16,7 +16,7 @@ import (
 // inspectLastUpdate reads what the last update of kOps applied.
 func (c *Cluster) inspectLastUpdate(ctx context.Context, from Sources) {
 	last := &c.Inspection.LastUpdate
-	last.NodeConfigs = c.raw
+	last.NodeConfigs = c.rawConfigs
 	object, err := from.Store.Get(ctx, store.Paths(c.Spec.Name).CompletedSpec())
 	if err == nil {
 		last.Completed, err = unapplied.ParseCompleted(object.Data)

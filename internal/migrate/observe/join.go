@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
-// NewNodesJoin is a run's check after an update: a new instance of every group would join, by the audit's chain from boot to node,
-// and the add-on manifests match their channel. Call it after [Cluster.Look]. It reads what [Cluster.AuditBoot] does.
-func (c *Cluster) NewNodesJoin(ctx context.Context) (verdict journal.Verdict, reason string) {
+// CheckNewNodesJoin is a run's check after an update: a new instance of every group would join, by the audit's chain from boot to node,
+// and the add-on manifests match their channel. Call it after [Cluster.Observe]. It reads what [Cluster.AuditBoot] does.
+func (c *Cluster) CheckNewNodesJoin(ctx context.Context) (verdict journal.Verdict, reason string) {
 	verdict, reason, unknownLink := c.checkChain(ctx)
 	if verdict == journal.Pass && unknownLink != "" {
 		return journal.Unknown, unknownLink
@@ -21,7 +21,7 @@ func (c *Cluster) NewNodesJoin(ctx context.Context) (verdict journal.Verdict, re
 
 // CheckNoLinkBroken is a weaker [Cluster.CheckNewNodesJoin] for clouds on which not every link of the boot chain can be
 // checked: unknown links pass, and the canary verifies them.
-func (c *Cluster) NoLinkBroken(ctx context.Context) (verdict journal.Verdict, reason string) {
+func (c *Cluster) CheckNoLinkBroken(ctx context.Context) (verdict journal.Verdict, reason string) {
 	verdict, reason, unknownLink := c.checkChain(ctx)
 	if verdict == journal.Pass && unknownLink != "" {
 		reason = "no problem found, but not every requirement can be checked on this cloud, so only the canary will tell (" + unknownLink + ")"

@@ -89,7 +89,7 @@ func (c *Cluster) setKarpenterTemplate(g *cloud.Group) error {
 		switch i := &g.Instances[n]; {
 		case i.Boot == nil:
 			i.Generation = cloud.GenerationUnknown
-		case bootsAlike(i.Boot, boot):
+		case sameBootConfig(i.Boot, boot):
 			i.Generation, i.Version, i.Boot = cloud.GenerationNew, t.Version, nil
 		default:
 			i.Generation = cloud.GenerationOld
@@ -98,8 +98,8 @@ func (c *Cluster) setKarpenterTemplate(g *cloud.Group) error {
 	return nil
 }
 
-// bootsAlike compares what kOps's script determines, and not what an operator may have put around it.
-func bootsAlike(a, b *cloud.BootConfig) bool {
+// sameBootConfig compares what kOps's script determines, and not what an operator may have put around it.
+func sameBootConfig(a, b *cloud.BootConfig) bool {
 	return a.ConfigHash == b.ConfigHash && a.KopsVersion == b.KopsVersion && a.ConfigBase == b.ConfigBase && a.CAHash == b.CAHash &&
 		slices.Equal(a.Servers, b.Servers) && slices.Equal(a.APIServerIPs, b.APIServerIPs)
 }
@@ -119,7 +119,7 @@ func (c *Cluster) inspectKarpenter(ctx context.Context, from Sources) {
 		switch script, ok := c.scripts[g.Name]; {
 		case ok && script.err == nil:
 			k.Scripts[g.Name] = string(script.text)
-		case errors.Is(script.err, store.ErrNotFound) && c.raw[g.Name] != nil:
+		case errors.Is(script.err, store.ErrNotFound) && c.rawConfigs[g.Name] != nil:
 			k.Legacy = append(k.Legacy, g.Name)
 		}
 	}

@@ -37,10 +37,10 @@ type Cluster struct {
 	Features audit.Manifest
 	// Configs are the node configurations in the store that could be decoded, by group.
 	Configs map[string]describe.NodeConfig
-	// raw are the node configurations undecoded, by group. A missing one does not exist, unless there is a gap about it.
-	raw map[string][]byte
+	// rawConfigs are the node configurations undecoded, by group. A missing one does not exist, unless there is a gap about it.
+	rawConfigs map[string][]byte
 	// configVersions has the hash and write time of each of Configs, to compare instances with.
-	written map[string]survey.NodeConfig
+	configVersions map[string]survey.NodeConfig
 	// scripts are the nodeup scripts of the groups that Karpenter manages.
 	scripts map[string]nodeupScript
 	// readOnly is true of a state store in Swift.
@@ -54,8 +54,8 @@ type Cluster struct {
 	Gaps []cloud.Gap
 
 	// Cloud is nil if the cloud could not be observed; CloudError then has the reason.
-	Cloud *cloud.Observation
-	Blind string
+	Cloud      *cloud.Observation
+	CloudError string
 
 	// Nodes holds what a running node shows of cloud-init, by instance group; see [Cluster.InspectNodes].
 	Nodes map[string]cloudinit.Evidence
@@ -66,14 +66,14 @@ type Cluster struct {
 	provider cloud.Provider // nil unless it has answered
 }
 
-// Stored reads the state store. It fails if the spec cannot be read or the store cannot be listed; any other unreadable
+// ReadStore reads the state store. It fails if the spec cannot be read or the store cannot be listed; any other unreadable
 // object is a gap.
-func Stored(ctx context.Context, st store.Store, name string) (*Cluster, error) {
+func ReadStore(ctx context.Context, st store.Store, name string) (*Cluster, error) {
 	stored, err := store.Read(ctx, st, name)
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{Version: stored.KopsVersion, Manifest: stored.Manifest(), Configs: map[string]describe.NodeConfig{}, raw: map[string][]byte{}, store: st}
+	c := &Cluster{Version: stored.KopsVersion, Manifest: stored.Manifest(), Configs: map[string]describe.NodeConfig{}, rawConfigs: map[string][]byte{}, store: st}
 	c.readOnly = strings.HasPrefix(st.URL(), "swift://")
 	if c.Spec, err = stored.Parse(); err != nil {
 		return nil, err
@@ -81,17 +81,17 @@ func Stored(ctx context.Context, st store.Store, name string) (*Cluster, error) 
 	if c.Features, err = audit.ReadManifest(c.Manifest); err != nil {
 		return nil, fmt.Errorf("%s: %w: %w", name, err, cloud.ErrUsage)
 	}
-	if err := c.nodeConfigs(ctx, st); err != nil {
+	if err := c.readNodeConfigs(ctx, st); err != nil {
 		return nil, err
 	}
-	c.channel(ctx, st)
+	c.readChannel(ctx, st)
 	c.readNodeupScripts(ctx, st)
 	return c, nil
 }
 
 // Observe reads the cluster from its cloud. It fails if the provider is misconfigured or ctx was canceled; a cloud that
 // denies access or does not respond sets CloudError.
-func (c *Cluster) Look(ctx context.Context, p cloud.Provider) error {
+func (c *Cluster) Observe(ctx context.Context, p cloud.Provider) error {
 	observation, err := p.Observe(ctx)
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
@@ -99,25 +99,25 @@ func (c *Cluster) Look(ctx context.Context, p cloud.Provider) error {
 	case errors.Is(err, cloud.ErrUsage):
 		return err
 	case err != nil:
-		c.Cloud, c.Blind, c.provider = nil, err.Error(), nil
+		c.Cloud, c.CloudError, c.provider = nil, err.Error(), nil
 	default:
-		c.Adopt(p, observation)
+		c.SetObservation(p, observation)
 	}
 	return nil
 }
 
-// Adopt is [Cluster.Look] for an observation that the provider has made already.
-func (c *Cluster) Adopt(p cloud.Provider, observation *cloud.Observation) {
-	survey.ApplySpec(c.Spec, c.written, observation)
+// SetObservation is [Cluster.Observe] for an observation that the provider has made already.
+func (c *Cluster) SetObservation(p cloud.Provider, observation *cloud.Observation) {
+	survey.ApplySpec(c.Spec, c.configVersions, observation)
 	c.addKarpenterGroups(observation)
-	c.Cloud, c.Blind, c.provider = observation, "", p
+	c.Cloud, c.CloudError, c.provider = observation, "", p
 }
 
 // concurrentReads bounds the objects that are read at a time.
 const concurrentReads = 8
 
-// nodeConfigs reads the nodes' boot configurations. The list is complete: a group without an object has none.
-func (c *Cluster) nodeConfigs(ctx context.Context, st store.Store) error {
+// readNodeConfigs reads the nodes' boot configurations. The list is complete: a group without an object has none.
+func (c *Cluster) readNodeConfigs(ctx context.Context, st store.Store) error {
 	keys, err := st.List(ctx, store.Paths(c.Spec.Name).NodeConfigs())
 	if err != nil {
 		return fmt.Errorf("list node configurations of %s: %w", c.Spec.Name, err)
@@ -136,17 +136,17 @@ func (c *Cluster) nodeConfigs(ctx context.Context, st store.Store) error {
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("read node configurations of %s: %w", c.Spec.Name, err)
 	}
-	c.written = map[string]survey.NodeConfig{}
+	c.configVersions = map[string]survey.NodeConfig{}
 	for i, key := range keys {
 		group := path.Base(path.Dir(key)) // igconfig/ROLE/GROUP/nodeupconfig.yaml
 		if errs[i] != nil {
 			c.Gaps = append(c.Gaps, cloud.Gap{What: nodeConfiguration, Subject: group, Why: errs[i].Error()})
 			continue
 		}
-		c.raw[group] = objects[i].Data
+		c.rawConfigs[group] = objects[i].Data
 		if config, err := describe.ReadNodeConfig(objects[i].Data); err == nil {
 			c.Configs[group] = config
-			c.written[group] = survey.NodeConfig{Hash: config.Hash, Written: objects[i].Modified}
+			c.configVersions[group] = survey.NodeConfig{Hash: config.Hash, Written: objects[i].Modified}
 		}
 	}
 	return nil
@@ -155,8 +155,8 @@ func (c *Cluster) nodeConfigs(ctx context.Context, st store.Store) error {
 // nodeConfiguration is the What of gaps about boot configurations.
 const nodeConfiguration = "node configuration"
 
-// channel reads the add-ons that the control plane applies.
-func (c *Cluster) channel(ctx context.Context, st store.Store) {
+// readChannel reads the add-ons that the control plane applies.
+func (c *Cluster) readChannel(ctx context.Context, st store.Store) {
 	key := store.Paths(c.Spec.Name).BootstrapChannel()
 	object, err := st.Get(ctx, key)
 	if err == nil {
@@ -173,12 +173,12 @@ func (c *Cluster) channel(ctx context.Context, st store.Store) {
 func (c *Cluster) Facts() describe.Facts {
 	gaps := slices.Clone(c.Gaps)
 	for _, g := range c.Spec.Groups {
-		unread := func(gap cloud.Gap) bool { return gap.What == nodeConfiguration && gap.Subject == g.Name }
-		if g.Role == cluster.RoleBastion || slices.ContainsFunc(gaps, unread) {
+		unreadable := func(gap cloud.Gap) bool { return gap.What == nodeConfiguration && gap.Subject == g.Name }
+		if g.Role == cluster.RoleBastion || slices.ContainsFunc(gaps, unreadable) {
 			continue // a bastion has none
 		}
 		err := errors.New("not found in the state store")
-		if data, ok := c.raw[g.Name]; ok {
+		if data, ok := c.rawConfigs[g.Name]; ok {
 			_, err = describe.ReadNodeConfig(data)
 		}
 		if err != nil {
@@ -186,7 +186,7 @@ func (c *Cluster) Facts() describe.Facts {
 		}
 	}
 	in := c.Audit()
-	return describe.Facts{Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.Blind, NodeConfigs: c.Configs, Verdicts: in.Verdicts(), Gaps: gaps}
+	return describe.Facts{Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.CloudError, NodeConfigs: c.Configs, Verdicts: in.Verdicts(), Gaps: gaps}
 }
 
 // Audit returns the input of package audit, without the results of probes.
@@ -194,7 +194,7 @@ func (c *Cluster) Audit() audit.Input {
 	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Inspection: c.Inspection, Store: &audit.Store{
 		NodeConfigs: map[string]audit.NodeConfig{}, Addons: c.Addons, Gaps: c.Gaps,
 	}}
-	for group, data := range c.raw {
+	for group, data := range c.rawConfigs {
 		sum := sha256.Sum256(data)
 		in.Store.NodeConfigs[group] = audit.NodeConfig{Hash: base64.StdEncoding.EncodeToString(sum[:]), Gossip: c.Configs[group].Gossip}
 	}
@@ -204,8 +204,8 @@ func (c *Cluster) Audit() audit.Input {
 // controllerAddon is the name of dns-controller's add-on.
 const controllerAddon = "dns-controller.addons.k8s.io"
 
-// Controller reports whether the channel deploys dns-controller.
-func (c *Cluster) Controller() cloud.Answer {
+// HasDNSController reports whether the channel deploys dns-controller.
+func (c *Cluster) HasDNSController() cloud.Answer {
 	switch {
 	case c.Addons == nil:
 		return cloud.Unknown
@@ -217,15 +217,15 @@ func (c *Cluster) Controller() cloud.Answer {
 
 // Problem returns the planning problem and the facts that it is based on. An unknown version of kOps is an error of kind
 // [cloud.ErrUsage], except that a migration from one that is too old has a blocker of [CheckUpgrade].
-func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
+func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) {
 	if c.Cloud == nil {
-		return plan.Problem{}, nil, fmt.Errorf("plan %s: cannot read its instances from the cloud: %s; for an estimate from the manifest alone, use muster plan -f", c.Spec.Name, c.Blind)
+		return plan.Problem{}, nil, fmt.Errorf("plan %s: cannot read its instances from the cloud: %s; for an estimate from the manifest alone, use muster plan -f", c.Spec.Name, c.CloudError)
 	}
 	in := c.Audit()
 	release, from := in.AppliedRelease()
 	if c.Version != "" {
 		last, err := kops.ParseAnyRelease(c.Version)
-		if last.TooNew() || !ask.LeavesGossip(in.DNSMode()) {
+		if last.TooNew() || !opts.LeavesGossip(in.DNSMode()) {
 			_, err = kops.ParseRelease(c.Version)
 		}
 		if err != nil {
@@ -235,12 +235,12 @@ func (c *Cluster) Problem(ask plan.Options) (plan.Problem, []plan.Fact, error) {
 			release = last // that release refuses gossip clusters, whichever release launched their nodes
 		}
 	}
-	ask.Assumed, ask.Nodes = from == "", c.Nodes
-	stored := plan.Stored{Rendered: map[string]bool{}, Served: c.served(), Controller: c.Controller(), CiliumEtcd: in.Manifest.CiliumEtcd}
+	opts.Assumed, opts.Nodes = from == "", c.Nodes
+	stored := plan.Stored{Rendered: map[string]bool{}, Served: c.configServedByController(), Controller: c.HasDNSController(), CiliumEtcd: in.Manifest.CiliumEtcd}
 	for group, config := range c.Configs {
 		stored.Rendered[group] = !config.Gossip
 	}
-	problem, err := plan.FromObservation(c.Spec, release, stored, c.Cloud, ask)
+	problem, err := plan.FromObservation(c.Spec, release, stored, c.Cloud, opts)
 	if err != nil {
 		return problem, nil, err
 	}

@@ -83,7 +83,7 @@ func TestHalfAnUpdateOfKopsMakesNoHybrid(t *testing.T) {
 	}
 }
 
-func TestAPlanSaysWhichReleaseItTakesForGranted(t *testing.T) {
+func TestAPlanReportsWhichReleaseItAssumes(t *testing.T) {
 	c := lyra(t, "")
 	c.Cloud.Groups[1].Template.Boot.KopsVersion = ""
 	p := problem(t, c)

@@ -17,7 +17,7 @@ func (c *Cluster) SandboxImage(group string) string {
 			PodInfraContainerImage string `yaml:"podInfraContainerImage"` // of kOps releases without sandboxImage
 		} `yaml:"KubeletConfig"`
 	}
-	if err := spec.Decode(c.raw[group], &config); err != nil {
+	if err := spec.Decode(c.rawConfigs[group], &config); err != nil {
 		return ""
 	}
 	return cmp.Or(config.Containerd.SandboxImage, config.Kubelet.PodInfraContainerImage)

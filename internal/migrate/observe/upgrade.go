@@ -51,7 +51,7 @@ func Outline(p plan.Problem) (o audit.PlanOutline) {
 }
 
 // ProblemOfSpec returns the problem of a cluster that is assumed to be as its spec says.
-func ProblemOfSpec(in audit.Input, ask plan.Options) plan.Problem {
+func ProblemOfSpec(in audit.Input, opts plan.Options) plan.Problem {
 	release, _ := in.AppliedRelease()
-	return plan.FromSpec(in.Spec, release, ask)
+	return plan.FromSpec(in.Spec, release, opts)
 }

@@ -145,15 +145,15 @@ type place struct {
 // look does once what machines do: it boots those that would join, and lets each
 // node's kubelet work.
 func (b *Booter) look(ctx context.Context) (nodes, births int, err error) {
-	seen, err := observe.Stored(ctx, b.Store, b.Cluster)
+	seen, err := observe.ReadStore(ctx, b.Store, b.Cluster)
 	if err != nil {
 		return 0, 0, err
 	}
-	if err := seen.Look(ctx, b.Provider); err != nil {
+	if err := seen.Observe(ctx, b.Provider); err != nil {
 		return 0, 0, err
 	}
 	if seen.Cloud == nil {
-		return 0, 0, errors.New(seen.Blind)
+		return 0, 0, errors.New(seen.CloudError)
 	}
 	list, err := b.Kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {

@@ -40,7 +40,7 @@ var dnsObjects = []struct{ collection, apiVersion, kind, name, rest string }{
 
 // prune plays kOps's channels for the dns-controller add-on, and Kubernetes's controllers for its Deployment.
 func (b *Booter) prune(ctx context.Context, seen *observe.Cluster, there map[string]place) error {
-	return errors.Join(b.applyAddon(ctx, seen.Controller() == cloud.Yes), b.runDNSController(ctx, there))
+	return errors.Join(b.applyAddon(ctx, seen.HasDNSController() == cloud.Yes), b.runDNSController(ctx, there))
 }
 
 // applyAddon applies the add-on or prunes by its labels, unless the namespace says that this manifest was the last one applied

@@ -17,7 +17,7 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	if s.ID.Replaces() != cluster.RoleControlPlane {
 		return nil
 	}
-	seen, err := observe.Stored(ctx, e.Store, e.Problem.Cluster)
+	seen, err := observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
 	if err != nil {
 		return []string{"not checked: etcd backups: " + err.Error()}
 	}

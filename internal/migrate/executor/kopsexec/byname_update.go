@@ -81,7 +81,7 @@ func (e *Executor) gateFullUpdate(w snapshot, s plan.Planned, mode string, rende
 		e.verdictGate("every instance group is configured for "+mode, time.Minute,
 			e.stateCheck(rendered, "the boot configurations match", "an instance group is configured for another DNS mode")),
 		e.verdictGate("the audit finds nothing that keeps a new node from joining", 5*time.Minute, func(ctx context.Context, w snapshot) (journal.Verdict, string) {
-			return w.NoLinkBroken(ctx)
+			return w.CheckNoLinkBroken(ctx)
 		}),
 	}
 	return []reconcile.Action{update}

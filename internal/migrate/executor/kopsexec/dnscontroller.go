@@ -177,7 +177,7 @@ func (e *Executor) awaitDNSController(ctx context.Context, logf func(string)) er
 // releaseDNSController returns the action that ends the protection from pruning, in a rollback or an abort. kOps
 // neither applies nor prunes an add-on while its manifest is unchanged, so the action does what kOps would have done.
 func (e *Executor) releaseDNSController(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if w.Controller() == cloud.No {
+	if w.HasDNSController() == cloud.No {
 		return e.removeDNSController(ctx, w, s)
 	}
 	released := func(ctx context.Context) (journal.Verdict, string) {

@@ -69,15 +69,15 @@ const observeTimeout = 3 * time.Minute
 func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, hasTemporaryPolicy bool, err error) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster)
+	seen, err = observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
 	if err == nil && len(seen.Gaps) > 0 {
 		// A read that failed once would be journaled as a fact, and the next step would find the cluster changed.
-		seen, err = observe.Stored(ctx, e.Store, e.Problem.Cluster)
+		seen, err = observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
 	}
 	if err != nil {
 		return nil, false, err
 	}
-	if err = seen.Look(ctx, e.Provider); err != nil {
+	if err = seen.Observe(ctx, e.Provider); err != nil {
 		return nil, false, err
 	}
 	if ctx.Err() != nil {
@@ -85,7 +85,7 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, hasTempo
 		return nil, false, fmt.Errorf("observe %s: %w", e.Problem.Cluster, ctx.Err())
 	}
 	if seen.Cloud == nil {
-		return nil, false, fmt.Errorf("list the instances of %s: %s", e.Problem.Cluster, seen.Blind)
+		return nil, false, fmt.Errorf("list the instances of %s: %s", e.Problem.Cluster, seen.CloudError)
 	}
 	if gap, incomplete := seen.Cloud.Incomplete(); incomplete {
 		return nil, false, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)

@@ -130,11 +130,11 @@ func (s *scene) boot(every time.Duration) {
 
 func (s *scene) see() *observe.Cluster {
 	s.t.Helper()
-	seen, err := observe.Stored(s.t.Context(), s.store, s.name)
+	seen, err := observe.ReadStore(s.t.Context(), s.store, s.name)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	if err := seen.Look(s.t.Context(), s.provider); err != nil {
+	if err := seen.Observe(s.t.Context(), s.provider); err != nil {
 		s.t.Fatal(err)
 	}
 	return seen

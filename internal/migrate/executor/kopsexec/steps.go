@@ -120,7 +120,7 @@ func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Cha
 	case plan.StepKeepDNSController:
 		return dnsControllerChanges(reconcile.Update, "remove the label by which kOps prunes"), nil
 	case plan.StepReleaseDNSController:
-		if w.Controller() == cloud.No && !s.Back { // an abort; a rollback has restored the add-on by then
+		if w.HasDNSController() == cloud.No && !s.Back { // an abort; a rollback has restored the add-on by then
 			return dnsControllerChanges(reconcile.Delete, ""), nil
 		}
 		return dnsControllerChanges(reconcile.Update, "restore the label by which kOps prunes"), nil
