@@ -64,8 +64,8 @@ func customOwner(owners []metav1.OwnerReference) string {
 	return ""
 }
 
-// cover records a pod that a drain would evict from a node of the given role.
-func (x budgetIndex) cover(p *corev1.Pod, role cluster.Role) {
+// recordPod records a pod that a drain would evict from a node of the given role.
+func (x budgetIndex) recordPod(p *corev1.Pod, role cluster.Role) {
 	if phase := p.Status.Phase; p.DeletionTimestamp != nil || phase == corev1.PodPending || phase == corev1.PodSucceeded || phase == corev1.PodFailed {
 		return // evicted whatever its budget says
 	}
@@ -104,8 +104,8 @@ func (b *indexedBudget) allowsEviction(p *corev1.Pod) bool {
 	return b.summary.Current && status.DisruptionsAllowed > 0
 }
 
-// refusing returns the budgets that would refuse the eviction of a recorded pod.
-func (x budgetIndex) refusing() (all []audit.Budget) {
+// blockingBudgets returns the budgets that would refuse the eviction of a recorded pod.
+func (x budgetIndex) blockingBudgets() (all []audit.Budget) {
 	for _, namespace := range slices.Sorted(maps.Keys(x)) {
 		for _, b := range x[namespace] {
 			if b.refuses {

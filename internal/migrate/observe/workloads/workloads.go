@@ -33,13 +33,13 @@ func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	}
 	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
-	if err := read(reading, c, api); err != nil {
+	if err := readWorkloads(reading, c, api); err != nil {
 		c.AddInspectionGap(observe.GapWorkloads, humanize.Line(err.Error()))
 	}
 	return ctx.Err()
 }
 
-func read(ctx context.Context, c *observe.Cluster, api observe.API) error {
+func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	status := &audit.Health{}
 	groups, err := validateNodes(ctx, c, api, status)
 	if err != nil {
@@ -56,11 +56,11 @@ func read(ctx context.Context, c *observe.Cluster, api observe.API) error {
 			status.Failures = append(status.Failures, f)
 		}
 		if onInstance && !g.RollingUpdate.Manual && g.Role != cluster.RoleAPIServer && drain.Evicts(p) {
-			budgets.cover(p, g.Role)
+			budgets.recordPod(p, g.Role)
 		}
 	})
 	if err == nil {
-		c.Inspection.Run.Health, c.Inspection.Run.Budgets = status, budgets.refusing()
+		c.Inspection.Run.Health, c.Inspection.Run.Budgets = status, budgets.blockingBudgets()
 	}
 	return err
 }
@@ -106,8 +106,8 @@ func (x nodesByInstance) add(summary nodeSummary) {
 	}
 }
 
-// of returns the Node of an instance; nil if it has not registered.
-func (x nodesByInstance) of(i cloud.Instance) *corev1.Node {
+// lookup returns the Node of an instance; nil if it has not registered.
+func (x nodesByInstance) lookup(i cloud.Instance) *corev1.Node {
 	for _, n := range slices.Concat(x[path.Base(i.ID)], x[path.Base(i.Name)]) {
 		if i.RunsNode(n.Name, n.Spec.ProviderID) {
 			return n
@@ -126,7 +126,7 @@ func (x nodesByInstance) validate(g cloud.Group, status *audit.Health) (names []
 		fail("instance group %s has %d of %d instances", g.Name, len(running), g.Desired)
 	}
 	for _, i := range running {
-		n := x.of(i)
+		n := x.lookup(i)
 		if n == nil {
 			fail("instance %s of %s has not registered", i.ID, g.Name)
 			continue
