@@ -32,7 +32,7 @@ import (
 func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 	file := examplePlan(t)
 	var (
-		approval = slices.IndexFunc(file.Steps, func(s plan.Planned) bool { return s.Hold })
+		approval = slices.IndexFunc(file.Steps, func(s plan.Planned) bool { return s.NeedsApproval })
 		undo     = []plan.Planned{{Number: 1, ID: "undo", Title: "undo it"}}
 		forward  = journal.BegunDetail{Pass: 1, Direction: journal.Forward}
 		back     = journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: undo}
@@ -151,7 +151,7 @@ func examplePlan(t *testing.T) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return plan.Seal(found, nil)
+	return plan.NewFile(found, nil)
 }
 
 // ages grow while the views are read one after the other.

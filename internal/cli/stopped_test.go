@@ -34,7 +34,7 @@ func stopped(ts *testscript.TestScript, neg bool, args []string) {
 		ask.Via = plan.Executor(args[3])
 	}
 	file, write := begun(ts, args[0], args[1], "ada@laptop process 7", ask)
-	steps := slices.IndexFunc(file.Steps, func(s plan.Planned) bool { return s.Hold })
+	steps := slices.IndexFunc(file.Steps, func(s plan.Planned) bool { return s.NeedsApproval })
 	if args[2] != "hold" {
 		var err error
 		steps, err = strconv.Atoi(args[2])
@@ -56,7 +56,7 @@ func begun(ts *testscript.TestScript, manifest, state, by string, ask plan.Optio
 	ts.Check(err)
 	found, err := plan.Find(ctx, plan.FromSpec(c, kops.Release135, ask))
 	ts.Check(err)
-	file := plan.Seal(found, nil)
+	file := plan.NewFile(found, nil)
 	data, err := file.JSON()
 	ts.Check(err)
 	st, err := open.Store(ctx, state, open.Config{Getenv: os.Getenv})

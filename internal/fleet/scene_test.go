@@ -38,10 +38,10 @@ func play(t *testing.T, o wave.Options, scenario func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t, started: map[string]int{}}
 		s.Stores = map[string]store.Store{"east": &mem.Store{}, "west": &mem.Store{}}
-		steps := []plan.Planned{{Number: 1, ID: "one"}, {Number: 2, ID: "two"}, {Number: 3, ID: "three", Hold: true}}
+		steps := []plan.Planned{{Number: 1, ID: "one"}, {Number: 2, ID: "two"}, {Number: 3, ID: "three", NeedsApproval: true}}
 		var members []wave.Cluster
 		for i, name := range strings.Split("abcdefgh", "") {
-			p := plan.Seal(plan.Plan{Problem: plan.Problem{Cluster: name}, Steps: steps}, nil)
+			p := plan.NewFile(plan.Plan{Problem: plan.Problem{Cluster: name}, Steps: steps}, nil)
 			members = append(members, wave.Cluster{Name: name, State: []string{"east", "west"}[i%2], Plan: p})
 		}
 		o.Budget.Clusters = 2

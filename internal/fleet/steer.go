@@ -45,7 +45,7 @@ func (f Fleet) propagatePause(ctx context.Context, s ClusterStatus, why string) 
 // recordShare records in a cluster's run how many workers the fleet's budget counts for it, so that the cluster's limit
 // is not raised by accident.
 func (f Fleet) recordShare(ctx context.Context, s ClusterStatus) error {
-	share := reconcile.FleetShare{ID: f.Short(), Workers: s.cluster.Plan.Problem.MostAway()}
+	share := reconcile.FleetShare{ID: f.Short(), Workers: s.cluster.Plan.Problem.MaxWorkersAway()}
 	if was := s.run.Control.Fleet; f.Budget.NodesAway == 0 || was != nil && *was == share {
 		return nil
 	}
@@ -100,7 +100,7 @@ func (s ClusterStatus) stepsToApprove() []plan.Planned {
 	if s.Begun {
 		steps = s.run.NotStarted()
 	}
-	return slices.DeleteFunc(slices.Clone(steps), func(step plan.Planned) bool { return !step.Hold })
+	return slices.DeleteFunc(slices.Clone(steps), func(step plan.Planned) bool { return !step.NeedsApproval })
 }
 
 func (s ClusterStatus) approvedSteps() []plan.Planned {

@@ -125,12 +125,12 @@ func (c Config) unattended() plan.File {
 	pl := *c.Plan
 	pl.Steps = slices.Clone(pl.Steps)
 	for i := range pl.Steps {
-		pl.Steps[i].Hold = false
+		pl.Steps[i].NeedsApproval = false
 	}
 	if len(pl.Steps) == 0 {
 		pl.Steps = []plan.Planned{{Number: 1, ID: plan.StepCanary, Title: "check that the cluster works without gossip", Why: "the cluster already uses None"}}
 	}
-	return plan.Seal(pl, nil)
+	return plan.NewFile(pl, nil)
 }
 
 // maybeInjectFault starts the configured fault when the first action that replaces a worker begins.

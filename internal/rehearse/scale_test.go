@@ -17,10 +17,10 @@ import (
 
 // hybridCluster returns a healthy cluster in hybrid mode with groups g0, g1, ... of these sizes, and then a control plane.
 func hybridCluster(sizes ...int) Config {
-	hybrid := plan.Set(plan.Hybrid)
+	hybrid := plan.ClassSet(plan.Hybrid)
 	c := Config{
 		Cluster: &cluster.Cluster{Name: "t.k8s.local"},
-		Plan:    &plan.Plan{Problem: plan.Problem{From: cluster.Hybrid, Starts: []plan.Start{{State: plan.State{Live: hybrid, Templates: hybrid}}}}},
+		Plan:    &plan.Plan{Problem: plan.Problem{From: cluster.Hybrid, Starts: []plan.Start{{State: plan.State{RunningWorkers: hybrid, WorkerTemplates: hybrid}}}}},
 		Audit:   new(audit.Report),
 	}
 	for i, size := range sizes {
@@ -117,11 +117,11 @@ func TestAGroupThatDiffersIsNeverLeftOut(t *testing.T) {
 			c.Audit.Groups[odd].Reboots = []audit.Reboot{{Verdict: broken(audit.LinkPermissions)}}
 		}},
 		{name: "its launch template has no address", template: lab.BornUnresolved, differ: func(c Config) {
-			c.Plan.Problem.Starts[0].State.Templates |= plan.Set(plan.Unresolved)
+			c.Plan.Problem.Starts[0].State.WorkerTemplates |= plan.ClassSet(plan.Unresolved)
 			c.Audit.Groups[odd].Path = cloud.BootName
 		}},
 		{name: "some of its workers gossip or never joined", born: []lab.Template{lab.BornGossip, lab.BornUnresolved, lab.BornHybrid}, differ: func(c Config) {
-			c.Plan.Problem.Starts[0].State.Live |= plan.Set(plan.Gossip, plan.Unresolved)
+			c.Plan.Problem.Starts[0].State.RunningWorkers |= plan.ClassSet(plan.Gossip, plan.Unresolved)
 			c.Plan.Problem.Groups[odd].Live = map[string]int{"gossip": 1, "unresolved": 1, "hybrid": 1}
 		}},
 		{name: "Karpenter manages it", differ: func(c Config) { c.Cluster.Groups[odd].Karpenter = true }},

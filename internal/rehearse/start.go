@@ -20,7 +20,7 @@ import (
 func (c Config) Start() cluster.DNSMode {
 	none, hybrid, gossips := c.Cluster.UsesNoneDNS(), c.Plan.Problem.From == cluster.Hybrid, false
 	for _, s := range c.Plan.Problem.Starts {
-		gossips = gossips || s.State.Members.GossipKnown+s.State.Members.GossipStale > 0
+		gossips = gossips || s.State.ControlPlane.GossipKnown+s.State.ControlPlane.GossipStale > 0
 	}
 	switch {
 	case none && !gossips:
@@ -59,7 +59,7 @@ func (c Config) lab() lab.Config {
 	for i, g := range spec.Groups {
 		spec.Groups[i].MinSize = max(g.MinSize, len(cfg.Born[g.Name]))
 	}
-	serves := !slices.ContainsFunc(c.Plan.Steps, labexec.StartsServing) || c.origin().Live != plan.Set(plan.Gossip)
+	serves := !slices.ContainsFunc(c.Plan.Steps, labexec.StartsServing) || c.origin().RunningWorkers != plan.ClassSet(plan.Gossip)
 	if cfg.Start == cluster.Gossip && serves {
 		cfg.Start = cluster.Hybrid // its control plane serves workers already
 	}
@@ -70,7 +70,7 @@ func (c Config) lab() lab.Config {
 func (c Config) origin() plan.State {
 	s := c.Plan.Problem.Starts[0].State
 	for _, other := range c.Plan.Problem.Starts {
-		s.Lookup, s.PolicyBridge = s.Lookup && other.State.Lookup, s.PolicyBridge && other.State.PolicyBridge
+		s.WorkersCanListInstances, s.WorkersTemporaryPolicy = s.WorkersCanListInstances && other.State.WorkersCanListInstances, s.WorkersTemporaryPolicy && other.State.WorkersTemporaryPolicy
 	}
 	return s
 }
@@ -79,7 +79,7 @@ func (c Config) origin() plan.State {
 // pool's, is added to every group.
 func (c Config) born() map[string][]lab.Template {
 	counted := make(map[plan.Class][]string)
-	for class := range c.origin().Live.Each {
+	for class := range c.origin().RunningWorkers.Each {
 		counted[class] = c.groupsWith(class)
 	}
 	born := make(map[string][]lab.Template)
@@ -87,7 +87,7 @@ func (c Config) born() map[string][]lab.Template {
 		if g.Size() == 0 {
 			continue
 		}
-		for class := range c.origin().Live.Each {
+		for class := range c.origin().RunningWorkers.Each {
 			if in := counted[class]; len(in) == 0 || slices.Contains(in, g.Name) {
 				born[g.Name] = append(born[g.Name], lab.Template(class.String()))
 			}
@@ -112,7 +112,7 @@ func (c Config) groupsWith(class plan.Class) (names []string) {
 // saw, or else the first.
 func (c Config) template(group string) (t lab.Template) {
 	paths := map[plan.Class]cloud.BootPath{plan.Gossip: cloud.BootGossip, plan.Unresolved: cloud.BootName}
-	for class := range c.origin().Templates.Each {
+	for class := range c.origin().WorkerTemplates.Each {
 		if t == "" || c.verdict(group).Path == cmp.Or(paths[class], cloud.BootAddresses) {
 			t = lab.Template(class.String())
 		}

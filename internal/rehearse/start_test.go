@@ -17,7 +17,7 @@ import (
 
 func TestWhereARehearsalStarts(t *testing.T) {
 	members := func(n uint8) []plan.Start {
-		return []plan.Start{{State: plan.State{Members: plan.Members{GossipKnown: n}}}}
+		return []plan.Start{{State: plan.State{ControlPlane: plan.ControlPlaneNodes{GossipKnown: n}}}}
 	}
 	for _, tt := range []struct {
 		name string
@@ -41,10 +41,10 @@ func TestWhereARehearsalStarts(t *testing.T) {
 
 // halfWay is a cluster whose group a has its canary, while b is untouched.
 func halfWay() Config {
-	both := plan.Set(plan.Gossip, plan.None)
+	both := plan.ClassSet(plan.Gossip, plan.None)
 	return Config{
 		Cluster: &cluster.Cluster{Groups: []cluster.Group{{Name: "a", Role: cluster.RoleNode, MinSize: 1}, {Name: "b", Role: cluster.RoleNode, MinSize: 1}}},
-		Plan: &plan.Plan{Problem: plan.Problem{Starts: []plan.Start{{State: plan.State{Live: both, Templates: both}}}, Groups: []plan.Group{
+		Plan: &plan.Plan{Problem: plan.Problem{Starts: []plan.Start{{State: plan.State{RunningWorkers: both, WorkerTemplates: both}}}, Groups: []plan.Group{
 			{Name: "a", Role: cluster.RoleNode, Live: map[string]int{"gossip": 4, "none": 1}},
 			{Name: "b", Role: cluster.RoleNode, Live: map[string]int{"gossip": 1}},
 		}}},

@@ -24,32 +24,32 @@ const (
 func planned() plan.File {
 	steps := []plan.Planned{
 		{ID: "expose", Title: "expose port 3988 on the load balancer", Why: "new workers get their configuration there"},
-		{ID: "publish", Title: "publish the load balancer's addresses to gossip", Why: "workers that still gossip then survive every change of the control plane", Bridge: true, Undo: "withdraw"},
+		{ID: "publish", Title: "publish the load balancer's addresses to gossip", Why: "workers that still gossip then survive every change of the control plane", Temporary: true, Undo: "withdraw"},
 		{ID: "canary", Title: "replace one worker of each group, a canary", Why: "if new workers cannot join, only the canary is affected"},
 		{ID: "roll-workers", Title: "replace the other workers, 1 at a time", Why: "the canaries joined and work"},
 		{ID: "withdraw", Title: "remove the temporary gossip record", Why: "no worker uses gossip any more"},
-		{ID: "narrow", Title: "remove IAM permissions from " + role, Why: "only workers that gossip need these permissions, and none is left", Hold: true},
-		{ID: "scrub", Title: "delete old launch template versions", Why: "they could launch nodes that use gossip", Hold: true, Irreversible: true},
+		{ID: "narrow", Title: "remove IAM permissions from " + role, Why: "only workers that gossip need these permissions, and none is left", NeedsApproval: true},
+		{ID: "scrub", Title: "delete old launch template versions", Why: "they could launch nodes that use gossip", NeedsApproval: true, Irreversible: true},
 	}
-	var back []plan.WayBack
+	var back []plan.PlannedRollback
 	for i := range steps {
 		steps[i].Number = i + 1
-		back = append(back, plan.WayBack{After: i + 1, Steps: []string{"unset-none", "restore-workers", "canary", "roll-workers"}[:min(max(i-1, 0), 4)]})
+		back = append(back, plan.PlannedRollback{After: i + 1, Steps: []string{"unset-none", "restore-workers", "canary", "roll-workers"}[:min(max(i-1, 0), 4)]})
 	}
-	back[6] = plan.WayBack{After: 7, None: "the old launch template versions are deleted"}
-	return plan.Seal(plan.Plan{
+	back[6] = plan.PlannedRollback{After: 7, WhyImpossible: "the old launch template versions are deleted"}
+	return plan.NewFile(plan.Plan{
 		Problem: plan.Problem{Cluster: "atlas.k8s.local", From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer, Groups: []plan.Group{
 			{Name: "control-plane-eu-central-1a", Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}},
 			{Name: "nodes-general", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}},
 		}},
-		Steps: steps, Back: back,
+		Steps: steps, Rollbacks: back,
 	}, may("d6f01c7e8a11", "ec2:DescribeInstances on *", "ec2:DescribeInstanceTypes on *", "s3:Get* on arn:aws:s3:::kops-state/atlas.k8s.local/addons/*", "s3:GetObject on arn:aws:s3:::kops-state/atlas.k8s.local/igconfig/node/nodes-general/nodeupconfig.yaml"))
 }
 
 func may(digest string, says ...string) []plan.Fact {
 	return []plan.Fact{
-		{Subject: role, What: "permissions", Value: digest, Digest: digest, Says: says},
-		{Subject: "masters.atlas.k8s.local", What: "permissions", Value: "77ab", Digest: "77ab", Says: []string{"ec2:AttachVolume on * with StringEquals aws:ResourceTag/KubernetesCluster atlas.k8s.local"}},
+		{Subject: role, What: "permissions", Value: digest, Digest: digest, Description: says},
+		{Subject: "masters.atlas.k8s.local", What: "permissions", Value: "77ab", Digest: "77ab", Description: []string{"ec2:AttachVolume on * with StringEquals aws:ResourceTag/KubernetesCluster atlas.k8s.local"}},
 	}
 }
 
@@ -116,7 +116,7 @@ func written(t *testing.T, stop bool) report.Migration {
 	before := f.Observed
 	for _, s := range f.Steps {
 		key := journal.StepKey(s)
-		if s.Hold {
+		if s.NeedsApproval {
 			d.write(journal.Note, key, "", "holding", journal.NoteDetail{What: fmt.Sprintf("step %d waits for approval: %s", s.Number, s.Title)})
 			d.write(journal.Note, key, "", "on", journal.NoteDetail{What: "approved by grace@bastion.example: the roll was quiet for an hour"})
 		}

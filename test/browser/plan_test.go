@@ -30,7 +30,7 @@ func found(t *testing.T) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return plan.Seal(f, append(plan.SpecFacts(spec.Name, data, "1.35"), may("d6f01c7e8a11", "ec2:DescribeInstances on *")...))
+	return plan.NewFile(f, append(plan.SpecFacts(spec.Name, data, "1.35"), may("d6f01c7e8a11", "ec2:DescribeInstances on *")...))
 }
 
 func TestAPlanIsReadableEverywhereAndFetchesNothing(t *testing.T) {

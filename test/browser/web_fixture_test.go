@@ -108,7 +108,7 @@ func (e *estate) begin(row int) *mover {
 	name, p := e.rows[row].Name, planned().Plan
 	p.Problem.Cluster, p.Problem.Starts = name, []plan.Start{{}}
 	p.Problem.Groups = append(p.Problem.Groups, plan.Group{Name: "nodes-memory", Role: cluster.RoleNode, Live: map[string]int{"gossip": 12}})
-	f := plan.Seal(p, nil)
+	f := plan.NewFile(p, nil)
 	m := &mover{diary: diary{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Paths(name).Muster("runs", reconcile.RunID(f)), ahead: f.Steps}
 	e.put(reconcile.LockKey(name), lock.State{Owner: owner, Since: m.now, Expires: time.Now().Add(time.Hour), Token: 1})
 	e.put(m.dir+"/plan.json", f)

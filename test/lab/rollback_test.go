@@ -36,9 +36,9 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 	// stalls for a second.
 	cfg := reconcile.Config{Plan: file, Executor: executor, Owner: "test"}
 	var ways []string
-	for _, way := range file.Back {
-		if way.None != "" {
-			t.Logf("after step %d there is no way back, as the plan says: %s", way.After, way.None)
+	for _, way := range file.Rollbacks {
+		if way.WhyImpossible != "" {
+			t.Logf("after step %d there is no way back, as the plan says: %s", way.After, way.WhyImpossible)
 			continue
 		}
 		began := time.Now()
@@ -94,5 +94,5 @@ func runUpTo(t *testing.T, cfg reconcile.Config, after int) {
 
 // restorable returns what a rollback must restore. What was exposed may stay.
 func restorable(s plan.State) string {
-	return fmt.Sprint(s.None, s.Quiet, s.Members, s.Away, s.Templates, s.Live, s.Bridge, s.PolicyBridge, s.Lookup, s.Controller)
+	return fmt.Sprint(s.SpecDNSNone, s.ControlPlaneTemplateNoGossip, s.ControlPlane, s.ControlPlaneDown, s.WorkerTemplates, s.RunningWorkers, s.TemporaryRecord, s.WorkersTemporaryPolicy, s.WorkersCanListInstances, s.DNSControllerDeployed)
 }

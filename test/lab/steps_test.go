@@ -53,7 +53,7 @@ func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...plan.Ste
 		Cluster: c.Name, Cloud: c.Cloud, From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer,
 		Starts: []plan.Start{{State: start}},
 	}}
-	if !start.Templates.Has(plan.Gossip) {
+	if !start.WorkerTemplates.Has(plan.Gossip) {
 		pl.Problem.From = cluster.Hybrid
 	}
 	for i, id := range ids {
@@ -82,8 +82,8 @@ func declare(ctx context.Context, l *lab.Lab, change func(*lab.Declared)) error 
 // hybrid returns the state of a cluster that kOps 1.36 made hybrid.
 func hybrid(templates plan.Class) plan.State {
 	return plan.State{
-		Members: plan.Members{GossipKnown: 3}, Templates: plan.Set(templates), Live: plan.Set(plan.Hybrid),
-		Network: true, API: true, Config: true, Controller: true, Ports: true,
+		ControlPlane: plan.ControlPlaneNodes{GossipKnown: 3}, WorkerTemplates: plan.ClassSet(templates), RunningWorkers: plan.ClassSet(plan.Hybrid),
+		NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true, DNSControllerDeployed: true, GossipPortsOpen: true,
 	}
 }
 

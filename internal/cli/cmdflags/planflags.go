@@ -36,7 +36,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 func (f *Plan) Ask(to cluster.DNSMode) (plan.Options, error) {
 	a := plan.Options{
 		To: to, Via: plan.Executor(f.via), Endpoints: plan.Endpoints(f.endpoints),
-		NoBridge: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
+		NoTemporaryChanges: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
 	}
 	switch {
 	case !slices.Contains(plan.Executors(), a.Via):

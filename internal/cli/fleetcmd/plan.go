@@ -58,7 +58,7 @@ exits with code 3. If it leaves out all clusters, it exits with code 4.
 	f.StringVar((*string)(&o.waves.Budget.Hours), "hours", "", "maintenance `window`, such as 'Mon-Fri 09:00-17:00 Europe/Berlin' (default: always)")
 	f.IntVar(&o.waves.Tolerate, "tolerate", 0, "how many clusters of a wave may fail without halting the fleet; none of the first wave may")
 	cmdflags.AddMaxAway(cmd, &o.ask.MaxAway)
-	f.BoolVar(&o.ask.NoBridge, "no-bridge", false, "plan without temporary changes, as for muster plan cluster")
+	f.BoolVar(&o.ask.NoTemporaryChanges, "no-bridge", false, "plan without temporary changes, as for muster plan cluster")
 	f.BoolVar(&o.ask.CreateBalancer, "create-balancer", false, "let a plan create a load balancer for a cluster that has none")
 	f.StringVarP(&o.output, "output", "o", "text", "text or yaml on standard output, or a `file` to write: NAME.yaml")
 	return cmd

@@ -35,16 +35,16 @@ func (c *candidates) add(m wave.Cluster) {
 	switch {
 	case m.Plan.Refused != nil:
 		c.leaveOut(m.Name, m.Plan.Refused.Why)
-	case m.Plan.Problem.ByHand() != "":
-		c.leaveOut(m.Name, m.Plan.Problem.ByHand())
+	case m.Plan.Problem.WhyManual() != "":
+		c.leaveOut(m.Name, m.Plan.Problem.WhyManual())
 	case len(m.Plan.Steps) > 0:
 		c.members = append(c.members, m)
 	}
 }
 
 func newPlanFile(p plan.Plan, facts []plan.Fact) plan.File {
-	p.Program = daemon.Version()
-	return plan.Seal(p, facts)
+	p.BinaryVersion = daemon.Version()
+	return plan.NewFile(p, facts)
 }
 
 func (o *planOptions) findCandidates(ctx context.Context, s console.Streams, patterns []string) (found candidates, err error) {

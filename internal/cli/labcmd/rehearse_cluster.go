@@ -98,9 +98,9 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	case o.plan != "":
 		one.onPass = "muster reconcile cluster " + flags.Args() + " --plan " + console.Quote(o.plan)
 	case ask.CreateBalancer:
-		one.onPass = chosen.Problem.Again(flags.Args() + " --create-balancer")
+		one.onPass = chosen.Problem.ReplanCommand(flags.Args() + " --create-balancer")
 	default:
-		one.onPass = chosen.Problem.Again(flags.Args())
+		one.onPass = chosen.Problem.ReplanCommand(flags.Args())
 	}
 	return runRehearse(ctx, s, o, []rehearsalTarget{one})
 }

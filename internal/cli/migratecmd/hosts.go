@@ -54,7 +54,7 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Ve
 		}
 		return journal.Fail, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
 			"end this run with muster reconcile %s %s, then make a plan that adds one: %s --kubeconfig FILE",
-			strings.Join(unprotected, ", "), leave, r.clusterArgs, r.problem.Again(r.clusterArgs))
+			strings.Join(unprotected, ", "), leave, r.clusterArgs, r.problem.ReplanCommand(r.clusterArgs))
 	case len(unknown) > 0:
 		return journal.Pass, "assumed, as the plan states, for " + strings.Join(unknown, ", ")
 	}

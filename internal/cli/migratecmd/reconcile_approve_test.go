@@ -36,7 +36,7 @@ func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
 		steps[i].Number = i + 1
 	}
 	r := &storedRun{t: t, state: "file://" + t.TempDir()}
-	r.file = plan.Seal(plan.Plan{Problem: plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer}, Steps: steps}, nil)
+	r.file = plan.NewFile(plan.Plan{Problem: plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer}, Steps: steps}, nil)
 	data, err := r.file.JSON()
 	r.must(err)
 	r.store, err = (&statestore.Flags{State: r.state}).Open(t.Context(), console.Streams{Err: io.Discard})
@@ -134,8 +134,8 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 		{"withdraw too late", atStep2 + "approve,start,approve --withdraw --step 2", "2 narrow", true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "narrow", Hold: true}, plan.Planned{ID: "roll"},
-				plan.Planned{ID: "narrow", Hold: true}, plan.Planned{ID: "scrub", Hold: true, Irreversible: true})
+			r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "narrow", NeedsApproval: true}, plan.Planned{ID: "roll"},
+				plan.Planned{ID: "narrow", NeedsApproval: true}, plan.Planned{ID: "scrub", NeedsApproval: true, Irreversible: true})
 			var err error
 			for event := range strings.SplitSeq(tt.events, ",") {
 				r.must(err)
@@ -156,7 +156,7 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 }
 
 func TestReleaseDoesNotApproveAnIrreversibleStepAheadOfTime(t *testing.T) {
-	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", Hold: true, Irreversible: true})
+	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", NeedsApproval: true, Irreversible: true})
 	r.must(r.play("start"))
 	if err := r.play("release"); err == nil || len(r.control().Released) > 0 {
 		t.Errorf("release returned %v and approved %v; want a refusal", err, r.control().Released)

@@ -66,7 +66,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		if r.Reached > 0 {
 			var rows reconcile.Rows
 			rows.Add("roll back", reconcile.RollbackCommand(o.Args()))
-			rows.Add("plan again", cfg.Plan.Problem.Again(o.Args()))
+			rows.Add("plan again", cfg.Plan.Problem.ReplanCommand(o.Args()))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
 		}
 	case reconcile.EndedHolding, reconcile.EndedPaused:

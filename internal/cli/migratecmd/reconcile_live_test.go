@@ -16,9 +16,9 @@ import (
 
 // A key is pressed by mistake: it may approve the step that the run waits at, and no other.
 func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
-	file := plan.Seal(plan.Plan{
+	file := plan.NewFile(plan.Plan{
 		Problem: plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer},
-		Steps:   []plan.Planned{{Number: 1, ID: "roll-workers", Title: "roll"}, {Number: 2, ID: "narrow", Title: "narrow", Hold: true}},
+		Steps:   []plan.Planned{{Number: 1, ID: "roll-workers", Title: "roll"}, {Number: 2, ID: "narrow", Title: "narrow", NeedsApproval: true}},
 	}, nil)
 	st := &mem.Store{Name: "state"}
 	dir := store.Paths("atlas.k8s.local").Muster("runs", reconcile.RunID(file))

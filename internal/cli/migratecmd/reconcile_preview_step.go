@@ -50,7 +50,7 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 func (d dryRun) stepTitle(s reconcile.PreviewStep) string {
 	var marks []string
 	if d.Direction == journal.Forward {
-		marks = d.cfg.Plan.Marks(d.cfg.Plan.Steps[s.Number-1])
+		marks = d.cfg.Plan.Labels(d.cfg.Plan.Steps[s.Number-1])
 	}
 	switch {
 	case s.Begun:

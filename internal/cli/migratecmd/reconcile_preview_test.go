@@ -23,13 +23,13 @@ func exampleDryRun() dryRun {
 	f.Steps = []plan.Planned{
 		{Number: 1, ID: plan.StepAddPolicy, Title: "add a policy"},
 		{Number: 2, ID: plan.StepRollWorkers, Title: "replace the workers"},
-		{Number: 3, ID: plan.StepScrub, Title: "delete old versions", Hold: true, Irreversible: true},
+		{Number: 3, ID: plan.StepScrub, Title: "delete old versions", NeedsApproval: true, Irreversible: true},
 	}
-	f.Back = []plan.WayBack{{After: 1}, {After: 2}}
+	f.Rollbacks = []plan.PlannedRollback{{After: 1}, {After: 2}}
 	d := dryRun{cfg: reconcile.Config{Plan: f, Called: "atlas.k8s.local --state s3://state"}}
 	d.Cluster, d.Direction = f.Problem.Cluster, journal.Forward
 	for _, s := range f.Steps {
-		d.Steps = append(d.Steps, reconcile.PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.Hold, Minutes: 10})
+		d.Steps = append(d.Steps, reconcile.PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.NeedsApproval, Minutes: 10})
 	}
 	d.Steps[0].Commands = []string{"iam:PutRolePolicy"}
 	d.Steps[0].Changes = []reconcile.Change{{Verb: reconcile.Create, Kind: "IAM policy", Name: "temporary", Detail: "in role nodes"}}

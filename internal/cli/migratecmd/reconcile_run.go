@@ -43,7 +43,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return err
 	}
 	// An abort replaces nothing, and a run that was begun has to end somehow.
-	if why := file.Problem.ByHand(); why != "" && d != journal.Abort {
+	if why := file.Problem.WhyManual(); why != "" && d != journal.Abort {
 		return console.Refusef("%s", why)
 	}
 	cfg := reconcile.Config{
@@ -51,7 +51,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		Wait: o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err),
 	}
 	if d == journal.Back && to != "0" {
-		step, err := file.Find(to)
+		step, err := file.FindStep(to)
 		if err != nil {
 			return console.Usagef("--to: %w", err)
 		}
@@ -102,7 +102,7 @@ func (o *reconcileOptions) planFile(ctx context.Context, s console.Streams, st s
 		if r, err := o.Current(ctx, st); err == nil && r.Plan.ID == f.ID {
 			return f, nil // it has begun, and can at least be rolled back
 		}
-		return f, f.Reprove(ctx, o.plan)
+		return f, f.Recheck(ctx, o.plan)
 	}
 	r, err := o.Current(ctx, st)
 	return r.Plan, err

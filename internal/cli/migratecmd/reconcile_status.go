@@ -131,7 +131,7 @@ func (v statusView) addRun(rows *reconcile.Rows) {
 	}
 	var temporary []string
 	for _, s := range v.at.record.Plan.Steps {
-		if s.Bridge && slices.Contains(st.Up, s.ID) {
+		if s.Temporary && slices.Contains(st.Up, s.ID) {
 			temporary = append(temporary, fmt.Sprintf("step %d (%s): %s", s.Number, s.ID, s.Title))
 		}
 	}
@@ -162,8 +162,8 @@ func (v statusView) addStep(rows *reconcile.Rows) {
 	add("Last passed", v.lastVerified())
 	switch rollback, ok := v.availableRollback(); {
 	case !ok:
-	case rollback.None != "":
-		add("Rollback", "not possible: "+rollback.None)
+	case rollback.WhyImpossible != "":
+		add("Rollback", "not possible: "+rollback.WhyImpossible)
 	case len(rollback.Steps) == 0:
 		add("Rollback", "nothing to undo")
 	default:
@@ -205,7 +205,7 @@ func (v statusView) addCommands(rows *reconcile.Rows) {
 	case v.State == journal.StateDone:
 		rows.Add("report", "muster report cluster "+args)
 	case v.State.Final():
-		rows.Add("plan again", v.at.record.Plan.Problem.Again(args))
+		rows.Add("plan again", v.at.record.Plan.Problem.ReplanCommand(args))
 	case v.State == journal.StatePartlyRolledBack:
 		rows.Add("resume", v.flags.resumeCommand(journal.Forward))
 	case v.State == journal.StateRunning, v.State == journal.StateRollingBack:
@@ -247,18 +247,18 @@ func (v statusView) rollProgress() string {
 }
 
 // availableRollback returns the plan's rollback from the step that the run has reached; false if none applies.
-func (v statusView) availableRollback() (plan.WayBack, bool) {
-	st, all := v.at.status, v.at.record.Plan.Back
+func (v statusView) availableRollback() (plan.PlannedRollback, bool) {
+	st, all := v.at.status, v.at.record.Plan.Rollbacks
 	_, unfinished := st.Next()
-	i := slices.IndexFunc(all, func(w plan.WayBack) bool { return w.After == st.Reached })
+	i := slices.IndexFunc(all, func(w plan.PlannedRollback) bool { return w.After == st.Reached })
 	if i < 0 || st.Leg.Direction == journal.Back && unfinished || v.State == journal.StateDone {
-		return plan.WayBack{}, false
+		return plan.PlannedRollback{}, false
 	}
 	return all[i], true
 }
 
 // kopsBeforeArg returns the flag that a rollback needs and the run does not remember; usually empty.
-func (v statusView) kopsBeforeArg(rollback plan.WayBack) string {
+func (v statusView) kopsBeforeArg(rollback plan.PlannedRollback) string {
 	remembered := func(flag string) bool { return strings.Contains(v.flags.resumeArgs, " --"+flag+" ") }
 	runsKops := v.at.record.Plan.Problem.Via == plan.Kops || remembered(terraformFlag)
 	if runsKops && !remembered("kops-before") && slices.ContainsFunc(rollback.Steps, func(id plan.StepID) bool { return id.Restores() != "" }) {

@@ -34,7 +34,7 @@ func TestStatusShowsTheProgressOfTheCurrentStepsRoll(t *testing.T) {
 }
 
 func TestAnApprovalIsWithdrawnByTheCommandThatStatusPrints(t *testing.T) {
-	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", Hold: true, Irreversible: true})
+	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", NeedsApproval: true, Irreversible: true})
 	r.must(r.play("approve --step scrub"))
 	shown := r.status()
 	_, command, _ := strings.Cut(shown, "withdraw with: muster ")

@@ -96,7 +96,7 @@ func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File,
 	}
 	file, err := plan.Read(ctx, f.plan, data, f.Name)
 	if err == nil {
-		err = file.Reprove(ctx, f.plan)
+		err = file.Recheck(ctx, f.plan)
 	}
 	return file, nil, err
 }

@@ -184,8 +184,8 @@ func (o *planOptions) findAndPrint(ctx context.Context, s console.Streams, p pla
 	if err != nil {
 		return err
 	}
-	found.Program = daemon.Version()
-	file := plan.Seal(found, facts)
+	found.BinaryVersion = daemon.Version()
+	file := plan.NewFile(found, facts)
 	changes, err := specchange.Of(found, o.current)
 	if err != nil {
 		return err
@@ -204,7 +204,7 @@ func (o *planOptions) findAndPrint(ctx context.Context, s console.Streams, p pla
 	case o.diff != "":
 		return o.printDiff(ctx, s, file)
 	case o.explain != "" && found.Refused == nil:
-		step, err := found.Find(o.explain)
+		step, err := found.FindStep(o.explain)
 		if err != nil {
 			return console.Usagef("--explain: %w", err)
 		}
@@ -309,7 +309,7 @@ func (o *planOptions) printWhyNot(ctx context.Context, s console.Streams, f plan
 	case format == "text" || format == "yaml" || idea.Safe():
 		_, err = fmt.Fprint(s.Out, idea.Text())
 	default:
-		err = o.write(s, f, idea.Violations[0].Story)
+		err = o.write(s, f, idea.Violations[0].Trace)
 	}
 	if err != nil {
 		return err

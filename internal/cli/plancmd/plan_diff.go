@@ -31,7 +31,7 @@ func (o *planOptions) printDiff(ctx context.Context, s console.Streams, now plan
 	}
 	// A manifest and the flags determine a plan. A live cluster can differ in more than its facts record.
 	sameInput := o.manifest != nil && len(facts) == 0 && saved.SameOptions(now)
-	if otherRelease := saved.Model != now.Model || saved.Program != now.Program; sameInput && otherRelease && now.Refused == nil {
+	if otherRelease := saved.Model != now.Model || saved.BinaryVersion != now.BinaryVersion; sameInput && otherRelease && now.Refused == nil {
 		return o.reportOtherRelease(ctx, s, saved, lines)
 	}
 	if _, err := fmt.Fprintln(s.Out, strings.Join(lines, "\n")); err != nil {
@@ -43,7 +43,7 @@ func (o *planOptions) printDiff(ctx context.Context, s console.Streams, now plan
 // reportOtherRelease answers --diff where only Muster has changed since the plan was saved. That is not drift, so a pipeline
 // that passed before an upgrade still passes. The operator has to know it all the same, above all if the plan can no longer run.
 func (o *planOptions) reportOtherRelease(ctx context.Context, s console.Streams, saved plan.File, differences []string) error {
-	err := saved.Reprove(ctx, o.diff)
+	err := saved.Recheck(ctx, o.diff)
 	refused, unsafe := errors.AsType[*plan.FileError](err)
 	if err != nil && !unsafe {
 		return err

@@ -29,7 +29,7 @@ type Cluster struct {
 }
 
 // maxNodesAway returns how many of the cluster's nodes its plan replaces at once.
-func (m Cluster) maxNodesAway() int { return m.Plan.Problem.MostAway() }
+func (m Cluster) maxNodesAway() int { return m.Plan.Problem.MaxWorkersAway() }
 
 // Wave is a set of clusters that may be migrated concurrently, in the order in which they begin.
 type Wave struct {

@@ -21,7 +21,7 @@ func members(n int) (all []Cluster) {
 	for i := range n {
 		name := string(rune('a' + i))
 		p := plan.Plan{Problem: plan.Problem{Cluster: name, Endpoints: plan.Balancer}, Cost: plan.Cost{Replaced: i, Minutes: 10}}
-		all = append(all, Cluster{Name: name, State: "s3://state", Plan: plan.Seal(p, nil)})
+		all = append(all, Cluster{Name: name, State: "s3://state", Plan: plan.NewFile(p, nil)})
 	}
 	return all
 }
@@ -140,7 +140,7 @@ func TestAFileIsReadOnlyIfItsChecksumMatches(t *testing.T) {
 		}
 	}
 	cut := text[:strings.LastIndex(text, "---")]
-	other, _ := plan.Seal(plan.Plan{Problem: f.Clusters()[2].Plan.Problem}, nil).YAML()
+	other, _ := plan.NewFile(plan.Plan{Problem: f.Clusters()[2].Plan.Problem}, nil).YAML()
 	for want, text := range map[string]string{
 		"not a wave file":             "",
 		"the plan of one cluster":     string(other),
@@ -188,7 +188,7 @@ func TestClusterWithOneControlPlaneNodeIsNotTheCanary(t *testing.T) {
 		if err != nil || p.Refused != nil {
 			t.Fatal(err, p.Refused)
 		}
-		all = append(all, Cluster{Name: name, State: "s3://state", Plan: plan.Seal(p, nil)})
+		all = append(all, Cluster{Name: name, State: "s3://state", Plan: plan.NewFile(p, nil)})
 	}
 	f, err := Arrange(all, Options{Budget: Budget{Clusters: 1}})
 	if err != nil {
@@ -205,7 +205,7 @@ func TestAClusterCountsWithTheLimitOfItsRun(t *testing.T) {
 		{Name: "b", Role: cluster.RoleNode, MinSize: 20},
 	}}
 	for want, o := range map[int]plan.Options{10: {}, 6: {MaxAway: limit.Amount{N: 10, Percent: true}}, 1: {Via: plan.Lab}} {
-		m := Cluster{Plan: plan.Seal(plan.Plan{Problem: plan.FromSpec(c, kops.Release135, o)}, nil)}
+		m := Cluster{Plan: plan.NewFile(plan.Plan{Problem: plan.FromSpec(c, kops.Release135, o)}, nil)}
 		if got := m.maxNodesAway(); got != want {
 			t.Errorf("%+v: counts with %d, want %d", o, got, want)
 		}

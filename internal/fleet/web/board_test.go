@@ -116,7 +116,7 @@ type process struct {
 }
 
 func (s *scene) begin(steps ...plan.Planned) process {
-	f := plan.Seal(plan.Plan{Problem: plan.Problem{
+	f := plan.NewFile(plan.Plan{Problem: plan.Problem{
 		Cluster: "c0", To: "none", Via: plan.Kops, Endpoints: plan.Balancer, Starts: []plan.Start{{}},
 		Groups: []plan.Group{{Name: "nodes", Live: map[string]int{"gossip": 2}}, {Name: "empty"}},
 	}, Steps: steps}, nil)
@@ -149,7 +149,7 @@ func (p process) end(result, why string) {
 
 var (
 	roll              = plan.Planned{Number: 1, ID: "roll", Title: "replace workers"}
-	removePermissions = plan.Planned{Number: 2, ID: "narrow", Title: "narrow the role", Hold: true}
+	removePermissions = plan.Planned{Number: 2, ID: "narrow", Title: "narrow the role", NeedsApproval: true}
 )
 
 func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {

@@ -109,7 +109,7 @@ func (v view) missingPage(wanted id) string {
 func (r *run) putSteps(p *page.Page) {
 	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.migration.Progress)
 	for i, s := range r.Leg.Steps {
-		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, progressClass(i, r.Leg.Done), s.Hold, s.Number, s.Title)
+		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, progressClass(i, r.Leg.Done), s.NeedsApproval, s.Number, s.Title)
 	}
 	p.Put(`</span>`)
 }

@@ -225,7 +225,7 @@ func (m *model) nextText() string {
 	switch {
 	case !ok:
 		return "nothing: this is the last step"
-	case s.Hold:
+	case s.NeedsApproval:
 		return fmt.Sprintf("%d  (needs approval) %s", s.Number, s.Title)
 	default:
 		return fmt.Sprintf("%d  %s", s.Number, s.Title)

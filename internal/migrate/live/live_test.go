@@ -24,13 +24,13 @@ import (
 )
 
 func planned() plan.File {
-	return plan.Seal(plan.Plan{
+	return plan.NewFile(plan.Plan{
 		Problem: plan.Problem{Cluster: "atlas.k8s.local", From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Groups: []plan.Group{
 			{Name: "nodes-a", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}},
 		}},
 		Steps: []plan.Planned{
 			{Number: 1, ID: "roll-workers", Title: "replace the workers"},
-			{Number: 2, ID: "narrow", Title: "narrow the role", Hold: true},
+			{Number: 2, ID: "narrow", Title: "narrow the role", NeedsApproval: true},
 		},
 	}, nil)
 }
@@ -40,7 +40,7 @@ func tell(p reconcile.Progress, output string) {
 	f := planned()
 	p.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	p.Looked(reconcile.World{
-		States: []plan.State{{Templates: plan.Set(plan.None), Live: plan.Set(plan.Gossip, plan.None)}},
+		States: []plan.State{{WorkerTemplates: plan.ClassSet(plan.None), RunningWorkers: plan.ClassSet(plan.Gossip, plan.None)}},
 		Facts:  []plan.Fact{{Subject: "nodes-a", What: "generations", Value: "new old (gossip)"}, {Subject: "nodes-a", What: "boot path", Value: "addresses"}},
 	})
 	p.Step(f.Steps[0])

@@ -149,7 +149,7 @@ func sumPaths(all []probe.Availability) (sent, failed int, longest float64) {
 
 func (m *model) isAwaitingApproval() bool {
 	next, ok := m.nextStep()
-	return m.waiting != "" && ok && next.Hold
+	return m.waiting != "" && ok && next.NeedsApproval
 }
 
 // nextStep returns the step after the current one; false after the last.

@@ -72,7 +72,7 @@ func TestPlansForWhatKopsMakesElsewhere(t *testing.T) {
 				if found.Replaced.Workers == 0 {
 					t.Errorf("no worker is replaced: %+v", found.Steps)
 				}
-				text := plan.Seal(found, facts).Text()
+				text := plan.NewFile(found, facts).Text()
 				if first, _, _ := strings.Cut(text, "  1  "); (via == plan.Terraform) != strings.Contains(first, "muster reconcile cannot run this plan on "+string(c.Spec.Cloud)) {
 					t.Errorf("via Terraform, and only so, a person has to go through it:\n%s", text)
 				}
@@ -96,8 +96,8 @@ func TestAPlanReportsFirstThatASwiftStoreIsReadOnly(t *testing.T) {
 		t.Fatal(err)
 	}
 	c.Cloud = site.Inside()
-	if p, _, err := c.Problem(plan.Options{CreateBalancer: true}); err != nil || !strings.Contains(p.ByHand(), "only reads a state store in Swift") {
-		t.Errorf("by hand: %q, %v", p.ByHand(), err)
+	if p, _, err := c.Problem(plan.Options{CreateBalancer: true}); err != nil || !strings.Contains(p.WhyManual(), "only reads a state store in Swift") {
+		t.Errorf("by hand: %q, %v", p.WhyManual(), err)
 	}
 }
 

@@ -99,7 +99,7 @@ func TestAPlanReportsWhichReleaseItAssumes(t *testing.T) {
 // A step exposes what is missing: expose or, where it comes first, kOps's update of the control plane.
 func TestPort3988AloneIsNotEnoughForCiliumWithAnEtcdOfItsOwn(t *testing.T) {
 	served := func(c *observe.Cluster) bool {
-		return !slices.ContainsFunc(problem(t, c).Starts, func(s plan.Start) bool { return !s.State.Config })
+		return !slices.ContainsFunc(problem(t, c).Starts, func(s plan.Start) bool { return !s.State.NLBServesKopsController })
 	}
 	if !served(lyra(t, "1.35.2")) {
 		t.Error("something is to be exposed although nothing is missing")

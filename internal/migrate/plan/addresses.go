@@ -12,44 +12,44 @@ import (
 
 // ManagesFloatingIPs reports whether muster reconcile reserves and assigns the addresses in the workers' list. It does
 // so via kOps, on AWS, without a load balancer. With a load balancer, kOps overwrites any list with its addresses.
-func (p Problem) HoldsAddresses() bool {
-	balanced := func(s Start) bool { return s.State.Network || s.State.Classic }
+func (p Problem) ManagesFloatingIPs() bool {
+	balanced := func(s Start) bool { return s.State.NLBExists || s.State.ClassicLBExists }
 	return p.Endpoints == Addresses && p.Via == Kops && p.Cloud == cluster.AWS && !slices.ContainsFunc(p.Starts, balanced)
 }
 
 // observeAddressList records whether the worker groups have an address list, and whether every address in their launch
 // templates is assigned to a control-plane node.
-func (w *observer) list(c *cluster.Cluster) {
-	w.state.Agent = c.WorkersHaveBoothook()
-	listed, held := false, true
+func (w *observer) observeAddressList(c *cluster.Cluster) {
+	w.state.SpecHasAgent = c.WorkersHaveBoothook()
+	listed, assigned := false, true
 	for _, g := range w.o.Groups {
 		if b := g.Template.Boot; b != nil && b.Listed {
 			for _, text := range b.APIServerIPs {
 				addr, _ := netip.ParseAddr(text) // no instance has the zero address
 				_, has := w.o.FloatingIPOwner(addr)
-				listed, held = true, held && has
+				listed, assigned = true, assigned && has
 			}
 		}
 	}
-	w.state.Held, w.state.Serves = listed && held, listed && held
+	w.state.StableControlPlaneIPs, w.state.ControlPlaneServesAgent = listed && assigned, listed && assigned
 }
 
 // describeAlternatives returns one line for each plan that a cluster without a load balancer can choose, with its cost.
-func (p *Problem) ways(ctx context.Context) (lines []string, err error) {
+func (p *Problem) describeAlternatives(ctx context.Context) (lines []string, err error) {
 	list, balancer := *p, *p
 	list.Endpoints, balancer.CreateBalancer = Addresses, true
-	holder := "you have to keep the control plane's addresses stable"
-	if list.HoldsAddresses() {
-		holder = "the control plane gets one IAM permission for its floating IPs"
+	floatingIPCost := "you have to keep the control plane's addresses stable"
+	if list.ManagesFloatingIPs() {
+		floatingIPCost = "the control plane gets one IAM permission for its floating IPs"
 	}
 	for _, way := range []struct {
 		*Problem
 		flag, price string
 	}{
-		{&list, "--endpoints list", "no load balancer to pay for; nodes run muster-agent, and " + holder},
+		{&list, "--endpoints list", "no load balancer to pay for; nodes run muster-agent, and " + floatingIPCost},
 		{&balancer, "--create-balancer", "you pay for a load balancer, which can be internal; no binary is installed on nodes"},
 	} {
-		if way.HoldsAddresses() && len(p.listBlockers) > 0 {
+		if way.ManagesFloatingIPs() && len(p.floatingIPBlockers) > 0 {
 			continue
 		}
 		n, _, err := way.solve(ctx)

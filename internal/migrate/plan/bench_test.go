@@ -17,7 +17,7 @@ func fleet(groups, size int) *Problem {
 		p.Groups = append(p.Groups, Group{Name: fmt.Sprintf("nodes-%d", i), Role: cluster.RoleNode, Live: live})
 	}
 	return p.starting(func(s *State) {
-		s.Templates, s.Live, s.Config, s.Old = Set(Gossip, Hybrid), Set(Gossip, Hybrid), true, true
+		s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Gossip, Hybrid), ClassSet(Gossip, Hybrid), true, true
 	})
 }
 
@@ -27,7 +27,7 @@ func BenchmarkFind(b *testing.B) {
 	for name, p := range map[string]*Problem{
 		"3+20":                   gossiping(3, 20),
 		"5+20":                   gossiping(5, 20),
-		"3+20 without bridges":   with(gossiping(3, 20), func(p *Problem) { p.NoBridge = true }),
+		"3+20 without bridges":   with(gossiping(3, 20), func(p *Problem) { p.NoTemporaryChanges = true }),
 		"3+50 groups of 100":     fleet(50, 100),
 		"5+50 groups, refused":   withoutBalancer(5, 5000),
 		"3+20 everything unseen": unseen(),
@@ -52,8 +52,8 @@ func unseen() *Problem {
 	p := gossiping(3, 20)
 	all := p.Starts
 	for _, fork := range []func(s *State){
-		func(s *State) { s.API = false }, func(s *State) { s.Config = true }, func(s *State) { s.Lookup = false },
-		func(s *State) { s.Templates |= Set(Hybrid) }, func(s *State) { s.Live |= Set(Hybrid) },
+		func(s *State) { s.NLBServesAPI = false }, func(s *State) { s.NLBServesKopsController = true }, func(s *State) { s.WorkersCanListInstances = false },
+		func(s *State) { s.WorkerTemplates |= ClassSet(Hybrid) }, func(s *State) { s.RunningWorkers |= ClassSet(Hybrid) },
 	} {
 		for _, st := range all[:len(all):len(all)] {
 			fork(&st.State)

@@ -4,7 +4,7 @@ import "github.com/muster-dev/muster/internal/cluster"
 
 // lowerBound returns a lower bound on the cost of reaching the goal from a search node, as a weight. Each term is work
 // that only one step does. It only speeds up the search; the proof does not depend on it.
-func (s *searcher) lowerBound(n *node) (most uint64) {
+func (s *searcher) lowerBound(n *searchNode) (most uint64) {
 	remaining := s.p.remainingCost
 	if s.target != nil {
 		remaining = func(from State) Cost { return s.p.remainingCostTo(*s.target, from) }
@@ -16,33 +16,33 @@ func (s *searcher) lowerBound(n *node) (most uint64) {
 }
 
 func (p *Problem) remainingCost(s State) (c Cost) {
-	want := Set(p.goal())
+	want := ClassSet(p.targetClass())
 	add := func(missing bool, risk, minutes int) {
 		if missing {
 			c.Risk += risk
 			c.Minutes += minutes
 		}
 	}
-	if s.Live != want {
+	if s.RunningWorkers != want {
 		t := s
-		t.Templates = want
-		c.Replaced += p.outdated(t)
+		t.WorkerTemplates = want
+		c.Replaced += p.outdatedWorkers(t)
 		add(true, 1, 0)
 	}
-	add(s.Templates != want, 3, 3)
-	add(s.Bridge, 1, 1)
-	add(s.hasPolicy(), 1, 1)
-	add(s.Kept, 1, 1)
+	add(s.WorkerTemplates != want, 3, 3)
+	add(s.TemporaryRecord, 1, 1)
+	add(s.hasTemporaryPolicy(), 1, 1)
+	add(s.DNSControllerProtected, 1, 1)
 	add(p.To == cluster.Hybrid && s.ControlPlaneOldNodeup, 3, 3)
-	add(s.Classic && p.To != cluster.Gossip && !p.keepsClassic(s), 2, 1)
+	add(s.ClassicLBExists && p.To != cluster.Gossip && !p.keepsClassic(s), 2, 1)
 	if p.To == cluster.None {
-		add(!s.None, 1, 1)
-		add(!s.Quiet && !p.wholeUpdates(), 3, 3)
-		add(s.Ports, 1, 1)
-		add(p.keepsVersions() && (s.Old || s.Templates != want || !s.Quiet), 2, 2)
-		if n := int(s.Members.gossiping()); n > 0 {
+		add(!s.SpecDNSNone, 1, 1)
+		add(!s.ControlPlaneTemplateNoGossip && !p.updatesAllRoles(), 3, 3)
+		add(s.GossipPortsOpen, 1, 1)
+		add(p.keepsVersions() && (s.OldTemplateVersionsExist || s.WorkerTemplates != want || !s.ControlPlaneTemplateNoGossip), 2, 2)
+		if n := int(s.ControlPlane.withGossip()); n > 0 {
 			c.Replaced += n
-			add(true, 2, minutesPerMember*n)
+			add(true, 2, minutesPerControlPlaneNode*n)
 		}
 	}
 	return c

@@ -21,7 +21,7 @@ type Certificate struct {
 	// names the worker's class and the step.
 	WorstMargin int    `json:"worstMargin"`
 	WorstAt     string `json:"worstAt,omitempty"`
-	// Outages announces the API downtime that cannot be avoided, one line for each
+	// Outages announces the NLBServesAPI downtime that cannot be avoided, one line for each
 	// step that causes some.
 	Outages []string `json:"outages,omitempty"`
 	// Excused lists the violations that already existed when the plan began, in any of its start states.
@@ -37,7 +37,7 @@ type Violation struct {
 	Invariant string   `json:"invariant"`
 	Class     string   `json:"class,omitempty"` // the class of worker concerned, or control-plane
 	Step      int      `json:"step"`            // in which it happens, from 1
-	Story     []string `json:"story"`           // events in order; the last line is the violation
+	Trace     []string `json:"story"`           // events in order; the last line is the violation
 }
 
 // assumptions returns the limits of the model that apply to the problem.
@@ -58,7 +58,7 @@ func (p *Problem) assumptions() []string {
 	if p.Via != Lab && p.From != cluster.None && p.To != cluster.Gossip {
 		all = append(all, "nothing needs the names that dns-controller publishes for Services (muster explain MU328)")
 	}
-	if p.Endpoints == Addresses && p.Via == Kops && !p.HoldsAddresses() {
+	if p.Endpoints == Addresses && p.Via == Kops && !p.ManagesFloatingIPs() {
 		all = append(all, "you run the steps yourself: muster reconcile supports --endpoints list only on AWS without a load balancer, or with --via terraform")
 	}
 	if p.Endpoints == Balancer {
@@ -72,7 +72,7 @@ func (p *Problem) assumptions() []string {
 }
 
 // walkResult is the result of checking a sequence of steps.
-type proof struct {
+type walkResult struct {
 	states    int
 	perStep   []int  // states by step
 	costs     []Cost // by step, the highest of any start
@@ -80,11 +80,11 @@ type proof struct {
 	class     Class
 	at        int                  // the step of the worst margin
 	excused   map[State][]breaches // by start, before each step
-	end       *node
+	end       *searchNode
 	nominal   []State // of the first start: before each step, and at the end
-	stuck     int     // the step that no run can start, or that was not fully explored; -1 if none
+	blockedAt int     // the step that no run can start, or that was not fully explored; -1 if none
 	found     []finding
-	beginning *node
+	root      *searchNode
 	err       error // why the walk was cut short; nothing is proven then
 }
 
@@ -96,21 +96,21 @@ type finding struct {
 
 // walkSteps applies the steps in order and checks every invariant in every reachable state. Unless all is set, it stops
 // after the first step with a violation.
-func (p *Problem) walk(ctx context.Context, steps []Step, all bool) proof {
+func (p *Problem) walkSteps(ctx context.Context, steps []Step, all bool) walkResult {
 	s := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}
 	n := s.root(p.Starts)
-	w := proof{worst: math.MaxInt, stuck: -1, beginning: n, excused: map[State][]breaches{}, nominal: []State{n.runs[0].nominal}}
+	w := walkResult{worst: math.MaxInt, blockedAt: -1, root: n, excused: map[State][]breaches{}, nominal: []State{n.runs[0].nominal}}
 	seen := breaches(0)
 	for i, t := range steps {
-		next := &node{parent: n, step: i}
+		next := &searchNode{parent: n, step: i}
 		states := 0
 		var cost Cost
 		for _, r := range n.runs {
-			if t.ready(p, r.nominal) != "" {
+			if t.unmetPrecondition(p, r.nominal) != "" {
 				continue
 			}
 			w.excused[r.start] = append(w.excused[r.start][:i], r.excused)
-			s.explorer.target = t.targets(r.excused)
+			s.explorer.target = t.violationsToCheck(r.excused)
 			ends := s.explorer.explore(r.start, r.reach, steps[i:i+1], true)
 			states += len(s.explorer.visits)
 			if s.explorer.worst < w.worst {
@@ -120,13 +120,13 @@ func (p *Problem) walk(ctx context.Context, steps []Step, all bool) proof {
 				w.found = append(w.found, finding{b, i, r.start})
 			}
 			seen |= s.explorer.found
-			cost = maxCost(cost, p.cost(t, r.nominal))
+			cost = maxCost(cost, p.stepCost(t, r.nominal))
 			next.runs = append(next.runs, run{r.start, s.explorer.runNominal(r.nominal, t), ends, p.stillExcused(r, ends)})
 		}
 		w.states += states
 		w.perStep = append(w.perStep, states)
 		if len(next.runs) == 0 || s.explorer.cutShort {
-			w.stuck = i
+			w.blockedAt = i
 			break
 		}
 		if len(w.found) > 0 && !all {
@@ -143,8 +143,8 @@ func (p *Problem) walk(ctx context.Context, steps []Step, all bool) proof {
 
 // findViolations returns the invariants that a sequence of steps violates, earliest first, each with its shortest
 // trace. With none, the sequence is as safe as a plan. It fails if ctx ends or there are too many states.
-func (p *Problem) check(ctx context.Context, steps []Step) ([]Violation, error) {
-	w := p.walk(ctx, steps, true)
+func (p *Problem) findViolations(ctx context.Context, steps []Step) ([]Violation, error) {
+	w := p.walkSteps(ctx, steps, true)
 	if w.err != nil {
 		return nil, w.err
 	}
@@ -156,14 +156,14 @@ func (p *Problem) check(ctx context.Context, steps []Step) ([]Violation, error) 
 		}
 		all = append(all, v)
 	}
-	if last := w.end.runs[0].nominal; w.stuck < 0 && last.hasPolicy() && !p.origin().hasPolicy() {
+	if last := w.end.runs[0].nominal; w.blockedAt < 0 && last.hasTemporaryPolicy() && !p.firstStart().hasTemporaryPolicy() {
 		all = append(all, Violation{
 			Invariant: Privilege.String(), Step: len(steps),
-			Story: []string{"all steps are done", "the temporary IAM policy still exists -> nodes keep permissions that only the migration needed"},
+			Trace: []string{"all steps are done", "the temporary IAM policy still exists -> nodes keep permissions that only the migration needed"},
 		})
 	}
 	slices.SortStableFunc(all, func(a, b Violation) int {
-		return cmp.Or(cmp.Compare(a.Step, b.Step), cmp.Compare(len(a.Story), len(b.Story)))
+		return cmp.Or(cmp.Compare(a.Step, b.Step), cmp.Compare(len(a.Trace), len(b.Trace)))
 	})
 	return all, nil
 }
@@ -173,7 +173,7 @@ func (p *Problem) counterexample(ctx context.Context, steps []Step, excused []br
 	e := newExplorer(ctx, p)
 	e.target = func(over int) breaches {
 		at := min(over, len(steps)-1)
-		return f.breach.bit() & steps[at].targets(excused[at])(over-at)
+		return f.breach.bit() & steps[at].violationsToCheck(excused[at])(over-at)
 	}
 	e.explore(f.start, []uint64{f.start.key()}, steps, false)
 	if err := e.err(); err != nil {
@@ -187,13 +187,13 @@ func (p *Problem) counterexample(ctx context.Context, steps []Step, excused []br
 		return v, fmt.Errorf("invariant %s is violated, but no events lead there; this is a bug in Muster", v.Invariant)
 	}
 	v.Step = min(int(e.visits[e.violatedAt].step)+1, len(steps))
-	v.Story = append(e.story(steps), p.describeBreach(f.breach, stateOf(e.visits[e.violatedAt].state)))
+	v.Trace = append(e.counterexampleTrace(steps), p.describeBreach(f.breach, stateOf(e.visits[e.violatedAt].state)))
 	return v, nil
 }
 
-// story describes how the exploration reached its violation: the titles of
+// counterexampleTrace describes how the exploration reached its violation: the titles of
 // completed steps, the phases of the last one, and every event.
-func (e *explorer) story(steps []Step) []string {
+func (e *explorer) counterexampleTrace(steps []Step) []string {
 	var way []int32
 	for i := e.violatedAt; i >= 0; i = e.visits[i].parent {
 		way = append(way, i)

@@ -11,14 +11,14 @@ import (
 
 // WhyManual returns why muster reconcile cannot run plans for the problem on its cloud, and what to do instead. It
 // returns "" if it can.
-func (p Problem) ByHand() string {
+func (p Problem) WhyManual() string {
 	on, why := kops.On(p.Cloud), ""
 	switch {
 	case p.ReadOnly:
 		why = "Muster only reads a state store in Swift, and a run has to write a lock and a journal"
-	case p.wholeUpdates() && p.Endpoints == Addresses:
+	case p.updatesAllRoles() && p.Endpoints == Addresses:
 		why = "Muster cannot set up floating IPs on this cloud, or read which addresses a worker has"
-	case p.Cloud == cluster.AWS && p.Via == Kops && p.Endpoints == Addresses && !p.HoldsAddresses():
+	case p.Cloud == cluster.AWS && p.Via == Kops && p.Endpoints == Addresses && !p.ManagesFloatingIPs():
 		why = "Muster sets up floating IPs only for a cluster without a load balancer (leave out --endpoints list to use the load balancer)"
 	case p.Via == Terraform && !on.HasTemplates:
 		why = "this cloud has no launch templates that Muster could check"
@@ -68,8 +68,8 @@ func (p *Problem) balancerField() string {
 	return "spec.api.loadBalancer.type: Public"
 }
 
-// wholeUpdates reports whether each update renders the groups of every role.
-func (p *Problem) wholeUpdates() bool { return p.Via == Kops && kops.On(p.Cloud).UpdatesAllRoles }
+// updatesAllRoles reports whether each update renders the groups of every role.
+func (p *Problem) updatesAllRoles() bool { return p.Via == Kops && kops.On(p.Cloud).UpdatesAllRoles }
 
 // keepsVersions reports whether an update keeps the previous launch template versions.
 func (p *Problem) keepsVersions() bool {
@@ -78,48 +78,50 @@ func (p *Problem) keepsVersions() bool {
 }
 
 // specApplied is a precondition on clouds where kOps updates the cluster whenever it creates a machine.
-var applied = need{"kOps has applied the current spec", func(_ *Problem, s State) bool {
-	return !s.Edited && s.Quiet == s.None && s.Templates.Len() == 1 && s.Templates.has(None, List) == s.None
+var specApplied = condition{"kOps has applied the current spec", func(_ *Problem, s State) bool {
+	return !s.SpecEditedByOthers && s.ControlPlaneTemplateNoGossip == s.SpecDNSNone && s.WorkerTemplates.Len() == 1 && s.WorkerTemplates.hasAny(None, List) == s.SpecDNSNone
 }}
 
 // noGossipWorkersAtNone applies even if the cluster is already broken: the update to None removes what gossip needs
 // from all workers at once.
-var readersFirst = need{"no worker needs gossip when None is applied", func(_ *Problem, s State) bool { return !s.None || s.Quiet || !s.hasReaders() }}
+var noGossipWorkersAtNone = condition{"no worker needs gossip when None is applied", func(_ *Problem, s State) bool {
+	return !s.SpecDNSNone || s.ControlPlaneTemplateNoGossip || !s.hasGossipWorkers()
+}}
 
 // assumeOutdatedNeedGossip is the first phase of an update on OpenStack, which hides user data. An outdated worker may
 // be hybrid already, but no observation after the update can tell, so it cannot count as a canary.
-var noCanaryYet = set("the running workers are outdated, and Muster assumes that they need gossip", func(_ *Problem, s *State) {
-	if s.Templates == Set(Gossip) && s.Live.Has(Gossip) {
-		s.Live &^= Set(Hybrid)
+var assumeOutdatedNeedGossip = newPhase("the running workers are outdated, and Muster assumes that they need gossip", func(_ *Problem, s *State) {
+	if s.WorkerTemplates == ClassSet(Gossip) && s.RunningWorkers.Has(Gossip) {
+		s.RunningWorkers &^= ClassSet(Hybrid)
 	}
 })
 
 // withAllRoleUpdates adapts the steps to clouds where an update cannot be limited to one role.
-func (p *Problem) withWholeUpdates(steps []Step) []Step {
+func (p *Problem) withAllRoleUpdates(steps []Step) []Step {
 	deleteInstance := "kops delete instance NODE --name " + p.Cluster + " --surge=false --yes"
 	for i := range steps {
 		switch t := &steps[i]; {
 		case t.ID.CreatesLoadBalancer():
-			t.phases = append(t.phases, p.expose().phases...)
+			t.phases = append(t.phases, p.exposeStep().phases...)
 		case t.ID.Updates() != "":
 			t.updateFlags = []string{"--yes"}
 			t.Title, t.Why = "update the configuration of all instance groups", "on this cloud, kOps cannot update only the workers or the control plane; no node is replaced"
-			t.needs = append(p.updateWorkers().needs, readersFirst)
-			t.phases = append(p.updateControlPlane().phases, templates((*Problem).render))
+			t.preconditions = append(p.updateWorkersStep().preconditions, noGossipWorkersAtNone)
+			t.phases = append(p.updateControlPlaneStep().phases, renderWorkerTemplates((*Problem).renderedClass))
 			if p.Cloud == cluster.OpenStack {
-				t.phases = slices.Insert(t.phases, 0, noCanaryYet)
+				t.phases = slices.Insert(t.phases, 0, assumeOutdatedNeedGossip)
 			}
 		case t.ID.Restores() != "":
 			t.updateFlags = []string{"--allow-kops-downgrade", "--yes"}
 			t.Title = "restore the configuration of all instance groups with your previous kOps"
-			t.phases = slices.Concat(p.restoreControlPlane().phases, p.restoreWorkers().phases)
+			t.phases = slices.Concat(p.restoreControlPlaneStep().phases, p.restoreWorkersStep().phases)
 		case t.ID.Replaces() != "":
 			t.how = []string{"for each outdated NODE, once the previous replacement is Ready: " + deleteInstance}
 			if t.ID.IsCanary() {
-				t.how = []string{p.oneOfEach(), deleteInstance}
+				t.how = []string{p.canaryHint(), deleteInstance}
 			}
 			if kops.On(p.Cloud).UpdatesAfterDelete {
-				t.needs = append(t.needs, applied)
+				t.preconditions = append(t.preconditions, specApplied)
 			}
 		}
 	}
@@ -139,7 +141,7 @@ func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 	return ""
 }
 
-func machinesUnseen(o *cloud.Observation) (cloud.Gap, bool) {
+func gapHidingMachines(o *cloud.Observation) (cloud.Gap, bool) {
 	for _, g := range o.Gaps {
 		if g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups {
 			return g, true

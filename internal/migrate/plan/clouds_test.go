@@ -56,11 +56,11 @@ func TestTerraformOnAzureLeavesLiveMachinesAlone(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	told := false
+	reported := false
 	for _, s := range found.Steps {
 		for _, line := range s.How {
-			told = told || strings.Contains(line, "roll_instances_when_required = false")
-			if strings.Contains(line, "-target=azurerm_linux_virtual_machine_scale_set") && !told ||
+			reported = reported || strings.Contains(line, "roll_instances_when_required = false")
+			if strings.Contains(line, "-target=azurerm_linux_virtual_machine_scale_set") && !reported ||
 				strings.HasPrefix(line, "az ") && !strings.Contains(line, "--resource-group shared ") {
 				t.Errorf("step %s: %q", s.ID, s.How)
 			}
@@ -131,7 +131,7 @@ func TestWhatWasNotSeenStopsAPlan(t *testing.T) {
 	if err != nil || len(p.Groups) != 2 || p.Groups[1].Role != cluster.RoleNode {
 		t.Errorf("a group whose role the spec has: %+v, %v", p.Groups, err)
 	}
-	for says, change := range map[string]func(*cloud.Observation){
+	for description, change := range map[string]func(*cloud.Observation){
 		"instance group others (1 machine) has no role": func(o *cloud.Observation) { o.Groups[1].Name = "others" },
 		"7003: no group": func(o *cloud.Observation) {
 			o.Gaps = []cloud.Gap{{What: "instance groups", Subject: "7003", Why: "no group"}}
@@ -141,8 +141,8 @@ func TestWhatWasNotSeenStopsAPlan(t *testing.T) {
 	} {
 		o := observed()
 		change(o)
-		if _, err := plan.FromObservation(c, kops.Release135, plan.Stored{}, o, plan.Options{}); err == nil || !strings.Contains(err.Error(), says) {
-			t.Errorf("got %v, want an error that says %q", err, says)
+		if _, err := plan.FromObservation(c, kops.Release135, plan.Stored{}, o, plan.Options{}); err == nil || !strings.Contains(err.Error(), description) {
+			t.Errorf("got %v, want an error that says %q", err, description)
 		}
 	}
 }

@@ -15,7 +15,7 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 	if p.Via == Lab {
 		return []string{"the lab simulates this step"}
 	}
-	t, _ := p.step(id) // an unknown step has no commands
+	t, _ := p.stepByID(id) // an unknown step has no commands
 	lines := t.how
 	switch {
 	case p.Via == Terraform && t.terraform != nil:
@@ -27,7 +27,7 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 	case lines == nil:
 		return []string{"no command to type: muster reconcile cluster runs this step"}
 	}
-	if p.Via == Terraform && !p.Observable(id) && p.ByHand() == "" {
+	if p.Via == Terraform && !p.Observable(id) && p.WhyManual() == "" {
 		lines = append(lines, "# Muster cannot observe this step. When it is done, resume the run with --confirmed "+string(id))
 	}
 	return lines
@@ -35,7 +35,7 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 
 // KopsArgs returns the arguments of the kops update that a step runs, or nil if it runs none.
 func (p *Problem) KopsArgs(id StepID) []string {
-	t, err := p.step(id)
+	t, err := p.stepByID(id)
 	if err != nil || t.updateFlags == nil {
 		return nil
 	}

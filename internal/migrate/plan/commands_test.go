@@ -78,7 +78,7 @@ func TestTerraformIsAppliedOnlyAfterItWasPatchedAndChecked(t *testing.T) {
 }
 
 // Every step lists its commands, on any cloud. A step that cannot be observed ends with how to confirm it.
-func TestEveryStepViaTerraformSaysWhatToTypeNext(t *testing.T) {
+func TestEveryStepViaTerraformListsItsCommands(t *testing.T) {
 	for _, endpoints := range []Endpoints{Balancer, Addresses} {
 		for _, on := range []cluster.Cloud{cluster.AWS, cluster.GCE} {
 			p := viaTerraform(on, endpoints)
@@ -124,10 +124,10 @@ func TestPortsAreClosedAfterTheLastApply(t *testing.T) {
 
 // Earlier releases planned in that order.
 func TestAPlanThatReplacesTheControlPlaneBeforeItsAddOnsIsRefused(t *testing.T) {
-	f := Seal(mustPlan(t, with(gossiping(3, 3), func(p *Problem) { p.Via = Terraform })), nil)
+	f := NewFile(mustPlan(t, with(gossiping(3, 3), func(p *Problem) { p.Via = Terraform })), nil)
 	at := slices.IndexFunc(f.Steps, func(s Planned) bool { return s.ID == StepRemoveDNSController })
 	f.Steps[at], f.Steps[at+1] = f.Steps[at+1], f.Steps[at]
-	if err := f.Reprove(t.Context(), "plan.yaml"); err == nil || !strings.Contains(err.Error(), "this check would fail: the add-ons are those of kOps 1.36") {
+	if err := f.Recheck(t.Context(), "plan.yaml"); err == nil || !strings.Contains(err.Error(), "this check would fail: the add-ons are those of kOps 1.36") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // The control plane's part of the model. Its nodes also launch from a launch template, have an IAM role that kOps rewrites, and
-// resolve the API's name from the gossip records. API-server groups count as control plane for the first two.
+// resolve the NLBServesAPI's name from the gossip records. NLBServesAPI-server groups count as control plane for the first two.
 
 // controlPlane takes the place of a worker class in a [breach] of the control plane.
 const controlPlane = classCount
@@ -19,20 +19,22 @@ const controlPlane = classCount
 func (p *Problem) rewritesRoles() bool { return p.Via != Lab && p.Cloud.RemovesPermissionsAtOnce() }
 
 // controlPlaneCanLaunch reports whether a new control-plane node gets past the start of nodeup.
-func (s State) controlPlaneCanLaunch() bool { return !s.ControlPlaneDenied || s.ControlPlanePolicy }
+func (s State) controlPlaneCanLaunch() bool {
+	return !s.ControlPlaneRoleLacksRandom || s.ControlPlaneTemporaryPolicy
+}
 
-// controlPlaneViolated returns the invariants that a state violates for control-plane nodes.
+// controlPlaneViolations returns the invariants that a state violates for control-plane nodes.
 //
 // Their kubelet uses loopback, but host-network pods such as Cilium's call api.internal, which a node that gossips resolves from the
 // records. A node that is up finds its own address there. A new one needs a publisher.
-func (p *Problem) controlPlaneViolated(s State) (all breaches) {
+func (p *Problem) controlPlaneViolations(s State) (all breaches) {
 	if !s.controlPlaneCanLaunch() {
 		all |= breach{Boot, controlPlane}.bit()
 	}
-	if s.Bridge && kops.On(p.Cloud).NoHairpin && s.effective().Members.gossiping() > 0 {
+	if s.TemporaryRecord && kops.On(p.Cloud).NoHairpin && s.effective().ControlPlane.withGossip() > 0 {
 		all |= breach{Steady, controlPlane}.bit()
 	}
-	if !s.Quiet && !s.Controller && !s.Bridge {
+	if !s.ControlPlaneTemplateNoGossip && !s.DNSControllerDeployed && !s.TemporaryRecord {
 		all |= breach{Publisher, controlPlane}.bit()
 	}
 	return all
@@ -40,7 +42,7 @@ func (p *Problem) controlPlaneViolated(s State) (all breaches) {
 
 // describeControlPlaneBreach returns the last line of a counterexample.
 func (p *Problem) describeControlPlaneBreach(i Invariant) string {
-	node := p.group(cluster.RoleControlPlane)
+	node := p.describeNode(cluster.RoleControlPlane)
 	switch i {
 	case Boot:
 		return node + " is replaced: its launch template runs nodeup of kOps 1.35 or older, and its IAM role no longer allows kms:GenerateRandom -> it never joins"
@@ -54,34 +56,36 @@ func (p *Problem) describeControlPlaneBreach(i Invariant) string {
 // removeControlPlanePermissions is what an update by kOps 1.36 does to the control plane's IAM role, even if it leaves
 // the launch templates alone. Of the permissions that v1.36.2:pkg/model/iam/iam_builder.go no longer grants, nodeup
 // 1.35 needs kms:GenerateRandom.
-var narrowControlPlaneRole = set("kOps removes kms:GenerateRandom from the control plane's IAM role", func(_ *Problem, s *State) {
-	s.ControlPlaneDenied = s.ControlPlaneOldNodeup
+var removeControlPlanePermissions = newPhase("kOps removes kms:GenerateRandom from the control plane's IAM role", func(_ *Problem, s *State) {
+	s.ControlPlaneRoleLacksRandom = s.ControlPlaneOldNodeup
 })
 
-// controlPlaneTemplates is the phase in which kOps 1.36 renders the control plane's launch templates.
-func controlPlaneTemplates() change {
-	c := set("", func(p *Problem, s *State) {
-		s.Quiet, s.Old = s.None, p.keepsVersions()
-		s.ControlPlaneOldNodeup, s.ControlPlaneDenied = false, false
+// renderControlPlaneTemplates is the phase in which kOps 1.36 renders the control plane's launch templates.
+func renderControlPlaneTemplates() transition {
+	c := newPhase("", func(p *Problem, s *State) {
+		s.ControlPlaneTemplateNoGossip, s.OldTemplateVersionsExist = s.SpecDNSNone, p.keepsVersions()
+		s.ControlPlaneOldNodeup, s.ControlPlaneRoleLacksRandom = false, false
 	})
 	c.text = func(_ *Problem, _, to State) string {
-		if to.Quiet {
-			return controlPlaneQuiet.text
+		if to.ControlPlaneTemplateNoGossip {
+			return controlPlaneTemplatesWithoutGossip.text
 		}
 		return "the control plane's launch templates are those of kOps 1.36"
 	}
 	return c
 }
 
-var controlPlaneLaunches = need{"a new control-plane node would join", func(_ *Problem, s State) bool { return s.controlPlaneCanLaunch() }}
+var controlPlaneLaunches = condition{"a new control-plane node would join", func(_ *Problem, s State) bool { return s.controlPlaneCanLaunch() }}
 
 // restoresOldNodeup reports whether a rollback to s renders the control plane's launch templates with nodeup 1.35 or older. It does
 // not if kOps 1.36 had already rewritten the role in s: then that release performs the rollback.
-func (s State) restoresOldNodeup() bool { return s.ControlPlaneOldNodeup && !s.ControlPlaneDenied }
+func (s State) restoresOldNodeup() bool {
+	return s.ControlPlaneOldNodeup && !s.ControlPlaneRoleLacksRandom
+}
 
 // controlPlaneRestored reports whether the control plane's launch templates in s are those of a rollback to target.
 func controlPlaneRestored(target, s State) bool {
-	return s.Quiet == target.Quiet && (s.ControlPlaneOldNodeup || !target.restoresOldNodeup())
+	return s.ControlPlaneTemplateNoGossip == target.ControlPlaneTemplateNoGossip && (s.ControlPlaneOldNodeup || !target.restoresOldNodeup())
 }
 
 // ControlPlaneRoles returns the value of kOps's --instance-group-roles for an update of the control plane.
@@ -92,12 +96,12 @@ func (p Problem) ControlPlaneRoles() string {
 	return "control-plane"
 }
 
-// runsAPIServer reports whether a group's nodes are control-plane or API-server nodes.
+// runsAPIServer reports whether a group's nodes are control-plane or NLBServesAPI-server nodes.
 func runsAPIServer(role cluster.Role) bool {
 	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
 }
 
-// kopsManagesControlPlaneRole reports whether kOps manages the IAM role of a control-plane or API-server group.
+// kopsManagesControlPlaneRole reports whether kOps manages the IAM role of a control-plane or NLBServesAPI-server group.
 func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return runsAPIServer(g.Role) && g.Profile == "" })
 }

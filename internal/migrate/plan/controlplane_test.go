@@ -16,7 +16,7 @@ func TestAControlPlaneThatCannotLaunchIsRepairedBeforeAnyWorkerIsReplaced(t *tes
 		cluster.None:   "prove set-none update-control-plane update-workers canary",
 	} {
 		p := with(gossiping(3, 3), func(p *Problem) { p.From, p.To = cluster.Hybrid, to }).starting(func(s *State) {
-			s.Templates, s.Live, s.Lookup, s.Config, s.ControlPlaneDenied = Set(Hybrid), Set(Hybrid), false, true, true
+			s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController, s.ControlPlaneRoleLacksRandom = ClassSet(Hybrid), ClassSet(Hybrid), false, true, true
 		})
 		pl := mustPlan(t, p)
 		if got := strings.Join(ids(pl), " "); !strings.HasPrefix(got, want) {
@@ -25,9 +25,9 @@ func TestAControlPlaneThatCannotLaunchIsRepairedBeforeAnyWorkerIsReplaced(t *tes
 		if excused := strings.Join(pl.Certificate.Excused, "\n"); !strings.Contains(excused, "kms:GenerateRandom") {
 			t.Errorf("to %s: the plan does not say what is broken already: %q", to, excused)
 		}
-		for _, back := range pl.Back {
-			if back.None != "" && !pl.Steps[back.After-1].Irreversible {
-				t.Errorf("to %s: no rollback after step %d: %s", to, back.After, back.None)
+		for _, back := range pl.Rollbacks {
+			if back.WhyImpossible != "" && !pl.Steps[back.After-1].Irreversible {
+				t.Errorf("to %s: no rollback after step %d: %s", to, back.After, back.WhyImpossible)
 			}
 		}
 	}
@@ -52,7 +52,7 @@ func TestATemporaryGossipRecordCanBeLost(t *testing.T) {
 	p := gossiping(3, 3)
 	steps := p.stepsOf(t, []StepID{StepExpose, StepProve, StepPublish, StepAddPolicy, StepSetNone, StepUpdateWorkers})
 	lost := func(v Violation) bool {
-		return v.Class == Gossip.String() && slices.ContainsFunc(v.Story, func(line string) bool { return strings.Contains(line, "overwrites the temporary gossip record") })
+		return v.Class == Gossip.String() && slices.ContainsFunc(v.Trace, func(line string) bool { return strings.Contains(line, "overwrites the temporary gossip record") })
 	}
 	if all := mustCheck(t, p, steps); !slices.ContainsFunc(all, lost) {
 		t.Errorf("no worker is lost with the record: %+v", all)

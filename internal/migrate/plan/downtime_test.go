@@ -22,7 +22,7 @@ func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 		"a cloud without deregistration":          {with(gossiping(3, 4), func(p *Problem) { p.Cloud = cluster.DigitalOcean }), StepRollControlPlane, NoDeregistration, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			data, err := Seal(mustPlan(t, tt.problem), nil).YAML()
+			data, err := NewFile(mustPlan(t, tt.problem), nil).YAML()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -39,8 +39,8 @@ func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 				case s.ID != tt.step && !d.IsZero():
 					t.Errorf("step %s has downtime %+v", s.ID, d)
 				case s.ID != tt.step:
-				case d.Cause != tt.cause || d.ExternalOnly != tt.externalOnly || !s.Hold:
-					t.Errorf("step %s has downtime %+v and needs approval: %v", s.ID, d, s.Hold)
+				case d.Cause != tt.cause || d.ExternalOnly != tt.externalOnly || !s.NeedsApproval:
+					t.Errorf("step %s has downtime %+v and needs approval: %v", s.ID, d, s.NeedsApproval)
 				case !strings.Contains(f.Text(), "\nAPI downtime in step "+strconv.Itoa(s.Number)+": "+d.Description+".\n"):
 					t.Errorf("the plan does not announce it:\n%s", f.Text())
 				case !strings.Contains(f.Explain(s), d.Description):

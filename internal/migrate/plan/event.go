@@ -8,7 +8,7 @@ import (
 
 // A transition leads from a state to any of several. next appends those states to out, and appends none if there is
 // nothing to change.
-type change struct {
+type transition struct {
 	// text describes one such transition.
 	text func(p *Problem, from, to State) string
 	next func(p *Problem, s State, out []State) []State
@@ -16,49 +16,49 @@ type change struct {
 
 // events returns what may happen at any moment, outside the plan's control. A reboot is not among them: it changes no
 // state, and the boot invariant requires that every node would survive one in every state.
-func events() []change {
-	return []change{
+func events() []transition {
+	return []transition{
 		{
 			text: func(p *Problem, _, _ State) string {
-				return fmt.Sprintf("%s fails", p.group(cluster.RoleControlPlane))
+				return fmt.Sprintf("%s fails", p.describeNode(cluster.RoleControlPlane))
 			},
 			next: func(_ *Problem, s State, out []State) []State {
-				if s.Away > 0 {
+				if s.ControlPlaneDown > 0 {
 					return out // no order of steps survives two failures
 				}
-				s.Members.each(func(m Members) {
+				s.ControlPlane.eachWithOneRemoved(func(m ControlPlaneNodes) {
 					t := s
-					t.Members, t.Away = m, 1
-					out = append(out, t.settled())
+					t.ControlPlane, t.ControlPlaneDown = m, 1
+					out = append(out, t.withRecordsUpdated())
 				})
 				return out
 			},
 		},
 		{
 			text: func(_ *Problem, _, to State) string {
-				if to.Quiet {
+				if to.ControlPlaneTemplateNoGossip {
 					return "a control-plane node is replaced by one that does not use gossip"
 				}
 				return "a control-plane node is replaced by one with another address"
 			},
 			next: func(_ *Problem, s State, out []State) []State {
-				if s.Away == 0 {
+				if s.ControlPlaneDown == 0 {
 					return out
 				}
-				return append(out, s.returned())
+				return append(out, s.withControlPlaneNodeReplaced())
 			},
 		},
 		{
 			text: func(_ *Problem, from, to State) string {
-				return "the autoscaler adds a worker with " + (to.Live &^ from.Live).describe()
+				return "the autoscaler adds a worker with " + (to.RunningWorkers &^ from.RunningWorkers).describe()
 			},
 			next: func(p *Problem, s State, out []State) []State {
-				for c := range (s.Templates &^ s.Live).Each {
-					if p.bootFault(s, c) != "" {
+				for c := range (s.WorkerTemplates &^ s.RunningWorkers).Each {
+					if p.whyCannotJoin(s, c) != "" {
 						continue // it never becomes a node
 					}
 					t := s
-					t.Live |= Set(c)
+					t.RunningWorkers |= ClassSet(c)
 					out = append(out, t)
 				}
 				return out
@@ -66,15 +66,15 @@ func events() []change {
 		},
 		{
 			text: func(_ *Problem, from, to State) string {
-				return "the autoscaler removes the last worker with " + (from.Live &^ to.Live).describe()
+				return "the autoscaler removes the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).describe()
 			},
 			next: func(_ *Problem, s State, out []State) []State {
-				if s.Live.Len() < 2 {
+				if s.RunningWorkers.Len() < 2 {
 					return out
 				}
-				for c := range s.Live.Each {
+				for c := range s.RunningWorkers.Each {
 					t := s
-					t.Live &^= Set(c)
+					t.RunningWorkers &^= ClassSet(c)
 					out = append(out, t)
 				}
 				return out
@@ -83,30 +83,30 @@ func events() []change {
 		{
 			text: func(*Problem, State, State) string { return "an address of the load balancer changes" },
 			next: func(p *Problem, s State, out []State) []State {
-				if s.Moved || !s.Network || p.BalancerAddresses == 1 || !(s.Live|s.Templates).has(Hybrid, None) {
+				if s.NLBAddressChanged || !s.NLBExists || p.BalancerAddresses == 1 || !(s.RunningWorkers|s.WorkerTemplates).hasAny(Hybrid, None) {
 					return out
 				}
-				s.Moved = true
+				s.NLBAddressChanged = true
 				return append(out, s)
 			},
 		},
 		{
 			text: func(*Problem, State, State) string { return "someone else edits the spec" },
 			next: func(_ *Problem, s State, out []State) []State {
-				if s.Edited {
+				if s.SpecEditedByOthers {
 					return out
 				}
-				s.Edited = true
+				s.SpecEditedByOthers = true
 				return append(out, s)
 			},
 		},
 		{
 			text: func(*Problem, State, State) string { return "within a minute, kOps deletes dns-controller" },
 			next: func(_ *Problem, s State, out []State) []State {
-				if !s.Pruning || s.Kept {
+				if !s.DNSControllerPruning || s.DNSControllerProtected {
 					return out
 				}
-				s.Pruning, s.Controller = false, false
+				s.DNSControllerPruning, s.DNSControllerDeployed = false, false
 				return append(out, s)
 			},
 		},
@@ -115,14 +115,14 @@ func events() []change {
 				return "muster stops or loses its peers, and dns-controller overwrites the temporary gossip record"
 			},
 			next: func(_ *Problem, s State, out []State) []State {
-				if !s.Bridge || !s.publishing() {
+				if !s.TemporaryRecord || !s.isPublishing() {
 					return out
 				}
-				s.Bridge = false
+				s.TemporaryRecord = false
 				return append(out, s)
 			},
 		},
 	}
 }
 
-func (s Classes) has(classes ...Class) bool { return s&Set(classes...) != 0 }
+func (s Classes) hasAny(classes ...Class) bool { return s&ClassSet(classes...) != 0 }

@@ -9,7 +9,7 @@ import (
 // existingViolations describes what is violated before the first step: broken if in every start, unknown if only in
 // some. The latter depends on something that was not observed, as with a control plane of kOps 1.35, whose
 // kops-controller fails the load balancer's health check whether or not it serves. root has a run for each start.
-func (p *Problem) alreadyBroken(root *node) (broken, unknown []string) {
+func (p *Problem) existingViolations(root *searchNode) (broken, unknown []string) {
 	for b := range root.excused().each {
 		var in []Start
 		for i, r := range root.runs {
@@ -45,13 +45,13 @@ func (p *Problem) describeExcused(b breach, s State) string {
 	}
 	switch b.invariant {
 	case Boot:
-		why := p.bootFault(s, b.class)
+		why := p.whyCannotJoin(s, b.class)
 		if why == "" {
-			return b.class.worker() + " could fail to join after a reboot or a failure, even without any step"
+			return b.class.describeWorker() + " could fail to join after a reboot or a failure, even without any step"
 		}
-		return fmt.Sprintf("%s cannot join: %s", b.class.worker(), why)
+		return fmt.Sprintf("%s cannot join: %s", b.class.describeWorker(), why)
 	case Steady:
-		return b.class.worker() + " cannot reach the API"
+		return b.class.describeWorker() + " cannot reach the API"
 	default:
 		return describeViolation(b.invariant.String())
 	}

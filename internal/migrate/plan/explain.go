@@ -38,7 +38,7 @@ func (f File) Details(s Planned) (all []Detail) {
 	replaces := s.ID.Replaces() != ""
 	add("how", s.How...)
 	if replaces {
-		add("applies to", f.groupsOf(s)...)
+		add("applies to", f.describeGroups(s)...)
 	}
 	if s.ID.ReplacesAll(cluster.RoleNode) {
 		add("limit", f.Problem.describeLimit())
@@ -55,29 +55,29 @@ func (f File) Details(s Planned) (all []Detail) {
 	if d := f.downtimeOf(s); !d.IsZero() {
 		add("API downtime", d.Description)
 	}
-	if s.Hold {
+	if s.NeedsApproval {
 		add("approval", "waits for approval before it starts")
 	}
-	add("rollback", f.rollbackAfter(s)...)
+	add("rollback", f.describeRollbackAfter(s)...)
 	return all
 }
 
-func (f File) rollbackAfter(s Planned) []string {
-	i := slices.IndexFunc(f.Back, func(w WayBack) bool { return w.After == s.Number })
+func (f File) describeRollbackAfter(s Planned) []string {
+	i := slices.IndexFunc(f.Rollbacks, func(w PlannedRollback) bool { return w.After == s.Number })
 	if i < 0 {
 		return []string{"unknown, because the search for it was interrupted"}
 	}
-	switch w := f.Back[i]; {
-	case w.None != "":
-		return []string{"not possible afterwards: " + w.None}
+	switch w := f.Rollbacks[i]; {
+	case w.WhyImpossible != "":
+		return []string{"not possible afterwards: " + w.WhyImpossible}
 	case len(w.Steps) == 0:
 		return []string{"nothing to undo"}
 	default:
-		return append([]string{fmt.Sprintf("%s (checked in %s)", JoinIDs(w.Steps), humanize.Count(w.States, "state"))}, f.Problem.keptNote(w)...)
+		return append([]string{fmt.Sprintf("%s (checked in %s)", JoinIDs(w.Steps), humanize.Count(w.States, "state"))}, f.Problem.keptNodesNote(w)...)
 	}
 }
 
-func (f File) groupsOf(s Planned) (lines []string) {
+func (f File) describeGroups(s Planned) (lines []string) {
 	for _, g := range f.Problem.groups(s.ID.Replaces()) {
 		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, humanize.Count(g.Size(), "node")))
 	}

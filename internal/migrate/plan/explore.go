@@ -44,7 +44,7 @@ const (
 type explorer struct {
 	ctx    context.Context // polled every few thousand visits
 	p      *Problem
-	events []change
+	events []transition
 
 	// target returns the violations to look for during a step. Others are ignored.
 	target func(step int) breaches
@@ -135,7 +135,7 @@ func (e *explorer) expand(i int32, v visit, s State, steps []Step) (done bool) {
 	t := steps[v.step]
 	switch {
 	case v.phase == 0:
-		if t.ready(e.p, s) != "" {
+		if t.unmetPrecondition(e.p, s) != "" {
 			return false // the plan stops here, unless an event opens the gate
 		}
 	case e.apply(i, v, t.phases[v.phase-1], int16(v.phase-1), s):
@@ -149,7 +149,7 @@ func (e *explorer) expand(i int32, v visit, s State, steps []Step) (done bool) {
 }
 
 // apply enqueues the states that a transition leads to, and reports whether there are any.
-func (e *explorer) apply(i int32, v visit, c change, cause int16, s State) bool {
+func (e *explorer) apply(i int32, v visit, c transition, cause int16, s State) bool {
 	e.scratch = c.next(e.p, s, e.scratch[:0])
 	for _, t := range e.scratch {
 		p := point{state: t.key(), step: v.step, phase: v.phase}
@@ -185,13 +185,13 @@ func (e *explorer) enqueue(v visit) {
 // checkState checks every invariant in a state.
 func (e *explorer) checkState(start, s State, v visit, i int32) {
 	target := e.target(int(v.step))
-	if bad := e.p.violated(start, s) & target; bad != 0 {
+	if bad := e.p.violations(start, s) & target; bad != 0 {
 		if e.found == 0 {
 			e.violatedAt = i
 		}
 		e.found |= bad
 	}
-	if n, c := e.p.margin(s, target); n < e.worst {
+	if n, c := e.p.fewestPaths(s, target); n < e.worst {
 		e.worst, e.class = n, c
 	}
 }

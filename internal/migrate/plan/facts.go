@@ -21,13 +21,13 @@ type Fact struct {
 	Value   string `json:"value"`
 	Digest  string `json:"digest"`
 	// Description is the full content, for display, where Value only identifies it. Digest covers it.
-	Says []string `json:"says,omitempty"`
+	Description []string `json:"says,omitempty"`
 	// Content is a digest of a stored spec's normalized content, so that a run can resume once someone else's edit is
 	// undone. Only journals have it.
 	Content string `json:"content,omitempty"`
 }
 
-func fact(subject, what, value string, of ...any) Fact {
+func newFact(subject, what, value string, of ...any) Fact {
 	if len(of) == 0 {
 		of = []any{value}
 	}
@@ -58,8 +58,8 @@ const (
 func SpecFacts(name string, manifest []byte, kopsVersion string) []Fact {
 	d := digest(manifest)
 	return []Fact{
-		fact(name, SpecFact, d[:12], d),
-		fact(name, versionFact, kopsVersion),
+		newFact(name, SpecFact, d[:12], d),
+		newFact(name, versionFact, kopsVersion),
 	}
 }
 
@@ -71,11 +71,11 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 	for _, g := range o.Groups {
 		t := g.Template
 		all = append(all,
-			fact(g.Name, templateFact, "version "+t.Version, t.ID, t.Version, t.Hash),
-			fact(g.Name, bootPathFact, string(bootconfig.Path(t.Boot)), t.Boot),
-			fact(g.Name, "generations", generations(g)))
+			newFact(g.Name, templateFact, "version "+t.Version, t.ID, t.Version, t.Hash),
+			newFact(g.Name, bootPathFact, string(bootconfig.Path(t.Boot)), t.Boot),
+			newFact(g.Name, "generations", describeGenerations(g)))
 		if none, ok := stored.Rendered[g.Name]; ok {
-			all = append(all, fact(g.Name, "rendered for None", fmt.Sprint(none)))
+			all = append(all, newFact(g.Name, "rendered for None", fmt.Sprint(none)))
 		}
 	}
 	for _, lb := range o.LoadBalancers {
@@ -84,24 +84,24 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 			ports = append(ports, fmt.Sprint(l.Port))
 		}
 		all = append(all,
-			fact(lb.Name, loadBalancerFact, lb.Class+" "+lb.Scheme, lb.ID, lb.Class, lb.Scheme),
-			fact(lb.Name, "addresses", fmt.Sprint(lb.Addresses)),
-			fact(lb.Name, "listeners", strings.Join(ports, " ")))
+			newFact(lb.Name, loadBalancerFact, lb.Class+" "+lb.Scheme, lb.ID, lb.Class, lb.Scheme),
+			newFact(lb.Name, "addresses", fmt.Sprint(lb.Addresses)),
+			newFact(lb.Name, "listeners", strings.Join(ports, " ")))
 	}
 	for _, r := range o.Roles {
 		d := digest([]byte(fmt.Sprint(r.Policies, r.Bindings, r.Managed))) // fmt sorts map keys
-		may := fact(r.Name, "permissions", d[:12], d)
-		may.Says = iam.DescribeRole(r)
+		may := newFact(r.Name, "permissions", d[:12], d)
+		may.Description = iam.DescribeRole(r)
 		all = append(all, may)
 	}
 	all = append(all,
-		fact(name, "dns-controller", string(stored.Controller)),
-		fact(name, "gossip ports open to workers", string(o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort))))
+		newFact(name, "dns-controller", string(stored.Controller)),
+		newFact(name, "gossip ports open to workers", string(o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort))))
 	return all
 }
 
 // describeGenerations lists the kinds of running instances in a group, such as "new" and "old (gossip)".
-func generations(g cloud.Group) string {
+func describeGenerations(g cloud.Group) string {
 	var names []string
 	for _, i := range g.Living() {
 		if g.Karpenter && i.Generation == cloud.GenerationNew {
@@ -123,7 +123,7 @@ func generations(g cloud.Group) string {
 // current ones, one line each.
 func Changed(then, now []Fact) (lines []string) {
 	// Subjects may share a name, as kOps's classic load balancer and the network one that takes its place do.
-	then, now = without(then, now), without(now, then)
+	then, now = subtractFacts(then, now), subtractFacts(now, then)
 	find := func(in []Fact, f Fact) int {
 		return slices.IndexFunc(in, func(g Fact) bool { return g.Subject == f.Subject && g.What == f.What })
 	}
@@ -150,7 +150,7 @@ func Changed(then, now []Fact) (lines []string) {
 }
 
 // subtractFacts returns the multiset difference of facts and others.
-func without(facts, others []Fact) (left []Fact) {
+func subtractFacts(facts, others []Fact) (left []Fact) {
 	count := make(map[[3]string]int)
 	for _, f := range others {
 		count[[3]string{f.Subject, f.What, f.Digest}]++

@@ -20,7 +20,7 @@ func ChangedBetweenSteps(then, now []Fact) []string {
 	return Changed(then, now)
 }
 
-// generationName matches one item of what [generations] returns: "new", or "old (gossip)".
+// generationName matches one item of what [describeGenerations] returns: "new", or "old (gossip)".
 var generationName = regexp.MustCompile(`\S+(?: \([^)]*\))?`)
 
 // onlyScaled reports whether a group has no kind of outdated instance that it did not have before.

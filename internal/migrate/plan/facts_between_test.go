@@ -17,7 +17,7 @@ func TestAutoScalingBetweenStepsIsNoChange(t *testing.T) {
 		"another fact loses a value":            {"listeners", "443 3988", "443", true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			lines := ChangedBetweenSteps([]Fact{fact("a", tt.what, tt.then)}, []Fact{fact("a", tt.what, tt.now)})
+			lines := ChangedBetweenSteps([]Fact{newFact("a", tt.what, tt.then)}, []Fact{newFact("a", tt.what, tt.now)})
 			if got := len(lines) > 0; got != tt.changed {
 				t.Errorf("%s from %q to %q: got changes %q, want any: %v", tt.what, tt.then, tt.now, lines, tt.changed)
 			}

@@ -18,9 +18,9 @@ func (p Problem) LostSpecChanges(completed []StepID, seen []State) (lost []strin
 		text  string
 		lacks func(State) bool
 	}{
-		{SpecDNSMode, "spec.topology.dns.type is no longer None", func(s State) bool { return !s.None }},
+		{SpecDNSMode, "spec.topology.dns.type is no longer None", func(s State) bool { return !s.SpecDNSNone }},
 		{SpecBoothook, "an instance group no longer has the boothook " + cluster.HostsBoothook, func(s State) bool { return s.BoothookMissing }},
-		{SpecAgent, "an instance group no longer has muster-agent", func(s State) bool { return p.HoldsAddresses() && !s.Agent }},
+		{SpecAgent, "an instance group no longer has muster-agent", func(s State) bool { return p.ManagesFloatingIPs() && !s.SpecHasAgent }},
 	} {
 		made := false
 		for _, id := range completed {

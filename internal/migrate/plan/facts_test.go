@@ -5,8 +5,8 @@ import (
 	"testing"
 )
 
-func TestLoadBalancersOfOneNameAreToldApart(t *testing.T) {
-	classic, network := fact("api", "load balancer", "classic"), fact("api", "load balancer", "network")
+func TestLoadBalancersWithSameNameAreDistinguished(t *testing.T) {
+	classic, network := newFact("api", "load balancer", "classic"), newFact("api", "load balancer", "network")
 	both := []Fact{network, classic}
 	for _, tt := range []struct {
 		then, now []Fact

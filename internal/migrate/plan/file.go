@@ -41,7 +41,7 @@ type FileError struct {
 func (e *FileError) Error() string { return fmt.Sprintf("%s: %s; %s", e.Where, e.What, e.Next) }
 
 // NewFile returns the file of a plan, with its checksum as ID.
-func Seal(pl Plan, facts []Fact) File {
+func NewFile(pl Plan, facts []Fact) File {
 	facts = slices.Clone(facts)
 	for i := range facts {
 		facts[i].Content = ""
@@ -52,7 +52,7 @@ func Seal(pl Plan, facts []Fact) File {
 }
 
 // ShortID returns the abbreviated ID, for display.
-func (f File) Short() string { return f.ID[:min(4, len(f.ID))] }
+func (f File) ShortID() string { return f.ID[:min(4, len(f.ID))] }
 
 // KopsVersion returns the kOps version that had last updated the cluster when the plan was made, which a rollback
 // needs; empty if unknown.
@@ -133,11 +133,11 @@ func ReadRecorded(ctx context.Context, where string, data []byte, cluster string
 
 func read(ctx context.Context, where string, data []byte, cluster string, anyModel bool) (File, error) {
 	next := "make a new plan with muster plan"
-	fault := func(format string, args ...any) (File, error) {
+	fail := func(format string, args ...any) (File, error) {
 		return File{}, &FileError{where, fmt.Sprintf(format, args...), next}
 	}
 	if len(data) > maxFile {
-		return fault("too large for a plan: %s, and the limit is %d MiB", humanize.Count(len(data), "byte"), maxFile>>20)
+		return fail("too large for a plan: %s, and the limit is %d MiB", humanize.Count(len(data), "byte"), maxFile>>20)
 	}
 	var head struct {
 		Format  string `yaml:"format"`
@@ -145,26 +145,26 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 		Program string `yaml:"program"`
 	}
 	if err := yaml.Unmarshal(data, &head); err != nil {
-		return fault("not a plan: %s", firstLine(err))
+		return fail("not a plan: %s", firstLine(err))
 	}
 	switch {
 	case head.Format == "":
-		return fault("not a plan: it has no field \"format\"")
+		return fail("not a plan: it has no field \"format\"")
 	case head.Format != Format:
-		return fault("written in format %q, and this muster reads %q", humanize.Short(head.Format), Format)
+		return fail("written in format %q, and this muster reads %q", humanize.Short(head.Format), Format)
 	}
 	if what, do := checkModel(head.Model, head.Program); what != "" && !anyModel {
 		return File{}, &FileError{where, what, do}
 	}
 	f, err := decode(data)
 	if err != nil {
-		return fault("not a plan of this format: %s", firstLine(err))
+		return fail("not a plan of this format: %s", firstLine(err))
 	}
 	if cluster != "" && f.Problem.Cluster != cluster {
-		return fault("a plan for %s, not for %s", humanize.Short(f.Problem.Cluster), cluster)
+		return fail("a plan for %s, not for %s", humanize.Short(f.Problem.Cluster), cluster)
 	}
 	if is := f.digest(); is != f.ID {
-		return fault("edited since it was written (checksum %s in the file, %s of its contents): %s", humanize.Short(f.ID[:min(8, len(f.ID))]), is[:8], f.describeEdit(ctx))
+		return fail("edited since it was written (checksum %s in the file, %s of its contents): %s", humanize.Short(f.ID[:min(8, len(f.ID))]), is[:8], f.describeEdit(ctx))
 	}
 	return f, nil
 }

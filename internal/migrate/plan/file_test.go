@@ -14,13 +14,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-func sealed(t testing.TB) File {
+func testPlanFile(t testing.TB) File {
 	t.Helper()
-	return Seal(mustPlan(t, gossiping(3, 20)), []Fact{fact("nodes-a", "launch template", "version 4")})
+	return NewFile(mustPlan(t, gossiping(3, 20)), []Fact{newFact("nodes-a", "launch template", "version 4")})
 }
 
 func TestAPlanSurvivesItsFile(t *testing.T) {
-	f := sealed(t)
+	f := testPlanFile(t)
 	for name, write := range map[string]func() ([]byte, error){"JSON": f.JSON, "YAML": f.YAML} {
 		data, err := write()
 		if err != nil {
@@ -36,8 +36,8 @@ func TestAPlanSurvivesItsFile(t *testing.T) {
 	}
 }
 
-func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
-	yaml, err := sealed(t).YAML()
+func TestUnusablePlanFileReportsWhatDiffers(t *testing.T) {
+	yaml, err := testPlanFile(t).YAML()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -48,9 +48,9 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 		}
 		return strings.Replace(text, old, new, 1)
 	}
-	start := gossiping(3, 20).origin()
+	start := gossiping(3, 20).firstStart()
 	crowded := start
-	crowded.Members = Members{GossipKnown: 15, QuietKnown: 10}
+	crowded.ControlPlane = ControlPlaneNodes{GossipKnown: 15, NoGossipKnown: 10}
 	from, to := strings.Index(text, "  - number: 9\n"), strings.Index(text, "  - number: 10\n")
 	for name, test := range map[string]struct {
 		data    string
@@ -72,8 +72,8 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := Read(t.Context(), "plan.yaml", []byte(test.data), test.cluster)
-			var fault *FileError
-			if !errors.As(err, &fault) {
+			var fail *FileError
+			if !errors.As(err, &fail) {
 				t.Fatalf("error %v, want a FileError", err)
 			}
 			if !strings.Contains(err.Error(), test.want) {
@@ -88,22 +88,22 @@ func TestAPlanFileThatIsNotToBeUsedSaysWhatDiffers(t *testing.T) {
 
 func TestAPlanKnowsTheKopsThatMadeItsCluster(t *testing.T) {
 	pl := mustPlan(t, gossiping(3, 2))
-	if got := Seal(pl, SpecFacts("atlas.k8s.local", []byte("spec"), "1.35.2")).KopsVersion(); got != "1.35.2" {
+	if got := NewFile(pl, SpecFacts("atlas.k8s.local", []byte("spec"), "1.35.2")).KopsVersion(); got != "1.35.2" {
 		t.Errorf("KopsVersion() = %q, want 1.35.2", got)
 	}
-	if got := Seal(pl, nil).KopsVersion(); got != "" {
+	if got := NewFile(pl, nil).KopsVersion(); got != "" {
 		t.Errorf("KopsVersion() of a plan without facts = %q, want none", got)
 	}
 }
 
 func TestWhatChangedSinceIsNamed(t *testing.T) {
 	then := []Fact{
-		fact("nodes-a", "launch template", "version 4"), fact("nodes-a", "generations", "new"),
-		fact("nodes-b", "generations", "new"), fact("nodes.atlas.k8s.local", "permissions", "same", "before"),
+		newFact("nodes-a", "launch template", "version 4"), newFact("nodes-a", "generations", "new"),
+		newFact("nodes-b", "generations", "new"), newFact("nodes.atlas.k8s.local", "permissions", "same", "before"),
 	}
 	now := []Fact{
-		fact("nodes-a", "launch template", "version 5"), fact("nodes-a", "generations", "new"),
-		fact("nodes.atlas.k8s.local", "permissions", "same", "after"), fact("nodes-c", "generations", "new"),
+		newFact("nodes-a", "launch template", "version 5"), newFact("nodes-a", "generations", "new"),
+		newFact("nodes.atlas.k8s.local", "permissions", "same", "after"), newFact("nodes-c", "generations", "new"),
 	}
 	want := []string{
 		"nodes-a   launch template   version 4 -> version 5",
@@ -120,7 +120,7 @@ func TestWhatChangedSinceIsNamed(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	yaml, err := sealed(f).YAML()
+	yaml, err := testPlanFile(f).YAML()
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -130,9 +130,9 @@ func FuzzRead(f *testing.F) {
 	f.Add([]byte("&a [*a]"))
 	f.Fuzz(func(t *testing.T, data []byte) {
 		got, err := Read(t.Context(), "f", data, "")
-		var fault *FileError
+		var fail *FileError
 		switch {
-		case err != nil && !errors.As(err, &fault):
+		case err != nil && !errors.As(err, &fail):
 			t.Errorf("error %v is no FileError", err)
 		case err == nil && got.digest() != got.ID:
 			t.Error("a file was read whose seal is broken")
@@ -141,14 +141,14 @@ func FuzzRead(f *testing.F) {
 }
 
 // Facts compare by the digest of a role's permissions; the permissions themselves are kept for display.
-func TestAFactOfPermissionsSaysWhatTheyAre(t *testing.T) {
+func TestPermissionsFactListsThePermissions(t *testing.T) {
 	facts := func(action string) Fact {
 		policy := `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"` + action + `","Resource":"*"}]}`
 		all := Facts("atlas.k8s.local", nil, "1.35.2", Stored{}, &cloud.Observation{Roles: []cloud.Role{{Name: "nodes.atlas.k8s.local", Policies: map[string]string{"p": policy}}}})
 		return all[slices.IndexFunc(all, func(f Fact) bool { return f.What == "permissions" })]
 	}
 	was, is := facts("ec2:DescribeInstances"), facts("ec2:DescribeInstanceTypes")
-	if diff := cmp.Diff([]string{"ec2:DescribeInstances on *"}, was.Says); diff != "" {
+	if diff := cmp.Diff([]string{"ec2:DescribeInstances on *"}, was.Description); diff != "" {
 		t.Errorf("it says (-want +got):\n%s", diff)
 	}
 	if got := Changed([]Fact{was}, []Fact{is}); len(got) != 1 {
@@ -207,7 +207,7 @@ func violated(i Proposal) string {
 }
 
 func TestDiff(t *testing.T) {
-	with, without := mustPlan(t, gossiping(3, 20)), mustPlan(t, func() *Problem { p := gossiping(3, 20); p.NoBridge = true; return p }())
+	with, without := mustPlan(t, gossiping(3, 20)), mustPlan(t, func() *Problem { p := gossiping(3, 20); p.NoTemporaryChanges = true; return p }())
 	got := strings.Join(Diff(with, without), "\n")
 	for _, want := range []string{"temporary changes   true -> false", "replacements per worker   1 -> 2", "- 3  keep dns-controller running", "+ 5  replace the other workers, 1 at a time"} {
 		if !strings.Contains(got, want) {

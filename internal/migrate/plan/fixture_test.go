@@ -14,8 +14,8 @@ func gossiping(members, workers int) *Problem {
 		Cluster: "atlas.k8s.local", Cloud: cluster.AWS, From: cluster.Gossip, To: cluster.None, Via: Kops, Endpoints: Balancer,
 		BalancerAddresses: 3,
 		Starts: []Start{{State: State{
-			Members: Members{GossipKnown: uint8(members)}, Templates: Set(Gossip), Live: Set(Gossip),
-			Network: true, API: true, Lookup: true, Controller: true, Ports: true, ControlPlaneOldNodeup: true,
+			ControlPlane: ControlPlaneNodes{GossipKnown: uint8(members)}, WorkerTemplates: ClassSet(Gossip), RunningWorkers: ClassSet(Gossip),
+			NLBExists: true, NLBServesAPI: true, WorkersCanListInstances: true, DNSControllerDeployed: true, GossipPortsOpen: true, ControlPlaneOldNodeup: true,
 		}}},
 	}
 	for i := range members {
@@ -25,18 +25,18 @@ func gossiping(members, workers int) *Problem {
 	return p
 }
 
-// withoutBalancer is the same with nothing in front of the API.
+// withoutBalancer is the same with nothing in front of the NLBServesAPI.
 func withoutBalancer(members, workers int) *Problem {
 	p := gossiping(members, workers)
 	p.BalancerAddresses = 0
-	p.Starts[0].State.Network, p.Starts[0].State.API = false, false
+	p.Starts[0].State.NLBExists, p.Starts[0].State.NLBServesAPI = false, false
 	return p
 }
 
 // withClassic returns a cluster that external clients reach through a Classic Load Balancer, and whose workers will get
 // an address list.
 func withClassic(via Executor) *Problem {
-	p := withoutBalancer(3, 20).starting(func(s *State) { s.Classic = true })
+	p := withoutBalancer(3, 20).starting(func(s *State) { s.ClassicLBExists = true })
 	p.Via, p.Endpoints, p.CreateBalancer = via, Addresses, true
 	return p
 }
@@ -60,7 +60,7 @@ func mustPlan(t testing.TB, p *Problem) Plan {
 	t.Helper()
 	pl := mustFind(t, p)
 	if pl.Refused != nil {
-		t.Fatalf("refused: %s\n%s %q", pl.Refused.Why, pl.Refused.Invariant, pl.Refused.Story)
+		t.Fatalf("refused: %s\n%s %q", pl.Refused.Why, pl.Refused.Invariant, pl.Refused.Trace)
 	}
 	return pl
 }
@@ -91,7 +91,7 @@ func (p *Problem) stepsOf(t testing.TB, ids []StepID) (steps []Step) {
 
 func mustCheck(t testing.TB, p *Problem, steps []Step) []Violation {
 	t.Helper()
-	all, err := p.check(t.Context(), steps)
+	all, err := p.findViolations(t.Context(), steps)
 	if err != nil {
 		t.Fatal(err)
 	}

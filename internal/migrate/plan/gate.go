@@ -9,41 +9,41 @@ import (
 )
 
 // Precondition is a condition that is checked before a step, with the result.
-type Need struct {
-	Says string `json:"says"`
+type Precondition struct {
+	Description string `json:"says"`
 	// Met is Yes if the condition is true in every state that the cluster may be in, No if in none, and Unknown
 	// otherwise.
-	Holds cloud.Answer `json:"holds"`
+	Met cloud.Answer `json:"holds"`
 }
 
 // Preconditions evaluates a step's preconditions in the states that a cluster may be in. It fails if the problem's
 // executor has no such step.
-func (p Problem) Needs(id StepID, seen []State) ([]Need, error) {
-	t, err := p.step(id)
+func (p Problem) Preconditions(id StepID, seen []State) ([]Precondition, error) {
+	t, err := p.stepByID(id)
 	if err != nil {
 		return nil, err
 	}
-	needs := make([]Need, 0, len(t.needs))
-	for _, n := range t.needs {
+	needs := make([]Precondition, 0, len(t.preconditions))
+	for _, n := range t.preconditions {
 		yes := 0
 		for _, s := range seen {
-			if n.holds(&p, s) {
+			if n.isMet(&p, s) {
 				yes++
 			}
 		}
-		need := Need{Says: n.text, Holds: cloud.Unknown}
+		need := Precondition{Description: n.text, Met: cloud.Unknown}
 		switch {
 		case len(seen) > 0 && yes == len(seen):
-			need.Holds = cloud.Yes
+			need.Met = cloud.Yes
 		case len(seen) > 0 && yes == 0:
-			need.Holds = cloud.No
+			need.Met = cloud.No
 		}
 		needs = append(needs, need)
 	}
 	return needs, nil
 }
 
-func (p *Problem) step(id StepID) (Step, error) {
+func (p *Problem) stepByID(id StepID) (Step, error) {
 	all := p.steps()
 	i := slices.IndexFunc(all, func(t Step) bool { return t.ID == id })
 	if i < 0 {
@@ -58,18 +58,18 @@ func (p *Problem) step(id StepID) (Step, error) {
 //
 // The temporary IAM policy hides what the workers' role itself allows. While it is attached, the role is assumed to
 // allow no more than the steps have left it.
-func (p Problem) CompleteStates(carried []StepID, begun StepID, seen []State) ([]State, error) {
-	known := []State{p.origin()}
+func (p Problem) CompleteStates(completed []StepID, begun StepID, seen []State) ([]State, error) {
+	known := []State{p.firstStart()}
 	e := &explorer{p: &p}
-	for _, id := range carried {
-		t, err := p.step(id)
+	for _, id := range completed {
+		t, err := p.stepByID(id)
 		if err != nil {
 			return nil, err
 		}
 		known[0] = e.runNominal(known[0], t)
 	}
 	if begun != "" {
-		t, err := p.step(begun)
+		t, err := p.stepByID(begun)
 		if err != nil {
 			return nil, err
 		}
@@ -88,13 +88,13 @@ func (p Problem) CompleteStates(carried []StepID, begun StepID, seen []State) ([
 
 // withKnown adds to an observed state the unobservable facts of the state that the steps led to.
 func (s State) withKnown(known State) State {
-	s.Proven = s.Proven || known.Proven
-	s.Held = s.Held || known.Held
-	s.Serves = s.Serves || known.Serves
-	s.Agent = s.Agent || known.Agent
+	s.EndpointsVerified = s.EndpointsVerified || known.EndpointsVerified
+	s.StableControlPlaneIPs = s.StableControlPlaneIPs || known.StableControlPlaneIPs
+	s.ControlPlaneServesAgent = s.ControlPlaneServesAgent || known.ControlPlaneServesAgent
+	s.SpecHasAgent = s.SpecHasAgent || known.SpecHasAgent
 	s.BoothookMissing = s.BoothookMissing && known.BoothookMissing
-	s.Bridge = s.Bridge || known.Bridge
-	s.PolicyBridge = s.PolicyBridge || known.PolicyBridge
-	s.Lookup = s.Lookup && (known.Lookup || !known.PolicyBridge)
-	return s.settled()
+	s.TemporaryRecord = s.TemporaryRecord || known.TemporaryRecord
+	s.WorkersTemporaryPolicy = s.WorkersTemporaryPolicy || known.WorkersTemporaryPolicy
+	s.WorkersCanListInstances = s.WorkersCanListInstances && (known.WorkersCanListInstances || !known.WorkersTemporaryPolicy)
+	return s.withRecordsUpdated()
 }

@@ -19,7 +19,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 		"the first reconcile takes the workers' permissions before it replaces them": {
 			problem: gossip,
 			steps:   gossip.kopsReconcile(),
-			want: Violation{Invariant: "boot", Class: "gossip", Step: 1, Story: []string{
+			want: Violation{Invariant: "boot", Class: "gossip", Step: 1, Trace: []string{
 				"the control plane's launch templates are those of kOps 1.36",
 				"kOps removes the gossip permissions from IAM role nodes.atlas.k8s.local",
 				"the autoscaler adds a worker with gossip: its IAM role lacks permissions that gossip needs at boot (to list instances, read the state store and call kms:GenerateRandom) -> it never joins",
@@ -27,8 +27,8 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 		},
 		"None set while workers gossip prunes dns-controller under them": {
 			problem: gossip,
-			steps:   append([]Step{gossip.setTopology()}, gossip.kopsReconcile()...),
-			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Story: []string{
+			steps:   append([]Step{gossip.setNoneStep()}, gossip.kopsReconcile()...),
+			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
 				"the control plane's launch templates no longer use gossip",
 				"kOps removes the gossip permissions from IAM role nodes.atlas.k8s.local",
@@ -40,8 +40,8 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 		},
 		"an empty endpoint list makes templates that cannot join": {
 			problem: bare,
-			steps:   []Step{bare.setTopology(), bare.kopsUpdate(true)},
-			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Story: []string{
+			steps:   []Step{bare.setNoneStep(), bare.kopsUpdate(true)},
+			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
 				"the control plane's launch templates no longer use gossip",
 				"kOps removes the gossip permissions from IAM role nodes.atlas.k8s.local",
@@ -54,9 +54,9 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			problem: with(gossiping(3, 20), func(p *Problem) { p.Via = Lab }),
 			steps: func() []Step {
 				p := with(gossiping(3, 20), func(p *Problem) { p.Via = Lab })
-				return []Step{p.setTopology(), p.updateControlPlane(), p.rollControlPlane()}
+				return []Step{p.setNoneStep(), p.updateControlPlaneStep(), p.rollControlPlaneStep()}
 			}(),
-			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Story: []string{
+			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
 				"the control plane's launch templates no longer use gossip",
 				"a node of control-plane-a fails",
@@ -66,8 +66,8 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 		},
 		"Terraform's first pass has no address to write": {
 			problem: with(withoutBalancer(3, 20), func(p *Problem) { p.Via = Terraform }),
-			steps:   []Step{bare.setTopology(), bare.terraformFirstPass()},
-			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Story: []string{
+			steps:   []Step{bare.setNoneStep(), bare.terraformFirstPass()},
+			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
 				"the launch template of the first worker instance group now has no API address",
 				"the autoscaler adds a worker with no API address: it requests its configuration from a name that does not resolve -> it never joins",
@@ -91,12 +91,12 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 
 func TestTheControlPlaneFirstLosesWorkersInTheEnd(t *testing.T) {
 	p := with(gossiping(3, 20), func(p *Problem) { p.Via = Lab })
-	all := mustCheck(t, p, []Step{p.setTopology(), p.updateControlPlane(), p.rollControlPlane()})
+	all := mustCheck(t, p, []Step{p.setNoneStep(), p.updateControlPlaneStep(), p.rollControlPlaneStep()})
 	i := slices.IndexFunc(all, func(v Violation) bool { return v.Invariant == "steady" })
 	if i < 0 {
 		t.Fatalf("no worker loses the API: %+v", all)
 	}
-	last := all[i].Story[len(all[i].Story)-1]
+	last := all[i].Trace[len(all[i].Trace)-1]
 	if want := "still resolves the API to addresses that no longer exist -> it has lost the API"; !strings.HasSuffix(last, want) {
 		t.Errorf("the story ends %q, want %q", last, want)
 	}
@@ -108,7 +108,7 @@ func TestTheRepairedOrder(t *testing.T) {
 	for name, make := range map[string]func() *Problem{
 		"a load balancer":    func() *Problem { return gossiping(3, 20) },
 		"no load balancer":   func() *Problem { return with(withoutBalancer(3, 20), func(p *Problem) { p.CreateBalancer = true }) },
-		"no bridge, replace": func() *Problem { return with(gossiping(3, 20), func(p *Problem) { p.NoBridge = true }) },
+		"no bridge, replace": func() *Problem { return with(gossiping(3, 20), func(p *Problem) { p.NoTemporaryChanges = true }) },
 	} {
 		for _, via := range Executors() {
 			t.Run(name+" via "+string(via), func(t *testing.T) {
@@ -127,14 +127,14 @@ func TestKopsReconcileDeletesAClassicLoadBalancerThatItHasEmptied(t *testing.T) 
 	steps := p.kopsReconcile()
 	for _, emptied := range []bool{true, false} {
 		s := p.Starts[0].State
-		s.Emptied, s.Network, s.API = emptied, emptied, emptied
+		s.ClassicLBEmptied, s.NLBExists, s.NLBServesAPI = emptied, emptied, emptied
 		for _, phase := range steps[len(steps)-1].phases {
 			if next := phase.next(p, s, nil); len(next) > 0 {
 				s = next[0]
 			}
 		}
-		if s.Classic == emptied {
-			t.Errorf("emptied: %v, and still there: %v", emptied, s.Classic)
+		if s.ClassicLBExists == emptied {
+			t.Errorf("emptied: %v, and still there: %v", emptied, s.ClassicLBExists)
 		}
 	}
 }

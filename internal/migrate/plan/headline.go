@@ -16,7 +16,7 @@ type Headline struct {
 	From, To       cluster.DNSMode
 	Steps, Minutes int
 	Replaced       Replacements
-	// Downtime has an element for each step that causes API downtime.
+	// Downtime has an element for each step that causes NLBServesAPI downtime.
 	Downtime []StepDowntime
 	// Approvals are the numbers of the steps that wait for approval.
 	Approvals []int
@@ -29,7 +29,7 @@ type Headline struct {
 	Installs []string
 }
 
-// StepDowntime is the API downtime of one step.
+// StepDowntime is the NLBServesAPI downtime of one step.
 type StepDowntime struct {
 	Step int
 	Downtime
@@ -38,7 +38,7 @@ type StepDowntime struct {
 // Headline derives the summary from the steps. It uses none of the totals that a file stores beside them, except how often a worker
 // is replaced, which the steps do not tell.
 func (f File) Headline() Headline {
-	h := Headline{From: f.Problem.From, To: f.Problem.To, Steps: len(f.Steps), Installs: f.installs()}
+	h := Headline{From: f.Problem.From, To: f.Problem.To, Steps: len(f.Steps), Installs: f.installedOnNodes()}
 	h.Replaced.MaxPerWorker = f.Replaced.MaxPerWorker
 	for _, s := range f.StepsToRun() {
 		h.Minutes += s.Cost.Minutes
@@ -49,13 +49,13 @@ func (f File) Headline() Headline {
 		if d := f.downtimeOf(s); !d.IsZero() {
 			h.Downtime = append(h.Downtime, StepDowntime{s.Number, d})
 		}
-		if s.Hold {
+		if s.NeedsApproval {
 			h.Approvals = append(h.Approvals, s.Number)
 		}
 		if s.Irreversible && h.NoRollback == 0 {
 			h.NoRollback, h.NoRollbackWhy = s.Number, f.Problem.whyNoRollback(s.ID)
 		}
-		if h.NoRollback == 0 && s.Number <= len(f.Back) { // an interrupted search leaves the later steps unknown
+		if h.NoRollback == 0 && s.Number <= len(f.Rollbacks) { // an interrupted search leaves the later steps unknown
 			h.RollbackUntil = s.Number
 		}
 	}
@@ -66,7 +66,7 @@ func (f File) Headline() Headline {
 // downtimeOf returns a step's downtime. Plans of earlier releases do not store it.
 func (f File) downtimeOf(s Planned) Downtime { return cmp.Or(s.Downtime, f.Problem.Downtime(s.ID)) }
 
-func (f File) installs() (all []string) {
+func (f File) installedOnNodes() (all []string) {
 	if f.Problem.Endpoints == Addresses && f.Problem.To != cluster.Gossip && len(f.Steps) > 0 {
 		all = append(all, "muster-agent")
 	}
@@ -78,7 +78,7 @@ func (f File) installs() (all []string) {
 	return all
 }
 
-// String returns the figures in one line: "gossip -> None, 14 steps, about 55 min, 43 nodes replaced, no API downtime".
+// String returns the figures in one line: "gossip -> None, 14 steps, about 55 min, 43 nodes replaced, no NLBServesAPI downtime".
 func (h Headline) String() string {
 	return fmt.Sprintf("%s, %s, about %s, %s replaced, %s",
 		h.DescribeModes(), humanize.Count(h.Steps, "step"), humanize.Minutes(h.Minutes), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
@@ -87,7 +87,7 @@ func (h Headline) String() string {
 // DescribeModes returns the DNS modes before and after the plan: "gossip -> None".
 func (h Headline) DescribeModes() string { return DNSMode(h.From) + " -> " + DNSMode(h.To) }
 
-// DowntimeMinutes estimates the API downtime of all steps together.
+// DowntimeMinutes estimates the NLBServesAPI downtime of all steps together.
 func (h Headline) DowntimeMinutes() (minutes int) {
 	for _, d := range h.Downtime {
 		if d.Cause == NoDeregistration {
@@ -98,7 +98,7 @@ func (h Headline) DowntimeMinutes() (minutes int) {
 	return minutes
 }
 
-// DescribeDowntime returns "no API downtime", or how much there is.
+// DescribeDowntime returns "no NLBServesAPI downtime", or how much there is.
 func (h Headline) DescribeDowntime() string {
 	if len(h.Downtime) == 0 {
 		return "no API downtime"
@@ -149,12 +149,12 @@ func joinAnd(items []string) string {
 }
 
 // Labels returns the short notes shown next to a step, such as "needs approval".
-func (f File) Marks(s Planned) (marks []string) {
-	ofRollback := s.Back && f.Problem.To != cluster.Gossip
+func (f File) Labels(s Planned) (marks []string) {
+	ofRollback := s.Reverts && f.Problem.To != cluster.Gossip
 	if !ofRollback && s.Number == f.firstWithoutRollback() {
-		s.Hold, s.Irreversible = true, true // in a plan of an earlier release too; see [Plan.StepsToRun]
+		s.NeedsApproval, s.Irreversible = true, true // in a plan of an earlier release too; see [Plan.StepsToRun]
 	}
-	if s.Hold {
+	if s.NeedsApproval {
 		marks = append(marks, "needs approval")
 	}
 	if !f.downtimeOf(s).IsZero() {
@@ -163,27 +163,27 @@ func (f File) Marks(s Planned) (marks []string) {
 	if s.Irreversible {
 		marks = append(marks, "no rollback afterwards")
 	}
-	if s.Bridge && !ofRollback {
-		marks = append(marks, "temporary until step "+f.TakenDownIn(s))
+	if s.Temporary && !ofRollback {
+		marks = append(marks, "temporary until step "+f.RemovedInStep(s))
 	}
 	return marks
 }
 
-// TakenDownIn returns the number of the step that removes a temporary change.
-func (f File) TakenDownIn(s Planned) string {
+// RemovedInStep returns the number of the step that removes a temporary change.
+func (f File) RemovedInStep(s Planned) string {
 	for _, t := range f.Steps {
-		if s.Ends(t.ID) {
+		if s.IsEndedBy(t.ID) {
 			return fmt.Sprint(t.Number)
 		}
 	}
 	return string(s.Undo)
 }
 
-// HowFarBack is [Headline.DescribeRollback].
-func (f File) HowFarBack() string { return f.Headline().DescribeRollback() }
+// DescribeRollback is [Headline.DescribeRollback].
+func (f File) DescribeRollback() string { return f.Headline().DescribeRollback() }
 
-// HowOftenReplaced says how often the plan replaces a worker at most.
-func (f File) HowOftenReplaced() string {
+// DescribeWorkerReplacements says how often the plan replaces a worker at most.
+func (f File) DescribeWorkerReplacements() string {
 	switch n := f.Replaced.MaxPerWorker; n {
 	case 0:
 		return "no worker replaced"

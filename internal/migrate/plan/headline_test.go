@@ -26,45 +26,45 @@ func checkHeadline(t *testing.T, f File) {
 	}
 	text := f.Text()
 	headline, _, _ := strings.Cut(text, "\n\n")
-	says := func(want string) {
+	description := func(want string) {
 		t.Helper()
 		if !strings.Contains(headline, want) {
 			t.Errorf("the headline lacks %q:\n%s", want, text)
 		}
 	}
-	says(fmt.Sprintf(", %s, about %s, %s replaced, ", humanize.Count(len(f.Steps), "step"), humanize.Minutes(f.Cost.Minutes), humanize.Count(f.Replaced.Total, "node")))
+	description(fmt.Sprintf(", %s, about %s, %s replaced, ", humanize.Count(len(f.Steps), "step"), humanize.Minutes(f.Cost.Minutes), humanize.Count(f.Replaced.Total, "node")))
 
 	listed := listedStep.FindAllStringSubmatch(text, -1)
-	if len(listed) != len(f.Steps) || len(f.Back) != len(f.Steps) {
-		t.Fatalf("%d steps, %d of them listed in the same layout, %d rollbacks:\n%s", len(f.Steps), len(listed), len(f.Back), text)
+	if len(listed) != len(f.Steps) || len(f.Rollbacks) != len(f.Steps) {
+		t.Fatalf("%d steps, %d of them listed in the same layout, %d rollbacks:\n%s", len(f.Steps), len(listed), len(f.Rollbacks), text)
 	}
-	limit := slices.IndexFunc(f.Back, func(w WayBack) bool { return w.None != "" })
+	limit := slices.IndexFunc(f.Rollbacks, func(w PlannedRollback) bool { return w.WhyImpossible != "" })
 	var approvals []string
 	for i, s := range f.Steps {
 		number, id, marks := listed[i][1], listed[i][2], listed[i][3]
 		downtime := slices.ContainsFunc(f.Certificate.Outages, func(o string) bool { return strings.HasPrefix(o, "step "+number+": ") })
 		last := strings.Contains(marks, "no rollback afterwards")
 		switch {
-		case id != string(s.ID), strings.Contains(marks, "needs approval") != s.Hold, strings.Contains(marks, "API downtime") != downtime:
-			t.Errorf("step %s is listed as %s [%s]; approval: %t, downtime: %t", s.ID, id, marks, s.Hold, downtime)
-		case i == limit && !(last && s.Hold && s.Irreversible):
+		case id != string(s.ID), strings.Contains(marks, "needs approval") != s.NeedsApproval, strings.Contains(marks, "API downtime") != downtime:
+			t.Errorf("step %s is listed as %s [%s]; approval: %t, downtime: %t", s.ID, id, marks, s.NeedsApproval, downtime)
+		case i == limit && !(last && s.NeedsApproval && s.Irreversible):
 			t.Errorf("step %s is the first without a rollback, and is listed with [%s]", s.ID, marks)
-		case last && f.Back[i].None == "":
-			t.Errorf("step %s has the rollback %v, and is listed with [%s]", s.ID, f.Back[i].Steps, marks)
-		case limit >= 0 && i > limit && f.Back[i].None == "":
+		case last && f.Rollbacks[i].WhyImpossible == "":
+			t.Errorf("step %s has the rollback %v, and is listed with [%s]", s.ID, f.Rollbacks[i].Steps, marks)
+		case limit >= 0 && i > limit && f.Rollbacks[i].WhyImpossible == "":
 			t.Errorf("step %s has a rollback, though the headline ends them at step %d", s.ID, limit)
 		}
-		if s.Hold {
+		if s.NeedsApproval {
 			approvals = append(approvals, number)
 		}
 	}
 	switch limit {
 	case -1:
-		says("\nRollback is possible after every step. ")
+		description("\nRollback is possible after every step. ")
 	case 0:
-		says("\nRollback is not possible. ")
+		description("\nRollback is not possible. ")
 	default:
-		says(fmt.Sprintf("\nRollback is possible until step %d. ", limit))
+		description(fmt.Sprintf("\nRollback is possible until step %d. ", limit))
 	}
 	sentence := regexp.MustCompile(`\. ([^.]*) needs? approval\.`).FindString(headline)
 	if named := regexp.MustCompile(`\d+`).FindAllString(sentence, -1); sentence == "" || !slices.Equal(named, approvals) {
@@ -90,7 +90,7 @@ func TestTheHeadlineOfEachManifestAgreesWithItsSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkHeadline(t, Seal(mustFind(t, new(FromSpec(c, kops.Release135, Options{CreateBalancer: true}))), nil))
+		checkHeadline(t, NewFile(mustFind(t, new(FromSpec(c, kops.Release135, Options{CreateBalancer: true}))), nil))
 	}
 }
 
@@ -110,7 +110,7 @@ func TestTheHeadlineAgreesWithTheStepsOfUnusualPlans(t *testing.T) {
 		"a boothook":                   {with(gossiping(3, 4), func(p *Problem) { p.PreserveHosts = []string{"nodes-a"} }).starting(func(s *State) { s.BoothookMissing, s.BoothookUnapplied = true, true }), "installs a boothook on nodes."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := Seal(mustPlan(t, tt.problem), nil)
+			f := NewFile(mustPlan(t, tt.problem), nil)
 			checkHeadline(t, f)
 			if headline, _, _ := strings.Cut(f.Text(), "\n\n"); !strings.Contains(headline, tt.want) {
 				t.Errorf("no %q in:\n%s", tt.want, headline)
@@ -119,32 +119,32 @@ func TestTheHeadlineAgreesWithTheStepsOfUnusualPlans(t *testing.T) {
 	}
 }
 
-func TestTheLastPointOfRollbackWaitsForApprovalAndSaysWhy(t *testing.T) {
+func TestLastRollbackPointWaitsForApprovalWithReason(t *testing.T) {
 	s := readSample(t, "hybrid-1.36-empty-endpoints")
 	c, r := s.spec(t)
 	p, err := FromObservation(c, r, s.stored(), s.observation(t), Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := Seal(mustPlan(t, &p), nil)
+	f := NewFile(mustPlan(t, &p), nil)
 	h := f.Headline()
 	if h.NoRollback == 0 || h.NoRollback == len(f.Steps) || h.RollbackUntil != h.NoRollback-1 {
 		t.Fatalf("%+v; want rollback to end before the last step", h)
 	}
 	step := f.Steps[h.NoRollback-1]
-	if !step.Hold || !strings.Contains(step.Why, "previous launch templates have no API address") {
-		t.Errorf("step %s: approval %t, reason %q", step.ID, step.Hold, step.Why)
+	if !step.NeedsApproval || !strings.Contains(step.Why, "previous launch templates have no API address") {
+		t.Errorf("step %s: approval %t, reason %q", step.ID, step.NeedsApproval, step.Why)
 	}
 
 	// An earlier release stored that step without the approval.
 	released := f
 	released.Steps = slices.Clone(f.Steps)
 	old := &released.Steps[step.Number-1]
-	old.Hold, old.Irreversible = false, false
-	if !released.StepsToRun()[step.Number-1].Hold || !slices.Equal(released.Headline().Approvals, h.Approvals) || !slices.Equal(released.Marks(*old), f.Marks(step)) {
-		t.Errorf("a released plan has the approvals %v and the marks %q; want %v and %q", released.Headline().Approvals, released.Marks(*old), h.Approvals, f.Marks(step))
+	old.NeedsApproval, old.Irreversible = false, false
+	if !released.StepsToRun()[step.Number-1].NeedsApproval || !slices.Equal(released.Headline().Approvals, h.Approvals) || !slices.Equal(released.Labels(*old), f.Labels(step)) {
+		t.Errorf("a released plan has the approvals %v and the marks %q; want %v and %q", released.Headline().Approvals, released.Labels(*old), h.Approvals, f.Labels(step))
 	}
-	if old.Hold {
+	if old.NeedsApproval {
 		t.Error("the stored step was changed, which would break the file's checksum")
 	}
 }
@@ -153,7 +153,7 @@ func TestAnInterruptedSearchPromisesNoRollback(t *testing.T) {
 	f := File{Plan: mustPlan(t, gossiping(3, 4))}
 	for found, want := range map[int]string{4: "possible until step 4, and unknown for later steps", 0: "unknown, because the search for it was interrupted"} {
 		short := f
-		short.Back = f.Back[:found]
+		short.Rollbacks = f.Rollbacks[:found]
 		if got := short.Headline().DescribeRollback(); got != want {
 			t.Errorf("with %d rollbacks: got %q, want %q", found, got, want)
 		}
@@ -170,7 +170,7 @@ func TestEachStepClaimsOnlyWhatItDoes(t *testing.T) {
 		StepRollControlPlane: "   replace 3 control-plane nodes, one at a time\n  a control-plane node keeps using gossip until it is replaced\n",
 		StepScrub:            "   delete old launch template versions\n",
 	} {
-		step, err := f.Find(string(id))
+		step, err := f.FindStep(string(id))
 		if got := f.Explain(step); err != nil || !strings.Contains(got, want) {
 			t.Errorf("no %q in step %s (%v):\n%s", want, id, err, got)
 		}
@@ -186,13 +186,13 @@ func TestAPlanWithOtherWordsIsStillAccepted(t *testing.T) {
 		s.Title, s.Why, s.Gates, s.After = "another title", "another reason", []string{"another check"}, "another state"
 		earlier.Steps = append(earlier.Steps, s)
 	}
-	data, err := Seal(earlier, nil).YAML()
+	data, err := NewFile(earlier, nil).YAML()
 	if err != nil {
 		t.Fatal(err)
 	}
 	f, err := Read(t.Context(), "plan.yaml", data, "")
 	if err == nil {
-		err = f.Reprove(t.Context(), "plan.yaml")
+		err = f.Recheck(t.Context(), "plan.yaml")
 	}
 	if differences := Diff(f.Plan, now); err != nil || len(differences) > 0 {
 		t.Errorf("error %v, differences %q", err, differences)

@@ -64,11 +64,11 @@ func TestACheckThatIsCutShortGivesNoVerdict(t *testing.T) {
 func TestTheFirstStatesAreExploredInFull(t *testing.T) {
 	p := gossiping(3, 6)
 	p.visitLimit = 2
-	if _, err := p.rootIn(t.Context(), []State{p.origin()}); !errors.Is(err, errTooManyStates) {
+	if _, err := p.rollbackRoot(t.Context(), []State{p.firstStart()}); !errors.Is(err, errTooManyStates) {
 		t.Errorf("after 2 states: got %v; want %v", err, errTooManyStates)
 	}
 	done := gossiping(3, 6).starting(func(s *State) {
-		*s = State{None: true, Quiet: true, Members: Members{QuietKnown: 3}, Templates: Set(None), Live: Set(None), Network: true, API: true, Config: true}
+		*s = State{SpecDNSNone: true, ControlPlaneTemplateNoGossip: true, ControlPlane: ControlPlaneNodes{NoGossipKnown: 3}, WorkerTemplates: ClassSet(None), RunningWorkers: ClassSet(None), NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true}
 	})
 	done.visitLimit = 2
 	if got, err := Find(t.Context(), *done); !errors.Is(err, errTooManyStates) {

@@ -11,10 +11,10 @@ type Invariant uint8
 
 // The invariants.
 const (
-	// Steady: each live node has a working path to the API.
+	// Steady: each live node has a working path to the NLBServesAPI.
 	Steady Invariant = iota
 	// Boot: a node that is launched from a group's current template can join, and a
-	// live one that reboots still finds the API and follows its changes.
+	// live one that reboots still finds the NLBServesAPI and follows its changes.
 	Boot
 	// Publisher: the gossip records that a node resolves are kept up to date, or stay correct for as long as workers
 	// read them.
@@ -24,10 +24,10 @@ const (
 	// Privilege: workers never have more permissions than when the plan began, except through a temporary IAM policy
 	// that the plan removes.
 	Privilege
-	// ExternalClients: if a load balancer served the API to external clients when the plan began, one still does. It
+	// ExternalClients: if a load balancer served the NLBServesAPI to external clients when the plan began, one still does. It
 	// may be a different one; clients then export their kubeconfig again. A step may cause downtime while it lasts, if
 	// the plan announces it; see [Step].
-	People
+	ExternalClients
 
 	invariantCount
 )
@@ -39,12 +39,12 @@ func (i Invariant) String() string { return invariantNames[i] }
 
 // consequences describes the effect of violating each invariant, by name.
 var consequences = map[string]string{
-	Steady.String():    "a running node loses the API",
-	Boot.String():      "a new or rebooted node cannot join",
-	Publisher.String(): "a node depends on gossip records that are no longer updated",
-	Quorum.String():    "more than one control-plane node is down",
-	Privilege.String(): "workers gain cloud permissions",
-	People.String():    "kubectl and CI lose the API",
+	Steady.String():          "a running node loses the API",
+	Boot.String():            "a new or rebooted node cannot join",
+	Publisher.String():       "a node depends on gossip records that are no longer updated",
+	Quorum.String():          "more than one control-plane node is down",
+	Privilege.String():       "workers gain cloud permissions",
+	ExternalClients.String(): "kubectl and CI lose the API",
 }
 
 // describeViolation returns what a violation means, and the invariant's name to look it up by.
@@ -64,53 +64,53 @@ type breach struct {
 // breaches is a set of breaches.
 type breaches uint64
 
-// externalClientOutage means that external clients cannot reach the API.
-var peopleOutage = breach{invariant: People}.bit()
+// externalClientOutage means that external clients cannot reach the NLBServesAPI.
+var externalClientOutage = breach{invariant: ExternalClients}.bit()
 
-// subjects is the number of values that a breach's class can have.
-const subjects = uint(controlPlane) + 1
+// breachClassCount is the number of values that a breach's class can have.
+const breachClassCount = uint(controlPlane) + 1
 
-func (b breach) bit() breaches { return 1 << (uint(b.invariant)*subjects + uint(b.class)) }
+func (b breach) bit() breaches { return 1 << (uint(b.invariant)*breachClassCount + uint(b.class)) }
 
 func (b breaches) each(yield func(breach) bool) {
 	for b != 0 {
 		i := uint(bits.TrailingZeros64(uint64(b)))
 		b &= b - 1
-		if !yield(breach{Invariant(i / subjects), Class(i % subjects)}) {
+		if !yield(breach{Invariant(i / breachClassCount), Class(i % breachClassCount)}) {
 			return
 		}
 	}
 }
 
-// violated returns the invariants that a state violates. start is the state in
+// violations returns the invariants that a state violates. start is the state in
 // which the plan began.
-func (p *Problem) violated(start, s State) (all breaches) {
-	for c := range s.Live.Each {
+func (p *Problem) violations(start, s State) (all breaches) {
+	for c := range s.RunningWorkers.Each {
 		if p.paths(s, c) == 0 {
 			all |= breach{Steady, c}.bit()
 		}
 	}
-	all |= p.bootViolated(start, s)
-	if j := s.effective(); j.hasReaders() && !j.publishing() && !j.Held && !(j.Bridge && j.balancerServes()) {
+	all |= p.bootViolations(start, s)
+	if j := s.effective(); j.hasGossipWorkers() && !j.isPublishing() && !j.StableControlPlaneIPs && !(j.TemporaryRecord && j.balancerServes()) {
 		all |= breach{Publisher, Gossip}.bit()
 	}
-	if s.Away > 1 {
+	if s.ControlPlaneDown > 1 {
 		all |= breach{invariant: Quorum}.bit()
 	}
-	if s.Lookup && !start.Lookup {
+	if s.WorkersCanListInstances && !start.WorkersCanListInstances {
 		all |= breach{invariant: Privilege}.bit()
 	}
-	if start.servesPeople() && !s.servesPeople() {
-		all |= breach{invariant: People}.bit()
+	if start.servesExternalClients() && !s.servesExternalClients() {
+		all |= breach{invariant: ExternalClients}.bit()
 	}
-	return all | p.controlPlaneViolated(s)
+	return all | p.controlPlaneViolations(s)
 }
 
-// margin returns the fewest paths of any live worker in a state, and its class,
+// fewestPaths returns the fewest paths of any live worker in a state, and its class,
 // among the classes whose Steady breach is in target.
-func (p *Problem) margin(s State, target breaches) (fewest int, of Class) {
+func (p *Problem) fewestPaths(s State, target breaches) (fewest int, of Class) {
 	fewest = math.MaxInt
-	for c := range s.Live.Each {
+	for c := range s.RunningWorkers.Each {
 		if n := bits.OnesCount8(uint8(p.paths(s, c))); n < fewest && target&(breach{Steady, c}.bit()) != 0 {
 			fewest, of = n, c
 		}
@@ -123,7 +123,7 @@ func (p *Problem) describeBreach(b breach, s State) string {
 	if b.class == controlPlane {
 		return p.describeControlPlaneBreach(b.invariant)
 	}
-	worker := p.worker(b.class)
+	worker := p.describeWorker(b.class)
 	switch b.invariant {
 	case Steady:
 		if b.class == Gossip {
@@ -135,8 +135,8 @@ func (p *Problem) describeBreach(b breach, s State) string {
 	case Publisher:
 		return fmt.Sprintf("nothing updates the API's gossip records any more, and %s still depends on them -> it gets a dead address when a control-plane node is replaced", worker)
 	case Quorum:
-		return fmt.Sprintf("%d control-plane nodes are down at once -> etcd may lose its quorum", s.Away)
-	case People:
+		return fmt.Sprintf("%d control-plane nodes are down at once -> etcd may lose its quorum", s.ControlPlaneDown)
+	case ExternalClients:
 		return "no load balancer serves the API any more -> kubectl and CI lose the API"
 	default:
 		return "workers have more cloud permissions than before the plan"

@@ -7,58 +7,60 @@ import (
 
 // sideEffects returns what every update by kOps 1.36 does, whichever groups it is limited to: its filter applies only
 // to launch templates.
-func (p *Problem) sideEffects() []change {
+func (p *Problem) sideEffects() []transition {
 	if p.Via != Kops {
 		return nil
 	}
-	return append([]change{{
+	return append([]transition{{
 		text: func(p *Problem, _, _ State) string {
-			return "kOps removes the gossip permissions from IAM role " + p.role()
+			return "kOps removes the gossip permissions from IAM role " + p.workerRoleName()
 		},
 		next: func(p *Problem, s State, out []State) []State {
-			if !s.Lookup || !p.narrowsAtOnce() || p.render(s) == Gossip {
+			if !s.WorkersCanListInstances || !p.permissionRemovalIsImmediate() || p.renderedClass(s) == Gossip {
 				return out
 			}
-			s.Lookup = false
+			s.WorkersCanListInstances = false
 			return append(out, s)
 		},
-	}, narrowControlPlaneRole}, p.addOnEffects()...)
+	}, removeControlPlanePermissions}, p.addOnEffects()...)
 }
 
 // addOnEffects returns the side effects that no flag of kOps suppresses.
-func (p *Problem) addOnEffects() []change {
+func (p *Problem) addOnEffects() []transition {
 	if p.Via != Kops {
 		return nil
 	}
-	return []change{
-		set("kOps adds port 3988 to the load balancer", func(p *Problem, s *State) { s.Config = s.Config || s.Network }),
-		set("kOps removes dns-controller from its add-ons", func(_ *Problem, s *State) { s.Pruning = s.None && s.Controller }),
-		set("kOps applies dns-controller again, with its labels", func(_ *Problem, s *State) { s.Kept = s.Kept && s.None }),
+	return []transition{
+		newPhase("kOps adds port 3988 to the load balancer", func(p *Problem, s *State) { s.NLBServesKopsController = s.NLBServesKopsController || s.NLBExists }),
+		newPhase("kOps removes dns-controller from its add-ons", func(_ *Problem, s *State) { s.DNSControllerPruning = s.SpecDNSNone && s.DNSControllerDeployed }),
+		newPhase("kOps applies dns-controller again, with its labels", func(_ *Problem, s *State) { s.DNSControllerProtected = s.DNSControllerProtected && s.SpecDNSNone }),
 	}
 }
 
 // permissionRemovalIsImmediate reports whether removing permissions from the workers' role affects running workers.
-func (p *Problem) narrowsAtOnce() bool { return p.Cloud.RemovesPermissionsAtOnce() && !p.OwnRoles }
+func (p *Problem) permissionRemovalIsImmediate() bool {
+	return p.Cloud.RemovesPermissionsAtOnce() && !p.OwnRoles
+}
 
 // kopsUpdate is `kops update cluster`, for the control plane's groups or for all;
 // kOps itself has no gates.
 func (p *Problem) kopsUpdate(all bool) Step {
-	control := p.updateControlPlane()
+	control := p.updateControlPlaneStep()
 	t := Step{ID: "kops-update-control-plane", Title: "kops update cluster --instance-group-roles=control-plane,apiserver --yes", phases: control.phases, Cost: control.Cost}
 	if all {
 		t.ID, t.Title = "kops-update", "kops update cluster --yes"
-		t.phases = append(t.phases[:len(t.phases):len(t.phases)], templates((*Problem).render))
+		t.phases = append(t.phases[:len(t.phases):len(t.phases)], renderWorkerTemplates((*Problem).renderedClass))
 	}
 	return t
 }
 
 // kopsRoll is `kops rolling-update cluster`.
 func (p *Problem) kopsRoll(all bool) Step {
-	t := Step{ID: "kops-roll-control-plane", Title: "kops rolling-update cluster --instance-group-roles=control-plane,apiserver --yes", phases: []change{replaceMembers(1)}, Cost: p.rollControlPlane().Cost}
+	t := Step{ID: "kops-roll-control-plane", Title: "kops rolling-update cluster --instance-group-roles=control-plane,apiserver --yes", phases: []transition{replaceControlPlaneNodes(1)}, Cost: p.rollControlPlaneStep().Cost}
 	if all {
 		t.ID, t.Title = "kops-roll", "kops rolling-update cluster --yes"
 		t.phases = append(t.phases, replaceWorkers())
-		t.Cost = t.Cost.plus(p.rollWorkers().Cost)
+		t.Cost = t.Cost.plus(p.rollWorkersStep().Cost)
 	}
 	return t
 }
@@ -73,7 +75,9 @@ func (p *Problem) kopsReconcile() []Step {
 func (p *Problem) kopsPrune() Step {
 	t := p.kopsUpdate(true)
 	t.ID, t.Title = "kops-prune", "kops update cluster --prune --yes"
-	t.phases = append(t.phases, set("kOps deletes the Classic Load Balancer", func(_ *Problem, s *State) { s.Classic = s.Classic && !(s.Emptied && s.Network) }))
+	t.phases = append(t.phases, newPhase("kOps deletes the Classic Load Balancer", func(_ *Problem, s *State) {
+		s.ClassicLBExists = s.ClassicLBExists && !(s.ClassicLBEmptied && s.NLBExists)
+	}))
 	return t
 }
 
@@ -83,15 +87,15 @@ func (p *Problem) terraformFirstPass() Step {
 	return Step{
 		ID:    "terraform-apply",
 		Title: "terraform apply of everything that kOps generated",
-		phases: []change{
-			templates(func(_ *Problem, s State) Class {
-				if s.Network && s.Config {
+		phases: []transition{
+			renderWorkerTemplates(func(_ *Problem, s State) Class {
+				if s.NLBExists && s.NLBServesKopsController {
 					return None
 				}
 				return Unresolved
 			}),
-			set("the load balancer is created", func(_ *Problem, s *State) { s.Network, s.API, s.Config = true, true, true }),
-			set("the workers' IAM role loses the gossip permissions", func(_ *Problem, s *State) { s.Lookup = false }),
+			newPhase("the load balancer is created", func(_ *Problem, s *State) { s.NLBExists, s.NLBServesAPI, s.NLBServesKopsController = true, true, true }),
+			newPhase("the workers' IAM role loses the gossip permissions", func(_ *Problem, s *State) { s.WorkersCanListInstances = false }),
 		},
 		Cost: Cost{Risk: 8, Minutes: 6},
 	}

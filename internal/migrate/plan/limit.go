@@ -68,7 +68,7 @@ func (p *Problem) roller() roller {
 		return byLab
 	case p.Via == Terraform && kops.On(p.Cloud).Applied == kops.Kept:
 		return byRollingUpdate
-	case p.Via == Terraform || p.ByHand() != "":
+	case p.Via == Terraform || p.WhyManual() != "":
 		return byOperator
 	}
 	return byMuster
@@ -88,11 +88,11 @@ func (p *Problem) limits() limit.Limits {
 }
 
 // MaxWorkersAway returns how many workers are replaced at once at most, if the groups keep their sizes.
-func (p Problem) MostAway() int { return p.limits().Total }
+func (p Problem) MaxWorkersAway() int { return p.limits().Total }
 
 // describePace returns the limit as a phrase for a step's title.
-func (p *Problem) pace() string {
-	if n := p.MostAway(); n > 1 {
+func (p *Problem) describePace() string {
+	if n := p.MaxWorkersAway(); n > 1 {
 		return "up to " + humanize.Thousands(n) + " at a time"
 	}
 	return "1 at a time"
@@ -100,7 +100,7 @@ func (p *Problem) pace() string {
 
 // describeLimit says how many workers are replaced at once, and where that number comes from.
 func (p *Problem) describeLimit() string {
-	maxAway, most := p.Limit(), humanize.Count(p.MostAway(), "worker")+" at a time"
+	maxAway, most := p.Limit(), humanize.Count(p.MaxWorkersAway(), "worker")+" at a time"
 	var text string
 	switch p.roller() {
 	case byLab:
@@ -108,14 +108,14 @@ func (p *Problem) describeLimit() string {
 	case byOperator:
 		text = "the plan's commands replace " + most
 	case byRollingUpdate:
-		return "kops rolling-update replaces " + most + " at most, one instance group after the other, by the spec's rollingUpdate; " + p.limitWhenDriven()
+		return "kops rolling-update replaces " + most + " at most, one instance group after the other, by the spec's rollingUpdate; " + p.describeLimitWithTerraform()
 	case byMuster:
 		most = "Muster replaces " + most + " across all instance groups, "
 		switch {
 		case maxAway.IsZero():
 			return most + "by the spec's rollingUpdate; --max-away overrides it"
 		case maxAway.Percent:
-			return most + fmt.Sprintf("by --max-away %s of %s", maxAway, humanize.Count(p.workers(), "worker"))
+			return most + fmt.Sprintf("by --max-away %s of %s", maxAway, humanize.Count(p.workerCount(), "worker"))
 		}
 		return most + "by --max-away"
 	}
@@ -125,16 +125,16 @@ func (p *Problem) describeLimit() string {
 	return text
 }
 
-// limitWhenDriven says what applies if Muster runs Terraform, and replaces the workers itself.
-func (p *Problem) limitWhenDriven() string {
+// describeLimitWithTerraform says what applies if Muster runs Terraform, and replaces the workers itself.
+func (p *Problem) describeLimitWithTerraform() string {
 	if p.Cloud != cluster.AWS {
 		return "--max-away does not apply"
 	}
 	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", limit.Resolve(p.Limit(), p.workerGroups()).Total)
 }
 
-// minutesPerMember is the planning figure for draining, replacing and verifying one control-plane node.
-const minutesPerMember = 10
+// minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.
+const minutesPerControlPlaneNode = 10
 
 // rollMinutes estimates the time to replace the workers of some classes: the canaries, and the rest.
 func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {

@@ -18,13 +18,13 @@ func planLarge(t *testing.T, rollingUpdate string, o Options) Plan {
 	return mustFind(t, new(FromSpec(c, kops.Release135, o)))
 }
 
-func TestPlanSaysTheLimitThatApplies(t *testing.T) {
+func TestPlanShowsTheLimitThatApplies(t *testing.T) {
 	tenth, three := limit.Amount{N: 10, Percent: true}, limit.Amount{N: 3}
 	for name, test := range map[string]struct {
 		spec          string
 		options       Options
 		most, minutes int
-		says          string
+		description   string
 	}{
 		"kOps's default": {"", Options{}, 1, 1325, "1 worker at a time across all instance groups, by the spec's rollingUpdate"},
 		"the spec's":     {"maxSurge: 9%, maxUnavailable: 3", Options{}, 30, 61, "30 workers at a time across all instance groups, by the spec's rollingUpdate"},
@@ -35,7 +35,7 @@ func TestPlanSaysTheLimitThatApplies(t *testing.T) {
 			"kops rolling-update replaces 30 workers at a time at most, one instance group after the other, by the spec's rollingUpdate; with reconcile --terraform, Muster replaces 3 at a time across all instance groups"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			data, err := Seal(planLarge(t, test.spec, test.options), nil).YAML()
+			data, err := NewFile(planLarge(t, test.spec, test.options), nil).YAML()
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -43,11 +43,11 @@ func TestPlanSaysTheLimitThatApplies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if p := f.Problem; p.Limit() != test.options.MaxAway || p.Options().MaxAway != p.Limit() || p.MostAway() != test.most {
-				t.Errorf("limit %v, %d away at most; want %v, %d", p.Limit(), p.MostAway(), test.options.MaxAway, test.most)
+			if p := f.Problem; p.Limit() != test.options.MaxAway || p.Options().MaxAway != p.Limit() || p.MaxWorkersAway() != test.most {
+				t.Errorf("limit %v, %d away at most; want %v, %d", p.Limit(), p.MaxWorkersAway(), test.options.MaxAway, test.most)
 			}
-			if !strings.Contains(f.Text(), " "+test.says) {
-				t.Errorf("no limit %q in:\n%s", test.says, f.Text())
+			if !strings.Contains(f.Text(), " "+test.description) {
+				t.Errorf("no limit %q in:\n%s", test.description, f.Text())
 			}
 			minutes := 0
 			for _, s := range f.Steps {
@@ -63,7 +63,7 @@ func TestPlanSaysTheLimitThatApplies(t *testing.T) {
 }
 
 func TestTheLimitDoesNotChangeTheOrderOfSteps(t *testing.T) {
-	for _, o := range []Options{{}, {NoBridge: true}, {To: cluster.Hybrid}} {
+	for _, o := range []Options{{}, {NoTemporaryChanges: true}, {To: cluster.Hybrid}} {
 		slow := planLarge(t, "", o)
 		o.MaxAway = limit.Amount{N: 100, Percent: true}
 		if diff := cmp.Diff(ids(slow), ids(planLarge(t, "", o))); diff != "" || len(slow.Steps) == 0 {
@@ -75,7 +75,7 @@ func TestTheLimitDoesNotChangeTheOrderOfSteps(t *testing.T) {
 func TestTheLastFewWorkersStillTakeABatch(t *testing.T) {
 	p := gossiping(3, 3)
 	p.MaxAway, p.Groups[3].Live["none"] = 30, 297
-	got := p.cost(p.rollWorkers(), State{Live: Set(Gossip, None), Templates: Set(None)})
+	got := p.stepCost(p.rollWorkersStep(), State{RunningWorkers: ClassSet(Gossip, None), WorkerTemplates: ClassSet(None)})
 	if got.Replaced != 3 || got.Minutes != 4 {
 		t.Errorf("got %+v, want 3 workers in 4 min", got)
 	}

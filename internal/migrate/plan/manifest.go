@@ -14,7 +14,7 @@ import (
 
 // ManifestFacts is [SpecFacts] for an operator's manifest file. The facts do not depend on its formatting or encoding.
 func ManifestFacts(name string, manifest []byte, kopsVersion string) []Fact {
-	return SpecFacts(name, meaning(manifest), kopsVersion)
+	return SpecFacts(name, normalizeManifest(manifest), kopsVersion)
 }
 
 // FactsOf returns the facts of a current manifest, in the form that the plan recorded. Plans of the first release have
@@ -44,13 +44,13 @@ func (f File) SameOptions(now File) bool {
 	a, b := f.Problem, now.Problem
 	// The first two releases stored their default as --max-away 1.
 	bothDefault := f.Model == releasedModel && a.MaxAway == 1 && b.MaxAwayBySpec
-	return a.To == b.To && a.Via == b.Via && a.Endpoints == b.Endpoints && a.NoBridge == b.NoBridge && a.CreateBalancer == b.CreateBalancer &&
+	return a.To == b.To && a.Via == b.Via && a.Endpoints == b.Endpoints && a.NoTemporaryChanges == b.NoTemporaryChanges && a.CreateBalancer == b.CreateBalancer &&
 		(bothDefault || a.Limit() == b.Limit())
 }
 
 // normalizeManifest returns a manifest's cluster and groups as sorted JSON, or the manifest itself if it cannot be
 // converted.
-func meaning(manifest []byte) []byte {
+func normalizeManifest(manifest []byte) []byte {
 	text, errText := plaintext.Decode(manifest)
 	docs, err := spec.Objects(text)
 	if errText != nil || err != nil {

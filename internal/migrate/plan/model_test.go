@@ -21,13 +21,13 @@ func TestAModelThatBehavesOtherwiseHasAnotherName(t *testing.T) {
 		for _, via := range Executors() {
 			for _, to := range []cluster.DNSMode{cluster.Hybrid, cluster.None} {
 				for _, without := range []bool{false, true} {
-					p.Via, p.To, p.NoBridge = via, to, without
+					p.Via, p.To, p.NoTemporaryChanges = via, to, without
 					pl := mustFind(t, p)
 					fmt.Fprintln(&b, via, to, without, ids(pl), pl.Cost.Replaced, pl.Cost.Risk, pl.Refused != nil)
 					if c := pl.Certificate; c != nil {
 						fmt.Fprintln(&b, c.States, c.WorstMargin, len(c.Excused))
 					}
-					for _, w := range pl.Back {
+					for _, w := range pl.Rollbacks {
 						fmt.Fprintln(&b, w.Steps)
 					}
 				}
@@ -52,9 +52,9 @@ func TestAModelWithOtherStatesOrStepsHasAnotherName(t *testing.T) {
 	}
 	for _, via := range Executors() {
 		for _, endpoints := range []Endpoints{Balancer, Addresses} {
-			p := Problem{Via: via, Endpoints: endpoints, Starts: []Start{{State: State{Classic: true}}}}
+			p := Problem{Via: via, Endpoints: endpoints, Starts: []Start{{State: State{ClassicLBExists: true}}}}
 			for _, t := range p.steps() {
-				fmt.Fprintln(&b, via, endpoints, t.ID, t.Undo, t.Bridge, t.Hold, t.Irreversible, len(t.needs), len(t.phases))
+				fmt.Fprintln(&b, via, endpoints, t.ID, t.Undo, t.Temporary, t.NeedsApproval, t.Irreversible, len(t.preconditions), len(t.phases))
 			}
 		}
 	}
@@ -64,10 +64,10 @@ func TestAModelWithOtherStatesOrStepsHasAnotherName(t *testing.T) {
 }
 
 // remade returns a plan as a muster with another model would have written it.
-func remade(t *testing.T, model, program string) (File, []byte) {
+func remade(t *testing.T, model, binaryVersion string) (File, []byte) {
 	t.Helper()
-	f := sealed(t)
-	f.Model, f.Program = model, program
+	f := testPlanFile(t)
+	f.Model, f.BinaryVersion = model, binaryVersion
 	f.ID = f.digest()
 	data, err := f.YAML()
 	if err != nil {
@@ -76,8 +76,8 @@ func remade(t *testing.T, model, program string) (File, []byte) {
 	return f, data
 }
 
-func TestAPlanOfAnotherModelIsLookedAtAndNotUsed(t *testing.T) {
-	for name, test := range map[string]struct{ model, program, want string }{
+func TestPlanOfAnotherModelIsReadableButNotUsable(t *testing.T) {
+	for name, test := range map[string]struct{ model, binaryVersion, want string }{
 		"of a later muster": {
 			"0123456789ab", "1.4.0",
 			"plan.yaml: made by an incompatible Muster release (cluster model 0123456789ab, and this release has " + Model + "); if a run of it has started, finish the run with muster 1.4.0, which made it; otherwise make a new plan with muster plan",
@@ -88,10 +88,10 @@ func TestAPlanOfAnotherModelIsLookedAtAndNotUsed(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f, data := remade(t, test.model, test.program)
+			f, data := remade(t, test.model, test.binaryVersion)
 			_, err := Read(t.Context(), "plan.yaml", data, "")
-			var fault *FileError
-			if !errors.As(err, &fault) || err.Error() != test.want {
+			var fail *FileError
+			if !errors.As(err, &fail) || err.Error() != test.want {
 				t.Errorf("read to be used: %v\nwant %s", err, test.want)
 			}
 			got, err := ReadRecorded(t.Context(), "plan.yaml", data, "atlas.k8s.local")

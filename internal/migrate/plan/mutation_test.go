@@ -30,7 +30,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 		return func(t *testing.T, _ *Problem, steps []Step) []Step {
 			i := slices.IndexFunc(steps, func(s Step) bool { return s.ID == id })
 			moved := steps[i]
-			moved.needs = nil // its precondition would stop it
+			moved.preconditions = nil // its precondition would stop it
 			return slices.Insert(slices.Delete(steps, i, i+1), 0, moved)
 		}
 	}
@@ -61,22 +61,22 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 			return moveBefore(t, s, "remove-dns-controller", "update-control-plane")
 		}},
 		{"the control plane is sent through its own load balancer", Steady, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
-			return slices.Insert(s, 2, p.publish())
+			return slices.Insert(s, 2, p.publishRecordStep())
 		}},
 		{"the role is narrowed before the workers are replaced", Boot, Lab, early("narrow")},
 		{"the load balancer's new port is not there", Boot, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
 			return ungate(dropEffect("expose", 0)(t, p, s))
 		}},
 		{"the load balancer forgets its port while workers depend on it", Boot, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
-			return append(s, Step{ID: "seeded", phases: []change{set("", func(_ *Problem, s *State) { s.Config = false })}})
+			return append(s, Step{ID: "seeded", phases: []transition{newPhase("", func(_ *Problem, s *State) { s.NLBServesKopsController = false })}})
 		}},
 		{"the load balancer is deleted while workers depend on it", Steady, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
-			return append(s, Step{ID: "seeded", phases: []change{set("", func(_ *Problem, s *State) { s.Network = false })}})
+			return append(s, Step{ID: "seeded", phases: []transition{newPhase("", func(_ *Problem, s *State) { s.NLBExists = false })}})
 		}},
 		{"the publisher goes and nothing bridges, until every address is stale", Steady, Kops, drop("keep-dns-controller")},
 		{"control-plane nodes are replaced two at a time", Quorum, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			i := slices.IndexFunc(s, func(s Step) bool { return s.ID == "roll-control-plane" })
-			s[i].phases = []change{replaceMembers(2)}
+			s[i].phases = []transition{replaceControlPlaneNodes(2)}
 			return s
 		}},
 		{"the workers' role is widened", Privilege, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
@@ -84,34 +84,36 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 			return slices.Insert(s, i, p.seededWidening())
 		}},
 		{"the bridge policy stays", Privilege, Kops, drop("remove-policy")},
-		{"the classic load balancer goes before there is another", People, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+		{"the classic load balancer goes before there is another", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			return moveBefore(t, s, "drop-classic", "make-balancer")
 		}},
-		{"the other load balancer is made without a target", People, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+		{"the other load balancer is made without a target", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			return ungate(dropEffect("make-balancer", 2)(t, p, s))
 		}},
-		{"nobody announces that kOps takes the classic one's targets", People, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+		{"nobody announces that kOps takes the classic one's targets", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			s[0].Outage = ""
 			return s
 		}},
-		{"kOps takes the classic one's targets in a step of its own", People, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+		{"kOps takes the classic one's targets in a step of its own", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			took := Step{ID: "seeded", Outage: s[0].Outage, phases: s[0].phases[:1]}
 			return slices.Insert(s, 0, took)
 		}},
-		{"the classic load balancer goes where there never is another", People, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
-			return ungate(append(s, p.dropClassic()))
+		{"the classic load balancer goes where there never is another", ExternalClients, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
+			return ungate(append(s, p.dropClassicStep()))
 		}},
 	} {
 		t.Run(fmt.Sprintf("%s: %s", test.invariant, test.bug), func(t *testing.T) {
 			p := gossiping(3, 20)
 			p.Via = test.via
-			if test.invariant == People {
+			if test.invariant == ExternalClients {
 				p = withClassic(test.via)
 			}
 			if test.invariant == Privilege {
-				p.starting(func(s *State) { s.Lookup = test.bug == "the bridge policy stays" })
-				if !p.origin().Lookup {
-					p.starting(func(s *State) { s.Templates, s.Live, s.Config = Set(Hybrid), Set(Hybrid), true })
+				p.starting(func(s *State) { s.WorkersCanListInstances = test.bug == "the bridge policy stays" })
+				if !p.firstStart().WorkersCanListInstances {
+					p.starting(func(s *State) {
+						s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController = ClassSet(Hybrid), ClassSet(Hybrid), true
+					})
 				}
 			}
 			steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
@@ -123,7 +125,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 				t.Errorf("the bug passes; found only %+v", all)
 			}
 			for _, v := range all {
-				if len(v.Story) == 0 {
+				if len(v.Trace) == 0 {
 					t.Errorf("no story for %+v", v)
 				}
 			}
@@ -132,7 +134,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 }
 
 func (p *Problem) seededWidening() Step {
-	return Step{ID: "seeded", phases: []change{set("", func(_ *Problem, s *State) { s.Lookup = true })}}
+	return Step{ID: "seeded", phases: []transition{newPhase("", func(_ *Problem, s *State) { s.WorkersCanListInstances = true })}}
 }
 
 // moveBefore moves a step before another, without its preconditions.
@@ -140,7 +142,7 @@ func moveBefore(t *testing.T, steps []Step, id, before StepID) []Step {
 	t.Helper()
 	i := slices.IndexFunc(steps, func(s Step) bool { return s.ID == id })
 	moved := steps[i]
-	moved.needs = nil
+	moved.preconditions = nil
 	steps = slices.Delete(steps, i, i+1)
 	j := slices.IndexFunc(steps, func(s Step) bool { return s.ID == before })
 	return slices.Insert(steps, j, moved)
@@ -149,7 +151,7 @@ func moveBefore(t *testing.T, steps []Step, id, before StepID) []Step {
 // ungate removes every precondition.
 func ungate(steps []Step) []Step {
 	for i := range steps {
-		steps[i].needs = nil
+		steps[i].preconditions = nil
 	}
 	return steps
 }
@@ -159,7 +161,7 @@ func ungate(steps []Step) []Step {
 func TestWithoutPreconditionsThePlannerIsStillSafe(t *testing.T) {
 	p := gossiping(3, 20)
 	s := &searcher{p: p, steps: ungate(p.forwardSteps()), explorer: newExplorer(t.Context(), p)}
-	n, err := s.search(s.root(p.Starts), p.reached)
+	n, err := s.search(s.root(p.Starts), p.isGoal)
 	if err != nil {
 		t.Fatal(err)
 	}

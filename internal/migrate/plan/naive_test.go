@@ -130,9 +130,9 @@ func (t naiveCluster) recordsLive() bool { // some record has the address of a l
 	return false
 }
 
-// overlayWorks reports whether the names that a gossiping worker resolves lead to
-// the API: the leaf's records replace those of dns-controller.
-func (t naiveCluster) overlayWorks() bool {
+// meshWorks reports whether the names that a gossiping worker resolves lead to
+// the NLBServesAPI: the leaf's records replace those of dns-controller.
+func (t naiveCluster) meshWorks() bool {
 	if t.leaf {
 		return t.api
 	}
@@ -143,7 +143,7 @@ func (t naiveCluster) canJoin(c Class) bool {
 	if c != Gossip {
 		return t.api && t.conf
 	}
-	return t.protokubeStarts() && t.overlayWorks() && (!t.leaf || t.conf)
+	return t.protokubeStarts() && t.meshWorks() && (!t.leaf || t.conf)
 }
 
 // protokubeStarts reports whether a worker's protokube may list its seeds, and one of them answers.
@@ -165,7 +165,7 @@ func (t naiveCluster) violations(start naiveCluster, report func(string)) {
 		switch {
 		case c == empty:
 			continue
-		case c == Gossip && !t.overlayWorks():
+		case c == Gossip && !t.meshWorks():
 			report("steady gossip")
 		case c != Gossip && !t.api:
 			report(fmt.Sprintf("steady %s", c))
@@ -313,7 +313,7 @@ func exploreNaively(start naiveCluster, steps []StepID, gated bool) map[string]b
 func exploreModel(p *Problem, steps []Step) map[string]bool {
 	e := newExplorer(context.Background(), p)
 	e.target = func(int) breaches { return ^breaches(0) }
-	start := p.origin()
+	start := p.firstStart()
 	e.explore(start, []uint64{start.key()}, steps, true)
 	violated := make(map[string]bool)
 	for b := range e.found.each {

@@ -16,11 +16,11 @@ import (
 
 // Options are what a plan is made for. The zero value of a field is its default.
 type Options struct {
-	To             cluster.DNSMode // default: None
-	Via            Executor        // default: Kops
-	Endpoints      Endpoints       // default: Balancer
-	NoBridge       bool
-	CreateBalancer bool // implied where the spec has a load balancer
+	To                 cluster.DNSMode // default: None
+	Via                Executor        // default: Kops
+	Endpoints          Endpoints       // default: Balancer
+	NoTemporaryChanges bool
+	CreateBalancer     bool // implied where the spec has a load balancer
 	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
 	MaxAway limit.Amount
 	// Assumed: nothing says which release configured the cluster, so that it is [kops.AssumedRelease].
@@ -52,11 +52,11 @@ func (a Options) LeavesGossip(from cluster.DNSMode) bool {
 	return (from == cluster.Gossip || from == cluster.Hybrid) && a.To != cluster.Gossip && a.Via != Lab
 }
 
-// problem returns the part of the problem that follows from spec and options alone.
-func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
+// baseProblem returns the part of the problem that follows from spec and options alone.
+func (a Options) baseProblem(c *cluster.Cluster, r kops.Release) Problem {
 	p := Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
-		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoBridge: a.NoBridge,
+		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoTemporaryChanges: a.NoTemporaryChanges,
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).AlwaysLoadBalancer,
 		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
@@ -85,12 +85,12 @@ func (a Options) problem(c *cluster.Cluster, r kops.Release) Problem {
 // have produced the cluster.
 func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	gossips := func(t cluster.DNSMode) bool { return t == cluster.Gossip || t == cluster.Hybrid }
-	switch bridge := kops.Deadline().Bridge; {
+	switch migrationRelease := kops.Deadline().Bridge; {
 	case r.Has(kops.Gossip):
 	case gossips(p.From):
-		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, bridge)}
+		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, migrationRelease)}
 	case gossips(p.To):
-		return []string{fmt.Sprintf("kOps %s refuses gossip and hybrid clusters; you need kOps %s to change the DNS mode to %s", r, bridge, p.To)}
+		return []string{fmt.Sprintf("kOps %s refuses gossip and hybrid clusters; you need kOps %s to change the DNS mode to %s", r, migrationRelease, p.To)}
 	}
 	if p.From == cluster.Public || p.From == cluster.Private {
 		return []string{fmt.Sprintf("the cluster uses a %s DNS zone, not gossip, and Muster does not migrate such clusters", p.From)}
@@ -116,34 +116,34 @@ func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 // FromSpec returns the problem of a cluster that is assumed to be as its spec says:
 // for the lab, and for a first estimate.
 func FromSpec(c *cluster.Cluster, r kops.Release, a Options) Problem {
-	p := a.problem(c, r)
+	p := a.baseProblem(c, r)
 	lb := c.API.LoadBalancer
 	s := State{
-		None:    c.UsesNoneDNS(),
-		Network: lb != nil && (c.Cloud != cluster.AWS || lb.Class == cluster.LoadBalancerNetwork) || lb == nil && c.UsesNoneDNS() && c.AddressesForWorkers(),
-		Classic: lb != nil && c.Cloud == cluster.AWS && lb.Class != cluster.LoadBalancerNetwork,
-		Lookup:  p.From == cluster.Gossip, Controller: !c.UsesNoneDNS(), Quiet: c.UsesNoneDNS(), Ports: !c.UsesNoneDNS(),
+		SpecDNSNone:             c.UsesNoneDNS(),
+		NLBExists:               lb != nil && (c.Cloud != cluster.AWS || lb.Class == cluster.LoadBalancerNetwork) || lb == nil && c.UsesNoneDNS() && c.AddressesForWorkers(),
+		ClassicLBExists:         lb != nil && c.Cloud == cluster.AWS && lb.Class != cluster.LoadBalancerNetwork,
+		WorkersCanListInstances: p.From == cluster.Gossip, DNSControllerDeployed: !c.UsesNoneDNS(), ControlPlaneTemplateNoGossip: c.UsesNoneDNS(), GossipPortsOpen: !c.UsesNoneDNS(),
 	}
-	s.API, s.Config = s.Network, s.Network && p.From != cluster.Gossip
+	s.NLBServesAPI, s.NLBServesKopsController = s.NLBExists, s.NLBExists && p.From != cluster.Gossip
 	s.ControlPlaneOldNodeup = p.rewritesRoles() && r.Has(kops.OldNodeup) && kopsManagesControlPlaneRole(c)
 	class := map[cluster.DNSMode]Class{cluster.Hybrid: Hybrid, cluster.None: None}[p.From]
-	if p.wholeUpdates() {
-		s.Config, s.Ports = s.Network, false
-		s = p.withOwnAddresses(c, s)
+	if p.updatesAllRoles() {
+		s.NLBServesKopsController, s.GossipPortsOpen = s.NLBExists, false
+		s = p.withControlPlaneAddresses(c, s)
 		if class == Gossip && lb != nil && c.UseKopsControllerForNodeConfig(r) {
-			class, s.Lookup = Hybrid, false
+			class, s.WorkersCanListInstances = Hybrid, false
 		}
 		if p.From == cluster.Gossip && !r.Has(kops.ControllerHealthz) {
 			p.Blocked = append(p.Blocked, p.healthzBlockers()...)
 		}
 	}
-	if s.None && c.WorkersHaveBoothook() {
-		class, s.Agent, s.Held, s.Serves = List, true, true, true
+	if s.SpecDNSNone && c.WorkersHaveBoothook() {
+		class, s.SpecHasAgent, s.StableControlPlaneIPs, s.ControlPlaneServesAgent = List, true, true, true
 	}
-	s.Templates, s.Live = Set(class), Set(class)
-	s.Members = Members{GossipKnown: uint8(min(c.Size(cluster.RoleControlPlane), maxMembers))}
-	if s.None {
-		s.Members = Members{QuietKnown: s.Members.GossipKnown}
+	s.WorkerTemplates, s.RunningWorkers = ClassSet(class), ClassSet(class)
+	s.ControlPlane = ControlPlaneNodes{GossipKnown: uint8(min(c.Size(cluster.RoleControlPlane), maxControlPlaneNodes))}
+	if s.SpecDNSNone {
+		s.ControlPlane = ControlPlaneNodes{NoGossipKnown: s.ControlPlane.GossipKnown}
 	}
 	for _, g := range c.Groups {
 		if g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane {
@@ -151,7 +151,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a Options) Problem {
 		}
 	}
 	if p.Via == Lab {
-		s.Held = true // the lab's nodes keep their addresses
+		s.StableControlPlaneIPs = true // the lab's nodes keep their addresses
 	}
 	p.Starts = []Start{{State: s, Assumes: []string{"the cluster matches its spec"}}}
 	p.observeHosts(c, nil, a)
@@ -181,44 +181,44 @@ type branch struct {
 // FromObservation returns the problem of a cluster as it was observed. What could
 // not be observed becomes several starts.
 func FromObservation(c *cluster.Cluster, r kops.Release, stored Stored, o *cloud.Observation, a Options) (Problem, error) {
-	p := a.problem(c, r)
+	p := a.baseProblem(c, r)
 	w := &observer{p: &p, spec: c, o: o, stored: stored}
-	w.state.None = c.UsesNoneDNS()
-	if gap, ok := machinesUnseen(o); ok {
+	w.state.SpecDNSNone = c.UsesNoneDNS()
+	if gap, ok := gapHidingMachines(o); ok {
 		return p, fmt.Errorf("plan %s: cannot list all nodes: %s", p.Cluster, gap)
 	}
 	for _, g := range o.Groups {
 		switch g.Role = roleOf(c, g); g.Role {
 		case cluster.RoleNode:
-			w.workers(g)
+			w.observeWorkers(g)
 		case cluster.RoleControlPlane:
-			w.members(g)
+			w.observeControlPlane(g)
 		case "":
 			return p, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see muster describe cluster %[1]s", p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"))
 		}
 	}
-	w.balancers(c)
-	w.permissions()
-	w.controlPlanePermissions()
-	w.controller()
-	w.list(c)
-	w.state.Ports = !w.state.None || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort) != cloud.No
-	if w.state.None && !w.state.Old && w.state.Members.gossiping() == 0 && (w.state.Live == Set(None) || w.state.Live == Set(List)) {
-		w.state.Ports = false // kOps's own rules keep them open for good; the migration is complete
+	w.observeBalancers(c)
+	w.observeWorkerPermissions()
+	w.observeControlPlanePermissions()
+	w.observeDNSController()
+	w.observeAddressList(c)
+	w.state.GossipPortsOpen = !w.state.SpecDNSNone || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort) != cloud.No
+	if w.state.SpecDNSNone && !w.state.OldTemplateVersionsExist && w.state.ControlPlane.withGossip() == 0 && (w.state.RunningWorkers == ClassSet(None) || w.state.RunningWorkers == ClassSet(List)) {
+		w.state.GossipPortsOpen = false // kOps's own rules keep them open for good; the migration is complete
 	}
-	if p.wholeUpdates() {
-		w.state.Ports = false // where kOps has rules for them, its update takes them away
+	if p.updatesAllRoles() {
+		w.state.GossipPortsOpen = false // where kOps has rules for them, its update takes them away
 	}
-	w.state = p.withOwnAddresses(c, w.state)
+	w.state = p.withControlPlaneAddresses(c, w.state)
 	p.Blocked = append(p.Blocked, w.machineBlockers()...)
 	p.Starts = w.starts()
 	p.observeHosts(c, o, a)
 	p.addStepBlockers(c, o)
 	p.setLimit(c, a.MaxAway)
 	if n := len(p.Starts); n > maxStarts {
-		return p, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, maxStarts, w.unseen())
+		return p, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, maxStarts, w.describeGaps())
 	}
-	if w.state.Members.up() == 0 {
+	if w.state.ControlPlane.total() == 0 {
 		return p, fmt.Errorf("plan %s: no control-plane node was found; see muster describe cluster %s", p.Cluster, p.Cluster)
 	}
 	return p, nil
@@ -227,11 +227,11 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored Stored, o *cloud
 // maxStarts bounds the number of states in which a cluster may be.
 const maxStarts = 64
 
-func (w *observer) fork(branches ...branch) { w.forks = append(w.forks, fork{branches}) }
+func (w *observer) addFork(branches ...branch) { w.forks = append(w.forks, fork{branches}) }
 
-// class returns the class of a worker with this boot configuration. rendered says
+// classOf returns the class of a worker with this boot configuration. rendered says
 // whether kOps rendered it for None.
-func class(b *cloud.BootConfig, rendered bool) (c Class, known bool) {
+func classOf(b *cloud.BootConfig, rendered bool) (c Class, known bool) {
 	switch bootconfig.Path(b) {
 	case cloud.BootGossip:
 		return Gossip, true
@@ -250,8 +250,8 @@ func class(b *cloud.BootConfig, rendered bool) (c Class, known bool) {
 }
 
 // bootsLikeTemplate reports whether an instance has the boot configuration of its group's launch template. Other
-// differences, such as the image, do not change how it finds the API.
-func sameTemplate(i cloud.Instance, t cloud.Template) bool {
+// differences, such as the image, do not change how it finds the NLBServesAPI.
+func bootsLikeTemplate(i cloud.Instance, t cloud.Template) bool {
 	if i.Generation == cloud.GenerationNew {
 		return true
 	}
@@ -260,91 +260,94 @@ func sameTemplate(i cloud.Instance, t cloud.Template) bool {
 		bootconfig.Path(a) == bootconfig.Path(b) && slices.Equal(a.Servers, b.Servers) && slices.Equal(a.APIServerIPs, b.APIServerIPs)
 }
 
-func (w *observer) workers(g cloud.Group) {
+func (w *observer) observeWorkers(g cloud.Group) {
 	none, known := w.stored.Rendered[g.Name]
 	addressed := Hybrid
 	if none {
 		addressed = None
 	}
-	template, readable := class(g.Template.Boot, none)
+	template, readable := classOf(g.Template.Boot, none)
 	if !readable {
 		template, readable = w.storedClass(g.Name)
 	}
 	switch {
 	case !readable:
 		set := func(c Class) branch {
-			return branch{fmt.Sprintf("the launch template of %s has %s", g.Name, Set(c).describe()), func(s *State) { s.Templates |= Set(c) }}
+			return branch{fmt.Sprintf("the launch template of %s has %s", g.Name, ClassSet(c).describe()), func(s *State) { s.WorkerTemplates |= ClassSet(c) }}
 		}
-		w.fork(set(Gossip), set(Unresolved), set(addressed))
-	case template == Hybrid && w.state.None && !known:
-		w.fork(branch{"kOps has not applied None to " + g.Name, func(s *State) { s.Templates |= Set(Hybrid) }},
-			branch{"kOps has applied None to " + g.Name, func(s *State) { s.Templates |= Set(None); s.Live = s.Live&^Set(Hybrid) | Set(None) }})
+		w.addFork(set(Gossip), set(Unresolved), set(addressed))
+	case template == Hybrid && w.state.SpecDNSNone && !known:
+		w.addFork(branch{"kOps has not applied None to " + g.Name, func(s *State) { s.WorkerTemplates |= ClassSet(Hybrid) }},
+			branch{"kOps has applied None to " + g.Name, func(s *State) {
+				s.WorkerTemplates |= ClassSet(None)
+				s.RunningWorkers = s.RunningWorkers&^ClassSet(Hybrid) | ClassSet(None)
+			}})
 	default:
-		w.state.Templates |= Set(template)
+		w.state.WorkerTemplates |= ClassSet(template)
 	}
-	w.state.Old = w.state.Old || g.Template.Older > 0
+	w.state.OldTemplateVersionsExist = w.state.OldTemplateVersionsExist || g.Template.Older > 0
 	group := Group{Name: g.Name, Role: g.Role, Live: map[string]int{}}
 	for _, i := range g.Living() {
-		c, known := class(i.Boot, false) // an older generation was rendered before None
+		c, known := classOf(i.Boot, false) // an older generation was rendered before None
 		switch {
-		case sameTemplate(i, g.Template) && readable:
+		case bootsLikeTemplate(i, g.Template) && readable:
 			c, known = template, true
 		case i.Generation != cloud.GenerationNew && i.Boot == nil:
-			c, known = Hybrid, bornWithAddresses(w.spec)
+			c, known = Hybrid, alwaysLaunchedWithAddresses(w.spec)
 		}
 		if !known {
 			// It may be of either class; assuming both is the worst case.
-			if !w.p.wholeUpdates() || i.Generation != cloud.GenerationOld || template != addressed { // an outdated one is no canary
-				w.state.Live |= Set(addressed)
+			if !w.p.updatesAllRoles() || i.Generation != cloud.GenerationOld || template != addressed { // an outdated one is no canary
+				w.state.RunningWorkers |= ClassSet(addressed)
 			}
 			c = Gossip
 		}
-		w.state.Live |= Set(c)
+		w.state.RunningWorkers |= ClassSet(c)
 		group.Live[c.String()]++
 	}
-	w.waiting(g, template, readable, addressed)
+	w.observeWarmPool(g, template, readable, addressed)
 	w.p.Groups = append(w.p.Groups, group)
 }
 
 // observeWarmPool records the classes of a warm pool's instances. They are not counted as nodes, but the group's next
 // node is one of them, and boots with the configuration that it was launched with.
-func (w *observer) waiting(g cloud.Group, template Class, readable bool, addressed Class) {
+func (w *observer) observeWarmPool(g cloud.Group, template Class, readable bool, addressed Class) {
 	for _, i := range g.Warm() {
-		c, known := class(i.Boot, false)
+		c, known := classOf(i.Boot, false)
 		switch {
-		case readable && sameTemplate(i, g.Template):
-			w.state.Live |= Set(template)
+		case readable && bootsLikeTemplate(i, g.Template):
+			w.state.RunningWorkers |= ClassSet(template)
 		case known:
-			w.state.Live |= Set(c)
+			w.state.RunningWorkers |= ClassSet(c)
 		default:
-			w.state.Live |= Set(Gossip, addressed)
+			w.state.RunningWorkers |= ClassSet(Gossip, addressed)
 		}
 	}
 }
 
-func (w *observer) members(g cloud.Group) {
+func (w *observer) observeControlPlane(g cloud.Group) {
 	quiet, known := w.stored.Rendered[g.Name]
-	if !known && w.state.None {
-		w.fork(branch{"the control plane's launch templates still use gossip", func(s *State) { s.Quiet = false }},
-			branch{controlPlaneQuiet.text, func(s *State) { s.Quiet = true }})
+	if !known && w.state.SpecDNSNone {
+		w.addFork(branch{"the control plane's launch templates still use gossip", func(s *State) { s.ControlPlaneTemplateNoGossip = false }},
+			branch{controlPlaneTemplatesWithoutGossip.text, func(s *State) { s.ControlPlaneTemplateNoGossip = true }})
 	}
-	w.state.Quiet = w.state.Quiet || quiet
-	w.state.Old = w.state.Old || g.Template.Older > 0
+	w.state.ControlPlaneTemplateNoGossip = w.state.ControlPlaneTemplateNoGossip || quiet
+	w.state.OldTemplateVersionsExist = w.state.OldTemplateVersionsExist || g.Template.Older > 0
 	group := Group{Name: g.Name, Role: g.Role, Live: map[string]int{}}
 	for _, i := range g.Living() {
 		c := Gossip
 		switch {
-		case quiet && sameTemplate(i, g.Template):
+		case quiet && bootsLikeTemplate(i, g.Template):
 			c = None
-			w.state.Members.QuietKnown++
+			w.state.ControlPlane.NoGossipKnown++
 		default:
-			w.state.Members.GossipKnown++
+			w.state.ControlPlane.GossipKnown++
 		}
-		if w.state.None && (i.Generation == cloud.GenerationUnknown || !known) {
-			w.fork(branch{i.ID + " uses gossip", func(*State) {}}, branch{i.ID + " does not use gossip", func(s *State) {
+		if w.state.SpecDNSNone && (i.Generation == cloud.GenerationUnknown || !known) {
+			w.addFork(branch{i.ID + " uses gossip", func(*State) {}}, branch{i.ID + " does not use gossip", func(s *State) {
 				if c == Gossip {
-					s.Members.GossipKnown--
-					s.Members.QuietKnown++
+					s.ControlPlane.GossipKnown--
+					s.ControlPlane.NoGossipKnown++
 				}
 			}})
 		}
@@ -353,14 +356,14 @@ func (w *observer) members(g cloud.Group) {
 	w.p.Groups = append(w.p.Groups, group)
 }
 
-func (w *observer) controller() {
+func (w *observer) observeDNSController() {
 	switch w.stored.Controller {
 	case cloud.Yes:
-		w.state.Controller = true
+		w.state.DNSControllerDeployed = true
 	case cloud.No:
 	default:
-		w.fork(branch{"dns-controller is deployed", func(s *State) { s.Controller = true }},
-			branch{"dns-controller is not deployed", func(s *State) { s.Controller = false }})
+		w.addFork(branch{"dns-controller is deployed", func(s *State) { s.DNSControllerDeployed = true }},
+			branch{"dns-controller is not deployed", func(s *State) { s.DNSControllerDeployed = false }})
 	}
 }
 
@@ -383,12 +386,12 @@ func (w *observer) starts() []Start {
 		}
 	}
 	for i := range all {
-		all[i].State = all[i].State.settled()
+		all[i].State = all[i].State.withRecordsUpdated()
 	}
 	return all
 }
 
-func (w *observer) unseen() string {
+func (w *observer) describeGaps() string {
 	var names []string
 	for _, g := range w.o.Gaps {
 		names = append(names, g.String())

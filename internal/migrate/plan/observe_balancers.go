@@ -12,57 +12,57 @@ import (
 )
 
 // observeBalancers records which load balancers exist, and which ports answer through the one that nodes use.
-func (w *observer) balancers(c *cluster.Cluster) {
+func (w *observer) observeBalancers(c *cluster.Cluster) {
 	for _, lb := range w.o.LoadBalancers {
 		if lb.Unmanaged || w.o.IsForExternalClients(lb) {
 			continue
 		}
 		if c.Cloud == cluster.AWS && lb.Class != "network" {
-			w.state.Emptied = (w.state.Emptied || !w.state.Classic) && emptied(lb) // of several, all
-			w.state.Classic = true
+			w.state.ClassicLBEmptied = (w.state.ClassicLBEmptied || !w.state.ClassicLBExists) && hasNoTargets(lb) // of several, all
+			w.state.ClassicLBExists = true
 			continue
 		}
 		for _, a := range lb.Addresses {
-			if a.IsPrivate() || inside(c, a) || kops.On(c.Cloud).WorkersGetPublicIPs {
+			if a.IsPrivate() || inClusterNetwork(c, a) || kops.On(c.Cloud).WorkersGetPublicIPs {
 				w.p.BalancerAddresses++
 			}
 		}
-		if c.API.LoadBalancer == nil && !w.state.None && kops.On(c.Cloud).AlwaysLoadBalancer {
+		if c.API.LoadBalancer == nil && !w.state.SpecDNSNone && kops.On(c.Cloud).AlwaysLoadBalancer {
 			continue // kOps sends no worker there before the spec names it
 		}
-		w.state.Network = true
-		w.answers(lb, []int{443}, func(s *State, yes bool) { s.API = yes })
+		w.state.NLBExists = true
+		w.observePorts(lb, []int{443}, func(s *State, yes bool) { s.NLBServesAPI = yes })
 		ports := []int{kops.ControllerPort}
 		if w.stored.CiliumEtcd && c.Cloud == cluster.AWS {
 			// One step exposes both, as kOps does (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:191).
 			ports = append(ports, kops.CiliumEtcdPort)
 		}
-		w.answers(lb, ports, func(s *State, yes bool) { s.Config = yes })
+		w.observePorts(lb, ports, func(s *State, yes bool) { s.NLBServesKopsController = yes })
 	}
 	for _, g := range w.o.Gaps {
-		if g.What == cloud.GapLoadBalancers && !w.state.Network {
-			w.fork(branch{"there is no load balancer that workers can use", func(*State) {}},
-				branch{"there is a load balancer that workers can use", func(s *State) { s.Network, s.API = true, true }})
+		if g.What == cloud.GapLoadBalancers && !w.state.NLBExists {
+			w.addFork(branch{"there is no load balancer that workers can use", func(*State) {}},
+				branch{"there is a load balancer that workers can use", func(s *State) { s.NLBExists, s.NLBServesAPI = true, true }})
 		}
 	}
 }
 
-// emptied reports whether a load balancer was seen to have no targets at all, not
+// hasNoTargets reports whether a load balancer was seen to have no targets at all, not
 // even unhealthy ones.
-func emptied(lb cloud.LoadBalancer) bool {
+func hasNoTargets(lb cloud.LoadBalancer) bool {
 	l, ok := lb.Listener(443)
 	return ok && l.Targets != nil && len(l.Targets) == 0
 }
 
-func inside(c *cluster.Cluster, a netip.Addr) bool {
+func inClusterNetwork(c *cluster.Cluster, a netip.Addr) bool {
 	return slices.ContainsFunc(c.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) })
 }
 
 // observePorts records whether all the ports answer through a load balancer, and forks if that is unknown.
-func (w *observer) answers(lb cloud.LoadBalancer, ports []int, set func(s *State, yes bool)) {
+func (w *observer) observePorts(lb cloud.LoadBalancer, ports []int, set func(s *State, yes bool)) {
 	unclear := 0
 	for _, port := range ports {
-		switch w.answer(lb, port) {
+		switch w.portAnswers(lb, port) {
 		case cloud.No:
 			set(&w.state, false)
 			return
@@ -74,11 +74,11 @@ func (w *observer) answers(lb cloud.LoadBalancer, ports []int, set func(s *State
 		set(&w.state, true)
 		return
 	}
-	w.fork(branch{fmt.Sprintf("port %d answers through %s", unclear, lb.Name), func(s *State) { set(s, true) }},
+	w.addFork(branch{fmt.Sprintf("port %d answers through %s", unclear, lb.Name), func(s *State) { set(s, true) }},
 		branch{fmt.Sprintf("port %d does not answer through %s", unclear, lb.Name), func(s *State) { set(s, false) }})
 }
 
-func (w *observer) answer(lb cloud.LoadBalancer, port int) cloud.Answer {
+func (w *observer) portAnswers(lb cloud.LoadBalancer, port int) cloud.Answer {
 	l, ok := lb.Listener(port)
 	switch {
 	case !ok:

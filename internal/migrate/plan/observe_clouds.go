@@ -29,16 +29,16 @@ func (w *observer) storedClass(group string) (c Class, known bool) {
 
 // alwaysLaunchedWithAddresses reports whether every worker has the load balancer's addresses, whichever kOps version
 // created it.
-func bornWithAddresses(c *cluster.Cluster) bool {
+func alwaysLaunchedWithAddresses(c *cluster.Cluster) bool {
 	return kops.On(c.Cloud).WorkersHadAddresses && c.API.LoadBalancer != nil
 }
 
 // withControlPlaneAddresses models the control plane's addresses as a load balancer, on clouds where kOps gives workers
 // those. It does so once the spec has a load balancer or DNS mode None.
-func (p *Problem) withOwnAddresses(c *cluster.Cluster, s State) State {
-	if p.wholeUpdates() && kops.On(p.Cloud).DirectConfigServer && p.Endpoints == Balancer {
-		given := c.API.LoadBalancer != nil || s.None
-		s.Held, s.Network, s.API, s.Config = true, given, given, given
+func (p *Problem) withControlPlaneAddresses(c *cluster.Cluster, s State) State {
+	if p.updatesAllRoles() && kops.On(p.Cloud).DirectConfigServer && p.Endpoints == Balancer {
+		given := c.API.LoadBalancer != nil || s.SpecDNSNone
+		s.StableControlPlaneIPs, s.NLBExists, s.NLBServesAPI, s.NLBServesKopsController = true, given, given, given
 	}
 	return s
 }
@@ -46,8 +46,8 @@ func (p *Problem) withOwnAddresses(c *cluster.Cluster, s State) State {
 // withKnownWorkers adds to an observed state what the plan knows about outdated workers on OpenStack. Their user data
 // is hidden, so they are assumed to need gossip, unless no worker did when the plan was made.
 func (p *Problem) withKnownWorkers(s State) State {
-	if p.Cloud == cluster.OpenStack && p.wholeUpdates() && !p.prior().hasReaders() && s.Live.Has(Gossip) && !s.Templates.Has(Gossip) {
-		s.Live, s.Lookup = s.Live&^Set(Gossip)|p.origin().Live, false
+	if p.Cloud == cluster.OpenStack && p.updatesAllRoles() && !p.restoreTarget().hasGossipWorkers() && s.RunningWorkers.Has(Gossip) && !s.WorkerTemplates.Has(Gossip) {
+		s.RunningWorkers, s.WorkersCanListInstances = s.RunningWorkers&^ClassSet(Gossip)|p.firstStart().RunningWorkers, false
 	}
 	return s
 }
@@ -55,13 +55,13 @@ func (p *Problem) withKnownWorkers(s State) State {
 // machineBlockers returns what about the machines makes a plan unsafe or incomplete.
 func (w *observer) machineBlockers() (all []string) {
 	all = slices.Concat(w.stoppedBlockers(), w.suspendedBlockers())
-	if !w.p.wholeUpdates() || w.p.reached(w.state) {
+	if !w.p.updatesAllRoles() || w.p.isGoal(w.state) {
 		return all
 	}
-	if why := Surplus(w.spec, w.o); why != "" {
+	if why := SurplusBlocker(w.spec, w.o); why != "" {
 		all = append(all, why)
 	}
-	if w.p.To == cluster.None && !readersFirst.holds(w.p, w.state) {
+	if w.p.To == cluster.None && !noGossipWorkersAtNone.isMet(w.p, w.state) {
 		all = append(all, fmt.Sprintf("the spec has DNS mode None while workers may need gossip, and on %s the next update would cut them off; set spec.topology.dns.type back to Private (kops edit cluster --name %s), and plan again", w.p.Cloud, w.p.Cluster))
 	}
 	if !slices.ContainsFunc(w.o.Groups, cloud.Group.ServesHealthz) {
@@ -77,7 +77,7 @@ func (w *observer) stoppedBlockers() (all []string) {
 		return nil
 	}
 	for _, g := range w.o.Groups {
-		outdated := func(i cloud.Instance) bool { return !sameTemplate(i, g.Template) }
+		outdated := func(i cloud.Instance) bool { return !bootsLikeTemplate(i, g.Template) }
 		if g.Role == cluster.RoleBastion || slices.ContainsFunc(g.Living(), outdated) {
 			continue
 		}
@@ -94,7 +94,7 @@ func (w *observer) stoppedBlockers() (all []string) {
 // minSize machines. It deletes others undrained on Scaleway (v1.36.2:upup/pkg/fi/cloudup/scalewaytasks/instance.go:288)
 // and Azure (azuretasks/vmscaleset.go:361), fails on DigitalOcean (dotasks/droplet.go:149), and elsewhere does not
 // replace them (hetznertasks/servergroup.go:133).
-func Surplus(c *cluster.Cluster, o *cloud.Observation) string {
+func SurplusBlocker(c *cluster.Cluster, o *cloud.Observation) string {
 	if !kops.On(c.Cloud).UpdatesAfterDelete {
 		return ""
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// OldNodeupGroups returns the control-plane and API-server groups that an update by kOps 1.36 can leave unable to launch a node: kOps
+// OldNodeupGroups returns the control-plane and NLBServesAPI-server groups that an update by kOps 1.36 can leave unable to launch a node: kOps
 // manages their IAM role, and their launch template runs nodeup of kOps 1.35 or older, or of an unknown release.
 func OldNodeupGroups(c *cluster.Cluster, o *cloud.Observation) (groups []cloud.Group) {
 	for _, g := range o.Groups {
@@ -31,8 +31,8 @@ func mayRunOldNodeup(b *cloud.BootConfig) bool {
 	return err != nil || r.Has(kops.OldNodeup)
 }
 
-// controlPlanePermissions records whether the control plane's IAM roles allow what its launch templates need.
-func (w *observer) controlPlanePermissions() {
+// observeControlPlanePermissions records whether the control plane's IAM roles allow what its launch templates need.
+func (w *observer) observeControlPlanePermissions() {
 	if !w.p.rewritesRoles() {
 		return
 	}
@@ -41,14 +41,14 @@ func (w *observer) controlPlanePermissions() {
 		w.state.ControlPlaneOldNodeup = true
 		switch allowsRandom(w.o, g) {
 		case cloud.No:
-			w.state.ControlPlaneDenied = true
+			w.state.ControlPlaneRoleLacksRandom = true
 		case cloud.Unknown:
 			unknown = true
 		}
 	}
-	if unknown && !w.state.ControlPlaneDenied {
-		w.fork(branch{"the control plane's IAM role allows kms:GenerateRandom", func(*State) {}},
-			branch{"the control plane's IAM role does not allow kms:GenerateRandom", func(s *State) { s.ControlPlaneDenied = true }})
+	if unknown && !w.state.ControlPlaneRoleLacksRandom {
+		w.addFork(branch{"the control plane's IAM role allows kms:GenerateRandom", func(*State) {}},
+			branch{"the control plane's IAM role does not allow kms:GenerateRandom", func(s *State) { s.ControlPlaneRoleLacksRandom = true }})
 	}
 }
 

@@ -12,32 +12,32 @@ import (
 )
 
 // observeWorkerPermissions records whether workers are allowed to discover gossip seeds.
-func (w *observer) permissions() {
+func (w *observer) observeWorkerPermissions() {
 	if w.o.Cloud != cluster.AWS {
 		// Elsewhere the permission comes with the node; every one that gossips has it.
-		w.state.Lookup = w.state.Live.Has(Gossip)
+		w.state.WorkersCanListInstances = w.state.RunningWorkers.Has(Gossip)
 		return
 	}
 	if w.p.OwnRoles {
-		w.state.Lookup = true // nothing changes the operator's own roles; this excuses no violation
+		w.state.WorkersCanListInstances = true // nothing changes the operator's own roles; this excuses no violation
 		return
 	}
 	may := cloud.Unknown
 	if role, seen := w.o.WorkersRole(w.spec); seen {
-		may = lookup(role, w.stateStore(), w.asksForRandomness())
+		may = allowsGossipBoot(role, w.stateStore(), w.needsGenerateRandom())
 	}
 	if may == cloud.Unknown {
-		w.fork(branch{"the workers' IAM role has the permissions that gossip needs", func(s *State) { s.Lookup = true }},
-			branch{"the workers' IAM role lacks a permission that gossip needs", func(s *State) { s.Lookup = false }})
+		w.addFork(branch{"the workers' IAM role has the permissions that gossip needs", func(s *State) { s.WorkersCanListInstances = true }},
+			branch{"the workers' IAM role lacks a permission that gossip needs", func(s *State) { s.WorkersCanListInstances = false }})
 		return
 	}
-	w.state.Lookup = may == cloud.Yes
+	w.state.WorkersCanListInstances = may == cloud.Yes
 }
 
 // needsGenerateRandom reports whether a gossip worker runs nodeup 1.35 or older, which calls kms:GenerateRandom at each
 // boot and stops if that is denied (v1.35.1:upup/pkg/fi/nodeup/command.go, seedRNG). nodeup 1.36 does not, and the
 // first update by kOps 1.36 removes the permission while those workers still run.
-func (w *observer) asksForRandomness() cloud.Answer {
+func (w *observer) needsGenerateRandom() cloud.Answer {
 	answer := cloud.No
 	for _, g := range w.o.Groups {
 		if g.Role != cluster.RoleNode {
@@ -67,7 +67,7 @@ func (w *observer) asksForRandomness() cloud.Answer {
 
 // allowsGossipBoot reports whether an IAM role allows what a gossip worker needs to boot: to list instances, to read
 // its node configuration in the state store and, depending on random, to call kms:GenerateRandom.
-func lookup(role cloud.Role, store string, random cloud.Answer) cloud.Answer {
+func allowsGossipBoot(role cloud.Role, store string, random cloud.Answer) cloud.Answer {
 	policies, err := iam.PoliciesOf(role)
 	if err != nil {
 		return cloud.Unknown

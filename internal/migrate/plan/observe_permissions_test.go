@@ -12,7 +12,7 @@ func TestAWorkersRoleIsReadInEveryPartition(t *testing.T) {
 			{"Effect":"Allow","Action":"ec2:DescribeInstances","Resource":"*"},
 			{"Effect":"Allow","Action":"s3:Get*","Resource":"arn:` + partition + `:s3:::state/a.k8s.local/igconfig/node/*"}]}`}}
 		for store, want := range map[string]cloud.Answer{"state/a.k8s.local": cloud.Yes, "state/b.k8s.local": cloud.No, "": cloud.Unknown} {
-			if got := lookup(role, store, cloud.No); got != want {
+			if got := allowsGossipBoot(role, store, cloud.No); got != want {
 				t.Errorf("%s, state store %q: %s, want %s", partition, store, got, want)
 			}
 		}

@@ -88,8 +88,8 @@ func takeRandomness(o *cloud.Observation) {
 
 func TestFromObservation(t *testing.T) {
 	seen := State{
-		Members: Members{GossipKnown: 1}, Templates: Set(Gossip), Live: Set(Gossip),
-		Network: true, API: true, Lookup: true, Controller: true, Ports: true, ControlPlaneOldNodeup: true,
+		ControlPlane: ControlPlaneNodes{GossipKnown: 1}, WorkerTemplates: ClassSet(Gossip), RunningWorkers: ClassSet(Gossip),
+		NLBExists: true, NLBServesAPI: true, WorkersCanListInstances: true, DNSControllerDeployed: true, GossipPortsOpen: true, ControlPlaneOldNodeup: true,
 	}
 	state := func(change func(s *State)) State {
 		s := seen
@@ -110,7 +110,7 @@ func TestFromObservation(t *testing.T) {
 				o.LoadBalancers[0].Listeners = append(o.LoadBalancers[0].Listeners, cloud.Listener{Port: 3988, Targets: o.LoadBalancers[0].Listeners[0].Targets})
 			},
 			want: []State{state(func(s *State) {
-				s.Templates, s.Live, s.Config, s.Old = Set(Hybrid), Set(Gossip, Hybrid), true, true
+				s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true, true
 			})},
 		},
 		"another image does not change what a node is": {
@@ -124,7 +124,7 @@ func TestFromObservation(t *testing.T) {
 				g.Instances[0].Generation, g.Instances[0].Boot = cloud.GenerationOld, &booted
 			},
 			want: []State{state(func(s *State) {
-				s.None, s.Templates, s.Live, s.Old, s.Controller = true, Set(None), Set(None), true, false
+				s.SpecDNSNone, s.WorkerTemplates, s.RunningWorkers, s.OldTemplateVersionsExist, s.DNSControllerDeployed = true, ClassSet(None), ClassSet(None), true, false
 			})},
 		},
 		"a name that nothing resolves": {
@@ -134,11 +134,11 @@ func TestFromObservation(t *testing.T) {
 					o.Groups[1].Instances[i].Generation, o.Groups[1].Instances[i].Boot = cloud.GenerationOld, bootGossip
 				}
 			},
-			want: []State{state(func(s *State) { s.Templates = Set(Unresolved) })},
+			want: []State{state(func(s *State) { s.WorkerTemplates = ClassSet(Unresolved) })},
 		},
 		"an instance of unknown birth may be anything": {
 			change: func(o *cloud.Observation, _ *Stored) { o.Groups[1].Instances[0].Generation = cloud.GenerationUnknown },
-			want:   []State{state(func(s *State) { s.Live = Set(Gossip, Hybrid) })},
+			want:   []State{state(func(s *State) { s.RunningWorkers = ClassSet(Gossip, Hybrid) })},
 		},
 		"a template that could not be read is each of three": {
 			change: func(o *cloud.Observation, _ *Stored) {
@@ -147,43 +147,43 @@ func TestFromObservation(t *testing.T) {
 					o.Groups[1].Instances[i].Generation, o.Groups[1].Instances[i].Boot = cloud.GenerationOld, bootGossip
 				}
 			},
-			want: []State{seen, state(func(s *State) { s.Templates = Set(Unresolved) }), state(func(s *State) { s.Templates = Set(Hybrid) })},
+			want: []State{seen, state(func(s *State) { s.WorkerTemplates = ClassSet(Unresolved) }), state(func(s *State) { s.WorkerTemplates = ClassSet(Hybrid) })},
 		},
 		"target health that could not be read is both": {
 			change: func(o *cloud.Observation, _ *Stored) { o.LoadBalancers[0].Listeners[0].Targets = nil },
-			want:   []State{seen, state(func(s *State) { s.API = false })},
+			want:   []State{seen, state(func(s *State) { s.NLBServesAPI = false })},
 		},
 		"a target that is unhealthy is not served": {
 			change: func(o *cloud.Observation, _ *Stored) {
 				o.LoadBalancers[0].Listeners[0].Targets = []cloud.Target{{Health: cloud.TargetUnhealthy}}
 			},
-			want: []State{state(func(s *State) { s.API = false })},
+			want: []State{state(func(s *State) { s.NLBServesAPI = false })},
 		},
 		"a role that could not be read is both": {
 			change: func(o *cloud.Observation, _ *Stored) { o.Roles = o.Roles[1:] },
-			want:   []State{seen, state(func(s *State) { s.Lookup = false })},
+			want:   []State{seen, state(func(s *State) { s.WorkersCanListInstances = false })},
 		},
 		"a control plane's role that could not be read is both": {
 			change: func(o *cloud.Observation, _ *Stored) { o.Roles = o.Roles[:1] },
-			want:   []State{seen, state(func(s *State) { s.ControlPlaneDenied = true })},
+			want:   []State{seen, state(func(s *State) { s.ControlPlaneRoleLacksRandom = true })},
 		},
 		"a control plane's role without kms:GenerateRandom denies nodeup 1.35": {
 			change: func(o *cloud.Observation, _ *Stored) { o.Roles[1].Policies = o.Roles[0].Policies; takeRandomness(o) },
-			want:   []State{state(func(s *State) { s.Lookup, s.ControlPlaneDenied = false, true })},
+			want:   []State{state(func(s *State) { s.WorkersCanListInstances, s.ControlPlaneRoleLacksRandom = false, true })},
 		},
 		"a role that cannot be understood is both": {
 			change: func(o *cloud.Observation, _ *Stored) { o.Roles[0].Policies["nodes"] = "{" },
-			want:   []State{seen, state(func(s *State) { s.Lookup = false })},
+			want:   []State{seen, state(func(s *State) { s.WorkersCanListInstances = false })},
 		},
 		"a role without the store is narrow": {
 			change: func(o *cloud.Observation, _ *Stored) {
 				o.Roles[0].Policies["nodes"] = `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "ec2:DescribeInstances", "Resource": "*"}]}`
 			},
-			want: []State{state(func(s *State) { s.Lookup = false })},
+			want: []State{state(func(s *State) { s.WorkersCanListInstances = false })},
 		},
 		"kOps 1.36 took what nodeup of 1.35 asks at each boot": {
 			change: func(o *cloud.Observation, _ *Stored) { takeRandomness(o) },
-			want:   []State{state(func(s *State) { s.Lookup = false })},
+			want:   []State{state(func(s *State) { s.WorkersCanListInstances = false })},
 		},
 		"nodeup of 1.36 asks for no random numbers": {
 			change: func(o *cloud.Observation, _ *Stored) {
@@ -201,15 +201,15 @@ func TestFromObservation(t *testing.T) {
 				boot.KopsVersion = ""
 				o.Groups[1].Template.Boot = &boot
 			},
-			want: []State{seen, state(func(s *State) { s.Lookup = false })},
+			want: []State{seen, state(func(s *State) { s.WorkersCanListInstances = false })},
 		},
 		"an unknown add-on is both": {
 			change: func(_ *cloud.Observation, s *Stored) { s.Controller = "" },
-			want:   []State{seen, state(func(s *State) { s.Controller = false })},
+			want:   []State{seen, state(func(s *State) { s.DNSControllerDeployed = false })},
 		},
 		"a classic load balancer serves no node": {
 			change: func(o *cloud.Observation, _ *Stored) { o.LoadBalancers[0].Class = "classic" },
-			want:   []State{state(func(s *State) { s.Classic, s.Network, s.API = true, false, false })},
+			want:   []State{state(func(s *State) { s.ClassicLBExists, s.NLBExists, s.NLBServesAPI = true, false, false })},
 		},
 		"instances that are going do not count": {
 			change: func(o *cloud.Observation, _ *Stored) {
@@ -225,12 +225,12 @@ func TestFromObservation(t *testing.T) {
 				o.LoadBalancers[0].Listeners = append(o.LoadBalancers[0].Listeners, cloud.Listener{Port: 3988, Targets: o.LoadBalancers[0].Listeners[0].Targets})
 			},
 			want: []State{state(func(s *State) {
-				s.Templates, s.Live, s.Config, s.Old = Set(Hybrid), Set(Gossip, Hybrid), true, true
+				s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true, true
 			})},
 		},
 		"None that was not rendered yet gossips on": {
 			spec: asNone,
-			want: []State{state(func(s *State) { s.None = true })},
+			want: []State{state(func(s *State) { s.SpecDNSNone = true })},
 		},
 		"None whose renderings are not known is several": {
 			spec: asNone,
@@ -238,10 +238,12 @@ func TestFromObservation(t *testing.T) {
 				delete(s.Rendered, "masters")
 			},
 			want: []State{
-				state(func(s *State) { s.None = true }),
-				state(func(s *State) { s.None, s.Members = true, Members{QuietStale: 1} }),
-				state(func(s *State) { s.None, s.Quiet = true, true }),
-				state(func(s *State) { s.None, s.Quiet, s.Members = true, true, Members{QuietStale: 1} }),
+				state(func(s *State) { s.SpecDNSNone = true }),
+				state(func(s *State) { s.SpecDNSNone, s.ControlPlane = true, ControlPlaneNodes{NoGossipStale: 1} }),
+				state(func(s *State) { s.SpecDNSNone, s.ControlPlaneTemplateNoGossip = true, true }),
+				state(func(s *State) {
+					s.SpecDNSNone, s.ControlPlaneTemplateNoGossip, s.ControlPlane = true, true, ControlPlaneNodes{NoGossipStale: 1}
+				}),
 			},
 		},
 	} {
@@ -263,9 +265,9 @@ func TestFromObservation(t *testing.T) {
 			}
 			normal := func(states []State) (keys []string) {
 				for _, s := range states {
-					m := s.Members // whether records are stale before anything happened is a detail
-					s.Members = Members{GossipKnown: m.gossiping(), QuietKnown: m.quiet()}
-					keys = append(keys, s.String()+" "+s.Templates.String())
+					m := s.ControlPlane // whether records are stale before anything happened is a detail
+					s.ControlPlane = ControlPlaneNodes{GossipKnown: m.withGossip(), NoGossipKnown: m.withoutGossip()}
+					keys = append(keys, s.String()+" "+s.WorkerTemplates.String())
 				}
 				slices.Sort(keys)
 				return keys
@@ -311,7 +313,7 @@ func TestAReleaseWithoutGossipHasNoPlanForIt(t *testing.T) {
 	}
 }
 
-func TestWhatCannotBePlannedForSaysWhy(t *testing.T) {
+func TestUnplannableClusterReportsWhy(t *testing.T) {
 	o, stored := lyraSeen()
 	o.Groups[0].Instances = nil
 	if _, err := FromObservation(lyraSpec(t), kops.Release135, stored, o, Options{}); err == nil || !strings.Contains(err.Error(), "no control-plane node was found") {
@@ -345,8 +347,8 @@ func TestWhatCannotBePlannedForSaysWhy(t *testing.T) {
 func TestNoneWorksWithoutALoadBalancerInTheSpecWhereKopsNeedsNone(t *testing.T) {
 	for on, want := range map[string]bool{"hetzner": true, "openstack": true, "digitalocean": false} {
 		c := lyraSpec(t, "  api: {loadBalancer: {class: Network, type: Public}}\n", "", "cloudProvider: aws", "cloudProvider: "+on, asNone[0], asNone[1])
-		if s := FromSpec(c, kops.Release136, Options{}).Starts[0].State; s.Network != want || s.API != want || s.Config != want {
-			t.Errorf("%s: workers reach the API: %t, want %t (%s)", on, s.Network, want, s)
+		if s := FromSpec(c, kops.Release136, Options{}).Starts[0].State; s.NLBExists != want || s.NLBServesAPI != want || s.NLBServesKopsController != want {
+			t.Errorf("%s: workers reach the API: %t, want %t (%s)", on, s.NLBExists, want, s)
 		}
 	}
 }

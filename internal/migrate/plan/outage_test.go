@@ -15,12 +15,12 @@ func classicByKops() *Problem {
 }
 
 // kOps detaches the classic load balancer's targets before the network one has any.
-func TestAPlanByKopsHoldsAndAnnouncesTheOutageOfReplacingTheLoadBalancer(t *testing.T) {
+func TestPlanViaKopsNeedsApprovalAndAnnouncesLoadBalancerDowntime(t *testing.T) {
 	for via, want := range map[Executor]bool{Kops: true, Terraform: false} {
 		pl := mustPlan(t, with(classicByKops(), func(p *Problem) { p.Via = via }))
 		step := pl.Steps[0]
-		text := Seal(pl, nil).Text()
-		if step.ID != "make-balancer" || step.Hold != want || strings.Contains(text, "\nAPI downtime in step 1: ") != want || len(pl.Certificate.Outages) > 0 != want {
+		text := NewFile(pl, nil).Text()
+		if step.ID != "make-balancer" || step.NeedsApproval != want || strings.Contains(text, "\nAPI downtime in step 1: ") != want || len(pl.Certificate.Outages) > 0 != want {
 			t.Errorf("via %s: %+v\n%s", via, step, text)
 		}
 	}
@@ -32,11 +32,11 @@ func TestTheClassicLoadBalancerLosesItsTargetsBeforeThereIsAnother(t *testing.T)
 	steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
 	steps[0].Outage = ""
 	all := mustCheck(t, p, steps)
-	i := slices.IndexFunc(all, func(v Violation) bool { return v.Invariant == People.String() })
+	i := slices.IndexFunc(all, func(v Violation) bool { return v.Invariant == ExternalClients.String() })
 	if i < 0 {
 		t.Fatalf("not found among %+v", all)
 	}
-	want := Violation{Invariant: "people", Step: 1, Story: []string{
+	want := Violation{Invariant: "people", Step: 1, Trace: []string{
 		"kOps deregisters all instances from the Classic Load Balancer",
 		"no load balancer serves the API any more -> kubectl and CI lose the API",
 	}}
@@ -54,7 +54,7 @@ func TestNoOrderAvoidsTheOutageThatKopsCauses(t *testing.T) {
 		steps[i].Outage = ""
 	}
 	s := &searcher{p: p, steps: steps, explorer: newExplorer(t.Context(), p)}
-	if n, err := s.search(s.root(p.Starts), p.reached); err != nil || n != nil {
+	if n, err := s.search(s.root(p.Starts), p.isGoal); err != nil || n != nil {
 		t.Errorf("a plan of %d steps, %v", len(n.path()), err)
 	}
 }
@@ -63,9 +63,9 @@ func TestNoOrderAvoidsTheOutageThatKopsCauses(t *testing.T) {
 func TestAnAnnouncedOutageEndsWithItsStep(t *testing.T) {
 	p := classicByKops()
 	steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
-	steps[0].phases = steps[0].phases[:2] // the API never answers
+	steps[0].phases = steps[0].phases[:2] // the NLBServesAPI never answers
 	v := mustCheck(t, p, ungate(steps))
-	if len(v) == 0 || v[0].Invariant != People.String() || v[0].Step != 1 || len(v[0].Story) < 2 {
+	if len(v) == 0 || v[0].Invariant != ExternalClients.String() || v[0].Step != 1 || len(v[0].Trace) < 2 {
 		t.Errorf("got %+v, want that people are left without at the end of step 1", v)
 	}
 }
@@ -91,8 +91,8 @@ func TestAClassicLoadBalancerWithoutTargetsServesNobody(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := p.origin(); !got.Classic || got.servesPeople() != tt.want {
-				t.Errorf("people are served: %v, want %v, by %s", got.servesPeople(), tt.want, got)
+			if got := p.firstStart(); !got.ClassicLBExists || got.servesExternalClients() != tt.want {
+				t.Errorf("people are served: %v, want %v, by %s", got.servesExternalClients(), tt.want, got)
 			}
 		})
 	}

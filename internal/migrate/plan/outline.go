@@ -11,13 +11,13 @@ func (p *Problem) Migrates() bool {
 	if p.Via == Lab || p.To == cluster.Gossip || p.From == cluster.Public || p.From == cluster.Private {
 		return false
 	}
-	return slices.ContainsFunc(p.Starts, func(s Start) bool { return !p.reached(s.State) })
+	return slices.ContainsFunc(p.Starts, func(s Start) bool { return !p.isGoal(s.State) })
 }
 
-// UnavoidableDowntime returns the API downtime that any migration to None has.
+// UnavoidableDowntime returns the NLBServesAPI downtime that any migration to None has.
 func (p *Problem) UnavoidableDowntime() []Downtime {
 	all := []Downtime{p.classicDowntime()}
-	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.outdated() > 0 }) {
+	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.outdatedCount() > 0 }) {
 		all = append(all, p.controlPlaneDowntime())
 	}
 	return slices.DeleteFunc(all, Downtime.IsZero)
@@ -26,9 +26,9 @@ func (p *Problem) UnavoidableDowntime() []Downtime {
 // NodesToReplace returns the number of nodes that were not launched for DNS mode None.
 func (p *Problem) NodesToReplace() (n int) {
 	for _, g := range p.Groups {
-		n += g.outdated()
+		n += g.outdatedCount()
 	}
 	return n
 }
 
-func (g Group) outdated() int { return g.Size() - g.Live[None.String()] - g.Live[List.String()] }
+func (g Group) outdatedCount() int { return g.Size() - g.Live[None.String()] - g.Live[List.String()] }

@@ -5,7 +5,7 @@ import "slices"
 // AfterStep returns the states that a step leads to from the given states. A rollback from those also undoes a partly
 // applied step that observation cannot detect.
 func (p Problem) AfterStep(id StepID, states []State) (after []State, err error) {
-	t, err := p.step(id)
+	t, err := p.stepByID(id)
 	if err != nil {
 		return nil, err
 	}
@@ -20,6 +20,6 @@ func (p Problem) AfterStep(id StepID, states []State) (after []State, err error)
 
 // canRestore holds while the original launch template versions exist. After an apply that failed early they are still the
 // current ones.
-var canRestore = need{"the previous launch template versions still exist", func(p *Problem, s State) bool {
-	return s.Old || !p.keepsVersions() || p.Via == Terraform && s.Templates == p.prior().Templates && controlPlaneRestored(p.prior(), s)
+var canRestore = condition{"the previous launch template versions still exist", func(p *Problem, s State) bool {
+	return s.OldTemplateVersionsExist || !p.keepsVersions() || p.Via == Terraform && s.WorkerTemplates == p.restoreTarget().WorkerTemplates && controlPlaneRestored(p.restoreTarget(), s)
 }}

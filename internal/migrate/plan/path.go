@@ -1,31 +1,33 @@
 package plan
 
-// A path is how a live worker reaches the API.
+// A path is how a live worker reaches the NLBServesAPI.
 type path uint8
 
 const (
-	byRecords  path = 1 << iota // the gossip records, as last seen
-	byBridge                    // the load balancer, through the temporary gossip record
-	byBalancer                  // the load balancer, at an address from the boot configuration
-	byList                      // the control plane's addresses, kept by muster-agent
+	byRecords         path = 1 << iota // the gossip records, as last seen
+	byTemporaryRecord                  // the load balancer, through the temporary gossip record
+	byBalancer                         // the load balancer, at an address from the boot configuration
+	byList                             // the control plane's addresses, kept by muster-agent
 )
 
-// effective returns the state in which to evaluate paths. While the only control-plane node is down there is no API to
+// effective returns the state in which to evaluate paths. While the only control-plane node is down there is no NLBServesAPI to
 // reach; whether a path is lost shows once it is replaced.
 func (s State) effective() State {
-	if s.Members.up() == 0 && s.Away > 0 {
-		return s.returned()
+	if s.ControlPlane.total() == 0 && s.ControlPlaneDown > 0 {
+		return s.withControlPlaneNodeReplaced()
 	}
 	return s
 }
 
-// balancerServes reports whether the network load balancer serves nodes the API on
+// balancerServes reports whether the network load balancer serves nodes the NLBServesAPI on
 // all of its current addresses.
-func (s State) balancerServes() bool { return s.Network && s.API }
+func (s State) balancerServes() bool { return s.NLBExists && s.NLBServesAPI }
 
-// servesExternalClients reports whether a load balancer serves the API to external clients. Without one they use a
+// servesExternalClients reports whether a load balancer serves the NLBServesAPI to external clients. Without one they use a
 // machine's address, which no step removes.
-func (s State) servesPeople() bool { return s.Classic && !s.Emptied || s.balancerServes() }
+func (s State) servesExternalClients() bool {
+	return s.ClassicLBExists && !s.ClassicLBEmptied || s.balancerServes()
+}
 
 // paths returns the working paths of a live worker of a class.
 func (p *Problem) paths(s State, c Class) (w path) {
@@ -34,20 +36,20 @@ func (p *Problem) paths(s State, c Class) (w path) {
 	case Gossip:
 		// A record has one value: the temporary record replaces the control plane's addresses.
 		switch {
-		case s.Bridge && s.balancerServes():
-			w |= byBridge
-		case !s.Bridge && (s.publishing() || s.Members.known() > 0):
+		case s.TemporaryRecord && s.balancerServes():
+			w |= byTemporaryRecord
+		case !s.TemporaryRecord && (s.isPublishing() || s.ControlPlane.inRecords() > 0):
 			w |= byRecords
 		}
 	case Hybrid, None:
-		if s.balancerServes() && !(s.Moved && p.BalancerAddresses == 1) {
+		if s.balancerServes() && !(s.NLBAddressChanged && p.BalancerAddresses == 1) {
 			w |= byBalancer
 		}
-		if p.Via == Lab && s.Serves {
+		if p.Via == Lab && s.ControlPlaneServesAgent {
 			w |= byList // what runs on the lab's workers is muster-agent anyway
 		}
 	case List:
-		if s.Serves && (s.Held || s.Members.up() > 1) {
+		if s.ControlPlaneServesAgent && (s.StableControlPlaneIPs || s.ControlPlane.total() > 1) {
 			w |= byList
 		}
 	}
@@ -57,38 +59,38 @@ func (p *Problem) paths(s State, c Class) (w path) {
 // noSeed is why a worker cannot join the gossip mesh.
 const noSeed = "no control-plane node runs gossip, so the worker finds no gossip seed"
 
-// bootFault returns why a new worker of a class would not join in a state, or the
+// whyCannotJoin returns why a new worker of a class would not join in a state, or the
 // empty string if it would.
-func (p *Problem) bootFault(s State, c Class) string {
+func (p *Problem) whyCannotJoin(s State, c Class) string {
 	s = s.effective()
 	switch c {
 	case Gossip:
 		switch {
-		case !s.Lookup && !s.PolicyBridge:
+		case !s.WorkersCanListInstances && !s.WorkersTemporaryPolicy:
 			return "its IAM role lacks permissions that gossip needs at boot (to list instances, read the state store and call kms:GenerateRandom)"
-		case s.Members.gossiping() == 0:
+		case s.ControlPlane.withGossip() == 0:
 			return noSeed
 		case p.paths(s, Gossip) == 0:
 			return "the gossip records have no working address of the API"
-		case p.paths(s, Gossip) == byBridge && !s.Config:
+		case p.paths(s, Gossip) == byTemporaryRecord && !s.NLBServesKopsController:
 			return "the load balancer does not serve kops-controller's port 3988, so the worker gets no certificate"
 		}
 	case Hybrid, None:
 		switch {
-		case !s.Network:
+		case !s.NLBExists:
 			return "there is no load balancer"
-		case s.Moved && p.BalancerAddresses == 1:
+		case s.NLBAddressChanged && p.BalancerAddresses == 1:
 			return "the load balancer's only address has changed since the launch template was written"
-		case !s.API:
+		case !s.NLBServesAPI:
 			return "the API does not answer through the load balancer"
-		case !s.Config:
+		case !s.NLBServesKopsController:
 			return "the load balancer does not serve kops-controller's port 3988"
 		}
 	case List:
 		switch {
-		case !s.Serves:
+		case !s.ControlPlaneServesAgent:
 			return "no control-plane node answers at the addresses in its list"
-		case !s.Held:
+		case !s.StableControlPlaneIPs:
 			return "a control-plane address in its list may no longer exist"
 		}
 	case Unresolved:

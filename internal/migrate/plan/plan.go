@@ -14,31 +14,31 @@ import (
 // Plan is the result of a search: steps and their proof, or why there are none.
 type Plan struct {
 	// BinaryVersion is the Muster version that made the plan; empty if unknown. The caller of [Find] sets it.
-	Program string  `json:"program,omitempty"`
-	Problem Problem `json:"problem"`
+	BinaryVersion string  `json:"program,omitempty"`
+	Problem       Problem `json:"problem"`
 	// Steps are in order; empty if there is nothing to do, or if Refused is set.
-	Steps       []Planned    `json:"steps"`
-	Cost        Cost         `json:"cost"`
-	Replaced    Replacements `json:"replacements"`
-	Certificate *Certificate `json:"certificate,omitempty"`
-	Refused     *Refusal     `json:"refused,omitempty"`
-	Back        []WayBack    `json:"rollback,omitempty"`
+	Steps       []Planned         `json:"steps"`
+	Cost        Cost              `json:"cost"`
+	Replaced    Replacements      `json:"replacements"`
+	Certificate *Certificate      `json:"certificate,omitempty"`
+	Refused     *Refusal          `json:"refused,omitempty"`
+	Rollbacks   []PlannedRollback `json:"rollback,omitempty"`
 }
 
 // Planned is a step at its place in a plan.
 type Planned struct {
-	Number       int    `json:"number"`
-	ID           StepID `json:"id"`
-	Title        string `json:"title"`
-	Why          string `json:"why"`
-	Bridge       bool   `json:"bridge,omitempty"`
-	Hold         bool   `json:"hold,omitempty"`
-	Irreversible bool   `json:"irreversible,omitempty"`
-	Undo         StepID `json:"undo,omitempty"`
+	Number        int    `json:"number"`
+	ID            StepID `json:"id"`
+	Title         string `json:"title"`
+	Why           string `json:"why"`
+	Temporary     bool   `json:"bridge,omitempty"`
+	NeedsApproval bool   `json:"hold,omitempty"`
+	Irreversible  bool   `json:"irreversible,omitempty"`
+	Undo          StepID `json:"undo,omitempty"`
 	// Reverts means that the step restores the prior configuration, in a rollback or in a plan to gossip, so it may
 	// launch nodes that gossip.
-	Back bool `json:"back,omitempty"`
-	// Downtime is the API downtime that it causes; see [Problem.Downtime].
+	Reverts bool `json:"back,omitempty"`
+	// Downtime is the NLBServesAPI downtime that it causes; see [Problem.Downtime].
 	Downtime Downtime `json:"downtime,omitzero"`
 
 	// Gates are the conditions that must hold before the step.
@@ -69,13 +69,13 @@ type Refusal struct {
 	// Invariant is the one that blocks; empty if none does.
 	Invariant string `json:"invariant"`
 	// Trace is the shortest counterexample for kOps's documented procedure.
-	Story []string `json:"story"`
+	Trace []string `json:"story"`
 	// Why is one sentence.
 	Why string `json:"why"`
 	// Settle lists observations that would allow a plan.
 	Settle []string `json:"settle,omitempty"`
 	// Alternatives lists the flags with which a plan exists, and what each costs.
-	Ways []string `json:"ways,omitempty"`
+	Alternatives []string `json:"ways,omitempty"`
 }
 
 // Find returns the cheapest plan, or a Plan with Refused set if there is none. The
@@ -89,25 +89,25 @@ func Find(ctx context.Context, p Problem) (Plan, error) {
 		p.Starts[i].Key = p.Starts[i].State.key()
 	}
 	if len(p.Blocked) > 0 {
-		return Plan{Problem: p, Steps: []Planned{}, Refused: &Refusal{Why: strings.Join(p.Blocked, "; "), Story: slices.Clone(p.Blocked)}}, nil
+		return Plan{Problem: p, Steps: []Planned{}, Refused: &Refusal{Why: strings.Join(p.Blocked, "; "), Trace: slices.Clone(p.Blocked)}}, nil
 	}
 	n, s, err := p.solve(ctx)
 	if err != nil {
 		return Plan{}, err
 	}
 	if n == nil {
-		r, err := p.refusal(ctx)
+		r, err := p.explainRefusal(ctx)
 		return Plan{Problem: p, Steps: []Planned{}, Refused: &r}, err
 	}
 	s.explorer = newExplorer(ctx, &p)
 	steps := s.pickSteps(s.reorder(s.root(p.Starts), n.path()))
-	return p.compose(ctx, steps)
+	return p.buildPlan(ctx, steps)
 }
 
 // solve searches for the problem's goal.
-func (p *Problem) solve(ctx context.Context) (*node, *searcher, error) {
+func (p *Problem) solve(ctx context.Context) (*searchNode, *searcher, error) {
 	s := &searcher{p: p, steps: p.forwardSteps(), explorer: newExplorer(ctx, p)}
-	n, err := s.search(s.root(p.Starts), p.reached)
+	n, err := s.search(s.root(p.Starts), p.isGoal)
 	return n, s, err
 }
 
@@ -118,62 +118,62 @@ func (s *searcher) pickSteps(indices []int) (steps []Step) {
 	return steps
 }
 
-// compose proves a sequence of steps once more, as a whole, and describes it.
-func (p *Problem) compose(ctx context.Context, steps []Step) (Plan, error) {
-	w := p.walk(ctx, steps, false)
+// buildPlan proves a sequence of steps once more, as a whole, and describes it.
+func (p *Problem) buildPlan(ctx context.Context, steps []Step) (Plan, error) {
+	w := p.walkSteps(ctx, steps, false)
 	if w.err != nil {
 		return Plan{}, w.err
 	}
-	if len(w.found) > 0 || w.stuck >= 0 || !w.end.reachedBy(p.reached) {
+	if len(w.found) > 0 || w.blockedAt >= 0 || !w.end.satisfies(p.isGoal) {
 		return Plan{}, errors.New("the plan that was found failed its final check; this is a bug in Muster")
 	}
 	pl := Plan{Problem: *p, Steps: []Planned{}, Cost: w.end.cost}
 	pl.Certificate = p.certify(w, steps)
-	pl.Replaced = p.replacements(steps, w.nominal)
+	pl.Replaced = p.countReplacements(steps, w.nominal)
 	for i, t := range steps {
-		pl.Steps = append(pl.Steps, p.describe(ctx, i, t, w))
+		pl.Steps = append(pl.Steps, p.describeStep(ctx, i, t, w))
 	}
 	p.countCanaries(pl.Steps)
-	pl.Back = p.rollbacks(ctx, steps, w)
+	pl.Rollbacks = p.findRollbacks(ctx, steps, w)
 	pl.Steps = pl.StepsToRun()
 	return pl, nil
 }
 
-func (p *Problem) certify(w proof, steps []Step) *Certificate {
+func (p *Problem) certify(w walkResult, steps []Step) *Certificate {
 	c := &Certificate{States: w.states, Invariants: Invariants(), Assumptions: p.assumptions(), Risks: p.risks()}
 	if len(steps) == 0 {
-		c.States = len(w.beginning.runs[0].reach)
+		c.States = len(w.root.runs[0].reach)
 	}
 	if w.worst < 1<<16 {
 		c.WorstMargin = w.worst
-		c.WorstAt = fmt.Sprintf("%s, at step %d", w.class.worker(), w.at+1)
+		c.WorstAt = fmt.Sprintf("%s, at step %d", w.class.describeWorker(), w.at+1)
 	}
-	if len(steps) > 0 && w.end.runs[0].nominal.Classic {
+	if len(steps) > 0 && w.end.runs[0].nominal.ClassicLBExists {
 		c.Assumptions = append(c.Assumptions, "the Classic Load Balancer stays, because kubectl and CI have no other address of the API")
 	}
 	c.Outages = p.announceDowntime(steps)
-	broken, unknown := p.alreadyBroken(w.beginning)
+	broken, unknown := p.existingViolations(w.root)
 	c.Excused, c.Risks = broken, append(c.Risks, unknown...)
 	return c
 }
 
-func (p *Problem) describe(ctx context.Context, i int, t Step, w proof) Planned {
+func (p *Problem) describeStep(ctx context.Context, i int, t Step, w walkResult) Planned {
 	from := w.nominal[i]
 	d := Planned{
 		Number: i + 1, ID: t.ID, Title: t.Title, Why: t.Why,
-		Bridge: t.Bridge, Hold: t.Hold, Irreversible: t.Irreversible, Undo: t.Undo, Back: p.To == cluster.Gossip,
+		Temporary: t.Temporary, NeedsApproval: t.NeedsApproval, Irreversible: t.Irreversible, Undo: t.Undo, Reverts: p.To == cluster.Gossip,
 		Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: p.commands(t.ID),
 		Cost: w.costs[i], States: w.perStep[i], After: w.nominal[i+1].String(),
 	}
 	d.Downtime = p.Downtime(t.ID)
-	if t.Title == p.replaceControlPlaneTitle(p.members()) { // some may be up to date already
+	if t.Title == p.replaceControlPlaneTitle(p.controlPlaneCount()) { // some may be up to date already
 		d.Title = p.replaceControlPlaneTitle(d.Cost.Replaced)
 	}
-	for _, n := range t.needs {
+	for _, n := range t.preconditions {
 		d.Gates = append(d.Gates, n.text)
 	}
-	d.Effects = append(d.Effects, newExplorer(ctx, p).trace(from, t)...)
-	d.Meanwhile = p.meanwhile(from)
+	d.Effects = append(d.Effects, newExplorer(ctx, p).describeEffects(from, t)...)
+	d.Meanwhile = p.describePossibleEvents(from)
 	return d
 }
 
@@ -193,8 +193,8 @@ func (p *Problem) countCanaries(steps []Planned) {
 	}
 }
 
-// trace describes what a step does if no event occurs.
-func (e *explorer) trace(s State, t Step) (lines []string) {
+// describeEffects describes what a step does if no event occurs.
+func (e *explorer) describeEffects(s State, t Step) (lines []string) {
 	for _, phase := range t.phases {
 		for {
 			e.buf = phase.next(e.p, s, e.buf[:0])
@@ -210,7 +210,7 @@ func (e *explorer) trace(s State, t Step) (lines []string) {
 	return lines
 }
 
-func (p *Problem) meanwhile(s State) (names []string) {
+func (p *Problem) describePossibleEvents(s State) (names []string) {
 	names = append(names, "any node reboots", "the autoscaler adds or removes a worker")
 	var out []State
 	for _, m := range events() {
@@ -223,29 +223,29 @@ func (p *Problem) meanwhile(s State) (names []string) {
 	return names
 }
 
-// replacements follows each class of worker through the plan.
-func (p *Problem) replacements(steps []Step, nominal []State) (r Replacements) {
+// countReplacements follows each class of worker through the plan.
+func (p *Problem) countReplacements(steps []Step, nominal []State) (r Replacements) {
 	var rolled [classCount]int // replacements so far of a worker observed as a class
 	var is [classCount]Class   // its current class
 	for c := range classCount {
 		is[c] = c
 	}
-	count := p.counts()
+	count := p.workersByClass()
 	for i, t := range steps {
 		switch {
 		case t.ID.ReplacesAll(cluster.RoleNode):
 			for c := range classCount {
-				if !nominal[i].Templates.Has(is[c]) {
+				if !nominal[i].WorkerTemplates.Has(is[c]) {
 					rolled[c]++
-					for now := range nominal[i].Templates.Each {
+					for now := range nominal[i].WorkerTemplates.Each {
 						is[c] = now
 					}
 				}
 			}
 		case t.ID.ReplacesAll(cluster.RoleControlPlane):
-			r.ControlPlane += p.members()
-			if nominal[i].Quiet && p.Endpoints == Balancer {
-				r.ControlPlane -= int(nominal[i].Members.QuietKnown) // they stay
+			r.ControlPlane += p.controlPlaneCount()
+			if nominal[i].ControlPlaneTemplateNoGossip && p.Endpoints == Balancer {
+				r.ControlPlane -= int(nominal[i].ControlPlane.NoGossipKnown) // they stay
 			}
 		}
 	}
@@ -260,9 +260,9 @@ func (p *Problem) replacements(steps []Step, nominal []State) (r Replacements) {
 }
 
 // explainRefusal explains why there is no plan, by the invariant that kOps's documented procedure violates.
-func (p *Problem) refusal(ctx context.Context) (Refusal, error) {
-	r := Refusal{Story: []string{}, Why: "no order of steps is safe"}
-	all, err := p.check(ctx, p.direct())
+func (p *Problem) explainRefusal(ctx context.Context) (Refusal, error) {
+	r := Refusal{Trace: []string{}, Why: "no order of steps is safe"}
+	all, err := p.findViolations(ctx, p.documentedSteps())
 	if err != nil {
 		return r, err
 	}
@@ -270,19 +270,19 @@ func (p *Problem) refusal(ctx context.Context) (Refusal, error) {
 		all = all[i:] // prefer what no order avoids
 	}
 	if len(all) > 0 {
-		r.Invariant, r.Story = all[0].Invariant, all[0].Story
+		r.Invariant, r.Trace = all[0].Invariant, all[0].Trace
 	}
 	switch {
-	case p.Endpoints == Balancer && !p.CreateBalancer && !p.origin().Network:
+	case p.Endpoints == Balancer && !p.CreateBalancer && !p.firstStart().NLBExists:
 		r.Why = "the cluster has no load balancer that workers could use; add one with --create-balancer, or give workers the control plane's own addresses with --endpoints list"
-		if r.Ways, err = p.ways(ctx); err != nil {
+		if r.Alternatives, err = p.describeAlternatives(ctx); err != nil {
 			return r, err
 		}
-	case p.To == cluster.None && p.hasClassic() && !p.CreateBalancer && !p.origin().Network:
+	case p.To == cluster.None && p.hasClassic() && !p.CreateBalancer && !p.firstStart().NLBExists:
 		r.Why = "kOps refuses None with a Classic Load Balancer; add an NLB with --create-balancer"
 	case r.Invariant == Privilege.String():
 		r.Why = "gossip needs cloud permissions that the workers do not have, and a plan never grants workers more"
-	case p.NoBridge:
+	case p.NoTemporaryChanges:
 		r.Why += " without temporary changes; leave out --no-bridge"
 	}
 	if len(p.Starts) < 2 {
@@ -305,17 +305,17 @@ func (p *Problem) refusal(ctx context.Context) (Refusal, error) {
 	return r, nil
 }
 
-// direct returns the steps that kOps documents.
-func (p *Problem) direct() []Step {
-	steps := []Step{p.setTopology()}
-	steps[0].needs = nil // kOps has no gates
+// documentedSteps returns the steps that kOps documents.
+func (p *Problem) documentedSteps() []Step {
+	steps := []Step{p.setNoneStep()}
+	steps[0].preconditions = nil // kOps has no gates
 	switch p.To {
 	case cluster.Hybrid:
 		steps = nil
 	case cluster.Gossip:
-		steps = []Step{p.unsetTopology(), p.restoreControlPlane(), p.rollControlPlane(), p.restoreWorkers(), p.rollWorkers()}
+		steps = []Step{p.unsetNoneStep(), p.restoreControlPlaneStep(), p.rollControlPlaneStep(), p.restoreWorkersStep(), p.rollWorkersStep()}
 		for i := range steps {
-			steps[i].needs = nil
+			steps[i].preconditions = nil
 		}
 		return steps
 	}
@@ -339,12 +339,12 @@ func (e *SizeError) Error() string {
 
 // CheckSize returns a [*SizeError] for the first limit that the cluster exceeds.
 func (p *Problem) CheckSize() error {
-	members := p.members()
+	members := p.controlPlaneCount()
 	for _, s := range p.Starts {
-		members = max(members, int(s.State.Members.up())+int(s.State.Away))
+		members = max(members, int(s.State.ControlPlane.total())+int(s.State.ControlPlaneDown))
 	}
-	if members > maxMembers {
-		return &SizeError{fmt.Sprintf("cluster %s has %d control-plane nodes", p.Cluster, members), maxMembers}
+	if members > maxControlPlaneNodes {
+		return &SizeError{fmt.Sprintf("cluster %s has %d control-plane nodes", p.Cluster, members), maxControlPlaneNodes}
 	}
 	for _, g := range p.Groups {
 		for _, n := range g.Live {

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-func TestWithBridgesEachWorkerIsReplacedOnce(t *testing.T) {
+func TestWithTemporaryChangesEachWorkerIsReplacedOnce(t *testing.T) {
 	pl := mustPlan(t, gossiping(3, 20))
 	want := []string{
 		"expose", "prove", "keep-dns-controller", "add-policy", "set-none", "update-workers", "canary", "roll-workers",
@@ -33,9 +33,9 @@ func TestWithBridgesEachWorkerIsReplacedOnce(t *testing.T) {
 	}
 }
 
-func TestWithoutBridgesWorkersAreReplacedTwice(t *testing.T) {
+func TestWithoutTemporaryChangesWorkersAreReplacedTwice(t *testing.T) {
 	p := gossiping(3, 20)
-	p.NoBridge = true
+	p.NoTemporaryChanges = true
 	pl := mustPlan(t, p)
 	want := []string{
 		"expose", "prove", "update-workers-held", "canary", "roll-workers", "set-none", "update-control-plane",
@@ -60,24 +60,24 @@ func TestPlans(t *testing.T) {
 		},
 		"from hybrid to none no bridge is needed": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.From = cluster.Hybrid }).starting(func(s *State) {
-				s.Templates, s.Live, s.Lookup, s.Config = Set(Hybrid), Set(Hybrid), false, true
+				s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Hybrid), ClassSet(Hybrid), false, true
 			}),
 			want: "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub",
 		},
 		"a cluster that is where it should be needs nothing": {
 			problem: gossiping(3, 3).starting(func(s *State) {
-				*s = State{None: true, Quiet: true, Members: Members{QuietKnown: 3}, Templates: Set(None), Live: Set(None), Network: true, API: true, Config: true}
+				*s = State{SpecDNSNone: true, ControlPlaneTemplateNoGossip: true, ControlPlane: ControlPlaneNodes{NoGossipKnown: 3}, WorkerTemplates: ClassSet(None), RunningWorkers: ClassSet(None), NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true}
 			}),
 			want: "",
 		},
 		"templates without any address are repaired before anything else": {
 			problem: gossiping(3, 3).starting(func(s *State) {
-				s.Templates, s.Lookup, s.Config = Set(Unresolved), false, true
+				s.WorkerTemplates, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Unresolved), false, true
 			}),
 			want: "prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
 		},
 		"a classic load balancer gets a network one beside it": {
-			problem: with(withoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }).starting(func(s *State) { s.Classic = true }),
+			problem: with(withoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }).starting(func(s *State) { s.ClassicLBExists = true }),
 			want:    "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub",
 		},
 		"no load balancer and none to be made is refused": {
@@ -119,13 +119,13 @@ func TestPlans(t *testing.T) {
 		},
 		"back from hybrid to gossip": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.From, p.To, p.Endpoints = cluster.Hybrid, cluster.Gossip, Balancer }).starting(func(s *State) {
-				s.Templates, s.Live, s.Lookup, s.Config, s.Old = Set(Hybrid), Set(Hybrid), false, true, true
+				s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Hybrid), false, true, true
 			}),
 			want: "refused: gossip needs cloud permissions that the workers do not have",
 		},
 		"half-way to hybrid the way back to gossip is open": {
 			problem: with(gossiping(3, 3), func(p *Problem) { p.To = cluster.Gossip }).starting(func(s *State) {
-				s.Templates, s.Live, s.Config, s.Old = Set(Hybrid), Set(Gossip, Hybrid), true, true
+				s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true, true
 			}),
 			want: "restore-workers roll-workers",
 		},
@@ -148,33 +148,35 @@ func with(p *Problem, change func(p *Problem)) *Problem {
 	return p
 }
 
-func TestAPlanSaysThatTheClassicLoadBalancerStays(t *testing.T) {
+func TestPlanNotesThatClassicLoadBalancerStays(t *testing.T) {
 	const stays = "\n- the Classic Load Balancer stays, because kubectl and CI have no other address of the API\n"
 	for via, want := range map[Executor]bool{Kops: false, Terraform: false, Lab: true} {
-		text := Seal(mustPlan(t, withClassic(via)), nil).Text()
+		text := NewFile(mustPlan(t, withClassic(via)), nil).Text()
 		if got := strings.Contains(text, stays); got != want {
 			t.Errorf("via %s it is said: %v, want %v:\n%s", via, got, want, text)
 		}
 	}
 }
 
-// External clients losing the API during a run does not block a rollback of the nodes.
-func TestALostLoadBalancerLeavesTheWayBack(t *testing.T) {
+// External clients losing the NLBServesAPI during a run does not block a rollback of the nodes.
+func TestLostLoadBalancerStillAllowsRollback(t *testing.T) {
 	pl := mustPlan(t, withClassic(Kops))
 	n := slices.Index(ids(pl), "add-policy") + 1
 	now, _ := carriedOut(t, pl, n)
-	now.Classic, now.API = false, false
-	way, err := pl.Rollback(t.Context(), []State{now}, n, 0)
+	now.ClassicLBExists, now.NLBServesAPI = false, false
+	way, err := pl.FindRollback(t.Context(), []State{now}, n, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Contains(way.Excused, People.String()) {
+	if !slices.Contains(way.Excused, ExternalClients.String()) {
 		t.Errorf("excused %q; want it said that people have no address", way.Excused)
 	}
 }
 
 func TestExcusedViolationsAreDescribed(t *testing.T) {
-	pl := mustPlan(t, gossiping(3, 3).starting(func(s *State) { s.Templates, s.Lookup, s.Config = Set(Unresolved), false, true }))
+	pl := mustPlan(t, gossiping(3, 3).starting(func(s *State) {
+		s.WorkerTemplates, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Unresolved), false, true
+	}))
 	want := "a worker with no API address cannot join: it requests its configuration from a name that does not resolve"
 	if !slices.Contains(pl.Certificate.Excused, want) {
 		t.Errorf("excused %q, want %q among them", pl.Certificate.Excused, want)
@@ -187,10 +189,10 @@ func TestAgainReturnsTheCommandForTheSamePlan(t *testing.T) {
 		want    string
 	}{
 		"as it is by default":        {gossiping(3, 3), "muster plan cluster atlas --state s3://x --to none -o plan.yaml"},
-		"with all that was asked":    {&Problem{To: cluster.Hybrid, Via: Terraform, Endpoints: Addresses, NoBridge: true, MaxAway: 3}, "muster plan cluster atlas --state s3://x --to hybrid --via terraform --endpoints list --no-bridge --max-away 3 -o plan.yaml"},
+		"with all that was asked":    {&Problem{To: cluster.Hybrid, Via: Terraform, Endpoints: Addresses, NoTemporaryChanges: true, MaxAway: 3}, "muster plan cluster atlas --state s3://x --to hybrid --via terraform --endpoints list --no-bridge --max-away 3 -o plan.yaml"},
 		"of a lab from its manifest": {withVia(gossiping(3, 3), Lab), "muster plan -f MANIFEST --to none --via lab -o plan.yaml"},
 	} {
-		if got := test.problem.Again("atlas --state s3://x"); got != test.want {
+		if got := test.problem.ReplanCommand("atlas --state s3://x"); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}
@@ -204,7 +206,7 @@ func TestARefusalTellsWhereTheDirectWayLosesANode(t *testing.T) {
 	if r.Invariant != "boot" {
 		t.Errorf("invariant %q, want boot", r.Invariant)
 	}
-	last := r.Story[len(r.Story)-1]
+	last := r.Trace[len(r.Trace)-1]
 	if want := "from a name that does not resolve -> it never joins"; !strings.HasSuffix(last, want) {
 		t.Errorf("the story ends %q, want %q", last, want)
 	}
@@ -213,7 +215,7 @@ func TestARefusalTellsWhereTheDirectWayLosesANode(t *testing.T) {
 func TestWhatWasNotObservedIsExploredBothWays(t *testing.T) {
 	p := gossiping(3, 3)
 	healthy, dead := p.Starts[0].State, p.Starts[0].State
-	dead.API = false
+	dead.NLBServesAPI = false
 	p.Starts = []Start{
 		{State: healthy, Assumes: []string{"the API answers through the load balancer"}},
 		{State: dead, Assumes: []string{"the API does not answer through the load balancer"}},
@@ -226,10 +228,10 @@ func TestWhatWasNotObservedIsExploredBothWays(t *testing.T) {
 	// Where no gate stands before the difference, it decides.
 	p = gossiping(3, 3)
 	seen, gone := p.Starts[0].State, p.Starts[0].State
-	gone.Controller = false
-	seen.Lookup, gone.Lookup = true, true
-	seen.Network, seen.API = true, true
-	gone.Network, gone.API = false, false
+	gone.DNSControllerDeployed = false
+	seen.WorkersCanListInstances, gone.WorkersCanListInstances = true, true
+	seen.NLBExists, seen.NLBServesAPI = true, true
+	gone.NLBExists, gone.NLBServesAPI = false, false
 	p.Starts = []Start{{State: seen, Assumes: []string{"there is a network load balancer"}}, {State: gone, Assumes: []string{"there is none"}}}
 	pl = mustFind(t, p)
 	if pl.Refused != nil && !slices.Contains(pl.Refused.Settle, "there is a network load balancer") {
@@ -237,16 +239,16 @@ func TestWhatWasNotObservedIsExploredBothWays(t *testing.T) {
 	}
 }
 
-func TestEveryWayBackEndsInTheInitialState(t *testing.T) {
+func TestEveryRollbackEndsInTheInitialState(t *testing.T) {
 	p := gossiping(3, 20)
 	pl := mustPlan(t, p)
-	if len(pl.Back) != len(pl.Steps) {
-		t.Fatalf("%d ways back for %d steps", len(pl.Back), len(pl.Steps))
+	if len(pl.Rollbacks) != len(pl.Steps) {
+		t.Fatalf("%d ways back for %d steps", len(pl.Rollbacks), len(pl.Steps))
 	}
-	for i, b := range pl.Back {
-		last := i == len(pl.Back)-1
-		if (b.None != "") != last {
-			t.Errorf("after step %d (%s): none %q; want only scrub to have no way back", i+1, pl.Steps[i].ID, b.None)
+	for i, b := range pl.Rollbacks {
+		last := i == len(pl.Rollbacks)-1
+		if (b.WhyImpossible != "") != last {
+			t.Errorf("after step %d (%s): none %q; want only scrub to have no way back", i+1, pl.Steps[i].ID, b.WhyImpossible)
 			continue
 		}
 		if last {
@@ -257,8 +259,8 @@ func TestEveryWayBackEndsInTheInitialState(t *testing.T) {
 		if v := mustCheck(t, p, steps); len(v) > 0 {
 			t.Errorf("after step %d the way back %q violates %+v", i+1, b.Steps, v[0])
 		}
-		w := p.walk(t.Context(), steps, true)
-		if !restored(p.origin(), w.end.runs[0].nominal) {
+		w := p.walkSteps(t.Context(), steps, true)
+		if !isRestored(p.firstStart(), w.end.runs[0].nominal) {
 			t.Errorf("after step %d the way back %q ends in %+v", i+1, b.Steps, w.end.runs[0].nominal)
 		}
 	}

@@ -12,7 +12,7 @@ type Executor string
 
 // The executors.
 const (
-	// Kops: kOps 1.36 with the cloud's API. Its update is one large step.
+	// Kops: kOps 1.36 with the cloud's NLBServesAPI. Its update is one large step.
 	Kops Executor = "kops"
 	// Terraform: the files that kOps 1.36 generates are applied target by target.
 	Terraform Executor = "terraform"
@@ -28,7 +28,7 @@ type Endpoints string
 
 // The kinds of endpoints.
 const (
-	// Balancer: the addresses of the API's load balancer.
+	// Balancer: the addresses of the NLBServesAPI's load balancer.
 	Balancer Endpoints = "load-balancer"
 	// Addresses: the control plane's own addresses, behind muster-agent's local
 	// balancer.
@@ -50,8 +50,8 @@ type Problem struct {
 	// ReadOnly says that the state store is of a kind that Muster only reads.
 	ReadOnly bool `json:"readOnly,omitempty"`
 
-	// NoBridge forbids steps whose effect lasts only while the plan runs.
-	NoBridge bool `json:"noBridge,omitempty"`
+	// NoTemporaryChanges forbids steps whose effect lasts only while the plan runs.
+	NoTemporaryChanges bool `json:"noBridge,omitempty"`
 	// CreateBalancer allows a load balancer to be created, which costs money.
 	CreateBalancer bool `json:"createBalancer,omitempty"`
 	// MaxAway is the number of workers that may be away at once in all groups together, at the sizes that the groups had when
@@ -65,7 +65,7 @@ type Problem struct {
 	// OwnRoles means that the operator manages the workers' IAM roles: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`
 
-	// APIServers says that the cluster has API-server groups, which are updated with the control plane.
+	// APIServers says that the cluster has NLBServesAPI-server groups, which are updated with the control plane.
 	APIServers bool `json:"apiServers,omitempty"`
 
 	// Assumed is the kOps release that is assumed to have configured the cluster, if the real one is unknown.
@@ -91,22 +91,22 @@ type Problem struct {
 	// that matters could not be observed.
 	Starts []Start `json:"starts"`
 
-	hazards      []string // of a plain update; see [updateHazards]
-	listBlockers []string // see [ListBlockers]
-	visitLimit   int      // most visits of an explorer; 0 means maxVisits
+	hazards            []string // of a plain update; see [updateHazards]
+	floatingIPBlockers []string // see [FloatingIPBlockers]
+	visitLimit         int      // most visits of an explorer; 0 means maxVisits
 }
 
 // Options returns the options that the plan was made with, so that a later observation is modeled the same way.
 func (p Problem) Options() Options {
 	return Options{
-		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoBridge: p.NoBridge, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
+		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoTemporaryChanges: p.NoTemporaryChanges, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
 		planned: true, preserveHosts: p.PreserveHosts,
 	}
 }
 
-// Again returns the command that makes the same plan anew. name identifies the
+// ReplanCommand returns the command that makes the same plan anew. name identifies the
 // cluster in commands; a lab is planned from its manifest instead.
-func (p Problem) Again(name string) string {
+func (p Problem) ReplanCommand(name string) string {
 	command := fmt.Sprintf("muster plan cluster %s --to %s", name, p.To)
 	if p.Via == Lab {
 		command = fmt.Sprintf("muster plan -f MANIFEST --to %s", p.To)
@@ -117,10 +117,10 @@ func (p Problem) Again(name string) string {
 	if p.Endpoints != Balancer {
 		command += " --endpoints " + string(p.Endpoints)
 	}
-	if p.NoBridge {
+	if p.NoTemporaryChanges {
 		command += " --no-bridge"
 	}
-	if p.CreateBalancer && len(p.Starts) > 0 && !p.origin().Network && !p.hasClassic() { // otherwise the spec implies it
+	if p.CreateBalancer && len(p.Starts) > 0 && !p.firstStart().NLBExists && !p.hasClassic() { // otherwise the spec implies it
 		command += " --create-balancer"
 	}
 	if maxAway := p.Limit(); !maxAway.IsZero() {
@@ -157,7 +157,7 @@ type Start struct {
 	Key     uint64   `json:"state"` // the State, packed
 }
 
-func (p *Problem) workers() (n int) {
+func (p *Problem) workerCount() (n int) {
 	for _, g := range p.Groups {
 		if g.Role == cluster.RoleNode {
 			n += g.Size()
@@ -166,7 +166,7 @@ func (p *Problem) workers() (n int) {
 	return n
 }
 
-func (p *Problem) members() (n int) {
+func (p *Problem) controlPlaneCount() (n int) {
 	for _, g := range p.Groups {
 		if g.Role == cluster.RoleControlPlane {
 			n += g.Size()
@@ -175,8 +175,8 @@ func (p *Problem) members() (n int) {
 	return n
 }
 
-// goal returns the class that every worker is to have.
-func (p *Problem) goal() Class {
+// targetClass returns the class that every worker is to have.
+func (p *Problem) targetClass() Class {
 	switch {
 	case p.To == cluster.Gossip:
 		return Gossip

@@ -16,15 +16,15 @@ import (
 // current. On any other node it is what the first boot wrote, unless cloud-init rewrites the file; the step preserve-hosts
 // gives such instance groups a boothook.
 
-// bootViolated returns the classes of worker for which a first boot or a reboot goes wrong. start is the state in which the
+// bootViolations returns the classes of worker for which a first boot or a reboot goes wrong. start is the state in which the
 // plan began.
-func (p *Problem) bootViolated(start, s State) (all breaches) {
-	for c := range s.Templates.Each {
-		if p.bootFault(s, c) != "" || s.dropsHosts(c) && !start.dropsHosts(Hybrid) && !start.dropsHosts(None) {
+func (p *Problem) bootViolations(start, s State) (all breaches) {
+	for c := range s.WorkerTemplates.Each {
+		if p.whyCannotJoin(s, c) != "" || s.dropsHosts(c) && !start.dropsHosts(Hybrid) && !start.dropsHosts(None) {
 			all |= breach{Boot, c}.bit()
 		}
 	}
-	if s.Live.Has(Gossip) && s.gossipRebootFault() != "" {
+	if s.RunningWorkers.Has(Gossip) && s.whyGossipRebootFails() != "" {
 		all |= breach{Boot, Gossip}.bit()
 	}
 	return all
@@ -32,15 +32,15 @@ func (p *Problem) bootViolated(start, s State) (all breaches) {
 
 // dropsHosts reports whether workers of a class that are launched now would lose api.internal at a reboot.
 func (s State) dropsHosts(c Class) bool {
-	return s.BoothookUnapplied && s.Templates.Has(c) && (c == Hybrid || c == None)
+	return s.BoothookUnapplied && s.WorkerTemplates.Has(c) && (c == Hybrid || c == None)
 }
 
-// gossipRebootFault returns why protokube would not get the gossip records on a worker that reboots; empty if it would.
-func (s State) gossipRebootFault() string {
+// whyGossipRebootFails returns why protokube would not get the gossip records on a worker that reboots; empty if it would.
+func (s State) whyGossipRebootFails() string {
 	switch {
-	case !s.Lookup && !s.PolicyBridge:
+	case !s.WorkersCanListInstances && !s.WorkersTemporaryPolicy:
 		return "its IAM role no longer allows listing instances, so protokube does not start"
-	case s.effective().Members.gossiping() == 0:
+	case s.effective().ControlPlane.withGossip() == 0:
 		return noSeed
 	}
 	return ""
@@ -48,13 +48,13 @@ func (s State) gossipRebootFault() string {
 
 // describeBootBreach returns the last line of a counterexample to [Boot].
 func (p *Problem) describeBootBreach(s State, c Class) string {
-	switch why := p.bootFault(s, c); {
-	case why != "" && s.Templates.Has(c):
-		return fmt.Sprintf("the autoscaler adds %s: %s -> it never joins", c.worker(), why)
+	switch why := p.whyCannotJoin(s, c); {
+	case why != "" && s.WorkerTemplates.Has(c):
+		return fmt.Sprintf("the autoscaler adds %s: %s -> it never joins", c.describeWorker(), why)
 	case c == Gossip:
-		return fmt.Sprintf("%s reboots: %s -> its /etc/hosts is never updated again, and it loses the API when the control plane is replaced", p.worker(c), s.gossipRebootFault())
+		return fmt.Sprintf("%s reboots: %s -> its /etc/hosts is never updated again, and it loses the API when the control plane is replaced", p.describeWorker(c), s.whyGossipRebootFails())
 	}
-	return fmt.Sprintf("%s reboots: cloud-init rewrites /etc/hosts, and nothing writes api.internal again -> it stays NotReady", c.worker())
+	return fmt.Sprintf("%s reboots: cloud-init rewrites /etc/hosts, and nothing writes api.internal again -> it stays NotReady", c.describeWorker())
 }
 
 // leavesGossip reports whether the plan renders new launch templates without gossip for a role, and replaces its nodes. Workers
@@ -63,9 +63,9 @@ func (p *Problem) leavesGossip(role cluster.Role) bool {
 	return p.Via != Lab && slices.ContainsFunc(p.Starts, func(start Start) bool {
 		s := start.State
 		if role == cluster.RoleNode {
-			return p.To != cluster.Gossip && p.Endpoints == Balancer && s.Live|s.Templates != Set(p.goal())
+			return p.To != cluster.Gossip && p.Endpoints == Balancer && s.RunningWorkers|s.WorkerTemplates != ClassSet(p.targetClass())
 		}
-		return role == cluster.RoleControlPlane && p.To == cluster.None && !s.Quiet
+		return role == cluster.RoleControlPlane && p.To == cluster.None && !s.ControlPlaneTemplateNoGossip
 	})
 }
 
@@ -145,20 +145,20 @@ func (p *Problem) withHostsSteps(steps []Step) []Step {
 	for i := range steps {
 		switch t := &steps[i]; {
 		case t.ID.Updates() != "":
-			t.needs = append(slices.Clip(t.needs), need{"the instance groups have the boothook that preserves /etc/hosts",
+			t.preconditions = append(slices.Clip(t.preconditions), condition{"the instance groups have the boothook that preserves /etc/hosts",
 				func(_ *Problem, s State) bool { return !s.BoothookMissing }})
 		case t.ID.Replaces() == cluster.RoleNode:
-			t.needs = append(slices.Clip(t.needs), need{"a new worker keeps the API's entry in /etc/hosts at a reboot",
-				func(p *Problem, s State) bool { return !s.dropsHosts(p.goal()) }})
+			t.preconditions = append(slices.Clip(t.preconditions), condition{"a new worker keeps the API's entry in /etc/hosts at a reboot",
+				func(p *Problem, s State) bool { return !s.dropsHosts(p.targetClass()) }})
 		case t.ID.Restores() != "":
 			// With the boothook the restored launch templates would differ from the original ones, and every node would be replaced.
-			t.needs = append(slices.Clip(t.needs), need{"the instance groups have their original user data",
-				func(p *Problem, s State) bool { return s.BoothookMissing == p.prior().BoothookMissing }})
-			if t.ID.Restores() == cluster.RoleNode || p.wholeUpdates() {
-				t.phases = append(slices.Clip(t.phases), set("the workers' launch templates have their original user data",
-					func(p *Problem, s *State) { s.BoothookUnapplied = p.prior().BoothookUnapplied }))
+			t.preconditions = append(slices.Clip(t.preconditions), condition{"the instance groups have their original user data",
+				func(p *Problem, s State) bool { return s.BoothookMissing == p.restoreTarget().BoothookMissing }})
+			if t.ID.Restores() == cluster.RoleNode || p.updatesAllRoles() {
+				t.phases = append(slices.Clip(t.phases), newPhase("the workers' launch templates have their original user data",
+					func(p *Problem, s *State) { s.BoothookUnapplied = p.restoreTarget().BoothookUnapplied }))
 			}
 		}
 	}
-	return append(steps, p.preserveHosts(), p.unpreserveHosts())
+	return append(steps, p.preserveHostsStep(), p.unpreserveHostsStep())
 }

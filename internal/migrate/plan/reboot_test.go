@@ -68,14 +68,14 @@ func TestTheHostsBlockIsPreservedWithoutReplacingANodeTwice(t *testing.T) {
 // checkRollbacksRemoveTheBoothook checks the rollbacks from the step at an index on, against those of the plan without it.
 func checkRollbacksRemoveTheBoothook(t *testing.T, pl, plain Plan, at int) {
 	t.Helper()
-	for i := at; at > 0 && i < len(pl.Back); i++ {
-		back := pl.Back[i]
-		if (back.None == "") != (plain.Back[i-1].None == "") {
-			t.Errorf("rollback after step %d: %q; without the boothook: %q", back.After, back.None, plain.Back[i-1].None)
+	for i := at; at > 0 && i < len(pl.Rollbacks); i++ {
+		back := pl.Rollbacks[i]
+		if (back.WhyImpossible == "") != (plain.Rollbacks[i-1].WhyImpossible == "") {
+			t.Errorf("rollback after step %d: %q; without the boothook: %q", back.After, back.WhyImpossible, plain.Rollbacks[i-1].WhyImpossible)
 		}
 		remove := slices.Index(back.Steps, StepUnpreserveHosts)
 		restore := slices.IndexFunc(back.Steps, func(id StepID) bool { return strings.HasPrefix(string(id), "restore-") })
-		if back.None == "" && (remove < 0 || restore >= 0 && restore < remove) {
+		if back.WhyImpossible == "" && (remove < 0 || restore >= 0 && restore < remove) {
 			t.Errorf("rollback after step %d: %v", back.After, back.Steps)
 		}
 	}
@@ -98,7 +98,7 @@ func TestCounterexamplesTellARebootFromAFirstBoot(t *testing.T) {
 // A run without the boothook was ended after its canary, and the cluster is planned again.
 func TestTemplatesWithoutTheBoothookAreUpdatedAgainBeforeTheRoll(t *testing.T) {
 	p := gossiping(3, 4).starting(func(s *State) {
-		s.Templates, s.Live, s.Config = Set(Hybrid), Set(Gossip, Hybrid), true
+		s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true
 	})
 	p.To = cluster.Hybrid
 	p.observeHosts(imageSpec(debian11), &cloud.Observation{Groups: []cloud.Group{{Name: "blue", Template: cloud.Template{Boot: &cloud.BootConfig{}}}}}, Options{})
@@ -114,7 +114,7 @@ func TestAnUnknownImageIsAStatedRiskThatNodesSettle(t *testing.T) {
 		t.Errorf("with a stock image: %q", risks)
 	}
 	pl := planForImage(t, "ami-0123", kops.Release135, Options{To: cluster.Hybrid})
-	if text := Seal(pl, nil).Text(); !strings.Contains(text, "\nRISKS\n- cloud-init is assumed not to rewrite /etc/hosts in blue;") {
+	if text := NewFile(pl, nil).Text(); !strings.Contains(text, "\nRISKS\n- cloud-init is assumed not to rewrite /etc/hosts in blue;") {
 		t.Errorf("no risk in:\n%s", text)
 	}
 	for _, tt := range []struct {
@@ -148,8 +148,8 @@ func TestAPlanOfAnEarlierReleaseIsCheckedByTheImage(t *testing.T) {
 func TestALaterObservationKeepsThePlansChoiceOfGroups(t *testing.T) {
 	kept := cloudinit.Evidence{Hosts: cloudinit.Kept}
 	p := FromSpec(imageSpec(debian11), kops.Release135, Options{Nodes: map[string]cloudinit.Evidence{"cp": kept, "blue": kept}})
-	if later := FromSpec(imageSpec(debian11), kops.Release135, p.Options()); len(p.PreserveHosts) > 0 || later.origin() != p.origin() {
-		t.Errorf("preserved in %q; later %+v", p.PreserveHosts, later.origin())
+	if later := FromSpec(imageSpec(debian11), kops.Release135, p.Options()); len(p.PreserveHosts) > 0 || later.firstStart() != p.firstStart() {
+		t.Errorf("preserved in %q; later %+v", p.PreserveHosts, later.firstStart())
 	}
 }
 
@@ -182,7 +182,7 @@ func TestARollbackRemovesABoothookThatOnlySomeGroupsGot(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	back, err := pl.Rollback(t.Context(), now, at+1, 0)
+	back, err := pl.FindRollback(t.Context(), now, at+1, 0)
 	if err != nil || !slices.ContainsFunc(back.Steps, func(s Planned) bool { return s.ID == StepUnpreserveHosts }) {
 		t.Errorf("%v: %v", ids(Plan{Steps: back.Steps}), err)
 	}

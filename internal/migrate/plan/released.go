@@ -26,7 +26,7 @@ func (f File) Resumable(ctx context.Context, where, called string, done int) err
 	if f.Model != releasedModel || done >= len(f.Steps) {
 		return nil
 	}
-	refusal := f.Reprove(ctx, where)
+	refusal := f.Recheck(ctx, where)
 	if refusal == nil || done == 0 {
 		return refusal
 	}
@@ -38,7 +38,7 @@ func (f File) Resumable(ctx context.Context, where, called string, done int) err
 	rest := f
 	rest.Steps, rest.Problem.Starts = f.Steps[done:], []Start{{State: at}}
 	root := (&searcher{p: &rest.Problem, explorer: newExplorer(ctx, &rest.Problem)}).root(rest.Problem.Starts)
-	if root.excused() == 0 && rest.Reprove(ctx, where) == nil {
+	if root.excused() == 0 && rest.Recheck(ctx, where) == nil {
 		return nil
 	}
 	if refused, ok := errors.AsType[*FileError](refusal); ok {

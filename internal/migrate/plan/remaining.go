@@ -12,13 +12,13 @@ import (
 // something is in each, and Unknown otherwise or without a state. The error means
 // that the problem's executor has no such step.
 func (p Problem) Remaining(id StepID, seen []State) (left []string, done cloud.Answer, err error) {
-	t, err := p.step(id)
+	t, err := p.stepByID(id)
 	if err != nil {
 		return nil, cloud.Unknown, err
 	}
 	finished := 0
 	for _, s := range seen {
-		changes := p.changes(t, s)
+		changes := p.describeChanges(t, s)
 		if len(changes) == 0 {
 			finished++
 		}
@@ -42,8 +42,8 @@ func (p Problem) Remaining(id StepID, seen []State) (left []string, done cloud.A
 	return left, done, nil
 }
 
-// changes describes what a step changes from a state on, if no event occurs.
-func (p *Problem) changes(t Step, s State) (text []string) {
+// describeChanges describes what a step changes from a state on, if no event occurs.
+func (p *Problem) describeChanges(t Step, s State) (text []string) {
 	for _, phase := range t.phases {
 		for next := phase.next(p, s, nil); len(next) > 0; next = phase.next(p, s, nil) {
 			text = append(text, phase.text(p, s, next[0]))
@@ -56,7 +56,7 @@ func (p *Problem) changes(t Step, s State) (text []string) {
 // AnyUnresolved reports whether a new worker of some group might never join, because the
 // group's template refers to a name that nothing resolves.
 func AnyUnresolved(seen []State) bool {
-	return slices.ContainsFunc(seen, func(s State) bool { return s.Templates.Has(Unresolved) })
+	return slices.ContainsFunc(seen, func(s State) bool { return s.WorkerTemplates.Has(Unresolved) })
 }
 
 // Observable reports whether observing a cluster can show that a step was done. Neither the spec nor the cloud records

@@ -9,20 +9,20 @@ import (
 )
 
 // PlannedRollback is how to return to the initial state after a step of a plan.
-type WayBack struct {
+type PlannedRollback struct {
 	After int `json:"after"` // the step after which it starts
 	// Steps are IDs in order; empty if there is no rollback.
-	Steps  []StepID `json:"steps"`
-	States int      `json:"states,omitempty"` // number of states in which it was proven
-	None   string   `json:"none,omitempty"`   // empty if a rollback exists
+	Steps         []StepID `json:"steps"`
+	States        int      `json:"states,omitempty"` // number of states in which it was proven
+	WhyImpossible string   `json:"none,omitempty"`   // empty if a rollback exists
 }
 
 // findRollbacks finds the cheapest safe rollback after each step.
-func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBack {
-	var all []WayBack
-	n := w.beginning
+func (p *Problem) findRollbacks(ctx context.Context, steps []Step, w walkResult) []PlannedRollback {
+	var all []PlannedRollback
+	n := w.root
 	walker := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}
-	origin := p.origin()
+	origin := p.firstStart()
 	var deletion StepID // the ID of the first step that deletes what a rollback needs
 	for i, t := range steps {
 		if n = walker.successor(n, i); n == nil {
@@ -32,22 +32,22 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 			deletion = t.ID
 		}
 		if deletion != "" {
-			all = append(all, WayBack{After: i + 1, Steps: []StepID{}, None: p.whyNoRollback(deletion)})
+			all = append(all, PlannedRollback{After: i + 1, Steps: []StepID{}, WhyImpossible: p.whyNoRollback(deletion)})
 			continue
 		}
-		begin := &node{runs: n.runs}
-		back := WayBack{After: i + 1, Steps: []StepID{}}
+		begin := &searchNode{runs: n.runs}
+		back := PlannedRollback{After: i + 1, Steps: []StepID{}}
 		if p.To == cluster.Gossip {
-			back.None = p.whyNoRollback(t.ID)
+			back.WhyImpossible = p.whyNoRollback(t.ID)
 			all = append(all, back)
 			continue
 		}
-		way, states, err := p.searchBack(ctx, begin, origin, p.rollbackSteps())
+		way, states, err := p.searchRollback(ctx, begin, origin, p.rollbackSteps())
 		if ctx.Err() != nil {
 			return all // out of time, which does not mean that there is no rollback
 		}
 		if err != nil {
-			back.None = p.whyNoRollback(t.ID)
+			back.WhyImpossible = p.whyNoRollback(t.ID)
 		}
 		for _, t := range way {
 			back.Steps = append(back.Steps, t.ID)
@@ -59,18 +59,18 @@ func (p *Problem) rollbacks(ctx context.Context, steps []Step, w proof) []WayBac
 }
 
 // errNoRollback means that no order of rollback steps is safe.
-var errNoWayBack = errors.New("there is no rollback in which every node can always reach the API")
+var errNoRollback = errors.New("there is no rollback in which every node can always reach the API")
 
 // searchRollback finds the cheapest safe steps from a search node to a state that [isRestored] accepts for target, and
 // the number of states checked.
-func (p *Problem) searchBack(ctx context.Context, begin *node, target State, by []Step) ([]Step, int, error) {
+func (p *Problem) searchRollback(ctx context.Context, begin *searchNode, target State, by []Step) ([]Step, int, error) {
 	s := &searcher{p: p, steps: by, explorer: newExplorer(ctx, p), target: &target}
-	end, err := s.search(begin, func(at State) bool { return restored(target, at) })
+	end, err := s.search(begin, func(at State) bool { return isRestored(target, at) })
 	switch {
 	case err != nil:
 		return nil, 0, err
 	case end == nil:
-		return nil, 0, errNoWayBack
+		return nil, 0, errNoRollback
 	}
 	order := s.reorder(begin, end.path())
 	s.states = 0
@@ -80,13 +80,13 @@ func (p *Problem) searchBack(ctx context.Context, begin *node, target State, by 
 	return s.pickSteps(order), s.states, nil
 }
 
-// prior returns the configuration that a restore leads to: the one that the plan
+// restoreTarget returns the configuration that a restore leads to: the one that the plan
 // started with, or a gossip cluster's where gossip is the target.
-func (p *Problem) prior() State {
-	s := p.origin()
+func (p *Problem) restoreTarget() State {
+	s := p.firstStart()
 	if p.To == cluster.Gossip {
-		s.None, s.Agent, s.Quiet, s.Templates, s.Lookup, s.Controller = false, false, false, Set(Gossip), true, true
-		s.ControlPlaneOldNodeup, s.ControlPlaneDenied = false, false // whichever kOps restores, the role fits its nodeup
+		s.SpecDNSNone, s.SpecHasAgent, s.ControlPlaneTemplateNoGossip, s.WorkerTemplates, s.WorkersCanListInstances, s.DNSControllerDeployed = false, false, false, ClassSet(Gossip), true, true
+		s.ControlPlaneOldNodeup, s.ControlPlaneRoleLacksRandom = false, false // whichever kOps restores, the role fits its nodeup
 	}
 	return s
 }
@@ -102,7 +102,7 @@ func (p *Problem) rollbackSteps() []Step {
 }
 
 // describeKeptNodes describes the nodes that a rollback does not replace.
-func (p *Problem) keptNodes() string {
+func (p *Problem) describeKeptNodes() string {
 	if p.Via == Lab || p.Cloud != cluster.AWS {
 		return "nodes that already match the restored launch templates are kept"
 	}
@@ -110,50 +110,50 @@ func (p *Problem) keptNodes() string {
 }
 
 // keptNodesNote describes the nodes that a rollback keeps, if it replaces any.
-func (p *Problem) keptNote(w WayBack) []string {
+func (p *Problem) keptNodesNote(w PlannedRollback) []string {
 	if !slices.ContainsFunc(w.Steps, func(id StepID) bool { return id.Replaces() != "" && !id.IsCanary() }) {
 		return nil
 	}
-	return []string{p.keptNodes()}
+	return []string{p.describeKeptNodes()}
 }
 
 // forRollback rewords a roll for a rollback, where many nodes may never have been replaced.
 func (p *Problem) forRollback(t Step) Step {
 	switch {
 	case t.ID.ReplacesAll(cluster.RoleNode):
-		t.Title = "replace the migrated workers, " + p.pace()
-		t.Why = p.keptNodes()
+		t.Title = "replace the migrated workers, " + p.describePace()
+		t.Why = p.describeKeptNodes()
 	case t.ID.ReplacesAll(cluster.RoleControlPlane):
 		t.Title = "replace the migrated control-plane nodes, one at a time"
-		t.Why = p.keptNodes()
+		t.Why = p.describeKeptNodes()
 	}
 	return t
 }
 
 // TemplatesRestored reports whether a role's launch templates in s match the prior configuration.
-func (p Problem) Restored(s State, role cluster.Role) bool {
+func (p Problem) TemplatesRestored(s State, role cluster.Role) bool {
 	if role == cluster.RoleControlPlane {
-		return controlPlaneRestored(p.prior(), s)
+		return controlPlaneRestored(p.restoreTarget(), s)
 	}
-	return s.Templates&^p.prior().Templates == 0
+	return s.WorkerTemplates&^p.restoreTarget().WorkerTemplates == 0
 }
 
 // remainingCostTo is [Problem.remainingCost] for a rollback to origin.
 func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
-	if s.Live != origin.Live {
+	if s.RunningWorkers != origin.RunningWorkers {
 		t := s
-		t.Templates = origin.Templates
-		c.Replaced, c.Risk = p.outdated(t), 1
+		t.WorkerTemplates = origin.WorkerTemplates
+		c.Replaced, c.Risk = p.outdatedWorkers(t), 1
 	}
-	if n := int(s.Members.quiet()); n > 0 && origin.Members.quiet() == 0 {
-		c = c.plus(Cost{n, 2, minutesPerMember * n})
+	if n := int(s.ControlPlane.withoutGossip()); n > 0 && origin.ControlPlane.withoutGossip() == 0 {
+		c = c.plus(Cost{n, 2, minutesPerControlPlaneNode * n})
 	}
-	for _, differs := range []bool{s.Templates != origin.Templates, !controlPlaneRestored(origin, s)} {
+	for _, differs := range []bool{s.WorkerTemplates != origin.WorkerTemplates, !controlPlaneRestored(origin, s)} {
 		if differs {
 			c = c.plus(Cost{0, 4, 3})
 		}
 	}
-	for _, differs := range []bool{s.None != origin.None, s.Agent != origin.Agent, s.Bridge != origin.Bridge, s.hasPolicy() != origin.hasPolicy(), s.Kept != origin.Kept} {
+	for _, differs := range []bool{s.SpecDNSNone != origin.SpecDNSNone, s.SpecHasAgent != origin.SpecHasAgent, s.TemporaryRecord != origin.TemporaryRecord, s.hasTemporaryPolicy() != origin.hasTemporaryPolicy(), s.DNSControllerProtected != origin.DNSControllerProtected} {
 		if differs {
 			c = c.plus(Cost{0, 1, 1})
 		}
@@ -163,10 +163,10 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 
 // isRestored reports whether s is equivalent to origin for every node: the nodes and what they read are the same. A
 // port that is still exposed, or a floating IP that is still assigned, is harmless.
-func restored(origin, s State) bool {
-	return s.None == origin.None && s.Templates == origin.Templates && s.Live == origin.Live &&
-		controlPlaneRestored(origin, s) && (s.Members.quiet() == 0) == (origin.Members.quiet() == 0) &&
-		s.Bridge == origin.Bridge && s.hasPolicy() == origin.hasPolicy() && s.Lookup == origin.Lookup &&
-		s.Controller == origin.Controller && s.Agent == origin.Agent && s.BoothookMissing == origin.BoothookMissing &&
-		s.Kept == origin.Kept && s.Pruning == (origin.Pruning && origin.Kept)
+func isRestored(origin, s State) bool {
+	return s.SpecDNSNone == origin.SpecDNSNone && s.WorkerTemplates == origin.WorkerTemplates && s.RunningWorkers == origin.RunningWorkers &&
+		controlPlaneRestored(origin, s) && (s.ControlPlane.withoutGossip() == 0) == (origin.ControlPlane.withoutGossip() == 0) &&
+		s.TemporaryRecord == origin.TemporaryRecord && s.hasTemporaryPolicy() == origin.hasTemporaryPolicy() && s.WorkersCanListInstances == origin.WorkersCanListInstances &&
+		s.DNSControllerDeployed == origin.DNSControllerDeployed && s.SpecHasAgent == origin.SpecHasAgent && s.BoothookMissing == origin.BoothookMissing &&
+		s.DNSControllerProtected == origin.DNSControllerProtected && s.DNSControllerPruning == (origin.DNSControllerPruning && origin.DNSControllerProtected)
 }

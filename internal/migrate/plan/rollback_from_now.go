@@ -16,7 +16,7 @@ type Rollback struct {
 }
 
 // maxRollbackVisits bounds the search for a rollback, since the operator is waiting for the result.
-const maxReturn = 1_000_000
+const maxRollbackVisits = 1_000_000
 
 // FindRollback finds the cheapest safe rollback from the cluster's current state to its state after step to, or to the
 // plan's start if to is 0. now are the states that the cluster may be in, completed by [Problem.CompleteStates];
@@ -24,9 +24,9 @@ const maxReturn = 1_000_000
 //
 // It starts from the observed cluster, not from the plan, so it also works in the middle of a step. The error explains
 // in one line why there is no rollback.
-func (pl Plan) Rollback(ctx context.Context, now []State, reached, to int) (Rollback, error) {
+func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (Rollback, error) {
 	p := pl.Problem
-	p.visitLimit = maxReturn
+	p.visitLimit = maxRollbackVisits
 	if to < 0 || to > reached || reached > len(pl.Steps) {
 		return Rollback{}, fmt.Errorf("cannot roll back to step %d: the run has only reached step %d of %d", to, reached, len(pl.Steps))
 	}
@@ -43,15 +43,15 @@ func (pl Plan) Rollback(ctx context.Context, now []State, reached, to int) (Roll
 	if err != nil {
 		return Rollback{}, err
 	}
-	begin, err := p.rootIn(ctx, now)
+	begin, err := p.rollbackRoot(ctx, now)
 	if err != nil {
 		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBack(to), err)
 	}
-	steps, states, err := p.searchBack(ctx, begin, target, p.rollbackSteps())
+	steps, states, err := p.searchRollback(ctx, begin, target, p.rollbackSteps())
 	if err != nil {
 		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBack(to), err)
 	}
-	w := Rollback{Steps: p.describeFrom(ctx, steps, begin), States: states}
+	w := Rollback{Steps: p.describeRollbackSteps(ctx, steps, begin), States: states}
 	for b := range begin.excused().each {
 		w.Excused = append(w.Excused, b.invariant.String())
 	}
@@ -67,10 +67,10 @@ func cannotRollBack(to int) string {
 
 // stateAfter returns where steps lead from the first start if no event occurs.
 func (p *Problem) stateAfter(steps []Planned) (State, error) {
-	s := p.origin()
+	s := p.firstStart()
 	e := &explorer{p: p}
 	for _, d := range steps {
-		t, err := p.step(d.ID)
+		t, err := p.stepByID(d.ID)
 		if err != nil {
 			return s, err
 		}
@@ -81,7 +81,7 @@ func (p *Problem) stateAfter(steps []Planned) (State, error) {
 
 // rollbackRoot returns the root of a search that starts in any of the given states. [Privilege] and [ExternalClients]
 // still compare with the state in which the plan began.
-func (p *Problem) rootIn(ctx context.Context, now []State) (*node, error) {
+func (p *Problem) rollbackRoot(ctx context.Context, now []State) (*searchNode, error) {
 	var starts []Start
 	for _, s := range now {
 		starts = append(starts, Start{State: s})
@@ -89,22 +89,22 @@ func (p *Problem) rootIn(ctx context.Context, now []State) (*node, error) {
 	e := newExplorer(ctx, p)
 	n := (&searcher{p: p, explorer: e}).root(starts)
 	for i := range n.runs {
-		n.runs[i].start = p.origin()
+		n.runs[i].start = p.firstStart()
 		// An outage for external clients must not block the rollback of nodes.
-		n.runs[i].excused |= p.violated(p.origin(), n.runs[i].nominal) & peopleOutage
+		n.runs[i].excused |= p.violations(p.firstStart(), n.runs[i].nominal) & externalClientOutage
 	}
 	return n, e.err()
 }
 
 // describeRollbackSteps describes a rollback's steps, starting at a search node.
-func (p *Problem) describeFrom(ctx context.Context, steps []Step, begin *node) []Planned {
+func (p *Problem) describeRollbackSteps(ctx context.Context, steps []Step, begin *searchNode) []Planned {
 	all := make([]Planned, 0, len(steps))
 	s := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}
-	w := proof{nominal: []State{begin.runs[0].nominal}}
+	w := walkResult{nominal: []State{begin.runs[0].nominal}}
 	for i, n := 0, begin; n != nil && i < len(steps); i++ {
 		s.states = 0
 		if n = s.successor(n, i); n != nil {
-			w.perStep, w.costs = append(w.perStep, s.states), append(w.costs, p.cost(steps[i], w.nominal[i]))
+			w.perStep, w.costs = append(w.perStep, s.states), append(w.costs, p.stepCost(steps[i], w.nominal[i]))
 			w.nominal = append(w.nominal, n.runs[0].nominal)
 		}
 	}
@@ -112,9 +112,9 @@ func (p *Problem) describeFrom(ctx context.Context, steps []Step, begin *node) [
 		if i+1 >= len(w.nominal) {
 			break // out of time
 		}
-		t.Hold = false
-		d := p.describe(ctx, i, t, w)
-		d.Back = true
+		t.NeedsApproval = false
+		d := p.describeStep(ctx, i, t, w)
+		d.Reverts = true
 		all = append(all, d)
 	}
 	p.countCanaries(all)

@@ -20,16 +20,16 @@ func carriedOut(t *testing.T, pl Plan, n int) (State, []StepID) {
 	return s, IDs(pl.Steps)[:n]
 }
 
-func TestReturnFindsTheWayBackThatThePlanPromised(t *testing.T) {
+func TestFindRollbackFindsThePlannedRollback(t *testing.T) {
 	for name, p := range map[string]*Problem{"kops": gossiping(3, 6), "lab": withVia(gossiping(3, 6), Lab)} {
 		t.Run(name, func(t *testing.T) {
 			pl := mustPlan(t, p)
-			for _, promised := range pl.Back {
+			for _, promised := range pl.Rollbacks {
 				now, _ := carriedOut(t, pl, promised.After)
-				way, err := pl.Rollback(t.Context(), []State{now}, promised.After, 0)
-				if promised.None != "" {
+				way, err := pl.FindRollback(t.Context(), []State{now}, promised.After, 0)
+				if promised.WhyImpossible != "" {
 					if err == nil {
-						t.Errorf("after step %d there is a way back, and the plan says %q", promised.After, promised.None)
+						t.Errorf("after step %d there is a way back, and the plan says %q", promised.After, promised.WhyImpossible)
 					}
 					continue
 				}
@@ -40,7 +40,7 @@ func TestReturnFindsTheWayBackThatThePlanPromised(t *testing.T) {
 				got := []StepID{}
 				for _, s := range way.Steps {
 					got = append(got, s.ID)
-					if s.Hold {
+					if s.NeedsApproval {
 						t.Errorf("after step %d: %s is a hold on the way back", promised.After, s.ID)
 					}
 				}
@@ -67,7 +67,7 @@ func TestAWayBackToTheMiddleLeadsThere(t *testing.T) {
 				continue
 			}
 			now, _ := carriedOut(t, pl, from)
-			way, err := pl.Rollback(t.Context(), []State{now}, from, to)
+			way, err := pl.FindRollback(t.Context(), []State{now}, from, to)
 			if err != nil {
 				if strings.Contains(err.Error(), "\n") {
 					t.Errorf("from %d to %d: more than one line: %v", from, to, err)
@@ -79,7 +79,7 @@ func TestAWayBackToTheMiddleLeadsThere(t *testing.T) {
 			for _, s := range way.Steps {
 				now = e.runNominal(now, p.stepsOf(t, []StepID{s.ID})[0])
 			}
-			if want, _ := carriedOut(t, pl, to); !restored(want, now) {
+			if want, _ := carriedOut(t, pl, to); !isRestored(want, now) {
 				t.Errorf("from %d to %d by %v: %v; want %v", from, to, way.Steps, now, want)
 			}
 		}
@@ -90,19 +90,19 @@ func TestAWayBackToTheMiddleLeadsThere(t *testing.T) {
 	}
 }
 
-func TestThereIsNoWayBackAfterADeletion(t *testing.T) {
+func TestNoRollbackAfterDeletion(t *testing.T) {
 	pl := mustPlan(t, gossiping(3, 6))
 	last := len(pl.Steps)
 	now, _ := carriedOut(t, pl, last)
-	if _, err := pl.Rollback(t.Context(), []State{now}, last, 0); err == nil || !strings.Contains(err.Error(), "(scrub) deletes the old launch template versions") {
+	if _, err := pl.FindRollback(t.Context(), []State{now}, last, 0); err == nil || !strings.Contains(err.Error(), "(scrub) deletes the old launch template versions") {
 		t.Errorf("Return after scrub: %v; want that something was deleted", err)
 	}
 }
 
-func TestANeedHoldsFailsOrIsUnknown(t *testing.T) {
+func TestPreconditionIsMetUnmetOrUnknown(t *testing.T) {
 	p := gossiping(3, 6)
-	proven, not := p.origin(), p.origin()
-	proven.Proven = true
+	proven, not := p.firstStart(), p.firstStart()
+	proven.EndpointsVerified = true
 	for name, tt := range map[string]struct {
 		seen []State
 		want cloud.Answer
@@ -113,27 +113,27 @@ func TestANeedHoldsFailsOrIsUnknown(t *testing.T) {
 		"where nothing was seen it is not settled": {nil, cloud.Unknown},
 	} {
 		t.Run(name, func(t *testing.T) {
-			needs, err := p.Needs("update-workers", tt.seen)
+			needs, err := p.Preconditions("update-workers", tt.seen)
 			if err != nil {
 				t.Fatal(err)
 			}
-			i := slices.IndexFunc(needs, func(n Need) bool { return strings.Contains(n.Says, "every new API address") })
-			if i < 0 || needs[i].Holds != tt.want {
+			i := slices.IndexFunc(needs, func(n Precondition) bool { return strings.Contains(n.Description, "every new API address") })
+			if i < 0 || needs[i].Met != tt.want {
 				t.Errorf("needs %+v; want %q", needs, tt.want)
 			}
 		})
 	}
-	if _, err := p.Needs("drop-everything", nil); err == nil {
+	if _, err := p.Preconditions("drop-everything", nil); err == nil {
 		t.Error("a step that no plan has was asked for its needs")
 	}
 }
 
 func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 	p := gossiping(3, 6)
-	seen := p.origin()
-	recall := func(carried []StepID, begun StepID) []State {
+	seen := p.firstStart()
+	recall := func(completed []StepID, begun StepID) []State {
 		t.Helper()
-		states, err := p.CompleteStates(carried, begun, []State{seen})
+		states, err := p.CompleteStates(completed, begun, []State{seen})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -142,34 +142,34 @@ func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 	if s := recall(nil, ""); len(s) != 1 || s[0] != seen {
 		t.Errorf("nothing carried out, and recalled is %+v", s)
 	}
-	if s := recall([]StepID{"expose", "prove"}, ""); !s[0].Proven {
+	if s := recall([]StepID{"expose", "prove"}, ""); !s[0].EndpointsVerified {
 		t.Error("what was proven is forgotten")
 	}
-	if s := recall([]StepID{"expose", "prove", "publish"}, ""); !s[0].Bridge {
+	if s := recall([]StepID{"expose", "prove", "publish"}, ""); !s[0].TemporaryRecord {
 		t.Error("the bridge is forgotten")
 	}
-	if s := recall([]StepID{"expose", "prove", "publish", "withdraw"}, ""); s[0].Bridge {
+	if s := recall([]StepID{"expose", "prove", "publish", "withdraw"}, ""); s[0].TemporaryRecord {
 		t.Error("the bridge was taken down, and is recalled as up")
 	}
-	if s := recall([]StepID{"expose", "prove"}, "publish"); len(s) != 2 || s[0].Bridge == s[1].Bridge {
+	if s := recall([]StepID{"expose", "prove"}, "publish"); len(s) != 2 || s[0].TemporaryRecord == s[1].TemporaryRecord {
 		t.Errorf("a bridge half put up may be up or not; recalled %+v", s)
 	}
 }
 
 // kOps removes the role's permissions while the temporary policy grants them. That workers can still list instances
 // must not lead to the policy being removed.
-func TestTheBridgePolicyDoesNotHideANarrowedRole(t *testing.T) {
+func TestTemporaryPolicyDoesNotHideRemovedPermissions(t *testing.T) {
 	p := gossiping(3, 6)
-	seen := p.origin() // Lookup, by the policy
+	seen := p.firstStart() // Lookup, by the policy
 	states, err := p.CompleteStates([]StepID{"expose", "prove", "publish", "add-policy", "set-none", "update-workers"}, "", []State{seen})
 	if err != nil {
 		t.Fatal(err)
 	}
-	needs, err := p.Needs("remove-policy", states)
+	needs, err := p.Preconditions("remove-policy", states)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if needs[0].Holds != cloud.No {
+	if needs[0].Met != cloud.No {
 		t.Errorf("needs of remove-policy: %+v; want one that does not hold", needs)
 	}
 }

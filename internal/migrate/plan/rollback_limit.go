@@ -17,15 +17,15 @@ func (pl Plan) StepsToRun() []Planned {
 	}
 	steps := slices.Clone(pl.Steps)
 	s := &steps[i]
-	s.Hold, s.Irreversible = true, true
+	s.NeedsApproval, s.Irreversible = true, true
 	s.Why += "; there is no rollback afterwards, because " + pl.Problem.whyNoRollback(s.ID)
 	return steps
 }
 
 // firstWithoutRollback returns the number of the first step after which the search found no rollback; 0 if there is none.
 func (pl Plan) firstWithoutRollback() int {
-	for _, w := range pl.Back {
-		if w.None != "" {
+	for _, w := range pl.Rollbacks {
+		if w.WhyImpossible != "" {
 			return w.After
 		}
 	}
@@ -41,12 +41,12 @@ func (p *Problem) whyNoRollback(stepID StepID) string {
 	case p.To == cluster.Gossip:
 		return fmt.Sprintf("this plan is itself a return to gossip; to go to %s again, make a new plan", DNSMode(p.From))
 	case len(p.Starts) == 0: // only in a damaged file
-	case p.origin().Templates.Has(Unresolved):
+	case p.firstStart().WorkerTemplates.Has(Unresolved):
 		return "the workers' previous launch templates have no API address, so workers launched from them would never join"
-	case p.origin().Live&^p.origin().Templates != 0 && stepID.Replaces() == cluster.RoleNode:
+	case p.firstStart().RunningWorkers&^p.firstStart().WorkerTemplates != 0 && stepID.Replaces() == cluster.RoleNode:
 		return "some workers were already outdated when the plan was made, and a rollback cannot launch such workers again"
-	case p.wholeUpdates() && p.origin().Templates.Has(Gossip) && stepID.Updates() != "":
+	case p.updatesAllRoles() && p.firstStart().WorkerTemplates.Has(Gossip) && stepID.Updates() != "":
 		return "kOps would restore all instance groups at once, so new workers would need gossip while the control plane may no longer run it"
 	}
-	return errNoWayBack.Error()
+	return errNoRollback.Error()
 }

@@ -21,15 +21,15 @@ func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
 		for _, via := range Executors() {
 			for _, bare := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s via %s, bridges %v", name, via, !bare), func(t *testing.T) {
-					pl := mustFind(t, with(make(), func(p *Problem) { p.Via, p.NoBridge = via, bare }))
+					pl := mustFind(t, with(make(), func(p *Problem) { p.Via, p.NoTemporaryChanges = via, bare }))
 					if pl.Refused != nil {
 						return // without a plan there is nothing to roll back
 					}
 					gone := false
-					for _, w := range pl.Back {
+					for _, w := range pl.Rollbacks {
 						gone = gone || slices.Contains([]StepID{StepDropClassic, StepScrub}, pl.Steps[w.After-1].ID)
-						if (w.None != "") != gone {
-							t.Errorf("after %s: back by %v, none because %q", pl.Steps[w.After-1].ID, w.Steps, w.None)
+						if (w.WhyImpossible != "") != gone {
+							t.Errorf("after %s: back by %v, none because %q", pl.Steps[w.After-1].ID, w.Steps, w.WhyImpossible)
 						}
 					}
 				})
@@ -40,7 +40,7 @@ func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
 
 // A rollback from an address list removes muster-agent from the spec before the prior templates are rendered, and the
 // control plane gossips before workers do.
-func TestTheWayBackFromAListTakesTheAgentOut(t *testing.T) {
+func TestRollbackFromAddressListRemovesAgent(t *testing.T) {
 	p := with(withoutBalancer(3, 6), func(p *Problem) { p.Endpoints = Addresses })
 	pl := mustPlan(t, p)
 	for id, want := range map[string]string{
@@ -49,31 +49,31 @@ func TestTheWayBackFromAListTakesTheAgentOut(t *testing.T) {
 		"roll-control-plane": "remove-agent unset-none restore-control-plane roll-control-plane restore-workers canary roll-workers",
 	} {
 		n := slices.Index(ids(pl), id)
-		if got := strings.ReplaceAll(JoinIDs(pl.Back[n].Steps), ",", ""); got != want {
+		if got := strings.ReplaceAll(JoinIDs(pl.Rollbacks[n].Steps), ",", ""); got != want {
 			t.Errorf("after %s back by %s, want %s", id, got, want)
 		}
 	}
-	carried := p.origin()
-	carried.Agent, carried.Old = true, true
-	if missing := p.stepsOf(t, []StepID{"restore-workers"})[0].ready(p, carried); missing != "the spec has its previous DNS mode and hooks" {
+	completed := p.firstStart()
+	completed.SpecHasAgent, completed.OldTemplateVersionsExist = true, true
+	if missing := p.stepsOf(t, []StepID{"restore-workers"})[0].unmetPrecondition(p, completed); missing != "the spec has its previous DNS mode and hooks" {
 		t.Errorf("with muster-agent in the spec templates are restored; missing is %q", missing)
 	}
 }
 
-func TestAPlanByKopsWithAListSaysWhoCarriesItOut(t *testing.T) {
+func TestPlanViaKopsWithAddressListStatesWhoRunsIt(t *testing.T) {
 	for via, want := range map[Executor]bool{Kops: true, Terraform: false, Lab: false} {
 		pl := mustPlan(t, withClassic(via))
-		if got := strings.Contains(Seal(pl, nil).Text(), "\n- you run the steps yourself: "); got != want {
+		if got := strings.Contains(NewFile(pl, nil).Text(), "\n- you run the steps yourself: "); got != want {
 			t.Errorf("via %s it is said: %v, want %v", via, got, want)
 		}
 	}
 }
 
-func TestAPlanSaysInOneLineWhyThereIsNoWayBack(t *testing.T) {
+func TestPlanExplainsMissingRollbackInOneLine(t *testing.T) {
 	pl := mustPlan(t, with(gossiping(3, 3), func(p *Problem) { p.From, p.To = cluster.Hybrid, cluster.Gossip }).starting(func(s *State) {
-		s.Templates, s.Live, s.Config, s.Old = Set(Hybrid), Set(Gossip, Hybrid), true, true
+		s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true, true
 	}))
-	text := Seal(pl, nil).Text()
+	text := NewFile(pl, nil).Text()
 	for _, want := range []string{
 		"\nRollback is not possible. Step",
 		"; there is no rollback afterwards, because this plan is itself a return to gossip; to go to hybrid again, make a new plan\n",

@@ -113,7 +113,7 @@ func TestEachSampleHasAPlanOrTheRightRefusal(t *testing.T) {
 		max    int    // replacements per worker
 	}{
 		{"gossip-1.35", Options{}, "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
-		{"gossip-1.35", Options{NoBridge: true}, "expose prove update-workers-held canary roll-workers set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 2},
+		{"gossip-1.35", Options{NoTemporaryChanges: true}, "expose prove update-workers-held canary roll-workers set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 2},
 		{"gossip-1.35", Options{To: cluster.Hybrid}, "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy", 1},
 		{"gossip-1.35-classic-lb", Options{}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
 		{"gossip-1.35-classic-lb", Options{Endpoints: Addresses}, "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
@@ -137,7 +137,7 @@ func TestEachSampleHasAPlanOrTheRightRefusal(t *testing.T) {
 				t.Errorf("%d starts; the sample leaves nothing open: %+v", len(p.Starts), p.Starts)
 			}
 			pl := mustFind(t, &p)
-			checkHeadline(t, Seal(pl, nil))
+			checkHeadline(t, NewFile(pl, nil))
 			got := strings.Join(ids(pl), " ")
 			if pl.Refused != nil {
 				got = "refused: " + pl.Refused.Why
@@ -166,11 +166,11 @@ func TestNoPlanTakesThePeoplesLastAddress(t *testing.T) {
 						t.Fatal(err)
 					}
 					pl := mustFind(t, &p)
-					checkHeadline(t, Seal(pl, nil))
+					checkHeadline(t, NewFile(pl, nil))
 					for i, step := range pl.Steps {
 						was, _ := carriedOut(t, pl, i)
 						is, _ := carriedOut(t, pl, i+1)
-						if (was.Classic || was.Network && was.API) && !is.Classic && !(is.Network && is.API) {
+						if (was.ClassicLBExists || was.NLBExists && was.NLBServesAPI) && !is.ClassicLBExists && !(is.NLBExists && is.NLBServesAPI) {
 							t.Errorf("step %d (%s) leaves people without an address: %s", step.Number, step.ID, is)
 						}
 					}

@@ -12,21 +12,21 @@ import (
 type goal func(s State) bool
 
 // isGoal reports whether the migration is complete in s.
-func (p *Problem) reached(s State) bool {
-	want := Set(p.goal())
-	if s.Templates != want || s.Live != want || s.Bridge || s.hasPolicy() || s.Kept {
+func (p *Problem) isGoal(s State) bool {
+	want := ClassSet(p.targetClass())
+	if s.WorkerTemplates != want || s.RunningWorkers != want || s.TemporaryRecord || s.hasTemporaryPolicy() || s.DNSControllerProtected {
 		return false
 	}
-	classic := s.Classic && !p.keepsClassic(s)
-	s.Lookup = s.Lookup && !p.wholeUpdates() && !p.OwnRoles // in those cases the permission ends with the machines, or kOps never revokes it
+	classic := s.ClassicLBExists && !p.keepsClassic(s)
+	s.WorkersCanListInstances = s.WorkersCanListInstances && !p.updatesAllRoles() && !p.OwnRoles // in those cases the permission ends with the machines, or kOps never revokes it
 	switch p.To {
 	case cluster.Gossip:
-		return !s.None && !s.Quiet && s.Members.quiet() == 0 && s.Controller && !s.Pruning
+		return !s.SpecDNSNone && !s.ControlPlaneTemplateNoGossip && s.ControlPlane.withoutGossip() == 0 && s.DNSControllerDeployed && !s.DNSControllerPruning
 	case cluster.Hybrid:
-		return !s.None && !s.Quiet && !s.Lookup && !classic && !s.ControlPlaneOldNodeup
+		return !s.SpecDNSNone && !s.ControlPlaneTemplateNoGossip && !s.WorkersCanListInstances && !classic && !s.ControlPlaneOldNodeup
 	default:
-		return s.None && s.Quiet && s.Members.gossiping() == 0 && !s.Controller && !s.Pruning &&
-			!s.Lookup && !classic && !s.Ports && !s.Old
+		return s.SpecDNSNone && s.ControlPlaneTemplateNoGossip && s.ControlPlane.withGossip() == 0 && !s.DNSControllerDeployed && !s.DNSControllerPruning &&
+			!s.WorkersCanListInstances && !classic && !s.GossipPortsOpen && !s.OldTemplateVersionsExist
 	}
 }
 
@@ -35,17 +35,17 @@ func (p *Problem) reached(s State) bool {
 func (p *Problem) keepsClassic(s State) bool { return p.Endpoints == Addresses && !s.balancerServes() }
 
 // searchNode is a node of the search tree: every state that is possible after a sequence of steps.
-type node struct {
+type searchNode struct {
 	runs   []run
 	cost   Cost
 	bound  uint64 // cost so far plus the lower bound of what is left, as a weight
-	parent *node
+	parent *searchNode
 	step   int // index of the step that led here
 	order  int // insertion order; breaks ties
 }
 
 // excused returns what is excused in any run.
-func (n *node) excused() (all breaches) {
+func (n *searchNode) excused() (all breaches) {
 	for _, r := range n.runs {
 		all |= r.excused
 	}
@@ -53,7 +53,7 @@ func (n *node) excused() (all breaches) {
 }
 
 // path returns the indices of the steps that led to a node.
-func (n *node) path() (steps []int) {
+func (n *searchNode) path() (steps []int) {
 	for ; n.parent != nil; n = n.parent {
 		steps = append(steps, n.step)
 	}
@@ -64,7 +64,7 @@ func (n *node) path() (steps []int) {
 }
 
 // key identifies the node: nodes with equal keys have the same future.
-func (n *node) key() string {
+func (n *searchNode) key() string {
 	var b []byte
 	for _, r := range n.runs {
 		b = binary.LittleEndian.AppendUint64(b, uint64(r.excused))
@@ -78,7 +78,7 @@ func (n *node) key() string {
 	return string(b)
 }
 
-type frontier []*node
+type frontier []*searchNode
 
 func (f frontier) Len() int { return len(f) }
 func (f frontier) Less(i, j int) bool {
@@ -88,7 +88,7 @@ func (f frontier) Less(i, j int) bool {
 	return f[i].order < f[j].order
 }
 func (f frontier) Swap(i, j int) { f[i], f[j] = f[j], f[i] }
-func (f *frontier) Push(x any)   { *f = append(*f, x.(*node)) }
+func (f *frontier) Push(x any)   { *f = append(*f, x.(*searchNode)) }
 func (f *frontier) Pop() any {
 	old := *f
 	n := old[len(old)-1]
@@ -110,33 +110,33 @@ type searcher struct {
 
 // root returns the root of the search. What is already violated there is excused
 // until a step repairs it. Check explorer.err before using it.
-func (s *searcher) root(starts []Start) *node {
-	n := &node{}
+func (s *searcher) root(starts []Start) *searchNode {
+	n := &searchNode{}
 	for _, st := range starts {
 		s.explorer.target = func(int) breaches { return ^breaches(0) }
 		reach := s.explorer.explore(st.State, []uint64{st.State.key()}, nil, true)
 		// A violation that events alone can cause is not held against any step.
-		excused := s.p.violated(st.State, st.State) | s.explorer.found
+		excused := s.p.violations(st.State, st.State) | s.explorer.found
 		n.runs = append(n.runs, run{start: st.State, nominal: st.State, reach: reach, excused: excused})
 	}
 	return n
 }
 
 // search returns the cheapest node whose states all satisfy the goal, or nil if there is none.
-func (s *searcher) search(begin *node, reached goal) (*node, error) {
+func (s *searcher) search(begin *searchNode, reached goal) (*searchNode, error) {
 	var open frontier
 	done := make(map[string]bool)
 	begin.bound = s.lowerBound(begin)
 	heap.Push(&open, begin)
 	order := 0
 	for open.Len() > 0 && !s.explorer.cutShort {
-		n := heap.Pop(&open).(*node)
+		n := heap.Pop(&open).(*searchNode)
 		key := n.key()
 		if done[key] {
 			continue
 		}
 		done[key] = true
-		if n.reachedBy(reached) {
+		if n.satisfies(reached) {
 			return n, nil
 		}
 		for i := range s.steps {
@@ -150,7 +150,7 @@ func (s *searcher) search(begin *node, reached goal) (*node, error) {
 	return nil, s.explorer.err()
 }
 
-func (n *node) reachedBy(reached goal) bool {
+func (n *searchNode) satisfies(reached goal) bool {
 	for _, r := range n.runs {
 		if !reached(r.nominal) {
 			return false
@@ -166,29 +166,29 @@ func (n *node) reachedBy(reached goal) bool {
 
 // successor returns the node after one step. It returns nil if no run meets the step's preconditions, if the step
 // changes nothing, or if an invariant would be violated.
-func (s *searcher) successor(n *node, step int) *node {
+func (s *searcher) successor(n *searchNode, step int) *searchNode {
 	t := s.steps[step]
-	next := &node{parent: n, step: step}
+	next := &searchNode{parent: n, step: step}
 	changed := false
 	var cost Cost
 	for _, r := range n.runs {
-		if t.ready(s.p, r.nominal) != "" {
+		if t.unmetPrecondition(s.p, r.nominal) != "" {
 			continue // if this was the start, the plan stops here
 		}
 		after := s.explorer.runNominal(r.nominal, t)
-		changed = changed || after != r.nominal || s.repairs(t, r)
+		changed = changed || after != r.nominal || s.changesReachableState(t, r)
 		next.runs = append(next.runs, run{start: r.start, nominal: after})
-		cost = maxCost(cost, s.p.cost(t, r.nominal))
+		cost = maxCost(cost, s.p.stepCost(t, r.nominal))
 	}
 	if !changed {
 		return nil
 	}
 	i := 0
 	for _, r := range n.runs {
-		if t.ready(s.p, r.nominal) != "" {
+		if t.unmetPrecondition(s.p, r.nominal) != "" {
 			continue
 		}
-		s.explorer.target = t.targets(r.excused)
+		s.explorer.target = t.violationsToCheck(r.excused)
 		ends := s.explorer.explore(r.start, r.reach, s.steps[step:step+1], false)
 		s.states += len(s.explorer.visits)
 		if s.explorer.found != 0 || s.explorer.cutShort {
@@ -209,17 +209,17 @@ func (p *Problem) stillExcused(r run, states []uint64) (left breaches) {
 		if left == r.excused {
 			break
 		}
-		left |= r.excused & p.violated(r.start, stateOf(k))
+		left |= r.excused & p.violations(r.start, stateOf(k))
 	}
 	return left
 }
 
-// repairs reports whether a step changes any reachable state, even if it changes
+// changesReachableState reports whether a step changes any reachable state, even if it changes
 // nothing where no event occurred.
-func (s *searcher) repairs(t Step, r run) bool {
+func (s *searcher) changesReachableState(t Step, r run) bool {
 	for _, k := range r.reach {
 		at := stateOf(k)
-		if at.Away == 0 && t.ready(s.p, at) == "" && s.explorer.runNominal(at, t) != at {
+		if at.ControlPlaneDown == 0 && t.unmetPrecondition(s.p, at) == "" && s.explorer.runNominal(at, t) != at {
 			return true
 		}
 	}
@@ -231,7 +231,7 @@ func distinctRuns(runs []run) []run {
 	var out []run
 	seen := make(map[string]bool)
 	for _, r := range runs {
-		k := (&node{runs: []run{r}}).key()
+		k := (&searchNode{runs: []run{r}}).key()
 		if !seen[k] {
 			seen[k] = true
 			out = append(out, r)
@@ -240,46 +240,46 @@ func distinctRuns(runs []run) []run {
 	return out
 }
 
-// cost returns the cost of a step taken in a state.
-func (p *Problem) cost(t Step, from State) Cost {
+// stepCost returns the cost of a step taken in a state.
+func (p *Problem) stepCost(t Step, from State) Cost {
 	c := t.Cost
 	switch {
 	case t.ID.ReplacesAll(cluster.RoleNode):
-		switch c.Replaced = p.outdated(from); c.Replaced {
+		switch c.Replaced = p.outdatedWorkers(from); c.Replaced {
 		case 0:
 			c.Minutes = 0
-		case p.workers():
+		case p.workerCount():
 		default: // some workers are new already, so no canary step precedes this one
-			canaries, rest := p.rollMinutes(from.Live &^ from.Templates)
+			canaries, rest := p.rollMinutes(from.RunningWorkers &^ from.WorkerTemplates)
 			c.Minutes = canaries + rest
 		}
 	case t.ID.ReplacesAll(cluster.RoleControlPlane):
-		old := from.Members.gossiping()
-		if !from.Quiet {
-			old = from.Members.quiet()
+		old := from.ControlPlane.withGossip()
+		if !from.ControlPlaneTemplateNoGossip {
+			old = from.ControlPlane.withoutGossip()
 		}
-		c.Replaced, c.Minutes = int(old), minutesPerMember*int(old)
+		c.Replaced, c.Minutes = int(old), minutesPerControlPlaneNode*int(old)
 	}
 	return c
 }
 
-// outdated returns the number of workers that a roll would replace.
-func (p *Problem) outdated(s State) (n int) {
-	if s.Live == s.Templates && s.Live.Len() == 1 {
+// outdatedWorkers returns the number of workers that a roll would replace.
+func (p *Problem) outdatedWorkers(s State) (n int) {
+	if s.RunningWorkers == s.WorkerTemplates && s.RunningWorkers.Len() == 1 {
 		return 0
 	}
-	counted := p.counts()
-	for c := range (s.Live &^ s.Templates).Each {
+	counted := p.workersByClass()
+	for c := range (s.RunningWorkers &^ s.WorkerTemplates).Each {
 		n += counted[c]
 	}
-	if n == 0 || s.Live&^s.Templates&^p.origin().Live != 0 {
-		return p.workers() // a class that the plan itself introduced was not counted
+	if n == 0 || s.RunningWorkers&^s.WorkerTemplates&^p.firstStart().RunningWorkers != 0 {
+		return p.workerCount() // a class that the plan itself introduced was not counted
 	}
 	return n
 }
 
-// counts returns the number of workers of each class, as observed.
-func (p *Problem) counts() (n [classCount]int) {
+// workersByClass returns the number of workers of each class, as observed.
+func (p *Problem) workersByClass() (n [classCount]int) {
 	for _, g := range p.groups(cluster.RoleNode) {
 		for c := range classCount {
 			n[c] += g.Live[c.String()]
@@ -294,7 +294,7 @@ func maxCost(a, b Cost) Cost {
 
 // reorder swaps adjacent steps into [preferredOrder] where both orders are safe and equivalent, so that the plan stays
 // proven at the same cost.
-func (s *searcher) reorder(begin *node, steps []int) []int {
+func (s *searcher) reorder(begin *searchNode, steps []int) []int {
 	for swapped := true; swapped; {
 		swapped = false
 		n := begin
@@ -313,7 +313,7 @@ func (s *searcher) reorder(begin *node, steps []int) []int {
 }
 
 // commute reports whether two steps are safe and equivalent in either order.
-func (s *searcher) commute(n *node, a, b int) bool {
+func (s *searcher) commute(n *searchNode, a, b int) bool {
 	ba := s.successor(n, b)
 	if ba == nil {
 		return false

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Class is how a worker finds the API, as fixed by its boot configuration.
+// Class is how a worker finds the NLBServesAPI, as fixed by its boot configuration.
 type Class uint8
 
 // The classes of workers.
@@ -43,8 +43,8 @@ type Classes uint8
 
 const allClasses Classes = 1<<classCount - 1
 
-// Set returns the set of the given classes.
-func Set(classes ...Class) Classes {
+// ClassSet returns the set of the given classes.
+func ClassSet(classes ...Class) Classes {
 	var s Classes
 	for _, c := range classes {
 		s |= 1 << c
@@ -83,73 +83,73 @@ func (s Classes) String() string {
 // Plan files store that number and the [Model] fingerprint, which covers the names and the order of these fields.
 type State struct {
 	// The spec. A change takes effect with the next update.
-	None   bool // spec.topology.dns.type is None
-	Agent  bool // the worker groups install muster-agent
-	Edited bool // someone else has changed the spec since the plan was made
+	SpecDNSNone        bool // spec.topology.dns.type is None
+	SpecHasAgent       bool // the worker groups install muster-agent
+	SpecEditedByOthers bool // someone else has changed the spec since the plan was made
 
 	// The control plane.
-	Members Members // nodes that are up
-	Away    uint8   // nodes that are down and will be replaced
-	Quiet   bool    // its launch templates do not use gossip
-	Held    bool    // its IPs are stable: a replacement takes over its predecessor's address
-	Serves  bool    // every node answers muster-agent at its listed address
+	ControlPlane                 ControlPlaneNodes // nodes that are up
+	ControlPlaneDown             uint8             // nodes that are down and will be replaced
+	ControlPlaneTemplateNoGossip bool              // its launch templates do not use gossip
+	StableControlPlaneIPs        bool              // its IPs are stable: a replacement takes over its predecessor's address
+	ControlPlaneServesAgent      bool              // every node answers muster-agent at its listed address
 
 	// The control plane's IAM role, where kOps rewrites it.
-	ControlPlaneOldNodeup bool // a launch template runs nodeup 1.35 or older, which needs kms:GenerateRandom
-	ControlPlaneDenied    bool // such a template exists, and the role itself lacks kms:GenerateRandom
-	ControlPlanePolicy    bool // the temporary IAM policy grants kms:GenerateRandom
+	ControlPlaneOldNodeup       bool // a launch template runs nodeup 1.35 or older, which needs kms:GenerateRandom
+	ControlPlaneRoleLacksRandom bool // such a template exists, and the role itself lacks kms:GenerateRandom
+	ControlPlaneTemporaryPolicy bool // the temporary IAM policy grants kms:GenerateRandom
 
 	// The workers, all groups together.
-	Templates Classes // classes that the launch templates produce
-	Live      Classes // classes of the running workers
+	WorkerTemplates Classes // classes that the launch templates produce
+	RunningWorkers  Classes // classes of the running workers
 
 	// The boothook of the instance groups in [Problem.PreserveHosts].
 	BoothookMissing   bool // the spec of at least one group lacks the boothook
 	BoothookUnapplied bool // the launch template of a worker group lacks the boothook
 
-	// The API's load balancers. Nodes never use the Classic Load Balancer. NLB also stands for another cloud's load
+	// The NLBServesAPI's load balancers. Nodes never use the Classic Load Balancer. NLB also stands for another cloud's load
 	// balancer that workers can use.
-	Classic bool // a Classic Load Balancer exists, for external clients
-	Emptied bool // kOps has deregistered its targets, permanently
-	Network bool
-	API     bool // the API answers through the NLB
-	Config  bool // kops-controller answers through the NLB
-	Moved   bool // an NLB address differs from those in nodes' boot configurations
-	Proven  bool // workers have reached every new API address
+	ClassicLBExists         bool // a Classic Load Balancer exists, for external clients
+	ClassicLBEmptied        bool // kOps has deregistered its targets, permanently
+	NLBExists               bool
+	NLBServesAPI            bool // the NLBServesAPI answers through the NLB
+	NLBServesKopsController bool // kops-controller answers through the NLB
+	NLBAddressChanged       bool // an NLB address differs from those in nodes' boot configurations
+	EndpointsVerified       bool // workers have reached every new NLBServesAPI address
 
 	// Whether the workers' IAM role has the permissions that only gossip needs to boot, such as listing instances and
 	// reading the state store.
-	Lookup       bool
-	PolicyBridge bool // the temporary IAM policy grants those permissions
+	WorkersCanListInstances bool
+	WorkersTemporaryPolicy  bool // the temporary IAM policy grants those permissions
 
-	// What publishes the API's names in the gossip mesh.
-	Controller bool // dns-controller is deployed
-	Pruning    bool // kOps's add-on no longer has dns-controller, so kOps deletes it unless it is protected
-	Kept       bool // dns-controller is protected: it lacks the label by which kOps prunes
-	Bridge     bool // a temporary gossip record has the load balancer's addresses
+	// What publishes the NLBServesAPI's names in the gossip mesh.
+	DNSControllerDeployed  bool // dns-controller is deployed
+	DNSControllerPruning   bool // kOps's add-on no longer has dns-controller, so kOps deletes it unless it is protected
+	DNSControllerProtected bool // dns-controller is protected: it lacks the label by which kOps prunes
+	TemporaryRecord        bool // a temporary gossip record has the load balancer's addresses
 
 	// What the migration leaves behind.
-	Ports bool // gossip ports are open between nodes
-	Old   bool // old launch template versions, and the secrets in them, still exist
+	GossipPortsOpen          bool // gossip ports are open between nodes
+	OldTemplateVersionsExist bool // old launch template versions, and the secrets in them, still exist
 }
 
 // ControlPlaneNodes counts control-plane nodes by whether they gossip, and by whether the gossip records have their
 // current address (known) or not (stale).
-type Members struct {
-	GossipKnown, GossipStale, QuietKnown, QuietStale uint8
+type ControlPlaneNodes struct {
+	GossipKnown, GossipStale, NoGossipKnown, NoGossipStale uint8
 }
 
-// maxMembers bounds each counter, so that a state packs into a number.
-const maxMembers = 15
+// maxControlPlaneNodes bounds each counter, so that a state packs into a number.
+const maxControlPlaneNodes = 15
 
-func (m Members) gossiping() uint8 { return m.GossipKnown + m.GossipStale }
-func (m Members) quiet() uint8     { return m.QuietKnown + m.QuietStale }
-func (m Members) known() uint8     { return m.GossipKnown + m.QuietKnown }
-func (m Members) up() uint8        { return m.gossiping() + m.quiet() }
+func (m ControlPlaneNodes) withGossip() uint8    { return m.GossipKnown + m.GossipStale }
+func (m ControlPlaneNodes) withoutGossip() uint8 { return m.NoGossipKnown + m.NoGossipStale }
+func (m ControlPlaneNodes) inRecords() uint8     { return m.GossipKnown + m.NoGossipKnown }
+func (m ControlPlaneNodes) total() uint8         { return m.withGossip() + m.withoutGossip() }
 
-// each calls visit with every result of removing one node.
-func (m Members) each(visit func(Members)) {
-	for _, n := range []*uint8{&m.GossipKnown, &m.GossipStale, &m.QuietKnown, &m.QuietStale} {
+// eachWithOneRemoved calls visit with every result of removing one node.
+func (m ControlPlaneNodes) eachWithOneRemoved(visit func(ControlPlaneNodes)) {
+	for _, n := range []*uint8{&m.GossipKnown, &m.GossipStale, &m.NoGossipKnown, &m.NoGossipStale} {
 		if *n > 0 {
 			*n--
 			visit(m)
@@ -158,59 +158,61 @@ func (m Members) each(visit func(Members)) {
 	}
 }
 
-func (m Members) with(gossips, known bool) Members {
+func (m ControlPlaneNodes) plusOne(gossips, known bool) ControlPlaneNodes {
 	switch {
 	case gossips && known:
 		m.GossipKnown++
 	case gossips:
 		m.GossipStale++
 	case known:
-		m.QuietKnown++
+		m.NoGossipKnown++
 	default:
-		m.QuietStale++
+		m.NoGossipStale++
 	}
 	return m
 }
 
 // withRecordsUpdated returns the state with no stale gossip records if a working dns-controller corrects them, or if
 // the control plane's addresses are stable.
-func (s State) settled() State {
-	if s.publishing() || s.Held {
-		m := &s.Members
-		m.GossipKnown, m.GossipStale = m.gossiping(), 0
-		m.QuietKnown, m.QuietStale = m.quiet(), 0
+func (s State) withRecordsUpdated() State {
+	if s.isPublishing() || s.StableControlPlaneIPs {
+		m := &s.ControlPlane
+		m.GossipKnown, m.GossipStale = m.withGossip(), 0
+		m.NoGossipKnown, m.NoGossipStale = m.withoutGossip(), 0
 	}
 	return s
 }
 
 // withControlPlaneNodeReplaced returns the state after a node from the current launch template has replaced a
 // control-plane node that was down.
-func (s State) returned() State {
-	s.Away--
-	s.Members = s.Members.with(!s.Quiet, s.Held)
-	return s.settled()
+func (s State) withControlPlaneNodeReplaced() State {
+	s.ControlPlaneDown--
+	s.ControlPlane = s.ControlPlane.plusOne(!s.ControlPlaneTemplateNoGossip, s.StableControlPlaneIPs)
+	return s.withRecordsUpdated()
 }
 
 // isPublishing reports whether dns-controller is certain to work. It talks to the gossip peer on its own node and may
 // be scheduled on any control-plane node, so all of them must gossip.
-func (s State) publishing() bool {
-	return s.Controller && s.Members.gossiping() > 0 && s.Members.quiet() == 0
+func (s State) isPublishing() bool {
+	return s.DNSControllerDeployed && s.ControlPlane.withGossip() > 0 && s.ControlPlane.withoutGossip() == 0
 }
 
 // hasGossipWorkers reports whether any running worker, or any worker launch template, uses gossip.
-func (s State) hasReaders() bool { return (s.Live | s.Templates).Has(Gossip) }
+func (s State) hasGossipWorkers() bool { return (s.RunningWorkers | s.WorkerTemplates).Has(Gossip) }
 
-// hasPolicy reports whether any role has the plan's temporary IAM policy.
-func (s State) hasPolicy() bool { return s.PolicyBridge || s.ControlPlanePolicy }
+// hasTemporaryPolicy reports whether any role has the plan's temporary IAM policy.
+func (s State) hasTemporaryPolicy() bool {
+	return s.WorkersTemporaryPolicy || s.ControlPlaneTemporaryPolicy
+}
 
 // key packs the state into a number, without loss; [stateOf] is its inverse.
 func (s State) key() uint64 {
-	k := uint64(s.Templates) | uint64(s.Live)<<8
-	k = k<<4 | uint64(s.Members.GossipKnown)
-	k = k<<4 | uint64(s.Members.GossipStale)
-	k = k<<4 | uint64(s.Members.QuietKnown)
-	k = k<<4 | uint64(s.Members.QuietStale)
-	k = k<<2 | uint64(s.Away)
+	k := uint64(s.WorkerTemplates) | uint64(s.RunningWorkers)<<8
+	k = k<<4 | uint64(s.ControlPlane.GossipKnown)
+	k = k<<4 | uint64(s.ControlPlane.GossipStale)
+	k = k<<4 | uint64(s.ControlPlane.NoGossipKnown)
+	k = k<<4 | uint64(s.ControlPlane.NoGossipStale)
+	k = k<<2 | uint64(s.ControlPlaneDown)
 	for _, b := range s.flags() {
 		k <<= 1
 		if *b {
@@ -236,20 +238,20 @@ func stateOf(k uint64) State {
 		*flags[i] = k&1 != 0
 		k >>= 1
 	}
-	s.Away = uint8(k & 3)
+	s.ControlPlaneDown = uint8(k & 3)
 	k >>= 2
-	s.Members = Members{uint8(k >> 12 & 15), uint8(k >> 8 & 15), uint8(k >> 4 & 15), uint8(k & 15)}
+	s.ControlPlane = ControlPlaneNodes{uint8(k >> 12 & 15), uint8(k >> 8 & 15), uint8(k >> 4 & 15), uint8(k & 15)}
 	k >>= 16
-	s.Templates, s.Live = Classes(k), Classes(k>>8)
+	s.WorkerTemplates, s.RunningWorkers = Classes(k), Classes(k>>8)
 	return s
 }
 
 // flags returns pointers to the boolean fields, in the order in which key packs them.
 func (s *State) flags() [20]*bool {
 	return [...]*bool{
-		&s.None, &s.Agent, &s.Edited, &s.Quiet, &s.Held, &s.Serves,
-		&s.Classic, &s.Emptied, &s.Network, &s.API, &s.Config, &s.Moved, &s.Proven,
-		&s.Lookup, &s.PolicyBridge, &s.Controller, &s.Pruning, &s.Bridge, &s.Ports, &s.Old,
+		&s.SpecDNSNone, &s.SpecHasAgent, &s.SpecEditedByOthers, &s.ControlPlaneTemplateNoGossip, &s.StableControlPlaneIPs, &s.ControlPlaneServesAgent,
+		&s.ClassicLBExists, &s.ClassicLBEmptied, &s.NLBExists, &s.NLBServesAPI, &s.NLBServesKopsController, &s.NLBAddressChanged, &s.EndpointsVerified,
+		&s.WorkersCanListInstances, &s.WorkersTemporaryPolicy, &s.DNSControllerDeployed, &s.DNSControllerPruning, &s.TemporaryRecord, &s.GossipPortsOpen, &s.OldTemplateVersionsExist,
 	}
 }
 
@@ -259,5 +261,5 @@ const firstHighBit = 54
 // highFlags returns pointers to the boolean fields that key packs from firstHighBit on. New fields go at the end, so that the keys in
 // stored plans keep their meaning.
 func (s *State) highFlags() [6]*bool {
-	return [...]*bool{&s.ControlPlaneOldNodeup, &s.ControlPlaneDenied, &s.ControlPlanePolicy, &s.Kept, &s.BoothookMissing, &s.BoothookUnapplied}
+	return [...]*bool{&s.ControlPlaneOldNodeup, &s.ControlPlaneRoleLacksRandom, &s.ControlPlaneTemporaryPolicy, &s.DNSControllerProtected, &s.BoothookMissing, &s.BoothookUnapplied}
 }

@@ -10,15 +10,15 @@ import (
 // anyState draws states, plausible or not.
 func anyState(t *rapid.T) State {
 	s := State{
-		Members: Members{
-			GossipKnown: uint8(rapid.IntRange(0, maxMembers).Draw(t, "gossip known")),
-			GossipStale: uint8(rapid.IntRange(0, maxMembers).Draw(t, "gossip stale")),
-			QuietKnown:  uint8(rapid.IntRange(0, maxMembers).Draw(t, "quiet known")),
-			QuietStale:  uint8(rapid.IntRange(0, maxMembers).Draw(t, "quiet stale")),
+		ControlPlane: ControlPlaneNodes{
+			GossipKnown:   uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "gossip known")),
+			GossipStale:   uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "gossip stale")),
+			NoGossipKnown: uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "quiet known")),
+			NoGossipStale: uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "quiet stale")),
 		},
-		Away:      uint8(rapid.IntRange(0, 3).Draw(t, "away")),
-		Templates: Classes(rapid.IntRange(0, 1<<classCount-1).Draw(t, "templates")),
-		Live:      Classes(rapid.IntRange(0, 1<<classCount-1).Draw(t, "live")),
+		ControlPlaneDown: uint8(rapid.IntRange(0, 3).Draw(t, "away")),
+		WorkerTemplates:  Classes(rapid.IntRange(0, 1<<classCount-1).Draw(t, "templates")),
+		RunningWorkers:   Classes(rapid.IntRange(0, 1<<classCount-1).Draw(t, "live")),
 	}
 	for _, f := range allFlags(&s) {
 		*f = rapid.Bool().Draw(t, "flag")
@@ -51,9 +51,9 @@ func TestFlagsCoverEveryBooleanField(t *testing.T) {
 		*f = true
 	}
 	want := State{
-		None: true, Agent: true, Edited: true, Quiet: true, Held: true, Serves: true, Classic: true, Emptied: true, Network: true, API: true, Config: true,
-		Moved: true, Proven: true, Lookup: true, PolicyBridge: true, Controller: true, Pruning: true, Bridge: true, Ports: true, Old: true,
-		ControlPlaneOldNodeup: true, ControlPlaneDenied: true, ControlPlanePolicy: true, Kept: true,
+		SpecDNSNone: true, SpecHasAgent: true, SpecEditedByOthers: true, ControlPlaneTemplateNoGossip: true, StableControlPlaneIPs: true, ControlPlaneServesAgent: true, ClassicLBExists: true, ClassicLBEmptied: true, NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true,
+		NLBAddressChanged: true, EndpointsVerified: true, WorkersCanListInstances: true, WorkersTemporaryPolicy: true, DNSControllerDeployed: true, DNSControllerPruning: true, TemporaryRecord: true, GossipPortsOpen: true, OldTemplateVersionsExist: true,
+		ControlPlaneOldNodeup: true, ControlPlaneRoleLacksRandom: true, ControlPlaneTemporaryPolicy: true, DNSControllerProtected: true,
 		BoothookMissing: true, BoothookUnapplied: true,
 	}
 	if s != want {
@@ -73,17 +73,17 @@ func TestChangesConserveControlPlaneNodes(t *testing.T) {
 		for _, s := range append(p.steps(), p.kopsUpdate(true), p.kopsRoll(true), p.terraformFirstPass()) {
 			all = append(all, s.phases...)
 		}
-		s := p.origin()
+		s := p.firstStart()
 		for range rapid.IntRange(1, 40).Draw(t, "changes") {
 			next := all[rapid.IntRange(0, len(all)-1).Draw(t, "change")].next(p, s, nil)
 			if len(next) == 0 {
 				continue
 			}
 			s = next[rapid.IntRange(0, len(next)-1).Draw(t, "branch")]
-			if got := int(s.Members.up()) + int(s.Away); got != members {
+			if got := int(s.ControlPlane.total()) + int(s.ControlPlaneDown); got != members {
 				t.Fatalf("%d control-plane nodes of %d in %+v", got, members, s)
 			}
-			if stateOf(s.key()) != s || s.settled() != s {
+			if stateOf(s.key()) != s || s.withRecordsUpdated() != s {
 				t.Fatalf("%+v does not pack or is not settled", s)
 			}
 		}
@@ -102,7 +102,7 @@ func TestEveryStepHasARankInReadingOrder(t *testing.T) {
 				if s.Title == "" || s.Why == "" || len(s.phases) == 0 || len(p.commands(s.ID)) == 0 {
 					t.Errorf("step %s lacks a title, a reason, a phase or a way", s.ID)
 				}
-				if s.Bridge && s.Undo == "" {
+				if s.Temporary && s.Undo == "" {
 					t.Errorf("bridge %s is never taken down", s.ID)
 				}
 			}

@@ -19,20 +19,20 @@ type Step struct {
 	// configuration does, or if nothing can.
 	Undo StepID
 	// Temporary means that a later step of the plan undoes its effect.
-	Bridge bool
+	Temporary bool
 	// NeedsApproval means that a run waits for the operator's approval before it.
-	Hold bool
+	NeedsApproval bool
 	// Irreversible: nothing reverts it.
 	Irreversible bool
 
 	Cost Cost // upper bound, as if every node needed it
 
-	// Outage describes unavoidable API downtime for external clients; usually empty. The downtime must end with the
+	// Outage describes unavoidable NLBServesAPI downtime for external clients; usually empty. The downtime must end with the
 	// step.
 	Outage string
 
-	needs  []need
-	phases []change
+	preconditions []condition
+	phases        []transition
 
 	updateFlags []string                 // the flags of the kops update cluster that it runs via kOps; nil if it runs none
 	how         []string                 // what the operator types, or what Muster does itself; nil if that is the update
@@ -41,9 +41,9 @@ type Step struct {
 }
 
 // condition is a precondition of a step.
-type need struct {
+type condition struct {
 	text  string // for display
-	holds func(p *Problem, s State) bool
+	isMet func(p *Problem, s State) bool
 }
 
 // Cost is what a step costs. Costs are compared by Replaced, then by Risk, then
@@ -79,12 +79,12 @@ func (t Step) announcedOutage() breaches {
 	if t.Outage == "" {
 		return 0
 	}
-	return peopleOutage
+	return externalClientOutage
 }
 
 // violationsToCheck returns the violations to look for, given the number of completed steps: 0 while the step runs,
 // more once it is done.
-func (t Step) targets(excused breaches) func(done int) breaches {
+func (t Step) violationsToCheck(excused breaches) func(done int) breaches {
 	return func(done int) breaches {
 		if done == 0 {
 			return ^(excused | t.announcedOutage())
@@ -94,23 +94,23 @@ func (t Step) targets(excused breaches) func(done int) breaches {
 }
 
 // unmetPrecondition returns the text of the first precondition that is not met, or "" if all are.
-func (t Step) ready(p *Problem, s State) (missing string) {
-	for _, n := range t.needs {
-		if !n.holds(p, s) {
+func (t Step) unmetPrecondition(p *Problem, s State) (missing string) {
+	for _, n := range t.preconditions {
+		if !n.isMet(p, s) {
 			return n.text
 		}
 	}
 	return ""
 }
 
-// set returns a phase that applies f to the state, once.
-func set(text string, f func(p *Problem, s *State)) change {
-	return change{
+// newPhase returns a phase that applies f to the state, once.
+func newPhase(text string, f func(p *Problem, s *State)) transition {
+	return transition{
 		text: func(*Problem, State, State) string { return text },
 		next: func(p *Problem, s State, out []State) []State {
 			t := s
 			f(p, &t)
-			if t = t.settled(); t != s {
+			if t = t.withRecordsUpdated(); t != s {
 				out = append(out, t)
 			}
 			return out
@@ -120,80 +120,80 @@ func set(text string, f func(p *Problem, s *State)) change {
 
 // The preconditions that steps share.
 var (
-	specUnchanged  = need{"the spec has no changes other than the plan's", func(_ *Problem, s State) bool { return !s.Edited }}
-	allUp          = need{"every control-plane node is up", func(_ *Problem, s State) bool { return s.Away == 0 }}
-	proven         = need{"workers have reached every new API address", func(_ *Problem, s State) bool { return s.Proven }}
-	rendered       = need{"kOps has an API address to give to new workers", func(p *Problem, s State) bool { return p.render(s) != Unresolved }}
-	canariesJoined = need{"a worker launched from the current launch templates is running", func(_ *Problem, s State) bool { return s.Templates&^s.Live == 0 }}
-	workersCurrent = need{"every worker matches its current launch template", func(_ *Problem, s State) bool { return s.Live == s.Templates }}
+	specUnchanged     = condition{"the spec has no changes other than the plan's", func(_ *Problem, s State) bool { return !s.SpecEditedByOthers }}
+	controlPlaneUp    = condition{"every control-plane node is up", func(_ *Problem, s State) bool { return s.ControlPlaneDown == 0 }}
+	endpointsVerified = condition{"workers have reached every new API address", func(_ *Problem, s State) bool { return s.EndpointsVerified }}
+	hasAPIAddress     = condition{"kOps has an API address to give to new workers", func(p *Problem, s State) bool { return p.renderedClass(s) != Unresolved }}
+	canariesJoined    = condition{"a worker launched from the current launch templates is running", func(_ *Problem, s State) bool { return s.WorkerTemplates&^s.RunningWorkers == 0 }}
+	workersCurrent    = condition{"every worker matches its current launch template", func(_ *Problem, s State) bool { return s.RunningWorkers == s.WorkerTemplates }}
 	// kOps 1.36 refuses None beside a classic load balancer, whatever workers use.
-	acceptsNone = need{"the API does not depend on a Classic Load Balancer, with which kOps refuses None", func(p *Problem, s State) bool {
-		return p.Via == Lab || s.Network || !s.Classic
+	acceptsNone = condition{"the API does not depend on a Classic Load Balancer, with which kOps refuses None", func(p *Problem, s State) bool {
+		return p.Via == Lab || s.NLBExists || !s.ClassicLBExists
 	}}
 	// protokube and muster-agent would both write the hosts block.
-	installable     = need{"the spec has DNS mode None, which muster install requires", func(p *Problem, s State) bool { return p.Via == Lab || s.None }}
-	networkBalancer = need{"the API answers through the NLB", func(_ *Problem, s State) bool { return s.balancerServes() }}
+	agentInstallable = condition{"the spec has DNS mode None, which muster install requires", func(p *Problem, s State) bool { return p.Via == Lab || s.SpecDNSNone }}
+	nlbServesAPI     = condition{"the API answers through the NLB", func(_ *Problem, s State) bool { return s.balancerServes() }}
 
 	// dns-controller connects to protokube on its own node, which a control-plane node without gossip does not run.
-	notKept = need{"Muster is not keeping dns-controller for a control plane without gossip", func(_ *Problem, s State) bool { return !s.Kept || !s.Quiet }}
+	dnsControllerNotKept = condition{"Muster is not keeping dns-controller for a control plane without gossip", func(_ *Problem, s State) bool { return !s.DNSControllerProtected || !s.ControlPlaneTemplateNoGossip }}
 
 	// An update of a gossip cluster adds port 3988 to the load balancer, and must not take the place of the steps that verify it.
-	provenUnlessNone = need{"the spec has DNS mode None, or " + proven.text, func(_ *Problem, s State) bool { return s.None || s.Proven }}
+	verifiedUnlessNone = condition{"the spec has DNS mode None, or " + endpointsVerified.text, func(_ *Problem, s State) bool { return s.SpecDNSNone || s.EndpointsVerified }}
 
-	controlPlaneQuiet = need{"the control plane's launch templates no longer use gossip", func(_ *Problem, s State) bool { return s.Quiet }}
+	controlPlaneTemplatesWithoutGossip = condition{"the control plane's launch templates no longer use gossip", func(_ *Problem, s State) bool { return s.ControlPlaneTemplateNoGossip }}
 
-	noReaders  = need{"no worker and no worker launch template uses gossip", func(_ *Problem, s State) bool { return !s.hasReaders() }}
-	gossipGone = need{"no node and no launch template uses gossip", func(_ *Problem, s State) bool {
-		return !s.hasReaders() && s.Members.gossiping() == 0 && s.Away == 0 && s.Quiet
+	noGossipWorkers = condition{"no worker and no worker launch template uses gossip", func(_ *Problem, s State) bool { return !s.hasGossipWorkers() }}
+	gossipGone      = condition{"no node and no launch template uses gossip", func(_ *Problem, s State) bool {
+		return !s.hasGossipWorkers() && s.ControlPlane.withGossip() == 0 && s.ControlPlaneDown == 0 && s.ControlPlaneTemplateNoGossip
 	}}
 )
 
-// render returns the class that kOps 1.36 renders into the workers' templates from
+// renderedClass returns the class that kOps 1.36 renders into the workers' templates from
 // the spec and what it finds in the cloud.
-func (p *Problem) render(s State) Class {
+func (p *Problem) renderedClass(s State) Class {
 	switch {
-	case s.Agent && (s.None || p.Via == Lab): // with kOps's gossip the agent would not be the only writer of the hosts block
+	case s.SpecHasAgent && (s.SpecDNSNone || p.Via == Lab): // with kOps's gossip the agent would not be the only writer of the hosts block
 		return List
-	case s.None && s.Network:
+	case s.SpecDNSNone && s.NLBExists:
 		return None
-	case s.None:
+	case s.SpecDNSNone:
 		return Unresolved
-	case s.Network:
+	case s.NLBExists:
 		return Hybrid
 	default:
 		return Gossip
 	}
 }
 
-// Renders returns the class that new workers have once their templates have been
+// RenderedClass returns the class that new workers have once their templates have been
 // updated for the spec in s.
-func (p *Problem) Renders(s State) Class { return p.render(s) }
+func (p *Problem) RenderedClass(s State) Class { return p.renderedClass(s) }
 
-// templates is the phase in which an update changes the workers' templates,
+// renderWorkerTemplates is the phase in which an update changes the workers' templates,
 // group by group.
-func templates(to func(p *Problem, s State) Class) change {
-	return change{
+func renderWorkerTemplates(to func(p *Problem, s State) Class) transition {
+	return transition{
 		text: func(_ *Problem, from, to State) string {
-			if added := to.Templates &^ from.Templates; added != 0 {
+			if added := to.WorkerTemplates &^ from.WorkerTemplates; added != 0 {
 				return "the launch template of the first worker instance group now has " + added.describe()
 			}
-			if to.Templates == from.Templates {
+			if to.WorkerTemplates == from.WorkerTemplates {
 				return "every worker launch template now has the boothook"
 			}
-			return "every worker launch template now has " + to.Templates.describe()
+			return "every worker launch template now has " + to.WorkerTemplates.describe()
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			c := to(p, s)
 			t := s
 			t.BoothookUnapplied = s.BoothookUnapplied && s.BoothookMissing
-			if s.Templates == Set(c) && t == s {
+			if s.WorkerTemplates == ClassSet(c) && t == s {
 				return out
 			}
-			t.Old = p.keepsVersions()
-			if t.Templates.Has(c) {
-				t.Templates = Set(c)
+			t.OldTemplateVersionsExist = p.keepsVersions()
+			if t.WorkerTemplates.Has(c) {
+				t.WorkerTemplates = ClassSet(c)
 			} else {
-				t.Templates |= Set(c)
+				t.WorkerTemplates |= ClassSet(c)
 			}
 			return append(out, t)
 		},
@@ -201,26 +201,26 @@ func templates(to func(p *Problem, s State) Class) change {
 }
 
 // replaceWorkers is the phase in which a roll replaces workers.
-func replaceWorkers() change {
-	return change{
+func replaceWorkers() transition {
+	return transition{
 		text: func(p *Problem, from, to State) string {
-			if added := to.Live &^ from.Live; added != 0 {
+			if added := to.RunningWorkers &^ from.RunningWorkers; added != 0 {
 				return "a worker is replaced by one with " + added.describe()
 			}
-			return "the last worker with " + (from.Live &^ to.Live).describe() + " is replaced"
+			return "the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).describe() + " is replaced"
 		},
 		next: func(p *Problem, s State, out []State) []State {
-			for c := range (s.Templates &^ s.Live).Each {
+			for c := range (s.WorkerTemplates &^ s.RunningWorkers).Each {
 				t := s
-				t.Live |= Set(c)
+				t.RunningWorkers |= ClassSet(c)
 				out = append(out, t)
 			}
 			if len(out) > 0 {
 				return out
 			}
-			for c := range (s.Live &^ s.Templates).Each {
+			for c := range (s.RunningWorkers &^ s.WorkerTemplates).Each {
 				t := s
-				t.Live &^= Set(c)
+				t.RunningWorkers &^= ClassSet(c)
 				out = append(out, t)
 			}
 			return out
@@ -228,32 +228,32 @@ func replaceWorkers() change {
 	}
 }
 
-// replaceMembers is the phase in which a roll replaces the control-plane nodes that
+// replaceControlPlaneNodes is the phase in which a roll replaces the control-plane nodes that
 // differ from the current template, atOnce at a time.
-func replaceMembers(atOnce uint8) change {
-	return change{
+func replaceControlPlaneNodes(atOnce uint8) transition {
+	return transition{
 		text: func(p *Problem, from, to State) string {
 			switch {
-			case to.Away > from.Away:
-				return p.group(cluster.RoleControlPlane) + " is terminated to be replaced"
-			case to.Quiet:
+			case to.ControlPlaneDown > from.ControlPlaneDown:
+				return p.describeNode(cluster.RoleControlPlane) + " is terminated to be replaced"
+			case to.ControlPlaneTemplateNoGossip:
 				return "the new control-plane node is up, and does not use gossip"
 			default:
 				return "the new control-plane node is up"
 			}
 		},
 		next: func(_ *Problem, s State, out []State) []State {
-			if s.Away > 0 {
-				out = append(out, s.returned())
+			if s.ControlPlaneDown > 0 {
+				out = append(out, s.withControlPlaneNodeReplaced())
 			}
-			if s.Away >= atOnce {
+			if s.ControlPlaneDown >= atOnce {
 				return out
 			}
-			s.Members.each(func(m Members) {
-				if old := m.gossiping() < s.Members.gossiping(); old == s.Quiet {
+			s.ControlPlane.eachWithOneRemoved(func(m ControlPlaneNodes) {
+				if old := m.withGossip() < s.ControlPlane.withGossip(); old == s.ControlPlaneTemplateNoGossip {
 					t := s
-					t.Members, t.Away = m, s.Away+1
-					out = append(out, t.settled())
+					t.ControlPlane, t.ControlPlaneDown = m, s.ControlPlaneDown+1
+					out = append(out, t.withRecordsUpdated())
 				}
 			})
 			return out

@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// ListBlockers returns why the control plane cannot have floating IPs, or its workers a list of them. o is nil for a problem that
+// FloatingIPBlockers returns why the control plane cannot have floating IPs, or its workers a list of them. o is nil for a problem that
 // is made from a spec alone.
-func ListBlockers(c *cluster.Cluster, o *cloud.Observation) (all []string) {
+func FloatingIPBlockers(c *cluster.Cluster, o *cloud.Observation) (all []string) {
 	if c.VPCPodNetwork != "" {
 		all = append(all, c.VPCPodNetwork+" would give a control-plane node's floating IP to a pod")
 	}
@@ -59,7 +59,7 @@ func untaggedInterfaces(c *cluster.Cluster, o *cloud.Observation) (all []string)
 }
 
 // FloatingIPAdvice is shown after the reasons from [FloatingIPBlockers].
-const ListAdvice = "plan with --create-balancer instead of --endpoints list"
+const FloatingIPAdvice = "plan with --create-balancer instead of --endpoints list"
 
 // addStepBlockers adds the blockers that a step of the plan would otherwise be the first to report.
 func (p *Problem) addStepBlockers(c *cluster.Cluster, o *cloud.Observation) {
@@ -70,8 +70,8 @@ func (p *Problem) addStepBlockers(c *cluster.Cluster, o *cloud.Observation) {
 	if p.Cloud != cluster.AWS || p.Via != Kops || p.To == cluster.Gossip || c.WorkersHaveBoothook() {
 		return
 	}
-	p.listBlockers = ListBlockers(c, o)
-	if p.HoldsAddresses() && len(p.listBlockers) > 0 {
-		p.Blocked = append(append(p.Blocked, p.listBlockers...), ListAdvice)
+	p.floatingIPBlockers = FloatingIPBlockers(c, o)
+	if p.ManagesFloatingIPs() && len(p.floatingIPBlockers) > 0 {
+		p.Blocked = append(append(p.Blocked, p.floatingIPBlockers...), FloatingIPAdvice)
 	}
 }

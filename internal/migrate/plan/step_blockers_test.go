@@ -46,7 +46,7 @@ func TestAListThatWouldBeRefusedIsNotOffered(t *testing.T) {
 	if err != nil || found.Refused == nil {
 		t.Fatalf("got %+v, %v; want a refusal", found.Refused, err)
 	}
-	if ways := found.Refused.Ways; len(ways) != 1 || !strings.HasPrefix(ways[0], "--create-balancer") {
+	if ways := found.Refused.Alternatives; len(ways) != 1 || !strings.HasPrefix(ways[0], "--create-balancer") {
 		t.Errorf("offers %q", ways)
 	}
 }
@@ -65,13 +65,13 @@ func TestAListNeedsTagsOnTheControlPlanesInterfaces(t *testing.T) {
 	}
 }
 
-func TestAListBesideALoadBalancerIsLeftToTheOperator(t *testing.T) {
-	if why := FromSpec(lyraSpec(t), kops.Release135, Options{Endpoints: Addresses}).ByHand(); !strings.Contains(why, "leave out --endpoints list") {
+func TestAddressListWithLoadBalancerIsManual(t *testing.T) {
+	if why := FromSpec(lyraSpec(t), kops.Release135, Options{Endpoints: Addresses}).WhyManual(); !strings.Contains(why, "leave out --endpoints list") {
 		t.Errorf("the plan does not say that a run refuses it: %q", why)
 	}
 }
 
-func TestABoothookIsNotPlannedBesideAStartupScript(t *testing.T) {
+func TestBoothookIsNotPlannedWithStartupScript(t *testing.T) {
 	for setting, want := range map[string]bool{"true": true, "false": false} {
 		c := lyraSpec(t, "cloudProvider: aws", "cloudProvider: gce\n  cloudConfig: {gceUseStartupScript: "+setting+"}", "role: Node,",
 			"role: Node, additionalUserData: [{name: a, type: text/cloud-config, content: 'manage_etc_hosts: true'}],")

@@ -9,28 +9,28 @@ import (
 // steps returns every step that the problem's executor can take, in the order in
 // which the search tries steps of equal cost.
 func (p *Problem) steps() []Step {
-	all := []Step{p.setTopology(), p.unsetTopology()}
+	all := []Step{p.setNoneStep(), p.unsetNoneStep()}
 	if p.Endpoints == Addresses {
 		if p.Via != Lab && p.hasClassic() {
-			all = append(all, p.makeBalancer()) // for external clients
+			all = append(all, p.makeBalancerStep()) // for external clients
 		}
-		all = append(all, p.holdAddresses(), p.serve(), p.addAgent(), p.removeAgent(), p.prove())
+		all = append(all, p.reserveFloatingIPsStep(), p.serveStep(), p.addAgentStep(), p.removeAgentStep(), p.verifyEndpointsStep())
 	} else {
-		all = append(all, p.makeBalancer(), p.expose(), p.prove())
+		all = append(all, p.makeBalancerStep(), p.exposeStep(), p.verifyEndpointsStep())
 	}
 	all = append(all, p.temporarySteps()...)
 	all = append(all,
-		p.updateWorkers(), p.canary(), p.rollWorkers(),
-		p.updateControlPlane(), p.rollControlPlane(),
-		p.restoreWorkers(), p.restoreControlPlane())
-	if p.Via == Kops && !p.wholeUpdates() {
-		all = append(all, p.updateWorkersHeld())
+		p.updateWorkersStep(), p.canaryStep(), p.rollWorkersStep(),
+		p.updateControlPlaneStep(), p.rollControlPlaneStep(),
+		p.restoreWorkersStep(), p.restoreControlPlaneStep())
+	if p.Via == Kops && !p.updatesAllRoles() {
+		all = append(all, p.updateWorkersSkipIAMStep())
 	}
-	if p.wholeUpdates() {
-		all = p.withWholeUpdates(all)
+	if p.updatesAllRoles() {
+		all = p.withAllRoleUpdates(all)
 	}
 	all = p.withHostsSteps(all)
-	return append(all, p.removeController(), p.narrow(), p.closePorts(), p.dropClassic(), p.scrub())
+	return append(all, p.removeDNSControllerStep(), p.removePermissionsStep(), p.closePortsStep(), p.dropClassicStep(), p.deleteOldVersionsStep())
 }
 
 // forwardSteps returns the steps that a plan for the problem may consist of; a detour
@@ -54,5 +54,5 @@ func (p *Problem) stepsUsedIn(kind planKinds) []Step {
 // hasClassic reports whether there may be a classic load balancer when the plan
 // begins.
 func (p *Problem) hasClassic() bool {
-	return slices.ContainsFunc(p.Starts, func(s Start) bool { return s.State.Classic })
+	return slices.ContainsFunc(p.Starts, func(s Start) bool { return s.State.ClassicLBExists })
 }

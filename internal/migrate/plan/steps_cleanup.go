@@ -6,60 +6,62 @@ import "github.com/muster-dev/muster/internal/cluster"
 
 // addOnsApplied keeps a control plane without gossip from starting with the add-ons of the old kOps. With Terraform they all change
 // in the step that removes dns-controller.
-var addOnsApplied = need{"the add-ons are those of kOps 1.36, without dns-controller", func(_ *Problem, s State) bool { return !s.Quiet || !s.Controller }}
+var addOnsApplied = condition{"the add-ons are those of kOps 1.36, without dns-controller", func(_ *Problem, s State) bool { return !s.ControlPlaneTemplateNoGossip || !s.DNSControllerDeployed }}
 
-func (p *Problem) removeController() Step {
+func (p *Problem) removeDNSControllerStep() Step {
 	title := "delete dns-controller"
 	if p.Via == Terraform {
 		title = "update the add-ons, which deletes dns-controller"
 	}
 	return Step{
-		ID:     StepRemoveDNSController,
-		Title:  title,
-		Why:    "no worker needs its gossip records; without gossip it crashes, and kops validate cluster fails",
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{noReaders, controlPlaneQuiet},
-		phases: []change{set("dns-controller is deleted", func(_ *Problem, s *State) { s.Controller, s.Pruning, s.Kept = false, false, false })},
+		ID:            StepRemoveDNSController,
+		Title:         title,
+		Why:           "no worker needs its gossip records; without gossip it crashes, and kops validate cluster fails",
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{noGossipWorkers, controlPlaneTemplatesWithoutGossip},
+		phases: []transition{newPhase("dns-controller is deleted", func(_ *Problem, s *State) {
+			s.DNSControllerDeployed, s.DNSControllerPruning, s.DNSControllerProtected = false, false, false
+		})},
 
 		how:       []string{dnsControllerObjects + " are deleted, unless kOps has pruned them"},
 		terraform: p.applyStep(StepRemoveDNSController),
 	}
 }
 
-func (p *Problem) narrow() Step {
+func (p *Problem) removePermissionsStep() Step {
 	t := Step{
-		ID:    StepNarrow,
-		Title: "remove the gossip permissions from the workers' IAM role",
-		Why:   "no worker uses gossip any more, so none needs to list instances or read the state store",
-		Hold:  true,
-		Cost:  Cost{Risk: 1, Minutes: 1},
-		needs: []need{noReaders, workersCurrent},
+		ID:            StepNarrow,
+		Title:         "remove the gossip permissions from the workers' IAM role",
+		Why:           "no worker uses gossip any more, so none needs to list instances or read the state store",
+		NeedsApproval: true,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{noGossipWorkers, workersCurrent},
 
 		updateFlags: []string{"--yes"},
 		terraform:   p.applyStep(StepNarrow),
 	}
-	t.phases = []change{set("workers are no longer allowed to list instances or to read the state store", func(_ *Problem, s *State) { s.Lookup = false })}
+	t.phases = []transition{newPhase("workers are no longer allowed to list instances or to read the state store", func(_ *Problem, s *State) { s.WorkersCanListInstances = false })}
 	return t
 }
 
-func (p *Problem) closePorts() Step {
+func (p *Problem) closePortsStep() Step {
 	why := "no node listens on them any more"
 	if p.Via == Kops && p.Cloud == cluster.AWS {
 		why += "; the next kops update cluster opens them again, which is harmless"
 	}
-	needs := []need{gossipGone}
+	needs := []condition{gossipGone}
 	if p.Via == Terraform { // the last apply has no -target, and would open the ports again
-		needs = append(needs, need{"Terraform has nothing left to apply", func(p *Problem, s State) bool {
-			return (!s.Classic || p.keepsClassic(s)) && (!s.Lookup || p.OwnRoles) && !s.Controller
+		needs = append(needs, condition{"Terraform has nothing left to apply", func(p *Problem, s State) bool {
+			return (!s.ClassicLBExists || p.keepsClassic(s)) && (!s.WorkersCanListInstances || p.OwnRoles) && !s.DNSControllerDeployed
 		}})
 	}
 	return Step{
-		ID:     StepClosePorts,
-		Title:  "close the gossip ports, 3993 and 3998-4000",
-		Why:    why,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  needs,
-		phases: []change{set("the gossip ports are closed", func(_ *Problem, s *State) { s.Ports = false })},
+		ID:            StepClosePorts,
+		Title:         "close the gossip ports, 3993 and 3998-4000",
+		Why:           why,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: needs,
+		phases:        []transition{newPhase("the gossip ports are closed", func(_ *Problem, s *State) { s.GossipPortsOpen = false })},
 
 		how: p.onAWS(
 			"ec2:AuthorizeSecurityGroupIngress: new rules between nodes, for the same port ranges without the gossip ports",
@@ -73,38 +75,38 @@ func (p *Problem) closePorts() Step {
 	}
 }
 
-func (p *Problem) dropClassic() Step {
+func (p *Problem) dropClassicStep() Step {
 	return Step{
-		ID:           StepDropClassic,
-		Title:        "delete the Classic Load Balancer",
-		Why:          "kubectl and CI reach the API through the NLB, once they have run kops export kubeconfig again",
-		Hold:         true,
-		Irreversible: true,
-		Cost:         Cost{Risk: 2, Minutes: 1},
-		needs:        []need{proven, workersCurrent, noReaders, networkBalancer},
-		phases:       []change{set("the Classic Load Balancer is deleted", func(_ *Problem, s *State) { s.Classic = false })},
+		ID:            StepDropClassic,
+		Title:         "delete the Classic Load Balancer",
+		Why:           "kubectl and CI reach the API through the NLB, once they have run kops export kubeconfig again",
+		NeedsApproval: true,
+		Irreversible:  true,
+		Cost:          Cost{Risk: 2, Minutes: 1},
+		preconditions: []condition{endpointsVerified, workersCurrent, noGossipWorkers, nlbServesAPI},
+		phases:        []transition{newPhase("the Classic Load Balancer is deleted", func(_ *Problem, s *State) { s.ClassicLBExists = false })},
 
 		how:       p.onAWS("elasticloadbalancing:DeleteLoadBalancer: the Classic Load Balancer"),
 		terraform: p.applyStep(StepDropClassic),
 	}
 }
 
-func (p *Problem) scrub() Step {
+func (p *Problem) deleteOldVersionsStep() Step {
 	title := "delete old launch template versions"
-	if p.HoldsAddresses() {
+	if p.ManagesFloatingIPs() {
 		title += " and the temporary DaemonSet"
 	}
 	return Step{
-		ID:           StepScrub,
-		Title:        title,
-		Why:          "only a rollback needs the old versions, and their user data can contain credentials",
-		Hold:         true,
-		Irreversible: true,
-		Cost:         Cost{Risk: 2, Minutes: 2},
-		needs: []need{workersCurrent, allUp, {"every control-plane node matches its current launch template", func(_ *Problem, s State) bool {
-			return s.Quiet && s.Members.gossiping() == 0 || !s.Quiet && s.Members.quiet() == 0
+		ID:            StepScrub,
+		Title:         title,
+		Why:           "only a rollback needs the old versions, and their user data can contain credentials",
+		NeedsApproval: true,
+		Irreversible:  true,
+		Cost:          Cost{Risk: 2, Minutes: 2},
+		preconditions: []condition{workersCurrent, controlPlaneUp, {"every control-plane node matches its current launch template", func(_ *Problem, s State) bool {
+			return s.ControlPlaneTemplateNoGossip && s.ControlPlane.withGossip() == 0 || !s.ControlPlaneTemplateNoGossip && s.ControlPlane.withoutGossip() == 0
 		}}},
-		phases: []change{set("the old launch template versions are deleted", func(_ *Problem, s *State) { s.Old = false })},
+		phases: []transition{newPhase("the old launch template versions are deleted", func(_ *Problem, s *State) { s.OldTemplateVersionsExist = false })},
 
 		how: p.onAWS(
 			"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default",

@@ -7,18 +7,18 @@ import (
 
 // The steps that change launch templates and replace nodes.
 
-func (p *Problem) updateWorkers() Step {
+func (p *Problem) updateWorkersStep() Step {
 	why := "new workers will reach the API without gossip; no node is replaced"
 	if p.Via == Kops {
 		why += "; kOps also updates the add-ons and IAM roles"
 	}
 	return Step{
-		ID:     StepUpdateWorkers,
-		Title:  "update the workers' launch templates",
-		Why:    why,
-		Cost:   Cost{Risk: 3, Minutes: 3},
-		needs:  []need{specUnchanged, proven, rendered, controlPlaneLaunches},
-		phases: append(p.sideEffects(), templates((*Problem).render)),
+		ID:            StepUpdateWorkers,
+		Title:         "update the workers' launch templates",
+		Why:           why,
+		Cost:          Cost{Risk: 3, Minutes: 3},
+		preconditions: []condition{specUnchanged, endpointsVerified, hasAPIAddress, controlPlaneLaunches},
+		phases:        append(p.sideEffects(), renderWorkerTemplates((*Problem).renderedClass)),
 
 		updateFlags: []string{p.rolesFlag(cluster.RoleNode), "--yes"},
 		terraform:   p.applyStep(StepUpdateWorkers),
@@ -27,28 +27,28 @@ func (p *Problem) updateWorkers() Step {
 
 // updateWorkersSkipIAMStep is update-workers with kOps told not to change IAM role policies. It is riskier than the
 // temporary IAM policy: the next plain update removes the permissions.
-func (p *Problem) updateWorkersHeld() Step {
-	t := p.updateWorkers()
+func (p *Problem) updateWorkersSkipIAMStep() Step {
+	t := p.updateWorkersStep()
 	t.ID = StepUpdateWorkersHeld
 	t.Title = "update the workers' launch templates, but no IAM policy"
 	t.Why = "old workers keep the IAM permissions that gossip needs, unless someone runs a plain kops update cluster"
 	t.Cost.Risk += 3
 	t.updateFlags = []string{p.rolesFlag(cluster.RoleNode), "--lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges", "--yes"}
-	t.phases = append(p.addOnEffects(), templates((*Problem).render))
+	t.phases = append(p.addOnEffects(), renderWorkerTemplates((*Problem).renderedClass))
 	return t
 }
 
-func (p *Problem) canary() Step {
+func (p *Problem) canaryStep() Step {
 	minutes, _ := p.rollMinutes(allClasses)
 	return Step{
 		ID:    StepCanary,
 		Title: "replace one worker per instance group",
 		Why:   "these canaries show whether new workers join, before the other workers are replaced",
 		Cost:  Cost{Minutes: minutes},
-		phases: []change{{
+		phases: []transition{{
 			text: replaceWorkers().text,
 			next: func(p *Problem, s State, out []State) []State {
-				if s.Templates&^s.Live == 0 {
+				if s.WorkerTemplates&^s.RunningWorkers == 0 {
 					return out
 				}
 				return replaceWorkers().next(p, s, out)
@@ -60,15 +60,15 @@ func (p *Problem) canary() Step {
 	}
 }
 
-func (p *Problem) rollWorkers() Step {
+func (p *Problem) rollWorkersStep() Step {
 	_, minutes := p.rollMinutes(allClasses)
 	return Step{
-		ID:     StepRollWorkers,
-		Title:  "replace the other workers, " + p.pace(),
-		Why:    "a worker keeps its old configuration until it is replaced",
-		Cost:   Cost{Replaced: p.workers(), Risk: 1, Minutes: minutes},
-		needs:  []need{allUp, canariesJoined},
-		phases: []change{replaceWorkers()},
+		ID:            StepRollWorkers,
+		Title:         "replace the other workers, " + p.describePace(),
+		Why:           "a worker keeps its old configuration until it is replaced",
+		Cost:          Cost{Replaced: p.workerCount(), Risk: 1, Minutes: minutes},
+		preconditions: []condition{controlPlaneUp, canariesJoined},
+		phases:        []transition{replaceWorkers()},
 
 		how:       p.replaceWorkersOnAWS(),
 		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepRollWorkers) },
@@ -82,13 +82,13 @@ func (p *Problem) replaceWorkersOnAWS() []string {
 		"once the new worker is Ready, the old node is drained and its instance terminated")
 }
 
-func (p *Problem) updateControlPlane() Step {
+func (p *Problem) updateControlPlaneStep() Step {
 	t := Step{
-		ID:    StepUpdateControlPlane,
-		Title: "update the control plane's launch templates",
-		Why:   "new control-plane nodes will not use gossip; no node is replaced",
-		Cost:  Cost{Risk: 3, Minutes: 3},
-		needs: []need{specUnchanged, provenUnlessNone},
+		ID:            StepUpdateControlPlane,
+		Title:         "update the control plane's launch templates",
+		Why:           "new control-plane nodes will not use gossip; no node is replaced",
+		Cost:          Cost{Risk: 3, Minutes: 3},
+		preconditions: []condition{specUnchanged, verifiedUnlessNone},
 
 		updateFlags: []string{p.rolesFlag(cluster.RoleControlPlane), "--yes"},
 		terraform:   p.applyStep(StepUpdateControlPlane),
@@ -97,12 +97,12 @@ func (p *Problem) updateControlPlane() Step {
 		t.Why = "the old launch templates need IAM permissions that kOps 1.36 removes; no node is replaced"
 	}
 	// The launch templates come first: kOps changes them and the role within seconds, and prunes add-ons only later.
-	t.phases = append([]change{controlPlaneTemplates()}, p.sideEffects()...)
+	t.phases = append([]transition{renderControlPlaneTemplates()}, p.sideEffects()...)
 	return t
 }
 
-func (p *Problem) rollControlPlane() Step {
-	n, dnsController := p.members(), notKept
+func (p *Problem) rollControlPlaneStep() Step {
+	n, dnsController := p.controlPlaneCount(), dnsControllerNotKept
 	if p.Via == Terraform {
 		dnsController = addOnsApplied
 	}
@@ -111,13 +111,13 @@ func (p *Problem) rollControlPlane() Step {
 		why = "a control-plane node keeps its old configuration until it is replaced"
 	}
 	return Step{
-		ID:     StepRollControlPlane,
-		Title:  p.replaceControlPlaneTitle(n),
-		Why:    why,
-		Hold:   true,
-		Cost:   Cost{Replaced: n, Risk: 2, Minutes: minutesPerMember * n},
-		needs:  []need{allUp, dnsController},
-		phases: []change{replaceMembers(1)},
+		ID:            StepRollControlPlane,
+		Title:         p.replaceControlPlaneTitle(n),
+		Why:           why,
+		NeedsApproval: true,
+		Cost:          Cost{Replaced: n, Risk: 2, Minutes: minutesPerControlPlaneNode * n},
+		preconditions: []condition{controlPlaneUp, dnsController},
+		phases:        []transition{replaceControlPlaneNodes(1)},
 
 		how:       p.onAWS("each node in turn is deregistered from the load balancer, drained and terminated; its Auto Scaling group launches the replacement"),
 		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepRollControlPlane) },
@@ -127,7 +127,7 @@ func (p *Problem) rollControlPlane() Step {
 // replaceControlPlaneTitle returns the title of a step that replaces n control-plane nodes.
 func (p *Problem) replaceControlPlaneTitle(n int) string {
 	switch {
-	case p.members() == 1:
+	case p.controlPlaneCount() == 1:
 		return "replace the only control-plane node"
 	case n == 1:
 		return "replace 1 control-plane node"
@@ -135,20 +135,24 @@ func (p *Problem) replaceControlPlaneTitle(n int) string {
 	return "replace " + humanize.Count(n, "control-plane node") + ", one at a time"
 }
 
-func (p *Problem) restoreWorkers() Step {
+func (p *Problem) restoreWorkersStep() Step {
 	return Step{
 		ID:    StepRestoreWorkers,
 		Title: "restore the workers' launch templates with your previous kOps",
 		Why:   "new nodes will get their previous configuration; no node is replaced",
 		Cost:  Cost{Risk: 4, Minutes: 3},
-		needs: []need{specUnchanged, canRestore,
-			{"the spec has its previous DNS mode and hooks", func(p *Problem, s State) bool { return s.None == p.prior().None && s.Agent == p.prior().Agent }}},
-		phases: []change{
-			set("the IAM roles have their previous permissions", func(p *Problem, s *State) {
-				s.Lookup, s.ControlPlaneDenied = p.prior().Lookup, s.ControlPlaneOldNodeup && p.prior().ControlPlaneDenied
+		preconditions: []condition{specUnchanged, canRestore,
+			{"the spec has its previous DNS mode and hooks", func(p *Problem, s State) bool {
+				return s.SpecDNSNone == p.restoreTarget().SpecDNSNone && s.SpecHasAgent == p.restoreTarget().SpecHasAgent
+			}}},
+		phases: []transition{
+			newPhase("the IAM roles have their previous permissions", func(p *Problem, s *State) {
+				s.WorkersCanListInstances, s.ControlPlaneRoleLacksRandom = p.restoreTarget().WorkersCanListInstances, s.ControlPlaneOldNodeup && p.restoreTarget().ControlPlaneRoleLacksRandom
 			}),
-			set("dns-controller is deployed", func(p *Problem, s *State) { s.Controller, s.Pruning = p.prior().Controller, false }),
-			set("the workers' launch templates are restored", func(p *Problem, s *State) { s.Templates = p.prior().Templates }),
+			newPhase("dns-controller is deployed", func(p *Problem, s *State) {
+				s.DNSControllerDeployed, s.DNSControllerPruning = p.restoreTarget().DNSControllerDeployed, false
+			}),
+			newPhase("the workers' launch templates are restored", func(p *Problem, s *State) { s.WorkerTemplates = p.restoreTarget().WorkerTemplates }),
 		},
 
 		// It is a downgrade, because kOps 1.36 has updated the cluster meanwhile.
@@ -157,14 +161,14 @@ func (p *Problem) restoreWorkers() Step {
 	}
 }
 
-func (p *Problem) restoreControlPlane() Step {
-	t := p.restoreWorkers()
+func (p *Problem) restoreControlPlaneStep() Step {
+	t := p.restoreWorkersStep()
 	t.ID = StepRestoreControlPlane
 	t.Title = "restore the control plane's launch templates with your previous kOps"
 	t.updateFlags = []string{p.rolesFlag(cluster.RoleControlPlane), "--allow-kops-downgrade", "--yes"}
 	t.terraform = p.applyStep(StepRestoreControlPlane)
-	t.phases = append(t.phases[:2:2], set("the control plane's launch templates are restored", func(p *Problem, s *State) {
-		s.Quiet, s.ControlPlaneOldNodeup, s.ControlPlaneDenied = p.prior().Quiet, p.prior().restoresOldNodeup(), false
+	t.phases = append(t.phases[:2:2], newPhase("the control plane's launch templates are restored", func(p *Problem, s *State) {
+		s.ControlPlaneTemplateNoGossip, s.ControlPlaneOldNodeup, s.ControlPlaneRoleLacksRandom = p.restoreTarget().ControlPlaneTemplateNoGossip, p.restoreTarget().restoresOldNodeup(), false
 	}))
 	return t
 }

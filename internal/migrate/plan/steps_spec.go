@@ -8,84 +8,84 @@ import (
 
 // The steps that only edit the spec.
 
-func (p *Problem) setTopology() Step {
+func (p *Problem) setNoneStep() Step {
 	return Step{
-		ID:     StepSetNone,
-		Title:  "set spec.topology.dns.type to None",
-		Why:    "changes only the spec, which has no effect until kOps applies it",
-		Undo:   StepUnsetNone,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{specUnchanged, acceptsNone},
-		phases: []change{set("the spec has DNS mode None", func(_ *Problem, s *State) { s.None = true })},
+		ID:            StepSetNone,
+		Title:         "set spec.topology.dns.type to None",
+		Why:           "changes only the spec, which has no effect until kOps applies it",
+		Undo:          StepUnsetNone,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{specUnchanged, acceptsNone},
+		phases:        []transition{newPhase("the spec has DNS mode None", func(_ *Problem, s *State) { s.SpecDNSNone = true })},
 
 		how:       []string{"kops edit cluster --name " + p.Cluster + ": spec.topology.dns.type: None"},
 		terraform: func(w Workspace) []string { return p.setDNSTypeCommands(w, "None") },
 	}
 }
 
-func (p *Problem) unsetTopology() Step {
+func (p *Problem) unsetNoneStep() Step {
 	return Step{
-		ID:     StepUnsetNone,
-		Title:  "set spec.topology.dns.type back to Private",
-		Why:    "changes only the spec, which has no effect until kOps applies it",
-		Undo:   StepSetNone,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{specUnchanged},
-		phases: []change{set("the spec no longer has DNS mode None", func(_ *Problem, s *State) { s.None = false })},
+		ID:            StepUnsetNone,
+		Title:         "set spec.topology.dns.type back to Private",
+		Why:           "changes only the spec, which has no effect until kOps applies it",
+		Undo:          StepSetNone,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{specUnchanged},
+		phases:        []transition{newPhase("the spec no longer has DNS mode None", func(_ *Problem, s *State) { s.SpecDNSNone = false })},
 
 		how:       []string{"kops edit cluster --name " + p.Cluster + ": spec.topology.dns.type: Private"},
 		terraform: func(w Workspace) []string { return p.setDNSTypeCommands(w, "Private") },
 	}
 }
 
-func (p *Problem) addAgent() Step {
+func (p *Problem) addAgentStep() Step {
 	groups := "the workers' instance groups"
 	how := "muster install --via kops --name " + p.Cluster + " --program URL --sha256 HASH --server ADDRESS...   " +
 		"(one --server for each floating IP; without a load balancer, this also adds a boothook that gives nodeup the addresses)"
-	if p.HoldsAddresses() {
+	if p.ManagesFloatingIPs() {
 		groups = "the instance groups" // the control plane's too, for its floating IPs
 		how = "state store: adds muster-agent (--agent-url) to every instance group, with the list of floating IPs for workers"
 	}
 	return Step{
-		ID:     StepAddAgent,
-		Title:  "add muster-agent to " + groups,
-		Why:    "muster-agent keeps the control plane's addresses in the hosts file of new workers",
-		Undo:   StepRemoveAgent,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{specUnchanged, proven, installable},
-		phases: []change{set("the instance groups' specs include muster-agent", func(_ *Problem, s *State) { s.Agent = true })},
+		ID:            StepAddAgent,
+		Title:         "add muster-agent to " + groups,
+		Why:           "muster-agent keeps the control plane's addresses in the hosts file of new workers",
+		Undo:          StepRemoveAgent,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{specUnchanged, endpointsVerified, agentInstallable},
+		phases:        []transition{newPhase("the instance groups' specs include muster-agent", func(_ *Problem, s *State) { s.SpecHasAgent = true })},
 
 		how: []string{how},
 	}
 }
 
-func (p *Problem) removeAgent() Step {
+func (p *Problem) removeAgentStep() Step {
 	how := "muster uninstall --via kops --name " + p.Cluster
-	if p.HoldsAddresses() {
+	if p.ManagesFloatingIPs() {
 		how = "state store: removes muster-agent and the list of floating IPs from every instance group"
 	}
 	return Step{
-		ID:     StepRemoveAgent,
-		Title:  "remove muster-agent from the instance groups",
-		Why:    "the previous launch templates do not have it; running nodes keep it until they are replaced",
-		Undo:   StepAddAgent,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{specUnchanged},
-		phases: []change{set("the instance groups' specs no longer include muster-agent", func(_ *Problem, s *State) { s.Agent = false })},
+		ID:            StepRemoveAgent,
+		Title:         "remove muster-agent from the instance groups",
+		Why:           "the previous launch templates do not have it; running nodes keep it until they are replaced",
+		Undo:          StepAddAgent,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{specUnchanged},
+		phases:        []transition{newPhase("the instance groups' specs no longer include muster-agent", func(_ *Problem, s *State) { s.SpecHasAgent = false })},
 
 		how: []string{how},
 	}
 }
 
-func (p *Problem) preserveHosts() Step {
+func (p *Problem) preserveHostsStep() Step {
 	return Step{
-		ID:     StepPreserveHosts,
-		Title:  "add a boothook that preserves /etc/hosts",
-		Why:    "cloud-init can rewrite the file at boot, and a node without gossip would lose the API",
-		Undo:   StepUnpreserveHosts,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{specUnchanged},
-		phases: []change{set("the spec of "+strings.Join(p.PreserveHosts, ", ")+" has the boothook", func(_ *Problem, s *State) { s.BoothookMissing = false })},
+		ID:            StepPreserveHosts,
+		Title:         "add a boothook that preserves /etc/hosts",
+		Why:           "cloud-init can rewrite the file at boot, and a node without gossip would lose the API",
+		Undo:          StepUnpreserveHosts,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{specUnchanged},
+		phases:        []transition{newPhase("the spec of "+strings.Join(p.PreserveHosts, ", ")+" has the boothook", func(_ *Problem, s *State) { s.BoothookMissing = false })},
 
 		how:       p.editBoothookCommand("add " + boothookEntry + ", which muster explain MU506 prints"),
 		terraform: p.editBoothookForTerraform("Add " + boothookEntry + " to"),
@@ -93,16 +93,16 @@ func (p *Problem) preserveHosts() Step {
 	}
 }
 
-func (p *Problem) unpreserveHosts() Step {
+func (p *Problem) unpreserveHostsStep() Step {
 	return Step{
-		ID:    StepUnpreserveHosts,
-		Title: "remove the boothook that preserves /etc/hosts",
-		Why:   "the original launch templates do not have it; running nodes keep theirs",
-		Undo:  StepPreserveHosts,
-		Cost:  Cost{Risk: 1, Minutes: 1},
-		needs: []need{specUnchanged},
-		phases: []change{set("the spec of "+strings.Join(p.PreserveHosts, ", ")+" no longer has the boothook",
-			func(p *Problem, s *State) { s.BoothookMissing = p.prior().BoothookMissing })},
+		ID:            StepUnpreserveHosts,
+		Title:         "remove the boothook that preserves /etc/hosts",
+		Why:           "the original launch templates do not have it; running nodes keep theirs",
+		Undo:          StepPreserveHosts,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{specUnchanged},
+		phases: []transition{newPhase("the spec of "+strings.Join(p.PreserveHosts, ", ")+" no longer has the boothook",
+			func(p *Problem, s *State) { s.BoothookMissing = p.restoreTarget().BoothookMissing })},
 
 		how:       p.editBoothookCommand("remove " + boothookEntry),
 		terraform: p.editBoothookForTerraform("Remove " + boothookEntry + " from"),

@@ -5,13 +5,13 @@ package plan
 // temporarySteps returns the temporary steps that the problem allows, with those that undo them.
 func (p *Problem) temporarySteps() (all []Step) {
 	if p.CanKeepDNSController() {
-		all = append(all, p.keepController(), p.releaseController())
+		all = append(all, p.keepDNSControllerStep(), p.releaseDNSControllerStep())
 	}
-	if !p.NoBridge && p.Via == Kops {
-		all = append(all, p.publish(), p.withdraw())
+	if !p.NoTemporaryChanges && p.Via == Kops {
+		all = append(all, p.publishRecordStep(), p.withdrawRecordStep())
 	}
-	if !p.NoBridge {
-		all = append(all, p.addPolicy(), p.removePolicy())
+	if !p.NoTemporaryChanges {
+		all = append(all, p.addPolicyStep(), p.removePolicyStep())
 	}
 	return all
 }
@@ -20,39 +20,41 @@ func (p *Problem) temporarySteps() (all []Step) {
 // kOps can update the workers alone; Terraform leaves the add-on in place anyway. --no-bridge forbids it unless workers
 // get an address list, which they cannot have in hybrid mode.
 func (p Problem) CanKeepDNSController() bool {
-	return p.Via == Kops && !p.wholeUpdates() && (!p.NoBridge || p.Endpoints == Addresses)
+	return p.Via == Kops && !p.updatesAllRoles() && (!p.NoTemporaryChanges || p.Endpoints == Addresses)
 }
 
 // dnsControllerObjects names the objects of kOps's dns-controller add-on.
 const dnsControllerObjects = "dns-controller's Deployment, ServiceAccount, ClusterRole and ClusterRoleBinding"
 
-func (p *Problem) keepController() Step {
+func (p *Problem) keepDNSControllerStep() Step {
 	return Step{
-		ID:     StepKeepDNSController,
-		Title:  "keep dns-controller running",
-		Why:    "kOps would delete it at the first update to None, while old nodes still need its gossip records",
-		Undo:   StepReleaseDNSController,
-		Bridge: true,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{{"dns-controller is deployed", func(_ *Problem, s State) bool { return s.Controller && (s.Kept || !s.Pruning) }}},
-		phases: []change{set("kOps's pruning no longer selects dns-controller", func(_ *Problem, s *State) { s.Kept = true })},
+		ID:        StepKeepDNSController,
+		Title:     "keep dns-controller running",
+		Why:       "kOps would delete it at the first update to None, while old nodes still need its gossip records",
+		Undo:      StepReleaseDNSController,
+		Temporary: true,
+		Cost:      Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{{"dns-controller is deployed", func(_ *Problem, s State) bool {
+			return s.DNSControllerDeployed && (s.DNSControllerProtected || !s.DNSControllerPruning)
+		}}},
+		phases: []transition{newPhase("kOps's pruning no longer selects dns-controller", func(_ *Problem, s *State) { s.DNSControllerProtected = true })},
 
 		how: []string{"the label app.kubernetes.io/managed-by is removed from " + dnsControllerObjects + "; its pod is not restarted"},
 	}
 }
 
-func (p *Problem) releaseController() Step {
+func (p *Problem) releaseDNSControllerStep() Step {
 	return Step{
 		ID:    StepReleaseDNSController,
 		Title: "return dns-controller to kOps",
 		Why:   "dns-controller no longer has to be protected from kOps's pruning",
 		Undo:  StepKeepDNSController,
 		Cost:  Cost{Risk: 1, Minutes: 1},
-		needs: []need{{"kOps deploys dns-controller, or no new node needs it", func(_ *Problem, s State) bool {
-			return !s.Pruning || !s.hasReaders() && s.Quiet
+		preconditions: []condition{{"kOps deploys dns-controller, or no new node needs it", func(_ *Problem, s State) bool {
+			return !s.DNSControllerPruning || !s.hasGossipWorkers() && s.ControlPlaneTemplateNoGossip
 		}}},
-		phases: []change{set("kOps manages dns-controller again", func(_ *Problem, s *State) {
-			s.Controller, s.Pruning, s.Kept = s.Controller && !s.Pruning, false, false
+		phases: []transition{newPhase("kOps manages dns-controller again", func(_ *Problem, s *State) {
+			s.DNSControllerDeployed, s.DNSControllerPruning, s.DNSControllerProtected = s.DNSControllerDeployed && !s.DNSControllerPruning, false, false
 		})},
 
 		how: []string{"the label app.kubernetes.io/managed-by=kops is put back on " + dnsControllerObjects},
@@ -61,55 +63,59 @@ func (p *Problem) releaseController() Step {
 
 // publishRecordStep occurs only in plans of earlier releases. It is modeled so that those are refused with the reason,
 // and can be rolled back.
-func (p *Problem) publish() Step {
+func (p *Problem) publishRecordStep() Step {
 	return Step{
-		ID:     StepPublish,
-		Title:  "publish the load balancer as a temporary gossip record",
-		Why:    "workers that still use gossip can then reach the API while the control plane is replaced",
-		Undo:   StepWithdraw,
-		Bridge: true,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs: []need{proven, {"some workers use gossip, and the load balancer serves ports 443 and 3988",
-			func(_ *Problem, s State) bool { return s.hasReaders() && s.balancerServes() && s.Config }}},
-		phases: []change{set("api.internal and kops-controller.internal resolve to the load balancer", func(_ *Problem, s *State) { s.Bridge = true })},
+		ID:        StepPublish,
+		Title:     "publish the load balancer as a temporary gossip record",
+		Why:       "workers that still use gossip can then reach the API while the control plane is replaced",
+		Undo:      StepWithdraw,
+		Temporary: true,
+		Cost:      Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{endpointsVerified, {"some workers use gossip, and the load balancer serves ports 443 and 3988",
+			func(_ *Problem, s State) bool {
+				return s.hasGossipWorkers() && s.balancerServes() && s.NLBServesKopsController
+			}}},
+		phases: []transition{newPhase("api.internal and kops-controller.internal resolve to the load balancer", func(_ *Problem, s *State) { s.TemporaryRecord = true })},
 
 		how: []string{"only earlier releases of Muster run this step"},
 	}
 }
 
-func (p *Problem) withdraw() Step {
+func (p *Problem) withdrawRecordStep() Step {
 	return Step{
-		ID:     StepWithdraw,
-		Title:  "withdraw the temporary gossip record",
-		Why:    "no worker depends on it any more",
-		Undo:   StepPublish,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs:  []need{{"no worker needs the temporary gossip record", func(_ *Problem, s State) bool { return !s.hasReaders() || s.publishing() }}},
-		phases: []change{set("the temporary gossip record is removed", func(_ *Problem, s *State) { s.Bridge = false })},
+		ID:            StepWithdraw,
+		Title:         "withdraw the temporary gossip record",
+		Why:           "no worker depends on it any more",
+		Undo:          StepPublish,
+		Cost:          Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{{"no worker needs the temporary gossip record", func(_ *Problem, s State) bool { return !s.hasGossipWorkers() || s.isPublishing() }}},
+		phases:        []transition{newPhase("the temporary gossip record is removed", func(_ *Problem, s *State) { s.TemporaryRecord = false })},
 
 		how: []string{"dns-controller, if it is still deployed, is restarted and publishes its own records"},
 	}
 }
 
 // workersNeedPolicy reports whether an update by kOps 1.36 removes IAM permissions that workers in s need to boot.
-func (p *Problem) workersNeedPolicy(s State) bool { return s.hasReaders() && p.narrowsAtOnce() }
+func (p *Problem) workersNeedPolicy(s State) bool {
+	return s.hasGossipWorkers() && p.permissionRemovalIsImmediate()
+}
 
-func (p *Problem) addPolicy() Step {
+func (p *Problem) addPolicyStep() Step {
 	return Step{
-		ID:     StepAddPolicy,
-		Title:  "add a temporary IAM policy to the nodes' roles",
-		Why:    "the first update by kOps 1.36 removes IAM permissions that old nodes need to boot",
-		Undo:   StepRemovePolicy,
-		Bridge: true,
-		Cost:   Cost{Risk: 1, Minutes: 1},
-		needs: []need{{"nodes need IAM permissions that kOps removes",
+		ID:        StepAddPolicy,
+		Title:     "add a temporary IAM policy to the nodes' roles",
+		Why:       "the first update by kOps 1.36 removes IAM permissions that old nodes need to boot",
+		Undo:      StepRemovePolicy,
+		Temporary: true,
+		Cost:      Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{{"nodes need IAM permissions that kOps removes",
 			func(p *Problem, s State) bool { return p.workersNeedPolicy(s) || s.ControlPlaneOldNodeup }}},
-		phases: []change{
-			set("the workers' policy allows listing instances, reading the state store and kms:GenerateRandom", func(p *Problem, s *State) {
-				s.PolicyBridge = s.PolicyBridge || p.workersNeedPolicy(*s)
+		phases: []transition{
+			newPhase("the workers' policy allows listing instances, reading the state store and kms:GenerateRandom", func(p *Problem, s *State) {
+				s.WorkersTemporaryPolicy = s.WorkersTemporaryPolicy || p.workersNeedPolicy(*s)
 			}),
-			set("the control plane's policy allows kms:GenerateRandom", func(_ *Problem, s *State) {
-				s.ControlPlanePolicy = s.ControlPlanePolicy || s.ControlPlaneOldNodeup
+			newPhase("the control plane's policy allows kms:GenerateRandom", func(_ *Problem, s *State) {
+				s.ControlPlaneTemporaryPolicy = s.ControlPlaneTemporaryPolicy || s.ControlPlaneOldNodeup
 			}),
 		},
 
@@ -117,28 +123,30 @@ func (p *Problem) addPolicy() Step {
 		terraform: func(w Workspace) []string {
 			return []string{
 				"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
-				w.aws() + " iam put-role-policy " + p.temporaryPolicyFlags() + " --policy-document file://temporary-policy.json",
+				w.awsCommand() + " iam put-role-policy " + p.temporaryPolicyFlags() + " --policy-document file://temporary-policy.json",
 			}
 		},
 	}
 }
 
-func (p *Problem) removePolicy() Step {
+func (p *Problem) removePolicyStep() Step {
 	return Step{
 		ID:    StepRemovePolicy,
 		Title: "remove the temporary IAM policy",
 		Why:   "no worker and no launch template needs it any more",
 		Undo:  StepAddPolicy,
 		Cost:  Cost{Risk: 1, Minutes: 1},
-		needs: []need{
-			{"no worker needs the policy", func(_ *Problem, s State) bool { return !s.hasReaders() || s.Lookup }},
-			{"no launch template of the control plane needs the policy", func(_ *Problem, s State) bool { return !s.ControlPlanePolicy || !s.ControlPlaneDenied }},
+		preconditions: []condition{
+			{"no worker needs the policy", func(_ *Problem, s State) bool { return !s.hasGossipWorkers() || s.WorkersCanListInstances }},
+			{"no launch template of the control plane needs the policy", func(_ *Problem, s State) bool {
+				return !s.ControlPlaneTemporaryPolicy || !s.ControlPlaneRoleLacksRandom
+			}},
 		},
-		phases: []change{set("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.PolicyBridge, s.ControlPlanePolicy = false, false })},
+		phases: []transition{newPhase("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.WorkersTemporaryPolicy, s.ControlPlaneTemporaryPolicy = false, false })},
 
 		how: p.onAWS("iam:DeleteRolePolicy: " + p.temporaryPolicyName() + inEachRole),
 		terraform: func(w Workspace) []string {
-			return []string{w.aws() + " iam delete-role-policy " + p.temporaryPolicyFlags()}
+			return []string{w.awsCommand() + " iam delete-role-policy " + p.temporaryPolicyFlags()}
 		},
 	}
 }
@@ -149,5 +157,5 @@ func (p *Problem) temporaryPolicyName() string { return "muster-bridge." + p.Clu
 
 // temporaryPolicyFlags returns the AWS CLI's flags that name the workers' temporary IAM policy.
 func (p *Problem) temporaryPolicyFlags() string {
-	return "--role-name " + p.role() + " --policy-name " + p.temporaryPolicyName()
+	return "--role-name " + p.workerRoleName() + " --policy-name " + p.temporaryPolicyName()
 }

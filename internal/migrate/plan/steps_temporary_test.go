@@ -6,7 +6,7 @@ import (
 )
 
 // dns-controller overwrites a temporary gossip record, and the two writers then back off from each other.
-func TestNoPlanPublishesAGossipRecordBesideDNSController(t *testing.T) {
+func TestNoPlanPublishesGossipRecordWhileDNSControllerRuns(t *testing.T) {
 	p := gossiping(3, 3)
 	if slices.ContainsFunc(p.forwardSteps(), func(s Step) bool { return s.ID == StepPublish }) {
 		t.Errorf("the planner may choose step %s", StepPublish)

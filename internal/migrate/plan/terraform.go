@@ -66,7 +66,7 @@ func (p *Problem) applyCommands(w Workspace, id StepID, patch bool) []string {
 	if w.Module != "" {
 		step += " --terraform-module " + humanize.Shell(w.Module)
 	}
-	if p.ByHand() != "" { // there is no run to take it from
+	if p.WhyManual() != "" { // there is no run to take it from
 		step += " --plan plan.yaml"
 	}
 	const saved = "muster.tfplan"
@@ -119,7 +119,7 @@ func (p *Problem) proveCommands(w Workspace) []string {
 // canaryCommands returns the commands that replace one worker of each group.
 func (p *Problem) canaryCommands(w Workspace) (lines []string) {
 	if len(w.Workers) == 0 {
-		lines, w.Workers = []string{"# " + p.oneOfEach()}, []Worker{{Instance: "NODE"}}
+		lines, w.Workers = []string{"# " + p.canaryHint()}, []Worker{{Instance: "NODE"}}
 	}
 	for _, worker := range w.Workers {
 		lines = append(lines, w.Kops+" delete instance "+humanize.Shell(worker.Instance)+" "+w.cluster+" --yes")

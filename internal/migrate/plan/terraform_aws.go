@@ -27,11 +27,11 @@ func (p *Problem) attachCommands(w Workspace) []string {
 	}
 	lines := []string{
 		"# Attach the target groups here: Terraform would apply the launch templates of the control plane with them.",
-		fmt.Sprintf("NLB=$(%s elbv2 describe-load-balancers --names %s --query 'LoadBalancers[0].LoadBalancerArn' --output text)", w.aws(), kops.AWSName("api", p.Cluster)),
+		fmt.Sprintf("NLB=$(%s elbv2 describe-load-balancers --names %s --query 'LoadBalancers[0].LoadBalancerArn' --output text)", w.awsCommand(), kops.AWSName("api", p.Cluster)),
 	}
 	for _, g := range p.groups(cluster.RoleControlPlane) {
 		lines = append(lines, fmt.Sprintf("%[1]s autoscaling attach-load-balancer-target-groups --auto-scaling-group-name %[2]s --target-group-arns "+
-			"$(%[1]s elbv2 describe-target-groups --load-balancer-arn $NLB --query 'TargetGroups[].TargetGroupArn' --output text)", w.aws(), p.awsName(g)))
+			"$(%[1]s elbv2 describe-target-groups --load-balancer-arn $NLB --query 'TargetGroups[].TargetGroupArn' --output text)", w.awsCommand(), p.awsName(g)))
 	}
 	return lines
 }
@@ -40,10 +40,10 @@ func (p *Problem) attachCommands(w Workspace) []string {
 // revoked.
 func (p *Problem) closePortsCommands(w Workspace) (lines []string) {
 	for _, who := range []string{"masters", "nodes"} {
-		lines = append(lines, fmt.Sprintf("%s=$(%s ec2 describe-security-groups --filters Name=group-name,Values=%s.%s --query 'SecurityGroups[0].GroupId' --output text)", strings.ToUpper(who), w.aws(), who, p.Cluster))
+		lines = append(lines, fmt.Sprintf("%s=$(%s ec2 describe-security-groups --filters Name=group-name,Values=%s.%s --query 'SecurityGroups[0].GroupId' --output text)", strings.ToUpper(who), w.awsCommand(), who, p.Cluster))
 	}
 	rule := func(verb, protocol, ports string) {
-		lines = append(lines, fmt.Sprintf("%s ec2 %s-security-group-ingress --group-id $MASTERS --source-group $NODES --protocol %s --port %s", w.aws(), verb, protocol, ports))
+		lines = append(lines, fmt.Sprintf("%s ec2 %s-security-group-ingress --group-id $MASTERS --source-group $NODES --protocol %s --port %s", w.awsCommand(), verb, protocol, ports))
 	}
 	for _, r := range []struct{ protocol, low, high string }{{"tcp", "2382", strconv.Itoa(kops.ProtokubeMemberlistPort)}, {"udp", "1", "65535"}} {
 		rule("authorize", r.protocol, r.low+"-3992")
@@ -59,7 +59,7 @@ func (p *Problem) closePortsCommands(w Workspace) (lines []string) {
 // scrubCommands delete all launch template versions but the newest, which has to be made the default first.
 func (p *Problem) scrubCommands(w Workspace) (lines []string) {
 	for _, g := range p.Groups {
-		ec2, name := w.aws()+" ec2", p.awsName(g)
+		ec2, name := w.awsCommand()+" ec2", p.awsName(g)
 		lines = append(lines,
 			fmt.Sprintf("%[1]s modify-launch-template --launch-template-name %[2]s --default-version "+
 				"$(%[1]s describe-launch-templates --launch-template-names %[2]s --query 'LaunchTemplates[0].LatestVersionNumber' --output text)", ec2, name),

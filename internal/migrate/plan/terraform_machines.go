@@ -17,11 +17,11 @@ func (p *Problem) machineCommands(id StepID) []string {
 	which := "for each outdated worker NODE, once the previous replacement is Ready:"
 	switch {
 	case id.IsCanary():
-		which = p.oneOfEach()
+		which = p.canaryHint()
 	case id.Replaces() == cluster.RoleControlPlane:
 		which = "for each outdated control-plane NODE, once the previous replacement is Ready:"
 	}
-	return append([]string{which}, p.machineReplace(id.Replaces())...)
+	return append([]string{which}, p.replaceMachineCommands(id.Replaces())...)
 }
 
 // machineWarning tells the operator how to keep an apply from replacing all machines at once on such a cloud.
@@ -33,8 +33,8 @@ func (p *Problem) machineWarning() string {
 	return "# Never apply " + kops.On(p.Cloud).TerraformResource + " as a whole: it would destroy all machines at once. Later steps replace them one by one."
 }
 
-// machineReplace returns how to replace one machine of a role.
-func (p *Problem) machineReplace(role cluster.Role) []string {
+// replaceMachineCommands returns how to replace one machine of a role.
+func (p *Problem) replaceMachineCommands(role cluster.Role) []string {
 	if p.Cloud == cluster.Azure {
 		return []string{
 			drainNode,
@@ -48,7 +48,7 @@ func (p *Problem) machineReplace(role cluster.Role) []string {
 		for _, g := range p.groups(role) {
 			droplets = append(droplets, p.machineAddress(g))
 		}
-		address, names = "DROPLET", "DROPLET: one of "+strings.Join(droplets, " ")+", for NODE's instance group; "+p.listGroups()
+		address, names = "DROPLET", "DROPLET: one of "+strings.Join(droplets, " ")+", for NODE's instance group; "+p.findGroupHint()
 	}
 	return []string{
 		drainNode, "kubectl delete node NODE   (the new node may get the same name)",
@@ -69,15 +69,15 @@ func (p *Problem) machineAddress(g Group) string {
 }
 
 // canaryHint tells the operator which nodes to choose as canaries.
-func (p *Problem) oneOfEach() string {
+func (p *Problem) canaryHint() string {
 	var names []string
 	for _, g := range p.groups(cluster.RoleNode) {
 		names = append(names, g.Name)
 	}
-	return "NODE: one worker from each of " + strings.Join(names, " ") + "; " + p.listGroups()
+	return "NODE: one worker from each of " + strings.Join(names, " ") + "; " + p.findGroupHint()
 }
 
-// listGroups says how to find the instance group of a node. Not every Node has a label for it.
-func (p *Problem) listGroups() string {
+// findGroupHint says how to find the instance group of a node. Not every Node has a label for it.
+func (p *Problem) findGroupHint() string {
 	return "see kops get instances --name " + p.Cluster
 }

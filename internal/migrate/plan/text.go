@@ -23,22 +23,22 @@ func (f File) Text() string {
 		return b.String()
 	}
 	h := f.Headline()
-	fmt.Fprintf(&b, "Plan %s for %s: %s.\n%s\n", f.Short(), p.Cluster, h, f.Terms())
-	if why := p.ByHand(); why != "" {
+	fmt.Fprintf(&b, "Plan %s for %s: %s.\n%s\n", f.ShortID(), p.Cluster, h, f.DescribeTerms())
+	if why := p.WhyManual(); why != "" {
 		writeSection(&b, "MANUAL PLAN", []string{why})
 	}
 	writeSection(&b, "ALREADY BROKEN", f.Certificate.Excused)
 	b.WriteString("\n")
 	for _, s := range f.StepsToRun() {
 		fmt.Fprintf(&b, "%3d  %s (%s)", s.Number, s.Title, s.ID)
-		if marks := f.Marks(s); len(marks) > 0 {
+		if marks := f.Labels(s); len(marks) > 0 {
 			fmt.Fprintf(&b, "  [%s]", strings.Join(marks, "; "))
 		}
 		fmt.Fprintf(&b, "\n       %s\n", s.Why)
 	}
 	fmt.Fprintf(&b, "\n%s\n", f.DescribeProof())
 	if slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID.ReplacesAll(cluster.RoleNode) }) {
-		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.HowOftenReplaced(), p.describeLimit())
+		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.DescribeWorkerReplacements(), p.describeLimit())
 	}
 	for _, d := range h.Downtime {
 		fmt.Fprintf(&b, "API downtime in step %d: %s.\n", d.Step, d.Description)
@@ -54,8 +54,8 @@ func writeSection(b *strings.Builder, heading string, items []string) {
 	}
 }
 
-// Terms returns the sentences that follow the figures of the headline: rollback, approvals, and what stays on nodes.
-func (f File) Terms() string {
+// DescribeTerms returns the sentences that follow the figures of the headline: rollback, approvals, and what stays on nodes.
+func (f File) DescribeTerms() string {
 	h := f.Headline()
 	text := "Rollback is " + h.DescribeRollback() + ". " + h.DescribeApprovals()
 	if f.Problem.Via == Lab { // its nodes are simulated with Muster's own binaries
@@ -107,7 +107,7 @@ func (r Refusal) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Reason: %s.\n", r.Why)
 	if r.Invariant != "" {
-		fmt.Fprintf(&b, "\n%s For example:\n%s", r.DescribeViolation(), numbered(r.Story))
+		fmt.Fprintf(&b, "\n%s For example:\n%s", r.DescribeViolation(), numberLines(r.Trace))
 	}
 	writeSection(&b, "OPTIONS", r.Options())
 	return b.String()
@@ -120,7 +120,7 @@ func (r Refusal) DescribeViolation() string {
 
 // Options returns what would make a plan possible.
 func (r Refusal) Options() (all []string) {
-	for _, w := range r.Ways {
+	for _, w := range r.Alternatives {
 		all = append(all, "plan with "+w)
 	}
 	for _, s := range r.Settle {
@@ -134,24 +134,24 @@ func (p Proposal) Text() string {
 	var b strings.Builder
 	if !p.Safe() {
 		v := p.Violations[0]
-		fmt.Fprintf(&b, "That order is unsafe: at step %d, %s. For example:\n%s", v.Step, describeViolation(v.Invariant), numbered(v.Story))
+		fmt.Fprintf(&b, "That order is unsafe: at step %d, %s. For example:\n%s", v.Step, describeViolation(v.Invariant), numberLines(v.Trace))
 		for _, v := range p.Violations[1:] {
-			fmt.Fprintf(&b, "It also violates %q, at step %d: %s\n", v.Invariant, v.Step, v.Story[len(v.Story)-1])
+			fmt.Fprintf(&b, "It also violates %q, at step %d: %s\n", v.Invariant, v.Step, v.Trace[len(v.Trace)-1])
 		}
-		if len(p.Instead) > 0 {
-			fmt.Fprintf(&b, "A safe order: %s.\n", JoinIDs(p.Instead))
+		if len(p.SafeOrder) > 0 {
+			fmt.Fprintf(&b, "A safe order: %s.\n", JoinIDs(p.SafeOrder))
 		}
 		return b.String()
 	}
 	b.WriteString("That order is safe")
-	if !p.Arrives {
+	if !p.ReachesGoal {
 		b.WriteString(", but does not complete the migration")
 	}
 	fmt.Fprintf(&b, ": %s replaced, about %s.\n", humanize.Count(p.Cost.Replaced, "node"), humanize.Minutes(p.Cost.Minutes))
 	return b.String()
 }
 
-func numbered(lines []string) string {
+func numberLines(lines []string) string {
 	var b strings.Builder
 	for i, l := range lines {
 		fmt.Fprintf(&b, "%3d. %s\n", i+1, l)

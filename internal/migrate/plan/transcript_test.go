@@ -11,12 +11,12 @@ import (
 // traits are the options that a transcript's "cluster" command may apply to a gossip cluster.
 var traits = map[string]func(*Problem){
 	"no-balancer": func(p *Problem) { *p = *withoutBalancer(3, 20) },
-	"classic":     func(p *Problem) { *p = *withoutBalancer(3, 20).starting(func(s *State) { s.Classic = true }) },
+	"classic":     func(p *Problem) { *p = *withoutBalancer(3, 20).starting(func(s *State) { s.ClassicLBExists = true }) },
 	"crossed": func(p *Problem) {
-		p.Starts[0].State = State{None: true, Quiet: true, Members: Members{QuietKnown: 3}, Templates: Set(None), Live: Set(None), Network: true, API: true, Config: true}
+		p.Starts[0].State = State{SpecDNSNone: true, ControlPlaneTemplateNoGossip: true, ControlPlane: ControlPlaneNodes{NoGossipKnown: 3}, WorkerTemplates: ClassSet(None), RunningWorkers: ClassSet(None), NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true}
 	},
 	"--create-balancer": func(p *Problem) { p.CreateBalancer = true },
-	"--no-bridge":       func(p *Problem) { p.NoBridge = true },
+	"--no-bridge":       func(p *Problem) { p.NoTemporaryChanges = true },
 	"--endpoints=list":  func(p *Problem) { p.Endpoints = Addresses },
 }
 
@@ -27,9 +27,9 @@ var traits = map[string]func(*Problem){
 //	explain STEP       one step of it
 //	why-not ORDER      what becomes of another order
 func TestTranscripts(t *testing.T) {
-	transcript.Each(t, func(t *testing.T, story transcript.Story) {
+	transcript.Each(t, func(t *testing.T, trace transcript.Story) {
 		var f File
-		story.Play(t, map[string]transcript.Command{
+		trace.Play(t, map[string]transcript.Command{
 			"cluster": func(args string) (string, error) {
 				p := gossiping(3, 20)
 				for name := range strings.FieldsSeq(args) {
@@ -38,15 +38,15 @@ func TestTranscripts(t *testing.T) {
 					}
 					traits[name](p)
 				}
-				if f = Seal(mustFind(t, p), nil); f.Refused != nil {
+				if f = NewFile(mustFind(t, p), nil); f.Refused != nil {
 					return f.Text(), nil
 				}
 				checkHeadline(t, f)
-				return numbered(ids(f.Plan)) + f.HowOftenReplaced(), nil
+				return numberLines(ids(f.Plan)) + f.DescribeWorkerReplacements(), nil
 			},
-			"show": func(string) (string, error) { return strings.Replace(f.Text(), "Plan "+f.Short(), "Plan ID", 1), nil },
+			"show": func(string) (string, error) { return strings.Replace(f.Text(), "Plan "+f.ShortID(), "Plan ID", 1), nil },
 			"explain": func(id string) (string, error) {
-				step, err := f.Find(id)
+				step, err := f.FindStep(id)
 				return f.Explain(step), err
 			},
 			"why-not": func(order string) (string, error) {

@@ -16,9 +16,9 @@ type Proposal struct {
 	Violations []Violation `json:"violations"`
 	Cost       Cost        `json:"cost"`
 	// ReachesGoal reports whether the order completes the migration.
-	Arrives bool `json:"arrives"`
+	ReachesGoal bool `json:"arrives"`
 	// SafeOrder has the IDs of the plan's own steps, in order.
-	Instead []StepID `json:"instead"`
+	SafeOrder []StepID `json:"instead"`
 }
 
 // Safe reports whether the order keeps every invariant.
@@ -32,17 +32,17 @@ var namedOrders = []struct {
 }{
 	{"reconcile", "kops reconcile cluster with the spec unchanged", func(p *Problem) []Step { return p.kopsReconcile() }},
 	{"reconcile twice", "kOps's own guide: reconcile, set None, reconcile", func(p *Problem) []Step {
-		return append(append(p.kopsReconcile(), p.setTopology()), p.kopsReconcile()...)
+		return append(append(p.kopsReconcile(), p.setNoneStep()), p.kopsReconcile()...)
 	}},
-	{"none directly", "set None and reconcile once", func(p *Problem) []Step { return append([]Step{p.setTopology()}, p.kopsReconcile()...) }},
+	{"none directly", "set None and reconcile once", func(p *Problem) []Step { return append([]Step{p.setNoneStep()}, p.kopsReconcile()...) }},
 	{"roll control plane first", "set None, update and replace the control plane, then the workers", func(p *Problem) []Step {
-		return []Step{p.setTopology(), p.kopsUpdate(false), p.kopsRoll(false), p.updateWorkers(), p.rollWorkers()}
+		return []Step{p.setNoneStep(), p.kopsUpdate(false), p.kopsRoll(false), p.updateWorkersStep(), p.rollWorkersStep()}
 	}},
 	{"roll workers first", "set None, update everything, replace the workers, then the control plane", func(p *Problem) []Step {
-		return []Step{p.setTopology(), p.kopsUpdate(true), p.rollWorkers(), p.kopsRoll(false)}
+		return []Step{p.setNoneStep(), p.kopsUpdate(true), p.rollWorkersStep(), p.kopsRoll(false)}
 	}},
-	{"narrow first", "remove the workers' gossip permissions before anything else", func(p *Problem) []Step { return []Step{p.narrow()} }},
-	{"terraform apply", "apply everything that kOps generated at once", func(p *Problem) []Step { return []Step{p.setTopology(), p.terraformFirstPass()} }},
+	{"narrow first", "remove the workers' gossip permissions before anything else", func(p *Problem) []Step { return []Step{p.removePermissionsStep()} }},
+	{"terraform apply", "apply everything that kOps generated at once", func(p *Problem) []Step { return []Step{p.setNoneStep(), p.terraformFirstPass()} }},
 }
 
 // ProposalNames returns the name and description of each order that has a name.
@@ -64,24 +64,24 @@ func WhyNot(ctx context.Context, pl Plan, text string) (Proposal, error) {
 	if err != nil {
 		return Proposal{}, err
 	}
-	proposal := Proposal{Order: text, Violations: []Violation{}, Instead: append([]StepID{}, IDs(pl.Steps)...)}
+	proposal := Proposal{Order: text, Violations: []Violation{}, SafeOrder: append([]StepID{}, IDs(pl.Steps)...)}
 	for i := range steps {
-		steps[i].needs = nil
+		steps[i].preconditions = nil
 		proposal.Steps = append(proposal.Steps, steps[i].Title)
 	}
-	violations, err := p.check(ctx, steps)
+	violations, err := p.findViolations(ctx, steps)
 	if err != nil {
 		return Proposal{}, fmt.Errorf("check %q: %w", humanize.Short(text), err)
 	}
 	proposal.Violations = append(proposal.Violations, violations...)
 	if plain := len(steps) > 0 && steps[0].ID == p.kopsReconcile()[0].ID; plain && proposal.Safe() && len(p.hazards) > 0 {
-		proposal.Violations = []Violation{{Invariant: Boot.String(), Step: 1, Story: p.hazards}}
+		proposal.Violations = []Violation{{Invariant: Boot.String(), Step: 1, Trace: p.hazards}}
 	}
-	w := p.walk(ctx, steps, true)
+	w := p.walkSteps(ctx, steps, true)
 	if w.err != nil {
 		return Proposal{}, fmt.Errorf("check %q: %w", humanize.Short(text), w.err)
 	}
-	proposal.Cost, proposal.Arrives = w.end.cost, w.stuck < 0 && w.end.reachedBy(p.reached)
+	proposal.Cost, proposal.ReachesGoal = w.end.cost, w.blockedAt < 0 && w.end.satisfies(p.isGoal)
 	return proposal, nil
 }
 
@@ -109,13 +109,13 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 	}
 	switch {
 	case len(parts) == 2 && parts[0] == "without":
-		return remove(steps, parts[1])
+		return removeStep(steps, parts[1])
 	case len(parts) == 2 && parts[1] == "first":
-		return move(steps, parts[0], steps[0].ID)
+		return moveStep(steps, parts[0], steps[0].ID)
 	case len(parts) == 2 && parts[1] == "last":
-		return move(steps, parts[0], "")
+		return moveStep(steps, parts[0], "")
 	case len(parts) == 3 && parts[1] == "before":
-		return move(steps, parts[0], parts[2])
+		return moveStep(steps, parts[0], parts[2])
 	}
 	return nil, fmt.Errorf("unknown order %q; want one of %s, 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP'", humanize.Short(text), orderNames())
 }
@@ -128,7 +128,7 @@ func orderNames() string {
 	return strings.Join(names, ", ")
 }
 
-func indexOf(steps []Step, id StepID) (int, error) {
+func indexOfStep(steps []Step, id StepID) (int, error) {
 	i := slices.IndexFunc(steps, func(t Step) bool { return t.ID == id })
 	if i < 0 {
 		return 0, fmt.Errorf("the plan has no step %q", humanize.Short(id))
@@ -136,17 +136,17 @@ func indexOf(steps []Step, id StepID) (int, error) {
 	return i, nil
 }
 
-func remove(steps []Step, id StepID) ([]Step, error) {
-	i, err := indexOf(steps, id)
+func removeStep(steps []Step, id StepID) ([]Step, error) {
+	i, err := indexOfStep(steps, id)
 	if err != nil {
 		return nil, err
 	}
 	return slices.Delete(steps, i, i+1), nil
 }
 
-// move moves a step before another, or to the end if before is empty.
-func move(steps []Step, id, before StepID) ([]Step, error) {
-	i, err := indexOf(steps, id)
+// moveStep moves a step before another, or to the end if before is empty.
+func moveStep(steps []Step, id, before StepID) ([]Step, error) {
+	i, err := indexOfStep(steps, id)
 	if err != nil {
 		return nil, err
 	}
@@ -158,15 +158,15 @@ func move(steps []Step, id, before StepID) ([]Step, error) {
 	if before == id {
 		return slices.Insert(steps, i, moved), nil
 	}
-	j, err := indexOf(steps, before)
+	j, err := indexOfStep(steps, before)
 	if err != nil {
 		return nil, err
 	}
 	return slices.Insert(steps, j, moved), nil
 }
 
-// Find returns the step with a number or an ID.
-func (pl Plan) Find(step string) (Planned, error) {
+// FindStep returns the step with a number or an ID.
+func (pl Plan) FindStep(step string) (Planned, error) {
 	for _, s := range pl.Steps {
 		if string(s.ID) == step || fmt.Sprint(s.Number) == step {
 			return s, nil
@@ -188,8 +188,8 @@ func Diff(a, b Plan) (lines []string) {
 	of("target", a.Problem.To, b.Problem.To)
 	of("via", a.Problem.Via, b.Problem.Via)
 	of("endpoints", a.Problem.Endpoints, b.Problem.Endpoints)
-	of("temporary changes", !a.Problem.NoBridge, !b.Problem.NoBridge)
-	of("workers replaced at once", a.Problem.MostAway(), b.Problem.MostAway())
+	of("temporary changes", !a.Problem.NoTemporaryChanges, !b.Problem.NoTemporaryChanges)
+	of("workers replaced at once", a.Problem.MaxWorkersAway(), b.Problem.MaxWorkersAway())
 	of("refused", a.Refused != nil, b.Refused != nil)
 	of("replacements per worker", a.Replaced.MaxPerWorker, b.Replaced.MaxPerWorker)
 	of("nodes replaced", a.Replaced.Total, b.Replaced.Total)

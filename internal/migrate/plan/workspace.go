@@ -45,8 +45,8 @@ func (w Workspace) withPlaceholders(p *Problem) Workspace {
 	return w
 }
 
-// aws returns the start of a command of the AWS CLI.
-func (w Workspace) aws() string {
+// awsCommand returns the start of a command of the AWS CLI.
+func (w Workspace) awsCommand() string {
 	if w.Region == "" {
 		return "aws"
 	}

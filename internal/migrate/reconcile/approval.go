@@ -57,7 +57,7 @@ func isFor(leg int, s plan.Planned) func(Release) bool {
 // Holding reports whether the run waits for approval: every step before the next one is done, and that one is not approved.
 func (s Status) Holding() bool {
 	next, ok := s.Next()
-	return ok && next.Hold && !s.Begun && !s.approved(next)
+	return ok && next.NeedsApproval && !s.Begun && !s.approved(next)
 }
 
 func (s Status) approved(step plan.Planned) bool {
@@ -88,7 +88,7 @@ func (s Status) Approvals() []Approval {
 // NextUnapproved returns the next step at which the run will wait for approval; false if there is none.
 func (s Status) NextUnapproved() (plan.Planned, bool) {
 	for _, step := range s.NotStarted() {
-		if step.Hold && !s.approved(step) {
+		if step.NeedsApproval && !s.approved(step) {
 			return step, true
 		}
 	}
@@ -113,7 +113,7 @@ func (s Status) StepToApprove(name string) (plan.Planned, error) {
 	var found []plan.Planned
 	var choices []string
 	for _, step := range s.Leg.Steps {
-		if !step.Hold {
+		if !step.NeedsApproval {
 			continue
 		}
 		choices = append(choices, fmt.Sprintf("%d (%s)", step.Number, step.ID))

@@ -122,7 +122,7 @@ func TestAnAbortTakesBridgesDownAndEndsTheRun(t *testing.T) {
 				if r.Ended != EndedAborted {
 					t.Fatalf("ended %+v; want aborted", r)
 				}
-				if is := s.backend.t.state(); is.Kept || is.PolicyBridge || is.Live != plan.Set(plan.Gossip) {
+				if is := s.backend.t.state(); is.DNSControllerProtected || is.WorkersTemporaryPolicy || is.RunningWorkers != plan.ClassSet(plan.Gossip) {
 					t.Errorf("the cluster is %v", is)
 				}
 				s.cfg.Direction = journal.Forward
@@ -146,7 +146,7 @@ func TestAnAbortIsRefusedWhereABridgeIsNeeded(t *testing.T) {
 		if _, err := Run(t.Context(), s.cfg); !isRefused(err) || !strings.Contains(err.Error(), "no worker needs the policy") {
 			t.Errorf("%v; want a refusal that says what needs the bridge", err)
 		}
-		if is := s.backend.t.state(); !is.Kept || !is.PolicyBridge {
+		if is := s.backend.t.state(); !is.DNSControllerProtected || !is.WorkersTemporaryPolicy {
 			t.Errorf("a bridge that is needed was taken down: %v", is)
 		}
 		s.cfg.Direction = journal.Back
@@ -177,7 +177,7 @@ func TestARollbackThatIsKilledResumes(t *testing.T) {
 		if leg := s.position(t).leg; leg.Number != 2 {
 			t.Errorf("it took %d legs; want the second gone on with", leg.Number)
 		}
-		if is := s.backend.t.state(); is.Live != plan.Set(plan.Gossip) || is.Kept || is.PolicyBridge {
+		if is := s.backend.t.state(); is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.DNSControllerProtected || is.WorkersTemporaryPolicy {
 			t.Errorf("the cluster is %v", is)
 		}
 	})
@@ -193,7 +193,7 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 		if r := s.run(t); r.Ended != EndedReturned {
 			t.Fatalf("ended %+v", r)
 		}
-		if is := s.backend.t.state(); is.Live != plan.Set(plan.Gossip) || !is.Kept || !is.PolicyBridge || !is.None {
+		if is := s.backend.t.state(); is.RunningWorkers != plan.ClassSet(plan.Gossip) || !is.DNSControllerProtected || !is.WorkersTemporaryPolicy || !is.SpecDNSNone {
 			t.Errorf("after step 5 the cluster is %v", is)
 		}
 		if r := s.run(t); r.Ended != EndedNothing {

@@ -41,7 +41,7 @@ type fakeNode struct {
 
 func newFakeCluster() *fakeCluster {
 	t := &fakeCluster{
-		Flags: plan.State{Network: true, API: true, Lookup: true, Controller: true, Ports: true, Templates: plan.Set(plan.Gossip)},
+		Flags: plan.State{NLBExists: true, NLBServesAPI: true, WorkersCanListInstances: true, DNSControllerDeployed: true, GossipPortsOpen: true, WorkerTemplates: plan.ClassSet(plan.Gossip)},
 		Half:  map[string]string{}, Replaced: map[string]int{}, Lowest: 3,
 	}
 	for _, n := range []string{"cp-1", "cp-2", "cp-3"} {
@@ -74,22 +74,22 @@ var planned = sync.OnceValue(func() plan.File {
 	if err != nil || pl.Refused != nil {
 		panic(fmt.Sprintf("no plan: %v %+v", err, pl.Refused))
 	}
-	return plan.Seal(pl, t.facts())
+	return plan.NewFile(pl, t.facts())
 })
 
 func (t *fakeCluster) state() plan.State {
 	s := t.Flags
 	for _, p := range t.Workers {
-		s.Live |= plan.Set(p.Class)
+		s.RunningWorkers |= plan.ClassSet(p.Class)
 	}
 	for _, p := range t.Members {
 		switch {
 		case t.Half[p.Name] == "away":
-			s.Away++
+			s.ControlPlaneDown++
 		case p.Class == plan.Gossip:
-			s.Members.GossipKnown++
+			s.ControlPlane.GossipKnown++
 		default:
-			s.Members.QuietKnown++
+			s.ControlPlane.NoGossipKnown++
 		}
 	}
 	return s
@@ -102,10 +102,10 @@ func (t *fakeCluster) facts() []plan.Fact {
 		return plan.Fact{Subject: subject, What: what, Value: fmt.Sprint(value), Digest: hex.EncodeToString(sum[:])}
 	}
 	return []plan.Fact{
-		fact("atlas.k8s.local", "spec", fmt.Sprint(s.None, t.Edits)),
-		fact("nodes", "generations", s.Live), fact("nodes", "templates", s.Templates),
-		fact("api", "listeners", s.Config), fact("nodes.atlas", "permissions", fmt.Sprint(s.Lookup, s.PolicyBridge)),
-		fact("control-plane", "generations", s.Members.QuietKnown > 0),
+		fact("atlas.k8s.local", "spec", fmt.Sprint(s.SpecDNSNone, t.Edits)),
+		fact("nodes", "generations", s.RunningWorkers), fact("nodes", "templates", s.WorkerTemplates),
+		fact("api", "listeners", s.NLBServesKopsController), fact("nodes.atlas", "permissions", fmt.Sprint(s.WorkersCanListInstances, s.WorkersTemporaryPolicy)),
+		fact("control-plane", "generations", s.ControlPlane.NoGossipKnown > 0),
 	}
 }
 
@@ -190,7 +190,7 @@ func (m *fakeExecutor) act(what string, f func(*fakeCluster)) error {
 		return m.change(func(t *fakeCluster) {
 			f(t)
 			t.Trace = append(t.Trace, what)
-			t.Lowest = min(t.Lowest, int(t.state().Members.GossipKnown+t.state().Members.QuietKnown))
+			t.Lowest = min(t.Lowest, int(t.state().ControlPlane.GossipKnown+t.state().ControlPlane.NoGossipKnown))
 		})
 	})
 }
@@ -205,9 +205,9 @@ func (m *fakeExecutor) Look(ctx context.Context) (World, error) {
 	}
 	// Observation cannot show these; the driver must derive them from its journal.
 	s := t.state()
-	s.Proven = false
-	s.Lookup = s.Lookup || s.PolicyBridge
-	s.PolicyBridge = false
+	s.EndpointsVerified = false
+	s.WorkersCanListInstances = s.WorkersCanListInstances || s.WorkersTemporaryPolicy
+	s.WorkersTemporaryPolicy = false
 	return World{Facts: t.facts(), States: []plan.State{s}}, nil
 }
 
@@ -216,29 +216,33 @@ var toggles = map[plan.StepID]struct {
 	done func(*fakeCluster) bool
 	do   func(*fakeCluster)
 }{
-	"expose":                 {func(t *fakeCluster) bool { return t.Flags.Config }, func(t *fakeCluster) { t.Flags.Config = true }},
-	"keep-dns-controller":    {func(t *fakeCluster) bool { return t.Flags.Kept }, func(t *fakeCluster) { t.Flags.Kept = true }},
-	"release-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.Kept }, func(t *fakeCluster) { t.Flags.Kept = false }},
-	"add-policy":             {func(t *fakeCluster) bool { return t.Flags.PolicyBridge }, func(t *fakeCluster) { t.Flags.PolicyBridge = true }},
-	"remove-policy":          {func(t *fakeCluster) bool { return !t.Flags.PolicyBridge }, func(t *fakeCluster) { t.Flags.PolicyBridge = false }},
-	"set-none":               {func(t *fakeCluster) bool { return t.Flags.None }, func(t *fakeCluster) { t.Flags.None = true }},
-	"unset-none":             {func(t *fakeCluster) bool { return !t.Flags.None }, func(t *fakeCluster) { t.Flags.None = false }},
-	"update-workers": {func(t *fakeCluster) bool { return t.Flags.Templates == plan.Set(plan.None) }, func(t *fakeCluster) {
-		t.Flags.Templates, t.Flags.Lookup, t.Flags.Old, t.Flags.Pruning = plan.Set(plan.None), false, true, true
+	"expose":                 {func(t *fakeCluster) bool { return t.Flags.NLBServesKopsController }, func(t *fakeCluster) { t.Flags.NLBServesKopsController = true }},
+	"keep-dns-controller":    {func(t *fakeCluster) bool { return t.Flags.DNSControllerProtected }, func(t *fakeCluster) { t.Flags.DNSControllerProtected = true }},
+	"release-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.DNSControllerProtected }, func(t *fakeCluster) { t.Flags.DNSControllerProtected = false }},
+	"add-policy":             {func(t *fakeCluster) bool { return t.Flags.WorkersTemporaryPolicy }, func(t *fakeCluster) { t.Flags.WorkersTemporaryPolicy = true }},
+	"remove-policy":          {func(t *fakeCluster) bool { return !t.Flags.WorkersTemporaryPolicy }, func(t *fakeCluster) { t.Flags.WorkersTemporaryPolicy = false }},
+	"set-none":               {func(t *fakeCluster) bool { return t.Flags.SpecDNSNone }, func(t *fakeCluster) { t.Flags.SpecDNSNone = true }},
+	"unset-none":             {func(t *fakeCluster) bool { return !t.Flags.SpecDNSNone }, func(t *fakeCluster) { t.Flags.SpecDNSNone = false }},
+	"update-workers": {func(t *fakeCluster) bool { return t.Flags.WorkerTemplates == plan.ClassSet(plan.None) }, func(t *fakeCluster) {
+		t.Flags.WorkerTemplates, t.Flags.WorkersCanListInstances, t.Flags.OldTemplateVersionsExist, t.Flags.DNSControllerPruning = plan.ClassSet(plan.None), false, true, true
 	}},
-	"update-control-plane": {func(t *fakeCluster) bool { return t.Flags.Quiet }, func(t *fakeCluster) { t.Flags.Quiet = true }},
+	"update-control-plane": {func(t *fakeCluster) bool { return t.Flags.ControlPlaneTemplateNoGossip }, func(t *fakeCluster) { t.Flags.ControlPlaneTemplateNoGossip = true }},
 	"restore-workers": {func(t *fakeCluster) bool {
-		return t.Flags.Templates == plan.Set(plan.Gossip) && t.Flags.Controller && t.Flags.Lookup
+		return t.Flags.WorkerTemplates == plan.ClassSet(plan.Gossip) && t.Flags.DNSControllerDeployed && t.Flags.WorkersCanListInstances
 	}, func(t *fakeCluster) {
-		t.Flags.Templates, t.Flags.Lookup, t.Flags.Controller, t.Flags.Pruning = plan.Set(plan.Gossip), true, true, false
+		t.Flags.WorkerTemplates, t.Flags.WorkersCanListInstances, t.Flags.DNSControllerDeployed, t.Flags.DNSControllerPruning = plan.ClassSet(plan.Gossip), true, true, false
 	}},
-	"restore-control-plane": {func(t *fakeCluster) bool { return !t.Flags.Quiet && t.Flags.Controller }, func(t *fakeCluster) {
-		t.Flags.Quiet, t.Flags.Controller, t.Flags.Lookup, t.Flags.Pruning = false, true, true, false
+	"restore-control-plane": {func(t *fakeCluster) bool {
+		return !t.Flags.ControlPlaneTemplateNoGossip && t.Flags.DNSControllerDeployed
+	}, func(t *fakeCluster) {
+		t.Flags.ControlPlaneTemplateNoGossip, t.Flags.DNSControllerDeployed, t.Flags.WorkersCanListInstances, t.Flags.DNSControllerPruning = false, true, true, false
 	}},
-	"remove-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.Controller }, func(t *fakeCluster) { t.Flags.Controller, t.Flags.Pruning, t.Flags.Kept = false, false, false }},
-	"narrow":                {func(t *fakeCluster) bool { return !t.Flags.Lookup }, func(t *fakeCluster) { t.Flags.Lookup = false }},
-	"close-ports":           {func(t *fakeCluster) bool { return !t.Flags.Ports }, func(t *fakeCluster) { t.Flags.Ports = false }},
-	"scrub":                 {func(t *fakeCluster) bool { return !t.Flags.Old }, func(t *fakeCluster) { t.Flags.Old = false }},
+	"remove-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.DNSControllerDeployed }, func(t *fakeCluster) {
+		t.Flags.DNSControllerDeployed, t.Flags.DNSControllerPruning, t.Flags.DNSControllerProtected = false, false, false
+	}},
+	"narrow":      {func(t *fakeCluster) bool { return !t.Flags.WorkersCanListInstances }, func(t *fakeCluster) { t.Flags.WorkersCanListInstances = false }},
+	"close-ports": {func(t *fakeCluster) bool { return !t.Flags.GossipPortsOpen }, func(t *fakeCluster) { t.Flags.GossipPortsOpen = false }},
+	"scrub":       {func(t *fakeCluster) bool { return !t.Flags.OldTemplateVersionsExist }, func(t *fakeCluster) { t.Flags.OldTemplateVersionsExist = false }},
 }
 
 func (m *fakeExecutor) Actions(ctx context.Context, s plan.Planned) ([]Action, error) {
@@ -309,7 +313,7 @@ func (m *fakeExecutor) decorate(step plan.StepID, all []Action) {
 
 // wanted is what a node of a template of now is.
 func (t *fakeCluster) wanted() (c plan.Class) {
-	for c = range t.Flags.Templates.Each {
+	for c = range t.Flags.WorkerTemplates.Each {
 		break
 	}
 	return c
@@ -353,7 +357,7 @@ func (m *fakeExecutor) replaceWorkers(t *fakeCluster, canary bool) (all []Action
 
 func (m *fakeExecutor) replaceMembers(t *fakeCluster) (all []Action) {
 	class := plan.Gossip
-	if t.Flags.Quiet {
+	if t.Flags.ControlPlaneTemplateNoGossip {
 		class = plan.None
 	}
 	for _, p := range t.Members {

@@ -239,7 +239,7 @@ func TestAPlanIsRefusedWhileAnotherIsUnderWay(t *testing.T) {
 		s := newScene()
 		s.run(t) // up to the first approval
 		other := s.cfg
-		other.Plan = plan.Seal(other.Plan.Plan, s.backend.t.facts())
+		other.Plan = plan.NewFile(other.Plan.Plan, s.backend.t.facts())
 		if _, err := Run(t.Context(), other); !isRefused(err) || !strings.Contains(err.Error(), RunID(s.plan)) {
 			t.Errorf("%v; want a refusal that names the run under way", err)
 		}

@@ -43,7 +43,7 @@ func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int)
 		if changed := plan.Changed(d.at.facts, d.world.Facts); len(changed) > 0 {
 			return b, &RefusedError{
 				Why: "the cluster changed since the plan was made", Changed: changed,
-				Next: "make a new plan: " + d.Plan.Problem.Again(d.Called),
+				Next: "make a new plan: " + d.Plan.Problem.ReplanCommand(d.Called),
 			}
 		}
 		if b.Pass == 1 {
@@ -62,7 +62,7 @@ func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int)
 // checkDirection refuses a change of direction that the run's state does not allow.
 func (d *driver) checkDirection(to journal.Direction) error {
 	leg, over := d.at.leg, d.at.over()
-	again := "make a new plan: " + d.Plan.Problem.Again(d.Called)
+	again := "make a new plan: " + d.Plan.Problem.ReplanCommand(d.Called)
 	switch {
 	case to != journal.Forward && leg.Number == 0:
 		return &RefusedError{Why: "the plan has not been started"}
@@ -121,7 +121,7 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 	if err != nil {
 		return nil, err
 	}
-	way, err := d.Plan.Rollback(ctx, states, d.at.reached, to)
+	way, err := d.Plan.FindRollback(ctx, states, d.at.reached, to)
 	if err != nil {
 		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: muster reconcile status " + d.Called}
 	}
@@ -151,14 +151,14 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 	}
 	var steps []plan.Planned
 	for _, b := range slices.Backward(d.at.bridges) {
-		needs, err := d.Plan.Problem.Needs(b.Undo, states)
+		needs, err := d.Plan.Problem.Preconditions(b.Undo, states)
 		if err != nil {
 			return nil, err
 		}
 		for _, n := range needs {
-			if n.Holds != yes {
+			if n.Met != yes {
 				return nil, &RefusedError{
-					Why:  fmt.Sprintf("the temporary change of step %d (%s) cannot be removed yet: precondition %q %s", b.Number, b.ID, n.Says, unmet[n.Holds]),
+					Why:  fmt.Sprintf("the temporary change of step %d (%s) cannot be removed yet: precondition %q %s", b.Number, b.ID, n.Description, unmet[n.Met]),
 					Next: fmt.Sprintf("resume the migration, or roll it back: muster reconcile rollback %s", d.Called),
 				}
 			}

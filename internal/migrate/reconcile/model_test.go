@@ -18,7 +18,7 @@ import (
 // ofAnotherModel returns a plan file as a release with another model would have written it.
 func ofAnotherModel(t *testing.T, f plan.File) plan.File {
 	t.Helper()
-	f.ID, f.Model, f.Program = "", "0123456789ab", "1.4.0"
+	f.ID, f.Model, f.BinaryVersion = "", "0123456789ab", "1.4.0"
 	data, err := json.Marshal(f)
 	if err != nil {
 		t.Fatal(err)

@@ -157,7 +157,7 @@ func (p *position) beginStep(s plan.Planned) {
 	if p.leg.Direction == journal.Forward {
 		p.reached = s.Number
 	}
-	if s.Bridge && !slices.ContainsFunc(p.bridges, func(b plan.Planned) bool { return b.ID == s.ID }) {
+	if s.Temporary && !slices.ContainsFunc(p.bridges, func(b plan.Planned) bool { return b.ID == s.ID }) {
 		p.bridges = append(p.bridges, s)
 	}
 }
@@ -179,7 +179,7 @@ func (p *position) finish(e journal.Entry) error {
 	p.begun, p.open, p.terminating = false, nil, nil
 	p.completed = append(p.completed, s.ID)
 	p.leg.Done++
-	p.bridges = slices.DeleteFunc(slices.Clone(p.bridges), func(b plan.Planned) bool { return b.Ends(s.ID) })
+	p.bridges = slices.DeleteFunc(slices.Clone(p.bridges), func(b plan.Planned) bool { return b.IsEndedBy(s.ID) })
 	p.updateReached()
 	return nil
 }

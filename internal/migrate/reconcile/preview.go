@@ -53,7 +53,7 @@ type PreviewStep struct {
 	Downtime plan.Downtime `json:"downtime,omitzero"`
 	// Preconditions are the step's preconditions, evaluated now. For steps after the next one, earlier steps may change
 	// the result.
-	Needs []plan.Need `json:"needs"`
+	Needs []plan.Precondition `json:"needs"`
 	// Actions are what the executor would do, as far as it can tell now.
 	Actions []PreviewAction `json:"actions"`
 	// Unknown is why it cannot tell.
@@ -176,12 +176,12 @@ func (d *driver) previewLeg(ctx context.Context, p *Preview, shadow bool) error 
 			return err
 		}
 		_, approved := p.Control.Approval(d.at.leg.Number, s)
-		step.Approved = approved && s.Hold
+		step.Approved = approved && s.NeedsApproval
 		p.Steps = append(p.Steps, step)
 	}
 	if p.Steps[0].Begun = d.at.begun; !d.at.begun {
 		for _, n := range p.Steps[0].Needs {
-			p.Checks = append(p.Checks, journal.GateResult{Name: n.Says, Verdict: verdicts[n.Holds]})
+			p.Checks = append(p.Checks, journal.GateResult{Name: n.Description, Verdict: verdicts[n.Met]})
 		}
 		if shadow {
 			p.Checks = append(p.Checks, evaluate(ctx, d.stepGates(next), true)...)
@@ -216,13 +216,13 @@ type previewer struct {
 
 func (v *previewer) step(ctx context.Context, s plan.Planned) (PreviewStep, error) {
 	step := PreviewStep{
-		Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.Hold, Minutes: s.Cost.Minutes, Downtime: v.downtime(s),
+		Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.NeedsApproval, Minutes: s.Cost.Minutes, Downtime: v.downtime(s),
 		NoRollback: s.Irreversible,
-		Needs:      []plan.Need{}, Actions: []PreviewAction{},
+		Needs:      []plan.Precondition{}, Actions: []PreviewAction{},
 	}
 	states, err := v.states()
 	if err == nil {
-		step.Needs, err = v.Plan.Problem.Needs(s.ID, states)
+		step.Needs, err = v.Plan.Problem.Preconditions(s.ID, states)
 	}
 	if err != nil {
 		return step, err

@@ -36,7 +36,7 @@ func TestShadowModeTellsNotYetFromFailed(t *testing.T) {
 			t.Errorf("checks after the first action (-want +got):\n%s", diff)
 		}
 		now := []journal.GateResult{
-			{Name: p.Steps[0].Needs[0].Says, Verdict: journal.Pass}, {Name: "before the step", Verdict: journal.Unknown}, {Name: "custom", Verdict: journal.Fail},
+			{Name: p.Steps[0].Needs[0].Description, Verdict: journal.Pass}, {Name: "before the step", Verdict: journal.Unknown}, {Name: "custom", Verdict: journal.Fail},
 		}
 		if diff := cmp.Diff(now, p.Checks); diff != "" {
 			t.Errorf("checks that must pass now (-want +got):\n%s", diff)

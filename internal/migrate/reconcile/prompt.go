@@ -51,7 +51,7 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 		return ApprovalPrompt{}, false
 	}
 	s := at.leg.Steps[at.leg.Done]
-	if _, approved := r.Control.Approval(at.leg.Number, s); approved || !s.Hold {
+	if _, approved := r.Control.Approval(at.leg.Number, s); approved || !s.NeedsApproval {
 		return ApprovalPrompt{}, false
 	}
 	done := summarize(r.Plan, at.leg, r.Entries)

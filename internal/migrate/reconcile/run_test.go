@@ -82,7 +82,7 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 			t.Fatalf("ended %+v", r)
 		}
 		at := s.backend.t
-		if s := at.state(); s.Live != plan.Set(plan.None) || s.Members.GossipKnown > 0 || s.Kept || s.PolicyBridge || s.Lookup || s.Ports || s.Old {
+		if s := at.state(); s.RunningWorkers != plan.ClassSet(plan.None) || s.ControlPlane.GossipKnown > 0 || s.DNSControllerProtected || s.WorkersTemporaryPolicy || s.WorkersCanListInstances || s.GossipPortsOpen || s.OldTemplateVersionsExist {
 			t.Errorf("the cluster is %+v", s)
 		}
 		for place, n := range at.Replaced {
@@ -164,7 +164,7 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 					t.Fatalf("way back ended %+v", r)
 				}
 				is := s.backend.t.state()
-				if is.Live != plan.Set(plan.Gossip) || is.Members.QuietKnown > 0 || is.None || is.Kept || is.PolicyBridge || !is.Lookup || !is.Controller {
+				if is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.ControlPlane.NoGossipKnown > 0 || is.SpecDNSNone || is.DNSControllerProtected || is.WorkersTemporaryPolicy || !is.WorkersCanListInstances || !is.DNSControllerDeployed {
 					t.Errorf("the cluster is %v", is)
 				}
 				if p := s.position(t); p.over() != EndedReturned {

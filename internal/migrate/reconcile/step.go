@@ -199,14 +199,14 @@ func (d *driver) needs(s plan.Planned) ([]Gate, error) {
 	if err != nil {
 		return nil, err
 	}
-	needs, err := d.Plan.Problem.Needs(s.ID, states)
+	needs, err := d.Plan.Problem.Preconditions(s.ID, states)
 	if err != nil {
 		return nil, err
 	}
 	gates := make([]Gate, len(needs))
 	for i, n := range needs {
 		fresh := true
-		gates[i] = Gate{Name: n.Says, Within: needWithin, Every: retryInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
+		gates[i] = Gate{Name: n.Description, Within: needWithin, Every: retryInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 			if !fresh {
 				if err := d.look(ctx); err != nil {
 					return journal.Unknown, err.Error()
@@ -225,7 +225,7 @@ func (d *driver) need(s plan.Planned, i int) (journal.Verdict, string) {
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
-	needs, err := d.Plan.Problem.Needs(s.ID, states)
+	needs, err := d.Plan.Problem.Preconditions(s.ID, states)
 	if err != nil || i >= len(needs) {
 		return journal.Unknown, fmt.Sprint(err)
 	}
@@ -233,7 +233,7 @@ func (d *driver) need(s plan.Planned, i int) (journal.Verdict, string) {
 	for i, s := range states {
 		seen[i] = s.String()
 	}
-	return verdicts[needs[i].Holds], strings.Join(seen, ", or ")
+	return verdicts[needs[i].Met], strings.Join(seen, ", or ")
 }
 
 var verdicts = map[cloud.Answer]journal.Verdict{cloud.Yes: journal.Pass, cloud.No: journal.Fail, cloud.Unknown: journal.Unknown}

@@ -19,7 +19,7 @@ func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
 			s := newScene()
 			s.release(t)
 			s.cfg.StepGates = func(step plan.Planned) []Gate {
-				if step.Number != tt.before && !step.Back {
+				if step.Number != tt.before && !step.Reverts {
 					return nil
 				}
 				return []Gate{answers("hosts", 0, func() (journal.Verdict, string) { return journal.Fail, "no boothook" })}

@@ -11,14 +11,14 @@ import (
 // considers them harmless, but they need an IAM permission, and pods that may change a node's network. They are removed
 // by a full rollback, if no worker had an address list when the run began.
 func unholds(p plan.Problem, after int) bool {
-	listed := func(s plan.Start) bool { return s.State.Agent || s.State.Held }
-	return after == 0 && p.HoldsAddresses() && p.From == cluster.Gossip && !slices.ContainsFunc(p.Starts, listed)
+	listed := func(s plan.Start) bool { return s.State.SpecHasAgent || s.State.StableControlPlaneIPs }
+	return after == 0 && p.ManagesFloatingIPs() && p.From == cluster.Gossip && !slices.ContainsFunc(p.Starts, listed)
 }
 
 // withUnassignStep appends the step that removes the floating IPs to a rollback.
 func withUnhold(steps []plan.Planned) []plan.Planned {
 	return append(steps, plan.Planned{
-		Number: len(steps) + 1, ID: plan.StepHoldAddresses, Back: true,
+		Number: len(steps) + 1, ID: plan.StepHoldAddresses, Reverts: true,
 		Title: "unassign the control plane's floating IPs", Why: "no worker uses them any more",
 		Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: []string{},
 	})

@@ -81,7 +81,7 @@ func (d *driver) prompt(ended string) *ApprovalPrompt {
 // recheckApproval ends the run if a step's approval was withdrawn during the checks before the step, which can take minutes.
 // It does not wait for a new approval, since those checks would be outdated by then.
 func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
-	if !s.Hold {
+	if !s.NeedsApproval {
 		return nil
 	}
 	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
@@ -101,7 +101,7 @@ func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) 
 	switch {
 	case c.Paused != nil:
 		return EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.Called
-	case s.Hold && !d.at.begun && !approved:
+	case s.NeedsApproval && !d.at.begun && !approved:
 		return EndedHolding, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, DowntimeNotice(d.Plan.Problem, s.ID)),
 			"approve it with: " + ApproveCommand(d.Called, s)
 	}
@@ -110,7 +110,7 @@ func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) 
 
 // noteContinuation journals who approved a step that is about to start, or else that a pause has ended.
 func (d *driver) noteContinuation(c Control, s plan.Planned, waited bool) error {
-	if a, ok := c.Approval(d.at.leg.Number, s); ok && s.Hold && !d.at.begun {
+	if a, ok := c.Approval(d.at.leg.Number, s); ok && s.NeedsApproval && !d.at.begun {
 		return d.writeNote(s, "on", "approved "+a.String())
 	}
 	if waited {

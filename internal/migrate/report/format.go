@@ -269,8 +269,8 @@ func (r Run) endText() string {
 // describe returns the rollback as text.
 func (r Rollback) describe() string {
 	switch {
-	case r.None != "":
-		return "not possible: " + r.None
+	case r.WhyImpossible != "":
+		return "not possible: " + r.WhyImpossible
 	case len(r.Steps) == 0:
 		return "nothing to undo"
 	default:

@@ -51,7 +51,7 @@ func FromRecord(r reconcile.Record, l lock.State, now time.Time) (Migration, err
 // appendSteps appends steps to the report.
 func (b *builder) appendSteps(d journal.Direction, steps []plan.Planned) {
 	for _, s := range steps {
-		b.m.Steps = append(b.m.Steps, MigrationStep{Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepAhead, Hold: s.Hold, Irreversible: s.Irreversible, Actions: []MigrationAction{}})
+		b.m.Steps = append(b.m.Steps, MigrationStep{Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepAhead, Hold: s.NeedsApproval, Irreversible: s.Irreversible, Actions: []MigrationAction{}})
 	}
 }
 
@@ -161,14 +161,14 @@ func (b *builder) trackBridge(s *MigrationStep, e journal.Entry) {
 	isUp := func(id plan.StepID) func(Bridge) bool {
 		return func(u Bridge) bool { return u.ID == id && u.Down.IsZero() }
 	}
-	if i := slices.IndexFunc(steps, func(p plan.Planned) bool { return p.ID == s.ID && p.Bridge }); i >= 0 && e.Kind != journal.Gate && !slices.ContainsFunc(b.m.Bridges, isUp(s.ID)) {
+	if i := slices.IndexFunc(steps, func(p plan.Planned) bool { return p.ID == s.ID && p.Temporary }); i >= 0 && e.Kind != journal.Gate && !slices.ContainsFunc(b.m.Bridges, isUp(s.ID)) {
 		b.m.Bridges = append(b.m.Bridges, Bridge{ID: s.ID, Title: s.Title, Step: e.Step, By: e.By, Up: e.Time})
 	}
 	if e.Kind != journal.Outcome || e.Action != "" || e.Result != StepDone {
 		return
 	}
 	for _, p := range slices.Concat(b.file.Steps, b.leg.Steps) {
-		if i := slices.IndexFunc(b.m.Bridges, isUp(p.ID)); p.Bridge && p.Ends(s.ID) && i >= 0 {
+		if i := slices.IndexFunc(b.m.Bridges, isUp(p.ID)); p.Temporary && p.IsEndedBy(s.ID) && i >= 0 {
 			b.m.Bridges[i].Down, b.m.Bridges[i].TakenDown = e.Time, e.Step
 		}
 	}
@@ -363,11 +363,11 @@ func (b *builder) finish(entries []journal.Entry) {
 			m.Verdict, m.Why = journal.Unknown, fmt.Sprintf("the run ended without an error, but the journal does not record step %d (%s) as done", s.Number, s.ID)
 		}
 	}
-	for _, w := range b.file.Back {
+	for _, w := range b.file.Rollbacks {
 		if w.After > done {
 			continue
 		}
-		r := Rollback{WayBack: w, Titles: []string{}}
+		r := Rollback{PlannedRollback: w, Titles: []string{}}
 		for _, id := range w.Steps {
 			r.Titles = append(r.Titles, b.file.Problem.RollbackTitle(id))
 		}

@@ -165,7 +165,7 @@ type Bridge struct {
 
 // Rollback is the rollback from the state after a step to where the plan began.
 type Rollback struct {
-	plan.WayBack
+	plan.PlannedRollback
 	Titles []string  `json:"titles"` // of its steps
 	At     time.Time `json:"at"`     // when that step ended
 }

@@ -63,7 +63,7 @@ func (d *journalWriter) action(step, node string, verdict journal.Verdict) *jour
 }
 
 func (d *journalWriter) done(step string) *journalWriter {
-	return d.write(journal.Outcome, step, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: "nodes.atlas", What: "permissions", Value: "bbbb", Says: []string{"ec2:DescribeInstanceTypes on *", "ecr:GetAuthorizationToken on *"}}}})
+	return d.write(journal.Outcome, step, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: "nodes.atlas", What: "permissions", Value: "bbbb", Description: []string{"ec2:DescribeInstanceTypes on *", "ecr:GetAuthorizationToken on *"}}}})
 }
 
 func (d *journalWriter) ended(result, why string) *journalWriter {
@@ -78,14 +78,14 @@ const (
 )
 
 func planned() plan.File {
-	return plan.Seal(plan.Plan{
+	return plan.NewFile(plan.Plan{
 		Problem: plan.Problem{Cluster: "atlas.k8s.local", From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Groups: []plan.Group{
 			{Name: "nodes-a", Role: cluster.RoleNode, Live: map[string]int{"gossip": 2}},
 			{Name: "control-plane-a", Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}},
 		}},
-		Steps: []plan.Planned{{Number: 1, ID: "roll-workers", Title: "replace the workers"}, {Number: 2, ID: "narrow", Title: "narrow the role", Hold: true, Irreversible: true}},
-		Back:  []plan.WayBack{{After: 1, Steps: []plan.StepID{"restore-workers"}}, {After: 2, None: "deleted"}},
-	}, []plan.Fact{{Subject: "nodes.atlas", What: "permissions", Value: "aaaa", Says: []string{"ec2:DescribeInstances on *", "ec2:DescribeInstanceTypes on *"}}, {Subject: "atlas.k8s.local", What: "spec", Value: "cccc"}})
+		Steps:     []plan.Planned{{Number: 1, ID: "roll-workers", Title: "replace the workers"}, {Number: 2, ID: "narrow", Title: "narrow the role", NeedsApproval: true, Irreversible: true}},
+		Rollbacks: []plan.PlannedRollback{{After: 1, Steps: []plan.StepID{"restore-workers"}}, {After: 2, WhyImpossible: "deleted"}},
+	}, []plan.Fact{{Subject: "nodes.atlas", What: "permissions", Value: "aaaa", Description: []string{"ec2:DescribeInstances on *", "ec2:DescribeInstanceTypes on *"}}, {Subject: "atlas.k8s.local", What: "spec", Value: "cccc"}})
 }
 
 func TestMigrate(t *testing.T) {
@@ -267,7 +267,7 @@ func TestMigrateSaysHowLongBridgesWereUp(t *testing.T) {
 	at := func(entry int) time.Time { return epoch.Add(time.Duration(entry-1) * time.Minute) }
 	bridged := func() plan.File {
 		f := planned()
-		f.Steps = []plan.Planned{{Number: 1, ID: "publish", Title: "publish it", Bridge: true, Undo: "withdraw"}, {Number: 2, ID: "withdraw", Title: "take it down"}}
+		f.Steps = []plan.Planned{{Number: 1, ID: "publish", Title: "publish it", Temporary: true, Undo: "withdraw"}, {Number: 2, ID: "withdraw", Title: "take it down"}}
 		return f
 	}
 	up := Bridge{ID: "publish", Title: "publish it", Step: "1 publish", By: "ada@host"}
@@ -393,7 +393,7 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 		d.write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: s, Group: s, Node: s, Replaces: 1})
 		d.write(journal.Gate, roll, "i-1", "fail", journal.GateDetail{Name: s, Reason: s})
 		d.write(journal.Outcome, roll, "i-1", "done", journal.OutcomeDetail{Error: s, Messages: []string{s}, Evidence: s, Availability: []probe.Availability{{Path: probe.Path(s), Vantage: s, Sent: 1, Failed: 1, LastErr: s, Course: []probe.Cell{{At: epoch.Unix(), Sent: 1, Failed: 1}}}}})
-		d.write(journal.Outcome, roll, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: s, What: "permissions", Value: s, Says: []string{s}}}})
+		d.write(journal.Outcome, roll, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: s, What: "permissions", Value: s, Description: []string{s}}}})
 		d.write(journal.Note, "", "", "", journal.NoteDetail{What: s})
 		d.write(journal.Ended, "", "", "stopped", journal.EndedDetail{Why: s})
 		m, err := Migrate(f, d.entries)

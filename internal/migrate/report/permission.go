@@ -23,8 +23,8 @@ func permissions(before, after []plan.Fact) []Permission {
 		}
 		was, is := find(before, f.Subject), find(after, f.Subject)
 		all = append(all, Permission{
-			Role: f.Subject, Before: was.Value, After: is.Value, AllowedBefore: was.Says, AllowedAfter: is.Says,
-			Dropped: subtract(was.Says, is.Says), Gained: subtract(is.Says, was.Says),
+			Role: f.Subject, Before: was.Value, After: is.Value, AllowedBefore: was.Description, AllowedAfter: is.Description,
+			Dropped: subtract(was.Description, is.Description), Gained: subtract(is.Description, was.Description),
 		})
 	}
 	return all

@@ -153,7 +153,7 @@ func (c *collector) addBalancer() {
 	if lb := c.now.Spec.API.LoadBalancer; lb != nil && lb.Type != "" {
 		kind = lb.Type
 	}
-	if !slices.ContainsFunc(c.problem.Starts, func(s plan.Start) bool { return s.State.Classic }) {
+	if !slices.ContainsFunc(c.problem.Starts, func(s plan.Start) bool { return s.State.ClassicLBExists }) {
 		c.set(loadBalancerType, string(kind))
 	}
 	switch c.now.Spec.Cloud {
@@ -191,14 +191,14 @@ func (c *collector) addAgent() error {
 
 // removeAgent adds the removal of muster-agent. A run installs it in each instance group, `muster install` in the cluster's spec, too.
 func (c *collector) removeAgent() {
-	if !c.problem.HoldsAddresses() {
+	if !c.problem.ManagesFloatingIPs() {
 		c.remove("", kopshook.AgentEntries()...)
 	}
 	for _, g := range c.now.Spec.Groups {
 		switch {
 		case g.Role == cluster.RoleNode:
 			c.remove(g.Name, workerEntries()...)
-		case g.Role == cluster.RoleControlPlane && c.problem.HoldsAddresses():
+		case g.Role == cluster.RoleControlPlane && c.problem.ManagesFloatingIPs():
 			c.remove(g.Name, kopshook.FloatingIPOwnerEntries()...)
 		}
 	}

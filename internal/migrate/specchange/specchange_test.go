@@ -80,7 +80,7 @@ var (
 // fromClassic is a plan with every edit of a migration to a load balancer.
 func fromClassic() plan.Plan {
 	return plan.Plan{
-		Problem: plan.Problem{Cluster: "atlas.k8s.local", PreserveHosts: []string{"control-plane", "nodes"}, Starts: []plan.Start{{State: plan.State{Classic: true}}}},
+		Problem: plan.Problem{Cluster: "atlas.k8s.local", PreserveHosts: []string{"control-plane", "nodes"}, Starts: []plan.Start{{State: plan.State{ClassicLBExists: true}}}},
 		Steps:   []plan.Planned{makeBalancer, preserveHosts, setNone, {ID: plan.StepUpdateWorkers}},
 	}
 }

@@ -21,7 +21,7 @@ func TestTheWayBackFromAfterACanaryReplacesItAlone(t *testing.T) {
 		if restored {
 			carry(t, e, "restore-workers")
 		}
-		actions, err := e.Actions(t.Context(), plan.Planned{ID: "roll-workers", Back: true})
+		actions, err := e.Actions(t.Context(), plan.Planned{ID: "roll-workers", Reverts: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -30,7 +30,7 @@ var _ reconcile.Executor = (*Executor)(nil)
 // another executor.
 func New(client labctl.Client, file plan.File) (*Executor, error) {
 	if file.Problem.Via != plan.Lab {
-		return nil, fmt.Errorf("plan %s was created with --via %s; for a lab, create one with muster plan --via lab", file.Short(), file.Problem.Via)
+		return nil, fmt.Errorf("plan %s was created with --via %s; for a lab, create one with muster plan --via lab", file.ShortID(), file.Problem.Via)
 	}
 	return &Executor{lab: client, problem: file.Problem, file: file}, nil
 }
@@ -44,12 +44,12 @@ func StandIn(client labctl.Client, p plan.Problem) *Executor {
 // Declare copies the spec, roles, add-ons and cloud of a planner state into d. An add-on that kOps is about to prune
 // counts as gone, unless it is kept.
 func Declare(d *lab.Declared, s plan.State) {
-	d.None, d.Agent, d.Quiet, d.Ports = s.None, s.Agent, s.Quiet, s.Ports
-	d.Lookup, d.Policy, d.Controller = s.Lookup, s.PolicyBridge, s.Controller && (s.Kept || !s.Pruning)
-	d.Kept, d.AddonEmpty = s.Kept, s.Kept && s.Pruning
-	d.ControlPlaneRole = lab.ControlPlaneRole{OldNodeup: s.ControlPlaneOldNodeup, Denied: s.ControlPlaneDenied, Policy: s.ControlPlanePolicy}
+	d.None, d.Agent, d.Quiet, d.Ports = s.SpecDNSNone, s.SpecHasAgent, s.ControlPlaneTemplateNoGossip, s.GossipPortsOpen
+	d.Lookup, d.Policy, d.Controller = s.WorkersCanListInstances, s.WorkersTemporaryPolicy, s.DNSControllerDeployed && (s.DNSControllerProtected || !s.DNSControllerPruning)
+	d.Kept, d.AddonEmpty = s.DNSControllerProtected, s.DNSControllerProtected && s.DNSControllerPruning
+	d.ControlPlaneRole = lab.ControlPlaneRole{OldNodeup: s.ControlPlaneOldNodeup, Denied: s.ControlPlaneRoleLacksRandom, Policy: s.ControlPlaneTemporaryPolicy}
 	d.BoothookMissing, d.BoothookUnapplied = s.BoothookMissing, s.BoothookUnapplied
-	d.Cloud = lab.CloudBalancer{Made: s.Network, API: s.API, Config: s.Config}
+	d.Cloud = lab.CloudBalancer{Made: s.NLBExists, API: s.NLBServesAPI, Config: s.NLBServesKopsController}
 }
 
 // Look reads the lab.
@@ -63,8 +63,8 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 		return reconcile.World{}, err
 	}
 	state := e.state(v)
-	if state.API && state.Config && !e.standIn { // a rehearsal is never resumed, and knows what it has proven
-		state.Proven = e.proven(ctx, v)
+	if state.NLBServesAPI && state.NLBServesKopsController && !e.standIn { // a rehearsal is never resumed, and knows what it has proven
+		state.EndpointsVerified = e.proven(ctx, v)
 	}
 	return reconcile.World{Facts: facts, States: []plan.State{state}}, nil
 }
@@ -135,33 +135,33 @@ func gossips(n labctl.NodeStatus) bool {
 func (e *Executor) state(v view) plan.State {
 	d := v.declared
 	s := plan.State{
-		None: d.None, Agent: d.Agent, Quiet: d.Quiet, Held: true, Serves: true,
-		Lookup: d.Lookup, PolicyBridge: d.Policy, Controller: d.Controller, Bridge: d.Bridge, Ports: d.Ports,
-		Old: d.Before != nil, Kept: d.Kept, Pruning: d.AddonEmpty,
-		ControlPlaneOldNodeup: d.ControlPlaneRole.OldNodeup, ControlPlaneDenied: d.ControlPlaneRole.Denied, ControlPlanePolicy: d.ControlPlaneRole.Policy,
+		SpecDNSNone: d.None, SpecHasAgent: d.Agent, ControlPlaneTemplateNoGossip: d.Quiet, StableControlPlaneIPs: true, ControlPlaneServesAgent: true,
+		WorkersCanListInstances: d.Lookup, WorkersTemporaryPolicy: d.Policy, DNSControllerDeployed: d.Controller, TemporaryRecord: d.Bridge, GossipPortsOpen: d.Ports,
+		OldTemplateVersionsExist: d.Before != nil, DNSControllerProtected: d.Kept, DNSControllerPruning: d.AddonEmpty,
+		ControlPlaneOldNodeup: d.ControlPlaneRole.OldNodeup, ControlPlaneRoleLacksRandom: d.ControlPlaneRole.Denied, ControlPlaneTemporaryPolicy: d.ControlPlaneRole.Policy,
 	}
 	if e.standIn {
-		s.Network, s.API, s.Config = d.Cloud.Made, d.Cloud.API, d.Cloud.Config
+		s.NLBExists, s.NLBServesAPI, s.NLBServesKopsController = d.Cloud.Made, d.Cloud.API, d.Cloud.Config
 		s.BoothookMissing, s.BoothookUnapplied = d.BoothookMissing, d.BoothookUnapplied
 	} else if b := v.Balancer; b != nil {
-		s.Network, s.API, s.Config = true, b.API, b.Discovery
+		s.NLBExists, s.NLBServesAPI, s.NLBServesKopsController = true, b.API, b.Discovery
 	}
 	for _, n := range v.controlPlane() {
-		s.Serves = s.Serves && n.Serves
+		s.ControlPlaneServesAgent = s.ControlPlaneServesAgent && n.Serves
 		switch {
 		case !runs(n, lab.Program(v.API)):
-			s.Away++
+			s.ControlPlaneDown++
 		case gossips(n):
-			s.Members.GossipKnown++
+			s.ControlPlane.GossipKnown++
 		default:
-			s.Members.QuietKnown++
+			s.ControlPlane.NoGossipKnown++
 		}
 	}
 	for _, n := range v.workers() {
-		s.Live |= plan.Set(classOf(n.Born))
+		s.RunningWorkers |= plan.ClassSet(classOf(n.Born))
 	}
 	for _, t := range d.Templates {
-		s.Templates |= plan.Set(classOf(t))
+		s.WorkerTemplates |= plan.ClassSet(classOf(t))
 	}
 	return s
 }

@@ -124,10 +124,10 @@ func gossiping(t *testing.T) *fakeLab {
 // file is a plan for that lab.
 func file() plan.File {
 	start := plan.State{
-		Templates: plan.Set(plan.Gossip), Live: plan.Set(plan.Gossip), Members: plan.Members{GossipKnown: 3},
-		Network: true, API: true, Held: true, Lookup: true, Controller: true, Ports: true,
+		WorkerTemplates: plan.ClassSet(plan.Gossip), RunningWorkers: plan.ClassSet(plan.Gossip), ControlPlane: plan.ControlPlaneNodes{GossipKnown: 3},
+		NLBExists: true, NLBServesAPI: true, StableControlPlaneIPs: true, WorkersCanListInstances: true, DNSControllerDeployed: true, GossipPortsOpen: true,
 	}
-	return plan.Seal(plan.Plan{Problem: plan.Problem{
+	return plan.NewFile(plan.Plan{Problem: plan.Problem{
 		Cluster: "a.k8s.local", Via: plan.Lab, Endpoints: plan.Balancer, To: cluster.None,
 		Starts: []plan.Start{{State: start}},
 	}}, plan.SpecFacts("a.k8s.local", []byte("as it was\n"), "1.35"))

@@ -19,7 +19,7 @@ func standIn(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
 	t.Helper()
 	f := gossiping(t)
 	Declare(&f.declared, p.Starts[0].State)
-	for class := range p.Starts[0].State.Live.Each {
+	for class := range p.Starts[0].State.RunningWorkers.Each {
 		f.declared.Templates = map[string]lab.Template{"blue": templateOf(class), "red": templateOf(class)}
 		f.replace(3)
 	}
@@ -66,7 +66,7 @@ func TestAnUpdateHasKopssSideEffects(t *testing.T) {
 // A need that a lab never meets would fail the rehearsal of a sound plan.
 func TestAStandInMeetsTheNeedsOfEveryPlan(t *testing.T) {
 	asks := []plan.Options{
-		{CreateBalancer: true}, {NoBridge: true}, {To: cluster.Hybrid}, {Via: plan.Terraform}, {Via: plan.Lab}, {Endpoints: plan.Addresses},
+		{CreateBalancer: true}, {NoTemporaryChanges: true}, {To: cluster.Hybrid}, {Via: plan.Terraform}, {Via: plan.Lab}, {Endpoints: plan.Addresses},
 	}
 	steps := 0
 	for _, on := range []cluster.Cloud{cluster.AWS, cluster.OpenStack} {
@@ -102,8 +102,8 @@ func follow(t *testing.T, p plan.Problem) int {
 	for _, s := range found.Steps {
 		w, errLook := e.Look(t.Context())
 		states, errStates := p.CompleteStates(done, "", w.States)
-		needs, err := p.Needs(s.ID, states)
-		if err := errors.Join(errLook, errStates, err); err != nil || slices.ContainsFunc(needs, func(n plan.Need) bool { return n.Holds != cloud.Yes }) {
+		needs, err := p.Preconditions(s.ID, states)
+		if err := errors.Join(errLook, errStates, err); err != nil || slices.ContainsFunc(needs, func(n plan.Precondition) bool { return n.Met != cloud.Yes }) {
 			t.Fatalf("%s after %s: %v, %v", s.ID, done, needs, err)
 		}
 		carry(t, e, s.ID)

@@ -21,7 +21,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	if err != nil {
 		return nil, err
 	}
-	l := layout{Executor: e, view: v, back: s.Back}
+	l := layout{Executor: e, view: v, back: s.Reverts}
 	add, ok := map[plan.StepID]func(){
 		plan.StepServe:               l.serve,
 		plan.StepExpose:              func() { l.expose(); l.inCloud(s) },
@@ -210,21 +210,21 @@ func (l *layout) inCloud(s plan.Planned) {
 func (l *layout) addPolicy(s plan.Planned) {
 	after := l.after(s)
 	l.declare(s, func(d *lab.Declared) {
-		d.Policy, d.ControlPlaneRole.Policy = after.PolicyBridge || !l.standIn, after.ControlPlanePolicy
+		d.Policy, d.ControlPlaneRole.Policy = after.WorkersTemporaryPolicy || !l.standIn, after.ControlPlaneTemporaryPolicy
 	})
 }
 
 // addUpdate adds an update of the launch templates, with its side effects.
 func (l *layout) update(s plan.Planned) {
 	after := l.after(s)
-	rendered := l.problem.Renders(after)
+	rendered := l.problem.RenderedClass(after)
 	l.declare(s, func(d *lab.Declared) {
 		saveBefore(d)
-		d.Quiet = after.Quiet
+		d.Quiet = after.ControlPlaneTemplateNoGossip
 		if l.standIn {
 			Declare(d, after)
 		}
-		if after.Templates == plan.Set(rendered) {
+		if after.WorkerTemplates == plan.ClassSet(rendered) {
 			for g := range d.Templates {
 				d.Templates[g] = templateOf(rendered)
 			}

@@ -63,7 +63,7 @@ func Plan(t *testing.T, manifest string) plan.File {
 	if err != nil || result.Refused != nil {
 		t.Fatalf("no plan: %v, %v", err, result.Refused)
 	}
-	return plan.Seal(result, plan.SpecFacts(spec.Name, data, kops.Release135.String()))
+	return plan.NewFile(result, plan.SpecFacts(spec.Name, data, kops.Release135.String()))
 }
 
 // Measured is the sum of what all probers of a lab measured, including those of removed workers.

@@ -22,7 +22,7 @@ import (
 func (e *Executor) addBalancerToSpec(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	serves := func(w snapshot) (bool, string) {
 		_, made := w.Cloud.APIBalancer()
-		if v, _ := e.inAllStates(w, func(s plan.State) bool { return s.Network && s.API }); v != journal.Pass || !made {
+		if v, _ := e.inAllStates(w, func(s plan.State) bool { return s.NLBExists && s.NLBServesAPI }); v != journal.Pass || !made {
 			return false, "no load balancer serves the API yet; " + strings.Join(s.How, "; ")
 		}
 		return true, "kOps can write its addresses into the workers' configuration"
@@ -40,8 +40,8 @@ func (e *Executor) updateAll(_ context.Context, w snapshot, s plan.Planned) ([]r
 		mode = "DNS mode None"
 	}
 	rendered := func(s plan.State) bool {
-		s.None = s.None || none
-		return s.Templates == plan.Set(e.Problem.Renders(s)) && s.Quiet == s.None
+		s.SpecDNSNone = s.SpecDNSNone || none
+		return s.WorkerTemplates == plan.ClassSet(e.Problem.RenderedClass(s)) && s.ControlPlaneTemplateNoGossip == s.SpecDNSNone
 	}
 	return e.gateFullUpdate(w, s, mode, rendered, e.updateAction(s)), nil
 }
@@ -49,7 +49,7 @@ func (e *Executor) updateAll(_ context.Context, w snapshot, s plan.Planned) ([]r
 // restoreAll is updateAll for a rollback. It runs the kOps version that created the cluster.
 func (e *Executor) restoreAll(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	restored := func(s plan.State) bool {
-		return e.Problem.Restored(s, cluster.RoleNode) && e.Problem.Restored(s, cluster.RoleControlPlane)
+		return e.Problem.TemplatesRestored(s, cluster.RoleNode) && e.Problem.TemplatesRestored(s, cluster.RoleControlPlane)
 	}
 	args := e.Problem.KopsArgs(s.ID)
 	return e.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
@@ -72,7 +72,7 @@ func (e *Executor) gateFullUpdate(w snapshot, s plan.Planned, mode string, rende
 	}
 	runKops := update.Do
 	update.Do = func(ctx context.Context, logf func(string)) error {
-		if why := plan.Surplus(w.Spec, w.Cloud); why != "" {
+		if why := plan.SurplusBlocker(w.Spec, w.Cloud); why != "" {
 			return errors.New(why)
 		}
 		return runKops(ctx, logf)
@@ -90,7 +90,7 @@ func (e *Executor) gateFullUpdate(w snapshot, s plan.Planned, mode string, rende
 // runLastKops runs the kOps version that last updated the cluster. Creating a machine renders every group again, so any
 // other version would undo that update.
 func (e *Executor) runLastKops(ctx context.Context, w snapshot, logf func(string), args ...string) error {
-	if why := plan.Surplus(w.Spec, w.Cloud); why != "" {
+	if why := plan.SurplusBlocker(w.Spec, w.Cloud); why != "" {
 		return errors.New(why)
 	}
 	if k := e.lastKopsBinary(w); k != nil {

@@ -25,7 +25,7 @@ func (e *Executor) Commands(s plan.Planned) []string {
 		return nil
 	}
 	args := append(e.deleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
-	if s.Back {
+	if s.Reverts {
 		return []string{e.oldKopsCommand(args)}
 	}
 	return []string{e.Kops.Command(args)}
@@ -72,7 +72,7 @@ func (e *Executor) exposeChanges(w snapshot) (all []reconcile.Change, err error)
 }
 
 func (e *Executor) floatingIPChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
-	if s.Back {
+	if s.Reverts {
 		return append(daemonSetChanges(reconcile.Delete), inlinePolicyChanges(reconcile.Delete, e.floatingIPPolicyName(), e.rolesWithFloatingIPPolicy(w.Cloud))...)
 	}
 	var roles []string
@@ -140,11 +140,11 @@ func (e *Executor) updateChanges(w snapshot, s plan.Planned, roles ...cluster.Ro
 // update is limited to. Terraform changes the workers' role in a step of its own.
 func (e *Executor) rewrittenRoles(w snapshot, s plan.Planned, updated []cluster.Role) []reconcile.Change {
 	every := []cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer, cluster.RoleNode}
-	if s.Back {
+	if s.Reverts {
 		return w.roleChanges("restore its policy, if that differs", every...)
 	}
 	const detail = "policy of kOps 1.36"
-	hasOldPolicy := func(s plan.Start) bool { return s.State.ControlPlaneOldNodeup || s.State.Lookup }
+	hasOldPolicy := func(s plan.Start) bool { return s.State.ControlPlaneOldNodeup || s.State.WorkersCanListInstances }
 	switch {
 	case !slices.ContainsFunc(e.Problem.Starts, hasOldPolicy), s.ID.SkipsIAM():
 	case e.Terraform != nil && s.ID.Updates() == cluster.RoleControlPlane:
@@ -190,7 +190,7 @@ func (w snapshot) classicChanges() (all []reconcile.Change) {
 }
 
 func (e *Executor) scrubChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
-	if e.Problem.HoldsAddresses() {
+	if e.Problem.ManagesFloatingIPs() {
 		all = append(all, newChange(reconcile.Delete, "DaemonSet", "kube-system/"+floatingIPDaemonSetName, ""))
 	}
 	for _, g := range slices.Concat(w.groups(cluster.RoleControlPlane), w.groups(cluster.RoleNode)) {

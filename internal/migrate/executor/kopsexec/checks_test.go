@@ -108,7 +108,7 @@ func TestTheChecksOfARollbackDoNotPassBeforeIt(t *testing.T) {
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		var back plan.File
 		for _, id := range []plan.StepID{plan.StepUnsetNone, plan.StepRestoreWorkers, plan.StepRestoreControlPlane, plan.StepRemovePolicy, plan.StepReleaseDNSController} {
-			back.Steps = append(back.Steps, plan.Planned{ID: id, Back: true})
+			back.Steps = append(back.Steps, plan.Planned{ID: id, Reverts: true})
 		}
 		wantPassing(t, s.executor(f, nil), back, "a new node would join")
 	})

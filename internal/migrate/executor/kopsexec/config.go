@@ -108,7 +108,7 @@ func (c Config) validate() error {
 	need(c.Problem.Cluster != "", "no plan")
 	need(c.Store != nil, "no state store")
 	need(c.Provider != nil, "no cloud")
-	need(c.Problem.Endpoints != plan.Addresses || c.Problem.HoldsAddresses() && c.FloatingIPs.Subnets != nil, "Muster manages floating IPs only on AWS, in a cluster without a load balancer; make a new plan with --endpoints load-balancer, or with --via terraform and apply its steps yourself")
+	need(c.Problem.Endpoints != plan.Addresses || c.Problem.ManagesFloatingIPs() && c.FloatingIPs.Subnets != nil, "Muster manages floating IPs only on AWS, in a cluster without a load balancer; make a new plan with --endpoints load-balancer, or with --via terraform and apply its steps yourself")
 	need((c.Machines == nil) == (c.Infrastructure == nil), "Machines and Infrastructure must both be set, or both be nil")
 	need((c.Terraform != nil) == (c.Problem.Via == plan.Terraform), "Terraform must be set for a plan via terraform, and only for that")
 	for _, pattern := range c.IgnorePods {

@@ -47,7 +47,7 @@ func (e *Executor) withKeptDNSController(ctx context.Context, states []plan.Stat
 		if err != nil || !status.IsProtected() {
 			all = append(all, s)
 		}
-		s.Kept, s.Pruning, s.Controller = true, !s.Controller, true
+		s.DNSControllerProtected, s.DNSControllerPruning, s.DNSControllerDeployed = true, !s.DNSControllerDeployed, true
 		all = append(all, s)
 	}
 	return all
@@ -98,7 +98,7 @@ func (e *Executor) unprotectedDNSControllerError(status dnscontroller.Status) er
 
 // dependsOnKeptDNSController reports whether only its exemption from pruning keeps dns-controller running for nodes that need it.
 func (e *Executor) dependsOnKeptDNSController(w snapshot) bool {
-	deployed := slices.ContainsFunc(e.Problem.Starts, func(s plan.Start) bool { return s.State.Controller })
+	deployed := slices.ContainsFunc(e.Problem.Starts, func(s plan.Start) bool { return s.State.DNSControllerDeployed })
 	gossips := slices.ContainsFunc(w.groups(cluster.RoleControlPlane), func(g cloud.Group) bool { return w.Configs[g.Name].Gossip })
 	return e.Problem.CanKeepDNSController() && deployed && gossips && w.Spec.UsesNoneDNS()
 }
@@ -108,7 +108,7 @@ func (e *Executor) dependsOnKeptDNSController(w snapshot) bool {
 func (e *Executor) guardedByDNSController(step actionsFunc) actionsFunc {
 	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
-		if s.Back || !e.dependsOnKeptDNSController(w) {
+		if s.Reverts || !e.dependsOnKeptDNSController(w) {
 			return actions, err
 		}
 		for i := range actions {
@@ -132,7 +132,7 @@ func (e *Executor) guardedByDNSController(step actionsFunc) actionsFunc {
 // validateDNSController makes a roll of workers wait until dns-controller is available, and stop if it is no longer
 // protected from pruning. It never delays a rollback.
 func (c *rollCluster) validateDNSController(ctx context.Context, w snapshot, s *roll.Snapshot) error {
-	if c.step.Back || c.step.ID.Replaces() != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
+	if c.step.Reverts || c.step.ID.Replaces() != cluster.RoleNode || !c.dependsOnKeptDNSController(w) {
 		return nil
 	}
 	switch status, err := c.observeDNSController(ctx); {
@@ -226,7 +226,7 @@ func (e *Executor) removeDNSController(ctx context.Context, w snapshot, s plan.P
 }
 
 func (e *Executor) dnsControllerGone(ctx context.Context, w snapshot) (journal.Verdict, string) {
-	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.Controller }); v != journal.Pass {
+	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.DNSControllerDeployed }); v != journal.Pass {
 		return v, cmp.Or(why, "the add-on's manifest in the state store still deploys it")
 	}
 	if e.Kube == nil {

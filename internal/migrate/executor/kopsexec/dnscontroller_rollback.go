@@ -24,7 +24,7 @@ import (
 
 // pinsDNSController reports whether a step is such a rollback. The replacement of a single node needs no pin.
 func (e *Executor) pinsDNSController(w snapshot, s plan.Planned) bool {
-	return s.Back && s.ID.Replaces() == cluster.RoleControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
+	return s.Reverts && s.ID.Replaces() == cluster.RoleControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
 }
 
 // pinningCloud places dns-controller after each termination of such a rollback.
@@ -42,7 +42,7 @@ func (p pinningCloud) Terminate(ctx context.Context, i roll.Instance, log func(s
 
 // resumePinning places dns-controller if an earlier process exited after a termination but before placing it.
 func (r *roller) resumePinning(ctx context.Context) error {
-	if !r.step.Back || !r.ControlPlane || len(r.Journal.Terminating) == 0 {
+	if !r.step.Reverts || !r.ControlPlane || len(r.Journal.Terminating) == 0 {
 		return nil
 	}
 	seen, _, err := r.e.observe(ctx)

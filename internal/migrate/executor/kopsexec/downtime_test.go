@@ -186,7 +186,7 @@ func TestPlanWithoutAnnouncementDoesNotStopOnUnavoidableDowntime(t *testing.T) {
 		for i := range f.Steps {
 			f.Steps[i].Downtime = plan.Downtime{}
 		}
-		f = plan.Seal(f.Plan, f.Observed)
+		f = plan.NewFile(f.Plan, f.Observed)
 		s.release(f)
 		s.mustEnd(f, reconcile.Config{}, reconcile.EndedDone)
 		s.checkReportedDowntime(journal.Forward)

@@ -36,8 +36,8 @@ func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 		after plan.StepID
 		want  string
 	}{
-		"from half-way to hybrid":                     {plan.Options{To: cluster.Hybrid, NoBridge: true}, "canary", "restore-workers roll-workers"},
-		"from hybrid, as long as workers may look up": {plan.Options{NoBridge: true}, "roll-workers", "restore-workers canary roll-workers"},
+		"from half-way to hybrid":                     {plan.Options{To: cluster.Hybrid, NoTemporaryChanges: true}, "canary", "restore-workers roll-workers"},
+		"from hybrid, as long as workers may look up": {plan.Options{NoTemporaryChanges: true}, "roll-workers", "restore-workers canary roll-workers"},
 		"from a spec that alone asks for None":        {plan.Options{}, "set-none", "unset-none"},
 	} {
 		t.Run(name, func(t *testing.T) {

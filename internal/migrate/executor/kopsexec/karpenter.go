@@ -45,7 +45,7 @@ func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
 		case updates && len(actions) > 0:
 			// The update includes the second action, which is listed for a dry run.
 			actions = []reconcile.Action{e.withNodeClasses(actions[0]), e.updateNodeClassesAction(groups)}
-		case w.includeDone, ofWorkers && slices.ContainsFunc(groups, karpenterGroup.needsUpdate), s.Back && slices.ContainsFunc(groups, karpenterGroup.hasStaleClass):
+		case w.includeDone, ofWorkers && slices.ContainsFunc(groups, karpenterGroup.needsUpdate), s.Reverts && slices.ContainsFunc(groups, karpenterGroup.hasStaleClass):
 			actions = slices.Insert(actions, 0, e.updateNodeClassesAction(groups))
 		}
 		switch {
@@ -54,9 +54,9 @@ func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
 		case s.ID.ChangesTemplates() == cluster.RoleControlPlane:
 			actions = e.withGeneratedObjectsKept(actions, s)
 		}
-		finishes := len(actions) == 0 && (s.Back || !updates) && slices.ContainsFunc(groups, func(g karpenterGroup) bool { return g.needsCleanUp(s.Back) })
+		finishes := len(actions) == 0 && (s.Reverts || !updates) && slices.ContainsFunc(groups, func(g karpenterGroup) bool { return g.needsCleanUp(s.Reverts) })
 		if finishes || w.includeDone {
-			actions = append(actions, e.resumeDisruptionAction(s.Back))
+			actions = append(actions, e.resumeDisruptionAction(s.Reverts))
 		}
 		return actions, nil
 	}

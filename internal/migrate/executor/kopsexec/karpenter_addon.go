@@ -29,7 +29,7 @@ const addonTimeout = 15 * time.Minute
 
 // withGeneratedObjectsKept makes an update of the control plane exempt kOps's own Karpenter objects from pruning first.
 func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.Planned) []reconcile.Action {
-	if s.Back && (e.OldKops == nil || !generatesKarpenterObjects(e.OldKops.Version)) {
+	if s.Reverts && (e.OldKops == nil || !generatesKarpenterObjects(e.OldKops.Version)) {
 		return actions
 	}
 	for n := range actions {
@@ -40,7 +40,7 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 		a.Limit += addonTimeout + karpenterTimeout
 		a.Do = func(ctx context.Context, logf func(string)) error {
 			switch err := e.protectGeneratedObjects(ctx, s, logf); {
-			case err != nil && !s.Back:
+			case err != nil && !s.Reverts:
 				return err
 			case err != nil: // the control plane may be down, and this is how it comes back
 				logf("kOps may prune its NodePools: " + humanize.Line(err.Error()))
@@ -57,7 +57,7 @@ func generatesKarpenterObjects(kopsVersion string) bool {
 }
 
 func (e *Executor) protectGeneratedObjects(ctx context.Context, s plan.Planned, logf func(string)) error {
-	if !s.Back {
+	if !s.Reverts {
 		if err := e.awaitKarpenterAddon(ctx); err != nil {
 			return err
 		}

@@ -115,9 +115,9 @@ func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
 	}
 	w := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
 	for _, s := range p.Starts {
-		s.State.PolicyBridge, s.State.ControlPlanePolicy = e.whichRolesHavePolicy(seen)
-		s.State.Proven = proven && (s.State.API && s.State.Config || e.Problem.HoldsAddresses())
-		s.State.Bridge = len(held.Names) > 0 && !e.Problem.HoldsAddresses() // left by an earlier release; see withFloatingIPSteps
+		s.State.WorkersTemporaryPolicy, s.State.ControlPlaneTemporaryPolicy = e.whichRolesHavePolicy(seen)
+		s.State.EndpointsVerified = proven && (s.State.NLBServesAPI && s.State.NLBServesKopsController || e.Problem.ManagesFloatingIPs())
+		s.State.TemporaryRecord = len(held.Names) > 0 && !e.Problem.ManagesFloatingIPs() // left by an earlier release; see withFloatingIPSteps
 		w.States = append(w.States, s.State)
 	}
 	w.States = e.withKeptDNSController(ctx, w.States)
@@ -231,8 +231,8 @@ func (e *Executor) isDone(step plan.StepID) bool {
 func (e *Executor) markDone(s plan.Planned) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if s.Back != e.inRollback {
+	if s.Reverts != e.inRollback {
 		clear(e.completed)
 	}
-	e.completed[s.ID], e.inRollback = true, s.Back
+	e.completed[s.ID], e.inRollback = true, s.Reverts
 }

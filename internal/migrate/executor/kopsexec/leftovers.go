@@ -19,7 +19,7 @@ import (
 
 // removePermissions returns the update that removes the gossip-only permissions from the workers' IAM role.
 func (e *Executor) removePermissions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	permissionsRemoved := e.stateCheck(func(s plan.State) bool { return !s.Lookup },
+	permissionsRemoved := e.stateCheck(func(s plan.State) bool { return !s.WorkersCanListInstances },
 		"the role lacks a permission that such a worker needs", "the role still allows listing instances and reading the state store")
 	if v, _ := permissionsRemoved(ctx, w); v == journal.Pass && !w.includeDone {
 		return nil, nil

@@ -72,7 +72,7 @@ func (e *Executor) reservationsKey() string {
 
 // readReservations returns the stored reservations, or none for a plan without floating IPs.
 func (e *Executor) readReservations(ctx context.Context) (r reservations, err error) {
-	if e.Problem.HoldsAddresses() {
+	if e.Problem.ManagesFloatingIPs() {
 		err = e.readState(ctx, e.reservationsKey(), &r)
 	}
 	return r, err
@@ -98,7 +98,7 @@ func (e *Executor) requireEndpoints(ctx context.Context, w snapshot) ([]netip.Ad
 
 // endpointsOwner names what the endpoints belong to, for messages.
 func (e *Executor) endpointsOwner() string {
-	if e.Problem.HoldsAddresses() {
+	if e.Problem.ManagesFloatingIPs() {
 		return "the control plane"
 	}
 	return "the load balancer"
@@ -110,7 +110,7 @@ func (e *Executor) floatingIPPolicyName() string { return "muster-address." + e.
 // reserveFloatingIPs returns the action that reserves a floating IP for each control-plane group and grants the
 // permission to claim it. It first checks for anything that would block a later step.
 func (e *Executor) reserveFloatingIPs(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if s.Back {
+	if s.Reverts {
 		return e.rollBackFloatingIPs(ctx, w, s)
 	}
 	if err := e.checkFloatingIPBlockers(ctx, w); err != nil {
@@ -174,8 +174,8 @@ func (e *Executor) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group
 // checkFloatingIPBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs
 // the edit of the instance groups.
 func (e *Executor) checkFloatingIPBlockers(ctx context.Context, w snapshot) error {
-	if blockers := plan.ListBlockers(w.Spec, w.Cloud); len(blockers) > 0 {
-		return errors.New(strings.Join(append(blockers, plan.ListAdvice), "; "))
+	if blockers := plan.FloatingIPBlockers(w.Spec, w.Cloud); len(blockers) > 0 {
+		return errors.New(strings.Join(append(blockers, plan.FloatingIPAdvice), "; "))
 	}
 	if err := e.refuseClusterConflicts(ctx); err != nil {
 		return err

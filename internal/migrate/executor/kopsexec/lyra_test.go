@@ -251,7 +251,7 @@ func (s *scene) problem() plan.File {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return plan.Seal(plan.Plan{Problem: p}, facts)
+	return plan.NewFile(plan.Plan{Problem: p}, facts)
 }
 
 func (s *scene) quick(change func(*kopsexec.Config)) *kopsexec.Executor {

@@ -56,7 +56,7 @@ func (e *Executor) whichRolesHavePolicy(seen *observe.Cluster) (workers, control
 // rolesNeedingPolicy returns the IAM roles from which kOps 1.36 removes a permission that a node needs to boot, with the kind of node.
 func (e *Executor) rolesNeedingPolicy(w snapshot) (map[string]cluster.Role, error) {
 	roles := map[string]cluster.Role{}
-	noneGossips, _ := e.inAllStates(w, func(s plan.State) bool { return !(s.Live | s.Templates).Has(plan.Gossip) })
+	noneGossips, _ := e.inAllStates(w, func(s plan.State) bool { return !(s.RunningWorkers | s.WorkerTemplates).Has(plan.Gossip) })
 	if noneGossips != journal.Pass && !e.Problem.OwnRoles {
 		r, seen := w.Cloud.WorkersRole(w.Spec)
 		if !seen {

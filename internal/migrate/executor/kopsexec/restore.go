@@ -36,7 +36,7 @@ func rollbackReason(g cloud.Group, i cloud.Instance) string {
 // checkRestored checks that a role's launch templates are the original ones, and lists which instances will be replaced
 // and which stay.
 func (e *Executor) checkRestored(w snapshot, role cluster.Role) (journal.Verdict, string) {
-	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.Restored(s, role) })
+	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.TemplatesRestored(s, role) })
 	if v != journal.Pass {
 		return v, cmp.Or(why, "they still have the migration's configuration")
 	}

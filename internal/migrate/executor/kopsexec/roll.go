@@ -28,7 +28,7 @@ const controlPlaneTimeout = 15 * time.Minute
 // replacements.
 func (e *Executor) replaceInstances(ctx context.Context, w snapshot, s plan.Planned) (actions []reconcile.Action, err error) {
 	role := s.ID.Replaces()
-	if s.Back {
+	if s.Reverts {
 		if expected, err := e.requireRestored(w, role); err != nil {
 			return expected, err
 		}
@@ -83,7 +83,7 @@ func (e *Executor) expectedReplacements(w snapshot, g cloud.Group, nodes nodeInd
 	}
 	for _, i := range left {
 		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID}, canary)
-		if s.Back {
+		if s.Reverts {
 			a.What += rollbackReason(g, i)
 		}
 		if e.Machines == nil {
@@ -112,7 +112,7 @@ func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal
 	observer := &rollCluster{Executor: e, step: s, log: sup.Log}
 	c := roll.Config{
 		Options: roll.Options{
-			ControlPlane: s.ID.Replaces() == cluster.RoleControlPlane, Canary: s.ID.IsCanary(), Rollback: s.Back,
+			ControlPlane: s.ID.Replaces() == cluster.RoleControlPlane, Canary: s.ID.IsCanary(), Rollback: s.Reverts,
 			JoinTimeout: e.JoinWithin, MinReady: e.MinReady, TerminateSerially: e.Machines == nil, Journal: j,
 		},
 		Cluster: observer, Cloud: karpenterCloud{autoScaling{e.Machines, observer}, observer}, Supervisor: sup, Interval: e.Poll, PostDrainDelay: e.PostDrainDelay,

@@ -222,7 +222,7 @@ func (c *rollCluster) launchProblem(g cloud.Group) string {
 		return ""
 	}
 	// Only a rollback restores gossip. The control plane reads the state store in every DNS mode.
-	if boot := bootconfig.Path(g.Template.Boot); boot != cloud.BootAddresses && (boot != cloud.BootGossip || !c.step.Back) {
+	if boot := bootconfig.Path(g.Template.Boot); boot != cloud.BootAddresses && (boot != cloud.BootGossip || !c.step.Reverts) {
 		return fmt.Sprintf("the launch template of %s does not have the API's addresses (boot path: %s)", g.Name, boot)
 	}
 	return ""

@@ -159,7 +159,7 @@ func (s *scene) planFor(a plan.Options) plan.File {
 	if found.Refused != nil {
 		s.t.Fatalf("no plan: %+v", found.Refused)
 	}
-	return plan.Seal(found, facts)
+	return plan.NewFile(found, facts)
 }
 
 // madeBy is the kOps version whose configuration a rollback restores.

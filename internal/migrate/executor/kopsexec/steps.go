@@ -89,7 +89,7 @@ func (e *Executor) terraformSteps() map[plan.StepID]actionsFunc {
 // withFloatingIPSteps adds the steps of a plan that uses floating IPs. In such a plan, earlier releases published the
 // floating IPs as a temporary gossip record, without a separate step.
 func (e *Executor) withFloatingIPSteps(steps map[plan.StepID]actionsFunc) map[plan.StepID]actionsFunc {
-	if !e.Problem.HoldsAddresses() {
+	if !e.Problem.ManagesFloatingIPs() {
 		return steps
 	}
 	withdraw := withTitle("remove the temporary gossip record", e.removeTemporaryRecord)
@@ -120,7 +120,7 @@ func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Cha
 	case plan.StepKeepDNSController:
 		return dnsControllerChanges(reconcile.Update, "remove the label by which kOps prunes"), nil
 	case plan.StepReleaseDNSController:
-		if w.HasDNSController() == cloud.No && !s.Back { // an abort; a rollback has restored the add-on by then
+		if w.HasDNSController() == cloud.No && !s.Reverts { // an abort; a rollback has restored the add-on by then
 			return dnsControllerChanges(reconcile.Delete, ""), nil
 		}
 		return dnsControllerChanges(reconcile.Update, "restore the label by which kOps prunes"), nil
@@ -190,7 +190,7 @@ func (e *Executor) MayBePartial(step plan.StepID) bool {
 // comesAfter reports whether the plan has a matching step before a step of the migration.
 func (e *Executor) comesAfter(s plan.Planned, matches func(plan.StepID) bool) bool {
 	earlier := e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
-	return !s.Back && slices.ContainsFunc(earlier, matches)
+	return !s.Reverts && slices.ContainsFunc(earlier, matches)
 }
 
 // rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.

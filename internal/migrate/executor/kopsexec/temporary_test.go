@@ -182,8 +182,8 @@ func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testi
 		f := s.plan(cluster.None)
 		at := numberOf(f, plan.StepKeepDNSController) - 1
 		f.Steps[at].ID, f.Steps[at].Undo = plan.StepPublish, plan.StepWithdraw
-		f = plan.Seal(f.Plan, f.Observed)
-		earlier := &earlierRelease{Executor: s.executor(f, func(c *kopsexec.Config) { c.Problem.NoBridge = true })} // it knows no kept dns-controller
+		f = plan.NewFile(f.Plan, f.Observed)
+		earlier := &earlierRelease{Executor: s.executor(f, func(c *kopsexec.Config) { c.Problem.NoTemporaryChanges = true })} // it knows no kept dns-controller
 		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: earlier, Gates: s.until(f, numberOf(f, plan.StepCanary))})
 		if err != nil || !strings.Contains(r.Why, "the test stops here") || len(s.dnsController().Missing) != 4 {
 			t.Fatalf("%+v, %v, dns-controller %+v; want it pruned", r, err, s.dnsController())

@@ -39,7 +39,7 @@ func (ticking) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) e
 // report.
 func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 	pl := found(t)
-	file := plan.Seal(pl, nil)
+	file := plan.NewFile(pl, nil)
 	synctest.Test(t, func(t *testing.T) {
 		var (
 			st        mem.Store

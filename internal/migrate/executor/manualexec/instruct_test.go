@@ -29,7 +29,7 @@ func TestADryRunHasTheCommandsThatTheRunPrints(t *testing.T) {
 	pl := found(t)
 	w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
 	e := New(Config{Problem: pl.Problem, Observe: w.observe, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra", Kops: "./kops-1.36"} }})
-	p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: plan.Seal(pl, nil), Store: &mem.Store{}, Executor: e, Owner: "test"}, true)
+	p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: plan.NewFile(pl, nil), Store: &mem.Store{}, Executor: e, Owner: "test"}, true)
 	if err != nil || len(p.Steps) != len(pl.Steps) {
 		t.Fatalf("%+v, %v", p, err)
 	}

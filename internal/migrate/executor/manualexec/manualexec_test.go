@@ -71,17 +71,17 @@ func each(f func(s *plan.State)) func(*fakeCluster) {
 
 // effects are what each step does, written without the planner.
 var effects = map[plan.StepID]func(s *plan.State){
-	"expose":                func(s *plan.State) { s.Config = true },
-	"set-none":              func(s *plan.State) { s.None = true },
-	"update-workers":        func(s *plan.State) { s.Templates, s.Old = plan.Set(plan.None), true },
-	"canary":                func(s *plan.State) { s.Live = plan.Set(plan.Gossip, plan.None) },
-	"roll-workers":          func(s *plan.State) { s.Live = plan.Set(plan.None) },
-	"update-control-plane":  func(s *plan.State) { s.Quiet, s.ControlPlaneOldNodeup = true, false },
-	"roll-control-plane":    func(s *plan.State) { s.Members = plan.Members{QuietStale: 3} },
-	"remove-dns-controller": func(s *plan.State) { s.Controller = false },
-	"narrow":                func(s *plan.State) { s.Lookup = false },
-	"close-ports":           func(s *plan.State) { s.Ports = false },
-	"scrub":                 func(s *plan.State) { s.Old = false },
+	"expose":                func(s *plan.State) { s.NLBServesKopsController = true },
+	"set-none":              func(s *plan.State) { s.SpecDNSNone = true },
+	"update-workers":        func(s *plan.State) { s.WorkerTemplates, s.OldTemplateVersionsExist = plan.ClassSet(plan.None), true },
+	"canary":                func(s *plan.State) { s.RunningWorkers = plan.ClassSet(plan.Gossip, plan.None) },
+	"roll-workers":          func(s *plan.State) { s.RunningWorkers = plan.ClassSet(plan.None) },
+	"update-control-plane":  func(s *plan.State) { s.ControlPlaneTemplateNoGossip, s.ControlPlaneOldNodeup = true, false },
+	"roll-control-plane":    func(s *plan.State) { s.ControlPlane = plan.ControlPlaneNodes{NoGossipStale: 3} },
+	"remove-dns-controller": func(s *plan.State) { s.DNSControllerDeployed = false },
+	"narrow":                func(s *plan.State) { s.WorkersCanListInstances = false },
+	"close-ports":           func(s *plan.State) { s.GossipPortsOpen = false },
+	"scrub":                 func(s *plan.State) { s.OldTemplateVersionsExist = false },
 }
 
 func step(t *testing.T, pl plan.Plan, id plan.StepID) plan.Planned {
@@ -196,7 +196,7 @@ func TestPortsThatOtherRulesKeepOpenAreLeftOnTheOperatorsWord(t *testing.T) {
 func TestWhatStopsOrDelaysAStep(t *testing.T) {
 	pl := found(t)
 	ready := pl.Problem.Starts[0].State
-	ready.Config, ready.None = true, true
+	ready.NLBServesKopsController, ready.SpecDNSNone = true, true
 	for name, tt := range map[string]struct {
 		begin     func(w *fakeCluster)
 		after     map[time.Duration]func(w *fakeCluster)
@@ -208,21 +208,24 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 		took      time.Duration
 	}{
 		"templates that bear nodes which never join stop it at once": {
-			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved) })},
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.WorkerTemplates = plan.ClassSet(plan.Unresolved) })},
 			step:  "update-workers", err: "from a name that does not resolve: the applied files lack the load balancer's addresses; run muster patch terraform DIR --yes", took: 10 * time.Minute,
 		},
 		"one such template among good ones does, too": {
-			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Unresolved, plan.None) })},
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.WorkerTemplates = plan.ClassSet(plan.Unresolved, plan.None) })},
 			step:  "update-workers", err: "a name that does not resolve", took: 10 * time.Minute,
 		},
 		"half applied is not applied": {
-			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.Templates = plan.Set(plan.Gossip, plan.None) })},
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: each(func(s *plan.State) { s.WorkerTemplates = plan.ClassSet(plan.Gossip, plan.None) })},
 			step:  "update-workers", err: "was not applied within", took: 2 * time.Hour, confirmed: "waited 15 min for: every worker launch template now has DNS mode None",
 		},
 		"what is seen in one of two ways is not done": {
 			begin: func(w *fakeCluster) { w.states = append(w.states, w.states[0]) },
-			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: func(w *fakeCluster) { w.states[0].Templates = plan.Set(plan.None); w.states[0].Old = true }},
-			step:  "update-workers", err: "was not applied within", took: 2 * time.Hour,
+			after: map[time.Duration]func(*fakeCluster){10 * time.Minute: func(w *fakeCluster) {
+				w.states[0].WorkerTemplates = plan.ClassSet(plan.None)
+				w.states[0].OldTemplateVersionsExist = true
+			}},
+			step: "update-workers", err: "was not applied within", took: 2 * time.Hour,
 		},
 		"a cloud that does not answer for a while is waited for": {
 			after: map[time.Duration]func(*fakeCluster){
@@ -269,11 +272,11 @@ func TestTheGateObservesAgain(t *testing.T) {
 	pl := found(t)
 	s := step(t, pl, "update-workers")
 	before := pl.Problem.Starts[0].State
-	before.Config, before.None = true, true
+	before.NLBServesKopsController, before.SpecDNSNone = true, true
 	after := before
 	effects[s.ID](&after)
 	dead := after
-	dead.Templates = plan.Set(plan.Unresolved)
+	dead.WorkerTemplates = plan.ClassSet(plan.Unresolved)
 	for name, tt := range map[string]struct {
 		states []plan.State
 		err    error

@@ -15,8 +15,8 @@ func planned(t *testing.T, balancer bool) plan.File {
 		Cluster: "atlas.k8s.local", Cloud: cluster.AWS, From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer,
 		BalancerAddresses: 3,
 		Starts: []plan.Start{{State: plan.State{
-			Members: plan.Members{GossipKnown: 3}, Templates: plan.Set(plan.Gossip), Live: plan.Set(plan.Gossip),
-			Network: balancer, API: balancer, Lookup: true, Controller: true, Ports: true,
+			ControlPlane: plan.ControlPlaneNodes{GossipKnown: 3}, WorkerTemplates: plan.ClassSet(plan.Gossip), RunningWorkers: plan.ClassSet(plan.Gossip),
+			NLBExists: balancer, NLBServesAPI: balancer, WorkersCanListInstances: true, DNSControllerDeployed: true, GossipPortsOpen: true,
 		}}},
 		Groups: []plan.Group{
 			{Name: "control-plane", Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 3}},
@@ -26,7 +26,7 @@ func planned(t *testing.T, balancer bool) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return plan.Seal(found, []plan.Fact{{Subject: "nodes-a", What: "launch template", Value: "version 4"}})
+	return plan.NewFile(found, []plan.Fact{{Subject: "nodes-a", What: "launch template", Value: "version 4"}})
 }
 
 func TestDrawingsShowThePlanAndEscapeForeignText(t *testing.T) {

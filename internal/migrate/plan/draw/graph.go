@@ -34,11 +34,11 @@ func graphOf(f plan.File, story []string) graph {
 	}
 	for _, s := range f.StepsToRun() {
 		n := graphNode{step: fmt.Sprintf("%d  %s", s.Number, s.Title), state: strings.Split(s.After, "; ")}
-		n.notes = append([]string{humanize.Count(s.States, "state") + " checked"}, f.Marks(s)...)
+		n.notes = append([]string{humanize.Count(s.States, "state") + " checked"}, f.Labels(s)...)
 		g.nodes = append(g.nodes, n)
 	}
 	if f.Refused != nil && len(story) == 0 {
-		g.story = f.Refused.Story
+		g.story = f.Refused.Trace
 	}
 	return g
 }

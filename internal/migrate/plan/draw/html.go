@@ -46,8 +46,8 @@ func writeVerdict(p *page.Page, f plan.File) {
 		p.Put("<p class=\"verdict\">%s The cluster already has the DNS mode that you asked for.</p>\n", page.Tag("done", "nothing to do"))
 		return
 	}
-	p.Put("<p class=\"verdict\"><strong>%s.</strong><br/>%s</p>\n", h.String(), f.Terms())
-	if why := f.Problem.ByHand(); why != "" {
+	p.Put("<p class=\"verdict\"><strong>%s.</strong><br/>%s</p>\n", h.String(), f.DescribeTerms())
+	if why := f.Problem.WhyManual(); why != "" {
 		p.Put("<p class=\"warn\">Manual plan: %s.</p>\n", why)
 	}
 	for _, d := range h.Downtime {
@@ -79,10 +79,10 @@ func writeSteps(p *page.Page, f plan.File) {
 	p.Put("<h2>Steps</h2>\n<ol class=\"steps\">\n")
 	for _, s := range f.StepsToRun() {
 		class, marks := "", page.Markup("")
-		if s.Hold {
+		if s.NeedsApproval {
 			class = "wait"
 		}
-		for _, mark := range f.Marks(s) {
+		for _, mark := range f.Labels(s) {
 			marks += " " + page.Tag(class, mark)
 		}
 		cost := humanize.Minutes(s.Cost.Minutes)
@@ -145,9 +145,9 @@ func writeObserved(p *page.Page, f plan.File) {
 	for _, o := range f.Observed {
 		rows = append(rows, []any{o.Subject, o.What, page.Fragment(func(p *page.Page) {
 			p.Put("%s", o.Value)
-			if len(o.Says) > 0 {
-				p.Put("<details><summary class=\"soft\"> %s</summary>", humanize.Count(len(o.Says), "line"))
-				p.Lines("", "", o.Says)
+			if len(o.Description) > 0 {
+				p.Put("<details><summary class=\"soft\"> %s</summary>", humanize.Count(len(o.Description), "line"))
+				p.Lines("", "", o.Description)
 				p.Put("</details>")
 			}
 		})})
