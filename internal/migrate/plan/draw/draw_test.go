@@ -31,14 +31,14 @@ func planned(t *testing.T, balancer bool) plan.File {
 
 func TestDrawingsShowThePlanAndEscapeForeignText(t *testing.T) {
 	f := planned(t, true)
-	story := []string{`it says "<never>" & stops`}
+	trace := []string{`it says "<never>" & stops`}
 	for name, test := range map[string]struct {
 		got   string
 		wants []string
 	}{
-		"mermaid": {Mermaid(f, story), []string{"flowchart TD\n", "s0 -->|", "c0[\"it says &#34;&lt;never&gt;&#34; &amp; stops\"]:::lost"}},
-		"dot":     {Dot(f, story), []string{"digraph plan {", "s13 -> s14", `label="it says \"<never>\" & stops", color=red`}},
-		"html": {HTML(f, story), []string{
+		"mermaid": {Mermaid(f, trace), []string{"flowchart TD\n", "s0 -->|", "c0[\"it says &#34;&lt;never&gt;&#34; &amp; stops\"]:::lost"}},
+		"dot":     {Dot(f, trace), []string{"digraph plan {", "s13 -> s14", `label="it says \"<never>\" & stops", color=red`}},
+		"html": {HTML(f, trace), []string{
 			"<!doctype html>", "default-src 'none'", "How an unsafe order fails", "<li class=\"new\">load balancer serves 443 and 3988</li>", "<li class=\"gone\">load balancer serves 443</li>", "<li>it says &#34;&lt;never&gt;&#34; &amp; stops", "<details id=\"step-14\">", ">version 4</td>",
 		}},
 	} {

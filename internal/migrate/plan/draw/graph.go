@@ -17,7 +17,7 @@ import (
 type graph struct {
 	title string
 	nodes []graphNode
-	story []string // the counterexample, in order
+	trace []string // the counterexample, in order
 }
 
 // graphNode is a state and the step that leads to it.
@@ -27,8 +27,8 @@ type graphNode struct {
 	notes []string
 }
 
-func graphOf(f plan.File, story []string) graph {
-	g := graph{title: f.Problem.Cluster + ": " + f.Headline().DescribeModes(), story: story}
+func graphOf(f plan.File, trace []string) graph {
+	g := graph{title: f.Problem.Cluster + ": " + f.Headline().DescribeModes(), trace: trace}
 	if len(f.Problem.Starts) > 0 {
 		g.nodes = append(g.nodes, graphNode{state: strings.Split(f.Problem.Starts[0].State.String(), "; ")})
 	}
@@ -37,15 +37,15 @@ func graphOf(f plan.File, story []string) graph {
 		n.notes = append([]string{humanize.Count(s.States, "state") + " checked"}, f.Labels(s)...)
 		g.nodes = append(g.nodes, n)
 	}
-	if f.Refused != nil && len(story) == 0 {
-		g.story = f.Refused.Trace
+	if f.Refused != nil && len(trace) == 0 {
+		g.trace = f.Refused.Trace
 	}
 	return g
 }
 
 // Mermaid renders the plan as a Mermaid flow chart. trace is a counterexample to show next to it, or nil.
-func Mermaid(f plan.File, story []string) string {
-	g := graphOf(f, story)
+func Mermaid(f plan.File, trace []string) string {
+	g := graphOf(f, trace)
 	quote := func(lines ...string) string {
 		var safe []string
 		for _, l := range lines {
@@ -61,7 +61,7 @@ func Mermaid(f plan.File, story []string) string {
 			fmt.Fprintf(&b, "  s%d -->|%s| s%d\n", i-1, quote(append([]string{n.step}, n.notes...)...), i)
 		}
 	}
-	for i, line := range g.story {
+	for i, line := range g.trace {
 		fmt.Fprintf(&b, "  c%d[%s]:::lost\n", i, quote(line))
 		if from := fmt.Sprintf("c%d", i-1); i > 0 {
 			fmt.Fprintf(&b, "  %s --> c%d\n", from, i)
@@ -69,15 +69,15 @@ func Mermaid(f plan.File, story []string) string {
 			fmt.Fprintf(&b, "  s0 -.-> c0\n")
 		}
 	}
-	if len(g.story) > 0 {
+	if len(g.trace) > 0 {
 		b.WriteString("  classDef lost stroke:#b00020,color:#b00020\n")
 	}
 	return b.String()
 }
 
 // Dot renders the plan for Graphviz, as [Mermaid] does.
-func Dot(f plan.File, story []string) string {
-	g := graphOf(f, story)
+func Dot(f plan.File, trace []string) string {
+	g := graphOf(f, trace)
 	quote := func(lines ...string) string {
 		joined := strings.Join(lines, "\n")
 		joined = strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`).Replace(joined)
@@ -91,7 +91,7 @@ func Dot(f plan.File, story []string) string {
 			fmt.Fprintf(&b, "  s%d -> s%d [label=%s];\n", i-1, i, quote(append([]string{n.step}, n.notes...)...))
 		}
 	}
-	for i, line := range g.story {
+	for i, line := range g.trace {
 		fmt.Fprintf(&b, "  c%d [label=%s, color=red, fontcolor=red];\n", i, quote(line))
 		if i > 0 {
 			fmt.Fprintf(&b, "  c%d -> c%d [color=red];\n", i-1, i)

@@ -11,9 +11,9 @@ import (
 
 // HTML renders the plan as one self-contained page: the verdict, risks and assumptions, then the steps and the states
 // that they lead through. trace is a counterexample to show with them, or nil.
-func HTML(f plan.File, story []string) string {
+func HTML(f plan.File, trace []string) string {
 	var p page.Page
-	g := graphOf(f, story)
+	g := graphOf(f, trace)
 	p.Begin(g.title)
 	p.Put("<header>\n<p class=\"soft\">Migration plan, via %s</p>\n<h1>%s</h1>\n", f.Problem.Via, f.Problem.Cluster)
 	writeVerdict(&p, f)
@@ -103,9 +103,9 @@ func writeSteps(p *page.Page, f plan.File) {
 // writeStates writes the counterexample, if there is one, and the states with what
 // each step changes.
 func (g graph) writeStates(p *page.Page) {
-	if len(g.story) > 0 {
+	if len(g.trace) > 0 {
 		p.Put("<h2>How an unsafe order fails</h2>\n<ol class=\"lost\">\n")
-		for _, line := range g.story {
+		for _, line := range g.trace {
 			p.Put("<li>%s</li>\n", line)
 		}
 		p.Put("</ol>\n")
