@@ -44,13 +44,13 @@ func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout+statestore.CloudTimeout)
 	defer cancel()
 	config := kube.Config{Kubeconfig: o.kubeconfig, Context: o.kubeContext(m.Name)}
-	c := preflight.Cluster{Name: m.Name, Export: (&statestore.Flags{Name: m.Name, State: m.State}).ExportCommand(o.kubeconfig)}
+	c := preflight.Cluster{Name: m.Name, ExportCommand: (&statestore.Flags{Name: m.Name, State: m.State}).ExportCommand(o.kubeconfig)}
 	client, err := kube.Open(config)
 	if err != nil {
 		return err
 	}
 	if expires := client.Expiry(); !expires.IsZero() && time.Now().After(expires) {
-		return fmt.Errorf("the credentials of context %s have expired; renew them: %s", console.Quote(config.Context), c.Export)
+		return fmt.Errorf("the credentials of context %s have expired; renew them: %s", console.Quote(config.Context), c.ExportCommand)
 	}
 	seen, err := observe.ReadStore(ctx, st, m.Name)
 	if err != nil {

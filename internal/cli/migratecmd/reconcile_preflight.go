@@ -20,7 +20,7 @@ import (
 // verifyCluster verifies that state store, cloud account and kubeconfig are those of the named cluster, and tries their
 // credentials. It sets o.context to the context that it selects, and cfg.Identity. seen has the cloud's observation.
 func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster, provider cloud.Provider) error {
-	c := preflight.Cluster{Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, Earlier: o.history.last().Identity, Export: o.ExportCommand(o.kubeconfig)}
+	c := preflight.Cluster{Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, PreviousIdentity: o.history.last().Identity, ExportCommand: o.ExportCommand(o.kubeconfig)}
 	if err := c.VerifyCloud(cfg.Store.URL()); err != nil {
 		return console.UsageError{Err: err}
 	}
@@ -53,7 +53,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 	}
 	if api.Err == nil && expiresWithin(api.Expires, left) {
 		console.Warnf(w, "the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. "+
-			"Renew them first: %s=%dh", o.context, roundMinutes(time.Until(api.Expires)), roundMinutes(left), c.Export, adminHours(left))
+			"Renew them first: %s=%dh", o.context, roundMinutes(time.Until(api.Expires)), roundMinutes(left), c.ExportCommand, adminHours(left))
 	}
 	warnOfCloudSession(ctx, w, provider, left)
 	return nil

@@ -92,10 +92,10 @@ func (c Cluster) Recognizes(config kube.Config) bool {
 }
 
 func (c Cluster) recognizes(client *kube.Client) bool {
-	if c.otherName(client) != "" { // several clusters may have been given the same CA
+	if c.otherClusterName(client) != "" { // several clusters may have been given the same CA
 		return false
 	}
-	if c.Earlier.API != "" && c.Earlier.API == endpointOf(client) {
+	if c.PreviousIdentity.API != "" && c.PreviousIdentity.API == endpointDigest(client) {
 		return true
 	}
 	return slices.ContainsFunc(client.Authorities(), func(a *x509.Certificate) bool {
@@ -105,9 +105,9 @@ func (c Cluster) recognizes(client *kube.Client) bool {
 	})
 }
 
-// otherName returns the name of the cluster that kOps exported a context for, if that is another one. kOps sets
+// otherClusterName returns the name of the cluster that kOps exported a context for, if that is another one. kOps sets
 // tls-server-name (v1.36.2:pkg/kubeconfig/create_kubecfg.go, BuildKubecfg).
-func (c Cluster) otherName(client *kube.Client) string {
+func (c Cluster) otherClusterName(client *kube.Client) string {
 	if name, ok := strings.CutPrefix(client.Rest.ServerName, kops.APIInternalPrefix); ok && name != c.Name {
 		return name
 	}
@@ -116,7 +116,7 @@ func (c Cluster) otherName(client *kube.Client) string {
 
 // endpointDigest returns a digest of a client's server URL, TLS server name and CAs; empty if it does not verify the
 // server.
-func endpointOf(client *kube.Client) string {
+func endpointDigest(client *kube.Client) string {
 	if client.Rest.Insecure || client.Base.Scheme != "https" {
 		return ""
 	}
@@ -137,11 +137,11 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 		return api, nil
 	}
 	defer client.Close()
-	api.Verified, api.Expires, api.endpoint = c.recognizes(client), client.Expiry(), endpointOf(client)
-	name, advice := describe(config), "pass another --context, or "+c.exportAdvice(config)
+	api.Verified, api.Expires, api.endpoint = c.recognizes(client), client.Expiry(), endpointDigest(client)
+	name, advice := describeContext(config), "pass another --context, or "+c.exportAdvice(config)
 	nodes, err := listNodes(ctx, client)
-	switch other := c.otherName(client); {
-	case slices.ContainsFunc(nodes, func(n node) bool { return c.runs(n, api.Verified) }):
+	switch other := c.otherClusterName(client); {
+	case slices.ContainsFunc(nodes, func(n node) bool { return c.isClusterNode(n, api.Verified) }):
 		api.Verified = true
 	case other != "":
 		return api, mismatchf("%s leads to %s, not to %s; %s", name, other, c.Name, advice)
@@ -154,14 +154,14 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 	case !api.Verified && len(c.Authorities) > 0 && len(client.Authorities()) > 0:
 		return api, mismatchf("%s does not have the CA of %s, and its Nodes cannot be listed (%s); %s", name, c.Name, humanize.Line(err.Error()), advice)
 	default:
-		api.Down, api.Err = c.explain(api, err)
+		api.Down, api.Err = c.explainListError(api, err)
 	}
 	return api, nil
 }
 
-// explain turns the failure to list Nodes into a line that says what to do.
-func (c Cluster) explain(api API, cause error) (down bool, err error) {
-	name, export := describe(api.Config), c.exportAdvice(api.Config)
+// explainListError turns the failure to list Nodes into a line that says what to do.
+func (c Cluster) explainListError(api API, cause error) (down bool, err error) {
+	name, export := describeContext(api.Config), c.exportAdvice(api.Config)
 	status, answered := errors.AsType[*kube.StatusError](cause)
 	switch {
 	case !api.Expires.IsZero() && time.Now().After(api.Expires):
@@ -177,12 +177,12 @@ func (c Cluster) explain(api API, cause error) (down bool, err error) {
 // exportAdvice names the context that kOps writes if that is not the one in use.
 func (c Cluster) exportAdvice(config kube.Config) string {
 	if config.Context == c.Name {
-		return "run: " + c.Export
+		return "run: " + c.ExportCommand
 	}
-	return fmt.Sprintf("use context %q, which this writes: %s", c.Name, c.Export)
+	return fmt.Sprintf("use context %q, which this writes: %s", c.Name, c.ExportCommand)
 }
 
-func describe(config kube.Config) string {
+func describeContext(config kube.Config) string {
 	if config.Context == "" {
 		return "the in-cluster configuration" // client-go's fallback in a pod without a kubeconfig
 	}
@@ -195,9 +195,9 @@ type node struct {
 	Spec     struct{ ProviderID string }
 }
 
-// runs reports whether a Node is one of the cluster's instances. A host name alone counts only if the API server is recognized,
+// isClusterNode reports whether a Node is one of the cluster's instances. A host name alone counts only if the API server is recognized,
 // because on Azure those of two clusters can be the same.
-func (c Cluster) runs(n node, recognized bool) bool {
+func (c Cluster) isClusterNode(n node, recognized bool) bool {
 	name, id := n.Metadata.Name, n.Spec.ProviderID
 	return slices.ContainsFunc(c.Cloud.Groups, func(g cloud.Group) bool {
 		inGroup := g.ID != "" && strings.Contains(strings.ToLower(id), strings.ToLower(g.ID))

@@ -106,7 +106,7 @@ func TestOnlyAContextOfTheNamedClusterIsSelected(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := Cluster{Name: atlas, Authorities: []*x509.Certificate{ca.Cert}, Cloud: observation(), Export: "EXPORT"}
+			c := Cluster{Name: atlas, Authorities: []*x509.Certificate{ca.Cert}, Cloud: observation(), ExportCommand: "EXPORT"}
 			api, err := c.SelectContext(t.Context(), kube.Config{Kubeconfig: writeKubeconfig(t, tt.contexts), Context: tt.given}, tt.before)
 			if wantMismatch(t, err, tt.mismatch); err != nil {
 				return
@@ -125,7 +125,7 @@ func TestAnAccessProxyThatWasVerifiedIsRecognizedDuringDowntime(t *testing.T) {
 	c := Cluster{Name: atlas, Authorities: []*x509.Certificate{testca.New(t).Cert}, Cloud: observation()}
 	api, err := c.SelectContext(t.Context(), config, "")
 	wantMismatch(t, err, "")
-	c.Earlier = c.Identity(api)
+	c.PreviousIdentity = c.Identity(api)
 	proxy.Close()
 	if api, err = c.SelectContext(t.Context(), config, ""); err != nil || !api.Verified || !api.Down {
 		t.Errorf("selected %+v, %v; want it verified and down", api, err)

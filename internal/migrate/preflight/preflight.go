@@ -25,10 +25,10 @@ type Cluster struct {
 	Authorities []*x509.Certificate
 	// Cloud is what the current credentials show of it. Required.
 	Cloud *cloud.Observation
-	// Earlier is what the run was last verified against; zero before it has begun.
-	Earlier journal.Identity
-	// Export is the command that errors suggest for a new context. Required.
-	Export string
+	// PreviousIdentity is what the run was last verified against; zero before it has begun.
+	PreviousIdentity journal.Identity
+	// ExportCommand is the command that errors suggest for a new context. Required.
+	ExportCommand string
 }
 
 // MismatchError reports that something belongs to another cluster, or may. Its text says what to do.
@@ -41,14 +41,14 @@ func mismatchf(format string, args ...any) error { return &MismatchError{fmt.Spr
 
 // Identity returns what a later start of the same run is verified against.
 func (c Cluster) Identity(api API) journal.Identity {
-	id := c.Earlier
+	id := c.PreviousIdentity
 	if api.Verified {
 		id.API = api.endpoint
 	}
 	if account := c.account(); account != "" {
 		id.Account = account
 	}
-	if templates := c.templates(); len(templates) > 0 {
+	if templates := c.launchTemplateIDs(); len(templates) > 0 {
 		id.LaunchTemplates = templates
 	}
 	return id
@@ -57,7 +57,7 @@ func (c Cluster) Identity(api API) journal.Identity {
 // VerifyCloud verifies that the cloud account is the one in which the run began, and that its instances boot from the state
 // store with the given URL. Errors are *MismatchError.
 func (c Cluster) VerifyCloud(storeURL string) error {
-	was, account, templates := c.Earlier, c.account(), c.templates()
+	was, account, templates := c.PreviousIdentity, c.account(), c.launchTemplateIDs()
 	known := func(id string) bool { return slices.Contains(was.LaunchTemplates, id) }
 	switch {
 	case len(c.Cloud.Groups) == 0:
@@ -114,8 +114,8 @@ func (c Cluster) account() string {
 	return ""
 }
 
-// templates returns the IDs of the launch templates on AWS, where an update adds versions and keeps the ID.
-func (c Cluster) templates() (ids []string) {
+// launchTemplateIDs returns the IDs of the launch templates on AWS, where an update adds versions and keeps the ID.
+func (c Cluster) launchTemplateIDs() (ids []string) {
 	for _, g := range c.Cloud.Groups {
 		if c.Cloud.Cloud == cluster.AWS && strings.HasPrefix(g.Template.ID, "lt-") {
 			ids = append(ids, g.Template.ID)

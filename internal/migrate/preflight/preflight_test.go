@@ -49,7 +49,7 @@ func TestAnotherAccountOrStateStoreIsRefused(t *testing.T) {
 		{name: "a local copy of the store", store: "file:///tmp/copy", want: "pass --state s3://state"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c := Cluster{Name: atlas, Cloud: observation(), Earlier: tt.earlier}
+			c := Cluster{Name: atlas, Cloud: observation(), PreviousIdentity: tt.earlier}
 			if tt.change != nil {
 				tt.change(c.Cloud)
 			}
