@@ -39,7 +39,7 @@ func (o auditOptions) findKops(ctx context.Context, release kops.Release) (*kops
 
 // addKopsPreview adds the result of a kOps dry run on the current spec. It fails only if ctx ends.
 func (r *readiness) addKopsPreview(ctx context.Context, kops *kopsbin.Kops, in audit.Input) error {
-	resources, err := preview.Ask(ctx, kops, preview.Request{Cluster: in.Spec.Name})
+	resources, err := preview.Run(ctx, kops, preview.Request{Cluster: in.Spec.Name})
 	var refused *preview.RefusedError
 	switch {
 	case ctx.Err() != nil:

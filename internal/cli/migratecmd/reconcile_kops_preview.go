@@ -35,7 +35,7 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	if console.IsTerminal(w) {
 		fmt.Fprintf(w, "muster: running a preview with kOps %s ...\n", kops.Version)
 	}
-	resources, err := preview.Ask(ctx, kops, preview.Request{Store: cfg.Store, Cluster: o.Name, Edits: preview.EditsOf(cfg.Plan, in.Spec)})
+	resources, err := preview.Run(ctx, kops, preview.Request{Store: cfg.Store, Cluster: o.Name, Edits: preview.EditsOf(cfg.Plan, in.Spec)})
 	var refused *preview.RefusedError
 	switch {
 	case ctx.Err() != nil:

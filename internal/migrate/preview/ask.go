@@ -40,7 +40,7 @@ type Request struct {
 
 // Run runs kOps's preview and returns the resources that an update would change. If kOps rejects the spec, the error is
 // a [*RefusedError]. Any other error means that the spec was not validated.
-func Ask(ctx context.Context, kops *kopsbin.Kops, r Request) ([]Resource, error) {
+func Run(ctx context.Context, kops *kopsbin.Kops, r Request) ([]Resource, error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// Muster checks the version skew itself, and without that check kOps reads no kubeconfig.
@@ -56,15 +56,15 @@ func Ask(ctx context.Context, kops *kopsbin.Kops, r Request) ([]Resource, error)
 		}
 		args = append(args, "--state", "file://"+dir)
 	}
-	output, err := run(ctx, kops, args)
+	output, err := runKops(ctx, kops, args)
 	if err != nil {
 		return nil, err
 	}
 	return Parse(output)
 }
 
-// run returns the output of a kops that succeeds.
-func run(ctx context.Context, kops *kopsbin.Kops, args []string) (string, error) {
+// runKops returns the output of a kops that succeeds.
+func runKops(ctx context.Context, kops *kopsbin.Kops, args []string) (string, error) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
 	out := &recorder{stalled: stop}
@@ -79,11 +79,11 @@ func run(ctx context.Context, kops *kopsbin.Kops, args []string) (string, error)
 	case err == nil:
 		return out.text.String(), nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return "", errors.New(strings.TrimSuffix("kops did not finish in time: "+reasonIn(out.text.String()), ": "))
+		return "", errors.New(strings.TrimSuffix("kops did not finish in time: "+failureReason(out.text.String()), ": "))
 	case ctx.Err() != nil:
 		return "", ctx.Err()
 	}
-	return "", classify(out.text.String(), errors.Unwrap(err))
+	return "", classifyFailure(out.text.String(), errors.Unwrap(err))
 }
 
 // recorder keeps the output of kops, and calls stalled once kops only repeats tasks that fail.

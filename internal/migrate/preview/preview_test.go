@@ -98,7 +98,7 @@ func printing(output string, err error) *kopsbin.Kops {
 	}}
 }
 
-func TestRefusalIsToldFromFailureToAsk(t *testing.T) {
+func TestRefusalIsDistinguishedFromOtherFailures(t *testing.T) {
 	const (
 		image    = `Error: nodes.spec.image: Invalid value: "ami-0": specified image "ami-0" is invalid: error listing images: operation error EC2: DescribeImages, `
 		retrying = `W1226 16:14:12.808452   23923 executor.go:141] error running task "EBSVolume/a" (9m59s remaining to succeed): `
@@ -124,12 +124,12 @@ func TestRefusalIsToldFromFailureToAsk(t *testing.T) {
 		{"panic: Error parsing version", false, "panic"},
 		{"", false, "exit status 1"},
 	} {
-		_, err := Ask(t.Context(), printing(tt.output+"\n", errors.New("exit status 1")), Request{})
+		_, err := Run(t.Context(), printing(tt.output+"\n", errors.New("exit status 1")), Request{})
 		if text := fmt.Sprint(err); errors.As(err, new(*RefusedError)) != tt.refused || !strings.Contains(text, tt.want) || strings.ContainsAny(text, "\n") || strings.Contains(text, "hunter2") {
 			t.Errorf("%s: got %q; want refused %t with %q", tt.output, text, tt.refused, tt.want)
 		}
 	}
-	if _, err := Ask(t.Context(), printing("1.36.2\n", nil), Request{}); err == nil || errors.As(err, new(*RefusedError)) {
+	if _, err := Run(t.Context(), printing("1.36.2\n", nil), Request{}); err == nil || errors.As(err, new(*RefusedError)) {
 		t.Errorf("output that is no preview: %v", err)
 	}
 }
@@ -144,7 +144,7 @@ func TestKopsThatMakesNoProgressIsStopped(t *testing.T) {
 				return errors.New("signal: interrupt")
 			}}
 			began := time.Now()
-			if _, err := Ask(t.Context(), kops, Request{}); err == nil || errors.As(err, new(*RefusedError)) || time.Since(began) > limit+10*time.Second {
+			if _, err := Run(t.Context(), kops, Request{}); err == nil || errors.As(err, new(*RefusedError)) || time.Since(began) > limit+10*time.Second {
 				t.Errorf("%q: %v after %v", line, err, time.Since(began))
 			}
 		})
@@ -185,7 +185,7 @@ func TestKopsJudgesAnEditedCopyWithoutKeys(t *testing.T) {
 		file.Steps = append(file.Steps, step)
 	}
 	file.Problem.PreserveHosts = []string{"nodes"}
-	if _, err := Ask(t.Context(), kops, Request{Store: st, Cluster: "a.k8s.local", Edits: EditsOf(file, &cluster.Cluster{Cloud: cluster.AWS})}); err != nil {
+	if _, err := Run(t.Context(), kops, Request{Store: st, Cluster: "a.k8s.local", Edits: EditsOf(file, &cluster.Cluster{Cloud: cluster.AWS})}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"type: None", "class: Network", "type: Public", "configBase: s3://state/a.k8s.local"} {

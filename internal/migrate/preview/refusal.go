@@ -30,7 +30,7 @@ var (
 
 	// environmentError matches the errors that are unrelated to the spec: credentials, permissions, limits and the
 	// network.
-	notJudged = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|AuthFailure|AuthorizationFailed|ExpiredToken|RequestExpired|` +
+	environmentError = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|AuthFailure|AuthorizationFailed|ExpiredToken|RequestExpired|` +
 		`InvalidClientTokenId|InvalidAccessKeyId|SignatureDoesNotMatch|Throttl|RequestLimitExceeded|exceeded maximum number of attempts|` +
 		`(?i:(?:status ?(?:code)?|response|error|got):? "?(?:401|403|408|429|5\d\d)\b|(?:retrieve|refresh|find|get|load)\w* (?:\w+ )?credentials|` +
 		`get identity|is required to be set|dial (?:tcp|udp)|no such host|i/o timeout|handshake timeout|context deadline exceeded|context canceled|` +
@@ -48,12 +48,12 @@ var (
 
 // classifyFailure returns a *RefusedError if the output of a failed kops shows that it rejected the spec, and a plain
 // error otherwise.
-func classify(output string, exit error) error {
-	reason := reasonIn(output)
+func classifyFailure(output string, exit error) error {
+	reason := failureReason(output)
 	switch {
 	case reason == "":
 		return fmt.Errorf("kops failed: %w", exit)
-	case panicLine.MatchString(output), notJudged.MatchString(rawReason(output)):
+	case panicLine.MatchString(output), environmentError.MatchString(rawReason(output)):
 		return errors.New(reason)
 	case taskError.MatchString(output):
 		if !taskRefusal.MatchString(reason) {
@@ -67,7 +67,7 @@ func classify(output string, exit error) error {
 }
 
 // failureReason returns why kops failed, with secrets redacted; empty if the output has no reason.
-func reasonIn(output string) string {
+func failureReason(output string) string {
 	reason := requestID.ReplaceAllString(rawReason(output), "")
 	reason = quotedValue.ReplaceAllString(reason, "$1(secret)")
 	reason = dumpedObject.ReplaceAllString(reason, "$1(omitted)")

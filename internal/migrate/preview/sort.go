@@ -47,11 +47,11 @@ func Sort(resources []Resource, c Causes) Summary {
 	s := Summary{Kops: c.Kops, Migration: []Change{}, Upgrade: []Change{}, Unapplied: []Change{}, Versions: versionsIn(resources)}
 	for _, r := range resources {
 		ofSpec, others := r.splitFields()
-		if isOperators(r) || r.Action != Modify && c.isEdit(r) || len(ofSpec) > 0 && len(others) == 0 {
+		if isUserDefined(r) || r.Action != Modify && c.isCausedByEdit(r) || len(ofSpec) > 0 && len(others) == 0 {
 			s.Unapplied = append(s.Unapplied, r.change(r.fieldNames()))
 			continue
 		}
-		migration, upgrade := c.explain(r)
+		migration, upgrade := c.attribute(r)
 		if migration {
 			s.Migration = append(s.Migration, r.change(others))
 		}
@@ -67,12 +67,12 @@ func Sort(resources []Resource, c Causes) Summary {
 	return s
 }
 
-// explain reports whether the migration and the kOps version change a resource.
-func (c Causes) explain(r Resource) (migration, upgrade bool) {
+// attribute reports whether the migration and the kOps version change a resource.
+func (c Causes) attribute(r Resource) (migration, upgrade bool) {
 	if c.Kops == c.LastKops {
-		return c.Migrates && (isOfMigration(r) || isRendered(r)), false
+		return c.Migrates && (affectsControlPlaneAccess(r) || isRendered(r)), false
 	}
-	migration = c.Migrates && isOfMigration(r)
+	migration = c.Migrates && affectsControlPlaneAccess(r)
 	return migration, !migration || isRewrittenByEveryRelease(r)
 }
 
@@ -109,8 +109,8 @@ func (r Resource) splitFields() (ofSpec, others []string) {
 	return ofSpec, others
 }
 
-// isOperators reports whether a resource exists only because the spec asks for it.
-func isOperators(r Resource) bool {
+// isUserDefined reports whether a resource exists only because the spec asks for it.
+func isUserDefined(r Resource) bool {
 	return r.Type == "IAMRolePolicy" && strings.HasPrefix(r.Name, "additional.") ||
 		r.Action == Create && slices.Contains([]string{"AutoscalingGroup", "LaunchTemplate", "Subnet", "SSHKey"}, r.Type)
 }
@@ -118,8 +118,8 @@ func isOperators(r Resource) bool {
 // editedRules are the fields that security group rules come from, with a part of the names of those rules.
 var editedRules = map[string]string{"spec.sshAccess": "22", "spec.kubernetesApiAccess": "443", "spec.nodePortAccess": "nodeport"}
 
-// isEdit reports whether a known edit creates or deletes a resource.
-func (c Causes) isEdit(r Resource) bool {
+// isCausedByEdit reports whether a known edit creates or deletes a resource.
+func (c Causes) isCausedByEdit(r Resource) bool {
 	return slices.ContainsFunc(c.Edits, func(e unapplied.Change) bool {
 		if part, ok := editedRules[e.Field]; ok && r.Type == "SecurityGroupRule" {
 			return strings.Contains(r.Name, part)
@@ -151,8 +151,8 @@ func (r Resource) hasChangedLine(match func(string) bool) bool {
 	})
 }
 
-// isOfMigration reports whether a resource decides how nodes reach the control plane.
-func isOfMigration(r Resource) bool {
+// affectsControlPlaneAccess reports whether a resource decides how nodes reach the control plane.
+func affectsControlPlaneAccess(r Resource) bool {
 	switch r.Type {
 	case "NetworkLoadBalancer", "NetworkLoadBalancerListener", "TargetGroup", "ClassicLoadBalancer":
 		return true

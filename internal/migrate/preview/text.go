@@ -44,18 +44,18 @@ func (s Summary) Expectations() (lines []audit.Expectation) {
 			edits[i] += " (" + strings.Join(c.Fields, ", ") + ")"
 		}
 	}
-	add("For the migration", count(s.Migration))
-	add("With kOps "+s.Kops, count(s.Upgrade))
-	add("New versions", list(versions))
-	add("Never applied", list(edits))
+	add("For the migration", countChanges(s.Migration))
+	add("With kOps "+s.Kops, countChanges(s.Upgrade))
+	add("New versions", joinTruncated(versions))
+	add("Never applied", joinTruncated(edits))
 	if len(lines) == 0 {
 		add("With kOps "+s.Kops, "no changes")
 	}
 	return lines
 }
 
-// count returns a text such as "changes 2 launch templates, 7 add-ons"; empty for no changes.
-func count(changes []Change) string {
+// countChanges returns a text such as "changes 2 launch templates, 7 add-ons"; empty for no changes.
+func countChanges(changes []Change) string {
 	var parts []string
 	others := len(changes)
 	for _, kind := range nouns {
@@ -73,7 +73,7 @@ func count(changes []Change) string {
 	return "changes " + strings.Join(parts, ", ")
 }
 
-func list(items []string) string {
+func joinTruncated(items []string) string {
 	if more := len(items) - maxListed; more > 0 {
 		return fmt.Sprintf("%s, and %d more (-o json lists all)", strings.Join(items[:maxListed], ", "), more)
 	}
