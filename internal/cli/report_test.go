@@ -30,7 +30,7 @@ func migrated(ts *testscript.TestScript, neg bool, args []string) {
 		write(journal.Entry{Kind: journal.Intent, Step: key, Action: "a"}, journal.IntentDetail{What: s.Title})
 		write(journal.Entry{Kind: journal.Gate, Step: key, Action: "a", Result: "pass"}, journal.GateDetail{Name: "as it should be", Reason: "<seen>"})
 		write(journal.Entry{Kind: journal.Outcome, Step: key, Action: "a", Result: "done"}, journal.OutcomeDetail{Availability: []probe.Availability{
-			{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Longest: 12.5, Course: []probe.Cell{{At: time.Now().Unix(), Sent: 10}}}}})
+			{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 10, Longest: 12.5, Timeline: []probe.Cell{{At: time.Now().Unix(), Sent: 10}}}}})
 		write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, journal.OutcomeDetail{})
 	}
 	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedDone}, journal.EndedDetail{})

@@ -87,10 +87,10 @@ func (d *diary) act(step, id, what, result string, failed int) {
 	d.write(journal.Gate, step, id, verdict, journal.GateDetail{Name: "the API stayed reachable", Reason: reason, Took: 180 * time.Second})
 	for _, from := range []string{"operator", "ip-172-20-45-103.eu-central-1.compute.internal (nodes-general, oldest)"} {
 		for _, path := range []probe.Path{probe.ByName, probe.LoadBalancer} {
-			a := probe.Availability{Path: path, Vantage: from, Sent: 140, Course: []probe.Cell{{At: d.now.Truncate(probe.CellTime).Unix(), Sent: 140}}}
+			a := probe.Availability{Path: path, ProbeSource: from, Sent: 140, Timeline: []probe.Cell{{At: d.now.Truncate(probe.CellTime).Unix(), Sent: 140}}}
 			if failed > 0 && path == probe.ByName {
 				a.Failed, a.Longest, a.LastErr = failed, 1240, "dial tcp 172.20.0.4:443: connect: connection refused"
-				a.Course[0].Failed = failed
+				a.Timeline[0].Failed = failed
 			}
 			outcome.Availability = append(outcome.Availability, a)
 		}

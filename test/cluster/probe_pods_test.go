@@ -94,7 +94,7 @@ func (s *realScene) wantMeasuredEverywhere(m report.Migration) {
 		vantages = append(vantages, "workers of "+g.Name)
 	}
 	for _, v := range vantages {
-		if !slices.ContainsFunc(m.Availability, func(a probe.Availability) bool { return a.Vantage == v && a.Sent > 0 }) {
+		if !slices.ContainsFunc(m.Availability, func(a probe.Availability) bool { return a.ProbeSource == v && a.Sent > 0 }) {
 			s.Errorf("the report has no probe of %s: %+v", v, m.Availability)
 		}
 	}

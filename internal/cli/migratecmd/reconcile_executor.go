@@ -118,7 +118,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		if err != nil {
 			return console.UsageError{Err: err}
 		}
-		cfg.Executor, cfg.Vantages = executor, []probe.Vantage{labexec.Workers{Lab: lab}}
+		cfg.Executor, cfg.Vantages = executor, []probe.ProbeSource{labexec.Workers{Lab: lab}}
 		return nil
 	}
 	seen, err := readStoredCluster(ctx, st, o.Name)

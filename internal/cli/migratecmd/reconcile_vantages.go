@@ -23,7 +23,7 @@ import (
 
 // probeSources returns the sources from which the API is probed, and the unusable ones with reasons. It warns if the
 // operator's machine is unusable.
-func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]probe.Vantage, []journal.Unmeasured) {
+func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]probe.ProbeSource, []journal.Unmeasured) {
 	api, err := kube.Open(r.kubeConfig())
 	if err != nil {
 		console.Warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
@@ -35,7 +35,7 @@ func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.
 		console.Warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
 		return workers, slices.Concat(missing, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}}, noWorkers)
 	}
-	return append([]probe.Vantage{operator}, workers...), append(missing, noWorkers...)
+	return append([]probe.ProbeSource{operator}, workers...), append(missing, noWorkers...)
 }
 
 func (r liveCluster) apiName() string { return kops.APIInternalPrefix + r.spec.Name }
@@ -48,7 +48,7 @@ func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, erro
 
 // workerProbeSources returns a probe source for each group that has workers. Empty groups are left out, since a run
 // does not start until every source has reported.
-func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observation) (all []probe.Vantage, missing []journal.Unmeasured) {
+func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observation) (all []probe.ProbeSource, missing []journal.Unmeasured) {
 	if r.flags.probeImage == "" {
 		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: "no --probe-image was given"}}
 	}

@@ -180,7 +180,7 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 func TestAPageShowsTheAgeOfItsProbes(t *testing.T) {
 	play(t, 1, func(s *scene) {
 		p := s.begin(roll, removePermissions)
-		probes := probe.Availability{Path: "name", Vantage: "operator", Sent: 5400, Course: []probe.Cell{{At: time.Now().Unix(), Sent: 5400}}}
+		probes := probe.Availability{Path: "name", ProbeSource: "operator", Sent: 5400, Timeline: []probe.Cell{{At: time.Now().Unix(), Sent: 5400}}}
 		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Availability: []probe.Availability{probes}})
 		time.Sleep(13 * time.Minute)
 		s.shows("5,400 probes, 0 failed", "the newest is from 00:00 UTC (13 min ago)")

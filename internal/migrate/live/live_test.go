@@ -51,8 +51,8 @@ func tell(p reconcile.Progress, output string) {
 	p.Acting(reconcile.Action{ID: "i-2", What: "replace i-2", Group: "nodes-a", Node: "i-2", Replaces: 1})
 	p.Said(output)
 	p.Gate("i-2", journal.GateResult{Name: "joined", Verdict: journal.Unknown, Reason: "no answer"})
-	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 100}})
-	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 120, Failed: 3, Longest: 41}, {Path: probe.ByName, Vantage: "workers of nodes-a", Sent: 50}})
+	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 100}})
+	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 120, Failed: 3, Longest: 41}, {Path: probe.ByName, ProbeSource: "workers of nodes-a", Sent: 50}})
 }
 
 func TestDrawnLines(t *testing.T) {
@@ -323,8 +323,8 @@ func rollAtOnce(v *View, f plan.File) {
 	v.Gate(begun[0].Node, journal.GateResult{Name: reconcile.ValidationGate, Verdict: journal.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
 	v.Outcome(begun[0], "")
 	v.Measured([]probe.Availability{
-		{Path: probe.LoadBalancer + " 172.20.100.250", Vantage: "operator", Sent: 149000, Failed: 440, Longest: 21960},
-		{Path: probe.ByName, Vantage: "workers of nodes-us-east-1a", Sent: 50},
+		{Path: probe.LoadBalancer + " 172.20.100.250", ProbeSource: "operator", Sent: 149000, Failed: 440, Longest: 21960},
+		{Path: probe.ByName, ProbeSource: "workers of nodes-us-east-1a", Sent: 50},
 	})
 }
 

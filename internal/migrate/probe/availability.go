@@ -6,15 +6,15 @@ import (
 
 // Availability is what one probe source measured on one path to the API.
 type Availability struct {
-	Path    Path   `json:"path"`
-	Vantage string `json:"vantage"`
-	Sent    int    `json:"sent"`
-	Failed  int    `json:"failed"`
+	Path        Path   `json:"path"`
+	ProbeSource string `json:"vantage"`
+	Sent        int    `json:"sent"`
+	Failed      int    `json:"failed"`
 	// Longest is the longest time without a response, in milliseconds.
 	Longest float64 `json:"longestGapMs"`
 	LastErr string  `json:"lastError,omitempty"`
-	// Course is the measurement over time, in cells of [CellTime].
-	Course []Cell `json:"course,omitempty"`
+	// Timeline is the measurement over time, in cells of [CellTime].
+	Timeline []Cell `json:"course,omitempty"`
 }
 
 // CellTime is the duration of a cell.
@@ -38,7 +38,7 @@ func (a *Availability) Count(s Sample, gap time.Duration) {
 		a.LastErr = s.Err
 		cell.Failed = 1
 	}
-	a.Course = withCell(a.Course, cell)
+	a.Timeline = withCell(a.Timeline, cell)
 }
 
 // Add adds what the same probe source measured on the same path at another time.
@@ -49,16 +49,16 @@ func (a *Availability) Add(b Availability) {
 	if b.LastErr != "" {
 		a.LastErr = b.LastErr
 	}
-	for _, c := range b.Course {
-		a.Course = withCell(a.Course, c)
+	for _, c := range b.Timeline {
+		a.Timeline = withCell(a.Timeline, c)
 	}
 }
 
 // BestPath returns the path of a probe source whose longest gap is the shortest.
-func BestPath(all []Availability, vantage string) (best Availability, ok bool) {
+func BestPath(all []Availability, source string) (best Availability, ok bool) {
 	for _, a := range all {
 		worse := a.Failed == a.Sent && best.Failed < best.Sent
-		if a.Vantage == vantage && (!ok || !worse && (a.Longest < best.Longest || best.Failed == best.Sent)) {
+		if a.ProbeSource == source && (!ok || !worse && (a.Longest < best.Longest || best.Failed == best.Sent)) {
 			best, ok = a, true
 		}
 	}
@@ -66,18 +66,18 @@ func BestPath(all []Availability, vantage string) (best Availability, ok bool) {
 }
 
 // withCell inserts a cell at its place, which is nearly always the end.
-func withCell(course []Cell, c Cell) []Cell {
-	i := len(course)
-	for i > 0 && course[i-1].At > c.At {
+func withCell(timeline []Cell, c Cell) []Cell {
+	i := len(timeline)
+	for i > 0 && timeline[i-1].At > c.At {
 		i--
 	}
-	if i > 0 && course[i-1].At == c.At {
-		course[i-1].Sent += c.Sent
-		course[i-1].Failed += c.Failed
-		return course
+	if i > 0 && timeline[i-1].At == c.At {
+		timeline[i-1].Sent += c.Sent
+		timeline[i-1].Failed += c.Failed
+		return timeline
 	}
-	course = append(course, Cell{})
-	copy(course[i+1:], course[i:])
-	course[i] = c
-	return course
+	timeline = append(timeline, Cell{})
+	copy(timeline[i+1:], timeline[i:])
+	timeline[i] = c
+	return timeline
 }

@@ -13,8 +13,8 @@ import (
 // A gap is defined as in package probe: from the start of the last good probe before it to the start of the first good
 // one after. It counts in every period in which it ended or grew.
 type Meter struct {
-	mu     sync.Mutex // guards stats
-	tracks map[route]*track
+	mu    sync.Mutex // guards stats
+	stats map[route]*routeStats
 }
 
 // maxProbeInterval is the longest pause between two probes of a working prober. A longer one means that nothing was
@@ -23,11 +23,11 @@ const maxProbeInterval = 30 * time.Second
 
 // route is a path to the API from one probe source.
 type route struct {
-	vantage string
-	path    Path
+	source string
+	path   Path
 }
 
-type track struct {
+type routeStats struct {
 	taken, recent Availability // before the last Take, without Course; since then
 	last          time.Time    // when the last probe began
 	lastGood      time.Time
@@ -37,17 +37,17 @@ type track struct {
 }
 
 // Add records a sample from a probe source.
-func (m *Meter) Add(vantage string, path Path, s Sample) {
+func (m *Meter) Add(source string, path Path, s Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	r := route{vantage, path}
-	t := m.tracks[r]
+	r := route{source, path}
+	t := m.stats[r]
 	if t == nil {
-		if m.tracks == nil {
-			m.tracks = make(map[route]*track)
+		if m.stats == nil {
+			m.stats = make(map[route]*routeStats)
 		}
-		t = &track{taken: emptyFigures(r), recent: emptyFigures(r)}
-		m.tracks[r] = t
+		t = &routeStats{taken: emptyFigures(r), recent: emptyFigures(r)}
+		m.stats[r] = t
 	}
 	if s.Began.Before(t.downtimeEnd) {
 		t.recent.Count(s, 0) // it was read late, from a second worker
@@ -72,20 +72,20 @@ func (m *Meter) Add(vantage string, path Path, s Sample) {
 }
 
 // Streak returns the number of successful probes in a row on a probe source's best path.
-func (m *Meter) Streak(vantage string) (n int) {
-	m.visit(vantage, func(t *track) { n = max(n, t.streak) })
+func (m *Meter) Streak(source string) (n int) {
+	m.forEachPath(source, func(t *routeStats) { n = max(n, t.streak) })
 	return n
 }
 
 // ResetStreaks makes [Meter.Streak] count from zero.
-func (m *Meter) ResetStreaks(vantage string) {
-	m.visit(vantage, func(t *track) { t.streak = 0 })
+func (m *Meter) ResetStreaks(source string) {
+	m.forEachPath(source, func(t *routeStats) { t.streak = 0 })
 }
 
 // EndDowntime marks the end of announced downtime for a probe source, so that no later gap reaches back into it. That
 // matters for a path that is still failing, and for samples that have not been read yet.
-func (m *Meter) EndDowntime(vantage string) {
-	m.visit(vantage, func(t *track) {
+func (m *Meter) EndDowntime(source string) {
+	m.forEachPath(source, func(t *routeStats) {
 		t.downtimeEnd = t.last
 		if t.failing {
 			t.lastGood = t.last
@@ -94,18 +94,18 @@ func (m *Meter) EndDowntime(vantage string) {
 }
 
 // forEachPath calls f, under the lock, for each path of a probe source.
-func (m *Meter) visit(vantage string, f func(*track)) {
+func (m *Meter) forEachPath(source string, f func(*routeStats)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for r, t := range m.tracks {
-		if r.vantage == vantage {
+	for r, t := range m.stats {
+		if r.source == source {
 			f(t)
 		}
 	}
 }
 
 func emptyFigures(r route) Availability {
-	return Availability{Path: r.path, Vantage: r.vantage}
+	return Availability{Path: r.path, ProbeSource: r.source}
 }
 
 // Take returns the figures since the last Take, with Course, for the journal. Paths
@@ -114,47 +114,47 @@ func (m *Meter) Take() []Availability {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []Availability
-	for r, t := range m.tracks {
+	for r, t := range m.stats {
 		if t.recent.Sent > 0 {
 			all = append(all, t.recent)
 			t.taken = t.total()
 			t.recent = emptyFigures(r)
 		}
 	}
-	return sorted(all)
+	return sortAvailability(all)
 }
 
 // SinceTake returns the figures since the last [Meter.Take], without Course and without resetting them.
-func (m *Meter) Recent() []Availability {
-	return m.each(func(t *track) Availability {
+func (m *Meter) SinceTake() []Availability {
+	return m.collect(func(t *routeStats) Availability {
 		recent := t.recent
-		recent.Course = nil
+		recent.Timeline = nil
 		return recent
 	})
 }
 
 // Total returns the figures since the beginning, without Course.
 func (m *Meter) Total() []Availability {
-	return m.each((*track).total)
+	return m.collect((*routeStats).total)
 }
 
 // collect returns the figures that of computes for every path, omitting those without probes.
-func (m *Meter) each(of func(*track) Availability) (all []Availability) {
+func (m *Meter) collect(of func(*routeStats) Availability) (all []Availability) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, t := range m.tracks {
+	for _, t := range m.stats {
 		if a := of(t); a.Sent > 0 {
 			all = append(all, a)
 		}
 	}
-	return sorted(all)
+	return sortAvailability(all)
 }
 
 // total returns the figures since the beginning, without Course.
-func (t *track) total() Availability {
+func (t *routeStats) total() Availability {
 	sum := t.taken
 	recent := t.recent
-	recent.Course = nil
+	recent.Timeline = nil
 	sum.Add(recent)
 	return sum
 }
@@ -164,17 +164,17 @@ func (m *Meter) Failing() []Availability {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var all []Availability
-	for _, t := range m.tracks {
+	for _, t := range m.stats {
 		if t.failing {
 			all = append(all, t.total())
 		}
 	}
-	return sorted(all)
+	return sortAvailability(all)
 }
 
-func sorted(all []Availability) []Availability {
+func sortAvailability(all []Availability) []Availability {
 	slices.SortFunc(all, func(a, b Availability) int {
-		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Vantage, b.Vantage))
+		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.ProbeSource, b.ProbeSource))
 	})
 	return all
 }

@@ -23,7 +23,7 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 		take := func() {
 			for _, a := range meter.Take() {
 				sum := taken[a.Path]
-				sum.Path, sum.Vantage = a.Path, a.Vantage
+				sum.Path, sum.ProbeSource = a.Path, a.ProbeSource
 				sum.Add(a)
 				taken[a.Path] = sum
 			}
@@ -43,20 +43,20 @@ func TestMeterFiguresMatchTheTally(t *testing.T) {
 		take()
 		var want, sums, total []Availability
 		for _, f := range tally.Figures() {
-			want = append(want, Availability{Path: f.Path, Vantage: "operator", Sent: f.Sent, Failed: f.Failed, Longest: f.LongestM, LastErr: f.LastErr})
+			want = append(want, Availability{Path: f.Path, ProbeSource: "operator", Sent: f.Sent, Failed: f.Failed, Longest: f.LongestM, LastErr: f.LastErr})
 			sum := taken[f.Path]
 			var cells Cell
-			for i, c := range sum.Course {
+			for i, c := range sum.Timeline {
 				cells.Sent += c.Sent
 				cells.Failed += c.Failed
-				if i > 0 && c.At <= sum.Course[i-1].At {
-					t.Fatalf("cells out of order: %v", sum.Course)
+				if i > 0 && c.At <= sum.Timeline[i-1].At {
+					t.Fatalf("cells out of order: %v", sum.Timeline)
 				}
 			}
 			if cells.Sent != f.Sent || cells.Failed != f.Failed {
 				t.Fatalf("course of %s holds %+v; want %d sent, %d failed", f.Path, cells, f.Sent, f.Failed)
 			}
-			sum.Course = nil
+			sum.Timeline = nil
 			sums = append(sums, sum)
 		}
 		total = meter.Total()
@@ -81,7 +81,7 @@ func TestTimeWithoutMeasurementIsNotAGap(t *testing.T) {
 	} {
 		m.Add("operator", ByName, s)
 	}
-	want := []Availability{{Path: ByName, Vantage: "operator", Sent: 6, Failed: 2, Longest: 2000, LastErr: "refused"}}
+	want := []Availability{{Path: ByName, ProbeSource: "operator", Sent: 6, Failed: 2, Longest: 2000, LastErr: "refused"}}
 	if diff := cmp.Diff(want, m.Total()); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
@@ -97,7 +97,7 @@ func TestMeterReportsPathsThatFailNow(t *testing.T) {
 		m.Add("operator", ByName, s)
 	}
 	m.Add("worker a", ByName, Sample{Path: ByName, Began: epoch})
-	want := []Availability{{Path: ByName, Vantage: "operator", Sent: 3, Failed: 2, Longest: 2000, LastErr: "refused"}}
+	want := []Availability{{Path: ByName, ProbeSource: "operator", Sent: 3, Failed: 2, Longest: 2000, LastErr: "refused"}}
 	if diff := cmp.Diff(want, m.Failing()); diff != "" {
 		t.Errorf("failing (-want +got):\n%s", diff)
 	}

@@ -65,7 +65,7 @@ type Config struct {
 	Interval time.Duration
 	// Timeout bounds one probe, from connection to response. Default [DefaultTimeout].
 	Timeout time.Duration
-	// Retries is how many new connections are tried at once when a probe's was cut; see [Sample.Passable]. Default none.
+	// Retries is how many new connections are tried at once when a probe's was cut; see [Sample.RetrySucceeded]. Default none.
 	Retries int
 	// Send replaces the direct request of a probe, and has to bound it. ServerName, HostsFile, Roots and Timeout are then
 	// unused. Default none.
@@ -83,7 +83,7 @@ type Sample struct {
 	Err   string        `json:"err,omitempty"`
 	// RetrySucceeded means that the path worked although the probe failed: the connection was cut, and an immediate
 	// retry was answered. The probe had reached a server as it died, or a load balancer chose the one dead target.
-	Passable bool `json:"passable,omitempty"`
+	RetrySucceeded bool `json:"passable,omitempty"`
 }
 
 // NoAddress is part of the error of a sample whose name had no address: its endpoint set was empty.
@@ -92,9 +92,9 @@ const NoAddress = "has no address"
 // OK reports whether the probe was answered.
 func (s Sample) OK() bool { return s.Err == "" }
 
-// Definite reports whether the probe failed in a way that slowness cannot cause: the name had no address, or nothing
+// IsDefiniteFailure reports whether the probe failed in a way that slowness cannot cause: the name had no address, or nothing
 // listened at any of its addresses.
-func (s Sample) Definite() bool {
+func (s Sample) IsDefiniteFailure() bool {
 	for attempt := range strings.Lines(s.Err) {
 		if !strings.Contains(attempt, NoAddress) && !strings.Contains(attempt, syscall.ECONNREFUSED.Error()) {
 			return false
@@ -170,15 +170,15 @@ func (c Config) probe(ctx context.Context, t Target) (s Sample, ok bool) {
 	if err != nil {
 		s.Err = err.Error()
 	}
-	for left := c.Retries; left > 0 && cut(err); left-- {
+	for left := c.Retries; left > 0 && isConnectionCut(err); left-- {
 		err = c.Once(ctx, t)
-		s.Passable = err == nil
+		s.RetrySucceeded = err == nil
 	}
 	return s, ctx.Err() == nil
 }
 
-// cut reports whether a connection was accepted and then closed without an answer.
-func cut(err error) bool {
+// isConnectionCut reports whether a connection was accepted and then closed without an answer.
+func isConnectionCut(err error) bool {
 	return errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 

@@ -55,7 +55,7 @@ func TestWhatCountsAsAnswered(t *testing.T) {
 	}
 }
 
-func TestACutConnectionIsToldFromALostPath(t *testing.T) {
+func TestACutConnectionIsDistinguishedFromALostPath(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cuts, status, retries int
 		passable              bool
@@ -77,7 +77,7 @@ func TestACutConnectionIsToldFromALostPath(t *testing.T) {
 				w.WriteHeader(tt.status)
 			})
 			s, _ := Config{ServerName: "example.com", Roots: roots, Timeout: time.Minute, Retries: tt.retries}.probe(t.Context(), Target{Addr: at})
-			if s.OK() || s.Passable != tt.passable || int(requests.Load()) != tt.requests {
+			if s.OK() || s.RetrySucceeded != tt.passable || int(requests.Load()) != tt.requests {
 				t.Errorf("%+v after %d requests; want a failure, passable %v, after %d", s, requests.Load(), tt.passable, tt.requests)
 			}
 		})

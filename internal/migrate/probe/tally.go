@@ -61,7 +61,7 @@ func (t *Tally) Add(s Sample) {
 	}
 	p.Sent++
 	p.last = s.Began
-	if t.works[s.Path] = s.OK() || s.Passable; t.works[s.Path] {
+	if t.works[s.Path] = s.OK() || s.RetrySucceeded; t.works[s.Path] {
 		t.closeLoss(s)
 	} else {
 		t.openLoss(s)
@@ -168,7 +168,7 @@ func (t *Tally) Figures() []Figures {
 
 // Read adds every complete line of r. An incomplete last line, left by a prober that was killed, is returned, to be
 // read again once the rest has arrived.
-func (t *Tally) Read(r io.Reader) (unread []byte, err error) {
+func (t *Tally) Read(r io.Reader) (partial []byte, err error) {
 	lines := bufio.NewReader(r)
 	for {
 		line, err := lines.ReadBytes('\n')

@@ -20,7 +20,7 @@ func at(ms int, p Path, err string) Sample {
 // passable is a sample whose connection was cut, while the next one was answered.
 func passable(ms int, p Path) Sample {
 	s := at(ms, p, "reset")
-	s.Passable = true
+	s.RetrySucceeded = true
 	return s
 }
 
@@ -179,9 +179,9 @@ func TestReadLeavesATornLineForLater(t *testing.T) {
 	}
 	text := fmt.Sprintf("%s\n%s\n%s", line, line, line[:20])
 	var tally Tally
-	unread, err := tally.Read(strings.NewReader(text))
-	if err != nil || !bytes.Equal(unread, line[:20]) {
-		t.Errorf("unread %q, %v; want %q", unread, err, line[:20])
+	partial, err := tally.Read(strings.NewReader(text))
+	if err != nil || !bytes.Equal(partial, line[:20]) {
+		t.Errorf("unread %q, %v; want %q", partial, err, line[:20])
 	}
 	if got := tally.Figures()[0].Sent; got != 2 {
 		t.Errorf("%d samples; want 2", got)

@@ -3,11 +3,11 @@ package probe
 import "context"
 
 // OperatorProbeSource is the name of the probe source that reaches the API as an external client.
-const OperatorVantage = "operator"
+const OperatorProbeSource = "operator"
 
 // ProbeSource is a place from which the API is probed throughout a run: the operator's machine, a worker, a lab. It
 // only measures; the availability gate evaluates the samples.
-type Vantage interface {
+type ProbeSource interface {
 	// Name identifies the source in output and in the report. It is stable across runs: "operator", "worker
 	// nodes-a/i-0b5".
 	Name() string

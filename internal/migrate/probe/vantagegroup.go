@@ -5,7 +5,7 @@ import "sync"
 // ProbeSourceGroup merges the samples of several probers, such as the workers of a group, into one probe source. A path
 // works only while it fails for none of them, so that one failure is not hidden by the others. It is safe for
 // concurrent use.
-type VantageGroup struct {
+type ProbeSourceGroup struct {
 	// Sink receives the merged samples. Required. It is called under a lock, so
 	// never concurrently, and must not call back.
 	Sink func(Path, Sample)
@@ -15,7 +15,7 @@ type VantageGroup struct {
 }
 
 // Add forwards failures, and forwards successes while the path fails for no other prober.
-func (t *VantageGroup) Add(member string, s Sample) {
+func (t *ProbeSourceGroup) Add(prober string, s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.failing == nil {
@@ -27,22 +27,22 @@ func (t *VantageGroup) Add(member string, s Sample) {
 		t.failing[s.Path] = fails
 	}
 	if s.OK() {
-		delete(fails, member)
+		delete(fails, prober)
 		if len(fails) > 0 {
 			return
 		}
 	} else {
-		fails[member] = true
-		s.Err = member + ": " + s.Err
+		fails[prober] = true
+		s.Err = prober + ": " + s.Err
 	}
 	t.Sink(s.Path, s)
 }
 
 // Remove forgets a prober and its last state.
-func (t *VantageGroup) Remove(member string) {
+func (t *ProbeSourceGroup) Remove(prober string) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, fails := range t.failing {
-		delete(fails, member)
+		delete(fails, prober)
 	}
 }

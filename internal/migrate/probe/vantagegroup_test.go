@@ -9,7 +9,7 @@ import (
 
 func TestAFailureOfOneMemberIsNotHiddenByTheOthers(t *testing.T) {
 	var got []string
-	all := VantageGroup{Sink: func(_ Path, s Sample) { got = append(got, fmt.Sprintf("%s %s", s.Path, s.Err)) }}
+	all := ProbeSourceGroup{Sink: func(_ Path, s Sample) { got = append(got, fmt.Sprintf("%s %s", s.Path, s.Err)) }}
 	sample := func(path Path, err string) Sample { return Sample{Path: path, Err: err} }
 	all.Add("a", sample("name", ""))
 	all.Add("b", sample("name", "refused"))

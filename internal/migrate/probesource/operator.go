@@ -28,7 +28,7 @@ import (
 // Operator is the operator's machine, which reaches the API as kubectl does.
 type Operator struct{ cfg probe.Config }
 
-var _ probe.Vantage = Operator{}
+var _ probe.ProbeSource = Operator{}
 
 // Kubeconfig is the path from the operator's machine to the server in the kubeconfig.
 const Kubeconfig probe.Path = "kubeconfig"
@@ -96,7 +96,7 @@ func tryPath(ctx context.Context, config *rest.Config) (kube.Prober, error) {
 }
 
 // Name implements [probe.Vantage].
-func (o Operator) Name() string { return probe.OperatorVantage }
+func (o Operator) Name() string { return probe.OperatorProbeSource }
 
 // Watch implements [probe.Vantage].
 func (o Operator) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {

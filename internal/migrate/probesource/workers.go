@@ -44,7 +44,7 @@ type Config struct {
 // rolled, by a pod with host network on each. It is a [probe.Vantage].
 type Workers struct{ cfg Config }
 
-var _ probe.Vantage = (*Workers)(nil)
+var _ probe.ProbeSource = (*Workers)(nil)
 
 // NewWorkers returns a probe source.
 func NewWorkers(cfg Config) *Workers {
@@ -77,7 +77,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 		return fmt.Errorf("probe the API from %s: %w", w.Name(), err)
 	}
 	watching, stop := context.WithCancelCause(ctx)
-	podSet := &podSet{workers: w, merged: probe.VantageGroup{Sink: sink}, fail: stop, cancels: make(map[string]context.CancelFunc), answered: make(map[probe.Path]time.Time)}
+	podSet := &podSet{workers: w, merged: probe.ProbeSourceGroup{Sink: sink}, fail: stop, cancels: make(map[string]context.CancelFunc), answered: make(map[probe.Path]time.Time)}
 	began := time.Now()
 	for watching.Err() == nil {
 		nodes, err := w.chooseNodes(watching)
@@ -181,7 +181,7 @@ func (w *Workers) removePods(ctx context.Context) error {
 // podSet is the set of pods that measure now.
 type podSet struct {
 	workers *Workers
-	merged  probe.VantageGroup
+	merged  probe.ProbeSourceGroup
 	fail    context.CancelCauseFunc // ends Watch with an error
 	cancels map[string]context.CancelFunc
 	running sync.WaitGroup

@@ -107,7 +107,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 
 // baselineComplete reports whether every probe source has sent enough probes, or one has failed.
 func (d *driver) baselineComplete(w *measurement) bool {
-	recent := d.meter.Recent()
+	recent := d.meter.SinceTake()
 	for _, v := range d.Vantages {
 		if w.failure(v.Name()) != nil {
 			return true
@@ -135,7 +135,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 		gates = append(gates, Gate{
 			Name: "the API stayed available from " + v.Name(), Within: availabilityTimeout,
 			Check: func(context.Context) (journal.Verdict, string) {
-				return judgeAvailability(v.Name(), d.meter.Recent(), d.meter.Failing(), d.tolerance[v.Name()])
+				return judgeAvailability(v.Name(), d.meter.SinceTake(), d.meter.Failing(), d.tolerance[v.Name()])
 			},
 		})
 	}
@@ -146,14 +146,14 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 func judgeAvailability(vantage string, recent, failing []probe.Availability, tolerance time.Duration) (journal.Verdict, string) {
 	fails := make(map[probe.Path]bool)
 	for _, f := range failing {
-		if f.Vantage == vantage {
+		if f.ProbeSource == vantage {
 			fails[f.Path] = true
 		}
 	}
 	var works []probe.Availability
 	sent := 0
 	for _, a := range recent {
-		if a.Vantage != vantage {
+		if a.ProbeSource != vantage {
 			continue
 		}
 		sent += a.Sent

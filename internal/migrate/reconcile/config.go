@@ -51,7 +51,7 @@ type Config struct {
 	StepGates func(plan.Planned) []Gate
 
 	// ProbeSources probe the API throughout the run. Without any, availability is neither measured nor checked.
-	Vantages []probe.Vantage
+	Vantages []probe.ProbeSource
 	// Unmeasured are the probe sources that could not be set up, for the journal.
 	Unmeasured []journal.Unmeasured
 

@@ -296,7 +296,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 				s := newScene()
 				s.release(t)
 				var until atomic.Int64 // when the API is back, in nanoseconds
-				s.cfg.Vantages = []probe.Vantage{watcher{every: 100 * time.Millisecond, gives: tt.gives, sees: func() string {
+				s.cfg.Vantages = []probe.ProbeSource{watcher{every: 100 * time.Millisecond, gives: tt.gives, sees: func() string {
 					if time.Now().UnixNano() < until.Load() {
 						return "connection refused"
 					}

@@ -27,9 +27,9 @@ const (
 func (d *driver) downtime(s plan.Planned) plan.Downtime { return d.Plan.Problem.Downtime(s.ID) }
 
 // expectsDowntime reports whether a probe source is expected to lose the API during a step.
-func (d *driver) expectsDowntime(s plan.Planned, v probe.Vantage) bool {
+func (d *driver) expectsDowntime(s plan.Planned, v probe.ProbeSource) bool {
 	expected := d.downtime(s)
-	return !expected.IsZero() && (!expected.ExternalOnly || v.Name() == probe.OperatorVantage)
+	return !expected.IsZero() && (!expected.ExternalOnly || v.Name() == probe.OperatorProbeSource)
 }
 
 // DowntimeNotice returns the announcement of a step's API downtime, to be appended to a sentence about the step; empty if
@@ -57,7 +57,7 @@ func (d *driver) recoveryGate(vantage string) Gate {
 				return d.explainNoRecovery(vantage, streak)
 			}
 			d.meter.EndDowntime(vantage)
-			best, _ := probe.BestPath(d.meter.Recent(), vantage)
+			best, _ := probe.BestPath(d.meter.SinceTake(), vantage)
 			return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
 				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)))
 		},
@@ -68,7 +68,7 @@ func (d *driver) recoveryGate(vantage string) Gate {
 func (d *driver) explainNoRecovery(vantage string, streak int) (journal.Verdict, string) {
 	progress := fmt.Sprintf("%d of %d probes in a row have succeeded", streak, recoveryProbes)
 	for _, path := range d.meter.Failing() {
-		if path.Vantage == vantage {
+		if path.ProbeSource == vantage {
 			return journal.Fail, fmt.Sprintf("%s; %s: %s", progress, path.Path, path.LastErr)
 		}
 	}

@@ -44,7 +44,7 @@ func (m Migration) availabilityCharts(p *page.Page) {
 		p.Put("<figcaption><span class=\"key ok\"></span>succeeded<span class=\"key no\"></span>failed (height shows the share)<span class=\"key off\"></span>not measured</figcaption>\n</figure>\n")
 		var rows [][]any
 		for _, a := range m.Availability {
-			rows = append(rows, []any{string(a.Path), a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest), a.LastErr})
+			rows = append(rows, []any{string(a.Path), a.ProbeSource, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest), a.LastErr})
 		}
 		p.Table([]string{"=path", "from", ">sent", ">failed", ">longest gap", "last error"}, rows)
 	}
@@ -75,8 +75,8 @@ func (m Migration) stepBand(p *page.Page) {
 // pathRow draws one path from one probe source.
 func (m Migration) pathRow(p *page.Page, name string, a probe.Availability) {
 	span := m.span()
-	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
-	p.Put("<div class=\"lane\"><span>%s</span><div class=\"track\"><svg role=\"img\" aria-label=\"%s\" viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\">\n", a.Vantage, label, rowWidth, rowHeight)
+	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.ProbeSource, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
+	p.Put("<div class=\"lane\"><span>%s</span><div class=\"track\"><svg role=\"img\" aria-label=\"%s\" viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\">\n", a.ProbeSource, label, rowWidth, rowHeight)
 	for _, r := range barRuns(a) {
 		r.draw(p, span)
 	}
@@ -118,7 +118,7 @@ type barRun struct {
 
 // barRuns joins adjacent cells without failures, so that a quiet hour is one bar.
 func barRuns(a probe.Availability) (all []barRun) {
-	for _, c := range a.Course {
+	for _, c := range a.Timeline {
 		from := time.Unix(c.At, 0)
 		cell := barRun{from, from.Add(probe.CellTime), c.Sent, c.Failed}
 		if n := len(all); n > 0 && all[n-1].failed == 0 && c.Failed == 0 && all[n-1].until.Equal(from) {

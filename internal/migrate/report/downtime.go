@@ -27,9 +27,9 @@ func (b *builder) recordDowntime(i int, measured []probe.Availability) {
 		return
 	}
 	for _, a := range measured {
-		a.Course = nil
+		a.Timeline = nil
 		paths := b.duringDowntime[i]
-		if at := slices.IndexFunc(paths, func(p probe.Availability) bool { return p.Vantage == a.Vantage && p.Path == a.Path }); at >= 0 {
+		if at := slices.IndexFunc(paths, func(p probe.Availability) bool { return p.ProbeSource == a.ProbeSource && p.Path == a.Path }); at >= 0 {
 			paths[at].Add(a)
 		} else {
 			b.duringDowntime[i] = append(paths, a)
@@ -47,7 +47,7 @@ func (b *builder) downtimes() (all []Downtime) {
 		d := Downtime{Downtime: announced, Direction: s.Direction, Step: s.Number, Measured: []probe.Availability{}}
 		var vantages []string
 		for _, a := range b.duringDowntime[i] {
-			vantages = append(vantages, a.Vantage)
+			vantages = append(vantages, a.ProbeSource)
 		}
 		slices.Sort(vantages)
 		for _, v := range slices.Compact(vantages) {
@@ -66,7 +66,7 @@ func (d Downtime) stepLabel() string {
 // measuredLines describes the measurements, one line for each probe source.
 func (d Downtime) measuredLines() (lines []string) {
 	for _, a := range d.Measured {
-		lines = append(lines, fmt.Sprintf("measured from %s: longest gap %s, %s of %s probes failed", a.Vantage, FormatGap(a.Longest), humanize.Thousands(a.Failed), humanize.Thousands(a.Sent)))
+		lines = append(lines, fmt.Sprintf("measured from %s: longest gap %s, %s of %s probes failed", a.ProbeSource, FormatGap(a.Longest), humanize.Thousands(a.Failed), humanize.Thousands(a.Sent)))
 	}
 	if lines == nil {
 		return []string{"not measured"}

@@ -44,7 +44,7 @@ var pathNames = map[probe.Path]string{
 func describePath(paths []probe.Availability) (name, figures string) {
 	var sum probe.Availability
 	for _, a := range paths {
-		a.Course = nil
+		a.Timeline = nil
 		sum.Add(a)
 	}
 	name, ok := pathNames[paths[0].Path]
@@ -57,8 +57,8 @@ func describePath(paths []probe.Availability) (name, figures string) {
 // lastProbe returns when the newest recorded probe was sent, to within [probe.CellTime]; zero if that is not recorded.
 func (m Migration) lastProbe() (last time.Time) {
 	for _, a := range m.Availability {
-		if n := len(a.Course); n > 0 && a.Course[n-1].At > last.Unix() {
-			last = time.Unix(a.Course[n-1].At, 0)
+		if n := len(a.Timeline); n > 0 && a.Timeline[n-1].At > last.Unix() {
+			last = time.Unix(a.Timeline[n-1].At, 0)
 		}
 	}
 	return last

@@ -318,12 +318,12 @@ func (b *builder) ended(e journal.Entry, d journal.EndedDetail) error {
 
 func (b *builder) addAvailability(all []probe.Availability) {
 	for _, a := range all {
-		r := pathKey{a.Vantage, string(a.Path)}
+		r := pathKey{a.ProbeSource, string(a.Path)}
 		i, ok := b.routes[r]
 		if !ok {
 			i = len(b.m.Availability)
 			b.routes[r] = i
-			b.m.Availability = append(b.m.Availability, probe.Availability{Path: a.Path, Vantage: a.Vantage})
+			b.m.Availability = append(b.m.Availability, probe.Availability{Path: a.Path, ProbeSource: a.ProbeSource})
 		}
 		b.m.Availability[i].Add(a)
 	}
@@ -333,7 +333,7 @@ func (b *builder) addAvailability(all []probe.Availability) {
 func (b *builder) finish(entries []journal.Entry) {
 	m := &b.m
 	slices.SortFunc(m.Availability, func(a, b probe.Availability) int {
-		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.Vantage, b.Vantage))
+		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.ProbeSource, b.ProbeSource))
 	})
 	m.Status, m.Verdict = StepAhead, journal.Unknown
 	if len(entries) > 0 {

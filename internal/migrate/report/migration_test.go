@@ -57,8 +57,8 @@ func (d *journalWriter) action(step, node string, verdict journal.Verdict) *jour
 	d.write(journal.Intent, step, node, "", journal.IntentDetail{What: "replace", Group: "nodes-a", Node: node, Canary: node == "i-1", Replaces: 1})
 	d.write(journal.Gate, step, node, string(verdict), journal.GateDetail{Name: "joined", Reason: "Node Ready"})
 	return d.write(journal.Outcome, step, node, result, journal.OutcomeDetail{Messages: []string{"terminated " + node}, Availability: []probe.Availability{
-		{Path: probe.LoadBalancer, Vantage: "operator", Sent: 10, Failed: 1, Longest: 40, Course: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 10, Failed: 1}}},
-		{Path: probe.ByName, Vantage: "operator", Sent: 5, Course: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 5}}},
+		{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 10, Failed: 1, Longest: 40, Timeline: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 10, Failed: 1}}},
+		{Path: probe.ByName, ProbeSource: "operator", Sent: 5, Timeline: []probe.Cell{{At: epoch.Unix() + int64(len(d.entries))*60, Sent: 5}}},
 	}})
 }
 
@@ -195,12 +195,12 @@ func TestMigrateSumsUp(t *testing.T) {
 	}}, m.Permissions); diff != "" {
 		t.Errorf("permissions (-want +got):\n%s", diff)
 	}
-	for i, want := range []probe.Availability{{Path: probe.LoadBalancer, Vantage: "operator", Sent: 30, Failed: 3, Longest: 40}, {Path: probe.ByName, Vantage: "operator", Sent: 15}} {
+	for i, want := range []probe.Availability{{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 30, Failed: 3, Longest: 40}, {Path: probe.ByName, ProbeSource: "operator", Sent: 15}} {
 		got := m.Availability[i]
-		if len(got.Course) != 3 {
-			t.Errorf("%s: a course of %d cells; want 3", got.Path, len(got.Course))
+		if len(got.Timeline) != 3 {
+			t.Errorf("%s: a course of %d cells; want 3", got.Path, len(got.Timeline))
 		}
-		got.Course = nil
+		got.Timeline = nil
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("availability (-want +got):\n%s", diff)
 		}
@@ -392,7 +392,7 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 		d.write(journal.Gate, roll, "", "pass", journal.GateDetail{Name: s, Reason: s})
 		d.write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: s, Group: s, Node: s, Replaces: 1})
 		d.write(journal.Gate, roll, "i-1", "fail", journal.GateDetail{Name: s, Reason: s})
-		d.write(journal.Outcome, roll, "i-1", "done", journal.OutcomeDetail{Error: s, Messages: []string{s}, Evidence: s, Availability: []probe.Availability{{Path: probe.Path(s), Vantage: s, Sent: 1, Failed: 1, LastErr: s, Course: []probe.Cell{{At: epoch.Unix(), Sent: 1, Failed: 1}}}}})
+		d.write(journal.Outcome, roll, "i-1", "done", journal.OutcomeDetail{Error: s, Messages: []string{s}, Evidence: s, Availability: []probe.Availability{{Path: probe.Path(s), ProbeSource: s, Sent: 1, Failed: 1, LastErr: s, Timeline: []probe.Cell{{At: epoch.Unix(), Sent: 1, Failed: 1}}}}})
 		d.write(journal.Outcome, roll, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: s, What: "permissions", Value: s, Description: []string{s}}}})
 		d.write(journal.Note, "", "", "", journal.NoteDetail{What: s})
 		d.write(journal.Ended, "", "", "stopped", journal.EndedDetail{Why: s})

@@ -34,7 +34,7 @@ func (m Migration) Text() string {
 		b.WriteString("  not measured\n")
 	}
 	for _, a := range m.Availability {
-		fmt.Fprintf(tab, "  %s\t%s\t%s sent\t%s failed\tlongest gap %s\n", a.Path, a.Vantage, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
+		fmt.Fprintf(tab, "  %s\t%s\t%s sent\t%s failed\tlongest gap %s\n", a.Path, a.ProbeSource, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
 	}
 	tab.Flush()
 	if age := m.probeAge(); age != "" {

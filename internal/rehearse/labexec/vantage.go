@@ -20,7 +20,7 @@ import (
 // every worker that has it; see [probe.VantageGroup].
 type Workers struct{ Lab labctl.Client }
 
-var _ probe.Vantage = Workers{}
+var _ probe.ProbeSource = Workers{}
 
 // Name implements [probe.Vantage].
 func (w Workers) Name() string { return "the lab's workers" }
@@ -31,7 +31,7 @@ const pollInterval = 200 * time.Millisecond
 // Watch implements [probe.Vantage]. Samples from before the call are skipped. If
 // the lab does not answer for a while none are lost: its probers keep writing.
 func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
-	all := &probe.VantageGroup{Sink: sink}
+	all := &probe.ProbeSourceGroup{Sink: sink}
 	readers := make(map[string]*sampleFile)
 	for first := true; ; {
 		files, err := w.Lab.Samples(ctx)
@@ -56,7 +56,7 @@ func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample))
 
 // readSamples adds the new samples of each worker's file. On the first call it only
 // skips those that are there.
-func readSamples(all *probe.VantageGroup, readers map[string]*sampleFile, files map[string]string, first bool) error {
+func readSamples(all *probe.ProbeSourceGroup, readers map[string]*sampleFile, files map[string]string, first bool) error {
 	for name, path := range files {
 		t := readers[name]
 		if t == nil {

@@ -12,9 +12,9 @@ import (
 )
 
 // heard notes what is passed on.
-func heard() (*probe.VantageGroup, *[]string) {
+func heard() (*probe.ProbeSourceGroup, *[]string) {
 	var all []string
-	return &probe.VantageGroup{Sink: func(p probe.Path, s probe.Sample) { all = append(all, fmt.Sprintf("%s %s", p, s.Err)) }}, &all
+	return &probe.ProbeSourceGroup{Sink: func(p probe.Path, s probe.Sample) { all = append(all, fmt.Sprintf("%s %s", p, s.Err)) }}, &all
 }
 
 func TestAWorkersFileIsFollowed(t *testing.T) {

@@ -116,8 +116,8 @@ func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Co
 	progress := &trace{t: s.t}
 	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", progress
 	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.Machines, c.Kube = s, kubetest.ClientBy(s.t, "", s) })
-	c.Vantages = []probe.Vantage{
-		fakeProber{name: probe.OperatorVantage, fails: s.outage.active},
+	c.Vantages = []probe.ProbeSource{
+		fakeProber{name: probe.OperatorProbeSource, fails: s.outage.active},
 		fakeProber{name: "workers", fails: s.outage.active, unreadable: func() bool { return s.outage.activeOrEndedWithin(time.Minute) }},
 	}
 	r, err := reconcile.Run(ctx, c)
@@ -151,7 +151,7 @@ func (s *outageScene) checkReportedDowntime(directions ...journal.Direction) {
 		}
 		for _, a := range d.Measured {
 			if gap := time.Duration(a.Longest) * time.Millisecond; (gap - s.outage.length).Abs() > 3*time.Second {
-				s.t.Errorf("%s measured %v, want %v", a.Vantage, gap, s.outage.length)
+				s.t.Errorf("%s measured %v, want %v", a.ProbeSource, gap, s.outage.length)
 			}
 		}
 	}
@@ -240,19 +240,19 @@ func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T
 		s.runPlan(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, reconcile.EndedStopped)
 		outage, probes := apiOutage{length: 3 * time.Minute}, 0
 		s.deleting = func() bool { outage.begin(); return true }
-		operator := fakeProber{name: probe.OperatorVantage, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
-		s.runPlan(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, reconcile.EndedDone)
+		operator := fakeProber{name: probe.OperatorProbeSource, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
+		s.runPlan(f, reconcile.Config{Vantages: []probe.ProbeSource{operator}}, reconcile.EndedDone)
 	})
 }
 
 func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
-	for source, want := range map[string]string{probe.OperatorVantage: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
+	for source, want := range map[string]string{probe.OperatorProbeSource: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := listScene(t)
 			f := s.alongTo(plan.StepRemoveDNSController)
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
-			r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.Vantage{fakeProber{name: source, fails: outage.active}}}, nil)
+			r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.ProbeSource{fakeProber{name: source, fails: outage.active}}}, nil)
 			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
 				t.Errorf("with downtime for %s: %+v, want %s\n%s", source, r, want, progress)
 			}
@@ -275,8 +275,8 @@ func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing
 		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
 			t.Fatalf("%+v, %v", r, err)
 		}
-		operator := fakeProber{name: probe.OperatorVantage, fails: func() bool { return false }}
-		if r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.Vantage{operator}}, nil); r.Ended != reconcile.EndedDone {
+		operator := fakeProber{name: probe.OperatorProbeSource, fails: func() bool { return false }}
+		if r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.ProbeSource{operator}}, nil); r.Ended != reconcile.EndedDone {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})

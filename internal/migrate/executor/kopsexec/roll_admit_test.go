@@ -65,7 +65,7 @@ func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
 					r, err := reconcile.Run(t.Context(), reconcile.Config{
 						Plan: f, Store: s.store, Owner: "test", Progress: progress,
 						Executor: s.executor(f, func(c *kopsexec.Config) { c.Machines, c.JoinWithin, c.Poll = s, 5*time.Minute, 20*time.Second }),
-						Vantages: []probe.Vantage{fakeProber{name: probe.OperatorVantage, fails: s.connectionsHang}},
+						Vantages: []probe.ProbeSource{fakeProber{name: probe.OperatorProbeSource, fails: s.connectionsHang}},
 					})
 					if err != nil || r.Ended != want {
 						t.Fatalf("%+v, %v; want %s\n%s", r, err, want, progress)

@@ -59,7 +59,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 					})
 				}
 			}
-			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: file, Store: &st, Executor: e, Owner: "ada@laptop", Program: "1.0.0", Vantages: []probe.Vantage{ticking{}}})
+			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: file, Store: &st, Executor: e, Owner: "ada@laptop", Program: "1.0.0", Vantages: []probe.ProbeSource{ticking{}}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -121,7 +121,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 		}
 		for _, a := range m.Availability {
 			if a.Sent < 3600 || a.Failed != 0 {
-				t.Errorf("%s from %s: %d sent, %d failed; want some hours of one a second", a.Path, a.Vantage, a.Sent, a.Failed)
+				t.Errorf("%s from %s: %d sent, %d failed; want some hours of one a second", a.Path, a.ProbeSource, a.Sent, a.Failed)
 			}
 		}
 		if len(m.Availability) != 1 {

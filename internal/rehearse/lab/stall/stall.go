@@ -117,7 +117,7 @@ func (h History) Annotate(err error, from, to time.Time) error {
 
 // ExplainsProbe reports whether a probe may have failed because of a stall.
 func (h History) ExplainsProbe(failed probe.Sample) bool {
-	if failed.Definite() {
+	if failed.IsDefiniteFailure() {
 		return false
 	}
 	// Took leaves out the retries after a cut connection, which may have timed out.
@@ -132,7 +132,7 @@ func (h History) ExplainsLoss(loss probe.Loss, failures []probe.Sample) bool {
 	during := make(map[probe.Path]bool) // paths that have failed since the loss began
 	for _, s := range failures {
 		switch {
-		case s.Passable, loss.Lasts > 0 && s.Began.After(loss.Began.Add(loss.Lasts)):
+		case s.RetrySucceeded, loss.Lasts > 0 && s.Began.After(loss.Began.Add(loss.Lasts)):
 		case during[s.Path]:
 			explained[s.Path] = explained[s.Path] && h.ExplainsProbe(s)
 		default: // until it fails again, a path is down because of its latest failure
