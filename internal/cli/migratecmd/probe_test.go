@@ -21,7 +21,7 @@ func TestProbeTakesWhatAPodIsStartedWith(t *testing.T) {
 		{Path: probe.LoadBalancer, Addr: netip.MustParseAddrPort("10.9.0.11:443"), Port: 443},
 		{Path: "other", Host: "api.example.com", Port: 6443},
 	}
-	args := probesource.Args("api.internal.atlas.k8s.local", targets, probesource.DefaultEvery)
+	args := probesource.Args("api.internal.atlas.k8s.local", targets, probesource.DefaultInterval)
 	cmd := NewProbe(console.Streams{})
 	if args[0] != cmd.Name() {
 		t.Fatalf("a pod runs muster %s", args[0])

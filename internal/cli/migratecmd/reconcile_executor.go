@@ -71,7 +71,7 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	f.DurationVar(&x.drain, "drain-timeout", 15*time.Minute, "how long draining one node may take, including its pods' grace periods; then the run stops")
 	f.DurationVar(&x.apply, "apply-timeout", 2*time.Hour, "how long to wait for you to apply a step; then the run stops (plans via terraform)")
 	f.StringVar(&x.probeImage, "probe-image", "", "container `image` with muster as its entry point, to probe the API from workers (default: no probes from workers)")
-	f.DurationVar(&x.probeEvery, "probe-interval", probesource.DefaultEvery, "pause between two probes of an API address; 20 are sent before the first change")
+	f.DurationVar(&x.probeEvery, "probe-interval", probesource.DefaultInterval, "pause between two probes of an API address; 20 are sent before the first change")
 }
 
 func (x *executorFlags) validate() error {

@@ -33,9 +33,9 @@ func idOf(n corev1.Node) nodeID { return nodeID{n.Name, n.Spec.ProviderID} }
 // lookupInterval is how often Nodes without a group are looked up again. A cloud may list an instance late.
 const lookupInterval = 30 * time.Second
 
-// filter returns the nodes that belong to a group. If the cloud cannot be observed, it returns those that are known, and the
+// nodesInGroup returns the nodes that belong to a group. If the cloud cannot be observed, it returns those that are known, and the
 // error only if there is none.
-func (m *Membership) filter(ctx context.Context, nodes []corev1.Node, group string) ([]corev1.Node, error) {
+func (m *Membership) nodesInGroup(ctx context.Context, nodes []corev1.Node, group string) ([]corev1.Node, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if slices.ContainsFunc(nodes, m.needsLookup) {

@@ -33,8 +33,8 @@ var _ probe.ProbeSource = Operator{}
 // Kubeconfig is the path from the operator's machine to the server in the kubeconfig.
 const Kubeconfig probe.Path = "kubeconfig"
 
-// DefaultEvery is the pause between two probes of a path. Ten a second, as in a lab, are too many over the internet.
-const DefaultEvery = 500 * time.Millisecond
+// DefaultInterval is the pause between two probes of a path. Ten a second, as in a lab, are too many over the internet.
+const DefaultInterval = 500 * time.Millisecond
 
 const (
 	// tryTimeout bounds the first probe of a path, and probeTimeout the others.
@@ -45,7 +45,7 @@ const (
 // NewOperator probes the kubeconfig's server and each address once, and returns a probe source for those that answer.
 // The others are reported as not measured: it is not an outage if an operator's machine cannot reach a private address.
 // It fails if none answers. Addresses must present serverName; interval is the pause between two probes of a path.
-func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string, addresses []probe.Target, every time.Duration) (Operator, []journal.Unmeasured, error) {
+func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string, addresses []probe.Target, interval time.Duration) (Operator, []journal.Unmeasured, error) {
 	targets := append([]probe.Target{{Path: Kubeconfig}}, addresses...)
 	configs := []*rest.Config{kubeconfig}
 	for _, t := range addresses {
@@ -62,7 +62,7 @@ func NewOperator(ctx context.Context, kubeconfig *rest.Config, serverName string
 	if err := ctx.Err(); err != nil {
 		return Operator{}, nil, err
 	}
-	cfg := probe.Config{Interval: every, Send: func(ctx context.Context, t probe.Target) error {
+	cfg := probe.Config{Interval: interval, Send: func(ctx context.Context, t probe.Target) error {
 		return probers[slices.Index(targets, t)].Probe(ctx)
 	}}
 	var missing []journal.Unmeasured
@@ -95,10 +95,10 @@ func tryPath(ctx context.Context, config *rest.Config) (kube.Prober, error) {
 	return kube.NewProber(config, probeTimeout)
 }
 
-// Name implements [probe.Vantage].
+// Name implements [probe.ProbeSource].
 func (o Operator) Name() string { return probe.OperatorProbeSource }
 
-// Watch implements [probe.Vantage].
+// Watch implements [probe.ProbeSource].
 func (o Operator) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	return probe.Watch(ctx, o.cfg, func(s probe.Sample) error {
 		sink(s.Path, s)

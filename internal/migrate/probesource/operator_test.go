@@ -77,7 +77,7 @@ func TestTheOperatorMeasuresWhatAnswersAtFirst(t *testing.T) {
 	watchUntil(t, o, Kubeconfig, probe.LoadBalancer)
 
 	config.Host = "https://" + nowhere.String()
-	if _, missing, err := NewOperator(t.Context(), config, apiName, nil, DefaultEvery); err == nil || len(missing) != 1 {
+	if _, missing, err := NewOperator(t.Context(), config, apiName, nil, DefaultInterval); err == nil || len(missing) != 1 {
 		t.Errorf("nothing answers: error %v, not measured %v", err, missing)
 	}
 }

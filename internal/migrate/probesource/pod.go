@@ -29,8 +29,8 @@ const (
 
 // Args are the arguments with which muster probes the paths of a worker in a pod,
 // with a pause between two probes of a path.
-func Args(serverName string, targets []probe.Target, every time.Duration) []string {
-	args := []string{"probe", "--server-name", serverName, "--ca", WorkerCA, "--hosts-file", WorkerHosts, "--interval", every.String()}
+func Args(serverName string, targets []probe.Target, interval time.Duration) []string {
+	args := []string{"probe", "--server-name", serverName, "--ca", WorkerCA, "--hosts-file", WorkerHosts, "--interval", interval.String()}
 	for _, t := range targets {
 		at := fmt.Sprintf(":%d", t.Port) // by the name in the hosts file
 		switch {
@@ -60,7 +60,7 @@ func (w *Workers) ensurePod(ctx context.Context, node string) error {
 	existing, err := pods.Get(ctx, w.podName(node), metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
-		_, err = pods.Create(ctx, w.pod(node), metav1.CreateOptions{})
+		_, err = pods.Create(ctx, w.buildPod(node), metav1.CreateOptions{})
 		return err
 	case err != nil:
 		return err
@@ -75,17 +75,17 @@ func (w *Workers) ensurePod(ctx context.Context, node string) error {
 	return nil
 }
 
-// remove removes a node's pod, also after ctx has ended. If it fails, Watch removes the pod at its end.
-func (w *Workers) remove(ctx context.Context, node string) {
+// removePod removes a node's pod, also after ctx has ended. If it fails, Watch removes the pod at its end.
+func (w *Workers) removePod(ctx context.Context, node string) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 	defer cancel()
 	now := int64(0)
 	_ = w.cfg.Client.CoreV1().Pods(w.cfg.Namespace).Delete(ctx, w.podName(node), metav1.DeleteOptions{GracePeriodSeconds: &now})
 }
 
-// pod returns a pod that runs on one node whatever its taints, with that node's network and hosts file, and without
+// buildPod returns a pod that runs on one node whatever its taints, with that node's network and hosts file, and without
 // any privileges.
-func (w *Workers) pod(node string) *corev1.Pod {
+func (w *Workers) buildPod(node string) *corev1.Pod {
 	no, yes, life, grace, user := false, true, int64(podLifetime.Seconds()), int64(0), int64(65532)
 	file := corev1.HostPathFile
 	mount := func(name, path string) corev1.VolumeMount {

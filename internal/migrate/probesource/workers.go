@@ -35,13 +35,13 @@ type Config struct {
 	// Namespace is where the pods are created. Default kube-system, which allows pods with host network everywhere.
 	Namespace string
 	// PollInterval is how often workers are listed. Default 5 s.
-	Every time.Duration
-	// Start is how long the first sample may take. Default 2 min, because an image may have to be pulled.
-	Start time.Duration
+	PollInterval time.Duration
+	// StartTimeout is how long the first sample may take. Default 2 min, because an image may have to be pulled.
+	StartTimeout time.Duration
 }
 
 // Workers measures from the oldest and the newest worker of a group, which are of two generations while the group is
-// rolled, by a pod with host network on each. It is a [probe.Vantage].
+// rolled, by a pod with host network on each. It is a [probe.ProbeSource].
 type Workers struct{ cfg Config }
 
 var _ probe.ProbeSource = (*Workers)(nil)
@@ -49,12 +49,12 @@ var _ probe.ProbeSource = (*Workers)(nil)
 // NewWorkers returns a probe source.
 func NewWorkers(cfg Config) *Workers {
 	cfg.Namespace = cmp.Or(cfg.Namespace, "kube-system")
-	cfg.Every = cmp.Or(cfg.Every, 5*time.Second)
-	cfg.Start = cmp.Or(cfg.Start, 2*time.Minute)
+	cfg.PollInterval = cmp.Or(cfg.PollInterval, 5*time.Second)
+	cfg.StartTimeout = cmp.Or(cfg.StartTimeout, 2*time.Minute)
 	return &Workers{cfg}
 }
 
-// Name implements [probe.Vantage].
+// Name implements [probe.ProbeSource].
 func (w *Workers) Name() string { return "workers of " + w.cfg.Group }
 
 const (
@@ -67,7 +67,7 @@ const (
 	callTimeout = 15 * time.Second
 )
 
-// Watch implements [probe.Vantage]. It continues while the API does not answer this machine: workers go on
+// Watch implements [probe.ProbeSource]. It continues while the API does not answer this machine: workers go on
 // measuring, and their samples are read later.
 func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	switch err := w.removeStalePods(ctx); {
@@ -77,22 +77,22 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 		return fmt.Errorf("probe the API from %s: %w", w.Name(), err)
 	}
 	watching, stop := context.WithCancelCause(ctx)
-	podSet := &podSet{workers: w, merged: probe.ProbeSourceGroup{Sink: sink}, fail: stop, cancels: make(map[string]context.CancelFunc), answered: make(map[probe.Path]time.Time)}
+	podSet := &podSet{workers: w, merged: probe.ProbeSourceGroup{Sink: sink}, fail: stop, cancels: make(map[string]context.CancelFunc), firstAnswer: make(map[probe.Path]time.Time)}
 	began := time.Now()
 	for watching.Err() == nil {
 		nodes, err := w.chooseNodes(watching)
 		if err == nil {
 			podSet.setNodes(watching, nodes)
 		}
-		if time.Since(began) > w.cfg.Start && !podSet.anySample() {
-			stop(fmt.Errorf("no probe pod reported a result within %s: %s", humanize.Duration(w.cfg.Start), w.describeFailure(watching, err)))
+		if time.Since(began) > w.cfg.StartTimeout && !podSet.anySample() {
+			stop(fmt.Errorf("no probe pod reported a result within %s: %s", humanize.Duration(w.cfg.StartTimeout), w.describeFailure(watching, err)))
 		}
 		select {
 		case <-watching.Done():
-		case <-time.After(w.cfg.Every):
+		case <-time.After(w.cfg.PollInterval):
 		}
 	}
-	podSet.wait()
+	podSet.stopAndWait()
 	cleanupCtx, done := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer done()
 	if err := w.removePods(cleanupCtx); err != nil {
@@ -114,9 +114,9 @@ func (w *Workers) chooseNodes(ctx context.Context) ([]string, error) {
 		return nil, err
 	}
 	usable := slices.DeleteFunc(list.Items, func(n corev1.Node) bool {
-		return n.Spec.Unschedulable || n.DeletionTimestamp != nil || !ready(n)
+		return n.Spec.Unschedulable || n.DeletionTimestamp != nil || !isNodeReady(n)
 	})
-	nodes, err := w.cfg.Membership.filter(ctx, usable, w.cfg.Group)
+	nodes, err := w.cfg.Membership.nodesInGroup(ctx, usable, w.cfg.Group)
 	if len(nodes) == 0 {
 		return nil, err
 	}
@@ -126,7 +126,7 @@ func (w *Workers) chooseNodes(ctx context.Context) ([]string, error) {
 	return slices.Compact([]string{nodes[0].Name, nodes[len(nodes)-1].Name}), nil
 }
 
-func ready(n corev1.Node) bool {
+func isNodeReady(n corev1.Node) bool {
 	return slices.ContainsFunc(n.Status.Conditions, func(c corev1.NodeCondition) bool {
 		return c.Type == corev1.NodeReady && c.Status == corev1.ConditionTrue
 	})
@@ -167,7 +167,7 @@ func (w *Workers) removeStalePods(ctx context.Context) error {
 		select {
 		case <-ctx.Done():
 			return err
-		case <-time.After(w.cfg.Every):
+		case <-time.After(w.cfg.PollInterval):
 		}
 	}
 }
@@ -186,9 +186,9 @@ type podSet struct {
 	cancels map[string]context.CancelFunc
 	running sync.WaitGroup
 
-	mu        sync.Mutex
-	hasSample bool                     // guarded by mu: a sample was read
-	answered  map[probe.Path]time.Time // guarded by mu
+	mu          sync.Mutex
+	hasSample   bool                     // guarded by mu: a sample was read
+	firstAnswer map[probe.Path]time.Time // guarded by mu
 }
 
 // setNodes starts and stops measuring so that exactly these nodes measure.
@@ -209,7 +209,7 @@ func (t *podSet) setNodes(ctx context.Context, nodes []string) {
 	}
 }
 
-func (t *podSet) wait() {
+func (t *podSet) stopAndWait() {
 	for _, stop := range t.cancels {
 		stop()
 	}
@@ -225,13 +225,13 @@ func (t *podSet) anySample() bool {
 // acceptSample records a sample, and reports whether it counts for the run. The path by name is the worker's own, and
 // always counts. An address counts from its first answer on: an address in a zone without a target is silent until the
 // load balancer sends across zones, which is not an outage.
-func (t *podSet) counts(s probe.Sample) bool {
+func (t *podSet) acceptSample(s probe.Sample) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.hasSample = true
-	first, ok := t.answered[s.Path]
+	first, ok := t.firstAnswer[s.Path]
 	if s.OK() && !ok {
-		t.answered[s.Path] = s.Began
+		t.firstAnswer[s.Path] = s.Began
 	}
 	return s.OK() || s.Path == probe.ByName || ok && s.Began.After(first)
 }
@@ -239,7 +239,7 @@ func (t *podSet) counts(s probe.Sample) bool {
 // measure keeps a pod on a node and reads its samples, until ctx ends.
 func (t *podSet) measure(ctx context.Context, node string) {
 	defer t.merged.Remove(node)
-	defer t.workers.remove(ctx, node)
+	defer t.workers.removePod(ctx, node)
 	last := make(map[probe.Path]time.Time) // start of the last sample read of each path, whose samples are in order
 	for ctx.Err() == nil {
 		err := t.workers.ensurePod(ctx, node)
@@ -255,7 +255,7 @@ func (t *podSet) measure(ctx context.Context, node string) {
 					return
 				}
 				last[s.Path] = s.Began
-				if t.counts(s) {
+				if t.acceptSample(s) {
 					t.merged.Add(node, s)
 				}
 			})

@@ -25,7 +25,7 @@ type watched struct {
 }
 
 func watch(t *testing.T, c *cluster, change ...func(*Config)) *watched {
-	cfg := Config{Client: c.client(), Group: "nodes-a", Membership: &Membership{Observe: c.observe}, Image: "registry.example.com/muster:1", Args: Args("api.internal.atlas.k8s.local", []probe.Target{{Path: probe.ByName, Port: 443}}, DefaultEvery), Every: 5 * time.Millisecond, Start: 20 * time.Second}
+	cfg := Config{Client: c.client(), Group: "nodes-a", Membership: &Membership{Observe: c.observe}, Image: "registry.example.com/muster:1", Args: Args("api.internal.atlas.k8s.local", []probe.Target{{Path: probe.ByName, Port: 443}}, DefaultInterval), PollInterval: 5 * time.Millisecond, StartTimeout: 20 * time.Second}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -49,9 +49,9 @@ func (w *watched) seen() []probe.Sample {
 }
 
 // until waits for something that has to come true.
-func (w *watched) until(what string, holds func() bool) {
+func (w *watched) until(what string, condition func() bool) {
 	w.t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !holds(); time.Sleep(2 * time.Millisecond) {
+	for deadline := time.Now().Add(20 * time.Second); !condition(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			w.t.Fatalf("waited in vain until %s", what)
 		}
@@ -79,7 +79,7 @@ func TestTheOldestAndTheNewestWorkerMeasure(t *testing.T) {
 	c.node("w6", 0, func(n *corev1.Node) { n.Status.Conditions[0].Status = corev1.ConditionUnknown })
 	c.node("older-and-of-another-group", 20)
 	// A run that was killed has left a pod.
-	left := NewWorkers(Config{Group: "nodes-a"}).pod("w3")
+	left := NewWorkers(Config{Group: "nodes-a"}).buildPod("w3")
 	c.with(func() { c.pods[left.Name] = left })
 
 	w := watch(t, c)
@@ -159,7 +159,7 @@ func TestWatchWaitsForAnAPIThatIsDownAtTheStart(t *testing.T) {
 }
 
 func TestAnAddressCountsFromItsFirstAnswer(t *testing.T) {
-	pods := podSet{answered: make(map[probe.Path]time.Time)}
+	pods := podSet{firstAnswer: make(map[probe.Path]time.Time)}
 	for _, tt := range []struct {
 		name   string
 		path   probe.Path
@@ -173,7 +173,7 @@ func TestAnAddressCountsFromItsFirstAnswer(t *testing.T) {
 		{"another worker tells late of the time before", probe.LoadBalancer, 2, "refused", false},
 		{"it fails", probe.LoadBalancer, 4, "refused", true},
 	} {
-		if got := pods.counts(probe.Sample{Path: tt.path, Began: time.Unix(tt.second, 0), Err: tt.err}); got != tt.want {
+		if got := pods.acceptSample(probe.Sample{Path: tt.path, Began: time.Unix(tt.second, 0), Err: tt.err}); got != tt.want {
 			t.Errorf("%s: counts is %v, want %v", tt.name, got, tt.want)
 		}
 	}
@@ -194,7 +194,7 @@ func TestReasonsForMeasuringNothing(t *testing.T) {
 			c := start(t)
 			c.node("w1", 1)
 			c.with(func() { tt.change(c) })
-			w := watch(t, c, func(cfg *Config) { cfg.Start = tt.start })
+			w := watch(t, c, func(cfg *Config) { cfg.StartTimeout = tt.start })
 			err := w.over()
 			if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.HasPrefix(err.Error(), "probe the API from workers of nodes-a: ") {
 				t.Errorf("error %v; want %q in it", err, tt.want)
