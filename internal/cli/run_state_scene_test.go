@@ -92,7 +92,9 @@ func (s *runScene) past(pass journal.BegunDetail, done int, started bool) {
 // oneAction is an executor whose every step consists of the same action.
 type oneAction struct{ action reconcile.Action }
 
-func (oneAction) Look(context.Context) (reconcile.World, error) { return reconcile.World{}, nil }
+func (oneAction) ObserveCluster(context.Context) (reconcile.Snapshot, error) {
+	return reconcile.Snapshot{}, nil
+}
 
 func (e oneAction) Actions(context.Context, plan.Planned) ([]reconcile.Action, error) {
 	e.action.ID, e.action.What = "work", "do the work"

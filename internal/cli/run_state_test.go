@@ -42,7 +42,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 		onward   reconcile.Config
 		nothing  reconcile.Action
 		failing  = reconcile.Action{Do: func(context.Context, func(string)) error { return errors.New("the cloud refused") }}
-		manual   = reconcile.Action{Person: true, Gates: []reconcile.Gate{{Name: "it is done", Check: func(context.Context) (journal.Verdict, string) {
+		manual   = reconcile.Action{Manual: true, Gates: []reconcile.Gate{{Name: "it is done", Check: func(context.Context) (journal.Verdict, string) {
 			return journal.Fail, "not yet"
 		}}}}
 	)

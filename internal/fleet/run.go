@@ -204,7 +204,7 @@ func (r *runner) startOrPauseClusters(ctx context.Context, c Control, all []Clus
 		t := r.attempts[s.Name]
 		due := slices.Contains(turn.Due, i) && (r.Only == "" || r.Only == s.Name)
 		free := s.Phase == wave.Waiting && pauseReason == ""
-		t.waitsForOperator = t.waitsForOperator && free && s.run.Begun && s.run.Ended == reconcile.EndedHolding
+		t.waitsForOperator = t.waitsForOperator && free && s.run.Begun && s.run.Ended == reconcile.EndedWaiting
 		switch {
 		case t.running, due && s.InUse:
 			errs = append(errs, r.propagatePause(ctx, s, pauseReason))

@@ -135,7 +135,7 @@ func (s *scene) migrate(alive context.Context, m wave.Cluster) error {
 		switch {
 		case !left:
 			return nil
-		case at.Holding(), at.Control.Paused != nil:
+		case at.IsAwaitingApproval(), at.Control.Paused != nil:
 			return ErrWaits
 		case m.Name == s.failing && step.Number == 2:
 			write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped})

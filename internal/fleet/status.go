@@ -220,8 +220,8 @@ func (s *ClusterStatus) read(ctx context.Context, w *reconcile.Watcher) error {
 		return err
 	}
 	s.run, err = r.Status(l)
-	if s.Done = s.run.Reached; s.run.Leg.Direction == journal.Forward {
-		s.Done = s.run.Leg.After + s.run.Leg.Done
+	if s.Done = s.run.Reached; s.run.Pass.Direction == journal.Forward {
+		s.Done = s.run.Pass.After + s.run.Pass.Done
 	}
 	return err
 }
@@ -236,9 +236,9 @@ func (s *ClusterStatus) phaseAndReason(c Control, readErr error) (wave.Phase, st
 		return wave.Done, ""
 	case slices.Contains(c.Skipped, s.Name):
 		return wave.Skipped, ""
-	case hasNewEntries && s.run.Leg.Direction == journal.Back:
+	case hasNewEntries && s.run.Pass.Direction == journal.Back:
 		return wave.Failed, "muster reconcile rollback was run"
-	case hasNewEntries && s.run.Leg.Direction == journal.Abort:
+	case hasNewEntries && s.run.Pass.Direction == journal.Abort:
 		return wave.Failed, "muster reconcile abort was run"
 	case hasNewEntries && s.run.Ended == reconcile.EndedStopped:
 		return wave.Failed, s.Step + ": " + s.run.Why
@@ -250,7 +250,7 @@ func (s *ClusterStatus) phaseAndReason(c Control, readErr error) (wave.Phase, st
 		return wave.Skipped, "its wave has ended and its journal no longer exists, as after kops delete cluster"
 	case pause != nil && pause.By != fleetPauseAuthor:
 		return wave.Paused, s.Detail()
-	case s.run.Holding():
+	case s.run.IsAwaitingApproval():
 		next, _ := s.run.Next()
 		return wave.AwaitingApproval, s.Detail() + s.DowntimeNotice(next)
 	case s.InUse:

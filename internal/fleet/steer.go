@@ -89,11 +89,11 @@ func (f Fleet) changeApprovals(ctx context.Context, s ClusterStatus, steps []pla
 }
 
 // passNumber returns the number of the cluster's current pass, or 1 if it has not started.
-func (s ClusterStatus) passNumber() int { return max(1, s.run.Leg.Number) }
+func (s ClusterStatus) passNumber() int { return max(1, s.run.Pass.Number) }
 
 // stepsToApprove returns the steps that have not started and need approval, whether they have it or not.
 func (s ClusterStatus) stepsToApprove() []plan.Planned {
-	if s.Phase == wave.Skipped || s.Begun && s.run.Leg.Direction != journal.Forward {
+	if s.Phase == wave.Skipped || s.Begun && s.run.Pass.Direction != journal.Forward {
 		return nil
 	}
 	steps := s.cluster.Plan.StepsToRun()

@@ -79,7 +79,7 @@ func (r *recorder) Outcome(_ reconcile.Action, why string) {
 	r.noteRescues(len(r.evidence.Steps))
 }
 
-func (r *recorder) Said(line string) { r.cfg.Progress.Note(line) }
+func (r *recorder) Output(line string) { r.cfg.Progress.Note(line) }
 
 func (r *recorder) Note(line string) {
 	if line != reconcile.SpecChangeNotice(r.cfg.Cluster.Name) { // a rehearsal changes no spec
@@ -87,7 +87,7 @@ func (r *recorder) Note(line string) {
 	}
 }
 
-func (*recorder) Started(reconcile.Leg)         {}
-func (*recorder) Looked(reconcile.World)        {}
+func (*recorder) Started(reconcile.Pass)        {}
+func (*recorder) Observed(reconcile.Snapshot)   {}
 func (*recorder) Waiting(_, _ string)           {}
 func (*recorder) Measured([]probe.Availability) {}

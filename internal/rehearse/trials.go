@@ -62,7 +62,7 @@ func (t *trials) once(a reconcile.Action) {
 
 // newAction returns an action on a node, or on the cluster if node is empty. With a nil do it only checks the gates.
 func (t *trials) trial(node, what string, do func(context.Context) error, gates ...labgate.Kind) reconcile.Action {
-	a := reconcile.Action{ID: node + " " + what, Node: node, What: what, Limit: 2 * time.Minute}
+	a := reconcile.Action{ID: node + " " + what, Node: node, What: what, Timeout: 2 * time.Minute}
 	if do != nil {
 		a.Do = func(ctx context.Context, _ func(string)) error { return do(ctx) }
 	}

@@ -105,7 +105,7 @@ func TestClusterMigratesWithoutALostProbe(t *testing.T) {
 	began := time.Now()
 	result, err := labtest.Drive(t, t.Context(), reconcile.Config{
 		Plan: file, Store: &mem.Store{Name: "cluster"}, Executor: executor, Owner: "test",
-		Vantages: []probe.ProbeSource{labexec.Workers{Lab: client}}, Progress: follower,
+		ProbeSources: []probe.ProbeSource{labexec.Workers{Lab: client}}, Progress: follower,
 	})
 	if err != nil || result.Ended != reconcile.EndedDone {
 		t.Fatalf("the run ended %+v, %v", result, err)

@@ -28,7 +28,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	origin, err := executor.Look(t.Context())
+	origin, err := executor.ObserveCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,10 +49,10 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 		said := &labtest.Follower{T: t}
 		back.Progress = said
 		result, err := labtest.Drive(t, t.Context(), back)
-		if err != nil || result.Ended != reconcile.EndedReturned {
+		if err != nil || result.Ended != reconcile.EndedRolledBack {
 			t.Fatalf("the way back from step %d ended %+v, %v", way.After, result, err)
 		}
-		w, err := executor.Look(t.Context())
+		w, err := executor.ObserveCluster(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}

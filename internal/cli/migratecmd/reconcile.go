@@ -153,7 +153,7 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 				if err != nil {
 					return err
 				}
-				if pass := at.status.Leg; pass.Direction == journal.Back && pass.Done < len(pass.Steps) {
+				if pass := at.status.Pass; pass.Direction == journal.Back && pass.Done < len(pass.Steps) {
 					to = fmt.Sprint(pass.After)
 				}
 			}

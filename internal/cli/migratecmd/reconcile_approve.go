@@ -82,7 +82,7 @@ func (at runState) isRunning() bool {
 // the command is taken for a repetition: it succeeds and changes nothing.
 func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (string, error) {
 	st := at.status
-	if next, _ := st.Next(); st.Holding() {
+	if next, _ := st.Next(); st.IsAwaitingApproval() {
 		return at.approve(ctx, next, w)
 	}
 	var advice string
@@ -104,7 +104,7 @@ func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (str
 
 func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.Request) (string, error) {
 	st := at.status
-	if a, ok := st.Control.Approval(st.Leg.Number, step); ok {
+	if a, ok := st.Control.Approval(st.Pass.Number, step); ok {
 		return fmt.Sprintf("nothing changed: step %d is already approved %s", step.Number, a.Request), nil
 	}
 	if at.hasStarted(step) {
@@ -114,7 +114,7 @@ func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.R
 	if next, _ := st.Next(); next.Number == step.Number {
 		when = ""
 	}
-	err := at.updateControl(ctx, func(c *reconcile.Control) { c.Approve(st.Leg.Number, step, w) })
+	err := at.updateControl(ctx, func(c *reconcile.Control) { c.Approve(st.Pass.Number, step, w) })
 	return fmt.Sprintf("approved step %d%s: %s%s%s", step.Number, when, step.Title, irreversibleNotice(step.Irreversible),
 		reconcile.DowntimeNotice(at.record.Plan.Problem, step.ID)), err
 }
@@ -127,10 +127,10 @@ func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (string, 
 	err := at.updateControl(ctx, func(c *reconcile.Control) {
 		withdrawn, caveat = nil, ""
 		for _, step := range steps {
-			if _, ok := c.Approval(st.Leg.Number, step); !ok {
+			if _, ok := c.Approval(st.Pass.Number, step); !ok {
 				continue
 			}
-			c.Withdraw(st.Leg.Number, step)
+			c.Withdraw(st.Pass.Number, step)
 			withdrawn = append(withdrawn, fmt.Sprintf("withdrew the approval of step %d", step.Number))
 			if next, _ := st.Next(); next.Number == step.Number && st.Lock.Held(time.Now()) {
 				caveat = fmt.Sprintf("; the run may have just started step %d, see: muster reconcile status %s", step.Number, at.args)

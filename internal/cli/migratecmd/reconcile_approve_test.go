@@ -145,7 +145,7 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 				t.Errorf("the last command returned %v; want a refusal: %v", err, tt.refused)
 			}
 			var approved []string
-			for _, a := range r.control().Released {
+			for _, a := range r.control().Approvals {
 				approved = append(approved, a.Step)
 			}
 			if got := strings.Join(approved, ","); got != tt.approved {
@@ -158,7 +158,7 @@ func TestOnlyTheIntendedStepIsApproved(t *testing.T) {
 func TestReleaseDoesNotApproveAnIrreversibleStepAheadOfTime(t *testing.T) {
 	r := newStoredRun(t, plan.Planned{ID: "roll"}, plan.Planned{ID: "scrub", NeedsApproval: true, Irreversible: true})
 	r.must(r.play("start"))
-	if err := r.play("release"); err == nil || len(r.control().Released) > 0 {
-		t.Errorf("release returned %v and approved %v; want a refusal", err, r.control().Released)
+	if err := r.play("release"); err == nil || len(r.control().Approvals) > 0 {
+		t.Errorf("release returned %v and approved %v; want a refusal", err, r.control().Approvals)
 	}
 }

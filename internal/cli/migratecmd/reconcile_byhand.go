@@ -52,23 +52,23 @@ type manualObserver struct {
 }
 
 // observe reads the cluster as muster plan cluster does. Its caller sets the deadline.
-func (w *manualObserver) observe(ctx context.Context) (reconcile.World, error) {
+func (w *manualObserver) observe(ctx context.Context) (reconcile.Snapshot, error) {
 	seen, err := observe.ReadStore(ctx, w.store, w.spec.Name)
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	if err := seen.Observe(ctx, w.provider); err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	if err := w.controllers.MarkAnswering(ctx, seen.Cloud); err != nil {
-		return reconcile.World{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, and kops-controller cannot be reached through the API server (check --kubeconfig): %w", err)
+		return reconcile.Snapshot{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, and kops-controller cannot be reached through the API server (check --kubeconfig): %w", err)
 	}
 	now, facts, err := seen.Problem(w.problem.Options())
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	w.last = seen
-	snapshot := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
+	snapshot := reconcile.Snapshot{Facts: facts, Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
 	for _, s := range now.Starts {
 		snapshot.States = append(snapshot.States, s.State)
 	}

@@ -56,7 +56,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 			fmt.Fprintf(w, "To migrate to None: muster plan cluster %s --to none -o plan.yaml\n", o.Args())
 		}
 		fmt.Fprintf(w, "To save the report: muster report cluster %s -o %s.html\n", o.Args(), o.Name)
-	case reconcile.EndedReturned:
+	case reconcile.EndedRolledBack:
 		fmt.Fprintf(w, "Rolled back. %s is in %s.\n", o.Name, reconcile.DescribeTarget(cfg.To))
 		for _, what := range cfg.LeftBehind() {
 			fmt.Fprintf(w, "Not removed, if the run created it: %s\n", what)
@@ -69,7 +69,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 			rows.Add("plan again", cfg.Plan.Problem.ReplanCommand(o.Args()))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
 		}
-	case reconcile.EndedHolding, reconcile.EndedPaused:
+	case reconcile.EndedWaiting, reconcile.EndedPaused:
 		return o.waitError(r, cfg)
 	default:
 		return o.stopError(w, r, cfg)

@@ -118,7 +118,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		if err != nil {
 			return console.UsageError{Err: err}
 		}
-		cfg.Executor, cfg.Vantages = executor, []probe.ProbeSource{labexec.Workers{Lab: lab}}
+		cfg.Executor, cfg.ProbeSources = executor, []probe.ProbeSource{labexec.Workers{Lab: lab}}
 		return nil
 	}
 	seen, err := readStoredCluster(ctx, st, o.Name)
@@ -167,7 +167,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		}
 	}
 	if !r.dryRun && seen.Cloud != nil {
-		cfg.Vantages, cfg.Unmeasured = r.probeSources(ctx, w, seen.Cloud)
+		cfg.ProbeSources, cfg.Unmeasured = r.probeSources(ctx, w, seen.Cloud)
 	}
 	return nil
 }

@@ -36,7 +36,7 @@ func startedWith(t *testing.T, args ...string) (history, *reconcileOptions) {
 		t.Fatal(err)
 	}
 	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save()}}}
-	h.status.Leg.Direction = journal.Forward
+	h.status.Pass.Direction = journal.Forward
 	return h, o
 }
 

@@ -64,12 +64,12 @@ func (h history) drivesTerraform() bool {
 // isResume reports whether a run continues in the direction that it was stopped in.
 func (h history) isResume(cfg reconcile.Config) bool {
 	_, unfinished := h.status.Next()
-	return unfinished && h.status.Leg.Direction == cfg.Direction
+	return unfinished && h.status.Pass.Direction == cfg.Direction
 }
 
 // endsImmediately reports whether a run will do nothing but report that it is paused or waits for approval.
 func (h history) endsImmediately(cfg reconcile.Config) bool {
-	return h.isResume(cfg) && !cfg.Wait && h.status.Control.Abort == nil && (h.status.Holding() || h.status.Control.Paused != nil)
+	return h.isResume(cfg) && !cfg.Wait && h.status.Control.Abort == nil && (h.status.IsAwaitingApproval() || h.status.Control.Paused != nil)
 }
 
 func (h history) canStartWithoutAPI(api preflight.API, cfg reconcile.Config) bool {
@@ -88,7 +88,7 @@ func (h history) minutesLeft(cfg reconcile.Config) (minutes int) {
 	var steps []plan.Planned
 	switch reached := h.status.Reached; {
 	case h.isResume(cfg):
-		steps = h.status.Leg.Steps[h.status.Leg.Done:]
+		steps = h.status.Pass.Steps[h.status.Pass.Done:]
 	case cfg.Direction == journal.Forward:
 		steps = cfg.Plan.Steps[reached:]
 	case cfg.Direction == journal.Back:

@@ -100,7 +100,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			if err != nil {
 				return "", err
 			}
-			step, ok, err := reconcile.ReleaseNext(ctx, cfg.Store, status, request())
+			step, ok, err := reconcile.ApproveNext(ctx, cfg.Store, status, request())
 			switch {
 			case err != nil:
 				return "", err

@@ -62,7 +62,7 @@ func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := len(status.Control.Released) > 0; got != released {
+		if got := len(status.Control.Approvals) > 0; got != released {
 			t.Errorf("a step is approved: %v; want %v", got, released)
 		}
 	}

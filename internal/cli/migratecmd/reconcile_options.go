@@ -90,7 +90,7 @@ func rememberedArgs(h history) string {
 	cmd := new(cobra.Command)
 	o.addCommonFlags(cmd)
 	o.addExecutorFlags(cmd)
-	if o.flags.restore(io.Discard, h, h.status.Leg.Direction) != nil {
+	if o.flags.restore(io.Discard, h, h.status.Pass.Direction) != nil {
 		return "" // the command itself reports it
 	}
 	// A context that is passed has to exist, whereas one that is remembered need not.

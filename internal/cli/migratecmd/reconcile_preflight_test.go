@@ -16,7 +16,7 @@ import (
 func TestOnlyAnnouncedDowntimeARollbackAndAnAbortBeginWithoutTheAPI(t *testing.T) {
 	single := plan.Problem{Via: plan.Kops, Cloud: cluster.AWS, Groups: []plan.Group{{Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}}}}
 	within := func(step plan.StepID) history {
-		return history{status: reconcile.Status{Begun: true, Leg: reconcile.Leg{Direction: journal.Forward, Steps: []plan.Planned{{ID: step}}}}}
+		return history{status: reconcile.Status{Begun: true, Pass: reconcile.Pass{Direction: journal.Forward, Steps: []plan.Planned{{ID: step}}}}}
 	}
 	down := preflight.API{Verified: true, Down: true}
 	for _, tt := range []struct {

@@ -30,7 +30,7 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg re
 		return err
 	}
 	if o.missing != nil {
-		p.Lacks = append(p.Lacks, o.missing.Error())
+		p.Missing = append(p.Missing, o.missing.Error())
 	}
 	if p.Refused == "" && len(o.upgrade.Blockers) > 0 {
 		p.Refused = o.describeBlockers()
@@ -131,14 +131,14 @@ func (d dryRun) printReadiness(w io.Writer) {
 	if len(d.Failing) > 0 {
 		fmt.Fprintf(w, "          %s\n", reconcile.FailureAdvice)
 	}
-	for _, what := range d.Lacks {
+	for _, what := range d.Missing {
 		fmt.Fprintf(w, "missing   %s\n", what)
 	}
 	if r := d.Control.Abort; r != nil {
-		fmt.Fprintf(w, "abort     requested %s; withdraw it with: muster reconcile resume %s\n", r, d.cfg.Called)
+		fmt.Fprintf(w, "abort     requested %s; withdraw it with: muster reconcile resume %s\n", r, d.cfg.ClusterArgs)
 	}
 	if r := d.Control.Paused; r != nil {
-		fmt.Fprintf(w, "paused    %s; end the pause with: muster reconcile resume %s\n", r, d.cfg.Called)
+		fmt.Fprintf(w, "paused    %s; end the pause with: muster reconcile resume %s\n", r, d.cfg.ClusterArgs)
 	}
 }
 

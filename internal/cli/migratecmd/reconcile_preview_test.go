@@ -26,10 +26,10 @@ func exampleDryRun() dryRun {
 		{Number: 3, ID: plan.StepScrub, Title: "delete old versions", NeedsApproval: true, Irreversible: true},
 	}
 	f.Rollbacks = []plan.PlannedRollback{{After: 1}, {After: 2}}
-	d := dryRun{cfg: reconcile.Config{Plan: f, Called: "atlas.k8s.local --state s3://state"}}
+	d := dryRun{cfg: reconcile.Config{Plan: f, ClusterArgs: "atlas.k8s.local --state s3://state"}}
 	d.Cluster, d.Direction = f.Problem.Cluster, journal.Forward
 	for _, s := range f.Steps {
-		d.Steps = append(d.Steps, reconcile.PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.NeedsApproval, Minutes: 10})
+		d.Steps = append(d.Steps, reconcile.PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, NeedsApproval: s.NeedsApproval, Minutes: 10})
 	}
 	d.Steps[0].Commands = []string{"iam:PutRolePolicy"}
 	d.Steps[0].Changes = []reconcile.Change{{Verb: reconcile.Create, Kind: "IAM policy", Name: "temporary", Detail: "in role nodes"}}
@@ -91,9 +91,9 @@ func TestTheVerdictOfADryRunSuggestsYesOnlyIfTheRunCanStart(t *testing.T) {
 		line, verdict string
 		ready         bool
 	}{
-		"missing": {func(d *dryRun) { d.Lacks = []string{"kops", "a kubeconfig"} }, "missing   kops\n", "Not ready: 2 requirements are missing. Nothing was changed.", false},
+		"missing": {func(d *dryRun) { d.Missing = []string{"kops", "a kubeconfig"} }, "missing   kops\n", "Not ready: 2 requirements are missing. Nothing was changed.", false},
 		"missing in shadow mode": {
-			func(d *dryRun) { d.shadow, d.Lacks = true, []string{"kops"} }, "missing   kops\n", "Not ready: 1 requirement is missing. Nothing was changed.", false,
+			func(d *dryRun) { d.shadow, d.Missing = true, []string{"kops"} }, "missing   kops\n", "Not ready: 1 requirement is missing. Nothing was changed.", false,
 		},
 		"failed":  {func(d *dryRun) { d.Checks = []journal.GateResult{check(journal.Fail)} }, "\nfailed    it works: why\n", "Not ready: 1 check failed. Nothing was changed.", false},
 		"unknown": {after(reconcile.PreviewGate{GateResult: check(journal.Unknown)}), " unknown   it works: why\n", "Not ready: 1 check could not be evaluated. Nothing was changed.", false},

@@ -62,7 +62,7 @@ func (d dryRun) problems(t checkTally) (all []string) {
 			all = append(all, problem)
 		}
 	}
-	add(len(d.Lacks) > 0, console.Count(len(d.Lacks), "requirement is", "requirements are")+" missing")
+	add(len(d.Missing) > 0, console.Count(len(d.Missing), "requirement is", "requirements are")+" missing")
 	add(t.failed > 0, humanize.Count(t.failed, "check")+" failed")
 	add(t.unknown > 0, humanize.Count(t.unknown, "check")+" could not be evaluated")
 	add(len(d.Changed) > 0, "something else has changed the cluster")
@@ -86,8 +86,8 @@ func (d dryRun) nextCommand() string {
 	switch next := d.Steps[0]; {
 	case next.Number == 1 && !next.Begun:
 		return "To start, " + how
-	case next.Hold && !next.Approved && !next.Begun:
-		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, reconcile.ApproveCommand(d.cfg.Called, plan.Planned{Number: next.Number}))
+	case next.NeedsApproval && !next.Approved && !next.Begun:
+		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, reconcile.ApproveCommand(d.cfg.ClusterArgs, plan.Planned{Number: next.Number}))
 	}
 	return "To resume, " + how
 }

@@ -15,7 +15,7 @@ func TestAWayBackFromAListLeavesOnlyTheReservations(t *testing.T) {
 	f.Problem = plan.Problem{Cloud: cluster.AWS, From: cluster.Gossip, Via: plan.Kops, Endpoints: plan.Addresses}
 	f.Steps = []plan.Planned{{Number: 1, ID: plan.StepHoldAddresses}, {Number: 2, ID: plan.StepServe}}
 	var out strings.Builder
-	err := new(reconcileOptions).reportEnd(console.Streams{Out: &out}, reconcile.Result{Ended: reconcile.EndedReturned}, reconcile.Config{Plan: f})
+	err := new(reconcileOptions).reportEnd(console.Streams{Out: &out}, reconcile.Result{Ended: reconcile.EndedRolledBack}, reconcile.Config{Plan: f})
 	if err != nil || strings.Count(out.String(), "Not removed") != 1 || !strings.Contains(out.String(), "the reservations") {
 		t.Errorf("%v\n%s", err, &out)
 	}
@@ -32,8 +32,8 @@ func TestTheEndOfARunListsWhatRemains(t *testing.T) {
 		want   bool
 	}{
 		{reconcile.Result{Ended: reconcile.EndedDone}, 0, "The control plane was not replaced", true},
-		{reconcile.Result{Ended: reconcile.EndedReturned}, 0, "listener, target group and security group rules for port 3988 (step 1)", true},
-		{reconcile.Result{Ended: reconcile.EndedReturned}, 1, "3988", false},
+		{reconcile.Result{Ended: reconcile.EndedRolledBack}, 0, "listener, target group and security group rules for port 3988 (step 1)", true},
+		{reconcile.Result{Ended: reconcile.EndedRolledBack}, 1, "3988", false},
 	} {
 		var out strings.Builder
 		err := new(reconcileOptions).reportEnd(console.Streams{Out: &out}, c.result, reconcile.Config{Plan: f, To: c.to})

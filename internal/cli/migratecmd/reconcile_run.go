@@ -47,7 +47,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return console.Refusef("%s", why)
 	}
 	cfg := reconcile.Config{
-		Plan: file, Store: st, Owner: lock.Self(), Program: daemon.Version(), Called: o.Args(), Direction: d, Gates: gates,
+		Plan: file, Store: st, Owner: lock.Self(), BinaryVersion: daemon.Version(), ClusterArgs: o.Args(), Direction: d, Gates: gates,
 		Wait: o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err),
 	}
 	if d == journal.Back && to != "0" {

@@ -95,9 +95,9 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 
 // stepsKept returns how many steps of a plan are in effect once its run ends.
 func stepsKept(file plan.File, at reconcile.Status) int {
-	switch at.Leg.Direction {
+	switch at.Pass.Direction {
 	case journal.Back:
-		return at.Leg.After
+		return at.Pass.After
 	case journal.Abort:
 		return at.Reached
 	}
@@ -120,7 +120,7 @@ func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, 
 	steps := cfg.Plan.Steps
 	switch r.Ended {
 	case reconcile.EndedDone:
-	case reconcile.EndedReturned:
+	case reconcile.EndedRolledBack:
 		steps = steps[cfg.To:max(cfg.To, o.history.status.Reached)]
 	case reconcile.EndedAborted:
 		steps = steps[:r.Reached]

@@ -20,10 +20,10 @@ func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {
 		want        bool
 	}{
 		{reconcile.EndedDone, 0, 0, true},
-		{reconcile.EndedHolding, 3, 0, false},
-		{reconcile.EndedReturned, 3, 0, true},
-		{reconcile.EndedReturned, 3, 2, false},
-		{reconcile.EndedReturned, 1, 0, false},
+		{reconcile.EndedWaiting, 3, 0, false},
+		{reconcile.EndedRolledBack, 3, 0, true},
+		{reconcile.EndedRolledBack, 3, 2, false},
+		{reconcile.EndedRolledBack, 1, 0, false},
 		{reconcile.EndedAborted, 1, 0, false},
 		{reconcile.EndedAborted, 2, 0, true},
 	} {
@@ -39,7 +39,7 @@ func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {
 
 func TestSpecChangesFollowTheDirectionOfTheRun(t *testing.T) {
 	for direction, want := range map[journal.Direction]int{"": 3, journal.Forward: 3, journal.Back: 1, journal.Abort: 2} {
-		if got := stepsKept(planThatSetsNoneSecond(), reconcile.Status{Leg: reconcile.Leg{Direction: direction, After: 1}, Reached: 2}); got != want {
+		if got := stepsKept(planThatSetsNoneSecond(), reconcile.Status{Pass: reconcile.Pass{Direction: direction, After: 1}, Reached: 2}); got != want {
 			t.Errorf("%q: %d steps are kept, want %d", direction, got, want)
 		}
 	}

@@ -75,8 +75,8 @@ type statusOutput struct {
 
 func (v statusView) toJSON() statusOutput {
 	st := v.at.status
-	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Leg.Direction), Steps: len(st.Leg.Steps), Done: st.Leg.Done}
-	out.WaitsForApproval, out.Approvals = st.Holding(), st.Approvals()
+	out := statusOutput{Status: st, RunState: v.RunState, Direction: string(st.Pass.Direction), Steps: len(st.Pass.Steps), Done: st.Pass.Done}
+	out.WaitsForApproval, out.Approvals = st.IsAwaitingApproval(), st.Approvals()
 	if next, ok := st.Next(); ok {
 		out.Next = &next
 	}
@@ -116,7 +116,7 @@ func (v statusView) hasLiveOwner() bool { return v.at.status.Lock.Alive(v.AsOf) 
 // hasStaleLock reports whether a process has died with a lock that has not expired yet.
 func (v statusView) hasStaleLock() bool { return v.at.status.Lock.Held(v.AsOf) && !v.hasLiveOwner() }
 
-func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.status.Leg.Direction) }
+func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.status.Pass.Direction) }
 
 func (v statusView) addRun(rows *reconcile.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
@@ -131,11 +131,11 @@ func (v statusView) addRun(rows *reconcile.Rows) {
 	}
 	var temporary []string
 	for _, s := range v.at.record.Plan.Steps {
-		if s.Temporary && slices.Contains(st.Up, s.ID) {
+		if s.Temporary && slices.Contains(st.Temporary, s.ID) {
 			temporary = append(temporary, fmt.Sprintf("step %d (%s): %s", s.Number, s.ID, s.Title))
 		}
 	}
-	for _, id := range st.Up { // those of a rollback
+	for _, id := range st.Temporary { // those of a rollback
 		if !slices.ContainsFunc(v.at.record.Plan.Steps, func(s plan.Planned) bool { return s.ID == id }) {
 			temporary = append(temporary, string(id))
 		}
@@ -251,7 +251,7 @@ func (v statusView) availableRollback() (plan.PlannedRollback, bool) {
 	st, all := v.at.status, v.at.record.Plan.Rollbacks
 	_, unfinished := st.Next()
 	i := slices.IndexFunc(all, func(w plan.PlannedRollback) bool { return w.After == st.Reached })
-	if i < 0 || st.Leg.Direction == journal.Back && unfinished || v.State == journal.StateDone {
+	if i < 0 || st.Pass.Direction == journal.Back && unfinished || v.State == journal.StateDone {
 		return plan.PlannedRollback{}, false
 	}
 	return all[i], true

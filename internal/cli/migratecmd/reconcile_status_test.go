@@ -41,7 +41,7 @@ func TestAnApprovalIsWithdrawnByTheCommandThatStatusPrints(t *testing.T) {
 	if command, _, _ = strings.Cut(command, "\n"); !strings.Contains(shown, "step 2 (scrub, which cannot be undone)") || command == "" {
 		t.Fatalf("status does not show the approval:\n%s", shown)
 	}
-	if r.must(r.execute(command)); len(r.control().Released) > 0 {
-		t.Errorf("%v is still approved after: muster %s", r.control().Released, command)
+	if r.must(r.execute(command)); len(r.control().Approvals) > 0 {
+		t.Errorf("%v is still approved after: muster %s", r.control().Approvals, command)
 	}
 }

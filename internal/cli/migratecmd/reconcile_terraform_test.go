@@ -69,7 +69,7 @@ func TestAStepThatMusterBeganIsNotLeftToTheOperator(t *testing.T) {
 		{"muster takes over", "--target-dir=out", "--terraform=tofu", true, ""},
 	} {
 		h, _ := startedWith(t, c.first)
-		h.status.Begun, h.status.Leg.Steps = c.begun, []plan.Planned{{Number: 5, ID: plan.StepCanary}}
+		h.status.Begun, h.status.Pass.Steps = c.begun, []plan.Planned{{Number: 5, ID: plan.StepCanary}}
 		o, _, _, err := start(t, h, journal.Forward, c.then)
 		if err != nil {
 			t.Fatal(err)

@@ -108,8 +108,8 @@ func currentStep(run *reconcile.Status) (plan.StepID, error) {
 
 // hasBegun reports whether a run has begun a step, or finished it.
 func hasBegun(run reconcile.Status, id plan.StepID) bool {
-	at := slices.IndexFunc(run.Leg.Steps, func(s plan.Planned) bool { return s.ID == id })
-	return at >= 0 && (at < run.Leg.Done || at == run.Leg.Done && run.Begun)
+	at := slices.IndexFunc(run.Pass.Steps, func(s plan.Planned) bool { return s.ID == id })
+	return at >= 0 && (at < run.Pass.Done || at == run.Pass.Done && run.Begun)
 }
 
 // printCheck prints the verdict, and returns a refusal if there are problems.

@@ -99,7 +99,7 @@ func (r *run) statusRows() [][2]string {
 	if ahead := r.NotStarted(); r.Begun && len(ahead) > 0 { // otherwise the heading names it
 		next = fmt.Sprintf("step %d, %s", ahead[0].Number, ahead[0].Title)
 	}
-	if s, ok := r.NextUnapproved(); ok && !r.Holding() {
+	if s, ok := r.NextUnapproved(); ok && !r.IsAwaitingApproval() {
 		approval = fmt.Sprintf("step %d, %s%s", s.Number, s.Title, reconcile.DowntimeNotice(r.problem, s.ID))
 	}
 	var approved []string
@@ -134,8 +134,8 @@ func (r *run) approvalRows() [][2]string {
 
 // putGroups draws each group's nodes as replaced, being replaced or not replaced.
 func (r *run) putGroups(p *page.Page) {
-	replaced := r.migration.ReplacedOnTheWay(r.Leg.Direction)
-	if r.Leg.Number == 1 { // includes nodes replaced manually, which are not counted by pass
+	replaced := r.migration.ReplacedOnTheWay(r.Pass.Direction)
+	if r.Pass.Number == 1 { // includes nodes replaced manually, which are not counted by pass
 		clear(replaced)
 		for _, n := range r.migration.Replacements.Nodes {
 			replaced[n.Group]++

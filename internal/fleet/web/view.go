@@ -108,8 +108,8 @@ func (v view) missingPage(wanted id) string {
 // putSteps draws a run's steps as a bar, with a label for screen readers.
 func (r *run) putSteps(p *page.Page) {
 	p.Put(`<span class="bar" role="img" aria-label="%s">`, r.migration.Progress)
-	for i, s := range r.Leg.Steps {
-		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, progressClass(i, r.Leg.Done), s.NeedsApproval, s.Number, s.Title)
+	for i, s := range r.Pass.Steps {
+		p.Put(`<i class="%s" data-hold="%v" title="%d %s"></i>`, progressClass(i, r.Pass.Done), s.NeedsApproval, s.Number, s.Title)
 	}
 	p.Put(`</span>`)
 }

@@ -183,7 +183,7 @@ func (v *View) printLine(format string, args ...any) {
 }
 
 // Started implements [reconcile.Progress].
-func (v *View) Started(l reconcile.Leg) {
+func (v *View) Started(l reconcile.Pass) {
 	v.update(func(m *model) { m.startPass(l, time.Now()) })
 	what := ""
 	if l.Direction != journal.Forward {
@@ -193,7 +193,7 @@ func (v *View) Started(l reconcile.Leg) {
 }
 
 // Observed implements [reconcile.Progress].
-func (v *View) Looked(w reconcile.World) { v.update(func(m *model) { m.setSnapshot(w) }) }
+func (v *View) Observed(w reconcile.Snapshot) { v.update(func(m *model) { m.setSnapshot(w) }) }
 
 // Step implements [reconcile.Progress].
 func (v *View) Step(s plan.Planned) {
@@ -215,7 +215,7 @@ func (v *View) Acting(a reconcile.Action) {
 }
 
 // Output implements [reconcile.Progress].
-func (v *View) Said(text string) {
+func (v *View) Output(text string) {
 	v.update(func(m *model) { m.lastOutput = text })
 	if v.cfg.Verbose || !v.interactive {
 		v.printLine("              %s", text)

@@ -38,8 +38,8 @@ func planned() plan.File {
 // tell sends the events of a run up to its middle.
 func tell(p reconcile.Progress, output string) {
 	f := planned()
-	p.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps})
-	p.Looked(reconcile.World{
+	p.Started(reconcile.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
+	p.Observed(reconcile.Snapshot{
 		States: []plan.State{{WorkerTemplates: plan.ClassSet(plan.None), RunningWorkers: plan.ClassSet(plan.Gossip, plan.None)}},
 		Facts:  []plan.Fact{{Subject: "nodes-a", What: "generations", Value: "new old (gossip)"}, {Subject: "nodes-a", What: "boot path", Value: "addresses"}},
 	})
@@ -49,7 +49,7 @@ func tell(p reconcile.Progress, output string) {
 	p.Gate("i-1", journal.GateResult{Name: "joined", Verdict: journal.Pass, Reason: "Node Ready"})
 	p.Outcome(canary, "")
 	p.Acting(reconcile.Action{ID: "i-2", What: "replace i-2", Group: "nodes-a", Node: "i-2", Replaces: 1})
-	p.Said(output)
+	p.Output(output)
 	p.Gate("i-2", journal.GateResult{Name: "joined", Verdict: journal.Unknown, Reason: "no answer"})
 	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 100}})
 	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 120, Failed: 3, Longest: 41}, {Path: probe.ByName, ProbeSource: "workers of nodes-a", Sent: 50}})
@@ -121,10 +121,10 @@ func TestPlainLinesAreNotRepeated(t *testing.T) {
 	var out bytes.Buffer
 	f := planned()
 	v := New(Config{Out: &out, Plan: f})
-	v.Started(reconcile.Leg{Number: 1, Direction: journal.Back, Steps: f.Steps[1:]})
+	v.Started(reconcile.Pass{Number: 1, Direction: journal.Back, Steps: f.Steps[1:]})
 	v.Step(f.Steps[1])
 	v.Acting(reconcile.Action{ID: "update", What: f.Steps[1].Title})
-	v.Said("kops update cluster")
+	v.Output("kops update cluster")
 	want := `rollback of atlas.k8s.local   gossip -> None   1 step, 0 done
 step  2/1  narrow the role
               kops update cluster
@@ -306,20 +306,20 @@ func TestATerminalThatHungUpIsNotReadWithoutPause(t *testing.T) {
 
 // rollAtOnce sends the events of a roll that has begun to replace ten workers of two groups, and has finished one.
 func rollAtOnce(v *View, f plan.File) {
-	v.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps})
+	v.Started(reconcile.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	v.Step(f.Steps[0])
 	v.Acting(reconcile.Action{ID: reconcile.RollID, What: f.Steps[0].Title})
-	var snapshot reconcile.World
+	var snapshot reconcile.Snapshot
 	for _, g := range f.Problem.Groups {
 		snapshot.Facts = append(snapshot.Facts, plan.Fact{Subject: g.Name, What: generationsFact, Value: "new old (gossip)"}, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
 	}
-	v.Looked(snapshot)
+	v.Observed(snapshot)
 	var begun []reconcile.Action
 	for i := range 10 {
 		begun = append(begun, reconcile.ReplacementAction(roll.Replacement{Group: f.Problem.Groups[i%2].Name, ID: fmt.Sprintf("i-0123456789abcdef%d", i)}, false))
 		v.Acting(begun[i])
 	}
-	v.Said("waiting: node i-0fedcba9876543210 has a system-node-critical pod kube-system/cilium-x7k2p that is not ready (cilium-agent: CrashLoopBackOff)")
+	v.Output("waiting: node i-0fedcba9876543210 has a system-node-critical pod kube-system/cilium-x7k2p that is not ready (cilium-agent: CrashLoopBackOff)")
 	v.Gate(begun[0].Node, journal.GateResult{Name: reconcile.ValidationGate, Verdict: journal.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
 	v.Outcome(begun[0], "")
 	v.Measured([]probe.Availability{
@@ -363,7 +363,7 @@ step  1/2  replace the workers
 func TestARunThatIsResumedWhereItNeedsApprovalShowsThatStepAndItsKey(t *testing.T) {
 	f := planned()
 	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Keys: []Key{{Rune: 'h', Label: "approve", ApprovalOnly: true}}})
-	v.Started(reconcile.Leg{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: 1})
+	v.Started(reconcile.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: 1})
 	v.Waiting("step 2 waits for approval", "approve it")
 	got := strings.Join(v.model.lines(79, 23, time.Now()), "\n")
 	for _, want := range []string{"step 1/2", "next    2  (needs approval) narrow the role", "h approve"} {

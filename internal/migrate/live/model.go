@@ -13,7 +13,7 @@ import (
 // model is what is shown of a run. It has neither clock nor terminal.
 type model struct {
 	plan        plan.File
-	pass        reconcile.Leg
+	pass        reconcile.Pass
 	began       time.Time
 	step        plan.Planned
 	action      string
@@ -60,7 +60,7 @@ func newModel(cfg Config) model {
 	return m
 }
 
-func (m *model) setSnapshot(w reconcile.World) {
+func (m *model) setSnapshot(w reconcile.Snapshot) {
 	m.states = nil
 	for _, s := range w.States {
 		m.states = append(m.states, s.String())
@@ -75,7 +75,7 @@ func (m *model) setSnapshot(w reconcile.World) {
 }
 
 // startPass begins after the last completed step: a resumed run may wait for approval before it starts a step.
-func (m *model) startPass(l reconcile.Leg, now time.Time) {
+func (m *model) startPass(l reconcile.Pass, now time.Time) {
 	if m.pass, m.began = l, now; l.Done > 0 {
 		m.startStep(plan.Planned{Number: l.Steps[l.Done-1].Number})
 	}

@@ -32,7 +32,7 @@ func describeRun(record reconcile.Record) (run audit.LastRun, err error) {
 	if err != nil {
 		return run, err
 	}
-	reverts := slices.ContainsFunc(at.Leg.Steps, func(s plan.Planned) bool { return s.ID.SpecEdit().Reverts })
+	reverts := slices.ContainsFunc(at.Pass.Steps, func(s plan.Planned) bool { return s.ID.SpecEdit().Reverts })
 	_, unfinished := at.Next()
 	run.Reverting, run.Reverted = reverts && unfinished, reverts && !unfinished
 	if at.Over == reconcile.EndedDone && record.Plan.Problem.To == cluster.None {

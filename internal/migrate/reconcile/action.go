@@ -18,7 +18,7 @@ import (
 // later. It is safe for concurrent use.
 func (d *driver) checkLock(ctx context.Context) error {
 	_, err := retry(ctx, func(ctx context.Context) (struct{}, error) {
-		err := d.held.Check(ctx)
+		err := d.clusterLock.Check(ctx)
 		if errors.Is(err, lock.ErrLost) {
 			d.loseLock(err)
 			err = nil
@@ -28,8 +28,8 @@ func (d *driver) checkLock(ctx context.Context) error {
 	return cmp.Or(context.Cause(d.alive), err)
 }
 
-// announce checks the lock, and then journals and reports that an action begins.
-func (d *driver) announce(ctx context.Context, s plan.Planned, a Action) error {
+// beginAction checks the lock, and then journals and reports that an action begins.
+func (d *driver) beginAction(ctx context.Context, s plan.Planned, a Action) error {
 	if err := d.checkLock(ctx); err != nil {
 		return err
 	}
@@ -38,7 +38,7 @@ func (d *driver) announce(ctx context.Context, s plan.Planned, a Action) error {
 
 func (d *driver) writeIntent(s plan.Planned, a Action) error {
 	e := journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s), Action: a.ID}
-	if err := d.write(e, journal.IntentDetail{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Person}); err != nil {
+	if err := d.appendEntry(e, journal.IntentDetail{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Manual}); err != nil {
 		return err
 	}
 	d.Progress.Acting(a)
@@ -47,23 +47,23 @@ func (d *driver) writeIntent(s plan.Planned, a Action) error {
 
 // runAction runs one action and checks its gates. If it does not succeed, the action's Abort runs, even after an
 // interruption, but not after the lock is lost.
-func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
-	err := d.announce(ctx, s, a)
+func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error {
+	err := d.beginAction(ctx, s, a)
 	if err != nil {
 		return err
 	}
 	output := &outputLog{progress: d.Progress}
 	var out journal.OutcomeDetail
 	failure := ""
-	if failed := d.do(ctx, a, output); failed != nil {
+	if failed := d.doWithTimeout(ctx, a, output); failed != nil {
 		out.Error = failed.Error()
 		failure = out.Error
 	} else {
 		failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
 	}
 	turn := Result{} // set while the run waits for the operator
-	if a.Person && failure != "" && err == nil {
-		if turn, err = resultOf(d.awaitPerson(ctx, s, a, failure)); turn.Ended == "" && err == nil {
+	if a.Manual && failure != "" && err == nil {
+		if turn, err = resultOf(d.awaitManualAction(ctx, s, a, failure)); turn.Ended == "" && err == nil {
 			failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
 		}
 	}
@@ -84,7 +84,7 @@ func (d *driver) perform(ctx context.Context, s plan.Planned, a Action) error {
 	if turn.Ended == "" {
 		d.Progress.Outcome(a, failure)
 	}
-	switch err = inOneLine(err, d.write(e, out)); {
+	switch err = joinErrors(err, d.appendEntry(e, out)); {
 	case err != nil:
 		return err
 	case turn.Ended != "" && ctx.Err() == nil:
@@ -113,18 +113,18 @@ func appendEvidence(failure, evidence string) string {
 	return failure
 }
 
-// do runs an action's Do within its limit.
-func (d *driver) do(ctx context.Context, a Action, output *outputLog) error {
+// doWithTimeout runs an action's Do within its limit.
+func (d *driver) doWithTimeout(ctx context.Context, a Action, output *outputLog) error {
 	if a.Do == nil {
 		return nil
 	}
-	limit := a.Limit
+	limit := a.Timeout
 	if limit <= 0 {
-		limit = DefaultLimit
+		limit = DefaultActionTimeout
 	}
 	doing, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := a.Do(doing, output.say)
+	err := a.Do(doing, output.log)
 	if err != nil && doing.Err() != nil && ctx.Err() == nil {
 		return fmt.Errorf("timed out after %s: %w", humanize.Duration(limit), err)
 	}
@@ -141,7 +141,7 @@ func (d *driver) cleanUp(cleanUp func(context.Context) (string, error), timeout 
 	defer cancel()
 	checking, checked := context.WithTimeout(ctx, cleanupLockTimeout)
 	defer checked()
-	if err := d.held.Check(checking); errors.Is(err, lock.ErrLost) {
+	if err := d.clusterLock.Check(checking); errors.Is(err, lock.ErrLost) {
 		d.loseLock(err)
 		return ""
 	}

@@ -14,8 +14,8 @@ import (
 
 // StoredApproval is the approval of one step in one pass. A run that is rolled back and goes forward again needs new
 // approvals.
-type Release struct {
-	Leg  int    `json:"leg"`
+type StoredApproval struct {
+	Pass int    `json:"leg"`
 	Step string `json:"step"` // its [journal.StepKey]
 	Request
 }
@@ -30,44 +30,44 @@ type Approval struct {
 }
 
 // Approval returns the approval of a step, if it has one.
-func (c Control) Approval(leg int, s plan.Planned) (Approval, bool) {
-	i := slices.IndexFunc(c.Released, isFor(leg, s))
+func (c Control) Approval(pass int, s plan.Planned) (Approval, bool) {
+	i := slices.IndexFunc(c.Approvals, matchesStep(pass, s))
 	if i < 0 {
 		return Approval{}, false
 	}
-	return Approval{Step: s.Number, ID: s.ID, Title: s.Title, Irreversible: s.Irreversible, Request: c.Released[i].Request}, true
+	return Approval{Step: s.Number, ID: s.ID, Title: s.Title, Irreversible: s.Irreversible, Request: c.Approvals[i].Request}, true
 }
 
 // Approve approves a step. An earlier approval of it stays as it is.
-func (c *Control) Approve(leg int, s plan.Planned, w Request) {
-	if !slices.ContainsFunc(c.Released, isFor(leg, s)) {
-		c.Released = append(c.Released, Release{Leg: leg, Step: journal.StepKey(s), Request: w})
+func (c *Control) Approve(pass int, s plan.Planned, w Request) {
+	if !slices.ContainsFunc(c.Approvals, matchesStep(pass, s)) {
+		c.Approvals = append(c.Approvals, StoredApproval{Pass: pass, Step: journal.StepKey(s), Request: w})
 	}
 }
 
 // Withdraw removes the approval of a step.
-func (c *Control) Withdraw(leg int, s plan.Planned) {
-	c.Released = slices.DeleteFunc(c.Released, isFor(leg, s))
+func (c *Control) Withdraw(pass int, s plan.Planned) {
+	c.Approvals = slices.DeleteFunc(c.Approvals, matchesStep(pass, s))
 }
 
-func isFor(leg int, s plan.Planned) func(Release) bool {
-	return func(r Release) bool { return r.Leg == leg && r.Step == journal.StepKey(s) }
+func matchesStep(pass int, s plan.Planned) func(StoredApproval) bool {
+	return func(r StoredApproval) bool { return r.Pass == pass && r.Step == journal.StepKey(s) }
 }
 
-// Holding reports whether the run waits for approval: every step before the next one is done, and that one is not approved.
-func (s Status) Holding() bool {
+// IsAwaitingApproval reports whether the run waits for approval: every step before the next one is done, and that one is not approved.
+func (s Status) IsAwaitingApproval() bool {
 	next, ok := s.Next()
-	return ok && next.NeedsApproval && !s.Begun && !s.approved(next)
+	return ok && next.NeedsApproval && !s.Begun && !s.isApproved(next)
 }
 
-func (s Status) approved(step plan.Planned) bool {
-	_, ok := s.Control.Approval(s.Leg.Number, step)
+func (s Status) isApproved(step plan.Planned) bool {
+	_, ok := s.Control.Approval(s.Pass.Number, step)
 	return ok
 }
 
 // NotStarted returns the steps of the current pass that have not started.
 func (s Status) NotStarted() []plan.Planned {
-	steps := s.Leg.Steps[s.Leg.Done:]
+	steps := s.Pass.Steps[s.Pass.Done:]
 	if s.Begun {
 		return steps[1:]
 	}
@@ -78,7 +78,7 @@ func (s Status) NotStarted() []plan.Planned {
 func (s Status) Approvals() []Approval {
 	all := []Approval{}
 	for _, step := range s.NotStarted() {
-		if a, ok := s.Control.Approval(s.Leg.Number, step); ok {
+		if a, ok := s.Control.Approval(s.Pass.Number, step); ok {
 			all = append(all, a)
 		}
 	}
@@ -88,7 +88,7 @@ func (s Status) Approvals() []Approval {
 // NextUnapproved returns the next step at which the run will wait for approval; false if there is none.
 func (s Status) NextUnapproved() (plan.Planned, bool) {
 	for _, step := range s.NotStarted() {
-		if step.NeedsApproval && !s.approved(step) {
+		if step.NeedsApproval && !s.isApproved(step) {
 			return step, true
 		}
 	}
@@ -97,9 +97,9 @@ func (s Status) NextUnapproved() (plan.Planned, bool) {
 
 // LastApproved returns the most recently approved step of the current pass, started or not; false if there is none.
 func (s Status) LastApproved() (plan.Planned, bool) {
-	for _, r := range slices.Backward(s.Control.Released) {
-		for _, step := range s.Leg.Steps {
-			if isFor(s.Leg.Number, step)(r) {
+	for _, r := range slices.Backward(s.Control.Approvals) {
+		for _, step := range s.Pass.Steps {
+			if matchesStep(s.Pass.Number, step)(r) {
 				return step, true
 			}
 		}
@@ -112,7 +112,7 @@ func (s Status) LastApproved() (plan.Planned, bool) {
 func (s Status) StepToApprove(name string) (plan.Planned, error) {
 	var found []plan.Planned
 	var choices []string
-	for _, step := range s.Leg.Steps {
+	for _, step := range s.Pass.Steps {
 		if !step.NeedsApproval {
 			continue
 		}
@@ -130,14 +130,14 @@ func (s Status) StepToApprove(name string) (plan.Planned, error) {
 	return plan.Planned{}, fmt.Errorf("want the number of a step that needs approval: %s", strings.Join(choices, ", "))
 }
 
-// ReleaseNext approves the run's next step if the run waits for that. It returns the step's key, and false if the run does
+// ApproveNext approves the run's next step if the run waits for that. It returns the step's key, and false if the run does
 // not wait for approval.
-func ReleaseNext(ctx context.Context, s store.Store, st Status, w Request) (string, bool, error) {
-	if !st.Holding() {
+func ApproveNext(ctx context.Context, s store.Store, st Status, w Request) (string, bool, error) {
+	if !st.IsAwaitingApproval() {
 		return "", false, nil
 	}
 	next, _ := st.Next()
-	err := UpdateControl(ctx, s, st.Cluster, st.Run, func(c *Control) { c.Approve(st.Leg.Number, next, w) })
+	err := UpdateControl(ctx, s, st.Cluster, st.Run, func(c *Control) { c.Approve(st.Pass.Number, next, w) })
 	return journal.StepKey(next), true, err
 }
 

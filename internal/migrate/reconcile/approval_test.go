@@ -17,12 +17,12 @@ func TestAnApprovalWithdrawnDuringTheChecksBeforeItsStepStopsTheRun(t *testing.T
 		s.cfg.StepGates = func(step plan.Planned) []Gate {
 			return []Gate{{Name: "slow", Check: func(context.Context) (journal.Verdict, string) {
 				if step.Irreversible {
-					s.say(t, func(c *Control) { c.Withdraw(1, step) })
+					s.updateControl(t, func(c *Control) { c.Withdraw(1, step) })
 				}
 				return journal.Pass, ""
 			}}}
 		}
-		if r := s.run(t); r.Ended != EndedHolding || r.Reached != len(s.plan.Steps)-1 {
+		if r := s.run(t); r.Ended != EndedWaiting || r.Reached != len(s.plan.Steps)-1 {
 			t.Errorf("ended %+v; want it to wait before the last step", r)
 		}
 	})

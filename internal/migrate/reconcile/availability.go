@@ -35,12 +35,12 @@ type measurement struct {
 
 // startProbes starts every probe source. They outlive ctx, so that the cleanup after an interruption is measured too;
 // the caller must call stop.
-func (d *driver) measure(ctx context.Context) *measurement {
+func (d *driver) startProbes(ctx context.Context) *measurement {
 	w := &measurement{failed: make(map[string]error)}
 	ctx, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	stopAlive := context.AfterFunc(d.alive, cancel)
 	var all sync.WaitGroup
-	for _, v := range d.Vantages {
+	for _, v := range d.ProbeSources {
 		all.Go(func() {
 			err := v.Watch(ctx, func(p probe.Path, s probe.Sample) { d.meter.Add(v.Name(), p, s) })
 			if err == nil || ctx.Err() != nil {
@@ -52,7 +52,7 @@ func (d *driver) measure(ctx context.Context) *measurement {
 			d.Progress.Note(fmt.Sprintf("API probes from %s have stopped: %v", v.Name(), err))
 		})
 	}
-	if len(d.Vantages) > 0 {
+	if len(d.ProbeSources) > 0 {
 		all.Go(func() {
 			for sleep(ctx, progressInterval) {
 				d.Progress.Measured(d.meter.Total())
@@ -68,17 +68,17 @@ func (d *driver) measure(ctx context.Context) *measurement {
 }
 
 // failure returns why a probe source stopped; nil if it is still running.
-func (w *measurement) failure(vantage string) error {
+func (w *measurement) failure(source string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.failed[vantage]
+	return w.failed[source]
 }
 
 // measureBaseline measures API availability before the first action. It stops the run if a probe source has no working
 // path, since that source could not tell whether an action broke one.
-func (d *driver) baseline(ctx context.Context, w *measurement) error {
-	next, ok := d.next()
-	if !ok || len(d.Vantages) == 0 {
+func (d *driver) measureBaseline(ctx context.Context, w *measurement) error {
+	next, ok := d.nextStep()
+	if !ok || len(d.ProbeSources) == 0 {
 		return nil
 	}
 	d.awaitRecovery(ctx, w, next)
@@ -90,7 +90,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 	}
 	before := d.meter.Take()
 	d.tolerance = make(map[string]time.Duration)
-	for _, v := range d.Vantages {
+	for _, v := range d.ProbeSources {
 		best, ok := probe.BestPath(before, v.Name())
 		switch {
 		case w.failure(v.Name()) != nil:
@@ -108,7 +108,7 @@ func (d *driver) baseline(ctx context.Context, w *measurement) error {
 // baselineComplete reports whether every probe source has sent enough probes, or one has failed.
 func (d *driver) baselineComplete(w *measurement) bool {
 	recent := d.meter.SinceTake()
-	for _, v := range d.Vantages {
+	for _, v := range d.ProbeSources {
 		if w.failure(v.Name()) != nil {
 			return true
 		}
@@ -126,8 +126,8 @@ func longestGap(a probe.Availability) time.Duration {
 // availabilityGates returns a gate for each probe source: some path must work now, and must have worked since the last
 // outcome, apart from gaps within the tolerance. If the step has announced downtime, a path only has to recover.
 func (d *driver) availabilityGates(s plan.Planned) []Gate {
-	gates := make([]Gate, 0, len(d.Vantages))
-	for _, v := range d.Vantages {
+	gates := make([]Gate, 0, len(d.ProbeSources))
+	for _, v := range d.ProbeSources {
 		if d.expectsDowntime(s, v) {
 			gates = append(gates, d.recoveryGate(v.Name()))
 			continue
@@ -135,7 +135,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 		gates = append(gates, Gate{
 			Name: "the API stayed available from " + v.Name(), Within: availabilityTimeout,
 			Check: func(context.Context) (journal.Verdict, string) {
-				return judgeAvailability(v.Name(), d.meter.SinceTake(), d.meter.Failing(), d.tolerance[v.Name()])
+				return checkAvailability(v.Name(), d.meter.SinceTake(), d.meter.Failing(), d.tolerance[v.Name()])
 			},
 		})
 	}
@@ -143,17 +143,17 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 }
 
 // checkAvailability evaluates what one probe source measured.
-func judgeAvailability(vantage string, recent, failing []probe.Availability, tolerance time.Duration) (journal.Verdict, string) {
+func checkAvailability(source string, recent, failing []probe.Availability, tolerance time.Duration) (journal.Verdict, string) {
 	fails := make(map[probe.Path]bool)
 	for _, f := range failing {
-		if f.ProbeSource == vantage {
+		if f.ProbeSource == source {
 			fails[f.Path] = true
 		}
 	}
 	var works []probe.Availability
 	sent := 0
 	for _, a := range recent {
-		if a.ProbeSource != vantage {
+		if a.ProbeSource != source {
 			continue
 		}
 		sent += a.Sent
@@ -161,7 +161,7 @@ func judgeAvailability(vantage string, recent, failing []probe.Availability, tol
 			works = append(works, a)
 		}
 	}
-	best, ok := probe.BestPath(works, vantage)
+	best, ok := probe.BestPath(works, source)
 	switch {
 	case sent == 0:
 		return journal.Unknown, "no probe was sent"

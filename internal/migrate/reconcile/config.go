@@ -25,10 +25,10 @@ type Config struct {
 	// Owner identifies the holder of the lock: user, host and process. Required.
 	Owner string
 	// BinaryVersion is Muster's version, for the journal.
-	Program string
-	// Called names the cluster in suggested commands, with the flags they need.
+	BinaryVersion string
+	// ClusterArgs names the cluster in suggested commands, with the flags they need.
 	// Default: the cluster's name.
-	Called string
+	ClusterArgs string
 	// Identity and Flags are recorded in the journal for the next start; see [Record.Starts].
 	Identity journal.Identity
 	Flags    []journal.Flag
@@ -51,7 +51,7 @@ type Config struct {
 	StepGates func(plan.Planned) []Gate
 
 	// ProbeSources probe the API throughout the run. Without any, availability is neither measured nor checked.
-	Vantages []probe.ProbeSource
+	ProbeSources []probe.ProbeSource
 	// Unmeasured are the probe sources that could not be set up, for the journal.
 	Unmeasured []journal.Unmeasured
 
@@ -63,14 +63,14 @@ type Config struct {
 // goroutines and must return quickly.
 type Progress interface {
 	// Started is called when a pass has been chosen, before anything is done.
-	Started(Leg)
-	// Looked is called with every observation of the cluster.
-	Looked(World)
+	Started(Pass)
+	// Observed is called with every observation of the cluster.
+	Observed(Snapshot)
 	// Step is called when a step begins or is resumed.
 	Step(s plan.Planned)
 	// Acting is called when an action begins, Output with each line that it logs.
 	Acting(a Action)
-	Said(line string)
+	Output(line string)
 	// Gate is called with every gate's result; node is empty for the whole cluster.
 	Gate(node string, g journal.GateResult)
 	// Outcome is called when an action ends; failure is empty if it succeeded.
@@ -85,7 +85,7 @@ type Progress interface {
 }
 
 // Pass is the part of a run that goes in one direction: forward, rollback or abort.
-type Leg struct {
+type Pass struct {
 	Number    int
 	Direction journal.Direction
 	After     int            // see [journal.BegunDetail]
@@ -122,10 +122,10 @@ type Result struct {
 // The values of [Result.Ended].
 const (
 	EndedDone        = "done"
-	EndedReturned    = "returned"
+	EndedRolledBack  = "returned"
 	EndedAborted     = "aborted"
 	EndedStopped     = "stopped"
-	EndedHolding     = "holding"
+	EndedWaiting     = "holding"
 	EndedPaused      = "paused"
 	EndedInterrupted = "interrupted"
 	EndedNothing     = "nothing"
@@ -179,8 +179,8 @@ func (c *Config) validate() error {
 	if c.Direction == journal.Back && (c.To < 0 || c.To > len(c.Plan.Steps)) {
 		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
-	if c.Called == "" {
-		c.Called = c.Plan.Problem.Cluster
+	if c.ClusterArgs == "" {
+		c.ClusterArgs = c.Plan.Problem.Cluster
 	}
 	if c.Poll <= 0 {
 		c.Poll = defaultPoll
@@ -194,11 +194,11 @@ func (c *Config) validate() error {
 // noProgress discards events.
 type noProgress struct{}
 
-func (noProgress) Started(Leg)                     {}
-func (noProgress) Looked(World)                    {}
+func (noProgress) Started(Pass)                    {}
+func (noProgress) Observed(Snapshot)               {}
 func (noProgress) Step(plan.Planned)               {}
 func (noProgress) Acting(Action)                   {}
-func (noProgress) Said(string)                     {}
+func (noProgress) Output(string)                   {}
 func (noProgress) Gate(string, journal.GateResult) {}
 func (noProgress) Outcome(Action, string)          {}
 func (noProgress) Waiting(string, string)          {}

@@ -19,7 +19,7 @@ type Control struct {
 	// Abort makes the run remove its temporary changes and end.
 	Abort *Request `json:"abort,omitempty"`
 	// Approvals are the stored approvals; see [Control.Approve].
-	Released []Release `json:"released,omitempty"`
+	Approvals []StoredApproval `json:"released,omitempty"`
 	// MaxAway replaces the plan's limit on workers that are replaced at once; nil if nobody has changed it.
 	MaxAway *MaxAwayRequest `json:"maxAway,omitempty"`
 	// Fleet is set by a fleet that limits the nodes away in all its clusters together.

@@ -21,7 +21,7 @@ import (
 )
 
 // updateControl sends a request to the scene's run.
-func (s *scene) say(t testing.TB, change func(*Control)) {
+func (s *scene) updateControl(t testing.TB, change func(*Control)) {
 	t.Helper()
 	if err := UpdateControl(context.Background(), s.store, "atlas.k8s.local", RunID(s.plan), change); err != nil {
 		t.Fatal(err)
@@ -34,9 +34,9 @@ func TestAPauseStopsBeforeTheNextActionAndAResumeGoesOn(t *testing.T) {
 		s.release(t)
 		s.during("roll-workers", func(a *Action) {
 			do := a.Do
-			a.Do = func(ctx context.Context, say func(string)) error {
-				s.say(t, func(c *Control) { c.Paused = &Request{By: "bob", Why: "an incident"} })
-				return do(ctx, say)
+			a.Do = func(ctx context.Context, logf func(string)) error {
+				s.updateControl(t, func(c *Control) { c.Paused = &Request{By: "bob", Why: "an incident"} })
+				return do(ctx, logf)
 			}
 		})
 		r := s.run(t)
@@ -50,7 +50,7 @@ func TestAPauseStopsBeforeTheNextActionAndAResumeGoesOn(t *testing.T) {
 		if r := s.run(t); r.Ended != EndedPaused {
 			t.Errorf("still paused, it ended %+v", r)
 		}
-		s.say(t, func(c *Control) { c.Paused = nil })
+		s.updateControl(t, func(c *Control) { c.Paused = nil })
 		if r := s.run(t); r.Ended != EndedDone {
 			t.Errorf("resumed, it ended %+v", r)
 		}
@@ -69,33 +69,33 @@ func TestARunThatWaitsContinuesOnceItIsReleasedOrResumed(t *testing.T) {
 			}
 			ended <- r
 		}()
-		holds := 0
+		approvals := 0
 		for {
 			time.Sleep(time.Hour) // more than a lock's term
 			select {
 			case r := <-ended:
-				if r.Ended != EndedDone || holds != 2 {
-					t.Errorf("ended %+v after %d holds", r, holds)
+				if r.Ended != EndedDone || approvals != 2 {
+					t.Errorf("ended %+v after %d holds", r, approvals)
 				}
 				return
 			default:
 			}
-			st, err := s.record(t).Status(held(t, s.store))
+			st, err := s.record(t).Status(lockState(t, s.store))
 			if err != nil {
 				t.Fatal(err)
 			}
 			if !st.Lock.Held(time.Now()) {
 				t.Fatal("the lock ran out while it waited")
 			}
-			if _, ok, err := ReleaseNext(t.Context(), s.store, st, Request{By: "ann"}); err != nil || !ok {
+			if _, ok, err := ApproveNext(t.Context(), s.store, st, Request{By: "ann"}); err != nil || !ok {
 				t.Fatalf("release: %v, %v", ok, err)
 			}
-			holds++
+			approvals++
 		}
 	})
 }
 
-func TestAnAbortTakesBridgesDownAndEndsTheRun(t *testing.T) {
+func TestAbortRemovesTemporaryChangesAndEndsRun(t *testing.T) {
 	for name, live := range map[string]bool{"asked of a run under way": true, "of one that has stopped": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -103,10 +103,10 @@ func TestAnAbortTakesBridgesDownAndEndsTheRun(t *testing.T) {
 				s.release(t)
 				s.during("set-none", func(a *Action) {
 					do := a.Do
-					a.Do = func(ctx context.Context, say func(string)) error {
+					a.Do = func(ctx context.Context, logf func(string)) error {
 						if live {
-							s.say(t, func(c *Control) { c.Abort = &Request{By: "bob"} })
-							return do(ctx, say)
+							s.updateControl(t, func(c *Control) { c.Abort = &Request{By: "bob"} })
+							return do(ctx, logf)
 						}
 						return errors.New("no answer")
 					}
@@ -150,7 +150,7 @@ func TestAnAbortIsRefusedWhereABridgeIsNeeded(t *testing.T) {
 			t.Errorf("a bridge that is needed was taken down: %v", is)
 		}
 		s.cfg.Direction = journal.Back
-		if r := s.run(t); r.Ended != EndedReturned {
+		if r := s.run(t); r.Ended != EndedRolledBack {
 			t.Errorf("the way back ended %+v", r)
 		}
 	})
@@ -171,11 +171,11 @@ func TestARollbackThatIsKilledResumes(t *testing.T) {
 			t.Errorf("forward in the middle of a way back: %v; want a refusal", err)
 		}
 		s.cfg.Direction = journal.Back
-		if r := s.run(t); r.Ended != EndedReturned {
+		if r := s.run(t); r.Ended != EndedRolledBack {
 			t.Errorf("ended %+v", r)
 		}
-		if leg := s.position(t).leg; leg.Number != 2 {
-			t.Errorf("it took %d legs; want the second gone on with", leg.Number)
+		if pass := s.position(t).pass; pass.Number != 2 {
+			t.Errorf("it took %d legs; want the second gone on with", pass.Number)
 		}
 		if is := s.backend.t.state(); is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.DNSControllerProtected || is.WorkersTemporaryPolicy {
 			t.Errorf("the cluster is %v", is)
@@ -190,7 +190,7 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 		s.stopBefore(9)
 		s.run(t)
 		s.cfg.Direction, s.cfg.To, s.cfg.Gates = journal.Back, 5, nil
-		if r := s.run(t); r.Ended != EndedReturned {
+		if r := s.run(t); r.Ended != EndedRolledBack {
 			t.Fatalf("ended %+v", r)
 		}
 		if is := s.backend.t.state(); is.RunningWorkers != plan.ClassSet(plan.Gossip) || !is.DNSControllerProtected || !is.WorkersTemporaryPolicy || !is.SpecDNSNone {
@@ -229,7 +229,7 @@ func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 	})
 }
 
-func TestADryRunChangesNothingAndSaysWhatWouldBeDone(t *testing.T) {
+func TestDryRunChangesNothingAndListsActions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.executor.hook = func(_ plan.StepID, a *Action) {
@@ -296,7 +296,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 				s := newScene()
 				s.release(t)
 				var until atomic.Int64 // when the API is back, in nanoseconds
-				s.cfg.Vantages = []probe.ProbeSource{watcher{every: 100 * time.Millisecond, gives: tt.gives, sees: func() string {
+				s.cfg.ProbeSources = []probe.ProbeSource{watcher{every: 100 * time.Millisecond, gives: tt.gives, sees: func() string {
 					if time.Now().UnixNano() < until.Load() {
 						return "connection refused"
 					}
@@ -308,13 +308,13 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 						a.Gates = append(a.Gates, answers("takes a while", 0, func() (journal.Verdict, string) { sleep(t.Context(), 10*time.Second); return journal.Pass, "" }))
 						return
 					}
-					a.Do = func(ctx context.Context, say func(string)) error {
+					a.Do = func(ctx context.Context, logf func(string)) error {
 						if step == "canary" && until.Load() == 0 {
 							sleep(ctx, 50*time.Millisecond) // between two probes, so that neither races with the outage
 							until.Store(time.Now().Add(tt.away).UnixNano())
 						}
 						sleep(ctx, 10*time.Second)
-						return do(ctx, say)
+						return do(ctx, logf)
 					}
 				}
 				r := s.run(t)
@@ -330,7 +330,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 				var sent int
 				for _, e := range s.record(t).Entries {
 					var o journal.OutcomeDetail
-					if err := detail(e, &o); err == nil {
+					if err := decodeDetail(e, &o); err == nil {
 						for _, a := range o.Availability {
 							sent += a.Sent
 						}
@@ -352,12 +352,12 @@ func TestStatusReportsProgress(t *testing.T) {
 		}
 		s.stopBefore(5)
 		s.run(t)
-		st, err := s.record(t).Status(held(t, s.store))
+		st, err := s.record(t).Status(lockState(t, s.store))
 		if err != nil {
 			t.Fatal(err)
 		}
 		next, ok := st.Next()
-		if !ok || next.Number != 5 || st.Reached != 4 || st.Ended != EndedStopped || st.Over != "" || !slices.Equal(st.Up, []plan.StepID{"keep-dns-controller", "add-policy"}) {
+		if !ok || next.Number != 5 || st.Reached != 4 || st.Ended != EndedStopped || st.Over != "" || !slices.Equal(st.Temporary, []plan.StepID{"keep-dns-controller", "add-policy"}) {
 			t.Errorf("status %+v, next %+v", st, next)
 		}
 	})

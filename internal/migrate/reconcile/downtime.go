@@ -44,20 +44,20 @@ func DowntimeNotice(p plan.Problem, stepID plan.StepID) string {
 // recoveryGate replaces a probe source's availability gate in a step with announced downtime. It requires only that the
 // API is back. Probes from before the first check do not count: a worker's samples are read through the API, so its
 // last known one may be a success from before the downtime.
-func (d *driver) recoveryGate(vantage string) Gate {
+func (d *driver) recoveryGate(source string) Gate {
 	checked := false
 	return Gate{
-		Name: "the API is reachable again from " + vantage, Within: recoveryTimeout,
+		Name: "the API is reachable again from " + source, Within: recoveryTimeout,
 		Check: func(context.Context) (journal.Verdict, string) {
 			if !checked {
-				d.meter.ResetStreaks(vantage)
+				d.meter.ResetStreaks(source)
 				checked = true
 			}
-			if streak := d.meter.Streak(vantage); streak < recoveryProbes {
-				return d.explainNoRecovery(vantage, streak)
+			if streak := d.meter.Streak(source); streak < recoveryProbes {
+				return d.explainNoRecovery(source, streak)
 			}
-			d.meter.EndDowntime(vantage)
-			best, _ := probe.BestPath(d.meter.SinceTake(), vantage)
+			d.meter.EndDowntime(source)
+			best, _ := probe.BestPath(d.meter.SinceTake(), source)
 			return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
 				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)))
 		},
@@ -65,10 +65,10 @@ func (d *driver) recoveryGate(vantage string) Gate {
 }
 
 // explainNoRecovery returns the verdict on a probe source that has had only streak successful probes in a row.
-func (d *driver) explainNoRecovery(vantage string, streak int) (journal.Verdict, string) {
+func (d *driver) explainNoRecovery(source string, streak int) (journal.Verdict, string) {
 	progress := fmt.Sprintf("%d of %d probes in a row have succeeded", streak, recoveryProbes)
 	for _, path := range d.meter.Failing() {
-		if path.ProbeSource == vantage {
+		if path.ProbeSource == source {
 			return journal.Fail, fmt.Sprintf("%s; %s: %s", progress, path.Path, path.LastErr)
 		}
 	}
@@ -78,13 +78,13 @@ func (d *driver) explainNoRecovery(vantage string, streak int) (journal.Verdict,
 // awaitRecovery waits for the end of announced downtime that an earlier process began, so that the baseline is not measured
 // during it. If the API does not come back, the baseline reports that.
 func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Planned) {
-	if len(d.at.open) == 0 || d.downtime(s).IsZero() {
+	if len(d.pos.open) == 0 || d.downtime(s).IsZero() {
 		return
 	}
 	d.Progress.Note("waiting for the API, which may still be down as announced")
 	ctx, cancel := context.WithTimeout(ctx, downtimeTimeout)
 	defer cancel()
-	for _, v := range d.Vantages {
+	for _, v := range d.ProbeSources {
 		for d.meter.Streak(v.Name()) < recoveryProbes && w.failure(v.Name()) == nil {
 			if !sleep(ctx, time.Second) {
 				return
@@ -98,7 +98,7 @@ func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Plann
 // readTimeout returns how long failing reads are retried in a step, beyond the usual attempts. acted says whether this
 // process has carried out an action of the step.
 func (d *driver) readTimeout(s plan.Planned, acted bool) time.Duration {
-	if d.downtime(s).IsZero() || !acted && len(d.at.open) == 0 {
+	if d.downtime(s).IsZero() || !acted && len(d.pos.open) == 0 {
 		return 0
 	}
 	return downtimeTimeout

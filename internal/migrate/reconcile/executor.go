@@ -16,7 +16,7 @@ import (
 // own pipeline. Its methods are not called concurrently.
 type Executor interface {
 	// ObserveCluster returns a snapshot of the cluster. It changes nothing.
-	Look(ctx context.Context) (World, error)
+	ObserveCluster(ctx context.Context) (Snapshot, error)
 	// Actions returns what is left to do of a step, in order, given the cluster as
 	// it is now; none if the step is done. It changes nothing. Called again after a
 	// crash, it returns a half-done action under the same ID. Actions returned with
@@ -42,9 +42,9 @@ type UnverifiedAction struct {
 // PreflightChecker is an executor that may lack what some steps need, such as a binary. It is called before a pass
 // begins, so that a pass that could not finish never starts.
 type PreflightChecker interface {
-	// Lacks returns what is missing for the steps and how to provide it, one line
+	// MissingInputs returns what is missing for the steps and how to provide it, one line
 	// each.
-	Lacks(steps []plan.Planned) []string
+	MissingInputs(steps []plan.Planned) []string
 }
 
 // ApprovalAdviser is an executor that has advice for the operator who approves a step.
@@ -59,8 +59,8 @@ type PartialApplier interface {
 	MayBePartial(step plan.StepID) bool
 }
 
-// World is a cluster as observed by an executor.
-type World struct {
+// Snapshot is a cluster as observed by an executor.
+type Snapshot struct {
 	// Facts are what a plan rests on; see [plan.Changed].
 	Facts []plan.Fact
 	// States are those that the cluster may be in: several if something relevant could not be observed. A step's
@@ -72,7 +72,7 @@ type World struct {
 }
 
 // RunningMachines lists the running machines of observed groups.
-func Living(groups []cloud.Group) []journal.Machine {
+func RunningMachines(groups []cloud.Group) []journal.Machine {
 	all := []journal.Machine{}
 	for _, g := range groups {
 		for _, i := range g.Living() {
@@ -101,16 +101,16 @@ type Action struct {
 	Replaces int
 	// Manual marks an action that only the operator can do. While its gates do not pass, the run waits instead of
 	// failing.
-	Person bool
+	Manual bool
 	// Confirm is the flag with which the operator confirms a manual action that its gates cannot verify. The run ends
 	// there, even with [Config.Wait], and continues when it is restarted with the flag. Default "": the gates verify
 	// it.
 	Confirm string
 	// Timeout bounds Do. Default [DefaultActionTimeout].
-	Limit time.Duration
+	Timeout time.Duration
 	// Do performs the action, or continues one interrupted by a crash. It logs its progress, without secrets. It is nil
 	// for an action that only checks.
-	Do func(ctx context.Context, say func(line string)) error
+	Do func(ctx context.Context, logf func(line string)) error
 	// Roll takes the place of Do and Abort in the action [RollID].
 	Roll *Roll
 	// Gates must pass afterwards, in order.
@@ -121,11 +121,11 @@ type Action struct {
 	Abort func(ctx context.Context) (evidence string, err error)
 }
 
-// onlyChecks reports whether the action changes nothing.
-func (a Action) onlyChecks() bool { return a.Do == nil && a.Roll == nil }
+// isCheckOnly reports whether the action changes nothing.
+func (a Action) isCheckOnly() bool { return a.Do == nil && a.Roll == nil }
 
 // DefaultActionTimeout applies to an action without its own timeout.
-const DefaultLimit = 15 * time.Minute
+const DefaultActionTimeout = 15 * time.Minute
 
 // Gate is a condition that must hold. It is checked repeatedly until it passes or
 // times out, and then has its last verdict.

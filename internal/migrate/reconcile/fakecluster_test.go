@@ -111,7 +111,7 @@ func (t *fakeCluster) facts() []plan.Fact {
 
 // backend keeps a cluster.
 type backend interface {
-	look() (fakeCluster, error)
+	observe() (fakeCluster, error)
 	change(f func(*fakeCluster)) error
 }
 
@@ -121,7 +121,7 @@ type memoryBackend struct {
 	t  *fakeCluster
 }
 
-func (m *memoryBackend) look() (fakeCluster, error) {
+func (m *memoryBackend) observe() (fakeCluster, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return clone(*m.t), nil
@@ -143,7 +143,7 @@ func clone(t fakeCluster) fakeCluster {
 // fileBackend keeps a cluster in a file, so that it outlives a process that is killed.
 type fileBackend string
 
-func (d fileBackend) look() (fakeCluster, error) {
+func (d fileBackend) observe() (fakeCluster, error) {
 	var t fakeCluster
 	data, err := os.ReadFile(string(d))
 	if err == nil {
@@ -153,7 +153,7 @@ func (d fileBackend) look() (fakeCluster, error) {
 }
 
 func (d fileBackend) change(f func(*fakeCluster)) error {
-	t, err := d.look()
+	t, err := d.observe()
 	if err != nil {
 		return err
 	}
@@ -179,9 +179,9 @@ type fakeExecutor struct {
 	// hook may alter or break an action before it is returned.
 	hook func(step plan.StepID, a *Action)
 	// observeErr, if set, fails every observation.
-	lookErr error
-	aborted []string
-	calls   int
+	observeErr error
+	aborted    []string
+	calls      int
 }
 
 // change makes one change to the cluster, before and after which a process may be killed.
@@ -195,20 +195,20 @@ func (m *fakeExecutor) act(what string, f func(*fakeCluster)) error {
 	})
 }
 
-func (m *fakeExecutor) Look(ctx context.Context) (World, error) {
-	if err := errors.Join(m.fuse.Dead(), ctx.Err(), m.lookErr); err != nil {
-		return World{}, err
+func (m *fakeExecutor) ObserveCluster(ctx context.Context) (Snapshot, error) {
+	if err := errors.Join(m.fuse.Dead(), ctx.Err(), m.observeErr); err != nil {
+		return Snapshot{}, err
 	}
-	t, err := m.look()
+	t, err := m.observe()
 	if err != nil {
-		return World{}, err
+		return Snapshot{}, err
 	}
 	// Observation cannot show these; the driver must derive them from its journal.
 	s := t.state()
 	s.EndpointsVerified = false
 	s.WorkersCanListInstances = s.WorkersCanListInstances || s.WorkersTemporaryPolicy
 	s.WorkersTemporaryPolicy = false
-	return World{Facts: t.facts(), States: []plan.State{s}}, nil
+	return Snapshot{Facts: t.facts(), States: []plan.State{s}}, nil
 }
 
 // toggles are the steps that change one thing, with whether it is done.
@@ -249,7 +249,7 @@ func (m *fakeExecutor) Actions(ctx context.Context, s plan.Planned) ([]Action, e
 	if err := errors.Join(m.fuse.Dead(), ctx.Err()); err != nil {
 		return nil, err
 	}
-	t, err := m.look()
+	t, err := m.observe()
 	if err != nil {
 		return nil, err
 	}
@@ -267,8 +267,8 @@ func (m *fakeExecutor) Actions(ctx context.Context, s plan.Planned) ([]Action, e
 			return nil, fmt.Errorf("no step %q", s.ID)
 		}
 		if !toggle.done(&t) {
-			all = []Action{{ID: string(s.ID), What: s.Title, Do: func(_ context.Context, say func(string)) error {
-				say("doing " + string(s.ID))
+			all = []Action{{ID: string(s.ID), What: s.Title, Do: func(_ context.Context, logf func(string)) error {
+				logf("doing " + string(s.ID))
 				return m.act(string(s.ID), toggle.do)
 			}}}
 		}
@@ -332,9 +332,9 @@ func (m *fakeExecutor) replaceWorkers(t *fakeCluster, canary bool) (all []Action
 			continue
 		}
 		seen[p.Group] = canary
-		all = append(all, Action{ID: p.Name, What: "replace " + p.Name, Group: p.Group, Node: p.Name, Canary: canary, Replaces: 1, Do: func(_ context.Context, say func(string)) error {
+		all = append(all, Action{ID: p.Name, What: "replace " + p.Name, Group: p.Group, Node: p.Name, Canary: canary, Replaces: 1, Do: func(_ context.Context, logf func(string)) error {
 			if t.Half[p.Name] == "" {
-				say("adding one for " + p.Name)
+				logf("adding one for " + p.Name)
 				if err := m.act("add for "+p.Name, func(t *fakeCluster) {
 					t.Serial++
 					n := fakeNode{Name: fmt.Sprintf("new-%d", t.Serial), Group: p.Group, Place: p.Place, Class: t.wanted()}
@@ -345,7 +345,7 @@ func (m *fakeExecutor) replaceWorkers(t *fakeCluster, canary bool) (all []Action
 					return err
 				}
 			}
-			say("removing " + p.Name)
+			logf("removing " + p.Name)
 			return m.act("remove "+p.Name, func(t *fakeCluster) {
 				delete(t.Half, p.Name)
 				t.Workers = slices.DeleteFunc(t.Workers, func(o fakeNode) bool { return o.Name == p.Name })

@@ -24,7 +24,7 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 		want.release(t)
 		want.run(t)
 	})
-	story := killtest.Story(want.record(t).Entries)
+	trace := killtest.Story(want.record(t).Entries)
 	rapid.Check(t, func(rt *rapid.T) {
 		bad := rapid.SliceOfN(rapid.IntRange(0, 60), 0, 6).Draw(rt, "gates that do not pass")
 		fails := rapid.SliceOfN(rapid.IntRange(0, 40), 0, 4).Draw(rt, "actions that fail")
@@ -45,14 +45,14 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 					return journal.Pass, "by chance"
 				}))
 				if do := a.Do; do != nil {
-					a.Do = func(ctx context.Context, say func(string)) error {
+					a.Do = func(ctx context.Context, logf func(string)) error {
 						actions++
 						for _, n := range fails {
 							if n == actions {
 								return errors.New("by chance")
 							}
 						}
-						return do(ctx, say)
+						return do(ctx, logf)
 					}
 				}
 			}
@@ -65,7 +65,7 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 			if r.Ended != EndedDone {
 				t.Fatalf("ended %+v", r)
 			}
-			sameEnd(t, "by chance", story, want, s)
+			sameEnd(t, "by chance", trace, want, s)
 			needsHeld(t, s)
 		})
 	})

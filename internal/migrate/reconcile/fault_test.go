@@ -93,9 +93,9 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("roll-workers", func(a *Action) {
 					do := a.Do
-					a.Do = func(ctx context.Context, say func(string)) error {
+					a.Do = func(ctx context.Context, logf func(string)) error {
 						s.backend.t.Edits++
-						return do(ctx, say)
+						return do(ctx, logf)
 					}
 				})
 			},
@@ -115,12 +115,12 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 				added := false
 				s.during("roll-workers", func(a *Action) {
 					do := a.Do
-					a.Do = func(ctx context.Context, say func(string)) error {
+					a.Do = func(ctx context.Context, logf func(string)) error {
 						if !added {
 							added = true
 							s.backend.t.Workers = append(s.backend.t.Workers, fakeNode{Name: "scaled", Group: "nodes-a", Place: "scaled"})
 						}
-						return do(ctx, say)
+						return do(ctx, logf)
 					}
 				})
 			},
@@ -142,7 +142,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			name: "an action that does not end is ended, and stops",
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("expose", func(a *Action) {
-					a.Limit = time.Minute
+					a.Timeout = time.Minute
 					a.Do = func(ctx context.Context, _ func(string)) error { <-ctx.Done(); return ctx.Err() }
 				})
 			},
@@ -153,7 +153,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("canary", func(a *Action) {
 					a.Gates = append(a.Gates, answers("blinds the executor", 0, func() (journal.Verdict, string) {
-						s.executor.lookErr = errors.New("503 Service Unavailable")
+						s.executor.observeErr = errors.New("503 Service Unavailable")
 						return journal.Pass, "from now on"
 					}))
 				})
@@ -219,7 +219,7 @@ func TestAPlanIsRefusedWhenTheClusterHasChangedSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.backend.t.Edits++
-		s.cfg.Called = "atlas.k8s.local --state file:///srv/state"
+		s.cfg.ClusterArgs = "atlas.k8s.local --state file:///srv/state"
 		_, err := Run(t.Context(), s.cfg)
 		var refused *RefusedError
 		if !errors.As(err, &refused) || len(refused.Changed) != 1 {
@@ -274,7 +274,7 @@ func needsHeld(t *testing.T, s *scene) {
 	for _, e := range s.record(t).Entries {
 		var asked journal.GateDetail
 		if e.Kind == journal.Gate && e.Action == "" && e.Result == string(journal.Pass) {
-			if err := detail(e, &asked); err != nil {
+			if err := decodeDetail(e, &asked); err != nil {
 				t.Fatal(err)
 			}
 			passed[e.Step+asked.Name] = true

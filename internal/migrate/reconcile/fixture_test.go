@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 )
 
-func held(t testing.TB, s store.Store) lock.State {
+func lockState(t testing.TB, s store.Store) lock.State {
 	t.Helper()
 	state, err := lock.Inspect(context.Background(), s, LockKey("atlas.k8s.local"))
 	if err != nil {

@@ -17,9 +17,9 @@ type forecast struct {
 	listed  []journal.Machine     // by earlier steps
 }
 
-// next returns the running instances that the next step replaces, and how many it replaces in all. running is nil if the
+// nextReplacements returns the running instances that the next step replaces, and how many it replaces in all. running is nil if the
 // executor sees no instances; actions are the step's as of now.
-func (f *forecast) next(pl plan.Plan, s plan.Planned, running []journal.Machine, actions []Action) (instances []journal.Machine, total int) {
+func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []journal.Machine, actions []Action) (instances []journal.Machine, total int) {
 	if f.updated == nil {
 		f.updated, f.rolled = map[cluster.Role]bool{}, map[cluster.Role]bool{}
 	}

@@ -19,13 +19,13 @@ func (d *driver) gatesOf(s plan.Planned, a Action) []Gate {
 // verdict. It returns a description of the failure, empty if all passed.
 func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates []Gate) (failure string, err error) {
 	for _, g := range gates {
-		answer := d.explained(g).Await(ctx)
+		answer := d.withWaitLogging(g).Await(ctx)
 		if ctx.Err() != nil {
 			return "", nil // interrupted, which says nothing about the gate
 		}
 		d.Progress.Gate(a.Node, answer)
 		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
-		if err := d.write(e, journal.GateDetail{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
+		if err := d.appendEntry(e, journal.GateDetail{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
 			return "", err
 		}
 		if answer.Verdict != journal.Pass {
@@ -45,20 +45,20 @@ func describeFailure(g journal.GateResult) string {
 
 // stepGates returns the caller's further checks before a step.
 func (d *driver) stepGates(s plan.Planned) []Gate {
-	if d.StepGates == nil || d.at.leg.Direction != journal.Forward {
+	if d.StepGates == nil || d.pos.pass.Direction != journal.Forward {
 		return nil
 	}
 	return d.StepGates(s)
 }
 
 // withWaitLogging returns a gate that logs what it waits for, at most once a minute and only if that has changed.
-func (d *driver) explained(g Gate) Gate {
-	check, last, told := g.Check, time.Now(), ""
+func (d *driver) withWaitLogging(g Gate) Gate {
+	check, last, logged := g.Check, time.Now(), ""
 	g.Check = func(ctx context.Context) (journal.Verdict, string) {
 		verdict, reason := check(ctx)
-		if verdict != journal.Pass && reason != told && time.Since(last) >= time.Minute {
-			d.Progress.Said(fmt.Sprintf("waiting for check %q: %s", g.Name, reason))
-			last, told = time.Now(), reason
+		if verdict != journal.Pass && reason != logged && time.Since(last) >= time.Minute {
+			d.Progress.Output(fmt.Sprintf("waiting for check %q: %s", g.Name, reason))
+			last, logged = time.Now(), reason
 		}
 		return verdict, reason
 	}

@@ -45,7 +45,7 @@ func killAndResume(t *testing.T, stride int) {
 		want.release(t)
 		points = want.migrate(t, 0)
 	})
-	story := killtest.Story(want.record(t).Entries)
+	trace := killtest.Story(want.record(t).Entries)
 	for at := 1; at <= points; at += stride {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
@@ -54,14 +54,14 @@ func killAndResume(t *testing.T, stride int) {
 			if r := s.resume(t); r.Ended != EndedDone && r.Ended != EndedNothing {
 				t.Fatalf("killed at %d: then ended %+v", at, r)
 			}
-			sameEnd(t, fmt.Sprint("killed at ", at), story, want, s)
+			sameEnd(t, fmt.Sprint("killed at ", at), trace, want, s)
 		})
 	}
 	t.Logf("%d points, before and after every write to the state store and every change of the world; killed at each %d", points, stride)
 }
 
 // sameEnd compares two clusters and the traces of their journals.
-func sameEnd(t testing.TB, what string, story []string, want, got *scene) {
+func sameEnd(t testing.TB, what string, trace []string, want, got *scene) {
 	t.Helper()
 	if diff := cmp.Diff(want.backend.t.state(), got.backend.t.state()); diff != "" {
 		t.Errorf("%s: end state (-want +got):\n%s", what, diff)
@@ -72,7 +72,7 @@ func sameEnd(t testing.TB, what string, story []string, want, got *scene) {
 	if got.backend.t.Lowest < 2 {
 		t.Errorf("%s: only %d control-plane nodes were up at once", what, got.backend.t.Lowest)
 	}
-	if diff := cmp.Diff(story, killtest.Ended(killtest.Story(got.record(t).Entries))); diff != "" {
+	if diff := cmp.Diff(trace, killtest.Ended(killtest.Story(got.record(t).Entries))); diff != "" {
 		t.Errorf("%s: the journal's story (-want +got):\n%s", what, diff)
 	}
 }
@@ -85,7 +85,7 @@ func TestARunThatIsKilledManyTimesEndsLikeOneThatIsNot(t *testing.T) {
 		want.release(t)
 		want.migrate(t, 0)
 	})
-	story := killtest.Story(want.record(t).Entries)
+	trace := killtest.Story(want.record(t).Entries)
 	rapid.Check(t, func(rt *rapid.T) {
 		deaths := rapid.SliceOfN(rapid.IntRange(1, 120), 1, 8).Draw(rt, "deaths")
 		synctest.Test(t, func(t *testing.T) {
@@ -98,7 +98,7 @@ func TestARunThatIsKilledManyTimesEndsLikeOneThatIsNot(t *testing.T) {
 			if r := s.resume(t); r.Ended != EndedDone && r.Ended != EndedNothing {
 				t.Fatalf("killed at %v: then ended %+v", deaths, r)
 			}
-			sameEnd(t, fmt.Sprint("killed at ", deaths), story, want, s)
+			sameEnd(t, fmt.Sprint("killed at ", deaths), trace, want, s)
 		})
 	})
 }

@@ -13,37 +13,37 @@ import (
 )
 
 // choosePass returns the pass to run: the one in progress, or a new one.
-func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
+func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
 	b := journal.BegunDetail{
-		Plan: d.Plan.ID, MusterVersion: d.Program, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
-		Pass: d.at.leg.Number, Direction: d.at.leg.Direction, After: d.at.leg.After, Steps: d.at.leg.Steps,
+		Plan: d.Plan.ID, MusterVersion: d.BinaryVersion, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
+		Pass: d.pos.pass.Number, Direction: d.pos.pass.Direction, After: d.pos.pass.After, Steps: d.pos.pass.Steps,
 	}
 	if b.Direction == journal.Forward {
 		b.Steps = nil
 	}
 	if to == journal.Forward {
-		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.Called, d.at.stepsDone()); err != nil {
+		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.ClusterArgs, d.pos.stepsDone()); err != nil {
 			return b, err
 		}
 	}
-	if b.Pass > 0 && b.Direction == to && !d.at.legDone() && (to != journal.Back || b.After == after) {
+	if b.Pass > 0 && b.Direction == to && !d.pos.isPassDone() && (to != journal.Back || b.After == after) {
 		return b, nil
 	}
 	if err := d.checkDirection(to); err != nil {
 		return b, err
 	}
-	if err := d.look(ctx); err != nil {
+	if err := d.observe(ctx); err != nil {
 		return b, err
 	}
 	b.Pass, b.Direction, b.After, b.Steps = b.Pass+1, to, 0, nil
 	var err error
 	switch to {
 	case journal.Forward:
-		b.After = d.at.reached
-		if changed := plan.Changed(d.at.facts, d.world.Facts); len(changed) > 0 {
+		b.After = d.pos.reached
+		if changed := plan.Changed(d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
 			return b, &RefusedError{
 				Why: "the cluster changed since the plan was made", Changed: changed,
-				Next: "make a new plan: " + d.Plan.Problem.ReplanCommand(d.Called),
+				Next: "make a new plan: " + d.Plan.Problem.ReplanCommand(d.ClusterArgs),
 			}
 		}
 		if b.Pass == 1 {
@@ -55,27 +55,27 @@ func (d *driver) chooseLeg(ctx context.Context, to journal.Direction, after int)
 	case journal.Abort:
 		b.Steps, err = d.abortSteps()
 	}
-	b.Facts, b.Nodes = d.world.Facts, d.world.Nodes
+	b.Facts, b.Nodes = d.snapshot.Facts, d.snapshot.Nodes
 	return b, err
 }
 
 // checkDirection refuses a change of direction that the run's state does not allow.
 func (d *driver) checkDirection(to journal.Direction) error {
-	leg, over := d.at.leg, d.at.over()
-	again := "make a new plan: " + d.Plan.Problem.ReplanCommand(d.Called)
+	pass, over := d.pos.pass, d.pos.finalResult()
+	again := "make a new plan: " + d.Plan.Problem.ReplanCommand(d.ClusterArgs)
 	switch {
-	case to != journal.Forward && leg.Number == 0:
+	case to != journal.Forward && pass.Number == 0:
 		return &RefusedError{Why: "the plan has not been started"}
 	case to != journal.Forward:
 		return nil
 	case over == EndedAborted:
 		return &RefusedError{Why: "the run was aborted", Next: again}
-	case over == EndedReturned:
+	case over == EndedRolledBack:
 		return &RefusedError{Why: "the run was rolled back", Next: again}
-	case leg.Direction == journal.Back && !d.at.legDone():
-		return &RefusedError{Why: "a rollback to " + DescribeTarget(leg.After) + " is unfinished", Next: fmt.Sprintf("resume it with: muster reconcile rollback %s --to %d --yes", d.Called, leg.After)}
-	case leg.Direction == journal.Abort:
-		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: muster reconcile abort " + d.Called + " --yes"}
+	case pass.Direction == journal.Back && !d.pos.isPassDone():
+		return &RefusedError{Why: "a rollback to " + DescribeTarget(pass.After) + " is unfinished", Next: fmt.Sprintf("resume it with: muster reconcile rollback %s --to %d --yes", d.ClusterArgs, pass.After)}
+	case pass.Direction == journal.Abort:
+		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: muster reconcile abort " + d.ClusterArgs + " --yes"}
 	}
 	return nil
 }
@@ -87,8 +87,8 @@ func (d *driver) beginPlan(ctx context.Context) error {
 	if err != nil && !errors.Is(err, ErrNoRun) {
 		return err
 	}
-	if err == nil && underWay(other) == 1 {
-		next := fmt.Sprintf("finish, roll back or abort that run first; see: muster reconcile status %s", d.Called)
+	if err == nil && inProgressRank(other) == 1 {
+		next := fmt.Sprintf("finish, roll back or abort that run first; see: muster reconcile status %s", d.ClusterArgs)
 		if foreign := other.Plan.Usable("run " + other.ID); foreign != nil {
 			next = foreign.Error()
 		}
@@ -109,24 +109,24 @@ func (d *driver) beginPlan(ctx context.Context) error {
 }
 
 // possibleStates returns the states that the cluster may be in, with unobservable facts filled in from the journal.
-func (d *driver) states() ([]plan.State, error) {
-	return d.Plan.Problem.CompleteStates(d.at.completed, d.at.halfDone(), d.world.States)
+func (d *driver) possibleStates() ([]plan.State, error) {
+	return d.Plan.Problem.CompleteStates(d.pos.completed, d.pos.stepInProgress(), d.snapshot.States)
 }
 
 func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, error) {
-	states, err := d.states()
-	if e, ok := d.Executor.(PartialApplier); ok && err == nil && e.MayBePartial(d.at.halfDone()) {
-		states, err = d.Plan.Problem.AfterStep(d.at.halfDone(), states)
+	states, err := d.possibleStates()
+	if e, ok := d.Executor.(PartialApplier); ok && err == nil && e.MayBePartial(d.pos.stepInProgress()) {
+		states, err = d.Plan.Problem.AfterStep(d.pos.stepInProgress(), states)
 	}
 	if err != nil {
 		return nil, err
 	}
-	way, err := d.Plan.FindRollback(ctx, states, d.at.reached, to)
+	way, err := d.Plan.FindRollback(ctx, states, d.pos.reached, to)
 	if err != nil {
-		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: muster reconcile status " + d.Called}
+		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: muster reconcile status " + d.ClusterArgs}
 	}
-	if unholds(d.Plan.Problem, to) {
-		return withUnhold(way.Steps), nil
+	if unassignsFloatingIPs(d.Plan.Problem, to) {
+		return withUnassignStep(way.Steps), nil
 	}
 	return way.Steps, nil
 }
@@ -145,12 +145,12 @@ func DescribeTarget(step int) string {
 // abortSteps returns the steps that remove the temporary changes, newest first. It refuses if anything still needs one
 // of them.
 func (d *driver) abortSteps() ([]plan.Planned, error) {
-	states, err := d.states()
+	states, err := d.possibleStates()
 	if err != nil {
 		return nil, err
 	}
 	var steps []plan.Planned
-	for _, b := range slices.Backward(d.at.bridges) {
+	for _, b := range slices.Backward(d.pos.temporary) {
 		needs, err := d.Plan.Problem.Preconditions(b.Undo, states)
 		if err != nil {
 			return nil, err
@@ -159,7 +159,7 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 			if n.Met != yes {
 				return nil, &RefusedError{
 					Why:  fmt.Sprintf("the temporary change of step %d (%s) cannot be removed yet: precondition %q %s", b.Number, b.ID, n.Description, unmet[n.Met]),
-					Next: fmt.Sprintf("resume the migration, or roll it back: muster reconcile rollback %s", d.Called),
+					Next: fmt.Sprintf("resume the migration, or roll it back: muster reconcile rollback %s", d.ClusterArgs),
 				}
 			}
 		}

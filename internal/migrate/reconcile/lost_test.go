@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-func TestASecondOperatorIsToldWhoHoldsTheLock(t *testing.T) {
+func TestSecondOperatorSeesLockOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.release(t)
@@ -38,7 +38,7 @@ func TestASecondOperatorIsToldWhoHoldsTheLock(t *testing.T) {
 
 // A clock that is ahead takes a lock over that has not expired. The one whose
 // lock it was finds out at its next entry, and does nothing more.
-func TestOnlyOneOfTwoRunsThatBelieveTheyHoldTheLockCanWrite(t *testing.T) {
+func TestOnlyOneOfTwoLockHoldersCanWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.release(t)
@@ -85,7 +85,7 @@ func TestLosingTheLockEndsTheActionWithoutCleanup(t *testing.T) {
 		s := newScene()
 		s.release(t)
 		s.during("canary", func(a *Action) {
-			a.Limit = time.Hour
+			a.Timeout = time.Hour
 			a.Do = func(ctx context.Context, _ func(string)) error {
 				if _, err := lock.Break(ctx, s.store, LockKey("atlas.k8s.local")); err != nil {
 					t.Error(err)
@@ -121,8 +121,8 @@ func TestNeitherAnActionNorACleanupBeginsOnceTheLockIsBroken(t *testing.T) {
 				done := 0
 				s.during("canary", func(a *Action) {
 					do := a.Do
-					a.Do = func(ctx context.Context, say func(string)) error {
-						err := do(ctx, say)
+					a.Do = func(ctx context.Context, logf func(string)) error {
+						err := do(ctx, logf)
 						done = len(s.backend.t.Trace)
 						_, broken := lock.Break(ctx, s.store, LockKey("atlas.k8s.local"))
 						return errors.Join(err, broken, result)
@@ -184,7 +184,7 @@ func TestAThrottlingStoreIsRetriedAndAFailingOneStopsTheRun(t *testing.T) {
 				}
 				trace := len(s.backend.t.Trace)
 				s.cfg.Store = s.store
-				if held(t, s.store).Held(time.Now()) {
+				if lockState(t, s.store).Held(time.Now()) {
 					t.Error("the lock was not given back")
 				}
 				if r := s.run(t); r.Ended != EndedDone || trace == len(s.backend.t.Trace) {

@@ -53,7 +53,7 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if status, err := s.record(t).Status(lock.State{}); err != nil || status.Run != RunID(foreign) || status.Leg.Done != 0 {
+		if status, err := s.record(t).Status(lock.State{}); err != nil || status.Run != RunID(foreign) || status.Pass.Done != 0 {
 			t.Errorf("it is seen as %+v, %v", status, err)
 		}
 		const want = "cluster model 0123456789ab"
@@ -61,11 +61,11 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 		cfg.Plan = foreign
 		for name, direction := range map[string]journal.Direction{"forward": journal.Forward, "back": journal.Back, "abort": journal.Abort} {
 			cfg.Direction = direction
-			var fault *plan.FileError
-			if _, err := Run(t.Context(), cfg); !errors.As(err, &fault) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "finish the run with muster 1.4.0") {
+			var fileErr *plan.FileError
+			if _, err := Run(t.Context(), cfg); !errors.As(err, &fileErr) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "finish the run with muster 1.4.0") {
 				t.Errorf("%s: %v; want a fault of the plan", name, err)
 			}
-			if _, err := DryRun(t.Context(), cfg, true); !errors.As(err, &fault) {
+			if _, err := DryRun(t.Context(), cfg, true); !errors.As(err, &fileErr) {
 				t.Errorf("%s, previewed: %v; want a fault of the plan", name, err)
 			}
 		}

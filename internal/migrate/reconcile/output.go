@@ -26,12 +26,12 @@ const (
 	maxLine  = 400 // bytes
 )
 
-func (l *outputLog) say(line string) {
+func (l *outputLog) log(line string) {
 	line = redact.Text(line)
 	if len(line) > maxLine {
 		line = strings.ToValidUTF8(line[:maxLine], "") + " …"
 	}
-	l.progress.Said(line)
+	l.progress.Output(line)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.last = append(l.last, line)

@@ -17,7 +17,7 @@ import (
 func (s *scene) byAPerson(t *testing.T) func() {
 	var done atomic.Bool
 	s.during("expose", func(a *Action) {
-		a.Person, a.Do = true, nil
+		a.Manual, a.Do = true, nil
 		a.Gates = []Gate{answers("exposed", 0, func() (journal.Verdict, string) {
 			if done.Load() {
 				return journal.Pass, "it is there"
@@ -34,14 +34,14 @@ func (s *scene) byAPerson(t *testing.T) func() {
 	}
 }
 
-func TestAnActionForAPersonHoldsTheRunAndDoesNotFailIt(t *testing.T) {
+func TestManualActionMakesRunWaitInsteadOfFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.release(t)
 		do := s.byAPerson(t)
 		for range 2 {
 			r := s.run(t)
-			if r.Ended != EndedHolding || !strings.HasPrefix(r.Why, "waiting for you: ") || !strings.HasSuffix(r.Why, ": there is none; type kops update cluster") {
+			if r.Ended != EndedWaiting || !strings.HasPrefix(r.Why, "waiting for you: ") || !strings.HasSuffix(r.Why, ": there is none; type kops update cluster") {
 				t.Fatalf("ended %+v; want that it is their turn, and what to type", r)
 			}
 		}
@@ -69,7 +69,7 @@ func TestAnActionThatOnlyAPersonCanConfirmEndsTheRun(t *testing.T) {
 					a.Gates = []Gate{answers("it is done", 0, func() (journal.Verdict, string) { return journal.Unknown, "nobody has said so" })}
 				})
 				want := Result{
-					Ended: EndedHolding, Step: "1 of 14, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
+					Ended: EndedWaiting, Step: "1 of 14, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
 					Confirm: "--confirmed expose", Why: "waiting for you: add port 3988 to the NLB: nobody has said so",
 				}
 				if diff := cmp.Diff(want, s.run(t)); diff != "" {
@@ -110,7 +110,7 @@ func TestARunThatWaitsContinuesOnceAPersonHasActed(t *testing.T) {
 				want := EndedDone
 				if abort {
 					want = EndedAborted
-					s.say(t, func(c *Control) { c.Abort = &Request{By: "bob"} })
+					s.updateControl(t, func(c *Control) { c.Abort = &Request{By: "bob"} })
 				} else {
 					do()
 				}

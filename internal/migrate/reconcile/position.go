@@ -11,7 +11,7 @@ import (
 
 // position is a run's progress, derived from its plan and journal.
 type position struct {
-	leg Leg // number 0 before the first
+	pass Pass // number 0 before the first
 
 	// begun reports whether step pass.Done has started.
 	begun bool
@@ -32,7 +32,7 @@ type position struct {
 	// reached is the last step of the plan that was begun and not undone; 0 if none.
 	reached int
 	// temporary are the steps whose temporary changes may be in place, oldest first.
-	bridges []plan.Planned
+	temporary []plan.Planned
 	// ended and why are the last entry's result and reason, if it ended a run.
 	ended, why string
 }
@@ -56,23 +56,23 @@ func (p *position) apply(f plan.File, e journal.Entry) error {
 	wholeStep := e.Action == ""
 	switch {
 	case e.Kind == journal.Begun:
-		return p.begin(f, e)
+		return p.applyBegun(f, e)
 	case e.Kind == journal.Ended:
 		var d journal.EndedDetail
-		err := detail(e, &d)
+		err := decodeDetail(e, &d)
 		p.ended, p.why = e.Result, d.Why
 		return err
 	case wholeStep && e.Kind == journal.Intent:
-		if err := p.expect(e); err != nil {
+		if err := p.checkNextStep(e); err != nil {
 			return err
 		}
 		p.begun, p.open = true, nil
-		p.beginStep(p.leg.Steps[p.leg.Done])
+		p.beginStep(p.pass.Steps[p.pass.Done])
 	case wholeStep && e.Kind == journal.Outcome && e.Result == resultDone:
-		if err := p.expect(e); err != nil {
+		if err := p.checkNextStep(e); err != nil {
 			return err
 		}
-		return p.finish(e)
+		return p.finishStep(e)
 	case e.Kind == journal.Intent:
 		p.closeAction(e.Action)
 		p.open = append(p.open, e)
@@ -82,15 +82,15 @@ func (p *position) apply(f plan.File, e journal.Entry) error {
 		p.closeAction(e.Action)
 	case e.Kind == journal.Note && e.Result == resultTerminating:
 		var d journal.NoteDetail
-		err := detail(e, &d)
-		p.terminating = with(p.terminating, d.Instance)
+		err := decodeDetail(e, &d)
+		p.terminating = addToSet(p.terminating, d.Instance)
 		return err
 	}
 	return nil
 }
 
-// with adds a key to a set, which may be nil.
-func with(set map[string]bool, key string) map[string]bool {
+// addToSet adds a key to a set, which may be nil.
+func addToSet(set map[string]bool, key string) map[string]bool {
 	if set == nil {
 		set = map[string]bool{}
 	}
@@ -104,24 +104,24 @@ func (p *position) closeAction(action string) {
 }
 
 // applyBegun applies the entry that starts or resumes a pass.
-func (p *position) begin(f plan.File, e journal.Entry) error {
+func (p *position) applyBegun(f plan.File, e journal.Entry) error {
 	var d journal.BegunDetail
-	if err := detail(e, &d); err != nil {
+	if err := decodeDetail(e, &d); err != nil {
 		return err
 	}
 	switch {
 	case d.Plan != f.ID:
 		return fmt.Errorf("entry %d belongs to plan %.12s, not to plan %.12s", e.Seq, d.Plan, f.ID)
-	case d.Pass == p.leg.Number && d.Pass > 0:
+	case d.Pass == p.pass.Number && d.Pass > 0:
 		return nil // the pass is resumed
-	case d.Pass != p.leg.Number+1:
-		return fmt.Errorf("entry %d has leg %d, which cannot follow leg %d", e.Seq, d.Pass, p.leg.Number)
+	case d.Pass != p.pass.Number+1:
+		return fmt.Errorf("entry %d has leg %d, which cannot follow leg %d", e.Seq, d.Pass, p.pass.Number)
 	case d.After < 0 || d.After > len(f.Steps):
 		return fmt.Errorf("entry %d names step %d, but the plan has %d steps", e.Seq, d.After, len(f.Steps))
 	}
-	p.leg = Leg{Number: d.Pass, Direction: d.Direction, After: d.After, Steps: d.Steps}
+	p.pass = Pass{Number: d.Pass, Direction: d.Direction, After: d.After, Steps: d.Steps}
 	if d.Direction == journal.Forward {
-		p.leg.Steps = f.StepsToRun()[d.After:]
+		p.pass.Steps = f.StepsToRun()[d.After:]
 	}
 	p.begun, p.open = false, nil
 	if d.Facts != nil {
@@ -132,43 +132,43 @@ func (p *position) begin(f plan.File, e journal.Entry) error {
 	}
 	if d.Pass == 1 {
 		for _, m := range d.Nodes {
-			p.original = with(p.original, m.Name)
+			p.original = addToSet(p.original, m.Name)
 		}
 		for _, f := range d.Failing {
-			p.failedBefore = with(p.failedBefore, f.Subject)
+			p.failedBefore = addToSet(p.failedBefore, f.Subject)
 		}
 	}
 	p.updateReached()
 	return nil
 }
 
-// expect checks that an entry is about the next step.
-func (p *position) expect(e journal.Entry) error {
-	if p.leg.Done >= len(p.leg.Steps) {
+// checkNextStep checks that an entry is about the next step.
+func (p *position) checkNextStep(e journal.Entry) error {
+	if p.pass.Done >= len(p.pass.Steps) {
 		return fmt.Errorf("entry %d is about step %q, but all steps were done by then", e.Seq, e.Step)
 	}
-	if want := journal.StepKey(p.leg.Steps[p.leg.Done]); e.Step != want {
+	if want := journal.StepKey(p.pass.Steps[p.pass.Done]); e.Step != want {
 		return fmt.Errorf("entry %d is about step %q, but the next step was %q", e.Seq, e.Step, want)
 	}
 	return nil
 }
 
 func (p *position) beginStep(s plan.Planned) {
-	if p.leg.Direction == journal.Forward {
+	if p.pass.Direction == journal.Forward {
 		p.reached = s.Number
 	}
-	if s.Temporary && !slices.ContainsFunc(p.bridges, func(b plan.Planned) bool { return b.ID == s.ID }) {
-		p.bridges = append(p.bridges, s)
+	if s.Temporary && !slices.ContainsFunc(p.temporary, func(b plan.Planned) bool { return b.ID == s.ID }) {
+		p.temporary = append(p.temporary, s)
 	}
 }
 
-// finish applies the end of a step.
-func (p *position) finish(e journal.Entry) error {
+// finishStep applies the end of a step.
+func (p *position) finishStep(e journal.Entry) error {
 	var d journal.OutcomeDetail
-	if err := detail(e, &d); err != nil {
+	if err := decodeDetail(e, &d); err != nil {
 		return err
 	}
-	s := p.leg.Steps[p.leg.Done]
+	s := p.pass.Steps[p.pass.Done]
 	p.facts = d.Facts
 	if p.nodes != nil {
 		p.nodes = append(difference(p.nodes, d.Terminated), d.Launched...)
@@ -178,8 +178,8 @@ func (p *position) finish(e journal.Entry) error {
 	}
 	p.begun, p.open, p.terminating = false, nil, nil
 	p.completed = append(p.completed, s.ID)
-	p.leg.Done++
-	p.bridges = slices.DeleteFunc(slices.Clone(p.bridges), func(b plan.Planned) bool { return b.IsEndedBy(s.ID) })
+	p.pass.Done++
+	p.temporary = slices.DeleteFunc(slices.Clone(p.temporary), func(b plan.Planned) bool { return b.IsEndedBy(s.ID) })
 	p.updateReached()
 	return nil
 }
@@ -195,42 +195,42 @@ func difference(all, others []journal.Machine) []journal.Machine {
 
 // updateReached lowers reached once a rollback is complete.
 func (p *position) updateReached() {
-	if p.leg.Direction == journal.Back && p.legDone() {
-		p.reached = p.leg.After
+	if p.pass.Direction == journal.Back && p.isPassDone() {
+		p.reached = p.pass.After
 	}
 }
 
-func (p *position) legDone() bool { return p.leg.Number > 0 && p.leg.Done == len(p.leg.Steps) }
+func (p *position) isPassDone() bool { return p.pass.Number > 0 && p.pass.Done == len(p.pass.Steps) }
 
-// over returns how the run as a whole ended; empty while something is left to do.
-func (p *position) over() string {
+// finalResult returns how the run as a whole ended; empty while something is left to do.
+func (p *position) finalResult() string {
 	switch {
-	case !p.legDone():
+	case !p.isPassDone():
 		return ""
-	case p.leg.Direction == journal.Forward:
+	case p.pass.Direction == journal.Forward:
 		return EndedDone
-	case p.leg.Direction == journal.Abort:
+	case p.pass.Direction == journal.Abort:
 		return EndedAborted
-	case p.leg.After == 0:
-		return EndedReturned
+	case p.pass.After == 0:
+		return EndedRolledBack
 	}
 	return ""
 }
 
 // stepsDone returns how many of the plan's steps are completed and not undone.
 func (p *position) stepsDone() int {
-	if p.leg.Direction == journal.Forward {
-		return p.leg.After + p.leg.Done
+	if p.pass.Direction == journal.Forward {
+		return p.pass.After + p.pass.Done
 	}
 	return p.reached
 }
 
-// halfDone returns the ID of the step in progress; empty if there is none.
-func (p *position) halfDone() plan.StepID {
+// stepInProgress returns the ID of the step in progress; empty if there is none.
+func (p *position) stepInProgress() plan.StepID {
 	if !p.begun {
 		return ""
 	}
-	return p.leg.Steps[p.leg.Done].ID
+	return p.pass.Steps[p.pass.Done].ID
 }
 
 const (
@@ -240,7 +240,7 @@ const (
 	resultTerminating = "terminating"
 )
 
-func detail(e journal.Entry, into any) error {
+func decodeDetail(e journal.Entry, into any) error {
 	if len(e.Detail) == 0 {
 		return nil
 	}

@@ -26,7 +26,7 @@ type Preview struct {
 	// Control holds the operators' requests, which a run applies before anything else.
 	Control Control `json:"control"`
 	// Missing lists what the run needs before it can begin, one line each.
-	Lacks []string `json:"lacks,omitempty"`
+	Missing []string `json:"lacks,omitempty"`
 	// Failing is what fails cluster validation before the migration has begun.
 	Failing []journal.Failure `json:"failing,omitempty"`
 	// Checks must pass now for the next step to start. Only shadow mode evaluates more than the step's preconditions.
@@ -39,10 +39,10 @@ type Preview struct {
 
 // PreviewStep is a remaining step.
 type PreviewStep struct {
-	Number int         `json:"number"`
-	ID     plan.StepID `json:"id"`
-	Title  string      `json:"title"`
-	Hold   bool        `json:"hold,omitempty"`
+	Number        int         `json:"number"`
+	ID            plan.StepID `json:"id"`
+	Title         string      `json:"title"`
+	NeedsApproval bool        `json:"hold,omitempty"`
 	// Approved means that the step needs approval and has it.
 	Approved bool `json:"approved,omitempty"`
 	// NoRollback means that no rollback is possible once the step has started.
@@ -53,7 +53,7 @@ type PreviewStep struct {
 	Downtime plan.Downtime `json:"downtime,omitzero"`
 	// Preconditions are the step's preconditions, evaluated now. For steps after the next one, earlier steps may change
 	// the result.
-	Needs []plan.Precondition `json:"needs"`
+	Preconditions []plan.Precondition `json:"needs"`
 	// Actions are what the executor would do, as far as it can tell now.
 	Actions []PreviewAction `json:"actions"`
 	// Unknown is why it cannot tell.
@@ -123,7 +123,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	}
 	d := &driver{Config: cfg, cluster: cfg.Plan.Problem.Cluster, id: RunID(cfg.Plan), alive: ctx}
 	d.Store = readOnly{cfg.Store}
-	if err := d.open(ctx); err != nil {
+	if err := d.openJournal(ctx); err != nil {
 		return Preview{}, err
 	}
 	p := Preview{Cluster: d.cluster, Run: d.id, Direction: d.Direction, Steps: []PreviewStep{}}
@@ -135,10 +135,10 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	if p.Control, err = readControl(ctx, d.Store, d.cluster, d.id); err != nil {
 		return p, err
 	}
-	if err := d.look(ctx); err != nil {
+	if err := d.observe(ctx); err != nil {
 		return p, err
 	}
-	begun, err := d.chooseLeg(ctx, d.Direction, d.To)
+	begun, err := d.choosePass(ctx, d.Direction, d.To)
 	var refused *RefusedError
 	switch {
 	case errors.As(err, &refused):
@@ -147,44 +147,44 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	case err != nil && !errors.Is(err, errReadOnly):
 		return p, err
 	}
-	p.Lacks, p.Failing = d.lacks(begun), d.validate(ctx)
-	if begun.Pass != d.at.leg.Number {
-		d.at.leg = Leg{Number: begun.Pass, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
+	p.Missing, p.Failing = d.missingInputs(begun), d.validateCluster(ctx)
+	if begun.Pass != d.pos.pass.Number {
+		d.pos.pass = Pass{Number: begun.Pass, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
 		if begun.Direction == journal.Forward {
-			d.at.leg.Steps = d.Plan.StepsToRun()[begun.After:]
+			d.pos.pass.Steps = d.Plan.StepsToRun()[begun.After:]
 		}
-		d.at.begun, d.at.facts = false, d.world.Facts
+		d.pos.begun, d.pos.facts = false, d.snapshot.Facts
 	}
-	err = d.previewLeg(ctx, &p, shadow)
+	err = d.previewPass(ctx, &p, shadow)
 	return p, err
 }
 
 // previewPass adds the remaining steps of the pass to a preview, and what would keep the first of them from starting.
-func (d *driver) previewLeg(ctx context.Context, p *Preview, shadow bool) error {
-	next, ok := d.next()
+func (d *driver) previewPass(ctx context.Context, p *Preview, shadow bool) error {
+	next, ok := d.nextStep()
 	if !ok {
 		return nil
 	}
-	p.Changed = plan.ChangedBetweenSteps(d.at.facts, d.world.Facts)
-	if d.at.begun {
-		p.Changed = d.Plan.Problem.ChangedByOthers(next.ID, d.at.facts, d.world.Facts)
+	p.Changed = plan.ChangedBetweenSteps(d.pos.facts, d.snapshot.Facts)
+	if d.pos.begun {
+		p.Changed = d.Plan.Problem.ChangedByOthers(next.ID, d.pos.facts, d.snapshot.Facts)
 	}
-	v := previewer{driver: d, shadow: shadow, custom: evaluate(ctx, d.Gates, shadow)}
-	for _, s := range d.at.leg.Steps[d.at.leg.Done:] {
-		step, err := v.step(ctx, s)
+	v := previewer{driver: d, shadow: shadow, custom: previewGates(ctx, d.Gates, shadow)}
+	for _, s := range d.pos.pass.Steps[d.pos.pass.Done:] {
+		step, err := v.previewStep(ctx, s)
 		if err != nil {
 			return err
 		}
-		_, approved := p.Control.Approval(d.at.leg.Number, s)
+		_, approved := p.Control.Approval(d.pos.pass.Number, s)
 		step.Approved = approved && s.NeedsApproval
 		p.Steps = append(p.Steps, step)
 	}
-	if p.Steps[0].Begun = d.at.begun; !d.at.begun {
-		for _, n := range p.Steps[0].Needs {
+	if p.Steps[0].Begun = d.pos.begun; !d.pos.begun {
+		for _, n := range p.Steps[0].Preconditions {
 			p.Checks = append(p.Checks, journal.GateResult{Name: n.Description, Verdict: verdicts[n.Met]})
 		}
 		if shadow {
-			p.Checks = append(p.Checks, evaluate(ctx, d.stepGates(next), true)...)
+			p.Checks = append(p.Checks, previewGates(ctx, d.stepGates(next), true)...)
 		}
 	}
 	if shadow {
@@ -193,8 +193,8 @@ func (d *driver) previewLeg(ctx context.Context, p *Preview, shadow bool) error 
 	return context.Cause(ctx)
 }
 
-// evaluate checks each gate once in shadow mode, and otherwise only names it.
-func evaluate(ctx context.Context, gates []Gate, shadow bool) (results []journal.GateResult) {
+// previewGates checks each gate once in shadow mode, and otherwise only names it.
+func previewGates(ctx context.Context, gates []Gate, shadow bool) (results []journal.GateResult) {
 	for _, g := range gates {
 		result := journal.GateResult{Name: g.Name}
 		if shadow {
@@ -214,15 +214,15 @@ type previewer struct {
 	forecast forecast
 }
 
-func (v *previewer) step(ctx context.Context, s plan.Planned) (PreviewStep, error) {
+func (v *previewer) previewStep(ctx context.Context, s plan.Planned) (PreviewStep, error) {
 	step := PreviewStep{
-		Number: s.Number, ID: s.ID, Title: s.Title, Hold: s.NeedsApproval, Minutes: s.Cost.Minutes, Downtime: v.downtime(s),
-		NoRollback: s.Irreversible,
-		Needs:      []plan.Precondition{}, Actions: []PreviewAction{},
+		Number: s.Number, ID: s.ID, Title: s.Title, NeedsApproval: s.NeedsApproval, Minutes: s.Cost.Minutes, Downtime: v.downtime(s),
+		NoRollback:    s.Irreversible,
+		Preconditions: []plan.Precondition{}, Actions: []PreviewAction{},
 	}
-	states, err := v.states()
+	states, err := v.possibleStates()
 	if err == nil {
-		step.Needs, err = v.Plan.Problem.Preconditions(s.ID, states)
+		step.Preconditions, err = v.Plan.Problem.Preconditions(s.ID, states)
 	}
 	if err != nil {
 		return step, err
@@ -244,19 +244,19 @@ func (v *previewer) step(ctx context.Context, s plan.Planned) (PreviewStep, erro
 		actions = slices.Replace(actions, i, i+1, actions[i].Roll.Expected...)
 	}
 	for _, a := range actions {
-		step.Actions = append(step.Actions, v.action(ctx, a))
+		step.Actions = append(step.Actions, v.previewAction(ctx, a))
 		step.Commands = append(step.Commands, a.Commands...)
 	}
 	if len(step.Commands) == 0 {
 		step.Commands = v.plannedCommands(s)
 	}
-	step.Instances, step.Replaces = v.forecast.next(v.Plan.Plan, s, v.world.Nodes, actions)
+	step.Instances, step.Replaces = v.forecast.nextReplacements(v.Plan.Plan, s, v.snapshot.Nodes, actions)
 	return step, nil
 }
 
-func (v *previewer) action(ctx context.Context, a Action) PreviewAction {
+func (v *previewer) previewAction(ctx context.Context, a Action) PreviewAction {
 	p := PreviewAction{ID: a.ID, What: a.What, Group: a.Group, Node: a.Node, Writes: a.Writes, Commands: a.Commands, Gates: []PreviewGate{}}
-	for _, g := range evaluate(ctx, a.Gates, v.shadow) {
+	for _, g := range previewGates(ctx, a.Gates, v.shadow) {
 		// A step that has to be confirmed is unknown until then.
 		p.Gates = append(p.Gates, PreviewGate{GateResult: g, NotYet: g.Verdict == journal.Fail || g.Verdict == journal.Unknown && a.Confirm != ""})
 	}
@@ -282,7 +282,7 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 }
 
 // missingInputs returns what the executor needs for the rest of a pass and does not have.
-func (d *driver) lacks(b journal.BegunDetail) []string {
+func (d *driver) missingInputs(b journal.BegunDetail) []string {
 	e, ok := d.Executor.(PreflightChecker)
 	if !ok {
 		return nil
@@ -291,10 +291,10 @@ func (d *driver) lacks(b journal.BegunDetail) []string {
 	if b.Direction == journal.Forward {
 		left = d.Plan.Steps[b.After:]
 	}
-	if b.Pass == d.at.leg.Number {
-		left = left[d.at.leg.Done:]
+	if b.Pass == d.pos.pass.Number {
+		left = left[d.pos.pass.Done:]
 	}
-	return e.Lacks(left)
+	return e.MissingInputs(left)
 }
 
 // errReadOnly is returned by the store of a dry run for writes. The only write

@@ -36,7 +36,7 @@ func TestShadowModeTellsNotYetFromFailed(t *testing.T) {
 			t.Errorf("checks after the first action (-want +got):\n%s", diff)
 		}
 		now := []journal.GateResult{
-			{Name: p.Steps[0].Needs[0].Description, Verdict: journal.Pass}, {Name: "before the step", Verdict: journal.Unknown}, {Name: "custom", Verdict: journal.Fail},
+			{Name: p.Steps[0].Preconditions[0].Description, Verdict: journal.Pass}, {Name: "before the step", Verdict: journal.Unknown}, {Name: "custom", Verdict: journal.Fail},
 		}
 		if diff := cmp.Diff(now, p.Checks); diff != "" {
 			t.Errorf("checks that must pass now (-want +got):\n%s", diff)
@@ -65,7 +65,7 @@ func TestAForecastNamesEachInstanceOnceAndOnlyWhereItCan(t *testing.T) {
 		{plan.StepUpdateWorkers, nil, 0},
 		{plan.StepRollWorkers, nil, 4}, // those that the first replacement launches
 	} {
-		instances, total := f.next(pl, plan.Planned{ID: want.step, Cost: plan.Cost{Replaced: 4}}, running, outdatedNow)
+		instances, total := f.nextReplacements(pl, plan.Planned{ID: want.step, Cost: plan.Cost{Replaced: 4}}, running, outdatedNow)
 		if !cmp.Equal(instances, want.instances) || total != want.total {
 			t.Errorf("step %d (%s) replaces %v of %d, want %v of %d", i+1, want.step, instances, total, want.instances, want.total)
 		}

@@ -47,19 +47,19 @@ type approvalNote struct {
 // ApprovalPrompt returns the prompt for the run's next step; false unless that step waits for approval.
 func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 	at, err := replay(r.Plan, r.Entries)
-	if err != nil || at.begun || at.leg.Done >= len(at.leg.Steps) {
+	if err != nil || at.begun || at.pass.Done >= len(at.pass.Steps) {
 		return ApprovalPrompt{}, false
 	}
-	s := at.leg.Steps[at.leg.Done]
-	if _, approved := r.Control.Approval(at.leg.Number, s); approved || !s.NeedsApproval {
+	s := at.pass.Steps[at.pass.Done]
+	if _, approved := r.Control.Approval(at.pass.Number, s); approved || !s.NeedsApproval {
 		return ApprovalPrompt{}, false
 	}
-	done := summarize(r.Plan, at.leg, r.Entries)
+	done := summarize(r.Plan, at.pass, r.Entries)
 	return ApprovalPrompt{
 		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
 		NoRollback: !canRollBack(r.Plan, s.Number), canRollBack: canRollBack(r.Plan, at.reached),
 		Replaced: done.replaced, Verified: done.passed,
-		CheckFirst: append(checkFirst(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
+		CheckFirst: append(approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
 	}, true
 }
 
@@ -69,8 +69,8 @@ func canRollBack(f plan.File, step int) bool {
 	return step > 0 && (first == 0 || step < first)
 }
 
-// checkFirst returns what to check before a step that needs approval.
-func checkFirst(p plan.Problem, s plan.Planned) []string {
+// approvalChecklist returns what to check before a step that needs approval.
+func approvalChecklist(p plan.Problem, s plan.Planned) []string {
 	all := []string{"your workloads are healthy"}
 	if p.Via != plan.Lab {
 		all = append(all, "the cluster validates: kops validate cluster --name "+p.Cluster)
@@ -85,7 +85,7 @@ func checkFirst(p plan.Problem, s plan.Planned) []string {
 func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
 	for _, e := range slices.Backward(entries) {
 		var note approvalNote
-		if e.Kind != journal.Note || e.Result != EndedHolding || e.Step != journal.StepKey(s) || detail(e, &note) != nil {
+		if e.Kind != journal.Note || e.Result != EndedWaiting || e.Step != journal.StepKey(s) || decodeDetail(e, &note) != nil {
 			continue
 		}
 		for i, line := range note.Advice {
@@ -100,7 +100,7 @@ func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 
 // Lines returns the prompt as text. clusterArgs identifies the cluster in commands. resume is the command that starts
 // the run again; empty while a process waits.
-func (p ApprovalPrompt) Lines(called, resume string) []string {
+func (p ApprovalPrompt) Lines(clusterArgs, resume string) []string {
 	downtime := "no API downtime"
 	if !p.Downtime.IsZero() {
 		downtime = "API downtime: " + p.Downtime.Description
@@ -110,21 +110,21 @@ func (p ApprovalPrompt) Lines(called, resume string) []string {
 		next = append(next, "no rollback afterwards")
 	}
 	var rows Rows
-	rows.Add("Verified", p.verified()...)
+	rows.Add("Verified", p.verifiedLines()...)
 	rows.Add("Next", next...)
 	rows.Add("Check first", p.CheckFirst...)
 	rows = append(rows, "")
-	rows.Add("approve", ApproveCommand(called, plan.Planned{Number: p.Step}))
+	rows.Add("approve", ApproveCommand(clusterArgs, plan.Planned{Number: p.Step}))
 	if resume != "" {
 		rows.Add("then resume", resume)
 	}
 	if p.canRollBack {
-		rows.Add("roll back", RollbackCommand(called))
+		rows.Add("roll back", RollbackCommand(clusterArgs))
 	}
 	return rows
 }
 
-func (p ApprovalPrompt) verified() (lines []string) {
+func (p ApprovalPrompt) verifiedLines() (lines []string) {
 	if p.Replaced != (NodeCount{}) {
 		lines = append(lines, p.Replaced.String()+" replaced")
 	}
@@ -138,8 +138,8 @@ func (p ApprovalPrompt) verified() (lines []string) {
 }
 
 // RollbackCommand returns the command that shows a rollback, with a remark that it changes nothing.
-func RollbackCommand(called string) string {
-	return "muster reconcile rollback " + called + "   (a dry run)"
+func RollbackCommand(clusterArgs string) string {
+	return "muster reconcile rollback " + clusterArgs + "   (a dry run)"
 }
 
 // Rows are indented lines with a column of labels.

@@ -30,7 +30,7 @@ func (s *scene) addCheck(names map[plan.StepID]string) {
 	}
 }
 
-func TestAnApprovalPromptSaysWhatWasVerifiedWhatIsNextAndWhatToType(t *testing.T) {
+func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.addCheck(map[plan.StepID]string{
@@ -38,7 +38,7 @@ func TestAnApprovalPromptSaysWhatWasVerifiedWhatIsNextAndWhatToType(t *testing.T
 		})
 		s.cfg.Executor = advisingExecutor{s.cfg.Executor}
 		r := s.run(t)
-		if r.Ended != EndedHolding || r.Prompt == nil {
+		if r.Ended != EndedWaiting || r.Prompt == nil {
 			t.Fatalf("ended %+v; want a prompt", r)
 		}
 		want := []string{
@@ -64,7 +64,7 @@ func TestAnApprovalPromptSaysWhatWasVerifiedWhatIsNextAndWhatToType(t *testing.T
 			t.Errorf("prompt from the state store alone (-want +got):\n%s", diff)
 		}
 
-		s.say(t, func(c *Control) { c.Approve(1, s.plan.Steps[r.StepNumber-1], Request{By: "ann"}) })
+		s.updateControl(t, func(c *Control) { c.Approve(1, s.plan.Steps[r.StepNumber-1], Request{By: "ann"}) })
 		if p, ok := s.record(t).ApprovalPrompt(); ok {
 			t.Errorf("an approved step has the prompt %+v", p)
 		}
@@ -99,15 +99,15 @@ func TestARunThatWaitsShowsThePrompt(t *testing.T) {
 	})
 }
 
-func TestAStopSaysWhatStateTheClusterIsIn(t *testing.T) {
+func TestStopDescribesClusterState(t *testing.T) {
 	for step, want := range map[plan.StepID][]string{
 		plan.StepExpose: {"0 of 14 steps done; step 1 is unfinished", "no node replaced so far"},
 		plan.StepUpdateWorkers: {
 			"5 of 14 steps done; step 6 is unfinished", "no node replaced so far",
-			"temporary changes not removed yet: keep-dns-controller, add-policy", urgency(plan.StepUpdateWorkers),
+			"temporary changes not removed yet: keep-dns-controller, add-policy", unfinishedStepWarning(plan.StepUpdateWorkers),
 		},
 		plan.StepRollControlPlane: {
-			"11 of 14 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1", urgency(plan.StepRollControlPlane),
+			"11 of 14 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1", unfinishedStepWarning(plan.StepRollControlPlane),
 		},
 		plan.StepScrub: {"13 of 14 steps done; step 14 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
 	} {

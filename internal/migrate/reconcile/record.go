@@ -91,13 +91,13 @@ func Current(ctx context.Context, s store.Store, cluster string) (Record, error)
 		return Record{}, ErrNoRun
 	}
 	return slices.MaxFunc(all, func(a, b Record) int {
-		return cmp.Or(cmp.Compare(underWay(a), underWay(b)), a.Entries[0].Time.Compare(b.Entries[0].Time))
+		return cmp.Or(cmp.Compare(inProgressRank(a), inProgressRank(b)), a.Entries[0].Time.Compare(b.Entries[0].Time))
 	}), nil
 }
 
-// underWay returns 1 for a run that is not over, else 0, for sorting.
-func underWay(r Record) int {
-	if p, err := replay(r.Plan, r.Entries); err == nil && p.over() != "" {
+// inProgressRank returns 1 for a run that is not over, else 0, for sorting.
+func inProgressRank(r Record) int {
+	if p, err := replay(r.Plan, r.Entries); err == nil && p.finalResult() != "" {
 		return 0
 	}
 	return 1
@@ -109,7 +109,7 @@ type Status struct {
 	Run     string `json:"run"`
 	Plan    string `json:"plan"` // the plan's whole ID
 	// Pass is the current pass.
-	Leg Leg `json:"-"`
+	Pass Pass `json:"-"`
 	// Over is done, returned or aborted; empty while something is left to do.
 	Over string `json:"over,omitempty"`
 	// Ended and Why are how the last process ended, if it recorded that.
@@ -120,7 +120,7 @@ type Status struct {
 	// Reached is the last step of the plan that was begun and not undone; 0 if none.
 	Reached int `json:"reached"`
 	// Temporary has the IDs of the steps whose temporary changes may be in place.
-	Up []plan.StepID `json:"bridges"`
+	Temporary []plan.StepID `json:"bridges"`
 	// Lock names who holds the cluster's lock, or held it last.
 	Lock    lock.State `json:"lock"`
 	Control Control    `json:"control"`
@@ -128,10 +128,10 @@ type Status struct {
 
 // Next returns the next step; false after the last.
 func (s Status) Next() (plan.Planned, bool) {
-	if s.Leg.Done >= len(s.Leg.Steps) {
+	if s.Pass.Done >= len(s.Pass.Steps) {
 		return plan.Planned{}, false
 	}
-	return s.Leg.Steps[s.Leg.Done], true
+	return s.Pass.Steps[s.Pass.Done], true
 }
 
 // Status derives a run's progress. l is the state of the cluster's lock.
@@ -141,11 +141,11 @@ func (r Record) Status(l lock.State) (Status, error) {
 		return Status{}, fmt.Errorf("journal of run %s: %w", r.ID, err)
 	}
 	s := Status{
-		Cluster: r.Plan.Problem.Cluster, Run: r.ID, Plan: r.Plan.ID, Leg: p.leg, Over: p.over(), Ended: p.ended, Why: p.why,
-		Begun: p.begun, Reached: p.reached, Up: []plan.StepID{}, Lock: l, Control: r.Control,
+		Cluster: r.Plan.Problem.Cluster, Run: r.ID, Plan: r.Plan.ID, Pass: p.pass, Over: p.finalResult(), Ended: p.ended, Why: p.why,
+		Begun: p.begun, Reached: p.reached, Temporary: []plan.StepID{}, Lock: l, Control: r.Control,
 	}
-	for _, b := range p.bridges {
-		s.Up = append(s.Up, b.ID)
+	for _, b := range p.temporary {
+		s.Temporary = append(s.Temporary, b.ID)
 	}
 	return s, nil
 }

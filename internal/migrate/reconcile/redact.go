@@ -8,7 +8,7 @@ import (
 // redactedProgress removes secrets from the text that a run shows, as the journal does from what it stores.
 type redactedProgress struct{ Progress }
 
-func (p redactedProgress) Said(line string) { p.Progress.Said(redact.Text(line)) }
+func (p redactedProgress) Output(line string) { p.Progress.Output(redact.Text(line)) }
 
 func (p redactedProgress) Note(text string) { p.Progress.Note(redact.Text(text)) }
 

@@ -62,10 +62,10 @@ func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller,
 	for _, expected := range a.Roll.Expected {
 		sup.replacements[expected.Node] = expected
 	}
-	j := roll.Journal{Original: d.at.original, FailedBefore: d.at.failedBefore, Terminating: maps.Clone(d.at.terminating)}
-	for _, e := range d.at.open {
+	j := roll.Journal{Original: d.pos.original, FailedBefore: d.pos.failedBefore, Terminating: maps.Clone(d.pos.terminating)}
+	for _, e := range d.pos.open {
 		var i journal.IntentDetail
-		if err := detail(e, &i); err != nil {
+		if err := decodeDetail(e, &i); err != nil {
 			return nil, nil, err
 		}
 		// Earlier releases journaled a canary's launch as an action that replaces nothing.
@@ -80,9 +80,9 @@ func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller,
 // errRollPaused is returned by runRoll when the operator has requested a pause or an abort.
 var errRollPaused = errors.New("the roll was paused")
 
-// performRoll is [driver.perform] for an action with a roll.
-func (d *driver) performRoll(ctx context.Context, s plan.Planned, a Action) error {
-	if err := d.announce(ctx, s, a); err != nil {
+// runRoll is [driver.runAction] for an action with a roll.
+func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
+	if err := d.beginAction(ctx, s, a); err != nil {
 		return err
 	}
 	output := &outputLog{progress: d.Progress}
@@ -117,18 +117,18 @@ func (d *driver) performRoll(ctx context.Context, s plan.Planned, a Action) erro
 		err = stopped
 	}
 	for _, unfinished := range sup.begun {
-		if err := d.write(journal.Entry{Kind: journal.Outcome, Step: e.Step, Action: unfinished.ID, Result: e.Result}, journal.OutcomeDetail{}); err != nil {
+		if err := d.appendEntry(journal.Entry{Kind: journal.Outcome, Step: e.Step, Action: unfinished.ID, Result: e.Result}, journal.OutcomeDetail{}); err != nil {
 			return err
 		}
 	}
 	out.Messages, out.Availability = output.lines(), d.meter.Take()
-	if err := d.write(e, out); err != nil {
+	if err := d.appendEntry(e, out); err != nil {
 		return err
 	}
 	return err
 }
 
-func (s *supervisor) action(r roll.Replacement) Action {
+func (s *supervisor) actionFor(r roll.Replacement) Action {
 	if a, ok := s.replacements[r.ID]; ok {
 		return a
 	}
@@ -138,15 +138,15 @@ func (s *supervisor) action(r roll.Replacement) Action {
 func (s *supervisor) Orders(ctx context.Context) (roll.Orders, error) {
 	d := s.d
 	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
-	return roll.Orders{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.at.leg.Direction != journal.Abort}, err
+	return roll.Orders{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.pos.pass.Direction != journal.Abort}, err
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
 
-func (s *supervisor) Log(line string) { s.output.say(line) }
+func (s *supervisor) Log(line string) { s.output.log(line) }
 
 func (s *supervisor) Begin(r roll.Replacement) error {
-	a := s.action(r)
+	a := s.actionFor(r)
 	s.begun = append(s.begun, a)
 	return s.d.writeIntent(s.step, a)
 }
@@ -154,7 +154,7 @@ func (s *supervisor) Begin(r roll.Replacement) error {
 func (s *supervisor) Terminating(id, reason string) error {
 	what := "terminating " + id + ": " + reason
 	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Action: RollID, Result: resultTerminating}
-	if err := s.d.write(e, journal.NoteDetail{What: what, Instance: id}); err != nil {
+	if err := s.d.appendEntry(e, journal.NoteDetail{What: what, Instance: id}); err != nil {
 		return err
 	}
 	s.d.Progress.Note(what)
@@ -164,22 +164,22 @@ func (s *supervisor) Terminating(id, reason string) error {
 func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll.Progress) error {
 	d := s.d
 	validated := Gate{Name: ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}
-	first := s.action(done[0])
+	first := s.actionFor(done[0])
 	first.Gates = []Gate{validated}
 	if err := s.checkGates(ctx, first); err != nil {
 		return err
 	}
 	for _, r := range done {
-		a := s.action(r)
+		a := s.actionFor(r)
 		e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s.step), Action: a.ID, Result: resultDone}
-		if err := d.write(e, journal.OutcomeDetail{Availability: d.meter.Take()}); err != nil {
+		if err := d.appendEntry(e, journal.OutcomeDetail{Availability: d.meter.Take()}); err != nil {
 			return err
 		}
 		s.begun = slices.DeleteFunc(s.begun, func(b Action) bool { return b.ID == a.ID })
 		d.Progress.Outcome(a, "")
 	}
 	d.Progress.Note(p.String())
-	if err := d.lookFor(ctx, d.readTimeout(s.step, true)); err != nil {
+	if err := d.observeFor(ctx, d.readTimeout(s.step, true)); err != nil {
 		return err
 	}
 	return d.checkUnchanged(s.step)

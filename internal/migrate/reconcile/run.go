@@ -29,7 +29,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	cfg.Progress = redactedProgress{cfg.Progress}
 	name := cfg.Plan.Problem.Cluster
-	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), describeModes(cfg.Plan.Problem), legNames[cfg.Direction])
+	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), describeModes(cfg.Plan.Problem), directionNames[cfg.Direction])
 	if last, err := lock.Inspect(ctx, cfg.Store, LockKey(name)); err == nil && last.Abandoned(time.Now()) {
 		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, humanize.Duration(lock.WatchTime)))
 	}
@@ -45,7 +45,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	defer cancel(nil)
 	context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
 	d := &driver{
-		Config: cfg, cluster: name, id: RunID(cfg.Plan), alive: alive, loseLock: loseLock, held: held,
+		Config: cfg, cluster: name, id: RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held,
 		writer: journal.Writer{By: held.Owner(), Token: held.Token()},
 	}
 	renewing, stopRenewing := context.WithCancel(alive)
@@ -63,7 +63,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	ending, done := context.WithTimeout(alive, cleanupTimeout)
 	defer done()
-	return result, inOneLine(err, held.Release(ending))
+	return result, joinErrors(err, held.Release(ending))
 }
 
 // cleanupTimeout bounds each thing done after an interruption or a failure (an
@@ -76,67 +76,67 @@ type driver struct {
 	cluster, id string
 	alive       context.Context // see [Run]
 	loseLock    context.CancelCauseFunc
-	held        *lock.Lock
+	clusterLock *lock.Lock
 	writer      journal.Writer
 
 	journal   *journal.Journal
-	at        position
-	world     World // as last observed
+	pos       position
+	snapshot  Snapshot // as last observed
 	meter     probe.Meter
 	tolerance map[string]time.Duration // tolerated gap by probe source, from the baseline
 }
 
 // run chooses a pass and runs it. An abort requested meanwhile is a separate pass.
 func (d *driver) run(ctx context.Context) (Result, error) {
-	if err := d.open(ctx); err != nil {
+	if err := d.openJournal(ctx); err != nil {
 		return Result{}, err
 	}
 	if result, over := d.nothingLeft(); over {
 		return result, nil
 	}
-	begun, err := d.chooseLeg(ctx, d.Direction, d.To)
+	begun, err := d.choosePass(ctx, d.Direction, d.To)
 	if err != nil {
 		return Result{}, err
 	}
-	if lacking := d.lacks(begun); len(lacking) > 0 {
+	if lacking := d.missingInputs(begun); len(lacking) > 0 {
 		return Result{}, &MissingError{lacking}
 	}
-	if begun, err = d.tidied(ctx, begun, d.Direction, d.To); err != nil {
+	if begun, err = d.cleanUpBeforePass(ctx, begun, d.Direction, d.To); err != nil {
 		return Result{}, err
 	}
-	begun.Failing = d.validate(ctx)
-	if err := d.begin(ctx, begun); err != nil {
+	begun.Failing = d.validateCluster(ctx)
+	if err := d.beginPass(ctx, begun); err != nil {
 		return Result{}, err
 	}
-	measuring := d.measure(ctx)
+	measuring := d.startProbes(ctx)
 	defer measuring.stop()
-	if result, err := resultOf(d.baseline(ctx, measuring)); result.Ended != "" || err != nil {
-		return d.end(ctx, result, err)
+	if result, err := resultOf(d.measureBaseline(ctx, measuring)); result.Ended != "" || err != nil {
+		return d.endRun(ctx, result, err)
 	}
-	result, err := d.runLeg(ctx)
+	result, err := d.runPass(ctx)
 	for err == nil && result.Ended == abortRequested {
-		if begun, err = d.chooseLeg(ctx, journal.Abort, 0); err != nil {
+		if begun, err = d.choosePass(ctx, journal.Abort, 0); err != nil {
 			if refused := new(RefusedError); errors.As(err, &refused) {
-				return d.end(ctx, Result{Ended: EndedStopped, Why: refused.Why, Changed: refused.Changed}, nil)
+				return d.endRun(ctx, Result{Ended: EndedStopped, Why: refused.Why, Changed: refused.Changed}, nil)
 			}
 			break
 		}
-		if begun, err = d.tidied(ctx, begun, journal.Abort, 0); err != nil {
+		if begun, err = d.cleanUpBeforePass(ctx, begun, journal.Abort, 0); err != nil {
 			break
 		}
-		if err = d.begin(ctx, begun); err == nil {
-			result, err = d.runLeg(ctx)
+		if err = d.beginPass(ctx, begun); err == nil {
+			result, err = d.runPass(ctx)
 		}
 	}
-	return d.end(ctx, result, err)
+	return d.endRun(ctx, result, err)
 }
 
-// open reads the journal and derives the position from it.
-func (d *driver) open(ctx context.Context) (err error) {
+// openJournal reads the journal and derives the position from it.
+func (d *driver) openJournal(ctx context.Context) (err error) {
 	if d.journal, err = journal.Open(ctx, d.Store, runKey(d.cluster, d.id, "journal")); err != nil {
 		return err
 	}
-	if d.at, err = replay(d.Plan, d.journal.Entries()); err != nil {
+	if d.pos, err = replay(d.Plan, d.journal.Entries()); err != nil {
 		return fmt.Errorf("journal of run %s: %w", d.id, err)
 	}
 	return nil
@@ -144,49 +144,49 @@ func (d *driver) open(ctx context.Context) (err error) {
 
 // nothingLeft returns the result of a run that has nothing to do; false if work remains.
 func (d *driver) nothingLeft() (Result, bool) {
-	over := d.at.over()
+	over := d.pos.finalResult()
 	switch {
 	case d.Direction == journal.Forward && over == EndedDone:
 		return Result{Ended: EndedNothing, Why: "all steps of the plan are done"}, true
 	case d.Direction == journal.Forward && len(d.Plan.Steps) == 0:
 		return Result{Ended: EndedNothing, Why: "the plan has no steps"}, true
-	case d.Direction == journal.Abort && (over == EndedAborted || over == EndedReturned):
+	case d.Direction == journal.Abort && (over == EndedAborted || over == EndedRolledBack):
 		return Result{Ended: EndedNothing, Why: "the run " + DescribeOver(over)}, true
-	case d.Direction == journal.Back && d.at.leg.Number > 0 && d.at.reached <= d.To && !d.at.begun && d.at.legDone():
-		return Result{Ended: EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.at.reached)}, true
+	case d.Direction == journal.Back && d.pos.pass.Number > 0 && d.pos.reached <= d.To && !d.pos.begun && d.pos.isPassDone():
+		return Result{Ended: EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.pos.reached)}, true
 	}
 	return Result{}, false
 }
 
 // DescribeOver completes the sentence "the run ..." for a value of [Status.Over].
 func DescribeOver(over string) string {
-	return map[string]string{EndedDone: "has finished", EndedReturned: "was rolled back", EndedAborted: "was aborted"}[over]
+	return map[string]string{EndedDone: "has finished", EndedRolledBack: "was rolled back", EndedAborted: "was aborted"}[over]
 }
 
-// legNames name the directions of a run.
-var legNames = map[journal.Direction]string{journal.Forward: "migration", journal.Back: "rollback", journal.Abort: "abort"}
+// directionNames name the directions of a run.
+var directionNames = map[journal.Direction]string{journal.Forward: "migration", journal.Back: "rollback", journal.Abort: "abort"}
 
 // describeModes returns "gossip -> None".
 func describeModes(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }
 
 // beginPass journals that a pass begins or is resumed.
-func (d *driver) begin(ctx context.Context, b journal.BegunDetail) error {
-	if b.Pass == d.at.leg.Number {
+func (d *driver) beginPass(ctx context.Context, b journal.BegunDetail) error {
+	if b.Pass == d.pos.pass.Number {
 		b.Facts, b.Nodes = nil, nil // those of the pass's first entry apply
 	}
-	if err := d.write(journal.Entry{Kind: journal.Begun}, b); err != nil {
+	if err := d.appendEntry(journal.Entry{Kind: journal.Begun}, b); err != nil {
 		return err
 	}
-	d.Progress.Started(d.at.leg)
+	d.Progress.Started(d.pos.pass)
 	if b.Direction == journal.Abort {
 		return UpdateControl(ctx, d.Store, d.cluster, d.id, func(c *Control) { c.Abort = nil })
 	}
 	return nil
 }
 
-// write appends an entry and advances the position. Nothing is written without the
+// appendEntry appends an entry and advances the position. Nothing is written without the
 // lock; a fenced write means that it is lost.
-func (d *driver) write(e journal.Entry, detail any) error {
+func (d *driver) appendEntry(e journal.Entry, detail any) error {
 	if err := context.Cause(d.alive); err != nil {
 		return err
 	}
@@ -206,23 +206,23 @@ func (d *driver) write(e journal.Entry, detail any) error {
 	if err != nil {
 		return err
 	}
-	return d.at.apply(d.Plan, written)
+	return d.pos.apply(d.Plan, written)
 }
 
-// end journals how the run ended.
-func (d *driver) end(ctx context.Context, r Result, err error) (Result, error) {
+// endRun journals how the run ended.
+func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error) {
 	if context.Cause(d.alive) != nil {
 		return r, context.Cause(d.alive)
 	}
-	if next, ok := d.next(); ok {
+	if next, ok := d.nextStep(); ok {
 		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.stepCount(), next.Title)
 		r.StepNumber, r.StepID = next.Number, next.ID
-		r.CanRollBack = d.at.leg.Direction == journal.Forward && canRollBack(d.Plan, d.at.reached)
+		r.CanRollBack = d.pos.pass.Direction == journal.Forward && canRollBack(d.Plan, d.pos.reached)
 		if r.Ended == EndedStopped {
 			r.State = d.describeCluster(next)
 		}
 	}
-	r.Reached = d.at.reached
+	r.Reached = d.pos.reached
 	e := journal.EndedDetail{Why: r.Why, Availability: d.meter.Take()}
 	if len(r.Changed) > 0 {
 		e.Why += ": " + strings.Join(r.Changed, "; ")
@@ -235,28 +235,28 @@ func (d *driver) end(ctx context.Context, r Result, err error) (Result, error) {
 		// The store may be what failed; nothing depends on this entry.
 		r.Ended, e.Why = EndedStopped, err.Error()
 	}
-	return r, inOneLine(err, d.write(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))
+	return r, joinErrors(err, d.appendEntry(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))
 }
 
 // nextStep returns the next step of the pass; false after the last.
-func (d *driver) next() (plan.Planned, bool) {
-	if d.at.leg.Done >= len(d.at.leg.Steps) {
+func (d *driver) nextStep() (plan.Planned, bool) {
+	if d.pos.pass.Done >= len(d.pos.pass.Steps) {
 		return plan.Planned{}, false
 	}
-	return d.at.leg.Steps[d.at.leg.Done], true
+	return d.pos.pass.Steps[d.pos.pass.Done], true
 }
 
-// look observes the cluster, with retries.
-func (d *driver) look(ctx context.Context) error { return d.lookFor(ctx, 0) }
+// observe observes the cluster, with retries.
+func (d *driver) observe(ctx context.Context) error { return d.observeFor(ctx, 0) }
 
 // observeFor is like observe, but retries for at least timeout.
-func (d *driver) lookFor(ctx context.Context, timeout time.Duration) error {
-	w, err := retryFor(ctx, timeout, d.Executor.Look)
+func (d *driver) observeFor(ctx context.Context, timeout time.Duration) error {
+	w, err := retryFor(ctx, timeout, d.Executor.ObserveCluster)
 	if err != nil {
 		return fmt.Errorf("observe %s: %w", d.cluster, err)
 	}
-	d.world = w
-	d.Progress.Looked(w)
+	d.snapshot = w
+	d.Progress.Observed(w)
 	return nil
 }
 

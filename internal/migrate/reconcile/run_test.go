@@ -63,9 +63,9 @@ func (s *scene) position(t testing.TB) position {
 func (s *scene) release(t testing.TB) {
 	t.Helper()
 	err := UpdateControl(context.Background(), s.store, "atlas.k8s.local", RunID(s.plan), func(c *Control) {
-		for leg := 1; leg < 9; leg++ {
+		for pass := 1; pass < 9; pass++ {
 			for _, step := range s.plan.Steps {
-				c.Released = append(c.Released, Release{Leg: leg, Step: journal.StepKey(step), Request: Request{By: "ann"}})
+				c.Approvals = append(c.Approvals, StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: Request{By: "ann"}})
 			}
 		}
 	})
@@ -96,8 +96,8 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 		for _, line := range killtest.Story(s.record(t).Entries) {
 			t.Log(line)
 		}
-		if p := s.position(t); p.over() != EndedDone || len(p.bridges) > 0 || p.reached != len(s.plan.Steps) {
-			t.Errorf("the journal says over %q, bridges %v, reached %d", p.over(), p.bridges, p.reached)
+		if p := s.position(t); p.finalResult() != EndedDone || len(p.temporary) > 0 || p.reached != len(s.plan.Steps) {
+			t.Errorf("the journal says over %q, bridges %v, reached %d", p.finalResult(), p.temporary, p.reached)
 		}
 	})
 }
@@ -120,29 +120,29 @@ func TestAPlanThatIsDoneHasNothingLeft(t *testing.T) {
 func TestARunStopsAtAHoldAndGoesOnOnceItIsReleased(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
-		var holds []string
+		var approvals []string
 		for {
 			r := s.run(t)
-			if r.Ended != EndedHolding {
+			if r.Ended != EndedWaiting {
 				if r.Ended != EndedDone {
 					t.Errorf("ended %+v", r)
 				}
 				break
 			}
-			if again := s.run(t); again.Ended != EndedHolding || again.Step != r.Step {
+			if again := s.run(t); again.Ended != EndedWaiting || again.Step != r.Step {
 				t.Fatalf("a hold that nobody released let a run on: %+v", again)
 			}
-			st, err := s.record(t).Status(held(t, s.store))
+			st, err := s.record(t).Status(lockState(t, s.store))
 			if err != nil {
 				t.Fatal(err)
 			}
-			step, ok, err := ReleaseNext(t.Context(), s.store, st, Request{By: "ann"})
+			step, ok, err := ApproveNext(t.Context(), s.store, st, Request{By: "ann"})
 			if err != nil || !ok {
 				t.Fatalf("release: %v, %v", ok, err)
 			}
-			holds = append(holds, step)
+			approvals = append(approvals, step)
 		}
-		if diff := cmp.Diff([]string{"12 roll-control-plane", "14 scrub"}, holds); diff != "" {
+		if diff := cmp.Diff([]string{"12 roll-control-plane", "14 scrub"}, approvals); diff != "" {
 			t.Errorf("holds (-want +got):\n%s", diff)
 		}
 	})
@@ -160,15 +160,15 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 				}
 				s.cfg.Gates = nil
 				s.cfg.Direction, s.cfg.To = journal.Back, 0
-				if r := s.run(t); r.Ended != EndedReturned {
+				if r := s.run(t); r.Ended != EndedRolledBack {
 					t.Fatalf("way back ended %+v", r)
 				}
 				is := s.backend.t.state()
 				if is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.ControlPlane.NoGossipKnown > 0 || is.SpecDNSNone || is.DNSControllerProtected || is.WorkersTemporaryPolicy || !is.WorkersCanListInstances || !is.DNSControllerDeployed {
 					t.Errorf("the cluster is %v", is)
 				}
-				if p := s.position(t); p.over() != EndedReturned {
-					t.Errorf("over: %q", p.over())
+				if p := s.position(t); p.finalResult() != EndedRolledBack {
+					t.Errorf("over: %q", p.finalResult())
 				}
 				s.cfg.Direction = journal.Forward
 				if _, err := Run(t.Context(), s.cfg); !isRefused(err) {

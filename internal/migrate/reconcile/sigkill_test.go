@@ -123,7 +123,7 @@ func sigkillAndResume(t *testing.T, stride int) {
 		t.Fatalf("the run that nobody killed said %q: %v", out, err)
 	}
 	want.settleAt(t, home)
-	story := killtest.Story(want.record(t).Entries)
+	trace := killtest.Story(want.record(t).Entries)
 	var killings atomic.Int32
 	t.Run("at", func(t *testing.T) {
 		for at := 1; at <= points; at += stride {
@@ -143,7 +143,7 @@ func sigkillAndResume(t *testing.T, stride int) {
 					t.Fatalf("then it said %q: %v", out, err)
 				}
 				s.settleAt(t, home)
-				sameEnd(t, "killed", story, want, s)
+				sameEnd(t, "killed", trace, want, s)
 			})
 		}
 	})
@@ -153,7 +153,7 @@ func sigkillAndResume(t *testing.T, stride int) {
 // settleAt takes a cluster over from its file.
 func (s *scene) settleAt(t *testing.T, home fileBackend) {
 	t.Helper()
-	at, err := home.look()
+	at, err := home.observe()
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -3,18 +3,18 @@ package reconcile
 import "github.com/muster-dev/muster/internal/migrate/journal"
 
 // SpecChangeNotice tells an operator that a run has edited the spec. clusterArgs identifies the cluster in commands.
-func SpecChangeNotice(called string) string {
+func SpecChangeNotice(clusterArgs string) string {
 	return "the spec was changed; if you keep it in git or in terraform-provider-kops, change it there too, " +
-		"or the next kops replace or terraform apply undoes that: muster reconcile spec-changes " + called
+		"or the next kops replace or terraform apply undoes that: muster reconcile spec-changes " + clusterArgs
 }
 
 // checkSpecChangesKept stops a migration whose spec has lost the change of an earlier step. Comparing facts does not suffice:
 // they may differ during any step that edits the spec.
 func (d *driver) checkSpecChangesKept() error {
-	lost := d.Plan.Problem.LostSpecChanges(d.at.completed, d.world.States)
-	if len(lost) == 0 || d.at.leg.Direction != journal.Forward {
+	lost := d.Plan.Problem.LostSpecChanges(d.pos.completed, d.snapshot.States)
+	if len(lost) == 0 || d.pos.pass.Direction != journal.Forward {
 		return nil
 	}
-	why := "the spec was reverted, perhaps by kops replace; muster reconcile spec-changes " + d.Called + " prints the changes that it needs"
+	why := "the spec was reverted, perhaps by kops replace; muster reconcile spec-changes " + d.ClusterArgs + " prints the changes that it needs"
 	return stop{Ended: EndedStopped, Why: why, Changed: lost}
 }

@@ -10,7 +10,7 @@ func (r Record) Starts() ([]journal.BegunDetail, error) {
 			continue
 		}
 		var b journal.BegunDetail
-		if err := detail(e, &b); err != nil {
+		if err := decodeDetail(e, &b); err != nil {
 			return nil, err
 		}
 		all = append(all, b)

@@ -21,7 +21,7 @@ func (r Record) State(l lock.State, now time.Time) (journal.RunState, error) {
 	}
 	o := stateInput{Status: status, entries: r.Entries}
 	// A process that has journaled its end is only about to release the lock.
-	o.alive = l.Alive(now) && (status.Ended == "" || !o.wroteLast())
+	o.alive = l.Alive(now) && (status.Ended == "" || !o.ownerWroteLastEntry())
 	s := journal.RunState{Step: describeNext(status), Progress: describeProgress(status, len(r.Plan.Steps)), AsOf: now}
 	s.State, s.Since, s.Reason = o.state()
 	s.Reason, _, _ = strings.Cut(s.Reason, "\n") // evidence follows
@@ -35,33 +35,33 @@ type stateInput struct {
 	alive   bool // a process is running it
 }
 
-var finalStates = map[string]journal.State{EndedDone: journal.StateDone, EndedReturned: journal.StateRolledBack, EndedAborted: journal.StateAborted}
+var finalStates = map[string]journal.State{EndedDone: journal.StateDone, EndedRolledBack: journal.StateRolledBack, EndedAborted: journal.StateAborted}
 
 func (o stateInput) state() (state journal.State, since time.Time, reason string) {
 	switch {
-	case o.Leg.Number == 0:
+	case o.Pass.Number == 0:
 		return journal.StateNotStarted, time.Time{}, ""
 	case o.Over != "":
 		return finalStates[o.Over], o.last().Time, ""
 	case o.alive:
-		return o.withProcess()
+		return o.stateWithProcess()
 	}
-	return o.withoutProcess()
+	return o.stateWithoutProcess()
 }
 
 // stateWithProcess returns the state of a run whose process is alive. It applies the operator's requests in the same
 // order as [driver.awaitControl].
-func (o stateInput) withProcess() (journal.State, time.Time, string) {
+func (o stateInput) stateWithProcess() (journal.State, time.Time, string) {
 	last, pause, abort := o.last(), o.Control.Paused, o.Control.Abort
 	switch {
-	case abort != nil && o.Leg.Direction != journal.Abort:
+	case abort != nil && o.Pass.Direction != journal.Abort:
 		return journal.StateAborting, abort.At, "abort requested " + abort.String()
-	case pause != nil && (o.Holding() || last.Kind == journal.Note && last.Result == EndedPaused):
+	case pause != nil && (o.IsAwaitingApproval() || last.Kind == journal.Note && last.Result == EndedPaused):
 		return journal.StatePaused, pause.At, "pause requested " + pause.String()
 	case pause != nil:
 		return journal.StatePausing, pause.At, "pause requested " + pause.String()
-	case o.Holding():
-		return journal.StateAwaitingApproval, o.stepReached(), ""
+	case o.IsAwaitingApproval():
+		return journal.StateAwaitingApproval, o.stepReachedAt(), ""
 	}
 	if since, what, ok := o.manualAction(); ok {
 		return journal.StateAwaitingManual, since, what
@@ -69,19 +69,19 @@ func (o stateInput) withProcess() (journal.State, time.Time, string) {
 	since := o.lastOf(func(e journal.Entry) bool {
 		return e.Kind == journal.Begun || e.Kind == journal.Note && e.Result == "on"
 	}).Time
-	if !o.wroteLast() { // the process has not written to the journal yet
+	if !o.ownerWroteLastEntry() { // the process has not written to the journal yet
 		since = o.Lock.Since
 	}
 	switch _, unfinished := o.Next(); {
-	case unfinished && o.Leg.Direction == journal.Back:
+	case unfinished && o.Pass.Direction == journal.Back:
 		return journal.StateRollingBack, since, ""
-	case o.Leg.Direction == journal.Abort:
+	case o.Pass.Direction == journal.Abort:
 		return journal.StateAborting, since, ""
 	}
 	return journal.StateRunning, since, ""
 }
 
-func (o stateInput) withoutProcess() (journal.State, time.Time, string) {
+func (o stateInput) stateWithoutProcess() (journal.State, time.Time, string) {
 	_, unfinished := o.Next()
 	switch ended, pause := o.last().Time, o.Control.Paused; {
 	case o.Ended == EndedStopped:
@@ -90,9 +90,9 @@ func (o stateInput) withoutProcess() (journal.State, time.Time, string) {
 		return journal.StatePaused, pause.At, "pause requested " + pause.String()
 	case !unfinished:
 		return journal.StatePartlyRolledBack, ended, ""
-	case o.Holding():
-		return journal.StateAwaitingApproval, o.stepReached(), ""
-	case o.Ended == EndedHolding && o.Begun:
+	case o.IsAwaitingApproval():
+		return journal.StateAwaitingApproval, o.stepReachedAt(), ""
+	case o.Ended == EndedWaiting && o.Begun:
 		return journal.StateAwaitingManual, ended, o.Why
 	case o.Ended == EndedInterrupted:
 		return journal.StateInterrupted, ended, ""
@@ -103,14 +103,14 @@ func (o stateInput) withoutProcess() (journal.State, time.Time, string) {
 	}
 }
 
-// stepReached returns when the next step became the next one. Restarting the process does not change that.
-func (o stateInput) stepReached() time.Time {
-	if o.Leg.Done > 0 {
+// stepReachedAt returns when the next step became the next one. Restarting the process does not change that.
+func (o stateInput) stepReachedAt() time.Time {
+	if o.Pass.Done > 0 {
 		return o.lastOf(func(e journal.Entry) bool { return e.Kind == journal.Outcome && e.Action == "" }).Time
 	}
 	for _, e := range o.entries {
 		var b journal.BegunDetail
-		if e.Kind == journal.Begun && detail(e, &b) == nil && b.Pass == o.Leg.Number {
+		if e.Kind == journal.Begun && decodeDetail(e, &b) == nil && b.Pass == o.Pass.Number {
 			return e.Time
 		}
 	}
@@ -121,16 +121,16 @@ func (o stateInput) stepReached() time.Time {
 // pauses, is a check of that action that did not pass.
 func (o stateInput) manualAction() (since time.Time, what string, ok bool) {
 	check := o.lastOf(func(e journal.Entry) bool { return e.Kind != journal.Note })
-	if check.Kind != journal.Gate || check.Result == string(journal.Pass) || check.Action == "" || !o.wroteLast() {
+	if check.Kind != journal.Gate || check.Result == string(journal.Pass) || check.Action == "" || !o.ownerWroteLastEntry() {
 		return since, "", false
 	}
 	var action journal.IntentDetail
-	err := detail(o.lastOf(func(e journal.Entry) bool { return e.Kind == journal.Intent && e.Action == check.Action }), &action)
+	err := decodeDetail(o.lastOf(func(e journal.Entry) bool { return e.Kind == journal.Intent && e.Action == check.Action }), &action)
 	return check.Time, action.What, err == nil && action.Manual
 }
 
-// wroteLast reports whether the owner of the lock wrote the last entry.
-func (o stateInput) wroteLast() bool {
+// ownerWroteLastEntry reports whether the owner of the lock wrote the last entry.
+func (o stateInput) ownerWroteLastEntry() bool {
 	return o.last().Token == o.Lock.Token && o.last().By == o.Lock.Owner
 }
 
@@ -154,16 +154,16 @@ func describeNext(s Status) string {
 	if !ok {
 		return ""
 	}
-	return fmt.Sprintf("%s %d (%s), %s", cmp.Or(stepNouns[s.Leg.Direction], "step"), next.Number, next.ID, next.Title)
+	return fmt.Sprintf("%s %d (%s), %s", cmp.Or(stepNouns[s.Pass.Direction], "step"), next.Number, next.ID, next.Title)
 }
 
 func describeProgress(s Status, planned int) string {
 	_, unfinished := s.Next()
-	switch noun := stepNouns[s.Leg.Direction]; {
+	switch noun := stepNouns[s.Pass.Direction]; {
 	case noun == "":
-		return fmt.Sprintf("%d of %s done", s.Leg.After+s.Leg.Done, humanize.Count(planned, "step"))
+		return fmt.Sprintf("%d of %s done", s.Pass.After+s.Pass.Done, humanize.Count(planned, "step"))
 	case unfinished:
-		return fmt.Sprintf("%d of %s done", s.Leg.Done, humanize.Count(len(s.Leg.Steps), noun))
+		return fmt.Sprintf("%d of %s done", s.Pass.Done, humanize.Count(len(s.Pass.Steps), noun))
 	case s.Over == EndedAborted:
 		return fmt.Sprintf("%d of %s started, and not undone", s.Reached, humanize.Count(planned, "step"))
 	}

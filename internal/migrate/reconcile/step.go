@@ -16,9 +16,9 @@ import (
 const yes = cloud.Yes
 
 // runPass runs the remaining steps of the pass.
-func (d *driver) runLeg(ctx context.Context) (Result, error) {
+func (d *driver) runPass(ctx context.Context) (Result, error) {
 	for {
-		s, ok := d.next()
+		s, ok := d.nextStep()
 		if !ok {
 			break
 		}
@@ -26,9 +26,9 @@ func (d *driver) runLeg(ctx context.Context) (Result, error) {
 			return resultOf(err)
 		}
 	}
-	switch d.at.leg.Direction {
+	switch d.pos.pass.Direction {
 	case journal.Back:
-		return Result{Ended: EndedReturned}, nil
+		return Result{Ended: EndedRolledBack}, nil
 	case journal.Abort:
 		return Result{Ended: EndedAborted}, nil
 	default:
@@ -41,40 +41,40 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 		return err
 	}
 	d.Progress.Step(s)
-	if err := d.lookFor(ctx, d.readTimeout(s, false)); err != nil {
-		return stopBlind(ctx, err)
+	if err := d.observeFor(ctx, d.readTimeout(s, false)); err != nil {
+		return stopUnknown(ctx, err)
 	}
-	if !d.at.begun {
+	if !d.pos.begun {
 		if err := d.beginStep(ctx, s); err != nil {
 			return err
 		}
 	}
-	looked := make(map[string]bool) // actions without Do whose gates have passed
+	checked := make(map[string]bool) // actions without Do whose gates have passed
 	rounds := make(map[string]int)
 	for {
 		if err := d.checkUnchanged(s); err != nil {
 			return err
 		}
-		a, ok, err := d.nextAction(ctx, s, looked, d.readTimeout(s, len(rounds) > 0))
+		a, ok, err := d.nextAction(ctx, s, checked, d.readTimeout(s, len(rounds) > 0))
 		switch {
 		case err != nil:
-			return stopBlind(ctx, err)
+			return stopUnknown(ctx, err)
 		case !ok:
 			return d.finishStep(s)
 		}
 		if rounds[a.ID]++; rounds[a.ID] > maxRounds {
 			return stopf("action %q had no lasting effect after %d attempts; something may be reverting it", a.What, maxRounds)
 		}
-		switch err := d.performUnlessPaused(ctx, s, a); {
+		switch err := d.runUnlessPaused(ctx, s, a); {
 		case errors.Is(err, errRollPaused), errors.Is(err, errWaited):
 			rounds[a.ID]--
 		case err != nil:
 			return err
 		default:
-			looked[a.ID] = a.onlyChecks()
+			checked[a.ID] = a.isCheckOnly()
 		}
-		if err := d.lookFor(ctx, d.readTimeout(s, true)); err != nil {
-			return stopBlind(ctx, err)
+		if err := d.observeFor(ctx, d.readTimeout(s, true)); err != nil {
+			return stopUnknown(ctx, err)
 		}
 	}
 }
@@ -82,16 +82,16 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 // errWaited reports that an action was not begun, since the cluster may have changed while the run waited.
 var errWaited = errors.New("the run was paused before the action")
 
-func (d *driver) performUnlessPaused(ctx context.Context, s plan.Planned, a Action) error {
+func (d *driver) runUnlessPaused(ctx context.Context, s plan.Planned, a Action) error {
 	switch waited, err := d.awaitControl(ctx, s); {
 	case err != nil:
 		return err
 	case waited:
 		return errWaited
 	case a.Roll != nil:
-		return d.performRoll(ctx, s, a)
+		return d.runRoll(ctx, s, a)
 	}
-	return d.perform(ctx, s, a)
+	return d.runAction(ctx, s, a)
 }
 
 // checkUnchanged stops the run if something has changed that the step does not change itself.
@@ -99,7 +99,7 @@ func (d *driver) checkUnchanged(s plan.Planned) error {
 	if err := d.checkSpecChangesKept(); err != nil {
 		return err
 	}
-	if changed := d.Plan.Problem.ChangedByOthers(s.ID, d.at.facts, d.world.Facts); len(changed) > 0 {
+	if changed := d.Plan.Problem.ChangedByOthers(s.ID, d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
 		return stop{Ended: EndedStopped, Why: "something else changed the cluster during the step", Changed: changed}
 	}
 	return nil
@@ -112,13 +112,13 @@ const maxRounds = 3
 // nextAction asks the executor what is left of a step. It does so after each action, because the cluster changes: the
 // autoscaler adds a node, a node fails. Actions that were done but not verified come first, so that their gates are
 // checked.
-func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[string]bool, timeout time.Duration) (Action, bool, error) {
-	left, err := retryFor(ctx, timeout, func(ctx context.Context) ([]Action, error) { return d.actions(ctx, s) })
+func (d *driver) nextAction(ctx context.Context, s plan.Planned, checked map[string]bool, timeout time.Duration) (Action, bool, error) {
+	left, err := retryFor(ctx, timeout, func(ctx context.Context) ([]Action, error) { return d.pendingActions(ctx, s) })
 	if err != nil {
 		return Action{}, false, fmt.Errorf("determine the actions of step %d (%s): %w", s.Number, s.ID, err)
 	}
 	for _, a := range left {
-		if !a.onlyChecks() || !looked[a.ID] {
+		if !a.isCheckOnly() || !checked[a.ID] {
 			return a, true, nil
 		}
 	}
@@ -126,23 +126,23 @@ func (d *driver) nextAction(ctx context.Context, s plan.Planned, looked map[stri
 }
 
 // pendingActions returns a step's unverified actions, followed by those that remain to be done.
-func (d *driver) actions(ctx context.Context, s plan.Planned) ([]Action, error) {
+func (d *driver) pendingActions(ctx context.Context, s plan.Planned) ([]Action, error) {
 	left, err := d.Executor.Actions(ctx, s)
 	if err != nil {
 		return nil, err
 	}
-	unverified, err := d.unverified(ctx, s, left)
+	unverified, err := d.unverifiedActions(ctx, s, left)
 	return append(unverified, left...), err
 }
 
-// unverified returns the step's actions that were begun and are no longer left to do,
+// unverifiedActions returns the step's actions that were begun and are no longer left to do,
 // but whose gates have not passed.
-func (d *driver) unverified(ctx context.Context, s plan.Planned, left []Action) ([]Action, error) {
+func (d *driver) unverifiedActions(ctx context.Context, s plan.Planned, left []Action) ([]Action, error) {
 	var begun []UnverifiedAction
 	isLeft := func(id string) bool { return slices.ContainsFunc(left, func(a Action) bool { return a.ID == id }) }
-	for _, e := range d.at.open {
+	for _, e := range d.pos.open {
 		b := UnverifiedAction{ID: e.Action}
-		if err := detail(e, &b.IntentDetail); err != nil {
+		if err := decodeDetail(e, &b.IntentDetail); err != nil {
 			return nil, err
 		}
 		// A roll continues the replacements that were begun.
@@ -165,10 +165,10 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if err := d.checkSpecChangesKept(); err != nil {
 		return err
 	}
-	if changed := plan.ChangedBetweenSteps(d.at.facts, d.world.Facts); len(changed) > 0 {
+	if changed := plan.ChangedBetweenSteps(d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
 		return stop{Ended: EndedStopped, Why: "something else changed the cluster after the previous step", Changed: changed}
 	}
-	gates, err := d.needs(s)
+	gates, err := d.preconditionGates(s)
 	if err != nil {
 		return err
 	}
@@ -186,16 +186,16 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if expected := d.downtime(s); !expected.IsZero() {
 		d.Progress.Note("API downtime: " + expected.Description)
 	}
-	return d.write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
+	return d.appendEntry(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
 }
 
 // preconditionTimeout bounds the wait for a precondition, such as for a control-plane node to come back.
-const needWithin = 5 * time.Minute
+const preconditionTimeout = 5 * time.Minute
 
 // preconditionGates returns a step's preconditions as gates. The first check of each uses the current snapshot; later
 // ones observe again.
-func (d *driver) needs(s plan.Planned) ([]Gate, error) {
-	states, err := d.states()
+func (d *driver) preconditionGates(s plan.Planned) ([]Gate, error) {
+	states, err := d.possibleStates()
 	if err != nil {
 		return nil, err
 	}
@@ -206,22 +206,22 @@ func (d *driver) needs(s plan.Planned) ([]Gate, error) {
 	gates := make([]Gate, len(needs))
 	for i, n := range needs {
 		fresh := true
-		gates[i] = Gate{Name: n.Description, Within: needWithin, Every: retryInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
+		gates[i] = Gate{Name: n.Description, Within: preconditionTimeout, Every: retryInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 			if !fresh {
-				if err := d.look(ctx); err != nil {
+				if err := d.observe(ctx); err != nil {
 					return journal.Unknown, err.Error()
 				}
 			}
 			fresh = false
-			return d.need(s, i)
+			return d.checkPrecondition(s, i)
 		}}
 	}
 	return gates, nil
 }
 
 // checkPrecondition evaluates a step's i-th precondition against the last snapshot.
-func (d *driver) need(s plan.Planned, i int) (journal.Verdict, string) {
-	states, err := d.states()
+func (d *driver) checkPrecondition(s plan.Planned, i int) (journal.Verdict, string) {
+	states, err := d.possibleStates()
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
@@ -241,11 +241,11 @@ var verdicts = map[cloud.Answer]journal.Verdict{cloud.Yes: journal.Pass, cloud.N
 // finishStep journals that a step is done, and the facts observed then.
 func (d *driver) finishStep(s plan.Planned) error {
 	if s.ID.EditsSpec() && d.Plan.Problem.Via != plan.Lab {
-		d.Progress.Note(SpecChangeNotice(d.Called))
+		d.Progress.Note(SpecChangeNotice(d.ClusterArgs))
 	}
-	o := journal.OutcomeDetail{Facts: d.world.Facts}
-	if d.at.nodes != nil && d.world.Nodes != nil {
-		o.Terminated, o.Launched = difference(d.at.nodes, d.world.Nodes), difference(d.world.Nodes, d.at.nodes)
+	o := journal.OutcomeDetail{Facts: d.snapshot.Facts}
+	if d.pos.nodes != nil && d.snapshot.Nodes != nil {
+		o.Terminated, o.Launched = difference(d.pos.nodes, d.snapshot.Nodes), difference(d.snapshot.Nodes, d.pos.nodes)
 	}
-	return d.write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: resultDone}, o)
+	return d.appendEntry(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: resultDone}, o)
 }

@@ -14,7 +14,7 @@ func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
 		before int
 		leave  journal.Direction
 		want   string
-	}{{1, journal.Abort, EndedAborted}, {8, journal.Back, EndedReturned}} {
+	}{{1, journal.Abort, EndedAborted}, {8, journal.Back, EndedRolledBack}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
 			s.release(t)

@@ -23,7 +23,7 @@ func stopf(format string, args ...any) error {
 }
 
 // stopUnknown stops a run that cannot observe the cluster, since an unknown state does not count as a pass.
-func stopBlind(ctx context.Context, err error) error {
+func stopUnknown(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -38,8 +38,8 @@ func resultOf(err error) (Result, error) {
 	return Result{}, err
 }
 
-// inOneLine is [errors.Join] for two errors, without its line break.
-func inOneLine(first, second error) error {
+// joinErrors is [errors.Join] for two errors, without its line break.
+func joinErrors(first, second error) error {
 	if first == nil || second == nil {
 		return cmp.Or(first, second)
 	}

@@ -49,15 +49,15 @@ type summary struct {
 }
 
 // summarize reads the entries of a pass. [replay] has accepted them, so an unreadable detail is skipped.
-func summarize(f plan.File, leg Leg, entries []journal.Entry) summary {
+func summarize(f plan.File, pass Pass, entries []journal.Entry) summary {
 	sum := summary{passed: []PassedCheck{}, unfinished: map[string]bool{}}
 	current := false
 	for _, e := range entries {
-		if b := (journal.BegunDetail{}); e.Kind == journal.Begun && detail(e, &b) == nil {
-			current = b.Pass == leg.Number
+		if b := (journal.BegunDetail{}); e.Kind == journal.Begun && decodeDetail(e, &b) == nil {
+			current = b.Pass == pass.Number
 		}
-		if i := slices.IndexFunc(leg.Steps, func(s plan.Planned) bool { return journal.StepKey(s) == e.Step }); current && i >= 0 {
-			sum.add(f.Problem, leg.Steps[i], e)
+		if i := slices.IndexFunc(pass.Steps, func(s plan.Planned) bool { return journal.StepKey(s) == e.Step }); current && i >= 0 {
+			sum.add(f.Problem, pass.Steps[i], e)
 		}
 	}
 	return sum
@@ -71,9 +71,9 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 	)
 	done := e.Kind == journal.Outcome && e.Result == resultDone
 	switch {
-	case e.Kind == journal.Intent && detail(e, &intent) == nil && intent.Replaces > 0:
+	case e.Kind == journal.Intent && decodeDetail(e, &intent) == nil && intent.Replaces > 0:
 		sum.unfinished[e.Action], sum.passed = true, sum.passed[:0]
-	case e.Kind == journal.Gate && e.Action != "" && detail(e, &check) == nil:
+	case e.Kind == journal.Gate && e.Action != "" && decodeDetail(e, &check) == nil:
 		sum.passed = slices.DeleteFunc(sum.passed, func(c PassedCheck) bool { return c.Name == check.Name })
 		if e.Result == string(journal.Pass) {
 			sum.passed = append(sum.passed, PassedCheck{Name: check.Name, Step: s.Number, At: e.Time})
@@ -81,7 +81,7 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 	case done && sum.unfinished[e.Action]:
 		delete(sum.unfinished, e.Action)
 		sum.count(s, 1)
-	case done && e.Action == "" && detail(e, &outcome) == nil:
+	case done && e.Action == "" && decodeDetail(e, &outcome) == nil:
 		// Where the operator replaces the nodes, only the end of the step tells which are gone.
 		gone := slices.DeleteFunc(outcome.Terminated, func(m journal.Machine) bool { return !hasRole(p, m.Group, s.ID.Replaces()) })
 		if sum.counted == 0 {
@@ -103,41 +103,41 @@ func (sum *summary) count(s plan.Planned, n int) {
 // describeCluster describes the state in which a run that ends early leaves the cluster, one fact per line. It uses the
 // journal, since the cluster may be unobservable.
 func (d *driver) describeCluster(s plan.Planned) []string {
-	leg := d.at.leg
+	pass := d.pos.pass
 	started := "has not started"
-	if d.at.begun {
+	if d.pos.begun {
 		started = "is unfinished"
 	}
 	lines := []string{
 		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, humanize.Count(d.stepCount(), "step"), s.Number, started),
-		summarize(d.Plan, leg, d.journal.Entries()).replaced.String() + " replaced so far",
+		summarize(d.Plan, pass, d.journal.Entries()).replaced.String() + " replaced so far",
 	}
 	var nodes, temporary []string
-	for _, e := range d.at.open {
-		if i := (journal.IntentDetail{}); detail(e, &i) == nil && i.Replaces > 0 && i.Node != "" {
+	for _, e := range d.pos.open {
+		if i := (journal.IntentDetail{}); decodeDetail(e, &i) == nil && i.Replaces > 0 && i.Node != "" {
 			nodes = append(nodes, i.Node)
 		}
 	}
 	if len(nodes) > 0 {
 		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", "))
 	}
-	for _, b := range d.at.bridges {
+	for _, b := range d.pos.temporary {
 		temporary = append(temporary, string(b.ID))
 	}
 	if len(temporary) > 0 {
 		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
 	}
-	if risk := urgency(s.ID); risk != "" && len(d.at.open) > 0 {
+	if risk := unfinishedStepWarning(s.ID); risk != "" && len(d.pos.open) > 0 {
 		lines = append(lines, risk)
 	}
 	return lines
 }
 
 // stepCount returns the number of the last step of the pass.
-func (d *driver) stepCount() int { return d.at.leg.Steps[len(d.at.leg.Steps)-1].Number }
+func (d *driver) stepCount() int { return d.pos.pass.Steps[len(d.pos.pass.Steps)-1].Number }
 
-// urgency says why a step should not stay unfinished for long; empty if it may.
-func urgency(id plan.StepID) string {
+// unfinishedStepWarning says why a step should not stay unfinished for long; empty if it may.
+func unfinishedStepWarning(id plan.StepID) string {
 	switch {
 	case id.ChangesTemplates() != "":
 		return "the update may be incomplete, and new nodes may be unable to join until it is finished or rolled back"

@@ -12,51 +12,51 @@ import (
 
 // cleanUpBeforePass cleans up unfinished actions before a new pass begins, and then chooses that pass again from a new
 // snapshot.
-func (d *driver) tidied(ctx context.Context, b journal.BegunDetail, to journal.Direction, after int) (journal.BegunDetail, error) {
-	if b.Pass == d.at.leg.Number {
+func (d *driver) cleanUpBeforePass(ctx context.Context, b journal.BegunDetail, to journal.Direction, after int) (journal.BegunDetail, error) {
+	if b.Pass == d.pos.pass.Number {
 		return b, nil
 	}
-	if tidied, err := d.tidyUp(ctx); !tidied || err != nil {
+	if cleaned, err := d.cleanUpOpenActions(ctx); !cleaned || err != nil {
 		return b, err
 	}
-	return d.chooseLeg(ctx, to, after)
+	return d.choosePass(ctx, to, after)
 }
 
 // cleanUpOpenActions runs the Abort of each action that the current pass has begun and not completed, the last one
 // first, and journals it. A killed process has not done so, and a pass in another direction knows nothing of those
 // actions: a node would stay cordoned, or out of the load balancer. cleaned reports whether there was any.
-func (d *driver) tidyUp(ctx context.Context) (tidied bool, err error) {
-	s, ok := d.next()
-	if !ok || !d.at.begun || len(d.at.open) == 0 {
+func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err error) {
+	s, ok := d.nextStep()
+	if !ok || !d.pos.begun || len(d.pos.open) == 0 {
 		return false, nil
 	}
 	actions, err := d.halfDoneActions(ctx, s)
 	if err != nil {
 		return false, err
 	}
-	for _, e := range slices.Backward(d.at.open) {
+	for _, e := range slices.Backward(d.pos.open) {
 		i := slices.IndexFunc(actions, func(a Action) bool { return a.ID == e.Action })
 		if i < 0 || actions[i].Abort == nil {
 			continue
 		}
-		if err := d.abandon(ctx, s, actions[i], actions[i].Abort, cleanupTimeout); err != nil {
-			return tidied, err
+		if err := d.abandonAction(ctx, s, actions[i], actions[i].Abort, cleanupTimeout); err != nil {
+			return cleaned, err
 		}
-		tidied = true
+		cleaned = true
 	}
 	// A roll is cleaned up even if it is not open: earlier releases journaled only its replacements.
 	if i := slices.IndexFunc(actions, func(a Action) bool { return a.Roll != nil }); i >= 0 {
 		roller, _, err := d.newRoller(s, actions[i], &outputLog{progress: d.Progress})
 		if err != nil {
-			return tidied, err
+			return cleaned, err
 		}
-		return true, d.abandon(ctx, s, actions[i], roller.CleanUp, rollCleanupTimeout)
+		return true, d.abandonAction(ctx, s, actions[i], roller.CleanUp, rollCleanupTimeout)
 	}
-	return tidied, nil
+	return cleaned, nil
 }
 
-// abandon cleans up after an unfinished action, and journals that.
-func (d *driver) abandon(ctx context.Context, s plan.Planned, a Action, cleanUp func(context.Context) (string, error), timeout time.Duration) error {
+// abandonAction cleans up after an unfinished action, and journals that.
+func (d *driver) abandonAction(ctx context.Context, s plan.Planned, a Action, cleanUp func(context.Context) (string, error), timeout time.Duration) error {
 	d.Progress.Note("cleaning up after an unfinished action: " + a.What)
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -65,19 +65,19 @@ func (d *driver) abandon(ctx context.Context, s plan.Planned, a Action, cleanUp 
 		return fmt.Errorf("clean up after %s: %w", a.What, err)
 	}
 	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: EndedStopped}
-	return d.write(e, journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
+	return d.appendEntry(e, journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
 }
 
 // halfDoneActions returns a step's remaining and unverified actions. It fails only if an open action concerns a node:
 // the steps of the new pass undo everything else.
 func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action, error) {
-	actions, err := retry(ctx, func(ctx context.Context) ([]Action, error) { return d.actions(ctx, s) })
+	actions, err := retry(ctx, func(ctx context.Context) ([]Action, error) { return d.pendingActions(ctx, s) })
 	if err == nil || ctx.Err() != nil {
 		return actions, err
 	}
-	for _, e := range d.at.open {
+	for _, e := range d.pos.open {
 		var i journal.IntentDetail
-		if err := detail(e, &i); err != nil {
+		if err := decodeDetail(e, &i); err != nil {
 			return nil, err
 		}
 		if i.Node != "" {

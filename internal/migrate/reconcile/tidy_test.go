@@ -33,14 +33,14 @@ func killedDuring(t *testing.T, step plan.StepID) *scene {
 	return s
 }
 
-func TestAnotherDirectionTidiesUpAfterWhatAKilledRunHasBegun(t *testing.T) {
+func TestChangeOfDirectionCleansUpAfterKilledRun(t *testing.T) {
 	for name, test := range map[string]struct {
 		step   plan.StepID
 		action string
 		to     journal.Direction
 		ended  string
 	}{
-		"a way back": {"roll-workers", "nodes-a-1", journal.Back, EndedReturned},
+		"a way back": {"roll-workers", "nodes-a-1", journal.Back, EndedRolledBack},
 		"an abort":   {"keep-dns-controller", "keep-dns-controller", journal.Abort, EndedAborted},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestAnotherDirectionTidiesUpAfterWhatAKilledRunHasBegun(t *testing.T) {
 	}
 }
 
-func TestNoLegBeginsWhileNothingTidiesUpAfterTheOneBefore(t *testing.T) {
+func TestNoPassBeginsUntilPreviousOneIsCleanedUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := killedDuring(t, "roll-workers")
 		s.cfg.Direction = journal.Back
@@ -77,8 +77,8 @@ func TestNoLegBeginsWhileNothingTidiesUpAfterTheOneBefore(t *testing.T) {
 		if _, err := Run(t.Context(), s.cfg); err == nil || !strings.Contains(err.Error(), "clean up after replace nodes-a-1: the API does not answer") {
 			t.Errorf("%v; want what could not be tidied up", err)
 		}
-		if p := s.position(t); p.leg.Direction != journal.Forward || len(p.open) != 1 {
-			t.Errorf("leg %s with %d open actions; want the one that died, to be tidied up the next time", p.leg.Direction, len(p.open))
+		if p := s.position(t); p.pass.Direction != journal.Forward || len(p.open) != 1 {
+			t.Errorf("leg %s with %d open actions; want the one that died, to be tidied up the next time", p.pass.Direction, len(p.open))
 		}
 	})
 }

@@ -20,13 +20,13 @@ import (
 //	edit                   somebody else changes the spec
 //	cluster                what the cluster is now
 func TestTranscripts(t *testing.T) {
-	transcript.Each(t, func(t *testing.T, story transcript.Story) {
+	transcript.Each(t, func(t *testing.T, trace transcript.Story) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
-			story.Play(t, map[string]transcript.Command{
-				"run":      s.told(t, journal.Forward),
-				"rollback": s.told(t, journal.Back),
-				"abort":    s.told(t, journal.Abort),
+			trace.Play(t, map[string]transcript.Command{
+				"run":      s.runCommand(t, journal.Forward),
+				"rollback": s.runCommand(t, journal.Back),
+				"abort":    s.runCommand(t, journal.Abort),
 				"gate": func(args string) (string, error) {
 					step, verdict, _ := strings.Cut(args, " ")
 					gate := answers("the node works", time.Minute, func() (journal.Verdict, string) { return journal.Verdict(verdict), "says the story" })
@@ -34,11 +34,11 @@ func TestTranscripts(t *testing.T) {
 					return "", nil
 				},
 				"approve": func(string) (string, error) {
-					at, err := s.record(t).Status(held(t, s.store))
+					at, err := s.record(t).Status(lockState(t, s.store))
 					if err != nil {
 						return "", err
 					}
-					step, _, err := ReleaseNext(t.Context(), s.store, at, Request{By: "ann"})
+					step, _, err := ApproveNext(t.Context(), s.store, at, Request{By: "ann"})
 					return step, err
 				},
 				"edit":    func(string) (string, error) { return "", s.backend.change(func(c *fakeCluster) { c.Edits++ }) },
@@ -49,7 +49,7 @@ func TestTranscripts(t *testing.T) {
 }
 
 // runCommand returns the transcript command that runs in a direction.
-func (s *scene) told(t *testing.T, direction journal.Direction) transcript.Command {
+func (s *scene) runCommand(t *testing.T, direction journal.Direction) transcript.Command {
 	return func(string) (string, error) {
 		before := len(s.backend.t.Trace)
 		s.cfg.Direction = direction

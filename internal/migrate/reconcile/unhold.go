@@ -10,13 +10,13 @@ import (
 // unassignsFloatingIPs reports whether a rollback to the given step removes the floating IPs. The plan's model
 // considers them harmless, but they need an IAM permission, and pods that may change a node's network. They are removed
 // by a full rollback, if no worker had an address list when the run began.
-func unholds(p plan.Problem, after int) bool {
+func unassignsFloatingIPs(p plan.Problem, after int) bool {
 	listed := func(s plan.Start) bool { return s.State.SpecHasAgent || s.State.StableControlPlaneIPs }
 	return after == 0 && p.ManagesFloatingIPs() && p.From == cluster.Gossip && !slices.ContainsFunc(p.Starts, listed)
 }
 
 // withUnassignStep appends the step that removes the floating IPs to a rollback.
-func withUnhold(steps []plan.Planned) []plan.Planned {
+func withUnassignStep(steps []plan.Planned) []plan.Planned {
 	return append(steps, plan.Planned{
 		Number: len(steps) + 1, ID: plan.StepHoldAddresses, Reverts: true,
 		Title: "unassign the control plane's floating IPs", Why: "no worker uses them any more",
@@ -26,7 +26,7 @@ func withUnhold(steps []plan.Planned) []plan.Planned {
 
 // LeftBehind returns the resources of the undone steps that remain after the rollback, if those steps ran.
 func (c Config) LeftBehind() []string {
-	if unholds(c.Plan.Problem, c.To) {
+	if unassignsFloatingIPs(c.Plan.Problem, c.To) {
 		return []string{"the reservations of the floating IPs, which keep other instances from getting them (step 1)"}
 	}
 	return c.Plan.LeftBehind(c.To)

@@ -15,10 +15,10 @@ type Validator interface {
 // FailureAdvice follows a list of validation failures that were there before the migration.
 const FailureAdvice = "such failures can stop the replacement of nodes; fix them first, or exempt a pod with --ignore-pod NAMESPACE/NAME"
 
-// validate returns what fails validation before a migration begins, and nothing once it has begun.
-func (d *driver) validate(ctx context.Context) []journal.Failure {
+// validateCluster returns what fails validation before a migration begins, and nothing once it has begun.
+func (d *driver) validateCluster(ctx context.Context) []journal.Failure {
 	v, ok := d.Executor.(Validator)
-	if !ok || d.at.leg.Number > 0 {
+	if !ok || d.pos.pass.Number > 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)

@@ -27,9 +27,9 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		}
 		c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
 		if err != nil {
-			return false, stopBlind(ctx, err)
+			return false, stopUnknown(ctx, err)
 		}
-		if c.Abort != nil && d.at.leg.Direction != journal.Abort {
+		if c.Abort != nil && d.pos.pass.Direction != journal.Abort {
 			if err := d.writeNote(s, "abort", "abort requested "+c.Abort.String()); err != nil {
 				return false, err
 			}
@@ -46,7 +46,7 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 			waiting = why
 		}
 		if !d.Wait {
-			return false, stop{Ended: ended, Why: why + "; " + how, Prompt: d.prompt(ended)}
+			return false, stop{Ended: ended, Why: why + "; " + how, Prompt: d.approvalPrompt(ended)}
 		}
 		sleep(ctx, d.Poll)
 	}
@@ -55,24 +55,24 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 // announceWait journals what the run waits for, and reports that if the process is going to wait.
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
 	note := approvalNote{NoteDetail: journal.NoteDetail{What: why}}
-	if adviser, ok := d.Executor.(ApprovalAdviser); ok && ended == EndedHolding {
+	if adviser, ok := d.Executor.(ApprovalAdviser); ok && ended == EndedWaiting {
 		ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
 		defer cancel()
 		note.Advice = adviser.AdviseApproval(ctx, s)
 	}
-	if err := d.write(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.Wait {
+	if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.Wait {
 		return err
 	}
-	if p := d.prompt(ended); p != nil {
-		how = strings.Join(p.Lines(d.Called, ""), "\n")
+	if p := d.approvalPrompt(ended); p != nil {
+		how = strings.Join(p.Lines(d.ClusterArgs, ""), "\n")
 	}
 	d.Progress.Waiting(why, how)
 	return nil
 }
 
-// prompt returns the prompt for the next step if the run waits for its approval, and otherwise nil.
-func (d *driver) prompt(ended string) *ApprovalPrompt {
-	if p, ok := (Record{Plan: d.Plan, Entries: d.journal.Entries()}).ApprovalPrompt(); ok && ended == EndedHolding {
+// approvalPrompt returns the prompt for the next step if the run waits for its approval, and otherwise nil.
+func (d *driver) approvalPrompt(ended string) *ApprovalPrompt {
+	if p, ok := (Record{Plan: d.Plan, Entries: d.journal.Entries()}).ApprovalPrompt(); ok && ended == EndedWaiting {
 		return &p
 	}
 	return nil
@@ -86,31 +86,31 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 	}
 	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
 	if err != nil {
-		return stopBlind(ctx, err)
+		return stopUnknown(ctx, err)
 	}
-	if _, ok := c.Approval(d.at.leg.Number, s); !ok {
-		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, ApproveCommand(d.Called, s))
-		return stop{Ended: EndedHolding, Why: why, Prompt: d.prompt(EndedHolding)}
+	if _, ok := c.Approval(d.pos.pass.Number, s); !ok {
+		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, ApproveCommand(d.ClusterArgs, s))
+		return stop{Ended: EndedWaiting, Why: why, Prompt: d.approvalPrompt(EndedWaiting)}
 	}
 	return nil
 }
 
 // waitReason returns what the run must wait for and how the operator ends the wait; empty if it may continue.
 func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) {
-	_, approved := c.Approval(d.at.leg.Number, s)
+	_, approved := c.Approval(d.pos.pass.Number, s)
 	switch {
 	case c.Paused != nil:
-		return EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.Called
-	case s.NeedsApproval && !d.at.begun && !approved:
-		return EndedHolding, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, DowntimeNotice(d.Plan.Problem, s.ID)),
-			"approve it with: " + ApproveCommand(d.Called, s)
+		return EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.ClusterArgs
+	case s.NeedsApproval && !d.pos.begun && !approved:
+		return EndedWaiting, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, DowntimeNotice(d.Plan.Problem, s.ID)),
+			"approve it with: " + ApproveCommand(d.ClusterArgs, s)
 	}
 	return "", "", ""
 }
 
 // noteContinuation journals who approved a step that is about to start, or else that a pause has ended.
 func (d *driver) noteContinuation(c Control, s plan.Planned, waited bool) error {
-	if a, ok := c.Approval(d.at.leg.Number, s); ok && s.NeedsApproval && !d.at.begun {
+	if a, ok := c.Approval(d.pos.pass.Number, s); ok && s.NeedsApproval && !d.pos.begun {
 		return d.writeNote(s, "on", "approved "+a.String())
 	}
 	if waited {
@@ -121,18 +121,18 @@ func (d *driver) noteContinuation(c Control, s plan.Planned, waited bool) error 
 
 // writeNote journals an operator's request.
 func (d *driver) writeNote(s plan.Planned, result, what string) error {
-	return d.write(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: result}, journal.NoteDetail{What: what})
+	return d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: result}, journal.NoteDetail{What: what})
 }
 
 // awaitManualAction reports that the operator must perform an action. With [Config.Wait] it waits until the action's
 // gates pass, if they can in this process.
-func (d *driver) awaitPerson(ctx context.Context, s plan.Planned, a Action, missing string) error {
+func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action, missing string) error {
 	verdict := `" failed: ` // see describeFailure
 	if a.Confirm != "" {
 		verdict = `" could not be evaluated: `
 	}
 	_, reason, _ := strings.Cut(missing, verdict)
-	turn := stop{Ended: EndedHolding, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
+	turn := stop{Ended: EndedWaiting, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
 	advice := d.kubeconfigAdvice(s)
 	turn.Why += advice
 	if !d.Wait || a.Confirm != "" || advice != "" {

@@ -53,20 +53,20 @@ func Declare(d *lab.Declared, s plan.State) {
 }
 
 // Look reads the lab.
-func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
+func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {
 	v, err := e.observe(ctx)
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	facts, err := e.readFacts(v)
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	state := e.state(v)
 	if state.NLBServesAPI && state.NLBServesKopsController && !e.standIn { // a rehearsal is never resumed, and knows what it has proven
 		state.EndpointsVerified = e.proven(ctx, v)
 	}
-	return reconcile.World{Facts: facts, States: []plan.State{state}}, nil
+	return reconcile.Snapshot{Facts: facts, States: []plan.State{state}}, nil
 }
 
 // readFacts returns the facts of the lab's manifest. The kOps version is taken from the

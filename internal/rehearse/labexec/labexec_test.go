@@ -161,7 +161,7 @@ func ids(t *testing.T, e *Executor, step plan.StepID) []string {
 
 func TestAFreshLabIsTheStateThatItsPlanStartsFrom(t *testing.T) {
 	e := executor(t, gossiping(t))
-	w, err := e.Look(t.Context())
+	w, err := e.ObserveCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -179,7 +179,7 @@ func TestAnEditedManifestIsAnotherFact(t *testing.T) {
 	if err := os.WriteFile(f.status.Manifest, []byte("edited\n"), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	w, err := e.Look(t.Context())
+	w, err := e.ObserveCluster(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -406,12 +406,12 @@ func TestWhatALabCannotDoIsSaid(t *testing.T) {
 		t.Errorf("expose without a load balancer: %v", err)
 	}
 	f.status.Cluster = "b.k8s.local"
-	if _, err := e.Look(t.Context()); err == nil || !strings.Contains(err.Error(), "the plan is for a.k8s.local") {
+	if _, err := e.ObserveCluster(t.Context()); err == nil || !strings.Contains(err.Error(), "the plan is for a.k8s.local") {
 		t.Errorf("a lab of another cluster: %v", err)
 	}
 	gone, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := e.Look(gone); err == nil {
+	if _, err := e.ObserveCluster(gone); err == nil {
 		t.Error("a lab that could not be asked was seen")
 	}
 }

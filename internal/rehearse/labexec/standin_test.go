@@ -100,7 +100,7 @@ func follow(t *testing.T, p plan.Problem) int {
 	f, e := standIn(t, p)
 	var done []plan.StepID
 	for _, s := range found.Steps {
-		w, errLook := e.Look(t.Context())
+		w, errLook := e.ObserveCluster(t.Context())
 		states, errStates := p.CompleteStates(done, "", w.States)
 		needs, err := p.Preconditions(s.ID, states)
 		if err := errors.Join(errLook, errStates, err); err != nil || slices.ContainsFunc(needs, func(n plan.Precondition) bool { return n.Met != cloud.Yes }) {

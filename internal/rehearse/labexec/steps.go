@@ -77,7 +77,7 @@ func (l *layout) add(a reconcile.Action) {
 	if a.Gates, err = l.gates(a.ID); err != nil {
 		l.err = cmp.Or(l.err, err)
 	}
-	a.Limit = cmp.Or(a.Limit, 2*time.Minute)
+	a.Timeout = cmp.Or(a.Timeout, 2*time.Minute)
 	l.actions = append(l.actions, a)
 }
 

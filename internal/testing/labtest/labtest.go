@@ -125,7 +125,7 @@ func Drive(t *testing.T, ctx context.Context, cfg reconcile.Config) (reconcile.R
 	t.Helper()
 	for range 2 * len(cfg.Plan.Steps) {
 		result, err := reconcile.Run(ctx, cfg)
-		if err != nil || result.Ended != reconcile.EndedHolding {
+		if err != nil || result.Ended != reconcile.EndedWaiting {
 			return result, err
 		}
 		record, err := reconcile.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, reconcile.RunID(cfg.Plan))
@@ -137,7 +137,7 @@ func Drive(t *testing.T, ctx context.Context, cfg reconcile.Config) (reconcile.R
 			return result, err
 		}
 		release := reconcile.Request{By: "test", At: time.Now()}
-		if _, ok, err := reconcile.ReleaseNext(ctx, cfg.Store, st, release); err != nil || !ok {
+		if _, ok, err := reconcile.ApproveNext(ctx, cfg.Store, st, release); err != nil || !ok {
 			t.Fatalf("held at %s, and no hold to release: %v", result.Step, err)
 		}
 	}
@@ -154,12 +154,12 @@ type Follower struct {
 
 // The methods of reconcile.Progress.
 
-func (f *Follower) Started(l reconcile.Leg) {
+func (f *Follower) Started(l reconcile.Pass) {
 	f.T.Logf("leg %d, %s, %d steps", l.Number, l.Direction, len(l.Steps))
 }
-func (f *Follower) Looked(reconcile.World)        {}
+func (f *Follower) Observed(reconcile.Snapshot)   {}
 func (f *Follower) Acting(reconcile.Action)       {}
-func (f *Follower) Said(line string)              { f.T.Log(line) }
+func (f *Follower) Output(line string)            { f.T.Log(line) }
 func (f *Follower) Waiting(what, how string)      { f.T.Logf("waits: %s; %s", what, how) }
 func (f *Follower) Note(text string)              { f.T.Log(text) }
 func (f *Follower) Measured([]probe.Availability) {}

@@ -33,7 +33,7 @@ func (s *scene) until(f plan.File, steps int) []reconcile.Gate {
 		if err != nil {
 			return journal.Unknown, err.Error()
 		}
-		if st.Leg.Done >= steps {
+		if st.Pass.Done >= steps {
 			return journal.Fail, "the test stops here"
 		}
 		return journal.Pass, "not there yet"
@@ -49,7 +49,7 @@ type checkingTrace struct {
 	lowest int // nodes
 }
 
-func (w *checkingTrace) Looked(reconcile.World) {
+func (w *checkingTrace) Observed(reconcile.Snapshot) {
 	w.lowest = min(w.lowest, len(w.s.kube.Nodes()))
 	seen := w.s.see()
 	in := seen.Audit()
@@ -80,7 +80,7 @@ func (s *scene) runPass(f plan.File, c reconcile.Config, by func(reconcile.Resul
 		if err != nil {
 			s.t.Fatalf("%s: %v\n%s", c.Direction, err, progress)
 		}
-		if result.Ended != reconcile.EndedHolding || by == nil || !by(result) {
+		if result.Ended != reconcile.EndedWaiting || by == nil || !by(result) {
 			return result, progress
 		}
 	}
@@ -238,7 +238,7 @@ func goesBack(t *testing.T, after int, begin func(*testing.T) (*scene, kopstest.
 	}
 	what := fmt.Sprintf("back from after step %d, %s", after, f.Steps[after-1].ID)
 	r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-	if r.Ended != reconcile.EndedReturned {
+	if r.Ended != reconcile.EndedRolledBack {
 		t.Errorf("%s: ended %+v\n%s", what, r, progress)
 		return
 	}

@@ -132,7 +132,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 			s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 			return true
 		}
-		s.runPlan(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedReturned)
+		s.runPlan(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedRolledBack)
 		if _, gossiping := s.site.Census(); gossiping != 3 || len(s.kube.Nodes()) != 3 || s.see().Version != f.KopsVersion() {
 			t.Errorf("%d machines as before, nodes %s, kOps %s", gossiping, s.kube.Nodes(), s.see().Version)
 		}

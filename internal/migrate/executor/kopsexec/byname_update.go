@@ -53,7 +53,7 @@ func (e *Executor) restoreAll(_ context.Context, w snapshot, s plan.Planned) ([]
 	}
 	args := e.Problem.KopsArgs(s.ID)
 	return e.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
-		ID: "update", What: s.Title, Limit: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
+		ID: "update", What: s.Title, Timeout: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
 		Do: func(ctx context.Context, logf func(string)) error {
 			if err := e.runOldKops(ctx, args, logf); err != nil {
 				return err

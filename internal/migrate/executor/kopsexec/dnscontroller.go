@@ -116,7 +116,7 @@ func (e *Executor) guardedByDNSController(step actionsFunc) actionsFunc {
 			if do == nil {
 				continue
 			}
-			a.Limit = max(a.Limit, reconcile.DefaultLimit) + rescheduleWithin
+			a.Timeout = max(a.Timeout, reconcile.DefaultActionTimeout) + rescheduleWithin
 			a.Do = func(ctx context.Context, logf func(string)) error {
 				if err := e.awaitDNSController(ctx, logf); err != nil {
 					return err

@@ -116,7 +116,7 @@ func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Co
 	progress := &trace{t: s.t}
 	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", progress
 	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.Machines, c.Kube = s, kubetest.ClientBy(s.t, "", s) })
-	c.Vantages = []probe.ProbeSource{
+	c.ProbeSources = []probe.ProbeSource{
 		fakeProber{name: probe.OperatorProbeSource, fails: s.outage.active},
 		fakeProber{name: "workers", fails: s.outage.active, unreadable: func() bool { return s.outage.activeOrEndedWithin(time.Minute) }},
 	}
@@ -166,14 +166,14 @@ func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing
 	synctest.Test(t, func(t *testing.T) {
 		s := newOutageScene(t, 1)
 		f := s.plan(cluster.None)
-		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedHolding); !strings.Contains(r.Why, "API downtime: about 5 min") {
+		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedWaiting); !strings.Contains(r.Why, "API downtime: about 5 min") {
 			t.Errorf("the approval does not announce the downtime: %s", r.Why)
 		}
 		s.release(f)
 		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepClosePorts))}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
 			t.Fatal(r.Why)
 		}
-		s.mustEnd(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedReturned)
+		s.mustEnd(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedRolledBack)
 		s.checkReportedDowntime(journal.Forward, journal.Back)
 	})
 }
@@ -241,7 +241,7 @@ func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T
 		outage, probes := apiOutage{length: 3 * time.Minute}, 0
 		s.deleting = func() bool { outage.begin(); return true }
 		operator := fakeProber{name: probe.OperatorProbeSource, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
-		s.runPlan(f, reconcile.Config{Vantages: []probe.ProbeSource{operator}}, reconcile.EndedDone)
+		s.runPlan(f, reconcile.Config{ProbeSources: []probe.ProbeSource{operator}}, reconcile.EndedDone)
 	})
 }
 
@@ -252,7 +252,7 @@ func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
 			f := s.alongTo(plan.StepRemoveDNSController)
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
-			r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.ProbeSource{fakeProber{name: source, fails: outage.active}}}, nil)
+			r, progress := s.runPass(f, reconcile.Config{ProbeSources: []probe.ProbeSource{fakeProber{name: source, fails: outage.active}}}, nil)
 			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
 				t.Errorf("with downtime for %s: %+v, want %s\n%s", source, r, want, progress)
 			}
@@ -272,11 +272,11 @@ func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		r, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, nil), Owner: "test", Wait: true})
-		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
+		if r.Ended != reconcile.EndedWaiting || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		operator := fakeProber{name: probe.OperatorProbeSource, fails: func() bool { return false }}
-		if r, progress := s.runPass(f, reconcile.Config{Vantages: []probe.ProbeSource{operator}}, nil); r.Ended != reconcile.EndedDone {
+		if r, progress := s.runPass(f, reconcile.Config{ProbeSources: []probe.ProbeSource{operator}}, nil); r.Ended != reconcile.EndedDone {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})

@@ -92,7 +92,7 @@ func TestElsewhereADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 		ran := s.recordKops()
 		f := s.plan(cluster.None)
 		var all []string
-		for _, m := range reconcile.Living(s.see().Cloud.Groups) {
+		for _, m := range reconcile.RunningMachines(s.see().Cloud.Groups) {
 			all = append(all, m.Name)
 		}
 		commands, instances := announced(s.dryRun(f, journal.Forward, s.executor(f, nil)))

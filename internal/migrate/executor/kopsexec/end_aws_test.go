@@ -72,7 +72,7 @@ func TestAWSFromNoneBackToGossip(t *testing.T) {
 	}
 	back := &trace{t: t}
 	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: journal.Back})
-	if err != nil || result.Ended != reconcile.EndedReturned {
+	if err != nil || result.Ended != reconcile.EndedRolledBack {
 		t.Fatalf("back: %+v, %v\n%s", result, err, back)
 	}
 	seen := s.see()

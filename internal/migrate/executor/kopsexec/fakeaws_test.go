@@ -104,7 +104,7 @@ func (s *scene) release(f plan.File) {
 	err := reconcile.UpdateControl(s.t.Context(), s.store, s.name, reconcile.RunID(f), func(c *reconcile.Control) {
 		for pass := 1; pass < 9; pass++ {
 			for _, step := range f.Steps {
-				c.Released = append(c.Released, reconcile.Release{Leg: pass, Step: journal.StepKey(step), Request: reconcile.Request{By: "test"}})
+				c.Approvals = append(c.Approvals, reconcile.StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: reconcile.Request{By: "test"}})
 			}
 		}
 	})

@@ -120,8 +120,8 @@ func TestALegThatLacksAKopsIsNotBegun(t *testing.T) {
 				t.Errorf("%s: %v; want ...%s...", direction, err, want)
 			}
 			p, err := reconcile.DryRun(t.Context(), c, false)
-			if err != nil || len(p.Lacks) != 1 || !strings.Contains(p.Lacks[0], want) {
-				t.Errorf("%s, without --yes: %q, %v; want ...%s...", direction, p.Lacks, err, want)
+			if err != nil || len(p.Missing) != 1 || !strings.Contains(p.Missing[0], want) {
+				t.Errorf("%s, without --yes: %q, %v; want ...%s...", direction, p.Missing, err, want)
 			}
 		}
 		if now := len(s.journal()); now != entries {

@@ -37,7 +37,7 @@ func (e *Executor) verdictGate(name string, within time.Duration, check func(con
 
 // manualAction returns an action for the operator, with a gate that passes once it is done.
 func (e *Executor) manualAction(id, what, checkName string, check func(snapshot) (bool, string)) reconcile.Action {
-	return reconcile.Action{ID: id, What: what, Person: true, Gates: []reconcile.Gate{e.boolGate(checkName, 0, check)}}
+	return reconcile.Action{ID: id, What: what, Manual: true, Gates: []reconcile.Gate{e.boolGate(checkName, 0, check)}}
 }
 
 // inAllStates evaluates a condition in every state that the cluster may be in. It passes if the condition is true in

@@ -104,7 +104,7 @@ func (g karpenterGroup) needsCleanUp(rollback bool) bool {
 // a node configuration that is newer than its script.
 func (e *Executor) withNodeClasses(update reconcile.Action) reconcile.Action {
 	runKops := update.Do
-	update.Limit += 2 * karpenterTimeout
+	update.Timeout += 2 * karpenterTimeout
 	update.Do = func(ctx context.Context, logf func(string)) error {
 		if err := e.eachKarpenterGroup(ctx, "pause Karpenter's disruption", func(ctx context.Context, g karpenterGroup) error { return e.pauseDisruption(ctx, g, logf) }); err != nil {
 			return err

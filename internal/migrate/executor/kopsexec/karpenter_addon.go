@@ -37,7 +37,7 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 		if a.ID != "update" && a.ID != "restore" {
 			continue
 		}
-		a.Limit += addonTimeout + karpenterTimeout
+		a.Timeout += addonTimeout + karpenterTimeout
 		a.Do = func(ctx context.Context, logf func(string)) error {
 			switch err := e.protectGeneratedObjects(ctx, s, logf); {
 			case err != nil && !s.Reverts:

@@ -45,7 +45,7 @@ func (g karpenterGroup) canaryPool() (pool karpenter.NodePool, ok bool) {
 func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canary plan.Planned) reconcile.Action {
 	name := karpenter.CanaryName(group)
 	return reconcile.Action{
-		ID: string(canary.ID), Group: group, Limit: e.JoinWithin + e.MinReady + 2*requestTimeout,
+		ID: string(canary.ID), Group: group, Timeout: e.JoinWithin + e.MinReady + 2*requestTimeout,
 		What: fmt.Sprintf("launch a canary in the empty instance group %s from NodePool %s, and delete it once it has joined", group, pool.Name),
 		Do: func(ctx context.Context, logf func(string)) error {
 			if err := e.createClaim(ctx, pool.Canary(group)); err != nil {

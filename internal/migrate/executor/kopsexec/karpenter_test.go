@@ -137,7 +137,7 @@ func TestAKarpenterCanaryThatDoesNotJoinCostsNoNode(t *testing.T) {
 				if claims := fmt.Sprint(k.list(karpenter.NodeClaimsPath)); strings.Count(claims, "name:own-") != nodes || strings.Contains(claims, "muster-") {
 					t.Errorf("NodeClaims %s, want the original ones alone", claims)
 				}
-				k.want(reconcile.EndedReturned, f, reconcile.Config{Direction: journal.Back})
+				k.want(reconcile.EndedRolledBack, f, reconcile.Config{Direction: journal.Back})
 				k.wantSettled(nodes)
 			})
 		})
@@ -182,7 +182,7 @@ func (k *fakeKarpenter) interruptAt(f plan.File, n int) {
 func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 	// The changes of a run, by their number.
 	const paused, beforeNodeClass, surged, halfResumed = 1, 2, 4, 6
-	ends := map[journal.Direction]string{journal.Forward: reconcile.EndedDone, journal.Back: reconcile.EndedReturned}
+	ends := map[journal.Direction]string{journal.Forward: reconcile.EndedDone, journal.Back: reconcile.EndedRolledBack}
 	for direction, changes := range map[journal.Direction][]int{
 		journal.Forward: {beforeNodeClass, surged, halfResumed},
 		journal.Back:    {paused, beforeNodeClass, surged, halfResumed},

@@ -95,25 +95,25 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, hasTempo
 }
 
 // ObserveCluster implements [reconcile.Executor].
-func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
+func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {
 	recent, err := e.observeOrReuse(ctx)
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	seen := recent.Cluster
 	p, facts, err := e.withoutPolicy(seen).Problem(e.Problem.Options())
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	proven, err := e.endpointsVerified(ctx, seen)
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
 	held, err := e.readTemporaryRecord(ctx)
 	if err != nil {
-		return reconcile.World{}, err
+		return reconcile.Snapshot{}, err
 	}
-	w := reconcile.World{Facts: facts, Nodes: reconcile.Living(seen.Cloud.Groups)}
+	w := reconcile.Snapshot{Facts: facts, Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
 	for _, s := range p.Starts {
 		s.State.WorkersTemporaryPolicy, s.State.ControlPlaneTemporaryPolicy = e.whichRolesHavePolicy(seen)
 		s.State.EndpointsVerified = proven && (s.State.NLBServesAPI && s.State.NLBServesKopsController || e.Problem.ManagesFloatingIPs())

@@ -181,7 +181,7 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w snapshot, _ pl
 			}
 			if e.Infrastructure == nil {
 				all = append(all, reconcile.Action{
-					ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Person: true,
+					ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Manual: true,
 					Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, 0)},
 				})
 				continue

@@ -53,7 +53,7 @@ func TestARollbackRemovesTheBoothookAndReplacesOnlyTheCanary(t *testing.T) {
 			t.Fatal("the canary has no boothook")
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedReturned || !maps.Equal(replacedBy(progress), want) {
+		if r.Ended != reconcile.EndedRolledBack || !maps.Equal(replacedBy(progress), want) {
 			t.Fatalf("%+v, replaced %v; want %v\n%s", r, replacedBy(progress), want, progress)
 		}
 		for _, g := range s.see().Spec.Groups {

@@ -60,7 +60,7 @@ func (e *Executor) verifyEndpoints(ctx context.Context, w snapshot, s plan.Plann
 	}
 	ports := append([]int{443}, exposedPorts(want)...)
 	return []reconcile.Action{{
-		ID: "prove", What: s.Title, Limit: 10 * time.Minute,
+		ID: "prove", What: s.Title, Timeout: 10 * time.Minute,
 		Do: func(ctx context.Context, logf func(string)) error {
 			return e.probeFromEachGroup(ctx, addrs, ports, logf)
 		},

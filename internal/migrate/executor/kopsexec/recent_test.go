@@ -33,7 +33,7 @@ func TestAnObservationIsReusedUntilItIsOldOrAnActionFollows(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f, slow := s.plan(cluster.None), &slowCloud{Provider: s.provider}
 		e := s.executor(f, func(c *kopsexec.Config) { c.Provider = slow })
-		check := func() error { _, err := e.Look(t.Context()); return err }
+		check := func() error { _, err := e.ObserveCluster(t.Context()); return err }
 		for _, step := range []struct {
 			name string
 			call func() error

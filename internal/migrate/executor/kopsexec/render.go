@@ -70,7 +70,7 @@ func (e *Executor) storeFailureOutput(ctx context.Context, err error) error {
 // updateAction returns the action that runs the plan's kops command for a step.
 func (e *Executor) updateAction(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
 	args := e.Problem.KopsArgs(s.ID)
-	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{e.Kops.Command(args)}, Limit: updateTimeout, Gates: gates}
+	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{e.Kops.Command(args)}, Timeout: updateTimeout, Gates: gates}
 	a.Do = func(ctx context.Context, logf func(string)) error {
 		if err := e.runKops(ctx, args, logf); err != nil {
 			return err
@@ -173,7 +173,7 @@ func (e *Executor) restoreTemplates(role cluster.Role) actionsFunc {
 			check = "the control plane's launch templates use the original DNS mode"
 		}
 		return []reconcile.Action{{
-			ID: "restore", What: s.Title, Limit: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
+			ID: "restore", What: s.Title, Timeout: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
 			Do: func(ctx context.Context, logf func(string)) error {
 				if err := e.runOldKops(ctx, args, logf); err != nil {
 					return err

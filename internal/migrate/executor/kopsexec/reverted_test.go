@@ -66,7 +66,7 @@ func TestARunStopsIfTheSpecIsRevertedDuringAnotherEditOfIt(t *testing.T) {
 		if !strings.Contains(progress.String(), "note the spec was changed; if you keep it in git") {
 			t.Errorf("set-none has no notice\n%s", progress)
 		}
-		if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
+		if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedRolledBack {
 			t.Errorf("rollback: %+v\n%s", r, progress)
 		}
 	})
@@ -127,7 +127,7 @@ func TestTheAuditFindsNoRevertedSpecDuringAMigrationOrItsRollback(t *testing.T) 
 			t.Fatalf("%+v\n%s", r, progress)
 		}
 		r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{noAlarm}}, nil)
-		if r.Ended != reconcile.EndedReturned || s.auditFindsRevert() {
+		if r.Ended != reconcile.EndedRolledBack || s.auditFindsRevert() {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})

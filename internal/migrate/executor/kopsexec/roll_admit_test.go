@@ -64,8 +64,8 @@ func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
 					progress := &trace{t: t}
 					r, err := reconcile.Run(t.Context(), reconcile.Config{
 						Plan: f, Store: s.store, Owner: "test", Progress: progress,
-						Executor: s.executor(f, func(c *kopsexec.Config) { c.Machines, c.JoinWithin, c.Poll = s, 5*time.Minute, 20*time.Second }),
-						Vantages: []probe.ProbeSource{fakeProber{name: probe.OperatorProbeSource, fails: s.connectionsHang}},
+						Executor:     s.executor(f, func(c *kopsexec.Config) { c.Machines, c.JoinWithin, c.Poll = s, 5*time.Minute, 20*time.Second }),
+						ProbeSources: []probe.ProbeSource{fakeProber{name: probe.OperatorProbeSource, fails: s.connectionsHang}},
 					})
 					if err != nil || r.Ended != want {
 						t.Fatalf("%+v, %v; want %s\n%s", r, err, want, progress)

@@ -78,7 +78,7 @@ func (e *Executor) needsRefill(w snapshot, g cloud.Group) bool {
 func (e *Executor) refillAction(w snapshot, g cloud.Group) reconcile.Action {
 	args := kops.UpdateClusterArgs(e.Problem.Cluster, "--yes")
 	return reconcile.Action{
-		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Limit: updateTimeout,
+		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Timeout: updateTimeout,
 		Commands: []string{e.lastKopsBinary(w).Command(args)},
 		Do:       func(ctx context.Context, logf func(string)) error { return e.runLastKops(ctx, w, logf, args...) },
 		Gates: []reconcile.Gate{e.boolGate(g.Name+" has all its instances", 5*time.Minute, func(w snapshot) (bool, string) {

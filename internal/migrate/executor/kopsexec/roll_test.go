@@ -278,7 +278,7 @@ func TestAGroupWithoutDrainAndTerminateIsLeftToTheOperator(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {drainAndTerminate: false}\n  role:")
 		r, progress := s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, spyOn(func(call, id string) { t.Errorf("%s %s", call, id) }))
-		if r.Ended != reconcile.EndedHolding || !strings.Contains(r.Why, "replace the nodes of nodes-a yourself, because rollingUpdate.drainAndTerminate is false") {
+		if r.Ended != reconcile.EndedWaiting || !strings.Contains(r.Why, "replace the nodes of nodes-a yourself, because rollingUpdate.drainAndTerminate is false") {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})

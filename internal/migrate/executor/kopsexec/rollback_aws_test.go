@@ -23,7 +23,7 @@ func TestAWSRollbackAfterCanariesReplacesOnlyCanaries(t *testing.T) {
 	want, shown := canaries(s.see().Cloud), s.previewBack(f)
 	back := &trace{t: t}
 	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: journal.Back})
-	if err != nil || result.Ended != reconcile.EndedReturned || len(want) != 1 {
+	if err != nil || result.Ended != reconcile.EndedRolledBack || len(want) != 1 {
 		t.Fatalf("back: %+v, %v from %v\n%s", result, err, want, back)
 	}
 	checkCanariesAlone(t, 2, want, shown, back)

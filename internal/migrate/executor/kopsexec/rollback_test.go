@@ -101,7 +101,7 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 		f := s.toCanaries()
 		want, shown := canaries(s.see().Cloud), s.previewBack(f)
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedReturned || len(want) != 1 {
+		if r.Ended != reconcile.EndedRolledBack || len(want) != 1 {
 			t.Fatalf("back: %+v from %v\n%s", r, want, progress)
 		}
 		checkCanariesAlone(t, 1, want, shown, progress)
@@ -130,7 +130,7 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedReturned {
+		if r.Ended != reconcile.EndedRolledBack {
 			t.Fatalf("back: %+v\n%s", r, progress)
 		}
 		if got := replacedBy(progress); len(got) != 2 || !strings.Contains(progress.String(), "cannot be compared with the current launch template") {
@@ -153,7 +153,7 @@ func TestARollbackByAnotherKopsReplacesEveryWorker(t *testing.T) {
 			return find(version)
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedReturned || len(replacedBy(progress)) != 2 {
+		if r.Ended != reconcile.EndedRolledBack || len(replacedBy(progress)) != 2 {
 			t.Errorf("back: %+v, replaced %v, want both workers\n%s", r, replacedBy(progress), fmt.Sprint(progress))
 		}
 	})

@@ -200,7 +200,7 @@ func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace
 		if err != nil {
 			s.t.Fatalf("run: %v\n%s", err, progress)
 		}
-		if result.Ended != reconcile.EndedHolding {
+		if result.Ended != reconcile.EndedWaiting {
 			return result, progress
 		}
 		record, err := reconcile.Current(ctx, s.store, s.name)
@@ -211,7 +211,7 @@ func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		if _, released, err := reconcile.ReleaseNext(ctx, s.store, st, reconcile.Request{By: "test"}); err != nil || !released {
+		if _, released, err := reconcile.ApproveNext(ctx, s.store, st, reconcile.Request{By: "test"}); err != nil || !released {
 			s.t.Fatalf("release the hold: %v %v", released, err)
 		}
 	}
@@ -251,9 +251,9 @@ func (p *trace) String() string {
 	return strings.Join(p.lines, "\n")
 }
 
-func (p *trace) Started(reconcile.Leg)         {}
-func (p *trace) Looked(reconcile.World)        {}
-func (p *trace) Said(line string)              { p.add("    %s", line) }
+func (p *trace) Started(reconcile.Pass)        {}
+func (p *trace) Observed(reconcile.Snapshot)   {}
+func (p *trace) Output(line string)            { p.add("    %s", line) }
 func (p *trace) Note(text string)              { p.add("note %s", text) }
 func (p *trace) Waiting(what, how string)      { p.add("waiting: %s; %s", what, how) }
 func (p *trace) Measured([]probe.Availability) {}

@@ -147,7 +147,7 @@ func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Cha
 }
 
 // MissingInputs implements [reconcile.PreflightChecker].
-func (e *Executor) Lacks(steps []plan.Planned) (what []string) {
+func (e *Executor) MissingInputs(steps []plan.Planned) (what []string) {
 	uses := func(ids ...plan.StepID) bool {
 		return slices.ContainsFunc(steps, func(s plan.Planned) bool { return slices.Contains(ids, s.ID) })
 	}

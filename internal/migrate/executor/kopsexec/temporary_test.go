@@ -128,7 +128,7 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 				if now := s.remains(p); now.Launched != stopped.Launched || fmt.Sprint(now.Groups) != fmt.Sprint(stopped.Groups) {
 					t.Errorf("the run went on\n%s", progress)
 				}
-				if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedReturned {
+				if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedRolledBack {
 					t.Fatalf("rollback: %+v\n%s", r, progress)
 				}
 				time.Sleep(time.Minute)
@@ -189,7 +189,7 @@ func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testi
 			t.Fatalf("%+v, %v, dns-controller %+v; want it pruned", r, err, s.dnsController())
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedReturned || s.kube.Restarts("dns-controller") != 1 {
+		if r.Ended != reconcile.EndedRolledBack || s.kube.Restarts("dns-controller") != 1 {
 			t.Fatalf("%+v; dns-controller was restarted %d times, want once\n%s", r, s.kube.Restarts("dns-controller"), progress)
 		}
 		s.checkRestored(before, p, "rollback", progress)
@@ -234,7 +234,7 @@ func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) 
 			}
 			return journal.Pass, ""
 		}}
-		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedReturned || mixed != 2 {
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedRolledBack || mixed != 2 {
 			t.Errorf("%+v; checked %d times in a mixed control plane, want 2\n%s", r, mixed, progress)
 		}
 	})

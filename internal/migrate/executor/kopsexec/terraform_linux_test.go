@@ -258,7 +258,7 @@ func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
 func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
-		waiting := manualexec.New(manualexec.Config{Problem: s.file.Problem, Observe: s.newProcess().Look, Within: time.Minute})
+		waiting := manualexec.New(manualexec.Config{Problem: s.file.Problem, Observe: s.newProcess().ObserveCluster, Within: time.Minute})
 		if result, _ := s.runUntil(plan.StepProve, waiting); result.Ended != reconcile.EndedStopped {
 			t.Fatalf("without --terraform it ended %s: %s", result.Ended, result.Why)
 		}
@@ -319,7 +319,7 @@ func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 		s.calls()
 		progress := &trace{t: t}
 		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test", Direction: journal.Back, Progress: progress})
-		if calls := s.calls(); result.Ended != reconcile.EndedReturned || calls != "plan show apply" || !strings.HasPrefix(s.generated[len(s.generated)-1], "1.35.2") {
+		if calls := s.calls(); result.Ended != reconcile.EndedRolledBack || calls != "plan show apply" || !strings.HasPrefix(s.generated[len(s.generated)-1], "1.35.2") {
 			t.Errorf("the rollback ran %q, and ended %s: %s, %v\n%s", calls, result.Ended, result.Why, err, progress)
 		}
 	})
@@ -360,11 +360,11 @@ func TestNoRunBeginsWithFilesOrAStateThatAreNotTheClusters(t *testing.T) {
 			s := newTerraformScene(t)
 			change(s)
 			s.config.Unusable = s.config.Preflight(t.Context(), s.file.Problem, false)
-			lacks := strings.Join(s.newProcess().Lacks(s.file.Steps), "; ")
+			lacks := strings.Join(s.newProcess().MissingInputs(s.file.Steps), "; ")
 			if (lacks == "") != (want == "") || !strings.Contains(lacks, want) {
 				t.Errorf("it lacks %q; want %q", lacks, want)
 			}
-			if lacks := s.newProcess().Lacks([]plan.Planned{{ID: plan.StepUnsetNone}}); len(lacks) > 0 {
+			if lacks := s.newProcess().MissingInputs([]plan.Planned{{ID: plan.StepUnsetNone}}); len(lacks) > 0 {
 				t.Errorf("a rollback that applies nothing lacks %q", lacks)
 			}
 			if want != "" {

@@ -32,7 +32,7 @@ func (e *Executor) viaTerraform(viaKops actionsFunc, apply func(context.Context,
 			return nil, err
 		}
 		return []reconcile.Action{{
-			ID: "terraform", What: s.Title, Commands: e.terraformCommands(s), Limit: applyTimeout, Gates: checked[0].Gates,
+			ID: "terraform", What: s.Title, Commands: e.terraformCommands(s), Timeout: applyTimeout, Gates: checked[0].Gates,
 			Do: func(ctx context.Context, log func(string)) error {
 				if err := apply(ctx, s, log); err != nil {
 					return err

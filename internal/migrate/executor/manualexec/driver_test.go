@@ -59,7 +59,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 					})
 				}
 			}
-			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: file, Store: &st, Executor: e, Owner: "ada@laptop", Program: "1.0.0", Vantages: []probe.ProbeSource{ticking{}}})
+			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: file, Store: &st, Executor: e, Owner: "ada@laptop", BinaryVersion: "1.0.0", ProbeSources: []probe.ProbeSource{ticking{}}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -68,7 +68,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 		}
 		for range 10 {
 			switch r := run(); r.Ended {
-			case reconcile.EndedHolding:
+			case reconcile.EndedWaiting:
 				if id, ok := strings.CutPrefix(r.Confirm, "--confirmed "); ok {
 					if want := "waiting for you: test the NLB from workers: Muster cannot see the result of this step, and you have not confirmed it yet"; id != "prove" || r.Why != want || len(confirmed) > 0 {
 						t.Fatalf("asked for %q: %s; want %s", r.Confirm, r.Why, want)
@@ -84,7 +84,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, ok, err := reconcile.ReleaseNext(t.Context(), &st, status, reconcile.Request{By: "bob@desk", At: time.Now()}); !ok || err != nil {
+				if _, ok, err := reconcile.ApproveNext(t.Context(), &st, status, reconcile.Request{By: "bob@desk", At: time.Now()}); !ok || err != nil {
 					t.Fatalf("no hold to release: %v", err)
 				}
 				continue

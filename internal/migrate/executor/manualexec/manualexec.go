@@ -35,7 +35,7 @@ type Config struct {
 	// Problem is the problem that the plan solves.
 	Problem plan.Problem
 	// Observe observes the cluster as muster plan cluster does.
-	Observe func(ctx context.Context) (reconcile.World, error)
+	Observe func(ctx context.Context) (reconcile.Snapshot, error)
 	// Steps are the IDs of the plan's steps.
 	Steps []plan.StepID
 	// Workspace returns what to fill into the commands of a step. If it has a directory, the generated files are checked there
@@ -86,7 +86,7 @@ const observeTimeout = 3 * time.Minute
 
 // ObserveCluster implements [reconcile.Executor]. An observation cut off by a deadline is
 // incomplete, and an error.
-func (e *Executor) Look(ctx context.Context) (reconcile.World, error) {
+func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
 	w, err := e.cfg.Observe(ctx)
@@ -104,7 +104,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		}
 		return []reconcile.Action{e.unobservableAction(s)}, nil
 	}
-	w, err := e.Look(ctx)
+	w, err := e.ObserveCluster(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -121,7 +121,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 // baseAction is the action common to all steps. Its limit is a backstop: Do has a deadline
 // of its own, with a better message.
 func (e *Executor) baseAction(s plan.Planned) reconcile.Action {
-	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Limit: e.cfg.Within + time.Minute, Commands: e.Commands(s)}
+	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Timeout: e.cfg.Within + time.Minute, Commands: e.Commands(s)}
 }
 
 const confirmedCheck = "the operator has confirmed the step"
@@ -143,7 +143,7 @@ func (e *Executor) unobservableAction(s plan.Planned) reconcile.Action {
 			return journal.Pass, "with --confirmed " + string(s.ID) + "; Muster has not verified the result"
 		}}
 	default:
-		a.Person, a.Confirm = true, "--confirmed "+string(s.ID)
+		a.Manual, a.Confirm = true, "--confirmed "+string(s.ID)
 		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
 			return journal.Unknown, "Muster cannot see the result of this step, and you have not confirmed it yet"
 		}}
@@ -215,7 +215,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, logf func(st
 }
 
 // remainingChanges is [plan.Problem.Remaining]. Once a step seems done, it also asks whether the nodes work.
-func (e *Executor) remainingChanges(ctx context.Context, s plan.Planned, w reconcile.World) (left []string, done cloud.Answer, err error) {
+func (e *Executor) remainingChanges(ctx context.Context, s plan.Planned, w reconcile.Snapshot) (left []string, done cloud.Answer, err error) {
 	left, done, err = e.cfg.Problem.Remaining(s.ID, w.States)
 	condition, check := e.nodeCheck(s.ID)
 	if err != nil || done != cloud.Yes || check == nil {
@@ -242,7 +242,7 @@ func (e *Executor) nodeCheck(step plan.StepID) (condition string, check func(con
 
 // describeMissing lists the changes of a step that the cluster does not show yet; empty if there are none.
 func (e *Executor) describeMissing(ctx context.Context, s plan.Planned) (string, error) {
-	w, err := e.Look(ctx)
+	w, err := e.ObserveCluster(ctx)
 	if err != nil {
 		return "", err
 	}
@@ -259,7 +259,7 @@ func (e *Executor) describeMissing(ctx context.Context, s plan.Planned) (string,
 // checkApplied is the gate after a step: it must be done in every state that the cluster
 // may be in.
 func (e *Executor) checkApplied(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
-	w, err := e.Look(ctx)
+	w, err := e.ObserveCluster(ctx)
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}

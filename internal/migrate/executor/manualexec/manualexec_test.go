@@ -46,11 +46,11 @@ type fakeCluster struct {
 	observations int
 }
 
-func (w *fakeCluster) observe(context.Context) (reconcile.World, error) {
+func (w *fakeCluster) observe(context.Context) (reconcile.Snapshot, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.observations++
-	return reconcile.World{States: append([]plan.State(nil), w.states...), Nodes: append([]journal.Machine(nil), w.nodes...)}, w.err
+	return reconcile.Snapshot{States: append([]plan.State(nil), w.states...), Nodes: append([]journal.Machine(nil), w.nodes...)}, w.err
 }
 
 // change does what a person does.
@@ -336,7 +336,7 @@ func TestALookThatHangsIsAbandonedAndRepeated(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
 		observations := 0
-		observe := func(ctx context.Context) (reconcile.World, error) {
+		observe := func(ctx context.Context) (reconcile.Snapshot, error) {
 			if observations++; observations == 3 {
 				each(effects["expose"])(w)
 				<-ctx.Done() // what is left of the observation would be missing
