@@ -15,9 +15,9 @@ import (
 
 func TestACommandAnswersByItsExitCode(t *testing.T) {
 	for _, tt := range []struct {
-		name, text string
-		want       journal.Verdict
-		says       string
+		name, text  string
+		want        journal.Verdict
+		description string
 	}{
 		{"0 is a pass", `ok=sh -c "echo all well"`, journal.Pass, "exit code 0: all well"},
 		{"1 is a fail", `no=sh -c "echo too many errors; exit 1"`, journal.Fail, "exit code 1: too many errors"},
@@ -30,20 +30,20 @@ func TestACommandAnswersByItsExitCode(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if v, says := g.Check(t.Context()); v != tt.want || says != tt.says {
-				t.Errorf("%s, %q; want %s, %q", v, says, tt.want, tt.says)
+			if v, description := g.Check(t.Context()); v != tt.want || description != tt.description {
+				t.Errorf("%s, %q; want %s, %q", v, description, tt.want, tt.description)
 			}
 		})
 	}
 }
 
-func TestOnlyTheEndOfWhatACommandSaysIsKept(t *testing.T) {
+func TestOnlyTheEndOfCommandOutputIsKept(t *testing.T) {
 	g, err := Exec(`loud=sh -c "seq 1 100000"`)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, says := g.Check(t.Context()); len(says) > 2*maxOutput || !strings.HasSuffix(says, "99999 100000") {
-		t.Errorf("%d bytes that end in %q", len(says), says[max(0, len(says)-20):])
+	if _, description := g.Check(t.Context()); len(description) > 2*maxOutput || !strings.HasSuffix(description, "99999 100000") {
+		t.Errorf("%d bytes that end in %q", len(description), description[max(0, len(description)-20):])
 	}
 }
 
@@ -113,9 +113,9 @@ func TestAQueryIsComparedWithItsCondition(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			v, says := g.Check(t.Context())
-			if v != tt.want || strings.Contains(says, "secret") {
-				t.Errorf("%s, %q; want %s and no secret", v, says, tt.want)
+			v, description := g.Check(t.Context())
+			if v != tt.want || strings.Contains(description, "secret") {
+				t.Errorf("%s, %q; want %s and no secret", v, description, tt.want)
 			}
 		})
 	}
@@ -126,8 +126,8 @@ func TestAServerThatIsAwayIsUnknown(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if v, says := g.Check(t.Context()); v != journal.Unknown || strings.Contains(says, "secret") {
-		t.Errorf("%s, %q; want unknown and no secret", v, says)
+	if v, description := g.Check(t.Context()); v != journal.Unknown || strings.Contains(description, "secret") {
+		t.Errorf("%s, %q; want unknown and no secret", v, description)
 	}
 }
 

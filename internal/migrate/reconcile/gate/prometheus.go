@@ -44,18 +44,18 @@ func Prometheus(text string) (reconcile.Gate, error) {
 	}
 	q.user, u.User = u.User, nil
 	q.url = u.JoinPath("api/v1/query")
-	if q.holds, q.condition, err = parseCondition(rest[cut+1:]); err != nil {
+	if q.satisfies, q.condition, err = parseCondition(rest[cut+1:]); err != nil {
 		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
 	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: q.check}, nil
 }
 
 // parseCondition parses a comparison with a number.
-func parseCondition(text string) (holds func(float64) bool, says string, err error) {
+func parseCondition(text string) (satisfies func(float64) bool, description string, err error) {
 	text = strings.TrimSpace(text)
 	for _, op := range []struct {
-		sign  string
-		holds func(a, b float64) bool
+		sign      string
+		satisfies func(a, b float64) bool
 	}{
 		{"<=", func(a, b float64) bool { return a <= b }},
 		{">=", func(a, b float64) bool { return a >= b }},
@@ -69,7 +69,7 @@ func parseCondition(text string) (holds func(float64) bool, says string, err err
 			if err != nil {
 				return nil, "", fmt.Errorf("condition %q: %q is not a number", text, strings.TrimSpace(number))
 			}
-			return func(v float64) bool { return op.holds(v, limit) }, text, nil
+			return func(v float64) bool { return op.satisfies(v, limit) }, text, nil
 		}
 	}
 	return nil, "", fmt.Errorf("condition %q; want <, <=, >, >=, == or != and a number", text)
@@ -80,7 +80,7 @@ type query struct {
 	user      *url.Userinfo
 	text      string
 	condition string
-	holds     func(float64) bool
+	satisfies func(float64) bool
 }
 
 func (q query) check(ctx context.Context) (journal.Verdict, string) {
@@ -94,7 +94,7 @@ func (q query) check(ctx context.Context) (journal.Verdict, string) {
 		return journal.Unknown, "the query returned no samples; does the metric exist?"
 	}
 	for _, v := range values {
-		if !q.holds(v) { // NaN satisfies no condition but !=
+		if !q.satisfies(v) { // NaN satisfies no condition but !=
 			return journal.Fail, fmt.Sprintf("%v is not %s", v, q.condition)
 		}
 	}
