@@ -12,9 +12,9 @@ const (
 	secretValue = `(?:"[^"]+"|'[^']+'|["']?[^\s"',;]+)`
 )
 
-// secrets match what kOps prints when it shows differences, machines on their consoles, and the operator's own checks. The
+// secretPatterns match what kOps prints when it shows differences, machines on their consoles, and the operator's own checks. The
 // first group of each stays.
-var secrets = []*regexp.Regexp{
+var secretPatterns = []*regexp.Regexp{
 	regexp.MustCompile(`(?i)(\bbearer\s+|authorization["']?:\s*["']?(?:basic|token)\s+)` + secretValue),
 	regexp.MustCompile(`(?i)(` + secretName + `["']?\s*[:=]\s*)` + secretValue),
 	regexp.MustCompile(`(?i)((?:^|\s)--?` + secretName + `\s+)` + secretValue),
@@ -28,8 +28,8 @@ var secrets = []*regexp.Regexp{
 // may begin in the middle of a key, so the line that announces one is no help.
 var longWord = regexp.MustCompile(`[\w+/.-]{48,}=*`)
 
-// encoded tells base64 from digests, paths and the names of errors.
-func encoded(word string) bool {
+// looksLikeBase64 tells base64 from digests, paths and the names of errors.
+func looksLikeBase64(word string) bool {
 	if strings.HasPrefix(word, "/") && !slices.Contains([]int{64, 70, 76}, len(word)) { // line lengths of PEM, OpenSSH and MIME
 		return false
 	}
@@ -39,11 +39,11 @@ func encoded(word string) bool {
 
 // Text replaces what looks like a password, token or key with "(secret)". Apply it before a text is shortened.
 func Text(text string) string {
-	for _, re := range secrets {
+	for _, re := range secretPatterns {
 		text = replaceValues(re, text)
 	}
 	return longWord.ReplaceAllStringFunc(text, func(word string) string {
-		if encoded(word) {
+		if looksLikeBase64(word) {
 			return "(secret)"
 		}
 		return word

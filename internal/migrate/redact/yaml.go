@@ -73,15 +73,15 @@ func parsedSecretValues(text string) (spans []span) {
 func secretNodes(n *yaml.Node, parents map[*yaml.Node]*yaml.Node) (values []*yaml.Node) {
 	for i, child := range n.Content {
 		parents[child] = n
-		if n.Kind == yaml.MappingNode && i%2 == 1 && secretKey.MatchString(resolved(n.Content[i-1]).Value) {
-			values = append(values, resolved(child))
+		if n.Kind == yaml.MappingNode && i%2 == 1 && secretKey.MatchString(resolveAlias(n.Content[i-1]).Value) {
+			values = append(values, resolveAlias(child))
 		}
 		values = append(values, secretNodes(child, parents)...)
 	}
 	return values
 }
 
-func resolved(n *yaml.Node) *yaml.Node {
+func resolveAlias(n *yaml.Node) *yaml.Node {
 	if n.Alias != nil {
 		return n.Alias
 	}
