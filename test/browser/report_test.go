@@ -54,7 +54,7 @@ func TestAReportShowsEveryStepGateAndChart(t *testing.T) {
 			}
 			for _, step := range m.Steps {
 				says(step.Title)
-				gates += len(step.Needs)
+				gates += len(step.Preconditions)
 				for _, a := range step.Actions {
 					says(a.What)
 					says(a.Evidence)

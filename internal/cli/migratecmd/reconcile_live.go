@@ -64,11 +64,11 @@ func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 	if err != nil {
 		return nil
 	}
-	m, err := report.Migrate(record.Plan, record.Entries)
+	m, err := report.FromJournal(record.Plan, record.Entries)
 	if err != nil {
 		return nil
 	}
-	return m.ReplacedOnTheWay(cfg.Direction)
+	return m.ReplacedInLastPass(cfg.Direction)
 }
 
 // runKeys returns what keys do to a run: the same as the commands pause, resume and

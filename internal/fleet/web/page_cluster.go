@@ -39,7 +39,7 @@ func (v view) clusterPage(it item, args string) string {
 			r.putGroups(p)
 			r.putGates(p)
 			p.Put(`</div><div id="course">`)
-			r.migration.PutCourse(p)
+			r.migration.PutProgress(p)
 			p.Put(`</div>`)
 		}
 		if it.Readiness != nil {
@@ -50,7 +50,7 @@ func (v view) clusterPage(it item, args string) string {
 
 func (it item) dnsModeText() string {
 	if it.isInProgress() {
-		return it.run.migration.Route("→")
+		return it.run.migration.FormatTransition("→")
 	}
 	return prefixed("DNS mode ", plan.DNSMode(it.DNSMode))
 }
@@ -134,7 +134,7 @@ func (r *run) approvalRows() [][2]string {
 
 // putGroups draws each group's nodes as replaced, being replaced or not replaced.
 func (r *run) putGroups(p *page.Page) {
-	replaced := r.migration.ReplacedOnTheWay(r.Pass.Direction)
+	replaced := r.migration.ReplacedInLastPass(r.Pass.Direction)
 	if r.Pass.Number == 1 { // includes nodes replaced manually, which are not counted by pass
 		clear(replaced)
 		for _, n := range r.migration.Replacements.Nodes {

@@ -50,7 +50,7 @@ func (m clusterState) phase(failed string) phase {
 	case m.isInProgress():
 		return m.run.phase()
 	case done && (m.isAuditOutdated() || m.Status == inventory.Unknown):
-		return phase{migrated, migrated.String(), m.run.migration.Route("→") + ", " + m.run.migration.Progress, "reconcile status"}
+		return phase{migrated, migrated.String(), m.run.migration.FormatTransition("→") + ", " + m.run.migration.Progress, "reconcile status"}
 	case m.Status == inventory.Ready:
 		return phase{kind: ready, word: ready.String()}
 	case failed != "" && !done:
@@ -96,15 +96,15 @@ func (r *run) currentAction() (last report.MigrationAction, ok bool) {
 }
 
 // latestGates returns the last n gate results, newest first.
-func (r *run) latestGates(n int) (all []report.GateAnswer) {
+func (r *run) latestGates(n int) (all []report.GateResult) {
 	for _, s := range r.migration.Steps {
-		all = append(all, s.Needs...)
+		all = append(all, s.Preconditions...)
 		for _, a := range s.Actions {
 			all = append(all, a.Gates...)
 		}
 	}
 	slices.Reverse(all)
-	slices.SortStableFunc(all, func(a, b report.GateAnswer) int { return b.At.Compare(a.At) })
+	slices.SortStableFunc(all, func(a, b report.GateResult) int { return b.At.Compare(a.At) })
 	return all[:min(n, len(all))]
 }
 

@@ -40,7 +40,7 @@ func (m Migration) availabilityCharts(p *page.Page) {
 				m.pathRow(p, name, a)
 			}
 		}
-		m.axis(p)
+		m.drawAxis(p)
 		p.Put("<figcaption><span class=\"key ok\"></span>succeeded<span class=\"key no\"></span>failed (height shows the share)<span class=\"key off\"></span>not measured</figcaption>\n</figure>\n")
 		var rows [][]any
 		for _, a := range m.Availability {
@@ -83,8 +83,8 @@ func (m Migration) pathRow(p *page.Page, name string, a probe.Availability) {
 	p.Put("</svg></div></div>\n")
 }
 
-// axis draws the times below the rows.
-func (m Migration) axis(p *page.Page) {
+// drawAxis draws the times below the rows.
+func (m Migration) drawAxis(p *page.Page) {
 	layout := time.TimeOnly
 	if m.Ended.Sub(m.Began) > 20*time.Hour {
 		layout = "02 Jan 15:04"

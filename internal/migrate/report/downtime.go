@@ -45,12 +45,12 @@ func (b *builder) downtimes() (all []Downtime) {
 			continue
 		}
 		d := Downtime{Downtime: announced, Direction: s.Direction, Step: s.Number, Measured: []probe.Availability{}}
-		var vantages []string
+		var sources []string
 		for _, a := range b.duringDowntime[i] {
-			vantages = append(vantages, a.ProbeSource)
+			sources = append(sources, a.ProbeSource)
 		}
-		slices.Sort(vantages)
-		for _, v := range slices.Compact(vantages) {
+		slices.Sort(sources)
+		for _, v := range slices.Compact(sources) {
 			best, _ := probe.BestPath(b.duringDowntime[i], v)
 			d.Measured = append(d.Measured, best)
 		}

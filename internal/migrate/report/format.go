@@ -13,8 +13,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
-// probes returns the totals of all paths, and the longest gap in milliseconds.
-func (m Migration) probes() (sent, failed int, longest float64) {
+// probeTotals returns the totals of all paths, and the longest gap in milliseconds.
+func (m Migration) probeTotals() (sent, failed int, longest float64) {
 	for _, a := range m.Availability {
 		sent += a.Sent
 		failed += a.Failed
@@ -66,7 +66,7 @@ func (m Migration) lastProbe() (last time.Time) {
 
 // DescribeProbes returns the totals of all probes, and how old they are. They reach the journal only when an action ends.
 func (m Migration) DescribeProbes() string {
-	sent, failed, longest := m.probes()
+	sent, failed, longest := m.probeTotals()
 	if sent == 0 {
 		return "no probes recorded"
 	}
@@ -88,8 +88,8 @@ func (m Migration) probeAge() string {
 
 const probeDelay = "Probes are recorded only when an action or the process ends. The terminal of muster reconcile shows them live."
 
-// Route returns the DNS modes before and after the migration, joined by an arrow.
-func (m Migration) Route(arrow string) string {
+// FormatTransition returns the DNS modes before and after the migration, joined by an arrow.
+func (m Migration) FormatTransition(arrow string) string {
 	return plan.DNSMode(cluster.DNSMode(m.From)) + " " + arrow + " " + plan.DNSMode(cluster.DNSMode(m.To))
 }
 
@@ -104,8 +104,8 @@ func (m Migration) statusText() string {
 	return m.State.String()
 }
 
-// statusColour returns the class of the tag that has the statusText.
-func (m Migration) statusColour() string {
+// statusColor returns the class of the tag that has the statusText.
+func (m Migration) statusColor() string {
 	if text := m.statusText(); text == string(journal.Pass) || text == string(journal.Fail) {
 		return text
 	}
@@ -121,7 +121,7 @@ func (m Migration) verdictLines() []string {
 	if m.Status == StepDone && m.Verdict != journal.Pass {
 		lines = append(lines, "The result is unknown: "+m.Why+".")
 	}
-	if m.State.Final() && slices.ContainsFunc(m.Bridges, func(b Bridge) bool { return b.Down.IsZero() }) {
+	if m.State.Final() && slices.ContainsFunc(m.TemporaryChanges, func(b TemporaryChange) bool { return b.RemovedAt.IsZero() }) {
 		lines = append(lines, "A temporary change MAY STILL BE IN PLACE.")
 	}
 	return lines
@@ -130,9 +130,9 @@ func (m Migration) verdictLines() []string {
 // stepStatus returns the status of a step in words.
 func (m Migration) stepStatus(s MigrationStep) string {
 	switch {
-	case s.Status == StepAhead:
+	case s.Status == StepNotBegun:
 		return "not started"
-	case s.Status == StepTakenBack:
+	case s.Status == StepRolledBack:
 		return "rolled back"
 	case s.Status == StepDone:
 		return s.Status
@@ -149,16 +149,16 @@ func (m Migration) lastStepEntry() time.Time {
 	return slices.MaxFunc(m.Steps, func(a, b MigrationStep) int { return a.Ended.Compare(b.Ended) }).Ended
 }
 
-// gates counts the results of all gates, and those that passed.
-func (m Migration) gates() (passed, all int) {
+// countGates counts the results of all gates, and those that passed.
+func (m Migration) countGates() (passed, all int) {
 	for _, s := range m.Steps {
-		p, n := s.gates()
+		p, n := s.countGates()
 		passed, all = passed+p, all+n
 	}
 	return passed, all
 }
 
-func (m Migration) planned() (n int) {
+func (m Migration) countPlannedSteps() (n int) {
 	for _, s := range m.Steps {
 		if s.Direction == journal.Forward {
 			n++
@@ -167,7 +167,7 @@ func (m Migration) planned() (n int) {
 	return n
 }
 
-func (m Migration) done() (n int) {
+func (m Migration) countDoneSteps() (n int) {
 	for _, s := range m.Steps {
 		if s.Direction == journal.Forward && s.Status == StepDone {
 			n++
@@ -176,7 +176,7 @@ func (m Migration) done() (n int) {
 	return n
 }
 
-func (m Migration) perWorker() string {
+func (m Migration) describeReplacementsPerWorker() string {
 	switch n := m.Replacements.MaxPerWorker; n {
 	case 0:
 		return "no workers"
@@ -187,11 +187,11 @@ func (m Migration) perWorker() string {
 	}
 }
 
-func (m Migration) replaced() string {
+func (m Migration) describeReplacements() string {
 	if m.Replacements.Total == 0 {
 		return "no nodes replaced"
 	}
-	return humanize.Count(m.Replacements.Total, "node") + " replaced, " + m.perWorker()
+	return humanize.Count(m.Replacements.Total, "node") + " replaced, " + m.describeReplacementsPerWorker()
 }
 
 // label identifies a step in a report: a step of the plan by its number, others by direction and number.
@@ -205,9 +205,9 @@ func (s MigrationStep) label() string {
 // key identifies the step in a journal's entries.
 func (s MigrationStep) key() string { return journal.StepKey(plan.Planned{Number: s.Number, ID: s.ID}) }
 
-// gates counts the results of the step's gates, and those that passed.
-func (s MigrationStep) gates() (passed, all int) {
-	answers := slices.Clone(s.Needs)
+// countGates counts the results of the step's gates, and those that passed.
+func (s MigrationStep) countGates() (passed, all int) {
+	answers := slices.Clone(s.Preconditions)
 	for _, a := range s.Actions {
 		answers = append(answers, a.Gates...)
 	}
@@ -224,7 +224,7 @@ func (s MigrationStep) summary() string {
 	if s.Took > 0 {
 		parts = append(parts, humanize.Duration(s.Took))
 	}
-	switch passed, all := s.gates(); {
+	switch passed, all := s.countGates(); {
 	case all > 0 && passed == all:
 		parts = append(parts, humanize.Count(all, "check")+" passed")
 	case all > 0:

@@ -15,14 +15,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// Migrate makes the report of a plan from the entries of its journal, oldest first. It fails if an entry belongs to
+// FromJournal makes the report of a plan from the entries of its journal, oldest first. It fails if an entry belongs to
 // another plan or cannot be decoded.
-func Migrate(f plan.File, entries []journal.Entry) (Migration, error) {
-	b := builder{file: f, facts: f.Observed, routes: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}}
+func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
+	b := builder{file: f, facts: f.Observed, pathIndex: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}}
 	b.m = Migration{
 		Format: MigrationFormat, Cluster: f.Problem.Cluster, From: string(f.Problem.From), To: string(f.Problem.To),
 		Via: string(f.Problem.Via), Plan: f.ID,
-		Runs: []Run{}, Steps: []MigrationStep{}, Availability: []probe.Availability{}, Permissions: []Permission{}, Bridges: []Bridge{}, Rollback: []Rollback{}, Said: []Command{},
+		Runs: []Run{}, Steps: []MigrationStep{}, Availability: []probe.Availability{}, Permissions: []Permission{}, TemporaryChanges: []TemporaryChange{}, Rollback: []Rollback{}, Commands: []Command{},
 		Journal: JournalRef{Entries: len(entries)},
 	}
 	b.m.Replacements.Nodes = []Node{}
@@ -41,7 +41,7 @@ func Migrate(f plan.File, entries []journal.Entry) (Migration, error) {
 
 // FromRecord returns the report of a run, with its state.
 func FromRecord(r reconcile.Record, l lock.State, now time.Time) (Migration, error) {
-	m, err := Migrate(r.Plan, r.Entries)
+	m, err := FromJournal(r.Plan, r.Entries)
 	if err == nil {
 		m.RunState, err = r.State(l, now)
 	}
@@ -51,40 +51,40 @@ func FromRecord(r reconcile.Record, l lock.State, now time.Time) (Migration, err
 // appendSteps appends steps to the report.
 func (b *builder) appendSteps(d journal.Direction, steps []plan.Planned) {
 	for _, s := range steps {
-		b.m.Steps = append(b.m.Steps, MigrationStep{Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepAhead, Hold: s.NeedsApproval, Irreversible: s.Irreversible, Actions: []MigrationAction{}})
+		b.m.Steps = append(b.m.Steps, MigrationStep{Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepNotBegun, NeedsApproval: s.NeedsApproval, Irreversible: s.Irreversible, Actions: []MigrationAction{}})
 	}
 }
 
 // builder builds a report from a journal.
 type builder struct {
-	file   plan.File
-	m      Migration
-	facts  []plan.Fact         // the latest facts
-	routes map[pathKey]int     // indexes into m.Availability
-	leg    journal.BegunDetail // the current pass
-	first  int                 // index of its first step in m.Steps
+	file      plan.File
+	m         Migration
+	facts     []plan.Fact         // the latest facts
+	pathIndex map[pathKey]int     // indexes into m.Availability
+	pass      journal.BegunDetail // the current pass
+	first     int                 // index of its first step in m.Steps
 
 	duringDowntime map[int][]probe.Availability // by index in m.Steps
 }
 
 type pathKey struct {
-	vantage, path string
+	source, path string
 }
 
 func (b *builder) add(e journal.Entry) error {
 	switch e.Kind {
 	case journal.Begun:
-		return decodeDetail(e, b.begun)
+		return decodeDetail(e, b.addBegun)
 	case journal.Intent:
-		return decodeDetail(e, b.intent)
+		return decodeDetail(e, b.addIntent)
 	case journal.Outcome:
-		return decodeDetail(e, b.outcome)
+		return decodeDetail(e, b.addOutcome)
 	case journal.Gate:
-		return decodeDetail(e, b.gateAnswered)
+		return decodeDetail(e, b.addGateResult)
 	case journal.Note:
-		return decodeDetail(e, b.commanded)
+		return decodeDetail(e, b.addNote)
 	case journal.Ended:
-		return decodeDetail(e, b.ended)
+		return decodeDetail(e, b.addEnded)
 	default:
 		return fmt.Errorf("unknown kind %q; read this journal with the version of muster that wrote it", e.Kind)
 	}
@@ -101,19 +101,19 @@ func decodeDetail[D any](e journal.Entry, take func(journal.Entry, D) error) err
 	return take(e, detail)
 }
 
-func (b *builder) begun(e journal.Entry, d journal.BegunDetail) error {
+func (b *builder) addBegun(e journal.Entry, d journal.BegunDetail) error {
 	if d.Plan != b.file.ID {
 		return fmt.Errorf("it belongs to plan %.12s, not to plan %.12s", d.Plan, b.file.ID)
 	}
-	b.m.Runs = append(b.m.Runs, Run{Direction: d.Direction, By: e.By, Token: e.Token, Program: d.MusterVersion, Began: e.Time, Ended: e.Time})
+	b.m.Runs = append(b.m.Runs, Run{Direction: d.Direction, By: e.By, Token: e.Token, MusterVersion: d.MusterVersion, Began: e.Time, Ended: e.Time})
 	b.m.Unmeasured = d.Unmeasured
 	if d.Facts != nil {
 		b.facts = d.Facts
 	}
-	if d.Pass == b.leg.Pass {
+	if d.Pass == b.pass.Pass {
 		return nil
 	}
-	b.leg, b.first = d, 0
+	b.pass, b.first = d, 0
 	if d.Direction != journal.Forward {
 		b.first = len(b.m.Steps)
 		b.appendSteps(d.Direction, d.Steps)
@@ -131,7 +131,7 @@ func (b *builder) stepIndex(e journal.Entry) int {
 }
 
 // updateStep records the entry in its step, which must belong to the current pass, and returns the step.
-func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
+func (b *builder) updateStep(e journal.Entry) (*MigrationStep, error) {
 	i := b.stepIndex(e)
 	if i < 0 {
 		return nil, fmt.Errorf("step %q is not a step of the run", e.Step)
@@ -140,7 +140,7 @@ func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
 	if s.Began.IsZero() {
 		s.Began = e.Time
 	}
-	b.trackBridge(s, e)
+	b.trackTemporaryChange(s, e)
 	if !slices.Contains(s.By, e.By) {
 		s.By = append(s.By, e.By)
 	}
@@ -153,49 +153,49 @@ func (b *builder) step(e journal.Entry) (*MigrationStep, error) {
 
 // trackTemporaryChange records that a step which makes a temporary change has begun, or that a step which removes one
 // is done. The change may be in place as soon as its step has begun.
-func (b *builder) trackBridge(s *MigrationStep, e journal.Entry) {
+func (b *builder) trackTemporaryChange(s *MigrationStep, e journal.Entry) {
 	steps := b.file.Steps
-	if b.leg.Direction != journal.Forward {
-		steps = b.leg.Steps
+	if b.pass.Direction != journal.Forward {
+		steps = b.pass.Steps
 	}
-	isUp := func(id plan.StepID) func(Bridge) bool {
-		return func(u Bridge) bool { return u.ID == id && u.Down.IsZero() }
+	isUp := func(id plan.StepID) func(TemporaryChange) bool {
+		return func(u TemporaryChange) bool { return u.ID == id && u.RemovedAt.IsZero() }
 	}
-	if i := slices.IndexFunc(steps, func(p plan.Planned) bool { return p.ID == s.ID && p.Temporary }); i >= 0 && e.Kind != journal.Gate && !slices.ContainsFunc(b.m.Bridges, isUp(s.ID)) {
-		b.m.Bridges = append(b.m.Bridges, Bridge{ID: s.ID, Title: s.Title, Step: e.Step, By: e.By, Up: e.Time})
+	if i := slices.IndexFunc(steps, func(p plan.Planned) bool { return p.ID == s.ID && p.Temporary }); i >= 0 && e.Kind != journal.Gate && !slices.ContainsFunc(b.m.TemporaryChanges, isUp(s.ID)) {
+		b.m.TemporaryChanges = append(b.m.TemporaryChanges, TemporaryChange{ID: s.ID, Title: s.Title, Step: e.Step, By: e.By, MadeAt: e.Time})
 	}
 	if e.Kind != journal.Outcome || e.Action != "" || e.Result != StepDone {
 		return
 	}
-	for _, p := range slices.Concat(b.file.Steps, b.leg.Steps) {
-		if i := slices.IndexFunc(b.m.Bridges, isUp(p.ID)); p.Temporary && p.IsEndedBy(s.ID) && i >= 0 {
-			b.m.Bridges[i].Down, b.m.Bridges[i].TakenDown = e.Time, e.Step
+	for _, p := range slices.Concat(b.file.Steps, b.pass.Steps) {
+		if i := slices.IndexFunc(b.m.TemporaryChanges, isUp(p.ID)); p.Temporary && p.IsEndedBy(s.ID) && i >= 0 {
+			b.m.TemporaryChanges[i].RemovedAt, b.m.TemporaryChanges[i].RemovedInStep = e.Time, e.Step
 		}
 	}
 }
 
 // updateAction records the entry in its action and step, and returns both.
-func (b *builder) action(e journal.Entry) (*MigrationAction, *MigrationStep, error) {
-	s, err := b.step(e)
+func (b *builder) updateAction(e journal.Entry) (*MigrationAction, *MigrationStep, error) {
+	s, err := b.updateStep(e)
 	if err != nil {
 		return nil, nil, err
 	}
 	i := slices.IndexFunc(s.Actions, func(a MigrationAction) bool { return a.ID == e.Action })
 	if i < 0 {
 		i = len(s.Actions)
-		s.Actions = append(s.Actions, MigrationAction{ID: e.Action, Began: e.Time, Gates: []GateAnswer{}})
+		s.Actions = append(s.Actions, MigrationAction{ID: e.Action, Began: e.Time, Gates: []GateResult{}})
 	}
 	a := &s.Actions[i]
 	a.Ended, a.Took = e.Time, e.Time.Sub(a.Began)
 	return a, s, nil
 }
 
-func (b *builder) intent(e journal.Entry, d journal.IntentDetail) error {
+func (b *builder) addIntent(e journal.Entry, d journal.IntentDetail) error {
 	if e.Action == "" {
-		_, err := b.step(e)
+		_, err := b.updateStep(e)
 		return err
 	}
-	a, _, err := b.action(e)
+	a, _, err := b.updateAction(e)
 	if err != nil {
 		return err
 	}
@@ -205,17 +205,17 @@ func (b *builder) intent(e journal.Entry, d journal.IntentDetail) error {
 	return nil
 }
 
-func (b *builder) outcome(e journal.Entry, d journal.OutcomeDetail) error {
+func (b *builder) addOutcome(e journal.Entry, d journal.OutcomeDetail) error {
 	b.addAvailability(d.Availability)
 	if d.Facts != nil {
 		b.facts = d.Facts
 	}
 	if e.Action == "" {
-		s, err := b.step(e)
+		s, err := b.updateStep(e)
 		if err != nil {
 			return err
 		}
-		b.countExchanged(e, d)
+		b.addExternalReplacements(e, d)
 		s.Status = StepStopped
 		if e.Result == StepDone {
 			s.Status = StepDone
@@ -223,13 +223,13 @@ func (b *builder) outcome(e journal.Entry, d journal.OutcomeDetail) error {
 		}
 		return nil
 	}
-	a, s, err := b.action(e)
+	a, s, err := b.updateAction(e)
 	if err != nil {
 		return err
 	}
 	b.recordDowntime(b.stepIndex(e), d.Availability)
 	a.Result, a.Error, a.Evidence = e.Result, d.Error, d.Evidence
-	a.Said = append(a.Said, d.Messages...)
+	a.Messages = append(a.Messages, d.Messages...)
 	if e.Result != StepDone {
 		s.Status = StepStopped
 		return nil
@@ -245,23 +245,23 @@ func (b *builder) outcome(e journal.Entry, d journal.OutcomeDetail) error {
 // addExternalReplacements counts machines that were replaced by something other than an action: for each group the
 // smaller of how many were terminated and how many launched, without those that actions have counted. A group that
 // shrinks loses machines without replacement.
-func (b *builder) countExchanged(e journal.Entry, d journal.OutcomeDetail) {
-	born := map[string]int{}
+func (b *builder) addExternalReplacements(e journal.Entry, d journal.OutcomeDetail) {
+	launched := map[string]int{}
 	for _, n := range d.Launched {
-		born[n.Group]++
+		launched[n.Group]++
 	}
 	var fresh []Node
 	for _, n := range d.Terminated {
 		counted := slices.ContainsFunc(b.m.Replacements.Nodes, func(o Node) bool { return o.Group == n.Group && o.Name == n.Name })
 		if counted {
-			born[n.Group]--
+			launched[n.Group]--
 		} else {
 			fresh = append(fresh, Node{Group: n.Group, Name: n.Name, Step: e.Step, At: e.Time})
 		}
 	}
 	for _, n := range fresh {
-		if born[n.Group] > 0 {
-			born[n.Group]--
+		if launched[n.Group] > 0 {
+			launched[n.Group]--
 			b.m.Replacements.Nodes = append(b.m.Replacements.Nodes, n)
 		}
 	}
@@ -270,45 +270,45 @@ func (b *builder) countExchanged(e journal.Entry, d journal.OutcomeDetail) {
 // completeStep is called for each step that is done. After the last step of a rollback, it marks the plan's steps that
 // the rollback covered as rolled back.
 func (b *builder) completeStep(at *MigrationStep) {
-	if b.leg.Direction != journal.Back || at != &b.m.Steps[len(b.m.Steps)-1] {
+	if b.pass.Direction != journal.Back || at != &b.m.Steps[len(b.m.Steps)-1] {
 		return
 	}
 	for i := range b.m.Steps {
-		if s := &b.m.Steps[i]; s.Direction == journal.Forward && s.Number > b.leg.After && s.Status != StepAhead {
-			s.Status = StepTakenBack
+		if s := &b.m.Steps[i]; s.Direction == journal.Forward && s.Number > b.pass.After && s.Status != StepNotBegun {
+			s.Status = StepRolledBack
 		}
 	}
 }
 
-func (b *builder) gateAnswered(e journal.Entry, d journal.GateDetail) error {
-	answer := GateAnswer{journal.GateResult{Name: d.Name, Verdict: journal.Verdict(e.Result), Reason: d.Reason, Took: d.Took}, e.Time}
+func (b *builder) addGateResult(e journal.Entry, d journal.GateDetail) error {
+	answer := GateResult{journal.GateResult{Name: d.Name, Verdict: journal.Verdict(e.Result), Reason: d.Reason, Took: d.Took}, e.Time}
 	if e.Action == "" {
-		s, err := b.step(e)
+		s, err := b.updateStep(e)
 		if err == nil {
-			s.Needs = append(s.Needs, answer)
+			s.Preconditions = append(s.Preconditions, answer)
 		}
 		return err
 	}
-	a, _, err := b.action(e)
+	a, _, err := b.updateAction(e)
 	if err == nil {
 		a.Gates = append(a.Gates, answer)
 	}
 	return err
 }
 
-func (b *builder) commanded(e journal.Entry, d journal.NoteDetail) error {
+func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	if d.Instance != "" {
-		a, _, err := b.action(e)
+		a, _, err := b.updateAction(e)
 		if err == nil {
-			a.Said = append(a.Said, d.What)
+			a.Messages = append(a.Messages, d.What)
 		}
 		return err
 	}
-	b.m.Said = append(b.m.Said, Command{At: e.Time, By: e.By, What: cmp.Or(d.What, e.Result), Direction: b.leg.Direction, Step: e.Step})
+	b.m.Commands = append(b.m.Commands, Command{At: e.Time, By: e.By, What: cmp.Or(d.What, e.Result), Direction: b.pass.Direction, Step: e.Step})
 	return nil
 }
 
-func (b *builder) ended(e journal.Entry, d journal.EndedDetail) error {
+func (b *builder) addEnded(e journal.Entry, d journal.EndedDetail) error {
 	b.addAvailability(d.Availability)
 	if n := len(b.m.Runs); n > 0 {
 		b.m.Runs[n-1].Result, b.m.Runs[n-1].Why = e.Result, d.Why
@@ -319,10 +319,10 @@ func (b *builder) ended(e journal.Entry, d journal.EndedDetail) error {
 func (b *builder) addAvailability(all []probe.Availability) {
 	for _, a := range all {
 		r := pathKey{a.ProbeSource, string(a.Path)}
-		i, ok := b.routes[r]
+		i, ok := b.pathIndex[r]
 		if !ok {
 			i = len(b.m.Availability)
-			b.routes[r] = i
+			b.pathIndex[r] = i
 			b.m.Availability = append(b.m.Availability, probe.Availability{Path: a.Path, ProbeSource: a.ProbeSource})
 		}
 		b.m.Availability[i].Add(a)
@@ -335,7 +335,7 @@ func (b *builder) finish(entries []journal.Entry) {
 	slices.SortFunc(m.Availability, func(a, b probe.Availability) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.ProbeSource, b.ProbeSource))
 	})
-	m.Status, m.Verdict = StepAhead, journal.Unknown
+	m.Status, m.Verdict = StepNotBegun, journal.Unknown
 	if len(entries) > 0 {
 		m.Began, m.Ended = entries[0].Time, entries[len(entries)-1].Time
 		m.Took = m.Ended.Sub(m.Began)
@@ -376,14 +376,14 @@ func (b *builder) finish(entries []journal.Entry) {
 		}
 		m.Rollback = append(m.Rollback, r)
 	}
-	b.count()
+	b.countReplacements()
 	m.Downtime = b.downtimes()
-	m.Permissions = permissions(b.file.Observed, b.facts)
+	m.Permissions = comparePermissions(b.file.Observed, b.facts)
 }
 
-// count computes the totals of replaced nodes. Nodes change their names, so how often a worker was replaced at most is
+// countReplacements computes the totals of replaced nodes. Nodes change their names, so how often a worker was replaced at most is
 // computed from the size of its group.
-func (b *builder) count() {
+func (b *builder) countReplacements() {
 	r := &b.m.Replacements
 	r.Total = len(r.Nodes)
 	for _, g := range b.file.Problem.Groups {

@@ -28,7 +28,7 @@ type Migration struct {
 	// Verdict is pass if every step was done and all its gates passed; fail if the run was stopped, aborted or rolled
 	// back; unknown while it is unfinished.
 	Verdict journal.Verdict `json:"verdict"`
-	// RunState is zero in the result of [Migrate], since the journal alone does not decide it. [FromRecord] sets it.
+	// RunState is zero in the result of [FromJournal], since the journal alone does not decide it. [FromRecord] sets it.
 	journal.RunState
 	// Status is how the last process ended, or "under way". It is kept for readers of the JSON; views show the state.
 	Status string `json:"status"`
@@ -45,31 +45,31 @@ type Migration struct {
 	// Downtime is the API downtime that the plan announced, as measured.
 	Downtime []Downtime `json:"downtime,omitempty"`
 	// Unmeasured are the probe sources that did not measure.
-	Unmeasured  []journal.Unmeasured `json:"unmeasured,omitempty"`
-	Permissions []Permission         `json:"permissions"`
-	Bridges     []Bridge             `json:"bridges"`
-	Rollback    []Rollback           `json:"rollback"` // for each step of the plan that is done
-	Said        []Command            `json:"said"`
-	Journal     JournalRef           `json:"journal"`
+	Unmeasured       []journal.Unmeasured `json:"unmeasured,omitempty"`
+	Permissions      []Permission         `json:"permissions"`
+	TemporaryChanges []TemporaryChange    `json:"bridges"`
+	Rollback         []Rollback           `json:"rollback"` // for each step of the plan that is done
+	Commands         []Command            `json:"said"`
+	Journal          JournalRef           `json:"journal"`
 }
 
 // The statuses of a step.
 const (
-	StepDone      = "done"
-	StepStopped   = "stopped"
-	StepUnderWay  = "under way"
-	StepAhead     = "not begun"
-	StepTakenBack = "taken back"
+	StepDone       = "done"
+	StepStopped    = "stopped"
+	StepUnderWay   = "under way"
+	StepNotBegun   = "not begun"
+	StepRolledBack = "taken back"
 )
 
 // Run is the part of a migration that one process carried out, until it ended or was killed.
 type Run struct {
-	Direction journal.Direction `json:"direction"`
-	By        string            `json:"by"`
-	Token     uint64            `json:"token"`
-	Program   string            `json:"program,omitempty"`
-	Began     time.Time         `json:"began"`
-	Ended     time.Time         `json:"ended"`
+	Direction     journal.Direction `json:"direction"`
+	By            string            `json:"by"`
+	Token         uint64            `json:"token"`
+	MusterVersion string            `json:"program,omitempty"`
+	Began         time.Time         `json:"began"`
+	Ended         time.Time         `json:"ended"`
 	// Result is how it ended; empty if it was killed or is still running.
 	Result string `json:"result,omitempty"`
 	Why    string `json:"why,omitempty"`
@@ -77,21 +77,21 @@ type Run struct {
 
 // MigrationStep is a step as carried out: one of the plan, or of a rollback or an abort. Those come after the plan's.
 type MigrationStep struct {
-	Direction    journal.Direction `json:"direction"`
-	Number       int               `json:"number"` // among those of its direction
-	ID           plan.StepID       `json:"id"`
-	Title        string            `json:"title"`
-	Why          string            `json:"why,omitempty"`
-	Status       string            `json:"status"`
-	Hold         bool              `json:"hold,omitempty"`
-	Irreversible bool              `json:"irreversible,omitempty"`
-	By           []string          `json:"by,omitempty"`
-	Began        time.Time         `json:"began,omitzero"`
-	Ended        time.Time         `json:"ended,omitzero"`
-	Took         time.Duration     `json:"tookNs"`
-	// Needs are the results of the gates before it.
-	Needs   []GateAnswer      `json:"needs,omitempty"`
-	Actions []MigrationAction `json:"actions"`
+	Direction     journal.Direction `json:"direction"`
+	Number        int               `json:"number"` // among those of its direction
+	ID            plan.StepID       `json:"id"`
+	Title         string            `json:"title"`
+	Why           string            `json:"why,omitempty"`
+	Status        string            `json:"status"`
+	NeedsApproval bool              `json:"hold,omitempty"`
+	Irreversible  bool              `json:"irreversible,omitempty"`
+	By            []string          `json:"by,omitempty"`
+	Began         time.Time         `json:"began,omitzero"`
+	Ended         time.Time         `json:"ended,omitzero"`
+	Took          time.Duration     `json:"tookNs"`
+	// Preconditions are the results of the gates before it.
+	Preconditions []GateResult      `json:"needs,omitempty"`
+	Actions       []MigrationAction `json:"actions"`
 }
 
 // MigrationAction is an action as carried out, all attempts together.
@@ -106,15 +106,15 @@ type MigrationAction struct {
 	Result   string        `json:"result,omitempty"` // of the last attempt; empty if unknown
 	Error    string        `json:"error,omitempty"`
 	Evidence string        `json:"evidence,omitempty"`
-	Said     []string      `json:"said,omitempty"`
+	Messages []string      `json:"said,omitempty"`
 	Began    time.Time     `json:"began"`
 	Ended    time.Time     `json:"ended,omitzero"`
 	Took     time.Duration `json:"tookNs"`
-	Gates    []GateAnswer  `json:"gates"`
+	Gates    []GateResult  `json:"gates"`
 }
 
-// GateAnswer is the result of a gate at a time.
-type GateAnswer struct {
+// GateResult is the result of a gate at a time.
+type GateResult struct {
 	journal.GateResult
 	At time.Time `json:"at"`
 }
@@ -152,15 +152,15 @@ func (p Permission) Changed() bool { return p.Before != p.After }
 
 // TemporaryChange is a change that is in place only while the plan runs, such as a temporary gossip record or IAM
 // policy.
-type Bridge struct {
-	ID    plan.StepID `json:"id"`
-	Title string      `json:"title"`
-	Step  string      `json:"step"` // the step that put it in place
-	By    string      `json:"by"`
-	Up    time.Time   `json:"up"`            // when that step began
-	Down  time.Time   `json:"down,omitzero"` // when it was removed for certain; zero if it may still be in place
-	// TakenDown is the step that removed it.
-	TakenDown string `json:"takenDownIn,omitempty"`
+type TemporaryChange struct {
+	ID        plan.StepID `json:"id"`
+	Title     string      `json:"title"`
+	Step      string      `json:"step"` // the step that put it in place
+	By        string      `json:"by"`
+	MadeAt    time.Time   `json:"up"`            // when that step began
+	RemovedAt time.Time   `json:"down,omitzero"` // when it was removed for certain; zero if it may still be in place
+	// RemovedInStep is the step that removed it.
+	RemovedInStep string `json:"takenDownIn,omitempty"`
 }
 
 // Rollback is the rollback from the state after a step to where the plan began.
@@ -188,11 +188,11 @@ type JournalRef struct {
 
 // ReplacedInLastPass counts the nodes replaced in the last pass of a direction, by group. A rollback or an abort begins
 // with its step 1.
-func (m Migration) ReplacedOnTheWay(d journal.Direction) map[string]int {
+func (m Migration) ReplacedInLastPass(d journal.Direction) map[string]int {
 	count := map[string]int{}
 	for i := len(m.Steps) - 1; i >= 0; i-- {
 		s := m.Steps[i]
-		if s.Direction != d || s.Status == StepTakenBack {
+		if s.Direction != d || s.Status == StepRolledBack {
 			continue
 		}
 		for _, a := range s.Actions {

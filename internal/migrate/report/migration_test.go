@@ -40,10 +40,10 @@ func (d *journalWriter) write(kind journal.Kind, step, action, result string, de
 }
 
 func (d *journalWriter) begun() *journalWriter {
-	return d.leg(journal.BegunDetail{Pass: 1, Direction: journal.Forward})
+	return d.beginPass(journal.BegunDetail{Pass: 1, Direction: journal.Forward})
 }
 
-func (d *journalWriter) leg(b journal.BegunDetail) *journalWriter {
+func (d *journalWriter) beginPass(b journal.BegunDetail) *journalWriter {
 	d.token++
 	b.Plan, b.MusterVersion, b.Unmeasured = planned().ID, "1.0.0", []journal.Unmeasured{{ProbeSource: "workers", Why: "no --probe-image"}}
 	return d.write(journal.Begun, "", "", "", b)
@@ -72,9 +72,9 @@ func (d *journalWriter) ended(result, why string) *journalWriter {
 
 // The steps, as entries name them.
 const (
-	roll    = "1 roll-workers"
-	narrow  = "2 narrow"
-	restore = "1 restore-workers"
+	roll              = "1 roll-workers"
+	removePermissions = "2 narrow"
+	restore           = "1 restore-workers"
 )
 
 func planned() plan.File {
@@ -103,32 +103,32 @@ func TestMigrate(t *testing.T) {
 		want  want
 	}{
 		"nothing has happened": {
-			func(*journalWriter) {}, want{journal.Unknown, StepAhead, []string{StepAhead, StepAhead}, 0, 0, 0, 0},
+			func(*journalWriter) {}, want{journal.Unknown, StepNotBegun, []string{StepNotBegun, StepNotBegun}, 0, 0, 0, 0},
 		},
 		"everything is done": {
 			func(d *journalWriter) {
-				d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Pass).done(roll).done(narrow).ended("done", "")
+				d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Pass).done(roll).done(removePermissions).ended("done", "")
 			},
 			want{journal.Pass, "done", []string{StepDone, StepDone}, 2, 1, 1, 2},
 		},
 		"a run that ended well without a word of the last step is no pass": {
 			func(d *journalWriter) { d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("done", "") },
-			want{journal.Unknown, "done", []string{StepDone, StepAhead}, 1, 1, 1, 1},
+			want{journal.Unknown, "done", []string{StepDone, StepNotBegun}, 1, 1, 1, 1},
 		},
 		"a gate stopped it": {
 			func(d *journalWriter) { d.begun().action(roll, "i-1", journal.Unknown).ended("stopped", "gate joined") },
-			want{journal.Fail, "stopped", []string{StepStopped, StepAhead}, 0, 1, 1, 0},
+			want{journal.Fail, "stopped", []string{StepStopped, StepNotBegun}, 0, 1, 1, 0},
 		},
 		"killed between intent and outcome": {
 			func(d *journalWriter) {
 				d.begun().write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: "replace"})
 			},
-			want{journal.Unknown, StepUnderWay, []string{StepUnderWay, StepAhead}, 0, 1, 1, 0},
+			want{journal.Unknown, StepUnderWay, []string{StepUnderWay, StepNotBegun}, 0, 1, 1, 0},
 		},
 		"killed, and gone on with": {
 			func(d *journalWriter) {
 				d.begun().write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: "replace"})
-				d.begun().action(roll, "i-1", journal.Pass).done(roll).done(narrow).ended("done", "")
+				d.begun().action(roll, "i-1", journal.Pass).done(roll).done(removePermissions).ended("done", "")
 			},
 			want{journal.Pass, "done", []string{StepDone, StepDone}, 1, 2, 2, 2},
 		},
@@ -136,22 +136,22 @@ func TestMigrate(t *testing.T) {
 			func(d *journalWriter) {
 				d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("holding", "narrow waits for you")
 			},
-			want{journal.Unknown, "holding", []string{StepDone, StepAhead}, 1, 1, 1, 1},
+			want{journal.Unknown, "holding", []string{StepDone, StepNotBegun}, 1, 1, 1, 1},
 		},
 		"a way back follows the plan's steps": {
 			func(d *journalWriter) {
 				d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("aborted", "")
-				d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
+				d.beginPass(journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
 				d.action(restore, "i-2", journal.Pass).done(restore).ended("returned", "")
 			},
-			want{journal.Fail, "returned", []string{StepTakenBack, StepAhead, StepDone}, 2, 1, 2, 0},
+			want{journal.Fail, "returned", []string{StepRolledBack, StepNotBegun, StepDone}, 2, 1, 2, 0},
 		},
 		"after a way back it goes forward again": {
 			func(d *journalWriter) {
-				d.begun().action(roll, "i-1", journal.Pass).done(roll).action(narrow, "role", journal.Fail).ended("stopped", "")
-				d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Back, After: 1, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
+				d.begun().action(roll, "i-1", journal.Pass).done(roll).action(removePermissions, "role", journal.Fail).ended("stopped", "")
+				d.beginPass(journal.BegunDetail{Pass: 2, Direction: journal.Back, After: 1, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
 				d.action(restore, "i-2", journal.Pass).done(restore).ended("returned", "")
-				d.leg(journal.BegunDetail{Pass: 3, Direction: journal.Forward, After: 1}).done(narrow).ended("done", "")
+				d.beginPass(journal.BegunDetail{Pass: 3, Direction: journal.Forward, After: 1}).done(removePermissions).ended("done", "")
 			},
 			want{journal.Pass, "done", []string{StepDone, StepDone, StepDone}, 2, 1, 3, 2},
 		},
@@ -159,7 +159,7 @@ func TestMigrate(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := &journalWriter{t: t, by: "ada@host"}
 			tt.write(d)
-			m, err := Migrate(planned(), d.entries)
+			m, err := FromJournal(planned(), d.entries)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -179,8 +179,8 @@ func TestMigrate(t *testing.T) {
 
 func TestMigrateSumsUp(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada@host"}
-	d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Pass).action(roll, "i-3", journal.Pass).done(roll).done(narrow).ended("done", "")
-	m, err := Migrate(planned(), d.entries)
+	d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Pass).action(roll, "i-3", journal.Pass).done(roll).done(removePermissions).ended("done", "")
+	m, err := FromJournal(planned(), d.entries)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -249,9 +249,9 @@ func TestTheVerdictInWords(t *testing.T) {
 		d := &journalWriter{t: t, by: "ada@host"}
 		d.begun().action(roll, "i-1", journal.Pass).done(roll)
 		if status == "done" {
-			d.done(narrow)
+			d.done(removePermissions)
 		}
-		m, err := Migrate(planned(), d.ended(status, "").entries)
+		m, err := FromJournal(planned(), d.ended(status, "").entries)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -263,48 +263,48 @@ func TestTheVerdictInWords(t *testing.T) {
 }
 
 // A temporary change counts as in place from the beginning of its step until its removal, in any direction.
-func TestMigrateSaysHowLongBridgesWereUp(t *testing.T) {
+func TestReportShowsHowLongTemporaryChangesWereInPlace(t *testing.T) {
 	at := func(entry int) time.Time { return epoch.Add(time.Duration(entry-1) * time.Minute) }
 	bridged := func() plan.File {
 		f := planned()
 		f.Steps = []plan.Planned{{Number: 1, ID: "publish", Title: "publish it", Temporary: true, Undo: "withdraw"}, {Number: 2, ID: "withdraw", Title: "take it down"}}
 		return f
 	}
-	up := Bridge{ID: "publish", Title: "publish it", Step: "1 publish", By: "ada@host"}
+	up := TemporaryChange{ID: "publish", Title: "publish it", Step: "1 publish", By: "ada@host"}
 	for name, tt := range map[string]struct {
 		write func(d *journalWriter)
-		want  []Bridge
+		want  []TemporaryChange
 	}{
 		"its gates were asked, and nothing was done": {func(d *journalWriter) {
 			d.write(journal.Gate, "1 publish", "", "fail", journal.GateDetail{Name: "balancer"})
-		}, []Bridge{}},
+		}, []TemporaryChange{}},
 		"killed while it was put up": {func(d *journalWriter) {
 			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{})
-		}, []Bridge{having(up, func(b *Bridge) { b.Up = at(2) })}},
+		}, []TemporaryChange{having(up, func(b *TemporaryChange) { b.MadeAt = at(2) })}},
 		"taken down by the plan": {func(d *journalWriter) {
 			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{}).done("1 publish")
 			d.write(journal.Intent, "2 withdraw", "", "", journal.IntentDetail{}).done("2 withdraw")
-		}, []Bridge{having(up, func(b *Bridge) { b.Up, b.Down, b.TakenDown = at(2), at(5), "2 withdraw" })}},
+		}, []TemporaryChange{having(up, func(b *TemporaryChange) { b.MadeAt, b.RemovedAt, b.RemovedInStep = at(2), at(5), "2 withdraw" })}},
 		"taken down by an abort": {func(d *journalWriter) {
 			d.write(journal.Intent, "1 publish", "", "", journal.IntentDetail{})
-			d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Abort, Steps: []plan.Planned{{Number: 1, ID: "withdraw"}}}).done("1 withdraw")
-		}, []Bridge{having(up, func(b *Bridge) { b.Up, b.Down, b.TakenDown = at(2), at(4), "1 withdraw" })}},
+			d.beginPass(journal.BegunDetail{Pass: 2, Direction: journal.Abort, Steps: []plan.Planned{{Number: 1, ID: "withdraw"}}}).done("1 withdraw")
+		}, []TemporaryChange{having(up, func(b *TemporaryChange) { b.MadeAt, b.RemovedAt, b.RemovedInStep = at(2), at(4), "1 withdraw" })}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			d := &journalWriter{t: t, by: "ada@host"}
 			tt.write(d.begun())
-			m, err := Migrate(bridged(), d.entries)
+			m, err := FromJournal(bridged(), d.entries)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if diff := cmp.Diff(tt.want, m.Bridges); diff != "" {
+			if diff := cmp.Diff(tt.want, m.TemporaryChanges); diff != "" {
 				t.Errorf("(-want +got):\n%s", diff)
 			}
 		})
 	}
 }
 
-func having(b Bridge, change func(*Bridge)) Bridge {
+func having(b TemporaryChange, change func(*TemporaryChange)) TemporaryChange {
 	change(&b)
 	return b
 }
@@ -314,24 +314,24 @@ func TestReplacedOnTheWay(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada@host"}
 	d.begun().action(roll, "i-1", journal.Pass).action(roll, "i-2", journal.Fail).ended("stopped", "")
 	forward := func() map[string]int {
-		m, err := Migrate(planned(), d.entries)
+		m, err := FromJournal(planned(), d.entries)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return m.ReplacedOnTheWay(journal.Forward)
+		return m.ReplacedInLastPass(journal.Forward)
 	}
 	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, forward()); diff != "" {
 		t.Errorf("on the way forward (-want +got):\n%s", diff)
 	}
-	d.leg(journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers"}}}).action(restore, "i-1", journal.Pass).done(restore)
+	d.beginPass(journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers"}}}).action(restore, "i-1", journal.Pass).done(restore)
 	if diff := cmp.Diff(map[string]int{}, forward()); diff != "" {
 		t.Errorf("forward, once all is taken back (-want +got):\n%s", diff)
 	}
-	m, err := Migrate(planned(), d.entries)
+	m, err := FromJournal(planned(), d.entries)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, m.ReplacedOnTheWay(journal.Back)); diff != "" {
+	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, m.ReplacedInLastPass(journal.Back)); diff != "" {
 		t.Errorf("on the way back (-want +got):\n%s", diff)
 	}
 }
@@ -346,7 +346,7 @@ func TestMigrateRefusesWhatItCannotRead(t *testing.T) {
 		"an action of no leg":   {Seq: 7, Kind: journal.Intent, Step: "9 dance", Action: "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			if _, err := Migrate(planned(), []journal.Entry{e}); err == nil || !strings.Contains(err.Error(), "journal entry 7") {
+			if _, err := FromJournal(planned(), []journal.Entry{e}); err == nil || !strings.Contains(err.Error(), "journal entry 7") {
 				t.Errorf("error %v; want one that names the entry", err)
 			}
 		})
@@ -396,7 +396,7 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 		d.write(journal.Outcome, roll, "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: s, What: "permissions", Value: s, Description: []string{s}}}})
 		d.write(journal.Note, "", "", "", journal.NoteDetail{What: s})
 		d.write(journal.Ended, "", "", "stopped", journal.EndedDetail{Why: s})
-		m, err := Migrate(f, d.entries)
+		m, err := FromJournal(f, d.entries)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -416,11 +416,11 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 	})
 }
 
-func TestTheTextHoldsNothingThatSteersATerminal(t *testing.T) {
+func TestTheTextHasNoControlCharacters(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada"}
 	d.begun().write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: "replace"})
 	d.write(journal.Outcome, roll, "i-1", "failed", journal.OutcomeDetail{Error: "\x1b[2Jgone", Evidence: "console:\r\n\x07beep"})
-	m, err := Migrate(planned(), d.entries)
+	m, err := FromJournal(planned(), d.entries)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,16 +11,16 @@ import (
 // HTML renders the report as one self-contained page.
 func (m Migration) HTML() string {
 	var p page.Page
-	p.Begin(m.Cluster + ": " + m.Route("to"))
-	m.head(&p)
+	p.Begin(m.Cluster + ": " + m.FormatTransition("to"))
+	m.renderHeader(&p)
 	p.Put("<main>\n")
 	m.availabilityCharts(&p)
 	m.downtimeTable(&p)
-	m.steps(&p)
-	m.nodes(&p)
-	m.permissions(&p)
-	m.bridges(&p)
-	m.waysBack(&p)
+	m.renderSteps(&p)
+	m.renderNodes(&p)
+	m.renderPermissions(&p)
+	m.renderTemporaryChanges(&p)
+	m.renderRollbacks(&p)
 	m.runsTable(&p)
 	p.Put("</main>\n<footer>Made from plan <code>%s</code> and a journal of %s. The SHA-256 of the last entry is <code>%s</code>. Times are UTC. "+
 		"If this report was signed, verify it with <code>muster report verify FILE --key PUBLIC-KEY</code>.</footer>\n",
@@ -29,19 +29,19 @@ func (m Migration) HTML() string {
 	return p.String()
 }
 
-// head renders the verdict, its reason and the key figures.
-func (m Migration) head(p *page.Page) {
+// renderHeader renders the verdict, its reason and the key figures.
+func (m Migration) renderHeader(p *page.Page) {
 	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s. %s.</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
-		m.Cluster, m.Route("→"), m.Via, m.dateRange(), page.Tag(m.statusColour(), m.statusText()), strings.Join(m.verdictLines(), " "))
-	sent, failed, longest := m.probes()
-	passed, gates := m.gates()
+		m.Cluster, m.FormatTransition("→"), m.Via, m.dateRange(), page.Tag(m.statusColor(), m.statusText()), strings.Join(m.verdictLines(), " "))
+	sent, failed, longest := m.probeTotals()
+	passed, gates := m.countGates()
 	until := ""
 	if last := m.lastProbe(); !last.IsZero() && !m.State.Final() {
 		until = ", until " + m.Ago(last)
 	}
-	p.Figure("", fmt.Sprintf("%d of %d", m.done(), m.planned()), "steps done")
+	p.Figure("", fmt.Sprintf("%d of %d", m.countDoneSteps(), m.countPlannedSteps()), "steps done")
 	p.Figure(badIf(passed < gates), fmt.Sprintf("%s of %s", humanize.Thousands(passed), humanize.Thousands(gates)), "checks passed")
-	p.Figure("", humanize.Thousands(m.Replacements.Total), "nodes replaced, "+m.perWorker())
+	p.Figure("", humanize.Thousands(m.Replacements.Total), "nodes replaced, "+m.describeReplacementsPerWorker())
 	p.Figure(badIf(failed > 0), humanize.Thousands(failed), fmt.Sprintf("of %s probes failed%s", humanize.Thousands(sent), until))
 	p.Figure("", formatLongest(sent, longest), "longest gap in API responses")
 	p.Figure("", humanize.Duration(m.Took), "in total, including waits")

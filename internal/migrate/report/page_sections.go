@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-func (m Migration) nodes(p *page.Page) {
+func (m Migration) renderNodes(p *page.Page) {
 	r := m.Replacements
 	p.Put("<h2>Nodes replaced</h2>\n<p>%s and %s.</p>\n", humanize.Count(r.Workers, "worker"), humanize.Count(r.ControlPlane, "control-plane node"))
 	var rows [][]any
@@ -25,7 +25,7 @@ func (m Migration) nodes(p *page.Page) {
 	p.Table([]string{"instance group", "node", "=in step", "=at"}, rows)
 }
 
-func (m Migration) permissions(p *page.Page) {
+func (m Migration) renderPermissions(p *page.Page) {
 	p.Put("<h2>Permissions</h2>\n")
 	if len(m.Permissions) == 0 {
 		p.Put("<p class=\"soft\">No IAM roles were observed.</p>\n")
@@ -46,25 +46,25 @@ func (m Migration) permissions(p *page.Page) {
 	p.Put("</div>\n")
 }
 
-func (m Migration) bridges(p *page.Page) {
-	if len(m.Bridges) == 0 {
+func (m Migration) renderTemporaryChanges(p *page.Page) {
+	if len(m.TemporaryChanges) == 0 {
 		return
 	}
 	p.Put("<h2>Temporary changes</h2>\n<p class=\"soft\">One step makes each of these changes, and a later step removes it.</p>\n")
 	var rows [][]any
-	for _, b := range m.Bridges {
-		down, in := any(formatTime(b.Down)), b.TakenDown
-		if b.Down.IsZero() {
+	for _, b := range m.TemporaryChanges {
+		down, in := any(formatTime(b.RemovedAt)), b.RemovedInStep
+		if b.RemovedAt.IsZero() {
 			down = page.Tag("wait", "may still be in place")
 		}
-		rows = append(rows, []any{b.Title, b.By, formatTime(b.Up), down, in})
+		rows = append(rows, []any{b.Title, b.By, formatTime(b.MadeAt), down, in})
 	}
 	p.Table([]string{"change", "~by", "=made", "=removed", "=removed in step"}, rows)
 }
 
 // renderRollbacks renders the rollback from the current state, and from after each earlier step. Consecutive steps with
 // the same rollback share a row.
-func (m Migration) waysBack(p *page.Page) {
+func (m Migration) renderRollbacks(p *page.Page) {
 	p.Put("<h2>Rollback</h2>\n")
 	if len(m.Rollback) == 0 {
 		p.Put("<p class=\"soft\">No step is done.</p>\n")
@@ -95,12 +95,12 @@ func (m Migration) runsTable(p *page.Page) {
 	p.Put("<h2>Processes</h2>\n")
 	var rows [][]any
 	for _, r := range m.Runs {
-		rows = append(rows, []any{r.Direction.Label(), r.By, formatTime(r.Began), humanize.Duration(r.Ended.Sub(r.Began)), r.endText(), fmt.Sprint(r.Token), r.Program})
+		rows = append(rows, []any{r.Direction.Label(), r.By, formatTime(r.Began), humanize.Duration(r.Ended.Sub(r.Began)), r.endText(), fmt.Sprint(r.Token), r.MusterVersion})
 	}
 	p.Table([]string{"=direction", "~by", "=started", ">duration", "result", ">lock token", "~muster"}, rows)
-	if len(m.Said) > 0 {
+	if len(m.Commands) > 0 {
 		p.Put("<h3>Approvals, pauses and aborts</h3>\n<ul>\n")
-		for _, s := range m.Said {
+		for _, s := range m.Commands {
 			p.Put("<li><span class=\"soft\">%s</span> %s</li>\n", formatTime(s.At), strings.TrimSpace(s.By+": "+s.What))
 		}
 		p.Put("</ul>\n")

@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/page"
 )
 
-// steps renders each step with its actions and the results of its gates. Steps that need attention are expanded.
-func (m Migration) steps(p *page.Page) {
+// renderSteps renders each step with its actions and the results of its gates. Steps that need attention are expanded.
+func (m Migration) renderSteps(p *page.Page) {
 	p.Put("<h2>Steps</h2>\n<ol class=\"steps\">\n")
 	for _, s := range m.Steps {
 		open, status := page.Markup(""), m.stepStatus(s)
@@ -25,8 +25,8 @@ func (m Migration) steps(p *page.Page) {
 		if len(s.By) > 0 {
 			p.Put("<p class=\"soft\">%s to %s, by %s.</p>\n", formatTime(s.Began), formatClock(s.Ended), strings.Join(s.By, ", "))
 		}
-		m.commands(p, s)
-		gateTable(p, "precondition", s.Needs)
+		m.renderCommands(p, s)
+		gateTable(p, "precondition", s.Preconditions)
 		for _, a := range s.Actions {
 			a.render(p)
 		}
@@ -38,7 +38,7 @@ func (m Migration) steps(p *page.Page) {
 // tags renders the tags of a step.
 func (s MigrationStep) tags() page.Markup {
 	all := page.Markup("")
-	if s.Hold {
+	if s.NeedsApproval {
 		all += " " + page.Tag("", "needs approval")
 	}
 	if s.Irreversible {
@@ -48,8 +48,8 @@ func (s MigrationStep) tags() page.Markup {
 }
 
 // renderCommands renders the operator's commands at a step.
-func (m Migration) commands(p *page.Page, s MigrationStep) {
-	for _, r := range m.Said {
+func (m Migration) renderCommands(p *page.Page, s MigrationStep) {
+	for _, r := range m.Commands {
 		if r.Direction == s.Direction && r.Step == s.key() {
 			p.Put("<p class=\"soft\">%s, %s: %s.</p>\n", formatClock(r.At), r.By, r.What)
 		}
@@ -65,14 +65,14 @@ func (a MigrationAction) render(p *page.Page) {
 	if a.Evidence != "" {
 		p.Put("<pre>%s</pre>\n", a.Evidence)
 	}
-	if len(a.Said) > 0 {
-		p.Put("<details><summary class=\"soft\"> output, %s</summary><pre>%s</pre></details>\n", humanize.Count(len(a.Said), "line"), strings.Join(a.Said, "\n"))
+	if len(a.Messages) > 0 {
+		p.Put("<details><summary class=\"soft\"> output, %s</summary><pre>%s</pre></details>\n", humanize.Count(len(a.Messages), "line"), strings.Join(a.Messages, "\n"))
 	}
 	p.Put("</div>\n")
 }
 
 // gateTable renders a table of gates with their evidence.
-func gateTable(p *page.Page, head string, all []GateAnswer) {
+func gateTable(p *page.Page, head string, all []GateResult) {
 	var rows [][]any
 	for _, g := range all {
 		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, humanize.Duration(g.Took), formatClock(g.At)})

@@ -6,8 +6,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// permissions compares the permissions of all roles before and after.
-func permissions(before, after []plan.Fact) []Permission {
+// comparePermissions compares the permissions of all roles before and after.
+func comparePermissions(before, after []plan.Fact) []Permission {
 	all := []Permission{}
 	find := func(in []plan.Fact, role string) plan.Fact {
 		for _, f := range in {

@@ -8,9 +8,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
-func TestAnUnfinishedRunSaysHowOldItsProbesAre(t *testing.T) {
+func TestAnUnfinishedRunReportsHowOldItsProbesAre(t *testing.T) {
 	d := &journalWriter{t: t, by: "ada@host"}
-	m, err := Migrate(planned(), d.begun().action(roll, "i-1", journal.Pass).done(roll).entries)
+	m, err := FromJournal(planned(), d.begun().action(roll, "i-1", journal.Pass).done(roll).entries)
 	if err != nil {
 		t.Fatal(err)
 	}

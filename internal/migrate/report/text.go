@@ -14,12 +14,12 @@ import (
 // contains consoles of machines.
 func (m Migration) Text() string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.Route("->"), m.Via, humanize.Duration(m.Took))
-	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.replaced(), m.DescribeProbes())
+	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.FormatTransition("->"), m.Via, humanize.Duration(m.Took))
+	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.describeReplacements(), m.DescribeProbes())
 	tab := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, s := range m.Steps {
 		short := s.summary()
-		if s.Status == StepAhead && s.Hold {
+		if s.Status == StepNotBegun && s.NeedsApproval {
 			short = "needs approval"
 		}
 		if short != "" {
@@ -28,7 +28,7 @@ func (m Migration) Text() string {
 		fmt.Fprintf(tab, "  %s\t%s\t%s%s\n", s.label(), m.stepStatus(s), s.Title, short)
 	}
 	tab.Flush()
-	m.problems(&b)
+	m.writeProblems(&b)
 	b.WriteString("\nAVAILABILITY\n")
 	if len(m.Availability) == 0 {
 		b.WriteString("  not measured\n")
@@ -44,7 +44,7 @@ func (m Migration) Text() string {
 		fmt.Fprintf(&b, "  not measured from %s: %s\n", u.ProbeSource, u.Why)
 	}
 	m.downtimeText(&b)
-	m.permissionChanges(&b)
+	m.writePermissionChanges(&b)
 	if n := len(m.Rollback); n > 0 {
 		fmt.Fprintf(&b, "\nROLLBACK after step %d\n  %s\n", m.Rollback[n-1].After, strings.ReplaceAll(m.Rollback[n-1].describe(), "; ", "\n  "))
 	}
@@ -58,7 +58,7 @@ func (m Migration) Text() string {
 }
 
 // writePermissionChanges renders changed permissions, and temporary changes.
-func (m Migration) permissionChanges(b *strings.Builder) {
+func (m Migration) writePermissionChanges(b *strings.Builder) {
 	if len(m.Permissions) > 0 {
 		b.WriteString("\nPERMISSIONS\n")
 	}
@@ -71,20 +71,20 @@ func (m Migration) permissionChanges(b *strings.Builder) {
 			fmt.Fprintf(b, "    + %s\n", l)
 		}
 	}
-	if len(m.Bridges) > 0 {
+	if len(m.TemporaryChanges) > 0 {
 		b.WriteString("\nTEMPORARY CHANGES\n")
 	}
-	for _, u := range m.Bridges {
-		down := "removed " + formatTime(u.Down)
-		if u.Down.IsZero() {
+	for _, u := range m.TemporaryChanges {
+		down := "removed " + formatTime(u.RemovedAt)
+		if u.RemovedAt.IsZero() {
 			down = "MAY STILL BE IN PLACE"
 		}
-		fmt.Fprintf(b, "  %s: made %s, %s\n", u.Title, formatTime(u.Up), down)
+		fmt.Fprintf(b, "  %s: made %s, %s\n", u.Title, formatTime(u.MadeAt), down)
 	}
 }
 
-// problems renders the errors, failed gates and evidence of the last attempts.
-func (m Migration) problems(b *strings.Builder) {
+// writeProblems renders the errors, failed gates and evidence of the last attempts.
+func (m Migration) writeProblems(b *strings.Builder) {
 	for _, s := range m.Steps {
 		for _, a := range s.Actions {
 			if a.Error != "" {

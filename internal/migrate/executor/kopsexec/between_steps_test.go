@@ -110,7 +110,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := report.Migrate(f, record.Entries)
+		m, err := report.FromJournal(f, record.Entries)
 		if err != nil {
 			t.Fatal(err)
 		}

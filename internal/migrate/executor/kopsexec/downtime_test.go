@@ -141,7 +141,7 @@ func (s *outageScene) checkReportedDowntime(directions ...journal.Direction) {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	m, err := report.Migrate(record.Plan, record.Entries)
+	m, err := report.FromJournal(record.Plan, record.Entries)
 	if err != nil || len(m.Downtime) != len(directions) {
 		s.t.Fatalf("the report has downtime %+v, %v; want it in %v", m.Downtime, err, directions)
 	}

@@ -107,7 +107,7 @@ func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := report.Migrate(record.Plan, record.Entries)
+		m, err := report.FromJournal(record.Plan, record.Entries)
 		if err != nil {
 			t.Fatal(err)
 		}
