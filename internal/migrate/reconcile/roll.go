@@ -135,10 +135,10 @@ func (s *supervisor) actionFor(r roll.Replacement) Action {
 	return ReplacementAction(r, s.step.ID.IsCanary())
 }
 
-func (s *supervisor) Orders(ctx context.Context) (roll.Orders, error) {
+func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	d := s.d
 	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
-	return roll.Orders{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.pos.pass.Direction != journal.Abort}, err
+	return roll.Controls{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.pos.pass.Direction != journal.Abort}, err
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }

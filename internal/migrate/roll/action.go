@@ -21,8 +21,8 @@ const (
 	taint verb = "taint"
 	// withholdTraffic and admitTraffic keep a new control-plane instance out of the API load balancer until its API
 	// server is ready.
-	withhold verb = "withhold"
-	admit    verb = "admit"
+	withholdTraffic verb = "withhold"
+	admitTraffic    verb = "admit"
 )
 
 // action is one change to the cluster.
@@ -56,15 +56,15 @@ func (a action) String() string {
 	case drain:
 		return "draining node " + a.instance.Node.Name
 	case taint:
-		return fmt.Sprintf("tainting the outdated nodes of %s: %s", a.group, summarize(a.nodes, ", "))
-	case withhold:
+		return fmt.Sprintf("tainting the outdated nodes of %s: %s", a.group, joinFirstFew(a.nodes, ", "))
+	case withholdTraffic:
 		return "keeping " + id + " out of the load balancer until its API server is ready"
 	default:
 		return "registering " + id + " with the load balancer"
 	}
 }
 
-func summarize(items []string, separator string) string {
+func joinFirstFew(items []string, separator string) string {
 	const most = 3
 	if len(items) > most {
 		return fmt.Sprintf("%s%sand %s more", strings.Join(items[:most], separator), separator, humanize.Thousands(len(items)-most))

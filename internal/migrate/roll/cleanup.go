@@ -21,17 +21,17 @@ type cleanup struct {
 
 // planCleanups decides how to return the nodes in progress to service. It is a pure function of the view. An instance
 // that has a Node is kept even if it is broken: it may run pods, and the operator may want to examine it.
-func cleanups(v *view) (all []cleanup) {
+func planCleanups(v *view) (all []cleanup) {
 	for _, g := range v.groups {
 		if !g.rolled {
 			continue
 		}
 		c := cleanup{group: g.Name}
 		var detached []string
-		for _, i := range g.members {
-			touched := i.Outdated && (i.inProgress() || v.history.find(i.ID) != nil)
+		for _, i := range g.instances {
+			touched := i.Outdated && (i.inProgress() || v.history.findReplacement(i.ID) != nil)
 			switch {
-			case i.did(terminate):
+			case i.hasDone(terminate):
 				continue
 			case touched && i.Detached:
 				c.register = append(c.register, i.Instance) // its replacement may not work
@@ -39,9 +39,9 @@ func cleanups(v *view) (all []cleanup) {
 			case touched:
 				c.register = append(c.register, i.Instance)
 				c.attach = append(c.attach, i.ID) // completes an Attach that was interrupted, and otherwise does nothing
-			case i.began(withhold) || i.Target != nil && !i.Target.Registered:
+			case i.hasBegun(withholdTraffic) || i.Target != nil && !i.Target.Registered:
 				c.register = append(c.register, i.Instance)
-			case !i.Outdated && !i.Detached && !i.Stopped && v.evidence(i) != "":
+			case !i.Outdated && !i.Detached && !i.Stopped && v.whySafeToTerminate(i) != "":
 				c.surplus = append(c.surplus, i.ID)
 			}
 			if i.Node != nil && (touched || i.Node.Draining) {
@@ -51,7 +51,7 @@ func cleanups(v *view) (all []cleanup) {
 				c.untaint = append(c.untaint, i.Node.Name)
 			}
 		}
-		n := min(len(detached), len(c.surplus)+g.missing())
+		n := min(len(detached), len(c.surplus)+g.missingCount())
 		c.attach, c.detached = append(c.attach, detached[:n]...), detached[n:]
 		if g.ControlPlane || g.Budget.Surge == 0 && n == 0 {
 			c.attach = nil
@@ -75,7 +75,7 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 	if err := r.Supervisor.CheckLock(ctx); err != nil {
 		return "", err
 	}
-	all := cleanups(v)
+	all := planCleanups(v)
 	// The most urgent comes first, in case time runs out.
 	for _, c := range all {
 		for _, node := range c.uncordon {
@@ -102,10 +102,10 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 		return r.CleanUp(ctx) // an old instance is detached again
 	}
 	for _, c := range all {
-		errs = append(errs, r.taint(ctx, c.untaint, false))
+		errs = append(errs, r.setTaints(ctx, c.untaint, false))
 	}
 	if len(detached) > 0 {
-		note = fmt.Sprintf("old instances that keep running, because their replacements have registered: %s; a resumed run finishes replacing them", summarize(detached, ", "))
+		note = fmt.Sprintf("old instances that keep running, because their replacements have registered: %s; a resumed run finishes replacing them", joinFirstFew(detached, ", "))
 	}
 	return note, errors.Join(errs...)
 }
@@ -117,11 +117,11 @@ func (r *Roll) confirmTermination(ctx context.Context, id string) (bool, error) 
 		return false, fmt.Errorf("%s was not terminated: %s", id, v.Unknown)
 	}
 	for _, g := range v.groups {
-		at := slices.IndexFunc(g.members, func(i *instanceView) bool { return i.ID == id })
+		at := slices.IndexFunc(g.instances, func(i *instanceView) bool { return i.ID == id })
 		if at < 0 {
 			continue
 		}
-		reason, ok := v.mayTerminate(g, g.members[at])
+		reason, ok := v.mayTerminate(g, g.instances[at])
 		if !ok {
 			return false, nil
 		}

@@ -35,11 +35,11 @@ type Options struct {
 	TerminateSerially bool
 	Journal           Journal
 	// Controls are read from the [Supervisor] before each observation.
-	Orders
+	Controls
 }
 
 // Controls are the settings that an operator can change while a roll runs.
-type Orders struct {
+type Controls struct {
 	// MaxAway is the limit for workers; zero means the spec's.
 	MaxAway limit.Amount
 	// Pause makes the roll finish the replacements in progress, and return [ErrPaused].
@@ -94,7 +94,7 @@ type Cloud interface {
 // concurrently.
 type Supervisor interface {
 	// Controls returns the operator's current settings.
-	Orders(ctx context.Context) (Orders, error)
+	Controls(ctx context.Context) (Controls, error)
 	// CheckLock fails unless this process holds the cluster's lock. It is called right before each change.
 	CheckLock(ctx context.Context) error
 	// Begin records that a replacement begins or is resumed.

@@ -5,15 +5,15 @@ package roll
 //
 // For a control-plane instance, the rest of the control plane must be complete and available, so that etcd keeps its quorum.
 func (v *view) mayTerminate(g *groupView, i *instanceView) (reason string, ok bool) {
-	reason = v.evidence(i)
+	reason = v.whySafeToTerminate(i)
 	return reason, reason != "" && (!g.ControlPlane || len(v.controlPlaneFailures(i.ID)) == 0)
 }
 
 // whySafeToTerminate returns why no pod can be running on an instance; empty if one may be. A missing Node alone is no
 // evidence: someone may have deleted the Node of a working machine, or the API server may be another cluster's.
-func (v *view) evidence(i *instanceView) string {
+func (v *view) whySafeToTerminate(i *instanceView) string {
 	// Only a snapshot from after the drain shows that the node is still cordoned, and how the rest of the cluster is now.
-	drained := i.did(drain) && !v.Time.Before(i.done[drain])
+	drained := i.hasDone(drain) && !v.Time.Before(i.done[drain])
 	switch {
 	case drained && (i.Node == nil || i.Node.Cordoned):
 		return "it was drained"

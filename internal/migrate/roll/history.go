@@ -7,7 +7,7 @@ import (
 
 // history is what a roll remembers from one snapshot to the next.
 type history struct {
-	instances map[string]*record
+	instances map[string]*instanceHistory
 	// replacements have begun and not finished, oldest first.
 	replacements []*replacement
 	// tainting holds the groups whose nodes are being tainted, and tainted the Nodes for which that has been tried.
@@ -22,7 +22,7 @@ type history struct {
 }
 
 // instanceHistory is what a roll remembers about one instance. Times are zero while they do not apply.
-type record struct {
+type instanceHistory struct {
 	// fresh instances were launched so recently that they may still be booting.
 	fresh        bool
 	registered   bool // it has had a Node
@@ -38,10 +38,10 @@ type record struct {
 	successor bool
 }
 
-// began reports whether an action is in progress or has succeeded.
-func (r *record) began(v verb) bool { return r.running == v || r.did(v) }
+// hasBegun reports whether an action is in progress or has succeeded.
+func (r *instanceHistory) hasBegun(v verb) bool { return r.running == v || r.hasDone(v) }
 
-func (r *record) did(v verb) bool { return !r.done[v].IsZero() }
+func (r *instanceHistory) hasDone(v verb) bool { return !r.done[v].IsZero() }
 
 // replacement is a [Replacement] in progress.
 type replacement struct {
@@ -52,7 +52,7 @@ type replacement struct {
 
 func newHistory(now time.Time, unfinished []Replacement) *history {
 	h := &history{
-		instances: map[string]*record{}, tainting: map[string]bool{}, tainted: map[string]bool{}, outdatedInARow: map[string]int{},
+		instances: map[string]*instanceHistory{}, tainting: map[string]bool{}, tainted: map[string]bool{}, outdatedInARow: map[string]int{},
 		progressed: now,
 	}
 	for _, r := range unfinished {
@@ -78,12 +78,12 @@ func (h *history) observe(s Snapshot, o Options) {
 }
 
 // recordOf returns the record of an instance, and creates one for a new instance.
-func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *record {
+func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *instanceHistory {
 	// Some clouds give a new instance the ID of the one that it replaces.
-	if r := h.instances[i.ID]; r != nil && (i.Outdated || !r.began(terminate) || r.running != "") {
+	if r := h.instances[i.ID]; r != nil && (i.Outdated || !r.hasBegun(terminate) || r.running != "") {
 		return r
 	}
-	r := &record{fresh: h.observed || now.Sub(i.Launched) < o.JoinTimeout, done: map[verb]time.Time{}}
+	r := &instanceHistory{fresh: h.observed || now.Sub(i.Launched) < o.JoinTimeout, done: map[verb]time.Time{}}
 	h.instances[i.ID] = r
 	switch {
 	case !h.observed && len(h.replacements) == 0:
@@ -98,49 +98,49 @@ func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *recor
 	return r
 }
 
-func (r *record) observe(i Instance, now time.Time, o Options) {
+func (r *instanceHistory) observe(i Instance, now time.Time, o Options) {
 	r.registered = r.registered || i.Node != nil
 	switch {
 	case i.Warm:
 		r.fresh = true // it boots when it leaves the pool
-	case !i.healthy():
+	case !i.isHealthy():
 		r.healthySince = time.Time{}
 	case r.healthySince.IsZero():
 		r.healthySince = now
 	}
 	switch {
-	case r.available(now, o):
+	case r.isAvailable(now, o):
 		r.wasAvailable, r.failingSince = true, time.Time{}
 	case r.failingSince.IsZero() && !i.Warm:
 		r.failingSince = now
 	}
 }
 
-// available reports whether the instance has passed validation for long enough to be counted on.
-func (r *record) available(now time.Time, o Options) bool {
+// isAvailable reports whether the instance has passed validation for long enough to be counted on.
+func (r *instanceHistory) isAvailable(now time.Time, o Options) bool {
 	return !r.healthySince.IsZero() && now.Sub(r.healthySince) >= o.MinReady
 }
 
-// overdue reports whether the instance has been failing validation for too long.
-func (r *record) overdue(now time.Time, o Options) bool {
+// isOverdue reports whether the instance has been failing validation for too long.
+func (r *instanceHistory) isOverdue(now time.Time, o Options) bool {
 	return r.healthySince.IsZero() && !r.failingSince.IsZero() && now.Sub(r.failingSince) >= o.JoinTimeout
 }
 
-// find returns the replacement of an instance; nil if none has begun.
-func (h *history) find(id string) *replacement {
+// findReplacement returns the replacement of an instance; nil if none has begun.
+func (h *history) findReplacement(id string) *replacement {
 	if at := slices.IndexFunc(h.replacements, func(r *replacement) bool { return r.ID == id }); at >= 0 {
 		return h.replacements[at]
 	}
 	return nil
 }
 
-// isFirst reports whether an action is this process's first of a replacement.
-func (h *history) isFirst(a action) bool {
-	r := h.find(a.instance.ID)
+// startsReplacement reports whether an action is this process's first of a replacement.
+func (h *history) startsReplacement(a action) bool {
+	r := h.findReplacement(a.instance.ID)
 	return a.instance.Outdated && !a.instance.Warm && (r == nil || r.began.IsZero())
 }
 
-func (h *history) begin(a action, now time.Time) {
+func (h *history) beginAction(a action, now time.Time) {
 	h.running++
 	if a.verb == taint {
 		h.tainting[a.group] = true
@@ -155,16 +155,16 @@ func (h *history) begin(a action, now time.Time) {
 	if a.successor != "" {
 		h.instances[a.successor].successor = true
 	}
-	if !h.isFirst(a) {
+	if !h.startsReplacement(a) {
 		return
 	}
-	if h.find(id) == nil {
+	if h.findReplacement(id) == nil {
 		h.replacements = append(h.replacements, &replacement{Replacement: Replacement{Group: a.group, ID: id}})
 	}
-	h.find(id).began = now
+	h.findReplacement(id).began = now
 }
 
-func (h *history) end(a action, succeeded bool, now time.Time) {
+func (h *history) endAction(a action, succeeded bool, now time.Time) {
 	h.running--
 	if a.verb == taint {
 		delete(h.tainting, a.group)
@@ -180,9 +180,9 @@ func (h *history) end(a action, succeeded bool, now time.Time) {
 	}
 }
 
-func (h *history) finish(done *replacement, now time.Time) {
+func (h *history) finishReplacement(done *replacement, now time.Time) {
 	h.replacements = slices.DeleteFunc(h.replacements, func(r *replacement) bool { return r == done })
 	h.progressed = now
 }
 
-func (h *history) busy() bool { return h.running > 0 }
+func (h *history) hasRunningActions() bool { return h.running > 0 }

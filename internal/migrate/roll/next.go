@@ -27,9 +27,9 @@ type decision struct {
 // before the launch template changed; with more the roll would never end.
 const maxOutdatedInARow = 2
 
-// next decides what a roll does next. It is a pure function of the view.
-func next(v *view) decision {
-	idle := !v.history.busy()
+// decideNext decides what a roll does next. It is a pure function of the view.
+func decideNext(v *view) decision {
+	idle := !v.history.hasRunningActions()
 	stalled := idle && v.Time.Sub(v.history.progressed) >= v.JoinTimeout+v.MinReady
 	switch {
 	case v.Unknown != "" && stalled:
@@ -40,9 +40,9 @@ func next(v *view) decision {
 		return decision{stop: v.Fatal}
 	}
 	timedOut := func(failures []Failure) decision {
-		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describe(failures))}
+		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describeFailures(failures))}
 	}
-	if overdue := v.overdue(); len(overdue) > 0 {
+	if overdue := v.overdueFailures(); len(overdue) > 0 {
 		return timedOut(overdue)
 	}
 	for _, g := range v.groups {
@@ -51,29 +51,29 @@ func next(v *view) decision {
 		}
 	}
 	blockers := v.blockers()
-	if finished := v.finished(len(blockers) > 0); len(finished) > 0 {
+	if finished := v.finishedReplacements(len(blockers) > 0); len(finished) > 0 {
 		return decision{finished: finished}
 	}
 	if actions := newScheduler(v, len(blockers) > 0).schedule(); len(actions) > 0 {
 		return decision{actions: actions}
 	}
-	pending := v.pending(blockers)
+	pending := v.pendingFailures(blockers)
 	switch {
 	case idle && len(blockers) == 0 && !slices.ContainsFunc(v.groups, v.hasWork):
 		return decision{done: true}
-	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinished() > 0 }):
+	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinishedCount() > 0 }):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
 		return decision{stop: fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
 	case stalled:
 		return timedOut(pending)
 	}
-	return decision{waiting: v.describe(pending)}
+	return decision{waiting: v.describeFailures(pending)}
 }
 
-// finished returns the replacements that are complete: the old instance is gone, another is available in its place, and
+// finishedReplacements returns the replacements that are complete: the old instance is gone, another is available in its place, and
 // the cluster passes validation. Validation is not waited for while disposable instances are left, which may be its cause.
-func (v *view) finished(blocked bool) (all []*replacement) {
+func (v *view) finishedReplacements(blocked bool) (all []*replacement) {
 	if blocked && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.countStatus(disposable) > 0 }) {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (v *view) finished(blocked bool) (all []*replacement) {
 			old := v.history.instances[r.ID]
 			return old != nil && old.running != ""
 		})
-		n := min(len(gone), g.unfinished()-g.away())
+		n := min(len(gone), g.unfinishedCount()-g.awayCount())
 		all = append(all, gone[:max(n, 0)]...)
 	}
 	return all
@@ -104,11 +104,11 @@ func newScheduler(v *view, blocked bool) *scheduler {
 	newNodes, away := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {
-			newNodes += g.newNodes()
+			newNodes += g.newNodeCount()
 			s.freeDrains -= g.countStatus(leaving)
 		}
 		if v.hasWork(g) {
-			away += max(g.away(), g.unfinished())
+			away += max(g.awayCount(), g.unfinishedCount())
 		}
 	}
 	s.free = limit.Batch(newNodes, v.total) - away
@@ -123,7 +123,7 @@ func (s *scheduler) schedule() []action {
 	for _, g := range s.groups {
 		if g.rolled {
 			gs := newGroupScheduler(s, g)
-			gs.admitNew()
+			gs.scheduleTargetRegistration()
 			gs.emptyWarmPool()
 			gs.continueReplacements()
 			groups = append(groups, gs)
@@ -133,7 +133,7 @@ func (s *scheduler) schedule() []action {
 		return s.actions
 	}
 	for _, c := range s.candidates(groups) {
-		if s.free > 0 && c.group.begin(c.instance) {
+		if s.free > 0 && c.group.tryBeginReplacement(c.instance) {
 			s.free--
 		}
 	}
@@ -163,29 +163,29 @@ func (s *scheduler) candidates(groups []*groupScheduler) (all []candidate) {
 		return 3
 	}
 	for _, g := range groups {
-		if !s.wantsMore(g.groupView) || len(g.warm) > 0 {
+		if !s.needsMoreReplacements(g.groupView) || len(g.warm) > 0 {
 			continue
 		}
-		for _, i := range g.members {
+		for _, i := range g.instances {
 			if i.Outdated && !i.inProgress() && (i.status == available || i.status == disposable) {
 				all = append(all, candidate{group: g, instance: i})
 			}
 		}
 	}
 	slices.SortStableFunc(all, func(a, b candidate) int {
-		return cmp.Or(cmp.Compare(urgency(a.instance), urgency(b.instance)), s.compare(a, b))
+		return cmp.Or(cmp.Compare(urgency(a.instance), urgency(b.instance)), s.compareCandidates(a, b))
 	})
 	return all
 }
 
-// compare orders workers by group, the largest first because it takes longest. It orders control-plane nodes by their
+// compareCandidates orders workers by group, the largest first because it takes longest. It orders control-plane nodes by their
 // addresses as text, in descending order.
 //
 // A control-plane node that still gossips resolves api.internal to all old addresses, in the ascending order in which
 // protokube writes them (kOps v1.35.1, protokube/pkg/gossip/dns/hosts/hosts.go:178), and nobody updates that list during
 // the roll. Its clients, such as Cilium, would wait 10 s at each terminated address before they try the next. In this order
 // the first address works for as long as any node uses it.
-func (s *scheduler) compare(a, b candidate) int {
+func (s *scheduler) compareCandidates(a, b candidate) int {
 	if s.ControlPlane {
 		return cmp.Compare(b.instance.Addr, a.instance.Addr)
 	}

@@ -23,39 +23,39 @@ type groupScheduler struct {
 
 func newGroupScheduler(all *scheduler, g *groupView) *groupScheduler {
 	s := &groupScheduler{groupView: g, all: all}
-	s.free = limit.Batch(g.newNodes(), g.budget.Total()) - max(g.away(), g.unfinished())
-	s.freeSurge = g.budget.Surge - g.count(func(i *instanceView) bool { return i.inProgress() && i.detached() })
+	s.free = limit.Batch(g.newNodeCount(), g.budget.Total()) - max(g.awayCount(), g.unfinishedCount())
+	s.freeSurge = g.budget.Surge - g.count(func(i *instanceView) bool { return i.inProgress() && i.isDetached() })
 	s.spare = g.countStatus(available) - g.Desired
 	// A group that can surge loses no capacity before a new node has shown that the launch template works.
-	if g.budget.Surge == 0 || g.newNodes() > 0 {
+	if g.budget.Surge == 0 || g.newNodeCount() > 0 {
 		s.spare += g.budget.Unavailable
 	}
-	for _, i := range g.members {
+	for _, i := range g.instances {
 		if !i.Outdated && i.Detached && i.status == available && !i.successor {
 			s.successors = append(s.successors, i)
 		}
 	}
-	s.unmatched = len(s.successors) - g.count(func(i *instanceView) bool { return i.status == leaving && !i.detached() })
+	s.unmatched = len(s.successors) - g.count(func(i *instanceView) bool { return i.status == leaving && !i.isDetached() })
 	return s
 }
 
-func (s *groupScheduler) add(v verb, i *instanceView) {
+func (s *groupScheduler) addAction(v verb, i *instanceView) {
 	s.all.actions = append(s.all.actions, action{verb: v, group: s.Name, instance: i.Instance})
 }
 
-// admitNew keeps new control-plane instances out of the API load balancer until they can answer.
+// scheduleTargetRegistration keeps new control-plane instances out of the API load balancer until they can answer.
 //
 // Auto Scaling registers an instance at launch, and kOps's health check of port 443 is a TCP connection
 // (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go). kube-apiserver accepts connections while it waits for etcd, and answers
 // none, so a share of all clients' connections would hang.
-func (s *groupScheduler) admitNew() {
-	for _, i := range s.members {
+func (s *groupScheduler) scheduleTargetRegistration() {
+	for _, i := range s.instances {
 		switch t := i.Target; {
-		case t == nil || i.Outdated || i.running != "" || i.did(admit):
-		case t.APIServerReady && (!t.Registered || i.did(withhold)):
-			s.add(admit, i)
-		case !t.APIServerReady && t.Registered && i.status == joining && !i.did(withhold):
-			s.add(withhold, i)
+		case t == nil || i.Outdated || i.running != "" || i.hasDone(admitTraffic):
+		case t.APIServerReady && (!t.Registered || i.hasDone(withholdTraffic)):
+			s.addAction(admitTraffic, i)
+		case !t.APIServerReady && t.Registered && i.status == joining && !i.hasDone(withholdTraffic):
+			s.addAction(withholdTraffic, i)
 		}
 	}
 }
@@ -63,24 +63,24 @@ func (s *groupScheduler) admitNew() {
 // emptyWarmPool terminates the outdated instances of the warm pool, which the group would take before it launches any.
 func (s *groupScheduler) emptyWarmPool() {
 	for _, i := range s.warm {
-		if !i.began(terminate) && !s.all.Pause {
-			s.terminate(i)
+		if !i.hasBegun(terminate) && !s.all.Pause {
+			s.scheduleTermination(i)
 		}
 	}
 }
 
 // tryBeginReplacement begins to replace an instance, if the limits and the state of the cluster allow it.
-func (s *groupScheduler) begin(i *instanceView) bool {
+func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 	if s.free <= 0 || i.status == available && s.all.blocked {
 		return false
 	}
 	switch {
 	case i.status == available && s.unmatched <= 0 && s.freeSurge > 0:
 		s.freeSurge--
-		s.add(detach, i)
-	case s.takeOutOfService(i):
+		s.addAction(detach, i)
+	case s.tryTakeOutOfService(i):
 		s.unmatched--
-		s.add(deregister, i)
+		s.addAction(deregister, i)
 	default:
 		return false
 	}
@@ -91,27 +91,27 @@ func (s *groupScheduler) begin(i *instanceView) bool {
 
 // continueReplacements adds the next action of each replacement in progress.
 func (s *groupScheduler) continueReplacements() {
-	for _, i := range s.members {
+	for _, i := range s.instances {
 		switch {
-		case !i.inProgress() && s.holdsUp(i) && s.takeOutOfService(i):
-			s.add(deregister, i)
+		case !i.inProgress() && s.blocksReplacement(i) && s.tryTakeOutOfService(i):
+			s.addAction(deregister, i)
 			s.free = 0
 		case !i.inProgress() || i.running != "":
-		case !i.did(deregister):
+		case !i.hasDone(deregister):
 			// This never waits: for a detached instance the deregistration delay passes while its replacement boots.
-			s.add(deregister, i)
+			s.addAction(deregister, i)
 			s.taintOutdated()
-		case s.all.evidence(i) != "" && i.status != joining:
-			s.terminate(i)
-		case i.Node == nil || s.all.history.tainting[s.Name] || i.did(drain) && i.Node.Cordoned:
-		case s.takeOutOfService(i):
-			s.add(drain, i)
-		case !i.detached() && !s.all.blocked && s.spare < 0 && s.freeSurge > 0:
+		case s.all.whySafeToTerminate(i) != "" && i.status != joining:
+			s.scheduleTermination(i)
+		case i.Node == nil || s.all.history.tainting[s.Name] || i.hasDone(drain) && i.Node.Cordoned:
+		case s.tryTakeOutOfService(i):
+			s.addAction(drain, i)
+		case !i.isDetached() && !s.all.blocked && s.spare < 0 && s.freeSurge > 0:
 			// An earlier process began without surge, or the spare node has failed since.
 			s.freeSurge--
-			s.add(detach, i)
-		case !i.detached() && !s.all.blocked && s.waitsForItself():
-			s.add(drain, i)
+			s.addAction(detach, i)
+		case !i.isDetached() && !s.all.blocked && s.isDeadlocked():
+			s.addAction(drain, i)
 			return
 		}
 	}
@@ -120,7 +120,7 @@ func (s *groupScheduler) continueReplacements() {
 // blocksReplacement reports whether a replacement in progress waits for the capacity that a disposable instance without
 // a Node fails to provide. That instance is replaced regardless of the limit, since no slot would ever become free for
 // it.
-func (s *groupScheduler) holdsUp(i *instanceView) bool {
+func (s *groupScheduler) blocksReplacement(i *instanceView) bool {
 	return i.status == disposable && i.Node == nil && !s.ControlPlane && s.spare <= 0 &&
 		s.count(func(o *instanceView) bool { return o.inProgress() && o.status == available }) > 0
 }
@@ -128,19 +128,19 @@ func (s *groupScheduler) holdsUp(i *instanceView) bool {
 // isDeadlocked reports whether the group lacks only the nodes that the roll has taken out of service, and none of them
 // has an action in progress. That happens when the limit is lowered below their number; they are then drained one at a
 // time.
-func (s *groupScheduler) waitsForItself() bool {
-	isBusy := func(i *instanceView) bool { return i.running != "" || i.did(drain) }
+func (s *groupScheduler) isDeadlocked() bool {
+	isBusy := func(i *instanceView) bool { return i.running != "" || i.hasDone(drain) }
 	leavingNodes := s.countStatus(leaving)
-	return leavingNodes > 1 && s.countStatus(available)+leavingNodes == len(s.members) && s.missing() == 0 && s.count(isBusy) == 0 &&
+	return leavingNodes > 1 && s.countStatus(available)+leavingNodes == len(s.instances) && s.missingCount() == 0 && s.count(isBusy) == 0 &&
 		!slices.ContainsFunc(s.all.actions, func(a action) bool { return a.group == s.Name })
 }
 
-// takeOutOfService reports whether the cluster can do without an instance now, and if so counts it as gone.
-func (s *groupScheduler) takeOutOfService(i *instanceView) bool {
+// tryTakeOutOfService reports whether the cluster can do without an instance now, and if so counts it as gone.
+func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 	if len(s.all.controlPlaneFailures(i.ID)) > 0 {
 		return false
 	}
-	broken := !i.healthy() && (i.status == leaving || i.status == disposable)
+	broken := !i.isHealthy() && (i.status == leaving || i.status == disposable)
 	switch {
 	case i.status == leaving:
 		return broken || !s.all.blocked && s.spare >= 0
@@ -156,12 +156,12 @@ func (s *groupScheduler) takeOutOfService(i *instanceView) bool {
 	return true
 }
 
-func (s *groupScheduler) terminate(i *instanceView) {
+func (s *groupScheduler) scheduleTermination(i *instanceView) {
 	reason, ok := s.all.mayTerminate(s.groupView, i)
-	if !i.detached() && len(s.all.controlPlaneFailures(i.ID)) > 0 {
+	if !i.isDetached() && len(s.all.controlPlaneFailures(i.ID)) > 0 {
 		return // its replacement might not be able to join
 	}
-	swap := len(s.successors) > 0 && !i.detached() && !i.Warm
+	swap := len(s.successors) > 0 && !i.isDetached() && !i.Warm
 	// Attaching a successor changes the group's sizes, which two calls must not do at once.
 	if !ok || s.all.terminating && (swap || s.all.TerminateSerially) {
 		return
@@ -180,7 +180,7 @@ func (s *groupScheduler) taintOutdated() {
 		return
 	}
 	var nodes []string
-	for _, i := range s.members {
+	for _, i := range s.instances {
 		if i.Outdated && i.Node != nil && !i.Node.Tainted && !i.Node.Cordoned && !h.tainted[i.Node.Name] {
 			nodes = append(nodes, i.Node.Name)
 		}

@@ -24,29 +24,29 @@ func (p Progress) String() string {
 	return text
 }
 
-// pace measures how long replacements take.
-type pace struct {
+// replacementTimer measures how long replacements take.
+type replacementTimer struct {
 	n   int
 	sum time.Duration
 }
 
 // add counts a replacement. One that an earlier process began has no start, and is left out.
-func (p *pace) add(began, ended time.Time) {
+func (p *replacementTimer) add(began, ended time.Time) {
 	if !began.IsZero() {
 		p.n++
 		p.sum += ended.Sub(began)
 	}
 }
 
-func (p *pace) progress(v *view) Progress {
+func (p *replacementTimer) progress(v *view) Progress {
 	var progress Progress
 	left, width := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {
-			progress.Done += max(min(g.newNodes(), g.Desired-g.outdated()), 0)
+			progress.Done += max(min(g.newNodeCount(), g.Desired-g.outdatedCount()), 0)
 			progress.Total += g.Desired
-			left += g.outdated()
-			width += min(g.budget.Total(), g.outdated())
+			left += g.outdatedCount()
+			width += min(g.budget.Total(), g.outdatedCount())
 		}
 	}
 	if p.n == 0 {

@@ -53,7 +53,7 @@ var faultKinds = []string{"cordon", "uncordon", "node fails", "instance dies", "
 
 // faults injects random faults into a random fake cluster.
 type faults struct {
-	*world
+	*fakeCluster
 	rand    *rand.Rand
 	total   tally
 	options roll.Options
@@ -67,7 +67,7 @@ func newFaults(t *testing.T, n uint64, total *tally) *faults {
 	}
 	r := rand.New(rand.NewPCG(n, 30))
 	budget := []limit.Budget{surge, noSurge, {Surge: 2}, {Unavailable: 2}, {Surge: 1, Unavailable: 1}}[r.IntN(5)]
-	f := &faults{world: newWorld(t, budget, []int{1 + r.IntN(5), r.IntN(3)}...), rand: r, total: *total, kill: func() {}}
+	f := &faults{fakeCluster: newFakeCluster(t, budget, []int{1 + r.IntN(5), r.IntN(3)}...), rand: r, total: *total, kill: func() {}}
 	f.quiet, f.drainTime, f.orders.MaxAway.N = *seed == 0, 19*time.Second, r.IntN(4)
 	if f.options.ControlPlane = r.IntN(3) == 0; f.options.ControlPlane {
 		f.outdateControlPlane()

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// ErrPaused reports that a roll ended on [Orders.Pause], with no replacement in progress.
+// ErrPaused reports that a roll ended on [Controls.Pause], with no replacement in progress.
 var ErrPaused = errors.New("the rolling replacement is paused")
 
 const (
@@ -30,7 +30,7 @@ type Roll struct {
 	results chan result
 	// The next observation is due at due, and must not begin before earliest.
 	earliest, due time.Time
-	pace          pace
+	timer         replacementTimer
 }
 
 type result struct {
@@ -50,8 +50,8 @@ func (r *Roll) Run(ctx context.Context) error {
 	waits, cancelWaits := context.WithCancel(ctx)
 	defer func() {
 		cancelWaits()
-		for r.history.busy() {
-			_ = r.record(<-r.results) // the first error is the cause
+		for r.history.hasRunningActions() {
+			_ = r.recordResult(<-r.results) // the first error is the cause
 		}
 	}()
 	r.history.progressed = time.Now()
@@ -72,11 +72,11 @@ func (r *Roll) Run(ctx context.Context) error {
 			waiting, logged = d.waiting, time.Now()
 		}
 		for _, a := range d.actions {
-			if err := r.start(ctx, waits, a); err != nil {
+			if err := r.startAction(ctx, waits, a); err != nil {
 				return err
 			}
 		}
-		if err := r.await(ctx, v); err != nil {
+		if err := r.awaitNextObservation(ctx, v); err != nil {
 			return err
 		}
 	}
@@ -86,7 +86,7 @@ func (r *Roll) Run(ctx context.Context) error {
 func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 	var expires time.Time // of v
 	for {
-		if r.Orders, err = r.Supervisor.Orders(ctx); err != nil {
+		if r.Controls, err = r.Supervisor.Controls(ctx); err != nil {
 			return nil, d, err
 		}
 		if time.Now().Before(expires) && !r.ControlPlane {
@@ -101,10 +101,10 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 		if ctx.Err() != nil {
 			return nil, d, context.Cause(ctx)
 		}
-		if d = next(v); len(d.finished) == 0 {
+		if d = decideNext(v); len(d.finished) == 0 {
 			return v, d, nil
 		}
-		if err := r.finish(ctx, v, d.finished); err != nil {
+		if err := r.finishReplacements(ctx, v, d.finished); err != nil {
 			return nil, d, err
 		}
 	}
@@ -137,7 +137,7 @@ func (r *Roll) scheduleObservation(took time.Duration) {
 
 // awaitNextObservation returns when the next observation is due, or sooner if an action has ended or something has
 // passed validation for long enough.
-func (r *Roll) await(ctx context.Context, v *view) error {
+func (r *Roll) awaitNextObservation(ctx context.Context, v *view) error {
 	earliest := time.Now().Add(max(minPause, time.Until(r.earliest)))
 	due := time.NewTimer(max(time.Until(earliest), time.Until(v.minReadyEnds(r.due))))
 	defer due.Stop()
@@ -148,7 +148,7 @@ func (r *Roll) await(ctx context.Context, v *view) error {
 		case <-due.C:
 			return nil
 		case res := <-r.results:
-			if err := r.record(res); err != nil {
+			if err := r.recordResult(res); err != nil {
 				return err
 			}
 			due.Reset(time.Until(earliest))
@@ -156,12 +156,12 @@ func (r *Roll) await(ctx context.Context, v *view) error {
 	}
 }
 
-// start announces an action, and performs it in a goroutine that ends by sending to r.results.
-func (r *Roll) start(ctx, waits context.Context, a action) error {
+// startAction announces an action, and performs it in a goroutine that ends by sending to r.results.
+func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 	if err := r.Supervisor.CheckLock(ctx); err != nil {
 		return err
 	}
-	if r.history.isFirst(a) {
+	if r.history.startsReplacement(a) {
 		if err := r.Supervisor.Begin(Replacement{Group: a.group, ID: a.instance.ID}); err != nil {
 			return err
 		}
@@ -176,19 +176,19 @@ func (r *Roll) start(ctx, waits context.Context, a action) error {
 	if a.verb != terminate && a.verb != detach {
 		ctx = waits
 	}
-	r.history.begin(a, time.Now())
-	go func() { r.results <- result{a, r.perform(ctx, a)} }()
+	r.history.beginAction(a, time.Now())
+	go func() { r.results <- result{a, r.performAction(ctx, a)} }()
 	return nil
 }
 
-func (r *Roll) perform(ctx context.Context, a action) error {
+func (r *Roll) performAction(ctx context.Context, a action) error {
 	i, log := a.instance, r.Supervisor.Log
 	switch a.verb {
 	case detach:
 		return r.Cloud.Detach(ctx, i)
-	case deregister, withhold:
+	case deregister, withholdTraffic:
 		return r.Cloud.Deregister(ctx, i, log)
-	case admit:
+	case admitTraffic:
 		return r.Cloud.Register(ctx, i)
 	case drain:
 		if err := r.Cluster.Drain(ctx, i.Node.Name, log); err != nil {
@@ -196,7 +196,7 @@ func (r *Roll) perform(ctx context.Context, a action) error {
 		}
 		return sleep(ctx, r.PostDrainDelay)
 	case taint:
-		if err := r.taint(ctx, a.nodes, true); err != nil && ctx.Err() == nil {
+		if err := r.setTaints(ctx, a.nodes, true); err != nil && ctx.Err() == nil {
 			log("could not taint the outdated nodes, so pods may be evicted more than once: " + err.Error())
 		}
 		return nil
@@ -216,8 +216,8 @@ func (r *Roll) perform(ctx context.Context, a action) error {
 	return fmt.Errorf("unknown action %q", a.verb)
 }
 
-// taint changes the taints of nodes, and stops at the first error.
-func (r *Roll) taint(ctx context.Context, nodes []string, tainted bool) error {
+// setTaints changes the taints of nodes, and stops at the first error.
+func (r *Roll) setTaints(ctx context.Context, nodes []string, tainted bool) error {
 	for _, node := range nodes {
 		if err := r.Cluster.Taint(ctx, node, tainted); err != nil {
 			return err
@@ -226,23 +226,23 @@ func (r *Roll) taint(ctx context.Context, nodes []string, tainted bool) error {
 	return nil
 }
 
-// record adds the result of an action to the history, and returns its error.
-func (r *Roll) record(res result) error {
-	r.history.end(res.action, res.err == nil, time.Now())
+// recordResult adds the result of an action to the history, and returns its error.
+func (r *Roll) recordResult(res result) error {
+	r.history.endAction(res.action, res.err == nil, time.Now())
 	return res.err
 }
 
-func (r *Roll) finish(ctx context.Context, v *view, finished []*replacement) error {
+func (r *Roll) finishReplacements(ctx context.Context, v *view, finished []*replacement) error {
 	done := make([]Replacement, len(finished))
 	for n, f := range finished {
 		done[n] = f.Replacement
-		r.pace.add(f.began, v.Time)
+		r.timer.add(f.began, v.Time)
 	}
-	if err := r.Supervisor.Finish(ctx, done, r.pace.progress(v)); err != nil {
+	if err := r.Supervisor.Finish(ctx, done, r.timer.progress(v)); err != nil {
 		return err
 	}
 	for _, f := range finished {
-		r.history.finish(f, time.Now())
+		r.history.finishReplacement(f, time.Now())
 	}
 	return nil
 }

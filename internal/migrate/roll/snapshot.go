@@ -98,10 +98,10 @@ func (i Instance) failure() (Failure, bool) {
 	return Failure{}, false
 }
 
-func (i Instance) healthy() bool { return !i.Stopped && i.Node != nil && i.Node.Problem == "" }
+func (i Instance) isHealthy() bool { return !i.Stopped && i.Node != nil && i.Node.Problem == "" }
 
-// missing returns how many instances the group has yet to launch.
-func (g Group) missing() int {
+// missingCount returns how many instances the group has yet to launch.
+func (g Group) missingCount() int {
 	n := g.Desired
 	for _, i := range g.Instances {
 		if !i.Detached && !i.Warm {

@@ -25,61 +25,61 @@ var (
 var worlds = map[string]struct {
 	budget limit.Budget
 	sizes  []int
-	setup  func(w *world)
+	setup  func(w *fakeCluster)
 }{
 	"kops-surge":                 {surge, []int{2}, nil},
 	"kops-no-surge":              {noSurge, []int{2}, nil},
 	"kops-surge-and-unavailable": {limit.Budget{Surge: 1, Unavailable: 1}, []int{4}, nil},
-	"kops-control-plane":         {surge, []int{1}, (*world).outdateControlPlane},
-	"kops-warm-pool": {surge, []int{1}, func(w *world) {
+	"kops-control-plane":         {surge, []int{1}, (*fakeCluster).outdateControlPlane},
+	"kops-warm-pool": {surge, []int{1}, func(w *fakeCluster) {
 		m := w.newMachine(w.groups[3])
 		m.Warm, m.Outdated = true, true
 	}},
-	"kops-cluster-critical-pod": {surge, []int{2}, func(w *world) {
+	"kops-cluster-critical-pod": {surge, []int{2}, func(w *fakeCluster) {
 		w.failures, w.journal.FailedBefore = []roll.Failure{coreDNS}, map[string]bool{coreDNS.Subject: true}
 	}},
-	"kops-cluster-critical-pod-after-the-last": {surge, []int{1}, func(w *world) {
+	"kops-cluster-critical-pod-after-the-last": {surge, []int{1}, func(w *fakeCluster) {
 		w.at(4*time.Minute, "CoreDNS finds no node", func() { w.failures = []roll.Failure{coreDNS} })
 	}},
-	"kops-node-critical-pod": {surge, []int{2}, func(w *world) { w.launch = func(m *machine) { m.problem = cniCrash } }},
-	"kops-flapping-node": {surge, []int{1}, func(w *world) {
+	"kops-node-critical-pod": {surge, []int{2}, func(w *fakeCluster) { w.launch = func(m *machine) { m.problem = cniCrash } }},
+	"kops-flapping-node": {surge, []int{1}, func(w *fakeCluster) {
 		w.at(3*time.Minute+9*time.Second, "the new node's CNI pod crashes", func() { w.machine("i-05").problem = cniCrash })
 		w.at(5*time.Minute+time.Second, "it recovers", func() { w.machine("i-05").problem = "" })
 	}},
-	"kops-node-not-ready": {surge, []int{2}, func(w *world) { w.machine("i-05").problem = "is not Ready" }},
-	"kops-recent-node-not-ready": {surge, []int{2}, func(w *world) {
+	"kops-node-not-ready": {surge, []int{2}, func(w *fakeCluster) { w.machine("i-05").problem = "is not Ready" }},
+	"kops-recent-node-not-ready": {surge, []int{2}, func(w *fakeCluster) {
 		w.machine("i-05").problem = "is not Ready"
 		delete(w.journal.Original, "i-05")
 	}},
-	"kops-old-instance-not-joined": {surge, []int{2}, func(w *world) { w.machine("i-05").nodeDeleted = true }},
-	"kops-control-plane-not-ready": {surge, []int{2}, func(w *world) { w.machine("i-02").problem = "is not Ready" }},
-	"kops-group-too-small": {limit.Budget{Unavailable: 3}, []int{4}, func(w *world) {
+	"kops-old-instance-not-joined": {surge, []int{2}, func(w *fakeCluster) { w.machine("i-05").nodeDeleted = true }},
+	"kops-control-plane-not-ready": {surge, []int{2}, func(w *fakeCluster) { w.machine("i-02").problem = "is not Ready" }},
+	"kops-group-too-small": {limit.Budget{Unavailable: 3}, []int{4}, func(w *fakeCluster) {
 		w.groups[3].desired, w.groups[3].noCapacity = 5, true
 	}},
-	"kops-other-group-fails": {surge, []int{1, 1}, func(w *world) {
+	"kops-other-group-fails": {surge, []int{1, 1}, func(w *fakeCluster) {
 		w.machine("i-05").problem, w.machine("i-05").Outdated = "is not Ready", false
 	}},
-	"kops-blocked-drain": {noSurge, []int{2}, func(w *world) { w.machine("i-04").blocked = true }},
-	"kops-deregistration-fails": {noSurge, []int{2}, func(w *world) {
+	"kops-blocked-drain": {noSurge, []int{2}, func(w *fakeCluster) { w.machine("i-04").blocked = true }},
+	"kops-deregistration-fails": {noSurge, []int{2}, func(w *fakeCluster) {
 		w.hook = func(call string) error { return map[string]error{"deregister": errDenied}[call] }
 	}},
-	"kops-slow-boot": {surge, []int{1}, func(w *world) {
+	"kops-slow-boot": {surge, []int{1}, func(w *fakeCluster) {
 		w.launch = func(m *machine) { m.joins = time.Now().Add(14 * time.Minute) }
 	}},
-	"kops-cordoned-nodes": {surge, []int{3}, func(w *world) {
+	"kops-cordoned-nodes": {surge, []int{3}, func(w *fakeCluster) {
 		w.machine("i-06").cordonedBy = "operator"
 		w.at(5*time.Minute, "somebody cordons the canary", func() { w.machine("i-07").cordonedBy = "operator" })
 	}},
 
-	"never-registers": {surge, []int{2}, func(w *world) { w.launch = func(m *machine) { m.joins = time.Time{} } }},
-	"outdated-instance-never-registers": {surge, []int{1}, func(w *world) {
+	"never-registers": {surge, []int{2}, func(w *fakeCluster) { w.launch = func(m *machine) { m.joins = time.Time{} } }},
+	"outdated-instance-never-registers": {surge, []int{1}, func(w *fakeCluster) {
 		w.at(61*time.Second, "Cluster Autoscaler's instance arrives", func() {
 			w.groups[3].desired++
 			m := w.newMachine(w.groups[3])
 			m.Outdated, m.joins = true, time.Time{}
 		})
 	}},
-	"registers-during-cleanup": {surge, []int{1}, func(w *world) {
+	"registers-during-cleanup": {surge, []int{1}, func(w *fakeCluster) {
 		w.launch = func(m *machine) { m.joins = time.Time{} }
 		w.hook = func(call string) error {
 			if call == "attach" {
@@ -88,31 +88,31 @@ var worlds = map[string]struct {
 			return nil
 		}
 	}},
-	"growing-batches":     {surge, []int{11}, func(w *world) { w.orders.MaxAway = limit.Amount{N: 4} }},
-	"groups-side-by-side": {surge, []int{3, 3}, func(w *world) { w.orders.MaxAway = limit.Amount{N: 50, Percent: true} }},
-	"slow-node": {limit.Budget{Surge: 2}, []int{5}, func(w *world) {
+	"growing-batches":     {surge, []int{11}, func(w *fakeCluster) { w.orders.MaxAway = limit.Amount{N: 4} }},
+	"groups-side-by-side": {surge, []int{3, 3}, func(w *fakeCluster) { w.orders.MaxAway = limit.Amount{N: 50, Percent: true} }},
+	"slow-node": {limit.Budget{Surge: 2}, []int{5}, func(w *fakeCluster) {
 		w.launch = func(m *machine) {
 			if m.ID == "i-10" {
 				m.joins = time.Now().Add(14 * time.Minute)
 			}
 		}
 	}},
-	"slow-observations": {surge, []int{2}, func(w *world) { w.observeTime = 4 * time.Second }},
-	"limit-changes": {surge, []int{6}, func(w *world) {
+	"slow-observations": {surge, []int{2}, func(w *fakeCluster) { w.observeTime = 4 * time.Second }},
+	"limit-changes": {surge, []int{6}, func(w *fakeCluster) {
 		w.at(6*time.Minute+time.Second, "the limit becomes 3", func() { w.orders.MaxAway = limit.Amount{N: 3} })
 	}},
-	"pause": {surge, []int{2}, func(w *world) {
+	"pause": {surge, []int{2}, func(w *fakeCluster) {
 		w.at(61*time.Second, "pause", func() { w.orders.Pause = true })
 	}},
-	"autoscaler": {surge, []int{3}, func(w *world) {
+	"autoscaler": {surge, []int{3}, func(w *fakeCluster) {
 		g := w.groups[3]
 		w.at(61*time.Second, "Cluster Autoscaler removes i-05", func() { g.remove(w.machine("i-05")); g.desired-- })
 		w.at(6*time.Minute+time.Second, "Cluster Autoscaler adds two nodes", func() { g.desired += 2 })
 	}},
-	"uncordoned-after-the-drain": {surge, []int{1}, func(w *world) {
+	"uncordoned-after-the-drain": {surge, []int{1}, func(w *fakeCluster) {
 		w.at(4*time.Minute+14*time.Second, "somebody uncordons i-04", func() { w.machine("i-04").cordonedBy, w.machine("i-04").hasPods = "", true })
 	}},
-	"control-plane-node-dies-during-a-drain": {surge, []int{1}, func(w *world) {
+	"control-plane-node-dies-during-a-drain": {surge, []int{1}, func(w *fakeCluster) {
 		w.outdateControlPlane()
 		w.at(31*time.Second, "i-01 dies, and the cloud's answers have gaps for a minute", func() {
 			w.machine("i-01").problem = "is not Ready"
@@ -124,17 +124,17 @@ var worlds = map[string]struct {
 			}
 		})
 	}},
-	"resume-after-deregistration": {surge, []int{1}, func(w *world) {
+	"resume-after-deregistration": {surge, []int{1}, func(w *fakeCluster) {
 		m := w.machine("i-03")
 		m.Outdated, m.outOfLB, m.problem = true, true, "is not a target of the load balancer"
 		w.journal.Unfinished = []roll.Replacement{{Group: "control-plane-c", ID: m.ID}}
 	}},
-	"another-clusters-api": {surge, []int{2}, func(w *world) { w.otherAPI = true }},
-	"lock-lost": {surge, []int{2}, func(w *world) {
+	"another-clusters-api": {surge, []int{2}, func(w *fakeCluster) { w.otherAPI = true }},
+	"lock-lost": {surge, []int{2}, func(w *fakeCluster) {
 		w.at(4*time.Minute, "somebody breaks the lock", func() { w.lockLost = true })
 	}},
-	"new-instances-are-outdated": {surge, []int{1}, func(w *world) { w.launch = func(m *machine) { m.Outdated = true } }},
-	"rollback-of-a-broken-canary": {surge, []int{2}, func(w *world) {
+	"new-instances-are-outdated": {surge, []int{1}, func(w *fakeCluster) { w.launch = func(m *machine) { m.Outdated = true } }},
+	"rollback-of-a-broken-canary": {surge, []int{2}, func(w *fakeCluster) {
 		w.machine("i-04").Outdated, w.machine("i-04").Detached, w.machine("i-05").Outdated = false, true, false
 		broken := w.newMachine(w.groups[3])
 		broken.Outdated, broken.joins, broken.problem = true, time.Now(), cniCrash
@@ -145,14 +145,14 @@ var worlds = map[string]struct {
 
 func TestTranscripts(t *testing.T) {
 	rolls := map[string]roll.Options{"canary": {Canary: true}, "workers": {}, "back": {Rollback: true}, "control-plane": {ControlPlane: true}}
-	transcript.Each(t, func(t *testing.T, story transcript.Story) {
+	transcript.Each(t, func(t *testing.T, trace transcript.Story) {
 		begin := worlds[path.Base(t.Name())]
 		synctest.Test(t, func(t *testing.T) {
-			w := newWorld(t, begin.budget, begin.sizes...)
+			w := newFakeCluster(t, begin.budget, begin.sizes...)
 			if begin.setup != nil {
 				begin.setup(w)
 			}
-			story.Play(t, map[string]transcript.Command{
+			trace.Play(t, map[string]transcript.Command{
 				"roll":      func(which string) (string, error) { return w.run(rolls[which]), nil },
 				"instances": func(string) (string, error) { return w.describe(), nil },
 			})

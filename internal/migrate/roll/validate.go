@@ -12,8 +12,8 @@ import (
 func (s Snapshot) Validate() []Failure {
 	failures := slices.Concat(s.Failures, s.etcdFailures())
 	for _, g := range s.Groups {
-		if g.missing() > 0 {
-			failures = append(failures, g.shortage())
+		if g.missingCount() > 0 {
+			failures = append(failures, g.shortageFailure())
 		}
 		for _, i := range g.Instances {
 			if f, fails := i.failure(); fails && !i.Warm {
@@ -31,11 +31,11 @@ func (s Snapshot) etcdFailures() []Failure {
 	return []Failure{{"etcd", "is not ready: " + s.Etcd}}
 }
 
-func (g Group) shortage() Failure {
-	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", humanize.Thousands(g.Desired-g.missing()), humanize.Count(g.Desired, "instance"))}
+func (g Group) shortageFailure() Failure {
+	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", humanize.Thousands(g.Desired-g.missingCount()), humanize.Count(g.Desired, "instance"))}
 }
 
-func (v *view) unavailable(i *instanceView) Failure {
+func (v *view) whyUnavailable(i *instanceView) Failure {
 	f, fails := i.failure()
 	switch {
 	case i.status == terminated:
@@ -45,11 +45,11 @@ func (v *view) unavailable(i *instanceView) Failure {
 	case i.status == leaving:
 		return Failure{"node " + i.Node.Name, "is being replaced"}
 	}
-	return Failure{"node " + i.Node.Name, v.notSettled()}
+	return Failure{"node " + i.Node.Name, v.describeNotMinReady()}
 }
 
-// notSettled describes a node or a cluster that passes validation, but not yet for [Options.MinReady].
-func (v *view) notSettled() string {
+// describeNotMinReady describes a node or a cluster that passes validation, but not yet for [Options.MinReady].
+func (v *view) describeNotMinReady() string {
 	return "has been healthy for less than " + humanize.Duration(v.MinReady)
 }
 
@@ -60,29 +60,29 @@ func (v *view) blockers() []Failure {
 	failures := slices.Concat(v.Failures, v.etcdFailures())
 	for _, g := range v.groups {
 		// The roll is the cause of as many missing instances as it has unfinished replacements.
-		if (g.ControlPlane || v.hasWork(g)) && g.missing() > g.unfinished() {
-			failures = append(failures, g.shortage())
+		if (g.ControlPlane || v.hasWork(g)) && g.missingCount() > g.unfinishedCount() {
+			failures = append(failures, g.shortageFailure())
 		}
-		for _, i := range v.watched(g) {
+		for _, i := range v.relevantInstances(g) {
 			if i.status == failing || i.status == joining && !g.rolled {
-				failures = append(failures, v.unavailable(i))
+				failures = append(failures, v.whyUnavailable(i))
 			}
 		}
 	}
 	if len(failures) == 0 && v.Time.Sub(v.history.failed) < v.MinReady {
-		return []Failure{{"the cluster", v.notSettled()}}
+		return []Failure{{"the cluster", v.describeNotMinReady()}}
 	}
 	return failures
 }
 
 // relevantInstances returns the instances of a group whose failures concern the roll. In a finished group, these are
 // the ones that the run has launched: an error in the new launch template may show late.
-func (v *view) watched(g *groupView) []*instanceView {
+func (v *view) relevantInstances(g *groupView) []*instanceView {
 	switch {
 	case g.ControlPlane || v.hasWork(g):
-		return g.members
+		return g.instances
 	case g.rolled:
-		return slices.DeleteFunc(slices.Clone(g.members), func(i *instanceView) bool { return i.Outdated || !v.launchedByRun(i.ID) })
+		return slices.DeleteFunc(slices.Clone(g.instances), func(i *instanceView) bool { return i.Outdated || !v.launchedByRun(i.ID) })
 	}
 	return nil
 }
@@ -95,12 +95,12 @@ func (v *view) controlPlaneFailures(without string) []Failure {
 		if !g.ControlPlane {
 			continue
 		}
-		if g.missing() > 0 {
-			failures = append(failures, g.shortage())
+		if g.missingCount() > 0 {
+			failures = append(failures, g.shortageFailure())
 		}
-		for _, i := range g.members {
+		for _, i := range g.instances {
 			if i.ID != without && i.status != available {
-				failures = append(failures, v.unavailable(i))
+				failures = append(failures, v.whyUnavailable(i))
 			}
 		}
 	}
@@ -108,19 +108,19 @@ func (v *view) controlPlaneFailures(without string) []Failure {
 }
 
 // pendingFailures returns everything that the roll may be waiting for, the most serious first.
-func (v *view) pending(blockers []Failure) []Failure {
+func (v *view) pendingFailures(blockers []Failure) []Failure {
 	failures := slices.Clone(blockers)
 	for _, g := range v.groups {
 		if !v.hasWork(g) && !g.ControlPlane {
 			continue
 		}
-		if g.missing() > 0 && g.missing() <= g.unfinished() {
-			failures = append(failures, g.shortage())
+		if g.missingCount() > 0 && g.missingCount() <= g.unfinishedCount() {
+			failures = append(failures, g.shortageFailure())
 		}
-		for _, i := range g.members {
-			booting, lingering := i.status == joining && !i.healthy(), i.status == terminated && i.running == ""
+		for _, i := range g.instances {
+			booting, lingering := i.status == joining && !i.isHealthy(), i.status == terminated && i.running == ""
 			if g.rolled && (booting || lingering || i.status == disposable) {
-				failures = append(failures, v.unavailable(i))
+				failures = append(failures, v.whyUnavailable(i))
 			}
 		}
 	}
@@ -128,11 +128,11 @@ func (v *view) pending(blockers []Failure) []Failure {
 }
 
 // overdueFailures returns the failures of the relevant instances that have not worked for [Options.JoinTimeout].
-func (v *view) overdue() (failures []Failure) {
+func (v *view) overdueFailures() (failures []Failure) {
 	for _, g := range v.groups {
-		for _, i := range v.watched(g) {
-			if i.status == failing && i.overdue(v.Time, v.Options) {
-				failures = append(failures, v.unavailable(i))
+		for _, i := range v.relevantInstances(g) {
+			if i.status == failing && i.isOverdue(v.Time, v.Options) {
+				failures = append(failures, v.whyUnavailable(i))
 			}
 		}
 	}
@@ -148,7 +148,7 @@ func (v *view) minReadyEnds(latest time.Time) time.Time {
 		}
 	}
 	for _, g := range v.groups {
-		for _, i := range g.members {
+		for _, i := range g.instances {
 			consider(i.healthySince)
 		}
 	}
@@ -156,13 +156,13 @@ func (v *view) minReadyEnds(latest time.Time) time.Time {
 	return latest
 }
 
-// describe joins failures, and marks those that the migration did not cause.
-func (v *view) describe(failures []Failure) string {
+// describeFailures joins failures, and marks those that the migration did not cause.
+func (v *view) describeFailures(failures []Failure) string {
 	lines := make([]string, len(failures))
 	for n, f := range failures {
 		if lines[n] = f.String(); v.Journal.FailedBefore[f.Subject] {
 			lines[n] += " (it was failing before the migration began)"
 		}
 	}
-	return summarize(lines, "; ")
+	return joinFirstFew(lines, "; ")
 }

@@ -26,25 +26,25 @@ const (
 // instanceView is an instance with its history.
 type instanceView struct {
 	Instance
-	*record
+	*instanceHistory
 	status status
 }
 
 // isDetached is also true while the cloud does not show the detachment yet.
-func (i *instanceView) detached() bool { return i.Detached || i.began(detach) }
+func (i *instanceView) isDetached() bool { return i.Detached || i.hasBegun(detach) }
 
 // inProgress reports whether the instance's replacement has begun.
 func (i *instanceView) inProgress() bool {
-	return i.status == leaving || i.status != terminated && i.Outdated && i.detached()
+	return i.status == leaving || i.status != terminated && i.Outdated && i.isDetached()
 }
 
 // groupView is a group with its history.
 type groupView struct {
 	Group
 	// rolled is true for a group of the role that the roll replaces.
-	rolled  bool
-	budget  limit.Budget
-	members []*instanceView
+	rolled    bool
+	budget    limit.Budget
+	instances []*instanceView
 	// warm are the outdated instances of its warm pool.
 	warm []*instanceView
 	// gone are the unfinished replacements whose old instance is no longer there.
@@ -52,7 +52,7 @@ type groupView struct {
 }
 
 func (g *groupView) count(match func(*instanceView) bool) (n int) {
-	for _, i := range g.members {
+	for _, i := range g.instances {
 		if match(i) {
 			n++
 		}
@@ -64,26 +64,26 @@ func (g *groupView) countStatus(s status) int {
 	return g.count(func(i *instanceView) bool { return i.status == s })
 }
 
-// newNodes counts the up-to-date nodes that are available.
-func (g *groupView) newNodes() int {
+// newNodeCount counts the up-to-date nodes that are available.
+func (g *groupView) newNodeCount() int {
 	return g.count(func(i *instanceView) bool { return !i.Outdated && i.status == available })
 }
 
-func (g *groupView) outdated() int {
+func (g *groupView) outdatedCount() int {
 	return g.count(func(i *instanceView) bool { return i.Outdated && i.status != terminated })
 }
 
 // awayCount counts the nodes that are away for any reason: those being replaced, or the slots that no available node
 // fills. A disposable instance keeps its slot until its own replacement begins.
-func (g *groupView) away() int {
+func (g *groupView) awayCount() int {
 	filled := g.count(func(i *instanceView) bool {
 		return (i.status == available || i.status == disposable) && !i.inProgress()
 	})
 	return max(g.Desired-filled, g.count((*instanceView).inProgress))
 }
 
-// unfinished counts the replacements that have begun.
-func (g *groupView) unfinished() int {
+// unfinishedCount counts the replacements that have begun.
+func (g *groupView) unfinishedCount() int {
 	return len(g.gone) + g.countStatus(terminated) + g.count((*instanceView).inProgress)
 }
 
@@ -106,12 +106,12 @@ func newView(s Snapshot, h *history, o Options) *view {
 	for _, g := range s.Groups {
 		gv := &groupView{Group: g, rolled: g.ControlPlane == o.ControlPlane}
 		for _, i := range g.Instances {
-			iv := &instanceView{Instance: i, record: h.instances[i.ID]}
+			iv := &instanceView{Instance: i, instanceHistory: h.instances[i.ID]}
 			v.knowsNodes = v.knowsNodes || i.Node != nil
 			switch {
 			case !i.Warm:
 				iv.status = v.statusOf(gv, iv)
-				gv.members = append(gv.members, iv)
+				gv.instances = append(gv.instances, iv)
 				present[i.ID] = i.Outdated
 			case i.Outdated && gv.rolled:
 				gv.warm = append(gv.warm, iv)
@@ -131,19 +131,19 @@ func newView(s Snapshot, h *history, o Options) *view {
 func (v *view) statusOf(g *groupView, i *instanceView) status {
 	ours := g.rolled && i.Outdated
 	switch {
-	case ours && i.began(terminate):
+	case ours && i.hasBegun(terminate):
 		return terminated
-	case ours && (i.began(drain) || i.began(deregister) && !i.detached() || i.Node != nil && i.Node.Draining):
+	case ours && (i.hasBegun(drain) || i.hasBegun(deregister) && !i.isDetached() || i.Node != nil && i.Node.Draining):
 		return leaving
 	case ours && i.Node == nil && v.Journal.Terminating[i.ID]:
 		return leaving
-	case ours && g.ControlPlane && !i.healthy() && v.history.find(i.ID) != nil:
+	case ours && g.ControlPlane && !i.isHealthy() && v.history.findReplacement(i.ID) != nil:
 		return leaving // an earlier process has deregistered it, which fails validation
-	case i.available(v.Time, v.Options):
+	case i.isAvailable(v.Time, v.Options):
 		return available
 	case ours && i.Stopped:
 		return disposable
-	case ours && v.Rollback && v.launchedByRun(i.ID) && !i.healthy() && (i.Node != nil || !v.mayBeBooting(i)):
+	case ours && v.Rollback && v.launchedByRun(i.ID) && !i.isHealthy() && (i.Node != nil || !v.mayBeBooting(i)):
 		return disposable
 	case v.mayBeBooting(i):
 		return joining
@@ -154,7 +154,7 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 }
 
 func (v *view) mayBeBooting(i *instanceView) bool {
-	return i.fresh && !i.wasAvailable && (!i.Outdated || v.launchedByRun(i.ID)) && !i.overdue(v.Time, v.Options)
+	return i.fresh && !i.wasAvailable && (!i.Outdated || v.launchedByRun(i.ID)) && !i.isOverdue(v.Time, v.Options)
 }
 
 // launchedByRun reports whether an instance was launched after the migration began.
@@ -184,9 +184,9 @@ func (v *view) resolveLimits() {
 
 // hasWork reports whether the roll has something to begin or to finish in a group.
 func (v *view) hasWork(g *groupView) bool {
-	return g.rolled && (v.wantsMore(g) || g.unfinished() > 0 || len(g.warm) > 0)
+	return g.rolled && (v.needsMoreReplacements(g) || g.unfinishedCount() > 0 || len(g.warm) > 0)
 }
 
-func (v *view) wantsMore(g *groupView) bool {
-	return g.rolled && g.outdated() > 0 && (!v.Canary || g.newNodes() == 0)
+func (v *view) needsMoreReplacements(g *groupView) bool {
+	return g.rolled && g.outdatedCount() > 0 && (!v.Canary || g.newNodeCount() == 0)
 }

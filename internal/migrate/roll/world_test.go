@@ -18,7 +18,7 @@ import (
 // fakeCluster is a cluster in virtual time, with groups that behave as Auto Scaling groups do. It is the roll's
 // Cluster, Cloud and Supervisor, and it fails the test when the roll breaks an invariant. It checks against its own
 // state, never the roll's.
-type world struct {
+type fakeCluster struct {
 	t     *testing.T
 	began time.Time
 
@@ -27,7 +27,7 @@ type world struct {
 	launched int
 	failures []roll.Failure
 	etcd     string
-	orders   roll.Orders
+	orders   roll.Controls
 	// hook is called before each call of the roll, with the lock held. An error fails the call.
 	hook func(call string) error
 	// losesAnswer makes a call fail after it has taken effect.
@@ -80,9 +80,9 @@ const (
 	joinTimeout = 15 * time.Minute
 )
 
-// newWorld returns a cluster with three up-to-date control-plane nodes, and a group of outdated workers for each size.
-func newWorld(t *testing.T, budget limit.Budget, sizes ...int) *world {
-	w := &world{t: t, began: time.Now(), drainTime: 59 * time.Second, journal: roll.Journal{Original: map[string]bool{}, Terminating: map[string]bool{}}}
+// newFakeCluster returns a cluster with three up-to-date control-plane nodes, and a group of outdated workers for each size.
+func newFakeCluster(t *testing.T, budget limit.Budget, sizes ...int) *fakeCluster {
+	w := &fakeCluster{t: t, began: time.Now(), drainTime: 59 * time.Second, journal: roll.Journal{Original: map[string]bool{}, Terminating: map[string]bool{}}}
 	for _, zone := range "abc" {
 		w.addGroup(&group{name: "control-plane-" + string(zone), controlPlane: true, desired: 1})
 	}
@@ -92,7 +92,7 @@ func newWorld(t *testing.T, budget limit.Budget, sizes ...int) *world {
 	return w
 }
 
-func (w *world) addGroup(g *group) {
+func (w *fakeCluster) addGroup(g *group) {
 	w.groups = append(w.groups, g)
 	for range g.desired {
 		m := w.newMachine(g)
@@ -101,14 +101,14 @@ func (w *world) addGroup(g *group) {
 	}
 }
 
-func (w *world) newMachine(g *group) *machine {
+func (w *fakeCluster) newMachine(g *group) *machine {
 	w.launched++
 	m := &machine{Instance: roll.Instance{ID: fmt.Sprintf("i-%02d", w.launched), Addr: fmt.Sprintf("10.0.%d.4", w.launched), Launched: time.Now()}, hasPods: true}
 	g.machines = append(g.machines, m)
 	return m
 }
 
-func (w *world) outdateControlPlane() {
+func (w *fakeCluster) outdateControlPlane() {
 	for _, g := range w.groups {
 		for _, m := range g.machines {
 			m.Outdated = m.Outdated || g.controlPlane
@@ -117,7 +117,7 @@ func (w *world) outdateControlPlane() {
 }
 
 // fill launches the machines that a group lacks.
-func (w *world) fill(g *group) {
+func (w *fakeCluster) fill(g *group) {
 	for !g.noCapacity && g.count(func(m *machine) bool { return !m.Detached && !m.Warm }) < g.desired {
 		m := w.newMachine(g)
 		m.joins = time.Now().Add(bootTime)
@@ -139,7 +139,7 @@ func (g *group) count(match func(*machine) bool) (n int) {
 	return n
 }
 
-func (w *world) find(id string) (*group, *machine) {
+func (w *fakeCluster) find(id string) (*group, *machine) {
 	for _, g := range w.groups {
 		if at := slices.IndexFunc(g.machines, func(m *machine) bool { return m.ID == id }); at >= 0 {
 			return g, g.machines[at]
@@ -148,7 +148,7 @@ func (w *world) find(id string) (*group, *machine) {
 	return nil, nil
 }
 
-func (w *world) machine(id string) *machine {
+func (w *fakeCluster) machine(id string) *machine {
 	_, m := w.find(id)
 	return m
 }
@@ -157,7 +157,7 @@ func (g *group) remove(m *machine) {
 	g.machines = slices.DeleteFunc(g.machines, func(other *machine) bool { return other == m })
 }
 
-func (w *world) logf(format string, args ...any) {
+func (w *fakeCluster) logf(format string, args ...any) {
 	if !w.quiet {
 		since := time.Since(w.began)
 		fmt.Fprintf(&w.transcript, "%02d:%02d  %s\n", int(since.Minutes()), int(since.Seconds())%60, fmt.Sprintf(format, args...))
@@ -165,7 +165,7 @@ func (w *world) logf(format string, args ...any) {
 }
 
 // do changes the cluster from outside the roll.
-func (w *world) do(what string, change func()) {
+func (w *fakeCluster) do(what string, change func()) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.logf("# %s", what)
@@ -173,13 +173,13 @@ func (w *world) do(what string, change func()) {
 }
 
 // at schedules such a change. The odd nanosecond keeps it from coinciding with a call, whose order would be left to chance.
-func (w *world) at(after time.Duration, what string, change func()) {
+func (w *fakeCluster) at(after time.Duration, what string, change func()) {
 	timer := time.AfterFunc(after+time.Nanosecond, func() { w.do(what, change) })
 	w.t.Cleanup(func() { timer.Stop() })
 }
 
 // call performs a call of the roll about a machine, which may be gone.
-func (w *world) call(ctx context.Context, name, id string, effect func(*group, *machine)) error {
+func (w *fakeCluster) call(ctx context.Context, name, id string, effect func(*group, *machine)) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if err := w.enter(ctx, name); err != nil {
@@ -194,7 +194,7 @@ func (w *world) call(ctx context.Context, name, id string, effect func(*group, *
 	return nil
 }
 
-func (w *world) enter(ctx context.Context, name string) error {
+func (w *fakeCluster) enter(ctx context.Context, name string) error {
 	if w.hook != nil && ctx.Err() == nil {
 		if err := w.hook(name); err != nil {
 			return err
@@ -203,7 +203,7 @@ func (w *world) enter(ctx context.Context, name string) error {
 	return context.Cause(ctx)
 }
 
-func (w *world) Observe(ctx context.Context) (roll.Snapshot, error) {
+func (w *fakeCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	time.Sleep(w.observeTime)
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -229,7 +229,7 @@ func (w *world) Observe(ctx context.Context) (roll.Snapshot, error) {
 	return s, nil
 }
 
-func (w *world) Drain(ctx context.Context, node string, _ func(string)) error {
+func (w *fakeCluster) Drain(ctx context.Context, node string, _ func(string)) error {
 	wait, blocked := time.Duration(0), false
 	err := w.call(ctx, "drain", node, func(g *group, m *machine) {
 		if m.cordonedBy == "" {
@@ -258,7 +258,7 @@ func (w *world) Drain(ctx context.Context, node string, _ func(string)) error {
 	return w.call(ctx, "drained", node, func(_ *group, m *machine) { m.hasPods = m.cordonedBy == "" })
 }
 
-func (w *world) Uncordon(ctx context.Context, node string) error {
+func (w *fakeCluster) Uncordon(ctx context.Context, node string) error {
 	return w.call(ctx, "uncordon", node, func(_ *group, m *machine) {
 		if m.drained = false; m.cordonedBy == "roll" {
 			m.cordonedBy, m.hasPods = "", true
@@ -267,11 +267,11 @@ func (w *world) Uncordon(ctx context.Context, node string) error {
 	})
 }
 
-func (w *world) Taint(ctx context.Context, node string, tainted bool) error {
+func (w *fakeCluster) Taint(ctx context.Context, node string, tainted bool) error {
 	return w.call(ctx, "taint", node, func(_ *group, m *machine) { m.tainted = tainted })
 }
 
-func (w *world) Detach(ctx context.Context, i roll.Instance) error {
+func (w *fakeCluster) Detach(ctx context.Context, i roll.Instance) error {
 	return w.call(ctx, "detach", i.ID, func(g *group, m *machine) {
 		if g.budget.Surge == 0 {
 			w.t.Errorf("%s is detached from a group that cannot surge", m.ID)
@@ -281,7 +281,7 @@ func (w *world) Detach(ctx context.Context, i roll.Instance) error {
 	})
 }
 
-func (w *world) Attach(ctx context.Context, _ string, detached, surplus []string, confirm func(context.Context, string) (bool, error)) (err error) {
+func (w *fakeCluster) Attach(ctx context.Context, _ string, detached, surplus []string, confirm func(context.Context, string) (bool, error)) (err error) {
 	for _, id := range detached {
 		attached := false
 		if err := w.call(ctx, "attach", id, func(g *group, m *machine) {
@@ -306,15 +306,15 @@ func (w *world) Attach(ctx context.Context, _ string, detached, surplus []string
 	return err
 }
 
-func (w *world) Deregister(ctx context.Context, i roll.Instance, _ func(string)) error {
+func (w *fakeCluster) Deregister(ctx context.Context, i roll.Instance, _ func(string)) error {
 	return w.call(ctx, "deregister", i.ID, func(_ *group, m *machine) { m.outOfLB = true })
 }
 
-func (w *world) Register(ctx context.Context, i roll.Instance) error {
+func (w *fakeCluster) Register(ctx context.Context, i roll.Instance) error {
 	return w.call(ctx, "register", i.ID, func(_ *group, m *machine) { m.outOfLB = false })
 }
 
-func (w *world) Terminate(ctx context.Context, i roll.Instance, _ func(string)) error {
+func (w *fakeCluster) Terminate(ctx context.Context, i roll.Instance, _ func(string)) error {
 	return w.call(ctx, "terminate", i.ID, func(g *group, m *machine) {
 		switch {
 		case w.lockLost:
@@ -334,7 +334,7 @@ func (w *world) Terminate(ctx context.Context, i roll.Instance, _ func(string)) 
 	})
 }
 
-func (w *world) workingControlPlane() (n int) {
+func (w *fakeCluster) workingControlPlane() (n int) {
 	for _, g := range w.groups {
 		if g.controlPlane {
 			n += g.count((*machine).works)
@@ -344,7 +344,7 @@ func (w *world) workingControlPlane() (n int) {
 }
 
 // checkLimit fails the test if the roll has more nodes away than the limit allows.
-func (w *world) checkLimit() {
+func (w *fakeCluster) checkLimit() {
 	var workers []limit.Group
 	detached, unavailable := 0, 0
 	for _, g := range w.groups {
@@ -368,14 +368,14 @@ func (w *world) checkLimit() {
 
 var errLockLost = errors.New("the lock was lost")
 
-func (w *world) Orders(ctx context.Context) (roll.Orders, error) {
+func (w *fakeCluster) Controls(ctx context.Context) (roll.Controls, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.checkLimit()
 	return w.orders, context.Cause(ctx)
 }
 
-func (w *world) CheckLock(ctx context.Context) error {
+func (w *fakeCluster) CheckLock(ctx context.Context) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.lockLost {
@@ -384,7 +384,7 @@ func (w *world) CheckLock(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
-func (w *world) Begin(r roll.Replacement) error {
+func (w *fakeCluster) Begin(r roll.Replacement) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if !slices.Contains(w.journal.Unfinished, r) {
@@ -393,7 +393,7 @@ func (w *world) Begin(r roll.Replacement) error {
 	return nil
 }
 
-func (w *world) Terminating(id, reason string) error {
+func (w *fakeCluster) Terminating(id, reason string) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.journal.Terminating[id] = true
@@ -401,7 +401,7 @@ func (w *world) Terminating(id, reason string) error {
 	return nil
 }
 
-func (w *world) Finish(_ context.Context, done []roll.Replacement, p roll.Progress) error {
+func (w *fakeCluster) Finish(_ context.Context, done []roll.Replacement, p roll.Progress) error {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var ids []string
@@ -413,14 +413,14 @@ func (w *world) Finish(_ context.Context, done []roll.Replacement, p roll.Progre
 	return nil
 }
 
-func (w *world) Log(line string) {
+func (w *fakeCluster) Log(line string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.logf("%s", line)
 }
 
 // newRoll returns the roll of a new process, with kOps's timings.
-func (w *world) newRoll(o roll.Options) *roll.Roll {
+func (w *fakeCluster) newRoll(o roll.Options) *roll.Roll {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	o.JoinTimeout, o.MinReady, o.Journal = joinTimeout, 10*time.Second, w.journal
@@ -429,7 +429,7 @@ func (w *world) newRoll(o roll.Options) *roll.Roll {
 }
 
 // run runs a roll, cleans up if it fails, and returns what happened.
-func (w *world) run(o roll.Options) string {
+func (w *fakeCluster) run(o roll.Options) string {
 	r := w.newRoll(o)
 	switch err := r.Run(w.t.Context()); {
 	case err == nil:
@@ -451,7 +451,7 @@ func (w *world) run(o roll.Options) string {
 }
 
 // describe lists the machines.
-func (w *world) describe() string {
+func (w *fakeCluster) describe() string {
 	var b strings.Builder
 	for _, g := range w.groups {
 		b.WriteString(g.name + ":")

@@ -192,9 +192,9 @@ type follower struct {
 	mu    sync.Mutex // guards logged
 }
 
-func (*follower) Orders(context.Context) (roll.Orders, error) { return roll.Orders{}, nil }
-func (*follower) CheckLock(context.Context) error             { return nil }
-func (*follower) Terminating(string, string) error            { return nil }
+func (*follower) Controls(context.Context) (roll.Controls, error) { return roll.Controls{}, nil }
+func (*follower) CheckLock(context.Context) error                 { return nil }
+func (*follower) Terminating(string, string) error                { return nil }
 
 func (f *follower) Begin(r roll.Replacement) error {
 	f.acted = append(f.acted, "replace/"+r.ID)
