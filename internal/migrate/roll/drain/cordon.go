@@ -41,7 +41,7 @@ func IsDraining(node *corev1.Node) bool {
 // Cordon makes a node unschedulable and removes it from the load balancers of
 // Services. A cordon or a label that is there already remains somebody else's.
 func Cordon(ctx context.Context, client typed.Client, name string) error {
-	err := change(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
+	err := patchNode(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
 		_, labelled := node.Labels[labelExclude]
 		if IsDraining(node) && labelled {
 			return nil, nil
@@ -66,7 +66,7 @@ func Cordon(ctx context.Context, client typed.Client, name string) error {
 // Uncordon reverts what [Cordon] did and nothing else. A node that does not exist
 // is no error.
 func Uncordon(ctx context.Context, client typed.Client, name string) error {
-	err := change(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
+	err := patchNode(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
 		if _, ours := node.Annotations[AnnotationCordoned]; !ours {
 			return nil, nil
 		}
@@ -87,7 +87,7 @@ func Uncordon(ctx context.Context, client typed.Client, name string) error {
 
 // patchNode applies the merge patch that decide returns for a node, or nothing if spec is nil. It retries on a
 // conflict, since the kubelet and controllers change Nodes all the time.
-func change(ctx context.Context, client typed.Client, name string, decide func(*corev1.Node) (meta, spec map[string]any)) error {
+func patchNode(ctx context.Context, client typed.Client, name string, decide func(*corev1.Node) (meta, spec map[string]any)) error {
 	for {
 		node, err := client.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
 		if err != nil {

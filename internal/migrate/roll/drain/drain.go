@@ -112,29 +112,29 @@ var errNodeGone = errors.New("the node is gone")
 // Node cordons a node and evicts its pods, except static pods and those of DaemonSets. A node that does not exist, or
 // disappears meanwhile, counts as drained. log receives progress one line at a time, never concurrently. A drain that
 // did not complete returns a [*BlockedError].
-func Node(ctx context.Context, c Config, name string, say func(line string)) error {
+func Node(ctx context.Context, c Config, name string, log func(line string)) error {
 	c.Timeout, c.RetryInterval = cmp.Or(c.Timeout, defaultTimeout), cmp.Or(c.RetryInterval, DefaultRetryInterval)
 	within, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	switch err := Cordon(within, c.Client, name); {
 	case apierrors.IsNotFound(err):
-		say("node " + name + " no longer exists; nothing to drain")
+		log("node " + name + " no longer exists; nothing to drain")
 		return nil
 	case err != nil:
 		return err
 	}
 	draining, stopDraining := context.WithCancelCause(within)
-	d := &drainer{Config: c, node: name, say: say}
+	d := &drainer{Config: c, node: name, log: log}
 	var watcher sync.WaitGroup
-	watcher.Go(func() { d.watch(draining, stopDraining) })
-	err := d.evict(draining)
+	watcher.Go(func() { d.watchNode(draining, stopDraining) })
+	err := d.evictAll(draining)
 	stopDraining(nil)
 	watcher.Wait()
 	switch {
 	case err == nil:
 		return nil
 	case errors.Is(context.Cause(draining), errNodeGone):
-		say("node " + name + " was deleted during the drain; nothing left to drain")
+		log("node " + name + " was deleted during the drain; nothing left to drain")
 		return nil
 	case ctx.Err() != nil:
 		err = ctx.Err()
@@ -144,7 +144,7 @@ func Node(ctx context.Context, c Config, name string, say func(line string)) err
 	// ctx may be over; what blocked is worth listing all the same.
 	diagnosis, stop := context.WithTimeout(context.WithoutCancel(ctx), diagnosisTimeout)
 	defer stop()
-	remaining, listErr := d.remaining(diagnosis)
+	remaining, listErr := d.listRemainingPods(diagnosis)
 	if listErr != nil {
 		err = fmt.Errorf("%w (the remaining pods are unknown: %w)", err, listErr)
 	}
@@ -159,13 +159,13 @@ type drainer struct {
 	unreachable atomic.Bool
 
 	mu  sync.Mutex // serializes calls of log from the pods' goroutines
-	say func(string)
+	log func(string)
 }
 
-func (d *drainer) sayf(format string, args ...any) {
+func (d *drainer) logf(format string, args ...any) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.say(fmt.Sprintf(format, args...))
+	d.log(fmt.Sprintf(format, args...))
 }
 
 // Evicts reports whether a drain evicts a pod. It leaves static pods, which only the kubelet
@@ -176,14 +176,14 @@ func Evicts(p *corev1.Pod) bool {
 	return !static && (c == nil || c.Kind != "DaemonSet")
 }
 
-func (d *drainer) evictable(ctx context.Context) ([]corev1.Pod, error) {
+func (d *drainer) listEvictablePods(ctx context.Context) ([]corev1.Pod, error) {
 	pods, err := Pods(ctx, d.Client, d.node)
 	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !Evicts(&p) }), err
 }
 
-// evict evicts all pods in parallel and waits until they are gone.
-func (d *drainer) evict(ctx context.Context) error {
-	pods, err := d.evictable(ctx)
+// evictAll evicts all pods in parallel and waits until they are gone.
+func (d *drainer) evictAll(ctx context.Context) error {
+	pods, err := d.listEvictablePods(ctx)
 	if err != nil {
 		return err
 	}
@@ -191,7 +191,7 @@ func (d *drainer) evict(ctx context.Context) error {
 	var evictions sync.WaitGroup
 	for n, p := range pods {
 		if metav1.GetControllerOf(&p) == nil {
-			d.sayf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
+			d.logf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
 		}
 		evictions.Go(func() { errs[n] = d.evictPod(ctx, p) })
 	}
@@ -212,7 +212,7 @@ func (d *drainer) evictPod(ctx context.Context, p corev1.Pod) error {
 		switch {
 		case err == nil, apierrors.IsNotFound(err):
 			return nil
-		case !retryable(err):
+		case !isRetryable(err):
 			return fmt.Errorf("evict %s/%s: %w", p.Namespace, p.Name, err)
 		}
 		now, err := d.Client.CoreV1().Pods(p.Namespace).Get(ctx, p.Name, metav1.GetOptions{})
@@ -238,10 +238,10 @@ func (d *drainer) awaitDeletion(ctx context.Context, evicted []corev1.Pod) error
 		}
 		evicted = slices.DeleteFunc(evicted, func(p corev1.Pod) bool {
 			left := err != nil || slices.ContainsFunc(present, func(q corev1.Pod) bool {
-				return q.Namespace == p.Namespace && q.Name == p.Name && q.UID == p.UID && !d.abandoned(q)
+				return q.Namespace == p.Namespace && q.Name == p.Name && q.UID == p.UID && !d.isAbandoned(q)
 			})
 			if !left {
-				d.sayf("evicted %s/%s", p.Namespace, p.Name)
+				d.logf("evicted %s/%s", p.Namespace, p.Name)
 			}
 			return !left
 		})
@@ -256,16 +256,16 @@ func (d *drainer) awaitDeletion(ctx context.Context, evicted []corev1.Pod) error
 	}
 }
 
-// abandoned reports whether a pod's grace period has ended on a node whose kubelet is unreachable. Nobody will confirm
+// isAbandoned reports whether a pod's grace period has ended on a node whose kubelet is unreachable. Nobody will confirm
 // that it has stopped, so it would stay Terminating for as long as its instance exists.
-func (d *drainer) abandoned(p corev1.Pod) bool {
+func (d *drainer) isAbandoned(p corev1.Pod) bool {
 	return d.unreachable.Load() && p.DeletionTimestamp != nil && time.Now().After(p.DeletionTimestamp.Time)
 }
 
-// retryable reports whether a failed eviction may succeed later: there was no
+// isRetryable reports whether a failed eviction may succeed later: there was no
 // answer, a budget allows no disruption now, the pod changed meanwhile, or its
 // namespace is terminating, which removes the pod.
-func retryable(err error) bool {
+func isRetryable(err error) bool {
 	var status apierrors.APIStatus
 	if !errors.As(err, &status) || apierrors.IsServiceUnavailable(err) || apierrors.IsServerTimeout(err) || apierrors.IsTimeout(err) {
 		return true
@@ -273,9 +273,9 @@ func retryable(err error) bool {
 	return apierrors.IsTooManyRequests(err) || apierrors.IsConflict(err) || apierrors.HasStatusCause(err, corev1.NamespaceTerminatingCause)
 }
 
-// watch cancels the drain once the node is gone, and reports every
+// watchNode cancels the drain once the node is gone, and reports every
 // [progressInterval] what the drain waits for.
-func (d *drainer) watch(ctx context.Context, cancel context.CancelCauseFunc) {
+func (d *drainer) watchNode(ctx context.Context, cancel context.CancelCauseFunc) {
 	reported := time.Now()
 	tick := time.NewTicker(d.RetryInterval)
 	defer tick.Stop()
@@ -297,16 +297,16 @@ func (d *drainer) watch(ctx context.Context, cancel context.CancelCauseFunc) {
 			continue
 		}
 		reported = time.Now()
-		if remaining, err := d.remaining(ctx); err == nil && len(remaining) > 0 {
-			d.sayf("node %s still has %s to evict, such as %s", d.node, humanize.Count(len(remaining), "pod"), remaining[0])
+		if remaining, err := d.listRemainingPods(ctx); err == nil && len(remaining) > 0 {
+			d.logf("node %s still has %s to evict, such as %s", d.node, humanize.Count(len(remaining), "pod"), remaining[0])
 		}
 	}
 }
 
-// remaining lists the evictable pods still on the node, those blocked by a budget
+// listRemainingPods lists the evictable pods still on the node, those blocked by a budget
 // first.
-func (d *drainer) remaining(ctx context.Context) ([]BlockedPod, error) {
-	pods, err := d.evictable(ctx)
+func (d *drainer) listRemainingPods(ctx context.Context) ([]BlockedPod, error) {
+	pods, err := d.listEvictablePods(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -327,7 +327,7 @@ func (d *drainer) remaining(ctx context.Context) ([]BlockedPod, error) {
 			budgets[p.Namespace] = found.Items
 		}
 		for _, b := range budgets[p.Namespace] {
-			if b.Status.DisruptionsAllowed == 0 && selects(b, p) {
+			if b.Status.DisruptionsAllowed == 0 && budgetSelectsPod(b, p) {
 				h.Budget = b.Namespace + "/" + b.Name
 			}
 		}
@@ -339,7 +339,7 @@ func (d *drainer) remaining(ctx context.Context) ([]BlockedPod, error) {
 	return all, nil
 }
 
-func selects(b policyv1.PodDisruptionBudget, p corev1.Pod) bool {
+func budgetSelectsPod(b policyv1.PodDisruptionBudget, p corev1.Pod) bool {
 	s, err := metav1.LabelSelectorAsSelector(b.Spec.Selector)
 	return err == nil && s.Matches(labels.Set(p.Labels))
 }

@@ -45,8 +45,8 @@ func config(t *testing.T, s *kubetest.Server) drain.Config {
 func TestADrainEvictsAllButStaticPods(t *testing.T) {
 	s := cluster(t)
 	s.PutBudget(budget(1), 0)
-	var said []string
-	if err := drain.Node(t.Context(), config(t, s), node, func(l string) { said = append(said, l) }); err != nil {
+	var logged []string
+	if err := drain.Node(t.Context(), config(t, s), node, func(l string) { logged = append(logged, l) }); err != nil {
 		t.Fatal(err)
 	}
 	evicted := s.Evicted()
@@ -57,7 +57,7 @@ func TestADrainEvictsAllButStaticPods(t *testing.T) {
 	if !s.Node(node).Spec.Unschedulable {
 		t.Error("the node takes pods while it is drained")
 	}
-	if all := strings.Join(said, "\n"); !strings.Contains(all, "evicted shop/web-1") || !strings.Contains(all, "pod shop/lonely has no controller") {
+	if all := strings.Join(logged, "\n"); !strings.Contains(all, "evicted shop/web-1") || !strings.Contains(all, "pod shop/lonely has no controller") {
 		t.Errorf("said:\n%s", all)
 	}
 }
@@ -106,8 +106,8 @@ func TestADrainEndsWhenItsNodeDisappears(t *testing.T) {
 		}
 		s.RemoveNode(node)
 	}()
-	var said []string
-	err := drain.Node(t.Context(), config(t, s), node, func(l string) { said = append(said, l) })
+	var logged []string
+	err := drain.Node(t.Context(), config(t, s), node, func(l string) { logged = append(logged, l) })
 	<-gone
 	if err != nil {
 		t.Errorf("got %v; the node is gone, and with it what blocked", err)

@@ -26,7 +26,7 @@ func isScheduledTaint(t corev1.Taint) bool { return t.Key == ScheduledTaint }
 // MarkScheduled puts [ScheduledTaint] on a node or removes it. A node that does not exist
 // is no error.
 func MarkScheduled(ctx context.Context, client typed.Client, name string, scheduled bool) error {
-	err := change(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
+	err := patchNode(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
 		if IsScheduled(node) == scheduled {
 			return nil, nil
 		}
