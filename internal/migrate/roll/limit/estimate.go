@@ -32,12 +32,12 @@ func Estimate(l Limits, groups []Progress, perWorker time.Duration) (canaries, r
 		first[i] = Progress{Name: g.Name, Old: canary, New: g.New}
 		others[i] = Progress{Name: g.Name, Old: g.Old - canary, New: g.New + canary}
 	}
-	return time.Duration(l.rounds(first)) * perWorker, time.Duration(l.rounds(others)) * perWorker
+	return time.Duration(l.countRounds(first)) * perWorker, time.Duration(l.countRounds(others)) * perWorker
 }
 
-// rounds counts the batches that replace the old nodes. A run has a sliding window instead, which comes to the same if all
+// countRounds counts the batches that replace the old nodes. A run has a sliding window instead, which comes to the same if all
 // replacements take equally long. Groups take turns for each place in a batch.
-func (l Limits) rounds(groups []Progress) (rounds int) {
+func (l Limits) countRounds(groups []Progress) (rounds int) {
 	type group struct {
 		Progress
 		limit int
