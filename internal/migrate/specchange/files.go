@@ -31,7 +31,7 @@ func (c Changes) Diff(files []File) (string, error) {
 			return "", fmt.Errorf("%s: %w", f.Path, err)
 		}
 		missing = slices.DeleteFunc(missing, func(o Object) bool { return slices.Contains(found, o.Group) })
-		diff.WriteString(udiff.Unified(label("a/", f.Path), label("b/", f.Path), string(f.Data), string(edited)))
+		diff.WriteString(udiff.Unified(diffLabel("a/", f.Path), diffLabel("b/", f.Path), string(f.Data), string(edited)))
 	}
 	switch {
 	case len(missing) == 0:
@@ -42,8 +42,8 @@ func (c Changes) Diff(files []File) (string, error) {
 	return "", fmt.Errorf("no file has instance group %s of %s as a YAML document of its own", missing[0].Group, c.Cluster)
 }
 
-// label names a file in a diff. patch reads a name with blanks only if a tab ends it.
-func label(prefix, path string) string {
+// diffLabel names a file in a diff. patch reads a name with blanks only if a tab ends it.
+func diffLabel(prefix, path string) string {
 	if strings.Contains(path, " ") {
 		path += "\t"
 	}

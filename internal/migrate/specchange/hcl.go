@@ -54,7 +54,7 @@ func (o mergedObject) writeHCL(b *strings.Builder, clusterName string) {
 	body := map[string]any{}
 	for _, f := range o.Set {
 		keys := providerPaths[f.Path]
-		nested(body, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
+		ensureNestedMap(body, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
 	}
 	writeBody(b, "  ", body)
 	for _, e := range o.Add {
@@ -74,7 +74,7 @@ func writeBody(b *strings.Builder, indent string, body map[string]any) {
 	for _, key := range keys {
 		block, ok := body[key].(map[string]any)
 		if !ok {
-			fmt.Fprintf(b, "%s%-*s = %s\n", indent, width, snakeCase(key), expression(body[key], indent))
+			fmt.Fprintf(b, "%s%-*s = %s\n", indent, width, snakeCase(key), hclExpression(body[key], indent))
 			continue
 		}
 		fmt.Fprintf(b, "%s%s {\n", indent, snakeCase(key))
@@ -86,15 +86,15 @@ func writeBody(b *strings.Builder, indent string, body map[string]any) {
 // templateEscapes keep Terraform from interpolating a shell's ${...}.
 var templateEscapes = strings.NewReplacer("${", "$${", "%{", "%%{")
 
-// expression returns a value of an argument that is written at an indentation.
-func expression(value any, indent string) string {
+// hclExpression returns a value of an argument that is written at an indentation.
+func hclExpression(value any, indent string) string {
 	switch v := value.(type) {
 	case string:
 		return stringExpression(templateEscapes.Replace(v), indent)
 	case []any:
 		items := make([]string, len(v))
 		for i, item := range v {
-			items[i] = expression(item, indent)
+			items[i] = hclExpression(item, indent)
 		}
 		return "[" + strings.Join(items, ", ") + "]"
 	}

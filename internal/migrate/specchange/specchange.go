@@ -100,9 +100,9 @@ type collector struct {
 func (c *collector) addEdit(edit plan.SpecEdit) error {
 	switch edit {
 	case plan.SpecEdit{Part: plan.SpecDNSMode}:
-		c.set(dnsType, string(cluster.DNSNone))
+		c.setField(dnsType, string(cluster.DNSNone))
 	case plan.SpecEdit{Part: plan.SpecDNSMode, Reverts: true}:
-		c.set(dnsType, string(cluster.DNSPrivate))
+		c.setField(dnsType, string(cluster.DNSPrivate))
 	case plan.SpecEdit{Part: plan.SpecLoadBalancer}:
 		c.addBalancer()
 	case plan.SpecEdit{Part: plan.SpecBoothook}:
@@ -112,7 +112,7 @@ func (c *collector) addEdit(edit plan.SpecEdit) error {
 		}
 	case plan.SpecEdit{Part: plan.SpecBoothook, Reverts: true}:
 		for _, group := range c.problem.PreserveHosts {
-			c.remove(group, kopshook.HostsEntry())
+			c.removeEntries(group, kopshook.HostsEntry())
 		}
 	case plan.SpecEdit{Part: plan.SpecAgent}:
 		return c.addAgent()
@@ -131,12 +131,12 @@ func (c *collector) object(group string) *Object {
 	return &c.Objects[i]
 }
 
-func (c *collector) set(path, value string) {
+func (c *collector) setField(path, value string) {
 	o := c.object("")
 	o.Set = append(o.Set, Field{path, value})
 }
 
-func (c *collector) remove(group string, entries ...kopshook.Entry) {
+func (c *collector) removeEntries(group string, entries ...kopshook.Entry) {
 	o := c.object(group)
 	o.Remove = append(o.Remove, entries...)
 }
@@ -154,11 +154,11 @@ func (c *collector) addBalancer() {
 		kind = lb.Type
 	}
 	if !slices.ContainsFunc(c.problem.Starts, func(s plan.Start) bool { return s.State.ClassicLBExists }) {
-		c.set(loadBalancerType, string(kind))
+		c.setField(loadBalancerType, string(kind))
 	}
 	switch c.now.Spec.Cloud {
 	case cluster.AWS:
-		c.set(loadBalancerClass, string(cluster.LoadBalancerNetwork))
+		c.setField(loadBalancerClass, string(cluster.LoadBalancerNetwork))
 	case cluster.OpenStack:
 		c.Pending = append(c.Pending, "spec.cloudConfig.openstack.loadbalancer, as you set it in step "+string(plan.StepMakeBalancer))
 	}
@@ -192,14 +192,14 @@ func (c *collector) addAgent() error {
 // removeAgent adds the removal of muster-agent. A run installs it in each instance group, `muster install` in the cluster's spec, too.
 func (c *collector) removeAgent() {
 	if !c.problem.ManagesFloatingIPs() {
-		c.remove("", kopshook.AgentEntries()...)
+		c.removeEntries("", kopshook.AgentEntries()...)
 	}
 	for _, g := range c.now.Spec.Groups {
 		switch {
 		case g.Role == cluster.RoleNode:
-			c.remove(g.Name, workerEntries()...)
+			c.removeEntries(g.Name, workerEntries()...)
 		case g.Role == cluster.RoleControlPlane && c.problem.ManagesFloatingIPs():
-			c.remove(g.Name, kopshook.FloatingIPOwnerEntries()...)
+			c.removeEntries(g.Name, kopshook.FloatingIPOwnerEntries()...)
 		}
 	}
 }

@@ -73,11 +73,11 @@ func (o mergedObject) yaml(clusterName string) (string, error) {
 	root := map[string]any{}
 	for _, f := range o.Set {
 		keys := strings.Split(f.Path, ".")
-		nested(root, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
+		ensureNestedMap(root, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
 	}
 	for _, e := range o.Add {
-		list, _ := nested(root, "spec")[e.List].([]any)
-		nested(root, "spec")[e.List] = append(list, e.Fields)
+		list, _ := ensureNestedMap(root, "spec")[e.List].([]any)
+		ensureNestedMap(root, "spec")[e.List] = append(list, e.Fields)
 	}
 	encoder := yaml.NewEncoder(&b)
 	encoder.SetIndent(2)
@@ -89,8 +89,8 @@ func (o mergedObject) yaml(clusterName string) (string, error) {
 	return b.String(), err
 }
 
-// nested returns the map at a path of keys, and creates it if necessary.
-func nested(m map[string]any, keys ...string) map[string]any {
+// ensureNestedMap returns the map at a path of keys, and creates it if necessary.
+func ensureNestedMap(m map[string]any, keys ...string) map[string]any {
 	for _, key := range keys {
 		child, ok := m[key].(map[string]any)
 		if !ok {
