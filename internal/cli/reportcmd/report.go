@@ -280,11 +280,11 @@ func readTrusted(ctx context.Context, s console.Streams, key, signers string) (f
 		if err != nil {
 			return nil, console.Usagef("--key %s: %w", key, err)
 		}
-		return func(by ssh.PublicKey) (string, bool) { return key, sshsig.Same(by, want) }, nil
+		return func(by ssh.PublicKey) (string, bool) { return key, sshsig.KeysEqual(by, want) }, nil
 	}
 	all, err := sshsig.ReadSigners(data)
 	if err != nil {
 		return nil, console.Usagef("--allowed-signers %s: %w", signers, err)
 	}
-	return func(by ssh.PublicKey) (string, bool) { return all.Who(by, signatureNamespace, time.Now()) }, nil
+	return func(by ssh.PublicKey) (string, bool) { return all.FindPrincipals(by, signatureNamespace, time.Now()) }, nil
 }

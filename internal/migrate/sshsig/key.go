@@ -51,5 +51,5 @@ func ReadPublicKey(data []byte) (ssh.PublicKey, error) {
 	return key, nil
 }
 
-// Same reports whether two keys are equal.
-func Same(a, b ssh.PublicKey) bool { return bytes.Equal(a.Marshal(), b.Marshal()) }
+// KeysEqual reports whether two keys are equal.
+func KeysEqual(a, b ssh.PublicKey) bool { return bytes.Equal(a.Marshal(), b.Marshal()) }

@@ -14,7 +14,7 @@ import (
 type Signers []signer
 
 type signer struct {
-	who           string
+	principals    string
 	key           ssh.PublicKey
 	namespaces    []string // patterns; nil for any
 	after, before time.Time
@@ -44,12 +44,12 @@ func ReadSigners(data []byte) (Signers, error) {
 }
 
 func readSigner(line string) (s signer, skip bool, err error) {
-	who, rest := principals(line)
+	who, rest := splitPrincipals(line)
 	key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(rest))
 	if err != nil || who == "" {
 		return s, false, fmt.Errorf("%w: want PRINCIPALS [OPTIONS] KEYTYPE KEY", ErrUnreadable)
 	}
-	s = signer{who: who, key: key}
+	s = signer{principals: who, key: key}
 	for _, o := range options {
 		name, value, _ := strings.Cut(o, "=")
 		value = strings.Trim(value, `"`)
@@ -72,8 +72,8 @@ func readSigner(line string) (s signer, skip bool, err error) {
 	return s, false, nil
 }
 
-// principals splits off the first field, which may be quoted.
-func principals(line string) (who, rest string) {
+// splitPrincipals splits off the first field, which may be quoted.
+func splitPrincipals(line string) (who, rest string) {
 	if quoted, ok := strings.CutPrefix(line, `"`); ok {
 		who, rest, _ = strings.Cut(quoted, `"`)
 		return who, strings.TrimSpace(rest)
@@ -100,11 +100,11 @@ func parseTime(s string) (time.Time, error) {
 	return time.Time{}, fmt.Errorf("%w: %q is not a time; want YYYYMMDD[HHMM[SS]][Z]", ErrUnreadable, humanize.Short(s))
 }
 
-// Who returns the principals of a key if it may sign in a namespace at the given time.
-func (all Signers) Who(key ssh.PublicKey, namespace string, at time.Time) (who string, ok bool) {
+// FindPrincipals returns the principals of a key if it may sign in a namespace at the given time.
+func (all Signers) FindPrincipals(key ssh.PublicKey, namespace string, at time.Time) (who string, ok bool) {
 	for _, s := range all {
-		if Same(s.key, key) && s.allows(namespace) && !at.Before(s.after) && (s.before.IsZero() || at.Before(s.before)) {
-			return s.who, true
+		if KeysEqual(s.key, key) && s.allows(namespace) && !at.Before(s.after) && (s.before.IsZero() || at.Before(s.before)) {
+			return s.principals, true
 		}
 	}
 	return "", false

@@ -82,7 +82,7 @@ func Sign(key ssh.Signer, namespace string, message []byte) ([]byte, error) {
 		return nil, fmt.Errorf("sign with %s: %w", ssh.FingerprintSHA256(key.PublicKey()), err)
 	}
 	e.Signature = ssh.Marshal(sig)
-	return armour(append([]byte(magic), ssh.Marshal(e)...), keygenWidth), nil
+	return armor(append([]byte(magic), ssh.Marshal(e)...), keygenWidth), nil
 }
 
 // Line widths of an armored signature, in characters.
@@ -91,7 +91,7 @@ const (
 	pemWidth    = 64
 )
 
-func armour(blob []byte, width int) []byte {
+func armor(blob []byte, width int) []byte {
 	var b bytes.Buffer
 	b.WriteString("-----BEGIN " + blockType + "-----\n")
 	text := base64.StdEncoding.EncodeToString(blob)
@@ -120,8 +120,8 @@ func algorithmFor(key ssh.PublicKey) (string, error) {
 
 // Verify checks an armoured signature of a message in a namespace and returns the key that made it. The caller decides
 // whether that key is trusted. The error wraps ErrBad, or ErrUnreadable if the input is not a signature.
-func Verify(namespace string, message, armoured []byte) (ssh.PublicKey, error) {
-	e, key, sig, err := parse(armoured)
+func Verify(namespace string, message, armored []byte) (ssh.PublicKey, error) {
+	e, key, sig, err := parse(armored)
 	if err != nil {
 		return nil, err
 	}
@@ -154,15 +154,15 @@ func Verify(namespace string, message, armoured []byte) (ssh.PublicKey, error) {
 
 // parse decodes a signature. Anything before or after the armour, and any other encoding than that of Sign or ssh-keygen,
 // is rejected, so that no byte of a signature can change unnoticed.
-func parse(armoured []byte) (e envelope, key ssh.PublicKey, sig *ssh.Signature, err error) {
+func parse(armored []byte) (e envelope, key ssh.PublicKey, sig *ssh.Signature, err error) {
 	unreadable := func(format string, args ...any) (envelope, ssh.PublicKey, *ssh.Signature, error) {
 		return e, nil, nil, fmt.Errorf("%w: %s", ErrUnreadable, fmt.Sprintf(format, args...))
 	}
-	if !bytes.HasPrefix(armoured, []byte("-----BEGIN "+blockType)) {
+	if !bytes.HasPrefix(armored, []byte("-----BEGIN "+blockType)) {
 		return unreadable("not an OpenSSH signature")
 	}
-	block, _ := pem.Decode(armoured)
-	if block == nil || !slices.ContainsFunc([]int{pemWidth, keygenWidth}, func(width int) bool { return bytes.Equal(armoured, armour(block.Bytes, width)) }) {
+	block, _ := pem.Decode(armored)
+	if block == nil || !slices.ContainsFunc([]int{pemWidth, keygenWidth}, func(width int) bool { return bytes.Equal(armored, armor(block.Bytes, width)) }) {
 		return unreadable("its PEM encoding is damaged")
 	}
 	blob, ok := bytes.CutPrefix(block.Bytes, []byte(magic))

@@ -72,7 +72,7 @@ func TestEachKindOfKeySignsAndVerifies(t *testing.T) {
 				t.Fatal(err)
 			}
 			by, err := Verify(space, message, sig)
-			if err != nil || !Same(by, key.PublicKey()) {
+			if err != nil || !KeysEqual(by, key.PublicKey()) {
 				t.Errorf("verify: key %v, error %v; want the key that signed", by, err)
 			}
 			if _, err := Verify("file", message, sig); !errors.Is(err, ErrBad) {
@@ -107,7 +107,7 @@ func checkWithOpenSSH(t *testing.T, key ssh.PublicKey, message, sig []byte) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if who, ok := all.Who(key, space, time.Now()); !ok || who != "operator@example" {
+	if who, ok := all.FindPrincipals(key, space, time.Now()); !ok || who != "operator@example" {
 		t.Errorf("the same file names %q, %v; want operator@example", who, ok)
 	}
 }
@@ -143,7 +143,7 @@ func TestASignatureBySSHKeygenIsGood(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if by, err := Verify(space, message, sig); err != nil || !Same(by, want) {
+	if by, err := Verify(space, message, sig); err != nil || !KeysEqual(by, want) {
 		t.Errorf("verify: %v, %v; want the key that ssh-keygen made", by, err)
 	}
 }
@@ -246,7 +246,7 @@ func TestAllowedSigners(t *testing.T) {
 			if !errors.Is(err, tt.err) {
 				t.Fatalf("error %v; want %v", err, tt.err)
 			}
-			who, ok := all.Who(key.PublicKey(), space, at)
+			who, ok := all.FindPrincipals(key.PublicKey(), space, at)
 			if who != tt.who || ok != (tt.who != "") {
 				t.Errorf("who %q, %v; want %q", who, ok, tt.who)
 			}
