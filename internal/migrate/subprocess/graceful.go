@@ -28,11 +28,11 @@ func RunGracefully(ctx context.Context, cmd *exec.Cmd, out io.Writer, grace time
 	defer os.Remove(writer.Name()) // where an open file cannot be removed
 	defer writer.Close()
 	defer reader.Close()
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = writer, writer, survivingGroup()
+	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = writer, writer, detachedProcessGroup()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	interrupt, dismiss := watch(cmd.Process)
+	interrupt, dismiss := startInterrupter(cmd.Process)
 	defer dismiss()
 	exited := make(chan error, 1)
 	go func() { exited <- cmd.Wait() }()

@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-func survivingGroup() *syscall.SysProcAttr { return nil }
+func detachedProcessGroup() *syscall.SysProcAttr { return nil }
 
-// watch does nothing: without process groups the command gets the console's Ctrl-C itself.
-func watch(*os.Process) (interrupt, dismiss func()) { return func() {}, func() {} }
+// startInterrupter does nothing: without process groups the command gets the console's Ctrl-C itself.
+func startInterrupter(*os.Process) (interrupt, dismiss func()) { return func() {}, func() {} }
