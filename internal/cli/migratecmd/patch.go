@@ -104,7 +104,7 @@ func patchTerraform(ctx context.Context, s console.Streams, path string, yes boo
 		return err
 	}
 	for _, c := range changes {
-		fmt.Fprintf(s.Err, "wrote %s\n", dir.Join(c.Name))
+		fmt.Fprintf(s.Err, "wrote %s\n", dir.FilePath(c.Name))
 	}
 	fmt.Fprintln(s.Err, "next: terraform apply, with the -target flags of the plan's step; run this command again after each kops update cluster")
 	return nil

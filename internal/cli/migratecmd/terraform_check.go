@@ -100,7 +100,7 @@ func currentStep(run *reconcile.Status) (plan.StepID, error) {
 	switch {
 	case !ok:
 		return "", console.Refusef("the run has no step left, so there is nothing to check this plan against")
-	case !terraform.Applies(next.ID):
+	case !terraform.IsApplyStep(next.ID):
 		return "", console.Refusef("the run is at step %d (%s), which applies no Terraform", next.Number, next.ID)
 	}
 	return next.ID, nil

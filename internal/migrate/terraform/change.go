@@ -19,26 +19,26 @@ type Change struct {
 
 // Diff returns a change as a unified diff, with compressed boot configurations expanded and without passwords.
 func (d *Dir) Diff(c Change) string {
-	return humanize.Escape(redact.Diff(d.Join(c.Name), readable(c.Old), readable(c.New)))
+	return humanize.Escape(redact.Diff(d.FilePath(c.Name), expandBootConfig(c.Old), expandBootConfig(c.New)))
 }
 
-func readable(script []byte) string {
+func expandBootConfig(script []byte) string {
 	m := packedBoot.FindSubmatchIndex(script)
 	if m == nil {
 		return string(script)
 	}
-	boot, err := unpack(script[m[2]:m[3]])
+	boot, err := decompressBoot(script[m[2]:m[3]])
 	if err != nil {
 		return string(script)
 	}
-	return string(replace(script, m, []byte("\n"+boot)))
+	return string(replaceGroup(script, m, []byte("\n"+boot)))
 }
 
 // Write writes changes. None is written if a file is no longer what it was when it was
 // read.
 func (d *Dir) Write(changes []Change) error {
 	for _, c := range changes {
-		path := d.Join(c.Name)
+		path := d.FilePath(c.Name)
 		now, err := os.ReadFile(path)
 		if err != nil {
 			return err
@@ -48,7 +48,7 @@ func (d *Dir) Write(changes []Change) error {
 		}
 	}
 	for _, c := range changes {
-		path := d.Join(c.Name)
+		path := d.FilePath(c.Name)
 		info, err := os.Stat(path)
 		if err != nil {
 			return err

@@ -28,15 +28,15 @@ type ResourceChange struct {
 }
 
 // Err returns the problems in one line; nil if there are none.
-func (r Result) Err() error { return inOneLine(r.Problems) }
+func (r Result) Err() error { return summarizeProblems(r.Problems) }
 
 // Check verifies that a saved plan was made from the directory, and applies all of a step and nothing else. The error
 // means that the directory cannot be read.
 func (d *Dir) Check(p *SavedPlan, s Step) (Result, error) {
-	if !Applies(s.ID) {
+	if !IsApplyStep(s.ID) {
 		return Result{}, fmt.Errorf("step %s applies no Terraform", s.ID)
 	}
-	problems, err := d.problems(s)
+	problems, err := d.findProblems(s)
 	if err != nil {
 		return Result{}, err
 	}
@@ -50,7 +50,7 @@ func (d *Dir) Check(p *SavedPlan, s Step) (Result, error) {
 	}
 	for _, change := range p.ResourceChanges {
 		if change.Mode == "managed" {
-			c.check(change)
+			c.checkChange(change)
 		}
 	}
 	c.findMissing()
@@ -70,13 +70,13 @@ type checker struct {
 }
 
 func (d *Dir) newChecker(s Step) (*checker, error) {
-	st, err := d.stages()
+	st, err := d.assignStages()
 	if err != nil {
 		return nil, err
 	}
 	c := &checker{
 		Result: Result{Step: s.ID, Changes: []ResourceChange{}, Problems: []Problem{}},
-		dir:    d, step: s, stages: st, selected: d.selected(s, st),
+		dir:    d, step: s, stages: st, selected: d.selectResources(s, st),
 		byAddress: map[string]*resource{}, allowed: map[*resource]bool{}, covered: map[*resource]bool{},
 	}
 	for _, r := range d.resources {
@@ -85,8 +85,8 @@ func (d *Dir) newChecker(s Step) (*checker, error) {
 	for _, r := range c.selected {
 		c.allowed[r] = true
 	}
-	if s.restores() { // the old files have other values for what later steps have changed
-		maps.Copy(c.allowed, withNeeds(c.selected))
+	if s.isRestore() { // the old files have other values for what later steps have changed
+		maps.Copy(c.allowed, withDependencies(c.selected))
 	}
 	return c, nil
 }
@@ -97,7 +97,7 @@ func (c *checker) report(p Problem) {
 	}
 }
 
-func (c *checker) check(change plannedChange) {
+func (c *checker) checkChange(change plannedChange) {
 	var r *resource
 	if change.ModuleAddress == c.step.Module {
 		r = c.byAddress[change.Type+"."+change.Name]
@@ -111,16 +111,16 @@ func (c *checker) check(change plannedChange) {
 		return
 	}
 	c.Changes = append(c.Changes, ResourceChange{change.Address, action})
-	if code, why := c.objection(r, change, action); code != "" && !slices.Contains(c.step.Allow, change.Address) {
+	if code, why := c.rejectionReason(r, change, action); code != "" && !slices.Contains(c.step.Allow, change.Address) {
 		c.Problems = append(c.Problems, Problem{code, change.Address, why})
 	}
 }
 
 // rejectionReason returns why a change is not allowed; an empty code if it is. r is nil if the files do not have the
 // resource.
-func (c *checker) objection(r *resource, change plannedChange, action string) (Code, string) {
+func (c *checker) rejectionReason(r *resource, change plannedChange, action string) (Code, string) {
 	switch {
-	case action == Delete && r == nil && c.announcesDeletion(change):
+	case action == Delete && r == nil && c.isExpectedDeletion(change):
 		return "", ""
 	case action == Delete && r == nil && c.isRenamed(change):
 		return Destroys, "would be destroyed, which deletes an object that kOps now manages under another address; remove it from the state with terraform state rm"
@@ -133,7 +133,7 @@ func (c *checker) objection(r *resource, change plannedChange, action string) (C
 	case action == Create && (existingType.MatchString(r.typ) || r.typ == "aws_lb" && !c.step.ID.CreatesLoadBalancer()):
 		return Creates, "would be created, though a running cluster has it; is this the cluster's Terraform state?"
 	case !c.allowed[r] && !c.isDrift(r, action):
-		return c.otherStep(r)
+		return c.wrongStepReason(r)
 	}
 	before, _ := change.Change.Before["max_size"].(float64)
 	if after, ok := change.Change.After["max_size"].(float64); ok && after < before {
@@ -142,15 +142,15 @@ func (c *checker) objection(r *resource, change plannedChange, action string) (C
 	return "", ""
 }
 
-// announcesDeletion reports whether the step is expected to delete a resource that kOps no longer generates.
-func (c *checker) announcesDeletion(change plannedChange) bool {
+// isExpectedDeletion reports whether the step is expected to delete a resource that kOps no longer generates.
+func (c *checker) isExpectedDeletion(change plannedChange) bool {
 	if change.ModuleAddress != c.step.Module {
 		return false
 	}
 	if argument := keyArgument(change.Type); argument != "" {
 		key, _ := change.Change.Before.text(argument)
 		_, path, _ := strings.Cut(key, c.step.Problem.Cluster+"/")
-		return c.step.ID == c.step.final() && !c.isRenamed(change) && (strings.HasPrefix(path, "addons/") || strings.HasPrefix(path, "manifests/"))
+		return c.step.ID == c.step.finalStep() && !c.isRenamed(change) && (strings.HasPrefix(path, "addons/") || strings.HasPrefix(path, "manifests/"))
 	}
 	return c.dir.ownsDeletion(c.step, change.Address, change.Type+"."+change.Name)
 }
@@ -165,15 +165,15 @@ func (c *checker) isRenamed(change plannedChange) bool {
 // such as a tag of the VPC. Terraform includes such dependencies in every plan.
 func (c *checker) isDrift(r *resource, action string) bool {
 	matters := r.key != "" || c.stages.machines[r] || policyType.MatchString(r.typ) || balancerType.MatchString(r.typ) || firewallType.MatchString(r.typ)
-	code, _ := c.otherStep(r)
+	code, _ := c.wrongStepReason(r)
 	return action == Update && !matters && code == EarlierStep
 }
 
 // wrongStepReason returns why a change that belongs to another step is not allowed.
-func (c *checker) otherStep(r *resource) (Code, string) {
-	owner := c.step.owner(c.stages, r)
+func (c *checker) wrongStepReason(r *resource) (Code, string) {
+	owner := c.step.owningStep(c.stages, r)
 	switch at, now := slices.Index(c.step.Plan, owner), slices.Index(c.step.Plan, c.step.ID); {
-	case c.step.restores():
+	case c.step.isRestore():
 		return LaterStep, "is not part of step " + string(c.step.ID)
 	case owner == "":
 		return LaterStep, "is to be applied after the migration"
@@ -194,7 +194,7 @@ func (c *checker) compareContents(r *resource, change plannedChange) {
 	if !isTemplate || r.typ != "aws_launch_template" || file == "" || userData == base64.StdEncoding.EncodeToString(c.dir.files[file]) {
 		return
 	}
-	if boot, err := bootconfig.Parse([]byte(userData)); err == nil && c.step.topology() != cluster.Gossip {
+	if boot, err := bootconfig.Parse([]byte(userData)); err == nil && c.step.dnsMode() != cluster.Gossip {
 		if p, ok := c.dir.bootProblem(c.step, boot); ok {
 			c.report(p)
 		}
@@ -203,7 +203,7 @@ func (c *checker) compareContents(r *resource, change plannedChange) {
 }
 
 func (c *checker) reportStale(change plannedChange, file string) {
-	c.Problems = append(c.Problems, problemf(Stale, change.Address, "differs from %s; run terraform plan again", c.dir.Join(file)))
+	c.Problems = append(c.Problems, problemf(Stale, change.Address, "differs from %s; run terraform plan again", c.dir.FilePath(file)))
 }
 
 // findMissing finds resources of the step that the saved plan leaves out.

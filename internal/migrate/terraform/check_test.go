@@ -44,11 +44,11 @@ func (c plannedChange) with(before, after attributes) plannedChange {
 // savedPlan returns a plan that covers a step, and makes only some changes. One without actions leaves its resource out.
 func savedPlan(t *testing.T, d *Dir, s Step, changes ...plannedChange) *SavedPlan {
 	t.Helper()
-	st, err := d.stages()
+	st, err := d.assignStages()
 	if err != nil {
 		t.Fatal(err)
 	}
-	for r := range withNeeds(d.selected(s, st)) {
+	for r := range withDependencies(d.selectResources(s, st)) {
 		if !slices.ContainsFunc(changes, func(c plannedChange) bool { return c.Address == r.address }) {
 			changes = append(changes, change(r.address, "no-op"))
 		}
@@ -94,7 +94,7 @@ func TestCheck(t *testing.T) {
 		},
 		"the workers' policy too early":  {plan.StepUpdateWorkers, change("aws_iam_role_policy.nodes-minimal-example-com", "update"), []Code{LaterStep}},
 		"the workers' template again":    {plan.StepNarrow, change(workersTemplate, "update"), []Code{EarlierStep}},
-		"the control plane in a restore": {plan.StepRestoreWorkers, change("aws_launch_template.master-us-test-1a-masters-minimal-example-com", "update"), []Code{WrongTopology, LaterStep}},
+		"the control plane in a restore": {plan.StepRestoreWorkers, change("aws_launch_template.master-us-test-1a-masters-minimal-example-com", "update"), []Code{WrongDNSMode, LaterStep}},
 		"a group replaced":               {plan.StepUpdateWorkers, change(workersGroup, "delete", "create"), []Code{Replaces}},
 		"a volume destroyed":             {plan.StepNarrow, change("aws_ebs_volume.b-etcd-main", "delete"), []Code{Destroys}},
 		"a backup destroyed":             {plan.StepNarrow, change("aws_s3_object.old", "delete").with(key("backups/etcd/main"), nil), []Code{Destroys}},

@@ -76,7 +76,7 @@ func (d *Dir) Complete(lb Balancer) ([]Change, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := wanted{spec: spec}
+	w := desiredAddresses{spec: spec}
 	if err := w.resolve(lb); err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (d *Dir) Complete(lb Balancer) ([]Change, error) {
 }
 
 // desiredAddresses are the values that kOps generates when it knows the load balancer's addresses.
-type wanted struct {
+type desiredAddresses struct {
 	spec    *cluster.Cluster
 	servers []string // what workers boot with
 	names   []string // of the API server's certificate
@@ -103,7 +103,7 @@ type wanted struct {
 // resolve does what kOps does with a load balancer's addresses: workers get those
 // inside the cluster's networks, once for each network, and all that are IPv6
 // (v1.36.2, pkg/nodemodel/nodeupconfigbuilder.go:302).
-func (w *wanted) resolve(lb Balancer) error {
+func (w *desiredAddresses) resolve(lb Balancer) error {
 	within := func(a netip.Addr) (n int) {
 		for _, network := range w.spec.NetworkCIDRs {
 			if network.Contains(a) || a.Is6() {
@@ -131,13 +131,13 @@ func (w *wanted) resolve(lb Balancer) error {
 }
 
 // completeGroup returns the group's script and node configuration as they should be.
-func (d *Dir) completeGroup(g group, w wanted) (script, config Change, err error) {
-	name, err := d.object(nodeConfig(g.Group))
+func (d *Dir) completeGroup(g group, w desiredAddresses) (script, config Change, err error) {
+	name, err := d.objectFile(nodeConfig(g.Group))
 	if err != nil {
 		return script, config, err
 	}
 	fail := func(file string, err error) (Change, Change, error) {
-		return script, config, fmt.Errorf("%s does not have the format of kOps 1.36: %w", d.Join(file), err)
+		return script, config, fmt.Errorf("%s does not have the format of kOps 1.36: %w", d.FilePath(file), err)
 	}
 	config = Change{Name: name, Old: d.files[name]}
 	script = Change{Name: g.script, Old: d.files[g.script]}
@@ -152,7 +152,7 @@ func (d *Dir) completeGroup(g group, w wanted) (script, config Change, err error
 			return fail(name, err)
 		}
 	}
-	if g.ConfigHash != hash(config.Old) && g.ConfigHash != hash(config.New) {
+	if g.ConfigHash != configHash(config.Old) && g.ConfigHash != configHash(config.New) {
 		return fail(g.script, fmt.Errorf("its NodeupConfigHash does not match %s, so no node would accept that file; generate both again", name))
 	}
 	script.New, err = editBoot(script.Old, func(boot string) (string, error) {
@@ -161,7 +161,7 @@ func (d *Dir) completeGroup(g group, w wanted) (script, config Change, err error
 				return "", err
 			}
 		}
-		return withHash(boot, hash(config.New))
+		return withHash(boot, configHash(config.New))
 	})
 	if err != nil {
 		return fail(g.script, err)
@@ -171,14 +171,14 @@ func (d *Dir) completeGroup(g group, w wanted) (script, config Change, err error
 	if err != nil {
 		return fail(g.script, err)
 	}
-	if boot.ConfigHash != hash(config.New) || worker && !slices.Equal(boot.APIServerIPs, w.servers) {
+	if boot.ConfigHash != configHash(config.New) || worker && !slices.Equal(boot.APIServerIPs, w.servers) {
 		return fail(g.script, errors.New("the addresses cannot be written into it"))
 	}
 	return script, config, nil
 }
 
 // configHash returns the hash by which kOps pins a node configuration.
-func hash(config []byte) string {
+func configHash(config []byte) string {
 	sum := sha256.Sum256(config)
 	return base64.StdEncoding.EncodeToString(sum[:])
 }

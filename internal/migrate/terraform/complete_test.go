@@ -67,7 +67,7 @@ func rehash(t *testing.T, files map[string]string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		files[name] = strings.Replace(text, boot.ConfigHash, hash([]byte(files["aws_s3_object_"+nodeConfig(boot.Group)+"_content"])), 1)
+		files[name] = strings.Replace(text, boot.ConfigHash, configHash([]byte(files["aws_s3_object_"+nodeConfig(boot.Group)+"_content"])), 1)
 	}
 }
 
@@ -154,7 +154,7 @@ func TestEveryGroupOfRealTerraformGetsAddresses(t *testing.T) {
 					t.Fatal(err)
 				}
 				config := after["aws_s3_object_"+nodeConfig(boot.Group)+"_content"]
-				if boot.ConfigHash != hash([]byte(config)) {
+				if boot.ConfigHash != configHash([]byte(config)) {
 					t.Errorf("%s: nodes would not accept their configuration", name)
 				}
 				if boot.Role != cluster.RoleNode {
@@ -193,7 +193,7 @@ func TestAPackedBootConfigurationIsCompleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := plainBoot.FindSubmatchIndex(plain)
-	packed := slices.Concat(plain[:m[0]], []byte("\necho \""), pack(string(plain[m[2]:m[3]])), []byte("\" | base64 -d | gzip -d > conf/kube_env.yaml\n"), plain[m[1]:])
+	packed := slices.Concat(plain[:m[0]], []byte("\necho \""), compressBoot(string(plain[m[2]:m[3]])), []byte("\" | base64 -d | gzip -d > conf/kube_env.yaml\n"), plain[m[1]:])
 	if err := os.WriteFile(file, packed, 0o644); err != nil {
 		t.Fatal(err)
 	}

@@ -27,7 +27,7 @@ func (d *Dir) groups() (all []group, err error) {
 		}
 		boot, err := bootconfig.Parse(d.files[name])
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", d.Join(name), err)
+			return nil, fmt.Errorf("%s: %w", d.FilePath(name), err)
 		}
 		all = append(all, group{boot, name})
 	}
@@ -36,13 +36,13 @@ func (d *Dir) groups() (all []group, err error) {
 
 // release returns the release and the version of the kOps that generated the directory.
 func (d *Dir) release() (r kops.Release, version string, err error) {
-	name, err := d.object(kopsVersion)
+	name, err := d.objectFile(kopsVersion)
 	if err != nil {
 		return r, "", err
 	}
 	version = strings.TrimSpace(string(d.files[name]))
 	if r, err = kops.ParseRelease(version); err != nil {
-		return r, "", fmt.Errorf("%s: %w", d.Join(name), err)
+		return r, "", fmt.Errorf("%s: %w", d.FilePath(name), err)
 	}
 	return r, version, nil
 }
@@ -53,7 +53,7 @@ func (d *Dir) spec() (*cluster.Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	name, err := d.object(completedSpec)
+	name, err := d.objectFile(completedSpec)
 	if err != nil {
 		return nil, err
 	}
@@ -61,5 +61,5 @@ func (d *Dir) spec() (*cluster.Cluster, error) {
 	for _, g := range groups { // their specs are in the state store alone
 		manifest = fmt.Appendf(manifest, "\n---\napiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata: {name: %q}\nspec: {role: %s, minSize: 1, maxSize: 1}\n", g.Group, g.Role)
 	}
-	return cluster.Parse(d.Join(name), manifest)
+	return cluster.Parse(d.FilePath(name), manifest)
 }

@@ -31,7 +31,7 @@ func Open(path string) (*Dir, error) {
 		return nil, fmt.Errorf("no generated Terraform: %w", err)
 	}
 	defer root.Close()
-	config, err := read(root, "kubernetes.tf")
+	config, err := readFile(root, "kubernetes.tf")
 	if err != nil {
 		return nil, fmt.Errorf("no generated Terraform: %w; want what kops update cluster --target=terraform --out=%s writes", err, path)
 	}
@@ -49,7 +49,7 @@ func Open(path string) (*Dir, error) {
 		if !referred[name] {
 			continue
 		}
-		if d.files[name], err = read(root, name); err != nil {
+		if d.files[name], err = readFile(root, name); err != nil {
 			return nil, fmt.Errorf("read the generated user data and node configurations: %w", err)
 		}
 	}
@@ -61,8 +61,8 @@ func (d *Dir) scripts() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.files)), func(name string) bool { return !isScript(name) })
 }
 
-// Join returns the path of a file of the directory.
-func (d *Dir) Join(name string) string { return filepath.Join(d.Path, name) }
+// FilePath returns the path of a file of the directory.
+func (d *Dir) FilePath(name string) string { return filepath.Join(d.Path, name) }
 
 // isScript recognizes user-data by the name of the Terraform argument, with which kOps
 // ends the file's name; and the script of a group that Karpenter manages, which is an
@@ -80,17 +80,17 @@ const (
 
 func nodeConfig(group string) string { return "nodeupconfig-" + group }
 
-// object returns the file of an object in the state store.
-func (d *Dir) object(resource string) (name string, err error) {
+// objectFile returns the file of an object in the state store.
+func (d *Dir) objectFile(resource string) (name string, err error) {
 	for _, o := range kops.ObjectResources() {
 		if name = "data/" + o.Type + "_" + resource + "_" + o.FileSuffix; d.files[name] != nil {
 			return name, nil
 		}
 	}
-	return "", fmt.Errorf("%s has no %s: kOps did not generate the state store's files; generate it again without KOPS_FEATURE_FLAGS=-TerraformManagedFiles", d.Join("data"), resource)
+	return "", fmt.Errorf("%s has no %s: kOps did not generate the state store's files; generate it again without KOPS_FEATURE_FLAGS=-TerraformManagedFiles", d.FilePath("data"), resource)
 }
 
-func read(root *os.Root, name string) ([]byte, error) {
+func readFile(root *os.Root, name string) ([]byte, error) {
 	f, err := root.Open(name)
 	if err != nil {
 		return nil, err

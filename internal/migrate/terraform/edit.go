@@ -38,14 +38,14 @@ var (
 func editBoot(script []byte, edit func(string) (string, error)) ([]byte, error) {
 	if at := plainBoot.FindAllSubmatchIndex(script, -1); len(at) == 1 {
 		boot, err := edit(string(script[at[0][2]:at[0][3]]))
-		return replace(script, at[0], []byte(boot)), err
+		return replaceGroup(script, at[0], []byte(boot)), err
 	}
 	at := packedBoot.FindAllSubmatchIndex(script, -1)
 	if len(at) != 1 {
 		return nil, errors.New("the user data does not contain exactly one kube_env.yaml")
 	}
 	packed := script[at[0][2]:at[0][3]]
-	boot, err := unpack(packed)
+	boot, err := decompressBoot(packed)
 	if err != nil {
 		return nil, err
 	}
@@ -53,15 +53,15 @@ func editBoot(script []byte, edit func(string) (string, error)) ([]byte, error) 
 	if err != nil || now == boot { // another gzip may compress the same text differently
 		return script, err
 	}
-	return replace(script, at[0], pack(now)), nil
+	return replaceGroup(script, at[0], compressBoot(now)), nil
 }
 
-// replace puts text in the place of a match's first group.
-func replace(data []byte, match []int, text []byte) []byte {
+// replaceGroup puts text in the place of a match's first group.
+func replaceGroup(data []byte, match []int, text []byte) []byte {
 	return bytes.Join([][]byte{data[:match[2]], text, data[match[3]:]}, nil)
 }
 
-func unpack(packed []byte) (string, error) {
+func decompressBoot(packed []byte) (string, error) {
 	data, err := base64.StdEncoding.DecodeString(string(packed))
 	if err != nil {
 		return "", fmt.Errorf("unpack kube_env.yaml: %w", err)
@@ -77,8 +77,8 @@ func unpack(packed []byte) (string, error) {
 	return string(text), nil
 }
 
-// pack compresses as kOps does, with a flush before the end. A buffer takes every write.
-func pack(text string) []byte {
+// compressBoot compresses as kOps does, with a flush before the end. A buffer takes every write.
+func compressBoot(text string) []byte {
 	var b bytes.Buffer
 	zw := gzip.NewWriter(&b)
 	_, _ = io.WriteString(zw, text)
@@ -97,8 +97,8 @@ func withServers(boot, cluster string, addresses []string) (string, error) {
 		urls[i] = "https://" + net.JoinHostPort(a, strconv.Itoa(kops.ControllerPort)) + "/"
 	}
 	boot = bootAddresses.ReplaceAllLiteralString(boot, "")
-	boot = bootServers.ReplaceAllLiteralString(boot, "  servers:\n"+list("  ", urls)+"  tlsServerName: kops-controller.internal."+cluster+"\n")
-	return "APIServerIPs:\n" + list("", addresses) + boot, nil
+	boot = bootServers.ReplaceAllLiteralString(boot, "  servers:\n"+yamlList("  ", urls)+"  tlsServerName: kops-controller.internal."+cluster+"\n")
+	return "APIServerIPs:\n" + yamlList("", addresses) + boot, nil
 }
 
 func withHash(boot, hash string) (string, error) {
@@ -115,15 +115,15 @@ func withNames(config []byte, names []string) ([]byte, error) {
 	if len(at) != 1 {
 		return nil, errors.New("it has no Assets")
 	}
-	return bytes.Join([][]byte{config[:at[0][0]], []byte("ApiserverAdditionalIPs:\n" + list("", names)), config[at[0][0]:]}, nil), nil
+	return bytes.Join([][]byte{config[:at[0][0]], []byte("ApiserverAdditionalIPs:\n" + yamlList("", names)), config[at[0][0]:]}, nil), nil
 }
 
 // withoutProtokube takes protokube from a worker that boots with addresses; kOps gives
 // it only to those that gossip (v1.36.2, pkg/nodemodel/nodeupconfigbuilder.go:367).
 func withoutProtokube(config []byte) []byte { return protokube.ReplaceAllLiteral(config, nil) }
 
-// list writes items as kOps's YAML, which quotes few of them.
-func list(indent string, items []string) string {
+// yamlList writes items as kOps's YAML, which quotes few of them.
+func yamlList(indent string, items []string) string {
 	var b strings.Builder
 	for _, item := range items {
 		text, _ := yaml.Marshal(item) // a string always marshals

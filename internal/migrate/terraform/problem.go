@@ -21,7 +21,7 @@ type Code string
 const (
 	WrongCluster   Code = "wrong-cluster"
 	WrongRelease   Code = "wrong-kops-release"
-	WrongTopology  Code = "wrong-topology"
+	WrongDNSMode   Code = "wrong-topology"
 	EmptyAddresses Code = "empty-addresses"
 	HashMismatch   Code = "hash-mismatch"
 )
@@ -52,8 +52,8 @@ func (p Problem) String() string {
 	return p.Address + " " + p.Message
 }
 
-// inOneLine returns the first problems as an error; nil if there are none.
-func inOneLine(problems []Problem) error {
+// summarizeProblems returns the first problems as an error; nil if there are none.
+func summarizeProblems(problems []Problem) error {
 	if len(problems) == 0 {
 		return nil
 	}

@@ -15,8 +15,8 @@ type resource struct {
 	key string
 	// files are the files below data/ that it refers to, by argument.
 	files map[string]string
-	// needs are the resources that it refers to. Terraform applies them with it.
-	needs []*resource
+	// deps are the resources that it refers to. Terraform applies them with it.
+	deps []*resource
 }
 
 // kOps writes each top-level block from column 0 to a brace in column 0, and one argument a line. terraform fmt keeps that.
@@ -50,7 +50,7 @@ func parseResources(config string) (all []*resource) {
 	for r, addresses := range references {
 		for _, address := range addresses {
 			if needed := byAddress[address]; needed != nil {
-				r.needs = append(r.needs, needed)
+				r.deps = append(r.deps, needed)
 			}
 		}
 	}
@@ -71,14 +71,14 @@ func (r *resource) readArgument(line string) {
 	}
 }
 
-// withNeeds returns some resources and all that they depend on.
-func withNeeds(some []*resource) map[*resource]bool {
+// withDependencies returns some resources and all that they depend on.
+func withDependencies(some []*resource) map[*resource]bool {
 	all := map[*resource]bool{}
 	var add func(*resource)
 	add = func(r *resource) {
 		if !all[r] {
 			all[r] = true
-			for _, needed := range r.needs {
+			for _, needed := range r.deps {
 				add(needed)
 			}
 		}

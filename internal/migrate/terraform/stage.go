@@ -26,8 +26,8 @@ type stages struct {
 	machines map[*resource]bool
 }
 
-// stages classifies the resources. Only the files decide: the role in a user-data, the key of an object, and references.
-func (d *Dir) stages() (stages, error) {
+// assignStages classifies the resources. Only the files decide: the role in a user-data, the key of an object, and references.
+func (d *Dir) assignStages() (stages, error) {
 	groups, err := d.groups()
 	if err != nil {
 		return stages{}, err
@@ -44,12 +44,12 @@ func (d *Dir) stages() (stages, error) {
 		s.classify(r, byScript)
 	}
 	for _, r := range d.resources {
-		s.follow(r)
+		s.inheritStage(r)
 	}
 	s.findWorkerPolicies(d.resources)
 	// Terraform applies a dependency with the first resource that needs it.
 	for _, st := range []stage{network, workers} {
-		for r := range withNeeds(s.members(d.resources, st)) {
+		for r := range withDependencies(s.resourcesIn(d.resources, st)) {
 			if s.of[r] == 0 {
 				s.of[r] = st
 			}
@@ -93,12 +93,12 @@ func objectStage(key string) stage {
 	return controlPlane
 }
 
-// follow gives a resource the stage of the launch template or object that it is made for: a group, its lifecycle hook, an ACL.
-func (s stages) follow(r *resource) {
+// inheritStage gives a resource the stage of the launch template or object that it is made for: a group, its lifecycle hook, an ACL.
+func (s stages) inheritStage(r *resource) {
 	if s.of[r] != 0 {
 		return
 	}
-	for needed := range withNeeds(r.needs) {
+	for needed := range withDependencies(r.deps) {
 		if s.machines[needed] || needed.key != "" {
 			s.of[r], s.machines[r] = max(s.of[r], s.of[needed]), s.machines[r] || s.machines[needed]
 		}
@@ -107,14 +107,14 @@ func (s stages) follow(r *resource) {
 
 // findWorkerPolicies finds the policies of the identities that workers have and control-plane nodes do not.
 func (s stages) findWorkerPolicies(all []*resource) {
-	ofWorkers, ofControlPlane := withNeeds(s.members(all, workers)), withNeeds(s.members(all, controlPlane))
+	ofWorkers, ofControlPlane := withDependencies(s.resourcesIn(all, workers)), withDependencies(s.resourcesIn(all, controlPlane))
 	for _, r := range all {
-		if policyType.MatchString(r.typ) && slices.ContainsFunc(r.needs, func(n *resource) bool { return ofWorkers[n] && !ofControlPlane[n] }) {
+		if policyType.MatchString(r.typ) && slices.ContainsFunc(r.deps, func(n *resource) bool { return ofWorkers[n] && !ofControlPlane[n] }) {
 			s.of[r] = permissions
 		}
 	}
 }
 
-func (s stages) members(all []*resource, st stage) []*resource {
+func (s stages) resourcesIn(all []*resource, st stage) []*resource {
 	return slices.DeleteFunc(slices.Clone(all), func(r *resource) bool { return s.of[r] != st })
 }

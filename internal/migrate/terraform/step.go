@@ -31,8 +31,8 @@ var stepOf = map[stage]plan.StepID{
 	permissions:  plan.StepNarrow,
 }
 
-// Applies reports whether a step is a terraform apply.
-func Applies(id plan.StepID) bool {
+// IsApplyStep reports whether a step is a terraform apply.
+func IsApplyStep(id plan.StepID) bool {
 	switch id {
 	case plan.StepMakeBalancer, plan.StepExpose, plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController,
 		plan.StepNarrow, plan.StepDropClassic, plan.StepRestoreWorkers, plan.StepRestoreControlPlane:
@@ -49,7 +49,7 @@ func ChangesBoot(id plan.StepID) bool {
 // AnyRelease returns the one step that accepts the files of any kOps release.
 func AnyRelease(p plan.Problem) Step { return Step{ID: plan.StepMakeBalancer, Problem: p} }
 
-func (s Step) restores() bool { return s.ID.Restores() != "" }
+func (s Step) isRestore() bool { return s.ID.Restores() != "" }
 
 // exposes reports whether the step adds kops-controller's port to the load balancer, which happens before the spec is changed.
 func (s Step) exposes() bool { return s.ID == plan.StepExpose }
@@ -65,9 +65,9 @@ func (d *Dir) ownsDeletion(s Step, address, resource string) bool {
 	return false
 }
 
-// final returns the step that applies all that is left, without -target. Only such a plan deletes what kOps no longer
+// finalStep returns the step that applies all that is left, without -target. Only such a plan deletes what kOps no longer
 // generates. There is none if the control plane is not updated, or if applying a group would replace its machines.
-func (s Step) final() plan.StepID {
+func (s Step) finalStep() plan.StepID {
 	if kops.On(s.Problem.Cloud).Applied != kops.Kept {
 		return ""
 	}
@@ -82,9 +82,9 @@ func (s Step) final() plan.StepID {
 	return ""
 }
 
-// owner returns the step that applies a resource. If the plan lacks the step of its stage, that is the next one that it
+// owningStep returns the step that applies a resource. If the plan lacks the step of its stage, that is the next one that it
 // has. It is empty if the resource is left for a plain apply after the migration.
-func (s Step) owner(st stages, r *resource) plan.StepID {
+func (s Step) owningStep(st stages, r *resource) plan.StepID {
 	if st.machines[r] && kops.On(s.Problem.Cloud).Applied == kops.Replaced {
 		if st.of[r] == workers {
 			return plan.StepRollWorkers
@@ -100,7 +100,7 @@ func (s Step) owner(st stages, r *resource) plan.StepID {
 			return stepOf[from]
 		}
 	}
-	return s.final()
+	return s.finalStep()
 }
 
 // address returns the address of a resource in the operator's configuration.
@@ -120,36 +120,36 @@ type Assignment struct {
 
 // Assign returns every resource of the directory with its step of the plan. It ignores s.ID.
 func (d *Dir) Assign(s Step) ([]Assignment, error) {
-	st, err := d.stages()
+	st, err := d.assignStages()
 	all := make([]Assignment, 0, len(d.resources))
 	for _, r := range d.resources {
-		all = append(all, Assignment{s.address(r), s.owner(st, r)})
+		all = append(all, Assignment{s.address(r), s.owningStep(st, r)})
 	}
 	return all, err
 }
 
 // Targets returns the addresses for Terraform's -target. None means a plan without -target.
 func (d *Dir) Targets(s Step) ([]string, error) {
-	st, err := d.stages()
+	st, err := d.assignStages()
 	if err != nil {
 		return nil, err
 	}
 	var targets []string
 	switch {
-	case !Applies(s.ID):
+	case !IsApplyStep(s.ID):
 		return nil, fmt.Errorf("step %s applies no Terraform", s.ID)
-	case s.ID == s.final() && s.Module == "":
+	case s.ID == s.finalStep() && s.Module == "":
 		return nil, nil
-	case s.ID == s.final():
+	case s.ID == s.finalStep():
 		return []string{s.Module}, nil
 	case s.ID == plan.StepDropClassic:
 		targets = d.classicBalancers(s)
 	}
-	for _, r := range d.selected(s, st) {
+	for _, r := range d.selectResources(s, st) {
 		targets = append(targets, s.address(r))
 	}
 	if len(targets) == 0 {
-		return nil, fmt.Errorf("no resource of %s belongs to step %s", d.Join("kubernetes.tf"), s.ID)
+		return nil, fmt.Errorf("no resource of %s belongs to step %s", d.FilePath("kubernetes.tf"), s.ID)
 	}
 	return targets, nil
 }
@@ -165,13 +165,13 @@ func (d *Dir) classicBalancers(s Step) (addresses []string) {
 	return addresses
 }
 
-// selected returns the resources that a step has to apply, in the order of the file.
-func (d *Dir) selected(s Step, st stages) []*resource {
-	balancers := slices.DeleteFunc(st.members(d.resources, network), func(r *resource) bool { return !s.selects(st, r) })
+// selectResources returns the resources that a step has to apply, in the order of the file.
+func (d *Dir) selectResources(s Step, st stages) []*resource {
+	balancers := slices.DeleteFunc(st.resourcesIn(d.resources, network), func(r *resource) bool { return !s.selects(st, r) })
 	// On GCE the load balancer depends on the control plane's instance templates, so Terraform applies those with it.
 	// They must not come without the objects that their nodes read at boot.
 	early := map[stage]bool{}
-	for r := range withNeeds(balancers) {
+	for r := range withDependencies(balancers) {
 		if st.machines[r] {
 			early[st.of[r]] = true
 		}
@@ -186,8 +186,8 @@ func (s Step) selects(st stages, r *resource) bool {
 	switch {
 	case s.ID == plan.StepMakeBalancer:
 		return st.of[r] == network
-	case !s.restores():
-		return s.owner(st, r) == s.ID
+	case !s.isRestore():
+		return s.owningStep(st, r) == s.ID
 	case st.machines[r] && kops.On(s.Problem.Cloud).Applied == kops.Replaced:
 		return false
 	case st.of[r] == addOns, policyType.MatchString(r.typ), firewallType.MatchString(r.typ):

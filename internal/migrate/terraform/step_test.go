@@ -107,13 +107,13 @@ func checkTargetsOnAWS(t *testing.T, dir string) {
 	steps := append(slices.Clone(toNone), plan.StepDropClassic)
 	owner := owners(t, d, stepOn(cluster.AWS, "", steps...))
 	var targeted []string
-	for _, id := range slices.DeleteFunc(slices.Clone(toNone), func(id plan.StepID) bool { return !Applies(id) }) {
+	for _, id := range slices.DeleteFunc(slices.Clone(toNone), func(id plan.StepID) bool { return !IsApplyStep(id) }) {
 		own, err := d.Targets(stepOn(cluster.AWS, id, steps...))
 		if err != nil && id != plan.StepNarrow { // workers with an instance profile of their own have no policy
 			t.Fatal(err)
 		}
 		targeted = append(targeted, own...)
-		for r := range withNeeds(slices.DeleteFunc(slices.Clone(d.resources), func(r *resource) bool { return !slices.Contains(own, r.address) })) {
+		for r := range withDependencies(slices.DeleteFunc(slices.Clone(d.resources), func(r *resource) bool { return !slices.Contains(own, r.address) })) {
 			if slices.Index(steps, owner[r.address]) > slices.Index(steps, id) {
 				t.Errorf("%s would apply %s of the later step %s", id, r.address, owner[r.address])
 			}

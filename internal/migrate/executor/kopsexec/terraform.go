@@ -47,7 +47,7 @@ func (t *Terraform) step(p plan.Problem, id plan.StepID) terraform.Step {
 
 // missingInputs returns why the steps cannot be applied.
 func (t *Terraform) missingInputs(steps []plan.Planned) []string {
-	if t.Unusable == nil || !slices.ContainsFunc(plan.IDs(steps), terraform.Applies) {
+	if t.Unusable == nil || !slices.ContainsFunc(plan.IDs(steps), terraform.IsApplyStep) {
 		return nil
 	}
 	return []string{t.Unusable.Error()}

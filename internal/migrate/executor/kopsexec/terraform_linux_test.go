@@ -339,7 +339,7 @@ func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {
 			applies := func(a reconcile.PreviewAction) bool {
 				return strings.Contains(strings.Join(a.Commands, "\n"), " apply SAVED")
 			}
-			if slices.ContainsFunc(step.Actions, applies) != terraform.Applies(step.ID) {
+			if slices.ContainsFunc(step.Actions, applies) != terraform.IsApplyStep(step.ID) {
 				t.Errorf("%s has the actions %v; unknown: %s", step.ID, step.Actions, step.Unknown)
 			}
 		}
