@@ -17,13 +17,13 @@ import (
 
 // adoptInterval is how often the hosts file is polled for addresses to adopt: kOps writes it once, while the node
 // boots.
-const adoptEvery = time.Second
+const adoptInterval = time.Second
 
 // adopt takes over the addresses that kOps wrote into the hosts block, for the services with an AdoptPort. The node
 // came up with them, so a wrong address in the configuration cannot displace one that works. The daemon writes the
 // block only afterward.
 func (n *Node) adopt(ctx context.Context) error {
-	tick := time.NewTicker(adoptEvery)
+	tick := time.NewTicker(adoptInterval)
 	defer tick.Stop()
 	for !n.adoptAll() {
 		select {
@@ -51,7 +51,7 @@ func (n *Node) adoptAll() bool {
 				n.log.Warn("cannot read addresses to adopt from the hosts file", "err", err)
 			}
 		}
-		all, err := n.memory.adopt(s.Name, adoptable(content, n.cfg.FullName(s.Name), s.AdoptPort))
+		all, err := n.cache.adopt(s.Name, adoptable(content, n.cfg.FullName(s.Name), s.AdoptPort))
 		if err != nil {
 			n.log.Error("cannot save adopted addresses", "service", s.Name, "err", err)
 		}
@@ -67,15 +67,15 @@ func (n *Node) adoptAll() bool {
 // adoptable returns the addresses of a name in the block of a hosts file, without
 // those of the machine itself.
 func adoptable(content []byte, name string, port uint16) (addrs []netip.AddrPort) {
-	for _, addr := range inBlock(content, name) {
+	for _, addr := range addrsInHostsBlock(content, name) {
 		addrs = append(addrs, netip.AddrPortFrom(addr, port))
 	}
 	return addrs
 }
 
-// inBlock returns the addresses that the block of a hosts file has for any of names,
+// addrsInHostsBlock returns the addresses that the block of a hosts file has for any of names,
 // without those that no other machine can have.
-func inBlock(content []byte, names ...string) (addrs []netip.Addr) {
+func addrsInHostsBlock(content []byte, names ...string) (addrs []netip.Addr) {
 	for _, e := range hosts.Parse(content).Entries {
 		named := slices.ContainsFunc(e.Names, func(n string) bool {
 			return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(n, name) })
@@ -101,18 +101,18 @@ func union(a, b []netip.AddrPort) []netip.AddrPort {
 // A hostsFallback tries the addresses that an operator writes into the hosts block while no known server is up: the
 // only way to reach a node that has lost all other sources. A server with a valid certificate is kept, across restarts
 // too.
-type heeder struct {
+type hostsFallback struct {
 	service config.Service
 	names   []string // fully qualified
 	path    string   // of the hosts file
 	view    *discovery.View
-	memory  *memory
+	cache   *endpointCache
 	log     *slog.Logger
-	prove   prover
+	verify  verifyFunc
 }
 
-func (h *heeder) run(ctx context.Context) error {
-	tick := time.NewTicker(adoptEvery)
+func (h *hostsFallback) run(ctx context.Context) error {
+	tick := time.NewTicker(adoptInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -123,7 +123,7 @@ func (h *heeder) run(ctx context.Context) error {
 		if h.view.AnyUp(h.service.Name) {
 			continue
 		}
-		if err := h.look(ctx); err != nil {
+		if err := h.tryNewAddresses(ctx); err != nil {
 			return err
 		}
 	}
@@ -131,7 +131,7 @@ func (h *heeder) run(ctx context.Context) error {
 
 // tryNewAddresses verifies the addresses in the hosts block that are not known yet, at each port that the service's
 // servers use.
-func (h *heeder) look(ctx context.Context) error {
+func (h *hostsFallback) tryNewAddresses(ctx context.Context) error {
 	content, err := os.ReadFile(h.path)
 	if err != nil {
 		return nil // the hosts file writer logs the error
@@ -144,9 +144,9 @@ func (h *heeder) look(ctx context.Context) error {
 			ports = append(ports, e.Addr.Port())
 		}
 	}
-	for _, addr := range inBlock(content, h.names...) {
+	for _, addr := range addrsInHostsBlock(content, h.names...) {
 		for _, port := range ports {
-			if a := netip.AddrPortFrom(addr, port); !slices.Contains(known, a) && len(news) < maxKept {
+			if a := netip.AddrPortFrom(addr, port); !slices.Contains(known, a) && len(news) < maxCachedAddrs {
 				news = append(news, a)
 			}
 		}
@@ -156,9 +156,9 @@ func (h *heeder) look(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, srvTimeout)
 	defer cancel()
-	return h.prove(ctx, news, func(server netip.AddrPort) {
+	return h.verify(ctx, news, func(server netip.AddrPort) {
 		h.log.Info("server found in the hosts file", "service", h.service.Name, "server", server.String())
-		all, err := h.memory.adopt(h.service.Name, []netip.AddrPort{server})
+		all, err := h.cache.adopt(h.service.Name, []netip.AddrPort{server})
 		if err != nil {
 			h.log.Error("cannot save adopted addresses", "service", h.service.Name, "err", err)
 		}

@@ -71,7 +71,7 @@ status: {socket: status}
 		t.Errorf("node %q; want the machine's name, %q, in lower case", cfg.Node, host)
 	}
 	live := func(run func(hosts func() string)) {
-		n, err := New(cfg, Options{Program: "muster-agent"})
+		n, err := New(cfg, Options{Binary: "muster-agent"})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -108,7 +108,7 @@ status: {socket: status}
 	}
 	live(func(hosts func() string) {
 		// Two polls: the configured address alone must not create a block.
-		time.Sleep(adoptEvery + adoptEvery/2)
+		time.Sleep(adoptInterval + adoptInterval/2)
 		if got := hosts(); strings.Contains(got, "192.0.2") {
 			t.Fatalf("a block was written before there was one to adopt:\n%s", got)
 		}
@@ -130,25 +130,25 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		return "127.0.0.1 localhost\n" + hosts.GuardBegin + "\n" + addr + "\tapi.internal.home.example\n" + hosts.GuardEnd + "\n"
 	}
 	synctest.Test(t, func(t *testing.T) {
-		n, err := New(cfg, Options{Program: "muster-agent"})
+		n, err := New(cfg, Options{Binary: "muster-agent"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.remember()
+		n.seedView()
 		close(n.adopted)
 		close(n.settled)
 		b := &hostsBlock{path: cfg.Hosts.Path, view: n.view, adopted: n.adopted, settled: n.settled, last: make(map[string][]hosts.Entry),
 			services: []hostsService{{service: name, names: []string{"api.internal.home.example"}}}}
 		wants := func(when, want string) {
 			t.Helper()
-			entries, _ := b.want()
+			entries, _ := b.desiredEntries()
 			if len(entries) != 1 || entries[0].Addr.String() != want {
 				t.Errorf("%s: the block should have %v, want %s alone", when, entries, want)
 			}
 		}
 		var tried sync.Map // of addresses
-		h := &heeder{service: cfg.Services[0], names: b.services[0].names, path: cfg.Hosts.Path, view: n.view, memory: n.memory, log: n.log,
-			prove: func(_ context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error {
+		h := &hostsFallback{service: cfg.Services[0], names: b.services[0].names, path: cfg.Hosts.Path, view: n.view, cache: n.cache, log: n.log,
+			verify: func(_ context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error {
 				for _, s := range servers {
 					tried.Store(s, true)
 				}
@@ -168,7 +168,7 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		wants("while the server is up", "10.0.0.1")
 		fixture.write("hosts", block("10.0.0.2"), 0o644)
 		wants("an edit while the server is up", "10.0.0.1")
-		time.Sleep(3 * adoptEvery)
+		time.Sleep(3 * adoptInterval)
 		synctest.Wait() // for the poll at this very instant
 		for s := range tried.Range {
 			t.Errorf("tried %v though a server is up", s)
@@ -176,13 +176,13 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		see(dead, endpoint.Down)
 		fixture.write("hosts", block("10.0.0.3"), 0o644)
 		wants("an edit while all is dead", "10.0.0.3")
-		time.Sleep(3 * adoptEvery)
+		time.Sleep(3 * adoptInterval)
 		synctest.Wait() // for the poll at this very instant
 		if _, was := tried.Load(wrong); len(n.view.Known(name)) != 1 || !was {
 			t.Errorf("tried: %v, knows %v; want the wrong address tried and not learned", was, n.view.Known(name))
 		}
 		fixture.write("hosts", block("10.0.0.2"), 0o644)
-		time.Sleep(2 * adoptEvery)
+		time.Sleep(2 * adoptInterval)
 		synctest.Wait() // for the poll at this very instant
 		see(right, endpoint.Up)
 		wants("once it has proven itself", "10.0.0.2")
@@ -192,11 +192,11 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
-		later, err := New(cfg, Options{Program: "muster-agent"})
+		later, err := New(cfg, Options{Binary: "muster-agent"})
 		if err != nil {
 			t.Fatal(err)
 		}
-		later.remember()
+		later.seedView()
 		if !slices.ContainsFunc(later.view.Known(name), func(e endpoint.Endpoint) bool { return e.Addr == right }) {
 			t.Error("forgotten by the next life")
 		}

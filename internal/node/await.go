@@ -36,7 +36,7 @@ func (s *service) clientCertificate(log *slog.Logger) func(*tls.CertificateReque
 }
 
 // caPollInterval is how often a CA file that does not exist yet is polled.
-const rootsEvery = time.Second
+const caPollInterval = time.Second
 
 // awaitRoots returns the health check configuration of a service as soon as its CA can be read; ok is false if ctx
 // ended first. Until then the configured servers are used unchecked. The file may appear after the daemon starts:
@@ -46,13 +46,13 @@ func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, o
 		select {
 		case <-ctx.Done():
 			return cfg, false
-		case <-n.trusted:
+		case <-n.caReady:
 		}
 	}
-	tick := time.NewTicker(rootsEvery)
+	tick := time.NewTicker(caPollInterval)
 	defer tick.Stop()
 	for {
-		cfg, err := n.checkConfig(s.cfg)
+		cfg, err := n.healthCheckConfig(s.cfg)
 		n.view.SetBlind(s.cfg.Name, err != nil)
 		if err == nil {
 			if s.unchecked.Swap(nil) != nil {
@@ -76,11 +76,11 @@ func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, o
 }
 
 // caReloadInterval is how often a CA file is read again: a cluster's CA is renewed while its nodes run.
-const rootsAgain = 10 * time.Second
+const caReloadInterval = 10 * time.Second
 
 // runHealthChecksWithCAReload checks the servers of a service, and restarts the checks when their CA file changes. A
 // damaged or missing file changes nothing.
-func (n *Node) checkByPresentRoots(ctx context.Context, s *service) error {
+func (n *Node) runHealthChecksWithCAReload(ctx context.Context, s *service) error {
 	for {
 		cfg, ok := n.awaitRoots(ctx, s)
 		if !ok {
@@ -90,12 +90,12 @@ func (n *Node) checkByPresentRoots(ctx context.Context, s *service) error {
 		run, stop := context.WithCancel(run)
 		g.Go(func() error {
 			defer stop()
-			n.awaitOtherRoots(run, s, cfg.Roots)
+			n.awaitRootsChange(run, s, cfg.Roots)
 			return nil
 		})
 		g.Go(func() error {
 			defer stop()
-			return n.check(run, s, cfg)
+			return n.runHealthChecks(run, s, cfg)
 		})
 		if err := g.Wait(); ctx.Err() != nil || err != nil && !errors.Is(err, context.Canceled) {
 			return err
@@ -105,8 +105,8 @@ func (n *Node) checkByPresentRoots(ctx context.Context, s *service) error {
 }
 
 // awaitRootsChange returns when the CA file has different roots, or when ctx ends.
-func (n *Node) awaitOtherRoots(ctx context.Context, s *service, roots *x509.CertPool) {
-	tick := time.NewTicker(rootsAgain)
+func (n *Node) awaitRootsChange(ctx context.Context, s *service, roots *x509.CertPool) {
+	tick := time.NewTicker(caReloadInterval)
 	defer tick.Stop()
 	for {
 		select {
@@ -114,13 +114,13 @@ func (n *Node) awaitOtherRoots(ctx context.Context, s *service, roots *x509.Cert
 			return
 		case <-tick.C:
 		}
-		if now, err := n.checkConfig(s.cfg); err == nil && !now.Roots.Equal(roots) {
+		if now, err := n.healthCheckConfig(s.cfg); err == nil && !now.Roots.Equal(roots) {
 			return
 		}
 	}
 }
 
-func (n *Node) checkConfig(s config.Service) (health.Config, error) {
+func (n *Node) healthCheckConfig(s config.Service) (health.Config, error) {
 	path, read := s.CA, config.ReadRoots
 	if path == "" {
 		path, read = n.cfg.CAFile(), n.cfg.Roots

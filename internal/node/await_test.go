@@ -83,7 +83,7 @@ const discoverySection = `discovery:
   tokenFile: token
 `
 
-func TestCheckAwaitedSaysWhatADaemonWouldWaitFor(t *testing.T) {
+func TestCheckLateFilesReportsWhatADaemonWouldWaitFor(t *testing.T) {
 	const balance = "  balance: 127.0.0.1:6443\n"
 	ownCA := func(path string) []string { return []string{balance, balance + "  ca: " + path + "\n"} }
 	for _, tt := range []struct {
@@ -146,7 +146,7 @@ func TestCheckAwaitedSaysWhatADaemonWouldWaitFor(t *testing.T) {
 	}
 }
 
-func TestServersAreUsedUncheckedUntilTheirCAIsThereAndTheNodeSaysSo(t *testing.T) {
+func TestServersAreUsedUncheckedAndReportedUntilTheirCAExists(t *testing.T) {
 	const balance = "  balance: 127.0.0.1:6443\n"
 	for _, tt := range []struct {
 		name, file, problem string
@@ -159,7 +159,7 @@ func TestServersAreUsedUncheckedUntilTheirCAIsThereAndTheNodeSaysSo(t *testing.T
 		t.Run(tt.name, func(t *testing.T) {
 			a := newAwaiting(t)
 			var log bytes.Buffer
-			n, err := New(a.load(tt.edits...), Options{Program: "muster-agent", Log: slog.New(slog.NewTextHandler(&log, nil))})
+			n, err := New(a.load(tt.edits...), Options{Binary: "muster-agent", Log: slog.New(slog.NewTextHandler(&log, nil))})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -173,7 +173,7 @@ func TestServersAreUsedUncheckedUntilTheirCAIsThereAndTheNodeSaysSo(t *testing.T
 					_, ok := n.awaitRoots(ctx, n.services[0])
 					found <- ok
 				}()
-				time.Sleep(5*rootsEvery + rootsEvery/2)
+				time.Sleep(5*caPollInterval + caPollInterval/2)
 				synctest.Wait()
 				if got := strings.Count(log.String(), "used without verification"); got != 1 || !strings.Contains(log.String(), tt.problem) {
 					t.Errorf("%d lines about it, want 1 with %q:\n%s", got, tt.problem, log.String())
@@ -196,7 +196,7 @@ func TestServersAreUsedUncheckedUntilTheirCAIsThereAndTheNodeSaysSo(t *testing.T
 func TestWaitingForACAEndsWithTheDaemon(t *testing.T) {
 	a := newAwaiting(t)
 	for name, cfg := range map[string]config.Config{"for enrolment": a.load(), "for a file": a.load(discoverySection, "")} {
-		n, err := New(cfg, Options{Program: "muster-agent"})
+		n, err := New(cfg, Options{Binary: "muster-agent"})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -38,16 +38,16 @@ func (n *Node) serveDiscovery(ctx context.Context, ln net.Listener) error {
 	defer background.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	if n.cfg.Discovery.CAKey != "" && !n.offerEnrolment(mux) {
-		background.Go(func() { n.offerEnrolmentLater(ctx, mux) })
+	if n.cfg.Discovery.CAKey != "" && !n.registerEnrollment(mux) {
+		background.Go(func() { n.retryRegisterEnrollment(ctx, mux) })
 	}
 	revocations := n.revocations(creds)
 	mux.Handle("POST "+enrol.RevocationsPath, revocations)
 	background.Go(func() { n.exchangeRevocations(ctx, revocations, creds) })
 	port := n.cfg.Discovery.Listen.Port()
-	streams := newGate(creds.Verifier(), n.ledger)
+	streams := newStreamAuthorizer(creds.Verifier(), n.ledger)
 	mux.HandleFunc("GET "+discovery.StreamPath, func(w http.ResponseWriter, r *http.Request) {
-		streams.pass(w, r, func(ctx context.Context, id identity.Identity) {
+		streams.authorize(w, r, func(ctx context.Context, id identity.Identity) {
 			n.log.Debug("endpoint stream opened", "reader", id.Node)
 			discovery.ServeStream(w, r.WithContext(ctx), n.view, port)
 		})
@@ -55,10 +55,10 @@ func (n *Node) serveDiscovery(ctx context.Context, ln net.Listener) error {
 	return connlimit.ServeTLS(ctx, ln, mux, tlsConfig, n.log)
 }
 
-// offerEnrolment adds enrolment and renewal to mux, and reports whether it could.
-func (n *Node) offerEnrolment(mux *http.ServeMux) bool {
-	server, err := n.enrolServer()
-	n.troubles.note("worker enrollment on this node", err)
+// registerEnrollment adds enrolment and renewal to mux, and reports whether it could.
+func (n *Node) registerEnrollment(mux *http.ServeMux) bool {
+	server, err := n.newEnrollmentServer()
+	n.conditions.set("worker enrollment on this node", err)
 	if err == nil {
 		mux.Handle(enrol.EnrolPath, server)
 		mux.Handle(enrol.RenewPath, server)
@@ -68,20 +68,20 @@ func (n *Node) offerEnrolment(mux *http.ServeMux) bool {
 
 // retryRegisterEnrollment retries until it succeeds or ctx ends: the CA's key may appear later, or a file descriptor
 // become free.
-func (n *Node) offerEnrolmentLater(ctx context.Context, mux *http.ServeMux) {
+func (n *Node) retryRegisterEnrollment(ctx context.Context, mux *http.ServeMux) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(enrolPause):
+		case <-time.After(identityPollInterval):
 		}
-		if n.offerEnrolment(mux) {
+		if n.registerEnrollment(mux) {
 			return
 		}
 	}
 }
 
-func (n *Node) enrolServer() (*enrol.Server, error) {
+func (n *Node) newEnrollmentServer() (*enrol.Server, error) {
 	d := n.cfg.Discovery
 	ca, err := enrol.LoadCA(n.cfg.LearntCA(), d.CAKey, n.cfg.Cluster)
 	if err != nil {
@@ -92,7 +92,7 @@ func (n *Node) enrolServer() (*enrol.Server, error) {
 
 // followDiscovery follows the endpoint stream with the node's current identity.
 func (n *Node) followDiscovery(ctx context.Context) error {
-	return n.identity.follow(ctx, func(ctx context.Context, creds *enrol.Credentials) error {
+	return n.identity.runWithCurrent(ctx, func(ctx context.Context, creds *enrol.Credentials) error {
 		return n.stream.Run(ctx, creds.TLSClientConfig(enrol.ServerName(n.cfg.Cluster)))
 	})
 }
@@ -120,7 +120,7 @@ func (r *pinReader) read(was config.Config) string {
 	return cmp.Or(r.text, was.CAPin)
 }
 
-func (n *Node) enrolClient() (*enrol.Client, error) {
+func (n *Node) newEnrollmentClient() (*enrol.Client, error) {
 	present := n.cfg
 	present.CAPin = n.pins.read(n.cfg)
 	pin, err := present.Pin()
@@ -175,7 +175,7 @@ func (n *Node) followSlice(ctx context.Context) error {
 	select {
 	case <-ctx.Done():
 		return nil
-	case <-n.trusted:
+	case <-n.caReady:
 	}
 	target := n.services[slices.IndexFunc(n.cfg.Services, func(s config.Service) bool { return s.Name == cfg.Service })]
 	checks, ok := n.awaitRoots(ctx, target)

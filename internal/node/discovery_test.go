@@ -21,24 +21,24 @@ func TestEnrolmentBeginsWhenTheCAsKeyCanBeRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
-	n := &Node{log: log, troubles: newTroubles(log), cfg: config.Config{Cluster: cluster, StateDir: dir, Discovery: &config.Discovery{CAKey: dir + "/later.key", Tokens: dir + "/tokens.json"}}}
+	n := &Node{log: log, conditions: newConditions(log), cfg: config.Config{Cluster: cluster, StateDir: dir, Discovery: &config.Discovery{CAKey: dir + "/later.key", Tokens: dir + "/tokens.json"}}}
 	synctest.Test(t, func(t *testing.T) {
 		mux := http.NewServeMux()
 		offered := func() bool {
 			_, pattern := mux.Handler(httptest.NewRequest(http.MethodPost, enrol.EnrolPath, nil))
 			return pattern != ""
 		}
-		go n.offerEnrolmentLater(t.Context(), mux)
-		time.Sleep(3*enrolPause + time.Second)
-		if offered() || len(n.troubles.list()) != 1 {
-			t.Errorf("without the key: offered %v, troubles %q", offered(), n.troubles.list())
+		go n.retryRegisterEnrollment(t.Context(), mux)
+		time.Sleep(3*identityPollInterval + time.Second)
+		if offered() || len(n.conditions.list()) != 1 {
+			t.Errorf("without the key: offered %v, troubles %q", offered(), n.conditions.list())
 		}
 		if err := os.Rename(dir+"/ca.key", n.cfg.Discovery.CAKey); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(enrolPause)
-		if !offered() || len(n.troubles.list()) != 0 {
-			t.Errorf("with it: offered %v, troubles %q", offered(), n.troubles.list())
+		time.Sleep(identityPollInterval)
+		if !offered() || len(n.conditions.list()) != 0 {
+			t.Errorf("with it: offered %v, troubles %q", offered(), n.conditions.list())
 		}
 	})
 }

@@ -19,18 +19,18 @@ import (
 
 // endpointCache is what a node keeps across restarts, so that it can start after every configured server has been
 // replaced. Lists from live sources replace older ones; nothing empties them. Safe for concurrent use.
-type memory struct {
+type endpointCache struct {
 	path string
 
 	mu      sync.Mutex
-	kept    map[string][]netip.AddrPort // by service; guarded by mu
+	addrs   map[string][]netip.AddrPort // by service; guarded by mu
 	unsaved bool                        // guarded by mu; the file is out of date
 }
 
-// openMemory reads what an earlier run saved. A damaged file is reported but not
+// openEndpointCache reads what an earlier run saved. A damaged file is reported but not
 // fatal: the configuration still has the addresses of the first boot.
-func openMemory(stateDir string) (*memory, error) {
-	m := &memory{path: filepath.Join(stateDir, "endpoints.json"), kept: make(map[string][]netip.AddrPort)}
+func openEndpointCache(stateDir string) (*endpointCache, error) {
+	m := &endpointCache{path: filepath.Join(stateDir, "endpoints.json"), addrs: make(map[string][]netip.AddrPort)}
 	data, err := os.ReadFile(m.path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return m, nil
@@ -43,50 +43,50 @@ func openMemory(stateDir string) (*memory, error) {
 		return m, fmt.Errorf("read the last good endpoints %s: %w", m.path, err)
 	}
 	if kept != nil {
-		m.kept = kept
+		m.addrs = kept
 	}
 	return m, nil
 }
 
-// recall returns the last good addresses of a service; it may be empty.
-func (m *memory) recall(service string) []netip.AddrPort {
+// get returns the last good addresses of a service; it may be empty.
+func (m *endpointCache) get(service string) []netip.AddrPort {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return slices.Clone(m.kept[service])
+	return slices.Clone(m.addrs[service])
 }
 
-// lived reports whether an earlier run left anything.
-func (m *memory) lived() bool {
+// hasEntries reports whether an earlier run left anything.
+func (m *endpointCache) hasEntries() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return len(m.kept) > 0
+	return len(m.addrs) > 0
 }
 
 // adopt adds addresses to those that were adopted for a service, and returns them all. The latest maxCachedAddrs are
 // kept beside the last good ones: a stale address fails certificate verification and does no harm.
-func (m *memory) adopt(service string, addrs []netip.AddrPort) ([]netip.AddrPort, error) {
+func (m *endpointCache) adopt(service string, addrs []netip.AddrPort) ([]netip.AddrPort, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := service + " adopted"
-	all := m.kept[key]
+	all := m.addrs[key]
 	for _, a := range addrs {
 		if !slices.Contains(all, a) {
-			all = append(slices.Clone(all[max(0, len(all)-maxKept+1):]), a)
+			all = append(slices.Clone(all[max(0, len(all)-maxCachedAddrs+1):]), a)
 		}
 	}
-	if slices.Equal(all, m.kept[key]) {
+	if slices.Equal(all, m.addrs[key]) {
 		return all, nil // update retries a failed save
 	}
-	m.kept[key] = all
+	m.addrs[key] = all
 	return all, m.save()
 }
 
 // maxCachedAddrs bounds the addresses that a hosts file, or DNS, can make the node keep and check. kOps writes one
 // address per zone, or per control-plane node.
-const maxKept = 64
+const maxCachedAddrs = 64
 
 // update merges every serving set into the cache and saves it; see addrsToCache. trustworthy is [view.isTrustworthy].
-func (m *memory) keep(sets map[string]endpoint.Set, vouched func(service string, set endpoint.Set) bool) error {
+func (m *endpointCache) update(sets map[string]endpoint.Set, trustworthy func(service string, set endpoint.Set) bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	changed := false
@@ -94,8 +94,8 @@ func (m *memory) keep(sets map[string]endpoint.Set, vouched func(service string,
 		if set.Isolated() {
 			continue
 		}
-		if now := merge(m.kept[name], set, vouched(name, set)); !slices.Equal(now, m.kept[name]) {
-			m.kept[name] = now
+		if now := addrsToCache(m.addrs[name], set, trustworthy(name, set)); !slices.Equal(now, m.addrs[name]) {
+			m.addrs[name] = now
 			changed = true
 		}
 	}
@@ -108,13 +108,13 @@ func (m *memory) keep(sets map[string]endpoint.Set, vouched func(service string,
 // addrsToCache returns the addresses to keep for a service: the live servers of a trustworthy set, except new ones that
 // have not answered yet. Otherwise the cached addresses stay and new ones are appended. Verified servers from DNS go
 // first, so that a node that found its control plane in DNS finds it again without DNS.
-func merge(kept []netip.AddrPort, set endpoint.Set, vouched bool) []netip.AddrPort {
-	unasked := vouched && !discovery.Proven(set) // so the live sources are the only information
+func addrsToCache(kept []netip.AddrPort, set endpoint.Set, trustworthy bool) []netip.AddrPort {
+	uncheckable := trustworthy && !discovery.Proven(set) // so the live sources are the only information
 	var live, unchecked, found []netip.AddrPort
 	for _, e := range set.Endpoints() {
 		known := slices.Contains(kept, e.Addr)
 		switch {
-		case e.Live() && (known || discovery.Answers(e) || unasked):
+		case e.Live() && (known || discovery.Answers(e) || uncheckable):
 			live = append(live, e.Addr)
 		case e.Live():
 			unchecked = append(unchecked, e.Addr)
@@ -122,18 +122,18 @@ func merge(kept []netip.AddrPort, set endpoint.Set, vouched bool) []netip.AddrPo
 			found = append(found, e.Addr)
 		}
 	}
-	if vouched && len(live) > 0 {
+	if trustworthy && len(live) > 0 {
 		slices.SortFunc(live, netip.AddrPort.Compare) // the order of preference changes with every check
 		return live
 	}
 	all := slices.Concat(found, kept, unchecked)
-	return all[:min(len(all), maxKept)]
+	return all[:min(len(all), maxCachedAddrs)]
 }
 
 // save is called with mu held.
-func (m *memory) save() error {
+func (m *endpointCache) save() error {
 	m.unsaved = true
-	data, err := json.MarshalIndent(m.kept, "", "  ")
+	data, err := json.MarshalIndent(m.addrs, "", "  ")
 	if err != nil {
 		return err
 	}

@@ -23,7 +23,7 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 	a, b, c, d := netip.MustParseAddrPort("10.0.0.1:6443"), netip.MustParseAddrPort("10.0.0.2:6443"), netip.MustParseAddrPort("10.0.0.3:6443"), netip.MustParseAddrPort("10.0.0.4:6443")
 	dir := t.TempDir()
 	v := discovery.NewView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
-	m, err := openMemory(dir)
+	m, err := openEndpointCache(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,14 +40,14 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 	kept := func(when string, want ...netip.AddrPort) {
 		t.Helper()
 		sets, _, _ := v.Snapshot()
-		if err := m.keep(sets, v.Vouched); err != nil {
+		if err := m.update(sets, v.Vouched); err != nil {
 			t.Fatal(err)
 		}
-		again, err := openMemory(dir)
+		again, err := openEndpointCache(dir)
 		if err != nil {
 			t.Fatal(err)
 		}
-		got := again.recall(name)
+		got := again.get(name)
 		slices.SortFunc(got, netip.AddrPort.Compare)
 		if !slices.Equal(got, want) {
 			t.Errorf("%s: kept %v, want %v", when, got, want)
@@ -76,7 +76,7 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 	const name = "api.internal"
 	a, b, x := netip.MustParseAddrPort("10.0.0.1:6443"), netip.MustParseAddrPort("10.0.0.2:6443"), netip.MustParseAddrPort("10.0.0.9:6443")
 	v := discovery.NewView(config.Config{Cluster: "home.example", Node: "n", Role: identity.ControlPlane, Services: []config.Service{{Name: name}}}, slog.New(slog.DiscardHandler))
-	m, err := openMemory(t.TempDir())
+	m, err := openEndpointCache(t.TempDir())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 			v.Observe(name, map[netip.AddrPort]health.Result{addr: {Health: is}})
 		}
 	}
-	told := func() []netip.AddrPort {
+	published := func() []netip.AddrPort {
 		t.Helper()
 		ctx, stop := context.WithCancel(t.Context())
 		stop() // after the first line
@@ -100,10 +100,10 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 	expect := func(when string, kept, streamed []netip.AddrPort) {
 		t.Helper()
 		sets, _, _ := v.Snapshot()
-		if err := m.keep(sets, v.Vouched); err != nil {
+		if err := m.update(sets, v.Vouched); err != nil {
 			t.Fatal(err)
 		}
-		for what, both := range map[string][2][]netip.AddrPort{"kept": {m.recall(name), kept}, "streamed": {told(), streamed}} {
+		for what, both := range map[string][2][]netip.AddrPort{"kept": {m.get(name), kept}, "streamed": {published(), streamed}} {
 			got, want := slices.SortedFunc(slices.Values(both[0]), netip.AddrPort.Compare), both[1]
 			if !slices.Equal(got, want) {
 				t.Errorf("%s: %s %v, want %v", when, what, got, want)

@@ -19,12 +19,12 @@ const (
 	// and has another for a moment when it does not trust the first.
 	maxStreams = 4
 	// revocationCheckInterval is how often the certificate of a stream's client is checked for revocation.
-	recheck = 10 * time.Second
+	revocationCheckInterval = 10 * time.Second
 )
 
-// A gate lets nodes of the cluster open endpoint streams, and ends those whose certificate
+// A streamAuthorizer lets nodes of the cluster open endpoint streams, and ends those whose certificate
 // expires or is revoked meanwhile. Safe for concurrent use.
-type gate struct {
+type streamAuthorizer struct {
 	verifier identity.Verifier
 	ledger   *enrol.Ledger
 
@@ -32,8 +32,8 @@ type gate struct {
 	open map[identity.Identity]int // guarded by mu
 }
 
-func newGate(v identity.Verifier, l *enrol.Ledger) *gate {
-	return &gate{verifier: v, ledger: l, open: make(map[identity.Identity]int)}
+func newStreamAuthorizer(v identity.Verifier, l *enrol.Ledger) *streamAuthorizer {
+	return &streamAuthorizer{verifier: v, ledger: l, open: make(map[identity.Identity]int)}
 }
 
 // newLedger returns what this control-plane node remembers of workers' certificates. It lies
@@ -49,11 +49,11 @@ func newLedger(c config.Config) *enrol.Ledger {
 // watchLedger reports a ledger that cannot be read, until ctx ends: revoked workers may be
 // served meanwhile, and no worker's certificate is renewed here.
 func (n *Node) watchLedger(ctx context.Context) error {
-	tick := time.NewTicker(recheck)
+	tick := time.NewTicker(revocationCheckInterval)
 	defer tick.Stop()
 	for {
 		_, err := n.ledger.Refusals()
-		n.troubles.note("worker revocation and renewal on this node", err)
+		n.conditions.set("worker revocation and renewal on this node", err)
 		select {
 		case <-ctx.Done():
 			return nil
@@ -64,7 +64,7 @@ func (n *Node) watchLedger(ctx context.Context) error {
 
 // authorize calls serve for an authorized request, with a context that ends when the client's certificate expires or is
 // revoked.
-func (g *gate) pass(w http.ResponseWriter, r *http.Request, serve func(context.Context, identity.Identity)) {
+func (g *streamAuthorizer) authorize(w http.ResponseWriter, r *http.Request, serve func(context.Context, identity.Identity)) {
 	id, err := enrol.RequireIdentity(r, g.verifier)
 	if err == nil {
 		err = g.ledger.Check(id, r.TLS.PeerCertificates[0])
@@ -77,18 +77,18 @@ func (g *gate) pass(w http.ResponseWriter, r *http.Request, serve func(context.C
 		http.Error(w, err.Error(), status)
 		return
 	}
-	if !g.enter(id) {
+	if !g.acquire(id) {
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, fmt.Sprintf("%s already has %d open streams", id, maxStreams), http.StatusTooManyRequests)
 		return
 	}
-	defer g.leave(id)
+	defer g.release(id)
 	cert := r.TLS.PeerCertificates[0]
 	ctx, stop := context.WithDeadline(r.Context(), cert.NotAfter)
 	defer stop()
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		tick := time.NewTicker(recheck)
+		tick := time.NewTicker(revocationCheckInterval)
 		defer tick.Stop()
 		for {
 			select {
@@ -106,7 +106,7 @@ func (g *gate) pass(w http.ResponseWriter, r *http.Request, serve func(context.C
 	watching.Wait()
 }
 
-func (g *gate) enter(id identity.Identity) bool {
+func (g *streamAuthorizer) acquire(id identity.Identity) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.open[id] >= maxStreams {
@@ -116,7 +116,7 @@ func (g *gate) enter(id identity.Identity) bool {
 	return true
 }
 
-func (g *gate) leave(id identity.Identity) {
+func (g *streamAuthorizer) release(id identity.Identity) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.open[id]--; g.open[id] == 0 {

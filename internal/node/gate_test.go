@@ -50,10 +50,10 @@ func TestAStreamEndsWithTheRightToReadIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		ledger := &enrol.Ledger{Path: filepath.Join(t.TempDir(), enrol.LedgerFile)}
-		g := newGate(ca.Verifier(), ledger)
+		g := newStreamAuthorizer(ca.Verifier(), ledger)
 		lasts := func(r *http.Request) (lasted time.Duration, status int) {
 			began, w := time.Now(), httptest.NewRecorder()
-			g.pass(w, r, func(ctx context.Context, _ identity.Identity) { <-ctx.Done() })
+			g.authorize(w, r, func(ctx context.Context, _ identity.Identity) { <-ctx.Done() })
 			return time.Since(began), w.Code
 		}
 		if got, _ := lasts(asker(t, ca, "w1", time.Minute)); got > time.Minute || got < 58*time.Second {
@@ -66,7 +66,7 @@ func TestAStreamEndsWithTheRightToReadIt(t *testing.T) {
 				t.Error(err)
 			}
 		}()
-		if got, _ := lasts(revoked); got > time.Minute+recheck {
+		if got, _ := lasts(revoked); got > time.Minute+revocationCheckInterval {
 			t.Errorf("a stream lasted %v, and its certificate was revoked after one minute", got)
 		}
 		if got, status := lasts(revoked); got > 0 || status != http.StatusForbidden {
@@ -75,9 +75,9 @@ func TestAStreamEndsWithTheRightToReadIt(t *testing.T) {
 	})
 }
 
-func TestALedgerThatCannotBeReadIsReportedUntilItIsMended(t *testing.T) {
+func TestAnUnreadableLedgerIsReportedUntilItIsFixed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{ledger: newLedger(config.Config{StateDir: t.TempDir()}), troubles: newTroubles(slog.New(slog.DiscardHandler))}
+		n := &Node{ledger: newLedger(config.Config{StateDir: t.TempDir()}), conditions: newConditions(slog.New(slog.DiscardHandler))}
 		go n.watchLedger(t.Context())
 		for _, tt := range []struct{ content, want string }{
 			{`{"version": 1, "refu`, "remove the file"},
@@ -86,8 +86,8 @@ func TestALedgerThatCannotBeReadIsReportedUntilItIsMended(t *testing.T) {
 			if err := os.WriteFile(n.ledger.Path, []byte(tt.content), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(recheck + time.Second)
-			if got := strings.Join(n.troubles.list(), "\n"); !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
+			time.Sleep(revocationCheckInterval + time.Second)
+			if got := strings.Join(n.conditions.list(), "\n"); !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
 				t.Errorf("with %s: troubles %q, want %q", tt.content, got, tt.want)
 			}
 		}
@@ -100,7 +100,7 @@ func TestOneNodeHasAFewStreamsAndNobodyElseLacksOne(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g := newGate(ca.Verifier(), &enrol.Ledger{})
+		g := newStreamAuthorizer(ca.Verifier(), &enrol.Ledger{})
 		var running sync.WaitGroup
 		var mu sync.Mutex
 		statuses := make(map[int]int)
@@ -108,7 +108,7 @@ func TestOneNodeHasAFewStreamsAndNobodyElseLacksOne(t *testing.T) {
 		open := func(r *http.Request) {
 			running.Go(func() {
 				w := httptest.NewRecorder()
-				g.pass(w, r, func(context.Context, identity.Identity) { <-end })
+				g.authorize(w, r, func(context.Context, identity.Identity) { <-end })
 				mu.Lock()
 				defer mu.Unlock()
 				statuses[w.Code]++

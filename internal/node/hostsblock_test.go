@@ -29,9 +29,9 @@ func TestTheBlockOfAnEarlierLifeStaysUntilTheServersAreChecked(t *testing.T) {
 		{"no block yet", "127.0.0.1 localhost\n", nil, 0},
 		{"a block of other names", "# Begin host entries managed by kops - do not edit\n10.0.0.1\twww.home.example\n# End host entries managed by kops\n", nil, 0},
 		{"a block, and every server is checked", block, map[netip.AddrPort]endpoint.Health{a: endpoint.Up, b: endpoint.Down}, time.Second},
-		{"a block, and one server is not checked", block, map[netip.AddrPort]endpoint.Health{a: endpoint.Up}, settleAtMost},
-		{"a block, and nothing can be checked", block, nil, settleAtMost},
-		{"a block with loopback addresses, and nothing can be checked", strings.ReplaceAll(block, "10.0.0.1", "127.0.0.9"), nil, settleAtMost},
+		{"a block, and one server is not checked", block, map[netip.AddrPort]endpoint.Health{a: endpoint.Up}, initialCheckTimeout},
+		{"a block, and nothing can be checked", block, nil, initialCheckTimeout},
+		{"a block with loopback addresses, and nothing can be checked", strings.ReplaceAll(block, "10.0.0.1", "127.0.0.9"), nil, initialCheckTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -43,7 +43,7 @@ func TestTheBlockOfAnEarlierLifeStaysUntilTheServersAreChecked(t *testing.T) {
 			cfg := fixture.load()
 			cfg.Hosts.Path = path
 			synctest.Test(t, func(t *testing.T) {
-				n, err := New(cfg, Options{Program: "muster-agent"})
+				n, err := New(cfg, Options{Binary: "muster-agent"})
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -51,7 +51,7 @@ func TestTheBlockOfAnEarlierLifeStaysUntilTheServersAreChecked(t *testing.T) {
 				n.view.Learn(name, endpoint.Boot, []netip.AddrPort{a, b})
 				began := time.Now()
 				done := make(chan error, 1)
-				go func() { done <- n.settle(context.Background()) }()
+				go func() { done <- n.awaitInitialChecks(context.Background()) }()
 				time.Sleep(time.Second)
 				results := make(map[netip.AddrPort]health.Result)
 				for addr, h := range tt.checked {
@@ -88,7 +88,7 @@ func TestTheOrderOfTheHostsFileStaysUntilAServerAnswers(t *testing.T) {
 			fixture := newAwaiting(t)
 			cfg := fixture.load()
 			fixture.write("hosts", hosts.GuardBegin+"\n"+order[0].Addr().String()+" "+fullName+"\n"+order[1].Addr().String()+" "+fullName+"\n"+hosts.GuardEnd+"\n", 0o644)
-			n, err := New(cfg, Options{Program: "muster-agent"})
+			n, err := New(cfg, Options{Binary: "muster-agent"})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -97,7 +97,7 @@ func TestTheOrderOfTheHostsFileStaysUntilAServerAnswers(t *testing.T) {
 			n.view.Observe(name, map[netip.AddrPort]health.Result{order[0]: {Health: tt.first}, order[1]: {Health: tt.second}})
 			block := &hostsBlock{path: cfg.Hosts.Path, view: n.view, adopted: n.settled, settled: n.settled, last: make(map[string][]hosts.Entry),
 				services: []hostsService{{service: name, names: []string{fullName}}}}
-			if entries, _ := block.want(); len(entries) != 2 || entries[0].Addr != order[tt.wantFirst].Addr() {
+			if entries, _ := block.desiredEntries(); len(entries) != 2 || entries[0].Addr != order[tt.wantFirst].Addr() {
 				t.Errorf("%s of %v: the block is %v, want %v first", tt.name, order, entries, order[tt.wantFirst].Addr())
 			}
 		}

@@ -16,7 +16,7 @@ import (
 // A hostsBlock computes the hosts file's entries from the view. The hosts file writer calls it from one goroutine.
 type hostsBlock struct {
 	view     *discovery.View
-	memory   *memory
+	cache    *endpointCache
 	adopted  <-chan struct{}          // until it is closed, kOps owns the block
 	settled  <-chan struct{}          // until it is closed, the previous process's block is kept
 	path     string                   // of the file
@@ -47,7 +47,7 @@ func (s hostsService) entries(set endpoint.Set) []hosts.Entry {
 // desiredEntries returns the entries of the block, and a channel that is closed when they may have changed. A service
 // with no reachable server keeps its lines, since the cause is more likely on this node. Lines that an operator has
 // written instead then stay too: they may have the API's new address.
-func (b *hostsBlock) want() ([]hosts.Entry, <-chan struct{}) {
+func (b *hostsBlock) desiredEntries() ([]hosts.Entry, <-chan struct{}) {
 	for _, wait := range []<-chan struct{}{b.adopted, b.settled} {
 		select {
 		case <-wait:
@@ -60,11 +60,11 @@ func (b *hostsBlock) want() ([]hosts.Entry, <-chan struct{}) {
 	for _, s := range b.services {
 		set, ok := sets[s.service]
 		if ok && (!set.Isolated() || b.last[s.service] == nil) {
-			b.last[s.service] = b.withAdopted(s, b.ordered(s, set))
+			b.last[s.service] = b.withAdopted(s, b.orderedEntries(s, set))
 		}
 		if ok && set.Isolated() {
-			if theirs := b.theirs(s); theirs != nil {
-				entries = append(entries, theirs...)
+			if manual := b.manualEntries(s); manual != nil {
+				entries = append(entries, manual...)
 				continue
 			}
 		}
@@ -79,7 +79,7 @@ func (b *hostsBlock) withAdopted(s hostsService, entries []hosts.Entry) []hosts.
 	if !s.adopts {
 		return entries
 	}
-	adopted, _ := b.memory.adopt(s.service, nil) // nothing new, so nothing to save
+	adopted, _ := b.cache.adopt(s.service, nil) // nothing new, so nothing to save
 	for _, a := range adopted {
 		if !slices.ContainsFunc(entries, func(e hosts.Entry) bool { return e.Addr == a.Addr() }) {
 			entries = append(entries, hosts.Entry{Addr: a.Addr(), Names: s.names})
@@ -89,13 +89,13 @@ func (b *hostsBlock) withAdopted(s hostsService, entries []hosts.Entry) []hosts.
 }
 
 // manualEntries returns a service's lines in the file if another writer has added an address to them; nil otherwise.
-func (b *hostsBlock) theirs(s hostsService) (entries []hosts.Entry) {
+func (b *hostsBlock) manualEntries(s hostsService) (entries []hosts.Entry) {
 	content, err := os.ReadFile(b.path)
 	if err != nil {
 		return nil // the hosts file writer logs the error
 	}
 	news := false
-	for _, addr := range inBlock(content, s.names...) {
+	for _, addr := range addrsInHostsBlock(content, s.names...) {
 		entries = append(entries, hosts.Entry{Addr: addr, Names: s.names})
 		news = news || !slices.ContainsFunc(b.last[s.service], func(e hosts.Entry) bool { return e.Addr == addr })
 	}
@@ -105,9 +105,9 @@ func (b *hostsBlock) theirs(s hostsService) (entries []hosts.Entry) {
 	return entries
 }
 
-// ordered returns the entries of a set. While the node only remembers its addresses and none has answered, the file's order
+// orderedEntries returns the entries of a set. While the node only remembers its addresses and none has answered, the file's order
 // is better than the set's: the boothook or an earlier run put a working address first.
-func (b *hostsBlock) ordered(s hostsService, set endpoint.Set) []hosts.Entry {
+func (b *hostsBlock) orderedEntries(s hostsService, set endpoint.Set) []hosts.Entry {
 	entries, endpoints := s.entries(set), set.Endpoints()
 	if slices.ContainsFunc(endpoints, func(e endpoint.Endpoint) bool { return discovery.Answers(e) || e.Live() || e.IsBalancer() }) {
 		return entries
@@ -116,7 +116,7 @@ func (b *hostsBlock) ordered(s hostsService, set endpoint.Set) []hosts.Entry {
 	if err != nil {
 		return entries // the hosts file writer logs the error
 	}
-	inFile := inBlock(content, s.names...)
+	inFile := addrsInHostsBlock(content, s.names...)
 	rank := func(entry hosts.Entry) int {
 		position := slices.Index(inFile, entry.Addr)
 		if position < 0 {
@@ -133,16 +133,16 @@ func (b *hostsBlock) ordered(s hostsService, set endpoint.Set) []hosts.Entry {
 
 // initialCheckTimeout is how long an existing block stays unchanged while the servers are checked for the first time.
 // It is longer than it takes to detect a silent server.
-const settleAtMost = 3 * time.Second
+const initialCheckTimeout = 3 * time.Second
 
 // awaitInitialChecks waits until the health of every server is known. Otherwise a restarted daemon would write servers
 // that its predecessor knew to be dead into the block, perhaps in first place.
-func (n *Node) settle(ctx context.Context) error {
+func (n *Node) awaitInitialChecks(ctx context.Context) error {
 	defer close(n.settled)
 	if !n.inHostsBlock() {
 		return nil // any address is better than none
 	}
-	late := time.NewTimer(settleAtMost)
+	late := time.NewTimer(initialCheckTimeout)
 	defer late.Stop()
 	for {
 		_, _, changed := n.view.Snapshot()

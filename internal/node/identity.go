@@ -19,29 +19,29 @@ import (
 )
 
 // identityPollInterval is how often the node checks for new identity files, a new token or another pin.
-const enrolPause = 10 * time.Second
+const identityPollInterval = 10 * time.Second
 
 // enrollTimeout bounds one enrollment attempt, so that a token that appears meanwhile is seen.
-const enrolAtMost = time.Minute
+const enrollTimeout = time.Minute
 
 // An identityStore has the node's current identity, and notifies waiters when it changes. Safe for concurrent use.
-type holder struct {
+type identityStore struct {
 	mu      sync.Mutex
 	creds   *enrol.Credentials // guarded by mu
 	changed chan struct{}      // guarded by mu; closed and replaced when creds is
 }
 
-func newHolder() *holder { return &holder{changed: make(chan struct{})} }
+func newIdentityStore() *identityStore { return &identityStore{changed: make(chan struct{})} }
 
 // get returns the identity, nil while there is none, and a channel that is closed when
 // there is another.
-func (h *holder) get() (*enrol.Credentials, <-chan struct{}) {
+func (h *identityStore) get() (*enrol.Credentials, <-chan struct{}) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.creds, h.changed
 }
 
-func (h *holder) set(creds *enrol.Credentials) {
+func (h *identityStore) set(creds *enrol.Credentials) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.creds = creds
@@ -50,7 +50,7 @@ func (h *holder) set(creds *enrol.Credentials) {
 }
 
 // await returns the identity as soon as there is one, or nil when ctx ended first.
-func (h *holder) await(ctx context.Context) *enrol.Credentials {
+func (h *identityStore) await(ctx context.Context) *enrol.Credentials {
 	for {
 		creds, changed := h.get()
 		if creds != nil {
@@ -65,7 +65,7 @@ func (h *holder) await(ctx context.Context) *enrol.Credentials {
 }
 
 // runWithCurrent runs do with the identity, and restarts it whenever the identity changes, until ctx ends.
-func (h *holder) follow(ctx context.Context, do func(context.Context, *enrol.Credentials) error) error {
+func (h *identityStore) runWithCurrent(ctx context.Context, do func(context.Context, *enrol.Credentials) error) error {
 	for h.await(ctx) != nil && ctx.Err() == nil {
 		creds, changed := h.get()
 		g, run := errgroup.WithContext(ctx)
@@ -91,7 +91,7 @@ func (h *holder) follow(ctx context.Context, do func(context.Context, *enrol.Cre
 
 // maintainIdentity obtains an identity, renews it, and replaces it when the cluster's CA changes. No failure stops the
 // daemon: the known endpoints serve without an identity, too.
-func (n *Node) keepIdentity(ctx context.Context) error {
+func (n *Node) maintainIdentity(ctx context.Context) error {
 	if n.cfg.Role == identity.Worker && !n.cfg.Enrols() {
 		// The worker needs no identity, but may have been given one for the API.
 		if creds, err := enrol.LoadCredentials(n.cfg.StateDir, n.cfg.Identity(), n.log); err == nil {
@@ -100,14 +100,14 @@ func (n *Node) keepIdentity(ctx context.Context) error {
 		return nil
 	}
 	g, ctx := errgroup.WithContext(ctx)
-	g.Go(func() error { return n.identity.follow(ctx, n.keepRenewed) })
+	g.Go(func() error { return n.identity.runWithCurrent(ctx, n.keepRenewed) })
 	g.Go(func() error {
 		for {
-			n.identify(ctx)
+			n.ensureIdentity(ctx)
 			select {
 			case <-ctx.Done():
 				return nil
-			case <-time.After(enrolPause):
+			case <-time.After(identityPollInterval):
 			}
 		}
 	})
@@ -118,48 +118,48 @@ func (n *Node) keepIdentity(ctx context.Context) error {
 func (n *Node) keepRenewed(ctx context.Context, creds *enrol.Credentials) error {
 	for {
 		by, err := n.renewer()
-		n.troubles.note("certificate renewal", err)
+		n.conditions.set("certificate renewal", err)
 		if err == nil {
 			return creds.RunRenewal(ctx, by)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(enrolPause):
+		case <-time.After(identityPollInterval):
 		}
 	}
 }
 
-// identify makes sure, once, that the node has the identity that its files, its
+// ensureIdentity makes sure, once, that the node has the identity that its files, its
 // configuration and its token allow.
-func (n *Node) identify(ctx context.Context) {
+func (n *Node) ensureIdentity(ctx context.Context) {
 	was, _ := n.identity.get()
-	creds, err := n.identityOf(ctx, was)
+	creds, err := n.obtainCredentials(ctx, was)
 	switch {
 	case ctx.Err() != nil:
 	case err != nil:
 		why := err.Error()
-		if last := n.unenrolled.Swap(&why); last == nil || *last != why {
-			n.log.Error("no node certificate", "err", err, "retry", enrolPause.String())
+		if last := n.identityError.Swap(&why); last == nil || *last != why {
+			n.log.Error("no node certificate", "err", err, "retry", identityPollInterval.String())
 		}
 	default:
-		n.unenrolled.Store(nil)
+		n.identityError.Store(nil)
 		if creds != was {
 			n.identity.set(creds)
-			n.trustOnce()
+			n.markCAReady()
 		}
 	}
 }
 
 // obtainCredentials returns the credentials that the node should have now: was, if they are still acceptable.
-func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.Credentials, error) {
+func (n *Node) obtainCredentials(ctx context.Context, was *enrol.Credentials) (*enrol.Credentials, error) {
 	if n.cfg.Role == identity.ControlPlane {
 		if was != nil {
 			return was, nil // renewed in place, and reloaded if the files change
 		}
 		return loadControlPlane(n.cfg, n.log)
 	}
-	client, err := n.enrolClient()
+	client, err := n.newEnrollmentClient()
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (n *Node) identityOf(ctx context.Context, was *enrol.Credentials) (*enrol.C
 	if was != nil && client.Accepts(was) && !revoked {
 		return was, nil
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, enrolAtMost, fmt.Errorf("not enrolled within %s", humanize.Duration(enrolAtMost)))
+	ctx, cancel := context.WithTimeoutCause(ctx, enrollTimeout, fmt.Errorf("not enrolled within %s", humanize.Duration(enrollTimeout)))
 	defer cancel()
 	if revoked && client.Accepts(was) {
 		creds, err := enrol.EnrolAnew(ctx, n.cfg.StateDir, client, n.cfg.Discovery.TokenFile, n.cfg.Identity())
@@ -208,14 +208,14 @@ func (n *Node) renewer() (enrol.Renewer, error) {
 			return ca, nil
 		}
 	}
-	return n.enrolClient()
+	return n.newEnrollmentClient()
 }
 
 // reportIdentity adds the node's identity and its problems to r.
 func (n *Node) reportIdentity(r *status.Report) {
 	creds, _ := n.identity.get()
 	why := ""
-	if w := n.unenrolled.Load(); w != nil {
+	if w := n.identityError.Load(); w != nil {
 		why = ": " + config.OneLineOf(*w)
 	}
 	if creds == nil {

@@ -31,23 +31,23 @@ func TestAPinThatCouldNotBeReadOnceIsReadAgain(t *testing.T) {
 func TestRenewalThatCouldNotBeginBeginsLater(t *testing.T) {
 	e := newEnrolment(t)
 	enrolled, a := e.worker(t)
-	enrolled.identify(t.Context())
+	enrolled.ensureIdentity(t.Context())
 	creds, _ := enrolled.identity.get()
-	n := &Node{cfg: enrolled.cfg, troubles: enrolled.troubles}
+	n := &Node{cfg: enrolled.cfg, conditions: enrolled.conditions}
 	n.cfg.CAPin, n.cfg.CA = enrol.PinOf(e.ca.Certificate).String(), filepath.Join(a.dir, "later.crt")
 	synctest.Test(t, func(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		defer stop()
 		go n.keepRenewed(ctx, creds)
 		synctest.Wait()
-		if got := strings.Join(n.troubles.list(), "\n"); !strings.Contains(got, "certificate renewal") {
+		if got := strings.Join(n.conditions.list(), "\n"); !strings.Contains(got, "certificate renewal") {
 			t.Fatalf("without the CA's file the troubles are %q", got)
 		}
 		if err := os.WriteFile(n.cfg.CA, e.ca.PEM(), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(enrolPause + time.Second)
-		if got := n.troubles.list(); len(got) > 0 {
+		time.Sleep(identityPollInterval + time.Second)
+		if got := n.conditions.list(); len(got) > 0 {
 			t.Errorf("with it they are %q", got)
 		}
 	})

@@ -72,11 +72,11 @@ func (e enrolment) worker(t *testing.T) (*Node, awaiting) {
 	a := newAwaiting(t)
 	e.token(t, a)
 	cfg := a.load("10.0.0.1:7947", e.at, "sha256:0000000000000000000000000000000000000000000000000000000000000001", enrol.PinOf(e.ca.Certificate).String())
-	n, err := New(cfg, Options{Program: "muster-agent", ConfigFile: filepath.Join(a.dir, "node.yaml")})
+	n, err := New(cfg, Options{Binary: "muster-agent", ConfigFile: filepath.Join(a.dir, "node.yaml")})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.remember()
+	n.seedView()
 	return n, a
 }
 
@@ -92,12 +92,12 @@ func (e enrolment) token(t *testing.T, a awaiting) {
 func TestARunningNodeTakesANewTokenOnceItsCertificateHasExpired(t *testing.T) {
 	e := newEnrolment(t)
 	n, a := e.worker(t)
-	n.identify(t.Context())
+	n.ensureIdentity(t.Context())
 	first, _ := n.identity.get()
 	if first == nil {
 		t.Fatalf("not enrolled: %q", n.Report().Problems)
 	}
-	n.identify(t.Context())
+	n.ensureIdentity(t.Context())
 	if again, _ := n.identity.get(); again != first {
 		t.Error("an identity that is good was replaced")
 	}
@@ -116,19 +116,19 @@ func TestARunningNodeTakesANewTokenOnceItsCertificateHasExpired(t *testing.T) {
 	}
 	a.write("state/node.crt", pemOf(der), 0o644)
 	a.remove("token")
-	n.identify(t.Context())
+	n.ensureIdentity(t.Context())
 	old, _ := n.identity.get()
 	if old == nil {
 		t.Fatalf("the certificate is still good, and yet %q", n.Report().Problems)
 	}
 	problems := func() string { return strings.Join(n.Report().Problems, "\n") }
 	time.Sleep(time.Until(old.Current().Leaf.NotAfter) + 10*time.Millisecond)
-	n.identify(t.Context())
+	n.ensureIdentity(t.Context())
 	if got := problems(); !strings.Contains(got, "the node certificate expired at ") || !strings.Contains(got, "no enrollment token at ") {
 		t.Errorf("problems are %q, want the expiry and what is missing", got)
 	}
 	e.token(t, a)
-	n.identify(t.Context())
+	n.ensureIdentity(t.Context())
 	if now, _ := n.identity.get(); now == old || strings.Contains(problems(), "certificate") {
 		t.Errorf("with a new token: %q", problems())
 	}
@@ -137,7 +137,7 @@ func TestARunningNodeTakesANewTokenOnceItsCertificateHasExpired(t *testing.T) {
 func TestAnotherPinInTheConfigurationIsFollowedWithoutARestart(t *testing.T) {
 	old, next := newEnrolment(t), newEnrolment(t)
 	n, a := old.worker(t)
-	n.identify(t.Context())
+	n.ensureIdentity(t.Context())
 	first, _ := n.identity.get()
 	text, err := os.ReadFile(filepath.Join(a.dir, "node.yaml"))
 	if err != nil || first == nil {
@@ -146,7 +146,7 @@ func TestAnotherPinInTheConfigurationIsFollowedWithoutARestart(t *testing.T) {
 	n.view.Learn(discovery.DiscoveryService, endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort(next.at)})
 	next.token(t, a)
 	a.write("node.yaml", strings.Replace(string(text), enrol.PinOf(old.ca.Certificate).String(), enrol.PinOf(next.ca.Certificate).String(), 1)+"# changed\n", 0o644)
-	n.identify(t.Context())
+	n.ensureIdentity(t.Context())
 	now, _ := n.identity.get()
 	if now == nil || !now.Verifier().Roots.Equal(next.ca.Verifier().Roots) {
 		t.Errorf("the node is not the new CA's: %q", n.Report().Problems)
@@ -165,7 +165,7 @@ func TestAnExpiryIsReportedLongBeforeItComes(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			n, a := e.worker(t)
-			n.identify(t.Context()) // for the key
+			n.ensureIdentity(t.Context()) // for the key
 			creds, _ := n.identity.get()
 			if creds == nil {
 				t.Fatal(n.Report().Problems)
@@ -188,18 +188,18 @@ func TestAnExpiryIsReportedLongBeforeItComes(t *testing.T) {
 }
 
 // fakeMesh is a gossip mesh that records what this node published.
-type said struct {
-	GossipOverlay
+type fakeMesh struct {
+	GossipMesh
 	records record.Set
 	all     []record.Signed
 }
 
-func (s *said) Publish(r record.Signed) error {
+func (s *fakeMesh) Publish(r record.Signed) error {
 	s.records.Add(r)
 	s.all = append(s.all, r)
 	return nil
 }
-func (s *said) Records() record.Set { return s.records }
+func (s *fakeMesh) Records() record.Set { return s.records }
 
 // Every reader would leave a server that answers, because its node's daemon is upgraded.
 func TestAServerThatAnswersIsNotWithdrawnWhenItsDaemonStops(t *testing.T) {
@@ -211,45 +211,45 @@ func TestAServerThatAnswersIsNotWithdrawnWhenItsDaemonStops(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	who := newHolder()
+	who := newIdentityStore()
 	who.set(creds)
 	cfg, err := configtest.Load(t, configtest.ControlPlane)
 	if err != nil {
 		t.Fatal(err)
 	}
-	overlay := &said{}
+	mesh := &fakeMesh{}
 	life := func() *publisher {
 		checker, err := health.New(health.Config{ServerName: "api", Roots: creds.Verifier().Roots, Path: "/readyz"})
 		if err != nil {
 			t.Fatal(err)
 		}
 		return &publisher{service: "api.internal", names: []string{"api.internal.home.example"}, addr: cfg.Services[0].Publish.AddrPort,
-			checker: checker, view: discovery.NewView(cfg, slog.New(slog.DiscardHandler)), log: slog.New(slog.DiscardHandler), overlay: overlay, creds: who}
+			checker: checker, view: discovery.NewView(cfg, slog.New(slog.DiscardHandler)), log: slog.New(slog.DiscardHandler), mesh: mesh, creds: who}
 	}
 	p := life()
-	p.state(false, "not started yet")
-	if len(overlay.all) != 0 {
-		t.Errorf("withdrew %v, of which nobody has heard", overlay.all)
+	p.setState(false, "not started yet")
+	if len(mesh.all) != 0 {
+		t.Errorf("withdrew %v, of which nobody has heard", mesh.all)
 	}
-	p.state(true, "ready")
+	p.setState(true, "ready")
 	stopped, stop := context.WithCancel(t.Context())
 	stop()
 	if err := p.run(stopped); err != nil {
 		t.Fatal(err)
 	}
-	if n := len(overlay.all); n != 1 || overlay.all[0].Withdrawn() {
-		t.Fatalf("said %d times, the last withdrawn: %v; want one record that stays", n, overlay.all[n-1].Withdrawn())
+	if n := len(mesh.all); n != 1 || mesh.all[0].Withdrawn() {
+		t.Fatalf("said %d times, the last withdrawn: %v; want one record that stays", n, mesh.all[n-1].Withdrawn())
 	}
 	// The restarted daemon finds the server dead: the earlier record must be withdrawn.
-	life().state(false, "connection refused")
-	if last := overlay.all[len(overlay.all)-1]; !last.Withdrawn() {
+	life().setState(false, "connection refused")
+	if last := mesh.all[len(mesh.all)-1]; !last.Withdrawn() {
 		t.Error("a server that is down stays published")
 	}
 }
 
 func TestWhatCouldNotBeSavedIsSavedLater(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "full")
-	m, err := openMemory(dir)
+	m, err := openEndpointCache(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -260,18 +260,18 @@ func TestWhatCouldNotBeSavedIsSavedLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := m.keep(sets, v.Vouched); err == nil {
+		if err := m.update(sets, v.Vouched); err == nil {
 			t.Fatal("saved nowhere")
 		}
 	}
 	if err := os.Remove(dir); err != nil { // the directory is made again
 		t.Fatal(err)
 	}
-	if err := m.keep(sets, v.Vouched); err != nil {
+	if err := m.update(sets, v.Vouched); err != nil {
 		t.Fatal(err)
 	}
-	again, err := openMemory(dir)
-	if err != nil || len(again.recall("api.internal")) != 1 {
-		t.Errorf("the next life knows %v, %v", again.recall("api.internal"), err)
+	again, err := openEndpointCache(dir)
+	if err != nil || len(again.get("api.internal")) != 1 {
+		t.Errorf("the next life knows %v, %v", again.get("api.internal"), err)
 	}
 }

@@ -30,7 +30,7 @@ type listeners struct {
 }
 
 // discoveryCondition names the worker-facing API among the node's conditions.
-const discoveryPart = "discovery.listen"
+const discoveryCondition = "discovery.listen"
 
 // listen opens the sockets that it can. A failure is fatal only for a balancer of a node that maintains no hosts file.
 func (n *Node) listen() (l *listeners, err error) {
@@ -41,15 +41,15 @@ func (n *Node) listen() (l *listeners, err error) {
 		}
 	}()
 	// First, because the rest may need an address that a balancer had before.
-	n.takeKept(l)
+	n.claimInheritedListeners(l)
 	for _, at := range statusPlaces(n.cfg.Status) {
 		ln, err := openStatus(at)
-		n.troubles.note(statusPart(at), err)
+		n.conditions.set(statusPart(at), err)
 		l.status = append(l.status, ln)
 	}
 	if d := n.cfg.Discovery; d != nil && !d.Listen.IsZero() {
 		l.discovery, err = listenDiscovery(d)
-		n.troubles.note(discoveryPart, err)
+		n.conditions.set(discoveryCondition, err)
 	}
 	for _, s := range n.cfg.Services {
 		if s.Balance.IsZero() || l.balance[s.Name] != nil {
@@ -59,12 +59,12 @@ func (n *Node) listen() (l *listeners, err error) {
 		if err != nil && n.cfg.Hosts.Disabled {
 			return l, fmt.Errorf("local balancer for %s: %w", s.Name, err)
 		}
-		n.troubles.note(balancePart(s), err)
+		n.conditions.set(balancePart(s), err)
 		if err == nil {
 			l.balance[s.Name] = ln
 		}
 	}
-	n.keep(l)
+	n.storeListeners(l)
 	return l, nil
 }
 
@@ -84,13 +84,13 @@ func openBalancer(s config.Service) (net.Listener, error) {
 
 // A socket is a listening socket of a component of the node.
 type socket struct {
-	part string       // its name among the node's conditions
-	ln   net.Listener // nil where its address was in use
-	open func() (net.Listener, error)
+	condition string       // its name among the node's conditions
+	ln        net.Listener // nil where its address was in use
+	open      func() (net.Listener, error)
 }
 
 // listenRetryInterval is the time between two attempts to listen on an address that is in use.
-const listenPause = time.Second
+const listenRetryInterval = time.Second
 
 // withSocket runs use as soon as the socket can be opened. Any process may take a port above 1023, which must affect
 // only what is served on that port. note receives the error of each attempt, or nil.
@@ -99,10 +99,10 @@ func withSocket(ctx context.Context, s socket, note func(part string, err error)
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-time.After(listenPause):
+		case <-time.After(listenRetryInterval):
 		}
 		ln, err := s.open()
-		note(s.part, err)
+		note(s.condition, err)
 		if err == nil {
 			s.ln = ln
 		}
@@ -116,11 +116,11 @@ func (n *Node) runBalancer(ctx context.Context, s *service, l *listeners) error 
 	at := socket{balancePart(s.cfg), l.balance[s.cfg.Name], func() (net.Listener, error) { return openBalancer(s.cfg) }}
 	l.mu.Unlock()
 	late := at.ln == nil
-	return withSocket(ctx, at, n.troubles.note, func(ln net.Listener) error {
+	return withSocket(ctx, at, n.conditions.set, func(ln net.Listener) error {
 		if late {
 			l.mu.Lock()
 			l.balance[s.cfg.Name] = ln
-			n.keep(l)
+			n.storeListeners(l)
 			l.mu.Unlock()
 		}
 		return s.balancer.Run(ctx, ln)
@@ -129,8 +129,8 @@ func (n *Node) runBalancer(ctx context.Context, s *service, l *listeners) error 
 
 // claimInheritedListeners gives the balancers the sockets inherited from the previous process. The others are closed
 // and removed from the file descriptor store, since they keep their addresses in use.
-func (n *Node) takeKept(l *listeners) {
-	stray := slices.Clone(n.opts.Kept)
+func (n *Node) claimInheritedListeners(l *listeners) {
+	stray := slices.Clone(n.opts.InheritedListeners)
 	for _, s := range n.cfg.Services {
 		if s.Balance.IsZero() {
 			continue
@@ -143,7 +143,7 @@ func (n *Node) takeKept(l *listeners) {
 	}
 	if len(stray) > 0 {
 		closeAll(stray)
-		n.keep(l)
+		n.storeListeners(l)
 	}
 }
 
@@ -154,8 +154,8 @@ func listensAt(ln net.Listener, addr netip.AddrPort) bool {
 	return ok && tcp.Port == int(addr.Port()) && tcp.AddrPort().Addr().Unmap() == addr.Addr().Unmap()
 }
 
-func (n *Node) keep(l *listeners) {
-	if err := n.opts.Keep(slices.Collect(maps.Values(l.balance))); err != nil {
+func (n *Node) storeListeners(l *listeners) {
+	if err := n.opts.StoreListeners(slices.Collect(maps.Values(l.balance))); err != nil {
 		n.log.Warn("client connections will be refused while the daemon restarts", "err", err)
 	}
 }

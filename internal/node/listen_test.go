@@ -37,7 +37,7 @@ func listening(t *testing.T, status, first, second config.AddrPort, kept ...net.
 		Hosts:    config.Hosts{Disabled: true},
 		Status:   config.Status{Listen: status},
 	}
-	n, err := New(cfg, Options{Program: "muster-agent", Kept: kept, Keep: func(all []net.Listener) error {
+	n, err := New(cfg, Options{Binary: "muster-agent", InheritedListeners: kept, StoreListeners: func(all []net.Listener) error {
 		keeps = append(keeps, all)
 		return nil
 	}})
@@ -129,7 +129,7 @@ func TestNothingIsLeftOpenWhereABalancersAddressIsTaken(t *testing.T) {
 		Services: []config.Service{{Name: "api.internal", Balance: addrOf(kept)}, {Name: "kops-controller.internal", Balance: addrOf(taken)}},
 		Hosts:    config.Hosts{Disabled: true},
 	}
-	n := &Node{cfg: cfg, troubles: newTroubles(slog.New(slog.DiscardHandler)), opts: Options{Kept: []net.Listener{kept}, Keep: func([]net.Listener) error { return nil }}}
+	n := &Node{cfg: cfg, conditions: newConditions(slog.New(slog.DiscardHandler)), opts: Options{InheritedListeners: []net.Listener{kept}, StoreListeners: func([]net.Listener) error { return nil }}}
 	if _, err := n.listen(); err == nil {
 		t.Fatal("two programs listen at one address")
 	}

@@ -7,12 +7,12 @@ import (
 
 func TestMetricsAreGatheredFromANodeThatHasSeenNothingYet(t *testing.T) {
 	a := newAwaiting(t)
-	n, err := New(a.load(), Options{Program: "muster-agent", Version: "v1.2.3"})
+	n, err := New(a.load(), Options{Binary: "muster-agent", Version: "v1.2.3"})
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.started = time.Now()
-	n.remember()
+	n.seedView()
 	set, _ := n.view.Get("api.internal")
 	if err := n.services[0].balancer.Update(set); err != nil {
 		t.Fatal(err)

@@ -3,7 +3,7 @@
 // control-plane nodes publishes the node itself and serves the workers.
 //
 // muster-agent and muster-peer are this package. The peer hands in a gossip
-// overlay through [Options.NewOverlay]; this package imports none, nor any cloud
+// overlay through [Options.NewMesh]; this package imports none, nor any cloud
 // SDK, and a test reads the agent's dependencies to keep it so.
 //
 // Everything that is learned goes into one view ([discovery.View]), and
@@ -37,7 +37,7 @@ import (
 )
 
 // GossipMesh is the gossip mesh that muster-peer supplies. Implementations are safe for concurrent use.
-type GossipOverlay interface {
+type GossipMesh interface {
 	// Run takes part in the mesh until ctx ends. The last published record has been sent when it returns.
 	Run(ctx context.Context) error
 	// Publish spreads a record of this node.
@@ -51,14 +51,14 @@ type GossipOverlay interface {
 }
 
 // MeshFactory creates the gossip mesh of a configuration. The verifier decides which records are trusted.
-type OverlayFactory func(config.Config, record.Verifier, *slog.Logger) (GossipOverlay, error)
+type MeshFactory func(config.Config, record.Verifier, *slog.Logger) (GossipMesh, error)
 
 // Options are the settings that a binary passes to its daemon.
 type Options struct {
 	// Binary and Version identify the binary in logs and status.
-	Program, Version string
+	Binary, Version string
 	// NewMesh creates the configured gossip mesh. If it is nil, a configuration with a mesh is rejected.
-	NewOverlay OverlayFactory
+	NewMesh MeshFactory
 	// Notify sends the daemon's state to the service manager, in the format of sd_notify(3). Optional.
 	Notify func(state string)
 	// ConfigFile is the file that the configuration was read from. If it is given, another
@@ -68,10 +68,10 @@ type Options struct {
 	OpenHosts func() (*os.File, error)
 	// InheritedListeners are the sockets that an earlier Run passed to StoreListeners. A balancer with the same address
 	// reuses one; the others are closed.
-	Kept []net.Listener
+	InheritedListeners []net.Listener
 	// StoreListeners hands copies of the balancers' sockets to a process that outlives the daemon, replacing those
 	// stored before. During a restart, clients then wait instead of being refused. Optional.
-	Keep func([]net.Listener) error
+	StoreListeners func([]net.Listener) error
 	// Log receives the daemon's events.
 	Log *slog.Logger
 }
@@ -83,24 +83,24 @@ type Node struct {
 	log     *slog.Logger
 	started time.Time
 
-	view     *discovery.View
-	memory   *memory
-	last     map[string][]netip.AddrPort // by service: what an earlier run knew at its end
-	services []*service
-	hosts    *hosts.Keeper // nil where disabled
-	overlay  GossipOverlay
-	stream   *discovery.StreamReader // nil without discovery servers
-	slice    *discovery.SliceReader  // nil where not configured
+	view          *discovery.View
+	cache         *endpointCache
+	cachedAtStart map[string][]netip.AddrPort // by service: what an earlier run knew at its end
+	services      []*service
+	hosts         *hosts.Keeper // nil where disabled
+	mesh          GossipMesh
+	stream        *discovery.StreamReader // nil without discovery servers
+	slice         *discovery.SliceReader  // nil where not configured
 
-	troubles   *troubles
-	adopted    chan struct{} // closed once there is nothing left to adopt
-	settled    chan struct{} // closed once the hosts block may be written
-	identity   *holder
-	ledger     *enrol.Ledger          // control plane only
-	unenrolled atomic.Pointer[string] // why the last attempt to obtain the right identity failed
-	pins       pinReader
-	trustable  sync.Once
-	trusted    chan struct{} // closed once the CA's certificate is on disk
+	conditions    *conditions
+	adopted       chan struct{} // closed once there is nothing left to adopt
+	settled       chan struct{} // closed once the hosts block may be written
+	identity      *identityStore
+	ledger        *enrol.Ledger          // control plane only
+	identityError atomic.Pointer[string] // why the last attempt to obtain the right identity failed
+	pins          pinReader
+	caReadyOnce   sync.Once
+	caReady       chan struct{} // closed once the CA's certificate is on disk
 }
 
 // service is the runtime state of one configured Service.
@@ -124,16 +124,16 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	if opts.Notify == nil {
 		opts.Notify = func(string) {}
 	}
-	if opts.Keep == nil {
-		opts.Keep = func([]net.Listener) error { return nil }
+	if opts.StoreListeners == nil {
+		opts.StoreListeners = func([]net.Listener) error { return nil }
 	}
-	if cfg.Overlay != nil && opts.NewOverlay == nil {
-		return nil, fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer, or remove that section", opts.Program)
+	if cfg.Overlay != nil && opts.NewMesh == nil {
+		return nil, fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer, or remove that section", opts.Binary)
 	}
 	n := &Node{
 		cfg: cfg, opts: opts, log: opts.Log,
-		view: discovery.NewView(cfg, opts.Log), troubles: newTroubles(opts.Log), identity: newHolder(), ledger: newLedger(cfg), pins: pinReader{file: opts.ConfigFile},
-		trusted: make(chan struct{}), adopted: make(chan struct{}), settled: make(chan struct{}),
+		view: discovery.NewView(cfg, opts.Log), conditions: newConditions(opts.Log), identity: newIdentityStore(), ledger: newLedger(cfg), pins: pinReader{file: opts.ConfigFile},
+		caReady: make(chan struct{}), adopted: make(chan struct{}), settled: make(chan struct{}),
 	}
 	if err := n.prepareFiles(); err != nil {
 		return nil, err
@@ -146,11 +146,11 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 		n.slice = &discovery.SliceReader{Service: s.Service, TokenFile: s.TokenFile, View: n.view, Log: n.log}
 	}
 	if !cfg.Hosts.Disabled {
-		block := &hostsBlock{path: cfg.Hosts.Path, view: n.view, memory: n.memory, adopted: n.adopted, settled: n.settled, last: make(map[string][]hosts.Entry)}
+		block := &hostsBlock{path: cfg.Hosts.Path, view: n.view, cache: n.cache, adopted: n.adopted, settled: n.settled, last: make(map[string][]hosts.Entry)}
 		for _, s := range cfg.Services {
 			block.services = append(block.services, hostsService{service: s.Name, names: fullNames(cfg, s), adopts: s.AdoptPort != 0})
 		}
-		n.hosts = hosts.NewKeeper(hosts.Config{Path: cfg.Hosts.Path, StateDir: cfg.StateDir, Watch: true, OpenFile: opts.OpenHosts, Logger: n.log}, block.want)
+		n.hosts = hosts.NewKeeper(hosts.Config{Path: cfg.Hosts.Path, StateDir: cfg.StateDir, Watch: true, OpenFile: opts.OpenHosts, Logger: n.log}, block.desiredEntries)
 	}
 	return n, nil
 }
@@ -159,11 +159,11 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 // that has worked continues with its cached endpoints and reports the problem in its status: a daemon that refused to
 // start over an expired certificate would cut the node off from the API.
 func (n *Node) prepareFiles() (err error) {
-	if n.memory, err = openMemory(n.cfg.StateDir); err != nil {
+	if n.cache, err = openEndpointCache(n.cfg.StateDir); err != nil {
 		n.log.Error("starting without the last good endpoints", "err", err)
 	}
 	tolerate := func(err error) error {
-		if err == nil || !n.memory.lived() {
+		if err == nil || !n.cache.hasEntries() {
 			return err
 		}
 		n.log.Error("starting with the saved state despite an error", "err", err)
@@ -176,7 +176,7 @@ func (n *Node) prepareFiles() (err error) {
 	if err := os.MkdirAll(n.cfg.StateDir, 0o755); err != nil && !errors.Is(err, syscall.ENOSPC) {
 		return fmt.Errorf("stateDir: %w", err)
 	}
-	return tolerate(n.prepareOverlay())
+	return tolerate(n.prepareMesh())
 }
 
 func fullNames(cfg config.Config, s config.Service) []string {
@@ -188,29 +188,29 @@ func fullNames(cfg config.Config, s config.Service) []string {
 }
 
 // seedView fills the view from the configuration and the endpoint cache.
-func (n *Node) remember() {
+func (n *Node) seedView() {
 	learn := func(service string, src endpoint.Source, addrs []netip.AddrPort) {
 		if len(addrs) > 0 {
 			n.view.Learn(service, src, addrs)
 		}
 	}
-	n.last = make(map[string][]netip.AddrPort)
+	n.cachedAtStart = make(map[string][]netip.AddrPort)
 	for _, s := range n.cfg.Services {
-		n.last[s.Name] = n.memory.recall(s.Name)
+		n.cachedAtStart[s.Name] = n.cache.get(s.Name)
 		learn(s.Name, endpoint.Balancer, s.LoadBalancer)
-		adopted, _ := n.memory.adopt(s.Name, nil) // nothing new, so nothing to save
+		adopted, _ := n.cache.adopt(s.Name, nil) // nothing new, so nothing to save
 		learn(s.Name, endpoint.Boot, union(s.Addresses, adopted))
-		learn(s.Name, endpoint.Disk, n.last[s.Name])
+		learn(s.Name, endpoint.Disk, n.cachedAtStart[s.Name])
 		// Until the source itself reports; see cachedServersNotDown.
-		if n.overlay != nil {
-			learn(s.Name, endpoint.Overlay, n.last[s.Name])
+		if n.mesh != nil {
+			learn(s.Name, endpoint.Overlay, n.cachedAtStart[s.Name])
 		} else if n.slice != nil && n.slice.Service == s.Name {
-			learn(s.Name, endpoint.Slice, n.last[s.Name])
+			learn(s.Name, endpoint.Slice, n.cachedAtStart[s.Name])
 		}
 	}
 	if d := n.cfg.Discovery; d != nil {
 		learn(discovery.DiscoveryService, endpoint.Boot, d.Servers)
-		learn(discovery.DiscoveryService, endpoint.Disk, n.memory.recall(discovery.DiscoveryService))
+		learn(discovery.DiscoveryService, endpoint.Disk, n.cache.get(discovery.DiscoveryService))
 	}
 }
 
@@ -223,30 +223,30 @@ func (n *Node) Run(ctx context.Context) error {
 		return err
 	}
 	if n.cfg.CAFile() != "" {
-		n.trustOnce()
+		n.markCAReady()
 	}
-	n.log.Info("started", "program", n.opts.Program, "version", n.opts.Version, "cluster", n.cfg.Cluster, "node", n.cfg.Node, "role", string(n.cfg.Role))
+	n.log.Info("started", "program", n.opts.Binary, "version", n.opts.Version, "cluster", n.cfg.Cluster, "node", n.cfg.Node, "role", string(n.cfg.Role))
 	defer n.log.Info("stopped")
-	n.remember()
+	n.seedView()
 	n.prepareResets()
 
 	// The mesh outlives everything that publishes into it; if it fails, the daemon stops.
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	overlayCtx, leave := context.WithCancel(context.WithoutCancel(ctx))
+	meshCtx, leave := context.WithCancel(context.WithoutCancel(ctx))
 	defer leave()
-	var overlay errgroup.Group
-	if n.overlay != nil {
-		overlay.Go(func() error {
-			err := n.overlay.Run(overlayCtx)
+	var mesh errgroup.Group
+	if n.mesh != nil {
+		mesh.Go(func() error {
+			err := n.mesh.Run(meshCtx)
 			stop(err)
 			return err
 		})
 	}
 
-	err = n.runParts(ctx, l)
+	err = n.runComponents(ctx, l)
 	leave()
-	if failed := overlay.Wait(); failed != nil {
+	if failed := mesh.Wait(); failed != nil {
 		return failed
 	}
 	if errors.Is(err, context.Canceled) {
@@ -256,21 +256,21 @@ func (n *Node) Run(ctx context.Context) error {
 }
 
 // runComponents runs everything but the mesh, until ctx ends or a component fails.
-func (n *Node) runParts(ctx context.Context, l *listeners) error {
+func (n *Node) runComponents(ctx context.Context, l *listeners) error {
 	g, ctx := errgroup.WithContext(ctx)
-	if n.overlay != nil {
-		g.Go(func() error { return n.followOverlay(ctx) })
+	if n.mesh != nil {
+		g.Go(func() error { return n.followMesh(ctx) })
 	}
-	g.Go(func() error { return n.keepIdentity(ctx) })
+	g.Go(func() error { return n.maintainIdentity(ctx) })
 	for i, at := range statusPlaces(n.cfg.Status) {
 		g.Go(func() error {
-			return withSocket(ctx, statusSocket(at, l.status[i]), n.troubles.note, func(ln net.Listener) error { return status.ServeStatus(ctx, ln, n.Report, n.registry()) })
+			return withSocket(ctx, statusSocket(at, l.status[i]), n.conditions.set, func(ln net.Listener) error { return status.ServeStatus(ctx, ln, n.Report, n.registry()) })
 		})
 	}
-	g.Go(func() error { return n.keepMemory(ctx) })
+	g.Go(func() error { return n.persistEndpoints(ctx) })
 	g.Go(func() error { return n.adopt(ctx) })
 	if n.hosts != nil {
-		g.Go(func() error { return n.settle(ctx) })
+		g.Go(func() error { return n.awaitInitialChecks(ctx) })
 		g.Go(func() error { return n.hosts.Run(ctx) })
 	}
 	for _, s := range n.services {
@@ -280,7 +280,7 @@ func (n *Node) runParts(ctx context.Context, l *listeners) error {
 		g.Go(func() error { return n.watchLedger(ctx) })
 		g.Go(func() error {
 			open := func() (net.Listener, error) { return listenDiscovery(d) }
-			return withSocket(ctx, socket{discoveryPart, l.discovery, open}, n.troubles.note, func(ln net.Listener) error { return n.serveDiscovery(ctx, ln) })
+			return withSocket(ctx, socket{discoveryCondition, l.discovery, open}, n.conditions.set, func(ln net.Listener) error { return n.serveDiscovery(ctx, ln) })
 		})
 	}
 	if n.stream != nil {
@@ -290,7 +290,7 @@ func (n *Node) runParts(ctx context.Context, l *listeners) error {
 		g.Go(func() error { return n.followSlice(ctx) })
 	}
 	g.Go(func() error {
-		Announce(ctx, n.opts.Notify, n.log, n.ready)
+		NotifyServiceManager(ctx, n.opts.Notify, n.log, n.isReady)
 		return nil
 	})
 	return g.Wait()

@@ -14,42 +14,42 @@ import (
 )
 
 // meshRestartInterval is the time between two attempts to join the gossip mesh.
-const revivePause = 5 * time.Second
+const meshRestartInterval = 5 * time.Second
 
 // A restartingMesh recreates the gossip mesh when it fails, so that a port in use or a damaged keyring does not affect
 // the hosts block or the balancer.
-type revived struct {
-	make     func() (GossipOverlay, error)
-	troubles *troubles
-	log      *slog.Logger
+type restartingMesh struct {
+	create     func() (GossipMesh, error)
+	conditions *conditions
+	log        *slog.Logger
 
-	current atomic.Pointer[GossipOverlay] // nil while there is none
+	current atomic.Pointer[GossipMesh] // nil while there is none
 }
 
-var _ GossipOverlay = (*revived)(nil)
+var _ GossipMesh = (*restartingMesh)(nil)
 
 // Run implements GossipMesh. It returns only when ctx ends.
-func (r *revived) Run(ctx context.Context) error {
+func (r *restartingMesh) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		err := r.runOnce(ctx)
 		if ctx.Err() != nil {
 			return err
 		}
-		r.troubles.note("gossip mesh", errors.Join(err, errNoOverlay))
+		r.conditions.set("gossip mesh", errors.Join(err, errNoMesh))
 		select {
 		case <-ctx.Done():
-		case <-time.After(revivePause):
+		case <-time.After(meshRestartInterval):
 		}
 	}
 	return nil
 }
 
-var errNoOverlay = errors.New("this node sends and receives no gossip until the mesh restarts")
+var errNoMesh = errors.New("this node sends and receives no gossip until the mesh restarts")
 
-func (r *revived) runOnce(ctx context.Context) error {
+func (r *restartingMesh) runOnce(ctx context.Context) error {
 	o := r.current.Load()
 	if o == nil {
-		made, err := r.make()
+		made, err := r.create()
 		if err != nil {
 			return err
 		}
@@ -58,13 +58,13 @@ func (r *revived) runOnce(ctx context.Context) error {
 	}
 	defer r.current.Store(nil)
 	// The mesh counts as working once it has run for a moment: a port in use fails at once.
-	works := time.AfterFunc(revivePause/5, func() { r.troubles.note("gossip mesh", nil) })
+	works := time.AfterFunc(meshRestartInterval/5, func() { r.conditions.set("gossip mesh", nil) })
 	defer works.Stop()
 	return (*o).Run(ctx)
 }
 
 // Publish implements GossipMesh. Without a mesh the record is dropped; the next refresh publishes it.
-func (r *revived) Publish(s record.Signed) error {
+func (r *restartingMesh) Publish(s record.Signed) error {
 	if o := r.current.Load(); o != nil {
 		return (*o).Publish(s)
 	}
@@ -72,7 +72,7 @@ func (r *revived) Publish(s record.Signed) error {
 }
 
 // Records implements GossipMesh.
-func (r *revived) Records() (none record.Set) {
+func (r *restartingMesh) Records() (none record.Set) {
 	if o := r.current.Load(); o != nil {
 		return (*o).Records()
 	}
@@ -80,7 +80,7 @@ func (r *revived) Records() (none record.Set) {
 }
 
 // Changed implements GossipMesh. The caller calls it again after each change, and at least every second.
-func (r *revived) Changed() <-chan struct{} {
+func (r *restartingMesh) Changed() <-chan struct{} {
 	if o := r.current.Load(); o != nil {
 		return (*o).Changed()
 	}
@@ -88,7 +88,7 @@ func (r *revived) Changed() <-chan struct{} {
 }
 
 // View implements GossipMesh.
-func (r *revived) View() *status.OverlayView {
+func (r *restartingMesh) View() *status.OverlayView {
 	if o := r.current.Load(); o != nil {
 		return (*o).View()
 	}
@@ -96,20 +96,20 @@ func (r *revived) View() *status.OverlayView {
 }
 
 // prepareMesh creates the gossip mesh, if one is configured.
-func (n *Node) prepareOverlay() error {
+func (n *Node) prepareMesh() error {
 	if n.cfg.Overlay == nil {
 		return nil
 	}
-	r := &revived{make: n.makeOverlay, troubles: n.troubles, log: n.log}
-	n.overlay = r
-	first, err := r.make()
+	r := &restartingMesh{create: n.newMesh, conditions: n.conditions, log: n.log}
+	n.mesh = r
+	first, err := r.create()
 	if err == nil {
 		r.current.Store(&first)
 	}
 	return err
 }
 
-func (n *Node) makeOverlay() (GossipOverlay, error) {
+func (n *Node) newMesh() (GossipMesh, error) {
 	roots, err := n.cfg.Roots(n.cfg.CAFile())
 	if err != nil {
 		return nil, fmt.Errorf("ca %w", err)
@@ -121,5 +121,5 @@ func (n *Node) makeOverlay() (GossipOverlay, error) {
 	for _, s := range n.cfg.Services {
 		verifier.Names = append(verifier.Names, fullNames(n.cfg, s)...)
 	}
-	return n.opts.NewOverlay(n.cfg, verifier, n.log)
+	return n.opts.NewMesh(n.cfg, verifier, n.log)
 }

@@ -29,11 +29,11 @@ type publisher struct {
 	log     *slog.Logger
 
 	// mesh is nil on a control plane that has left gossip; the server is then added to the local view only.
-	overlay GossipOverlay
-	creds   *holder
+	mesh  GossipMesh
+	creds *identityStore
 
-	published bool
-	said      bool // whether setState was called; an earlier run may have published
+	published   bool
+	initialized bool // whether setState was called; an earlier run may have published
 }
 
 // run publishes and withdraws the server until ctx ends. A healthy server then stays published until its record
@@ -45,9 +45,9 @@ func (p *publisher) run(ctx context.Context) error {
 		r := p.checker.Results()[p.addr]
 		switch {
 		case r.Health == endpoint.Up:
-			p.state(true, r.Reason)
+			p.setState(true, r.Reason)
 		case r.Health.Away():
-			p.state(false, r.Reason)
+			p.setState(false, r.Reason)
 		}
 		select {
 		case <-ctx.Done():
@@ -55,30 +55,30 @@ func (p *publisher) run(ctx context.Context) error {
 		case <-p.checker.Changed():
 		case <-refresh.C:
 			if p.published {
-				p.spread(true)
+				p.publishAll(true)
 			}
 		}
 	}
 }
 
-// state publishes or withdraws the server.
-func (p *publisher) state(up bool, reason string) {
-	if p.said && up == p.published {
+// setState publishes or withdraws the server.
+func (p *publisher) setState(up bool, reason string) {
+	if p.initialized && up == p.published {
 		return
 	}
-	p.said, p.published = true, up
+	p.initialized, p.published = true, up
 	p.log.Info("local server changed state", "service", p.service, "addr", p.addr.String(), "published", up, "reason", reason)
 	if up {
 		p.view.Learn(p.service, endpoint.Self, []netip.AddrPort{p.addr})
 	} else {
 		p.view.Retract(p.service, endpoint.Self)
 	}
-	p.spread(up)
+	p.publishAll(up)
 }
 
 // publishAll publishes the server's state in the mesh, under every name.
-func (p *publisher) spread(up bool) {
-	if p.overlay == nil {
+func (p *publisher) publishAll(up bool) {
+	if p.mesh == nil {
 		return
 	}
 	for _, name := range p.names {
@@ -107,8 +107,8 @@ func (p *publisher) publish(name string, up bool) error {
 	// An earlier run of this node may have published with a clock that was ahead; the record must be newer than any
 	// that the mesh still has.
 	var last record.Clock
-	held := p.overlay.Records()
-	own, ok := held.Get(r.Key())
+	records := p.mesh.Records()
+	own, ok := records.Get(r.Key())
 	if !ok && !up {
 		return nil // there is no record to withdraw
 	}
@@ -121,5 +121,5 @@ func (p *publisher) publish(name string, up bool) error {
 	if err != nil {
 		return fmt.Errorf("sign %q: %w", name, err)
 	}
-	return p.overlay.Publish(s)
+	return p.mesh.Publish(s)
 }

@@ -15,7 +15,7 @@ import (
 // Report returns the node's present state.
 func (n *Node) Report() status.Report {
 	r := status.Report{
-		Program: n.opts.Program,
+		Program: n.opts.Binary,
 		Version: n.opts.Version,
 		Cluster: n.cfg.Cluster,
 		Node:    n.cfg.Node,
@@ -45,9 +45,9 @@ func (n *Node) Report() status.Report {
 		}
 	}
 	n.reportIdentity(&r)
-	r.Problems = append(r.Problems, n.troubles.list()...)
-	if n.overlay != nil {
-		r.Overlay = n.overlay.View()
+	r.Problems = append(r.Problems, n.conditions.list()...)
+	if n.mesh != nil {
+		r.Overlay = n.mesh.View()
 	}
 	return r
 }
@@ -59,7 +59,7 @@ func (n *Node) reportService(s *service) (v status.ServiceView, problems []strin
 		Name:     n.cfg.FullName(s.cfg.Name),
 		Serving:  set.Endpoints(),
 		Isolated: set.Isolated(),
-		Known:    s.servers(n.view.Known(s.cfg.Name)),
+		Known:    s.describeServers(n.view.Known(s.cfg.Name)),
 	}
 	if !s.cfg.Balance.IsZero() {
 		v.Balancer = s.cfg.Balance.String()
@@ -87,7 +87,7 @@ func (n *Node) reportService(s *service) (v status.ServiceView, problems []strin
 }
 
 // describeServers adds the health check results and connection counts to endpoints.
-func (s *service) servers(endpoints []endpoint.Endpoint) []status.Server {
+func (s *service) describeServers(endpoints []endpoint.Endpoint) []status.Server {
 	servers := status.Servers(endpoints)
 	var checks map[netip.AddrPort]health.Result
 	if c := s.checker.Load(); c != nil {

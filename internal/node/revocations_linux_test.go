@@ -34,7 +34,7 @@ func TestAControlPlaneNodeThatIsAddedLearnsRevocationsFromItsSeeds(t *testing.T)
 			Cluster: cluster, Node: name, Role: identity.ControlPlane, StateDir: filepath.Join(dir, "nodes", name),
 			Overlay: &config.Overlay{Seeds: seeds}, Discovery: &config.Discovery{Listen: config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}},
 		}
-		n := &Node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: newHolder(), ledger: newLedger(cfg)}
+		n := &Node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: newIdentityStore(), ledger: newLedger(cfg)}
 		creds, err := enrol.LoadCredentials(cfg.StateDir, cfg.Identity(), n.log)
 		if err != nil {
 			t.Fatal(err)

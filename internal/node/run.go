@@ -18,27 +18,27 @@ import (
 )
 
 // markCAReady lets the health checks start: the CA's certificate is on disk.
-func (n *Node) trustOnce() { n.trustable.Do(func() { close(n.trusted) }) }
+func (n *Node) markCAReady() { n.caReadyOnce.Do(func() { close(n.caReady) }) }
 
 // followMesh feeds the mesh's records into the view, on each change and every second, since records expire.
-func (n *Node) followOverlay(ctx context.Context) error {
+func (n *Node) followMesh(ctx context.Context) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	began := time.Now()
 	for {
-		set := n.overlay.Records()
+		set := n.mesh.Records()
 		now := time.Now()
 		for _, s := range n.cfg.Services {
 			addrs := set.Resolve(n.cfg.FullName(s.Name), now)
 			if now.Sub(began) < recordLifetime {
-				addrs = union(addrs, n.stillThere(s.Name))
+				addrs = union(addrs, n.cachedServersNotDown(s.Name))
 			}
 			n.view.Learn(s.Name, endpoint.Overlay, addrs)
 		}
 		select {
 		case <-ctx.Done():
 			return nil
-		case <-n.overlay.Changed():
+		case <-n.mesh.Changed():
 		case <-tick.C:
 		}
 	}
@@ -47,25 +47,25 @@ func (n *Node) followOverlay(ctx context.Context) error {
 // cachedServersNotDown returns the servers that the previous run knew last, without those that are down. A node that
 // has just joined the mesh learns of its peers one by one: without these it would drop all others for the first, and so
 // would every worker that reads its stream.
-func (n *Node) stillThere(service string) []netip.AddrPort {
-	kept := n.last[service]
+func (n *Node) cachedServersNotDown(service string) []netip.AddrPort {
+	kept := n.cachedAtStart[service]
 	known := n.view.Known(service)
 	return slices.DeleteFunc(slices.Clone(kept), func(a netip.AddrPort) bool {
 		return slices.ContainsFunc(known, func(e endpoint.Endpoint) bool { return e.Addr == a && e.Health == endpoint.Down })
 	})
 }
 
-const savePause = 5 * time.Second
+const saveRetryInterval = 5 * time.Second
 
 // persistEndpoints saves the endpoint cache whenever the view changes. A failed save, as on a full disk, is retried.
-func (n *Node) keepMemory(ctx context.Context) error {
+func (n *Node) persistEndpoints(ctx context.Context) error {
 	for {
 		sets, _, changed := n.view.Snapshot()
-		err := n.memory.keep(sets, n.view.Vouched)
-		n.troubles.note("saved addresses", err)
+		err := n.cache.update(sets, n.view.Vouched)
+		n.conditions.set("saved addresses", err)
 		var again <-chan time.Time
 		if err != nil {
-			again = time.After(savePause)
+			again = time.After(saveRetryInterval)
 		}
 		select {
 		case <-ctx.Done():
@@ -88,7 +88,7 @@ func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 		}
 		g.Go(func() error { return n.runBalancer(ctx, s, l) })
 	}
-	g.Go(func() error { return n.checkByPresentRoots(ctx, s) })
+	g.Go(func() error { return n.runHealthChecksWithCAReload(ctx, s) })
 	if s.balancer != nil {
 		g.Go(func() error {
 			n.view.Follow(ctx, func(sets map[string]endpoint.Set) {
@@ -104,8 +104,8 @@ func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 	return g.Wait()
 }
 
-// check runs the health checks of one service and feeds the view.
-func (n *Node) check(ctx context.Context, s *service, cfg health.Config) error {
+// runHealthChecks runs the health checks of one service and feeds the view.
+func (n *Node) runHealthChecks(ctx context.Context, s *service, cfg health.Config) error {
 	watched := cfg
 	if s.balancer != nil {
 		watched.Answered = s.balancer.Answered
@@ -158,23 +158,23 @@ func (n *Node) check(ctx context.Context, s *service, cfg health.Config) error {
 		})
 	}
 	if s.cfg.SRV != "" {
-		f := &srvFinder{service: s.cfg, view: n.view, log: n.log, lookup: lookupSRV, prove: proveBy(cfg)}
+		f := &srvFinder{service: s.cfg, view: n.view, log: n.log, lookup: lookupSRV, verify: verifyByHealthCheck(cfg)}
 		g.Go(func() error { return f.run(ctx) })
 	}
 	if n.hosts != nil {
-		h := &heeder{service: s.cfg, names: fullNames(n.cfg, s.cfg), path: n.cfg.Hosts.Path, view: n.view, memory: n.memory, log: n.log, prove: proveBy(cfg)}
+		h := &hostsFallback{service: s.cfg, names: fullNames(n.cfg, s.cfg), path: n.cfg.Hosts.Path, view: n.view, cache: n.cache, log: n.log, verify: verifyByHealthCheck(cfg)}
 		g.Go(func() error { return h.run(ctx) })
 	}
 	if !s.cfg.Publish.IsZero() {
-		g.Go(func() error { return n.publish(ctx, s.cfg, cfg) })
+		g.Go(func() error { return n.runPublisher(ctx, s.cfg, cfg) })
 	}
 	return g.Wait()
 }
 
-// publish publishes this node's own server while it answers. Its checks are more
+// runPublisher publishes this node's own server while it answers. Its checks are more
 // frequent than those of other nodes, over a connection that stays open within the
 // machine, so that this node is the first to know.
-func (n *Node) publish(ctx context.Context, s config.Service, cfg health.Config) error {
+func (n *Node) runPublisher(ctx context.Context, s config.Service, cfg health.Config) error {
 	cfg.Interval = 200 * time.Millisecond
 	checker, err := health.New(cfg)
 	if err != nil {
@@ -187,7 +187,7 @@ func (n *Node) publish(ctx context.Context, s config.Service, cfg health.Config)
 		checker: checker,
 		view:    n.view,
 		log:     n.log,
-		overlay: n.overlay,
+		mesh:    n.mesh,
 		creds:   n.identity,
 	}
 	checker.SetTargets([]netip.AddrPort{p.addr})
@@ -197,8 +197,8 @@ func (n *Node) publish(ctx context.Context, s config.Service, cfg health.Config)
 	return g.Wait()
 }
 
-// ready reports whether the first service has endpoints.
-func (n *Node) ready() (bool, <-chan struct{}) {
+// isReady reports whether the first service has endpoints.
+func (n *Node) isReady() (bool, <-chan struct{}) {
 	sets, _, changed := n.view.Snapshot()
 	_, ok := sets[n.cfg.Services[0].Name]
 	return ok, changed
@@ -206,14 +206,14 @@ func (n *Node) ready() (bool, <-chan struct{}) {
 
 // readyTimeout is when a daemon reports readiness even without endpoints. It is less than the units' TimeoutStartSec,
 // at which systemd would kill the daemon repeatedly during a network outage, and a peer would leave the mesh each time.
-const readyAtLatest = 45 * time.Second
+const readyTimeout = 45 * time.Second
 
 // NotifyServiceManager reports readiness by sd_notify(3) once ready returns true, or after 45 s; feeds the watchdog;
 // and reports the stop when ctx ends. ready also returns a channel that is closed when its result may have changed.
-func Announce(ctx context.Context, notify func(state string), log *slog.Logger, ready func() (ok bool, changed <-chan struct{})) {
+func NotifyServiceManager(ctx context.Context, notify func(state string), log *slog.Logger, ready func() (ok bool, changed <-chan struct{})) {
 	defer notify("STOPPING=1")
 	known, announced := false, false
-	late := time.NewTimer(readyAtLatest)
+	late := time.NewTimer(readyTimeout)
 	defer late.Stop()
 	var watchdog <-chan time.Time
 	if usec, err := strconv.ParseInt(os.Getenv("WATCHDOG_USEC"), 10, 64); err == nil && usec > 0 {
@@ -238,7 +238,7 @@ func Announce(ctx context.Context, notify func(state string), log *slog.Logger, 
 		case <-late.C:
 			if !announced {
 				announced = true
-				log.Warn("no address known yet; reporting readiness anyway, so that other services can start", "after", readyAtLatest.String())
+				log.Warn("no address known yet; reporting readiness anyway, so that other services can start", "after", readyTimeout.String())
 				notify("READY=1")
 			}
 		case <-watchdog:

@@ -24,21 +24,21 @@ func TestADaemonThatKnowsNothingCountsAsStartedInTime(t *testing.T) {
 		want  time.Duration // of READY
 	}{
 		{"an address is known soon", time.Second, time.Second},
-		{"an address is known late", time.Minute, readyAtLatest},
-		{"no address is ever known", 0, readyAtLatest},
+		{"an address is known late", time.Minute, readyTimeout},
+		{"no address is ever known", 0, readyTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				began := time.Now()
-				var said []string
+				var reported []string
 				at := make(map[string]time.Duration)
 				known := make(chan struct{})
 				ctx, stop := context.WithCancel(t.Context())
 				done := make(chan struct{})
 				go func() {
 					defer close(done)
-					Announce(ctx, func(state string) {
-						said = append(said, state)
+					NotifyServiceManager(ctx, func(state string) {
+						reported = append(reported, state)
 						at[state] = time.Since(began)
 					}, slog.New(slog.DiscardHandler), func() (bool, <-chan struct{}) {
 						select {
@@ -56,8 +56,8 @@ func TestADaemonThatKnowsNothingCountsAsStartedInTime(t *testing.T) {
 				time.Sleep(2 * time.Minute)
 				stop()
 				<-done
-				if want := []string{"READY=1", "STOPPING=1"}; !slices.Equal(said, want) {
-					t.Errorf("said %q, want %q", said, want)
+				if want := []string{"READY=1", "STOPPING=1"}; !slices.Equal(reported, want) {
+					t.Errorf("said %q, want %q", reported, want)
 				}
 				if at["READY=1"] != tt.want {
 					t.Errorf("ready after %v, want %v", at["READY=1"], tt.want)
@@ -68,20 +68,20 @@ func TestADaemonThatKnowsNothingCountsAsStartedInTime(t *testing.T) {
 }
 
 // A missing token is noticed every ten seconds; it is logged once, and shown in the status.
-func TestANodeThatCannotEnrolSaysWhyOnce(t *testing.T) {
+func TestANodeThatCannotEnrollLogsWhyOnce(t *testing.T) {
 	a := newAwaiting(t)
 	a.remove("token")
 	var log bytes.Buffer
 	cfg := a.load()
 	synctest.Test(t, func(t *testing.T) {
-		n, err := New(cfg, Options{Program: "muster-agent", Log: slog.New(slog.NewTextHandler(&log, nil))})
+		n, err := New(cfg, Options{Binary: "muster-agent", Log: slog.New(slog.NewTextHandler(&log, nil))})
 		if err != nil {
 			t.Fatal(err)
 		}
-		n.remember()
-		ctx, stop := context.WithTimeout(t.Context(), 10*enrolPause)
+		n.seedView()
+		ctx, stop := context.WithTimeout(t.Context(), 10*identityPollInterval)
 		defer stop()
-		if err := n.keepIdentity(ctx); err != nil {
+		if err := n.maintainIdentity(ctx); err != nil {
 			t.Error(err)
 		}
 		if creds, _ := n.identity.get(); creds != nil {
@@ -96,7 +96,7 @@ func TestANodeThatCannotEnrolSaysWhyOnce(t *testing.T) {
 	}
 }
 
-func TestTheAgentRefusesAnOverlay(t *testing.T) {
+func TestTheAgentRefusesAGossipMesh(t *testing.T) {
 	dir := t.TempDir()
 	hosts := filepath.Join(dir, "hosts")
 	if err := os.WriteFile(hosts, nil, 0o644); err != nil {
@@ -106,7 +106,7 @@ func TestTheAgentRefusesAnOverlay(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := New(cfg, Options{Program: "muster-agent"}); err == nil || !strings.Contains(err.Error(), "muster-agent does not support gossip") {
+	if _, err := New(cfg, Options{Binary: "muster-agent"}); err == nil || !strings.Contains(err.Error(), "muster-agent does not support gossip") {
 		t.Errorf("got %v", err)
 	}
 }

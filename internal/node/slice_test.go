@@ -47,7 +47,7 @@ func sliceServer(t *testing.T, dir string) netip.AddrPort {
 
 // The kubelet's own certificate is one that comes late: it is issued through the
 // balancer of this very daemon.
-func TestASliceIsReadOnceItsCertificateIsThereAndUntilThenTheNodeSaysWhyNot(t *testing.T) {
+func TestASliceIsReadOnceItsCertificateExistsAndReportedUntilThen(t *testing.T) {
 	dir := t.TempDir()
 	testca.Write(t, dir, "kubernetes")
 	server := sliceServer(t, dir)
@@ -68,12 +68,12 @@ hosts: {disabled: true}
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := New(cfg, Options{Program: "muster-agent"})
+	n, err := New(cfg, Options{Binary: "muster-agent"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.trustOnce()
-	n.remember()
+	n.markCAReady()
+	n.seedView()
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- n.followSlice(ctx) }()
@@ -137,18 +137,18 @@ hosts: {disabled: true}
 	if err != nil {
 		t.Fatal(err)
 	}
-	n, err := New(cfg, Options{Program: "muster-agent"})
+	n, err := New(cfg, Options{Binary: "muster-agent"})
 	if err != nil {
 		t.Fatal(err)
 	}
-	n.remember()
+	n.seedView()
 	ctx, stop := context.WithCancel(t.Context())
 	checks, ok := n.awaitRoots(ctx, n.services[0])
 	if !ok {
 		t.Fatal("no CA")
 	}
 	done := make(chan error)
-	go func() { done <- n.check(ctx, n.services[0], checks) }()
+	go func() { done <- n.runHealthChecks(ctx, n.services[0], checks) }()
 	defer func() {
 		stop()
 		if err := <-done; err != nil {

@@ -35,14 +35,14 @@ type srvFinder struct {
 	log     *slog.Logger
 	// lookup returns the servers that the records list.
 	lookup func(ctx context.Context, name string) ([]netip.AddrPort, error)
-	prove  prover
+	verify verifyFunc
 
-	proven []netip.AddrPort
-	fault  string // so that a lasting error is logged once
+	verified  []netip.AddrPort
+	lastError string // so that a lasting error is logged once
 }
 
 // A verifyFunc calls found for each server that passes verification, until ctx ends.
-type prover func(ctx context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error
+type verifyFunc func(ctx context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error
 
 func (f *srvFinder) run(ctx context.Context) error {
 	tick := time.NewTicker(srvAfter)
@@ -53,7 +53,7 @@ func (f *srvFinder) run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		if f.works() {
+		if f.anyServerUp() {
 			continue
 		}
 		if err := f.find(ctx); err != nil {
@@ -62,27 +62,27 @@ func (f *srvFinder) run(ctx context.Context) error {
 	}
 }
 
-func (f *srvFinder) works() bool { return f.view.AnyUp(f.service.Name) }
+func (f *srvFinder) anyServerUp() bool { return f.view.AnyUp(f.service.Name) }
 
 // find queries DNS once and adds the servers that pass verification to the view.
 func (f *srvFinder) find(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, srvTimeout)
 	defer cancel()
 	servers, err := f.lookup(ctx, f.service.SRV)
-	fault := ""
+	wantErr := ""
 	if err != nil {
-		fault = err.Error()
+		wantErr = err.Error()
 	}
-	if fault != f.fault {
-		f.log.Info("looked up servers in DNS", "service", f.service.Name, "name", f.service.SRV, "servers", servers, "err", fault)
+	if wantErr != f.lastError {
+		f.log.Info("looked up servers in DNS", "service", f.service.Name, "name", f.service.SRV, "servers", servers, "err", wantErr)
 	}
-	f.fault = fault
+	f.lastError = wantErr
 	if len(servers) == 0 {
 		return nil
 	}
-	return f.prove(ctx, servers[:min(len(servers), maxSRV)], func(server netip.AddrPort) {
-		f.proven = union(f.proven, []netip.AddrPort{server})
-		f.view.Learn(f.service.Name, endpoint.DNS, f.proven)
+	return f.verify(ctx, servers[:min(len(servers), maxSRV)], func(server netip.AddrPort) {
+		f.verified = union(f.verified, []netip.AddrPort{server})
+		f.view.Learn(f.service.Name, endpoint.DNS, f.verified)
 	})
 }
 
@@ -106,7 +106,7 @@ func lookupSRV(ctx context.Context, name string) (servers []netip.AddrPort, err 
 
 // verifyByHealthCheck verifies servers with the service's health checks. A server that is up has presented a
 // certificate of the cluster's CA for its name.
-func proveBy(cfg health.Config) prover {
+func verifyByHealthCheck(cfg health.Config) verifyFunc {
 	return func(ctx context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error {
 		checker, err := health.New(cfg)
 		if err != nil {

@@ -36,11 +36,11 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 		v.Learn(s.Name, endpoint.Boot, boot)
 		genuine := rapid.SliceOf(server).Draw(t, "genuine servers")
 		var answer []netip.AddrPort
-		var fault error
+		var wantErr error
 		f := &srvFinder{
 			service: s, view: v, log: slog.New(slog.DiscardHandler),
-			lookup: func(context.Context, string) ([]netip.AddrPort, error) { return answer, fault },
-			prove: func(_ context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error {
+			lookup: func(context.Context, string) ([]netip.AddrPort, error) { return answer, wantErr },
+			verify: func(_ context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error {
 				for _, a := range servers {
 					if slices.Contains(genuine, a) {
 						found(a)
@@ -55,9 +55,9 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 		}
 		for range rapid.IntRange(1, 5).Draw(t, "times asked") {
 			answer = rapid.SliceOf(server).Draw(t, "answer")
-			fault = nil
+			wantErr = nil
 			if rapid.Bool().Draw(t, "with a fault") {
-				fault = errors.New("SERVFAIL")
+				wantErr = errors.New("SERVFAIL")
 			}
 			if err := f.find(t.Context()); err != nil {
 				t.Fatal(err)
@@ -81,9 +81,9 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 }
 
 func TestAServerWithACertificateOfAnotherClusterIsNotLearned(t *testing.T) {
-	ours, theirs := t.TempDir(), t.TempDir()
+	ours, manual := t.TempDir(), t.TempDir()
 	testca.Write(t, ours, "kubernetes")
-	testca.Write(t, theirs, "kubernetes")
+	testca.Write(t, manual, "kubernetes")
 	serve := func(dir string) netip.AddrPort {
 		ln, err := net.Listen("tcp", "127.0.0.1:0")
 		if err != nil {
@@ -96,7 +96,7 @@ func TestAServerWithACertificateOfAnotherClusterIsNotLearned(t *testing.T) {
 		t.Cleanup(func() { server.Close(); <-done })
 		return ln.Addr().(*net.TCPAddr).AddrPort()
 	}
-	genuine, impostor := serve(ours), serve(theirs)
+	genuine, impostor := serve(ours), serve(manual)
 	pem, err := os.ReadFile(filepath.Join(ours, testca.CA))
 	if err != nil {
 		t.Fatal(err)
@@ -104,7 +104,7 @@ func TestAServerWithACertificateOfAnotherClusterIsNotLearned(t *testing.T) {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(pem)
 	var found []netip.AddrPort
-	prove := proveBy(health.Config{ServerName: "kubernetes", Roots: roots})
+	prove := verifyByHealthCheck(health.Config{ServerName: "kubernetes", Roots: roots})
 	ctx, stop := context.WithTimeout(t.Context(), srvTimeout)
 	defer stop()
 	if err := prove(ctx, []netip.AddrPort{impostor, genuine}, func(a netip.AddrPort) { found = union(found, []netip.AddrPort{a}) }); err != nil {

@@ -22,7 +22,7 @@ import (
 )
 
 // NewMesh creates the native gossip mesh of a node, for the node daemon.
-func NewMesh(cfg config.Config, verifier record.Verifier, log *slog.Logger) (node.GossipOverlay, error) {
+func NewMesh(cfg config.Config, verifier record.Verifier, log *slog.Logger) (node.GossipMesh, error) {
 	o, err := memberlist.New(memberlist.Config{
 		Cluster:  cfg.Cluster,
 		Node:     cfg.Node,

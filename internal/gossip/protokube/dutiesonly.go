@@ -32,7 +32,7 @@ func runAddonsOnly(ctx context.Context, cfg Config, notify func(string), log *sl
 		return nil
 	})
 	g.Go(func() error {
-		node.Announce(ctx, notify, log, func() (bool, <-chan struct{}) { return true, nil })
+		node.NotifyServiceManager(ctx, notify, log, func() (bool, <-chan struct{}) { return true, nil })
 		return nil
 	})
 	return g.Wait()

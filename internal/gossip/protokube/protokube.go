@@ -212,7 +212,7 @@ func (d *daemon) run(ctx context.Context) error {
 		g.Go(func() error { return p.run(ctx, stateSynced) })
 	}
 	g.Go(func() error {
-		node.Announce(ctx, d.notify, d.log, d.table.ready)
+		node.NotifyServiceManager(ctx, d.notify, d.log, d.table.ready)
 		return nil
 	})
 	return g.Wait()

@@ -44,7 +44,7 @@ const (
 const cleanupTimeout = 3 * time.Second
 
 // Main runs a node binary and returns its exit code. It stops on SIGTERM and SIGINT, within two seconds.
-func Main(name string, newOverlay node.OverlayFactory, args []string, stdout, stderr io.Writer) int {
+func Main(name string, newOverlay node.MeshFactory, args []string, stdout, stderr io.Writer) int {
 	// Neither a closed terminal nor an attempt to reload may cut the node off from the API.
 	signal.Ignore(syscall.SIGHUP)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
@@ -89,7 +89,7 @@ func (o *output) Write(b []byte) (int, error) {
 
 type program struct {
 	name           string
-	newOverlay     node.OverlayFactory
+	newOverlay     node.MeshFactory
 	stdout, stderr io.Writer
 	data           io.Writer // stdout for JSON, which reaches a file or a pipe unchanged
 	toJournal      bool      // systemd's journal reads stderr
@@ -190,16 +190,16 @@ func (p program) fail(code int, err error) int {
 
 func (p program) options(log *slog.Logger) node.Options {
 	return node.Options{
-		Program:    p.name,
-		Version:    Version(),
-		NewOverlay: p.newOverlay,
-		Log:        log,
+		Binary:  p.name,
+		Version: Version(),
+		NewMesh: p.newOverlay,
+		Log:     log,
 		Notify: func(state string) {
 			// Without systemd there is no socket to write to, which is not an error.
 			_, _ = sd.SdNotify(false, state)
 		},
-		Kept: kept(),
-		Keep: keep,
+		InheritedListeners: kept(),
+		StoreListeners:     keep,
 	}
 }
 
