@@ -40,7 +40,7 @@ const (
 	Link Network = "link"
 )
 
-// Config configures a [Holder].
+// Config configures a [Owner].
 type Config struct {
 	// Addresses has exactly one address in a subnet of this node, which is its floating IP. The others let all nodes
 	// share one configuration. Required.
@@ -64,7 +64,7 @@ type Config struct {
 const (
 	defaultLease, minLease, maxLease = 5 * time.Second, 2 * time.Second, 5 * time.Minute
 	// roundInterval is how often the arbiter is consulted.
-	round = 500 * time.Millisecond
+	roundInterval = 500 * time.Millisecond
 )
 
 func (c Config) validate() error {
@@ -100,8 +100,8 @@ func (c Config) validate() error {
 
 // A claim records whether this node owns the address, and why.
 type claim struct {
-	ours bool
-	why  string
+	owned bool
+	why   string
 }
 
 // An arbiter decides, once a round, whether this node owns the address. has is true if the address is on the interface,
@@ -111,22 +111,22 @@ type arbiter interface {
 }
 
 // Owner claims and maintains one floating IP.
-type Holder struct {
-	config Config
-	place  place
-	state  atomic.Pointer[claim] // as of the last round
+type Owner struct {
+	config  Config
+	binding binding
+	state   atomic.Pointer[claim] // as of the last round
 }
 
 // New returns an Owner. It changes nothing; an error means that the configuration is invalid.
-func New(c Config) (*Holder, error) {
+func New(c Config) (*Owner, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	subnets, err := subnets()
+	subnets, err := localSubnets()
 	if err != nil {
 		return nil, err
 	}
-	p, err := choose(subnets, c.Addresses)
+	p, err := chooseBinding(subnets, c.Addresses)
 	if err != nil {
 		return nil, err
 	}
@@ -138,34 +138,34 @@ func New(c Config) (*Holder, error) {
 	if c.On == Link {
 		c.Lease = cmp.Or(c.Lease, defaultLease)
 	}
-	h := &Holder{config: c, place: p}
+	h := &Owner{config: c, binding: p}
 	h.state.Store(&claim{why: "starting"})
 	return h, nil
 }
 
 // Run maintains the floating IP, or waits for it, until ctx ends, and then returns nil.
-func (h *Holder) Run(ctx context.Context) error {
+func (h *Owner) Run(ctx context.Context) error {
 	if h.config.On == AWS {
-		owner := newMonitor(netip.AddrPortFrom(h.place.addr, h.config.Port))
-		return h.follow(ctx, &vpc{addr: h.place.addr, checkOwner: owner.check, ec2: newInstance(h.config, h.place.device.HardwareAddr)})
+		owner := newMonitor(netip.AddrPortFrom(h.binding.addr, h.config.Port))
+		return h.runRounds(ctx, &vpc{addr: h.binding.addr, checkOwner: owner.check, ec2: newInstance(h.config, h.binding.device.HardwareAddr)})
 	}
-	w, err := openWire(h.place)
+	w, err := openWire(h.binding)
 	if err != nil {
-		return fmt.Errorf("listen on %s (needs CAP_NET_RAW): %w", h.place.device.Name, err)
+		return fmt.Errorf("listen on %s (needs CAP_NET_RAW): %w", h.binding.device.Name, err)
 	}
 	defer w.Close()
-	return h.follow(ctx, &link{place: h.place, wire: w, witnesses: h.config.Witnesses, lease: h.config.Lease})
+	return h.runRounds(ctx, &link{binding: h.binding, wire: w, witnesses: h.config.Witnesses, lease: h.config.Lease})
 }
 
 // runRounds keeps the interface in line with the arbiter's decisions.
-func (h *Holder) follow(ctx context.Context, a arbiter) error {
-	server := newMonitor(netip.AddrPortFrom(h.place.own.Addr(), h.config.Port))
+func (h *Owner) runRounds(ctx context.Context, a arbiter) error {
+	server := newMonitor(netip.AddrPortFrom(h.binding.own.Addr(), h.config.Port))
 	ctx, stop := context.WithCancel(ctx)
 	var checking sync.WaitGroup
 	checking.Go(func() { server.run(ctx) })
 	defer checking.Wait()
 	defer stop()
-	rounds := time.NewTicker(round)
+	rounds := time.NewTicker(roundInterval)
 	defer rounds.Stop()
 	for {
 		if err := h.runRound(ctx, a, server.health()); err != nil {
@@ -180,13 +180,13 @@ func (h *Holder) follow(ctx context.Context, a arbiter) error {
 }
 
 // runRound asks the arbiter once, and changes the interface accordingly.
-func (h *Holder) runRound(ctx context.Context, a arbiter, server health) error {
-	before, err := h.place.observe()
+func (h *Owner) runRound(ctx context.Context, a arbiter, server health) error {
+	before, err := h.binding.observe()
 	if err != nil {
 		return err
 	}
 	c, undecided := a.claim(ctx, before.has, server)
-	now, err := h.place.observe() // the interface may have changed while the arbiter decided
+	now, err := h.binding.observe() // the interface may have changed while the arbiter decided
 	if err != nil || ctx.Err() != nil {
 		return err
 	}
@@ -194,50 +194,50 @@ func (h *Holder) runRound(ctx context.Context, a arbiter, server health) error {
 	switch {
 	case !now.hasOwn:
 		// Left in place, the address would be the interface's primary one, now and after the node's own is back.
-		c, undecided = claim{why: fmt.Sprintf("the node's own address %s is not on the interface", h.place.own.Addr())}, nil
+		c, undecided = claim{why: fmt.Sprintf("the node's own address %s is not on the interface", h.binding.own.Addr())}, nil
 	case undecided != nil:
 		c, level = claim{now.has, undecided.Error()}, slog.LevelWarn
 	}
 	if undecided == nil || h.config.Lease == 0 { // only a decision may renew a lease
 		if err := h.apply(c, now); err != nil {
-			return fmt.Errorf("change %s on %s (needs CAP_NET_ADMIN): %w", h.place.addr, h.place.device.Name, err)
+			return fmt.Errorf("change %s on %s (needs CAP_NET_ADMIN): %w", h.binding.addr, h.binding.device.Name, err)
 		}
 	}
 	if was := h.state.Swap(&c); *was != c {
-		h.config.Log.Log(ctx, level, "this node "+c.verb()+" the floating IP", "address", h.place.addr, "interface", h.place.device.Name, "reason", c.why)
+		h.config.Log.Log(ctx, level, "this node "+c.verb()+" the floating IP", "address", h.binding.addr, "interface", h.binding.device.Name, "reason", c.why)
 	}
 	return nil
 }
 
 // apply adds, renews or removes the address. One that is ahead of the node's own is added again, which puts it last and
 // breaks no connection.
-func (h *Holder) apply(c claim, now snapshot) error {
-	if now.has && (!c.ours || now.ahead) {
-		if err := h.place.remove(); err != nil {
+func (h *Owner) apply(c claim, now snapshot) error {
+	if now.has && (!c.owned || now.ahead) {
+		if err := h.binding.remove(); err != nil {
 			return err
 		}
 	}
-	if c.ours && (!now.has || now.ahead || h.config.Lease > 0) {
-		return h.place.put(h.config.Lease)
+	if c.owned && (!now.has || now.ahead || h.config.Lease > 0) {
+		return h.binding.add(h.config.Lease)
 	}
 	return nil
 }
 
 func (c claim) verb() string {
-	if c.ours {
+	if c.owned {
 		return "owns"
 	}
 	return "does not own"
 }
 
 // ServeHTTP reports in one line whether this node owns the address, and why; with status 503 if it does not.
-func (h *Holder) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
+func (h *Owner) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	c := h.state.Load()
 	w.Header().Set("Content-Type", "text/plain; charset=utf-8")
-	if !c.ours {
+	if !c.owned {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	fmt.Fprintf(w, "%s %s: %s\n", c.verb(), h.place.addr, c.why)
+	fmt.Fprintf(w, "%s %s: %s\n", c.verb(), h.binding.addr, c.why)
 }
 
 // notServing is the claim of a node whose own server is not ready.

@@ -19,9 +19,9 @@ import (
 )
 
 var (
-	held, router      = netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.1")
-	lower, me, higher = mac{2, 5: 1}, mac{2, 5: 2}, mac{2, 5: 3}
-	here              = subnet{net.Interface{Name: "eth0", HardwareAddr: me[:]}, netip.MustParsePrefix("10.0.0.2/24")}
+	floatingIP, router = netip.MustParseAddr("10.0.0.9"), netip.MustParseAddr("10.0.0.1")
+	lower, me, higher  = mac{2, 5: 1}, mac{2, 5: 2}, mac{2, 5: 3}
+	here               = subnet{net.Interface{Name: "eth0", HardwareAddr: me[:]}, netip.MustParsePrefix("10.0.0.2/24")}
 )
 
 func addrs(text string) (all []netip.Addr) {
@@ -31,7 +31,7 @@ func addrs(text string) (all []netip.Addr) {
 	return all
 }
 
-func TestWhatCannotBeHeldIsRefused(t *testing.T) {
+func TestAnInvalidFloatingIPIsRefused(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"no floating IP given":              func(c *Config) { c.Addresses = nil },
 		"not a valid server address":        func(c *Config) { c.Addresses = addrs("127.0.0.1") },
@@ -45,17 +45,17 @@ func TestWhatCannotBeHeldIsRefused(t *testing.T) {
 		"pass only one of them":             func(c *Config) { c.Addresses = addrs("10.0.0.8 10.0.0.9") },
 		"none of [10.0.1.9] is in a subnet": func(c *Config) { c.Addresses = addrs("10.0.1.9") },
 	} {
-		c := Config{Addresses: []netip.Addr{held}, On: Link, Port: 443, Witnesses: []netip.Addr{router}}
+		c := Config{Addresses: []netip.Addr{floatingIP}, On: Link, Port: 443, Witnesses: []netip.Addr{router}}
 		change(&c)
 		err := c.validate()
 		if err == nil {
-			_, err = choose([]subnet{here}, c.Addresses)
+			_, err = chooseBinding([]subnet{here}, c.Addresses)
 		}
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("got %v, want %q", err, want)
 		}
 	}
-	if p, err := choose([]subnet{here}, addrs("10.0.1.9 10.0.0.9 10.0.2.9")); err != nil || p.addr != held {
+	if p, err := chooseBinding([]subnet{here}, addrs("10.0.1.9 10.0.0.9 10.0.2.9")); err != nil || p.addr != floatingIP {
 		t.Errorf("of one address in each subnet: %v, %v", p.addr, err)
 	}
 }
@@ -79,8 +79,8 @@ func (e *echo) receive(until time.Time) (packet, error) {
 }
 
 func TestOnALinkTheAddressIsTakenOnceAnyLeaseHasEnded(t *testing.T) {
-	witness := packet{higher, announce(higher, router).data}
-	const patient, never = defaultLease + lapse + round, 0
+	witness := packet{higher, announcePacket(higher, router).data}
+	const patient, never = defaultLease + leaseMargin + roundInterval, 0
 	for _, tt := range []struct {
 		name, witnesses string
 		heard           []packet
@@ -88,20 +88,20 @@ func TestOnALinkTheAddressIsTakenOnceAnyLeaseHasEnded(t *testing.T) {
 		stall, after    time.Duration
 	}{
 		{name: "nobody has it", witnesses: "10.0.0.1", heard: []packet{witness}, after: patient},
-		{name: "a restarted holder goes on", witnesses: "10.0.0.1", heard: []packet{witness}, has: true, after: round},
+		{name: "a restarted holder goes on", witnesses: "10.0.0.1", heard: []packet{witness}, has: true, after: roundInterval},
 		{name: "a holder that is cut off does not renew", witnesses: "10.0.0.1", has: true, after: never},
 		{name: "half of the witnesses", witnesses: "10.0.0.1 10.0.0.3", heard: []packet{witness, witness}, after: never},
 		{name: "two of three, itself included", witnesses: "10.0.0.1 10.0.0.2 10.0.0.3", heard: []packet{witness}, after: patient},
-		{name: "another has it, too", witnesses: "10.0.0.1", heard: []packet{witness, {higher, announce(higher, held).data}}, has: true, after: never},
-		{name: "a rival comes first", witnesses: "10.0.0.1", heard: []packet{witness, {lower, probe(lower, held).data}}, after: never},
-		{name: "a rival comes second", witnesses: "10.0.0.1", heard: []packet{witness, {higher, probe(higher, held).data}}, after: patient},
+		{name: "another has it, too", witnesses: "10.0.0.1", heard: []packet{witness, {higher, announcePacket(higher, floatingIP).data}}, has: true, after: never},
+		{name: "a rival comes first", witnesses: "10.0.0.1", heard: []packet{witness, {lower, probePacket(lower, floatingIP).data}}, after: never},
+		{name: "a rival comes second", witnesses: "10.0.0.1", heard: []packet{witness, {higher, probePacket(higher, floatingIP).data}}, after: patient},
 		{name: "it stands still again and again", witnesses: "10.0.0.1", heard: []packet{witness}, stall: defaultLease, after: never},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := &link{place: place{here, held}, wire: &echo{packets: tt.heard}, witnesses: addrs(tt.witnesses), lease: defaultLease}
+			l := &link{binding: binding{here, floatingIP}, wire: &echo{packets: tt.heard}, witnesses: addrs(tt.witnesses), lease: defaultLease}
 			var after time.Duration
 			for began, n := time.Now(), 0; after == 0 && n < 100; n++ {
-				if c, err := l.claim(t.Context(), tt.has, health{readiness: ready}); c.ours && err == nil {
+				if c, err := l.claim(t.Context(), tt.has, health{readiness: ready}); c.owned && err == nil {
 					after = time.Since(began)
 				}
 				time.Sleep(tt.stall)
@@ -114,7 +114,7 @@ func TestOnALinkTheAddressIsTakenOnceAnyLeaseHasEnded(t *testing.T) {
 }
 
 func TestOnALinkTheAddressFollowsAReadyServer(t *testing.T) {
-	witness, contender := packet{higher, announce(higher, router).data}, packet{higher, probe(higher, held).data}
+	witness, contender := packet{higher, announcePacket(higher, router).data}, packet{higher, probePacket(higher, floatingIP).data}
 	for _, tt := range []struct {
 		name      string
 		server    readiness
@@ -129,12 +129,12 @@ func TestOnALinkTheAddressFollowsAReadyServer(t *testing.T) {
 		{"an owner that is down gives it up", down, true, false, []packet{witness}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			l := &link{place: place{here, held}, wire: &echo{packets: tt.heard}, witnesses: []netip.Addr{router}, lease: defaultLease}
+			l := &link{binding: binding{here, floatingIP}, wire: &echo{packets: tt.heard}, witnesses: []netip.Addr{router}, lease: defaultLease}
 			var c claim
 			for range 100 {
 				c, _ = l.claim(t.Context(), tt.has, health{readiness: tt.server})
 			}
-			if c.ours != tt.owns {
+			if c.owned != tt.owns {
 				t.Errorf("%s: %+v", tt.name, c)
 			}
 		})
@@ -147,7 +147,7 @@ func TestOnAWSTheAddressFollowsAReadyServer(t *testing.T) {
 		takes      bool
 	}{{ready, down, true}, {ready, notReady, true}, {ready, unchecked, false}, {ready, ready, false}, {notReady, down, false}, {unchecked, down, false}} {
 		ec2 := &taken{}
-		v := &vpc{addr: held, ec2: ec2, checkOwner: func(context.Context) health { return health{readiness: tt.owner} }}
+		v := &vpc{addr: floatingIP, ec2: ec2, checkOwner: func(context.Context) health { return health{readiness: tt.owner} }}
 		v.claim(t.Context(), false, health{readiness: tt.own})
 		if takes := ec2.calls > 0; takes != tt.takes {
 			t.Errorf("%+v: takes it: %v", tt, takes)
@@ -161,7 +161,7 @@ type taken struct {
 	reassigned []time.Time
 }
 
-func (*taken) assigned(context.Context, netip.Addr) (bool, error) { return false, nil }
+func (*taken) isAssigned(context.Context, netip.Addr) (bool, error) { return false, nil }
 
 func (v *taken) assign(_ context.Context, _ netip.Addr, reassign bool) error {
 	if v.calls++; !reassign {
@@ -174,11 +174,11 @@ func (v *taken) assign(_ context.Context, _ netip.Addr, reassign bool) error {
 func TestNodesThatCannotSeeEachOtherDoNotTakeTurns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ec2, began := &taken{}, time.Now()
-		v := &vpc{addr: held, ec2: ec2, checkOwner: func(context.Context) health { return health{readiness: down} }}
-		for ; time.Since(began) < 2*truce; time.Sleep(round) {
+		v := &vpc{addr: floatingIP, ec2: ec2, checkOwner: func(context.Context) health { return health{readiness: down} }}
+		for ; time.Since(began) < 2*reassignBackoff; time.Sleep(roundInterval) {
 			v.claim(t.Context(), false, health{readiness: ready})
 		}
-		if want := []time.Time{began, began.Add(truce)}; !slices.EqualFunc(ec2.reassigned, want, time.Time.Equal) || ec2.calls != int(2*truce/askEvery) {
+		if want := []time.Time{began, began.Add(reassignBackoff)}; !slices.EqualFunc(ec2.reassigned, want, time.Time.Equal) || ec2.calls != int(2*reassignBackoff/assignInterval) {
 			t.Errorf("%d calls, reassigned at %v, want %v", ec2.calls, ec2.reassigned, want)
 		}
 	})
@@ -193,15 +193,15 @@ func instanceAt(t *testing.T, h http.Handler) *instance {
 func TestTheCallIsSignedAsTheSDKSignsIt(t *testing.T) {
 	var cloud addresstest.VPC
 	a, b := instanceAt(t, cloud.Instance("eni-a", "10.0.0.2")), instanceAt(t, cloud.Instance("eni-b", "10.0.0.3"))
-	if err := a.assign(t.Context(), held, false); err != nil {
+	if err := a.assign(t.Context(), floatingIP, false); err != nil {
 		t.Fatal(err)
 	}
 	const want = "ec2:AssignPrivateIpAddresses on eni-b as masters: status 400, InvalidParameterValue"
-	if err := b.assign(t.Context(), held, false); err == nil || err.Error() != want {
+	if err := b.assign(t.Context(), floatingIP, false); err == nil || err.Error() != want {
 		t.Errorf("got %v, want %s", err, want)
 	}
 	for i, want := range map[*instance]bool{a: true, b: false} {
-		if got, err := i.assigned(t.Context(), held); got != want || err != nil {
+		if got, err := i.isAssigned(t.Context(), floatingIP); got != want || err != nil {
 			t.Errorf("assigned: %v, %v; want %v", got, err, want)
 		}
 	}
@@ -210,7 +210,7 @@ func TestTheCallIsSignedAsTheSDKSignsIt(t *testing.T) {
 func TestMetadataThatMakesNoSenseDecidesNothing(t *testing.T) {
 	for _, text := range []string{"", " \n", "<html>"} {
 		i := instanceAt(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, text) }))
-		if c, err := (&vpc{addr: held, ec2: i}).claim(t.Context(), true, health{readiness: ready}); err == nil {
+		if c, err := (&vpc{addr: floatingIP, ec2: i}).claim(t.Context(), true, health{readiness: ready}); err == nil {
 			t.Errorf("%q: %+v", text, c)
 		}
 	}
@@ -218,11 +218,11 @@ func TestMetadataThatMakesNoSenseDecidesNothing(t *testing.T) {
 
 func FuzzSays(f *testing.F) {
 	for _, a := range addrs("10.0.0.9 fd00::9") {
-		f.Add(probe(me, a).data)
-		f.Add(announce(me, a).data)
+		f.Add(probePacket(me, a).data)
+		f.Add(announcePacket(me, a).data)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if has, wants := says(data); has.IsValid() && wants.IsValid() {
+		if has, wants := parsePacket(data); has.IsValid() && wants.IsValid() {
 			t.Errorf("has %s and wants %s", has, wants)
 		}
 	})

@@ -39,7 +39,7 @@ func newInstance(c Config, device net.HardwareAddr) *instance {
 	}
 }
 
-func (i *instance) assigned(ctx context.Context, addr netip.Addr) (bool, error) {
+func (i *instance) isAssigned(ctx context.Context, addr netip.Addr) (bool, error) {
 	m := i.metadata(ctx)
 	all := strings.Fields(m.get(ctx, i.device+"/local-ipv4s"))
 	if m.err != nil {
@@ -70,7 +70,7 @@ func (i *instance) assign(ctx context.Context, addr netip.Addr, reassign bool) e
 	r, err := http.NewRequestWithContext(ctx, http.MethodPost, cmp.Or(i.ec2URL, "https://ec2."+region+"."+domain), strings.NewReader(body))
 	if err == nil {
 		c.sign(r, body, region, time.Now())
-		_, err = do(i.proxied, r)
+		_, err = doRequest(i.proxied, r)
 	}
 	if err != nil {
 		return fmt.Errorf("ec2:AssignPrivateIpAddresses on %s as %s: %w", device, role, err)
@@ -87,23 +87,23 @@ type session struct {
 
 func (i *instance) metadata(ctx context.Context) *session {
 	s := &session{instance: i}
-	s.token = s.ask(ctx, http.MethodPut, "api/token", "X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
+	s.token = s.request(ctx, http.MethodPut, "api/token", "X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
 	return s
 }
 
 // get returns a value, which is empty only after a failure.
 func (s *session) get(ctx context.Context, path string) string {
-	return s.ask(ctx, http.MethodGet, "meta-data/"+path, "X-Aws-Ec2-Metadata-Token", s.token)
+	return s.request(ctx, http.MethodGet, "meta-data/"+path, "X-Aws-Ec2-Metadata-Token", s.token)
 }
 
-func (s *session) ask(ctx context.Context, method, path, header, value string) (text string) {
+func (s *session) request(ctx context.Context, method, path, header, value string) (text string) {
 	if s.err != nil {
 		return ""
 	}
 	r, err := http.NewRequestWithContext(ctx, method, s.metadataURL+"/latest/"+path, nil)
 	if err == nil {
 		r.Header.Set(header, value)
-		text, err = do(s.direct, r)
+		text, err = doRequest(s.direct, r)
 	}
 	if text == "" {
 		s.err = fmt.Errorf("instance metadata %s: %w", path, cmp.Or(err, io.ErrUnexpectedEOF))
@@ -113,7 +113,7 @@ func (s *session) ask(ctx context.Context, method, path, header, value string) (
 
 // doRequest returns the body of a response. Of an error response only EC2's code is kept: its message may repeat the
 // request's token.
-func do(client *http.Client, r *http.Request) (string, error) {
+func doRequest(client *http.Client, r *http.Request) (string, error) {
 	answer, err := client.Do(r)
 	if err != nil {
 		return "", err

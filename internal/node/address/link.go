@@ -22,13 +22,13 @@ type wire interface {
 
 // leaseMargin is how much longer than its lease an address may stay: it is renewed a round after the witnesses
 // answered, and the kernel removes expired addresses about once a second.
-const lapse = 3 * time.Second
+const leaseMargin = 3 * time.Second
 
 // link is the arbiter on a local network. An owner renews its lease only while the witnesses answer it. So if a node
 // reaches the witnesses and the address has been silent for longer than a lease, it has no owner: an owner on this side
 // of a partition would have answered, and the lease of an owner on the other side has ended.
 type link struct {
-	place     place
+	binding   binding
 	wire      wire
 	witnesses []netip.Addr
 	lease     time.Duration
@@ -38,8 +38,8 @@ type link struct {
 }
 
 // roundResult is what one round of probes observed.
-type heard struct {
-	holder    mac  // another node that has the address; zero if none
+type roundResult struct {
+	owner     mac  // another node that has the address; zero if none
 	rival     mac  // another node that wants it, and has priority; zero if none
 	wanted    bool // by any other node; only nodes with a ready server probe for an address that they do not have
 	witnesses map[netip.Addr]bool
@@ -48,15 +48,15 @@ type heard struct {
 func (l *link) claim(_ context.Context, has bool, server health) (claim, error) {
 	silent, last := l.silent, l.last
 	serving := server.readiness == ready || has && server.readiness != down
-	h, err := l.listen(serving)
+	h, err := l.probeRound(serving)
 	l.silent, l.last = 0, time.Now()
 	switch {
 	case !serving:
 		return notServing(server), nil
 	case err != nil:
 		return claim{}, fmt.Errorf("probe the local network: %w", err)
-	case h.holder != mac{}:
-		return claim{why: h.holder.String() + " has it"}, nil
+	case h.owner != mac{}:
+		return claim{why: h.owner.String() + " has it"}, nil
 	case server.readiness == notReady && h.wanted:
 		return notServing(server), nil
 	case !last.IsZero() && l.last.Sub(last) > l.lease:
@@ -66,41 +66,41 @@ func (l *link) claim(_ context.Context, has bool, server health) (claim, error) 
 	case has:
 	case h.rival != mac{}:
 		return claim{why: h.rival.String() + " also claims it, and has priority"}, nil
-	case silent < l.lease+lapse:
-		l.silent = silent + round
+	case silent < l.lease+leaseMargin:
+		l.silent = silent + roundInterval
 		return claim{why: "no node responds at it; waiting for any lease to expire"}, nil
 	}
 	why := "no other node has it"
 	if server.readiness == notReady {
 		why = "no other node claims it, although " + notServing(server).why
 	}
-	return claim{true, why}, l.wire.send(announce(l.me(), l.place.addr))
+	return claim{true, why}, l.wire.send(announcePacket(l.ownMAC(), l.binding.addr))
 }
 
-func (l *link) me() mac { return mac(l.place.device.HardwareAddr) }
+func (l *link) ownMAC() mac { return mac(l.binding.device.HardwareAddr) }
 
 // probeRound queries the witnesses and, if want is set, probes for the address, and collects packets for one round.
-func (l *link) listen(want bool) (h heard, err error) {
-	me, own := l.me(), l.place.own.Addr()
+func (l *link) probeRound(want bool) (h roundResult, err error) {
+	me, own := l.ownMAC(), l.binding.own.Addr()
 	h.witnesses = map[netip.Addr]bool{}
 	if want {
-		err = l.wire.send(probe(me, l.place.addr))
+		err = l.wire.send(probePacket(me, l.binding.addr))
 	}
 	for _, w := range l.witnesses {
 		if w == own {
 			h.witnesses[w] = true
 		} else if err == nil {
-			err = l.wire.send(ask(me, own, w))
+			err = l.wire.send(queryPacket(me, own, w))
 		}
 	}
-	for until := time.Now().Add(round); err == nil; {
+	for until := time.Now().Add(roundInterval); err == nil; {
 		var p packet
 		p, err = l.wire.receive(until)
-		switch has, wants := says(p.data); {
+		switch has, wants := parsePacket(p.data); {
 		case p.link == me: // some switches send broadcasts back
-		case has == l.place.addr:
-			h.holder = p.link
-		case wants == l.place.addr:
+		case has == l.binding.addr:
+			h.owner = p.link
+		case wants == l.binding.addr:
 			if h.wanted = true; bytes.Compare(p.link[:], me[:]) < 0 {
 				h.rival = p.link
 			}

@@ -37,30 +37,30 @@ const (
 var arpHeader = []byte{0, 1, 8, 0, 6, 4}
 
 // queryPacket asks for target's MAC address, with the node's own address as the sender.
-func ask(me mac, own, target netip.Addr) packet {
+func queryPacket(me mac, own, target netip.Addr) packet {
 	if target.Is4() {
 		return arpRequest(me, own, target)
 	}
-	return discovery(own, solicited(target), solicitation, 0, target, append([]byte{1, 1}, me[:]...))
+	return neighborDiscoveryPacket(own, solicitedNodeAddr(target), solicitation, 0, target, append([]byte{1, 1}, me[:]...))
 }
 
 // probePacket asks for target's MAC address without a sender address, which signals that the sender wants target (RFC
 // 5227, RFC 4862).
-func probe(me mac, target netip.Addr) packet {
+func probePacket(me mac, target netip.Addr) packet {
 	if target.Is4() {
 		return arpRequest(me, netip.IPv4Unspecified(), target)
 	}
-	p := discovery(netip.IPv6Unspecified(), solicited(target), solicitation, 0, target, nil)
+	p := neighborDiscoveryPacket(netip.IPv6Unspecified(), solicitedNodeAddr(target), solicitation, 0, target, nil)
 	p.link = broadcast // rivals are not in the group of an address that they do not have
 	return p
 }
 
 // announcePacket tells all neighbors that this node has addr.
-func announce(me mac, addr netip.Addr) packet {
+func announcePacket(me mac, addr netip.Addr) packet {
 	if addr.Is4() {
 		return arpRequest(me, addr, addr)
 	}
-	return discovery(addr, netip.IPv6LinkLocalAllNodes(), advertisement, override, addr, append([]byte{2, 1}, me[:]...))
+	return neighborDiscoveryPacket(addr, netip.IPv6LinkLocalAllNodes(), advertisement, override, addr, append([]byte{2, 1}, me[:]...))
 }
 
 func arpRequest(me mac, sender, target netip.Addr) packet {
@@ -68,12 +68,12 @@ func arpRequest(me mac, sender, target netip.Addr) packet {
 }
 
 // solicitedNodeAddr returns the multicast group in which an address is queried.
-func solicited(addr netip.Addr) netip.Addr {
+func solicitedNodeAddr(addr netip.Addr) netip.Addr {
 	a := addr.As16()
 	return netip.AddrFrom16([16]byte{0xff, 2, 11: 1, 0xff, a[13], a[14], a[15]})
 }
 
-func discovery(from, group netip.Addr, kind, flags byte, target netip.Addr, option []byte) packet {
+func neighborDiscoveryPacket(from, group netip.Addr, kind, flags byte, target netip.Addr, option []byte) packet {
 	body := slices.Concat([]byte{kind, 0, 0, 0, flags, 0, 0, 0}, target.AsSlice(), option)
 	data := slices.Concat([]byte{6 << 4, 0, 0, 0, 0, byte(len(body)), icmpv6, onLink}, from.AsSlice(), group.AsSlice(), body)
 	sum := uint32(len(body) + icmpv6)
@@ -88,8 +88,8 @@ func discovery(from, group netip.Addr, kind, flags byte, target netip.Addr, opti
 	return packet{mac{0x33, 0x33, g[12], g[13], g[14], g[15]}, data}
 }
 
-// says returns the address that a packet's sender has, or the one that it wants; neither for any other packet.
-func says(data []byte) (has, wants netip.Addr) {
+// parsePacket returns the address that a packet's sender has, or the one that it wants; neither for any other packet.
+func parsePacket(data []byte) (has, wants netip.Addr) {
 	switch {
 	case len(data) >= arpLength && bytes.HasPrefix(data, arpHeader):
 		if sender := netip.AddrFrom4([4]byte(data[14:])); !sender.IsUnspecified() {

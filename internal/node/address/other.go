@@ -7,6 +7,6 @@ import (
 	"time"
 )
 
-func (place) put(time.Duration) error { return errors.ErrUnsupported }
-func (place) remove() error           { return errors.ErrUnsupported }
-func openWire(place) (wire, error)    { return nil, errors.ErrUnsupported }
+func (binding) add(time.Duration) error { return errors.ErrUnsupported }
+func (binding) remove() error           { return errors.ErrUnsupported }
+func openWire(binding) (wire, error)    { return nil, errors.ErrUnsupported }

@@ -15,13 +15,13 @@ type subnet struct {
 
 // binding is a floating IP and the interface that it belongs on. It has a full-length prefix there, which distinguishes
 // it from the node's own address.
-type place struct {
+type binding struct {
 	subnet
 	addr netip.Addr
 }
 
 // localSubnets returns the subnets of the node's Ethernet interfaces.
-func subnets() (all []subnet, err error) {
+func localSubnets() (all []subnet, err error) {
 	devices, err := net.Interfaces()
 	if err != nil {
 		return nil, fmt.Errorf("list interfaces: %w", err)
@@ -54,7 +54,7 @@ func prefixesOf(d net.Interface) (all []netip.Prefix, err error) {
 }
 
 // chooseBinding returns the binding of the one address that is in a local subnet.
-func choose(subnets []subnet, addrs []netip.Addr) (p place, err error) {
+func chooseBinding(subnets []subnet, addrs []netip.Addr) (p binding, err error) {
 	for _, s := range subnets {
 		for _, a := range addrs {
 			switch {
@@ -65,7 +65,7 @@ func choose(subnets []subnet, addrs []netip.Addr) (p place, err error) {
 			case s.own.Addr() == a:
 				return p, fmt.Errorf("%s is this node's own address on %s; a floating IP must be an unused address", a, s.device.Name)
 			default:
-				p = place{s, a}
+				p = binding{s, a}
 			}
 		}
 	}
@@ -84,7 +84,7 @@ type snapshot struct {
 	ahead bool
 }
 
-func (p place) observe() (snapshot, error) {
+func (p binding) observe() (snapshot, error) {
 	prefixes, err := prefixesOf(p.device)
 	floating := slices.Index(prefixes, netip.PrefixFrom(p.addr, p.addr.BitLen()))
 	own := slices.IndexFunc(prefixes, func(o netip.Prefix) bool { return !o.IsSingleIP() && o.Contains(p.addr) })

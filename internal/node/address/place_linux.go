@@ -11,26 +11,26 @@ import (
 
 // add adds the address to the interface, or renews it there. The kernel removes it after lease, unless that is 0. It is
 // never preferred, so that the node's own connections do not come from it.
-func (p place) put(lease time.Duration) error {
+func (p binding) add(lease time.Duration) error {
 	valid := uint32(math.MaxUint32)
 	if lease > 0 {
 		valid = uint32(lease / time.Second)
 	}
 	lifetimes := make([]byte, unix.SizeofIfaCacheinfo) // preferred, valid, and two that are the kernel's
 	binary.NativeEndian.PutUint32(lifetimes[4:], valid)
-	return p.change(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, attribute(unix.IFA_CACHEINFO, lifetimes))
+	return p.sendNetlinkRequest(unix.RTM_NEWADDR, unix.NLM_F_CREATE|unix.NLM_F_REPLACE, attribute(unix.IFA_CACHEINFO, lifetimes))
 }
 
 // remove takes the address off the interface.
-func (p place) remove() error {
-	if err := p.change(unix.RTM_DELADDR, 0, nil); !errors.Is(err, unix.EADDRNOTAVAIL) {
+func (p binding) remove() error {
+	if err := p.sendNetlinkRequest(unix.RTM_DELADDR, 0, nil); !errors.Is(err, unix.EADDRNOTAVAIL) {
 		return err
 	}
 	return nil // its lease has just ended
 }
 
-// change sends one request about the address (rtnetlink(7)), which the kernel has answered when the call returns.
-func (p place) change(kind, flags uint16, attributes []byte) error {
+// sendNetlinkRequest sends one request about the address (rtnetlink(7)), which the kernel has answered when the call returns.
+func (p binding) sendNetlinkRequest(kind, flags uint16, attributes []byte) error {
 	family := byte(unix.AF_INET)
 	if p.addr.Is6() {
 		family = unix.AF_INET6

@@ -30,8 +30,8 @@ type health struct {
 }
 
 const (
-	// checkEvery is the pause between two checks of the node's own server.
-	checkEvery = time.Second
+	// checkInterval is the pause between two checks of the node's own server.
+	checkInterval = time.Second
 	// checkTimeout bounds a connection within a subnet, one lost packet included, and then the response.
 	checkTimeout = 2 * time.Second
 	// failureThreshold is how many checks in a row must fail before a server that accepts connections is not ready. Moving
@@ -66,7 +66,7 @@ func (m *monitor) run(ctx context.Context) {
 		m.check(ctx)
 		select {
 		case <-ctx.Done():
-		case <-time.After(checkEvery):
+		case <-time.After(checkInterval):
 		}
 	}
 }
@@ -80,7 +80,7 @@ func (m *monitor) check(ctx context.Context) health {
 	}
 	defer conn.Close()
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
-	if err := askReadyz(conn, m.host); err == nil {
+	if err := checkReadyz(conn, m.host); err == nil {
 		m.failures = 0
 		m.verdict.Store(&health{readiness: ready})
 	} else if m.failures++; m.failures >= failureThreshold || m.health().readiness == down {
@@ -92,10 +92,10 @@ func (m *monitor) check(ctx context.Context) health {
 // errNoResponse has no details, so that a lasting failure is logged once.
 var errNoResponse = errors.New("no response to /readyz")
 
-// askReadyz returns an error if a server does not respond, or responds with a status of 500 or above. Any other response
+// checkReadyz returns an error if a server does not respond, or responds with a status of 500 or above. Any other response
 // shows that the process runs, and there is no more to learn: kOps turns anonymous requests off, so that its API servers
 // respond with 401, and --port may name a server that wants a client certificate or speaks no TLS.
-func askReadyz(conn net.Conn, host string) error {
+func checkReadyz(conn net.Conn, host string) error {
 	conn.SetDeadline(time.Now().Add(checkTimeout))
 	raw := &sniffer{Conn: conn}
 	// This process has no CA and sends no secret. The kubelet's probes do not verify certificates either.

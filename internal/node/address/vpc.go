@@ -8,17 +8,17 @@ import (
 
 // assigner reads and changes the EC2 addresses of the node's interface.
 type assigner interface {
-	assigned(ctx context.Context, addr netip.Addr) (bool, error)
+	isAssigned(ctx context.Context, addr netip.Addr) (bool, error)
 	// assign asks for the address; with reassign even if another interface has it. It takes effect later.
 	assign(ctx context.Context, addr netip.Addr, reassign bool) error
 }
 
 const (
-	// askEvery is the pause between two calls to EC2, whose limits the whole account shares.
-	askEvery = 5 * time.Second
+	// assignInterval is the pause between two calls to EC2, whose limits the whole account shares.
+	assignInterval = 5 * time.Second
 	// reassignBackoff is how long a node that had the address does not take it from another. Two nodes that cannot
 	// reach each other would otherwise take it in turns.
-	truce = 10 * time.Minute
+	reassignBackoff = 10 * time.Minute
 )
 
 // vpc is the arbiter on AWS. The VPC delivers to one interface whatever the nodes assume, so the address needs no
@@ -28,14 +28,14 @@ type vpc struct {
 	ec2        assigner
 	checkOwner func(context.Context) health // checks the server at the address
 
-	had, asked time.Time
-	refusal    error // of the last call
+	lastOwned, lastRequested time.Time
+	assignErr                error // of the last call
 }
 
 func (v *vpc) claim(ctx context.Context, has bool, server health) (claim, error) {
-	ours, err := v.ec2.assigned(ctx, v.addr)
+	ours, err := v.ec2.isAssigned(ctx, v.addr)
 	if ours || has {
-		v.had = time.Now()
+		v.lastOwned = time.Now()
 	}
 	switch {
 	case err != nil:
@@ -46,19 +46,19 @@ func (v *vpc) claim(ctx context.Context, has bool, server health) (claim, error)
 		return claim{why: "AWS has unassigned it from this node"}, nil
 	case server.readiness != ready:
 		return notServing(server), nil
-	case v.served(ctx):
+	case v.isServedByOwner(ctx):
 		return claim{why: "another node serves at it"}, nil
-	case time.Since(v.asked) >= askEvery:
-		v.refusal = v.ec2.assign(ctx, v.addr, time.Since(v.had) >= truce)
-		if v.asked = time.Now(); v.refusal == nil {
-			v.had = v.asked
+	case time.Since(v.lastRequested) >= assignInterval:
+		v.assignErr = v.ec2.assign(ctx, v.addr, time.Since(v.lastOwned) >= reassignBackoff)
+		if v.lastRequested = time.Now(); v.assignErr == nil {
+			v.lastOwned = v.lastRequested
 		}
 	}
-	return claim{why: "waiting for AWS to assign it"}, v.refusal
+	return claim{why: "waiting for AWS to assign it"}, v.assignErr
 }
 
-// served reports whether a server at the address is ready, or may yet prove to be.
-func (v *vpc) served(ctx context.Context) bool {
+// isServedByOwner reports whether a server at the address is ready, or may yet prove to be.
+func (v *vpc) isServedByOwner(ctx context.Context) bool {
 	r := v.checkOwner(ctx).readiness
 	return r == ready || r == unchecked
 }

@@ -11,8 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// packets is a socket for one protocol on one interface (packet(7)).
-type packets struct {
+// packetSocket is a socket for one protocol on one interface (packet(7)).
+type packetSocket struct {
 	*os.File
 	raw syscall.RawConn
 	at  unix.SockaddrLinklayer
@@ -26,12 +26,12 @@ var onlyICMPv6 = []unix.SockFilter{
 	{Code: unix.BPF_RET | unix.BPF_K},
 }
 
-func openWire(p place) (wire, error) {
+func openWire(p binding) (wire, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
 	}
-	s := &packets{File: os.NewFile(uintptr(fd), p.device.Name)}
+	s := &packetSocket{File: os.NewFile(uintptr(fd), p.device.Name)}
 	protocol := uint16(unix.ETH_P_ARP)
 	if p.addr.Is6() {
 		protocol = unix.ETH_P_IPV6
@@ -51,14 +51,14 @@ func openWire(p place) (wire, error) {
 	return s, nil
 }
 
-func (s *packets) send(p packet) (err error) {
+func (s *packetSocket) send(p packet) (err error) {
 	at := s.at
 	at.Halen = uint8(copy(at.Addr[:], p.link[:]))
 	closed := s.raw.Control(func(fd uintptr) { err = unix.Sendto(int(fd), p.data, 0, &at) })
 	return cmp.Or(closed, err)
 }
 
-func (s *packets) receive(until time.Time) (p packet, err error) {
+func (s *packetSocket) receive(until time.Time) (p packet, err error) {
 	if err := s.SetReadDeadline(until); err != nil {
 		return p, err
 	}

@@ -50,7 +50,7 @@ func (p program) hold(ctx context.Context, args []string) int {
 		fmt.Fprintf(p.stdout, holdUsage, p.name)
 		return exitOK
 	}
-	var holder *address.Holder
+	var holder *address.Owner
 	if err == nil {
 		c.Log = newLogger(config.Log{}, p.stderr, p.toJournal)
 		holder, err = address.New(c)
