@@ -21,7 +21,7 @@ func TestAnEndThatComesWithTheFirstAnswerIsPassedOn(t *testing.T) {
 	ln.SetDeadline(time.Now().Add(patience))
 	b := balance.NewForTest(balance.TestConfig{StaggerDelay: patience})
 	update(t, b, set(t, ln.Addr().(*net.TCPAddr).AddrPort()))
-	client := knock(t, start(t, b), hello)
+	client := dialAndSend(t, start(t, b), hello)
 	server, err := ln.AcceptTCP()
 	if err != nil {
 		t.Fatal(err)

@@ -51,35 +51,35 @@ type Balancer struct {
 
 	accepted, failed, bytesIn, bytesOut atomic.Uint64
 
-	mu       sync.Mutex // guards all below, and the servers' fields
-	set      endpoint.Set
-	members  []*server                  // in the order of the set
-	servers  map[netip.AddrPort]*server // backends, and removed servers that still have connections
-	own      map[netip.AddrPort]bool
-	born     time.Time // see clock; never changes
-	failures uint64
-	outage   outage
-	isolated time.Time     // when all servers last began to look down
-	dialTime time.Duration // of dials that succeed, moving average
-	loops    map[*loop]struct{}
-	moving   chan struct{} // capacity 1; signaled when a server needs the drain loop; see needsMonitoring
-	changed  chan struct{} // closed and replaced when searches should recompute their dial order
+	mu            sync.Mutex // guards all below, and the servers' fields
+	set           endpoint.Set
+	backends      []*server                  // in the order of the set
+	servers       map[netip.AddrPort]*server // backends, and removed servers that still have connections
+	listenAddrs   map[netip.AddrPort]bool
+	epoch         time.Time // see clock; never changes
+	failures      uint64
+	outage        outage
+	isolatedSince time.Time     // when all servers last began to look down
+	dialTime      time.Duration // of dials that succeed, moving average
+	loops         map[*loop]struct{}
+	drainWakeup   chan struct{} // capacity 1; signaled when a server needs the drain loop; see needsMonitoring
+	changed       chan struct{} // closed and replaced when searches should recompute their dial order
 }
 
 // server is what the balancer knows of one server. Balancer.mu guards it.
 type server struct {
 	addr    netip.AddrPort
 	state   state
-	kind    kind
+	kind    serverClass
 	dialing int
 	links   map[link]*frontend
 
 	// After removal from the set, see drain.go:
-	left             time.Time
+	removedAt        time.Time
 	machine, process silence
-	knocked          time.Time
-	knocking         time.Time // start of the unanswered probes; zero after an answer
-	greeting         bool      // a probe waits for the answer to its ClientHello
+	lastProbe        time.Time
+	probingSince     time.Time // start of the unanswered probes; zero after an answer
+	tlsProbePending  bool      // a probe waits for the answer to its ClientHello
 
 	total       uint64
 	answered    time.Time // when it last answered a client's hello
@@ -105,21 +105,21 @@ func newBalancer(cfg settings) *Balancer {
 		}
 	}
 	return &Balancer{
-		cfg:     cfg.withDefaults(),
-		dial:    connect,
-		servers: make(map[netip.AddrPort]*server),
-		own:     make(map[netip.AddrPort]bool),
-		born:    time.Now(),
-		loops:   make(map[*loop]struct{}),
-		moving:  make(chan struct{}, 1),
-		changed: make(chan struct{}),
+		cfg:         cfg.withDefaults(),
+		dial:        connect,
+		servers:     make(map[netip.AddrPort]*server),
+		listenAddrs: make(map[netip.AddrPort]bool),
+		epoch:       time.Now(),
+		loops:       make(map[*loop]struct{}),
+		drainWakeup: make(chan struct{}, 1),
+		changed:     make(chan struct{}),
 	}
 }
 
 // clock converts t to the time base of stream.Traffic: the time since the balancer was created.
-func (b *Balancer) clock(t time.Time) int64 { return int64(t.Sub(b.born)) }
+func (b *Balancer) clock(t time.Time) int64 { return int64(t.Sub(b.epoch)) }
 
-func (b *Balancer) moment(clock int64) time.Time { return b.born.Add(time.Duration(clock)) }
+func (b *Balancer) clockToTime(clock int64) time.Time { return b.epoch.Add(time.Duration(clock)) }
 
 // Update replaces the servers. Removed servers get no new connections and are drained as the package comment describes.
 // An empty set is rejected with endpoint.ErrEmpty and changes nothing.
@@ -132,37 +132,37 @@ func (b *Balancer) Update(set endpoint.Set) error {
 	b.set = set
 	outageOver := was.Isolated() && !set.Isolated() && b.endOutage()
 	now, draining := time.Now(), set.Draining()
-	b.members = nil
+	b.backends = nil
 	for _, e := range set.Endpoints() {
 		s := b.servers[e.Addr]
 		if s == nil {
 			s = &server{addr: e.Addr, links: make(map[link]*frontend)}
 			b.servers[e.Addr] = s
 		}
-		s.kind = kindOf(e)
+		s.kind = classOf(e)
 		if e.Health == endpoint.Up {
 			s.transition(stateHealthy, now)
 		} else {
 			s.transition(stateUnverified, now)
 		}
-		b.members = append(b.members, s)
+		b.backends = append(b.backends, s)
 	}
 	if set.Isolated() && !was.Isolated() {
-		b.isolated = now
+		b.isolatedSince = now
 	}
 	for _, s := range b.servers {
 		if was.Isolated() && !set.Isolated() {
-			s.excuse(b.isolated, now)
+			s.ignoreLocalOutage(b.isolatedSince, now)
 		}
 		switch {
-		case slices.Contains(b.members, s):
+		case slices.Contains(b.backends, s):
 		case slices.Contains(draining, s.addr):
 			s.transition(stateDraining, now)
 		default:
 			s.transition(stateRemoved, now)
 		}
-		if b.inDoubt(s) {
-			notify.Send(b.moving)
+		if b.needsMonitoring(s) {
+			notify.Send(b.drainWakeup)
 		}
 		b.forgetIfGone(s)
 	}
@@ -191,16 +191,16 @@ var (
 
 // dialOrder returns the servers in the order to dial them now, and a channel that is closed when that order is
 // outdated. It returns no servers during an outage if other clients occupy all half-open dials.
-func (b *Balancer) plan(client net.Conn, trusting bool) ([]*server, <-chan struct{}, error) {
+func (b *Balancer) dialOrder(client net.Conn, ignoreFailures bool) ([]*server, <-chan struct{}, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.set.Len() == 0 {
 		return nil, nil, errNoSet
 	}
-	if !b.outage.admits(client) {
+	if !b.outage.tryAdmit(client) {
 		return nil, b.changed, nil
 	}
-	candidates := b.candidates(nil, time.Now(), trusting)
+	candidates := b.candidates(nil, time.Now(), ignoreFailures)
 	if len(candidates) == 0 {
 		return nil, nil, errSelf
 	}
@@ -212,17 +212,17 @@ func (b *Balancer) plan(client net.Conn, trusting bool) ([]*server, <-chan struc
 }
 
 // candidates appends the current backends to to.
-func (b *Balancer) candidates(to []candidate, now time.Time, trusting bool) []candidate {
-	for _, s := range b.members {
+func (b *Balancer) candidates(to []candidate, now time.Time, ignoreFailures bool) []candidate {
+	for _, s := range b.backends {
 		// A balancer that dialed itself would quickly run out of file descriptors.
-		if b.own[s.addr] {
+		if b.listenAddrs[s.addr] {
 			continue
 		}
 		to = append(to, candidate{
-			addr:    s.addr,
-			kind:    s.kind,
-			load:    len(s.links) + s.dialing,
-			suspect: !trusting && s.failing && now.Sub(s.lastErrorAt) < suspectTime,
+			addr:        s.addr,
+			serverClass: s.kind,
+			load:        len(s.links) + s.dialing,
+			suspect:     !ignoreFailures && s.failing && now.Sub(s.lastErrorAt) < suspectTime,
 		})
 	}
 	return to
@@ -230,23 +230,23 @@ func (b *Balancer) candidates(to []candidate, now time.Time, trusting bool) []ca
 
 // pickServer returns the first server of the current dial order, and counts it as being dialed. wait reports that other
 // clients occupy all half-open dials. If it returns neither, the client needs a search of its own.
-func (b *Balancer) first(now time.Time) (s *server, wait bool) {
+func (b *Balancer) pickServer(now time.Time) (s *server, wait bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.outage.lasts {
-		return nil, len(b.outage.scouts) >= maxScouts
+	if b.outage.active {
+		return nil, len(b.outage.halfOpen) >= maxHalfOpenDials
 	}
 	var few [8]candidate
 	candidates := b.candidates(few[:0], now, false)
 	if len(candidates) == 0 {
 		return nil, false
 	}
-	s = b.servers[candidates[leader(candidates)].addr]
+	s = b.servers[candidates[bestCandidate(candidates)].addr]
 	s.dialing++
 	return s, false
 }
 
-func (b *Balancer) replace(s *server, was, is link) {
+func (b *Balancer) replaceLink(s *server, was, is link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.links[is] = s.links[was]
@@ -254,7 +254,7 @@ func (b *Balancer) replace(s *server, was, is link) {
 }
 
 // addLink adds a link to its server. It returns false if the server left the set while it was being dialed.
-func (b *Balancer) adopt(s *server, l link, f *frontend) bool {
+func (b *Balancer) addLink(s *server, l link, f *frontend) bool {
 	b.mu.Lock()
 	if b.servers[s.addr] != s || !s.state.inRotation() && !b.set.Isolated() {
 		b.mu.Unlock()
@@ -263,7 +263,7 @@ func (b *Balancer) adopt(s *server, l link, f *frontend) bool {
 	s.links[l] = f
 	s.total++
 	b.outage.joined = time.Now()
-	outageOver := b.outage.lasts && b.endOutage()
+	outageOver := b.outage.active && b.endOutage()
 	b.mu.Unlock()
 	if outageOver {
 		b.logOutageOver()
@@ -271,7 +271,7 @@ func (b *Balancer) adopt(s *server, l link, f *frontend) bool {
 	return true
 }
 
-func (b *Balancer) release(s *server, l link) {
+func (b *Balancer) removeLink(s *server, l link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(s.links, l)

@@ -147,7 +147,7 @@ func TestK3s9757ConnectionsOfAServerThatLeavesAreClosedAndNoOthers(t *testing.T)
 
 // k3s#10240: under load the checks of all servers failed, and the balancer cut
 // off every connection, all of which worked.
-func TestK3s10240NothingIsClosedWhenEverythingLooksDown(t *testing.T) {
+func TestK3s10240NothingIsClosedWhenAllServersAreDown(t *testing.T) {
 	servers := []*echo{newEcho(t, 0), newEcho(t, 1)}
 	addrs := []netip.AddrPort{servers[0].addr, servers[1].addr}
 	b := balance.New(balance.Config{})

@@ -56,10 +56,10 @@ type settings struct {
 
 	// serverDrainTimeout is how long connections to a removed server may continue. Idle connections are closed earlier,
 	// a few at a time. Default 75 s: an API server gives a request a minute (kube-apiserver --request-timeout).
-	moveTimeout time.Duration
+	serverDrainTimeout time.Duration
 
 	// shutdownTimeout is how long open connections may continue after Run's context ends. Default 500 ms.
-	drainTimeout time.Duration
+	shutdownTimeout time.Duration
 }
 
 func (c settings) withDefaults() settings {
@@ -73,8 +73,8 @@ func (c settings) withDefaults() settings {
 		c.helloTimeout = 50 * time.Millisecond
 	}
 	positive(&c.connectTimeout, 9*time.Second)
-	positive(&c.moveTimeout, 75*time.Second)
-	positive(&c.drainTimeout, 500*time.Millisecond)
+	positive(&c.serverDrainTimeout, 75*time.Second)
+	positive(&c.shutdownTimeout, 500*time.Millisecond)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Name != "" {
 		c.Logger = c.Logger.With("balancer", c.Name)

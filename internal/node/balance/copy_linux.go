@@ -15,7 +15,7 @@ import (
 
 // newReader returns a function that reads from src. It takes a buffer only when data is available, so idle connections,
 // the majority, use no memory.
-func reader(src net.Conn) func() ([]byte, error) {
+func newReader(src net.Conn) func() ([]byte, error) {
 	conn, ok := src.(syscall.Conn)
 	if !ok {
 		return bufferedReader(src)
@@ -28,10 +28,10 @@ func reader(src net.Conn) func() ([]byte, error) {
 	var n int
 	var failed error
 	read := func(fd uintptr) bool {
-		buf = takeBuffer()
+		buf = getBuffer()
 		n, failed = eventloop.Read(int(fd), buf)
 		if errors.Is(failed, unix.EAGAIN) {
-			giveBuffer(buf)
+			putBuffer(buf)
 			return false
 		}
 		return true
@@ -41,7 +41,7 @@ func reader(src net.Conn) func() ([]byte, error) {
 			return nil, err
 		}
 		if n <= 0 {
-			giveBuffer(buf)
+			putBuffer(buf)
 			if failed == nil {
 				failed = io.EOF
 			}
@@ -78,17 +78,17 @@ func newSplicer(dst, src net.Conn) *splicer {
 }
 
 // spliceSize is the number of bytes requested in one splice call.
-const stretch = 1 << 20
+const spliceSize = 1 << 20
 
 // copyBulk splices from src for as long as data arrives in bulk, and returns which side failed. EOF is not a failure;
 // the next read sees it.
-func (s *splicer) move(m meter) (failed net.Conn) {
-	if s == nil || !s.open() {
+func (s *splicer) copyBulk(m meter) (failed net.Conn) {
+	if s == nil || !s.ensurePipe() {
 		return nil
 	}
 	for {
 		n, err := s.splice(s.from.Read, func(fd int) (int64, error) {
-			return unix.Splice(fd, nil, s.writeEnd, nil, stretch, unix.SPLICE_F_NONBLOCK|unix.SPLICE_F_MOVE)
+			return unix.Splice(fd, nil, s.writeEnd, nil, spliceSize, unix.SPLICE_F_NONBLOCK|unix.SPLICE_F_MOVE)
 		})
 		if errors.Is(err, unix.EINVAL) {
 			return nil // splice does not support these connections; nothing was copied
@@ -97,7 +97,7 @@ func (s *splicer) move(m meter) (failed net.Conn) {
 			return s.src
 		}
 		if n > 0 {
-			m.came()
+			m.onReceive()
 		}
 		for left := n; left > 0; {
 			moved, err := s.splice(s.to.Write, func(fd int) (int64, error) {
@@ -108,7 +108,7 @@ func (s *splicer) move(m meter) (failed net.Conn) {
 			}
 			left -= moved
 		}
-		m.passed(uint64(n))
+		m.onForward(uint64(n))
 		if n < stream.BufferSize {
 			// No longer bulk: a read and a write are cheaper than two splices.
 			return nil
@@ -132,7 +132,7 @@ func (s *splicer) splice(wait func(func(fd uintptr) bool) error, once func(fd in
 }
 
 // ensurePipe creates the pipe if necessary, and reports whether it exists.
-func (s *splicer) open() bool {
+func (s *splicer) ensurePipe() bool {
 	if s.writeEnd != 0 {
 		return true
 	}
@@ -146,7 +146,7 @@ func (s *splicer) open() bool {
 		return false
 	}
 	// A larger pipe needs fewer calls, and an ordinary one works as well.
-	_, _ = unix.FcntlInt(uintptr(s.writeEnd), unix.F_SETPIPE_SZ, stretch)
+	_, _ = unix.FcntlInt(uintptr(s.writeEnd), unix.F_SETPIPE_SZ, spliceSize)
 	return true
 }
 

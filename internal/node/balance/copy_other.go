@@ -5,13 +5,13 @@ package balance
 import "net"
 
 // newReader returns a function that reads from src.
-func reader(src net.Conn) func() ([]byte, error) { return bufferedReader(src) }
+func newReader(src net.Conn) func() ([]byte, error) { return bufferedReader(src) }
 
 // splicer is a stub: splice(2) exists only on Linux.
 type splicer struct{}
 
 func newSplicer(dst, src net.Conn) *splicer { return nil }
 
-func (*splicer) move(meter) (failed net.Conn) { return nil }
+func (*splicer) copyBulk(meter) (failed net.Conn) { return nil }
 
 func (*splicer) close() {}

@@ -40,12 +40,12 @@ func TestWhichConnectionsEndWithTheirServer(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			server := &server{left: ago(tt.left), knocking: ago(tt.knocking), state: tt.state, links: make(map[link]*frontend)}
+			server := &server{removedAt: ago(tt.left), probingSince: ago(tt.knocking), state: tt.state, links: make(map[link]*frontend)}
 			server.machine.since, server.process.since = ago(tt.machine), ago(tt.process)
 			for range 100 {
 				server.links[new(relay)] = nil
 			}
-			if got := server.departure(now, ago(tt.other), 75*s); got.all != tt.all || got.most != tt.most {
+			if got := server.chooseClosePolicy(now, ago(tt.other), 75*s); got.all != tt.all || got.limit != tt.most {
 				t.Errorf("got %+v; want all %t, at most %d quiet ones", got, tt.all, tt.most)
 			}
 		})

@@ -26,7 +26,7 @@ func NewForTest(c TestConfig) *Balancer {
 		Config: Config{Name: c.Name, Logger: c.Logger, OnDialFailure: c.OnDialFailure},
 		kernel: c.Kernel, dial: c.Dial,
 		staggerDelay: c.StaggerDelay, helloTimeout: c.HelloTimeout, connectTimeout: c.ConnectTimeout,
-		moveTimeout: c.MoveTimeout, drainTimeout: c.DrainTimeout,
+		serverDrainTimeout: c.MoveTimeout, shutdownTimeout: c.DrainTimeout,
 	})
 }
 

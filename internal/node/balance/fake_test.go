@@ -33,11 +33,11 @@ func set(t testing.TB, servers ...netip.AddrPort) endpoint.Set {
 
 // mixedSet makes a set from several sources with some servers down and the others up. The order
 // among equals is the node's own, so names are tried until it is the one given.
-func mixedSet(t testing.TB, said map[endpoint.Source][]netip.AddrPort, down []netip.AddrPort) endpoint.Set {
+func mixedSet(t testing.TB, bySource map[endpoint.Source][]netip.AddrPort, down []netip.AddrPort) endpoint.Set {
 	t.Helper()
 	for i := range 10_000 {
 		table := endpoint.NewTable("node-"+string(rune('a'+i%26))+time.Duration(i).String(), netip.Addr{})
-		for src, addrs := range said {
+		for src, addrs := range bySource {
 			if _, err := table.Replace(src, addrs); err != nil {
 				t.Fatal(err)
 			}
@@ -52,7 +52,7 @@ func mixedSet(t testing.TB, said map[endpoint.Source][]netip.AddrPort, down []ne
 		if err != nil {
 			t.Fatal(err)
 		}
-		if inOrder(s.Addrs(), said) {
+		if inOrder(s.Addrs(), bySource) {
 			return s
 		}
 	}
@@ -61,8 +61,8 @@ func mixedSet(t testing.TB, said map[endpoint.Source][]netip.AddrPort, down []ne
 }
 
 // inOrder reports whether each source's addresses appear in the given order.
-func inOrder(got []netip.AddrPort, said map[endpoint.Source][]netip.AddrPort) bool {
-	for _, want := range said {
+func inOrder(got []netip.AddrPort, bySource map[endpoint.Source][]netip.AddrPort) bool {
+	for _, want := range bySource {
 		i := 0
 		for _, a := range got {
 			for j := range want {

@@ -46,7 +46,7 @@ type talk func(net.Conn)
 func silent(c net.Conn) { io.Copy(io.Discard, c) }
 
 // servesTLS sends its name over TLS after a delay.
-func greets(cert tls.Certificate, name string, after time.Duration) talk {
+func servesTLS(cert tls.Certificate, name string, after time.Duration) talk {
 	return func(c net.Conn) {
 		time.Sleep(after)
 		conn := tls.Server(c, &tls.Config{Certificates: []tls.Certificate{cert}})
@@ -58,7 +58,7 @@ func greets(cert tls.Certificate, name string, after time.Duration) talk {
 }
 
 // repliesWith answers any input with fixed bytes.
-func says(answer string) talk {
+func repliesWith(answer string) talk {
 	return func(c net.Conn) {
 		c.Read(make([]byte, 4<<10))
 		io.WriteString(c, answer)
@@ -89,17 +89,17 @@ func TestTLSClientsAreJoinedToAServerThatAnswers(t *testing.T) {
 		server string
 		took   time.Duration
 	}{
-		"all is well":                                 {[]talk{greets(cert, "A", 0), silent, silent}, "A", 0},
-		"a stopped server costs a stagger":            {[]talk{silent, greets(cert, "B", 0), silent}, "B", 250 * ms},
-		"two cost two":                                {[]talk{silent, silent, greets(cert, "C", 0)}, "C", 500 * ms},
-		"broken TLS costs nothing":                    {[]talk{says("HTTP/1.0 400 Bad Request\r\n"), greets(cert, "B", 0), silent}, "B", 0},
-		"a hang-up costs nothing":                     {[]talk{func(c net.Conn) { c.Read(make([]byte, 4<<10)) }, greets(cert, "B", 0), silent}, "B", 0},
-		"an alert costs nothing":                      {[]talk{says(alert), greets(cert, "B", 0), silent}, "B", 0},
-		"a slow server wins if the others are slower": {[]talk{greets(cert, "A", 700*ms), silent, greets(cert, "C", time.Second)}, "A", 700 * ms},
+		"all is well":                                 {[]talk{servesTLS(cert, "A", 0), silent, silent}, "A", 0},
+		"a stopped server costs a stagger":            {[]talk{silent, servesTLS(cert, "B", 0), silent}, "B", 250 * ms},
+		"two cost two":                                {[]talk{silent, silent, servesTLS(cert, "C", 0)}, "C", 500 * ms},
+		"broken TLS costs nothing":                    {[]talk{repliesWith("HTTP/1.0 400 Bad Request\r\n"), servesTLS(cert, "B", 0), silent}, "B", 0},
+		"a hang-up costs nothing":                     {[]talk{func(c net.Conn) { c.Read(make([]byte, 4<<10)) }, servesTLS(cert, "B", 0), silent}, "B", 0},
+		"an alert costs nothing":                      {[]talk{repliesWith(alert), servesTLS(cert, "B", 0), silent}, "B", 0},
+		"a slow server wins if the others are slower": {[]talk{servesTLS(cert, "A", 700*ms), silent, servesTLS(cert, "C", time.Second)}, "A", 700 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				got, took, err := greet(t, balance.TestConfig{Dial: talks(tt.talks...)})
+				got, took, err := dialTLS(t, balance.TestConfig{Dial: talks(tt.talks...)})
 				if err != nil || got != tt.server || took != tt.took {
 					t.Errorf("got %q after %s (%v); want %q after %s", got, took, err, tt.server, tt.took)
 				}
@@ -109,9 +109,9 @@ func TestTLSClientsAreJoinedToAServerThatAnswers(t *testing.T) {
 	}
 }
 
-func TestAnAlertReachesTheClientIfNobodySaysMore(t *testing.T) {
+func TestAnAlertReachesTheClientIfNoServerAccepts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, _, err := greet(t, balance.TestConfig{Dial: talks(says(alert), silent, says(alert)), ConnectTimeout: 3 * time.Second})
+		_, _, err := dialTLS(t, balance.TestConfig{Dial: talks(repliesWith(alert), silent, repliesWith(alert)), ConnectTimeout: 3 * time.Second})
 		var got tls.AlertError
 		var op *net.OpError
 		if !errors.As(err, &got) && !errors.As(err, &op) || errors.Is(err, io.EOF) {
@@ -152,7 +152,7 @@ func TestWhileAllServersAreSlowNoSecondOneIsAsked(t *testing.T) {
 	cert := certificate(t)
 	synctest.Test(t, func(t *testing.T) {
 		asked := make(chan netip.AddrPort, 100)
-		slow := talks(greets(cert, "A", 240*time.Millisecond), greets(cert, "B", 240*time.Millisecond), greets(cert, "C", 240*time.Millisecond))
+		slow := talks(servesTLS(cert, "A", 240*time.Millisecond), servesTLS(cert, "B", 240*time.Millisecond), servesTLS(cert, "C", 240*time.Millisecond))
 		cfg := balance.TestConfig{Dial: func(ctx context.Context, a netip.AddrPort) (net.Conn, error) {
 			asked <- a
 			return slow(ctx, a)
@@ -176,7 +176,7 @@ func TestWhileAllServersAreSlowNoSecondOneIsAsked(t *testing.T) {
 		for len(asked) > 0 {
 			<-asked
 		}
-		slow = talks(greets(cert, "A", 400*time.Millisecond), greets(cert, "B", 400*time.Millisecond), greets(cert, "C", 400*time.Millisecond))
+		slow = talks(servesTLS(cert, "A", 400*time.Millisecond), servesTLS(cert, "B", 400*time.Millisecond), servesTLS(cert, "C", 400*time.Millisecond))
 		hello()
 		if n := len(asked); n != 1 {
 			t.Errorf("%d servers were asked; want 1, since all take long", n)
@@ -189,7 +189,7 @@ func TestWaitingClientsAreServedWhenTheFirstServerReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		back := make(chan struct{})
 		w := newWires()
-		answering := talks(greets(cert, "A", 0), greets(cert, "B", 0), greets(cert, "C", 0))
+		answering := talks(servesTLS(cert, "A", 0), servesTLS(cert, "B", 0), servesTLS(cert, "C", 0))
 		b := balance.NewForTest(balance.TestConfig{Dial: func(ctx context.Context, a netip.AddrPort) (net.Conn, error) {
 			select {
 			case <-back:
@@ -247,8 +247,8 @@ func running(t *testing.T, b *balance.Balancer, w *wires) {
 	})
 }
 
-// greet connects over TLS and returns which server answered, and after how long.
-func greet(t *testing.T, cfg balance.TestConfig) (server string, took time.Duration, err error) {
+// dialTLS connects over TLS and returns which server answered, and after how long.
+func dialTLS(t *testing.T, cfg balance.TestConfig) (server string, took time.Duration, err error) {
 	t.Helper()
 	lb := listening(t, cfg)
 	began := time.Now()
@@ -313,7 +313,7 @@ func TestAServerThatAnswersOthersIsNotOvertaken(t *testing.T) {
 	cert := certificate(t)
 	synctest.Test(t, func(t *testing.T) {
 		var asked atomic.Int32
-		slow := talks(greets(cert, "A", 400*time.Millisecond), greets(cert, "B", 400*time.Millisecond), greets(cert, "C", 400*time.Millisecond))
+		slow := talks(servesTLS(cert, "A", 400*time.Millisecond), servesTLS(cert, "B", 400*time.Millisecond), servesTLS(cert, "C", 400*time.Millisecond))
 		w := newWires()
 		b := balance.NewForTest(balance.TestConfig{Dial: func(ctx context.Context, a netip.AddrPort) (net.Conn, error) {
 			asked.Add(1)

@@ -12,16 +12,16 @@ import (
 // silence tracks how long a server process, or its machine, has not responded. A request is a dial or a TLS hello; a
 // response is anything that comes back, on any connection.
 type silence struct {
-	heard   time.Time // the last response
-	since   time.Time // the first request after that response; zero if there is none
-	latest  time.Time // the last request
-	excused time.Time // earlier silence does not count, since this node may have been cut off
+	heard        time.Time // the last response
+	since        time.Time // the first request after that response; zero if there is none
+	latest       time.Time // the last request
+	ignoredUntil time.Time // earlier silence does not count, since this node may have been cut off
 }
 
 // staleAfter is when an unanswered request is forgotten unless another follows: it may have been a single lost packet.
 const staleAfter = 5 * time.Second
 
-func (s *silence) asked(at time.Time) {
+func (s *silence) recordRequest(at time.Time) {
 	if at.Before(s.heard) {
 		return
 	}
@@ -33,7 +33,7 @@ func (s *silence) asked(at time.Time) {
 	}
 }
 
-func (s *silence) reacted(at time.Time) {
+func (s *silence) recordResponse(at time.Time) {
 	if at.After(s.heard) {
 		s.heard = at
 	}
@@ -43,134 +43,134 @@ func (s *silence) reacted(at time.Time) {
 }
 
 // duration returns how long requests have gone unanswered.
-func (s *silence) lasts(now time.Time) time.Duration {
+func (s *silence) duration(now time.Time) time.Duration {
 	if s.since.IsZero() {
 		return 0
 	}
-	return min(now.Sub(s.since), now.Sub(s.excused))
+	return min(now.Sub(s.since), now.Sub(s.ignoredUntil))
 }
 
 // ignoreLocalOutage discounts the period in which all servers looked down, since this node's network was the likely
 // cause. If the server's machine responded meanwhile, the network worked, and the silence of its process still counts.
-func (s *server) excuse(from, now time.Time) {
-	s.machine.excused = now
+func (s *server) ignoreLocalOutage(from, now time.Time) {
+	s.machine.ignoredUntil = now
 	if !s.machine.heard.After(from) {
-		s.process.excused = now
+		s.process.ignoredUntil = now
 	}
 }
 
 const (
 	// probeInterval is the time between two probes of a server that does not respond.
-	knockEvery = 150 * time.Millisecond
+	probeInterval = 150 * time.Millisecond
 	// tcpProbeTimeout bounds a connection attempt; later probes do not wait for it.
-	knockTimeout = time.Second
+	tcpProbeTimeout = time.Second
 	// tlsProbeTimeout bounds the wait for the answer to a hello. It outlasts hungTimeout.
-	greetTimeout = hungFor + time.Second
+	tlsProbeTimeout = hungTimeout + time.Second
 )
 
 // probe checks whether a server responds. It connects and, for a removed server, waits for an answer to a TLS hello,
 // because the kernel also accepts connections for a hung process. Only one probe at a time sends a hello: the first
 // that connects, since a probe lost in a network outage would make the process seem silent long afterward.
-func (b *Balancer) knock(ctx context.Context, s *server) {
+func (b *Balancer) probe(ctx context.Context, s *server) {
 	began := time.Now()
-	conn, err := b.dial(ctx, began.Add(knockTimeout), s.addr)
+	conn, err := b.dial(ctx, began.Add(tcpProbeTimeout), s.addr)
 	if err != nil {
-		b.learn(s, began, false, dialfault.Of(err))
+		b.recordResult(s, began, false, dialfault.Of(err))
 		if dialfault.Of(err) == dialfault.Answer {
-			b.turnedAway(s)
+			b.recordRefusal(s)
 		}
 		return
 	}
 	defer conn.Close()
 	b.mu.Lock()
-	s.machine.reacted(time.Now())
-	greet := !s.greeting && !s.state.inRotation()
-	s.greeting = s.greeting || greet
+	s.machine.recordResponse(time.Now())
+	sendHello := !s.tlsProbePending && !s.state.inRotation()
+	s.tlsProbePending = s.tlsProbePending || sendHello
 	b.mu.Unlock()
-	if !greet {
+	if !sendHello {
 		return
 	}
-	defer b.greeted(s)
+	defer b.endTLSProbe(s)
 	if b.cfg.helloTimeout < 0 {
-		b.learn(s, began, true, dialfault.Answer) // the server is not expected to speak TLS
+		b.recordResult(s, began, true, dialfault.Answer) // the server is not expected to speak TLS
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
+	ctx, cancel := context.WithTimeout(ctx, tlsProbeTimeout)
 	defer cancel()
 	// The server's identity does not matter: nothing else is sent on this connection.
-	greeting := tls.Client(hearing{conn, func() { b.learn(s, began, true, dialfault.Answer) }}, &tls.Config{InsecureSkipVerify: true})
-	defer func() { _ = greeting.Close() }() // an orderly close, so that the server logs no error
-	if err := greeting.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialfault.Of(err) == dialfault.Answer {
-		b.learn(s, began, true, dialfault.Answer) // it hung up
-		b.turnedAway(s)
+	tlsConn := tls.Client(readNotifier{conn, func() { b.recordResult(s, began, true, dialfault.Answer) }}, &tls.Config{InsecureSkipVerify: true})
+	defer func() { _ = tlsConn.Close() }() // an orderly close, so that the server logs no error
+	if err := tlsConn.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialfault.Of(err) == dialfault.Answer {
+		b.recordResult(s, began, true, dialfault.Answer) // it hung up
+		b.recordRefusal(s)
 	}
 }
 
 // readNotifier is a connection that calls onRead when data arrives.
-type hearing struct {
+type readNotifier struct {
 	net.Conn
-	heard func()
+	onRead func()
 }
 
-func (h hearing) Read(b []byte) (int, error) {
+func (h readNotifier) Read(b []byte) (int, error) {
 	n, err := h.Conn.Read(b)
 	if n > 0 {
-		h.heard()
+		h.onRead()
 	}
 	return n, err
 }
 
-func (b *Balancer) greeted(s *server) {
+func (b *Balancer) endTLSProbe(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s.greeting = false
+	s.tlsProbePending = false
 }
 
-func (b *Balancer) turnedAway(s *server) {
+func (b *Balancer) recordRefusal(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.transition(stateRefusing, time.Now())
 }
 
 // recordResult updates the server's silence timers with the result of a dial or hello that began at asked.
-func (b *Balancer) learn(s *server, asked time.Time, connected bool, shows dialfault.Meaning) {
+func (b *Balancer) recordResult(s *server, asked time.Time, connected bool, meaning dialfault.Meaning) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.learnLocked(s, asked, connected, shows)
+	b.recordResultLocked(s, asked, connected, meaning)
 }
 
 // recordResultLocked is recordResult for callers that hold mu.
-func (b *Balancer) learnLocked(s *server, asked time.Time, connected bool, shows dialfault.Meaning) {
+func (b *Balancer) recordResultLocked(s *server, asked time.Time, connected bool, meaning dialfault.Meaning) {
 	now := time.Now()
 	switch {
-	case shows != dialfault.Silence:
-		s.machine.reacted(now)
+	case meaning != dialfault.Silence:
+		s.machine.recordResponse(now)
 	case connected:
-		s.machine.reacted(asked)
+		s.machine.recordResponse(asked)
 	default:
-		s.machine.asked(asked)
+		s.machine.recordRequest(asked)
 	}
 	// If this node could not even send the request, nothing is known, and the timer restarts.
-	if shows != dialfault.Silence {
-		s.process.reacted(now)
+	if meaning != dialfault.Silence {
+		s.process.recordResponse(now)
 	} else {
-		s.process.asked(asked)
+		s.process.recordRequest(asked)
 	}
 }
 
-// dialed records that a server was reached, whether it answered a hello, and how long
+// recordDialSuccess records that a server was reached, whether it answered a hello, and how long
 // that took.
-func (b *Balancer) dialed(s *server, took time.Duration, answered bool) {
+func (b *Balancer) recordDialSuccess(s *server, took time.Duration, answered bool) {
 	b.mu.Lock()
 	was := s.failing
 	s.failing = false
 	now := time.Now()
-	s.machine.reacted(now)
+	s.machine.recordResponse(now)
 	if answered {
 		s.answered = now
 	}
 	if answered || b.cfg.helloTimeout < 0 {
-		s.process.reacted(now)
+		s.process.recordResponse(now)
 	}
 	b.dialTime += (took - b.dialTime) / 8
 	b.mu.Unlock()
@@ -181,14 +181,14 @@ func (b *Balancer) dialed(s *server, took time.Duration, answered bool) {
 
 // recordDialFailure marks the attempt's server as suspect and calls OnDialFailure, unless the cause was local to this
 // node.
-func (b *Balancer) dialFailed(a attempt, err error) {
-	if a.shows == dialfault.Nothing {
+func (b *Balancer) recordDialFailure(a attempt, err error) {
+	if a.meaning == dialfault.Nothing {
 		b.cfg.Logger.Debug("cannot dial", "server", a.server.addr, "reason", err)
 		return
 	}
 	s := a.server
 	b.mu.Lock()
-	b.learnLocked(s, a.began, a.connected, a.shows)
+	b.recordResultLocked(s, a.began, a.connected, a.meaning)
 	was := s.failing
 	s.failing = true
 	s.failures++

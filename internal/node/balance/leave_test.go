@@ -199,22 +199,22 @@ func (u *user) fate() (ended time.Time, cut bool) {
 }
 
 // scenario is a failing server with three clients, a second server, and a balancer in front of both.
-type party struct {
+type scenario struct {
 	*balance.Balancer
 	victim, other machine
 	talks, waits  user // asks every 400 ms; asks for what takes 6 s
 	rests         user // asks nothing
 	connect       func() net.Conn
-	told          chronicle
+	events        chronicle
 }
 
-func (p *party) update(t *testing.T, victim endpoint.Health) {
+func (p *scenario) update(t *testing.T, victim endpoint.Health) {
 	t.Helper()
 	update(t, p.Balancer, withHealth(t, []netip.AddrPort{first, second}, first, victim))
 }
 
 // join returns the connection of a new client of the victim.
-func (p *party) join(t *testing.T) net.Conn {
+func (p *scenario) join(t *testing.T) net.Conn {
 	t.Helper()
 	update(t, p.Balancer, set(t, first))
 	defer p.update(t, endpoint.Up)
@@ -227,7 +227,7 @@ func (p *party) join(t *testing.T) net.Conn {
 }
 
 // withParty runs withPartyOn on each data path.
-func withParty(t *testing.T, f func(*testing.T, *party)) {
+func withParty(t *testing.T, f func(*testing.T, *scenario)) {
 	t.Helper()
 	for name := range dataPaths {
 		t.Run(name, func(t *testing.T) { withPartyOn(t, name, f) })
@@ -235,13 +235,13 @@ func withParty(t *testing.T, f func(*testing.T, *party)) {
 }
 
 // withPartyOn runs f in a bubble at a moment at which everybody is served.
-func withPartyOn(t *testing.T, path string, f func(*testing.T, *party)) {
+func withPartyOn(t *testing.T, path string, f func(*testing.T, *scenario)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		p := &party{talks: user{pause: 400 * time.Millisecond}, waits: user{pause: time.Millisecond, tenths: 60}}
+		p := &scenario{talks: user{pause: 400 * time.Millisecond}, waits: user{pause: time.Millisecond, tenths: 60}}
 		p.victim.changed, p.other.changed = make(chan struct{}), make(chan struct{})
 		ctx, cancel := context.WithCancel(t.Context())
-		cfg := balance.TestConfig{Logger: p.told.logger()}
+		cfg := balance.TestConfig{Logger: p.events.logger()}
 		ln, connect := dataPaths[path](t, &cfg, func(server netip.AddrPort, far net.Conn) error {
 			if server == first {
 				return p.victim.accept(ctx, far)
@@ -290,7 +290,7 @@ func TestNoRequestIsCutThatIsStillAnswered(t *testing.T) {
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			for _, found := range []time.Duration{0, 800, 1200, 1800, 2400} { // ms until the health checks have a verdict
-				withParty(t, func(t *testing.T, p *party) {
+				withParty(t, func(t *testing.T, p *scenario) {
 					p.victim.set(tt.begin)
 					time.AfterFunc(tt.lasts, func() { p.victim.set(tt.end) })
 					time.Sleep(found * time.Millisecond)
@@ -324,7 +324,7 @@ func TestADeadServerIsLeftInTime(t *testing.T) {
 		{"its program has ended", func(m *machine) { m.dead = true }, 1500 * time.Millisecond, 0, 0, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			withParty(t, func(t *testing.T, p *party) {
+			withParty(t, func(t *testing.T, p *scenario) {
 				for range tt.more {
 					go (&user{pause: p.talks.pause}).run(p.join(t))
 				}
@@ -345,8 +345,8 @@ func TestADeadServerIsLeftInTime(t *testing.T) {
 }
 
 func TestNothingEndsWhileNobodyElseIsProven(t *testing.T) {
-	for name, worse := range map[string]func(*testing.T, *party){
-		"the other is unchecked": func(t *testing.T, p *party) {
+	for name, worse := range map[string]func(*testing.T, *scenario){
+		"the other is unchecked": func(t *testing.T, p *scenario) {
 			table := endpoint.NewTable("node", netip.Addr{})
 			if _, err := table.Replace(endpoint.Stream, []netip.AddrPort{second}); err != nil {
 				t.Fatal(err)
@@ -357,13 +357,13 @@ func TestNothingEndsWhileNobodyElseIsProven(t *testing.T) {
 			}
 			update(t, p.Balancer, s)
 		},
-		"the other fell silent as well": func(t *testing.T, p *party) {
+		"the other fell silent as well": func(t *testing.T, p *scenario) {
 			p.other.set(func(m *machine) { m.away = true })
 			p.update(t, endpoint.Down)
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			withParty(t, func(t *testing.T, p *party) {
+			withParty(t, func(t *testing.T, p *scenario) {
 				p.victim.set(func(m *machine) { m.away = true })
 				worse(t, p)
 				time.Sleep(30 * time.Second)
@@ -386,7 +386,7 @@ func TestNothingEndsWhileNobodyElseIsProven(t *testing.T) {
 // With only idle connections, only probes show that the server is back.
 func TestAGapInTheNetworkCostsNoIdleConnection(t *testing.T) {
 	for gap := 700 * time.Millisecond; gap <= 1500*time.Millisecond; gap += 100 * time.Millisecond {
-		withParty(t, func(t *testing.T, p *party) {
+		withParty(t, func(t *testing.T, p *scenario) {
 			p.victim.set(func(m *machine) {
 				m.accepted[0].Close() // of who talks
 				m.accepted[1].Close() // and who waits
@@ -399,7 +399,7 @@ func TestAGapInTheNetworkCostsNoIdleConnection(t *testing.T) {
 			p.update(t, endpoint.Down)
 			time.Sleep(5 * time.Second)
 			if ended, _ := p.rests.fate(); !ended.IsZero() {
-				t.Errorf("closed after a gap of %s:\n%s", gap, p.told.take(began))
+				t.Errorf("closed after a gap of %s:\n%s", gap, p.events.take(began))
 			}
 		})
 	}
@@ -408,7 +408,7 @@ func TestAGapInTheNetworkCostsNoIdleConnection(t *testing.T) {
 // On a quiet node nothing shows that the server still ran when it began to work on an answer.
 func TestAnAnswerThatWasSlowBeforeAStopIsWaitedFor(t *testing.T) {
 	for before := 100 * time.Millisecond; before < time.Second; before += 200 * time.Millisecond {
-		withParty(t, func(t *testing.T, p *party) {
+		withParty(t, func(t *testing.T, p *scenario) {
 			p.victim.set(func(m *machine) {
 				for _, c := range m.accepted {
 					c.Close()

@@ -27,7 +27,7 @@ func (b *Balancer) newLoops(dials context.Context, ln net.Listener, f *frontend,
 		StaggerDelay:   b.cfg.staggerDelay,
 		RetryPause:     retryPause,
 		ConnectTimeout: b.cfg.connectTimeout,
-		Epoch:          b.born,
+		Epoch:          b.epoch,
 		Logger:         b.cfg.Logger,
 		Kernel:         b.cfg.kernel,
 	})
@@ -49,7 +49,7 @@ type loopHandler struct {
 func (s *server) Addr() netip.AddrPort { return s.addr }
 
 func (h *loopHandler) Pick(now time.Time) (eventloop.Server, bool) {
-	s, wait := h.b.first(now)
+	s, wait := h.b.pickServer(now)
 	if s == nil {
 		return nil, wait
 	}
@@ -59,24 +59,24 @@ func (h *loopHandler) Pick(now time.Time) (eventloop.Server, bool) {
 func (h *loopHandler) InOutage() bool { return h.b.inOutage() }
 
 func (h *loopHandler) AbandonDial(s eventloop.Server) {
-	h.b.finishedAttempt(attempt{server: s.(*server)})
+	h.b.finishAttempt(attempt{server: s.(*server)})
 }
 
 func (h *loopHandler) Join(s eventloop.Server, l link, dialBegan time.Time) bool {
-	a := h.b.finishedAttempt(attempt{server: s.(*server), began: dialBegan})
-	h.b.dialed(a.server, a.took, true)
-	return h.b.adopt(a.server, l, h.frontend)
+	a := h.b.finishAttempt(attempt{server: s.(*server), began: dialBegan})
+	h.b.recordDialSuccess(a.server, a.took, true)
+	return h.b.addLink(a.server, l, h.frontend)
 }
 
 func (h *loopHandler) Closing() bool { return h.frontend.closing.Load() }
 
-func (h *loopHandler) Release(s eventloop.Server, l link) { h.b.release(s.(*server), l) }
+func (h *loopHandler) Release(s eventloop.Server, l link) { h.b.removeLink(s.(*server), l) }
 
 func (h *loopHandler) Search(client net.Conn, opening stream.Opening, d *eventloop.Dial) {
-	c := caller{frontend: h.frontend, conn: client, opening: opening}
+	c := pendingClient{frontend: h.frontend, conn: client, opening: opening}
 	if d != nil {
-		c.begun = &begun{server: d.Server.(*server), since: d.Began, finish: func(ctx context.Context, deadline time.Time) attempt {
-			return h.b.finishedAttempt(finishDial(ctx, deadline, d, opening.Hello))
+		c.started = &startedDial{server: d.Server.(*server), since: d.Began, finish: func(ctx context.Context, deadline time.Time) attempt {
+			return h.b.finishAttempt(finishDial(ctx, deadline, d, opening.Hello))
 		}}
 	}
 	h.spawn(func() { h.b.serve(h.dials, c) })
@@ -100,9 +100,9 @@ func finishDial(ctx context.Context, deadline time.Time, d *eventloop.Dial, hell
 }
 
 func (h *loopHandler) Relay(s eventloop.Server, l link, j eventloop.Joined) link {
-	r := &relay{frontend: h.frontend, client: j.Client, server: j.Server, toServer: j.ToServer, toClient: j.ToClient, passing: l.Traffic()}
-	h.b.replace(s.(*server), l, r)
-	h.spawn(func() { h.b.carry(s.(*server), r) })
+	r := &relay{frontend: h.frontend, client: j.Client, server: j.Server, toServer: j.ToServer, toClient: j.ToClient, traffic: l.Traffic()}
+	h.b.replaceLink(s.(*server), l, r)
+	h.spawn(func() { h.b.runRelay(s.(*server), r) })
 	return r
 }
 

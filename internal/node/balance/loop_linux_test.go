@@ -128,7 +128,7 @@ func TestAHelloMayComeInPieces(t *testing.T) {
 				b = balance.NewForTest(balance.TestConfig{HelloTimeout: time.Millisecond})
 			}
 			update(t, b, set(t, ln.Addr().(*net.TCPAddr).AddrPort()))
-			conn := knock(t, start(t, b), tt.hello[:tt.first])
+			conn := dialAndSend(t, start(t, b), tt.hello[:tt.first])
 			if tt.goroutines > 0 {
 				carriers(t, b, 0, 1)
 			} else {
@@ -224,8 +224,8 @@ func (l lines) Write(line []byte) (int, error) {
 // Out of descriptors, a loop tries again; clients wait in the kernel meanwhile.
 func TestLackOfDescriptorsPasses(t *testing.T) {
 	server := newEcho(t, 0)
-	said := make(lines, 100)
-	b := balance.New(balance.Config{Logger: slog.New(slog.NewTextHandler(said, nil))})
+	bySource := make(lines, 100)
+	b := balance.New(balance.Config{Logger: slog.New(slog.NewTextHandler(bySource, nil))})
 	update(t, b, set(t, server.addr))
 	lb := start(t, b)
 	mustJoin(t, lb)
@@ -247,7 +247,7 @@ func TestLackOfDescriptorsPasses(t *testing.T) {
 	io.WriteString(conn, hello)
 	for line := ""; !strings.Contains(line, "cannot accept"); {
 		select {
-		case line = <-said:
+		case line = <-bySource:
 		case <-time.After(patience):
 			t.Error("nobody missed a descriptor")
 			line = "cannot accept"
@@ -266,7 +266,7 @@ func TestLackOfDescriptorsPasses(t *testing.T) {
 	}
 }
 
-func knock(t *testing.T, addr, words string) net.Conn {
+func dialAndSend(t *testing.T, addr, words string) net.Conn {
 	t.Helper()
 	conn, err := net.Dial("tcp", addr)
 	if err != nil {
@@ -288,7 +288,7 @@ func TestClientsOfAnOutageAreServedWhenItIsOver(t *testing.T) {
 	lb := start(t, b)
 	var conns []net.Conn
 	for i := range clients {
-		conns = append(conns, knock(t, lb, hello))
+		conns = append(conns, dialAndSend(t, lb, hello))
 		eventually(t, "accepted", func() bool { return b.Stats().Accepted == uint64(i+1) })
 	}
 	for _, conn := range conns[clients-quitters:] {
@@ -321,7 +321,7 @@ func TestShutdownResetsClientsOfAnOutage(t *testing.T) {
 	go func() { done <- b.Run(ctx, ln) }()
 	var conns []net.Conn
 	for range 40 {
-		conns = append(conns, knock(t, ln.Addr().String(), hello))
+		conns = append(conns, dialAndSend(t, ln.Addr().String(), hello))
 	}
 	eventually(t, "accepted", func() bool { return b.Stats().Accepted == 40 })
 	cancel()

@@ -110,7 +110,7 @@ func TestTheEndOfAnOutageCostsNoConnectionThatWorks(t *testing.T) {
 		t.Fatal(err)
 	}
 	b := balance.NewForTest(balance.TestConfig{HelloTimeout: -1, MoveTimeout: patience})
-	look := func(first, second endpoint.Health) {
+	setHealth := func(first, second endpoint.Health) {
 		table.Observe(addrs[0], first)
 		table.Observe(addrs[1], second)
 		s, err := table.Serving()
@@ -119,7 +119,7 @@ func TestTheEndOfAnOutageCostsNoConnectionThatWorks(t *testing.T) {
 		}
 		update(t, b, s)
 	}
-	look(endpoint.Down, endpoint.Down)
+	setHealth(endpoint.Down, endpoint.Down)
 	lb := start(t, b)
 	one, other := mustJoin(t, lb), mustJoin(t, lb)
 	if one.server == other.server {
@@ -128,7 +128,7 @@ func TestTheEndOfAnOutageCostsNoConnectionThatWorks(t *testing.T) {
 	if other.server == servers[1].name {
 		one, other = other, one
 	}
-	look(endpoint.Down, endpoint.Up)
+	setHealth(endpoint.Down, endpoint.Up)
 	for range 10 {
 		if !one.works() || !other.works() {
 			t.Fatal("a connection that works was closed when another server was proven")
@@ -136,8 +136,8 @@ func TestTheEndOfAnOutageCostsNoConnectionThatWorks(t *testing.T) {
 		time.Sleep(20 * time.Millisecond)
 	}
 	// A verdict that comes later, with somebody alive, counts again.
-	look(endpoint.Up, endpoint.Up)
-	look(endpoint.Down, endpoint.Up)
+	setHealth(endpoint.Up, endpoint.Up)
+	setHealth(endpoint.Down, endpoint.Up)
 	other.ended(t)
 	if !one.works() {
 		t.Error("the connection to the server that is up was closed")

@@ -11,21 +11,21 @@ import (
 // candidate is one server of the set as order sees it.
 type candidate struct {
 	addr netip.AddrPort
-	kind
+	serverClass
 	load    int  // connections open or being opened
 	suspect bool // a dial failed moments ago
 }
 
 // serverClass is what servers that share the load have in common.
-type kind struct {
+type serverClass struct {
 	balancer  bool // a load balancer's address, which stands for the whole control plane
 	near      bool // in a network that this node prefers
 	unchecked bool // its health is unknown
 	live      bool // named by a source that follows the control plane
 }
 
-func kindOf(e endpoint.Endpoint) kind {
-	return kind{balancer: e.IsBalancer(), near: e.Near, unchecked: e.Health == endpoint.Unknown, live: e.Live()}
+func classOf(e endpoint.Endpoint) serverClass {
+	return serverClass{balancer: e.IsBalancer(), near: e.Near, unchecked: e.Health == endpoint.Unknown, live: e.Live()}
 }
 
 // order returns the addresses in the order to dial them, given the candidates in the order of the set.
@@ -46,7 +46,7 @@ func order(candidates []candidate) []netip.AddrPort {
 		ranks[i] = ranked{candidate: c}
 		if i > 0 {
 			ranks[i].group = ranks[i-1].group
-			if !c.neighbours(candidates[i-1]) {
+			if !c.sharesLoadWith(candidates[i-1]) {
 				ranks[i].group++
 			}
 		}
@@ -65,14 +65,14 @@ func order(candidates []candidate) []netip.AddrPort {
 	return addrs
 }
 
-func (c candidate) neighbours(o candidate) bool { return c.kind == o.kind }
+func (c candidate) sharesLoadWith(o candidate) bool { return c.serverClass == o.serverClass }
 
-// leader returns the index of the candidate that order would put first. candidates must
+// bestCandidate returns the index of the candidate that order would put first. candidates must
 // not be empty.
-func leader(candidates []candidate) int {
+func bestCandidate(candidates []candidate) int {
 	best, group, bestGroup := 0, 0, 0
 	for i, c := range candidates[1:] {
-		if !c.neighbours(candidates[i]) {
+		if !c.sharesLoadWith(candidates[i]) {
 			group++
 		}
 		b := candidates[best]

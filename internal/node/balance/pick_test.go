@@ -27,22 +27,22 @@ func TestOrder(t *testing.T) {
 			[]candidate{{addr: a, load: 3}, {addr: b, load: 1}, {addr: c, load: 2}},
 			[]netip.AddrPort{b, c, a}},
 		{"a load balancer comes after the busiest server",
-			[]candidate{{addr: a, load: 900}, {addr: lb, kind: kind{balancer: true}}},
+			[]candidate{{addr: a, load: 900}, {addr: lb, serverClass: serverClass{balancer: true}}},
 			[]netip.AddrPort{a, lb}},
 		{"a server after the load balancer is only a memory and stays there",
-			[]candidate{{addr: lb, kind: kind{balancer: true}, load: 5}, {addr: a}},
+			[]candidate{{addr: lb, serverClass: serverClass{balancer: true}, load: 5}, {addr: a}},
 			[]netip.AddrPort{lb, a}},
 		{"a near server comes before an idle one that is not",
-			[]candidate{{addr: a, kind: kind{near: true}, load: 900}, {addr: b}},
+			[]candidate{{addr: a, serverClass: serverClass{near: true}, load: 900}, {addr: b}},
 			[]netip.AddrPort{a, b}},
 		{"a near server that is suspect comes after all others",
-			[]candidate{{addr: a, kind: kind{near: true}, suspect: true}, {addr: b, load: 9}, {addr: lb, kind: kind{balancer: true}}},
+			[]candidate{{addr: a, serverClass: serverClass{near: true}, suspect: true}, {addr: b, load: 9}, {addr: lb, serverClass: serverClass{balancer: true}}},
 			[]netip.AddrPort{b, lb, a}},
 		{"an unchecked server comes after the busiest of those that work",
-			[]candidate{{addr: a, load: 900}, {addr: b, kind: kind{unchecked: true}}},
+			[]candidate{{addr: a, load: 900}, {addr: b, serverClass: serverClass{unchecked: true}}},
 			[]netip.AddrPort{a, b}},
 		{"a suspect comes after the load balancer",
-			[]candidate{{addr: a, suspect: true}, {addr: b, load: 9}, {addr: lb, kind: kind{balancer: true}, load: 5}},
+			[]candidate{{addr: a, suspect: true}, {addr: b, load: 9}, {addr: lb, serverClass: serverClass{balancer: true}, load: 5}},
 			[]netip.AddrPort{b, lb, a}},
 		{"suspects are never left out (k3s#10240)",
 			[]candidate{{addr: a, suspect: true, load: 1}, {addr: b, suspect: true}},
@@ -58,7 +58,7 @@ func TestOrder(t *testing.T) {
 	}
 }
 
-func TestOrderHoldsForAllSets(t *testing.T) {
+func TestOrderInvariantsForAllSets(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		// A set is servers, near ones first, then load balancers, then memories, then what nobody has checked.
 		sizes := rapid.SliceOfN(rapid.IntRange(0, 4), 5, 5).Draw(t, "near servers, servers, load balancers, memories, unchecked")
@@ -69,10 +69,10 @@ func TestOrderHoldsForAllSets(t *testing.T) {
 		for g, n := range sizes {
 			for range n {
 				c := candidate{
-					addr:    addr(len(in)),
-					kind:    kind{balancer: g == 2, near: g == 0, live: g < 2, unchecked: g == 4},
-					load:    rapid.IntRange(0, 3).Draw(t, "load"),
-					suspect: rapid.Bool().Draw(t, "suspect"),
+					addr:        addr(len(in)),
+					serverClass: serverClass{balancer: g == 2, near: g == 0, live: g < 2, unchecked: g == 4},
+					load:        rapid.IntRange(0, 3).Draw(t, "load"),
+					suspect:     rapid.Bool().Draw(t, "suspect"),
 				}
 				group[c.addr], place[c.addr], byAddr[c.addr] = g, len(in), c
 				in = append(in, c)
@@ -84,8 +84,8 @@ func TestOrderHoldsForAllSets(t *testing.T) {
 		if !slices.Equal(in, before) {
 			t.Fatal("the input was changed")
 		}
-		if len(in) > 0 && in[leader(in)].addr != got[0] {
-			t.Fatalf("%s leads, and %s comes first", in[leader(in)].addr, got[0])
+		if len(in) > 0 && in[bestCandidate(in)].addr != got[0] {
+			t.Fatalf("%s leads, and %s comes first", in[bestCandidate(in)].addr, got[0])
 		}
 		sorted := slices.SortedFunc(slices.Values(got), netip.AddrPort.Compare)
 		var want []netip.AddrPort

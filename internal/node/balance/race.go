@@ -17,14 +17,14 @@ import (
 
 // attempt is one dial that has ended, with the exchange of hellos if there was one.
 type attempt struct {
-	server *server
-	conn   net.Conn
-	answer []byte // the start of the server's answer
-	alert  bool   // the answer is a TLS alert
-	err    error
-	shows  dialfault.Meaning // what err indicates about the server
-	began  time.Time
-	took   time.Duration
+	server  *server
+	conn    net.Conn
+	answer  []byte // the start of the server's answer
+	alert   bool   // the answer is a TLS alert
+	err     error
+	meaning dialfault.Meaning // what err indicates about the server
+	began   time.Time
+	took    time.Duration
 
 	connected bool
 }
@@ -48,14 +48,14 @@ var (
 // have been busy (k3s#10240). As long as connectTimeout lasts it goes on, so
 // that a client that comes a moment too early is served when the first server
 // returns.
-func (b *Balancer) connect(ctx context.Context, c caller) (*server, *relay, error) {
+func (b *Balancer) connect(ctx context.Context, c pendingClient) (*server, *relay, error) {
 	defer c.opening.Recycle()
-	defer b.searchEnded(c.conn)
+	defer b.releaseHalfOpenSlot(c.conn)
 	until := time.Now().Add(b.cfg.connectTimeout)
 	for pass := 0; ; {
-		servers, changed, err := b.plan(c.conn, pass > 0)
-		if c.begun != nil {
-			servers, err = c.begun.first(servers), nil
+		servers, changed, err := b.dialOrder(c.conn, pass > 0)
+		if c.started != nil {
+			servers, err = c.started.moveToFront(servers), nil
 		}
 		if err != nil {
 			return nil, nil, err
@@ -66,7 +66,7 @@ func (b *Balancer) connect(ctx context.Context, c caller) (*server, *relay, erro
 			if err == nil {
 				return s, r, nil
 			}
-			c.begun = nil
+			c.started = nil
 			if reason = err; errors.Is(err, errChanged) {
 				wait = 0
 			} else if pass == 0 {
@@ -81,40 +81,40 @@ func (b *Balancer) connect(ctx context.Context, c caller) (*server, *relay, erro
 }
 
 // pendingClient is a client that is not connected to a server yet.
-type caller struct {
+type pendingClient struct {
 	frontend *frontend
 	conn     net.Conn
 	opening  stream.Opening
-	begun    *begun // nil if no server was dialled for it yet
+	started  *startedDial // nil if no server was dialled for it yet
 }
 
 // startedDial is an attempt that an event loop has started.
-type begun struct {
+type startedDial struct {
 	server *server
 	since  time.Time
 	// finish waits for the attempt to end, as [Balancer.dialServer] does for its own.
 	finish func(ctx context.Context, until time.Time) attempt
 }
 
-// first puts the server that is being dialled before the others.
-func (a *begun) first(servers []*server) []*server {
+// moveToFront puts the server that is being dialled before the others.
+func (a *startedDial) moveToFront(servers []*server) []*server {
 	others := slices.DeleteFunc(servers, func(s *server) bool { return s == a.server })
 	return append([]*server{a.server}, others...)
 }
 
 // search races the servers once, and connects the client to the winner.
-func (b *Balancer) search(ctx context.Context, until time.Time, servers []*server, changed <-chan struct{}, pass int, c caller) (*server, *relay, error) {
+func (b *Balancer) search(ctx context.Context, until time.Time, servers []*server, changed <-chan struct{}, pass int, c pendingClient) (*server, *relay, error) {
 	began := time.Now()
-	won, err := b.race(ctx, until, servers, c, attemptTimeout<<min(pass, 8), changed)
+	won, err := b.raceDials(ctx, until, servers, c, attemptTimeout<<min(pass, 8), changed)
 	if err != nil {
 		if !errors.Is(err, errChanged) && ctx.Err() == nil && time.Now().Before(until) {
-			b.noServerFound(began, err)
+			b.recordFailedSearch(began, err)
 		}
 		return nil, nil, err
 	}
-	r := &relay{frontend: c.frontend, client: c.conn, server: won.conn, toServer: c.opening.Rest, toClient: won.answer, passing: new(stream.Traffic)}
-	r.passing.FromServer(b.clock(time.Now()))
-	if !b.adopt(won.server, r, c.frontend) {
+	r := &relay{frontend: c.frontend, client: c.conn, server: won.conn, toServer: c.opening.Rest, toClient: won.answer, traffic: new(stream.Traffic)}
+	r.traffic.FromServer(b.clock(time.Now()))
+	if !b.addLink(won.server, r, c.frontend) {
 		won.conn.Close()
 		return nil, nil, fmt.Errorf("server %s is out of rotation: %w", won.server.addr, errChanged)
 	}
@@ -127,7 +127,7 @@ func (b *Balancer) search(ctx context.Context, until time.Time, servers []*serve
 type race struct {
 	balancer *Balancer
 	ctx      context.Context // of all attempts
-	giveUp   context.CancelFunc
+	cancel   context.CancelFunc
 	hello    []byte
 	timeout  time.Duration // of each attempt
 	stagger  time.Duration // how long one may hang before the next begins
@@ -144,50 +144,50 @@ type race struct {
 	failures []string
 }
 
-// race returns the first of the servers that accepts the client. When it returns, all
+// raceDials returns the first of the servers that accepts the client. When it returns, all
 // other dials have ended.
 //
 // The first server is dialled from the calling goroutine. As long as it answers in time,
 // which it nearly always does, no other goroutine takes part. changed is looked at only
 // once it does not.
-func (b *Balancer) race(ctx context.Context, until time.Time, servers []*server, c caller, timeout time.Duration, changed <-chan struct{}) (attempt, error) {
+func (b *Balancer) raceDials(ctx context.Context, until time.Time, servers []*server, c pendingClient, timeout time.Duration, changed <-chan struct{}) (attempt, error) {
 	attempts, giveUp := context.WithDeadline(ctx, until)
 	defer giveUp()
 	r := &race{
-		balancer: b, ctx: attempts, giveUp: giveUp, hello: c.opening.Hello, timeout: timeout, stagger: b.staggerDelay(),
+		balancer: b, ctx: attempts, cancel: giveUp, hello: c.opening.Hello, timeout: timeout, stagger: b.staggerDelay(),
 		last: servers[0], since: time.Now(), remaining: servers[1:], running: 1, results: make(chan attempt),
 	}
-	if c.begun != nil {
-		r.since = c.begun.since
+	if c.started != nil {
+		r.since = c.started.since
 	}
-	refereed := make(chan struct{})
+	done := make(chan struct{})
 	slow := time.AfterFunc(r.stagger-time.Since(r.since), func() {
-		if !r.busy() {
-			r.launch()
+		if !r.isLastServerBusy() {
+			r.dialNext()
 		}
-		r.referee(changed)
-		close(refereed)
+		r.awaitAttempts(changed)
+		close(done)
 	})
 	var first attempt
-	if c.begun != nil {
-		first = c.begun.finish(attempts, c.begun.since.Add(timeout))
+	if c.started != nil {
+		first = c.started.finish(attempts, c.started.since.Add(timeout))
 	} else {
-		first = b.attempt(attempts, servers[0], r.hello, timeout)
+		first = b.dialServer(attempts, servers[0], r.hello, timeout)
 	}
 	if slow.Stop() {
-		if r.judge(first) {
-			r.launch()
-			r.referee(changed)
+		if r.handleResult(first) {
+			r.dialNext()
+			r.awaitAttempts(changed)
 		}
 	} else {
 		r.results <- first
-		<-refereed
+		<-done
 	}
 	return r.outcome(ctx, until)
 }
 
-// launch dials the next server, if there is one.
-func (r *race) launch() {
+// dialNext dials the next server, if there is one.
+func (r *race) dialNext() {
 	if len(r.remaining) == 0 || r.ctx.Err() != nil {
 		return
 	}
@@ -195,28 +195,28 @@ func (r *race) launch() {
 	r.remaining = r.remaining[1:]
 	r.last, r.since = s, time.Now()
 	r.running++
-	go func() { r.results <- r.balancer.attempt(r.ctx, s, r.hello, r.timeout) }()
+	go func() { r.results <- r.balancer.dialServer(r.ctx, s, r.hello, r.timeout) }()
 }
 
 // awaitAttempts starts attempts and handles their results until all have ended.
-func (r *race) referee(changed <-chan struct{}) {
+func (r *race) awaitAttempts(changed <-chan struct{}) {
 	stagger := time.NewTimer(r.stagger)
 	defer stagger.Stop()
 	for r.running > 0 {
 		more := false
 		select {
 		case <-stagger.C:
-			if more = !r.busy(); !more {
+			if more = !r.isLastServerBusy(); !more {
 				stagger.Reset(r.stagger)
 			}
 		case <-changed:
 			changed, r.outdated = nil, true
-			r.giveUp()
+			r.cancel()
 		case a := <-r.results:
-			more = r.judge(a)
+			more = r.handleResult(a)
 		}
 		if more {
-			r.launch()
+			r.dialNext()
 			stagger.Reset(r.stagger)
 		}
 	}
@@ -224,12 +224,12 @@ func (r *race) referee(changed <-chan struct{}) {
 
 // isLastServerBusy reports whether the server dialed last has answered other clients since: it is loaded, not hung, and
 // dialing a second server would only add load. It returns false after maxStagger.
-func (r *race) busy() bool {
+func (r *race) isLastServerBusy() bool {
 	return time.Since(r.since) < maxStagger && r.balancer.Answered(r.last.addr).After(r.since)
 }
 
 // handleResult records the result of an attempt, and reports whether to dial the next server.
-func (r *race) judge(a attempt) (more bool) {
+func (r *race) handleResult(a attempt) (more bool) {
 	b := r.balancer
 	r.running--
 	switch {
@@ -240,14 +240,14 @@ func (r *race) judge(a attempt) (more bool) {
 		return true
 	case a.err == nil && r.winner.conn == nil && !a.alert:
 		r.winner = a
-		r.giveUp()
-		b.dialed(a.server, a.took, r.hello != nil)
+		r.cancel()
+		b.recordDialSuccess(a.server, a.took, r.hello != nil)
 	case a.err == nil:
 		a.conn.Close()
 	case r.winner.conn != nil:
 		if a.took >= r.stagger && !b.Answered(a.server.addr).After(a.began) {
-			a.shows = dialfault.Silence
-			b.dialFailed(a, fmt.Errorf("no response in %s; %s was faster", humanize.Duration(a.took), r.winner.server.addr))
+			a.meaning = dialfault.Silence
+			b.recordDialFailure(a, fmt.Errorf("no response in %s; %s was faster", humanize.Duration(a.took), r.winner.server.addr))
 		}
 	case r.outdated || errors.Is(r.ctx.Err(), context.Canceled): // a canceled dial shows nothing about the server
 	default:
@@ -255,7 +255,7 @@ func (r *race) judge(a attempt) (more bool) {
 		if r.ctx.Err() != nil && a.took < r.stagger {
 			return false // the client's deadline came before the server's
 		}
-		b.dialFailed(a, a.err)
+		b.recordDialFailure(a, a.err)
 		return true
 	}
 	return false
@@ -268,7 +268,7 @@ func (r *race) outcome(ctx context.Context, until time.Time) (won attempt, err e
 	case r.winner.conn != nil:
 		if r.declined.conn != nil {
 			r.declined.conn.Close()
-			r.balancer.dialFailed(r.declined, errors.New("rejected the TLS ClientHello with an alert"))
+			r.balancer.recordDialFailure(r.declined, errors.New("rejected the TLS ClientHello with an alert"))
 		}
 		return r.winner, nil
 	case r.declined.conn != nil:
@@ -294,8 +294,8 @@ func (b *Balancer) staggerDelay() time.Duration {
 	return max(b.cfg.staggerDelay, min(4*b.dialTime, maxStagger))
 }
 
-// attempt dials one server and exchanges hellos with it. Meanwhile it counts as load.
-func (b *Balancer) attempt(ctx context.Context, s *server, hello []byte, timeout time.Duration) attempt {
+// dialServer dials one server and exchanges hellos with it. Meanwhile it counts as load.
+func (b *Balancer) dialServer(ctx context.Context, s *server, hello []byte, timeout time.Duration) attempt {
 	b.mu.Lock()
 	s.dialing++
 	b.mu.Unlock()
@@ -306,18 +306,18 @@ func (b *Balancer) attempt(ctx context.Context, s *server, hello []byte, timeout
 	if a.err == nil && hello != nil {
 		a.exchangeHello(ctx, until, hello)
 	}
-	return b.finishedAttempt(a)
+	return b.finishAttempt(a)
 }
 
-// finishedAttempt records the end of an attempt, and when that was.
-func (b *Balancer) finishedAttempt(a attempt) attempt {
+// finishAttempt records the end of an attempt, and when that was.
+func (b *Balancer) finishAttempt(a attempt) attempt {
 	a.took = time.Since(a.began)
 	b.mu.Lock()
 	a.server.dialing--
 	b.mu.Unlock()
 	if a.err != nil {
-		a.shows = dialfault.Of(a.err)
-		a.err = plain(a.err, a.took)
+		a.meaning = dialfault.Of(a.err)
+		a.err = simplifyDialError(a.err, a.took)
 	}
 	return a
 }
@@ -327,7 +327,7 @@ func (b *Balancer) finishedAttempt(a attempt) attempt {
 func (a *attempt) exchangeHello(ctx context.Context, until time.Time, hello []byte) {
 	conn := a.conn
 	conn.SetDeadline(until)
-	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(past) })
+	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(expiredDeadline) })
 	a.answer, a.alert, a.err = exchangeHello(conn, hello)
 	if !stop() && a.err == nil {
 		a.err = ctx.Err() // the deadline may still hit a connection in use
@@ -341,10 +341,10 @@ func (a *attempt) exchangeHello(ctx context.Context, until time.Time, hello []by
 	}
 }
 
-var past = time.Unix(1, 0)
+var expiredDeadline = time.Unix(1, 0)
 
 // simplifyDialError strips from a dial error what the log line already contains.
-func plain(err error, took time.Duration) error {
+func simplifyDialError(err error, took time.Duration) error {
 	var timeout net.Error
 	if errors.As(err, &timeout) && timeout.Timeout() {
 		return fmt.Errorf("no response in %s", humanize.Duration(took))

@@ -21,7 +21,7 @@ type relay struct {
 	// toServer and toClient are what was read from the other side before they were
 	// joined, and are sent first.
 	toServer, toClient []byte
-	passing            *stream.Traffic
+	traffic            *stream.Traffic
 	once               sync.Once
 }
 
@@ -38,34 +38,34 @@ func (r *relay) run(in, out meter) {
 func (r *relay) End() { r.close(nil) }
 
 func (r *relay) EndIfIdle(spoken int64) {
-	if r.passing.Spoken.Load() == spoken {
+	if r.traffic.Spoken.Load() == spoken {
 		r.End()
 	}
 }
 
 func (r *relay) ResetRetransmitBackoff() { _ = socket.ResetRetransmitBackoff(r.server) }
 
-func (r *relay) Traffic() *stream.Traffic { return r.passing }
+func (r *relay) Traffic() *stream.Traffic { return r.traffic }
 
 // meter has the callbacks for one direction: when data arrives, and how much was forwarded.
 type meter struct {
-	came   func()
-	passed func(uint64)
+	onReceive func()
+	onForward func(uint64)
 }
 
 // copyToServer and copyToClient exist by name so that a dump of goroutines says
 // which direction each is stuck in.
 func (r *relay) copyToServer(m meter) {
-	r.finish(r.server, transfer(r.server, r.client, r.toServer, m))
+	r.propagateClose(r.server, transfer(r.server, r.client, r.toServer, m))
 }
 func (r *relay) copyToClient(m meter) {
 	before := r.toClient
 	r.toClient = nil
-	r.finish(r.client, transfer(r.client, r.server, before, m))
+	r.propagateClose(r.client, transfer(r.client, r.server, before, m))
 }
 
 // propagateClose forwards the end of one direction: EOF as a half-close, and a failure as a failure of both directions.
-func (r *relay) finish(dst net.Conn, failed net.Conn) {
+func (r *relay) propagateClose(dst net.Conn, failed net.Conn) {
 	if failed != nil {
 		r.close(failed)
 		return
@@ -85,7 +85,7 @@ func (r *relay) close(failed net.Conn) {
 	r.once.Do(func() {
 		for _, conn := range []net.Conn{r.client, r.server} {
 			if failed != nil && conn != failed {
-				reset(conn)
+				resetConn(conn)
 			} else {
 				conn.Close()
 			}
@@ -98,14 +98,14 @@ func (r *relay) close(failed net.Conn) {
 // data is spliced by the kernel where it can.
 func transfer(dst, src net.Conn, before []byte, m meter) (failed net.Conn) {
 	if len(before) > 0 {
-		m.came()
+		m.onReceive()
 		if _, err := dst.Write(before); err != nil {
 			return dst
 		}
-		m.passed(uint64(len(before)))
+		m.onForward(uint64(len(before)))
 		recycleAnswer(before)
 	}
-	read, bulk := reader(src), newSplicer(dst, src)
+	read, bulk := newReader(src), newSplicer(dst, src)
 	defer bulk.close()
 	for {
 		buf, err := read()
@@ -115,15 +115,15 @@ func transfer(dst, src net.Conn, before []byte, m meter) (failed net.Conn) {
 		if err != nil {
 			return src
 		}
-		m.came()
+		m.onReceive()
 		_, err = dst.Write(buf)
-		m.passed(uint64(len(buf)))
-		giveBuffer(buf)
+		m.onForward(uint64(len(buf)))
+		putBuffer(buf)
 		if err != nil {
 			return dst
 		}
 		if len(buf) == stream.BufferSize {
-			if failed := bulk.move(m); failed != nil {
+			if failed := bulk.copyBulk(m); failed != nil {
 				return failed
 			}
 		}
@@ -132,25 +132,25 @@ func transfer(dst, src net.Conn, before []byte, m meter) (failed net.Conn) {
 
 var buffers = sync.Pool{New: func() any { return new([stream.BufferSize]byte) }}
 
-func takeBuffer() []byte { return buffers.Get().(*[stream.BufferSize]byte)[:] }
+func getBuffer() []byte { return buffers.Get().(*[stream.BufferSize]byte)[:] }
 
-func giveBuffer(buf []byte) { buffers.Put((*[stream.BufferSize]byte)(buf[:stream.BufferSize])) }
+func putBuffer(buf []byte) { buffers.Put((*[stream.BufferSize]byte)(buf[:stream.BufferSize])) }
 
 // bufferedReader is newReader for connections without a descriptor: it keeps a buffer while it waits.
 func bufferedReader(src net.Conn) func() ([]byte, error) {
 	return func() ([]byte, error) {
-		buf := takeBuffer()
+		buf := getBuffer()
 		n, err := src.Read(buf)
 		if n == 0 {
-			giveBuffer(buf)
+			putBuffer(buf)
 			return nil, cmp.Or(err, io.ErrNoProgress)
 		}
 		return buf[:n], nil
 	}
 }
 
-// reset closes conn so that the other side sees a failure, not an end.
-func reset(conn net.Conn) {
+// resetConn closes conn so that the other side sees a failure, not an end.
+func resetConn(conn net.Conn) {
 	if tcp, ok := conn.(interface{ SetLinger(seconds int) error }); ok {
 		_ = tcp.SetLinger(0)
 	}

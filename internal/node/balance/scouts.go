@@ -9,36 +9,36 @@ import (
 // maxHalfOpenDials is how many clients search at a time during an outage, as in a half-open circuit breaker. The others
 // wait until those or the health checks find a server: a thousand clients that each dial every server would overload
 // the first that comes back.
-const maxScouts = 16
+const maxHalfOpenDials = 16
 
 // outage is a time in which no client finds a server. Balancer.mu guards it.
 type outage struct {
-	lasts  bool
-	joined time.Time             // when a client was last joined to a server
-	scouts map[net.Conn]struct{} // clients that search
+	active   bool
+	joined   time.Time             // when a client was last joined to a server
+	halfOpen map[net.Conn]struct{} // clients that search
 }
 
 // tryAdmit reports whether a client may search. During an outage that takes a half-open slot.
-func (o *outage) admits(client net.Conn) bool {
-	if _, is := o.scouts[client]; is || !o.lasts {
+func (o *outage) tryAdmit(client net.Conn) bool {
+	if _, is := o.halfOpen[client]; is || !o.active {
 		return true
 	}
-	if len(o.scouts) >= maxScouts {
+	if len(o.halfOpen) >= maxHalfOpenDials {
 		return false
 	}
-	if o.scouts == nil {
-		o.scouts = make(map[net.Conn]struct{})
+	if o.halfOpen == nil {
+		o.halfOpen = make(map[net.Conn]struct{})
 	}
-	o.scouts[client] = struct{}{}
+	o.halfOpen[client] = struct{}{}
 	return true
 }
 
 // recordFailedSearch starts an outage after a search failed with every server, unless another client has connected
 // since the search began.
-func (b *Balancer) noServerFound(began time.Time, reason error) {
+func (b *Balancer) recordFailedSearch(began time.Time, reason error) {
 	b.mu.Lock()
-	begins := !b.outage.lasts && b.outage.joined.Before(began)
-	b.outage.lasts = b.outage.lasts || begins
+	begins := !b.outage.active && b.outage.joined.Before(began)
+	b.outage.active = b.outage.active || begins
 	set := b.set
 	b.mu.Unlock()
 	if begins {
@@ -49,8 +49,8 @@ func (b *Balancer) noServerFound(began time.Time, reason error) {
 // endOutage wakes up every client that waits, and reports whether there was an outage.
 // Called with mu held.
 func (b *Balancer) endOutage() (was bool) {
-	was = b.outage.lasts
-	b.outage.lasts = false
+	was = b.outage.active
+	b.outage.active = false
 	close(b.changed)
 	b.changed = make(chan struct{})
 	for l := range b.loops {
@@ -62,15 +62,15 @@ func (b *Balancer) endOutage() (was bool) {
 func (b *Balancer) inOutage() bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.outage.lasts
+	return b.outage.active
 }
 
 func (b *Balancer) logOutageOver() { b.cfg.Logger.Info("a server is reachable again") }
 
-func (b *Balancer) searchEnded(client net.Conn) {
+func (b *Balancer) releaseHalfOpenSlot(client net.Conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	delete(b.outage.scouts, client)
+	delete(b.outage.halfOpen, client)
 }
 
 // waitToRetry waits until it is time for another search or the servers have changed, and

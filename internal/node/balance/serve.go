@@ -22,8 +22,8 @@ import (
 func (b *Balancer) Run(ctx context.Context, ln net.Listener) error {
 	if tcp, ok := ln.Addr().(*net.TCPAddr); ok {
 		addr := netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
-		b.setOwn(addr, true)
-		defer b.setOwn(addr, false)
+		b.setListening(addr, true)
+		defer b.setListening(addr, false)
 	}
 	stopClosing := context.AfterFunc(ctx, func() { ln.Close() })
 	defer stopClosing()
@@ -31,7 +31,7 @@ func (b *Balancer) Run(ctx context.Context, ln net.Listener) error {
 	defer giveUp()
 
 	var clients sync.WaitGroup
-	clients.Go(func() { b.move(dials) })
+	clients.Go(func() { b.runDrainLoop(dials) })
 	f := new(frontend)
 	loops, err := b.newLoops(dials, ln, f, clients.Go)
 	if err != nil {
@@ -46,7 +46,7 @@ func (b *Balancer) Run(ctx context.Context, ln net.Listener) error {
 	}
 	ln.Close()
 	giveUp()
-	grace := time.AfterFunc(b.cfg.drainTimeout, func() { b.endAll(f) })
+	grace := time.AfterFunc(b.cfg.shutdownTimeout, func() { b.closeAllLinks(f) })
 	defer grace.Stop()
 	clients.Wait()
 	return err
@@ -90,8 +90,8 @@ type frontend struct {
 	closing atomic.Bool // links that are made from now on end at once
 }
 
-// endAll ends the links of a frontend, and those that are about to be made.
-func (b *Balancer) endAll(f *frontend) {
+// closeAllLinks ends the links of a frontend, and those that are about to be made.
+func (b *Balancer) closeAllLinks(f *frontend) {
 	f.closing.Store(true)
 	var all []link
 	b.mu.Lock()
@@ -108,13 +108,13 @@ func (b *Balancer) endAll(f *frontend) {
 	}
 }
 
-func (b *Balancer) setOwn(addr netip.AddrPort, listening bool) {
+func (b *Balancer) setListening(addr netip.AddrPort, listening bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if listening {
-		b.own[addr] = true
+		b.listenAddrs[addr] = true
 	} else {
-		delete(b.own, addr)
+		delete(b.listenAddrs, addr)
 	}
 }
 
@@ -153,27 +153,27 @@ func (b *Balancer) handle(dials context.Context, f *frontend, client net.Conn) {
 		client.Close()
 		return
 	}
-	b.serve(dials, caller{frontend: f, conn: client, opening: o})
+	b.serve(dials, pendingClient{frontend: f, conn: client, opening: o})
 }
 
 // serve finds a server for a client, unless dials ends before, and carries their data.
-func (b *Balancer) serve(dials context.Context, c caller) {
+func (b *Balancer) serve(dials context.Context, c pendingClient) {
 	s, r, err := b.connect(dials, c)
 	if err != nil {
 		if dials.Err() == nil {
 			b.failed.Add(1)
 		}
 		b.cfg.Logger.Debug("client reset", "client", c.conn.RemoteAddr(), "reason", err)
-		reset(c.conn)
+		resetConn(c.conn)
 		return
 	}
 	b.cfg.Logger.Debug("client connected", "client", c.conn.RemoteAddr(), "server", s.addr)
-	b.carry(s, r)
+	b.runRelay(s, r)
 }
 
 // runRelay runs a relay that is already in server.links.
-func (b *Balancer) carry(s *server, r *relay) {
-	defer b.release(s, r)
+func (b *Balancer) runRelay(s *server, r *relay) {
+	defer b.removeLink(s, r)
 	if r.frontend.closing.Load() {
 		r.End()
 	}
@@ -183,7 +183,7 @@ func (b *Balancer) carry(s *server, r *relay) {
 		}
 	})
 	defer tuning.Stop()
-	t := r.passing
+	t := r.traffic
 	r.run(
 		meter{func() { t.FromClient(b.clock(time.Now())) }, func(n uint64) { b.countIn(s, n) }},
 		meter{func() {

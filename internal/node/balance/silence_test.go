@@ -6,8 +6,8 @@ import (
 )
 
 func TestSilenceBeginsWithTheFirstQuestionThatNothingFollowed(t *testing.T) {
-	born := time.Now()
-	at := func(s float64) time.Time { return born.Add(time.Duration(s * float64(time.Second))) }
+	epoch := time.Now()
+	at := func(s float64) time.Time { return epoch.Add(time.Duration(s * float64(time.Second))) }
 	type event struct {
 		at      float64
 		reacted bool
@@ -32,12 +32,12 @@ func TestSilenceBeginsWithTheFirstQuestionThatNothingFollowed(t *testing.T) {
 		var s silence
 		for _, e := range tt.events {
 			if e.reacted {
-				s.reacted(at(e.at))
+				s.recordResponse(at(e.at))
 			} else {
-				s.asked(at(e.at))
+				s.recordRequest(at(e.at))
 			}
 		}
-		if got := s.lasts(at(tt.now)); got != tt.want {
+		if got := s.duration(at(tt.now)); got != tt.want {
 			t.Errorf("%s: silent for %s, want %s", tt.name, got, tt.want)
 		}
 	}

@@ -3,7 +3,7 @@ package balance
 import "time"
 
 // state is whether a backend gets new connections and, if not, what is known about why. It decides how soon the backend's
-// open connections are closed; see [server.departure]. Only [server.transition] changes it.
+// open connections are closed; see [server.chooseClosePolicy]. Only [server.transition] changes it.
 type state int
 
 const (
@@ -28,7 +28,7 @@ func (s *server) transition(to state, now time.Time) {
 	case from.inRotation() && to.refusing():
 		to = from
 	case from.inRotation():
-		s.left, s.knocking = now, time.Time{}
+		s.removedAt, s.probingSince = now, time.Time{}
 	case from.draining() && to.refusing(), from.refusing() && to.draining():
 		to = stateDrainingRefusing
 	case from.refusing():

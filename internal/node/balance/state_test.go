@@ -19,8 +19,8 @@ func TestBackendStateTransitions(t *testing.T) {
 		for i, want := range wants {
 			s := &server{state: from}
 			s.transition(reports[i], now)
-			if removed := from.inRotation() && !want.inRotation(); s.state != want || s.left.Equal(now) != removed {
-				t.Errorf("state %d, report %d: got state %d, removed at %v; want state %d, removed now: %t", from, reports[i], s.state, s.left, want, removed)
+			if removed := from.inRotation() && !want.inRotation(); s.state != want || s.removedAt.Equal(now) != removed {
+				t.Errorf("state %d, report %d: got state %d, removed at %v; want state %d, removed now: %t", from, reports[i], s.state, s.removedAt, want, removed)
 			}
 		}
 	}

@@ -62,9 +62,9 @@ func (b *Balancer) Stats() Stats {
 		place[addr] = i
 	}
 	slices.SortFunc(out.Servers, func(x, y ServerStats) int {
-		px, memberX := place[x.Addr]
-		py, memberY := place[y.Addr]
-		return cmp.Or(compareBool(!memberX, !memberY), cmp.Compare(px, py), x.Addr.Compare(y.Addr))
+		px, xInSet := place[x.Addr]
+		py, yInSet := place[y.Addr]
+		return cmp.Or(compareBool(!xInSet, !yInSet), cmp.Compare(px, py), x.Addr.Compare(y.Addr))
 	})
 	return out
 }

@@ -23,7 +23,7 @@ import (
 
 var rewrite = flag.Bool("update", false, "rewrite what follows each step of the stories; commit only what you understand")
 
-// TestStories plays the transcripts in testdata, on each data path. Each begins with two servers that are up, and three
+// TestTranscripts plays the transcripts in testdata, on each data path. Each begins with two servers that are up, and three
 // clients of A: one asks every 400 ms, one always waits for an answer of six seconds, one is idle. A step is one of
 //
 //	A|B stops|goes on|is unplugged|is plugged in|closes its listener|exits
@@ -33,7 +33,7 @@ var rewrite = flag.Bool("update", false, "rewrite what follows each step of the 
 //	wait DURATION
 //
 // and what is indented below it came of it: the balancer's log, and what clients saw.
-func TestStories(t *testing.T) {
+func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no stories: %v", err)
@@ -41,20 +41,20 @@ func TestStories(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			for path := range dataPaths {
-				t.Run(path, func(t *testing.T) { checkStory(t, file, path) })
+				t.Run(path, func(t *testing.T) { checkTranscript(t, file, path) })
 			}
 		})
 	}
 }
 
-// checkStory fails the test unless a transcript plays on a data path as it is written. With -update it rewrites the file.
-func checkStory(t *testing.T, file, path string) {
+// checkTranscript fails the test unless a transcript plays on a data path as it is written. With -update it rewrites the file.
+func checkTranscript(t *testing.T, file, path string) {
 	want, err := os.ReadFile(file)
 	if err != nil {
 		t.Fatal(err)
 	}
 	var got string
-	withPartyOn(t, path, func(t *testing.T, p *party) { got = p.play(t, string(want)) })
+	withPartyOn(t, path, func(t *testing.T, p *scenario) { got = p.play(t, string(want)) })
 	if *rewrite {
 		if err := os.WriteFile(file, []byte(got), 0o644); err != nil {
 			t.Fatal(err)
@@ -65,13 +65,13 @@ func checkStory(t *testing.T, file, path string) {
 }
 
 // play runs a transcript's steps and returns it with the actual results.
-func (p *party) play(t *testing.T, story string) string {
+func (p *scenario) play(t *testing.T, transcript string) string {
 	time.Sleep(3 * time.Millisecond) // nothing orders what happens in the instant in which a client asks
 	began := time.Now()
-	p.told.take(began)
+	p.events.take(began)
 	connected := map[*user]string{&p.talks: "the client that asks often", &p.waits: "the client that waits long", &p.rests: "the idle client"}
 	var out strings.Builder
-	for line := range strings.Lines(story) {
+	for line := range strings.Lines(transcript) {
 		if strings.HasPrefix(line, " ") {
 			continue
 		}
@@ -83,11 +83,11 @@ func (p *party) play(t *testing.T, story string) string {
 		synctest.Wait()
 		for u, name := range connected {
 			if ended, cut := u.fate(); !ended.IsZero() {
-				p.told.add(ended, name+map[bool]string{true: " LOSES A REQUEST", false: " is disconnected between requests"}[cut])
+				p.events.add(ended, name+map[bool]string{true: " LOSES A REQUEST", false: " is disconnected between requests"}[cut])
 				delete(connected, u)
 			}
 		}
-		out.WriteString(p.told.take(began))
+		out.WriteString(p.events.take(began))
 	}
 	return out.String()
 }
@@ -106,7 +106,7 @@ var (
 	}
 )
 
-func (p *party) step(t *testing.T, step string) {
+func (p *scenario) step(t *testing.T, step string) {
 	word, rest, _ := strings.Cut(step, " ")
 	server := map[string]*machine{"A": &p.victim, "B": &p.other}[word]
 	verdict, judged := verdicts[step]
@@ -128,7 +128,7 @@ func (p *party) step(t *testing.T, step string) {
 }
 
 // visit is a client that leaves once its hello is answered.
-func (p *party) visit() {
+func (p *scenario) visit() {
 	near := p.connect()
 	defer near.Close()
 	io.WriteString(near, hello)
@@ -136,7 +136,7 @@ func (p *party) visit() {
 	if _, err := io.ReadFull(near, make([]byte, 6)); err != nil {
 		outcome = "the new client IS TURNED AWAY"
 	}
-	p.told.add(time.Now(), outcome)
+	p.events.add(time.Now(), outcome)
 }
 
 // A chronicle has what happened, and when. Safe for concurrent use.
@@ -181,9 +181,9 @@ var (
 
 // Write takes a line of the log.
 func (c *chronicle) Write(line []byte) (int, error) {
-	_, said, _ := strings.Cut(strings.TrimSpace(string(line)), " msg=")
-	if !strings.HasPrefix(said, `"socket options"`) { // Unix sockets have no TCP options
-		c.add(time.Now(), "log: "+twoFailures.ReplaceAllString(clientAddr.ReplaceAllString(said, ""), `"$2; $1"`))
+	_, bySource, _ := strings.Cut(strings.TrimSpace(string(line)), " msg=")
+	if !strings.HasPrefix(bySource, `"socket options"`) { // Unix sockets have no TCP options
+		c.add(time.Now(), "log: "+twoFailures.ReplaceAllString(clientAddr.ReplaceAllString(bySource, ""), `"$2; $1"`))
 	}
 	return len(line), nil
 }

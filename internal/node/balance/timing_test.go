@@ -323,7 +323,7 @@ func TestDuringAnOutageFewSearchAndAllAreJoinedOnceOneHasFound(t *testing.T) {
 	})
 }
 
-func TestAnOutageIsSaidOnceHoweverManyClientsFeelIt(t *testing.T) {
+func TestAnOutageIsLoggedOnceForAllClients(t *testing.T) {
 	var log bytes.Buffer
 	cfg := balance.TestConfig{Logger: slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelInfo}))}
 	bubble(t, cfg, three, func(t *testing.T, w *wires, b *balance.Balancer) {
