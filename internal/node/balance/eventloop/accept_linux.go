@@ -122,7 +122,7 @@ func resetOnClose(fd int) {
 	_ = unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1})
 }
 
-func remote(peer syscall.Sockaddr) netip.AddrPort {
+func toAddrPort(peer syscall.Sockaddr) netip.AddrPort {
 	switch a := peer.(type) {
 	case *syscall.SockaddrInet4:
 		return netip.AddrPortFrom(netip.AddrFrom4(a.Addr), uint16(a.Port))

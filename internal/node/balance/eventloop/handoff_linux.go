@@ -13,8 +13,8 @@ import (
 
 // This file hands clients off from a loop to its handler, with the work begun for them.
 
-// fail hands the client off to a search that begins with the failure of this server.
-func (p *pair) fail(why error) {
+// handOffFailure hands the client off to a search that begins with the failure of this server.
+func (p *pair) handOffFailure(why error) {
 	p.dropServer()
 	p.handOffSearch(p.opening, &Dial{Finish: func(context.Context, time.Time) (net.Conn, error) { return nil, why }})
 }
@@ -34,18 +34,18 @@ func (p *pair) handOffAlert(alert []byte) {
 }
 
 func (p *pair) dropServer() {
-	if p.serverFD != none {
-		p.forget(p.serverFD)
+	if p.serverFD != noFD {
+		p.unregister(p.serverFD)
 		_ = unix.Close(p.serverFD)
-		p.serverFD = none
+		p.serverFD = noFD
 	}
 }
 
 // handOffSearch has the handler search a server for the client. dial is nil unless the loop has dialled one.
 func (p *pair) handOffSearch(opening stream.Opening, dial *Dial) {
-	client := p.takeConn(p.clientFD, remote(p.peer))
+	client := p.takeConn(p.clientFD, toAddrPort(p.peer))
 	if dial != nil {
-		if p.serverFD != none {
+		if p.serverFD != noFD {
 			p.detach(p.serverFD)
 		}
 		dial.Server, dial.Began = p.server, p.since
@@ -56,8 +56,8 @@ func (p *pair) handOffSearch(opening stream.Opening, dial *Dial) {
 
 // handOffRelay hands a joined pair off to the handler. unsent is what came from one side and has not been sent to the
 // other.
-func (p *pair) handOff(from int, unsent []byte) {
-	rest := Joined{Client: p.takeConn(p.clientFD, remote(p.peer)), Server: p.takeConn(p.serverFD, p.server.Addr())}
+func (p *pair) handOffRelay(from int, unsent []byte) {
+	rest := Joined{Client: p.takeConn(p.clientFD, toAddrPort(p.peer)), Server: p.takeConn(p.serverFD, p.server.Addr())}
 	if from == p.clientFD {
 		rest.ToServer = unsent
 	} else {
@@ -74,8 +74,8 @@ func (p *pair) takeConn(fd int, peer netip.AddrPort) net.Conn {
 }
 
 func (p *pair) detach(fd int) {
-	if p.loop.pair(fd) != nil {
+	if p.loop.pairOf(fd) != nil {
 		p.loop.unwatch(fd)
-		p.forget(fd)
+		p.unregister(fd)
 	}
 }

@@ -35,10 +35,10 @@ type Loop struct {
 	backoff   time.Duration // after the last failure to accept; 0 after a success
 	acceptAt  time.Time     // when accepting is tried again; zero while it works
 
-	mu     sync.Mutex // guards the below, which other goroutines use
-	toEnd  []*pair
-	leaves []leaver
-	closed bool // wakeFD is closed
+	mu         sync.Mutex // guards the below, which other goroutines use
+	toEnd      []*pair
+	idleCloses []idleCloseRequest
+	closed     bool // wakeFD is closed
 }
 
 // maxLoops bounds the loops of a listener: two carry more than any node needs.
@@ -70,11 +70,11 @@ func newLoop(listener *listenSocket, handler Handler, cfg Config) (*Loop, error)
 	if cfg.Kernel == nil {
 		cfg.Kernel = linux{}
 	}
-	l := &Loop{Config: cfg, handler: handler, listener: listener, listening: true, epollFD: none, wakeFD: none}
+	l := &Loop{Config: cfg, handler: handler, listener: listener, listening: true, epollFD: noFD, wakeFD: noFD}
 	l.spareP = runtime.GOMAXPROCS(0) > maxLoops
 	listener.retain()
 	l.queues[reading] = queue{stage: reading, after: cfg.HelloTimeout}
-	l.queues[held] = queue{stage: held, after: cfg.RetryPause}
+	l.queues[waiting] = queue{stage: waiting, after: cfg.RetryPause}
 	l.queues[dialing] = queue{stage: dialing, after: cfg.StaggerDelay}
 	l.queues[joined] = queue{stage: joined, after: socket.TuneAfter}
 	var err error
@@ -100,8 +100,8 @@ func (l *Loop) watch(fd int, events uint32) error {
 
 func (l *Loop) unwatch(fd int) { _ = unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_DEL, fd, nil) }
 
-// pair returns the pair that a watched descriptor belongs to, or nil.
-func (l *Loop) pair(fd int) *pair {
+// pairOf returns the pair that a watched descriptor belongs to, or nil.
+func (l *Loop) pairOf(fd int) *pair {
 	if fd >= len(l.pairs) {
 		return nil
 	}
@@ -115,12 +115,12 @@ func (l *Loop) close() {
 	l.mu.Unlock()
 	for _, p := range l.pairs {
 		if p != nil {
-			p.close(none)
+			p.close(noFD)
 		}
 	}
 	l.stopListening()
 	for _, fd := range []int{l.epollFD, l.wakeFD} {
-		if fd != none {
+		if fd != noFD {
 			_ = unix.Close(fd)
 		}
 	}
@@ -140,15 +140,15 @@ func (l *Loop) wake(end ...*pair) {
 }
 
 // idleCloseRequest asks for a pair to be closed unless it has carried data since the request.
-type leaver struct {
+type idleCloseRequest struct {
 	*pair
 	spoken int64
 }
 
 // requestIdleClose has the loop close a pair as stream.Link.EndIfIdle describes.
-func (l *Loop) askToLeave(p *pair, spoken int64) {
+func (l *Loop) requestIdleClose(p *pair, spoken int64) {
 	l.mu.Lock()
-	l.leaves = append(l.leaves, leaver{p, spoken})
+	l.idleCloses = append(l.idleCloses, idleCloseRequest{p, spoken})
 	l.mu.Unlock()
 	l.wake()
 }
@@ -173,14 +173,14 @@ func (l *Loop) Run(ctx context.Context) error {
 				l.accept(n, now)
 			case l.wakeFD: // edge-triggered: nothing to read
 			default:
-				if p := l.pair(fd); p != nil {
+				if p := l.pairOf(fd); p != nil {
 					p.onEvent(fd, e.Events, now)
 				}
 			}
 		}
-		l.endRequested()
-		l.expire(now)
-		l.resumeHeld(now)
+		l.closeRequestedPairs()
+		l.runDueTimers(now)
+		l.resumeWaiting(now)
 		if l.listening && ctx.Err() != nil {
 			l.stopListening()
 			l.resetUnjoined()
@@ -192,13 +192,13 @@ func (l *Loop) Run(ctx context.Context) error {
 // A loop is busy after busyAfter turns, each within busyTurnGap of the one before: more than a single connection or
 // request takes.
 const (
-	briskTurn = briefWait / 2
-	busyAfter = 16
+	busyTurnGap = briefWait / 2
+	busyAfter   = 16
 )
 
 func (l *Loop) beginTurn(now time.Time) {
 	clock := int64(now.Sub(l.Epoch))
-	if l.streak = min(l.streak+1, busyAfter); clock-l.clock > int64(briskTurn) {
+	if l.streak = min(l.streak+1, busyAfter); clock-l.clock > int64(busyTurnGap) {
 		l.streak = 0
 	}
 	l.clock = clock
@@ -208,7 +208,7 @@ func (l *Loop) hasClients() bool {
 	return slices.ContainsFunc(l.counts[:gone], func(pairs int) bool { return pairs > 0 })
 }
 
-func (l *Loop) expire(now time.Time) {
+func (l *Loop) runDueTimers(now time.Time) {
 	if !l.acceptAt.IsZero() && !now.Before(l.acceptAt) {
 		l.acceptAt = time.Time{}
 		if err := l.listen(); err != nil {
@@ -234,33 +234,33 @@ func (l *Loop) nextTimer() time.Time {
 }
 
 // closeRequestedPairs closes the pairs that were passed to wake and requestIdleClose.
-func (l *Loop) endRequested() {
+func (l *Loop) closeRequestedPairs() {
 	l.mu.Lock()
-	pairs, leaves := l.toEnd, l.leaves
-	l.toEnd, l.leaves = nil, nil
+	pairs, idleCloses := l.toEnd, l.idleCloses
+	l.toEnd, l.idleCloses = nil, nil
 	l.mu.Unlock()
-	for _, p := range leaves {
+	for _, p := range idleCloses {
 		switch {
 		case p.successor != nil:
 			p.successor.EndIfIdle(p.spoken)
-		case p.stage != gone && p.passing.Spoken.Load() == p.spoken && !unread(p.clientFD):
-			p.close(none)
+		case p.stage != gone && p.traffic.Spoken.Load() == p.spoken && !hasUnreadData(p.clientFD):
+			p.close(noFD)
 		}
 	}
 	for _, p := range pairs {
 		if p.successor != nil {
 			p.successor.End()
 		} else {
-			p.close(none)
+			p.close(noFD)
 		}
 	}
 }
 
 // resumeWaiting dials for waiting clients once an outage is over, maxDialing at a time: a server that has just come
 // back would be slow to answer all at once, and its health checks would queue behind them.
-func (l *Loop) resumeHeld(now time.Time) {
-	for l.counts[held] > 0 && l.counts[dialing] < maxDialing && !l.handler.InOutage() {
-		p := l.queues[held].pop()
+func (l *Loop) resumeWaiting(now time.Time) {
+	for l.counts[waiting] > 0 && l.counts[dialing] < maxDialing && !l.handler.InOutage() {
+		p := l.queues[waiting].pop()
 		if p == nil {
 			return
 		}

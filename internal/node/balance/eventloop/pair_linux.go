@@ -20,14 +20,14 @@ type stage int
 
 const (
 	reading stage = iota // the client's hello is not complete yet
-	held                 // waits for the end of an outage
+	waiting              // waits for the end of an outage
 	dialing              // a server has yet to answer the hello
 	joined               // joined to a server
 	tuned                // joined for socket.TuneAfter, with keep-alive and user timeout set
 	gone                 // closed, or handed off
 )
 
-const none = -1
+const noFD = -1
 
 // pair is a client that a loop serves and, in time, the client's server. Only the
 // loop's goroutine uses it, but for the methods of stream.Link.
@@ -46,25 +46,25 @@ type pair struct {
 	helloSent  bool
 	halfClosed int         // the descriptor of the side that has ended its stream, or noFD
 	successor  stream.Link // the link that it was handed off to
-	passing    stream.Traffic
+	traffic    stream.Traffic
 }
 
 // End implements stream.Link.
 func (p *pair) End() { p.loop.wake(p) }
 
 // EndIfIdle implements stream.Link.
-func (p *pair) EndIfIdle(spoken int64) { p.loop.askToLeave(p, spoken) }
+func (p *pair) EndIfIdle(spoken int64) { p.loop.requestIdleClose(p, spoken) }
 
 // ResetRetransmitBackoff implements stream.Link.
 func (p *pair) ResetRetransmitBackoff() { _ = socket.ResetRetransmitBackoffFD(p.serverFD) }
 
 // Traffic implements stream.Link.
-func (p *pair) Traffic() *stream.Traffic { return &p.passing }
+func (p *pair) Traffic() *stream.Traffic { return &p.traffic }
 
 // admit begins to serve a client that was accepted, usually with its hello there to read.
 func (l *Loop) admit(client int, peer syscall.Sockaddr, now time.Time) {
 	l.handler.CountAccepted()
-	p := &pair{loop: l, clientFD: client, peer: peer, serverFD: none, halfClosed: none, since: now}
+	p := &pair{loop: l, clientFD: client, peer: peer, serverFD: noFD, halfClosed: noFD, since: now}
 	l.counts[reading]++
 	if p.readHello(now); p.stage == reading && p.watchClient() {
 		l.queues[reading].add(p)
@@ -79,7 +79,7 @@ func (p *pair) setStage(s stage, now time.Time) {
 
 // watchClient is watch for the client's side, unless that is watched already.
 func (p *pair) watchClient() bool {
-	return p.loop.pair(p.clientFD) != nil || p.watch(p.clientFD, unix.EPOLLIN)
+	return p.loop.pairOf(p.clientFD) != nil || p.watch(p.clientFD, unix.EPOLLIN)
 }
 
 // watch adds a descriptor of the pair to the loop's epoll set, edge-triggered. It reports
@@ -87,7 +87,7 @@ func (p *pair) watchClient() bool {
 func (p *pair) watch(fd int, events uint32) bool {
 	l := p.loop
 	if err := l.watch(fd, events|unix.EPOLLRDHUP|unix.EPOLLET); err != nil {
-		l.Logger.Debug("client reset", "client", remote(p.peer), "reason", err)
+		l.Logger.Debug("client reset", "client", toAddrPort(p.peer), "reason", err)
 		p.reset()
 		return false
 	}
@@ -104,10 +104,10 @@ func (p *pair) onEvent(fd int, events uint32, now time.Time) {
 	switch {
 	case p.stage == reading:
 		p.readHello(now)
-	case p.stage == held || p.stage == dialing && fd == p.clientFD:
+	case p.stage == waiting || p.stage == dialing && fd == p.clientFD:
 		// The event may be about a descriptor that had this number a moment ago.
-		if events&hangUp != 0 && hungUp(p.clientFD) {
-			p.close(none)
+		if events&hangUp != 0 && hasHungUp(p.clientFD) {
+			p.close(noFD)
 		}
 	case p.stage == dialing && !p.helloSent:
 		p.sendHello()
@@ -126,7 +126,7 @@ const hangUp = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
 // onTimeout takes the next step after a stage's timeout.
 func (p *pair) onTimeout(now time.Time) {
 	switch p.stage {
-	case held:
+	case waiting:
 		if now.After(p.deadline) {
 			p.loop.handler.CountFailed()
 			p.reset()
@@ -153,7 +153,7 @@ func (p *pair) readHello(now time.Time) {
 			return
 		}
 		if err != nil || n == 0 {
-			p.close(none)
+			p.close(noFD)
 			return
 		}
 		opening, whole := p.buf.Add(n)
@@ -163,8 +163,8 @@ func (p *pair) readHello(now time.Time) {
 		switch p.opening = opening; {
 		case opening.Hello == nil || len(opening.Rest) > 0:
 			p.handOffSearch(opening, nil)
-		case hungUp(p.clientFD):
-			p.close(none)
+		case hasHungUp(p.clientFD):
+			p.close(noFD)
 		default:
 			p.deadline = now.Add(p.loop.ConnectTimeout)
 			p.dial(now)
@@ -178,8 +178,8 @@ func (p *pair) dial(now time.Time) {
 	server, wait := p.loop.handler.Pick(now)
 	if wait {
 		if p.watchClient() {
-			p.setStage(held, now)
-			p.loop.queues[held].add(p)
+			p.setStage(waiting, now)
+			p.loop.queues[waiting].add(p)
 		}
 		return
 	}
@@ -191,7 +191,7 @@ func (p *pair) dial(now time.Time) {
 	p.setStage(dialing, now)
 	var err error
 	if p.serverFD, err = p.loop.Kernel.Connect(p.server.Addr()); err != nil {
-		p.fail(err)
+		p.handOffFailure(err)
 		return
 	}
 	if p.sendHello(); p.stage != dialing {
@@ -213,9 +213,9 @@ func (p *pair) sendHello() {
 	switch {
 	case errors.Is(err, unix.EAGAIN):
 	case err != nil:
-		p.fail(os.NewSyscallError("connect", err))
+		p.handOffFailure(os.NewSyscallError("connect", err))
 	case n < len(p.opening.Hello):
-		p.fail(errors.New("socket buffer is too small for the TLS ClientHello"))
+		p.handOffFailure(errors.New("socket buffer is too small for the TLS ClientHello"))
 	default:
 		p.helloSent = true
 	}
@@ -229,19 +229,19 @@ func (p *pair) readAnswer(events uint32, now time.Time) {
 		return
 	}
 	if err != nil || n == 0 {
-		p.fail(stream.AnswerError(err))
+		p.handOffFailure(stream.AnswerError(err))
 		return
 	}
 	alert, err := stream.ClassifyAnswer(buf[:n])
 	if err != nil {
-		p.fail(err)
+		p.handOffFailure(err)
 		return
 	}
 	if alert {
 		p.handOffAlert(bytes.Clone(buf[:n]))
 		return
 	}
-	p.passing.FromServer(l.clock) // before others can see the link
+	p.traffic.FromServer(l.clock) // before others can see the link
 	if !l.handler.Join(p.server, p, p.since) {
 		// It left the set meanwhile.
 		p.dropServer()
@@ -259,17 +259,17 @@ func (p *pair) join(answer []byte, now time.Time) {
 	p.setStage(joined, now)
 	p.opening.Recycle()
 	if p.loop.Logger.Enabled(context.Background(), slog.LevelDebug) {
-		p.loop.Logger.Debug("client connected", "client", remote(p.peer), "server", p.server.Addr())
+		p.loop.Logger.Debug("client connected", "client", toAddrPort(p.peer), "server", p.server.Addr())
 	}
 	if p.loop.handler.Closing() {
-		p.close(none)
+		p.close(noFD)
 		return
 	}
 	p.loop.queues[joined].add(p)
 	if !p.send(p.serverFD, p.clientFD, answer) {
 		return
 	}
-	if p.loop.pair(p.clientFD) == nil {
+	if p.loop.pairOf(p.clientFD) == nil {
 		p.watch(p.clientFD, unix.EPOLLIN)
 	} else {
 		p.forward(p.clientFD, p.serverFD, hangUp) // its events were ignored while it waited
@@ -295,7 +295,7 @@ func (p *pair) forward(from, to int, events uint32) {
 			return
 		}
 		if n == len(buf) {
-			p.handOff(from, nil) // bulk
+			p.handOffRelay(from, nil) // bulk
 			return
 		}
 		// After a short read, more data makes another event; the end of the stream may
@@ -310,9 +310,9 @@ func (p *pair) forward(from, to int, events uint32) {
 // closed or handed off.
 func (p *pair) send(from, to int, data []byte) bool {
 	if from == p.clientFD {
-		p.passing.FromClient(p.loop.clock)
+		p.traffic.FromClient(p.loop.clock)
 	} else {
-		p.passing.FromServer(p.loop.clock)
+		p.traffic.FromServer(p.loop.clock)
 	}
 	n, err := write(to, data)
 	if err != nil && !errors.Is(err, unix.EAGAIN) {
@@ -326,7 +326,7 @@ func (p *pair) send(from, to int, data []byte) bool {
 		p.loop.handler.CountOut(p.server, sent)
 	}
 	if int(sent) < len(data) {
-		p.handOff(from, bytes.Clone(data[sent:]))
+		p.handOffRelay(from, bytes.Clone(data[sent:]))
 		return false
 	}
 	return true
@@ -335,11 +335,11 @@ func (p *pair) send(from, to int, data []byte) bool {
 // halfClose passes on the end of one side's stream.
 func (p *pair) halfClose(from, to int) {
 	switch p.halfClosed {
-	case none:
+	case noFD:
 		p.halfClosed = from
 		_ = unix.Shutdown(to, unix.SHUT_WR)
 	case to:
-		p.close(none)
+		p.close(noFD)
 	}
 }
 
@@ -357,13 +357,13 @@ func (p *pair) close(broken int) {
 		p.loop.handler.Release(p.server, p)
 	}
 	for _, fd := range []int{p.clientFD, p.serverFD} {
-		if fd == none {
+		if fd == noFD {
 			continue
 		}
-		if broken != none && fd != broken {
+		if broken != noFD && fd != broken {
 			resetOnClose(fd)
 		}
-		p.forget(fd)
+		p.unregister(fd)
 		_ = unix.Close(fd)
 	}
 	p.setStage(gone, p.since)
@@ -372,10 +372,10 @@ func (p *pair) close(broken int) {
 // reset closes a pair that was not joined, so that the client sees a reset.
 func (p *pair) reset() {
 	resetOnClose(p.clientFD)
-	p.close(none)
+	p.close(noFD)
 }
 
-func (p *pair) forget(fd int) {
+func (p *pair) unregister(fd int) {
 	if fd < len(p.loop.pairs) {
 		p.loop.pairs[fd] = nil
 	}

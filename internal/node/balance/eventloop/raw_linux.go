@@ -56,12 +56,12 @@ func epollWaitBriefly(fd int, events []unix.EpollEvent, ms int) (int, error) {
 
 // hasHungUp reports whether the other side has ended its stream and nothing is left to read. After a restart, clients
 // that gave up before they were accepted would otherwise cost the servers as much as live ones.
-func hungUp(fd int) bool {
+func hasHungUp(fd int) bool {
 	n, err := peek(fd)
 	return n == 0 && err == nil || err != nil && !errors.Is(err, unix.EAGAIN)
 }
 
-func unread(fd int) bool {
+func hasUnreadData(fd int) bool {
 	n, err := peek(fd)
 	return n > 0 && err == nil
 }

@@ -30,14 +30,14 @@ func TestAHeldClientOutlivesAnEventAboutItsDescriptorsFormerOwner(t *testing.T) 
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := &pair{loop: l, clientFD: ends[0], serverFD: none, halfClosed: none, stage: held}
-	l.counts[held]++
+	p := &pair{loop: l, clientFD: ends[0], serverFD: noFD, halfClosed: noFD, stage: waiting}
+	l.counts[waiting]++
 	if !p.watchClient() {
 		t.Fatal("cannot be watched")
 	}
 
 	p.onEvent(ends[0], unix.EPOLLRDHUP, time.Now())
-	if p.stage != held {
+	if p.stage != waiting {
 		t.Error("closed for another's hang-up")
 	}
 	if err := unix.Close(ends[1]); err != nil {
