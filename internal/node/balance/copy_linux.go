@@ -141,7 +141,7 @@ func (s *splicer) ensurePipe() bool {
 		return false
 	}
 	s.readEnd, s.writeEnd = ends[0], ends[1]
-	if socket.Scarce(s.writeEnd) {
+	if socket.IsScarce(s.writeEnd) {
 		s.close()
 		return false
 	}

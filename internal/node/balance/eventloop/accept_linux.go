@@ -87,7 +87,7 @@ func (l *Loop) accept(events int, now time.Time) {
 		// unix.Accept4 makes another system call, for the protocol.
 		fd, from, err := syscall.Accept4(l.listener.fd, unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC)
 		switch {
-		case err == nil && socket.Scarce(fd):
+		case err == nil && socket.IsScarce(fd):
 			resetOnClose(fd)
 			_ = unix.Close(fd)
 			l.handler.CountAccepted()

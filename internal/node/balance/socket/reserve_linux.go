@@ -11,19 +11,19 @@ const (
 	reserveShare = 8
 	maxReserve   = 1024
 	// Below minCheckedFD the limit is not read, which saves most connections a system call.
-	plenty = 128
+	minCheckedFD = 128
 )
 
 // isReserved reports whether the balancer must not keep a descriptor.
-func reserved(fd int) bool { return amongLast(fd, 1) }
+func isReserved(fd int) bool { return isNearLimit(fd, 1) }
 
 // IsScarce reports whether a descriptor is reserved or nearly so. Such descriptors are for dials on behalf of existing
 // clients, not for new clients or pipes.
-func Scarce(fd int) bool { return amongLast(fd, 2) }
+func IsScarce(fd int) bool { return isNearLimit(fd, 2) }
 
-func amongLast(fd int, reserves uint64) bool {
+func isNearLimit(fd int, reserves uint64) bool {
 	var limit unix.Rlimit
-	if fd < plenty || unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
+	if fd < minCheckedFD || unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {
 		return false
 	}
 	return uint64(fd) >= limit.Cur-reserves*min(limit.Cur/reserveShare, maxReserve)

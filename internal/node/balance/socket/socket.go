@@ -15,7 +15,7 @@ const userTimeout = 15 * time.Second
 
 // keepAliveInterval is the time between keep-alive probes. A rebooted machine answers the first with a reset. Several
 // fit into userTimeout, or the loss of one would break the connection.
-const probeEvery = 2 * time.Second
+const keepAliveInterval = 2 * time.Second
 
 // AcceptBackoff returns how long to wait after a failure to accept, such as for lack of descriptors or memory. last is
 // the wait before, or 0 after a success.

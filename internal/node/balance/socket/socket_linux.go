@@ -45,7 +45,7 @@ func Dial(ctx context.Context, until time.Time, addr netip.AddrPort) (net.Conn, 
 func Connect(addr netip.AddrPort, speaksFirst bool) (fd int, err error) {
 	to, family := sockaddr(addr)
 	fd, err = unix.Socket(family, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, unix.IPPROTO_TCP)
-	if err == nil && reserved(fd) {
+	if err == nil && isReserved(fd) {
 		_ = unix.Close(fd)
 		err = unix.EMFILE
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
-func TestDialSaysWhatBecameOfIt(t *testing.T) {
+func TestDialReportsItsOutcome(t *testing.T) {
 	ln, err := net.Listen("tcp", porttest.Loopback(t).String())
 	if err != nil {
 		t.Fatal(err)

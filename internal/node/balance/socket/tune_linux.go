@@ -38,8 +38,8 @@ func TuneFD(fd int) error {
 		errs = append(errs, os.NewSyscallError("setsockopt "+name, unix.SetsockoptInt(fd, level, option, value)))
 	}
 	set("TCP_USER_TIMEOUT", unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(userTimeout.Milliseconds()))
-	set("TCP_KEEPIDLE", unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(probeEvery.Seconds()))
-	set("TCP_KEEPINTVL", unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(probeEvery.Seconds()))
+	set("TCP_KEEPIDLE", unix.IPPROTO_TCP, unix.TCP_KEEPIDLE, int(keepAliveInterval.Seconds()))
+	set("TCP_KEEPINTVL", unix.IPPROTO_TCP, unix.TCP_KEEPINTVL, int(keepAliveInterval.Seconds()))
 	set("SO_KEEPALIVE", unix.SOL_SOCKET, unix.SO_KEEPALIVE, 1)
 	// These let a request resume sooner after an outage: the kernel would double the wait after each retransmission.
 	// Both are optional; kernels before 6.15 lack the second.

@@ -11,7 +11,7 @@ func Tune(conn net.Conn) error {
 	if !ok {
 		return nil
 	}
-	return tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: probeEvery, Interval: probeEvery, Count: int(userTimeout/probeEvery) - 1})
+	return tcp.SetKeepAliveConfig(net.KeepAliveConfig{Enable: true, Idle: keepAliveInterval, Interval: keepAliveInterval, Count: int(userTimeout/keepAliveInterval) - 1})
 }
 
 // ResetRetransmitBackoff leaves retransmissions to the kernel.
