@@ -112,8 +112,8 @@ func (b *Balancer) drainOnce(now time.Time, startProbe func(s *server)) (next ti
 		d := s.chooseClosePolicy(now, reference.lastHeard(), b.cfg.serverDrainTimeout)
 		closing := make(map[link]int64)
 		for l := range s.links {
-			spoken := l.Traffic().Spoken.Load()
-			if d.all || len(closing) < d.limit && l.Traffic().Quiet(clock, d.minIdle) {
+			spoken := l.Traffic().LastActivity.Load()
+			if d.all || len(closing) < d.limit && l.Traffic().IsIdle(clock, d.minIdle) {
 				closing[l] = spoken
 			}
 		}
@@ -146,7 +146,7 @@ func (b *Balancer) needsMonitoring(s *server) bool {
 // does. Called with Balancer.mu held.
 func (s *server) resetRetransmitBackoff() {
 	for l := range s.links {
-		if l.Traffic().Waits.Load() {
+		if l.Traffic().AwaitingResponse.Load() {
 			l.ResetRetransmitBackoff()
 		}
 	}
@@ -193,7 +193,7 @@ func (s *server) silentSince(now, left, heard int64) (likely, surely int64) {
 	}
 	missed := []int64{found}
 	for l := range s.links {
-		if asked, ok := l.Traffic().Missed(now); ok && asked > max(heard, left-int64(maxDetectionTime)) {
+		if asked, ok := l.Traffic().OverdueRequest(now); ok && asked > max(heard, left-int64(maxDetectionTime)) {
 			missed = append(missed, asked)
 		}
 	}
@@ -281,7 +281,7 @@ func (s *server) lastHeard() time.Time {
 func (b *Balancer) recordLinkActivity(s *server) {
 	latest := int64(0)
 	for l := range s.links {
-		latest = max(latest, l.Traffic().Heard.Load())
+		latest = max(latest, l.Traffic().LastFromServer.Load())
 	}
 	if latest > 0 {
 		s.machine.recordResponse(b.clockToTime(latest))

@@ -38,7 +38,7 @@ func (r *relay) run(in, out meter) {
 func (r *relay) End() { r.close(nil) }
 
 func (r *relay) EndIfIdle(spoken int64) {
-	if r.traffic.Spoken.Load() == spoken {
+	if r.traffic.LastActivity.Load() == spoken {
 		r.End()
 	}
 }

@@ -187,10 +187,10 @@ func (b *Balancer) runRelay(s *server, r *relay) {
 	r.run(
 		meter{func() { t.FromClient(b.clock(time.Now())) }, func(n uint64) { b.countIn(s, n) }},
 		meter{func() {
-			t.Delivers.Store(true)
+			t.Delivering.Store(true)
 			t.FromServer(b.clock(time.Now()))
 		}, func(n uint64) {
-			t.Delivers.Store(false)
+			t.Delivering.Store(false)
 			b.countOut(s, n)
 		}})
 }

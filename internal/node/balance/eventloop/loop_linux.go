@@ -243,7 +243,7 @@ func (l *Loop) closeRequestedPairs() {
 		switch {
 		case p.successor != nil:
 			p.successor.EndIfIdle(p.spoken)
-		case p.stage != gone && p.traffic.Spoken.Load() == p.spoken && !hasUnreadData(p.clientFD):
+		case p.stage != gone && p.traffic.LastActivity.Load() == p.spoken && !hasUnreadData(p.clientFD):
 			p.close(noFD)
 		}
 	}

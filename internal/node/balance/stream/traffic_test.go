@@ -8,7 +8,7 @@ import (
 func TestAConnectionIsQuietBetweenRequests(t *testing.T) {
 	const ms = int64(time.Millisecond)
 	var link Traffic
-	quiet := func(at int64) bool { return link.Quiet(at*ms, 300*time.Millisecond) }
+	quiet := func(at int64) bool { return link.IsIdle(at*ms, 300*time.Millisecond) }
 	link.FromServer(0)
 	if quiet(299) || !quiet(300) {
 		t.Error("after a greeting: want quiet after 300 ms")
@@ -24,7 +24,7 @@ func TestAConnectionIsQuietBetweenRequests(t *testing.T) {
 			t.Errorf("%d ms after the answer: quiet %t, want %t", at-60_000, got, want)
 		}
 	}
-	link.Delivers.Store(true)
+	link.Delivering.Store(true)
 	if quiet(70_000) {
 		t.Error("quiet while the client has yet to take an answer")
 	}
@@ -35,16 +35,16 @@ func TestAnAnswerIsMissedByWhatIsUsual(t *testing.T) {
 	var link Traffic
 	link.FromServer(0)
 	link.FromClient(1000 * ms)
-	if _, missed := link.Missed(100_000 * ms); missed {
+	if _, missed := link.OverdueRequest(100_000 * ms); missed {
 		t.Error("missed although the link never had an answer")
 	}
 	link.FromServer(1100 * ms) // 100 ms are usual
 	link.FromClient(2000 * ms)
 	link.FromClient(2100 * ms)
-	if _, missed := link.Missed(2690 * ms); missed {
+	if _, missed := link.OverdueRequest(2690 * ms); missed {
 		t.Error("missed within twice the usual time and half a second")
 	}
-	if asked, missed := link.Missed(2700 * ms); !missed || asked != 2000*ms {
+	if asked, missed := link.OverdueRequest(2700 * ms); !missed || asked != 2000*ms {
 		t.Errorf("missed %t, asked at %d ms; want true and 2000", missed, asked/ms)
 	}
 }
