@@ -80,7 +80,7 @@ func addrsInHostsBlock(content []byte, names ...string) (addrs []netip.Addr) {
 		named := slices.ContainsFunc(e.Names, func(n string) bool {
 			return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(n, name) })
 		})
-		if named && !e.Addr.IsLoopback() && config.IsOneHost(netip.AddrPortFrom(e.Addr, 1)) && !slices.Contains(addrs, e.Addr) {
+		if named && !e.Addr.IsLoopback() && config.IsUnicastAddrPort(netip.AddrPortFrom(e.Addr, 1)) && !slices.Contains(addrs, e.Addr) {
 			addrs = append(addrs, e.Addr)
 		}
 	}

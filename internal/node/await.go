@@ -42,7 +42,7 @@ const caPollInterval = time.Second
 // ended first. Until then the configured servers are used unchecked. The file may appear after the daemon starts:
 // kubeadm writes it when the node joins, perhaps through this daemon.
 func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, ok bool) {
-	if n.cfg.Enrols() && (s.cfg.CA == "" || s.cfg.CA == n.cfg.LearntCA()) {
+	if n.cfg.UsesEnrollment() && (s.cfg.CA == "" || s.cfg.CA == n.cfg.EnrolledCAFile()) {
 		select {
 		case <-ctx.Done():
 			return cfg, false
@@ -123,7 +123,7 @@ func (n *Node) awaitRootsChange(ctx context.Context, s *service, roots *x509.Cer
 func (n *Node) healthCheckConfig(s config.Service) (health.Config, error) {
 	path, read := s.CA, config.ReadRoots
 	if path == "" {
-		path, read = n.cfg.CAFile(), n.cfg.Roots
+		path, read = n.cfg.CAFile(), n.cfg.ReadTrustedRoots
 	}
 	if path == "" {
 		return health.Config{}, errors.New("no CA certificate; set ca or discovery.servers")

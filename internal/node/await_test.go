@@ -138,7 +138,7 @@ func TestCheckLateFilesReportsWhatADaemonWouldWaitFor(t *testing.T) {
 			if err := cfg.CheckFiles(); err != nil {
 				t.Errorf("the daemon refuses to start: %v", err)
 			}
-			_, err := cfg.CheckAwaited(false)
+			_, err := cfg.CheckLateFiles(false)
 			if (err == nil) != (tt.want == "") || err != nil && !strings.Contains(err.Error(), tt.want) {
 				t.Errorf("got %v; want %q", err, tt.want)
 			}

@@ -83,7 +83,7 @@ func (n *Node) retryRegisterEnrollment(ctx context.Context, mux *http.ServeMux) 
 
 func (n *Node) newEnrollmentServer() (*enrol.Server, error) {
 	d := n.cfg.Discovery
-	ca, err := enrol.LoadCA(n.cfg.LearntCA(), d.CAKey, n.cfg.Cluster)
+	ca, err := enrol.LoadCA(n.cfg.EnrolledCAFile(), d.CAKey, n.cfg.Cluster)
 	if err != nil {
 		return nil, fmt.Errorf("discovery.caKey: %w", err)
 	}
@@ -171,7 +171,7 @@ func (n *Node) otherControlPlaneNodes() (servers []string) {
 
 // followSlice follows the kubernetes EndpointSlice.
 func (n *Node) followSlice(ctx context.Context) error {
-	cfg := n.cfg.Slice
+	cfg := n.cfg.EndpointSlice
 	select {
 	case <-ctx.Done():
 		return nil

@@ -92,7 +92,7 @@ func (h *identityStore) runWithCurrent(ctx context.Context, do func(context.Cont
 // maintainIdentity obtains an identity, renews it, and replaces it when the cluster's CA changes. No failure stops the
 // daemon: the known endpoints serve without an identity, too.
 func (n *Node) maintainIdentity(ctx context.Context) error {
-	if n.cfg.Role == identity.Worker && !n.cfg.Enrols() {
+	if n.cfg.Role == identity.Worker && !n.cfg.UsesEnrollment() {
 		// The worker needs no identity, but may have been given one for the API.
 		if creds, err := enrol.LoadCredentials(n.cfg.StateDir, n.cfg.Identity(), n.log); err == nil {
 			n.identity.set(creds)
@@ -184,7 +184,7 @@ func (n *Node) obtainCredentials(ctx context.Context, was *enrol.Credentials) (*
 func loadControlPlane(c config.Config, log *slog.Logger) (*enrol.Credentials, error) {
 	creds, err := enrol.LoadCredentials(c.StateDir, c.Identity(), log)
 	if errors.Is(err, enrol.ErrExpired) && c.Discovery != nil && c.Discovery.CAKey != "" {
-		ca, failed := enrol.LoadCA(c.LearntCA(), c.Discovery.CAKey, c.Cluster)
+		ca, failed := enrol.LoadCA(c.EnrolledCAFile(), c.Discovery.CAKey, c.Cluster)
 		if failed == nil {
 			failed = ca.Readmit(c.StateDir, c.Identity())
 		}
@@ -204,7 +204,7 @@ func loadControlPlane(c config.Config, log *slog.Logger) (*enrol.Credentials, er
 // client.
 func (n *Node) renewer() (enrol.Renewer, error) {
 	if d := n.cfg.Discovery; n.cfg.Role == identity.ControlPlane && d != nil && d.CAKey != "" {
-		if ca, err := enrol.LoadCA(n.cfg.LearntCA(), d.CAKey, n.cfg.Cluster); err == nil {
+		if ca, err := enrol.LoadCA(n.cfg.EnrolledCAFile(), d.CAKey, n.cfg.Cluster); err == nil {
 			return ca, nil
 		}
 	}

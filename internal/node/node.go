@@ -127,7 +127,7 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	if opts.StoreListeners == nil {
 		opts.StoreListeners = func([]net.Listener) error { return nil }
 	}
-	if cfg.Overlay != nil && opts.NewMesh == nil {
+	if cfg.Mesh != nil && opts.NewMesh == nil {
 		return nil, fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer, or remove that section", opts.Binary)
 	}
 	n := &Node{
@@ -142,7 +142,7 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	if d := cfg.Discovery; d != nil && len(d.Servers) > 0 {
 		n.stream = &discovery.StreamReader{View: n.view, Log: n.log}
 	}
-	if s := cfg.Slice; s != nil {
+	if s := cfg.EndpointSlice; s != nil {
 		n.slice = &discovery.SliceReader{Service: s.Service, TokenFile: s.TokenFile, View: n.view, Log: n.log}
 	}
 	if !cfg.Hosts.Disabled {

@@ -97,7 +97,7 @@ func (r *restartingMesh) View() *status.OverlayView {
 
 // prepareMesh creates the gossip mesh, if one is configured.
 func (n *Node) prepareMesh() error {
-	if n.cfg.Overlay == nil {
+	if n.cfg.Mesh == nil {
 		return nil
 	}
 	r := &restartingMesh{create: n.newMesh, conditions: n.conditions, log: n.log}
@@ -110,13 +110,13 @@ func (n *Node) prepareMesh() error {
 }
 
 func (n *Node) newMesh() (GossipMesh, error) {
-	roots, err := n.cfg.Roots(n.cfg.CAFile())
+	roots, err := n.cfg.ReadTrustedRoots(n.cfg.CAFile())
 	if err != nil {
 		return nil, fmt.Errorf("ca %w", err)
 	}
 	verifier := record.Verifier{
 		Identity: identity.Verifier{Roots: roots, Cluster: n.cfg.Cluster},
-		Networks: n.cfg.Overlay.Networks,
+		Networks: n.cfg.Mesh.Networks,
 	}
 	for _, s := range n.cfg.Services {
 		verifier.Names = append(verifier.Names, fullNames(n.cfg, s)...)

@@ -54,8 +54,8 @@ func (n *Node) exchangeRevocations(ctx context.Context, r *enrol.Revocations, cr
 // and while API servers are down.
 func (n *Node) revocationPeers() []string {
 	peers, own := n.otherControlPlaneNodes(), n.cfg.Discovery.Listen
-	if n.cfg.Overlay != nil {
-		for _, seed := range n.cfg.Overlay.Seeds {
+	if n.cfg.Mesh != nil {
+		for _, seed := range n.cfg.Mesh.Seeds {
 			if seed.Addr() != own.Addr() {
 				peers = append(peers, netip.AddrPortFrom(seed.Addr(), own.Port()).String())
 			}

@@ -32,7 +32,7 @@ func TestAControlPlaneNodeThatIsAddedLearnsRevocationsFromItsSeeds(t *testing.T)
 		}
 		cfg := config.Config{
 			Cluster: cluster, Node: name, Role: identity.ControlPlane, StateDir: filepath.Join(dir, "nodes", name),
-			Overlay: &config.Overlay{Seeds: seeds}, Discovery: &config.Discovery{Listen: config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}},
+			Mesh: &config.Mesh{Seeds: seeds}, Discovery: &config.Discovery{Listen: config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}},
 		}
 		n := &Node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: newIdentityStore(), ledger: newLedger(cfg)}
 		creds, err := enrol.LoadCredentials(cfg.StateDir, cfg.Identity(), n.log)
@@ -53,7 +53,7 @@ func TestAControlPlaneNodeThatIsAddedLearnsRevocationsFromItsSeeds(t *testing.T)
 		t.Fatal(err)
 	}
 	at := old.cfg.Discovery.Listen
-	added := start("added", netip.AddrPortFrom(at.Addr().Next(), at.Port()), netip.AddrPortFrom(at.Addr(), config.OverlayPort))
+	added := start("added", netip.AddrPortFrom(at.Addr().Next(), at.Port()), netip.AddrPortFrom(at.Addr(), config.MeshPort))
 	for ctx.Err() == nil {
 		if got, _ := added.ledger.Refusals(); len(got) == 1 && got[0].Node == "stolen" {
 			return

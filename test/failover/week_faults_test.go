@@ -125,7 +125,7 @@ func (w *week) sendStrangers(ctx context.Context, m *member, size float64) error
 	}
 	ports := []port{{m, "tcp", statusAddr}}
 	if from := w.workers[int(size*float64(len(w.workers)))]; m.program == "muster-peer" {
-		ports = append(ports, port{from, "tcp", m.at(config.DiscoveryPort)}, port{from, "tcp", m.at(config.OverlayPort)}, port{from, "udp", m.at(config.OverlayPort)})
+		ports = append(ports, port{from, "tcp", m.at(config.DiscoveryPort)}, port{from, "tcp", m.at(config.MeshPort)}, port{from, "udp", m.at(config.MeshPort)})
 	}
 	for _, p := range ports {
 		for i := range 150 {

@@ -222,10 +222,10 @@ func (c clusterFile) controlPlaneConfig(n controlPlaneRow) config.Config {
 		Status:   status,
 		Services: []config.Service{api},
 		Hosts:    config.Hosts{Path: c.Hosts},
-		Overlay: &config.Overlay{
-			Listen:  config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.OverlayPort)},
+		Mesh: &config.Mesh{
+			Listen:  config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.MeshPort)},
 			Keyring: "overlay.keys",
-			Seeds:   c.addrs(config.OverlayPort),
+			Seeds:   c.addrs(config.MeshPort),
 		},
 		Discovery: &config.Discovery{
 			Listen: config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.DiscoveryPort)},

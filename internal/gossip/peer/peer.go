@@ -26,9 +26,9 @@ func NewMesh(cfg config.Config, verifier record.Verifier, log *slog.Logger) (nod
 	o, err := memberlist.New(memberlist.Config{
 		Cluster:  cfg.Cluster,
 		Node:     cfg.Node,
-		Bind:     cfg.Overlay.Listen.AddrPort,
-		Keyring:  cfg.Overlay.Keyring,
-		Seeds:    seedsFunc(*cfg.Overlay),
+		Bind:     cfg.Mesh.Listen.AddrPort,
+		Keyring:  cfg.Mesh.Keyring,
+		Seeds:    seedsFunc(*cfg.Mesh),
 		Verifier: verifier,
 		Logger:   log,
 	})
@@ -56,7 +56,7 @@ func (o nativeMesh) View() *status.OverlayView {
 
 // seedsFunc returns the configured seeds and those of the seeds file, which is read each time because it may have been
 // updated.
-func seedsFunc(cfg config.Overlay) func(context.Context) ([]netip.AddrPort, error) {
+func seedsFunc(cfg config.Mesh) func(context.Context) ([]netip.AddrPort, error) {
 	return func(context.Context) ([]netip.AddrPort, error) {
 		all := slices.Clone(cfg.Seeds)
 		if cfg.SeedsFile == "" {

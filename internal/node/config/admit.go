@@ -11,14 +11,14 @@ import (
 
 // An addressFilter rejects addresses that cannot be those of servers, so that one node's mistake does not spread:
 // 0.0.0.0 or 127.0.0.1, once published, would make every reader connect to itself.
-type Admission struct {
+type AddressFilter struct {
 	balancers []netip.AddrPort // this node's own
 	// oneMachine means that the nodes share a machine, and so its loopback, as in a local trial.
 	OneMachine bool
 }
 
-func AdmissionOf(c Config) Admission {
-	a := Admission{OneMachine: c.onOneMachine()}
+func NewAddressFilter(c Config) AddressFilter {
+	a := AddressFilter{OneMachine: c.onOneMachine()}
 	for _, s := range c.Services {
 		if s.Balance.IsValid() {
 			a.balancers = append(a.balancers, s.Balance.AddrPort)
@@ -31,8 +31,8 @@ func AdmissionOf(c Config) Admission {
 // configured with loopback addresses alone.
 func (c Config) onOneMachine() bool {
 	var others, servers []netip.AddrPort
-	if c.Overlay != nil {
-		others = append(others, c.Overlay.Listen.AddrPort)
+	if c.Mesh != nil {
+		others = append(others, c.Mesh.Listen.AddrPort)
 	}
 	if d := c.Discovery; d != nil {
 		others = append(append(others, d.Listen.AddrPort), d.Servers...)
@@ -51,12 +51,12 @@ func (c Config) onOneMachine() bool {
 
 // rejectionReason returns why addr cannot be a server's; empty if it can. configured means that the address is from
 // this node's own configuration, where loopback is allowed.
-func (a Admission) fault(addr netip.AddrPort, configured bool) string {
+func (a AddressFilter) rejectionReason(addr netip.AddrPort, configured bool) string {
 	ip := addr.Addr().Unmap()
 	switch {
-	case !IsOneHost(addr):
+	case !IsUnicastAddrPort(addr):
 		return "not a unicast address and port"
-	case slices.ContainsFunc(a.balancers, func(b netip.AddrPort) bool { return overlap(addr, b) }):
+	case slices.ContainsFunc(a.balancers, func(b netip.AddrPort) bool { return addrsConflict(addr, b) }):
 		return "this node's own local balancer"
 	case ip.IsLoopback() && !configured && !a.OneMachine:
 		return "a loopback address of another machine"
@@ -65,17 +65,17 @@ func (a Admission) fault(addr netip.AddrPort, configured bool) string {
 }
 
 // isUnicastAddrPort reports whether addr is a unicast address with a port and without a zone.
-func IsOneHost(addr netip.AddrPort) bool {
+func IsUnicastAddrPort(addr netip.AddrPort) bool {
 	ip := addr.Addr().Unmap()
 	return addr.IsValid() && addr.Port() != 0 && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast() && ip != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
 // filter returns the acceptable addresses, and a description of the rejected ones.
-func (a Admission) Sift(src endpoint.Source, addrs []netip.AddrPort) (good []netip.AddrPort, faults string) {
+func (a AddressFilter) Filter(src endpoint.Source, addrs []netip.AddrPort) (good []netip.AddrPort, rejected string) {
 	configured := src == endpoint.Boot || src == endpoint.Balancer || src == endpoint.Self
 	var bad []string
 	for _, addr := range addrs {
-		if why := a.fault(addr, configured); why != "" {
+		if why := a.rejectionReason(addr, configured); why != "" {
 			bad = append(bad, fmt.Sprintf("%s (%s)", addr, why))
 			continue
 		}
@@ -91,13 +91,13 @@ func (c Config) validatePublish(at string, s Service) (errs []error) {
 		return nil
 	}
 	own := "use the address at which other nodes reach this node's server"
-	if !IsOneHost(p.AddrPort) {
+	if !IsUnicastAddrPort(p.AddrPort) {
 		errs = append(errs, fmt.Errorf("%s: publish %s: not a unicast address and port; %s", at, p, own))
 	}
 	if !p.Addr().Unmap().IsLoopback() || c.onOneMachine() {
 		return errs
 	}
-	if c.Overlay != nil || c.Discovery != nil && c.Discovery.Listen.IsValid() {
+	if c.Mesh != nil || c.Discovery != nil && c.Discovery.Listen.IsValid() {
 		errs = append(errs, fmt.Errorf("%s: publish %s: other nodes would connect to their own loopback; %s", at, p, own))
 	}
 	return errs

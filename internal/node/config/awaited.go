@@ -19,25 +19,25 @@ import (
 // enrollment token is.
 //
 // With beforeJoin, a Kubernetes file that does not exist yet is returned in pending, not as an error.
-func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
+func (c Config) CheckLateFiles(beforeJoin bool) (pending []error, _ error) {
 	var errs []error
-	learns := c.Enrols()
+	enrolls := c.UsesEnrollment()
 	shared := false // whether any service's servers are verified with the node's CA
 	for i, s := range c.Services {
 		if s.Certificate != "" {
 			if _, err := ReadKeyPair(s.Certificate, s.Key); err != nil {
-				errs = append(errs, fmt.Errorf("%s: certificate %w; until it can be read, health checks are anonymous", s.at(i), err))
+				errs = append(errs, fmt.Errorf("%s: certificate %w; until it can be read, health checks are anonymous", s.fieldPath(i), err))
 			}
 		}
 		if s.CA == "" {
 			shared = true
 			continue
 		}
-		if learns && s.CA == c.LearntCA() {
+		if enrolls && s.CA == c.EnrolledCAFile() {
 			continue
 		}
 		if _, err := ReadRoots(s.CA); err != nil {
-			errs = append(errs, fmt.Errorf("%s: ca %w; put the CA certificate of these servers there; until then, they are used without verification", s.at(i), err))
+			errs = append(errs, fmt.Errorf("%s: ca %w; put the CA certificate of these servers there; until then, they are used without verification", s.fieldPath(i), err))
 		}
 	}
 	switch path := c.CAFile(); {
@@ -46,48 +46,48 @@ func (c Config) CheckAwaited(beforeJoin bool) (toCome []error, _ error) {
 			errs = append(errs, fmt.Errorf("ca %w; put the CA certificate of the servers there; until then, they are used without verification", err))
 		}
 	case !shared:
-	case c.CAPin != "" && !learns:
+	case c.CAPin != "" && !enrolls:
 		errs = append(errs, errors.New("caPin needs discovery.servers, from which the node downloads its CA certificate; set discovery.servers, or set ca to the CA's file"))
 	}
-	if learns {
+	if enrolls {
 		errs = append(errs, c.checkToken())
 	}
-	if s := c.Slice; s != nil {
-		errs = append(errs, s.check())
-		if s.Certificate == "" && s.TokenFile == "" && !learns && !fileExists(filepath.Join(c.StateDir, "node.crt")) {
+	if s := c.EndpointSlice; s != nil {
+		errs = append(errs, s.checkCredentials())
+		if s.Certificate == "" && s.TokenFile == "" && !enrolls && !fileExists(filepath.Join(c.StateDir, "node.crt")) {
 			errs = append(errs, errors.New("endpointSlice: the node has no credentials for reading EndpointSlices; set certificate or tokenFile"))
 		}
 	}
-	var faults []error
+	var rejected []error
 	for _, err := range errs {
 		if beforeJoin && errors.Is(err, fs.ErrNotExist) {
-			toCome = append(toCome, err)
+			pending = append(pending, err)
 		} else {
-			faults = append(faults, err)
+			rejected = append(rejected, err)
 		}
 	}
-	return toCome, errors.Join(faults...)
+	return pending, errors.Join(rejected...)
 }
 
 // canStartWithoutCA reports whether the node can work before its CA certificate exists: a worker that does not gossip
 // uses its servers unverified until then.
-func (c Config) awaitsCA() bool { return c.Role == identity.Worker && c.Overlay == nil }
+func (c Config) canStartWithoutCA() bool { return c.Role == identity.Worker && c.Mesh == nil }
 
 // checkCredentials returns an error if the credentials for the EndpointSlice cannot be read.
-func (s *Slice) check() error {
+func (s *EndpointSlice) checkCredentials() error {
 	if s.Certificate != "" {
 		_, err := s.KeyPair()
 		return err
 	}
 	if s.TokenFile != "" {
 		if _, err := os.ReadFile(s.TokenFile); err != nil {
-			return fmt.Errorf("endpointSlice.tokenFile %s: %w", s.TokenFile, pathless(err))
+			return fmt.Errorf("endpointSlice.tokenFile %s: %w", s.TokenFile, withoutPath(err))
 		}
 	}
 	return nil
 }
 
-func (s *Slice) KeyPair() (*tls.Certificate, error) {
+func (s *EndpointSlice) KeyPair() (*tls.Certificate, error) {
 	pair, err := ReadKeyPair(s.Certificate, s.Key)
 	if err != nil {
 		return nil, fmt.Errorf("endpointSlice.certificate %w", err)
@@ -121,7 +121,7 @@ func (c Config) checkToken() error {
 func ReadRoots(path string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(path)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", path, pathless(err))
+		return nil, fmt.Errorf("%s: %w", path, withoutPath(err))
 	}
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(pem) {
@@ -131,12 +131,12 @@ func ReadRoots(path string) (*x509.CertPool, error) {
 }
 
 // readTrustedRoots reads a CA certificate, and the additional CAs that are trusted during a CA rotation.
-func (c Config) Roots(path string) (*x509.CertPool, error) {
+func (c Config) ReadTrustedRoots(path string) (*x509.CertPool, error) {
 	roots, err := ReadRoots(path)
 	if err != nil {
 		return nil, err
 	}
-	if also, err := os.ReadFile(c.alsoCA()); err == nil {
+	if also, err := os.ReadFile(c.additionalCAFile()); err == nil {
 		roots.AppendCertsFromPEM(also)
 	}
 	return roots, nil

@@ -16,7 +16,7 @@ import (
 
 // The default ports. kOps uses none of them, so both can run on a node at once.
 const (
-	OverlayPort   = 7946 // gossip among peers
+	MeshPort      = 7946 // gossip among peers
 	DiscoveryPort = 7947 // worker-facing API on control-plane nodes
 	StatusPort    = 7948 // metrics, health and status, on loopback
 )
@@ -46,12 +46,12 @@ type Config struct {
 	// Services are the names that this node resolves, at least one.
 	Services []Service `yaml:"services"`
 
-	Hosts     Hosts      `yaml:"hosts,omitempty"`
-	Overlay   *Overlay   `yaml:"overlay,omitempty"`
-	Discovery *Discovery `yaml:"discovery,omitempty"`
-	Slice     *Slice     `yaml:"endpointSlice,omitempty"`
-	Status    Status     `yaml:"status,omitempty"`
-	Log       Log        `yaml:"log,omitempty"`
+	Hosts         Hosts          `yaml:"hosts,omitempty"`
+	Mesh          *Mesh          `yaml:"overlay,omitempty"`
+	Discovery     *Discovery     `yaml:"discovery,omitempty"`
+	EndpointSlice *EndpointSlice `yaml:"endpointSlice,omitempty"`
+	Status        Status         `yaml:"status,omitempty"`
+	Log           Log            `yaml:"log,omitempty"`
 }
 
 // AddrPort is a netip.AddrPort that YAML leaves out when it is not set.
@@ -160,7 +160,7 @@ type Hosts struct {
 }
 
 // Mesh configures the gossip mesh. Only muster-peer has one.
-type Overlay struct {
+type Mesh struct {
 	// Listen is the address for TCP and UDP. Required; port default 7946.
 	Listen AddrPort `yaml:"listen"`
 	// Keyring is the file with the mesh's keys, one base64 line each, the first for sending. It is reloaded when it
@@ -192,7 +192,7 @@ type Discovery struct {
 
 // EndpointSlice makes the node watch the kubernetes EndpointSlice, which is how a control-plane node finds the others
 // without a gossip mesh.
-type Slice struct {
+type EndpointSlice struct {
 	// Service is the name of the service whose servers are API servers and
 	// whose endpoints the slice lists. Default api.internal.
 	Service string `yaml:"service,omitempty"`
@@ -249,22 +249,22 @@ func (c Config) CAFile() string {
 	if c.CA != "" {
 		return c.CA
 	}
-	if path := c.LearntCA(); fileExists(path) {
+	if path := c.EnrolledCAFile(); fileExists(path) {
 		return path
 	}
 	return ""
 }
 
-// LearntCA is the file that enrolment writes the CA's certificate to.
-func (c Config) LearntCA() string { return filepath.Join(c.StateDir, "ca.crt") }
+// EnrolledCAFile is the file that enrolment writes the CA's certificate to.
+func (c Config) EnrolledCAFile() string { return filepath.Join(c.StateDir, "ca.crt") }
 
 // additionalCAFile is a file with further CAs, which are trusted for as long as it exists: during a CA rotation, nodes
 // of the old and the new CA must trust each other.
-func (c Config) alsoCA() string { return filepath.Join(c.StateDir, "ca.also.crt") }
+func (c Config) additionalCAFile() string { return filepath.Join(c.StateDir, "ca.also.crt") }
 
-// Enrols reports whether the node gets its identity, and the CA with it, from the
+// UsesEnrollment reports whether the node gets its identity, and the CA with it, from the
 // control plane.
-func (c Config) Enrols() bool {
+func (c Config) UsesEnrollment() bool {
 	return c.Role == identity.Worker && c.Discovery != nil && len(c.Discovery.Servers) > 0
 }
 
@@ -282,11 +282,11 @@ func (c Config) WritableDirs() []string {
 
 // MoveWritableDirs has the daemon use each of [Config.WritableDirs] by the name that to gives it.
 func (c *Config) MoveWritableDirs(to func(dir string) string) {
-	learnt := c.LearntCA()
+	enrolled := c.EnrolledCAFile()
 	c.StateDir = to(c.StateDir)
 	for i := range c.Services {
-		if c.Services[i].CA == learnt { // which may not exist yet
-			c.Services[i].CA = c.LearntCA()
+		if c.Services[i].CA == enrolled { // which may not exist yet
+			c.Services[i].CA = c.EnrolledCAFile()
 		}
 	}
 	files := []*string{&c.Status.Socket}

@@ -159,19 +159,19 @@ func TestAnEmptyDocumentAfterTheOneIsNone(t *testing.T) {
 }
 
 func TestAMachineIsCalledAsTheKubeletCallsIt(t *testing.T) {
-	for _, tt := range []struct{ name, says, want, fault string }{
+	for _, tt := range []struct{ name, input, want, wantErr string }{
 		{"a name as it should be", "worker-1.home.example", "worker-1.home.example", ""},
 		{"a name in other letters", "Worker-1", "worker-1", ""},
 		{"a name that Kubernetes does not have", "my_host", "", `the hostname "my_host" is not a DNS name; set node`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got, err := machineName(tt.says, nil)
-			if got != tt.want || (err == nil) != (tt.fault == "") || err != nil && !strings.Contains(err.Error(), tt.fault) {
-				t.Errorf("got %q, %v; want %q, %q", got, err, tt.want, tt.fault)
+			got, err := nodeNameFromHostname(tt.input, nil)
+			if got != tt.want || (err == nil) != (tt.wantErr == "") || err != nil && !strings.Contains(err.Error(), tt.wantErr) {
+				t.Errorf("got %q, %v; want %q, %q", got, err, tt.want, tt.wantErr)
 			}
 		})
 	}
-	if _, err := machineName("", errors.New("nobody knows")); err == nil || !strings.Contains(err.Error(), "node is not set, ") {
+	if _, err := nodeNameFromHostname("", errors.New("nobody knows")); err == nil || !strings.Contains(err.Error(), "node is not set, ") {
 		t.Errorf("a machine without a name gave %v", err)
 	}
 }
@@ -290,5 +290,5 @@ func ParseConfig(data []byte) (Config, error) {
 	if err != nil {
 		return Config{}, err
 	}
-	return cfg, cfg.complete()
+	return cfg, cfg.defaultAndValidate()
 }

@@ -42,7 +42,7 @@ func LoadConfig(path string) (Config, error) {
 		return Config{}, &ConfigError{path, errors.New("cannot read the node's configuration: no such file; create it, or pass its path with --config")}
 	}
 	if err != nil {
-		return Config{}, &ConfigError{path, fmt.Errorf("cannot read the node's configuration: %w", pathless(err))}
+		return Config{}, &ConfigError{path, fmt.Errorf("cannot read the node's configuration: %w", withoutPath(err))}
 	}
 	defer f.Close()
 	data, err := io.ReadAll(io.LimitReader(f, maxConfig+1))
@@ -57,18 +57,18 @@ func LoadConfig(path string) (Config, error) {
 		return Config{}, &ConfigError{path, err}
 	}
 	if cfg.Node == "" {
-		if cfg.Node, err = machineName(os.Hostname()); err != nil {
+		if cfg.Node, err = nodeNameFromHostname(os.Hostname()); err != nil {
 			return Config{}, &ConfigError{path, err}
 		}
 	}
-	if err := cfg.complete(); err != nil {
+	if err := cfg.defaultAndValidate(); err != nil {
 		return Config{}, &ConfigError{path, err}
 	}
 	abs, err := filepath.Abs(path)
 	if err != nil {
 		return Config{}, &ConfigError{path, err}
 	}
-	cfg.resolve(filepath.Dir(abs))
+	cfg.resolvePaths(filepath.Dir(abs))
 	if err := cfg.Status.Check(); err != nil {
 		return Config{}, &ConfigError{path, fmt.Errorf("status.socket: %w", err)}
 	}
@@ -85,7 +85,7 @@ func decode(data []byte) (Config, error) {
 }
 
 // nodeNameFromHostname lowercases the hostname, as the kubelet does.
-func machineName(name string, err error) (string, error) {
+func nodeNameFromHostname(name string, err error) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("node is not set, and the hostname is unavailable: %w", err)
 	}
@@ -96,20 +96,20 @@ func machineName(name string, err error) (string, error) {
 	return lower, nil
 }
 
-// resolve makes relative paths relative to the configuration's directory, so
+// resolvePaths makes relative paths relative to the configuration's directory, so
 // that a directory made on one machine can be copied to another.
-func (c *Config) resolve(dir string) {
+func (c *Config) resolvePaths(dir string) {
 	paths := []*string{&c.StateDir, &c.CA, &c.Hosts.Path, &c.Status.Socket}
 	for i := range c.Services {
 		paths = append(paths, &c.Services[i].CA, &c.Services[i].Certificate, &c.Services[i].Key)
 	}
-	if o := c.Overlay; o != nil {
+	if o := c.Mesh; o != nil {
 		paths = append(paths, &o.Keyring, &o.SeedsFile)
 	}
 	if d := c.Discovery; d != nil {
 		paths = append(paths, &d.CAKey, &d.Tokens, &d.TokenFile)
 	}
-	if s := c.Slice; s != nil {
+	if s := c.EndpointSlice; s != nil {
 		paths = append(paths, &s.Certificate, &s.Key, &s.TokenFile)
 	}
 	for _, p := range paths {
@@ -119,15 +119,15 @@ func (c *Config) resolve(dir string) {
 	}
 }
 
-// pathless drops the path from a file error that will be prefixed with it.
-func pathless(err error) error {
+// withoutPath drops the path from a file error that will be prefixed with it.
+func withoutPath(err error) error {
 	if pe := (*os.PathError)(nil); errors.As(err, &pe) {
 		return pe.Err
 	}
 	return err
 }
 
-func (c *Config) complete() error {
+func (c *Config) defaultAndValidate() error {
 	c.setDefaults()
 	return c.validate()
 }
@@ -145,16 +145,16 @@ func (c *Config) setDefaults() {
 		s.Check = cmp.Or(s.Check, "/readyz")
 		s.ServerName = cmp.Or(s.ServerName, s.Name+"."+c.Cluster)
 	}
-	if c.Slice != nil {
-		c.Slice.Service = cmp.Or(c.Slice.Service, "api.internal")
+	if c.EndpointSlice != nil {
+		c.EndpointSlice.Service = cmp.Or(c.EndpointSlice.Service, "api.internal")
 	}
 }
 
-// secrets returns the files with keys that the node cannot do without.
-func (c Config) secrets() map[string]string {
+// secretFiles returns the files with keys that the node cannot do without.
+func (c Config) secretFiles() map[string]string {
 	files := make(map[string]string)
-	if c.Overlay != nil {
-		files["overlay.keyring"] = c.Overlay.Keyring
+	if c.Mesh != nil {
+		files["overlay.keyring"] = c.Mesh.Keyring
 	}
 	if c.Discovery != nil && c.Discovery.CAKey != "" {
 		files["discovery.caKey"] = c.Discovery.CAKey
@@ -173,22 +173,22 @@ func (c Config) CheckFiles() error {
 		if path == "" {
 			continue
 		}
-		if info, err := os.Stat(path); what == "ca" && c.awaitsCA() && errors.Is(err, fs.ErrNotExist) {
+		if info, err := os.Stat(path); what == "ca" && c.canStartWithoutCA() && errors.Is(err, fs.ErrNotExist) {
 			continue
 		} else if err != nil {
-			errs = append(errs, fmt.Errorf("%s %s: %w", what, path, pathless(err)))
+			errs = append(errs, fmt.Errorf("%s %s: %w", what, path, withoutPath(err)))
 		} else if !info.Mode().IsRegular() {
 			errs = append(errs, fmt.Errorf("%s %s: not a regular file", what, path))
 		}
 	}
 	if c.CAFile() == "" {
-		if c.Role == identity.ControlPlane || c.Overlay != nil {
-			errs = append(errs, fmt.Errorf("ca: no certificate at %s; copy the node's state directory from muster init", c.LearntCA()))
+		if c.Role == identity.ControlPlane || c.Mesh != nil {
+			errs = append(errs, fmt.Errorf("ca: no certificate at %s; copy the node's state directory from muster init", c.EnrolledCAFile()))
 		} else if c.CAPin == "" {
 			errs = append(errs, errors.New("ca is not set; set it to the CA's file, or set caPin and discovery.servers"))
 		}
 	}
-	for what, path := range c.secrets() {
+	for what, path := range c.secretFiles() {
 		if _, err := secretfile.Read(path, maxConfig); err != nil {
 			errs = append(errs, fmt.Errorf("%s: %w", what, err))
 		}

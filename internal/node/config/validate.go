@@ -15,54 +15,54 @@ import (
 
 func (c Config) validate() error {
 	var errs []error
-	fault := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
+	wantErr := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 
 	errs = append(errs, c.validateIdentity()...)
 	if len(c.Services) == 0 {
-		fault("services is empty; list at least api.internal")
+		wantErr("services is empty; list at least api.internal")
 	}
 	seen := make(map[string]bool)
 	for i, s := range c.Services {
-		at := s.at(i)
+		at := s.fieldPath(i)
 		for _, n := range append([]string{s.Name}, s.Aliases...) {
 			if !slices.Contains(clusterNames, n) {
-				fault("%s: name %q; only %s belong to the cluster", at, n, strings.Join(clusterNames, ", "))
+				wantErr("%s: name %q; only %s belong to the cluster", at, n, strings.Join(clusterNames, ", "))
 			}
 			if seen[n] {
-				fault("%s: name %q is listed twice", at, n)
+				wantErr("%s: name %q is listed twice", at, n)
 			}
 			seen[n] = true
 		}
 		errs = append(errs, c.validateService(at, s)...)
 	}
 	if _, err := c.Pin(); err != nil {
-		fault("caPin: %w", err)
+		wantErr("caPin: %w", err)
 	}
 	if !slices.Contains([]string{"text", "json"}, c.Log.Format) {
-		fault("log.format %q; want text or json", c.Log.Format)
+		wantErr("log.format %q; want text or json", c.Log.Format)
 	}
 	if !slices.Contains([]string{"debug", "info", "warn", "error"}, c.Log.Level) {
-		fault("log.level %q; want debug, info, warn or error", c.Log.Level)
+		wantErr("log.level %q; want debug, info, warn or error", c.Log.Level)
 	}
-	if o := c.Overlay; o != nil {
+	if o := c.Mesh; o != nil {
 		if !o.Listen.IsValid() {
-			fault("overlay.listen is not set; set it to this node's ADDRESS:%d", OverlayPort)
+			wantErr("overlay.listen is not set; set it to this node's ADDRESS:%d", MeshPort)
 		}
 		if o.Keyring == "" {
-			fault("overlay.keyring is not set; gossip is always encrypted (muster init writes a keyring)")
+			wantErr("overlay.keyring is not set; gossip is always encrypted (muster init writes a keyring)")
 		}
 	}
 	errs = append(errs, c.validateDiscovery()...)
 	errs = append(errs, c.validateListeners()...)
-	if s := c.Slice; s != nil {
+	if s := c.EndpointSlice; s != nil {
 		if !slices.ContainsFunc(c.Services, func(of Service) bool { return of.Name == s.Service }) {
-			fault("endpointSlice.service %q is not among the services", s.Service)
+			wantErr("endpointSlice.service %q is not among the services", s.Service)
 		}
 		if (s.Certificate == "") != (s.Key == "") {
-			fault("endpointSlice.certificate, endpointSlice.key: set both or neither")
+			wantErr("endpointSlice.certificate, endpointSlice.key: set both or neither")
 		}
 		if s.Certificate != "" && s.TokenFile != "" {
-			fault("endpointSlice.certificate, endpointSlice.tokenFile: set only one")
+			wantErr("endpointSlice.certificate, endpointSlice.tokenFile: set only one")
 		}
 	}
 	return errors.Join(errs...)
@@ -79,8 +79,8 @@ func (c Config) validateListeners() (errs []error) {
 	if c.Discovery != nil {
 		all = append(all, listener{"discovery.listen", c.Discovery.Listen.AddrPort})
 	}
-	if c.Overlay != nil {
-		all = append(all, listener{"overlay.listen", c.Overlay.Listen.AddrPort})
+	if c.Mesh != nil {
+		all = append(all, listener{"overlay.listen", c.Mesh.Listen.AddrPort})
 	}
 	balances := false
 	for i, s := range c.Services {
@@ -88,20 +88,20 @@ func (c Config) validateListeners() (errs []error) {
 			continue
 		}
 		balances = true
-		what := s.at(i) + ": balance"
+		what := s.fieldPath(i) + ": balance"
 		if s.Balance.Port() == 0 {
 			errs = append(errs, fmt.Errorf("%s %s: set a fixed port, so that clients can find the local balancer", what, s.Balance))
 		}
 		all = append(all, listener{what, s.Balance.AddrPort})
 		for j, of := range c.Services {
-			if slices.ContainsFunc(slices.Concat(of.LoadBalancer, of.Addresses, []netip.AddrPort{of.Publish.AddrPort}), func(a netip.AddrPort) bool { return overlap(a, s.Balance.AddrPort) }) {
-				errs = append(errs, fmt.Errorf("%s: %s is this node's own local balancer, so connections would loop; list only servers", of.at(j), s.Balance))
+			if slices.ContainsFunc(slices.Concat(of.LoadBalancer, of.Addresses, []netip.AddrPort{of.Publish.AddrPort}), func(a netip.AddrPort) bool { return addrsConflict(a, s.Balance.AddrPort) }) {
+				errs = append(errs, fmt.Errorf("%s: %s is this node's own local balancer, so connections would loop; list only servers", of.fieldPath(j), s.Balance))
 			}
 		}
 	}
 	for i, l := range all {
 		for _, other := range all[:i] {
-			if overlap(l.addr, other.addr) {
+			if addrsConflict(l.addr, other.addr) {
 				errs = append(errs, fmt.Errorf("%s %s: already used by %s; choose another port", l.what, l.addr, other.what))
 			}
 		}
@@ -112,8 +112,8 @@ func (c Config) validateListeners() (errs []error) {
 	return errs
 }
 
-// overlap reports whether two sockets cannot listen at a and b at once.
-func overlap(a, b netip.AddrPort) bool {
+// addrsConflict reports whether two sockets cannot listen at a and b at once.
+func addrsConflict(a, b netip.AddrPort) bool {
 	if !a.IsValid() || !b.IsValid() || a.Port() == 0 || a.Port() != b.Port() {
 		return false
 	}
@@ -121,7 +121,7 @@ func overlap(a, b netip.AddrPort) bool {
 }
 
 // fieldPath identifies the service at index i in error messages.
-func (s Service) at(i int) string { return fmt.Sprintf("services[%d] %q", i, s.Name) }
+func (s Service) fieldPath(i int) string { return fmt.Sprintf("services[%d] %q", i, s.Name) }
 
 // validateIdentity is stricter than certificates require: the names end up in records, in hosts files and in
 // Kubernetes, which all use lowercase.
@@ -173,11 +173,11 @@ func (c Config) validateService(at string, s Service) (errs []error) {
 		errs = append(errs, fmt.Errorf("%s: adoptPort applies only to workers that maintain the hosts file", at))
 	}
 	known := len(s.LoadBalancer)+len(s.Addresses) > 0 || s.Publish.IsValid() || s.AdoptPort != 0
-	if !known && c.Overlay == nil && (c.Discovery == nil || len(c.Discovery.Servers) == 0) {
+	if !known && c.Mesh == nil && (c.Discovery == nil || len(c.Discovery.Servers) == 0) {
 		errs = append(errs, fmt.Errorf("%s: no source of server addresses; set loadBalancer, addresses, discovery.servers or overlay.listen", at))
 	}
 	for _, a := range slices.Concat(s.LoadBalancer, s.Addresses) {
-		if !IsOneHost(a) {
+		if !IsUnicastAddrPort(a) {
 			errs = append(errs, fmt.Errorf("%s: %q is not a valid server ADDRESS:PORT", at, a))
 		}
 	}
@@ -199,7 +199,7 @@ func (c Config) validateDiscovery() (errs []error) {
 		errs = append(errs, errors.New("discovery.servers is empty; a worker needs a server to enroll with and get updates from"))
 	}
 	for _, a := range d.Servers {
-		if !IsOneHost(a) {
+		if !IsUnicastAddrPort(a) {
 			errs = append(errs, fmt.Errorf("discovery.servers: %q is not a valid server ADDRESS:PORT", a))
 		}
 	}

@@ -238,10 +238,10 @@ func (p program) daemon(ctx context.Context, cfg config.Config, path string) int
 }
 
 func (p program) check(cfg config.Config, path string, beforeJoin bool) int {
-	if cfg.Overlay != nil && p.newOverlay == nil {
+	if cfg.Mesh != nil && p.newOverlay == nil {
 		return p.fail(exitUsage, &config.ConfigError{File: path, Err: fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer", p.name)})
 	}
-	toCome, awaited := cfg.CheckAwaited(beforeJoin)
+	toCome, awaited := cfg.CheckLateFiles(beforeJoin)
 	if errors.Is(awaited, os.ErrNotExist) {
 		awaited = fmt.Errorf("%w; if the node has yet to join its cluster, add --before-join", awaited)
 	}

@@ -21,7 +21,7 @@ import (
 // the endpoint stream read from it. Safe for concurrent use.
 type View struct {
 	log   *slog.Logger
-	admit config.Admission
+	admit config.AddressFilter
 
 	mu       sync.Mutex
 	tables   map[string]*endpoint.Table // guarded by mu; keys never change
@@ -41,7 +41,7 @@ type told struct {
 func NewView(cfg config.Config, log *slog.Logger) *View {
 	v := &View{
 		log:     log,
-		admit:   config.AdmissionOf(cfg),
+		admit:   config.NewAddressFilter(cfg),
 		refused: make(map[told]string),
 		blind:   map[string]bool{DiscoveryService: true}, // the stream's client finds out whether a server works
 		tables:  make(map[string]*endpoint.Table),
@@ -51,7 +51,7 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 	for _, s := range cfg.Services {
 		v.tables[s.Name] = endpoint.NewTable(cfg.Node, s.Publish.Addr())
 		v.tables[s.Name].Prefer(s.Prefer)
-		if slice := cfg.Slice; slice != nil && slice.Standby && slice.Service == s.Name {
+		if slice := cfg.EndpointSlice; slice != nil && slice.Standby && slice.Service == s.Name {
 			v.tables[s.Name].Lasting(s.Addresses)
 		}
 	}
@@ -67,7 +67,7 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 // setAddresses records a source's addresses for a service. An empty list is logged and otherwise ignored: the last good
 // one stays. Invalid addresses are left out.
 func (v *View) Learn(service string, src endpoint.Source, addrs []netip.AddrPort) {
-	addrs, faults := v.admit.Sift(src, addrs)
+	addrs, faults := v.admit.Filter(src, addrs)
 	v.refuse(told{service, src}, faults)
 	v.update(service, fmt.Sprintf("source %s", src), func(t *endpoint.Table) (bool, error) {
 		return t.Replace(src, addrs)

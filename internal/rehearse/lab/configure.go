@@ -30,7 +30,7 @@ func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 		Status:   config.Status{Socket: m.socket(p)},
 	}
 	if p == Peer {
-		cfg.Overlay = &config.Overlay{
+		cfg.Mesh = &config.Mesh{
 			Listen:    config.AddrPort{AddrPort: netip.AddrPortFrom(m.Addr, overlayPort)},
 			Keyring:   m.path("overlay.keys"),
 			SeedsFile: l.seedsFile(m),
@@ -54,9 +54,9 @@ func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 	}
 	if m.Role == identity.ControlPlane && m.discovery {
 		// Other control-plane nodes may have left the mesh and still serve.
-		cfg.Slice = &config.Slice{}
+		cfg.EndpointSlice = &config.EndpointSlice{}
 		if l.cfg.Kubernetes.Real() {
-			cfg.Slice.Certificate, cfg.Slice.Key = l.path("pki/slice.crt"), l.path("pki/slice.key")
+			cfg.EndpointSlice.Certificate, cfg.EndpointSlice.Key = l.path("pki/slice.crt"), l.path("pki/slice.key")
 		}
 	}
 	return cfg

@@ -27,7 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-const overlayPort = config.OverlayPort
+const overlayPort = config.MeshPort
 
 // machine is one node: its files, what should run on it, and what does run.
 type machine struct {

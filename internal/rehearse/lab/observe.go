@@ -227,7 +227,7 @@ func (m *machine) listeners(processes map[Program]*proc.Process) ([]proc.Socket,
 }
 
 // gossipPorts are the ports of gossip meshes: Muster's own and kOps's four.
-var gossipPorts = []uint16{config.OverlayPort, kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort}
+var gossipPorts = []uint16{config.MeshPort, kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort}
 
 // Gossips reports whether r is muster-peer, whatever protocol it speaks, or listens on a gossip port.
 func (r Running) Gossips() bool { return r.Program == Peer || len(r.GossipSockets()) > 0 }

@@ -160,7 +160,7 @@ func TestGossipIsGoneOnlyWithEveryProcessAndPort(t *testing.T) {
 		{"an agent and its balancer", listener(lab.Agent, "tcp", 6444), journal.Pass},
 		{"a peer that listens nowhere", lab.Running{Program: lab.Peer}, journal.Fail},
 		{"a peer on ports of its own", listener(lab.Peer, "tcp", 13999), journal.Fail},
-		{"Muster's own overlay", listener(lab.Agent, "udp", config.OverlayPort), journal.Fail},
+		{"Muster's own overlay", listener(lab.Agent, "udp", config.MeshPort), journal.Fail},
 		{"dns-controller's memberlist", listener(lab.Stranger, "udp", 3993), journal.Fail},
 		{"dns-controller's mesh", listener(lab.Stranger, "tcp", 3998), journal.Fail},
 		{"protokube's mesh", listener(lab.Stranger, "tcp", 3999), journal.Fail},
