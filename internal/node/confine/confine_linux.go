@@ -21,8 +21,8 @@ const (
 		unix.LANDLOCK_ACCESS_FS_MAKE_SYM
 )
 
-// handled returns the rights that files and directories can be denied, by the version of Landlock.
-func handled(version int) (file, dir uint64) {
+// handledRights returns the rights that files and directories can be denied, by the version of Landlock.
+func handledRights(version int) (file, dir uint64) {
 	file, dir = writeFile, writeDir
 	if version >= 2 {
 		dir |= unix.LANDLOCK_ACCESS_FS_REFER
@@ -41,7 +41,7 @@ func ReadOnly(dir string, writable ...string) error {
 	if errno != 0 {
 		return fmt.Errorf("%w: %w", ErrUnavailable, errno)
 	}
-	file, all := handled(int(version))
+	file, all := handledRights(int(version))
 	attr := unix.LandlockRulesetAttr{Handled_access_fs: all}
 	// Only its first field: older kernels reject a larger size.
 	fd, _, errno := syscall.Syscall(unix.SYS_LANDLOCK_CREATE_RULESET, uintptr(unsafe.Pointer(&attr)), unsafe.Sizeof(attr.Handled_access_fs), 0)
@@ -54,20 +54,20 @@ func ReadOnly(dir string, writable ...string) error {
 	if err != nil {
 		return err
 	}
-	open, err := beside(dir)
+	open, err := siblingPaths(dir)
 	if err != nil {
 		return err
 	}
 	for _, path := range append(open, writable...) {
-		if err := allow(rules, path, file, all); err != nil {
+		if err := allowWrites(rules, path, file, all); err != nil {
 			return fmt.Errorf("leave %s writable: %w", path, err)
 		}
 	}
-	return enforce(rules)
+	return restrictAllThreads(rules)
 }
 
 // siblingPaths returns the siblings of dir and of its ancestors: together they cover everything but dir.
-func beside(dir string) (paths []string, err error) {
+func siblingPaths(dir string) (paths []string, err error) {
 	for at := dir; at != "/"; at = filepath.Dir(at) {
 		entries, err := os.ReadDir(filepath.Dir(at))
 		if err != nil {
@@ -82,8 +82,8 @@ func beside(dir string) (paths []string, err error) {
 	return paths, nil
 }
 
-// allow keeps all rights to what is at path or below it.
-func allow(rules *os.File, path string, file, all uint64) error {
+// allowWrites keeps all rights to what is at path or below it.
+func allowWrites(rules *os.File, path string, file, all uint64) error {
 	at, err := os.OpenFile(path, unix.O_PATH, 0)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // gone since the directory was read
@@ -109,7 +109,7 @@ func allow(rules *os.File, path string, file, all uint64) error {
 }
 
 // restrictAllThreads applies the rules to every thread: Landlock applies per thread.
-func enforce(rules *os.File) error {
+func restrictAllThreads(rules *os.File) error {
 	if _, _, errno := syscall.AllThreadsSyscall6(unix.SYS_PRCTL, unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0, 0); errno != 0 {
 		return fmt.Errorf("%w: %w", ErrUnavailable, errno) // a build with cgo, which is not released
 	}
@@ -119,8 +119,8 @@ func enforce(rules *os.File) error {
 	return nil
 }
 
-// Conceal keeps other processes of the same user from this one's memory and descriptors, unless they have CAP_SYS_PTRACE
+// DisablePtrace keeps other processes of the same user from this one's memory and descriptors, unless they have CAP_SYS_PTRACE
 // (ptrace(2), "Ptrace access mode checking").
-func Conceal() error {
+func DisablePtrace() error {
 	return os.NewSyscallError("prctl", unix.Prctl(unix.PR_SET_DUMPABLE, 0, 0, 0, 0))
 }

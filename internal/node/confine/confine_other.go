@@ -5,5 +5,5 @@ package confine
 // ReadOnly returns ErrUnavailable.
 func ReadOnly(string, ...string) error { return ErrUnavailable }
 
-// Conceal does nothing.
-func Conceal() error { return nil }
+// DisablePtrace does nothing.
+func DisablePtrace() error { return nil }

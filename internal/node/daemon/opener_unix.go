@@ -118,7 +118,7 @@ func (o *opener) receive() (*os.File, error) {
 
 // runOpenHostsHelper is the helper process: it opens the file at path on each request, until the daemon exits.
 func openHosts(path string) error {
-	if err := confine.Conceal(); err != nil {
+	if err := confine.DisablePtrace(); err != nil {
 		return err
 	}
 	socket := os.NewFile(3, "opener")
