@@ -19,8 +19,8 @@ import (
 // The limits on unauthenticated connections to the worker-facing API and the status endpoint, which take 32 KiB each.
 // One address may be a load balancer with a whole cluster behind it.
 const (
-	guestsPerSource = 128
-	guestsAtAll     = 512
+	maxAnonymousPerSource = 128
+	maxAnonymous          = 512
 )
 
 // connsPerNode is the limit for one authenticated node: streams, checks and a renewal.
@@ -29,92 +29,92 @@ const connsPerNode = 16
 // limitListener limits the connections of clients that have not presented a certificate of the cluster, before any work
 // is done for them. Over the limit, the oldest is closed: a node authenticates within moments, so an old
 // unauthenticated connection is unlikely to be a node's.
-type guests struct {
+type limitListener struct {
 	net.Listener
 
-	mu    sync.Mutex
-	here  []*guest                       // oldest first; guarded by mu
-	known map[identity.Identity][]*guest // authenticated connections, oldest first; guarded by mu
+	mu        sync.Mutex
+	anonymous []*limitedConn                       // oldest first; guarded by mu
+	byNode    map[identity.Identity][]*limitedConn // authenticated connections, oldest first; guarded by mu
 }
 
 // A limitedConn is a connection that a limitListener counts.
-type guest struct {
+type limitedConn struct {
 	net.Conn
-	of     *guests
-	source netip.Prefix
-	node   identity.Identity // once authenticated; guarded by listener.mu
+	listener *limitListener
+	source   netip.Prefix
+	node     identity.Identity // once authenticated; guarded by listener.mu
 }
 
 // Accept implements net.Listener.
-func (g *guests) Accept() (net.Conn, error) {
+func (g *limitListener) Accept() (net.Conn, error) {
 	conn, err := g.Listener.Accept()
 	if err != nil {
 		return nil, err
 	}
-	c := &guest{Conn: conn, of: g, source: sourceOf(conn.RemoteAddr())}
-	if leaves := g.enter(c); leaves != nil {
-		_ = leaves.Close()
+	c := &limitedConn{Conn: conn, listener: g, source: sourceOf(conn.RemoteAddr())}
+	if evicted := g.admit(c); evicted != nil {
+		_ = evicted.Close()
 	}
 	return c, nil
 }
 
 // admit adds c and returns the connection to close to make room for it, or nil.
-func (g *guests) enter(c *guest) *guest {
+func (g *limitListener) admit(c *limitedConn) *limitedConn {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	same := func(o *guest) bool { return o.source == c.source }
+	same := func(o *limitedConn) bool { return o.source == c.source }
 	n := 0
-	for _, o := range g.here {
+	for _, o := range g.anonymous {
 		if same(o) {
 			n++
 		}
 	}
-	g.here = append(g.here, c)
+	g.anonymous = append(g.anonymous, c)
 	switch {
-	case n >= guestsPerSource:
-		return g.here[slices.IndexFunc(g.here, same)]
-	case len(g.here) > guestsAtAll:
-		return g.here[0]
+	case n >= maxAnonymousPerSource:
+		return g.anonymous[slices.IndexFunc(g.anonymous, same)]
+	case len(g.anonymous) > maxAnonymous:
+		return g.anonymous[0]
 	}
 	return nil
 }
 
 // markAuthenticated counts c as a node's connection, and returns the connection of that node to close to make room for
 // it, or nil.
-func (g *guests) know(c *guest, id identity.Identity) *guest {
+func (g *limitListener) markAuthenticated(c *limitedConn, id identity.Identity) *limitedConn {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	i := slices.Index(g.here, c)
+	i := slices.Index(g.anonymous, c)
 	if i < 0 {
 		return nil // authenticated already, or closed
 	}
-	g.here = slices.Delete(g.here, i, i+1)
+	g.anonymous = slices.Delete(g.anonymous, i, i+1)
 	c.node = id
-	all := append(g.known[id], c)
+	all := append(g.byNode[id], c)
 	if len(all) > connsPerNode {
-		g.known[id] = all[1:]
+		g.byNode[id] = all[1:]
 		return all[0]
 	}
-	g.known[id] = all
+	g.byNode[id] = all
 	return nil
 }
 
-// leave stops counting c.
-func (g *guests) leave(c *guest) {
+// remove stops counting c.
+func (g *limitListener) remove(c *limitedConn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	same := func(o *guest) bool { return o == c }
-	g.here = slices.DeleteFunc(g.here, same)
-	if rest := slices.DeleteFunc(g.known[c.node], same); len(rest) > 0 {
-		g.known[c.node] = rest
+	same := func(o *limitedConn) bool { return o == c }
+	g.anonymous = slices.DeleteFunc(g.anonymous, same)
+	if rest := slices.DeleteFunc(g.byNode[c.node], same); len(rest) > 0 {
+		g.byNode[c.node] = rest
 	} else {
-		delete(g.known, c.node)
+		delete(g.byNode, c.node)
 	}
 }
 
 // Close implements net.Conn.
-func (c *guest) Close() error {
-	c.of.leave(c)
+func (c *limitedConn) Close() error {
+	c.listener.remove(c)
 	return c.Conn.Close()
 }
 
@@ -140,12 +140,12 @@ func sourceOf(addr net.Addr) netip.Prefix {
 // trackAuthentication is an HTTP server's ConnState. From its first request on, a connection with a certificate counts
 // as that node's. Not before: in the handshake a certificate precedes the proof of its key, and this node's certificate
 // is public.
-func recognize(conn net.Conn, state http.ConnState) {
+func trackAuthentication(conn net.Conn, state http.ConnState) {
 	secure, ok := conn.(*tls.Conn)
 	if !ok || state != http.StateActive {
 		return
 	}
-	c, ok := secure.NetConn().(*guest)
+	c, ok := secure.NetConn().(*limitedConn)
 	chains := secure.ConnectionState().VerifiedChains
 	if !ok || len(chains) == 0 {
 		return
@@ -154,7 +154,7 @@ func recognize(conn net.Conn, state http.ConnState) {
 	if err != nil {
 		return
 	}
-	if leaves := c.of.know(c, id); leaves != nil {
-		_ = leaves.Close()
+	if evicted := c.listener.markAuthenticated(c, id); evicted != nil {
+		_ = evicted.Close()
 	}
 }

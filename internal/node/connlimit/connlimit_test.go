@@ -49,7 +49,7 @@ func controlPlaneTLS(t *testing.T) (server, client *tls.Config) {
 }
 
 // Many connections that show nothing, and one node that comes after them.
-func TestStrangersAreBoundedAndANodeComesThrough(t *testing.T) {
+func TestUnauthenticatedClientsAreLimitedAndANodeGetsThrough(t *testing.T) {
 	config, asNode := controlPlaneTLS(t)
 	var logged bytes.Buffer
 	ln := listenLocal(t)
@@ -71,9 +71,9 @@ func TestStrangersAreBoundedAndANodeComesThrough(t *testing.T) {
 		return string(body)
 	}
 	ask() // its connection stays open, and older than all others
-	g := bounded.(*guests)
-	var strangers []net.Conn
-	for i := range 2 * guestsPerSource {
+	g := bounded.(*limitListener)
+	var anonymous []net.Conn
+	for i := range 2 * maxAnonymousPerSource {
 		conn, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
 			t.Fatalf("stranger %d: %v", i, err)
@@ -81,7 +81,7 @@ func TestStrangersAreBoundedAndANodeComesThrough(t *testing.T) {
 		if i%8 == 0 {
 			fmt.Fprint(conn, "hello\r\n\r\n") // no TLS
 		}
-		strangers = append(strangers, conn)
+		anonymous = append(anonymous, conn)
 	}
 	if got := ask(); got != "1" {
 		t.Errorf("a node that was there before is answered %q", got)
@@ -92,11 +92,11 @@ func TestStrangersAreBoundedAndANodeComesThrough(t *testing.T) {
 	}
 	// All unauthenticated clients were accepted before it.
 	g.mu.Lock()
-	if len(g.here) == 0 || len(g.here) > guestsPerSource {
-		t.Errorf("%d strangers of one address have a connection, want 1 to %d", len(g.here), guestsPerSource)
+	if len(g.anonymous) == 0 || len(g.anonymous) > maxAnonymousPerSource {
+		t.Errorf("%d strangers of one address have a connection, want 1 to %d", len(g.anonymous), maxAnonymousPerSource)
 	}
 	g.mu.Unlock()
-	for _, c := range strangers {
+	for _, c := range anonymous {
 		c.Close()
 	}
 	client.CloseIdleConnections()
@@ -109,16 +109,16 @@ func TestStrangersAreBoundedAndANodeComesThrough(t *testing.T) {
 	}
 }
 
-func TestWhoHoldsTheStatusOpenMakesRoomForTheNext(t *testing.T) {
+func TestOldestStatusConnectionIsEvicted(t *testing.T) {
 	ln := listenLocal(t)
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error)
 	go func() { done <- Serve(ctx, ln, http.NotFoundHandler()) }()
 	defer func() { stop(); <-done }()
-	oldestGoes(t, guestsPerSource, func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) })
+	oldestGoes(t, maxAnonymousPerSource, func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) })
 }
 
-func TestOneCertificateHoldsAFewConnections(t *testing.T) {
+func TestConnectionsPerCertificateAreLimited(t *testing.T) {
 	config, asNode := controlPlaneTLS(t)
 	srv, ln := tlsServer(listenLocal(t), http.NotFoundHandler(), config, slog.New(slog.DiscardHandler))
 	ctx, stop := context.WithCancel(t.Context())
@@ -131,7 +131,7 @@ func TestOneCertificateHoldsAFewConnections(t *testing.T) {
 // oldestGoes makes a request on one connection more than a limit allows, and sees the first closed.
 func oldestGoes(t *testing.T, limit int, dial func() (net.Conn, error)) {
 	t.Helper()
-	var held []net.Conn
+	var conns []net.Conn
 	for i := range limit + 1 {
 		conn, err := dial()
 		if err != nil {
@@ -143,9 +143,9 @@ func oldestGoes(t *testing.T, limit int, dial func() (net.Conn, error)) {
 		if _, err := conn.Read(make([]byte, 1)); err != nil {
 			t.Fatalf("connection %d: %v", i, err)
 		}
-		held = append(held, conn)
+		conns = append(conns, conn)
 	}
-	if _, err := io.Copy(io.Discard, held[0]); errors.Is(err, os.ErrDeadlineExceeded) {
+	if _, err := io.Copy(io.Discard, conns[0]); errors.Is(err, os.ErrDeadlineExceeded) {
 		t.Errorf("the oldest connection stays: %v", err)
 	}
 }

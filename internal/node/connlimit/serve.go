@@ -16,7 +16,7 @@ import (
 
 // Serve serves plain HTTP until ctx ends. All clients count as unauthenticated.
 func Serve(ctx context.Context, ln net.Listener, handler http.Handler) error {
-	return serve(ctx, &http.Server{Handler: handler, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}, &guests{Listener: ln})
+	return serve(ctx, &http.Server{Handler: handler, ErrorLog: slog.NewLogLogger(slog.DiscardHandler, 0)}, &limitListener{Listener: ln})
 }
 
 // ServeTLS serves HTTPS until ctx ends. A client with a certificate that config verifies is counted as that node.
@@ -62,35 +62,35 @@ func tlsServer(ln net.Listener, handler http.Handler, config *tls.Config, to *sl
 	srv := &http.Server{
 		Handler:      handler,
 		TLSConfig:    config,
-		ConnState:    recognize,
+		ConnState:    trackAuthentication,
 		TLSNextProto: make(map[string]func(*http.Server, *tls.Conn, http.Handler)), // no HTTP/2
-		ErrorLog:     log.New(&summary{log: to}, "", 0),
+		ErrorLog:     log.New(&rateLimitedLog{log: to}, "", 0),
 	}
-	return srv, &guests{Listener: ln, known: make(map[identity.Identity][]*guest)}
+	return srv, &limitListener{Listener: ln, byNode: make(map[identity.Identity][]*limitedConn)}
 }
 
 // errorLogInterval is the minimum time between two log lines about failed connections.
-const summaryEvery = time.Minute
+const errorLogInterval = time.Minute
 
 // rateLimitedLog logs an HTTP server's connection errors, which any client can cause at will: the first, and then one a
 // minute with the number suppressed.
-type summary struct {
+type rateLimitedLog struct {
 	log *slog.Logger
 
-	mu     sync.Mutex
-	last   time.Time // guarded by mu
-	unsaid int       // guarded by mu
+	mu         sync.Mutex
+	last       time.Time // guarded by mu
+	suppressed int       // guarded by mu
 }
 
 // Write implements io.Writer.
-func (s *summary) Write(line []byte) (int, error) {
+func (s *rateLimitedLog) Write(line []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now := time.Now(); now.Sub(s.last) >= summaryEvery {
-		s.log.Info("connections failed before sending a request", "last", string(line[:max(0, len(line)-1)]), "unsaid", s.unsaid)
-		s.last, s.unsaid = now, 0
+	if now := time.Now(); now.Sub(s.last) >= errorLogInterval {
+		s.log.Info("connections failed before sending a request", "last", string(line[:max(0, len(line)-1)]), "unsaid", s.suppressed)
+		s.last, s.suppressed = now, 0
 		return len(line), nil
 	}
-	s.unsaid++
+	s.suppressed++
 	return len(line), nil
 }
