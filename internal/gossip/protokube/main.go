@@ -93,7 +93,7 @@ func (c Config) newLogger(to io.Writer) *slog.Logger {
 func prepare(cfg Config, open OpenFunc, notify func(string), log *slog.Logger) (run func(context.Context) error, err error) {
 	if cfg.AddonsOnly {
 		return func(ctx context.Context) error {
-			hostdaemon.Enclose("", cfg.writableDirs(), log)
+			hostdaemon.RestrictWrites("", cfg.writableDirs(), log)
 			return runAddonsOnly(ctx, cfg, notify, log)
 		}, nil
 	}
@@ -103,7 +103,7 @@ func prepare(cfg Config, open OpenFunc, notify func(string), log *slog.Logger) (
 	}
 	return func(ctx context.Context) error {
 		logWarnings(cfg, log)
-		d.openHosts = hostdaemon.Enclose(cfg.HostsFile, cfg.writableDirs(), log)
+		d.openHosts = hostdaemon.RestrictWrites(cfg.HostsFile, cfg.writableDirs(), log)
 		return d.run(ctx)
 	}, nil
 }

@@ -19,7 +19,7 @@ services:
 	for _, tt := range []struct {
 		name, more, args string
 		code             int
-		says             string
+		wantOutput       string
 	}{
 		{"a missing CA may be misspelt", "ca: ca.crt", "check", exitUsage, "add --before-join"},
 		{"or still to come", "ca: ca.crt", "check --before-join", exitOK, "not there yet: ca "},
@@ -33,10 +33,10 @@ services:
 			if err := os.WriteFile(path, []byte(worker+tt.more), 0o600); err != nil {
 				t.Fatal(err)
 			}
-			var said strings.Builder
-			code := Main("muster-agent", nil, append(strings.Fields(tt.args), "--config", path), &said, &said)
-			if code != tt.code || !strings.Contains(said.String(), tt.says) {
-				t.Errorf("exit %d, %q; want %d, %q", code, said.String(), tt.code, tt.says)
+			var logged strings.Builder
+			code := Main("muster-agent", nil, append(strings.Fields(tt.args), "--config", path), &logged, &logged)
+			if code != tt.code || !strings.Contains(logged.String(), tt.wantOutput) {
+				t.Errorf("exit %d, %q; want %d, %q", code, logged.String(), tt.code, tt.wantOutput)
 			}
 		})
 	}

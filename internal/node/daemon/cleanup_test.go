@@ -16,7 +16,7 @@ const kopsBlock = "127.0.0.1 localhost\n" + hosts.GuardBegin + "\n10.0.0.1\tapi.
 
 // cleaned runs cleanup on a node with a configuration and a hosts file, and returns the exit code, the output, and the
 // hosts file.
-func cleaned(t *testing.T, dir, hostsSection string, args ...string) (code int, said, content string) {
+func cleaned(t *testing.T, dir, hostsSection string, args ...string) (code int, logged, content string) {
 	t.Helper()
 	config := filepath.Join(dir, "node.yaml")
 	text := "cluster: home.example\nnode: w1\nrole: worker\nstateDir: state\nhosts: " + hostsSection +
@@ -44,18 +44,18 @@ func hostsWith(t *testing.T, content string) (dir string) {
 
 func TestCleanupLeavesTheBlockOfOthers(t *testing.T) {
 	for _, tt := range []struct {
-		name, section, says string
-		args                []string
-		code                int
+		name, section, wantOutput string
+		args                      []string
+		code                      int
 	}{
 		{"where the hosts file is not kept", "{path: hosts, disabled: true}", "nothing to remove", []string{"--yes"}, exitOK},
 		{"which this program never wrote", "{path: hosts}", "was written by other software, such as kOps", []string{"--yes"}, exitUnsafe},
 		{"without --yes", "{path: hosts}", "add --yes", nil, exitUsage},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			code, said, content := cleaned(t, hostsWith(t, kopsBlock), tt.section, tt.args...)
-			if code != tt.code || !strings.Contains(said, tt.says) {
-				t.Errorf("exit %d, %q; want %d, %q", code, said, tt.code, tt.says)
+			code, logged, content := cleaned(t, hostsWith(t, kopsBlock), tt.section, tt.args...)
+			if code != tt.code || !strings.Contains(logged, tt.wantOutput) {
+				t.Errorf("exit %d, %q; want %d, %q", code, logged, tt.code, tt.wantOutput)
 			}
 			if content != kopsBlock {
 				t.Errorf("the hosts file is now %q", content)
@@ -75,9 +75,9 @@ func TestCleanupTakesOutItsOwnBlockOnceTheDaemonIsGone(t *testing.T) {
 	if _, err := file.Write(t.Context(), []hosts.Entry{entry}); err != nil {
 		t.Fatal(err)
 	}
-	code, said, content := cleaned(t, dir, "{path: hosts}", "--yes")
-	if code != exitLocked || !strings.Contains(said, "stop the daemon first") || !strings.Contains(content, "10.0.0.1") {
-		t.Errorf("beside the daemon: exit %d, %q, hosts file %q", code, said, content)
+	code, logged, content := cleaned(t, dir, "{path: hosts}", "--yes")
+	if code != exitLocked || !strings.Contains(logged, "stop the daemon first") || !strings.Contains(content, "10.0.0.1") {
+		t.Errorf("beside the daemon: exit %d, %q, hosts file %q", code, logged, content)
 	}
 	if err := file.Close(); err != nil {
 		t.Fatal(err)

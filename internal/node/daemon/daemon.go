@@ -44,15 +44,15 @@ const (
 const cleanupTimeout = 3 * time.Second
 
 // Main runs a node binary and returns its exit code. It stops on SIGTERM and SIGINT, within two seconds.
-func Main(name string, newOverlay node.MeshFactory, args []string, stdout, stderr io.Writer) int {
+func Main(name string, newMesh node.MeshFactory, args []string, stdout, stderr io.Writer) int {
 	// Neither a closed terminal nor an attempt to reload may cut the node off from the API.
 	signal.Ignore(syscall.SIGHUP)
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
 	defer stop()
-	printed := &output{Writer: stdout}
+	printed := &errorTrackingWriter{Writer: stdout}
 	toJournal, err := journal.StderrIsJournalStream()
-	p := program{
-		name: name, newOverlay: newOverlay, toJournal: toJournal && err == nil,
+	p := command{
+		name: name, newMesh: newMesh, toJournal: toJournal && err == nil,
 		stdout: &humanize.Sanitizer{W: printed}, stderr: &humanize.Sanitizer{W: stderr}, data: printed, width: terminalWidth(stdout),
 	}
 	if isDevice(stdout) {
@@ -76,40 +76,40 @@ func isDevice(w io.Writer) bool {
 }
 
 // errorTrackingWriter records the first write error.
-type output struct {
+type errorTrackingWriter struct {
 	io.Writer
 	err error
 }
 
-func (o *output) Write(b []byte) (int, error) {
+func (o *errorTrackingWriter) Write(b []byte) (int, error) {
 	n, err := o.Writer.Write(b)
 	o.err = cmp.Or(o.err, err)
 	return n, err
 }
 
-type program struct {
+type command struct {
 	name           string
-	newOverlay     node.MeshFactory
+	newMesh        node.MeshFactory
 	stdout, stderr io.Writer
 	data           io.Writer // stdout for JSON, which reaches a file or a pipe unchanged
 	toJournal      bool      // systemd's journal reads stderr
 	width          int       // of the terminal at stdout, in columns; 0 for a file or a pipe
 }
 
-func (p program) run(ctx context.Context, args []string) int {
+func (p command) run(ctx context.Context, args []string) int {
 	verb := "run"
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		verb, args = args[0], args[1:]
 	}
 	if verb == openHostsVerb && len(args) == 1 {
 		// The helper ignores ctx: it must outlive the daemon when both get a signal.
-		if err := openHosts(args[0]); err != nil {
+		if err := runOpenHostsHelper(args[0]); err != nil {
 			return p.fail(exitUsage, err)
 		}
 		return exitOK
 	}
 	if verb == "hold" {
-		return p.hold(ctx, args)
+		return p.runFloatingIP(ctx, args)
 	}
 	flags := flag.NewFlagSet(p.name, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)
@@ -122,7 +122,7 @@ func (p program) run(ctx context.Context, args []string) int {
 	switch {
 	case errors.Is(err, flag.ErrHelp) || verb == "help":
 		more := ""
-		if p.newOverlay != nil {
+		if p.newMesh != nil {
 			more = fmt.Sprintf(peerUsage, p.name)
 		}
 		fmt.Fprintf(p.stdout, usage, p.name, more)
@@ -132,8 +132,8 @@ func (p program) run(ctx context.Context, args []string) int {
 	case *version:
 		verb = "version"
 	}
-	if fault := misuse(flags, verb, *output, *yes, *beforeJoin); fault != "" {
-		return p.badUsage("%s", fault)
+	if problem := validateFlags(flags, verb, *output, *yes, *beforeJoin); problem != "" {
+		return p.badUsage("%s", problem)
 	}
 	switch verb {
 	case "version":
@@ -155,11 +155,11 @@ func (p program) run(ctx context.Context, args []string) int {
 	case "cleanup":
 		return p.cleanup(ctx, cfg, *yes)
 	}
-	return p.daemon(ctx, cfg, *path)
+	return p.runDaemon(ctx, cfg, *path)
 }
 
 // validateFlags returns what is wrong with a parsed command line; "" if nothing.
-func misuse(flags *flag.FlagSet, verb, output string, yes, beforeJoin bool) string {
+func validateFlags(flags *flag.FlagSet, verb, output string, yes, beforeJoin bool) string {
 	switch {
 	case flags.NArg() > 0:
 		return fmt.Sprintf("unexpected argument %q", flags.Arg(0))
@@ -175,11 +175,11 @@ func misuse(flags *flag.FlagSet, verb, output string, yes, beforeJoin bool) stri
 	return ""
 }
 
-func (p program) badUsage(format string, args ...any) int {
+func (p command) badUsage(format string, args ...any) int {
 	return p.fail(exitUsage, fmt.Errorf(format+"; see "+p.name+" --help", args...))
 }
 
-func (p program) fail(code int, err error) int {
+func (p command) fail(code int, err error) int {
 	prefix := ""
 	if p.toJournal {
 		prefix = fmt.Sprintf("<%d>", priority(slog.LevelError))
@@ -188,22 +188,22 @@ func (p program) fail(code int, err error) int {
 	return code
 }
 
-func (p program) options(log *slog.Logger) node.Options {
+func (p command) options(log *slog.Logger) node.Options {
 	return node.Options{
 		Binary:  p.name,
 		Version: Version(),
-		NewMesh: p.newOverlay,
+		NewMesh: p.newMesh,
 		Log:     log,
 		Notify: func(state string) {
 			// Without systemd there is no socket to write to, which is not an error.
 			_, _ = sd.SdNotify(false, state)
 		},
-		InheritedListeners: kept(),
-		StoreListeners:     keep,
+		InheritedListeners: inheritedListeners(),
+		StoreListeners:     storeListeners,
 	}
 }
 
-func (p program) daemon(ctx context.Context, cfg config.Config, path string) int {
+func (p command) runDaemon(ctx context.Context, cfg config.Config, path string) int {
 	// A node daemon is idle most of the time: its memory matters more than the cost of
 	// collecting garbage.
 	if os.Getenv("GOGC") == "" {
@@ -222,8 +222,8 @@ func (p program) daemon(ctx context.Context, cfg config.Config, path string) int
 	if cfg.Hosts.Disabled {
 		hostsFile = ""
 	}
-	cfg.MoveWritableDirs(func(dir string) string { return reachDir(dir, log) })
-	options.OpenHosts = Enclose(hostsFile, cfg.WritableDirs(), log)
+	cfg.MoveWritableDirs(func(dir string) string { return writableDirPath(dir, log) })
+	options.OpenHosts = RestrictWrites(hostsFile, cfg.WritableDirs(), log)
 	n, err := node.New(cfg, options)
 	if err != nil {
 		return p.fail(exitUsage, &config.ConfigError{File: path, Err: err})
@@ -237,11 +237,11 @@ func (p program) daemon(ctx context.Context, cfg config.Config, path string) int
 	return exitOK
 }
 
-func (p program) check(cfg config.Config, path string, beforeJoin bool) int {
-	if cfg.Mesh != nil && p.newOverlay == nil {
+func (p command) check(cfg config.Config, path string, beforeJoin bool) int {
+	if cfg.Mesh != nil && p.newMesh == nil {
 		return p.fail(exitUsage, &config.ConfigError{File: path, Err: fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer", p.name)})
 	}
-	toCome, awaited := cfg.CheckLateFiles(beforeJoin)
+	pending, awaited := cfg.CheckLateFiles(beforeJoin)
 	if errors.Is(awaited, os.ErrNotExist) {
 		awaited = fmt.Errorf("%w; if the node has yet to join its cluster, add --before-join", awaited)
 	}
@@ -249,7 +249,7 @@ func (p program) check(cfg config.Config, path string, beforeJoin bool) int {
 		return p.fail(exitUsage, &config.ConfigError{File: path, Err: err})
 	}
 	fmt.Fprintf(p.stdout, "%s: %s node %s of %s\n", path, cfg.Role, cfg.Node, cfg.Cluster)
-	for _, missing := range toCome {
+	for _, missing := range pending {
 		fmt.Fprintln(p.stdout, "not there yet:", missing)
 	}
 	return exitOK
@@ -257,7 +257,7 @@ func (p program) check(cfg config.Config, path string, beforeJoin bool) int {
 
 // cleanup removes the block that a daemon with this configuration has written, and no other: kOps writes its own
 // between the same guards, and its nodes depend on it.
-func (p program) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
+func (p command) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
 	path := cfg.Hosts.Path
 	if cfg.Hosts.Disabled {
 		fmt.Fprintf(p.stdout, "nothing to remove from %s, because hosts.disabled is set", path)
@@ -291,18 +291,18 @@ func (p program) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
 }
 
 // status prints the report of the running daemon.
-func (p program) status(ctx context.Context, path, output string) int {
-	cfg, unread := config.LoadConfig(path)
-	if unread != nil {
-		if !p.mayStandForProtokube(path) {
-			return p.fail(exitUsage, unread)
+func (p command) status(ctx context.Context, path, output string) int {
+	cfg, configErr := config.LoadConfig(path)
+	if configErr != nil {
+		if !p.mayRunAsProtokube(path) {
+			return p.fail(exitUsage, configErr)
 		}
 		cfg.Status.Listen.AddrPort = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
 	}
 	report, err := status.Ask(ctx, cfg.Status)
 	switch {
-	case err != nil && unread != nil:
-		return p.fail(exitUsage, unread)
+	case err != nil && configErr != nil:
+		return p.fail(exitUsage, configErr)
 	case err != nil:
 		return p.fail(exitFailed, fmt.Errorf("the daemon does not respond: %w; is %s running?", err, p.name))
 	}
@@ -325,9 +325,9 @@ const defaultConfig = "/etc/muster/node.yaml"
 
 // mayRunAsProtokube reports whether a daemon may be running here without a configuration, as it does in protokube's
 // place.
-func (p program) mayStandForProtokube(path string) bool {
+func (p command) mayRunAsProtokube(path string) bool {
 	_, err := os.Stat(path)
-	return p.newOverlay != nil && path == defaultConfig && errors.Is(err, os.ErrNotExist)
+	return p.newMesh != nil && path == defaultConfig && errors.Is(err, os.ErrNotExist)
 }
 
 // newLogger returns the daemon's log; toJournal says that systemd's journal reads it.
@@ -335,7 +335,7 @@ func newLogger(cfg config.Log, to io.Writer, toJournal bool) *slog.Logger {
 	var level slog.Level
 	_ = level.UnmarshalText([]byte(cfg.Level)) // validated
 	opts := &slog.HandlerOptions{Level: level}
-	lines := &prioritized{to: to}
+	lines := &priorityWriter{to: to}
 	if toJournal {
 		to = lines
 	}

@@ -33,7 +33,7 @@ func TestADaemonWritesNothingInEtcButTheHostsFileAndItsOwn(t *testing.T) {
 	etc := os.Getenv("ETC")
 	switch os.Getenv(role) {
 	case "opener":
-		if err := openHosts(filepath.Join(etc, "hosts")); err != nil {
+		if err := runOpenHostsHelper(filepath.Join(etc, "hosts")); err != nil {
 			t.Fatal(err)
 		}
 		os.Exit(0)
@@ -67,7 +67,7 @@ func TestADaemonWritesNothingInEtcButTheHostsFileAndItsOwn(t *testing.T) {
 }
 
 func takenOver(t *testing.T, etc string) {
-	o, err := enclose(etc, filepath.Join(etc, "hosts"), []string{filepath.Join(etc, "muster")}, again(t, "opener", etc))
+	o, err := restrictWrites(etc, filepath.Join(etc, "hosts"), []string{filepath.Join(etc, "muster")}, again(t, "opener", etc))
 	if errors.Is(err, confine.ErrUnavailable) {
 		fmt.Println("SKIPPED: Landlock needs a kernel that has it and a build without cgo:", err)
 		return

@@ -11,9 +11,9 @@ import (
 
 const openHostsVerb = "open-hosts"
 
-// Enclose changes nothing on this system.
-func Enclose(string, []string, *slog.Logger) func() (*os.File, error) { return nil }
+// RestrictWrites changes nothing on this system.
+func RestrictWrites(string, []string, *slog.Logger) func() (*os.File, error) { return nil }
 
-func openHosts(string) error { return confine.ErrUnavailable }
+func runOpenHostsHelper(string) error { return confine.ErrUnavailable }
 
-func reachDir(dir string, _ *slog.Logger) string { return dir }
+func writableDirPath(dir string, _ *slog.Logger) string { return dir }

@@ -26,16 +26,16 @@ const etcDir = "/etc"
 // opens the hosts file from then on: nil if there is no hosts file (""), or if the process can open it itself. If the
 // access cannot be dropped, the reason is logged, unless the hosts file is not in /etc. The binary must be one that
 // calls [Main].
-func Enclose(hostsFile string, dirs []string, log *slog.Logger) (openHosts func() (*os.File, error)) {
-	program, _ := os.Executable() // without it the helper does not start, which is reported
-	helper := exec.Command(program, openHostsVerb, hostsFile)
+func RestrictWrites(hostsFile string, dirs []string, log *slog.Logger) (openHosts func() (*os.File, error)) {
+	binary, _ := os.Executable() // without it the helper does not start, which is reported
+	helper := exec.Command(binary, openHostsVerb, hostsFile)
 	helper.Args[0], helper.Stderr = os.Args[0], os.Stderr
 	mounted := hasOuterEtc()
 	if mounted {
 		helper.Stdin = os.Stdin
 	}
-	opener, err := enclose(etcDir, hostsFile, dirs, helper)
-	if mounted && !slices.ContainsFunc(dirs, func(dir string) bool { return within(outerEtc, dir) }) {
+	opener, err := restrictWrites(etcDir, hostsFile, dirs, helper)
+	if mounted && !slices.ContainsFunc(dirs, func(dir string) bool { return isWithin(outerEtc, dir) }) {
 		if errors.Is(err, confine.ErrUnavailable) {
 			err = nil // the unit's mounts are enough
 		}
@@ -55,8 +55,8 @@ func Enclose(hostsFile string, dirs []string, log *slog.Logger) (openHosts func(
 // restrictWrites makes etc read-only to this process, except for dirs. If that covers the hosts file, it starts helper
 // first, and returns the opener even if the rest fails. If the hosts file is not in etc, as in a local trial, nothing
 // is restricted.
-func enclose(etc, hostsFile string, dirs []string, helper *exec.Cmd) (o *opener, err error) {
-	if hostsFile != "" && !within(etc, hostsFile) {
+func restrictWrites(etc, hostsFile string, dirs []string, helper *exec.Cmd) (o *opener, err error) {
+	if hostsFile != "" && !isWithin(etc, hostsFile) {
 		return nil, nil
 	}
 	var writable []string
@@ -65,26 +65,26 @@ func enclose(etc, hostsFile string, dirs []string, helper *exec.Cmd) (o *opener,
 			return nil, fmt.Errorf("the configuration puts writable files directly in %s; use a subdirectory", etc)
 		}
 		// On a first boot it does not exist, and could not be created later. Its user reports a failure.
-		if err := os.MkdirAll(dir, 0o755); err == nil && !within(dir, etc) {
+		if err := os.MkdirAll(dir, 0o755); err == nil && !isWithin(dir, etc) {
 			writable = append(writable, dir)
 		}
 	}
 	// In a directory that it can write, the daemon could leave the opener a link to any file.
-	if hostsFile != "" && !slices.ContainsFunc(writable, func(dir string) bool { return within(dir, hostsFile) }) {
+	if hostsFile != "" && !slices.ContainsFunc(writable, func(dir string) bool { return isWithin(dir, hostsFile) }) {
 		if o, err = startOpener(helper); err != nil {
 			return nil, err
 		}
 	}
-	return o, readOnly(etc, writable)
+	return o, makeReadOnly(etc, writable)
 }
 
 // binaryDirs are where kOps's nodes have binaries. The unit that muster install writes may write in a part of them,
 // since its script downloads the daemon.
-var programDirs = []string{"/opt", "/var/lib/toolbox"}
+var binaryDirs = []string{"/opt", "/var/lib/toolbox"}
 
 // makeReadOnly makes etc and the existing binaryDirs read-only.
-func readOnly(etc string, writable []string) error {
-	for _, dir := range programDirs {
+func makeReadOnly(etc string, writable []string) error {
+	for _, dir := range binaryDirs {
 		if _, err := os.Stat(dir); err != nil {
 			continue
 		}
@@ -95,8 +95,8 @@ func readOnly(etc string, writable []string) error {
 	return confine.ReadOnly(etc, writable...)
 }
 
-// within reports whether path is dir or below it.
-func within(dir, path string) bool {
+// isWithin reports whether path is dir or below it.
+func isWithin(dir, path string) bool {
 	rel, err := filepath.Rel(dir, path)
 	return err == nil && rel != ".." && !strings.HasPrefix(rel, "../")
 }

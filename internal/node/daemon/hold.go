@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 )
 
-const holdUsage = `%[1]s hold assigns a floating IP to this control-plane node, and keeps it
+const floatingIPUsage = `%[1]s hold assigns a floating IP to this control-plane node, and keeps it
 there. When the node is replaced, the new node takes the address over.
 
   %[1]s hold --on aws --address 172.20.63.254
@@ -44,16 +44,16 @@ also CAP_NET_RAW.
 
 // runFloatingIP runs the hold command. It is a process of its own, so that the daemon needs no permission to change the
 // network.
-func (p program) hold(ctx context.Context, args []string) int {
-	c, status, err := holdFlags(args)
+func (p command) runFloatingIP(ctx context.Context, args []string) int {
+	c, status, err := parseFloatingIPFlags(args)
 	if errors.Is(err, flag.ErrHelp) {
-		fmt.Fprintf(p.stdout, holdUsage, p.name)
+		fmt.Fprintf(p.stdout, floatingIPUsage, p.name)
 		return exitOK
 	}
-	var holder *address.Owner
+	var owner *address.Owner
 	if err == nil {
 		c.Log = newLogger(config.Log{}, p.stderr, p.toJournal)
-		holder, err = address.New(c)
+		owner, err = address.New(c)
 	}
 	if err != nil {
 		return p.fail(exitUsage, fmt.Errorf("%w; see %s hold --help", err, p.name))
@@ -63,19 +63,19 @@ func (p program) hold(ctx context.Context, args []string) int {
 		if err != nil {
 			return p.fail(exitUsage, fmt.Errorf("--status: %w", err))
 		}
-		server := &http.Server{Handler: holder, ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second, MaxHeaderBytes: 8 << 10}
+		server := &http.Server{Handler: owner, ReadTimeout: 5 * time.Second, WriteTimeout: 5 * time.Second, MaxHeaderBytes: 8 << 10}
 		var serving sync.WaitGroup
 		serving.Go(func() { _ = server.Serve(l) }) // the address matters more than its status
 		defer serving.Wait()
 		defer server.Close()
 	}
-	if err := holder.Run(ctx); err != nil {
+	if err := owner.Run(ctx); err != nil {
 		return p.fail(exitFailed, err)
 	}
 	return exitOK
 }
 
-func holdFlags(args []string) (c address.Config, status string, err error) {
+func parseFloatingIPFlags(args []string) (c address.Config, status string, err error) {
 	// The variables are those of AWS's own tools.
 	c = address.Config{Port: 443, MetadataURL: os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), EC2URL: os.Getenv("AWS_ENDPOINT_URL_EC2")}
 	flags := flag.NewFlagSet("hold", flag.ContinueOnError)

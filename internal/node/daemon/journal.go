@@ -12,7 +12,7 @@ import (
 // handler writes to lines.
 type journalHandler struct {
 	slog.Handler
-	lines *prioritized
+	lines *priorityWriter
 }
 
 // Handle implements slog.Handler.
@@ -33,8 +33,8 @@ func (h journalHandler) WithGroup(name string) slog.Handler {
 	return journalHandler{h.Handler.WithGroup(name), h.lines}
 }
 
-// prioritized writes lines with the priority of the record that is being handled.
-type prioritized struct {
+// priorityWriter writes lines with the priority of the record that is being handled.
+type priorityWriter struct {
 	to io.Writer
 
 	mu    sync.Mutex
@@ -42,7 +42,7 @@ type prioritized struct {
 }
 
 // Write implements io.Writer.
-func (p *prioritized) Write(line []byte) (int, error) {
+func (p *priorityWriter) Write(line []byte) (int, error) {
 	if _, err := p.to.Write(fmt.Appendf(nil, "<%d>%s", priority(p.level), line)); err != nil {
 		return 0, err
 	}

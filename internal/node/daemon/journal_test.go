@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 )
 
-func TestTheJournalIsToldHowSevereEachLineIs(t *testing.T) {
+func TestJournalLinesHaveAPriority(t *testing.T) {
 	var out strings.Builder
 	log := newLogger(config.Log{Format: "text", Level: "debug"}, &out, true)
 	log.Debug("asked")

@@ -29,7 +29,7 @@ func TestAHostsFileThatWasOpenedTooLateIsNotTheOneThatIsWritten(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	f, err := (&opener{conn: ours, owed: true}).open()
+	f, err := (&opener{conn: ours, pending: true}).open()
 	if err != nil {
 		t.Fatal(err)
 	}

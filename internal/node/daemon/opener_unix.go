@@ -25,9 +25,9 @@ const openTimeout = 5 * time.Second
 
 // An opener is the daemon's connection to the helper process. Safe for concurrent use.
 type opener struct {
-	mu   sync.Mutex // held from a request to its response
-	conn *net.UnixConn
-	owed bool // the last request has no response yet; guarded by mu
+	mu      sync.Mutex // held from a request to its response
+	conn    *net.UnixConn
+	pending bool // the last request has no response yet; guarded by mu
 }
 
 // startOpener starts the helper process, which gets the socket as descriptor 3 and exits when it is closed.
@@ -67,12 +67,12 @@ func (o *opener) open() (*os.File, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err := o.conn.SetDeadline(time.Now().Add(openTimeout)); err != nil {
-		return nil, unanswered(err)
+		return nil, helperError(err)
 	}
-	if o.owed {
+	if o.pending {
 		// An answer that came too late may be a file that has been replaced since.
 		late, err := o.receive()
-		if o.owed {
+		if o.pending {
 			return nil, err
 		}
 		if err == nil {
@@ -80,13 +80,13 @@ func (o *opener) open() (*os.File, error) {
 		}
 	}
 	if _, err := o.conn.Write([]byte{'?'}); err != nil {
-		return nil, unanswered(err)
+		return nil, helperError(err)
 	}
-	o.owed = true
+	o.pending = true
 	return o.receive()
 }
 
-func unanswered(err error) error {
+func helperError(err error) error {
 	return fmt.Errorf("the helper process for the hosts file does not respond: %w; if this persists, restart the daemon", err)
 }
 
@@ -95,9 +95,9 @@ func (o *opener) receive() (*os.File, error) {
 	answer, rights := make([]byte, 512), make([]byte, syscall.CmsgSpace(4))
 	n, m, flags, _, err := o.conn.ReadMsgUnix(answer, rights)
 	if err != nil || n == 0 {
-		return nil, unanswered(cmp.Or(err, io.EOF))
+		return nil, helperError(cmp.Or(err, io.EOF))
 	}
-	o.owed = false
+	o.pending = false
 	if flags&syscall.MSG_CTRUNC != 0 {
 		return nil, syscall.EMFILE // unix(7): there was no descriptor for it
 	}
@@ -106,18 +106,18 @@ func (o *opener) receive() (*os.File, error) {
 	}
 	messages, err := syscall.ParseSocketControlMessage(rights[:m])
 	if err != nil || len(messages) != 1 {
-		return nil, unanswered(errors.Join(err, errors.New("no file descriptor received")))
+		return nil, helperError(errors.Join(err, errors.New("no file descriptor received")))
 	}
 	fds, err := syscall.ParseUnixRights(&messages[0])
 	if err != nil || len(fds) != 1 {
-		return nil, unanswered(errors.Join(err, errors.New("no file descriptor received")))
+		return nil, helperError(errors.Join(err, errors.New("no file descriptor received")))
 	}
 	syscall.CloseOnExec(fds[0])
 	return os.NewFile(uintptr(fds[0]), "hosts"), nil
 }
 
 // runOpenHostsHelper is the helper process: it opens the file at path on each request, until the daemon exits.
-func openHosts(path string) error {
+func runOpenHostsHelper(path string) error {
 	if err := confine.DisablePtrace(); err != nil {
 		return err
 	}
@@ -135,11 +135,11 @@ func openHosts(path string) error {
 	if !ok {
 		return errors.New("no socket; this command is for the daemon's internal use")
 	}
-	for wish := make([]byte, 1); ; {
-		if n, err := unix.Read(wish); err != nil || n == 0 {
+	for request := make([]byte, 1); ; {
+		if n, err := unix.Read(request); err != nil || n == 0 {
 			return nil // the daemon has ended
 		}
-		f, err := os.OpenFile(reachFile(path), os.O_RDWR, 0)
+		f, err := os.OpenFile(writableFilePath(path), os.O_RDWR, 0)
 		if err != nil {
 			_, err = unix.Write([]byte(err.Error()))
 		} else {

@@ -43,26 +43,28 @@ func dropOuterEtc() error {
 
 // isSandboxedPath reports whether the unit's mounts make a path read-only that is writable through outerEtc. It goes by
 // the name alone: a link in ownDir may have been made by a compromised daemon.
-func sealed(path string) bool {
-	return within(etcDir, path) && !within(ownDir, path) && hasOuterEtc()
+func isSandboxedPath(path string) bool {
+	return isWithin(etcDir, path) && !isWithin(ownDir, path) && hasOuterEtc()
 }
 
-func outer(path string) string { return outerEtc + strings.TrimPrefix(filepath.Clean(path), etcDir) }
+func outerPath(path string) string {
+	return outerEtc + strings.TrimPrefix(filepath.Clean(path), etcDir)
+}
 
 // writableFilePath returns the path by which a file can be opened for writing.
-func reachFile(path string) string {
-	if target, err := filepath.EvalSymlinks(path); err == nil && sealed(path) && sealed(target) {
-		return outer(target)
+func writableFilePath(path string) string {
+	if target, err := filepath.EvalSymlinks(path); err == nil && isSandboxedPath(path) && isSandboxedPath(target) {
+		return outerPath(target)
 	}
 	return path
 }
 
 // writableDirPath returns the path by which files can be created in a directory. A configuration may use a directory
 // anywhere in /etc, and must keep working; the daemon then keeps its access through outerEtc.
-func reachDir(dir string, log *slog.Logger) string {
-	if !sealed(dir) || !errors.Is(errors.Join(os.MkdirAll(dir, 0o755), unix.Access(dir, unix.W_OK)), unix.EROFS) {
+func writableDirPath(dir string, log *slog.Logger) string {
+	if !isSandboxedPath(dir) || !errors.Is(errors.Join(os.MkdirAll(dir, 0o755), unix.Access(dir, unix.W_OK)), unix.EROFS) {
 		return dir
 	}
 	log.Warn("keeping write access outside the sandbox for a directory; add it to the unit's ReadWritePaths", "directory", dir)
-	return outer(dir)
+	return outerPath(dir)
 }

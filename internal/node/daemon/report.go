@@ -31,12 +31,12 @@ func writeReport(w io.Writer, r status.Report, now time.Time, width int) {
 	if n := len(r.Problems); n > 0 {
 		verdict = humanize.Count(n, "problem")
 	}
-	program := r.Program
+	binary := r.Program
 	if r.Version != "" {
-		program += " " + r.Version
+		binary += " " + r.Version
 	}
-	fmt.Fprintf(w, "%s   %s of %s   %s   up %s   %s\n", r.Node, r.Role, r.Cluster, program,
-		age(time.Duration(r.Uptime)*time.Second), verdict)
+	fmt.Fprintf(w, "%s   %s of %s   %s   up %s   %s\n", r.Node, r.Role, r.Cluster, binary,
+		formatAge(time.Duration(r.Uptime)*time.Second), verdict)
 	for _, p := range r.Problems {
 		fmt.Fprintf(w, "  ! %s\n", p)
 	}
@@ -105,7 +105,7 @@ func serverCells(s status.ServiceView, e status.Server, now time.Time) []string 
 		use = "serving"
 	}
 	if e.Since != nil {
-		since = age(now.Sub(*e.Since))
+		since = formatAge(now.Sub(*e.Since))
 	}
 	if e.RTT > 0 {
 		latency = fmt.Sprintf("%.1f ms", e.RTT*1000) // often below the millisecond that humanize.Duration resolves
@@ -113,11 +113,11 @@ func serverCells(s status.ServiceView, e status.Server, now time.Time) []string 
 	if s.Balancer != "" {
 		open = humanize.Thousands(e.Connections)
 	}
-	return []string{e.Addr.String(), use, e.Health.String(), since, latency, open, sources(e.Sources)}
+	return []string{e.Addr.String(), use, e.Health.String(), since, latency, open, formatSources(e.Sources)}
 }
 
-// age formats how long ago something happened, in whole seconds.
-func age(d time.Duration) string {
+// formatAge formats how long ago something happened, in whole seconds.
+func formatAge(d time.Duration) string {
 	if d < time.Second {
 		return "0 s"
 	}
@@ -147,7 +147,7 @@ func wrap(line string, width int) string {
 
 func columns(text string) int { return utf8.RuneCountInString(text) }
 
-func sources(all []endpoint.Source) string {
+func formatSources(all []endpoint.Source) string {
 	names := make([]string, len(all))
 	for i, s := range all {
 		names[i] = s.String()

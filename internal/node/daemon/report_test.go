@@ -19,26 +19,26 @@ type full struct{}
 func (full) Write([]byte) (int, error) { return 0, errors.New("no space left on device") }
 
 func TestOutputThatCannotBeWrittenIsAFailure(t *testing.T) {
-	var said strings.Builder
-	if code := Main("muster-agent", nil, []string{"--help"}, full{}, &said); code != exitFailed || !strings.Contains(said.String(), "the output is not complete") {
-		t.Errorf("exit %d, %q", code, said.String())
+	var logged strings.Builder
+	if code := Main("muster-agent", nil, []string{"--help"}, full{}, &logged); code != exitFailed || !strings.Contains(logged.String(), "the output is not complete") {
+		t.Errorf("exit %d, %q", code, logged.String())
 	}
 }
 
 func TestFlagsAreTakenWhereTheyMeanSomething(t *testing.T) {
 	for _, tt := range []struct {
-		args []string
-		code int
-		says string
+		args       []string
+		code       int
+		wantOutput string
 	}{
 		{[]string{"--version"}, exitOK, "muster-agent " + Version()},
 		{[]string{"check", "-o", "json"}, exitUsage, "-o is for status; see muster-agent --help"},
 		{[]string{"--yes"}, exitUsage, "--yes is for cleanup; see muster-agent --help"},
 		{[]string{"check", "--config", "none.yaml"}, exitUsage, "none.yaml: cannot read the node's configuration: no such file; create it, or pass its path with --config"},
 	} {
-		var said strings.Builder
-		if code := Main("muster-agent", nil, tt.args, &said, &said); code != tt.code || !strings.Contains(said.String(), tt.says) {
-			t.Errorf("%q: exit %d, %q; want %d, %q", tt.args, code, said.String(), tt.code, tt.says)
+		var logged strings.Builder
+		if code := Main("muster-agent", nil, tt.args, &logged, &logged); code != tt.code || !strings.Contains(logged.String(), tt.wantOutput) {
+			t.Errorf("%q: exit %d, %q; want %d, %q", tt.args, code, logged.String(), tt.code, tt.wantOutput)
 		}
 	}
 }
@@ -70,7 +70,7 @@ func sampleStatus(width int) string {
 	return out.String()
 }
 
-func TestTheStatusSaysOfEachServerHowItIsSinceWhenAndWhy(t *testing.T) {
+func TestTheStatusShowsEachServersHealthAgeAndReason(t *testing.T) {
 	want := `w1   worker of home.example   muster-agent v1.2.3   up 26 h 3 min   1 problem
   ! every known server of kops-controller.internal.home.example appears to be down from this node
 

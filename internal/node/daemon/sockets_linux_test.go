@@ -24,7 +24,7 @@ func TestAKeptSocketOutlivesItsListener(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("NOTIFY_SOCKET", path)
-	if err := keep([]net.Listener{ln}); err != nil {
+	if err := storeListeners([]net.Listener{ln}); err != nil {
 		t.Fatal(err)
 	}
 	ln.Close()
@@ -81,7 +81,7 @@ func received(t *testing.T, rights []byte) *os.File {
 
 func TestNobodyToKeepSocketsIsNoError(t *testing.T) {
 	t.Setenv("NOTIFY_SOCKET", "")
-	if err := keep(nil); err != nil {
+	if err := storeListeners(nil); err != nil {
 		t.Error(err)
 	}
 }

@@ -4,6 +4,6 @@ package daemon
 
 import "net"
 
-func kept() []net.Listener { return nil }
+func inheritedListeners() []net.Listener { return nil }
 
-func keep([]net.Listener) error { return nil }
+func storeListeners([]net.Listener) error { return nil }

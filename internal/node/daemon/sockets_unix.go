@@ -14,12 +14,12 @@ import (
 	sd "github.com/coreos/go-systemd/v22/daemon"
 )
 
-// keptName is the FDNAME of the sockets in the service manager's file descriptor store.
-const keptName = "balance"
+// fdStoreName is the FDNAME of the sockets in the service manager's file descriptor store.
+const fdStoreName = "balance"
 
-// kept returns the listening sockets that the previous process left in the service
+// inheritedListeners returns the listening sockets that the previous process left in the service
 // manager's store. Clients that connected meanwhile wait in their queues.
-func kept() []net.Listener {
+func inheritedListeners() []net.Listener {
 	var all []net.Listener
 	for _, f := range activation.Files(true) {
 		if ln, err := net.FileListener(f); err == nil {
@@ -30,15 +30,15 @@ func kept() []net.Listener {
 	return all
 }
 
-// keep puts copies of listening sockets into the service manager's store for the next
+// storeListeners puts copies of listening sockets into the service manager's store for the next
 // process, replacing those stored before (sd_notify(3), FDSTORE). Without a service
 // manager it does nothing.
-func keep(listeners []net.Listener) error {
+func storeListeners(listeners []net.Listener) error {
 	path := os.Getenv("NOTIFY_SOCKET")
 	if path == "" {
 		return nil
 	}
-	if _, err := sd.SdNotify(false, "FDSTOREREMOVE=1\nFDNAME="+keptName); err != nil {
+	if _, err := sd.SdNotify(false, "FDSTOREREMOVE=1\nFDNAME="+fdStoreName); err != nil {
 		return fmt.Errorf("remove the previous process's sockets from systemd: %w", err)
 	}
 	if abstract, is := strings.CutPrefix(path, "@"); is {
@@ -54,15 +54,15 @@ func keep(listeners []net.Listener) error {
 		if !ok {
 			continue
 		}
-		if err := send(conn, "FDSTORE=1\nFDNAME="+keptName, socket); err != nil {
+		if err := sendWithSocket(conn, "FDSTORE=1\nFDNAME="+fdStoreName, socket); err != nil {
 			return fmt.Errorf("store the socket at %s in systemd: %w", ln.Addr(), err)
 		}
 	}
 	return nil
 }
 
-// send sends a message with a copy of a socket.
-func send(to *net.UnixConn, message string, socket syscall.Conn) error {
+// sendWithSocket sends a message with a copy of a socket.
+func sendWithSocket(to *net.UnixConn, message string, socket syscall.Conn) error {
 	out, err := to.SyscallConn()
 	if err != nil {
 		return err
