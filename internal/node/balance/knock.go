@@ -75,8 +75,8 @@ func (b *Balancer) probe(ctx context.Context, s *server) {
 	began := time.Now()
 	conn, err := b.dial(ctx, began.Add(tcpProbeTimeout), s.addr)
 	if err != nil {
-		b.recordResult(s, began, false, dialfault.Of(err))
-		if dialfault.Of(err) == dialfault.Answer {
+		b.recordResult(s, began, false, dialfault.Classify(err))
+		if dialfault.Classify(err) == dialfault.Answer {
 			b.recordRefusal(s)
 		}
 		return
@@ -100,7 +100,7 @@ func (b *Balancer) probe(ctx context.Context, s *server) {
 	// The server's identity does not matter: nothing else is sent on this connection.
 	tlsConn := tls.Client(readNotifier{conn, func() { b.recordResult(s, began, true, dialfault.Answer) }}, &tls.Config{InsecureSkipVerify: true})
 	defer func() { _ = tlsConn.Close() }() // an orderly close, so that the server logs no error
-	if err := tlsConn.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialfault.Of(err) == dialfault.Answer {
+	if err := tlsConn.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialfault.Classify(err) == dialfault.Answer {
 		b.recordResult(s, began, true, dialfault.Answer) // it hung up
 		b.recordRefusal(s)
 	}
@@ -182,7 +182,7 @@ func (b *Balancer) recordDialSuccess(s *server, took time.Duration, answered boo
 // recordDialFailure marks the attempt's server as suspect and calls OnDialFailure, unless the cause was local to this
 // node.
 func (b *Balancer) recordDialFailure(a attempt, err error) {
-	if a.meaning == dialfault.Nothing {
+	if a.meaning == dialfault.LocalFailure {
 		b.cfg.Logger.Debug("cannot dial", "server", a.server.addr, "reason", err)
 		return
 	}

@@ -316,7 +316,7 @@ func (b *Balancer) finishAttempt(a attempt) attempt {
 	a.server.dialing--
 	b.mu.Unlock()
 	if a.err != nil {
-		a.meaning = dialfault.Of(a.err)
+		a.meaning = dialfault.Classify(a.err)
 		a.err = simplifyDialError(a.err, a.took)
 	}
 	return a

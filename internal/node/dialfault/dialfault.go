@@ -19,26 +19,26 @@ const (
 	// or this node is cut off.
 	Silence
 	// LocalFailure means that this node could not try, for lack of descriptors or memory.
-	Nothing
+	LocalFailure
 )
 
 var (
 	// See connect(2), socket(2) and ip(7) for when Linux returns each.
-	nothing = []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EAGAIN}
-	silence = []syscall.Errno{
+	localErrnos   = []syscall.Errno{syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.EAGAIN}
+	silenceErrnos = []syscall.Errno{
 		syscall.ENETUNREACH, syscall.EHOSTUNREACH, syscall.ENETDOWN, syscall.EHOSTDOWN, syscall.ETIMEDOUT,
 		syscall.EADDRNOTAVAIL, syscall.EPERM, syscall.EACCES, // no local address or port; a local packet filter
 	}
 )
 
 // Classify returns the class of an error of a dial or a connection.
-func Of(err error) Meaning {
+func Classify(err error) Meaning {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {
 		switch {
-		case slices.Contains(nothing, errno):
-			return Nothing
-		case slices.Contains(silence, errno):
+		case slices.Contains(localErrnos, errno):
+			return LocalFailure
+		case slices.Contains(silenceErrnos, errno):
 			return Silence
 		}
 	}

@@ -27,11 +27,11 @@ func TestOf(t *testing.T) {
 		{"no answer in a context's time", context.DeadlineExceeded, dialfault.Silence},
 		{"no route", dial(os.NewSyscallError("connect", syscall.ENETUNREACH)), dialfault.Silence},
 		{"a neighbour that is gone", dial(os.NewSyscallError("connect", syscall.EHOSTUNREACH)), dialfault.Silence},
-		{"no descriptor", dial(os.NewSyscallError("socket", syscall.EMFILE)), dialfault.Nothing},
-		{"no memory for a socket", syscall.ENOBUFS, dialfault.Nothing},
+		{"no descriptor", dial(os.NewSyscallError("socket", syscall.EMFILE)), dialfault.LocalFailure},
+		{"no memory for a socket", syscall.ENOBUFS, dialfault.LocalFailure},
 		{"no address of one's own to speak from", dial(os.NewSyscallError("connect", syscall.EADDRNOTAVAIL)), dialfault.Silence},
 	} {
-		if got := dialfault.Of(tt.err); got != tt.want {
+		if got := dialfault.Classify(tt.err); got != tt.want {
 			t.Errorf("%s: got %d, want %d", tt.name, got, tt.want)
 		}
 	}

@@ -21,7 +21,7 @@ func TestADialWithoutADescriptorShowsNothing(t *testing.T) {
 		conn.Close()
 		t.Fatal("dialled without a descriptor")
 	}
-	if got := dialfault.Of(err); got != dialfault.Nothing {
-		t.Errorf("%v: got %d, want %d", err, got, dialfault.Nothing)
+	if got := dialfault.Classify(err); got != dialfault.LocalFailure {
+		t.Errorf("%v: got %d, want %d", err, got, dialfault.LocalFailure)
 	}
 }

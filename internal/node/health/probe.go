@@ -163,8 +163,8 @@ func (o outcome) classifyError(f *fault, limit time.Duration) outcome {
 		return o
 	}
 	o.kind, o.reason = silent, humanize.Line(f.stage+": "+cause(f.err))
-	switch dialfault.Of(f.err) {
-	case dialfault.Nothing:
+	switch dialfault.Classify(f.err) {
+	case dialfault.LocalFailure:
 		o.kind = unasked
 	case dialfault.Silence:
 		o.timedOut = true
