@@ -59,7 +59,7 @@ func (n *Node) adoptAll() bool {
 			done = false
 			continue
 		}
-		n.view.Learn(s.Name, endpoint.Boot, union(s.Addresses, all))
+		n.view.SetAddresses(s.Name, endpoint.Boot, union(s.Addresses, all))
 	}
 	return done
 }
@@ -138,7 +138,7 @@ func (h *hostsFallback) tryNewAddresses(ctx context.Context) error {
 	}
 	var ports []uint16
 	var known, news []netip.AddrPort
-	for _, e := range h.view.Known(h.service.Name) {
+	for _, e := range h.view.AllEndpoints(h.service.Name) {
 		known = append(known, e.Addr)
 		if !slices.Contains(ports, e.Addr.Port()) {
 			ports = append(ports, e.Addr.Port())
@@ -162,6 +162,6 @@ func (h *hostsFallback) tryNewAddresses(ctx context.Context) error {
 		if err != nil {
 			h.log.Error("cannot save adopted addresses", "service", h.service.Name, "err", err)
 		}
-		h.view.Learn(h.service.Name, endpoint.Boot, union(h.service.Addresses, all))
+		h.view.SetAddresses(h.service.Name, endpoint.Boot, union(h.service.Addresses, all))
 	})
 }

@@ -161,7 +161,7 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		done := make(chan error)
 		go func() { done <- h.run(ctx) }()
 		see := func(addr netip.AddrPort, is endpoint.Health) {
-			n.view.Observe(name, map[netip.AddrPort]health.Result{addr: {Health: is}})
+			n.view.RecordHealth(name, map[netip.AddrPort]health.Result{addr: {Health: is}})
 		}
 
 		see(dead, endpoint.Up)
@@ -178,8 +178,8 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 		wants("an edit while all is dead", "10.0.0.3")
 		time.Sleep(3 * adoptInterval)
 		synctest.Wait() // for the poll at this very instant
-		if _, was := tried.Load(wrong); len(n.view.Known(name)) != 1 || !was {
-			t.Errorf("tried: %v, knows %v; want the wrong address tried and not learned", was, n.view.Known(name))
+		if _, was := tried.Load(wrong); len(n.view.AllEndpoints(name)) != 1 || !was {
+			t.Errorf("tried: %v, knows %v; want the wrong address tried and not learned", was, n.view.AllEndpoints(name))
 		}
 		fixture.write("hosts", block("10.0.0.2"), 0o644)
 		time.Sleep(2 * adoptInterval)
@@ -197,7 +197,7 @@ func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
 			t.Fatal(err)
 		}
 		later.seedView()
-		if !slices.ContainsFunc(later.view.Known(name), func(e endpoint.Endpoint) bool { return e.Addr == right }) {
+		if !slices.ContainsFunc(later.view.AllEndpoints(name), func(e endpoint.Endpoint) bool { return e.Addr == right }) {
 			t.Error("forgotten by the next life")
 		}
 	})

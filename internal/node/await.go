@@ -53,7 +53,7 @@ func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, o
 	defer tick.Stop()
 	for {
 		cfg, err := n.healthCheckConfig(s.cfg)
-		n.view.SetBlind(s.cfg.Name, err != nil)
+		n.view.SetUnverifiable(s.cfg.Name, err != nil)
 		if err == nil {
 			if s.unchecked.Swap(nil) != nil {
 				n.log.Info("servers are now verified", "service", s.cfg.Name)

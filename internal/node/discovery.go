@@ -139,7 +139,7 @@ func (n *Node) newEnrollmentClient() (*enrol.Client, error) {
 		PerServer:  discovery.DialTimeout,
 		Discovered: func() []string {
 			var servers []string
-			for _, e := range n.view.Known(discovery.DiscoveryService) {
+			for _, e := range n.view.AllEndpoints(discovery.DiscoveryService) {
 				servers = append(servers, e.Addr.String())
 			}
 			if n.cfg.Role == identity.ControlPlane {
@@ -160,7 +160,7 @@ func (n *Node) otherControlPlaneNodes() (servers []string) {
 		port = d.Listen.Port()
 	}
 	for _, s := range n.cfg.Services {
-		for _, e := range n.view.Known(s.Name) {
+		for _, e := range n.view.AllEndpoints(s.Name) {
 			if at := netip.AddrPortFrom(e.Addr.Addr(), port).String(); e.Addr.Addr() != s.Publish.Addr() && !slices.Contains(servers, at) {
 				servers = append(servers, at)
 			}

@@ -109,12 +109,12 @@ func (m *endpointCache) update(sets map[string]endpoint.Set, trustworthy func(se
 // have not answered yet. Otherwise the cached addresses stay and new ones are appended. Verified servers from DNS go
 // first, so that a node that found its control plane in DNS finds it again without DNS.
 func addrsToCache(kept []netip.AddrPort, set endpoint.Set, trustworthy bool) []netip.AddrPort {
-	uncheckable := trustworthy && !discovery.Proven(set) // so the live sources are the only information
+	uncheckable := trustworthy && !discovery.HasHealthyLiveServer(set) // so the live sources are the only information
 	var live, unchecked, found []netip.AddrPort
 	for _, e := range set.Endpoints() {
 		known := slices.Contains(kept, e.Addr)
 		switch {
-		case e.Live() && (known || discovery.Answers(e) || uncheckable):
+		case e.Live() && (known || discovery.HasPassedCheck(e) || uncheckable):
 			live = append(live, e.Addr)
 		case e.Live():
 			unchecked = append(unchecked, e.Addr)

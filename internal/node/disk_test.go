@@ -29,18 +29,18 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 	}
 	observe := func(up ...netip.AddrPort) {
 		results := make(map[netip.AddrPort]health.Result)
-		for _, e := range v.Known(name) {
+		for _, e := range v.AllEndpoints(name) {
 			results[e.Addr] = health.Result{Health: endpoint.Down}
 		}
 		for _, addr := range up {
 			results[addr] = health.Result{Health: endpoint.Up}
 		}
-		v.Observe(name, results)
+		v.RecordHealth(name, results)
 	}
 	kept := func(when string, want ...netip.AddrPort) {
 		t.Helper()
 		sets, _, _ := v.Snapshot()
-		if err := m.update(sets, v.Vouched); err != nil {
+		if err := m.update(sets, v.IsTrustworthy); err != nil {
 			t.Fatal(err)
 		}
 		again, err := openEndpointCache(dir)
@@ -54,13 +54,13 @@ func TestWhatIsKeptOnDisk(t *testing.T) {
 		}
 	}
 
-	v.Learn(name, endpoint.Boot, []netip.AddrPort{a})
+	v.SetAddresses(name, endpoint.Boot, []netip.AddrPort{a})
 	observe(a)
 	kept("with what the configuration says anyway")
-	v.Learn(name, endpoint.Stream, []netip.AddrPort{b})
+	v.SetAddresses(name, endpoint.Stream, []netip.AddrPort{b})
 	observe(a, b)
 	kept("with a live list", b)
-	v.Learn(name, endpoint.DNS, []netip.AddrPort{c, d})
+	v.SetAddresses(name, endpoint.DNS, []netip.AddrPort{c, d})
 	observe(b)
 	kept("with a live list that works, and DNS", b)
 	observe()
@@ -82,7 +82,7 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 	}
 	check := func(is endpoint.Health, addrs ...netip.AddrPort) {
 		for _, addr := range addrs {
-			v.Observe(name, map[netip.AddrPort]health.Result{addr: {Health: is}})
+			v.RecordHealth(name, map[netip.AddrPort]health.Result{addr: {Health: is}})
 		}
 	}
 	published := func() []netip.AddrPort {
@@ -100,7 +100,7 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 	expect := func(when string, kept, streamed []netip.AddrPort) {
 		t.Helper()
 		sets, _, _ := v.Snapshot()
-		if err := m.update(sets, v.Vouched); err != nil {
+		if err := m.update(sets, v.IsTrustworthy); err != nil {
 			t.Fatal(err)
 		}
 		for what, both := range map[string][2][]netip.AddrPort{"kept": {m.get(name), kept}, "streamed": {published(), streamed}} {
@@ -112,27 +112,27 @@ func TestUncheckedServersReplaceNone(t *testing.T) {
 	}
 	addrs := func(all ...netip.AddrPort) []netip.AddrPort { return all }
 
-	v.Learn(name, endpoint.Overlay, addrs(a, b))
+	v.SetAddresses(name, endpoint.Overlay, addrs(a, b))
 	expect("nothing kept and nothing checked", addrs(a, b), nil)
 	check(endpoint.Up, a, b)
 	expect("both up", addrs(a, b), addrs(a, b))
-	v.Learn(name, endpoint.Overlay, addrs(x))
+	v.SetAddresses(name, endpoint.Overlay, addrs(x))
 	expect("another alone, unchecked", addrs(a, b, x), nil)
 	check(endpoint.Down, x)
 	expect("which is down", addrs(a, b, x), nil)
-	v.Learn(name, endpoint.Overlay, addrs(a, b))
+	v.SetAddresses(name, endpoint.Overlay, addrs(a, b))
 	check(endpoint.Up, a, b)
 	expect("the others back", addrs(a, b), addrs(a, b))
-	v.Learn(name, endpoint.Overlay, addrs(a, b, x))
+	v.SetAddresses(name, endpoint.Overlay, addrs(a, b, x))
 	expect("another beside them, unchecked", addrs(a, b), addrs(a, b, x))
 	check(endpoint.Unknown, b)
 	expect("one of them to be checked again", addrs(a, b), addrs(a, b, x))
 	check(endpoint.Draining, a)
 	check(endpoint.Down, b)
 	expect("one about to stop", addrs(a), addrs(a, x))
-	v.Learn(name, endpoint.Overlay, addrs(x, b))
+	v.SetAddresses(name, endpoint.Overlay, addrs(x, b))
 	check(endpoint.Unknown, b)
-	v.SetBlind(name, true)
+	v.SetUnverifiable(name, true)
 	expect("none can be checked here", addrs(b, x), addrs(b, x))
 }
 

@@ -21,14 +21,14 @@ func TestAnAdoptedAddressThatIsDownStaysInTheBlockBehindTheOthers(t *testing.T) 
 	if _, err := n.cache.adopt(name, []netip.AddrPort{a, b}); err != nil {
 		t.Fatal(err)
 	}
-	n.view.Learn(name, endpoint.Boot, []netip.AddrPort{a, b, learned})
+	n.view.SetAddresses(name, endpoint.Boot, []netip.AddrPort{a, b, learned})
 	close(n.adopted)
 	close(n.settled)
 	block := &hostsBlock{view: n.view, cache: n.cache, adopted: n.adopted, settled: n.settled, last: make(map[string][]hosts.Entry),
 		services: []hostsService{{service: name, names: []string{"api.internal.home.example"}, adopts: true}}}
 
 	for _, want := range [][]netip.AddrPort{{a, b}, {b, a}} {
-		n.view.Observe(name, map[netip.AddrPort]health.Result{want[0]: {Health: endpoint.Up}, want[1]: {Health: endpoint.Down}, learned: {Health: endpoint.Down}})
+		n.view.RecordHealth(name, map[netip.AddrPort]health.Result{want[0]: {Health: endpoint.Up}, want[1]: {Health: endpoint.Down}, learned: {Health: endpoint.Down}})
 		got, _ := block.desiredEntries()
 		if !slices.EqualFunc(got, want, func(e hosts.Entry, w netip.AddrPort) bool { return e.Addr == w.Addr() }) {
 			t.Errorf("with only %v up, the block has %v, want %v", want[0], got, want)

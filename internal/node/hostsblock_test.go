@@ -48,7 +48,7 @@ func TestTheBlockOfAnEarlierLifeStaysUntilTheServersAreChecked(t *testing.T) {
 					t.Fatal(err)
 				}
 				close(n.adopted)
-				n.view.Learn(name, endpoint.Boot, []netip.AddrPort{a, b})
+				n.view.SetAddresses(name, endpoint.Boot, []netip.AddrPort{a, b})
 				began := time.Now()
 				done := make(chan error, 1)
 				go func() { done <- n.awaitInitialChecks(context.Background()) }()
@@ -57,7 +57,7 @@ func TestTheBlockOfAnEarlierLifeStaysUntilTheServersAreChecked(t *testing.T) {
 				for addr, h := range tt.checked {
 					results[addr] = health.Result{Health: h}
 				}
-				n.view.Observe(name, results)
+				n.view.RecordHealth(name, results)
 				<-n.settled
 				took := time.Since(began).Truncate(time.Second)
 				if tt.want == 0 {
@@ -93,8 +93,8 @@ func TestTheOrderOfTheHostsFileStaysUntilAServerAnswers(t *testing.T) {
 				t.Fatal(err)
 			}
 			close(n.settled)
-			n.view.Learn(name, endpoint.Boot, order)
-			n.view.Observe(name, map[netip.AddrPort]health.Result{order[0]: {Health: tt.first}, order[1]: {Health: tt.second}})
+			n.view.SetAddresses(name, endpoint.Boot, order)
+			n.view.RecordHealth(name, map[netip.AddrPort]health.Result{order[0]: {Health: tt.first}, order[1]: {Health: tt.second}})
 			block := &hostsBlock{path: cfg.Hosts.Path, view: n.view, adopted: n.settled, settled: n.settled, last: make(map[string][]hosts.Entry),
 				services: []hostsService{{service: name, names: []string{fullName}}}}
 			if entries, _ := block.desiredEntries(); len(entries) != 2 || entries[0].Addr != order[tt.wantFirst].Addr() {

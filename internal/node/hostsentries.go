@@ -109,7 +109,7 @@ func (b *hostsBlock) manualEntries(s hostsService) (entries []hosts.Entry) {
 // is better than the set's: the boothook or an earlier run put a working address first.
 func (b *hostsBlock) orderedEntries(s hostsService, set endpoint.Set) []hosts.Entry {
 	entries, endpoints := s.entries(set), set.Endpoints()
-	if slices.ContainsFunc(endpoints, func(e endpoint.Endpoint) bool { return discovery.Answers(e) || e.Live() || e.IsBalancer() }) {
+	if slices.ContainsFunc(endpoints, func(e endpoint.Endpoint) bool { return discovery.HasPassedCheck(e) || e.Live() || e.IsBalancer() }) {
 		return entries
 	}
 	content, err := os.ReadFile(b.path)
@@ -174,7 +174,7 @@ func (n *Node) inHostsBlock() bool {
 
 func (n *Node) allChecked() bool {
 	for _, s := range n.cfg.Services {
-		known := n.view.Known(s.Name)
+		known := n.view.AllEndpoints(s.Name)
 		if len(known) == 0 || slices.ContainsFunc(known, func(e endpoint.Endpoint) bool { return e.Health == endpoint.Unknown }) {
 			return false
 		}

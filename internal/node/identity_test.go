@@ -143,7 +143,7 @@ func TestAnotherPinInTheConfigurationIsFollowedWithoutARestart(t *testing.T) {
 	if err != nil || first == nil {
 		t.Fatal(err, n.Report().Problems)
 	}
-	n.view.Learn(discovery.DiscoveryService, endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort(next.at)})
+	n.view.SetAddresses(discovery.DiscoveryService, endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort(next.at)})
 	next.token(t, a)
 	a.write("node.yaml", strings.Replace(string(text), enrol.PinOf(old.ca.Certificate).String(), enrol.PinOf(next.ca.Certificate).String(), 1)+"# changed\n", 0o644)
 	n.ensureIdentity(t.Context())
@@ -254,20 +254,20 @@ func TestWhatCouldNotBeSavedIsSavedLater(t *testing.T) {
 		t.Fatal(err)
 	}
 	v := discovery.NewView(config.Config{Node: "n", Services: []config.Service{{Name: "api.internal"}}}, slog.New(slog.DiscardHandler))
-	v.Learn("api.internal", endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
+	v.SetAddresses("api.internal", endpoint.Stream, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
 	sets, _, _ := v.Snapshot()
 	if err := os.WriteFile(dir, nil, 0o644); err != nil {
 		t.Fatal(err)
 	}
 	for range 2 {
-		if err := m.update(sets, v.Vouched); err == nil {
+		if err := m.update(sets, v.IsTrustworthy); err == nil {
 			t.Fatal("saved nowhere")
 		}
 	}
 	if err := os.Remove(dir); err != nil { // the directory is made again
 		t.Fatal(err)
 	}
-	if err := m.update(sets, v.Vouched); err != nil {
+	if err := m.update(sets, v.IsTrustworthy); err != nil {
 		t.Fatal(err)
 	}
 	again, err := openEndpointCache(dir)

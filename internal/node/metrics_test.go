@@ -13,7 +13,7 @@ func TestMetricsAreGatheredFromANodeThatHasSeenNothingYet(t *testing.T) {
 	}
 	n.started = time.Now()
 	n.seedView()
-	set, _ := n.view.Get("api.internal")
+	set, _ := n.view.ServingSet("api.internal")
 	if err := n.services[0].balancer.Update(set); err != nil {
 		t.Fatal(err)
 	}

@@ -191,7 +191,7 @@ func fullNames(cfg config.Config, s config.Service) []string {
 func (n *Node) seedView() {
 	learn := func(service string, src endpoint.Source, addrs []netip.AddrPort) {
 		if len(addrs) > 0 {
-			n.view.Learn(service, src, addrs)
+			n.view.SetAddresses(service, src, addrs)
 		}
 	}
 	n.cachedAtStart = make(map[string][]netip.AddrPort)

@@ -69,9 +69,9 @@ func (p *publisher) setState(up bool, reason string) {
 	p.initialized, p.published = true, up
 	p.log.Info("local server changed state", "service", p.service, "addr", p.addr.String(), "published", up, "reason", reason)
 	if up {
-		p.view.Learn(p.service, endpoint.Self, []netip.AddrPort{p.addr})
+		p.view.SetAddresses(p.service, endpoint.Self, []netip.AddrPort{p.addr})
 	} else {
-		p.view.Retract(p.service, endpoint.Self)
+		p.view.RemoveSource(p.service, endpoint.Self)
 	}
 	p.publishAll(up)
 }

@@ -54,12 +54,12 @@ func (n *Node) Report() status.Report {
 
 // reportService returns the present state of a service, and what is wrong with it.
 func (n *Node) reportService(s *service) (v status.ServiceView, problems []string) {
-	set, ok := n.view.Get(s.cfg.Name)
+	set, ok := n.view.ServingSet(s.cfg.Name)
 	v = status.ServiceView{
 		Name:     n.cfg.FullName(s.cfg.Name),
 		Serving:  set.Endpoints(),
 		Isolated: set.Isolated(),
-		Known:    s.describeServers(n.view.Known(s.cfg.Name)),
+		Known:    s.describeServers(n.view.AllEndpoints(s.cfg.Name)),
 	}
 	if !s.cfg.Balance.IsZero() {
 		v.Balancer = s.cfg.Balance.String()
@@ -74,7 +74,7 @@ func (n *Node) reportService(s *service) (v status.ServiceView, problems []strin
 	} else if set.Isolated() {
 		problems = append(problems, "every known server of "+v.Name+" appears to be down from this node; keeping the last good addresses")
 	}
-	for _, left := range n.view.Refusals(s.cfg.Name) {
+	for _, left := range n.view.DescribeRejected(s.cfg.Name) {
 		problems = append(problems, "ignoring invalid addresses for "+v.Name+": "+left+"; fix services.publish on the control-plane node that published them")
 	}
 	if why := s.unchecked.Load(); why != nil {

@@ -33,7 +33,7 @@ func (n *Node) followMesh(ctx context.Context) error {
 			if now.Sub(began) < recordLifetime {
 				addrs = union(addrs, n.cachedServersNotDown(s.Name))
 			}
-			n.view.Learn(s.Name, endpoint.Overlay, addrs)
+			n.view.SetAddresses(s.Name, endpoint.Overlay, addrs)
 		}
 		select {
 		case <-ctx.Done():
@@ -49,7 +49,7 @@ func (n *Node) followMesh(ctx context.Context) error {
 // would every worker that reads its stream.
 func (n *Node) cachedServersNotDown(service string) []netip.AddrPort {
 	kept := n.cachedAtStart[service]
-	known := n.view.Known(service)
+	known := n.view.AllEndpoints(service)
 	return slices.DeleteFunc(slices.Clone(kept), func(a netip.AddrPort) bool {
 		return slices.ContainsFunc(known, func(e endpoint.Endpoint) bool { return e.Addr == a && e.Health == endpoint.Down })
 	})
@@ -61,7 +61,7 @@ const saveRetryInterval = 5 * time.Second
 func (n *Node) persistEndpoints(ctx context.Context) error {
 	for {
 		sets, _, changed := n.view.Snapshot()
-		err := n.cache.update(sets, n.view.Vouched)
+		err := n.cache.update(sets, n.view.IsTrustworthy)
 		n.conditions.set("saved addresses", err)
 		var again <-chan time.Time
 		if err != nil {
@@ -81,7 +81,7 @@ func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 	g, ctx := errgroup.WithContext(ctx)
 	if s.balancer != nil {
 		// Before the first client: a balancer without servers resets every connection.
-		if set, ok := n.view.Get(s.cfg.Name); ok {
+		if set, ok := n.view.ServingSet(s.cfg.Name); ok {
 			if err := s.balancer.Update(set); err != nil {
 				return err
 			}
@@ -91,7 +91,7 @@ func (n *Node) runService(ctx context.Context, s *service, l *listeners) error {
 	g.Go(func() error { return n.runHealthChecksWithCAReload(ctx, s) })
 	if s.balancer != nil {
 		g.Go(func() error {
-			n.view.Follow(ctx, func(sets map[string]endpoint.Set) {
+			n.view.Watch(ctx, func(sets map[string]endpoint.Set) {
 				if set, ok := sets[s.cfg.Name]; ok {
 					if err := s.balancer.Update(set); err != nil {
 						n.log.Error("cannot update the local balancer", "service", s.cfg.Name, "err", err)
@@ -127,7 +127,7 @@ func (n *Node) runHealthChecks(ctx context.Context, s *service, cfg health.Confi
 		for {
 			_, _, changed := n.view.Snapshot()
 			var addrs []netip.AddrPort
-			for _, e := range n.view.Known(s.cfg.Name) {
+			for _, e := range n.view.AllEndpoints(s.cfg.Name) {
 				addrs = append(addrs, e.Addr)
 			}
 			checker.SetTargets(addrs)
@@ -144,7 +144,7 @@ func (n *Node) runHealthChecks(ctx context.Context, s *service, cfg health.Confi
 			case <-ctx.Done():
 				return nil
 			case <-checker.Changed():
-				n.view.Observe(s.cfg.Name, checker.Results())
+				n.view.RecordHealth(s.cfg.Name, checker.Results())
 			}
 		}
 	})

@@ -92,8 +92,8 @@ hosts: {disabled: true}
 			t.Fatal(err)
 		}
 	}
-	eventually(t, "the slice is read", func() bool { return len(n.view.Known("api.internal")) == 2 })
-	for _, e := range n.view.Known("api.internal") {
+	eventually(t, "the slice is read", func() bool { return len(n.view.AllEndpoints("api.internal")) == 2 })
+	for _, e := range n.view.AllEndpoints("api.internal") {
 		if e.Addr != server && e.Addr != netip.MustParseAddrPort("192.0.2.1:6443") {
 			t.Errorf("learned %s, which is not ready", e.Addr)
 		}
@@ -156,7 +156,7 @@ hosts: {disabled: true}
 		}
 	}()
 
-	health := func() endpoint.Health { return n.view.Known("api.internal")[0].Health }
+	health := func() endpoint.Health { return n.view.AllEndpoints("api.internal")[0].Health }
 	problems := func() string { return strings.Join(n.Report().Problems, "\n") }
 	eventually(t, "the server counts as up, and the node says why that may be wrong", func() bool {
 		return health() == endpoint.Up && strings.Contains(problems(), "are anonymous, and may not detect a server that is not ready: ")

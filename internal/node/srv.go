@@ -82,7 +82,7 @@ func (f *srvFinder) find(ctx context.Context) error {
 	}
 	return f.verify(ctx, servers[:min(len(servers), maxSRV)], func(server netip.AddrPort) {
 		f.verified = union(f.verified, []netip.AddrPort{server})
-		f.view.Learn(f.service.Name, endpoint.DNS, f.verified)
+		f.view.SetAddresses(f.service.Name, endpoint.DNS, f.verified)
 	})
 }
 

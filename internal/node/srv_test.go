@@ -33,7 +33,7 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 		s := config.Service{Name: "api.internal", SRV: "_https._tcp.example.com"}
 		v := discovery.NewView(config.Config{Cluster: "home.example", Node: "n", Role: identity.Worker, Services: []config.Service{s}}, slog.New(slog.DiscardHandler))
 		boot := rapid.SliceOfN(server, 1, 3).Draw(t, "boot")
-		v.Learn(s.Name, endpoint.Boot, boot)
+		v.SetAddresses(s.Name, endpoint.Boot, boot)
 		genuine := rapid.SliceOf(server).Draw(t, "genuine servers")
 		var answer []netip.AddrPort
 		var wantErr error
@@ -67,7 +67,7 @@ func TestDNSOnlyAddsServersThatProveThemselves(t *testing.T) {
 					want[a] = true
 				}
 			}
-			known := v.Known(s.Name)
+			known := v.AllEndpoints(s.Name)
 			for _, e := range known {
 				if !want[e.Addr] {
 					t.Fatalf("%s is known and never proved itself", e)

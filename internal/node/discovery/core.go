@@ -20,33 +20,33 @@ import (
 // and health checks, merged. Sources write to it; the hosts block, the balancer and
 // the endpoint stream read from it. Safe for concurrent use.
 type View struct {
-	log   *slog.Logger
-	admit config.AddressFilter
+	log    *slog.Logger
+	filter config.AddressFilter
 
-	mu       sync.Mutex
-	tables   map[string]*endpoint.Table // guarded by mu; keys never change
-	serving  map[string]endpoint.Set    // guarded by mu
-	refused  map[told]string            // guarded by mu; addresses that no server can have, and why
-	blind    map[string]bool            // guarded by mu; services whose servers cannot be checked here
-	revision uint64                     // guarded by mu; grows when a serving set gets other addresses
-	changed  chan struct{}              // guarded by mu; closed and replaced when anything is learned
+	mu           sync.Mutex
+	tables       map[string]*endpoint.Table // guarded by mu; keys never change
+	serving      map[string]endpoint.Set    // guarded by mu
+	rejected     map[sourceKey]string       // guarded by mu; addresses that no server can have, and why
+	unverifiable map[string]bool            // guarded by mu; services whose servers cannot be checked here
+	revision     uint64                     // guarded by mu; grows when a serving set gets other addresses
+	changed      chan struct{}              // guarded by mu; closed and replaced when anything is learned
 }
 
 // sourceKey identifies one source of one service's addresses.
-type told struct {
+type sourceKey struct {
 	service string
 	src     endpoint.Source
 }
 
 func NewView(cfg config.Config, log *slog.Logger) *View {
 	v := &View{
-		log:     log,
-		admit:   config.NewAddressFilter(cfg),
-		refused: make(map[told]string),
-		blind:   map[string]bool{DiscoveryService: true}, // the stream's client finds out whether a server works
-		tables:  make(map[string]*endpoint.Table),
-		serving: make(map[string]endpoint.Set),
-		changed: make(chan struct{}),
+		log:          log,
+		filter:       config.NewAddressFilter(cfg),
+		rejected:     make(map[sourceKey]string),
+		unverifiable: map[string]bool{DiscoveryService: true}, // the stream's client finds out whether a server works
+		tables:       make(map[string]*endpoint.Table),
+		serving:      make(map[string]endpoint.Set),
+		changed:      make(chan struct{}),
 	}
 	for _, s := range cfg.Services {
 		v.tables[s.Name] = endpoint.NewTable(cfg.Node, s.Publish.Addr())
@@ -56,7 +56,7 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 		}
 	}
 	v.tables[DiscoveryService] = endpoint.NewTable(cfg.Node, netip.Addr{})
-	if v.admit.OneMachine {
+	if v.filter.OneMachine {
 		for _, t := range v.tables {
 			t.OnOneMachine()
 		}
@@ -66,49 +66,49 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 
 // setAddresses records a source's addresses for a service. An empty list is logged and otherwise ignored: the last good
 // one stays. Invalid addresses are left out.
-func (v *View) Learn(service string, src endpoint.Source, addrs []netip.AddrPort) {
-	addrs, faults := v.admit.Filter(src, addrs)
-	v.refuse(told{service, src}, faults)
+func (v *View) SetAddresses(service string, src endpoint.Source, addrs []netip.AddrPort) {
+	addrs, rejected := v.filter.Filter(src, addrs)
+	v.recordRejected(sourceKey{service, src}, rejected)
 	v.update(service, fmt.Sprintf("source %s", src), func(t *endpoint.Table) (bool, error) {
 		return t.Replace(src, addrs)
 	})
 }
 
 // recordRejected records the invalid addresses in a source's latest list.
-func (v *View) refuse(by told, faults string) {
+func (v *View) recordRejected(by sourceKey, rejected string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if faults == v.refused[by] {
+	if rejected == v.rejected[by] {
 		return
 	}
-	if faults == "" {
-		delete(v.refused, by)
+	if rejected == "" {
+		delete(v.rejected, by)
 		return
 	}
-	v.refused[by] = faults
-	v.log.Warn("ignoring invalid server addresses", "service", by.service, "source", by.src.String(), "addresses", faults)
+	v.rejected[by] = rejected
+	v.log.Warn("ignoring invalid server addresses", "service", by.service, "source", by.src.String(), "addresses", rejected)
 }
 
 // describeRejected returns one line for each source that currently lists invalid addresses for a service.
-func (v *View) Refusals(service string) (lines []string) {
+func (v *View) DescribeRejected(service string) (lines []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	for src := endpoint.Overlay; src < endpoint.Disk; src++ {
-		if faults := v.refused[told{service, src}]; faults != "" {
-			lines = append(lines, fmt.Sprintf("%s lists %s", src, faults))
+		if rejected := v.rejected[sourceKey{service, src}]; rejected != "" {
+			lines = append(lines, fmt.Sprintf("%s lists %s", src, rejected))
 		}
 	}
 	return lines
 }
 
 // removeSource drops a source's addresses for a service.
-func (v *View) Retract(service string, src endpoint.Source) {
+func (v *View) RemoveSource(service string, src endpoint.Source) {
 	v.update(service, fmt.Sprintf("source %s retracted", src), func(t *endpoint.Table) (bool, error) {
 		return true, t.Retract(src)
 	})
 }
 
-func (v *View) Observe(service string, results map[netip.AddrPort]health.Result) {
+func (v *View) RecordHealth(service string, results map[netip.AddrPort]health.Result) {
 	v.update(service, "health", func(t *endpoint.Table) (changed bool, err error) {
 		for addr, r := range results {
 			changed = t.Observe(addr, r.Health) || changed
@@ -118,23 +118,23 @@ func (v *View) Observe(service string, results map[netip.AddrPort]health.Result)
 }
 
 // setUnverifiable records whether the servers of a service cannot be checked here, because their CA is missing.
-func (v *View) SetBlind(service string, blind bool) {
+func (v *View) SetUnverifiable(service string, unverifiable bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if v.blind[service] == blind {
+	if v.unverifiable[service] == unverifiable {
 		return
 	}
-	v.blind[service] = blind
+	v.unverifiable[service] = unverifiable
 	close(v.changed)
 	v.changed = make(chan struct{})
 }
 
 // isTrustworthy reports whether a serving set may replace what is on disk and what other nodes know: one of its live
 // servers has answered, or none can be checked.
-func (v *View) Vouched(service string, set endpoint.Set) bool {
+func (v *View) IsTrustworthy(service string, set endpoint.Set) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	return !set.Isolated() && (v.blind[service] || Proven(set))
+	return !set.Isolated() && (v.unverifiable[service] || HasHealthyLiveServer(set))
 }
 
 // update applies one change to one table and publishes the serving set if it
@@ -170,15 +170,15 @@ func (v *View) update(service, cause string, change func(*endpoint.Table) (bool,
 }
 
 // servingSet returns the endpoints that serve a service now; ok is false as long as there are none.
-func (v *View) Get(service string) (set endpoint.Set, ok bool) {
+func (v *View) ServingSet(service string) (set endpoint.Set, ok bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	set, ok = v.serving[service]
 	return set, ok
 }
 
-// Known returns every endpoint of a service, serving or not.
-func (v *View) Known(service string) []endpoint.Endpoint {
+// AllEndpoints returns every endpoint of a service, serving or not.
+func (v *View) AllEndpoints(service string) []endpoint.Endpoint {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return v.tables[service].All()
@@ -186,7 +186,7 @@ func (v *View) Known(service string) []endpoint.Endpoint {
 
 // AnyUp reports whether any server of a service is known to be up.
 func (v *View) AnyUp(service string) bool {
-	return slices.ContainsFunc(v.Known(service), func(e endpoint.Endpoint) bool { return e.Health == endpoint.Up })
+	return slices.ContainsFunc(v.AllEndpoints(service), func(e endpoint.Endpoint) bool { return e.Health == endpoint.Up })
 }
 
 // Snapshot returns every serving set, the revision they belong to, and a
@@ -201,9 +201,9 @@ func (v *View) Snapshot() (map[string]endpoint.Set, uint64, <-chan struct{}) {
 	return sets, v.revision, v.changed
 }
 
-// Follow calls do with every state of the view, starting with the present one,
+// Watch calls do with every state of the view, starting with the present one,
 // until ctx ends. States that come and go while do runs are skipped.
-func (v *View) Follow(ctx context.Context, do func(map[string]endpoint.Set)) {
+func (v *View) Watch(ctx context.Context, do func(map[string]endpoint.Set)) {
 	for {
 		sets, _, changed := v.Snapshot()
 		do(sets)
@@ -215,12 +215,12 @@ func (v *View) Follow(ctx context.Context, do func(map[string]endpoint.Set)) {
 	}
 }
 
-// Answers reports whether a server has passed a check, even if it is about to stop.
-func Answers(e endpoint.Endpoint) bool {
+// HasPassedCheck reports whether a server has passed a check, even if it is about to stop.
+func HasPassedCheck(e endpoint.Endpoint) bool {
 	return e.Health == endpoint.Up || e.Health == endpoint.Draining
 }
 
 // hasHealthyLiveServer reports whether any live server of a set has passed a check.
-func Proven(set endpoint.Set) bool {
-	return slices.ContainsFunc(set.Endpoints(), func(e endpoint.Endpoint) bool { return e.Live() && Answers(e) })
+func HasHealthyLiveServer(set endpoint.Set) bool {
+	return slices.ContainsFunc(set.Endpoints(), func(e endpoint.Endpoint) bool { return e.Live() && HasPassedCheck(e) })
 }

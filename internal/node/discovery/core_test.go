@@ -22,9 +22,9 @@ func TestOneWrongAddressCostsNoOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
-		name       string
-		cfg        config.Config
-		said, want []string
+		name           string
+		cfg            config.Config
+		reported, want []string
 	}{
 		{"wrong ones among good ones", worker, []string{"0.0.0.0:6443", "10.0.0.2:6443", "127.0.0.1:6444", "224.0.0.1:6443", "[::]:6443", "[fe80::1%eth0]:6443"}, []string{"10.0.0.2:6443"}},
 		{"the node's own balancer", trial, []string{"127.0.0.1:6443", "[::ffff:127.0.0.1]:6443", "127.1.0.1:6443"}, []string{"127.1.0.1:6443"}},
@@ -33,24 +33,24 @@ func TestOneWrongAddressCostsNoOther(t *testing.T) {
 		for _, src := range []endpoint.Source{endpoint.Overlay, endpoint.Stream, endpoint.Slice} {
 			t.Run(tt.name+", from "+src.String(), func(t *testing.T) {
 				v := NewView(tt.cfg, slog.New(slog.DiscardHandler))
-				v.Learn("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.9:6443")})
-				var said []netip.AddrPort
-				for _, text := range tt.said {
-					said = append(said, netip.MustParseAddrPort(text))
+				v.SetAddresses("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.9:6443")})
+				var reported []netip.AddrPort
+				for _, text := range tt.reported {
+					reported = append(reported, netip.MustParseAddrPort(text))
 				}
-				v.Learn("api.internal", src, said)
+				v.SetAddresses("api.internal", src, reported)
 				var got []string
-				for _, e := range v.Known("api.internal") {
+				for _, e := range v.AllEndpoints("api.internal") {
 					got = append(got, e.Addr.String())
 				}
 				if !slices.Equal(got, tt.want) {
 					t.Errorf("knows %q, want %q", got, tt.want)
 				}
-				if left := v.Refusals("api.internal"); len(left) != 1 || !strings.Contains(left[0], src.String()+" lists "+tt.said[0]) {
+				if left := v.DescribeRejected("api.internal"); len(left) != 1 || !strings.Contains(left[0], src.String()+" lists "+tt.reported[0]) {
 					t.Errorf("says %q of what it left out", left)
 				}
-				v.Learn("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
-				if left := v.Refusals("api.internal"); len(left) != 0 {
+				v.SetAddresses("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.2:6443")})
+				if left := v.DescribeRejected("api.internal"); len(left) != 0 {
 					t.Errorf("still says %q once the source is right", left)
 				}
 			})

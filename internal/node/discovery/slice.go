@@ -30,8 +30,8 @@ type SliceReader struct {
 	View      *View
 	Log       *slog.Logger
 
-	taken   time.Time              // when a list or an event was read last
-	Failing atomic.Pointer[string] // why no server's slices can be read; nil while one's can
+	lastRead time.Time              // when a list or an event was read last
+	Failing  atomic.Pointer[string] // why no server's slices can be read; nil while one's can
 }
 
 // The parts of discovery.k8s.io/v1 that matter here.
@@ -67,8 +67,8 @@ const (
 	slicePath = "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices"
 	// watchTime is the timeout requested for one watch; the new list afterward recovers any lost events.
 	watchTime = 5 * time.Minute
-	// maxRefusal bounds what is read of an error, in bytes.
-	maxRefusal = 16 << 10
+	// maxErrorBody bounds what is read of an error, in bytes.
+	maxErrorBody = 16 << 10
 	// maxSlice bounds one list or event, in bytes.
 	maxSlice = 4 << 20
 )
@@ -96,7 +96,7 @@ func (r *SliceReader) Run(ctx context.Context, tlsConfig *tls.Config) error {
 	r.client = &http.Client{Transport: StreamTransport(tlsConfig)}
 	pause := firstPause
 	for ctx.Err() == nil {
-		set, ok := r.View.Get(r.Service)
+		set, ok := r.View.ServingSet(r.Service)
 		round := time.Now()
 		var err error
 		for _, addr := range set.Addrs() {
@@ -113,8 +113,8 @@ func (r *SliceReader) Run(ctx context.Context, tlsConfig *tls.Config) error {
 		}
 		if !ok {
 			pause = firstPause
-		} else if r.taken.Before(round) {
-			r.fail(err)
+		} else if r.lastRead.Before(round) {
+			r.recordFailure(err)
 		}
 		select {
 		case <-ctx.Done():
@@ -143,7 +143,7 @@ func (r *SliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) err
 	for _, s := range list.Items {
 		slices[s.Metadata.Name] = s
 	}
-	r.take(slices)
+	r.updateView(slices)
 
 	query.Set("watch", "true")
 	query.Set("allowWatchBookmarks", "true")
@@ -183,19 +183,19 @@ func (r *SliceReader) watch(body io.Reader, slices map[string]endpointSlice) err
 		} else {
 			slices[s.Metadata.Name] = s
 		}
-		r.take(slices)
+		r.updateView(slices)
 	}
 }
 
-// fail notes that the slices could be read from no server.
-func (r *SliceReader) fail(err error) {
-	why := plainURL(err)
+// recordFailure notes that the slices could be read from no server.
+func (r *SliceReader) recordFailure(err error) {
+	why := errorWithoutURL(err)
 	if was := r.Failing.Swap(&why); was == nil {
 		r.Log.Warn("endpoint slices cannot be read", "service", r.Service, "reason", why)
 	}
 }
 
-func plainURL(err error) string {
+func errorWithoutURL(err error) string {
 	var failed *url.Error
 	if errors.As(err, &failed) {
 		return failed.Err.Error()
@@ -203,8 +203,8 @@ func plainURL(err error) string {
 	return err.Error()
 }
 
-func (r *SliceReader) take(slices map[string]endpointSlice) {
-	r.taken = time.Now()
+func (r *SliceReader) updateView(slices map[string]endpointSlice) {
+	r.lastRead = time.Now()
 	if r.Failing.Swap(nil) != nil {
 		r.Log.Info("endpoint slices can be read again", "service", r.Service)
 	}
@@ -212,11 +212,11 @@ func (r *SliceReader) take(slices map[string]endpointSlice) {
 	for _, s := range slices {
 		addrs = append(addrs, s.addrs()...)
 	}
-	r.View.Learn(r.Service, endpoint.Slice, addrs)
+	r.View.SetAddresses(r.Service, endpoint.Slice, addrs)
 }
 
 // apiErrorMessage returns the message of the Status in an API server's error response, or else the body.
-func refusal(body []byte) string {
+func apiErrorMessage(body []byte) string {
 	var status struct {
 		Message string `json:"message"`
 	}
@@ -246,8 +246,8 @@ func (r *SliceReader) get(ctx context.Context, addr netip.AddrPort, query url.Va
 	}
 	if resp.StatusCode != http.StatusOK {
 		defer resp.Body.Close()
-		msg, _ := io.ReadAll(io.LimitReader(resp.Body, maxRefusal))
-		return nil, errors.New(resp.Status + ": " + refusal(msg))
+		msg, _ := io.ReadAll(io.LimitReader(resp.Body, maxErrorBody))
+		return nil, errors.New(resp.Status + ": " + apiErrorMessage(msg))
 	}
 	return resp.Body, nil
 }

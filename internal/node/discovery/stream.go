@@ -64,8 +64,8 @@ func ServeStream(w http.ResponseWriter, r *http.Request, v *View, discoveryPort 
 	}
 	for {
 		sets, revision, changed := v.Snapshot()
-		maps.DeleteFunc(sets, func(name string, set endpoint.Set) bool { return !v.Vouched(name, set) })
-		if !send(describe(sets, revision, discoveryPort)) {
+		maps.DeleteFunc(sets, func(name string, set endpoint.Set) bool { return !v.IsTrustworthy(name, set) })
+		if !send(newStreamMessage(sets, revision, discoveryPort)) {
 			return
 		}
 		for current := true; current; {
@@ -85,7 +85,7 @@ func ServeStream(w http.ResponseWriter, r *http.Request, v *View, discoveryPort 
 
 // newStreamMessage returns the live servers of the serving sets, without this node's load balancers and cached
 // addresses. The caller leaves out sets that are not trustworthy, since the readers' own view is then better.
-func describe(sets map[string]endpoint.Set, revision uint64, discoveryPort uint16) streamMessage {
+func newStreamMessage(sets map[string]endpoint.Set, revision uint64, discoveryPort uint16) streamMessage {
 	m := streamMessage{Revision: revision, Services: make(map[string][]netip.AddrPort)}
 	for name, set := range sets {
 		for _, e := range set.Endpoints() {
@@ -128,7 +128,7 @@ func (s *StreamReader) Run(ctx context.Context, tlsConfig *tls.Config) error {
 		worked := false
 		// All known addresses, not only the serving ones: they have no health checks, so any of them may be the last
 		// that works.
-		for _, e := range s.View.Known(DiscoveryService) {
+		for _, e := range s.View.AllEndpoints(DiscoveryService) {
 			addr := e.Addr
 			began := time.Now()
 			err := s.read(ctx, addr)
@@ -190,7 +190,7 @@ func (s *StreamReader) read(ctx context.Context, addr netip.AddrPort) error {
 			return fmt.Errorf("stream from %s: %w", addr, err)
 		}
 		for name, addrs := range m.Services {
-			s.View.Learn(name, endpoint.Stream, addrs)
+			s.View.SetAddresses(name, endpoint.Stream, addrs)
 		}
 	}
 	if cause := context.Cause(ctx); cause != nil {
