@@ -203,7 +203,7 @@ func (n *Node) seedView() {
 		learn(s.Name, endpoint.Disk, n.cachedAtStart[s.Name])
 		// Until the source itself reports; see cachedServersNotDown.
 		if n.mesh != nil {
-			learn(s.Name, endpoint.Overlay, n.cachedAtStart[s.Name])
+			learn(s.Name, endpoint.Mesh, n.cachedAtStart[s.Name])
 		} else if n.slice != nil && n.slice.Service == s.Name {
 			learn(s.Name, endpoint.Slice, n.cachedAtStart[s.Name])
 		}

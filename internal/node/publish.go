@@ -46,7 +46,7 @@ func (p *publisher) run(ctx context.Context) error {
 		switch {
 		case r.Health == endpoint.Up:
 			p.setState(true, r.Reason)
-		case r.Health.Away():
+		case r.Health.IsOutOfRotation():
 			p.setState(false, r.Reason)
 		}
 		select {

@@ -33,7 +33,7 @@ func (n *Node) followMesh(ctx context.Context) error {
 			if now.Sub(began) < recordLifetime {
 				addrs = union(addrs, n.cachedServersNotDown(s.Name))
 			}
-			n.view.SetAddresses(s.Name, endpoint.Overlay, addrs)
+			n.view.SetAddresses(s.Name, endpoint.Mesh, addrs)
 		}
 		select {
 		case <-ctx.Done():

@@ -192,7 +192,7 @@ func (t *addressTable) update(entries []legacy.Entry, now time.Time) (omitted []
 			t.log.Info("addresses changed", "name", name, "from", from, "to", to)
 		}
 		omitted = append(omitted, t.retainOmitted(name, is[name])...)
-		t.setAddrs(name, endpoint.Overlay, is[name])
+		t.setAddrs(name, endpoint.Mesh, is[name])
 		// Replaced, so that it is not the last source.
 		_ = t.table(name).Retract(endpoint.Disk)
 	}

@@ -151,7 +151,7 @@ func formatSources(all []endpoint.Source) string {
 	names := make([]string, len(all))
 	for i, s := range all {
 		names[i] = s.String()
-		if s == endpoint.Overlay {
+		if s == endpoint.Mesh {
 			names[i] = "gossip" // JSON keeps the released name
 		}
 	}

@@ -64,7 +64,7 @@ func sampleStatus(width int) string {
 			},
 		}, {
 			Name:  "kops-controller.internal.home.example",
-			Known: []status.Server{{Endpoint: server("10.0.0.2:3988", endpoint.Unknown, endpoint.Overlay)}},
+			Known: []status.Server{{Endpoint: server("10.0.0.2:3988", endpoint.Unknown, endpoint.Mesh)}},
 		}},
 	}, now, width)
 	return out.String()

@@ -52,13 +52,13 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 		v.tables[s.Name] = endpoint.NewTable(cfg.Node, s.Publish.Addr())
 		v.tables[s.Name].Prefer(s.Prefer)
 		if slice := cfg.EndpointSlice; slice != nil && slice.Standby && slice.Service == s.Name {
-			v.tables[s.Name].Lasting(s.Addresses)
+			v.tables[s.Name].SetFloatingIPs(s.Addresses)
 		}
 	}
 	v.tables[DiscoveryService] = endpoint.NewTable(cfg.Node, netip.Addr{})
 	if v.filter.OneMachine {
 		for _, t := range v.tables {
-			t.OnOneMachine()
+			t.AllowLoopback()
 		}
 	}
 	return v
@@ -93,7 +93,7 @@ func (v *View) recordRejected(by sourceKey, rejected string) {
 func (v *View) DescribeRejected(service string) (lines []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	for src := endpoint.Overlay; src < endpoint.Disk; src++ {
+	for src := endpoint.Mesh; src < endpoint.Disk; src++ {
 		if rejected := v.rejected[sourceKey{service, src}]; rejected != "" {
 			lines = append(lines, fmt.Sprintf("%s lists %s", src, rejected))
 		}

@@ -30,7 +30,7 @@ func TestOneWrongAddressCostsNoOther(t *testing.T) {
 		{"the node's own balancer", trial, []string{"127.0.0.1:6443", "[::ffff:127.0.0.1]:6443", "127.1.0.1:6443"}, []string{"127.1.0.1:6443"}},
 		{"nothing but wrong ones", worker, []string{"0.0.0.0:6443"}, []string{"10.0.0.9:6443"}},
 	} {
-		for _, src := range []endpoint.Source{endpoint.Overlay, endpoint.Stream, endpoint.Slice} {
+		for _, src := range []endpoint.Source{endpoint.Mesh, endpoint.Stream, endpoint.Slice} {
 			t.Run(tt.name+", from "+src.String(), func(t *testing.T) {
 				v := NewView(tt.cfg, slog.New(slog.DiscardHandler))
 				v.SetAddresses("api.internal", src, []netip.AddrPort{netip.MustParseAddrPort("10.0.0.9:6443")})

@@ -25,7 +25,7 @@ type Source uint8
 // The sources, most trustworthy first. Mesh to Self are live: they follow changes of the control plane. Balancer is one
 // address for the whole control plane. Boot, DNS and Disk are remembered: they were right once.
 const (
-	Overlay  Source = iota // records of the gossip mesh
+	Mesh     Source = iota // records of the gossip mesh
 	Stream                 // the stream of a control-plane node
 	Slice                  // the kubernetes EndpointSlice
 	Self                   // this node's own API server
@@ -78,8 +78,8 @@ func (s Source) tier() tier {
 	}
 }
 
-// configured reports whether a source is this node's own configuration.
-func (s Source) configured() bool { return s == Self || s == Balancer || s == Boot }
+// isConfigured reports whether a source is this node's own configuration.
+func (s Source) isConfigured() bool { return s == Self || s == Balancer || s == Boot }
 
 // Health is the state of one address, from checks and connections.
 type Health uint8
@@ -107,8 +107,8 @@ func (h Health) String() string {
 	}
 }
 
-// Away reports whether a server should get no new work.
-func (h Health) Away() bool { return h == Down || h == Draining }
+// IsOutOfRotation reports whether a server should get no new work.
+func (h Health) IsOutOfRotation() bool { return h == Down || h == Draining }
 
 // MarshalText encodes the health's name, for JSON.
 func (h Health) MarshalText() ([]byte, error) { return []byte(h.String()), nil }

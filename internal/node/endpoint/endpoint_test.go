@@ -53,11 +53,11 @@ func TestReplace(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			table := NewTable("node-1", netip.Addr{})
 			if tt.before != nil {
-				if _, err := table.Replace(Overlay, tt.before); err != nil {
+				if _, err := table.Replace(Mesh, tt.before); err != nil {
 					t.Fatal(err)
 				}
 			}
-			changed, err := table.Replace(Overlay, tt.now)
+			changed, err := table.Replace(Mesh, tt.now)
 			if changed != tt.wantChanged || !errors.Is(err, tt.wantErr) {
 				t.Errorf("got changed %v and error %v, want %v and %v", changed, err, tt.wantChanged, tt.wantErr)
 			}
@@ -75,7 +75,7 @@ func TestReplace(t *testing.T) {
 // One control-plane node that publishes such an address must take nothing from anybody.
 func TestAddressesThatCannotServeOthersAreDroppedOneByOne(t *testing.T) {
 	for _, useless := range []string{"0.0.0.0:443", "[::]:443", "127.0.0.1:443", "127.0.1.1:443", "[::1]:443", "[::ffff:127.0.0.1]:443", "224.0.0.1:443", "[ff02::1]:443", "255.255.255.255:443"} {
-		for _, src := range []Source{Overlay, Stream, Slice, DNS, Disk} {
+		for _, src := range []Source{Mesh, Stream, Slice, DNS, Disk} {
 			table := tableOf(t, named{Boot: {c}})
 			if _, err := table.Replace(src, addrs(useless, a)); err != nil || !table.isKnown(addrs(a)[0]) || len(table.All()) != 2 {
 				t.Errorf("%s beside another from source %s: error %v, knows %v", useless, src, err, table.All())
@@ -85,12 +85,12 @@ func TestAddressesThatCannotServeOthersAreDroppedOneByOne(t *testing.T) {
 			}
 		}
 	}
-	if _, err := NewTable("node-1", netip.Addr{}).Replace(Overlay, addrs("127.90.1.1:443")); err != nil {
+	if _, err := NewTable("node-1", netip.Addr{}).Replace(Mesh, addrs("127.90.1.1:443")); err != nil {
 		t.Errorf("a cluster that lives on one machine: %v", err)
 	}
 	trial := NewTable("node-1", netip.Addr{})
-	trial.OnOneMachine()
-	if _, err := trial.Replace(Overlay, addrs("127.0.0.1:6443", "127.0.0.1:6444")); err != nil || len(trial.All()) != 2 {
+	trial.AllowLoopback()
+	if _, err := trial.Replace(Mesh, addrs("127.0.0.1:6443", "127.0.0.1:6444")); err != nil || len(trial.All()) != 2 {
 		t.Errorf("nodes that share a machine's loopback: error %v, knows %v", err, trial.All())
 	}
 	table := tableOf(t, named{Boot: {"127.0.0.1:443"}})
@@ -102,7 +102,7 @@ func TestAddressesThatCannotServeOthersAreDroppedOneByOne(t *testing.T) {
 func TestReplaceCopiesItsArgument(t *testing.T) {
 	list := addrs(b, a)
 	table := NewTable("node-1", netip.Addr{})
-	if _, err := table.Replace(Overlay, list); err != nil {
+	if _, err := table.Replace(Mesh, list); err != nil {
 		t.Fatal(err)
 	}
 	if list[0] != netip.MustParseAddrPort(b) {
@@ -115,11 +115,11 @@ func TestReplaceCopiesItsArgument(t *testing.T) {
 }
 
 func TestRetract(t *testing.T) {
-	table := tableOf(t, named{Overlay: {a, b}, Boot: {c}})
+	table := tableOf(t, named{Mesh: {a, b}, Boot: {c}})
 	if err := table.Retract(Slice); err != nil {
 		t.Errorf("a source that said nothing: %v", err)
 	}
-	if err := table.Retract(Overlay); err != nil {
+	if err := table.Retract(Mesh); err != nil {
 		t.Errorf("one source of two: %v", err)
 	}
 	if err := table.Retract(Boot); !errors.Is(err, ErrEmpty) {
@@ -135,7 +135,7 @@ func TestRetract(t *testing.T) {
 }
 
 func TestObserve(t *testing.T) {
-	table := tableOf(t, named{Overlay: {a, b}, Boot: {c}})
+	table := tableOf(t, named{Mesh: {a, b}, Boot: {c}})
 	at := netip.MustParseAddrPort(a)
 	for i, step := range []struct {
 		name string
@@ -159,16 +159,16 @@ func TestObserve(t *testing.T) {
 // An address that went away and comes back is another server for all we know.
 func TestHealthOfARemovedAddressIsDropped(t *testing.T) {
 	forget := map[string]func(*Table) error{
-		"by a new answer": func(t *Table) error { _, err := t.Replace(Overlay, addrs(b)); return err },
-		"by a retraction": func(t *Table) error { return t.Retract(Overlay) },
+		"by a new answer": func(t *Table) error { _, err := t.Replace(Mesh, addrs(b)); return err },
+		"by a retraction": func(t *Table) error { return t.Retract(Mesh) },
 	}
 	for name, gone := range forget {
 		t.Run(name, func(t *testing.T) {
-			table := tableOf(t, named{Overlay: {a, b}, Boot: {b}}, a)
+			table := tableOf(t, named{Mesh: {a, b}, Boot: {b}}, a)
 			if err := gone(table); err != nil {
 				t.Fatal(err)
 			}
-			if _, err := table.Replace(Overlay, addrs(a, b)); err != nil {
+			if _, err := table.Replace(Mesh, addrs(a, b)); err != nil {
 				t.Fatal(err)
 			}
 			for _, e := range table.All() {
@@ -184,7 +184,7 @@ func TestTheNodesOwnAddressIsTriedFirst(t *testing.T) {
 	for _, self := range []string{"172.20.0.6", "::ffff:172.20.0.6"} {
 		for i := range 50 {
 			table := NewTable(fmt.Sprintf("node-%d", i), netip.MustParseAddr(self))
-			if _, err := table.Replace(Overlay, addrs(a, b, c)); err != nil {
+			if _, err := table.Replace(Mesh, addrs(a, b, c)); err != nil {
 				t.Fatal(err)
 			}
 			if got, want := table.All()[0].Addr, netip.MustParseAddrPort(c); got != want {
@@ -195,7 +195,7 @@ func TestTheNodesOwnAddressIsTriedFirst(t *testing.T) {
 }
 
 func TestProvenanceIsKept(t *testing.T) {
-	table := tableOf(t, named{Slice: {a}, Overlay: {a}, Disk: {a}, Balancer: {lb}}, a)
+	table := tableOf(t, named{Slice: {a}, Mesh: {a}, Disk: {a}, Balancer: {lb}}, a)
 	all := table.All()
 	if got, want := all[0].String(), "172.20.0.4:443 (down, overlay+endpointslice+disk)"; got != want {
 		t.Errorf("got %s, want %s", got, want)
@@ -209,7 +209,7 @@ func TestProvenanceIsKept(t *testing.T) {
 }
 
 func TestEndpointsSurviveJSON(t *testing.T) {
-	want := tableOf(t, named{Overlay: {a}, Disk: {a}, Balancer: {lb}}, a).All()
+	want := tableOf(t, named{Mesh: {a}, Disk: {a}, Balancer: {lb}}, a).All()
 	wire, err := json.Marshal(want)
 	if err != nil {
 		t.Fatal(err)
@@ -229,7 +229,7 @@ func TestEndpointsSurviveJSON(t *testing.T) {
 }
 
 func TestEverySourceAndHealthHasAName(t *testing.T) {
-	for src := Overlay; src <= Disk; src++ {
+	for src := Mesh; src <= Disk; src++ {
 		var back Source
 		if err := back.UnmarshalText([]byte(src.String())); err != nil || back != src {
 			t.Errorf("source %d: %q reads back as %v, error %v", src, src, back, err)

@@ -18,7 +18,7 @@ func TestPreferenceOrdersAndExcludesNobody(t *testing.T) {
 			netip.MustParsePrefix("172.20.0.0/30"), netip.MustParsePrefix("172.20.0.4/31"), netip.MustParsePrefix("fd00::/16"), netip.MustParsePrefix("10.9.0.0/16"),
 		})).Draw(t, "preferred networks")
 		preferring.Prefer(networks)
-		for src := Overlay; src <= Disk; src++ {
+		for src := Mesh; src <= Disk; src++ {
 			servers := rapid.SliceOfN(anyAddr(), 0, 4).Draw(t, src.String())
 			for _, table := range []*Table{plain, preferring} {
 				_, _ = table.Replace(src, servers) // none is refused by both
@@ -58,7 +58,7 @@ func TestPreferenceOrdersAndExcludesNobody(t *testing.T) {
 
 func TestOthersStandByWhileALastingAddressIsUp(t *testing.T) {
 	table := tableOf(t, named{Boot: {a, b}, Slice: {c}}, b)
-	table.Lasting(addrs(a, b))
+	table.SetFloatingIPs(addrs(a, b))
 	table.Observe(addrs(c)[0], Up)
 	for health, want := range map[Health][]string{Up: {a}, Down: {c}, Draining: {c}, Unknown: {c}} {
 		table.Observe(addrs(a)[0], health)

@@ -58,28 +58,28 @@ func TestServing(t *testing.T) {
 		want         [][]string // in order; within a group the node's own order
 		wantIsolated bool
 	}{
-		{"one live source serves all it names", named{Overlay: {a, b, c}}, nil, nil, [][]string{{a, b, c}}, false},
-		{"both families serve side by side", named{Overlay: {a, a6}}, nil, nil, [][]string{{a, a6}}, false},
-		{"live sources add up", named{Overlay: {a}, Stream: {b}, Slice: {c}, Self: {d}}, nil, nil, [][]string{{a, b, c, d}}, false},
-		{"a server named twice serves once", named{Overlay: {a, b}, Slice: {a, b}}, nil, nil, [][]string{{a, b}}, false},
-		{"a server that looks down is left out", named{Overlay: {a, b, c}}, []string{b}, nil, [][]string{{a, c}}, false},
-		{"the balancer comes after live servers", named{Overlay: {a, b}, Balancer: {lb}}, nil, nil, [][]string{{a, b}, {lb}}, false},
-		{"a balancer that a live source names too counts as live", named{Overlay: {a, lb}, Balancer: {lb}}, nil, nil, [][]string{{a, lb}}, false},
-		{"remembered servers are left out while a live server is up", named{Overlay: {a}, Boot: {b}, Disk: {c}}, nil, []string{c}, [][]string{{a}}, false},
-		{"remembered servers are left out though the balancer is down", named{Overlay: {a}, Balancer: {lb}, Disk: {c}}, []string{lb}, nil, [][]string{{a}}, false},
-		{"a server that a live source has too counts as live", named{Overlay: {a}, Disk: {a, b}}, nil, nil, [][]string{{a}}, false},
-		{"with every live server down the balancer serves, then remembered servers", named{Overlay: {a, b}, Balancer: {lb}, Disk: {c}}, []string{a, b}, nil, [][]string{{lb}, {c}}, false},
+		{"one live source serves all it names", named{Mesh: {a, b, c}}, nil, nil, [][]string{{a, b, c}}, false},
+		{"both families serve side by side", named{Mesh: {a, a6}}, nil, nil, [][]string{{a, a6}}, false},
+		{"live sources add up", named{Mesh: {a}, Stream: {b}, Slice: {c}, Self: {d}}, nil, nil, [][]string{{a, b, c, d}}, false},
+		{"a server named twice serves once", named{Mesh: {a, b}, Slice: {a, b}}, nil, nil, [][]string{{a, b}}, false},
+		{"a server that looks down is left out", named{Mesh: {a, b, c}}, []string{b}, nil, [][]string{{a, c}}, false},
+		{"the balancer comes after live servers", named{Mesh: {a, b}, Balancer: {lb}}, nil, nil, [][]string{{a, b}, {lb}}, false},
+		{"a balancer that a live source names too counts as live", named{Mesh: {a, lb}, Balancer: {lb}}, nil, nil, [][]string{{a, lb}}, false},
+		{"remembered servers are left out while a live server is up", named{Mesh: {a}, Boot: {b}, Disk: {c}}, nil, []string{c}, [][]string{{a}}, false},
+		{"remembered servers are left out though the balancer is down", named{Mesh: {a}, Balancer: {lb}, Disk: {c}}, []string{lb}, nil, [][]string{{a}}, false},
+		{"a server that a live source has too counts as live", named{Mesh: {a}, Disk: {a, b}}, nil, nil, [][]string{{a}}, false},
+		{"with every live server down the balancer serves, then remembered servers", named{Mesh: {a, b}, Balancer: {lb}, Disk: {c}}, []string{a, b}, nil, [][]string{{lb}, {c}}, false},
 		{"remembered servers alone serve", named{Boot: {a, b}}, nil, nil, [][]string{{a, b}}, false},
 		{"the balancer alone serves", named{Balancer: {lb}}, nil, nil, [][]string{{lb}}, false},
 		{"the balancer comes before remembered servers", named{Balancer: {lb}, Boot: {a}, Disk: {b}}, nil, nil, [][]string{{lb}, {a, b}}, false},
 		{"boot and disk are equals", named{Boot: {a}, Disk: {b}}, nil, nil, [][]string{{a, b}}, false},
-		{"with everything down everything serves", named{Overlay: {a, b}, Balancer: {lb}, Disk: {c}}, []string{a, b, lb, c}, nil, [][]string{{a, b}, {lb}, {c}}, true},
-		{"one address that is down serves all the same", named{Overlay: {a}}, []string{a}, nil, [][]string{{a}}, true},
+		{"with everything down everything serves", named{Mesh: {a, b}, Balancer: {lb}, Disk: {c}}, []string{a, b, lb, c}, nil, [][]string{{a, b}, {lb}, {c}}, true},
+		{"one address that is down serves all the same", named{Mesh: {a}}, []string{a}, nil, [][]string{{a}}, true},
 
 		{"an unchecked live server does not replace one that was remembered and works", named{Stream: {b}, Boot: {a}}, nil, []string{b}, [][]string{{a}, {b}}, false},
 		{"an unchecked live server does not replace a balancer that works", named{Stream: {b}, Balancer: {lb}}, nil, []string{b}, [][]string{{lb}, {b}}, false},
-		{"an unchecked server stands behind its like", named{Overlay: {a, b, c}}, nil, []string{b}, [][]string{{a, c}, {b}}, false},
-		{"with nothing checked all serve, live ones first", named{Overlay: {a, b}, Balancer: {lb}, Disk: {c}}, nil, []string{a, b, lb, c}, [][]string{{a, b}, {lb}, {c}}, false},
+		{"an unchecked server stands behind its like", named{Mesh: {a, b, c}}, nil, []string{b}, [][]string{{a, c}, {b}}, false},
+		{"with nothing checked all serve, live ones first", named{Mesh: {a, b}, Balancer: {lb}, Disk: {c}}, nil, []string{a, b, lb, c}, [][]string{{a, b}, {lb}, {c}}, false},
 		{"what looks down stays behind the unchecked until something is proven", named{Stream: {b}, Boot: {a}}, []string{a}, []string{b}, [][]string{{b}, {a}}, true},
 	}
 	for _, tt := range tests {
@@ -119,7 +119,7 @@ func TestAnEmptyTableServesNothing(t *testing.T) {
 
 // When every server seems down at once the cause is more likely on this node, so the order that worked last stays.
 func TestIsolationKeepsTheLastOrder(t *testing.T) {
-	table := tableOf(t, named{Overlay: {a, b, c}, Balancer: {lb}, Disk: {d}})
+	table := tableOf(t, named{Mesh: {a, b, c}, Balancer: {lb}, Disk: {d}})
 	for _, e := range table.All() {
 		table.Observe(e.Addr, Up)
 	}
@@ -176,7 +176,7 @@ func TestEachServerIsFirstForItsShareOfNodes(t *testing.T) {
 				first := map[netip.AddrPort]int{}
 				for i := range nodes {
 					table := NewTable(fmt.Sprintf(format, i), netip.Addr{})
-					if _, err := table.Replace(Overlay, addrs(servers...)); err != nil {
+					if _, err := table.Replace(Mesh, addrs(servers...)); err != nil {
 						t.Fatal(err)
 					}
 					s, err := table.Serving()
@@ -212,7 +212,7 @@ func TestAddingAServerReordersNoOther(t *testing.T) {
 		some := rapid.SliceOfNDistinct(anyAddr(), 2, 8, rapid.ID).Draw(t, "servers")
 		order := func(list []netip.AddrPort) []netip.AddrPort {
 			table := NewTable(node, netip.Addr{})
-			if _, err := table.Replace(Overlay, list); err != nil {
+			if _, err := table.Replace(Mesh, list); err != nil {
 				t.Fatal(err)
 			}
 			s, err := table.Serving()
@@ -235,7 +235,7 @@ func TestAddingAServerReordersNoOther(t *testing.T) {
 func TestServingIsNeverEmptyAgain(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		table := NewTable("node-1", netip.Addr{})
-		source := rapid.Map(rapid.IntRange(int(Overlay), int(Disk)), func(i int) Source { return Source(i) })
+		source := rapid.Map(rapid.IntRange(int(Mesh), int(Disk)), func(i int) Source { return Source(i) })
 		pool := rapid.OneOf(anyAddr(), rapid.Just(netip.AddrPort{}))
 		answered := false
 		t.Repeat(map[string]func(*rapid.T){
@@ -292,7 +292,7 @@ func TestServingIsNeverEmptyAgain(t *testing.T) {
 func TestADrainingServerServesOnlyWhileNobodyElseDoes(t *testing.T) {
 	a, b := netip.MustParseAddrPort("10.0.0.1:443"), netip.MustParseAddrPort("10.0.0.2:443")
 	table := NewTable("node", netip.Addr{})
-	if _, err := table.Replace(Overlay, []netip.AddrPort{a, b}); err != nil {
+	if _, err := table.Replace(Mesh, []netip.AddrPort{a, b}); err != nil {
 		t.Fatal(err)
 	}
 	serving := func() Set {

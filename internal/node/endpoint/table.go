@@ -10,10 +10,10 @@ import (
 
 // Table holds everything known about the endpoints of one name. Not safe for concurrent use.
 type Table struct {
-	node    string           // seeds the order of equal endpoints, so that it differs between nodes
-	self    netip.Addr       // first in its tier
-	near    []netip.Prefix   // before others of their tier
-	lasting []netip.AddrPort // see SetFloatingIPs
+	node        string           // seeds the order of equal endpoints, so that it differs between nodes
+	self        netip.Addr       // first in its tier
+	near        []netip.Prefix   // before others of their tier
+	floatingIPs []netip.AddrPort // see SetFloatingIPs
 	// oneMachine says that all nodes share this machine, and so its loopback.
 	oneMachine bool
 
@@ -39,17 +39,17 @@ func (t *Table) Prefer(networks []netip.Prefix) { t.near = slices.Clone(networks
 
 // SetFloatingIPs sets the addresses that outlive the servers behind them. While one of them is up, all others are
 // standbys: pods keep the hosts file that they started with, and so should get no short-lived address.
-func (t *Table) Lasting(addrs []netip.AddrPort) { t.lasting = slices.Clone(addrs) }
+func (t *Table) SetFloatingIPs(addrs []netip.AddrPort) { t.floatingIPs = slices.Clone(addrs) }
 
 // AllowLoopback accepts loopback addresses from every source, for a cluster whose nodes all run on this machine.
-func (t *Table) OnOneMachine() { t.oneMachine = true }
+func (t *Table) AllowLoopback() { t.oneMachine = true }
 
 // Replace sets the addresses of a source and reports whether they changed. Unusable addresses are dropped; see
 // isUsable. A list without a usable address is refused with ErrEmpty, and the source's previous addresses stay.
 func (t *Table) Replace(src Source, addrs []netip.AddrPort) (changed bool, err error) {
 	var clean []netip.AddrPort
 	for _, a := range addrs {
-		if a = unmap(a); t.serves(src, a) {
+		if a = unmap(a); t.isUsable(src, a) {
 			clean = append(clean, a)
 		}
 	}
@@ -69,16 +69,16 @@ func (t *Table) Replace(src Source, addrs []netip.AddrPort) (changed bool, err e
 // isUsable reports whether an address can be that of a server. A localhost address leads elsewhere on each node, on a
 // worker perhaps to its own balancer: it counts only if this node was configured with it, or if there is no other
 // machine.
-func (t *Table) serves(src Source, a netip.AddrPort) bool {
+func (t *Table) isUsable(src Source, a netip.AddrPort) bool {
 	ip := a.Addr()
 	switch {
 	case !a.IsValid(), a.Port() == 0, ip.IsUnspecified(), ip.IsMulticast(), ip == broadcast:
 		return false
-	case !localhost.Contains(ip) && ip != netip.IPv6Loopback(), src.configured(), t.oneMachine:
+	case !localhost.Contains(ip) && ip != netip.IPv6Loopback(), src.isConfigured(), t.oneMachine:
 		return true
 	}
 	for other, addrs := range t.bySource {
-		if other.configured() && slices.Contains(addrs, a) {
+		if other.isConfigured() && slices.Contains(addrs, a) {
 			return true
 		}
 	}
@@ -139,7 +139,7 @@ func (t *Table) Observe(a netip.AddrPort, h Health) (changed bool) {
 // All returns every known endpoint, healthy or not, in the order of preference.
 func (t *Table) All() []Endpoint {
 	byAddr := make(map[netip.AddrPort]*Endpoint)
-	for src := Overlay; src <= Disk; src++ {
+	for src := Mesh; src <= Disk; src++ {
 		for _, a := range t.bySource[src] {
 			e := byAddr[a]
 			if e == nil {
@@ -153,7 +153,7 @@ func (t *Table) All() []Endpoint {
 	for _, e := range byAddr {
 		all = append(all, *e)
 	}
-	slices.SortFunc(all, t.prefer)
+	slices.SortFunc(all, t.compare)
 	return all
 }
 
@@ -161,10 +161,10 @@ func (t *Table) isNear(a netip.AddrPort) bool {
 	return slices.ContainsFunc(t.near, func(p netip.Prefix) bool { return p.Contains(a.Addr()) })
 }
 
-// prefer orders by tier, then this node's own address, then near ones, then a hash of node and address: every node
+// compare orders by tier, then this node's own address, then near ones, then a hash of node and address: every node
 // has its own order, so that the first server is not the same everywhere, and a server that comes or goes does not
 // move the others.
-func (t *Table) prefer(a, b Endpoint) int {
+func (t *Table) compare(a, b Endpoint) int {
 	return cmp.Or(
 		cmp.Compare(a.tier(), b.tier()),
 		cmp.Compare(t.distance(a), t.distance(b)),
@@ -218,10 +218,10 @@ func (t *Table) Serving() (Set, error) {
 	if len(all) == 0 {
 		return Set{}, ErrEmpty
 	}
-	if slices.ContainsFunc(t.lasting, func(a netip.AddrPort) bool { return t.health[a] == Up }) {
-		all = slices.DeleteFunc(all, func(e Endpoint) bool { return !slices.Contains(t.lasting, e.Addr) })
+	if slices.ContainsFunc(t.floatingIPs, func(a netip.AddrPort) bool { return t.health[a] == Up }) {
+		all = slices.DeleteFunc(all, func(e Endpoint) bool { return !slices.Contains(t.floatingIPs, e.Addr) })
 	}
-	up, unknown, draining, down := with(all, Up), with(all, Unknown), with(all, Draining), with(all, Down)
+	up, unknown, draining, down := filterByHealth(all, Up), filterByHealth(all, Unknown), filterByHealth(all, Draining), filterByHealth(all, Down)
 	if slices.ContainsFunc(up, Endpoint.Live) {
 		remembered := func(e Endpoint) bool { return e.tier() == tierRemembered }
 		up, unknown = slices.DeleteFunc(up, remembered), slices.DeleteFunc(unknown, remembered)
@@ -239,7 +239,7 @@ func (t *Table) Serving() (Set, error) {
 	return s, nil
 }
 
-func with(all []Endpoint, h Health) []Endpoint {
+func filterByHealth(all []Endpoint, h Health) []Endpoint {
 	return slices.DeleteFunc(slices.Clone(all), func(e Endpoint) bool { return e.Health != h })
 }
 

@@ -191,7 +191,7 @@ func (c *Checker) setResult(t *target, v verdict) (news bool) {
 		return false
 	}
 	level := slog.LevelInfo
-	if v.health.Away() {
+	if v.health.IsOutOfRotation() {
 		level = slog.LevelWarn
 	}
 	c.cfg.Logger.Log(context.Background(), level, "server health",

@@ -58,7 +58,7 @@ func (j *judge) observe(o outcome) step {
 	if o.kind == answered {
 		j.fails = 0
 		j.rises++
-		if !j.health.Away() || j.rises >= j.rise {
+		if !j.health.IsOutOfRotation() || j.rises >= j.rise {
 			j.health, j.reason = endpoint.Up, o.reason
 		}
 		return settled

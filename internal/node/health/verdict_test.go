@@ -137,7 +137,7 @@ func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 				switch {
 				case next != settled:
 					t.Fatalf("health went from %s to %s while in doubt", was, j.health)
-				case j.health.Away() && o.kept:
+				case j.health.IsOutOfRotation() && o.kept:
 					t.Fatal("a kept connection made the server down")
 				case j.health == endpoint.Down && o.kind == silent && unanswered < j.fall:
 					t.Fatalf("%d unanswered probes made the server down; want %d", unanswered, j.fall)
@@ -145,7 +145,7 @@ func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 					t.Fatal("an answer made the server down")
 				case j.health == endpoint.Draining && o.kind != declined:
 					t.Fatalf("outcome %d made the server draining", o.kind)
-				case j.health == endpoint.Up && was.Away() && answers < j.rise:
+				case j.health == endpoint.Up && was.IsOutOfRotation() && answers < j.rise:
 					t.Fatalf("%d answers made the server up; want %d", answers, j.rise)
 				}
 			}
@@ -157,7 +157,7 @@ func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 				continue
 			}
 			inRound = 0
-			if o.kind != answered && !j.health.Away() {
+			if o.kind != answered && !j.health.IsOutOfRotation() {
 				t.Fatalf("settled at %s after a failed probe", j.health)
 			}
 		}
