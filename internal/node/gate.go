@@ -52,7 +52,7 @@ func (n *Node) watchLedger(ctx context.Context) error {
 	tick := time.NewTicker(revocationCheckInterval)
 	defer tick.Stop()
 	for {
-		_, err := n.ledger.Refusals()
+		_, err := n.ledger.Revocations()
 		n.conditions.set("worker revocation and renewal on this node", err)
 		select {
 		case <-ctx.Done():

@@ -62,7 +62,7 @@ func TestAStreamEndsWithTheRightToReadIt(t *testing.T) {
 		revoked := asker(t, ca, "w1", time.Hour)
 		go func() {
 			time.Sleep(time.Minute)
-			if err := ledger.Refuse(enrol.Refusal{Node: "w1", Until: time.Now()}); err != nil {
+			if err := ledger.Revoke(enrol.Revocation{Node: "w1", Until: time.Now()}); err != nil {
 				t.Error(err)
 			}
 		}()

@@ -186,7 +186,7 @@ func loadControlPlane(c config.Config, log *slog.Logger) (*enrol.Credentials, er
 	if errors.Is(err, enrol.ErrExpired) && c.Discovery != nil && c.Discovery.CAKey != "" {
 		ca, failed := enrol.LoadCA(c.EnrolledCAFile(), c.Discovery.CAKey, c.Cluster)
 		if failed == nil {
-			failed = ca.Readmit(c.StateDir, c.Identity())
+			failed = ca.ReissueExpired(c.StateDir, c.Identity())
 		}
 		if failed != nil {
 			return nil, fmt.Errorf("%w; and %w", err, failed)
@@ -235,7 +235,7 @@ func (n *Node) reportIdentity(r *status.Report) {
 		r.Problems = append(r.Problems, "the node certificate cannot be replaced"+why)
 	case left < leaf.NotAfter.Sub(leaf.NotBefore)/4:
 		// Renewal is due at a third.
-		overdue := creds.Overdue()
+		overdue := creds.RenewalError()
 		if overdue == "" {
 			overdue = "it has not been renewed"
 		}

@@ -49,13 +49,13 @@ func TestAControlPlaneNodeThatIsAddedLearnsRevocationsFromItsSeeds(t *testing.T)
 	}
 
 	old := start("old", netip.MustParseAddrPort("127.77.6.1:0"))
-	if err := old.ledger.Refuse(enrol.Refusal{Node: "stolen", Until: time.Now()}); err != nil {
+	if err := old.ledger.Revoke(enrol.Revocation{Node: "stolen", Until: time.Now()}); err != nil {
 		t.Fatal(err)
 	}
 	at := old.cfg.Discovery.Listen
 	added := start("added", netip.AddrPortFrom(at.Addr().Next(), at.Port()), netip.AddrPortFrom(at.Addr(), config.MeshPort))
 	for ctx.Err() == nil {
-		if got, _ := added.ledger.Refusals(); len(got) == 1 && got[0].Node == "stolen" {
+		if got, _ := added.ledger.Revocations(); len(got) == 1 && got[0].Node == "stolen" {
 			return
 		}
 		time.Sleep(10 * time.Millisecond)

@@ -89,9 +89,9 @@ func runAdd(s console.Streams, o initOptions) error {
 
 // revocationsIn returns the revocations of control-plane nodes' directories. A node that starts with them does not have to reach
 // another before it refuses those workers.
-func revocationsIn(dirs []string) (all []enrol.Refusal, err error) {
+func revocationsIn(dirs []string) (all []enrol.Revocation, err error) {
 	for _, dir := range dirs {
-		refusals, err := ledgerIn(dir).Refusals()
+		refusals, err := ledgerIn(dir).Revocations()
 		if err != nil && !errors.Is(err, syscall.ENOTDIR) {
 			return nil, console.Usagef("read revocations: %w", err)
 		}

@@ -261,7 +261,7 @@ func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
 		}
 		until = given.UTC()
 	}
-	if err := ledgerIn(dir).Refuse(enrol.Refusal{Node: o.worker, Until: until, Reason: "revoked by muster token revoke"}); err != nil {
+	if err := ledgerIn(dir).Revoke(enrol.Revocation{Node: o.worker, Until: until, Reason: "revoked by muster token revoke"}); err != nil {
 		return err
 	}
 	tokens := 0

@@ -53,9 +53,9 @@ func (t trust) checkPin(ca *x509.Certificate) error {
 	return nil
 }
 
-// config returns the TLS configuration of a client without a certificate. If only the pin is known, the authority is
+// tlsConfig returns the TLS configuration of a client without a certificate. If only the pin is known, the authority is
 // taken from the chain that the server presents.
-func (t trust) config(serverName string) *tls.Config {
+func (t trust) tlsConfig(serverName string) *tls.Config {
 	cfg := &tls.Config{MinVersion: tls.VersionTLS13, ServerName: serverName}
 	if t.ca != nil {
 		cfg.RootCAs = x509.NewCertPool()
@@ -94,15 +94,15 @@ func (t trust) authority(cs *tls.ConnectionState) (*x509.Certificate, error) {
 	return nil, fmt.Errorf("server presents CA %s; this node trusts %s", PinOf(cs.PeerCertificates[len(cs.PeerCertificates)-1]), t.pin)
 }
 
-// askAuthority returns the authority's certificate: the one that the client knows, or that of the first server which
+// fetchCA returns the authority's certificate: the one that the client knows, or that of the first server which
 // presents the pinned one.
-func (c *Client) askAuthority(ctx context.Context) (*x509.Certificate, error) {
+func (c *Client) fetchCA(ctx context.Context) (*x509.Certificate, error) {
 	if c.trust.ca != nil {
 		return c.trust.ca, nil
 	}
 	failed := roundError{}
 	for _, server := range c.servers() {
-		ca, err := c.askAuthorityOf(ctx, server)
+		ca, err := c.fetchCAFrom(ctx, server)
 		if err == nil {
 			return ca, nil
 		}
@@ -114,7 +114,7 @@ func (c *Client) askAuthority(ctx context.Context) (*x509.Certificate, error) {
 	return nil, failed
 }
 
-func (c *Client) askAuthorityOf(ctx context.Context, server string) (*x509.Certificate, error) {
+func (c *Client) fetchCAFrom(ctx context.Context, server string) (*x509.Certificate, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.cfg.PerServer)
 	defer cancel()
 	raw, err := c.cfg.Dial(ctx, "tcp", server)
@@ -122,7 +122,7 @@ func (c *Client) askAuthorityOf(ctx context.Context, server string) (*x509.Certi
 		return nil, err
 	}
 	defer raw.Close()
-	conn := tls.Client(raw, c.trust.config(c.cfg.ServerName))
+	conn := tls.Client(raw, c.trust.tlsConfig(c.cfg.ServerName))
 	if err := conn.HandshakeContext(ctx); err != nil {
 		return nil, err
 	}
@@ -181,7 +181,7 @@ func (c *Client) attempt(ctx context.Context, server string, cr certRequest) (*I
 		return nil, unwrapError(ctx, err)
 	}
 	if resp.StatusCode != http.StatusOK {
-		return nil, readFault(resp.StatusCode, data)
+		return nil, readAPIError(resp.StatusCode, data)
 	}
 	ca := cr.ca
 	if ca == nil {
@@ -189,7 +189,7 @@ func (c *Client) attempt(ctx context.Context, server string, cr certRequest) (*I
 			return nil, err
 		}
 	}
-	return cr.accept(server, ca, data)
+	return cr.verifyResponse(server, ca, data)
 }
 
 // unwrapError removes the *url.Error around err, or returns the cause if ctx has ended.
@@ -205,21 +205,21 @@ func unwrapError(ctx context.Context, err error) error {
 
 // readAPIError decodes an error response. A response that is not of this API is not a refusal: another program may be
 // listening there for now.
-func readFault(status int, data []byte) error {
+func readAPIError(status int, data []byte) error {
 	var body errorBody
 	if err := json.Unmarshal(data, &body); err != nil || body.Error.Kind == "" {
 		return fmt.Errorf("status %d without a reason", status)
 	}
-	f := &fault{status: status, kind: body.Error.Kind, message: body.Error.Message}
-	if f.definitive() && (status < 400 || status > 499) {
+	f := &apiError{status: status, kind: body.Error.Kind, message: body.Error.Message}
+	if f.isDefinitive() && (status < 400 || status > 499) {
 		return fmt.Errorf("unexpected status %d: %w", status, errors.New(f.Error()))
 	}
 	return f
 }
 
-// accept checks an issued certificate as if the server were not trusted: the check is cheap, and a node must not
+// verifyResponse checks an issued certificate as if the server were not trusted: the check is cheap, and a node must not
 // store a certificate that it cannot use.
-func (cr certRequest) accept(server string, ca *x509.Certificate, data []byte) (*Issued, error) {
+func (cr certRequest) verifyResponse(server string, ca *x509.Certificate, data []byte) (*Issued, error) {
 	var issued response
 	if err := json.Unmarshal(data, &issued); err != nil {
 		return nil, errors.New("response is not a JSON object of this API")

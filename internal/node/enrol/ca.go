@@ -50,7 +50,7 @@ func NewCA(cluster string, now time.Time, lifetime time.Duration) (*CA, error) {
 		return nil, fmt.Errorf("CA for cluster %q: lifetime %s is negative", cluster, lifetime)
 	}
 	// Stricter than an identity's check: the name goes into server certificates.
-	if !dnsSafe(ServerName(cluster)) {
+	if !isDNSName(ServerName(cluster)) {
 		return nil, fmt.Errorf("CA for cluster %q: not a DNS name in lower case of at most %d characters", cluster, 253-len(ServerName("")))
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

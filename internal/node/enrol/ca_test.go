@@ -166,7 +166,7 @@ func TestEveryNodeNameThatIsDNSSafeCanBeIssued(t *testing.T) {
 	pub := mustKey(t).Public()
 	rapid.Check(t, func(t *rapid.T) {
 		name := rapid.StringMatching(`[a-z0-9]([a-z0-9-]{0,20}[a-z0-9])?(\.[a-z0-9]([a-z0-9-]{0,20}[a-z0-9])?){0,3}`).Draw(t, "node")
-		if !dnsSafe(name) {
+		if !isDNSName(name) {
 			t.Fatalf("%q is not taken for a DNS name", name)
 		}
 		if _, err := ca.Issue(pub, worker(name), IssueOptions{}); err != nil {
@@ -199,7 +199,7 @@ func TestDNSSafe(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			if got := dnsSafe(tt.in); got != tt.want {
+			if got := isDNSName(tt.in); got != tt.want {
 				t.Errorf("dnsSafe(%q) = %t, want %t", tt.in, got, tt.want)
 			}
 		})

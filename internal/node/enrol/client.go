@@ -142,7 +142,7 @@ func (c *Client) Enrol(ctx context.Context, token Token, id identity.Identity, k
 		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
 	req.Token = token.Text()
-	issued, err := c.requestAll(ctx, certRequest{path: EnrolPath, request: req, id: id, key: key.Public(), tls: c.trust.config(c.cfg.ServerName)})
+	issued, err := c.requestAll(ctx, certRequest{path: EnrolPath, request: req, id: id, key: key.Public(), tls: c.trust.tlsConfig(c.cfg.ServerName)})
 	if err != nil {
 		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
@@ -180,14 +180,14 @@ type certRequest struct {
 func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error) {
 	lastLogged := ""
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
-		issued, round := c.round(ctx, cr)
+		issued, round := c.tryEachServer(ctx, cr)
 		if issued != nil {
 			return issued, nil
 		}
 		if ctx.Err() != nil { // checked first: the round may be incomplete
 			return nil, fmt.Errorf("gave up: %w; last responses: %v", context.Cause(ctx), round)
 		}
-		if round.definitive() {
+		if round.isDefinitive() {
 			return nil, fmt.Errorf("%w: %w", ErrRefused, round)
 		}
 		if text := round.Error(); text != lastLogged {
@@ -202,7 +202,7 @@ func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error
 	}
 }
 
-func (c *Client) round(ctx context.Context, cr certRequest) (*Issued, roundError) {
+func (c *Client) tryEachServer(ctx context.Context, cr certRequest) (*Issued, roundError) {
 	servers := c.servers()
 	var failed roundError
 	if len(servers) == 0 {
@@ -274,18 +274,18 @@ func (r roundError) Unwrap() []error {
 	return errs
 }
 
-// definitive reports whether another round would end the same.
-func (r roundError) definitive() bool {
+// isDefinitive reports whether another round would end the same.
+func (r roundError) isDefinitive() bool {
 	refused := 0
 	for _, s := range r {
-		f, ok := errors.AsType[*fault](s.err)
+		f, ok := errors.AsType[*apiError](s.err)
 		if !ok {
 			continue
 		}
 		if f.knowsToken() {
 			return true
 		}
-		if f.definitive() {
+		if f.isDefinitive() {
 			refused++
 		}
 	}

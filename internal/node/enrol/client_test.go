@@ -127,11 +127,11 @@ func TestHostileServersGetNoToken(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			issued, failed := client.round(within(t, 10*time.Second), requestFor(t, client, token))
+			issued, failed := client.tryEachServer(within(t, 10*time.Second), requestFor(t, client, token))
 			if issued != nil || !strings.Contains(failed.Error(), tt.want) {
 				t.Errorf("got %v, %v; want an error with %q", issued, failed, tt.want)
 			}
-			if failed.definitive() {
+			if failed.isDefinitive() {
 				t.Error("a server that is not ours ended the enrolment")
 			}
 			if len(asked) > 0 {
@@ -150,17 +150,17 @@ func requestFor(t testing.TB, c *Client, token Token) certRequest {
 		t.Fatal(err)
 	}
 	req.Token = token.Text()
-	return certRequest{path: EnrolPath, request: req, id: worker("n1"), key: key.Public(), tls: c.trust.config(c.cfg.ServerName)}
+	return certRequest{path: EnrolPath, request: req, id: worker("n1"), key: key.Public(), tls: c.trust.tlsConfig(c.cfg.ServerName)}
 }
 
-func TestAnswersThatAreNotBelieved(t *testing.T) {
+func TestInvalidResponsesAreRejected(t *testing.T) {
 	ca, foreign := testCA(t, time.Now(), 0), testCA(t, time.Now(), 0)
 	server := certFor(t, ca, controlPlane("cp1"), IssueOptions{DNSNames: []string{ServerName(testCluster)}})
 	success := func(a response) http.HandlerFunc {
 		return func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, 200, a) }
 	}
 	refusal := func(status int, kind string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { writeFault(w, &fault{status, kind, "no"}) }
+		return func(w http.ResponseWriter, _ *http.Request) { writeAPIError(w, &apiError{status, kind, "no"}) }
 	}
 	// Issues what was asked for, but not to whom.
 	issue := func(ca *CA, change func(*certRequest)) func(a certRequest) http.HandlerFunc {
@@ -215,18 +215,18 @@ func TestAnswersThatAreNotBelieved(t *testing.T) {
 			client := newTestClient(t, ca, addr)
 			a := requestFor(t, client, token)
 			h = tt.handler(a)
-			issued, failed := client.round(within(t, 10*time.Second), a)
+			issued, failed := client.tryEachServer(within(t, 10*time.Second), a)
 			if issued != nil || !strings.Contains(failed.Error(), tt.want) {
 				t.Errorf("got %v, %v; want an error with %q", issued, failed, tt.want)
 			}
-			if got := failed.definitive(); got != tt.definitive {
+			if got := failed.isDefinitive(); got != tt.definitive {
 				t.Errorf("definitive: got %t, want %t", got, tt.definitive)
 			}
 		})
 	}
 }
 
-func TestClientConfigReportsEveryFault(t *testing.T) {
+func TestClientConfigReportsEveryError(t *testing.T) {
 	_, err := NewClient(ClientConfig{PerServer: -1})
 	for _, want := range []string{"at least one server", "name in the servers' certificates", "pin", "negative"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -282,14 +282,14 @@ func FuzzAnswer(f *testing.F) {
 	f.Add(500, []byte(`{}`))
 	a := certRequest{id: worker("n1"), key: key.Public()}
 	f.Fuzz(func(t *testing.T, status int, data []byte) {
-		if issued, err := a.accept("s", ca.Certificate, data); err == nil && string(issued.Certificate.Raw) != string(der) {
+		if issued, err := a.verifyResponse("s", ca.Certificate, data); err == nil && string(issued.Certificate.Raw) != string(der) {
 			t.Errorf("%q was taken for a certificate", data)
 		}
-		err := readFault(status, data)
+		err := readAPIError(status, data)
 		if err == nil {
 			t.Fatalf("status %d with %q is no fault", status, data)
 		}
-		if (roundError{{"s", err}}).definitive() && (status < 400 || status > 499) {
+		if (roundError{{"s", err}}).isDefinitive() && (status < 400 || status > 499) {
 			t.Errorf("status %d with %q is definitive", status, data)
 		}
 	})

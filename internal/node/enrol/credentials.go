@@ -24,14 +24,14 @@ var ErrExpired = errors.New("certificate has expired")
 // CA or with a damaged file. Enrolling again fixes it.
 var ErrUnusable = errors.New("node certificate is unusable")
 
-// unusable marks an error as ErrUnusable without changing its text.
-type unusable struct{ error }
+// unusableError marks an error as ErrUnusable without changing its text.
+type unusableError struct{ error }
 
-func (unusable) Is(target error) bool { return target == ErrUnusable }
-func (u unusable) Unwrap() error      { return u.error }
+func (unusableError) Is(target error) bool { return target == ErrUnusable }
+func (u unusableError) Unwrap() error      { return u.error }
 
 // errMissingCA means that only the CA certificate is missing or damaged. It is public, so it can be downloaded again.
-var errNoAuthority = errors.New("the CA certificate is missing")
+var errMissingCA = errors.New("the CA certificate is missing")
 
 // recheckInterval is the least time between two checks of whether another process has replaced the certificate's
 // file.
@@ -46,12 +46,12 @@ type Credentials struct {
 	verifier identity.Verifier
 	log      *slog.Logger
 
-	mu      sync.Mutex // guards the fields below
-	current tls.Certificate
-	stat    fs.FileInfo // of the certificate's file when it was read
-	checked time.Time
-	fault   string // logged once
-	overdue string // why the certificate could not be renewed when it was due
+	mu              sync.Mutex // guards the fields below
+	current         tls.Certificate
+	stat            fs.FileInfo // of the certificate's file when it was read
+	checked         time.Time
+	lastReloadError string // logged once
+	renewalError    string // why the certificate could not be renewed when it was due
 }
 
 // LoadCredentials reads the state directory of the node id: node.key (which only its owner may read), node.crt and
@@ -84,7 +84,7 @@ func LoadCredentials(dir string, id identity.Identity, log *slog.Logger) (*Crede
 func (d stateDir) readCA() (*x509.Certificate, error) {
 	ca, err := readCertificate(d.ca())
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, noAuthority{fmt.Errorf("%s is missing, but %s exists; remove the node certificate and enroll again", d.ca(), d.cert())}
+		return nil, missingCAError{fmt.Errorf("%s is missing, but %s exists; remove the node certificate and enroll again", d.ca(), d.cert())}
 	}
 	if err == nil {
 		if err = checkCA(ca); err != nil {
@@ -92,16 +92,16 @@ func (d stateDir) readCA() (*x509.Certificate, error) {
 		}
 	}
 	if err != nil {
-		return nil, noAuthority{err}
+		return nil, missingCAError{err}
 	}
 	return ca, nil
 }
 
 // missingCAError marks an error as errMissingCA without changing its text. It does not unwrap: a missing CA must not
 // look like a node that has yet to enroll.
-type noAuthority struct{ error }
+type missingCAError struct{ error }
 
-func (noAuthority) Is(target error) bool { return target == errNoAuthority || target == ErrUnusable }
+func (missingCAError) Is(target error) bool { return target == errMissingCA || target == ErrUnusable }
 
 // read returns the pair on disk if it is this node's and valid at time now.
 func (c *Credentials) read(now time.Time) (*tls.Certificate, error) {
@@ -117,7 +117,7 @@ func (c *Credentials) read(now time.Time) (*tls.Certificate, error) {
 		return nil, fmt.Errorf("%s belongs to %s, but this node is %s; if the node was renamed, remove the file and enroll again", c.state.cert(), claimed, c.id)
 	}
 	if err := pair.Leaf.CheckSignatureFrom(c.ca); err != nil {
-		return nil, unusable{fmt.Errorf("%s was not issued by the CA in %s (%s)", c.state.cert(), c.state.ca(), PinOf(c.ca))}
+		return nil, unusableError{fmt.Errorf("%s was not issued by the CA in %s (%s)", c.state.cert(), c.state.ca(), PinOf(c.ca))}
 	}
 	if now.After(pair.Leaf.NotAfter) {
 		return nil, fmt.Errorf("%s: %w at %s; enroll again with a new token", c.state.cert(), ErrExpired, pair.Leaf.NotAfter.Format(time.RFC3339))
@@ -157,8 +157,8 @@ func LoadOrEnrol(ctx context.Context, dir string, client *Client, tokenFile stri
 // missing or damaged, it is asked for again.
 func (c *Client) load(ctx context.Context, dir string, id identity.Identity) (*Credentials, error) {
 	creds, err := LoadCredentials(dir, id, c.cfg.Log)
-	if errors.Is(err, errNoAuthority) {
-		ca, asked := c.askAuthority(ctx)
+	if errors.Is(err, errMissingCA) {
+		ca, asked := c.fetchCA(ctx)
 		if asked != nil {
 			return nil, fmt.Errorf("%w; downloading it failed: %w", err, asked)
 		}
@@ -172,7 +172,7 @@ func (c *Client) load(ctx context.Context, dir string, id identity.Identity) (*C
 		return nil, err
 	}
 	if err := c.trust.checkPin(creds.ca); err != nil {
-		return nil, unusable{fmt.Errorf("load node certificate: %s: %w", creds.state.ca(), err)}
+		return nil, unusableError{fmt.Errorf("load node certificate: %s: %w", creds.state.ca(), err)}
 	}
 	return creds, nil
 }
@@ -271,29 +271,29 @@ func (c *Credentials) reload(now time.Time) {
 		pair, err = c.read(now)
 	}
 	if err != nil {
-		if text := err.Error(); text != c.fault {
-			c.fault = text
+		if text := err.Error(); text != c.lastReloadError {
+			c.lastReloadError = text
 			c.log.Error("certificate on disk is unusable; keeping the current one", "err", err, "notAfter", c.current.Leaf.NotAfter)
 		}
 		return
 	}
 	c.log.Info("certificate changed", "from", c.current.Leaf.NotAfter, "to", pair.Leaf.NotAfter)
-	c.current, c.stat, c.fault = *pair, stat, ""
+	c.current, c.stat, c.lastReloadError = *pair, stat, ""
 }
 
 // RenewalError returns why the last due renewal failed; empty if it succeeded.
-func (c *Credentials) Overdue() string {
+func (c *Credentials) RenewalError() string {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.overdue
+	return c.renewalError
 }
 
-func (c *Credentials) setOverdue(err error) {
+func (c *Credentials) setRenewalError(err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.overdue = ""
+	c.renewalError = ""
 	if err != nil {
-		c.overdue = err.Error()
+		c.renewalError = err.Error()
 	}
 }
 

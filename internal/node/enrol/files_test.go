@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-func TestWriteFileRepairsTheModeAndStagesBesideTheTarget(t *testing.T) {
+func TestWriteFileRepairsTheModeAndStagesInTheTargetDirectory(t *testing.T) {
 	dir := t.TempDir()
 	path := writeTestFile(t, filepath.Join(dir, "node.key"), "old", 0o644)
 	t.Setenv("TMPDIR", filepath.Join(dir, "no-such-directory"))

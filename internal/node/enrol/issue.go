@@ -40,7 +40,7 @@ func (o IssueOptions) validate(id identity.Identity) error {
 		errs = append(errs, fmt.Errorf("a %s certificate cannot have server names or addresses", id.Role))
 	}
 	for _, n := range o.DNSNames {
-		if !dnsSafe(n) {
+		if !isDNSName(n) {
 			errs = append(errs, fmt.Errorf("server name %q is not a DNS name in lower case", n))
 		}
 	}
@@ -139,15 +139,15 @@ func (ca *CA) template(id identity.Identity, o IssueOptions, now time.Time) (*x5
 // CheckNodeName returns an error unless a node can be enrolled under name. Kubernetes requires node names to be DNS
 // names in lower case.
 func CheckNodeName(name string) error {
-	if !dnsSafe(name) {
+	if !isDNSName(name) {
 		return fmt.Errorf("node %q is not a DNS name in lower case", name)
 	}
 	return nil
 }
 
-// dnsSafe reports whether s is a DNS name as Kubernetes wants node names:
+// isDNSName reports whether s is a DNS name as Kubernetes wants node names:
 // labels of lower-case letters, digits and inner hyphens, 253 in all.
-func dnsSafe(s string) bool {
+func isDNSName(s string) bool {
 	if s == "" || len(s) > 253 {
 		return false
 	}

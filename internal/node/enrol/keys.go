@@ -74,11 +74,11 @@ func readKey(path string) (crypto.Signer, error) {
 	}
 	block, _ := pem.Decode(data)
 	if block == nil || block.Type != pemPrivateKey {
-		return nil, unusable{fmt.Errorf("%s: no PEM block %q", path, pemPrivateKey)}
+		return nil, unusableError{fmt.Errorf("%s: no PEM block %q", path, pemPrivateKey)}
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)
 	if err != nil {
-		return nil, unusable{fmt.Errorf("%s: not a PKCS #8 private key", path)}
+		return nil, unusableError{fmt.Errorf("%s: not a PKCS #8 private key", path)}
 	}
 	key, ok := parsed.(crypto.Signer)
 	if !ok {
@@ -113,7 +113,7 @@ func readCertificate(path string) (*x509.Certificate, error) {
 	}
 	cert, err := parseCertificate(data)
 	if err != nil {
-		return nil, unusable{fmt.Errorf("%s: %w", path, err)}
+		return nil, unusableError{fmt.Errorf("%s: %w", path, err)}
 	}
 	return cert, nil
 }

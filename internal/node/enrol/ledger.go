@@ -31,14 +31,14 @@ type Ledger struct {
 	// Path is the file. It need not exist; its directory must.
 	Path string
 
-	mu   sync.Mutex
-	stat fs.FileInfo // of the file when it was read; guarded by mu
-	read ledgerFile  // guarded by mu
+	mu     sync.Mutex
+	stat   fs.FileInfo // of the file when it was read; guarded by mu
+	cached ledgerFile  // guarded by mu
 }
 
 // A Revocation revokes a node's certificates that stem from an enrollment up to a time, however often they were
 // renewed.
-type Refusal struct {
+type Revocation struct {
 	Node   string    `json:"node"`
 	Until  time.Time `json:"until"`
 	Reason string    `json:"reason"`
@@ -53,17 +53,17 @@ type renewal struct {
 // ledgerFile is the file's contents. Version is raised when older programs can no longer read it.
 type ledgerFile struct {
 	Version int                `json:"version"`
-	Refused []Refusal          `json:"refused,omitempty"`
+	Refused []Revocation       `json:"refused,omitempty"`
 	Renewed map[string]renewal `json:"renewed,omitempty"` // by serial number
 }
 
 // revocationRetention is how long a revocation can matter: a certificate that another control-plane node renewed just
 // before it lives for a year.
-const keepRefusals = 2 * DefaultLifetime
+const revocationRetention = 2 * DefaultLifetime
 
 // Revoke records a revocation.
-func (l *Ledger) Refuse(r Refusal) error {
-	err := l.change(func(f *ledgerFile) { f.refuse(r) })
+func (l *Ledger) Revoke(r Revocation) error {
+	err := l.update(func(f *ledgerFile) { f.revoke(r) })
 	if err != nil {
 		return fmt.Errorf("revoke the certificates of %s: %w", r.Node, err)
 	}
@@ -71,27 +71,27 @@ func (l *Ledger) Refuse(r Refusal) error {
 }
 
 // Merge adds the revocations of another ledger.
-func (l *Ledger) Merge(refusals []Refusal) error {
-	return l.change(func(f *ledgerFile) {
+func (l *Ledger) Merge(refusals []Revocation) error {
+	return l.update(func(f *ledgerFile) {
 		for _, r := range newerThan(refusals, f.Refused) {
-			f.refuse(r)
+			f.revoke(r)
 		}
 	})
 }
 
-func (f *ledgerFile) refuse(r Refusal) {
-	f.Refused = slices.DeleteFunc(f.Refused, func(o Refusal) bool { return o.Node == r.Node && !o.Until.After(r.Until) })
+func (f *ledgerFile) revoke(r Revocation) {
+	f.Refused = slices.DeleteFunc(f.Refused, func(o Revocation) bool { return o.Node == r.Node && !o.Until.After(r.Until) })
 	f.Refused = append(f.Refused, r)
 }
 
 // Revocations returns all revocations, oldest first.
-func (l *Ledger) Refusals() ([]Refusal, error) {
+func (l *Ledger) Revocations() ([]Revocation, error) {
 	f, err := l.load()
 	if err != nil {
 		return nil, err
 	}
 	all := slices.Clone(f.Refused)
-	slices.SortStableFunc(all, func(a, b Refusal) int { return a.Until.Compare(b.Until) })
+	slices.SortStableFunc(all, func(a, b Revocation) int { return a.Until.Compare(b.Until) })
 	return all, nil
 }
 
@@ -116,30 +116,30 @@ func (f *ledgerFile) check(id identity.Identity, cert *x509.Certificate) error {
 
 // errRenewalTooEarly rejects a renewal long before it is due. Nodes renew at two thirds of a certificate's life; a
 // thief would renew at once, to get a fresh year before the theft is noticed.
-var errEarly = errors.New("a certificate cannot be renewed before half of its lifetime has passed")
+var errRenewalTooEarly = errors.New("a certificate cannot be renewed before half of its lifetime has passed")
 
 // recordRenewal records that a certificate is being renewed for a key. A certificate has one successor: if a second key
 // asks, two parties have the certificate, the node cannot be identified, and both are revoked. The same key may ask
 // again, since the response may have been lost.
-func (l *Ledger) renew(id identity.Identity, cert *x509.Certificate, key crypto.PublicKey, now time.Time) error {
+func (l *Ledger) recordRenewal(id identity.Identity, cert *x509.Certificate, key crypto.PublicKey, now time.Time) error {
 	if l == nil || l.Path == "" {
 		return nil
 	}
 	if now.Before(cert.NotBefore.Add(cert.NotAfter.Sub(cert.NotBefore) / 2)) {
-		return errEarly
+		return errRenewalTooEarly
 	}
 	hash, err := keyHash(key)
 	if err != nil {
 		return err
 	}
 	var refused error
-	changed := l.change(func(f *ledgerFile) {
+	changed := l.update(func(f *ledgerFile) {
 		if refused = f.check(id, cert); refused != nil {
 			return
 		}
 		serial, asks := cert.SerialNumber.Text(16), hex.EncodeToString(hash[:])
 		if was, ok := f.Renewed[serial]; ok && was.KeyHash != asks {
-			f.refuse(Refusal{Node: id.Node, Until: now.UTC(), Reason: "the certificate of " + id.Node + " was renewed with two different keys, so it was stolen or cloned"})
+			f.revoke(Revocation{Node: id.Node, Until: now.UTC(), Reason: "the certificate of " + id.Node + " was renewed with two different keys, so it was stolen or cloned"})
 			refused = f.check(id, cert)
 			return
 		}
@@ -152,7 +152,7 @@ func (l *Ledger) renew(id identity.Identity, cert *x509.Certificate, key crypto.
 				delete(f.Renewed, s)
 			}
 		}
-		f.Refused = slices.DeleteFunc(f.Refused, func(r Refusal) bool { return now.Sub(r.Until) > keepRefusals })
+		f.Refused = slices.DeleteFunc(f.Refused, func(r Revocation) bool { return now.Sub(r.Until) > revocationRetention })
 	})
 	return errors.Join(refused, changed)
 }
@@ -163,17 +163,17 @@ func (l *Ledger) load() (ledgerFile, error) {
 	defer l.mu.Unlock()
 	stat, err := os.Stat(l.Path)
 	if errors.Is(err, fs.ErrNotExist) {
-		l.read, l.stat = ledgerFile{}, nil
-		return l.read, nil
+		l.cached, l.stat = ledgerFile{}, nil
+		return l.cached, nil
 	}
 	if err != nil || l.stat != nil && sameFile(stat, l.stat) {
-		return l.read, err
+		return l.cached, err
 	}
 	f, err := readLedger(l.Path)
 	if err == nil {
-		l.read, l.stat = *f, stat
+		l.cached, l.stat = *f, stat
 	}
-	return l.read, err
+	return l.cached, err
 }
 
 func readLedger(path string) (*ledgerFile, error) {
@@ -194,8 +194,8 @@ func readLedger(path string) (*ledgerFile, error) {
 	return &f, nil
 }
 
-// change applies fn to the contents under the lock and writes them back.
-func (l *Ledger) change(fn func(*ledgerFile)) error {
+// update applies fn to the contents under the lock and writes them back.
+func (l *Ledger) update(fn func(*ledgerFile)) error {
 	unlock, err := lockFile(l.Path)
 	if err != nil {
 		return err

@@ -19,8 +19,8 @@ func (n *testNode) withLedger(t *testing.T) *Ledger {
 	return n.server.cfg.Ledger
 }
 
-// holder returns credentials of a worker that enrolled now, in a directory of their own.
-func holder(t *testing.T, ca *CA, o IssueOptions) *Credentials {
+// newWorkerCredentials returns credentials of a worker that enrolled now, in a directory of their own.
+func newWorkerCredentials(t *testing.T, ca *CA, o IssueOptions) *Credentials {
 	t.Helper()
 	return copyOf(t, ca, certDirOf(t, ca, o))
 }
@@ -83,7 +83,7 @@ func TestAStolenCertificateDoesNotOutliveItsOwnersNextRenewal(t *testing.T) {
 			t.Errorf("the thief's certificate is still good: %v", err)
 		}
 		time.Sleep(time.Second)
-		if err := ledger.Check(worker("n1"), holder(t, n.ca, IssueOptions{}).Current().Leaf); err != nil {
+		if err := ledger.Check(worker("n1"), newWorkerCredentials(t, n.ca, IssueOptions{}).Current().Leaf); err != nil {
 			t.Errorf("the node cannot come back with a new token: %v", err)
 		}
 	})
@@ -96,7 +96,7 @@ func TestARenewalWhoseAnswerWasLostIsGrantedAgain(t *testing.T) {
 		network := newPipeNet()
 		n.serve(t, network.listen("cp1:1"))
 		client := pipeClient(t, network, n.ca, "cp1:1")
-		creds, next := holder(t, n.ca, IssueOptions{}), mustKey(t)
+		creds, next := newWorkerCredentials(t, n.ca, IssueOptions{}), mustKey(t)
 		time.Sleep(DefaultLifetime * 2 / 3)
 		for range 3 {
 			if _, err := client.Renew(t.Context(), creds, next); err != nil {
@@ -110,7 +110,7 @@ func TestARevokedNodeStaysRefusedWhileTheLedgerIsDamaged(t *testing.T) {
 	now := time.Now()
 	ca := testCA(t, now.Add(-2*time.Hour), 0)
 	l := &Ledger{Path: filepath.Join(t.TempDir(), LedgerFile)}
-	if err := l.Refuse(Refusal{Node: "n1", Until: now}); err != nil {
+	if err := l.Revoke(Revocation{Node: "n1", Until: now}); err != nil {
 		t.Fatal(err)
 	}
 	for _, state := range []string{"whole", "damaged"} {
@@ -131,7 +131,7 @@ func TestARevokedNodeIsRefusedHoweverOftenItRenewed(t *testing.T) {
 	ca := testCA(t, now.Add(-2*time.Hour), 0)
 	l := &Ledger{Path: filepath.Join(t.TempDir(), LedgerFile)}
 	until := now.Truncate(time.Second)
-	if err := l.Refuse(Refusal{Node: "n1", Until: until, Reason: "lost"}); err != nil {
+	if err := l.Revoke(Revocation{Node: "n1", Until: until, Reason: "lost"}); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -152,7 +152,7 @@ func TestARevokedNodeIsRefusedHoweverOftenItRenewed(t *testing.T) {
 		}
 	}
 	again := &Ledger{Path: l.Path}
-	if all, err := again.Refusals(); err != nil || len(all) != 1 || all[0].Reason != "lost" {
+	if all, err := again.Revocations(); err != nil || len(all) != 1 || all[0].Reason != "lost" {
 		t.Errorf("after a restart: %v, %v", all, err)
 	}
 }
@@ -171,7 +171,7 @@ func TestANodeThatWasRevokedEnrolsAnewWithAnotherKey(t *testing.T) {
 		n.withLedger(t)
 		network := newPipeNet()
 		n.serve(t, network.listen("cp1:1"))
-		old := holder(t, n.ca, IssueOptions{})
+		old := newWorkerCredentials(t, n.ca, IssueOptions{})
 		tokenFile := writeTestFile(t, filepath.Join(t.TempDir(), "token"), n.token(t, "n1").Text(), 0o600)
 		creds, err := EnrolAnew(t.Context(), string(old.state), pipeClient(t, network, n.ca, "cp1:1"), tokenFile, worker("n1"))
 		if err != nil {

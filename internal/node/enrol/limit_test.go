@@ -104,7 +104,7 @@ func TestTheLimiterCountsAHostOnceAndStaysBounded(t *testing.T) {
 }
 
 // Workers behind one address, a load balancer's, share it with every unauthenticated client there.
-func TestWhoHasATokenOrACertificateIsCountedApartFromStrangers(t *testing.T) {
+func TestAuthenticatedClientsHaveTheirOwnRateLimit(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newCluster(t, "cp1")[0]
 		server, err := NewServer(ServerConfig{CA: n.ca, Tokens: n.tokens, Rate: 1, Burst: 1})
@@ -118,28 +118,28 @@ func TestWhoHasATokenOrACertificateIsCountedApartFromStrangers(t *testing.T) {
 			server.ServeHTTP(w, r)
 			return w.Code
 		}
-		stranger := `{"apiVersion": "` + APIVersion + `", "token": "aaaaaa.` + strings.Repeat("a", 32) + `"}`
-		send(stranger, nil)
-		if got := send(stranger, nil); got != http.StatusTooManyRequests {
+		unknownToken := `{"apiVersion": "` + APIVersion + `", "token": "aaaaaa.` + strings.Repeat("a", 32) + `"}`
+		send(unknownToken, nil)
+		if got := send(unknownToken, nil); got != http.StatusTooManyRequests {
 			t.Fatalf("a stranger's second request: %d", got)
 		}
 		for range 3 {
-			if got := send(strings.Replace(stranger, "aaaaaa."+strings.Repeat("a", 32), n.token(t, "").Text(), 1), nil); got != http.StatusBadRequest { // it has no CSR
+			if got := send(strings.Replace(unknownToken, "aaaaaa."+strings.Repeat("a", 32), n.token(t, "").Text(), 1), nil); got != http.StatusBadRequest { // it has no CSR
 				t.Errorf("who has a token: %d, want it heard", got)
 			}
 		}
 		leaf := certFor(t, n.ca, worker("n1"), IssueOptions{}).Leaf
 		state := &tls.ConnectionState{PeerCertificates: []*x509.Certificate{leaf}, VerifiedChains: [][]*x509.Certificate{{leaf}}}
-		if got := send(stranger, state); got == http.StatusTooManyRequests {
+		if got := send(unknownToken, state); got == http.StatusTooManyRequests {
 			t.Error("who has a certificate is not heard")
 		}
 		heard := 0
-		for range 10 * knownBurst {
-			if send(stranger, state) != http.StatusTooManyRequests {
+		for range 10 * authenticatedBurst {
+			if send(unknownToken, state) != http.StatusTooManyRequests {
 				heard++
 			}
 		}
-		if heard > knownBurst {
+		if heard > authenticatedBurst {
 			t.Errorf("one node is heard %d times at once", heard)
 		}
 	})
@@ -174,7 +174,7 @@ func TestAWrongGuessCostsTheSameWhateverTheStoreHas(t *testing.T) {
 	}
 }
 
-func TestStrangersNeitherFillTheLogNorKeepNodesOutOfIt(t *testing.T) {
+func TestUnauthenticatedClientsNeitherFillTheLogNorKeepNodesOutOfIt(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newCluster(t, "cp1")[0]
 		var logs logBuffer
@@ -190,8 +190,8 @@ func TestStrangersNeitherFillTheLogNorKeepNodesOutOfIt(t *testing.T) {
 		}
 		token := n.token(t, "n1")
 		send(body(t, request{APIVersion: APIVersion, Token: token.Text(), CSR: csrFor(t, mustKey(t), worker("n2").String())}))
-		if got := logs.String(); strings.Count(got, "certificate refused") != mentionBurst+1 || !strings.Contains(got, token.ID) {
-			t.Errorf("want %d strangers and the token %s in the log:\n%s", mentionBurst, token.ID, got)
+		if got := logs.String(); strings.Count(got, "certificate refused") != refusalLogBurst+1 || !strings.Contains(got, token.ID) {
+			t.Errorf("want %d strangers and the token %s in the log:\n%s", refusalLogBurst, token.ID, got)
 		}
 	})
 }

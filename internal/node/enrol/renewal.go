@@ -68,12 +68,12 @@ func (c *Credentials) RunRenewal(ctx context.Context, by Renewer) error {
 			wait = minRenewInterval
 			err := c.renew(ctx, by)
 			if err != nil && ctx.Err() == nil {
-				c.setOverdue(err)
+				c.setRenewalError(err)
 				wait = retryAfter(cert.NotAfter.Sub(now))
 				c.log.Warn("certificate not renewed", "identity", c.id, "notAfter", cert.NotAfter, "retry", wait, "err", err)
 			}
 			if err == nil {
-				c.setOverdue(nil)
+				c.setRenewalError(nil)
 			}
 		}
 		select {
@@ -92,7 +92,7 @@ func (c *Credentials) renew(ctx context.Context, by Renewer) error {
 	if end := c.ca.NotAfter; !c.Current().Leaf.NotAfter.Before(end) {
 		return fmt.Errorf("renew %s: the cluster's CA expires at %s, and no certificate can outlast it; rotate the CA", c.id, end.Format(time.RFC3339))
 	}
-	if err := c.state.promote(); err != nil {
+	if err := c.state.promoteNextKey(); err != nil {
 		return fmt.Errorf("renew %s: %w", c.id, err)
 	}
 	key, err := c.state.ensureKey(c.state.nextKey())

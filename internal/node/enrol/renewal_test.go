@@ -120,7 +120,7 @@ func TestRenewalOutlivesAnOutage(t *testing.T) {
 	})
 }
 
-func TestAnExpiredCertificateIsSaidOnceAndAReplacementTaken(t *testing.T) {
+func TestAnExpiredCertificateIsLoggedOnceAndAReplacementLoaded(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newCluster(t, "cp1")[0]
 		network := newPipeNet()

@@ -20,8 +20,8 @@ const RevocationsPath = "/v1/revocations"
 
 // revocationList is the body of the request, with all that the client has, and of the response, with what the client lacks.
 type revocationList struct {
-	APIVersion string    `json:"apiVersion"`
-	Refused    []Refusal `json:"refused"`
+	APIVersion string       `json:"apiVersion"`
+	Refused    []Revocation `json:"refused"`
 }
 
 // Revocations exchanges a control-plane node's revocations with other control-plane nodes. The latest revocation of each
@@ -42,29 +42,29 @@ type Revocations struct {
 func (r *Revocations) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	peer, err := RequireIdentity(req, r.Verifier, identity.ControlPlane)
 	if err != nil {
-		writeFault(w, &fault{http.StatusForbidden, kindCertRefused, err.Error()})
+		writeAPIError(w, &apiError{http.StatusForbidden, kindCertRefused, err.Error()})
 		return
 	}
 	// It fails if the writer has no deadlines, as in a test without a network.
 	_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(bodyTimeout))
 	theirs, err := readRevocations(req.Body)
 	if err != nil {
-		writeFault(w, &fault{http.StatusBadRequest, kindBadRequest, err.Error()})
+		writeAPIError(w, &apiError{http.StatusBadRequest, kindBadRequest, err.Error()})
 		return
 	}
-	ours, err := r.Ledger.Refusals()
+	ours, err := r.Ledger.Revocations()
 	if err != nil {
-		writeFault(w, &fault{http.StatusInternalServerError, kindInternal, "cannot read the list of revocations"})
+		writeAPIError(w, &apiError{http.StatusInternalServerError, kindInternal, "cannot read the list of revocations"})
 		return
 	}
-	r.learn(theirs, peer.Node)
+	r.recordAndLog(theirs, peer.Node)
 	writeJSON(w, http.StatusOK, revocationList{APIVersion, newerThan(ours, theirs)})
 }
 
 // Exchange sends the node's revocations to the control-plane node at addr, and records those that it answers with. The client
 // must verify the cluster's [ServerName], which only control-plane nodes have.
 func (r *Revocations) Exchange(ctx context.Context, client *http.Client, addr string) error {
-	ours, err := r.Ledger.Refusals()
+	ours, err := r.Ledger.Revocations()
 	if err != nil {
 		return err
 	}
@@ -88,11 +88,11 @@ func (r *Revocations) Exchange(ctx context.Context, client *http.Client, addr st
 	if err != nil {
 		return fmt.Errorf("exchange revocations with %s: %w", addr, err)
 	}
-	r.learn(theirs, addr)
+	r.recordAndLog(theirs, addr)
 	return nil
 }
 
-func readRevocations(body io.Reader) ([]Refusal, error) {
+func readRevocations(body io.Reader) ([]Revocation, error) {
 	var list revocationList
 	if err := json.NewDecoder(io.LimitReader(body, maxSecretFile)).Decode(&list); err != nil {
 		return nil, fmt.Errorf("read revocations: %w", err)
@@ -103,8 +103,8 @@ func readRevocations(body io.Reader) ([]Refusal, error) {
 	return list.Refused, nil
 }
 
-// learn records the revocations that are new to this node. What cannot be recorded is offered again at the next exchange.
-func (r *Revocations) learn(received []Refusal, from string) {
+// recordAndLog records the revocations that are new to this node. What cannot be recorded is offered again at the next exchange.
+func (r *Revocations) recordAndLog(received []Revocation, from string) {
 	learned, err := r.record(received, time.Now())
 	if err != nil {
 		r.Log.Error("cannot record revocations", "from", from, "err", err)
@@ -115,15 +115,15 @@ func (r *Revocations) learn(received []Refusal, from string) {
 	}
 }
 
-func (r *Revocations) record(received []Refusal, now time.Time) (learned []Refusal, err error) {
-	known, err := r.Ledger.Refusals()
+func (r *Revocations) record(received []Revocation, now time.Time) (learned []Revocation, err error) {
+	known, err := r.Ledger.Revocations()
 	if err != nil {
 		return nil, err
 	}
 	// A revocation from a clock that is far ahead would lock the worker out everywhere, new tokens included, so it is
 	// ignored until its time.
-	learned = slices.DeleteFunc(newerThan(received, known), func(l Refusal) bool {
-		return !dnsSafe(l.Node) || l.Until.After(now.Add(backdate)) || now.Sub(l.Until) > keepRefusals
+	learned = slices.DeleteFunc(newerThan(received, known), func(l Revocation) bool {
+		return !isDNSName(l.Node) || l.Until.After(now.Add(backdate)) || now.Sub(l.Until) > revocationRetention
 	})
 	if len(learned) == 0 {
 		return nil, nil
@@ -138,7 +138,7 @@ func (r *Revocations) record(received []Refusal, now time.Time) (learned []Refus
 }
 
 // newerThan returns the revocations that refuse more than those in known do.
-func newerThan(all, known []Refusal) (newer []Refusal) {
+func newerThan(all, known []Revocation) (newer []Revocation) {
 	latest := latestByNode(known)
 	for _, r := range all {
 		if r.Until.After(latest[r.Node]) {
@@ -148,7 +148,7 @@ func newerThan(all, known []Refusal) (newer []Refusal) {
 	return newer
 }
 
-func latestByNode(refusals []Refusal) map[string]time.Time {
+func latestByNode(refusals []Revocation) map[string]time.Time {
 	latest := make(map[string]time.Time, len(refusals))
 	for _, r := range refusals {
 		if r.Until.After(latest[r.Node]) {

@@ -28,14 +28,14 @@ func clientOf(c *Credentials) *http.Client {
 
 func revoke(t *testing.T, r *Revocations, node string, until time.Time) {
 	t.Helper()
-	if err := r.Ledger.Refuse(Refusal{Node: node, Until: until}); err != nil {
+	if err := r.Ledger.Revoke(Revocation{Node: node, Until: until}); err != nil {
 		t.Fatal(err)
 	}
 }
 
 func revokedAt(t *testing.T, r *Revocations) (nodes []string) {
 	t.Helper()
-	all, err := r.Ledger.Refusals()
+	all, err := r.Ledger.Revocations()
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -91,7 +91,7 @@ func TestAWorkerCannotExchangeRevocations(t *testing.T) {
 	client, _ := revocationsOf(t, n)
 	revoke(t, server, "a", time.Now())
 	revoke(t, client, "b", time.Now())
-	err := client.Exchange(t.Context(), clientOf(holder(t, n.ca, IssueOptions{})), addr)
+	err := client.Exchange(t.Context(), clientOf(newWorkerCredentials(t, n.ca, IssueOptions{})), addr)
 	if got := slices.Concat(revokedAt(t, server), revokedAt(t, client)); err == nil || !slices.Equal(got, []string{"a", "b"}) {
 		t.Errorf("got %v, and revocations %q", err, got)
 	}

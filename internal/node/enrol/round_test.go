@@ -12,9 +12,9 @@ import (
 )
 
 func TestWhenARefusalIsDefinitive(t *testing.T) {
-	unknown := &fault{401, kindTokenUnknown, "x"}
-	used := &fault{403, kindTokenUsed, "x"}
-	busy := &fault{429, kindRateLimited, "x"}
+	unknown := &apiError{401, kindTokenUnknown, "x"}
+	used := &apiError{403, kindTokenUsed, "x"}
+	busy := &apiError{429, kindRateLimited, "x"}
 	down := errors.New("connection refused")
 	tests := []struct {
 		name  string
@@ -35,7 +35,7 @@ func TestWhenARefusalIsDefinitive(t *testing.T) {
 			for i, err := range tt.round {
 				r = append(r, serverError{fmt.Sprintf("cp%d:1", i), err})
 			}
-			if got := r.definitive(); got != tt.want {
+			if got := r.isDefinitive(); got != tt.want {
 				t.Errorf("got %t, want %t", got, tt.want)
 			}
 		})
@@ -80,7 +80,7 @@ func TestDefinitiveRefusalsAreReturned(t *testing.T) {
 		nodes[0].serve(t, network.listen("cp1:1"))
 		nodes[1].serve(t, network.listen("cp2:1"))
 		client := pipeClient(t, network, nodes[0].ca, "cp1:1", "cp2:1")
-		stranger, err := newToken()
+		unknownToken, err := newToken()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -98,7 +98,7 @@ func TestDefinitiveRefusalsAreReturned(t *testing.T) {
 			token Token
 			want  error
 		}{
-			{"a token that nobody knows", stranger, ErrTokenUnknown},
+			{"a token that nobody knows", unknownToken, ErrTokenUnknown},
 			{"a token that another key has used", spent, ErrTokenUsed},
 			{"an expired token", brief, ErrTokenExpired},
 			{"a token for another node", nodes[0].token(t, "n9"), ErrTokenNode},
@@ -224,7 +224,7 @@ func TestEnrolEndsWithItsContext(t *testing.T) {
 	})
 }
 
-func TestWhatStandsInTheWayIsLoggedOnce(t *testing.T) {
+func TestARepeatedFailureIsLoggedOnce(t *testing.T) {
 	inBubble(t, func(t *testing.T) {
 		n := newCluster(t, "cp1")[0]
 		var logs logBuffer

@@ -19,9 +19,9 @@ func (ca *CA) Renew(_ context.Context, c *Credentials, key crypto.Signer) (*Issu
 	return &Issued{Certificate: cert, CA: ca.Certificate}, nil
 }
 
-// Readmit replaces the expired certificate in dir by one for the same key, with the same identity and server names. A
+// ReissueExpired replaces the expired certificate in dir by one for the same key, with the same identity and server names. A
 // control-plane node that was off for a year comes back by itself that way, if it holds the authority's key.
-func (ca *CA) Readmit(dir string, id identity.Identity) error {
+func (ca *CA) ReissueExpired(dir string, id identity.Identity) error {
 	state := stateDir(dir)
 	pair, err := state.readPair()
 	if err != nil {

@@ -16,13 +16,13 @@ func TestAControlPlaneNodeThatWasOffForAYearComesBackWhereTheKeyIs(t *testing.T)
 	if _, err := LoadCredentials(dir, controlPlane("cp1"), nil); !errors.Is(err, ErrExpired) {
 		t.Fatalf("before: %v, want an expired certificate", err)
 	}
-	if err := n.ca.Readmit(dir, controlPlane("cp2")); err == nil || !strings.Contains(err.Error(), "belongs to muster://atlas.k8s.local/control-plane/cp1") {
+	if err := n.ca.ReissueExpired(dir, controlPlane("cp2")); err == nil || !strings.Contains(err.Error(), "belongs to muster://atlas.k8s.local/control-plane/cp1") {
 		t.Errorf("another node takes the identity over: %v", err)
 	}
-	if err := testCA(t, time.Now(), 0).Readmit(dir, controlPlane("cp1")); err == nil {
+	if err := testCA(t, time.Now(), 0).ReissueExpired(dir, controlPlane("cp1")); err == nil {
 		t.Error("an authority readmits what it has not issued")
 	}
-	if err := n.ca.Readmit(dir, controlPlane("cp1")); err != nil {
+	if err := n.ca.ReissueExpired(dir, controlPlane("cp1")); err != nil {
 		t.Fatal(err)
 	}
 	creds, err := LoadCredentials(dir, controlPlane("cp1"), nil)
@@ -50,7 +50,7 @@ func TestWhereTheKeyIsRenewalNeedsNobodyAndNothingIsTooLate(t *testing.T) {
 				t.Fatalf("%s left of the certificate", left)
 			}
 		}
-		if why := n.creds.Overdue(); why != "" {
+		if why := n.creds.RenewalError(); why != "" {
 			t.Errorf("said to be overdue: %s", why)
 		}
 		stop()

@@ -79,11 +79,11 @@ func (c ServerConfig) validate() error {
 // A Server is the http.Handler of enrolments and renewals, on [EnrolPath] and [RenewPath]. The caller owns the
 // listener, with the TLS of [ServerTLS] and deadlines of its own. Safe for concurrent use.
 type Server struct {
-	cfg       ServerConfig
-	strangers *limiter[netip.Prefix]
-	known     *limiter[string] // by certificate's node or token's ID
-	mentions  *rate.Limiter    // for refusals of unauthenticated clients
-	mux       *http.ServeMux
+	cfg                  ServerConfig
+	anonymousLimiter     *limiter[netip.Prefix]
+	authenticatedLimiter *limiter[string] // by certificate's node or token's ID
+	logLimiter           *rate.Limiter    // for refusals of unauthenticated clients
+	mux                  *http.ServeMux
 }
 
 // NewServer returns a server, or all errors in the configuration, joined.
@@ -92,10 +92,10 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, strangers: newLimiter[netip.Prefix](cfg.Rate, cfg.Burst), known: newLimiter[string](knownRate, knownBurst), mux: http.NewServeMux()}
-	s.mentions = rate.NewLimiter(rate.Every(mentionEvery), mentionBurst)
-	s.mux.HandleFunc("POST "+EnrolPath, s.handle("enrol", s.enrol))
-	s.mux.HandleFunc("POST "+RenewPath, s.handle("renew", s.renew))
+	s := &Server{cfg: cfg, anonymousLimiter: newLimiter[netip.Prefix](cfg.Rate, cfg.Burst), authenticatedLimiter: newLimiter[string](authenticatedRate, authenticatedBurst), mux: http.NewServeMux()}
+	s.logLimiter = rate.NewLimiter(rate.Every(refusalLogInterval), refusalLogBurst)
+	s.mux.HandleFunc("POST "+EnrolPath, s.handle("enrol", s.decideEnrollment))
+	s.mux.HandleFunc("POST "+RenewPath, s.handle("renew", s.decideRenewal))
 	return s, nil
 }
 
@@ -112,14 +112,14 @@ type decision struct {
 
 // handle is what both calls share: the limits before, the certificate and the log line after. decide must not write a
 // response.
-func (s *Server) handle(what string, decide func(*http.Request, request) (decision, *fault)) http.HandlerFunc {
+func (s *Server) handle(what string, decide func(*http.Request, request) (decision, *apiError)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		req, refusal := readRequest(w, r)
 		allowed, known := s.allow(r, req, time.Now())
 		if !allowed {
 			// Not logged, or a flood would fill the disk.
 			w.Header().Set("Retry-After", "1")
-			writeFault(w, &fault{http.StatusTooManyRequests, kindRateLimited, "too many requests from this address"})
+			writeAPIError(w, &apiError{http.StatusTooManyRequests, kindRateLimited, "too many requests from this address"})
 			return
 		}
 		log := s.cfg.Log.With("call", what, "source", r.RemoteAddr)
@@ -132,10 +132,10 @@ func (s *Server) handle(what string, decide func(*http.Request, request) (decisi
 			resp, refusal = s.issue(g)
 		}
 		if refusal != nil {
-			if known || s.mentions.Allow() {
+			if known || s.logLimiter.Allow() {
 				log.Warn("certificate refused", "kind", refusal.kind, "reason", refusal.message, "node", g.id.Node, "token", g.token)
 			}
-			writeFault(w, refusal)
+			writeAPIError(w, refusal)
 			return
 		}
 		log.Info("certificate issued", "identity", g.id, "token", g.token, "notAfter", resp.NotAfter)
@@ -145,30 +145,30 @@ func (s *Server) handle(what string, decide func(*http.Request, request) (decisi
 
 // The rate limit of one node, identified by its certificate or token. It needs only one response.
 const (
-	knownRate  = 1
-	knownBurst = 20
+	authenticatedRate  = 1
+	authenticatedBurst = 20
 )
 
 // The limit on logged refusals of unauthenticated clients: enough to find a mistyped token, and too few to fill a disk.
 const (
-	mentionEvery = 10 * time.Second
-	mentionBurst = 20
+	refusalLogInterval = 10 * time.Second
+	refusalLogBurst    = 20
 )
 
 // allow applies the rate limit, before any costly work. A client with a certificate or a token is limited separately
 // from unauthenticated clients, which may share its address behind a load balancer.
 func (s *Server) allow(r *http.Request, req request, now time.Time) (allowed, known bool) {
 	if id, err := RequireIdentity(r, s.cfg.CA.Verifier()); err == nil {
-		return s.known.allow(id.String(), now), true
+		return s.authenticatedLimiter.allow(id.String(), now), true
 	}
-	if id, ok := s.cfg.Tokens.holds(req.Token); ok {
-		return s.known.allow(id, now), true
+	if id, ok := s.cfg.Tokens.recognizes(req.Token); ok {
+		return s.authenticatedLimiter.allow(id, now), true
 	}
-	return s.strangers.allow(sourceOf(remoteAddr(r)), now), false
+	return s.anonymousLimiter.allow(sourceOf(remoteAddr(r)), now), false
 }
 
 // decideEnrollment authorizes a new worker. The token is checked last, because redeeming it uses it up.
-func (s *Server) enrol(_ *http.Request, req request) (decision, *fault) {
+func (s *Server) decideEnrollment(_ *http.Request, req request) (decision, *apiError) {
 	csr, id, refusal := parseCSR(req.CSR)
 	if refusal != nil {
 		return decision{}, refusal
@@ -182,27 +182,27 @@ func (s *Server) enrol(_ *http.Request, req request) (decision, *fault) {
 	}
 	hash, err := keyHash(csr.PublicKey)
 	if err != nil {
-		return g, s.internal(err)
+		return g, s.internalError(err)
 	}
 	if err := s.cfg.Tokens.Redeem(req.Token, id.Node, hash, time.Now()); err != nil {
-		if refusal := tokenFault(err); refusal != nil {
+		if refusal := tokenAPIError(err); refusal != nil {
 			return g, refusal
 		}
-		return g, s.internal(err)
+		return g, s.internalError(err)
 	}
 	return g, nil
 }
 
-func (s *Server) checkEnrolment(id identity.Identity) *fault {
-	refuse := func(format string, args ...any) *fault {
-		return &fault{http.StatusForbidden, kindIdentity, fmt.Sprintf(format, args...)}
+func (s *Server) checkEnrolment(id identity.Identity) *apiError {
+	refuse := func(format string, args ...any) *apiError {
+		return &apiError{http.StatusForbidden, kindIdentity, fmt.Sprintf(format, args...)}
 	}
 	switch {
 	case id.Cluster != s.cfg.CA.cluster:
 		return refuse("%s belongs to another cluster; this one is %q", id, s.cfg.CA.cluster)
 	case id.Role != identity.Worker:
 		return refuse("only workers can enroll; %s gets its certificate from muster init", id)
-	case !dnsSafe(id.Node):
+	case !isDNSName(id.Node):
 		return refuse("node %q is not a DNS name in lower case", id.Node)
 	}
 	return nil
@@ -210,13 +210,13 @@ func (s *Server) checkEnrolment(id identity.Identity) *fault {
 
 // decideRenewal authorizes a node that still has a valid certificate to get one with the same identity and server names
 // for another key.
-func (s *Server) renew(r *http.Request, req request) (decision, *fault) {
+func (s *Server) decideRenewal(r *http.Request, req request) (decision, *apiError) {
 	id, err := RequireIdentity(r, s.cfg.CA.Verifier())
 	if errors.Is(err, ErrUnauthenticated) {
-		return decision{}, &fault{http.StatusUnauthorized, kindNoCert, "renewal needs the node's current certificate"}
+		return decision{}, &apiError{http.StatusUnauthorized, kindNoCert, "renewal needs the node's current certificate"}
 	}
 	if err != nil {
-		return decision{}, &fault{http.StatusForbidden, kindCertRefused, err.Error()}
+		return decision{}, &apiError{http.StatusForbidden, kindCertRefused, err.Error()}
 	}
 	g := decision{id: id}
 	csr, asked, refusal := parseCSR(req.CSR)
@@ -224,7 +224,7 @@ func (s *Server) renew(r *http.Request, req request) (decision, *fault) {
 		return g, refusal
 	}
 	if asked != id {
-		return g, &fault{http.StatusForbidden, kindIdentity, fmt.Sprintf("%s cannot become %s", id, asked)}
+		return g, &apiError{http.StatusForbidden, kindIdentity, fmt.Sprintf("%s cannot become %s", id, asked)}
 	}
 	g.key = csr.PublicKey
 	current := r.TLS.PeerCertificates[0]
@@ -233,10 +233,10 @@ func (s *Server) renew(r *http.Request, req request) (decision, *fault) {
 		return g, nil
 	}
 	g.options.Enrolled = enrolledAt(current)
-	if err := s.cfg.Ledger.renew(id, current, csr.PublicKey, time.Now()); errors.Is(err, ErrRevoked) || errors.Is(err, errEarly) {
-		return g, &fault{http.StatusForbidden, kindCertRefused, err.Error()}
+	if err := s.cfg.Ledger.recordRenewal(id, current, csr.PublicKey, time.Now()); errors.Is(err, ErrRevoked) || errors.Is(err, errRenewalTooEarly) {
+		return g, &apiError{http.StatusForbidden, kindCertRefused, err.Error()}
 	} else if err != nil {
-		return g, s.internal(err)
+		return g, s.internalError(err)
 	}
 	return g, nil
 }
@@ -252,15 +252,15 @@ func serverNames(cert *x509.Certificate) IssueOptions {
 	return o
 }
 
-func (s *Server) issue(g decision) (response, *fault) {
+func (s *Server) issue(g decision) (response, *apiError) {
 	g.options.Lifetime = s.cfg.Lifetime
 	der, err := s.cfg.CA.Issue(g.key, g.id, g.options)
 	if err != nil {
-		return response{}, s.internal(err)
+		return response{}, s.internalError(err)
 	}
 	cert, err := x509.ParseCertificate(der)
 	if err != nil {
-		return response{}, s.internal(err)
+		return response{}, s.internalError(err)
 	}
 	return response{
 		APIVersion:  APIVersion,
@@ -270,23 +270,23 @@ func (s *Server) issue(g decision) (response, *fault) {
 	}, nil
 }
 
-// internal logs err; the client only learns that something went wrong here.
-func (s *Server) internal(err error) *fault {
+// internalError logs err; the client only learns that something went wrong here.
+func (s *Server) internalError(err error) *apiError {
 	s.cfg.Log.Error("enrollment server error", "err", err)
-	return &fault{http.StatusInternalServerError, kindInternal, "internal server error; see the server's log"}
+	return &apiError{http.StatusInternalServerError, kindInternal, "internal server error; see the server's log"}
 }
 
 // readRequest reads the body, limited in size and time.
-func readRequest(w http.ResponseWriter, r *http.Request) (request, *fault) {
+func readRequest(w http.ResponseWriter, r *http.Request) (request, *apiError) {
 	control := http.NewResponseController(w)
 	// It fails if the writer has no deadlines, as in a test without a network.
 	_ = control.SetReadDeadline(time.Now().Add(bodyTimeout))
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxRequest))
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		return request{}, &fault{http.StatusRequestEntityTooLarge, kindTooLarge, fmt.Sprintf("body exceeds %d bytes", maxRequest)}
+		return request{}, &apiError{http.StatusRequestEntityTooLarge, kindTooLarge, fmt.Sprintf("body exceeds %d bytes", maxRequest)}
 	}
 	if err != nil {
-		return request{}, &fault{http.StatusRequestTimeout, kindIncomplete, "body did not arrive"}
+		return request{}, &apiError{http.StatusRequestTimeout, kindIncomplete, "body did not arrive"}
 	}
 	_ = control.SetReadDeadline(time.Time{})
 	return decodeRequest(body)
@@ -301,7 +301,7 @@ func remoteAddr(r *http.Request) netip.Addr {
 	return ap.Addr()
 }
 
-func writeFault(w http.ResponseWriter, f *fault) {
+func writeAPIError(w http.ResponseWriter, f *apiError) {
 	var body errorBody
 	body.Error.Kind, body.Error.Message = f.kind, f.message
 	writeJSON(w, f.status, body)

@@ -243,7 +243,7 @@ func TestOtherMethodsAndPaths(t *testing.T) {
 	}
 }
 
-func TestLogsHoldNoSecret(t *testing.T) {
+func TestLogsContainNoSecret(t *testing.T) {
 	n := newCluster(t, "cp1")[0]
 	var logs logBuffer
 	server, err := NewServer(ServerConfig{CA: n.ca, Tokens: n.tokens, Log: logs.logger()})
@@ -271,7 +271,7 @@ func TestLogsHoldNoSecret(t *testing.T) {
 	}
 }
 
-func TestAFaultOfTheStoreIsNotToldToStrangers(t *testing.T) {
+func TestAStoreErrorIsNotRevealedToClients(t *testing.T) {
 	n := newCluster(t, "cp1")[0]
 	path := writeTestFile(t, filepath.Join(t.TempDir(), "tokens.json"), "broken", 0o600)
 	var logs logBuffer
@@ -290,7 +290,7 @@ func TestAFaultOfTheStoreIsNotToldToStrangers(t *testing.T) {
 	}
 }
 
-func TestServerConfigReportsEveryFault(t *testing.T) {
+func TestServerConfigReportsEveryError(t *testing.T) {
 	_, err := NewServer(ServerConfig{Lifetime: time.Minute, Rate: -1, Log: slog.New(slog.DiscardHandler)})
 	for _, want := range []string{"certificate authority", "token store", "too short", "negative"} {
 		if err == nil || !strings.Contains(err.Error(), want) {
@@ -330,7 +330,7 @@ func FuzzRequest(f *testing.F) {
 				}
 			}
 		}
-		if bad != nil && (bad.status < 400 || bad.status > 499 || !bad.definitive() || len(bad.message) > 1000) {
+		if bad != nil && (bad.status < 400 || bad.status > 499 || !bad.isDefinitive() || len(bad.message) > 1000) {
 			t.Errorf("%q is refused with %+v", data, bad)
 		}
 	})

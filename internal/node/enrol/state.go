@@ -45,24 +45,24 @@ func (d stateDir) tryReadPair() (*tls.Certificate, error) {
 	if err != nil {
 		return nil, err
 	}
-	var faults []error
+	var errs []error
 	for _, path := range []string{d.nextKey(), d.key()} {
 		key, err := readKey(path)
 		if err == nil && samePublicKey(key.Public(), leaf.PublicKey) {
 			return &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, nil
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
-	if len(faults) > 0 {
-		return nil, errors.Join(faults...)
+	if len(errs) > 0 {
+		return nil, errors.Join(errs...)
 	}
-	return nil, unusable{fmt.Errorf("%s: its key is not in %s; remove the certificate and enroll again", d.cert(), d.key())}
+	return nil, unusableError{fmt.Errorf("%s: its key is not in %s; remove the certificate and enroll again", d.cert(), d.key())}
 }
 
-// promote completes a renewal that was interrupted after the certificate was replaced. Only writers may call it.
-func (d stateDir) promote() error {
+// promoteNextKey completes a renewal that was interrupted after the certificate was replaced. Only writers may call it.
+func (d stateDir) promoteNextKey() error {
 	next, err := readKey(d.nextKey())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

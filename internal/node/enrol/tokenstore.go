@@ -69,7 +69,7 @@ func (s *TokenStore) lookup(id string) (*storedToken, error) {
 }
 
 // recognizes reports whether text is a token of the store, even a used or expired one, and returns its ID.
-func (s *TokenStore) holds(text string) (id string, ok bool) {
+func (s *TokenStore) recognizes(text string) (id string, ok bool) {
 	token, err := ParseToken(text)
 	if err != nil {
 		return "", false
@@ -128,7 +128,7 @@ func (s *TokenStore) Create(ttl time.Duration, node string, now time.Time) (Toke
 		}
 	}
 	var created Token
-	err := s.change(func(f *storeFile) error {
+	err := s.update(func(f *storeFile) error {
 		f.prune(now)
 		if len(f.Tokens) >= maxTokens {
 			return fmt.Errorf("%d tokens exist already; revoke some", len(f.Tokens))
@@ -174,7 +174,7 @@ func (s *TokenStore) List() ([]TokenInfo, error) {
 // Revoke deletes a token. A node that it has admitted stays admitted. The error for an unknown ID wraps
 // ErrTokenUnknown.
 func (s *TokenStore) Revoke(id string) error {
-	err := s.change(func(f *storeFile) error {
+	err := s.update(func(f *storeFile) error {
 		before := len(f.Tokens)
 		f.Tokens = slices.DeleteFunc(f.Tokens, func(t storedToken) bool { return t.ID == id })
 		if len(f.Tokens) == before {
@@ -190,7 +190,7 @@ func (s *TokenStore) Revoke(id string) error {
 
 // RevokeOf deletes the tokens that a node has used, or that are bound to it, and returns how many there were.
 func (s *TokenStore) RevokeOf(node string) (n int, err error) {
-	err = s.change(func(f *storeFile) error {
+	err = s.update(func(f *storeFile) error {
 		before := len(f.Tokens)
 		f.Tokens = slices.DeleteFunc(f.Tokens, func(t storedToken) bool { return t.Node == node || t.UsedBy == node })
 		if n = before - len(f.Tokens); n == 0 {
@@ -205,13 +205,13 @@ func (s *TokenStore) RevokeOf(node string) (n int, err error) {
 }
 
 // revokeCovered deletes the tokens that revoked workers had at the time of their revocation. Later ones let them enrol again.
-func (s *TokenStore) revokeCovered(refusals []Refusal) error {
+func (s *TokenStore) revokeCovered(refusals []Revocation) error {
 	until := latestByNode(refusals)
 	covers := func(node string, at time.Time) bool {
 		limit, revoked := until[node]
 		return revoked && !at.Truncate(time.Second).After(limit)
 	}
-	return s.change(func(f *storeFile) error {
+	return s.update(func(f *storeFile) error {
 		before := len(f.Tokens)
 		f.Tokens = slices.DeleteFunc(f.Tokens, func(t storedToken) bool { return covers(t.Node, t.Created) || covers(t.UsedBy, t.Used) })
 		if len(f.Tokens) == before {
@@ -234,14 +234,14 @@ func (s *TokenStore) Redeem(text, node string, publicKeyHash [sha256.Size]byte, 
 	// atomically, so it is read whole.
 	t, err := s.lookup(token.ID)
 	if err == nil {
-		err = t.admit(token, node, key, now)
+		err = t.checkUse(token, node, key, now)
 	}
 	if err != nil {
 		return fmt.Errorf("redeem token %s: %w", token.ID, err)
 	}
-	err = s.change(func(f *storeFile) error {
+	err = s.update(func(f *storeFile) error {
 		t := f.find(token.ID)
-		if err := t.admit(token, node, key, now); err != nil {
+		if err := t.checkUse(token, node, key, now); err != nil {
 			return err
 		}
 		if !t.Used.IsZero() {
@@ -257,8 +257,8 @@ func (s *TokenStore) Redeem(text, node string, publicKeyHash [sha256.Size]byte, 
 	return nil
 }
 
-// admit returns nil if t, which may be nil, is token and may be used by node with key.
-func (t *storedToken) admit(token Token, node, key string, now time.Time) error {
+// checkUse returns nil if t, which may be nil, is token and may be used by node with key.
+func (t *storedToken) checkUse(token Token, node, key string, now time.Time) error {
 	if !token.matches(t) {
 		return ErrTokenUnknown
 	}
@@ -306,8 +306,8 @@ func (s *TokenStore) read() (*storeFile, error) {
 // errNoChange says that there is nothing to write.
 var errNoChange = errors.New("no change")
 
-// change applies fn to the store's contents under the lock and writes them back unless fn fails.
-func (s *TokenStore) change(fn func(*storeFile) error) error {
+// update applies fn to the store's contents under the lock and writes them back unless fn fails.
+func (s *TokenStore) update(fn func(*storeFile) error) error {
 	unlock, err := lockFile(s.Path)
 	if err != nil {
 		return err

@@ -92,7 +92,7 @@ func TestRedeem(t *testing.T) {
 	}
 }
 
-func TestAWrongSecretAndAnUnknownTokenLookAlike(t *testing.T) {
+func TestAWrongSecretAndAnUnknownTokenAreIndistinguishable(t *testing.T) {
 	store := &TokenStore{Path: filepath.Join(t.TempDir(), "tokens.json")}
 	now := time.Now()
 	token, err := store.Create(time.Hour, "n1", now)
@@ -117,7 +117,7 @@ func TestAWrongSecretAndAnUnknownTokenLookAlike(t *testing.T) {
 	}
 }
 
-func TestTheStoreHoldsNoSecretAndIsPrivate(t *testing.T) {
+func TestTheStoreContainsNoSecretAndIsPrivate(t *testing.T) {
 	store := &TokenStore{Path: filepath.Join(t.TempDir(), "tokens.json")}
 	token, err := store.Create(time.Hour, "", time.Now())
 	if err != nil {

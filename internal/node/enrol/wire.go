@@ -66,7 +66,7 @@ const (
 )
 
 // apiError is why a request was not granted, at the server and decoded by the client.
-type fault struct {
+type apiError struct {
 	status  int
 	kind    string
 	message string
@@ -81,10 +81,10 @@ type errorBody struct {
 }
 
 // Error implements error. The message may come from the network, so it is quoted and truncated.
-func (f *fault) Error() string { return fmt.Sprintf("%.40s: %.200q", f.kind, f.message) }
+func (f *apiError) Error() string { return fmt.Sprintf("%.40s: %.200q", f.kind, f.message) }
 
 // Is maps kinds on the wire to the sentinels that callers branch on.
-func (f *fault) Is(target error) bool {
+func (f *apiError) Is(target error) bool {
 	switch target {
 	case ErrTokenUnknown:
 		return f.kind == kindTokenUnknown
@@ -98,8 +98,8 @@ func (f *fault) Is(target error) bool {
 	return false
 }
 
-// definitive reports whether the same server would refuse again.
-func (f *fault) definitive() bool {
+// isDefinitive reports whether the same server would refuse again.
+func (f *apiError) isDefinitive() bool {
 	switch f.kind {
 	case kindBadRequest, kindTooLarge, kindBadCSR, kindIdentity, kindNoCert, kindCertRefused,
 		kindTokenUnknown, kindTokenExpired, kindTokenUsed, kindTokenNode:
@@ -109,7 +109,7 @@ func (f *fault) definitive() bool {
 }
 
 // knowsToken reports whether the refusing server has the token in its store. Then no other server would accept it.
-func (f *fault) knowsToken() bool {
+func (f *apiError) knowsToken() bool {
 	switch f.kind {
 	case kindTokenExpired, kindTokenUsed, kindTokenNode:
 		return true
@@ -118,46 +118,46 @@ func (f *fault) knowsToken() bool {
 }
 
 // tokenAPIError maps an error of the token store to an apiError; nil if err is not about the token.
-func tokenFault(err error) *fault {
+func tokenAPIError(err error) *apiError {
 	switch {
 	case errors.Is(err, ErrTokenUnknown):
-		return &fault{http.StatusUnauthorized, kindTokenUnknown, ErrTokenUnknown.Error()}
+		return &apiError{http.StatusUnauthorized, kindTokenUnknown, ErrTokenUnknown.Error()}
 	case errors.Is(err, ErrTokenExpired):
-		return &fault{http.StatusForbidden, kindTokenExpired, ErrTokenExpired.Error()}
+		return &apiError{http.StatusForbidden, kindTokenExpired, ErrTokenExpired.Error()}
 	case errors.Is(err, ErrTokenUsed):
-		return &fault{http.StatusForbidden, kindTokenUsed, ErrTokenUsed.Error()}
+		return &apiError{http.StatusForbidden, kindTokenUsed, ErrTokenUsed.Error()}
 	case errors.Is(err, ErrTokenNode):
-		return &fault{http.StatusForbidden, kindTokenNode, ErrTokenNode.Error()}
+		return &apiError{http.StatusForbidden, kindTokenNode, ErrTokenNode.Error()}
 	}
 	return nil
 }
 
 // decodeRequest decodes exactly one request.
-func decodeRequest(body []byte) (request, *fault) {
+func decodeRequest(body []byte) (request, *apiError) {
 	dec := json.NewDecoder(bytes.NewReader(body))
 	var req request
 	// The decoder's own errors may quote the token.
 	if err := dec.Decode(&req); err != nil {
-		return request{}, &fault{http.StatusBadRequest, kindBadRequest, "body is not a JSON object of this API"}
+		return request{}, &apiError{http.StatusBadRequest, kindBadRequest, "body is not a JSON object of this API"}
 	}
 	if _, err := dec.Token(); !errors.Is(err, io.EOF) {
-		return request{}, &fault{http.StatusBadRequest, kindBadRequest, "unexpected data after the JSON object"}
+		return request{}, &apiError{http.StatusBadRequest, kindBadRequest, "unexpected data after the JSON object"}
 	}
 	if req.APIVersion != APIVersion {
-		return request{}, &fault{http.StatusBadRequest, kindBadRequest, fmt.Sprintf("apiVersion is %.40q; this server supports %q", req.APIVersion, APIVersion)}
+		return request{}, &apiError{http.StatusBadRequest, kindBadRequest, fmt.Sprintf("apiVersion is %.40q; this server supports %q", req.APIVersion, APIVersion)}
 	}
 	return req, nil
 }
 
 // parseCSR returns a signing request and the identity that it asks for, if it is signed by its own key.
-func parseCSR(text string) (*x509.CertificateRequest, identity.Identity, *fault) {
-	refuse := func(kind, format string, args ...any) (*x509.CertificateRequest, identity.Identity, *fault) {
+func parseCSR(text string) (*x509.CertificateRequest, identity.Identity, *apiError) {
+	refuse := func(kind, format string, args ...any) (*x509.CertificateRequest, identity.Identity, *apiError) {
 		status := http.StatusBadRequest
 		if kind == kindIdentity {
 			status = http.StatusForbidden
 		}
 		// Truncated: the text goes to the log and may quote 16 KiB of untrusted input.
-		return nil, identity.Identity{}, &fault{status, kind, fmt.Sprintf("%.200s", fmt.Sprintf(format, args...))}
+		return nil, identity.Identity{}, &apiError{status, kind, fmt.Sprintf("%.200s", fmt.Sprintf(format, args...))}
 	}
 	der, err := decodeCSR(text)
 	if err != nil {
