@@ -86,17 +86,17 @@ func (c Config) withDefaults() Config {
 // validate returns all errors of a Config that has its defaults, joined.
 func (c Config) validate() error {
 	var errs []error
-	fault := func(bad bool, format string, args ...any) {
+	failIf := func(bad bool, format string, args ...any) {
 		if bad {
 			errs = append(errs, fmt.Errorf("health check: "+format, args...))
 		}
 	}
-	fault(c.ServerName == "", "no server name; set the name in the API servers' certificates")
-	fault(c.Roots == nil, "no certificate authority; set the cluster's CA certificate")
-	fault(!strings.HasPrefix(c.Path, "/"), "path %q does not start with \"/\"", c.Path)
-	fault(c.Interval < 0, "interval %s is negative", c.Interval)
-	fault(c.Timeout < 0, "timeout %s is negative", c.Timeout)
-	fault(c.Fall < 0, "fall %d is negative", c.Fall)
-	fault(c.Rise < 0, "rise %d is negative", c.Rise)
+	failIf(c.ServerName == "", "no server name; set the name in the API servers' certificates")
+	failIf(c.Roots == nil, "no certificate authority; set the cluster's CA certificate")
+	failIf(!strings.HasPrefix(c.Path, "/"), "path %q does not start with \"/\"", c.Path)
+	failIf(c.Interval < 0, "interval %s is negative", c.Interval)
+	failIf(c.Timeout < 0, "timeout %s is negative", c.Timeout)
+	failIf(c.Fall < 0, "fall %d is negative", c.Fall)
+	failIf(c.Rise < 0, "rise %d is negative", c.Rise)
 	return errors.Join(errs...)
 }

@@ -307,7 +307,7 @@ func TestTargetsMayChangeAtAnyTime(t *testing.T) {
 	}
 }
 
-func TestConfigFaultsAreReportedTogether(t *testing.T) {
+func TestConfigErrorsAreReportedTogether(t *testing.T) {
 	_, err := health.New(health.Config{Path: "readyz", Interval: -1, Timeout: -1, Fall: -1, Rise: -1})
 	if err == nil {
 		t.Fatal("accepted")

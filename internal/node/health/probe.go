@@ -33,9 +33,9 @@ type prober struct {
 	path         string // as configured, for Result.Reason
 }
 
-// link is an established connection to one server. It has no goroutine of its
+// probeConn is an established connection to one server. It has no goroutine of its
 // own and is not safe for concurrent use.
-type link struct {
+type probeConn struct {
 	raw    net.Conn
 	tls    *tls.Conn
 	budget *io.LimitedReader
@@ -43,28 +43,28 @@ type link struct {
 }
 
 // open connects to addr and performs the TLS handshake.
-func (p *prober) open(ctx context.Context, addr netip.AddrPort) (*link, *fault) {
+func (p *prober) open(ctx context.Context, addr netip.AddrPort) (*probeConn, *probeError) {
 	connecting, cancel := context.WithTimeout(ctx, p.connectTimeout)
 	defer cancel()
 	raw, err := p.dial(connecting, addr)
 	if err != nil {
-		return nil, &fault{connect, err}
+		return nil, &probeError{connect, err}
 	}
 	conn := tls.Client(raw, p.tls)
 	if err := conn.HandshakeContext(ctx); err != nil {
 		raw.Close()
-		return nil, &fault{handshake, err}
+		return nil, &probeError{handshake, err}
 	}
 	budget := &io.LimitedReader{R: conn}
-	return &link{raw: raw, tls: conn, budget: budget, reader: bufio.NewReader(budget)}, nil
+	return &probeConn{raw: raw, tls: conn, budget: budget, reader: bufio.NewReader(budget)}, nil
 }
 
 // close closes the connection without a TLS close_notify, which could block on a dead peer.
-func (l *link) close() { l.raw.Close() }
+func (l *probeConn) close() { l.raw.Close() }
 
 // get sends one request. It returns the status, how long the response took, and whether the connection can be used
 // again.
-func (l *link) get(ctx context.Context, p *prober) (status int, rtt time.Duration, reusable bool, err error) {
+func (l *probeConn) get(ctx context.Context, p *prober) (status int, rtt time.Duration, reusable bool, err error) {
 	stop := context.AfterFunc(ctx, func() { l.raw.SetDeadline(time.Unix(1, 0)) })
 	// If the AfterFunc has run, the connection is left with a past deadline.
 	defer func() { reusable = stop() && reusable }()
@@ -86,14 +86,14 @@ func (l *link) get(ctx context.Context, p *prober) (status int, rtt time.Duratio
 
 // probe checks addr over kept, or over a new connection if kept is nil, for at most limit. It returns the connection
 // to keep for the next probe, if any, and how long the response took; otherwise the connection is closed.
-func (p *prober) probe(ctx context.Context, addr netip.AddrPort, kept *link, limit time.Duration) (outcome, *link, time.Duration) {
+func (p *prober) probe(ctx context.Context, addr netip.AddrPort, kept *probeConn, limit time.Duration) (outcome, *probeConn, time.Duration) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 
 	o := outcome{kept: kept != nil}
 	l := kept
 	if l == nil {
-		var f *fault
+		var f *probeError
 		if l, f = p.open(ctx, addr); f != nil {
 			if f.stage == connect {
 				limit = min(limit, p.connectTimeout)
@@ -104,7 +104,7 @@ func (p *prober) probe(ctx context.Context, addr netip.AddrPort, kept *link, lim
 	status, rtt, reusable, err := l.get(ctx, p)
 	if err != nil {
 		l.close()
-		return o.classifyError(&fault{p.path, err}, limit), nil, 0
+		return o.classifyError(&probeError{p.path, err}, limit), nil, 0
 	}
 	o.kind, o.reason = p.classifyStatus(status)
 	// The client's identity is fixed per connection: a new or renewed certificate needs a new connection.
@@ -119,7 +119,7 @@ func (p *prober) probe(ctx context.Context, addr netip.AddrPort, kept *link, lim
 // classifyStatus maps an HTTP status to an outcome. A server that wants credentials works, and without them there is
 // no more to learn. One with an internal error still serves its clients; one that does not know the path is not an
 // API server.
-func (p *prober) classifyStatus(status int) (kind, string) {
+func (p *prober) classifyStatus(status int) (outcomeKind, string) {
 	path := p.path
 	switch status {
 	case http.StatusNotFound:
@@ -134,9 +134,9 @@ func (p *prober) classifyStatus(status int) (kind, string) {
 		return answered, fmt.Sprintf("%s returns %d: responding, but readiness is unknown", path, status)
 	}
 	if status >= 500 {
-		return declined, fmt.Sprintf("%s returns %d", path, status)
+		return notReady, fmt.Sprintf("%s returns %d", path, status)
 	}
-	return impostor, fmt.Sprintf("%s returns %d", path, status)
+	return wrongServer, fmt.Sprintf("%s returns %d", path, status)
 }
 
 // The stages of opening a connection.
@@ -145,31 +145,31 @@ const (
 	handshake = "tls handshake"
 )
 
-// fault is a probe that failed: at which stage (connect, handshake or the path), and why.
-type fault struct {
+// probeError is a probe that failed: at which stage (connect, handshake or the path), and why.
+type probeError struct {
 	stage string
 	err   error
 }
 
-func (f *fault) Error() string { return f.stage + ": " + f.err.Error() }
-func (f *fault) Unwrap() error { return f.err }
+func (f *probeError) Error() string { return f.stage + ": " + f.err.Error() }
+func (f *probeError) Unwrap() error { return f.err }
 
 // classifyError returns o with the kind and reason of a failed probe. Reasons contain nothing that differs from probe
 // to probe, so that a lasting error is logged once.
-func (o outcome) classifyError(f *fault, limit time.Duration) outcome {
+func (o outcome) classifyError(f *probeError, limit time.Duration) outcome {
 	var verify *tls.CertificateVerificationError
 	if errors.As(f.err, &verify) {
-		o.kind, o.reason = impostor, humanize.Line("certificate: "+certificateFault(verify))
+		o.kind, o.reason = wrongServer, humanize.Line("certificate: "+describeCertificateError(verify))
 		return o
 	}
-	o.kind, o.reason = silent, humanize.Line(f.stage+": "+cause(f.err))
+	o.kind, o.reason = silent, humanize.Line(f.stage+": "+rootCause(f.err))
 	switch dialfault.Classify(f.err) {
 	case dialfault.LocalFailure:
-		o.kind = unasked
+		o.kind = localFailure
 	case dialfault.Silence:
 		o.timedOut = true
 		o.noConn = f.stage == connect || f.stage == handshake
-		o.lost = f.stage == connect
+		o.unreachable = f.stage == connect
 	}
 	var timeout net.Error
 	if errors.As(f.err, &timeout) && timeout.Timeout() {
@@ -178,9 +178,9 @@ func (o outcome) classifyError(f *fault, limit time.Duration) outcome {
 	return o
 }
 
-// cause returns the innermost useful text: "connection refused" without the addresses and the system call, which are
+// rootCause returns the innermost useful text: "connection refused" without the addresses and the system call, which are
 // in the log line already.
-func cause(err error) string {
+func rootCause(err error) string {
 	var sys *os.SyscallError
 	var op *net.OpError
 	switch {
@@ -195,9 +195,9 @@ func cause(err error) string {
 	}
 }
 
-// certificateFault describes what is wrong with a certificate. The standard text for an expired one contains the
+// describeCertificateError describes what is wrong with a certificate. The standard text for an expired one contains the
 // current time, so each probe's would differ.
-func certificateFault(err *tls.CertificateVerificationError) string {
+func describeCertificateError(err *tls.CertificateVerificationError) string {
 	var invalid x509.CertificateInvalidError
 	if errors.As(err, &invalid) && invalid.Reason == x509.Expired && invalid.Cert != nil {
 		return fmt.Sprintf("valid only from %s to %s, and this node's clock is outside that period",

@@ -12,12 +12,12 @@ import (
 
 // verdict is the conclusion from the probes of one target.
 type verdict struct {
-	health      endpoint.Health
-	reason      string
-	rtt         time.Duration
-	silentSince time.Time // start of the first probe without any response; zero if the last had one
-	lost        bool      // see outcome
-	witnessed   bool      // when the last probe began, another server had responded since silentSince
+	health          endpoint.Health
+	reason          string
+	rtt             time.Duration
+	silentSince     time.Time // start of the first probe without any response; zero if the last had one
+	unreachable     bool      // see outcome
+	networkVerified bool      // when the last probe began, another server had responded since silentSince
 }
 
 // publishVerdict makes a verdict on t its result, unless t is no longer a target.
@@ -36,18 +36,18 @@ func (c *Checker) publishVerdict(t *target, v verdict) {
 		return
 	}
 	delete(c.withheld, t)
-	news := false
-	if t.lost && v.silentSince.IsZero() && c.allDown() {
-		news = c.forgetSilence(t)
+	changed := false
+	if t.unreachable && v.silentSince.IsZero() && c.allDown() {
+		changed = c.resetUnreachable(t)
 	}
 	if v.health == endpoint.Down && !v.silentSince.IsZero() && c.results[t.addr].Health != endpoint.Down {
 		c.withheld[t] = v
 	} else {
-		news = c.setResult(t, v)
+		changed = c.setResult(t, v)
 	}
-	news = c.releaseWithheld() || news
+	changed = c.releaseWithheld() || changed
 	c.mu.Unlock()
-	if news {
+	if changed {
 		notify.Send(c.changed)
 		notify.Send(c.wake)
 	}
@@ -64,17 +64,17 @@ func (c *Checker) allDown() bool {
 }
 
 // resetUnreachable makes the unreachable servers, except heard, Unknown, and has them checked now. The caller holds mu.
-func (c *Checker) forgetSilence(heard *target) (news bool) {
+func (c *Checker) resetUnreachable(heard *target) (changed bool) {
 	for _, t := range c.targets {
-		if t != heard && t.lost {
-			news = c.setResult(t, verdict{health: endpoint.Unknown, reason: "not checked since this node lost its network"}) || news
+		if t != heard && t.unreachable {
+			changed = c.setResult(t, verdict{health: endpoint.Unknown, reason: "not checked since this node lost its network"}) || changed
 			notify.Send(t.due)
 		}
 	}
-	return news
+	return changed
 }
 
-func (c *Checker) markHeard(t *target) {
+func (c *Checker) recordResponse(t *target) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.targets[t.addr] == t {
@@ -87,14 +87,14 @@ func (c *Checker) markHeard(t *target) {
 }
 
 // otherRespondedSince reports whether a server other than t has responded since the given time; false if that is zero.
-func (c *Checker) heardOther(t *target, since time.Time) bool {
+func (c *Checker) otherRespondedSince(t *target, since time.Time) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return !since.IsZero() && c.othersHeard(t, since)
+	return !since.IsZero() && c.otherRespondedSinceLocked(t, since)
 }
 
 // otherRespondedSinceLocked is otherRespondedSince for callers that hold mu.
-func (c *Checker) othersHeard(t *target, since time.Time) bool {
+func (c *Checker) otherRespondedSinceLocked(t *target, since time.Time) bool {
 	for addr, at := range c.lastHeard {
 		if addr != t.addr && at.After(since) {
 			return true
@@ -103,24 +103,24 @@ func (c *Checker) othersHeard(t *target, since time.Time) bool {
 	return false
 }
 
-// witnessDelay is how long the second probe of a silent server waits for another server's answer.
-const witnessDelay = 100 * time.Millisecond
+// otherResponseTimeout is how long the second probe of a silent server waits for another server's answer.
+const otherResponseTimeout = 100 * time.Millisecond
 
 // awaitOtherResponse waits briefly until another server responds, which shows that this node's network works before t
 // is probed again.
-func (c *Checker) awaitWitness(ctx context.Context, t *target) {
-	late := time.NewTimer(witnessDelay)
+func (c *Checker) awaitOtherResponse(ctx context.Context, t *target) {
+	late := time.NewTimer(otherResponseTimeout)
 	defer late.Stop()
 	for {
 		c.mu.Lock()
-		heard, alone := c.othersHeard(t, t.silentSince), true
+		heard, alone := c.otherRespondedSinceLocked(t, t.silentSince), true
 		for addr := range c.targets {
 			alone = alone && (addr == t.addr || c.results[addr].Health == endpoint.Down)
 		}
 		if c.heard == nil {
 			c.heard = make(chan struct{})
 		}
-		news := c.heard
+		changed := c.heard
 		c.mu.Unlock()
 		if heard || alone {
 			return
@@ -130,13 +130,13 @@ func (c *Checker) awaitWitness(ctx context.Context, t *target) {
 			return
 		case <-late.C:
 			return
-		case <-news:
+		case <-changed:
 		}
 	}
 }
 
-// answeredOthers reports whether a target has answered another client's ClientHello after since; see Config.Answered.
-func (c *Checker) answeredOthers(t *target, since time.Time) bool {
+// hasAnsweredClients reports whether a target has answered another client's ClientHello after since; see Config.Answered.
+func (c *Checker) hasAnsweredClients(t *target, since time.Time) bool {
 	return c.cfg.Answered != nil && c.cfg.Answered(t.addr).After(since)
 }
 
@@ -154,7 +154,7 @@ func (c *Checker) probeOthers(t *target) {
 
 // releaseWithheld publishes the verdicts that need not be withheld any more, and reports whether a result changed.
 // The caller holds mu.
-func (c *Checker) releaseWithheld() (news bool) {
+func (c *Checker) releaseWithheld() (changed bool) {
 	silent := 0
 	for _, t := range c.targets {
 		if _, withheld := c.withheld[t]; withheld || c.results[t.addr].Health == endpoint.Down {
@@ -162,27 +162,27 @@ func (c *Checker) releaseWithheld() (news bool) {
 		}
 	}
 	for t, v := range c.withheld {
-		heard := c.othersHeard(t, v.silentSince)
+		heard := c.otherRespondedSinceLocked(t, v.silentSince)
 		if !heard && silent < len(c.targets) {
 			continue
 		}
 		delete(c.withheld, t)
-		if heard && v.lost && !v.witnessed {
+		if heard && v.unreachable && !v.networkVerified {
 			notify.Send(t.due) // its last probe may have been lost with everything else
 			continue
 		}
-		news = c.setResult(t, v) || news
+		changed = c.setResult(t, v) || changed
 	}
-	return news
+	return changed
 }
 
 // setResult makes a verdict the result of t, logs a change, and reports whether there was one. The caller holds mu.
-func (c *Checker) setResult(t *target, v verdict) (news bool) {
+func (c *Checker) setResult(t *target, v verdict) (changed bool) {
 	// Whether the kernel or a timeout reports an unreachable server changes from probe to probe, and means the same.
-	same := t.lost && v.lost
-	t.lost = v.lost && v.health == endpoint.Down
+	same := t.unreachable && v.unreachable
+	t.unreachable = v.unreachable && v.health == endpoint.Down
 	was := c.results[t.addr]
-	is := Result{Health: v.health, Reason: v.reason, Silent: !v.silentSince.IsZero(), Unreachable: t.lost, Since: was.Since, RTT: cmp.Or(v.rtt, was.RTT)}
+	is := Result{Health: v.health, Reason: v.reason, Silent: !v.silentSince.IsZero(), Unreachable: t.unreachable, Since: was.Since, RTT: cmp.Or(v.rtt, was.RTT)}
 	if v.health != was.Health {
 		is.Since = time.Now()
 	}

@@ -15,7 +15,7 @@ const unusedEvery = 3
 // tick starts the checks that are due. All start together, because most of the cost of a check on an idle machine is
 // waking up. Whether a target is in use is evaluated on every tick: once it is, it must be checked like any other.
 func (c *Checker) tick() {
-	unused := c.unused()
+	unused := c.unusedTargets()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for addr, t := range c.targets {
@@ -28,8 +28,8 @@ func (c *Checker) tick() {
 	}
 }
 
-// unused returns the targets that are up and not in use.
-func (c *Checker) unused() map[netip.AddrPort]bool {
+// unusedTargets returns the targets that are up and not in use.
+func (c *Checker) unusedTargets() map[netip.AddrPort]bool {
 	if c.cfg.Unused == nil {
 		return nil
 	}

@@ -14,16 +14,16 @@ const recheckDelay = 150 * time.Millisecond
 
 // target checks one server. Fields belong to the goroutine of run unless their comments say otherwise.
 type target struct {
-	addr     netip.AddrPort
-	reported chan struct{} // capacity 1: a failed connection was reported and not checked yet
-	due      chan struct{} // capacity 1: a check is due
-	skipped  int           // ticks since its last check; guarded by Checker.mu
-	lost     bool          // is down because nothing came back from its machine; guarded by Checker.mu
+	addr        netip.AddrPort
+	reported    chan struct{} // capacity 1: a failed connection was reported and not checked yet
+	due         chan struct{} // capacity 1: a check is due
+	skipped     int           // ticks since its last check; guarded by Checker.mu
+	unreachable bool          // is down because nothing came back from its machine; guarded by Checker.mu
 
-	judge       judge
-	keptConn    *link
-	olderConn   *link     // was kept until a failed connection was reported
-	silentSince time.Time // start of the first probe without any response; zero if the last had one
+	tracker     healthTracker
+	keptConn    *probeConn
+	olderConn   *probeConn // was kept until a failed connection was reported
+	silentSince time.Time  // start of the first probe without any response; zero if the last had one
 }
 
 func newTarget(addr netip.AddrPort, fall, rise int) *target {
@@ -31,7 +31,7 @@ func newTarget(addr netip.AddrPort, fall, rise int) *target {
 		addr:     addr,
 		reported: make(chan struct{}, 1),
 		due:      make(chan struct{}, 1),
-		judge:    judge{fall: fall, rise: rise},
+		tracker:  healthTracker{fall: fall, rise: rise},
 	}
 }
 
@@ -42,43 +42,43 @@ func (t *target) run(ctx context.Context, c *Checker) {
 	for {
 		select {
 		case <-t.reported:
-			t.setAside()
+			t.retireConn()
 		default:
 		}
-		began, witnessed := time.Now(), c.heardOther(t, t.silentSince)
-		o, keptConn, rtt := c.prober.probe(ctx, t.addr, t.keptConn, t.judge.probeTimeout(t.keptConn != nil, c.cfg.Timeout))
+		began, networkVerified := time.Now(), c.otherRespondedSince(t, t.silentSince)
+		o, keptConn, rtt := c.prober.probe(ctx, t.addr, t.keptConn, t.tracker.probeTimeout(t.keptConn != nil, c.cfg.Timeout))
 		t.keptConn = keptConn
 		if ctx.Err() != nil {
 			return
 		}
-		if o.noConn && c.answeredOthers(t, began) {
+		if o.noConn && c.hasAnsweredClients(t, began) {
 			// The server is busy: it has answered other clients meanwhile.
 			t.silentSince = time.Time{}
-			c.markHeard(t)
+			c.recordResponse(t)
 			sleep(ctx, recheckDelay)
 			continue
 		}
-		if o.kind == unasked {
+		if o.kind == localFailure {
 			c.cfg.Logger.Debug("cannot check", "server", t.addr, "reason", o.reason)
 			t.waitDue(ctx)
 			sleep(ctx, recheckDelay-time.Since(began))
 			continue
 		}
 		t.trackSilence(o, began, c)
-		switch t.judge.observe(o) {
-		case stale:
+		switch t.tracker.observe(o) {
+		case stepReconnect:
 			t.closeKept()
-		case doubtful:
+		case stepRetry:
 			c.probeOthers(t)
 			sleep(ctx, recheckDelay-time.Since(began))
 			if !t.silentSince.IsZero() {
-				c.awaitWitness(ctx, t)
+				c.awaitOtherResponse(ctx, t)
 			}
-		case settled:
-			v := verdict{t.judge.health, t.judge.reason, rtt, t.silentSince, o.lost, witnessed}
+		case stepPublish:
+			v := verdict{t.tracker.health, t.tracker.reason, rtt, t.silentSince, o.unreachable, networkVerified}
 			if v.health == endpoint.Up {
 				t.closeOlder()
-			} else if o.timedOut && !o.lost && t.servesOlder(ctx, c) {
+			} else if o.timedOut && !o.unreachable && t.answersOnOldConn(ctx, c) {
 				v = verdict{health: endpoint.Draining, reason: "responds only on existing connections; " + v.reason}
 			}
 			c.publishVerdict(t, v)
@@ -94,7 +94,7 @@ func (t *target) trackSilence(o outcome, began time.Time, c *Checker) {
 	switch {
 	case !o.timedOut:
 		t.silentSince = time.Time{}
-		c.markHeard(t)
+		c.recordResponse(t)
 	case t.silentSince.IsZero():
 		t.silentSince = began
 	}
@@ -109,7 +109,7 @@ func (t *target) closeKept() {
 }
 
 // retireConn makes the next probe open a new connection, and keeps the old one for answersOnOldConn.
-func (t *target) setAside() {
+func (t *target) retireConn() {
 	if t.keptConn != nil {
 		t.closeOlder()
 		t.olderConn, t.keptConn = t.keptConn, nil
@@ -125,13 +125,13 @@ func (t *target) closeOlder() {
 
 // answersOnOldConn reports whether a server that is silent on new connections answers on an older one. Then it is not
 // hung, but too busy to accept, or shutting down.
-func (t *target) servesOlder(ctx context.Context, c *Checker) bool {
+func (t *target) answersOnOldConn(ctx context.Context, c *Checker) bool {
 	if t.olderConn == nil {
 		return false
 	}
 	var o outcome
 	o, t.olderConn, _ = c.prober.probe(ctx, t.addr, t.olderConn, c.cfg.Timeout*2/5)
-	return o.kind == answered || o.kind == declined
+	return o.kind == answered || o.kind == notReady
 }
 
 // waitDue waits until a check is due or ctx ends. It returns early, with true and the kept connection closed, when a
@@ -139,14 +139,14 @@ func (t *target) servesOlder(ctx context.Context, c *Checker) bool {
 // server that is struggling to come back must not be checked more often for that.
 func (t *target) waitDue(ctx context.Context) (reported bool) {
 	reports := t.reported
-	if t.judge.health == endpoint.Down {
+	if t.tracker.health == endpoint.Down {
 		reports = nil
 	}
 	select {
 	case <-ctx.Done():
 	case <-t.due:
 	case <-reports:
-		t.setAside()
+		t.retireConn()
 		return true
 	}
 	return false

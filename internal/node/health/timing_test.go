@@ -88,7 +88,7 @@ func becomes(t *testing.T, c *health.Checker, want endpoint.Health) time.Duratio
 func TestVerdictComesInTime(t *testing.T) {
 	tests := []struct {
 		name   string
-		fault  func(*server)
+		failIf func(*server)
 		within time.Duration
 		reason string
 		health endpoint.Health
@@ -112,7 +112,7 @@ func TestVerdictComesInTime(t *testing.T) {
 					n.change(first, func(s *server) { s.closes = true })
 					time.Sleep(2*time.Second + offset) // past the check under way when closes was set
 					synctest.Wait()
-					n.change(first, tt.fault)
+					n.change(first, tt.failIf)
 					took := becomes(t, c, tt.health)
 					longest = max(longest, took)
 					if got := c.Results()[first].Reason; got != tt.reason {
@@ -174,14 +174,14 @@ func TestServersThatFallSilentTogetherAreDownTogether(t *testing.T) {
 
 func TestTheVerdictOnAServerThatFallsSilentAloneIsNotWithheld(t *testing.T) {
 	second := netip.MustParseAddrPort("172.20.0.5:443")
-	for name, fellow := range map[string]func(*server){
+	for name, breakPeer := range map[string]func(*server){
 		"while another answers": func(*server) {},
 		"while another refuses": func(s *server) { s.refuses, s.closes = true, true },
 	} {
 		t.Run(name, func(t *testing.T) {
 			for offset := time.Duration(0); offset < time.Second; offset += 50 * time.Millisecond {
 				bubbleOf(t, []netip.AddrPort{first, second}, func(t *testing.T, n *network, c *health.Checker) {
-					n.change(second, fellow)
+					n.change(second, breakPeer)
 					time.Sleep(10*time.Second + offset)
 					drain(c)
 					n.change(first, func(s *server) { s.vanished = true })
@@ -312,8 +312,8 @@ func TestAServerThatComesIntoUseIsWatchedAsAnyOther(t *testing.T) {
 // A server to which a thousand clients return at once makes a probe wait.
 func TestAServerThatAnswersOtherClientsIsNotDownWhenAProbeTimesOut(t *testing.T) {
 	for name, tt := range map[string]struct {
-		fault func(*server)
-		want  endpoint.Health
+		failIf func(*server)
+		want   endpoint.Health
 	}{
 		"while it shakes no hand":        {func(s *server) { s.silentSince = true }, endpoint.Up},
 		"while connections take long":    {func(s *server) { s.vanished = true }, endpoint.Up},
@@ -331,7 +331,7 @@ func TestAServerThatAnswersOtherClientsIsNotDownWhenAProbeTimesOut(t *testing.T)
 				n.change(first, func(s *server) { s.closes = true })
 				time.Sleep(2 * time.Second) // so that each probe has to connect
 				busy.Store(true)
-				n.change(first, tt.fault)
+				n.change(first, tt.failIf)
 				time.Sleep(10 * time.Second)
 				if got := c.Results()[first]; got.Health != tt.want {
 					t.Errorf("after 10 s: got %s (%s), want %s", got.Health, got.Reason, tt.want)
@@ -424,7 +424,7 @@ func TestReportsDoNotSpeedUpChecksOfServersThatAreDown(t *testing.T) {
 	})
 }
 
-func TestLastingFaultIsLoggedOnce(t *testing.T) {
+func TestLastingErrorIsLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := newAuthority(t)
 		// Go's error for an expired certificate contains the current time.

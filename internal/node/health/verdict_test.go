@@ -11,15 +11,15 @@ import (
 )
 
 var (
-	up       = outcome{kind: answered, reason: "up"}
-	upKept   = outcome{kind: answered, reason: "up", kept: true}
-	no       = outcome{kind: declined, reason: "no"}
-	stranger = outcome{kind: impostor, reason: "who?"}
-	noKept   = outcome{kind: declined, reason: "no", kept: true}
-	refused  = outcome{kind: silent, reason: "refused"}
-	timeout  = outcome{kind: silent, reason: "timeout", timedOut: true}
-	broken   = outcome{kind: silent, reason: "broken", kept: true}
-	hungKept = outcome{kind: silent, reason: "hung", kept: true, timedOut: true}
+	up               = outcome{kind: answered, reason: "up"}
+	upKept           = outcome{kind: answered, reason: "up", kept: true}
+	no               = outcome{kind: notReady, reason: "no"}
+	wrongCertificate = outcome{kind: wrongServer, reason: "who?"}
+	noKept           = outcome{kind: notReady, reason: "no", kept: true}
+	refused          = outcome{kind: silent, reason: "refused"}
+	timeout          = outcome{kind: silent, reason: "timeout", timedOut: true}
+	broken           = outcome{kind: silent, reason: "broken", kept: true}
+	hungKept         = outcome{kind: silent, reason: "hung", kept: true, timedOut: true}
 )
 
 func TestJudge(t *testing.T) {
@@ -34,70 +34,70 @@ func TestJudge(t *testing.T) {
 		seen       []seen
 	}{
 		{"the first answer makes a server up", 2, 1, []seen{
-			{up, settled, endpoint.Up},
+			{up, stepPublish, endpoint.Up},
 		}},
 		{"one refusal leaves a doubt, the second makes it down", 2, 1, []seen{
-			{up, settled, endpoint.Up},
-			{refused, doubtful, endpoint.Up},
-			{refused, settled, endpoint.Down},
+			{up, stepPublish, endpoint.Up},
+			{refused, stepRetry, endpoint.Up},
+			{refused, stepPublish, endpoint.Down},
 		}},
 		{"a server never seen up needs as many failures as any other", 2, 1, []seen{
-			{timeout, doubtful, endpoint.Unknown},
-			{timeout, settled, endpoint.Down},
+			{timeout, stepRetry, endpoint.Unknown},
+			{timeout, stepPublish, endpoint.Down},
 		}},
 		{"an answer ends a doubt", 2, 1, []seen{
-			{up, settled, endpoint.Up},
-			{timeout, doubtful, endpoint.Up},
-			{up, settled, endpoint.Up},
-			{timeout, doubtful, endpoint.Up},
+			{up, stepPublish, endpoint.Up},
+			{timeout, stepRetry, endpoint.Up},
+			{up, stepPublish, endpoint.Up},
+			{timeout, stepRetry, endpoint.Up},
 		}},
 		{"a server that says no is draining at once", 2, 1, []seen{
-			{up, settled, endpoint.Up},
-			{no, settled, endpoint.Draining},
+			{up, stepPublish, endpoint.Up},
+			{no, stepPublish, endpoint.Draining},
 		}},
 		{"who does not prove to be the server is down at once", 2, 1, []seen{
-			{up, settled, endpoint.Up},
-			{stranger, settled, endpoint.Down},
+			{up, stepPublish, endpoint.Up},
+			{wrongCertificate, stepPublish, endpoint.Down},
 		}},
 		{"a server that drains and then falls silent is down", 2, 1, []seen{
-			{no, settled, endpoint.Draining},
-			{refused, doubtful, endpoint.Draining},
-			{refused, settled, endpoint.Down},
+			{no, stepPublish, endpoint.Draining},
+			{refused, stepRetry, endpoint.Draining},
+			{refused, stepPublish, endpoint.Down},
 		}},
 		{"a kept connection that says no is asked again over a new one", 2, 1, []seen{
-			{up, settled, endpoint.Up},
-			{noKept, stale, endpoint.Up},
-			{up, settled, endpoint.Up},
+			{up, stepPublish, endpoint.Up},
+			{noKept, stepReconnect, endpoint.Up},
+			{up, stepPublish, endpoint.Up},
 		}},
 		{"a kept connection that broke is no failure", 2, 1, []seen{
-			{upKept, settled, endpoint.Up},
-			{broken, stale, endpoint.Up},
-			{refused, doubtful, endpoint.Up},
-			{refused, settled, endpoint.Down},
+			{upKept, stepPublish, endpoint.Up},
+			{broken, stepReconnect, endpoint.Up},
+			{refused, stepRetry, endpoint.Up},
+			{refused, stepPublish, endpoint.Down},
 		}},
 		{"a kept connection that hangs counts, and a new one decides", 2, 1, []seen{
-			{upKept, settled, endpoint.Up},
-			{hungKept, doubtful, endpoint.Up},
-			{timeout, settled, endpoint.Down},
+			{upKept, stepPublish, endpoint.Up},
+			{hungKept, stepRetry, endpoint.Up},
+			{timeout, stepPublish, endpoint.Down},
 		}},
 		{"a kept connection never decides even where one failure does", 1, 1, []seen{
-			{upKept, settled, endpoint.Up},
-			{hungKept, stale, endpoint.Up},
-			{timeout, settled, endpoint.Down},
+			{upKept, stepPublish, endpoint.Up},
+			{hungKept, stepReconnect, endpoint.Up},
+			{timeout, stepPublish, endpoint.Down},
 		}},
 		{"a server that is down stays so until it has answered often enough", 2, 3, []seen{
-			{stranger, settled, endpoint.Down},
-			{up, settled, endpoint.Down},
-			{upKept, settled, endpoint.Down},
-			{refused, settled, endpoint.Down},
-			{up, settled, endpoint.Down},
-			{up, settled, endpoint.Down},
-			{up, settled, endpoint.Up},
+			{wrongCertificate, stepPublish, endpoint.Down},
+			{up, stepPublish, endpoint.Down},
+			{upKept, stepPublish, endpoint.Down},
+			{refused, stepPublish, endpoint.Down},
+			{up, stepPublish, endpoint.Down},
+			{up, stepPublish, endpoint.Down},
+			{up, stepPublish, endpoint.Up},
 		}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			j := judge{fall: tt.fall, rise: tt.rise}
+			j := healthTracker{fall: tt.fall, rise: tt.rise}
 			for i, s := range tt.seen {
 				if got := j.observe(s.outcome); got != s.step || j.health != s.health {
 					t.Fatalf("outcome %d (%+v): got step %d, health %s; want %d, %s", i, s.outcome, got, j.health, s.step, s.health)
@@ -111,12 +111,12 @@ func TestJudge(t *testing.T) {
 // the probe before it was answered, as in the real loop.
 func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		j := judge{fall: rapid.IntRange(1, 4).Draw(t, "fall"), rise: rapid.IntRange(1, 4).Draw(t, "rise")}
+		j := healthTracker{fall: rapid.IntRange(1, 4).Draw(t, "fall"), rise: rapid.IntRange(1, 4).Draw(t, "rise")}
 		canKeep := false
 		unanswered, answers, inRound := 0, 0, 0
 		for range rapid.IntRange(1, 60).Draw(t, "probes") {
 			o := outcome{
-				kind: rapid.SampledFrom([]kind{answered, declined, impostor, silent}).Draw(t, "kind"),
+				kind: rapid.SampledFrom([]outcomeKind{answered, notReady, wrongServer, silent}).Draw(t, "kind"),
 				kept: canKeep && rapid.Bool().Draw(t, "kept"),
 			}
 			o.timedOut = o.kind == silent && rapid.Bool().Draw(t, "timed out")
@@ -130,12 +130,12 @@ func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 			next := j.observe(o)
 			inRound++
 
-			if next == stale && !o.kept {
+			if next == stepReconnect && !o.kept {
 				t.Fatal("a new connection was called stale")
 			}
 			if j.health != was {
 				switch {
-				case next != settled:
+				case next != stepPublish:
 					t.Fatalf("health went from %s to %s while in doubt", was, j.health)
 				case j.health.IsOutOfRotation() && o.kept:
 					t.Fatal("a kept connection made the server down")
@@ -143,13 +143,13 @@ func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 					t.Fatalf("%d unanswered probes made the server down; want %d", unanswered, j.fall)
 				case j.health == endpoint.Down && o.kind == answered:
 					t.Fatal("an answer made the server down")
-				case j.health == endpoint.Draining && o.kind != declined:
+				case j.health == endpoint.Draining && o.kind != notReady:
 					t.Fatalf("outcome %d made the server draining", o.kind)
 				case j.health == endpoint.Up && was.IsOutOfRotation() && answers < j.rise:
 					t.Fatalf("%d answers made the server up; want %d", answers, j.rise)
 				}
 			}
-			if next != settled {
+			if next != stepPublish {
 				// At most one kept probe and fall new ones make a round.
 				if inRound > j.fall {
 					t.Fatalf("still no verdict after %d probes with fall %d", inRound, j.fall)
@@ -189,15 +189,15 @@ func TestLateVerdictOfARemovedTargetIsDropped(t *testing.T) {
 func TestOnlyTheDecidingProbeHasTheFullTimeout(t *testing.T) {
 	tests := []struct {
 		name  string
-		judge judge
+		judge healthTracker
 		kept  bool
 		want  time.Duration
 	}{
-		{"the first probe of a round is given little", judge{fall: 2, health: endpoint.Up}, false, 400 * time.Millisecond},
-		{"a kept connection is given little", judge{fall: 1, health: endpoint.Up}, true, 400 * time.Millisecond},
-		{"the last probe of a round is given all", judge{fall: 2, fails: 1, health: endpoint.Up}, false, time.Second},
-		{"a probe that decides alone is given all", judge{fall: 1, health: endpoint.Up}, false, time.Second},
-		{"a server that is down is given all to come back", judge{fall: 3, health: endpoint.Down}, false, time.Second},
+		{"the first probe of a round is given little", healthTracker{fall: 2, health: endpoint.Up}, false, 400 * time.Millisecond},
+		{"a kept connection is given little", healthTracker{fall: 1, health: endpoint.Up}, true, 400 * time.Millisecond},
+		{"the last probe of a round is given all", healthTracker{fall: 2, fails: 1, health: endpoint.Up}, false, time.Second},
+		{"a probe that decides alone is given all", healthTracker{fall: 1, health: endpoint.Up}, false, time.Second},
+		{"a server that is down is given all to come back", healthTracker{fall: 3, health: endpoint.Down}, false, time.Second},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
