@@ -276,7 +276,7 @@ func (p command) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
 		return p.fail(exitFailed, err)
 	}
 	defer file.Close()
-	foreign, err := file.Foreign()
+	foreign, err := file.HasForeignBlock()
 	if err != nil {
 		return p.fail(exitFailed, err)
 	}

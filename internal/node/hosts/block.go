@@ -24,17 +24,17 @@ import (
 type span struct{ start, end int }
 
 // sections records which parts of a hosts file Muster manages; the rest is foreign.
-type layout struct {
+type sections struct {
 	// ours are the spans that we own, in file order and without overlap: blocks, and strays with their runs.
 	ours []span
-	// home is the index in ours where the block belongs, or -1 if nothing in the file is ours.
-	home int
+	// blockIndex is the index in ours where the block belongs, or -1 if nothing in the file is ours.
+	blockIndex int
 	// blocks is the number of well-formed blocks.
 	blocks int
 	// lines are the lines in ours that are not guards, without line ends.
 	lines []string
 	// problems describes what is broken, one clause each.
-	faults []string
+	problems []string
 }
 
 type guardKind int
@@ -65,9 +65,9 @@ func splitLines(content []byte) [][]byte {
 	return lines
 }
 
-// parseLayout finds what is ours in content. owned are the names, in lower case, whose lines next to a stray guard
+// parseSections finds what is ours in content. owned are the names, in lower case, whose lines next to a stray guard
 // are ours.
-func parseLayout(content []byte, owned map[string]bool) layout {
+func parseSections(content []byte, owned map[string]bool) sections {
 	lines := splitLines(content)
 	starts := make([]int, len(lines)+1)
 	var guards []int
@@ -78,7 +78,7 @@ func parseLayout(content []byte, owned map[string]bool) layout {
 		}
 	}
 
-	lay := layout{home: -1}
+	lay := sections{blockIndex: -1}
 	addOurs := func(from, to int) { // lines from..to, both included
 		for _, line := range lines[from : to+1] {
 			if guardOf(line) == notGuard {
@@ -94,9 +94,9 @@ func parseLayout(content []byte, owned map[string]bool) layout {
 			addOurs(at, guards[g+1])
 			lay.blocks++
 			if lay.blocks == 1 {
-				lay.home = len(lay.ours) - 1
+				lay.blockIndex = len(lay.ours) - 1
 			} else {
-				lay.faults = append(lay.faults, fmt.Sprintf("line %d: another block; only the first one is kept", at+1))
+				lay.problems = append(lay.problems, fmt.Sprintf("line %d: another block; only the first one is kept", at+1))
 			}
 			g++
 			continue
@@ -106,17 +106,17 @@ func parseLayout(content []byte, owned map[string]bool) layout {
 			for to+1 < len(lines) && isOurLine(lines[to+1], owned) {
 				to++
 			}
-			lay.faults = append(lay.faults, fmt.Sprintf("line %d: removed a begin marker that has no end marker, and %d managed entries below it", at+1, to-at))
+			lay.problems = append(lay.problems, fmt.Sprintf("line %d: removed a begin marker that has no end marker, and %d managed entries below it", at+1, to-at))
 		} else {
 			for from > 0 && isOurLine(lines[from-1], owned) {
 				from--
 			}
-			lay.faults = append(lay.faults, fmt.Sprintf("line %d: removed an end marker that has no begin marker, and %d managed entries above it", at+1, at-from))
+			lay.problems = append(lay.problems, fmt.Sprintf("line %d: removed an end marker that has no begin marker, and %d managed entries above it", at+1, at-from))
 		}
 		addOurs(from, to)
 	}
-	if lay.home < 0 && len(lay.ours) > 0 {
-		lay.home = 0
+	if lay.blockIndex < 0 && len(lay.ours) > 0 {
+		lay.blockIndex = 0
 	}
 	return lay
 }
@@ -133,7 +133,7 @@ func isOurLine(line []byte, owned map[string]bool) bool {
 		return false
 	}
 	for name := range strings.SplitSeq(names, " ") {
-		if !owned[fold(name)] {
+		if !owned[foldCase(name)] {
 			return false
 		}
 	}
@@ -145,25 +145,25 @@ func trimLineEnd(line []byte) string {
 	return string(bytes.TrimRight(line, "\r\n"))
 }
 
-// raw returns the block of content, guards included, or nil unless there is exactly one and nothing is broken.
-func (l layout) raw(content []byte) []byte {
-	if l.blocks != 1 || len(l.faults) > 0 {
+// intactBlock returns the block of content, guards included, or nil unless there is exactly one and nothing is broken.
+func (l sections) intactBlock(content []byte) []byte {
+	if l.blocks != 1 || len(l.problems) > 0 {
 		return nil
 	}
-	s := l.ours[l.home]
+	s := l.ours[l.blockIndex]
 	return content[s.start:s.end]
 }
 
 // rewrite returns content without anything of ours and, unless lines is empty, with one block of lines. The block
 // goes where the first block was; if there was none, where the first stray guard was; if nothing was ours, to the end
 // of the file.
-func (l layout) rewrite(content []byte, lines []string) []byte {
+func (l sections) rewrite(content []byte, lines []string) []byte {
 	var block []byte
 	if len(lines) > 0 {
 		block = []byte(GuardBegin + "\n" + strings.Join(lines, "\n") + "\n" + GuardEnd + "\n")
 	}
 	out := make([]byte, 0, len(content)+len(block))
-	if l.home < 0 {
+	if l.blockIndex < 0 {
 		at := bytes.LastIndexByte(content, '\n') + 1
 		out = append(out, content[:at]...)
 		out = append(out, block...)
@@ -172,7 +172,7 @@ func (l layout) rewrite(content []byte, lines []string) []byte {
 	kept := 0
 	for i, s := range l.ours {
 		out = append(out, content[kept:s.start]...)
-		if i == l.home {
+		if i == l.blockIndex {
 			out = append(out, block...)
 		}
 		kept = s.end

@@ -29,7 +29,7 @@ func TestAKillAfterAnyCallOnARealDisk(t *testing.T) {
 	}
 }
 
-func killAndRestart(w world, s scenario, at, written int) (hit bool) {
+func killAndRestart(w testEnv, s scenario, at, written int) (hit bool) {
 	before := w.inode()
 	fsys := &faultFS{base: w.base, at: at, kill: true, written: written}
 	err := w.run(s, fsys)

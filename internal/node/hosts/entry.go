@@ -18,37 +18,37 @@ type Entry struct {
 }
 
 func (e Entry) validate() error {
-	var faults []error
+	var errs []error
 	switch {
 	case !e.Addr.IsValid():
-		faults = append(faults, errors.New("address is missing"))
+		errs = append(errs, errors.New("address is missing"))
 	case e.Addr.Zone() != "":
-		faults = append(faults, fmt.Errorf("address %q has a zone, which a hosts file cannot express", e.Addr))
+		errs = append(errs, fmt.Errorf("address %q has a zone, which a hosts file cannot express", e.Addr))
 	case e.Addr.IsUnspecified(), e.Addr.IsMulticast():
-		faults = append(faults, fmt.Errorf("address %q is not the address of one host", e.Addr))
+		errs = append(errs, fmt.Errorf("address %q is not the address of one host", e.Addr))
 	}
 	if len(e.Names) == 0 {
-		faults = append(faults, errors.New("no host name"))
+		errs = append(errs, errors.New("no host name"))
 	}
 	for _, name := range e.Names {
 		if err := validateName(name); err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // filterValid returns the valid entries, and the errors of the others: an invalid entry must not keep the rest out of
 // the file.
-func valid(entries []Entry) (good []Entry, faults error) {
+func filterValid(entries []Entry) (good []Entry, errs error) {
 	for _, e := range entries {
 		if err := e.validate(); err != nil {
-			faults = errors.Join(faults, err)
+			errs = errors.Join(errs, err)
 			continue
 		}
 		good = append(good, e)
 	}
-	return good, faults
+	return good, errs
 }
 
 // validateName accepts names that can be looked up: labels of letters, digits, hyphens and underscores. Anything else
@@ -86,16 +86,16 @@ func blockLines(entries []Entry) ([]string, error) {
 	if len(entries) == 0 {
 		return nil, ErrEmpty
 	}
-	var faults []error
+	var errs []error
 	for i, e := range entries {
 		if err := e.validate(); err != nil {
-			faults = append(faults, fmt.Errorf("host entry %d: %w", i+1, err))
+			errs = append(errs, fmt.Errorf("host entry %d: %w", i+1, err))
 		}
 	}
-	if err := errors.Join(faults...); err != nil {
+	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	merged := merge(entries)
+	merged := mergeByAddress(entries)
 	lines := make([]string, len(merged))
 	for i, e := range merged {
 		lines[i] = e.Addr.String() + "\t" + strings.Join(e.Names, " ")
@@ -103,10 +103,10 @@ func blockLines(entries []Entry) ([]string, error) {
 	return lines, nil
 }
 
-// merge puts the names of one address on one line. A name joins an earlier line of its address only if the name is on
+// mergeByAddress puts the names of one address on one line. A name joins an earlier line of its address only if the name is on
 // no later line: otherwise joining would change the order in which its addresses are tried, so the address gets a
 // second line. Repeated pairs are dropped; the first, preferred place counts.
-func merge(entries []Entry) []Entry {
+func mergeByAddress(entries []Entry) []Entry {
 	type pair struct {
 		addr netip.Addr
 		name string
@@ -118,7 +118,7 @@ func merge(entries []Entry) []Entry {
 	for _, e := range entries {
 		addr := e.Addr.Unmap()
 		for _, name := range e.Names {
-			key := fold(name)
+			key := foldCase(name)
 			if seen[pair{addr, key}] {
 				continue
 			}

@@ -60,7 +60,7 @@ func TestBlockLines(t *testing.T) {
 	}
 }
 
-func TestBlockLinesRefusesWhatAHostsFileCannotHold(t *testing.T) {
+func TestBlockLinesRefusesInvalidEntries(t *testing.T) {
 	tests := []struct {
 		name  string
 		entry Entry
@@ -100,7 +100,7 @@ func TestBlockLinesRefusesWhatAHostsFileCannotHold(t *testing.T) {
 	}
 }
 
-func TestBlockLinesReportsAllFaultsAtOnce(t *testing.T) {
+func TestBlockLinesReportsAllErrorsAtOnce(t *testing.T) {
 	_, err := blockLines([]Entry{entry("fe80::1%eth0"), entry("10.0.0.1", "a b")})
 	for _, want := range []string{"zone", "no host name", `"a b"`} {
 		if err == nil || !strings.Contains(err.Error(), want) {

@@ -57,14 +57,14 @@ func (c Config) withDefaults() Config {
 
 // validate returns all errors of a Config that has its defaults.
 func (c Config) validate() error {
-	var faults []error
+	var errs []error
 	if !filepath.IsAbs(c.Path) {
-		faults = append(faults, fmt.Errorf("hosts file %q is not an absolute path", c.Path))
+		errs = append(errs, fmt.Errorf("hosts file %q is not an absolute path", c.Path))
 	}
 	if !filepath.IsAbs(c.StateDir) {
-		faults = append(faults, fmt.Errorf("state directory %q is not an absolute path", c.StateDir))
+		errs = append(errs, fmt.Errorf("state directory %q is not an absolute path", c.StateDir))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 func (c Config) lockPath() string    { return filepath.Join(c.StateDir, "hosts.lock") }
@@ -80,31 +80,31 @@ type File struct {
 	// mu guards the fields below and serialises access to the hosts file.
 	mu sync.Mutex
 	// last is the block as last written, by this process or an earlier one; nil if there is none.
-	last *written
+	last *writtenBlock
 	// journalPending says that a write failed half-way and left its journal, which must be dealt with first.
 	journalPending bool
 	// unrecorded says that last is in the file, but its record is not on disk.
 	unrecorded bool
 	// lastChecked is the file's metadata when Check last found it intact.
-	looked looked
-	closed bool
+	lastChecked statSnapshot
+	closed      bool
 }
 
-// written is a block as this package wrote it.
-type written struct {
+// writtenBlock is a block as this package wrote it.
+type writtenBlock struct {
 	raw   []byte          // with the guards
 	lines []string        // between the guards
 	names map[string]bool // of the lines, folded
 }
 
 // blockOf returns the block of a content that this package has rendered, or nil if it has none.
-func blockOf(content []byte) *written {
-	lay := parseLayout(content, nil)
-	raw := lay.raw(content)
+func blockOf(content []byte) *writtenBlock {
+	lay := parseSections(content, nil)
+	raw := lay.intactBlock(content)
 	if raw == nil {
 		return nil
 	}
-	return &written{raw: slices.Clone(raw), lines: lay.lines, names: namesOf(Parse(raw).Entries)}
+	return &writtenBlock{raw: slices.Clone(raw), lines: lay.lines, names: namesOf(Parse(raw).Entries)}
 }
 
 // Result says what a Write found and did.
@@ -148,7 +148,7 @@ func open(cfg Config, fsys fileSystem, acquire func(Config) (io.Closer, error)) 
 		return nil, err
 	}
 	f := &File{cfg: cfg, fsys: fsys, lock: l}
-	if err := f.resume(); errors.As(err, new(stateFault)) {
+	if err := f.resume(); errors.As(err, new(stateDirError)) {
 		f.journalPending = true // the first Write tries again, and reports what is wrong
 		cfg.Logger.Warn("cannot process the journal of the hosts block", "reason", err)
 	} else if err != nil {
@@ -211,7 +211,7 @@ func (f *File) Remove(ctx context.Context) error {
 
 // HasForeignBlock reports whether the file has a block of which the state directory has no record: one that kOps or
 // protokube wrote, and that their programs may depend on. A missing file has none.
-func (f *File) Foreign() (bool, error) {
+func (f *File) HasForeignBlock() (bool, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.closed {
@@ -227,7 +227,7 @@ func (f *File) Foreign() (bool, error) {
 	if err != nil {
 		return false, fmt.Errorf("check who wrote the hosts block: %w", err)
 	}
-	return len(parseLayout(content, nil).ours) > 0, nil
+	return len(parseSections(content, nil).ours) > 0, nil
 }
 
 // Check reports whether the block is no longer byte for byte what was last written, by this process or an earlier
@@ -245,7 +245,7 @@ func (f *File) Check() (drifted bool, err error) {
 		return false, nil
 	}
 	info, statErr := f.fsys.Stat(f.cfg.Path)
-	if statErr == nil && f.looked.isStill(f.fsys, info) {
+	if statErr == nil && f.lastChecked.isUnchanged(f.fsys, info) {
 		return false, nil
 	}
 	began := time.Now()
@@ -260,13 +260,13 @@ func (f *File) Check() (drifted bool, err error) {
 		return true, nil
 	}
 	if statErr == nil {
-		f.looked = looked{info, began}
+		f.lastChecked = statSnapshot{info, began}
 	}
 	return false, nil
 }
 
 // statSnapshot is a file's metadata at one time.
-type looked struct {
+type statSnapshot struct {
 	info fs.FileInfo
 	at   time.Time
 }
@@ -274,13 +274,13 @@ type looked struct {
 // isUnchanged reports whether the file, now described by info, has not changed since the snapshot, so that a large file
 // need not be read every few seconds. A file that was written within a second of the snapshot may have been written
 // again in the same tick of the file system's clock.
-func (l looked) isStill(fsys fileSystem, info fs.FileInfo) bool {
+func (l statSnapshot) isUnchanged(fsys fileSystem, info fs.FileInfo) bool {
 	return l.info != nil && fsys.SameFile(l.info, info) && l.info.Size() == info.Size() &&
 		!info.ModTime().IsZero() && l.info.ModTime().Equal(info.ModTime()) && l.at.Sub(info.ModTime()) > time.Second
 }
 
 // logChange logs a write that changed the file.
-func (f *File) logChange(res Result, last *written, lines []string) {
+func (f *File) logChange(res Result, last *writtenBlock, lines []string) {
 	var from []string
 	if last != nil {
 		from = last.lines

@@ -376,7 +376,7 @@ func TestADamagedJournalIsSetAsideAndADamagedRecordIgnored(t *testing.T) {
 	}
 }
 
-func TestConfigFaultsAreReportedTogether(t *testing.T) {
+func TestConfigErrorsAreReportedTogether(t *testing.T) {
 	_, err := tryOpen(Config{Path: "hosts", StateDir: "state"})
 	if err == nil || !strings.Contains(err.Error(), `"hosts"`) || !strings.Contains(err.Error(), `"state"`) {
 		t.Errorf("got error %v, want both paths", err)
@@ -411,11 +411,11 @@ func TestABlockIsForeignUntilItIsWritten(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			f := mustOpen(t, newHosts(t, tt.content))
-			if got, err := f.Foreign(); err != nil || got != tt.want {
+			if got, err := f.HasForeignBlock(); err != nil || got != tt.want {
 				t.Errorf("before it is written: got %v (%v), want %v", got, err, tt.want)
 			}
 			mustWrite(t, f, apiEntries)
-			if got, err := f.Foreign(); err != nil || got {
+			if got, err := f.HasForeignBlock(); err != nil || got {
 				t.Errorf("after it is written: got %v (%v)", got, err)
 			}
 		})
@@ -424,7 +424,7 @@ func TestABlockIsForeignUntilItIsWritten(t *testing.T) {
 	if err := os.Remove(missing.Path); err != nil {
 		t.Fatal(err)
 	}
-	if got, err := mustOpen(t, missing).Foreign(); err != nil || got {
+	if got, err := mustOpen(t, missing).HasForeignBlock(); err != nil || got {
 		t.Errorf("a missing file: got %v (%v)", got, err)
 	}
 }

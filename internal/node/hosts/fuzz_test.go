@@ -47,8 +47,8 @@ func FuzzRender(f *testing.F) {
 			t.Fatalf("rendering again is not the same: repaired %q, error %v\n%q\n%q", repaired, err, out, again)
 		}
 		b := Parse(out)
-		if !b.Present || b.Fault != "" {
-			t.Fatalf("block present %v, fault %q in %q", b.Present, b.Fault, out)
+		if !b.Present || b.Problem != "" {
+			t.Fatalf("block present %v, fault %q in %q", b.Present, b.Problem, out)
 		}
 		inBlock := []byte(strings.Join(b.Lines, "\n"))
 		for _, e := range entries {
@@ -66,7 +66,7 @@ func FuzzRender(f *testing.F) {
 func preference(entries []Entry, name string) []netip.Addr {
 	var addrs []netip.Addr
 	for _, e := range entries {
-		if e.has(name) && !slices.Contains(addrs, e.Addr.Unmap()) {
+		if e.hasName(name) && !slices.Contains(addrs, e.Addr.Unmap()) {
 			addrs = append(addrs, e.Addr.Unmap())
 		}
 	}
@@ -136,7 +136,7 @@ func outside(content []byte, entries []Entry) []string {
 
 func namesOurs(names string, entries []Entry) bool {
 	for name := range strings.SplitSeq(strings.TrimSuffix(names, "\n"), " ") {
-		if !slices.ContainsFunc(entries, func(e Entry) bool { return e.has(name) }) {
+		if !slices.ContainsFunc(entries, func(e Entry) bool { return e.hasName(name) }) {
 			return false
 		}
 	}

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// checkEvery is how often the block is checked for edits by others (cloud-init and image scripts rewrite hosts
+// checkInterval is how often the block is checked for edits by others (cloud-init and image scripts rewrite hosts
 // files), and a failed write retried.
-const checkEvery = 5 * time.Second
+const checkInterval = 5 * time.Second
 
 // Waiting begins the State of a Keeper without the lock: another program, usually the one being replaced, still owns
 // the block.
@@ -29,8 +29,8 @@ type KeeperStatus struct {
 // changes, and repairs foreign edits. Create it with NewKeeper and call Run once; Status may be called at any time,
 // from any goroutine.
 type Keeper struct {
-	cfg  Config
-	want func() ([]Entry, <-chan struct{})
+	cfg     Config
+	desired func() ([]Entry, <-chan struct{})
 
 	mu     sync.Mutex
 	status KeeperStatus // guarded by mu
@@ -39,7 +39,7 @@ type Keeper struct {
 // NewKeeper returns a Keeper. want returns the current entries and a channel that is closed when they may have
 // changed; only Run calls it. No entries means that none are known yet, and the block stays as it is.
 func NewKeeper(cfg Config, want func() (entries []Entry, changed <-chan struct{})) *Keeper {
-	return &Keeper{cfg: cfg.withDefaults(), want: want, status: KeeperStatus{State: "not started"}}
+	return &Keeper{cfg: cfg.withDefaults(), desired: want, status: KeeperStatus{State: "not started"}}
 }
 
 // Run waits for the lock, which another program may still hold while it hands the node over, and then keeps the block
@@ -51,7 +51,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 		file, err := Open(ctx, k.cfg)
 		if err == nil {
 			k.cfg.Logger.Info("managing the hosts block", "file", k.cfg.Path)
-			if err := k.keep(ctx, file); err != nil {
+			if err := k.maintain(ctx, file); err != nil {
 				return err
 			}
 			continue
@@ -59,15 +59,15 @@ func (k *Keeper) Run(ctx context.Context) error {
 		if ctx.Err() != nil {
 			break
 		}
-		k.fail("open hosts file", err)
-		entries, changed := k.want()
+		k.recordError("open hosts file", err)
+		entries, changed := k.desired()
 		if k.cfg.hasNoLock() {
 			k.writeWithoutLock(ctx, entries)
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
-		case <-time.After(checkEvery):
+		case <-time.After(checkInterval):
 		}
 	}
 	return nil
@@ -76,7 +76,7 @@ func (k *Keeper) Run(ctx context.Context) error {
 // writeWithoutLock writes the block without the state directory. It does not change the Keeper's state, which has the
 // reason for the missing lock.
 func (k *Keeper) writeWithoutLock(ctx context.Context, entries []Entry) {
-	if entries, _ = valid(entries); len(entries) == 0 || !writeOnce(ctx, k.cfg, entries) {
+	if entries, _ = filterValid(entries); len(entries) == 0 || !writeOnce(ctx, k.cfg, entries) {
 		return
 	}
 	k.cfg.Logger.Warn("hosts block changed, without a lock or a journal", "file", k.cfg.Path)
@@ -86,29 +86,29 @@ func (k *Keeper) writeWithoutLock(ctx context.Context, entries []Entry) {
 }
 
 // maintain keeps the block up to date until ctx ends, or until the lock file is removed, which voids the lock.
-func (k *Keeper) keep(ctx context.Context, file *File) (err error) {
+func (k *Keeper) maintain(ctx context.Context, file *File) (err error) {
 	defer func() { err = errors.Join(err, file.Close()) }()
-	check := time.NewTicker(checkEvery)
+	check := time.NewTicker(checkInterval)
 	defer check.Stop()
 	var touched <-chan struct{} // by any process
 	if k.cfg.Watch {
 		w, watchErr := watch(k.cfg.Path)
 		if watchErr != nil {
-			k.cfg.Logger.Warn("cannot watch the hosts file; polling it instead", "every", checkEvery.String(), "reason", watchErr)
+			k.cfg.Logger.Warn("cannot watch the hosts file; polling it instead", "every", checkInterval.String(), "reason", watchErr)
 		} else {
 			defer func() { err = errors.Join(err, w.Close()) }()
 			touched = w.touched
 		}
 	}
-	looked := func(due bool) bool {
+	needsRewrite := func(due bool) bool {
 		drifted, err := file.Check()
 		if err != nil {
-			k.fail("check hosts file", err)
+			k.recordError("check hosts file", err)
 		}
 		return due || drifted || err != nil
 	}
 	for {
-		entries, changed := k.want()
+		entries, changed := k.desired()
 		// A write that failed is due at the next tick: Check compares the file with the last good write,
 		// and finds nothing wrong if that is still there.
 		due := !k.write(ctx, file, entries)
@@ -122,9 +122,9 @@ func (k *Keeper) keep(ctx context.Context, file *File) (err error) {
 				if k.cfg.hasNoLock() {
 					return nil
 				}
-				rewrite = looked(due)
+				rewrite = needsRewrite(due)
 			case <-touched:
-				rewrite = looked(false)
+				rewrite = needsRewrite(false)
 			}
 		}
 	}
@@ -132,9 +132,9 @@ func (k *Keeper) keep(ctx context.Context, file *File) (err error) {
 
 // write makes entries the block and reports whether that is done; with no entries there is nothing to do.
 func (k *Keeper) write(ctx context.Context, file *File, entries []Entry) bool {
-	entries, faults := valid(entries)
-	if faults != nil {
-		defer k.fail("entries left out of the hosts block", faults)
+	entries, errs := filterValid(entries)
+	if errs != nil {
+		defer k.recordError("entries left out of the hosts block", errs)
 	}
 	if len(entries) == 0 {
 		k.setState("no endpoint known yet")
@@ -153,24 +153,24 @@ func (k *Keeper) write(ctx context.Context, file *File, entries []Entry) bool {
 	}
 	k.mu.Unlock()
 	if err != nil && ctx.Err() == nil {
-		k.fail("write hosts block", err)
+		k.recordError("write hosts block", err)
 	}
 	return err == nil
 }
 
-func (k *Keeper) fail(what string, err error) {
+func (k *Keeper) recordError(what string, err error) {
 	if k.setState(fmt.Sprintf("%s: %v", what, err)) {
 		k.cfg.Logger.Error(what, slog.String("file", k.cfg.Path), slog.Any("err", err))
 	}
 }
 
 // setState sets the status and reports whether it is a new one.
-func (k *Keeper) setState(state string) (news bool) {
+func (k *Keeper) setState(state string) (changed bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	news = k.status.State != state
+	changed = k.status.State != state
 	k.status.State = state
-	return news
+	return changed
 }
 
 // Status returns what the Keeper has done so far.

@@ -92,7 +92,7 @@ func TestAKeeperWaitsWritesRepairsAndLeavesTheBlock(t *testing.T) {
 		if err := os.WriteFile(cfg.Path, []byte("127.0.0.1\tlocalhost\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(checkEvery + lockPoll)
+		<-time.After(checkInterval + lockPoll)
 		wantStatus("after somebody took the block out", "ok", 2, 1)
 		if addresses() != 1 {
 			t.Errorf("%d addresses in the file; want the block back", addresses())
@@ -128,7 +128,7 @@ func TestAKeeperRetriesAWriteThatFailed(t *testing.T) {
 		if err := os.WriteFile(cfg.Path, []byte("127.0.0.1\tlocalhost\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
-		<-time.After(checkEvery + time.Millisecond)
+		<-time.After(checkInterval + time.Millisecond)
 		synctest.Wait()
 		if got := k.Status(); got.State != "ok" || got.Written != 1 {
 			t.Errorf("after the hosts file appeared: %+v; want state ok, 1 written", got)

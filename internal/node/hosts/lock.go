@@ -40,7 +40,7 @@ func tryLock(path string) (*lock, error) {
 	taken, err := flock.TryLock(file)
 	switch {
 	case err == nil && taken:
-		err = sameFile(file, path)
+		err = checkSameFile(file, path)
 	case err == nil:
 		err = ErrLocked
 	}
@@ -49,7 +49,7 @@ func tryLock(path string) (*lock, error) {
 		_ = errors.Join(file.Truncate(0), writeAt(file, strconv.Itoa(os.Getpid())+"\n"))
 	}
 	if errors.Is(err, ErrLocked) {
-		err = fmt.Errorf("%w: %s is locked by %s", ErrLocked, path, holder(file))
+		err = fmt.Errorf("%w: %s is locked by %s", ErrLocked, path, describeLockHolder(file))
 	}
 	if err != nil {
 		return nil, errors.Join(err, file.Close())
@@ -57,9 +57,9 @@ func tryLock(path string) (*lock, error) {
 	return &lock{file: file}, nil
 }
 
-// sameFile guards against a lock file that was removed, and perhaps created again by another writer, between opening
+// checkSameFile guards against a lock file that was removed, and perhaps created again by another writer, between opening
 // and locking it.
-func sameFile(file *os.File, path string) error {
+func checkSameFile(file *os.File, path string) error {
 	named, err := os.Stat(path)
 	if errors.Is(err, os.ErrNotExist) {
 		return ErrLocked
@@ -82,8 +82,8 @@ func writeAt(file *os.File, text string) error {
 	return err
 }
 
-// holder names the process that wrote its id to the lock file.
-func holder(file *os.File) string {
+// describeLockHolder names the process that wrote its id to the lock file.
+func describeLockHolder(file *os.File) string {
 	text, _ := io.ReadAll(io.NewSectionReader(file, 0, 32))
 	if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && pid > 0 {
 		return fmt.Sprintf("process %d", pid)

@@ -92,13 +92,13 @@ func TestALockFileThatWasRemovedDoesNotCount(t *testing.T) {
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}
-	if err := sameFile(held.file, path); !errors.Is(err, ErrLocked) {
+	if err := checkSameFile(held.file, path); !errors.Is(err, ErrLocked) {
 		t.Errorf("got error %v for a removed lock file, want ErrLocked", err)
 	}
 	if err := os.WriteFile(path, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := sameFile(held.file, path); !errors.Is(err, ErrLocked) {
+	if err := checkSameFile(held.file, path); !errors.Is(err, ErrLocked) {
 		t.Errorf("got error %v for a lock file made anew, want ErrLocked", err)
 	}
 	if err := held.Close(); err != nil {

@@ -45,11 +45,11 @@ func TestAKeeperOutlivesItsStateDirectory(t *testing.T) {
 		change("and the address changes", "10.0.0.2", "not a directory")
 
 		must(os.Remove(cfg.StateDir))
-		time.Sleep(checkEvery + lockPoll)
+		time.Sleep(checkInterval + lockPoll)
 		change("once one can", "10.0.0.3", "ok")
 
 		must(os.RemoveAll(cfg.StateDir))
-		time.Sleep(checkEvery + lockPoll)
+		time.Sleep(checkInterval + lockPoll)
 		change("after somebody removed the directory", "10.0.0.4", "ok")
 		if _, err := tryOpen(cfg); !errors.Is(err, ErrLocked) {
 			t.Errorf("a second writer gets %v; want ErrLocked", err)

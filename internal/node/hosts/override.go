@@ -26,25 +26,25 @@ func (k *Keeper) Overrides() []Override {
 	if err != nil {
 		return nil
 	}
-	return overrides(k.cfg.Path, content)
+	return findOverrides(k.cfg.Path, content)
 }
 
-func overrides(path string, content []byte) (found []Override) {
+func findOverrides(path string, content []byte) (found []Override) {
 	block := Parse(content).Entries
 	if len(block) == 0 {
 		return nil
 	}
-	above := content[:parseLayout(content, nil).ours[0].start]
-	if !mentions(above, block) {
+	above := content[:parseSections(content, nil).ours[0].start]
+	if !containsAnyName(above, block) {
 		return nil
 	}
 	names := namesOf(block)
 	for i, line := range splitLines(above) {
 		e, _ := parseLine(string(line)) // one that resolvers skip has no names
 		for _, name := range e.Names {
-			if names[fold(name)] {
-				inBlock := slices.ContainsFunc(block, func(b Entry) bool { return b.Addr == e.Addr && b.has(name) })
-				found = append(found, Override{Path: path, Line: i + 1, Name: fold(name), Addr: e.Addr, InBlock: inBlock})
+			if names[foldCase(name)] {
+				inBlock := slices.ContainsFunc(block, func(b Entry) bool { return b.Addr == e.Addr && b.hasName(name) })
+				found = append(found, Override{Path: path, Line: i + 1, Name: foldCase(name), Addr: e.Addr, InBlock: inBlock})
 			}
 		}
 	}

@@ -9,15 +9,15 @@ import (
 )
 
 // stateDirError is an error of the state directory alone, which must not keep the block out of the hosts file.
-type stateFault struct{ error }
+type stateDirError struct{ error }
 
-func (s stateFault) Unwrap() error { return s.error }
+func (s stateDirError) Unwrap() error { return s.error }
 
-func ofState(err error) error {
+func asStateDirError(err error) error {
 	if err == nil {
 		return nil
 	}
-	return stateFault{err}
+	return stateDirError{err}
 }
 
 // resume completes or abandons an interrupted write, of this process or an earlier one, if there is a journal. It
@@ -28,32 +28,32 @@ func (f *File) resume() error {
 		return nil
 	}
 	if errors.Is(err, errDamaged) {
-		return ofState(f.quarantine(err))
+		return asStateDirError(f.quarantineJournal(err))
 	}
 	if err != nil {
-		return ofState(err)
+		return asStateDirError(err)
 	}
 	content, err := f.read()
 	if isFileMissing(err) || errors.Is(err, errTooLarge) {
-		return f.abandon(c, err.Error())
+		return f.abandonChange(c, err.Error())
 	}
 	if err != nil {
 		return err
 	}
 	switch c.classify(content) {
 	case stateOld:
-		return f.abandon(c, "the write had not begun")
+		return f.abandonChange(c, "the write had not begun")
 	case stateNext:
-		return f.finish(c, content, "the write had reached the file")
+		return f.finishChange(c, content, "the write had reached the file")
 	case stateTorn:
-		return f.finish(c, content, "the write was interrupted half-way")
+		return f.finishChange(c, content, "the write was interrupted half-way")
 	default:
 		if sameBlock(content, c.next) {
 			// The write was finished, and then somebody changed other lines. Without this the next
 			// write would take our own block for a foreign edit.
-			return f.finish(c, nil, "the write was finished; other lines were changed since")
+			return f.finishChange(c, nil, "the write was finished; other lines were changed since")
 		}
-		return f.abandon(c, "another process has changed the file since; its lines are kept")
+		return f.abandonChange(c, "another process has changed the file since; its lines are kept")
 	}
 }
 
@@ -61,7 +61,7 @@ func (f *File) resume() error {
 // written.
 func (f *File) recoverJournal() error {
 	err := f.resume()
-	if errors.As(err, new(stateFault)) {
+	if errors.As(err, new(stateDirError)) {
 		return fmt.Errorf("process the journal: %w", err)
 	}
 	if err != nil {
@@ -74,8 +74,8 @@ func (f *File) recoverJournal() error {
 	return f.loadRecord()
 }
 
-// finish completes c on a file that has content now, and commits it. If content is nil the file is left as it is.
-func (f *File) finish(c change, content []byte, reason string) error {
+// finishChange completes c on a file that has content now, and commits it. If content is nil the file is left as it is.
+func (f *File) finishChange(c change, content []byte, reason string) error {
 	if content != nil {
 		h, err := f.fsys.OpenFile(f.cfg.Path, os.O_RDWR, 0)
 		if err != nil {
@@ -96,18 +96,18 @@ func (f *File) finish(c change, content []byte, reason string) error {
 		}
 	}
 	f.cfg.Logger.Info("interrupted write of the hosts block finished", "path", f.cfg.Path, "reason", reason)
-	return ofState(f.commit(c))
+	return asStateDirError(f.commit(c))
 }
 
-// abandon drops the journal and leaves the file as it is; the next Write starts from there.
-func (f *File) abandon(c change, reason string) error {
+// abandonChange drops the journal and leaves the file as it is; the next Write starts from there.
+func (f *File) abandonChange(c change, reason string) error {
 	f.cfg.Logger.Info("interrupted write of the hosts block discarded", "path", c.path, "reason", reason)
-	return ofState(f.dropJournal())
+	return asStateDirError(f.dropJournal())
 }
 
-// quarantine renames a damaged journal, so that it can be examined later. It is no reason to fail: the next Write
+// quarantineJournal renames a damaged journal, so that it can be examined later. It is no reason to fail: the next Write
 // repairs the block.
-func (f *File) quarantine(reason error) error {
+func (f *File) quarantineJournal(reason error) error {
 	kept := f.cfg.journalPath() + ".bad"
 	f.cfg.Logger.Warn("journal of the hosts block is unusable and was renamed", "kept", kept, "reason", reason)
 	if err := f.fsys.Rename(f.cfg.journalPath(), kept); err != nil {
@@ -196,9 +196,9 @@ func (f *File) loadRecord() error {
 	return nil
 }
 
-// commitWithout is commit for a change of which there is no journal, for the given reason. The record is left to the
+// commitWithoutJournal is commit for a change of which there is no journal, for the given reason. The record is left to the
 // next Write.
-func (f *File) commitWithout(c change, reason error) error {
+func (f *File) commitWithoutJournal(c change, reason error) error {
 	f.last, f.unrecorded = blockOf(c.next), true
 	// Part of it may be there after all.
 	if err := f.dropJournal(); err != nil {
@@ -236,14 +236,14 @@ func (f *File) readState(name string) (change, error) {
 
 // rawBlock returns the block of content, guards included, or nil unless it has exactly one and nothing is broken.
 func rawBlock(content []byte) []byte {
-	return parseLayout(content, nil).raw(content)
+	return parseSections(content, nil).intactBlock(content)
 }
 
 // sameBlock reports whether both contents have the same intact block, or neither has anything of ours.
 func sameBlock(a, b []byte) bool {
 	rawA, rawB := rawBlock(a), rawBlock(b)
 	if rawA == nil && rawB == nil {
-		return len(parseLayout(a, nil).ours) == 0 && len(parseLayout(b, nil).ours) == 0
+		return len(parseSections(a, nil).ours) == 0 && len(parseSections(b, nil).ours) == 0
 	}
 	return bytes.Equal(rawA, rawB)
 }

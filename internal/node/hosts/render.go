@@ -17,15 +17,15 @@ func Render(content []byte, entries []Entry) (out []byte, repaired string, err e
 	if err != nil {
 		return nil, "", err
 	}
-	lay := parseLayout(content, namesOf(entries))
-	return lay.rewrite(content, lines), lay.fault(), nil
+	lay := parseSections(content, namesOf(entries))
+	return lay.rewrite(content, lines), lay.describeProblems(), nil
 }
 
 // Strip returns content without the block, and in repaired what was wrong with it. A stray guard is removed alone,
 // because without entries nothing says which lines next to it are ours. content is not modified.
 func Strip(content []byte) (out []byte, repaired string) {
-	lay := parseLayout(content, nil)
-	return lay.rewrite(content, nil), lay.fault()
+	lay := parseSections(content, nil)
+	return lay.rewrite(content, nil), lay.describeProblems()
 }
 
 // Block is the content of a hosts file between the guards.
@@ -36,14 +36,14 @@ type Block struct {
 	Lines []string
 	// Entries are those of Lines that a resolver understands.
 	Entries []Entry
-	// Fault says what is broken ("" if nothing): more than one block, a guard without its partner.
-	Fault string
+	// Problem says what is broken ("" if nothing): more than one block, a guard without its partner.
+	Problem string
 }
 
 // Parse reads the block of a hosts file.
 func Parse(content []byte) Block {
-	lay := parseLayout(content, nil)
-	b := Block{Present: lay.blocks > 0, Lines: lay.lines, Fault: lay.fault()}
+	lay := parseSections(content, nil)
+	b := Block{Present: lay.blocks > 0, Lines: lay.lines, Problem: lay.describeProblems()}
 	for _, line := range lay.lines {
 		if e, ok := parseLine(line); ok {
 			b.Entries = append(b.Entries, e)
@@ -60,20 +60,20 @@ func Lookup(content []byte, name string) []netip.Addr {
 	var addrs []netip.Addr
 	for _, line := range splitLines(content) {
 		e, ok := parseLine(string(line))
-		if ok && e.has(name) && !slices.Contains(addrs, e.Addr) {
+		if ok && e.hasName(name) && !slices.Contains(addrs, e.Addr) {
 			addrs = append(addrs, e.Addr)
 		}
 	}
 	return addrs
 }
 
-func (e Entry) has(name string) bool {
-	return slices.ContainsFunc(e.Names, func(n string) bool { return fold(n) == fold(name) })
+func (e Entry) hasName(name string) bool {
+	return slices.ContainsFunc(e.Names, func(n string) bool { return foldCase(n) == foldCase(name) })
 }
 
-// fold lower-cases name for comparison, ASCII letters only, as strcasecmp does in the C locale: strings.ToLower would
+// foldCase lower-cases name for comparison, ASCII letters only, as strcasecmp does in the C locale: strings.ToLower would
 // take the Kelvin sign for a k, and a foreign line for one of ours.
-func fold(name string) string {
+func foldCase(name string) string {
 	folded := []byte(name)
 	for i, c := range folded {
 		if 'A' <= c && c <= 'Z' {
@@ -105,16 +105,16 @@ func isSpace(r rune) bool {
 	return r == ' ' || '\t' <= r && r <= '\r'
 }
 
-func (l layout) fault() string {
-	return strings.Join(l.faults, "; ")
+func (l sections) describeProblems() string {
+	return strings.Join(l.problems, "; ")
 }
 
-// shadowing returns the lines outside the block that give a name of entries an address which entries do not.
+// shadowingLines returns the lines outside the block that give a name of entries an address which entries do not.
 // Resolvers use them as well, so a stale one costs a timeout for each connection.
-func (l layout) shadowing(content []byte, entries []Entry) []string {
+func (l sections) shadowingLines(content []byte, entries []Entry) []string {
 	var found []string
 	outside := l.rewrite(content, nil)
-	if !mentions(outside, entries) {
+	if !containsAnyName(outside, entries) {
 		return nil // the usual case, and cheap for a file with a hundred thousand lines
 	}
 	for _, line := range splitLines(outside) {
@@ -125,7 +125,7 @@ func (l layout) shadowing(content []byte, entries []Entry) []string {
 		shadows := func(name string) bool {
 			known, same := false, false
 			for _, ours := range entries {
-				if ours.has(name) {
+				if ours.hasName(name) {
 					known = true
 					same = same || ours.Addr.Unmap() == e.Addr
 				}
@@ -139,8 +139,8 @@ func (l layout) shadowing(content []byte, entries []Entry) []string {
 	return found
 }
 
-// mentions reports whether one of the names of entries is anywhere in content.
-func mentions(content []byte, entries []Entry) bool {
+// containsAnyName reports whether one of the names of entries is anywhere in content.
+func containsAnyName(content []byte, entries []Entry) bool {
 	folded := bytes.ToLower(content)
 	for name := range namesOf(entries) {
 		if bytes.Contains(folded, []byte(name)) {
@@ -154,7 +154,7 @@ func namesOf(entries []Entry) map[string]bool {
 	names := map[string]bool{}
 	for _, e := range entries {
 		for _, name := range e.Names {
-			names[fold(name)] = true
+			names[foldCase(name)] = true
 		}
 	}
 	return names
@@ -173,18 +173,18 @@ func (e ForeignEdit) Any() bool {
 	return e.Reordered || len(e.Added) > 0 || len(e.Removed) > 0
 }
 
-// compare returns the edit that turned wrote into found.
-func compare(wrote, found []string) ForeignEdit {
+// diffLines returns the edit that turned wrote into found.
+func diffLines(wrote, found []string) ForeignEdit {
 	if slices.Equal(wrote, found) {
 		return ForeignEdit{}
 	}
-	edit := ForeignEdit{Added: without(found, wrote), Removed: without(wrote, found)}
+	edit := ForeignEdit{Added: subtractLines(found, wrote), Removed: subtractLines(wrote, found)}
 	edit.Reordered = len(edit.Added) == 0 && len(edit.Removed) == 0
 	return edit
 }
 
-// without returns lines less one occurrence for each of those in minus.
-func without(lines, minus []string) []string {
+// subtractLines returns lines less one occurrence for each of those in minus.
+func subtractLines(lines, minus []string) []string {
 	count := map[string]int{}
 	for _, line := range minus {
 		count[line]++

@@ -185,13 +185,13 @@ func TestParse(t *testing.T) {
 				Present: true,
 				Lines:   []string{"10.0.0.2\tapi.x", "10.0.0.1\tapi.x"},
 				Entries: apiEntries,
-				Fault:   "line 4: another block; only the first one is kept",
+				Problem: "line 4: another block; only the first one is kept",
 			},
 		},
 		{
 			"a begin without an end",
 			begin + "10.0.0.2\tapi.x\n",
-			Block{Fault: "line 1: removed a begin marker that has no end marker, and 0 managed entries below it"},
+			Block{Problem: "line 1: removed a begin marker that has no end marker, and 0 managed entries below it"},
 		},
 	}
 	for _, tt := range tests {
@@ -253,7 +253,7 @@ func TestCompare(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got := compare(tt.wrote, tt.found)
+			got := diffLines(tt.wrote, tt.found)
 			if diff := cmp.Diff(tt.want, got); diff != "" {
 				t.Errorf("edit differs (-want +got):\n%s", diff)
 			}

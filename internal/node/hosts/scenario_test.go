@@ -63,24 +63,24 @@ func (s scenario) contents(t *testing.T) (old, next string) {
 	return old, string(stripped)
 }
 
-// world is a file system with a hosts file in it.
-type world struct {
+// testEnv is a file system with a hosts file in it.
+type testEnv struct {
 	t    *testing.T
 	base fileSystem
 	cfg  Config
 }
 
-func (s scenario) inMemory(t *testing.T) world {
+func (s scenario) inMemory(t *testing.T) testEnv {
 	m := newMemFS()
-	w := world{t, m, Config{Create: s.missing}.withDefaults()}
+	w := testEnv{t, m, Config{Create: s.missing}.withDefaults()}
 	s.prepare(w)
 	m.syncAll()
 	return w
 }
 
 // onDisk is slower, but it is the real thing.
-func (s scenario) onDisk(t *testing.T) world {
-	w := world{t, osFS{}, newHosts(t, "")}
+func (s scenario) onDisk(t *testing.T) testEnv {
+	w := testEnv{t, osFS{}, newHosts(t, "")}
 	w.cfg.Create = s.missing
 	if err := os.Remove(w.cfg.Path); err != nil {
 		t.Fatal(err)
@@ -92,7 +92,7 @@ func (s scenario) onDisk(t *testing.T) world {
 	return w
 }
 
-func (s scenario) prepare(w world) {
+func (s scenario) prepare(w testEnv) {
 	if !s.missing {
 		w.set(s.before)
 	}
@@ -105,11 +105,11 @@ func (s scenario) prepare(w world) {
 
 // open opens the hosts file through fsys. Each process of these tests ends before the next one starts, so there
 // is no lock to take.
-func (w world) open(fsys fileSystem) (*File, error) {
+func (w testEnv) open(fsys fileSystem) (*File, error) {
 	return open(w.cfg, fsys, func(Config) (io.Closer, error) { return io.NopCloser(nil), nil })
 }
 
-func (w world) mustOpen(fsys fileSystem) *File {
+func (w testEnv) mustOpen(fsys fileSystem) *File {
 	w.t.Helper()
 	f, err := w.open(fsys)
 	if err != nil {
@@ -119,7 +119,7 @@ func (w world) mustOpen(fsys fileSystem) *File {
 }
 
 // run is a process that makes the change of s. It returns the error of whichever step failed.
-func (w world) run(s scenario, fsys fileSystem) error {
+func (w testEnv) run(s scenario, fsys fileSystem) error {
 	f, err := w.open(fsys)
 	if err != nil {
 		return err
@@ -128,7 +128,7 @@ func (w world) run(s scenario, fsys fileSystem) error {
 	return errors.Join(err, f.Close())
 }
 
-func (w world) content() string {
+func (w testEnv) content() string {
 	w.t.Helper()
 	got, err := readFile(w.base, w.cfg.Path, MaxSize)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -137,7 +137,7 @@ func (w world) content() string {
 	return string(got)
 }
 
-func (w world) set(content string) {
+func (w testEnv) set(content string) {
 	w.t.Helper()
 	h, err := w.base.OpenFile(w.cfg.Path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -152,7 +152,7 @@ func (w world) set(content string) {
 }
 
 // inode returns what identifies the file, or nil if there is none yet.
-func (w world) inode() fs.FileInfo {
+func (w testEnv) inode() fs.FileInfo {
 	w.t.Helper()
 	info, err := w.base.Stat(w.cfg.Path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -161,14 +161,14 @@ func (w world) inode() fs.FileInfo {
 	return info
 }
 
-func (w world) checkInode(before fs.FileInfo, when string) {
+func (w testEnv) checkInode(before fs.FileInfo, when string) {
 	w.t.Helper()
 	if before != nil && !w.base.SameFile(before, w.inode()) {
 		w.t.Errorf("%s: the inode changed", when)
 	}
 }
 
-func (w world) checkNoJournal(when string) {
+func (w testEnv) checkNoJournal(when string) {
 	w.t.Helper()
 	if _, err := w.base.Stat(w.cfg.journalPath()); !errors.Is(err, fs.ErrNotExist) {
 		w.t.Errorf("%s: the journal is still there: %v", when, err)
@@ -177,7 +177,7 @@ func (w world) checkNoJournal(when string) {
 
 // checkRestart opens the file as a new process does, and checks that it is whole, old or new, and that the change
 // can then be made as if nothing had happened.
-func (w world) checkRestart(s scenario, before fs.FileInfo, when string) {
+func (w testEnv) checkRestart(s scenario, before fs.FileInfo, when string) {
 	w.t.Helper()
 	old, next := s.contents(w.t)
 	f := w.mustOpen(w.base)

@@ -66,7 +66,7 @@ func (w *watcher) read(names map[string]bool) {
 		if err != nil {
 			return // closed
 		}
-		if !concerns(buf[:n], names) {
+		if !hasRelevantEvent(buf[:n], names) {
 			continue
 		}
 		notify.Send(w.touched)
@@ -78,8 +78,8 @@ func (w *watcher) read(names map[string]bool) {
 	}
 }
 
-// concerns reports whether one of the events of inotify(7) is about one of names, or says that some were lost.
-func concerns(events []byte, names map[string]bool) bool {
+// hasRelevantEvent reports whether one of the events of inotify(7) is about one of names, or says that some were lost.
+func hasRelevantEvent(events []byte, names map[string]bool) bool {
 	for len(events) >= syscall.SizeofInotifyEvent {
 		mask := binary.NativeEndian.Uint32(events[4:])
 		end := syscall.SizeofInotifyEvent + int(binary.NativeEndian.Uint32(events[12:]))

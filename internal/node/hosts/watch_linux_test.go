@@ -63,7 +63,7 @@ func TestAFileThatIsReplacedHasTheBlockAgainAtOnce(t *testing.T) {
 			}
 		}
 		// Far less than the poll interval, and enough for a busy machine.
-		awaitBlock(t, cfg, checkEvery/2)
+		awaitBlock(t, cfg, checkInterval/2)
 		if got := content(t, cfg); !strings.HasPrefix(got, text) {
 			t.Errorf("lines of others are lost:\n%s", got)
 		}

@@ -55,7 +55,7 @@ func (f *File) update(ctx context.Context, lines []string, entries []Entry) (Res
 	}
 	var pending error
 	if f.journalPending {
-		if pending = f.recoverJournal(); pending != nil && !errors.As(pending, new(stateFault)) {
+		if pending = f.recoverJournal(); pending != nil && !errors.As(pending, new(stateDirError)) {
 			return Result{}, pending
 		}
 	}
@@ -71,12 +71,12 @@ func (f *File) update(ctx context.Context, lines []string, entries []Entry) (Res
 		if err != nil {
 			return Result{}, err
 		}
-		lay := parseLayout(old, owned)
+		lay := parseSections(old, owned)
 		next := lay.rewrite(old, lines)
 		if len(next) > MaxSize {
 			return Result{}, fmt.Errorf("%s with the block is %w", f.cfg.Path, errTooLarge)
 		}
-		res := f.findings(old, lay, entries)
+		res := f.inspect(old, lay, entries)
 		if bytes.Equal(old, next) {
 			return res, errors.Join(f.saveRecord(old), pending)
 		}
@@ -93,13 +93,13 @@ func (f *File) update(ctx context.Context, lines []string, entries []Entry) (Res
 	return Result{}, fmt.Errorf("%s: %w; tried %d times", f.cfg.Path, errConcurrentChange, maxAttempts)
 }
 
-// findings compares the content of the file with the last write.
-func (f *File) findings(content []byte, lay layout, entries []Entry) Result {
-	res := Result{Repaired: lay.fault(), Shadowed: lay.shadowing(content, entries)}
+// inspect compares the content of the file with the last write.
+func (f *File) inspect(content []byte, lay sections, entries []Entry) Result {
+	res := Result{Repaired: lay.describeProblems(), Shadowed: lay.shadowingLines(content, entries)}
 	if f.last == nil {
 		res.Adopted = lay.lines
 	} else {
-		res.Foreign = compare(f.last.lines, lay.lines)
+		res.Foreign = diffLines(f.last.lines, lay.lines)
 	}
 	return res
 }
@@ -178,7 +178,7 @@ func (f *File) replace(c change) (applied bool, err error) {
 		return true, err
 	}
 	if unjournaled != nil {
-		return true, f.commitWithout(c, unjournaled)
+		return true, f.commitWithoutJournal(c, unjournaled)
 	}
 	return true, f.commit(c)
 }
