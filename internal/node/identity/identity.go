@@ -144,7 +144,7 @@ func (v Verifier) Verify(c *x509.Certificate, now time.Time) (Identity, error) {
 		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
-		return Identity{}, fmt.Errorf("verify certificate claiming %q: %w", describe(c), err)
+		return Identity{}, fmt.Errorf("verify certificate claiming %q: %w", describeCertificate(c), err)
 	}
 	id, err := FromCertificate(c)
 	if err != nil {
@@ -156,8 +156,8 @@ func (v Verifier) Verify(c *x509.Certificate, now time.Time) (Identity, error) {
 	return id, nil
 }
 
-// describe names a refused certificate in an error: the identity that it claims, or else its subject.
-func describe(c *x509.Certificate) string {
+// describeCertificate names a refused certificate in an error: the identity that it claims, or else its subject.
+func describeCertificate(c *x509.Certificate) string {
 	if id, err := FromCertificate(c); err == nil {
 		return id.String()
 	}
