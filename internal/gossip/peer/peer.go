@@ -39,7 +39,7 @@ func NewMesh(cfg config.Config, verifier record.Verifier, log *slog.Logger) (nod
 }
 
 // nativeMesh adds the view for status and metrics.
-type nativeMesh struct{ *memberlist.Overlay }
+type nativeMesh struct{ *memberlist.Mesh }
 
 // View implements node.GossipOverlay.
 func (o nativeMesh) View() *status.OverlayView {

@@ -98,7 +98,7 @@ func seeds(at ...netip.AddrPort) func(context.Context) ([]netip.AddrPort, error)
 
 // peer is a running member of the mesh.
 type peer struct {
-	*Overlay
+	*Mesh
 	t      testing.TB
 	addr   netip.AddrPort
 	id     recordtest.Node
@@ -114,7 +114,7 @@ func (c *cluster) start(cfg Config) *peer {
 		c.t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(c.t.Context())
-	p := &peer{Overlay: o, t: c.t, addr: cfg.Bind, id: c.ca.ControlPlane(c.t, clusterName, cfg.Node), cancel: cancel, done: make(chan error, 1)}
+	p := &peer{Mesh: o, t: c.t, addr: cfg.Bind, id: c.ca.ControlPlane(c.t, clusterName, cfg.Node), cancel: cancel, done: make(chan error, 1)}
 	go func() { p.done <- o.Run(ctx) }()
 	c.peers = append(c.peers, p)
 	return p
@@ -142,11 +142,11 @@ func (p *peer) stop() {
 }
 
 // sign signs a record of p that lives for a minute; without addresses it is a withdrawal.
-func (p *peer) say(at ...string) record.Signed {
+func (p *peer) sign(at ...string) record.Signed {
 	p.t.Helper()
 	r := record.Record{Name: apiName, Publisher: p.cfg.Node, Expires: time.Now().Add(time.Minute)}
-	held, _ := p.Records().Get(r.Key())
-	r.Clock = held.Clock.Next(time.Now())
+	current, _ := p.Records().Get(r.Key())
+	r.Clock = current.Clock.Next(time.Now())
 	for _, a := range at {
 		r.Addrs = append(r.Addrs, netip.MustParseAddrPort(a))
 	}
@@ -156,7 +156,7 @@ func (p *peer) say(at ...string) record.Signed {
 // publish signs and publishes.
 func (p *peer) publish(at ...string) record.Signed {
 	p.t.Helper()
-	s := p.say(at...)
+	s := p.sign(at...)
 	if err := p.Publish(s); err != nil {
 		p.t.Fatal(err)
 	}
@@ -164,7 +164,7 @@ func (p *peer) publish(at ...string) record.Signed {
 }
 
 // hasRecord reports whether p has exactly that record.
-func (p *peer) holds(s record.Signed) bool {
+func (p *peer) hasRecord(s record.Signed) bool {
 	got, ok := p.Records().Get(s.Key())
 	return ok && got.Compare(s) == 0
 }

@@ -112,24 +112,24 @@ func (c Config) withDefaults() Config {
 // validate returns all errors of c, joined.
 func (c Config) validate() error {
 	var errs []error
-	fault := func(bad bool, format string, args ...any) {
+	fail := func(bad bool, format string, args ...any) {
 		if bad {
 			errs = append(errs, fmt.Errorf(format, args...))
 		}
 	}
-	fault(c.Cluster == "", "gossip: no cluster name")
-	fault(len(c.Cluster) > maxCluster, "gossip: cluster name has %d bytes; at most %d leave room for a record in a packet", len(c.Cluster), maxCluster)
-	fault(c.Node == "", "gossip: no node name")
-	fault(c.Keyring == "", "gossip: no keyring; gossip is always encrypted")
-	fault(c.Advertise.Addr().IsUnspecified(), "gossip: other nodes cannot reach %s; set the address to advertise", c.Advertise.Addr())
-	fault(c.Verifier.Identity.Roots == nil, "gossip: no certificate authority to verify records with")
-	fault(c.Verifier.Identity.Cluster != c.Cluster, "gossip: records are verified for cluster %q, but the mesh belongs to %q", c.Verifier.Identity.Cluster, c.Cluster)
-	fault(len(c.Verifier.Names) == 0, "gossip: no record names are allowed")
+	fail(c.Cluster == "", "gossip: no cluster name")
+	fail(len(c.Cluster) > maxCluster, "gossip: cluster name has %d bytes; at most %d leave room for a record in a packet", len(c.Cluster), maxCluster)
+	fail(c.Node == "", "gossip: no node name")
+	fail(c.Keyring == "", "gossip: no keyring; gossip is always encrypted")
+	fail(c.Advertise.Addr().IsUnspecified(), "gossip: other nodes cannot reach %s; set the address to advertise", c.Advertise.Addr())
+	fail(c.Verifier.Identity.Roots == nil, "gossip: no certificate authority to verify records with")
+	fail(c.Verifier.Identity.Cluster != c.Cluster, "gossip: records are verified for cluster %q, but the mesh belongs to %q", c.Verifier.Identity.Cluster, c.Cluster)
+	fail(len(c.Verifier.Names) == 0, "gossip: no record names are allowed")
 	return errors.Join(errs...)
 }
 
-// upstream returns the memberlist configuration for c.
-func (o *Overlay) upstream() *hashicorp.Config {
+// memberlistConfig returns the memberlist configuration for c.
+func (o *Mesh) memberlistConfig() *hashicorp.Config {
 	u := &hashicorp.Config{
 		Name:      o.cfg.Node,
 		Label:     o.cfg.Cluster,
@@ -166,7 +166,7 @@ func (o *Overlay) upstream() *hashicorp.Config {
 
 		Delegate: delegate{o},
 		Events:   events{o},
-		Logger:   log.New(&upstream.LogWriter{Log: o.log, Intercept: o.countLine}, "", 0),
+		Logger:   log.New(&upstream.LogWriter{Log: o.log, Intercept: o.countLoggedRejection}, "", 0),
 	}
 	// If the kernel chooses the port, upstream advertises that.
 	if o.cfg.Advertise.Port() != 0 {

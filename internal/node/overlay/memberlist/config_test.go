@@ -26,7 +26,7 @@ func loopback(t *testing.T, ca *recordtest.CA, host, node string) Config {
 	}
 }
 
-func TestNewRefusesWithEveryFault(t *testing.T) {
+func TestNewReportsEveryError(t *testing.T) {
 	ca := recordtest.NewCA(t)
 	for _, tt := range []struct {
 		name   string
@@ -85,8 +85,8 @@ func TestDefaultsListenOnThisMachineAlone(t *testing.T) {
 
 func TestPublishRefuses(t *testing.T) {
 	o, id := offline(t)
-	held := id.Sign(t, fresh())
-	if err := o.Publish(held); err != nil {
+	current := id.Sign(t, fresh())
+	if err := o.Publish(current); err != nil {
 		t.Fatal(err)
 	}
 	for _, tt := range []struct {
@@ -96,7 +96,7 @@ func TestPublishRefuses(t *testing.T) {
 	}{
 		{"a name that is not the cluster's", func(r *record.Record) { r.Name = "www.example.com" }, record.ErrName},
 		{"a record that has expired", func(r *record.Record) { r.Expires = time.Now().Add(-record.MaxSkew) }, record.ErrExpired},
-		{"a record older than the one held", func(r *record.Record) { r.Clock = held.Clock - 1 }, ErrStale},
+		{"a record older than the one held", func(r *record.Record) { r.Clock = current.Clock - 1 }, ErrStale},
 		{"another node's record", func(r *record.Record) { r.Publisher = "cp-1" }, nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -108,10 +108,10 @@ func TestPublishRefuses(t *testing.T) {
 			}
 		})
 	}
-	if err := o.Publish(held); err != nil {
+	if err := o.Publish(current); err != nil {
 		t.Errorf("the same record again: %v", err)
 	}
-	if got, ok := o.Records().Get(held.Key()); !ok || got.Compare(held) != 0 || o.Stats().Records != 1 {
+	if got, ok := o.Records().Get(current.Key()); !ok || got.Compare(current) != 0 || o.Stats().Records != 1 {
 		t.Error("what was refused left a trace")
 	}
 }
@@ -130,19 +130,19 @@ func TestRecordsAreTheCallers(t *testing.T) {
 // has accepted what it published meanwhile.
 func TestANodeWhoseClockWasAheadPublishesAgain(t *testing.T) {
 	o, id := offline(t)
-	say := func(now time.Time) record.Signed { // as package node does: later than the mesh's record
+	sign := func(now time.Time) record.Signed { // as package node does: later than the mesh's record
 		r := fresh()
-		held := o.Records()
-		last, _ := held.Get(r.Key())
+		current := o.Records()
+		last, _ := current.Get(r.Key())
 		r.Clock = last.Clock.Next(now)
 		r.Expires = r.Clock.Time().Add(30 * time.Second)
 		return id.Sign(t, r)
 	}
-	if err := o.addOwn(say(time.Now().Add(time.Hour))); err != nil {
+	if err := o.addOwn(sign(time.Now().Add(time.Hour))); err != nil {
 		t.Fatal(err)
 	}
 	o.expire(time.Now())
-	if err := o.Publish(say(time.Now())); err != nil {
+	if err := o.Publish(sign(time.Now())); err != nil {
 		t.Errorf("after the correction: %v", err)
 	}
 }

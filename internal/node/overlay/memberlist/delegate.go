@@ -14,7 +14,7 @@ import (
 const maxState = 1024
 
 // delegate is upstream's delegate for records. Its methods run on upstream's goroutines and never block.
-type delegate struct{ o *Overlay }
+type delegate struct{ o *Mesh }
 
 var _ hashicorp.Delegate = delegate{}
 
@@ -69,7 +69,7 @@ func (d delegate) MergeRemoteState(b []byte, _ bool) {
 // receive handles one record from the network. It is decoded, compared and verified, in this order: a record that is
 // not newer could change nothing, so it costs no signature check, and receiving the same record from many peers is
 // cheap.
-func (o *Overlay) receive(b []byte, now time.Time) {
+func (o *Mesh) receive(b []byte, now time.Time) {
 	s, err := record.Decode(b)
 	if err != nil {
 		o.drop(Malformed, err.Error())
@@ -89,11 +89,11 @@ func (o *Overlay) receive(b []byte, now time.Time) {
 	}
 }
 
-func (o *Overlay) isNewer(s record.Signed) bool {
+func (o *Mesh) isNewer(s record.Signed) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	held, ok := o.records.Get(s.Key())
-	return !ok || held.Compare(s) < 0
+	current, ok := o.records.Get(s.Key())
+	return !ok || current.Compare(s) < 0
 }
 
 // broadcast is a queued record. A later one of the same key replaces it.

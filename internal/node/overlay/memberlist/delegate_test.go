@@ -12,7 +12,7 @@ import (
 )
 
 // offline returns a Mesh of node cp-0 that does not run, and the node's certificate.
-func offline(t testing.TB) (*Overlay, recordtest.Node) {
+func offline(t testing.TB) (*Mesh, recordtest.Node) {
 	t.Helper()
 	ca := recordtest.NewCA(t)
 	path := filepath.Join(t.TempDir(), "gossip.key")
@@ -34,7 +34,7 @@ func fresh() record.Record {
 
 // checkAllVerified fails unless all of o's records verify, and another node that is sent o's state ends up with the
 // same records.
-func believed(t *testing.T, o, other *Overlay) {
+func checkAllVerified(t *testing.T, o, other *Mesh) {
 	t.Helper()
 	for _, s := range o.Records().All() {
 		if err := o.cfg.Verifier.Verify(s, time.Now()); err != nil {
@@ -73,7 +73,7 @@ func FuzzNotifyMsg(f *testing.F) {
 		if taken := o.Records().Len(); uint64(taken)+after-before != 1 {
 			t.Errorf("one message: %d records taken, %d dropped", taken, after-before)
 		}
-		believed(t, o, other)
+		checkAllVerified(t, o, other)
 	})
 }
 
@@ -95,7 +95,7 @@ func FuzzMergeRemoteState(f *testing.F) {
 		if got := o.Records().Len(); got > len(b)/2 {
 			t.Errorf("%d bytes gave %d records", len(b), got)
 		}
-		believed(t, o, other)
+		checkAllVerified(t, o, other)
 	})
 }
 

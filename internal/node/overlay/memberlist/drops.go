@@ -74,14 +74,14 @@ func (l *dropCounter) counts() map[string]uint64 {
 }
 
 // drop counts a refusal, and logs each reason at most once per upstream.RepeatInterval.
-func (o *Overlay) drop(reason, detail string) {
+func (o *Mesh) drop(reason, detail string) {
 	if sum, shouldLog := o.drops.add(reason, time.Now()); shouldLog {
 		o.log.Warn("gossip message rejected", "reason", reason, "detail", detail, "so far", sum)
 	}
 }
 
-// countLine counts the refusals that upstream reports only in its log. It reports whether text was one.
-func (o *Overlay) countLine(text string) bool {
+// countLoggedRejection counts the refusals that upstream reports only in its log. It reports whether text was one.
+func (o *Mesh) countLoggedRejection(text string) bool {
 	switch {
 	case strings.Contains(text, "with unacceptable label"):
 		o.drop(WrongCluster, text)

@@ -59,8 +59,8 @@ func (c *cluster) intrude(state []byte) *intruder {
 	return i
 }
 
-// say sends b to each peer once, as gossip.
-func (i *intruder) say(t *testing.T, peers []*peer, b []byte) {
+// gossip sends b to each peer once, as gossip.
+func (i *intruder) gossip(t *testing.T, peers []*peer, b []byte) {
 	t.Helper()
 	for _, p := range peers {
 		if err := i.ml.SendToAddress(hashicorp.Address{Addr: p.addr.String(), Name: p.cfg.Node}, b); err != nil {
@@ -74,7 +74,7 @@ func framed(b []byte) []byte {
 	return append(binary.BigEndian.AppendUint16(nil, uint16(len(b))), b...)
 }
 
-func TestWhatIsNotBelievedIsCountedEverywhereAndPassedOnByNobody(t *testing.T) {
+func TestRejectedRecordsAreCountedEverywhereAndNotForwarded(t *testing.T) {
 	network := netip.MustParsePrefix("172.20.0.0/16")
 	good := func() record.Record {
 		return record.Record{
@@ -82,7 +82,7 @@ func TestWhatIsNotBelievedIsCountedEverywhereAndPassedOnByNobody(t *testing.T) {
 			Clock: record.ClockAt(time.Now()), Expires: time.Now().Add(time.Minute),
 		}
 	}
-	say := func(t *testing.T, n recordtest.Node, change func(*record.Record)) []byte {
+	sign := func(t *testing.T, n recordtest.Node, change func(*record.Record)) []byte {
 		r := good()
 		change(&r)
 		return n.Sign(t, r).Encode()
@@ -94,28 +94,28 @@ func TestWhatIsNotBelievedIsCountedEverywhereAndPassedOnByNobody(t *testing.T) {
 	}{
 		{"a worker publishes the control plane's name", record.ErrIdentity.Error(), func(t *testing.T, ca *recordtest.CA) []byte {
 			n := ca.Issue(t, identity.Identity{Cluster: clusterName, Role: identity.Worker, Node: "cp-0"})
-			return say(t, n, func(*record.Record) {})
+			return sign(t, n, func(*record.Record) {})
 		}},
 		{"a control-plane node publishes for another", record.ErrIdentity.Error(), func(t *testing.T, ca *recordtest.CA) []byte {
-			return say(t, ca.ControlPlane(t, clusterName, "cp-1"), func(*record.Record) {})
+			return sign(t, ca.ControlPlane(t, clusterName, "cp-1"), func(*record.Record) {})
 		}},
 		{"another authority's node publishes", record.ErrIdentity.Error(), func(t *testing.T, _ *recordtest.CA) []byte {
-			return say(t, recordtest.NewCA(t).ControlPlane(t, clusterName, "cp-0"), func(*record.Record) {})
+			return sign(t, recordtest.NewCA(t).ControlPlane(t, clusterName, "cp-0"), func(*record.Record) {})
 		}},
 		{"a name that is not the cluster's", record.ErrName.Error(), func(t *testing.T, ca *recordtest.CA) []byte {
-			return say(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Name = "www.example.com" })
+			return sign(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Name = "www.example.com" })
 		}},
 		{"an address outside the networks", record.ErrNetwork.Error(), func(t *testing.T, ca *recordtest.CA) []byte {
-			return say(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Addrs[0] = netip.MustParseAddrPort("8.8.8.8:443") })
+			return sign(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Addrs[0] = netip.MustParseAddrPort("8.8.8.8:443") })
 		}},
 		{"a clock from the future", record.ErrFuture.Error(), func(t *testing.T, ca *recordtest.CA) []byte {
-			return say(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Clock = record.ClockAt(time.Now().Add(time.Hour)) })
+			return sign(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Clock = record.ClockAt(time.Now().Add(time.Hour)) })
 		}},
 		{"a record that has expired", record.ErrExpired.Error(), func(t *testing.T, ca *recordtest.CA) []byte {
-			return say(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Expires = time.Now().Add(-record.MaxSkew) })
+			return sign(t, ca.ControlPlane(t, clusterName, "cp-0"), func(r *record.Record) { r.Expires = time.Now().Add(-record.MaxSkew) })
 		}},
 		{"a signature with a flipped bit", record.ErrSignature.Error(), func(t *testing.T, ca *recordtest.CA) []byte {
-			b := say(t, ca.ControlPlane(t, clusterName, "cp-0"), func(*record.Record) {})
+			b := sign(t, ca.ControlPlane(t, clusterName, "cp-0"), func(*record.Record) {})
 			b[len(b)-1] ^= 1
 			return b
 		}},
@@ -162,7 +162,7 @@ func TestWhatIsNotBelievedIsCountedEverywhereAndPassedOnByNobody(t *testing.T) {
 				check("in a full exchange with one node", atFirst)
 				i.state.Store(new([]byte))
 				time.Sleep(time.Second)
-				i.say(t, c.peers, wire)
+				i.gossip(t, c.peers, wire)
 				time.Sleep(time.Second)
 				check("as gossip to each node", func(p *peer) uint64 { return atFirst(p) + 1 })
 			})
@@ -178,14 +178,14 @@ func TestAReplayedOldRecordChangesNothing(t *testing.T) {
 		old := peers[0].publish("172.20.0.4:443")
 		time.Sleep(time.Second)
 		withdrawn := peers[0].publish()
-		c.until(time.Second, "all hold the withdrawal", func() bool { return all(peers, func(p *peer) bool { return p.holds(withdrawn) }) })
+		c.until(time.Second, "all hold the withdrawal", func() bool { return all(peers, func(p *peer) bool { return p.hasRecord(withdrawn) }) })
 		time.Sleep(5 * time.Second)
 		i := c.intrude(framed(old.Encode()))
-		i.say(t, peers, old.Encode())
+		i.gossip(t, peers, old.Encode())
 		time.Sleep(time.Second)
 		for _, p := range peers {
 			records := p.Records()
-			if !p.holds(withdrawn) || len(records.Resolve(apiName, time.Now())) != 0 {
+			if !p.hasRecord(withdrawn) || len(records.Resolve(apiName, time.Now())) != 0 {
 				t.Errorf("%s took the old record", p.cfg.Node)
 			}
 			if got := p.Stats().Queued; got != 0 {
@@ -194,7 +194,7 @@ func TestAReplayedOldRecordChangesNothing(t *testing.T) {
 		}
 		// Past its expiry it is refused even by who has forgotten the withdrawal.
 		time.Sleep(time.Minute + record.MaxSkew)
-		i.say(t, peers, old.Encode())
+		i.gossip(t, peers, old.Encode())
 		time.Sleep(time.Second)
 		for _, p := range peers {
 			if got := p.Stats(); got.Records != 0 || got.Dropped[record.ErrExpired.Error()] == 0 {

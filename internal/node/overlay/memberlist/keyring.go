@@ -21,10 +21,10 @@ const (
 // keyring is the key file and the keys in use. reload must not be called concurrently; the ring itself is safe for
 // concurrent use.
 type keyring struct {
-	path  string
-	ring  *hashicorp.Keyring
-	read  []byte // the file's content when last read, valid or not
-	fault string // why that content is not in use; "" if it is
+	path      string
+	ring      *hashicorp.Keyring
+	content   []byte // the file's content when last read, valid or not
+	lastError string // why that content is not in use; "" if it is
 }
 
 // openKeyring reads the key file. Its errors name the file and the line, but never quote them.
@@ -41,7 +41,7 @@ func openKeyring(path string) (*keyring, error) {
 	if err != nil {
 		return nil, fmt.Errorf("keyring %q: %w", path, err)
 	}
-	return &keyring{path: path, ring: ring, read: content}, nil
+	return &keyring{path: path, ring: ring, content: content}, nil
 }
 
 // parseKeys parses one base64 key a line.
@@ -78,7 +78,7 @@ func parseKeys(path string, content []byte) ([][]byte, error) {
 // Contents are compared because time and size can stay the same when keys are reordered.
 func (k *keyring) reload(log *slog.Logger) {
 	content, err := secretfile.Read(k.path, maxKeyFile)
-	if err == nil && bytes.Equal(content, k.read) && k.fault == "" {
+	if err == nil && bytes.Equal(content, k.content) && k.lastError == "" {
 		return
 	}
 	var keys [][]byte
@@ -86,20 +86,20 @@ func (k *keyring) reload(log *slog.Logger) {
 		keys, err = parseKeys(k.path, content)
 	}
 	if err != nil {
-		if err.Error() != k.fault {
+		if err.Error() != k.lastError {
 			log.Error("keyring is unusable; keeping the current keys", "error", err)
 		}
-		k.fault = err.Error()
+		k.lastError = err.Error()
 		return
 	}
-	recovered := k.fault != ""
-	changed := !bytes.Equal(content, k.read)
-	k.read, k.fault = content, ""
+	recovered := k.lastError != ""
+	changed := !bytes.Equal(content, k.content)
+	k.content, k.lastError = content, ""
 	if changed {
 		before := k.ring.GetPrimaryKey()
-		if err := k.use(keys); err != nil {
+		if err := k.setKeys(keys); err != nil {
 			log.Error("keyring is unusable; keeping the current keys", "error", err)
-			k.fault = err.Error()
+			k.lastError = err.Error()
 			return
 		}
 		log.Info("keyring changed", "keys", len(keys), "encrypts with another", !bytes.Equal(before, keys[0]))
@@ -108,12 +108,12 @@ func (k *keyring) reload(log *slog.Logger) {
 	}
 }
 
-// use makes the ring hold exactly keys, the first one primary.
+// setKeys makes the ring hold exactly keys, the first one primary.
 //
 // Upstream's RemoveKey shifts the array that a concurrent decryption may be reading, unless the key is the last one.
 // So keys that stay are first moved to the front, which makes each primary for a moment. That is harmless: they were
 // in the file before, so the peers know them.
-func (k *keyring) use(keys [][]byte) error {
+func (k *keyring) setKeys(keys [][]byte) error {
 	in := func(list [][]byte, key []byte) bool {
 		return slices.ContainsFunc(list, func(x []byte) bool { return bytes.Equal(x, key) })
 	}
@@ -123,9 +123,9 @@ func (k *keyring) use(keys [][]byte) error {
 	if err := k.ring.UseKey(keys[0]); err != nil {
 		return err
 	}
-	held := k.ring.GetKeys()
-	kept := slices.DeleteFunc(slices.Clone(held), func(key []byte) bool { return !in(keys, key) })
-	if len(kept) < len(held) {
+	current := k.ring.GetKeys()
+	kept := slices.DeleteFunc(slices.Clone(current), func(key []byte) bool { return !in(keys, key) })
+	if len(kept) < len(current) {
 		for _, key := range slices.Backward(kept) {
 			if err := k.ring.UseKey(key); err != nil {
 				return err

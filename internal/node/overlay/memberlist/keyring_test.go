@@ -19,7 +19,7 @@ import (
 
 // The steps of a rotation as an operator takes them, one node after the other,
 // with every mixture of old and new files on the way. Nothing may get lost.
-func TestKeysRotateWhileTheOverlayRuns(t *testing.T) {
+func TestKeysRotateWhileTheMeshRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		c.startN(4)
@@ -37,9 +37,9 @@ func TestKeysRotateWhileTheOverlayRuns(t *testing.T) {
 			for i, p := range peers {
 				writeKeys(t, p.cfg.Keyring, keys...)
 				time.Sleep(2 * maintainInterval)
-				said := peers[(n+i)%3].publish("172.20.0.4:443")
+				published := peers[(n+i)%3].publish("172.20.0.4:443")
 				c.until(time.Second, "all hold the record", func() bool {
-					return all(peers, func(p *peer) bool { return p.holds(said) })
+					return all(peers, func(p *peer) bool { return p.hasRecord(published) })
 				})
 			}
 			time.Sleep(10 * time.Second) // full exchanges too
@@ -107,7 +107,7 @@ func TestAKeyFileIsRefused(t *testing.T) {
 	}
 }
 
-func TestAKeyFileMayHoldCommentsAndKeysOfEverySize(t *testing.T) {
+func TestAKeyFileMayContainCommentsAndKeysOfEverySize(t *testing.T) {
 	key24 := "BAQEBAQEBAQEBAQEBAQEBAQEBAQEBAQE"
 	content := "# the overlay's keys\n\n  " + key1 + "  # since May\r\n" + key3 + "\n" + key24
 	keys, err := parseKeys("gossip.key", []byte(content))
@@ -182,7 +182,7 @@ func TestAKeyFileThatGoesBadLeavesTheKeysInUse(t *testing.T) {
 
 // From any ring to any other: the ring ends as the file says, and at no moment
 // does a reader see a key that was in neither.
-func TestTheRingBecomesWhatTheFileSaysUnderReaders(t *testing.T) {
+func TestTheRingFollowsTheFileUnderConcurrentReaders(t *testing.T) {
 	orders := [][]byte{{1}, {2, 1}, {1, 2, 3}, {3, 1}, {4, 1, 2, 3}, {1, 4}}
 	keysOf := func(order []byte) (keys [][]byte) {
 		for _, b := range order {
@@ -198,7 +198,7 @@ func TestTheRingBecomesWhatTheFileSaysUnderReaders(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := k.use(keysOf(from)); err != nil {
+			if err := k.setKeys(keysOf(from)); err != nil {
 				t.Fatal(err)
 			}
 			done := make(chan struct{})
@@ -217,7 +217,7 @@ func TestTheRingBecomesWhatTheFileSaysUnderReaders(t *testing.T) {
 					}
 				}
 			})
-			err = k.use(keysOf(to))
+			err = k.setKeys(keysOf(to))
 			close(done)
 			readers.Wait()
 			if err != nil {

@@ -20,7 +20,7 @@ func TestUpstreamsRefusalsAreCountedInPlaceOfLogged(t *testing.T) {
 		"Push/Pull with cp-1 failed: EOF":                                                    "",
 	} {
 		before := o.Stats().Dropped[want]
-		if taken := o.countLine(text); taken != (want != "") {
+		if taken := o.countLoggedRejection(text); taken != (want != "") {
 			t.Errorf("%q: taken %v", text, taken)
 		}
 		if want != "" && o.Stats().Dropped[want] != before+1 {
@@ -29,7 +29,7 @@ func TestUpstreamsRefusalsAreCountedInPlaceOfLogged(t *testing.T) {
 	}
 }
 
-func TestRefusalsAreToldOnceAMinuteAndCountedAlways(t *testing.T) {
+func TestRejectionsAreLoggedOnceAMinuteAndAlwaysCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o, _ := offline(t)
 		var out bytes.Buffer
@@ -53,7 +53,7 @@ func TestRefusalsAreToldOnceAMinuteAndCountedAlways(t *testing.T) {
 }
 
 // What an operator reads of an ordinary day: who came, who went, why.
-func TestMembersThatComeAndGoAreToldOnce(t *testing.T) {
+func TestMembersThatComeAndGoAreLoggedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		var out bytes.Buffer
@@ -87,7 +87,7 @@ func TestMembersThatComeAndGoAreToldOnce(t *testing.T) {
 var _ slog.Handler = reentrant{}
 
 // reentrant calls the Mesh from within its log, which would deadlock if a lock of the Mesh were held while logging.
-type reentrant struct{ o *Overlay }
+type reentrant struct{ o *Mesh }
 
 func (h reentrant) Enabled(context.Context, slog.Level) bool { return true }
 func (h reentrant) WithAttrs([]slog.Attr) slog.Handler       { return h }
@@ -99,7 +99,7 @@ func (h reentrant) Handle(context.Context, slog.Record) error {
 	return nil
 }
 
-func TestNothingIsLoggedUnderALockOfTheOverlay(t *testing.T) {
+func TestNothingIsLoggedUnderALockOfTheMesh(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		peers := c.startN(1)

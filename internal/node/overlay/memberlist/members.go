@@ -45,7 +45,7 @@ type Member struct {
 
 // Members returns the nodes of the mesh by name, including this one once Run has begun. Gone nodes are listed for as
 // long as a record of theirs can live.
-func (o *Overlay) Members() []Member {
+func (o *Mesh) Members() []Member {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	all := make([]Member, 0, len(o.members))
@@ -56,13 +56,13 @@ func (o *Overlay) Members() []Member {
 	return all
 }
 
-func (o *Overlay) others() []Member {
+func (o *Mesh) otherAliveMembers() []Member {
 	return slices.DeleteFunc(o.Members(), func(m Member) bool { return m.State != Alive || m.Name == o.cfg.Node })
 }
 
 // events receives membership changes from upstream. Upstream's own list of members is not used: reading its nodes
 // races with its updates, while these calls hold its lock.
-type events struct{ o *Overlay }
+type events struct{ o *Mesh }
 
 var _ hashicorp.EventDelegate = events{}
 
@@ -71,7 +71,7 @@ func (e events) NotifyLeave(n *hashicorp.Node)  { e.o.updateMember(n, Gone) }
 func (e events) NotifyUpdate(n *hashicorp.Node) { e.o.updateMember(n, Alive) }
 
 // updateMember records a change of n.
-func (o *Overlay) updateMember(n *hashicorp.Node, state State) {
+func (o *Mesh) updateMember(n *hashicorp.Node, state State) {
 	ip, _ := netip.AddrFromSlice(n.Addr)
 	m := Member{Name: n.Name, Addr: netip.AddrPortFrom(ip.Unmap(), n.Port), State: state, Since: time.Now()}
 

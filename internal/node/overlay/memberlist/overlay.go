@@ -28,7 +28,7 @@ const (
 var ErrStale = errors.New("this node has already published a newer record")
 
 // A Mesh is this node's member of the gossip mesh. Its methods are safe for concurrent use.
-type Overlay struct {
+type Mesh struct {
 	cfg   Config
 	log   *slog.Logger
 	keys  *keyring
@@ -45,8 +45,8 @@ type Overlay struct {
 	members map[string]Member
 }
 
-// New validates cfg and reads the keyring. It opens no socket: see [Overlay.Run].
-func New(cfg Config) (*Overlay, error) {
+// New validates cfg and reads the keyring. It opens no socket: see [Mesh.Run].
+func New(cfg Config) (*Mesh, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -55,7 +55,7 @@ func New(cfg Config) (*Overlay, error) {
 	if err != nil {
 		return nil, err
 	}
-	o := &Overlay{
+	o := &Mesh{
 		cfg:     cfg,
 		log:     cfg.Logger.With("overlay", "memberlist"),
 		keys:    keys,
@@ -75,7 +75,7 @@ func New(cfg Config) (*Overlay, error) {
 // It may be called once.
 //
 // Upstream does not wait for its last probe, which may outlive Run by up to 1.4 s without any effect.
-func (o *Overlay) Run(ctx context.Context) error {
+func (o *Mesh) Run(ctx context.Context) error {
 	if o.ran.Swap(true) {
 		return errors.New("gossip: already started")
 	}
@@ -84,7 +84,7 @@ func (o *Overlay) Run(ctx context.Context) error {
 			return fmt.Errorf("gossip: %w", err)
 		}
 	}
-	ml, err := o.create()
+	ml, err := o.createMemberlist()
 	if err != nil {
 		return fmt.Errorf("gossip on %s: %w", o.cfg.Bind, err)
 	}
@@ -106,8 +106,8 @@ func (o *Overlay) Run(ctx context.Context) error {
 }
 
 // createMemberlist starts upstream's memberlist, on the network unless a test has another transport.
-func (o *Overlay) create() (*hashicorp.Memberlist, error) {
-	u := o.upstream()
+func (o *Mesh) createMemberlist() (*hashicorp.Memberlist, error) {
+	u := o.memberlistConfig()
 	if u.Transport != nil {
 		return hashicorp.Create(u)
 	}
@@ -129,15 +129,15 @@ func (o *Overlay) create() (*hashicorp.Memberlist, error) {
 
 // leave sends this node's latest records to every member once more, leaves, and allows time for queued records of
 // others to be sent.
-func (o *Overlay) leave(ml *hashicorp.Memberlist) {
+func (o *Mesh) leave(ml *hashicorp.Memberlist) {
 	deadline := time.Now().Add(leaveTimeout)
 	now := time.Now()
 	for _, s := range o.Records().All() {
 		if s.Publisher == o.cfg.Node && !s.Expired(now) {
-			o.send(ml, s)
+			o.sendToAll(ml, s)
 		}
 	}
-	alone := len(o.others()) == 0
+	alone := len(o.otherAliveMembers()) == 0
 	if err := ml.Leave(time.Until(deadline)); err != nil {
 		// Some members know, and the rest learn it from them or by their own probes.
 		o.log.Debug("leaving the mesh was interrupted", "error", err)
@@ -147,11 +147,11 @@ func (o *Overlay) leave(ml *hashicorp.Memberlist) {
 	}
 }
 
-// send sends s to every member, one packet each. Gossip would do the same, but later, and misses a node now and then;
+// sendToAll sends s to every member, one packet each. Gossip would do the same, but later, and misses a node now and then;
 // so here it only makes up for losses.
-func (o *Overlay) send(ml *hashicorp.Memberlist, s record.Signed) {
+func (o *Mesh) sendToAll(ml *hashicorp.Memberlist, s record.Signed) {
 	wire := s.Encode()
-	for _, m := range o.others() {
+	for _, m := range o.otherAliveMembers() {
 		if err := ml.SendToAddress(hashicorp.Address{Addr: m.Addr.String(), Name: m.Name}, wire); err != nil {
 			o.log.Debug("record not sent", "member", m.Name, "name", s.Name, "error", err)
 		}
@@ -159,7 +159,7 @@ func (o *Overlay) send(ml *hashicorp.Memberlist, s record.Signed) {
 }
 
 // maintain reloads the key file and drops expired records, until ctx ends.
-func (o *Overlay) maintain(ctx context.Context) {
+func (o *Mesh) maintain(ctx context.Context) {
 	tick := time.NewTicker(maintainInterval)
 	defer tick.Stop()
 	for {
@@ -173,7 +173,7 @@ func (o *Overlay) maintain(ctx context.Context) {
 	}
 }
 
-func (o *Overlay) expire(now time.Time) {
+func (o *Mesh) expire(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.records.Expire(now) {
@@ -188,11 +188,11 @@ func (o *Overlay) expire(now time.Time) {
 
 // Publish publishes a record of this node. It fails if other nodes would not accept s, and with [ErrStale] if s is
 // not newer than this node's previous record, which after a restart may come back from others: a publisher watches
-// [Overlay.Changed] for that. Publishing the same record again sends it again.
+// [Mesh.Changed] for that. Publishing the same record again sends it again.
 //
 // A withdrawal should expire no earlier than the record that it withdraws, which could otherwise return. Records
 // published before Run are sent once it runs.
-func (o *Overlay) Publish(s record.Signed) error {
+func (o *Mesh) Publish(s record.Signed) error {
 	if s.Publisher != o.cfg.Node {
 		return fmt.Errorf("publish %q: record of node %q, but this is %q", s.Name, s.Publisher, o.cfg.Node)
 	}
@@ -203,16 +203,16 @@ func (o *Overlay) Publish(s record.Signed) error {
 		return fmt.Errorf("publish %q at %s: %w", s.Name, s.Clock, err)
 	}
 	if ml := o.ml.Load(); ml != nil {
-		o.send(ml, s)
+		o.sendToAll(ml, s)
 	}
 	return nil
 }
 
-func (o *Overlay) addOwn(s record.Signed) error {
+func (o *Mesh) addOwn(s record.Signed) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if held, ok := o.records.Get(s.Key()); ok && held.Compare(s) > 0 {
-		return fmt.Errorf("%w, at %s", ErrStale, held.Clock)
+	if current, ok := o.records.Get(s.Key()); ok && current.Compare(s) > 0 {
+		return fmt.Errorf("%w, at %s", ErrStale, current.Clock)
 	}
 	o.add(s)
 	o.enqueue(s)
@@ -220,7 +220,7 @@ func (o *Overlay) addOwn(s record.Signed) error {
 }
 
 // add adds s and reports whether it was newer. The caller holds mu.
-func (o *Overlay) add(s record.Signed) bool {
+func (o *Mesh) add(s record.Signed) bool {
 	if !o.records.Add(s) {
 		return false
 	}
@@ -230,16 +230,16 @@ func (o *Overlay) add(s record.Signed) bool {
 
 // enqueue queues s for gossip, replacing the queued record of its key. The caller holds mu, so that the latest record
 // is also enqueued last.
-func (o *Overlay) enqueue(s record.Signed) {
+func (o *Mesh) enqueue(s record.Signed) {
 	o.queue.QueueBroadcast(broadcast{key: s.Key(), msg: s.Encode()})
 }
 
 // Changed returns a channel for a single reader. It receives a value after the records have changed, one for any
 // number of changes since the last receive.
-func (o *Overlay) Changed() <-chan struct{} { return o.changed }
+func (o *Mesh) Changed() <-chan struct{} { return o.changed }
 
 // Records returns a copy of the records.
-func (o *Overlay) Records() record.Set {
+func (o *Mesh) Records() record.Set {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	var s record.Set
@@ -257,7 +257,7 @@ type Stats struct {
 }
 
 // Stats returns the current numbers.
-func (o *Overlay) Stats() Stats {
+func (o *Mesh) Stats() Stats {
 	s := Stats{Members: int(o.alive.Load()), Queued: o.queue.NumQueued(), Dropped: o.drops.counts()}
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -25,10 +25,10 @@ func TestNodesMeetAndNewsReachesAllUpToTheLastWithdrawal(t *testing.T) {
 				c := newCluster(t)
 				peers := c.startN(tt.nodes)
 				met := c.meet(peers)
-				said := peers[0].publish("172.20.0.4:443", "[fd00::4]:443")
+				published := peers[0].publish("172.20.0.4:443", "[fd00::4]:443")
 				// At once, without waiting for gossip to come round.
 				took := c.until(50*time.Millisecond, "all hold the record", func() bool {
-					return all(peers, func(p *peer) bool { return p.holds(said) })
+					return all(peers, func(p *peer) bool { return p.hasRecord(published) })
 				})
 				if met > tt.meet {
 					t.Errorf("met after %v, want at most %v", met, tt.meet)
@@ -47,7 +47,7 @@ func TestNodesMeetAndNewsReachesAllUpToTheLastWithdrawal(t *testing.T) {
 				leaver.stop()
 				leave := time.Since(start)
 				for _, p := range rest {
-					if !p.holds(withdrawn) {
+					if !p.hasRecord(withdrawn) {
 						t.Errorf("Run returned and %s has not heard of the withdrawal", p.cfg.Node)
 					}
 				}
@@ -81,14 +81,14 @@ func TestWhatWasPublishedBeforeRunIsSentWhenItRuns(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		second := &peer{Overlay: o, t: t, id: c.ca.ControlPlane(t, clusterName, "cp-1")}
-		said := second.publish("172.20.0.5:443")
+		second := &peer{Mesh: o, t: t, id: c.ca.ControlPlane(t, clusterName, "cp-1")}
+		published := second.publish("172.20.0.5:443")
 		time.Sleep(time.Second)
-		if first.holds(said) {
+		if first.hasRecord(published) {
 			t.Fatal("sent before Run")
 		}
 		go func() { _ = o.Run(t.Context()) }()
-		c.until(2*time.Second, "the other node holds the record", func() bool { return first.holds(said) })
+		c.until(2*time.Second, "the other node holds the record", func() bool { return first.hasRecord(published) })
 	})
 }
 
@@ -100,16 +100,16 @@ func TestNewsGetsThroughALossyNetwork(t *testing.T) {
 		c.meet(peers)
 		leaver, rest := peers[0], peers[1:]
 		for i := range 3 {
-			said := leaver.publish(fmt.Sprintf("172.20.0.%d:443", i+1))
+			published := leaver.publish(fmt.Sprintf("172.20.0.%d:443", i+1))
 			took := c.until(time.Minute, "all hold the record", func() bool {
-				return all(peers, func(p *peer) bool { return p.holds(said) })
+				return all(peers, func(p *peer) bool { return p.hasRecord(published) })
 			})
 			t.Logf("fake time: published to all after %v", took)
 		}
 		withdrawn := leaver.publish()
 		leaver.stop()
 		c.until(time.Minute, "all know of the withdrawal", func() bool {
-			return all(rest, func(p *peer) bool { return p.holds(withdrawn) })
+			return all(rest, func(p *peer) bool { return p.hasRecord(withdrawn) })
 		})
 	})
 }
@@ -130,14 +130,14 @@ func TestASilentNodeIsDeclaredDeadSoonAndItsRecordStays(t *testing.T) {
 					c := newCluster(t)
 					peers := c.startN(tt.nodes)
 					c.meet(peers)
-					said := peers[0].publish("172.20.0.4:443")
+					published := peers[0].publish("172.20.0.4:443")
 					time.Sleep(2 * time.Second)
 					c.fabric.Silence(peers[0].addr)
 					rest := peers[1:]
 					took := c.until(tt.limit, "all see it gone", func() bool {
 						return all(rest, func(p *peer) bool { return p.sees("cp-0", Gone) })
 					})
-					if !all(rest, func(p *peer) bool { return p.holds(said) }) {
+					if !all(rest, func(p *peer) bool { return p.hasRecord(published) }) {
 						t.Error("its record went with it; only expiry may do that")
 					}
 					if fastest == 0 || took < fastest {
@@ -173,12 +173,12 @@ func TestARecordThatNobodyRefreshesExpires(t *testing.T) {
 		c := newCluster(t)
 		peers := c.startN(3)
 		c.meet(peers)
-		said := peers[0].publish("172.20.0.4:443")
-		c.until(time.Second, "all hold the record", func() bool { return all(peers, func(p *peer) bool { return p.holds(said) }) })
+		published := peers[0].publish("172.20.0.4:443")
+		c.until(time.Second, "all hold the record", func() bool { return all(peers, func(p *peer) bool { return p.hasRecord(published) }) })
 		<-peers[1].Changed()
 		peers[0].stop()
-		time.Sleep(time.Until(said.Expires) + record.MaxSkew - time.Millisecond)
-		if !peers[1].holds(said) {
+		time.Sleep(time.Until(published.Expires) + record.MaxSkew - time.Millisecond)
+		if !peers[1].hasRecord(published) {
 			t.Fatal("gone before its time")
 		}
 		took := c.until(maintainInterval+time.Millisecond, "it is gone", func() bool { return peers[1].Records().Len() == 0 })
@@ -213,12 +213,12 @@ func TestAPartitionHealsAndRecordsConverge(t *testing.T) {
 				time.Sleep(lasting)
 				onLeft, onRight := left[0].publish("172.20.0.4:443"), right[0].publish("[fd00::5]:443")
 				time.Sleep(2 * time.Second)
-				if right[0].holds(onLeft) || left[0].holds(onRight) {
+				if right[0].hasRecord(onLeft) || left[0].hasRecord(onRight) {
 					t.Fatal("the partition leaks")
 				}
 				c.fabric.SetCut(nil)
 				healed := c.until(20*time.Second, "all records on both sides", func() bool {
-					return all(peers, func(p *peer) bool { return p.holds(onLeft) && p.holds(onRight) })
+					return all(peers, func(p *peer) bool { return p.hasRecord(onLeft) && p.hasRecord(onRight) })
 				})
 				c.meet(peers)
 				t.Logf("fake time: records converged %v after the heal", healed)
@@ -263,14 +263,14 @@ func TestAReplacedNodeComesBackUnderItsName(t *testing.T) {
 						return false
 					})
 				})
-				c.until(10*time.Second, "it hears what it said in its former life", func() bool { return again.holds(old) })
+				c.until(10*time.Second, "it hears what it said in its former life", func() bool { return again.hasRecord(old) })
 				stale := again.id.Sign(t, record.Record{Name: apiName, Publisher: "cp-2", Addrs: old.Addrs, Clock: old.Clock - 1, Expires: time.Now().Add(time.Minute)})
 				if err := again.Publish(stale); !errors.Is(err, ErrStale) {
 					t.Errorf("publishing behind it: got error %v, want %v", err, ErrStale)
 				}
-				said := again.publish("172.20.0.9:443")
+				published := again.publish("172.20.0.9:443")
 				c.until(2*time.Second, "all hold what it says now", func() bool {
-					return all(now, func(p *peer) bool { return p.holds(said) })
+					return all(now, func(p *peer) bool { return p.hasRecord(published) })
 				})
 			})
 		})

@@ -50,7 +50,7 @@ func TestThreeNodesOnRealSockets(t *testing.T) {
 					t.Fatal(err)
 				}
 				ctx, cancel := context.WithCancel(t.Context())
-				p := &peer{Overlay: o, t: t, id: ca.ControlPlane(t, clusterName, cfg.Node), cancel: cancel, done: make(chan error, 1)}
+				p := &peer{Mesh: o, t: t, id: ca.ControlPlane(t, clusterName, cfg.Node), cancel: cancel, done: make(chan error, 1)}
 				go func() { p.done <- o.Run(ctx) }()
 				t.Cleanup(p.stop)
 				peers = append(peers, p)
@@ -77,8 +77,8 @@ func TestThreeNodesOnRealSockets(t *testing.T) {
 					t.Errorf("%s is at %s, want a port of %s", m.Name, m.Addr, host)
 				}
 			}
-			said := peers[2].publish("172.20.0.4:443", "[fd00::4]:443")
-			untilReal(t, "all hold the record", func() bool { return all(peers, func(p *peer) bool { return p.holds(said) }) })
+			published := peers[2].publish("172.20.0.4:443", "[fd00::4]:443")
+			untilReal(t, "all hold the record", func() bool { return all(peers, func(p *peer) bool { return p.hasRecord(published) }) })
 
 			for _, keys := range [][]string{{key1, key2}, {key2, key1}, {key2}} {
 				for _, p := range peers {
@@ -90,8 +90,8 @@ func TestThreeNodesOnRealSockets(t *testing.T) {
 				}
 				untilReal(t, "all have the keys", func() bool {
 					return all(peers, func(p *peer) bool {
-						held := p.keys.ring.GetKeys()
-						return len(held) == len(keys) && bytes.Equal(held[0], first)
+						current := p.keys.ring.GetKeys()
+						return len(current) == len(keys) && bytes.Equal(current[0], first)
 					})
 				})
 			}
@@ -100,7 +100,7 @@ func TestThreeNodesOnRealSockets(t *testing.T) {
 			peers[2].stop()
 			t.Logf("Run returned %v after its context ended", time.Since(start).Round(time.Millisecond))
 			untilReal(t, "the others know of the withdrawal and the leave", func() bool {
-				return all(peers[:2], func(p *peer) bool { return p.holds(withdrawn) && p.sees("cp-2", Gone) })
+				return all(peers[:2], func(p *peer) bool { return p.hasRecord(withdrawn) && p.sees("cp-2", Gone) })
 			})
 		})
 	}
@@ -108,26 +108,26 @@ func TestThreeNodesOnRealSockets(t *testing.T) {
 
 func TestRunFailsAtOnce(t *testing.T) {
 	ca := recordtest.NewCA(t)
-	holder, err := New(loopback(t, ca, "127.0.0.1", "cp-0"))
+	first, err := New(loopback(t, ca, "127.0.0.1", "cp-0"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan error, 1)
-	go func() { done <- holder.Run(ctx) }()
+	go func() { done <- first.Run(ctx) }()
 	t.Cleanup(func() {
 		cancel()
 		if err := <-done; err != nil {
 			t.Error(err)
 		}
 	})
-	untilReal(t, "the first node listens", func() bool { return len(holder.Members()) > 0 })
+	untilReal(t, "the first node listens", func() bool { return len(first.Members()) > 0 })
 
-	if err := holder.Run(ctx); err == nil || !strings.Contains(err.Error(), "already started") {
+	if err := first.Run(ctx); err == nil || !strings.Contains(err.Error(), "already started") {
 		t.Errorf("a second Run: got error %v", err)
 	}
 	cfg := loopback(t, ca, "127.0.0.1", "cp-1")
-	cfg.Bind = holder.Members()[0].Addr
+	cfg.Bind = first.Members()[0].Addr
 	second, err := New(cfg)
 	if err != nil {
 		t.Fatal(err)

@@ -20,7 +20,7 @@ const (
 
 // keepJoined joins every seed that is not an alive member, in rounds until ctx ends, also if it was declared dead or
 // has left: after a partition each side considers the other dead, and only seeds bring them together again.
-func (o *Overlay) keepJoined(ctx context.Context, ml *hashicorp.Memberlist) {
+func (o *Mesh) keepJoined(ctx context.Context, ml *hashicorp.Memberlist) {
 	if o.cfg.Seeds == nil {
 		return
 	}
@@ -58,7 +58,7 @@ func (o *Overlay) keepJoined(ctx context.Context, ml *hashicorp.Memberlist) {
 
 // querySeeds returns the seeds in random order, so that in a cluster that starts at once not all nodes join the same
 // one first.
-func (o *Overlay) querySeeds(ctx context.Context) ([]netip.AddrPort, error) {
+func (o *Mesh) querySeeds(ctx context.Context) ([]netip.AddrPort, error) {
 	ctx, cancel := context.WithTimeout(ctx, seedTimeout)
 	defer cancel()
 	found, err := o.cfg.Seeds(ctx)
@@ -75,36 +75,36 @@ func (o *Overlay) querySeeds(ctx context.Context) ([]netip.AddrPort, error) {
 
 // joinMissing joins the seeds that are not members. It returns how many succeeded, and the last error. Membership is
 // checked before each, because the first seed that answers usually brings all others.
-func (o *Overlay) joinMissing(ctx context.Context, ml *hashicorp.Memberlist, seeds []netip.AddrPort) (joined int, fault error) {
+func (o *Mesh) joinMissing(ctx context.Context, ml *hashicorp.Memberlist, seeds []netip.AddrPort) (joined int, fail error) {
 	for _, seed := range seeds {
 		if ctx.Err() != nil {
-			return joined, fault
+			return joined, fail
 		}
 		if o.isMember(seed) {
 			continue
 		}
 		if _, err := ml.Join([]string{seed.String()}); err != nil {
-			fault = fmt.Errorf("join seed %s: %w", seed, err)
+			fail = fmt.Errorf("join seed %s: %w", seed, err)
 			o.log.Debug("seed not joined", "seed", seed, "error", err)
 			continue
 		}
 		joined++
 	}
-	return joined, fault
+	return joined, fail
 }
 
 // isMember reports whether an alive member, or this node, has addr.
-func (o *Overlay) isMember(addr netip.AddrPort) bool {
+func (o *Mesh) isMember(addr netip.AddrPort) bool {
 	addr = netip.AddrPortFrom(addr.Addr().Unmap(), addr.Port())
 	return slices.ContainsFunc(o.Members(), func(m Member) bool { return m.State == Alive && m.Addr == addr })
 }
 
 // logJoin logs changes between joined, incomplete and alone, and returns the new state. Isolation is a warning; a
 // missing seed is information only, because seeds are never dropped and nodes come and go.
-func (o *Overlay) logJoin(before string, err error) string {
+func (o *Mesh) logJoin(before string, err error) string {
 	now := "joined"
 	switch {
-	case err != nil && len(o.others()) == 0:
+	case err != nil && len(o.otherAliveMembers()) == 0:
 		now = "alone"
 	case err != nil:
 		now = "incomplete"

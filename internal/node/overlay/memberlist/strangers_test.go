@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestStrangersAreShutOutAndCounted(t *testing.T) {
+func TestUnauthenticatedNodesAreRejectedAndCounted(t *testing.T) {
 	tests := []struct {
 		name   string
 		change func(*testing.T, *Config)
@@ -24,20 +24,20 @@ func TestStrangersAreShutOutAndCounted(t *testing.T) {
 				c := newCluster(t)
 				peers := c.startN(3)
 				c.meet(peers)
-				said := peers[0].publish("172.20.0.4:443")
+				published := peers[0].publish("172.20.0.4:443")
 				cfg := c.config("stranger", addrOf(3))
 				tt.change(t, &cfg)
-				stranger := c.start(cfg)
+				outsider := c.start(cfg)
 				time.Sleep(time.Minute - time.Second)
-				if got := stranger.Stats(); got.Members != 1 || got.Records != 0 {
+				if got := outsider.Stats(); got.Members != 1 || got.Records != 0 {
 					t.Errorf("the stranger sees %d members and holds %d records, want itself alone", got.Members, got.Records)
 				}
 				var counted uint64
 				for _, p := range peers {
 					got := p.Stats()
 					counted += got.Dropped[tt.want]
-					if got.Members != len(peers) || !p.holds(said) {
-						t.Errorf("%s: %d members, holds the record: %v", p.cfg.Node, got.Members, p.holds(said))
+					if got.Members != len(peers) || !p.hasRecord(published) {
+						t.Errorf("%s: %d members, holds the record: %v", p.cfg.Node, got.Members, p.hasRecord(published))
 					}
 				}
 				if counted == 0 {

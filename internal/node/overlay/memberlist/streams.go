@@ -19,9 +19,9 @@ const (
 	// members take.
 	maxStream = 3 << 20
 	// The limits on open streams: per address, from all non-members, and in total.
-	streamsPerSource   = 8
-	streamsOfStrangers = 16
-	streamsAtAll       = 64
+	maxStreamsPerSource = 8
+	maxNonMemberStreams = 16
+	maxStreams          = 64
 )
 
 var errStreamTooLong = errors.New("stream exceeds the size limit")
@@ -36,10 +36,10 @@ type boundedTransport struct {
 	done    chan struct{} // closed when no more can come
 	pumped  sync.WaitGroup
 
-	mu        sync.Mutex
-	open      map[netip.Addr]int // guarded by mu
-	all       int                // guarded by mu
-	strangers int                // guarded by mu
+	mu         sync.Mutex
+	open       map[netip.Addr]int // guarded by mu
+	all        int                // guarded by mu
+	nonMembers int                // guarded by mu
 }
 
 // bindAttempts is how often a port is tried that the kernel has chosen for TCP: it may be taken for UDP.
@@ -67,7 +67,7 @@ func newBoundedTransport(bind netip.AddrPort, logger *log.Logger, isMember func(
 		NetTransport: network, isMember: isMember,
 		streams: make(chan net.Conn), closing: make(chan struct{}), done: make(chan struct{}), open: make(map[netip.Addr]int),
 	}
-	t.pumped.Go(t.pump)
+	t.pumped.Go(t.forwardStreams)
 	return t, nil
 }
 
@@ -83,7 +83,7 @@ func (t *boundedTransport) Shutdown() error {
 	return err
 }
 
-func (t *boundedTransport) pump() {
+func (t *boundedTransport) forwardStreams() {
 	for {
 		select {
 		case <-t.done:
@@ -113,15 +113,15 @@ func (t *boundedTransport) admit(conn net.Conn) *boundedStream {
 	member := t.isMember(from)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.open[from] >= streamsPerSource || t.all >= streamsAtAll || !member && t.strangers >= streamsOfStrangers {
+	if t.open[from] >= maxStreamsPerSource || t.all >= maxStreams || !member && t.nonMembers >= maxNonMemberStreams {
 		return nil
 	}
 	t.open[from]++
 	t.all++
 	if !member {
-		t.strangers++
+		t.nonMembers++
 	}
-	return &boundedStream{Conn: conn, left: maxStream, leave: func() {
+	return &boundedStream{Conn: conn, remaining: maxStream, release: func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		if t.open[from]--; t.open[from] == 0 {
@@ -129,7 +129,7 @@ func (t *boundedTransport) admit(conn net.Conn) *boundedStream {
 		}
 		t.all--
 		if !member {
-			t.strangers--
+			t.nonMembers--
 		}
 	}}
 }
@@ -137,29 +137,29 @@ func (t *boundedTransport) admit(conn net.Conn) *boundedStream {
 // boundedStream is a connection with a limit on the bytes read.
 type boundedStream struct {
 	net.Conn
-	left  int
-	leave func()
-	once  sync.Once
+	remaining int
+	release   func()
+	once      sync.Once
 }
 
 // Read implements net.Conn.
 func (s *boundedStream) Read(p []byte) (int, error) {
-	if s.left == 0 {
+	if s.remaining == 0 {
 		return 0, errors.Join(errStreamTooLong, io.ErrUnexpectedEOF)
 	}
-	n, err := s.Conn.Read(p[:min(len(p), s.left)])
-	s.left -= n
+	n, err := s.Conn.Read(p[:min(len(p), s.remaining)])
+	s.remaining -= n
 	return n, err
 }
 
 // Close implements net.Conn.
 func (s *boundedStream) Close() error {
-	s.once.Do(s.leave)
+	s.once.Do(s.release)
 	return s.Conn.Close()
 }
 
 // hasMemberAt reports whether an address is that of a member that is alive.
-func (o *Overlay) hasMemberAt(addr netip.Addr) bool {
+func (o *Mesh) hasMemberAt(addr netip.Addr) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	for _, m := range o.members {

@@ -10,14 +10,14 @@ import (
 )
 
 // Whoever reaches the port, without any key, sends what upstream would keep in memory.
-func TestStreamsOfStrangersAreBounded(t *testing.T) {
+func TestStreamsOfNonMembersAreBounded(t *testing.T) {
 	network, err := newBoundedTransport(netip.MustParseAddrPort("127.0.0.1:0"), log.New(io.Discard, "", 0), func(netip.Addr) bool { return false })
 	if err != nil {
 		t.Fatal(err)
 	}
 	at := (&net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: network.GetAutoBindPort()}).String()
 	var taken []net.Conn
-	for range 3 * streamsPerSource {
+	for range 3 * maxStreamsPerSource {
 		conn, err := net.Dial("tcp", at)
 		if err != nil {
 			t.Fatal(err)
@@ -29,8 +29,8 @@ func TestStreamsOfStrangersAreBounded(t *testing.T) {
 		case <-time.After(50 * time.Millisecond): // enough for those that are expected, which come first
 		}
 	}
-	if len(taken) != streamsPerSource {
-		t.Errorf("%d streams of one address are open, want %d", len(taken), streamsPerSource)
+	if len(taken) != maxStreamsPerSource {
+		t.Errorf("%d streams of one address are open, want %d", len(taken), maxStreamsPerSource)
 	}
 	for _, stream := range taken {
 		stream.Close()
@@ -54,7 +54,7 @@ func TestStreamsOfStrangersAreBounded(t *testing.T) {
 	case <-time.After(5 * time.Second):
 		t.Error("no stream comes through after others have ended")
 	}
-	if network.all != 0 || network.strangers != 0 || len(network.open) != 0 {
+	if network.all != 0 || network.nonMembers != 0 || len(network.open) != 0 {
 		t.Errorf("%d streams are counted for ever", network.all)
 	}
 	if err := network.Shutdown(); err != nil {
