@@ -47,7 +47,7 @@ func TestRepeatedWarningsAreLeftOutForAMinute(t *testing.T) {
 			},
 		}
 		upstream := log.New(w, "", 0)
-		said := func() int {
+		countLogged := func() int {
 			defer out.Reset()
 			return strings.Count(out.String(), "\n")
 		}
@@ -55,25 +55,25 @@ func TestRepeatedWarningsAreLeftOutForAMinute(t *testing.T) {
 			upstream.Printf("[WARN] memberlist: Got ping for unexpected node 'x' from=10.0.0.1:%d", i)
 		}
 		upstream.Printf("[WARN] memberlist: Got ping for unexpected node 'y' from=10.0.0.1:1")
-		if got := said(); got != 2 {
+		if got := countLogged(); got != 2 {
 			t.Errorf("told %d times of two nodes, want 2", got)
 		}
 		time.Sleep(RepeatInterval)
 		upstream.Printf("[WARN] memberlist: Got ping for unexpected node 'x' from=10.0.0.1:1")
-		if got := said(); got != 1 {
+		if got := countLogged(); got != 1 {
 			t.Errorf("a minute later: told %d times, want 1", got)
 		}
 		for range 3 {
 			upstream.Printf("[INFO] memberlist: Marking cp-1 as failed, suspect timeout reached (1 peer confirmations)")
 		}
-		if got := said(); got != 3 {
+		if got := countLogged(); got != 3 {
 			t.Errorf("events: told %d times, want 3", got)
 		}
 		upstream.Printf("[DEBUG] memberlist: below the handler's level")
 		for i := range 1000 {
 			upstream.Printf("[ERR] memberlist: error %d", i)
 		}
-		if got := said(); got != 1000 {
+		if got := countLogged(); got != 1000 {
 			t.Errorf("told %d of 1000 different errors", got)
 		}
 		if got := len(w.lastLogged); got > 256 {
@@ -85,7 +85,7 @@ func TestRepeatedWarningsAreLeftOutForAMinute(t *testing.T) {
 		for range 2 {
 			upstream.Printf("[ERR] memberlist: this is mine")
 		}
-		if len(taken) != 2 || taken[0] != "this is mine" || said() != 0 {
+		if len(taken) != 2 || taken[0] != "this is mine" || countLogged() != 0 {
 			t.Errorf("taken %q, want both and silence", taken)
 		}
 	})
