@@ -187,7 +187,7 @@ func (r Record) validate() error {
 		return fmt.Errorf("record %q has %d addresses; at most %d", r.Name, len(r.Addrs), MaxAddrs)
 	}
 	for _, a := range r.Addrs {
-		if !usable(a) {
+		if !isUsableAddr(a) {
 			return fmt.Errorf("record %q: %s cannot be an API address", r.Name, a)
 		}
 	}
@@ -200,9 +200,9 @@ func (r Record) validate() error {
 	return nil
 }
 
-// usable reports whether a can be a server's address. Loopback is allowed: the Verifier checks the cluster's
+// isUsableAddr reports whether a can be a server's address. Loopback is allowed: the Verifier checks the cluster's
 // networks.
-func usable(a netip.AddrPort) bool {
+func isUsableAddr(a netip.AddrPort) bool {
 	ip := a.Addr()
 	return a.IsValid() && a.Port() != 0 && ip.Zone() == "" && !ip.Is4In6() && !ip.IsUnspecified() && !ip.IsMulticast()
 }

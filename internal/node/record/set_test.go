@@ -87,21 +87,21 @@ func TestMergingIsCommutativeAssociativeAndIdempotent(t *testing.T) {
 func TestPeersConvergeUnderAnyDelivery(t *testing.T) {
 	gen := rapid.SliceOfN(statements(t, time.Now()), 1, 16)
 	rapid.Check(t, func(t *rapid.T) {
-		said := gen.Draw(t, "said")
+		published := gen.Draw(t, "said")
 		want := map[record.Key]record.Signed{}
-		for _, s := range said {
-			if held, ok := want[s.Key()]; !ok || held.Compare(s) < 0 {
+		for _, s := range published {
+			if current, ok := want[s.Key()]; !ok || current.Compare(s) < 0 {
 				want[s.Key()] = s
 			}
 		}
 		for _, peer := range []string{"first", "second"} {
-			delivery := rapid.Permutation(said).Draw(t, peer)
-			delivery = append(delivery, rapid.SliceOfN(rapid.SampledFrom(said), 0, 8).Draw(t, peer+" duplicates")...)
+			delivery := rapid.Permutation(published).Draw(t, peer)
+			delivery = append(delivery, rapid.SliceOfN(rapid.SampledFrom(published), 0, 8).Draw(t, peer+" duplicates")...)
 			var got record.Set
 			for _, s := range delivery {
-				held, had := got.Get(s.Key())
+				current, had := got.Get(s.Key())
 				news := got.Add(s)
-				if wantNews := !had || held.Compare(s) < 0; news != wantNews {
+				if wantNews := !had || current.Compare(s) < 0; news != wantNews {
 					t.Fatalf("add: got news %v, want %v", news, wantNews)
 				}
 				if got.Add(s) {
@@ -162,7 +162,7 @@ func TestExpire(t *testing.T) {
 	}
 	tests := []struct {
 		name     string
-		held     record.Signed
+		current  record.Signed
 		at       time.Duration
 		wantLost bool
 		wantLen  int
@@ -176,7 +176,7 @@ func TestExpire(t *testing.T) {
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			s := setOf(tt.held)
+			s := setOf(tt.current)
 			if got := s.Expire(now.Add(tt.at)); got != tt.wantLost {
 				t.Errorf("lost: got %v, want %v", got, tt.wantLost)
 			}

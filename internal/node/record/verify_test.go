@@ -47,7 +47,7 @@ func TestVerify(t *testing.T) {
 	verifier.Networks = []netip.Prefix{netip.MustParsePrefix("172.20.0.0/16"), netip.MustParsePrefix("fd00::/8")}
 
 	// signWith signs a record after applying change to it.
-	say := func(n recordtest.Node, change func(*record.Record)) record.Signed {
+	signWith := func(n recordtest.Node, change func(*record.Record)) record.Signed {
 		r := statement("cp-a", now)
 		change(&r)
 		return n.Sign(t, r)
@@ -59,66 +59,66 @@ func TestVerify(t *testing.T) {
 	cpA := identity.Identity{Cluster: cluster, Role: identity.ControlPlane, Node: "cp-a"}
 
 	tests := []struct {
-		name string
-		said record.Signed
-		want error // nil: accepted
+		name      string
+		published record.Signed
+		want      error // nil: accepted
 	}{
-		{"a control-plane node about its cluster's name", say(node, asIs), nil},
-		{"a withdrawal", say(node, func(r *record.Record) { r.Addrs = nil }), nil},
-		{"both families inside the networks", say(node, func(r *record.Record) { r.Addrs = addrs("172.20.0.4:443", "[fd00::4]:443") }), nil},
-		{"a clock as far ahead as is allowed", say(node, func(r *record.Record) { r.Clock = record.ClockAt(now.Add(record.MaxSkew)) }), nil},
+		{"a control-plane node about its cluster's name", signWith(node, asIs), nil},
+		{"a withdrawal", signWith(node, func(r *record.Record) { r.Addrs = nil }), nil},
+		{"both families inside the networks", signWith(node, func(r *record.Record) { r.Addrs = addrs("172.20.0.4:443", "[fd00::4]:443") }), nil},
+		{"a clock as far ahead as is allowed", signWith(node, func(r *record.Record) { r.Clock = record.ClockAt(now.Add(record.MaxSkew)) }), nil},
 
-		{"a worker's certificate", say(issue(identity.Identity{Cluster: cluster, Role: identity.Worker, Node: "cp-a"}), asIs), record.ErrIdentity},
-		{"another cluster's certificate", say(issue(identity.Identity{Cluster: "other.k8s.local", Role: identity.ControlPlane, Node: "cp-a"}), asIs), record.ErrIdentity},
-		{"another authority's certificate", say(recordtest.NewCA(t).ControlPlane(t, cluster, "cp-a"), asIs), record.ErrIdentity},
-		{"a certificate that has expired", say(issue(cpA, func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Second) }), asIs), record.ErrIdentity},
-		{"a certificate that is not valid yet", say(issue(cpA, func(c *x509.Certificate) { c.NotBefore = now.Add(time.Minute) }), asIs), record.ErrIdentity},
-		{"a certificate for servers only", say(issue(cpA, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), asIs), record.ErrIdentity},
-		{"a certificate without an identity", say(issue(cpA, func(c *x509.Certificate) { c.URIs = nil }), asIs), record.ErrIdentity},
-		{"a certificate with two identities", say(issue(cpA, func(c *x509.Certificate) {
+		{"a worker's certificate", signWith(issue(identity.Identity{Cluster: cluster, Role: identity.Worker, Node: "cp-a"}), asIs), record.ErrIdentity},
+		{"another cluster's certificate", signWith(issue(identity.Identity{Cluster: "other.k8s.local", Role: identity.ControlPlane, Node: "cp-a"}), asIs), record.ErrIdentity},
+		{"another authority's certificate", signWith(recordtest.NewCA(t).ControlPlane(t, cluster, "cp-a"), asIs), record.ErrIdentity},
+		{"a certificate that has expired", signWith(issue(cpA, func(c *x509.Certificate) { c.NotAfter = now.Add(-time.Second) }), asIs), record.ErrIdentity},
+		{"a certificate that is not valid yet", signWith(issue(cpA, func(c *x509.Certificate) { c.NotBefore = now.Add(time.Minute) }), asIs), record.ErrIdentity},
+		{"a certificate for servers only", signWith(issue(cpA, func(c *x509.Certificate) { c.ExtKeyUsage = []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth} }), asIs), record.ErrIdentity},
+		{"a certificate without an identity", signWith(issue(cpA, func(c *x509.Certificate) { c.URIs = nil }), asIs), record.ErrIdentity},
+		{"a certificate with two identities", signWith(issue(cpA, func(c *x509.Certificate) {
 			c.URIs = []*url.URL{cpA.URI(), identity.Identity{Cluster: cluster, Role: identity.Worker, Node: "w"}.URI()}
 		}), asIs), record.ErrIdentity},
-		{"no certificate at all", tampered(t, say(node, asIs), func(p *looseSigned) { p.Cert = nil }), record.ErrIdentity},
-		{"the authority's own certificate", tampered(t, say(node, asIs), func(p *looseSigned) { p.Cert = ca.DER() }), record.ErrIdentity},
-		{"an intermediate's certificate without the intermediate", say(sub.ControlPlane(t, cluster, "cp-a"), asIs), record.ErrIdentity},
-		{"an intermediate slipped in behind the certificate", tampered(t, say(sub.ControlPlane(t, cluster, "cp-a"), asIs), func(p *looseSigned) {
+		{"no certificate at all", tampered(t, signWith(node, asIs), func(p *looseSigned) { p.Cert = nil }), record.ErrIdentity},
+		{"the authority's own certificate", tampered(t, signWith(node, asIs), func(p *looseSigned) { p.Cert = ca.DER() }), record.ErrIdentity},
+		{"an intermediate's certificate without the intermediate", signWith(sub.ControlPlane(t, cluster, "cp-a"), asIs), record.ErrIdentity},
+		{"an intermediate slipped in behind the certificate", tampered(t, signWith(sub.ControlPlane(t, cluster, "cp-a"), asIs), func(p *looseSigned) {
 			p.Cert = append(p.Cert, sub.DER()...)
 		}), record.ErrIdentity},
-		{"another node's name as the publisher", say(node, func(r *record.Record) { r.Publisher = "cp-b" }), record.ErrIdentity},
+		{"another node's name as the publisher", signWith(node, func(r *record.Record) { r.Publisher = "cp-b" }), record.ErrIdentity},
 
-		{"a name of another cluster", say(node, func(r *record.Record) { r.Name = "api.internal.other.k8s.local" }), record.ErrName},
-		{"a name below the cluster that nobody listed", say(node, func(r *record.Record) { r.Name = "www.atlas.k8s.local" }), record.ErrName},
-		{"a listed name in other letters", say(node, func(r *record.Record) { r.Name = "API.internal.atlas.k8s.local" }), record.ErrName},
-		{"a listed name with a trailing dot", say(node, func(r *record.Record) { r.Name = name + "." }), record.ErrName},
+		{"a name of another cluster", signWith(node, func(r *record.Record) { r.Name = "api.internal.other.k8s.local" }), record.ErrName},
+		{"a name below the cluster that nobody listed", signWith(node, func(r *record.Record) { r.Name = "www.atlas.k8s.local" }), record.ErrName},
+		{"a listed name in other letters", signWith(node, func(r *record.Record) { r.Name = "API.internal.atlas.k8s.local" }), record.ErrName},
+		{"a listed name with a trailing dot", signWith(node, func(r *record.Record) { r.Name = name + "." }), record.ErrName},
 
-		{"an IPv4 address outside the networks", say(node, func(r *record.Record) { r.Addrs = addrs("172.20.0.4:443", "8.8.8.8:443") }), record.ErrNetwork},
-		{"an IPv6 address outside the networks", say(node, func(r *record.Record) { r.Addrs = addrs("[2001:db8::1]:443") }), record.ErrNetwork},
-		{"loopback where the networks do not hold it", say(node, func(r *record.Record) { r.Addrs = addrs("127.0.0.1:443") }), record.ErrNetwork},
+		{"an IPv4 address outside the networks", signWith(node, func(r *record.Record) { r.Addrs = addrs("172.20.0.4:443", "8.8.8.8:443") }), record.ErrNetwork},
+		{"an IPv6 address outside the networks", signWith(node, func(r *record.Record) { r.Addrs = addrs("[2001:db8::1]:443") }), record.ErrNetwork},
+		{"loopback where the networks do not hold it", signWith(node, func(r *record.Record) { r.Addrs = addrs("127.0.0.1:443") }), record.ErrNetwork},
 
-		{"a clock a little too far ahead", say(node, func(r *record.Record) { r.Clock = record.ClockAt(now.Add(record.MaxSkew + 2*time.Millisecond)) }), record.ErrFuture},
-		{"a clock years ahead", say(node, func(r *record.Record) {
+		{"a clock a little too far ahead", signWith(node, func(r *record.Record) { r.Clock = record.ClockAt(now.Add(record.MaxSkew + 2*time.Millisecond)) }), record.ErrFuture},
+		{"a clock years ahead", signWith(node, func(r *record.Record) {
 			r.Clock = record.ClockAt(now.AddDate(50, 0, 0))
 			r.Expires = now.AddDate(50, 0, 0)
 		}), record.ErrFuture},
-		{"a record at the moment of its expiry, by a clock that is behind", say(node, func(r *record.Record) { r.Expires = now.Add(-record.MaxSkew) }), record.ErrExpired},
-		{"a record replayed after its expiry", say(node, func(r *record.Record) {
+		{"a record at the moment of its expiry, by a clock that is behind", signWith(node, func(r *record.Record) { r.Expires = now.Add(-record.MaxSkew) }), record.ErrExpired},
+		{"a record replayed after its expiry", signWith(node, func(r *record.Record) {
 			r.Clock = record.ClockAt(now.Add(-time.Hour))
 			r.Expires = now.Add(-time.Hour + time.Minute)
 		}), record.ErrExpired},
 
-		{"a flipped byte in the signature", tampered(t, say(node, asIs), func(p *looseSigned) { p.Signature[17] ^= 1 }), record.ErrSignature},
-		{"no signature", tampered(t, say(node, asIs), func(p *looseSigned) { p.Signature = nil }), record.ErrSignature},
-		{"an address changed after signing", tampered(t, say(node, asIs), func(p *looseSigned) {
+		{"a flipped byte in the signature", tampered(t, signWith(node, asIs), func(p *looseSigned) { p.Signature[17] ^= 1 }), record.ErrSignature},
+		{"no signature", tampered(t, signWith(node, asIs), func(p *looseSigned) { p.Signature = nil }), record.ErrSignature},
+		{"an address changed after signing", tampered(t, signWith(node, asIs), func(p *looseSigned) {
 			p.Payload = payloadOf(t, p.Payload, func(r *looseRecord) { r.Addrs[0][3] ^= 1 })
 		}), record.ErrSignature},
-		{"a life prolonged after signing", tampered(t, say(node, asIs), func(p *looseSigned) {
+		{"a life prolonged after signing", tampered(t, signWith(node, asIs), func(p *looseSigned) {
 			p.Payload = payloadOf(t, p.Payload, func(r *looseRecord) { r.Expires++ })
 		}), record.ErrSignature},
-		{"another key than the certificate's", say(recordtest.Node{Cert: node.Cert, Key: ca.ControlPlane(t, cluster, "cp-a").Key}, asIs), record.ErrSignature},
+		{"another key than the certificate's", signWith(recordtest.Node{Cert: node.Cert, Key: ca.ControlPlane(t, cluster, "cp-a").Key}, asIs), record.ErrSignature},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			err := verifier.Verify(tt.said, now)
+			err := verifier.Verify(tt.published, now)
 			for _, reason := range reasons {
 				if got, want := errors.Is(err, reason), reason == tt.want; got != want {
 					t.Errorf("error %v: is %q: got %v, want %v", err, reason, got, want)
