@@ -118,7 +118,7 @@ func dump(r request) ([]Conn, error) {
 		}
 		conns = append(conns, Conn{
 			Local: addrPort(m.Family, m.ID.LocalAddr, m.ID.LocalPort), Remote: addrPort(m.Family, m.ID.RemoteAddr, m.ID.RemotePort),
-			Connecting: m.State == synSent, Idle: idle(message[n:]),
+			Connecting: m.State == synSent, Idle: parseIdleTime(message[n:]),
 			family: m.Family, id: m.ID, inode: m.Inode,
 		})
 	}
@@ -133,8 +133,8 @@ func addrPort(family uint8, addr [16]byte, port [2]byte) netip.AddrPort {
 	return netip.AddrPortFrom(ip, binary.BigEndian.Uint16(port[:]))
 }
 
-// idle returns tcpi_last_data_recv from the attributes of a reply, or zero if they lack it.
-func idle(attributes []byte) time.Duration {
+// parseIdleTime returns tcpi_last_data_recv from the attributes of a reply, or zero if they lack it.
+func parseIdleTime(attributes []byte) time.Duration {
 	for len(attributes) >= unix.SizeofNlAttr {
 		size, kind := int(binary.NativeEndian.Uint16(attributes)), binary.NativeEndian.Uint16(attributes[2:])
 		if size < unix.SizeofNlAttr || size > len(attributes) {
@@ -193,15 +193,15 @@ func exchange(kind, flags uint16, r request) (replies [][]byte, err error) {
 		}
 		for _, m := range messages {
 			if m.Header.Type == unix.NLMSG_DONE || m.Header.Type == unix.NLMSG_ERROR {
-				return replies, status(m.Data)
+				return replies, parseStatus(m.Data)
 			}
 			replies = append(replies, slices.Clone(m.Data))
 		}
 	}
 }
 
-// status returns the error in the last message of an exchange, which begins with zero or a negative errno.
-func status(payload []byte) error {
+// parseStatus returns the error in the last message of an exchange, which begins with zero or a negative errno.
+func parseStatus(payload []byte) error {
 	var code int32
 	if _, err := binary.Decode(payload, binary.NativeEndian, &code); err != nil || code == 0 {
 		return err
