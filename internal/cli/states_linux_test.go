@@ -72,7 +72,7 @@ ssh worker-1 systemctl restart muster-agent`, home, at))
 func awaitServing(t *testing.T, at config.Status, hosts, problem string) {
 	t.Helper()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(50 * time.Millisecond) {
-		report, askErr := status.Ask(t.Context(), at)
+		report, askErr := status.FetchReport(t.Context(), at)
 		content, readErr := os.ReadFile(hosts)
 		problems := strings.Join(report.Problems, "\n")
 		serving := len(report.Services) > 0 && len(report.Services[0].Serving) > 0 && strings.Contains(string(content), "api.internal."+home)

@@ -47,7 +47,7 @@ type GossipMesh interface {
 	// Changed receives when Records may have changed.
 	Changed() <-chan struct{}
 	// View describes the mesh for status and metrics.
-	View() *status.OverlayView
+	View() *status.MeshView
 }
 
 // MeshFactory creates the gossip mesh of a configuration. The verifier decides which records are trusted.

@@ -88,7 +88,7 @@ func (r *restartingMesh) Changed() <-chan struct{} {
 }
 
 // View implements GossipMesh.
-func (r *restartingMesh) View() *status.OverlayView {
+func (r *restartingMesh) View() *status.MeshView {
 	if o := r.current.Load(); o != nil {
 		return (*o).View()
 	}

@@ -15,7 +15,7 @@ import (
 // Report returns the node's present state.
 func (n *Node) Report() status.Report {
 	r := status.Report{
-		Program: n.opts.Binary,
+		Binary:  n.opts.Binary,
 		Version: n.opts.Version,
 		Cluster: n.cfg.Cluster,
 		Node:    n.cfg.Node,
@@ -29,8 +29,8 @@ func (n *Node) Report() status.Report {
 		r.Problems = append(r.Problems, problems...)
 	}
 	if n.hosts != nil {
-		r.NoteHosts(n.hosts.Status())
-		r.NoteOverrides(n.hosts.Overrides())
+		r.SetHostsStatus(n.hosts.Status())
+		r.AddHostsOverrides(n.hosts.Overrides())
 	}
 	if n.stream != nil {
 		if addr := n.stream.Connected.Load(); addr != nil {
@@ -47,7 +47,7 @@ func (n *Node) Report() status.Report {
 	n.reportIdentity(&r)
 	r.Problems = append(r.Problems, n.conditions.list()...)
 	if n.mesh != nil {
-		r.Overlay = n.mesh.View()
+		r.Mesh = n.mesh.View()
 	}
 	return r
 }
@@ -111,7 +111,7 @@ func (s *service) describeServers(endpoints []endpoint.Endpoint) []status.Server
 
 // registry returns the node's metrics, read from the same state as the status.
 func (n *Node) registry() *prometheus.Registry {
-	more := status.Unreported{Balancers: make(map[string]*balance.Balancer)}
+	more := status.NodeCollector{Balancers: make(map[string]*balance.Balancer)}
 	if n.stream != nil {
 		more.StreamConnected = func() bool { return n.stream.Connected.Load() != nil }
 	}

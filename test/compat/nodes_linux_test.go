@@ -45,7 +45,7 @@ func checkNewControlPlane(w *workdir) {
 	w.await("muster-agent", "worker", "is enrolled, with both API servers", func(r status.Report, _ string) bool {
 		return len(r.Problems) == 0 && strings.HasSuffix(r.Identity, "/worker-9") && len(r.Services[0].Serving) == 2
 	})
-	w.await("muster-peer", cp, "has found cp-2", func(r status.Report, _ string) bool { return len(r.Overlay.Members) == 2 })
+	w.await("muster-peer", cp, "has found cp-2", func(r status.Report, _ string) bool { return len(r.Mesh.Members) == 2 })
 }
 
 // The lab is gone, so its nodes can know the API servers only from their state directories.

@@ -215,7 +215,7 @@ func (w *world) waitBalancing(over []*machine) {
 	want := w.addrs(over)
 	var got []netip.AddrPort
 	for began := time.Now(); time.Since(began) < recoveryTimeout; time.Sleep(50 * time.Millisecond) {
-		report, err := status.Ask(w.t.Context(), config.Status{Socket: w.path("status")})
+		report, err := status.FetchReport(w.t.Context(), config.Status{Socket: w.path("status")})
 		if err != nil || len(report.Services) != 1 {
 			continue
 		}

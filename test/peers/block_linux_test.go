@@ -18,7 +18,7 @@ const statusFlag = "--status=/var/lib/muster/status"
 func (n *node) awaitStatus(what string, holds func(status.Report) bool) {
 	n.Helper()
 	n.await(what, func() bool {
-		r, err := status.Ask(n.Context(), config.Status{Socket: n.dir + "/var/lib/muster/status"})
+		r, err := status.FetchReport(n.Context(), config.Status{Socket: n.dir + "/var/lib/muster/status"})
 		return err == nil && holds(r)
 	})
 }
@@ -61,11 +61,11 @@ func TestASecondTakeoverDoesNotRestoreOlderAddresses(t *testing.T) {
 	n.awaitHosts(c.api, moved)
 
 	n.start(musterPeer, statusFlag, "--seeds="+c.address(2), "--gossip-listen=0.0.0.0:3990") // no peer finds it there
-	n.awaitStatus("it is alone", func(r status.Report) bool { return len(r.Overlay.Members) == 0 })
+	n.awaitStatus("it is alone", func(r status.Report) bool { return len(r.Mesh.Members) == 0 })
 	n.checkHostsKeep(c.api, moved)
 	n.start(musterPeer, statusFlag)
 	n.checkHostsKeep(c.api, moved)
-	n.awaitStatus("it has a peer", func(r status.Report) bool { return len(r.Overlay.Members) > 0 })
+	n.awaitStatus("it has a peer", func(r status.Report) bool { return len(r.Mesh.Members) > 0 })
 }
 
 // Package takeover tests what the control-plane tasks do, on a real control plane.
@@ -75,7 +75,7 @@ func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoAndEvenWithoutAKubeconfig(t 
 	seed, n := c.startControlPlane(protokube135), c.launch(controlPlane)
 	n.env = append(n.env, "KUBECONFIG=/var/lib/kops/missing")
 	reportsKubeconfig := func(r status.Report) bool {
-		return strings.Contains(r.Duties, "/var/lib/kops/missing: no such file") && slices.Contains(r.Problems, r.Duties)
+		return strings.Contains(r.AddonsAndLabels, "/var/lib/kops/missing: no such file") && slices.Contains(r.Problems, r.AddonsAndLabels)
 	}
 	n.peer = n.run(musterPeer.path, strings.Replace(n.unitFlags("1.35"), "--gossip=true", statusFlag, 1))
 	n.awaitStatus("it reports the missing kubeconfig", reportsKubeconfig)

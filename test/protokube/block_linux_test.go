@@ -73,7 +73,7 @@ func TestASecondTakeOverDoesNotGoBack(t *testing.T) {
 		kill()
 		m.start(m.flags(one))
 		m.keeps(api, two)
-		m.awaitStatus("it has a peer", func(r status.Report) bool { return len(r.Overlay.Members) == 1 })
+		m.awaitStatus("it has a peer", func(r status.Report) bool { return len(r.Mesh.Members) == 1 })
 	})
 }
 
@@ -85,7 +85,7 @@ func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoAndWhateverBecomesOfItsDutie
 		peer.Put(key(name), one)
 		flags := n.unitFlags("1.35") + " --status=/var/lib/muster/status"
 		undone := func(r status.Report) bool {
-			return strings.Contains(r.Duties, "/var/lib/kops/kubeconfig: no such file") && slices.Contains(r.Problems, r.Duties)
+			return strings.Contains(r.AddonsAndLabels, "/var/lib/kops/kubeconfig: no such file") && slices.Contains(r.Problems, r.AddonsAndLabels)
 		}
 		kill := m.start(flags)
 		m.awaitStatus("it says what its duties lack", undone)
@@ -144,7 +144,7 @@ func TestOneOfOursCarriesAChangeToAllRealMembers(t *testing.T) {
 		for i := range 12 {
 			members = append(members, realpeer.StartMember(n, fmt.Sprint("real-", i), memberAt(fmt.Sprint("10.0.16.", i+1)), memberAt(m.addr)))
 		}
-		m.awaitStatus("it knows all", func(r status.Report) bool { return len(r.Overlay.Members) == len(members) })
+		m.awaitStatus("it knows all", func(r status.Report) bool { return len(r.Mesh.Members) == len(members) })
 		n.await("ours is among the few who are told", func() bool {
 			members[0].Put(key(api), two)
 			nextSecond()

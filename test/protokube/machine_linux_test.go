@@ -115,7 +115,7 @@ func (m *machine) flags(seeds ...string) string {
 func (m *machine) awaitStatus(what string, holds func(status.Report) bool) {
 	m.Helper()
 	m.await(what, func() bool {
-		r, err := status.Ask(m.Context(), config.Status{Socket: m.root + "/var/lib/muster/status"})
+		r, err := status.FetchReport(m.Context(), config.Status{Socket: m.root + "/var/lib/muster/status"})
 		return err == nil && holds(r)
 	})
 }

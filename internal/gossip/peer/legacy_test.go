@@ -201,7 +201,7 @@ func (g *threeNodes) status(i int, what string, good func(status.Report) bool) {
 	var report status.Report
 	var err error
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(20 * time.Millisecond) {
-		if report, err = status.Ask(g.t.Context(), config.Status{Socket: g.path(i, "s")}); err == nil && good(report) {
+		if report, err = status.FetchReport(g.t.Context(), config.Status{Socket: g.path(i, "s")}); err == nil && good(report) {
 			return
 		}
 	}
@@ -229,7 +229,7 @@ func TestThreePeersInProtokubesPlace(t *testing.T) {
 			}
 			g.expect("at first", all, 0, 1)
 			g.status(2, "knows both other peers and has no problem", func(r status.Report) bool {
-				return len(r.Problems) == 0 && len(r.Overlay.Members) == 2
+				return len(r.Problems) == 0 && len(r.Mesh.Members) == 2
 			})
 			g.stopServer(1)
 			g.expect("with one API server down", all, 0)

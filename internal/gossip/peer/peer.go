@@ -42,9 +42,9 @@ func NewMesh(cfg config.Config, verifier record.Verifier, log *slog.Logger) (nod
 type nativeMesh struct{ *memberlist.Mesh }
 
 // View implements node.GossipOverlay.
-func (o nativeMesh) View() *status.OverlayView {
+func (o nativeMesh) View() *status.MeshView {
 	stats := o.Stats()
-	v := &status.OverlayView{Records: stats.Records, Dropped: stats.Dropped}
+	v := &status.MeshView{Records: stats.Records, Dropped: stats.Dropped}
 	for _, m := range o.Members() {
 		if m.State == memberlist.Alive {
 			v.Members = append(v.Members, m.Name)

@@ -342,7 +342,7 @@ func (t *addressTable) ready() (bool, <-chan struct{}) {
 func (t *addressTable) addToReport(r *status.Report) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	r.Overlay = &status.OverlayView{Records: t.records, Dropped: maps.Clone(t.refused)}
+	r.Mesh = &status.MeshView{Records: t.records, Dropped: maps.Clone(t.refused)}
 	for i, name := range t.policy.Names {
 		all := t.table(name).All()
 		// A cluster may have no address for the other names.

@@ -68,7 +68,7 @@ func TestATakenStatusPortCostsTheNodeNothingElse(t *testing.T) {
 	await(t, "a problem in the report", problem)
 	other.Close()
 	await(t, "the status, once the port is free", func() bool {
-		_, err := status.Ask(t.Context(), config.Status{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort(other.Addr().String())}})
+		_, err := status.FetchReport(t.Context(), config.Status{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort(other.Addr().String())}})
 		return err == nil
 	})
 	if problem() {

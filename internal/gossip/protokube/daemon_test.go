@@ -165,7 +165,7 @@ func TestAVersionFromTheFuture(t *testing.T) {
 					t.Errorf("ten minutes ahead: %v; want %v", got, tt.early)
 				}
 				r := d.report()
-				if got := r.Overlay.Dropped["from the future"]; got != 1 {
+				if got := r.Mesh.Dropped["from the future"]; got != 1 {
 					t.Errorf("%d records reported as from the future, want 1", got)
 				}
 				if explicit := strings.Contains(strings.Join(r.Problems, "\n"), "clock may be behind"); explicit != (tt.block == "") {

@@ -18,7 +18,7 @@ func runAddonsOnly(ctx context.Context, cfg Config, notify func(string), log *sl
 	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Addons.String())
 	keeper, started := duties.NewKeeper(*cfg.Addons, log), time.Now()
 	report := func() status.Report {
-		r := status.Report{Program: binaryName, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
+		r := status.Report{Binary: binaryName, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
 		reportAddons(&r, keeper)
 		return r
 	}

@@ -315,8 +315,8 @@ func statusErrorHandler(status *lastError, log *slog.Logger) func(part string, e
 
 // reportAddons adds the state of add-ons and node labels to a report.
 func reportAddons(r *status.Report, k *duties.Keeper) {
-	if r.Duties = k.State(); r.Duties != duties.Done {
-		r.Problems = append(r.Problems, r.Duties)
+	if r.AddonsAndLabels = k.State(); r.AddonsAndLabels != duties.Done {
+		r.Problems = append(r.Problems, r.AddonsAndLabels)
 	}
 }
 
@@ -326,7 +326,7 @@ const binaryName = "muster-peer protokube"
 // report returns the daemon's current state, in the form common to all node daemons.
 func (d *daemon) report() status.Report {
 	r := status.Report{
-		Program: binaryName,
+		Binary:  binaryName,
 		Cluster: d.cfg.Cluster,
 		Node:    d.cfg.Node,
 		Role:    "gossip",
@@ -337,7 +337,7 @@ func (d *daemon) report() status.Report {
 		r.Problems = append(r.Problems, p)
 	}
 	view := d.mesh.View()
-	r.Overlay.Members = view.Members
+	r.Mesh.Members = view.Members
 	r.Problems = append(r.Problems, view.Problems...)
 	if p := d.markerErr.problem("cannot publish the zone marker, which dns-controller waits for"); p != "" {
 		r.Problems = append(r.Problems, p)
@@ -357,8 +357,8 @@ func (d *daemon) report() status.Report {
 	if d.isIsolated() {
 		r.Problems = append(r.Problems, ProblemIsolated)
 	}
-	r.NoteHosts(d.keeper.Status())
-	r.NoteOverrides(d.keeper.Overrides())
+	r.SetHostsStatus(d.keeper.Status())
+	r.AddHostsOverrides(d.keeper.Overrides())
 	if d.addons != nil {
 		reportAddons(&r, d.addons)
 	}

@@ -299,7 +299,7 @@ func (p command) status(ctx context.Context, path, output string) int {
 		}
 		cfg.Status.Listen.AddrPort = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
 	}
-	report, err := status.Ask(ctx, cfg.Status)
+	report, err := status.FetchReport(ctx, cfg.Status)
 	switch {
 	case err != nil && configErr != nil:
 		return p.fail(exitUsage, configErr)

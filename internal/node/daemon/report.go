@@ -21,7 +21,7 @@ import (
 func printReport(to io.Writer, r status.Report, now time.Time, width int) {
 	var w strings.Builder
 	writeReport(&w, r, now, width)
-	for line := range strings.Lines(status.Plain(w.String())) {
+	for line := range strings.Lines(status.EscapeControlChars(w.String())) {
 		fmt.Fprint(to, wrap(line, width))
 	}
 }
@@ -31,7 +31,7 @@ func writeReport(w io.Writer, r status.Report, now time.Time, width int) {
 	if n := len(r.Problems); n > 0 {
 		verdict = humanize.Count(n, "problem")
 	}
-	binary := r.Program
+	binary := r.Binary
 	if r.Version != "" {
 		binary += " " + r.Version
 	}
@@ -52,8 +52,8 @@ func writeReport(w io.Writer, r status.Report, now time.Time, width int) {
 		}
 	}
 	fmt.Fprintf(w, "\nhosts block   %s\n", r.Hosts)
-	if r.Duties != "" {
-		fmt.Fprintf(w, "tasks         %s\n", r.Duties)
+	if r.AddonsAndLabels != "" {
+		fmt.Fprintf(w, "tasks         %s\n", r.AddonsAndLabels)
 	}
 	if r.Stream != "" {
 		fmt.Fprintf(w, "updates from  %s\n", r.Stream)
@@ -61,7 +61,7 @@ func writeReport(w io.Writer, r status.Report, now time.Time, width int) {
 	if r.Expires != nil {
 		fmt.Fprintf(w, "certificate   %s, valid until %s\n", r.Identity, r.Expires.Format(time.DateOnly))
 	}
-	if o := r.Overlay; o != nil {
+	if o := r.Mesh; o != nil {
 		fmt.Fprintf(w, "gossip mesh   %s, %s\n", humanize.Count(len(o.Members), "member"), humanize.Count(o.Records, "record"))
 		for _, reason := range slices.Sorted(maps.Keys(o.Dropped)) {
 			if count := o.Dropped[reason]; count > 0 {

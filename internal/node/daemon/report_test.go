@@ -53,8 +53,8 @@ func sampleStatus(width int) string {
 	up := server("10.0.0.2:6443", endpoint.Up, endpoint.Boot, endpoint.Disk)
 	var out strings.Builder
 	printReport(&out, status.Report{
-		Program: "muster-agent", Version: "v1.2.3", Cluster: "home.example", Node: "w1", Role: "worker", Uptime: 93784, Hosts: "ok",
-		Overlay:  &status.OverlayView{Members: []string{"cp-1"}, Records: 2, Dropped: map[string]uint64{"expired": 0, "malformed": 3}},
+		Binary: "muster-agent", Version: "v1.2.3", Cluster: "home.example", Node: "w1", Role: "worker", Uptime: 93784, Hosts: "ok",
+		Mesh:     &status.MeshView{Members: []string{"cp-1"}, Records: 2, Dropped: map[string]uint64{"expired": 0, "malformed": 3}},
 		Problems: []string{"every known server of kops-controller.internal.home.example appears to be down from this node"},
 		Services: []status.ServiceView{{
 			Name: "api.internal.home.example", Serving: []endpoint.Endpoint{up}, Balancer: "127.0.0.1:7443",

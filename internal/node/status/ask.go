@@ -13,7 +13,7 @@ import (
 )
 
 // FetchReport reads the report from a daemon's status endpoint.
-func Ask(ctx context.Context, at config.Status) (Report, error) {
+func FetchReport(ctx context.Context, at config.Status) (Report, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
 	defer cancel()
 	transport := &http.Transport{DisableKeepAlives: true}

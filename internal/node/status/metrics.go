@@ -14,14 +14,14 @@ func NewRegistry(report func() Report) *prometheus.Registry {
 	reg.MustRegister(
 		collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
-		reported(report),
+		reportCollector(report),
 	)
 	return reg
 }
 
-// reported turns a Report into samples when it is scraped, so that no counter
+// reportCollector turns a Report into samples when it is scraped, so that no counter
 // is kept twice.
-type reported func() Report
+type reportCollector func() Report
 
 var (
 	descBuild     = prometheus.NewDesc("muster_build_info", "Always 1. The labels are the daemon's name and version.", []string{"program", "version"}, nil)
@@ -47,7 +47,7 @@ var (
 
 // Describe implements prometheus.Collector. The set of series depends on the
 // configuration, so the collector is unchecked.
-func (reported) Describe(chan<- *prometheus.Desc) {}
+func (reportCollector) Describe(chan<- *prometheus.Desc) {}
 
 // samples is where collected samples go.
 type samples chan<- prometheus.Metric
@@ -61,10 +61,10 @@ func (ch samples) counter(d *prometheus.Desc, v float64, labels ...string) {
 }
 
 // Collect implements prometheus.Collector.
-func (report reported) Collect(out chan<- prometheus.Metric) {
+func (report reportCollector) Collect(out chan<- prometheus.Metric) {
 	ch, r := samples(out), report()
 	if r.Version != "" {
-		ch.gauge(descBuild, 1, r.Program, r.Version)
+		ch.gauge(descBuild, 1, r.Binary, r.Version)
 	}
 	for _, s := range r.Services {
 		byHealth := make(map[endpoint.Health]int)
@@ -80,7 +80,7 @@ func (report reported) Collect(out chan<- prometheus.Metric) {
 			}
 		}
 		ch.gauge(descServing, float64(len(s.Serving)), s.Name)
-		ch.gauge(descIsolated, indicator(s.Isolated), s.Name)
+		ch.gauge(descIsolated, boolToFloat(s.Isolated), s.Name)
 		if s.Resets != nil {
 			ch.counter(descResets, float64(s.Resets.Count), s.Name)
 		}
@@ -91,7 +91,7 @@ func (report reported) Collect(out chan<- prometheus.Metric) {
 	if r.Expires != nil {
 		ch.gauge(descExpiry, float64(r.Expires.Unix()))
 	}
-	if o := r.Overlay; o != nil {
+	if o := r.Mesh; o != nil {
 		ch.gauge(descMembers, float64(len(o.Members)))
 		ch.gauge(descRecords, float64(o.Records))
 		for reason, count := range o.Dropped {
@@ -101,19 +101,19 @@ func (report reported) Collect(out chan<- prometheus.Metric) {
 }
 
 // nodeCollector collects the metrics that are not in a node's report.
-type Unreported struct {
+type NodeCollector struct {
 	StreamConnected func() bool                  // nil on a node that reads no endpoint stream
 	Balancers       map[string]*balance.Balancer // by the full name of the service
 }
 
 // Describe implements prometheus.Collector; see reportCollector.
-func (Unreported) Describe(chan<- *prometheus.Desc) {}
+func (NodeCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (u Unreported) Collect(out chan<- prometheus.Metric) {
+func (u NodeCollector) Collect(out chan<- prometheus.Metric) {
 	ch := samples(out)
 	if u.StreamConnected != nil {
-		ch.gauge(descStream, indicator(u.StreamConnected()))
+		ch.gauge(descStream, boolToFloat(u.StreamConnected()))
 	}
 	for name, b := range u.Balancers {
 		stats := b.Stats()
@@ -128,7 +128,7 @@ func (u Unreported) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-func indicator(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}

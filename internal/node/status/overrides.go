@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
 
-// NoteOverrides adds a problem for each stale line above the hosts block. Services must be filled in.
-func (r *Report) NoteOverrides(all []hosts.Override) {
+// AddHostsOverrides adds a problem for each stale line above the hosts block. Services must be filled in.
+func (r *Report) AddHostsOverrides(all []hosts.Override) {
 	stale := slices.DeleteFunc(slices.Clone(all), r.mayServe)
 	for _, o := range slices.CompactFunc(stale, func(a, b hosts.Override) bool { return a.Line == b.Line }) {
 		r.Problems = append(r.Problems, fmt.Sprintf(

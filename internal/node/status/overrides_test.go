@@ -15,7 +15,7 @@ func TestALineWithAKnownServerIsStaleOnlyWhileThatIsDown(t *testing.T) {
 			{Name: "api", Known: Servers([]endpoint.Endpoint{{Addr: server, Health: health}})},
 			{Name: "kops-controller", Known: Servers([]endpoint.Endpoint{{Addr: server, Health: endpoint.Up}})},
 		}}
-		if r.NoteOverrides([]hosts.Override{{Name: "api", Addr: server.Addr(), InBlock: true}}); len(r.Problems) != want {
+		if r.AddHostsOverrides([]hosts.Override{{Name: "api", Addr: server.Addr(), InBlock: true}}); len(r.Problems) != want {
 			t.Errorf("%s: %q", health, r.Problems)
 		}
 	}

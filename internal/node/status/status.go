@@ -24,22 +24,22 @@ import (
 
 // Report is a node's status: the body of /status.
 type Report struct {
-	Program  string        `json:"program"`
-	Version  string        `json:"version,omitempty"`
-	Cluster  string        `json:"cluster"`
-	Node     string        `json:"node"`
-	Role     string        `json:"role"`
-	Uptime   float64       `json:"uptimeSeconds"`
-	Problems []string      `json:"problems"`           // empty when all is well
-	Identity string        `json:"identity,omitempty"` // none yet, or the URI
-	Expires  *time.Time    `json:"identityExpires,omitempty"`
-	Services []ServiceView `json:"services"`
-	Hosts    string        `json:"hosts"`
-	Written  int           `json:"hostsWrites"`      // blocks written since the start
-	Repairs  int           `json:"hostsRepairs"`     // foreign edits of the block overwritten
-	Stream   string        `json:"stream,omitempty"` // the server that the endpoint stream comes from
-	Overlay  *OverlayView  `json:"overlay,omitempty"`
-	Duties   string        `json:"duties,omitempty"` // protokube's tasks on a control-plane node: "ok", or what is not done
+	Binary          string        `json:"program"`
+	Version         string        `json:"version,omitempty"`
+	Cluster         string        `json:"cluster"`
+	Node            string        `json:"node"`
+	Role            string        `json:"role"`
+	Uptime          float64       `json:"uptimeSeconds"`
+	Problems        []string      `json:"problems"`           // empty when all is well
+	Identity        string        `json:"identity,omitempty"` // none yet, or the URI
+	Expires         *time.Time    `json:"identityExpires,omitempty"`
+	Services        []ServiceView `json:"services"`
+	Hosts           string        `json:"hosts"`
+	Written         int           `json:"hostsWrites"`      // blocks written since the start
+	Repairs         int           `json:"hostsRepairs"`     // foreign edits of the block overwritten
+	Stream          string        `json:"stream,omitempty"` // the server that the endpoint stream comes from
+	Mesh            *MeshView     `json:"overlay,omitempty"`
+	AddonsAndLabels string        `json:"duties,omitempty"` // protokube's tasks on a control-plane node: "ok", or what is not done
 }
 
 // ServiceView is one service as the node sees it.
@@ -79,7 +79,7 @@ func Servers(endpoints []endpoint.Endpoint) []Server {
 }
 
 // MeshView is the gossip mesh as the node sees it.
-type OverlayView struct {
+type MeshView struct {
 	Members []string          `json:"members"`
 	Records int               `json:"records"`
 	Dropped map[string]uint64 `json:"dropped,omitempty"` // by reason
@@ -87,17 +87,17 @@ type OverlayView struct {
 
 // withEmptyLists returns r with empty lists in place of nil ones: readers of the JSON can iterate over [], but not over
 // null.
-func (r Report) listed() Report {
+func (r Report) withEmptyLists() Report {
 	r.Problems = orEmpty(r.Problems)
 	r.Services = slices.Clone(orEmpty(r.Services))
 	for i := range r.Services {
 		s := &r.Services[i]
 		s.Serving, s.Known = orEmpty(s.Serving), orEmpty(s.Known)
 	}
-	if r.Overlay != nil {
-		o := *r.Overlay
+	if r.Mesh != nil {
+		o := *r.Mesh
 		o.Members = orEmpty(o.Members)
-		r.Overlay = &o
+		r.Mesh = &o
 	}
 	return r
 }
@@ -110,7 +110,7 @@ func orEmpty[E any](s []E) []E {
 }
 
 // SetHostsStatus copies the status of the hosts block into r.
-func (r *Report) NoteHosts(s hosts.KeeperStatus) {
+func (r *Report) SetHostsStatus(s hosts.KeeperStatus) {
 	r.Hosts, r.Written, r.Repairs = s.State, s.Written, s.Repairs
 	if s.State != "ok" {
 		r.Problems = append(r.Problems, "hosts block: "+s.State)
@@ -128,7 +128,7 @@ func ServeStatus(ctx context.Context, ln net.Listener, report func() Report, met
 			w.WriteHeader(http.StatusServiceUnavailable)
 		}
 		for _, p := range problems {
-			fmt.Fprintln(w, Plain(p))
+			fmt.Fprintln(w, EscapeControlChars(p))
 		}
 		if len(problems) == 0 {
 			fmt.Fprintln(w, "ok")
@@ -138,13 +138,13 @@ func ServeStatus(ctx context.Context, ln net.Listener, report func() Report, met
 		w.Header().Set("Content-Type", "application/json")
 		enc := json.NewEncoder(w)
 		enc.SetIndent("", "  ")
-		_ = enc.Encode(report().listed()) // the reader went away
+		_ = enc.Encode(report().withEmptyLists()) // the reader went away
 	})
 	return connlimit.Serve(ctx, ln, mux)
 }
 
 // EscapeControlChars makes text safe for a terminal. A reason may quote a name from an untrusted certificate.
-func Plain(text string) string {
+func EscapeControlChars(text string) string {
 	var b strings.Builder
 	for _, r := range text {
 		if unicode.IsControl(r) && r != '\n' || unicode.Is(unicode.Cf, r) {

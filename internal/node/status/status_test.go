@@ -16,7 +16,7 @@ func TestTheStatusHasNoListThatIsNull(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	report := func() Report { return Report{Services: []ServiceView{{Name: "api"}}, Overlay: &OverlayView{}} }
+	report := func() Report { return Report{Services: []ServiceView{{Name: "api"}}, Mesh: &MeshView{}} }
 	ctx, stop := context.WithCancel(t.Context())
 	done := make(chan error, 1)
 	go func() { done <- ServeStatus(ctx, ln, report, NewRegistry(report)) }()

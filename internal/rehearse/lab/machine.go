@@ -184,7 +184,7 @@ func (m *machine) awaitDaemons(ctx context.Context) error {
 			case err != nil:
 				return false, fmt.Errorf("%w: %s", err, strings.TrimSpace(process.Tail(2)))
 			}
-			report, err := status.Ask(ctx, config.Status{Socket: m.socket(p)})
+			report, err := status.FetchReport(ctx, config.Status{Socket: m.socket(p)})
 			return err == nil && len(report.Services[0].Serving) > 0 && m.hostsReady(report), err
 		})
 		if err != nil {

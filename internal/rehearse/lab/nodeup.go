@@ -65,7 +65,7 @@ func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
 	if err := m.startDuring(ctx, l, bootID, Peer); err != nil {
 		return err
 	}
-	report, err := status.Ask(ctx, config.Status{Socket: m.socket(Peer)})
+	report, err := status.FetchReport(ctx, config.Status{Socket: m.socket(Peer)})
 	if err != nil || len(report.Services) == 0 || len(report.Services[0].Serving) == 0 || !m.hostsReady(report) {
 		return errors.New("it has not received an API address through gossip yet")
 	}

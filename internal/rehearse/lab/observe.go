@@ -248,5 +248,5 @@ func (l *Lab) Report(ctx context.Context, name string, p Program) (status.Report
 	if err != nil {
 		return status.Report{}, err
 	}
-	return status.Ask(ctx, at)
+	return status.FetchReport(ctx, at)
 }

@@ -71,7 +71,7 @@ func healthy(t *testing.T) *world {
 	for _, n := range layout.ControlPlane() {
 		serving.Serving = append(serving.Serving, endpoint.Endpoint{Addr: netip.AddrPortFrom(n.Addr, lab.APIPort), Sources: []endpoint.Source{endpoint.Stream}})
 	}
-	w.agent = status.Report{Program: "muster-agent", Hosts: "ok", Stream: "127.9.1.1:7947", Services: []status.ServiceView{serving}}
+	w.agent = status.Report{Binary: "muster-agent", Hosts: "ok", Stream: "127.9.1.1:7947", Services: []status.ServiceView{serving}}
 	for _, n := range layout.Nodes {
 		w.ready = append(w.ready, n.Name)
 	}

@@ -97,7 +97,7 @@ func (g gates) daemonReady(n lab.Node) reconcile.Gate {
 				return fail("it does not know the address of %s yet", c.Name)
 			}
 		}
-		return pass("%s knows the address of every control-plane node", r.Program)
+		return pass("%s knows the address of every control-plane node", r.Binary)
 	}}
 }
 
@@ -165,7 +165,7 @@ func (g gates) gossips(n lab.Node) reconcile.Gate {
 		if p := problems(r); len(p) > 0 {
 			return fail("%s", strings.Join(p, "; "))
 		}
-		return pass("%s runs", r.Program)
+		return pass("%s runs", r.Binary)
 	}}
 }
 

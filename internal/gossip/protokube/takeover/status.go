@@ -36,7 +36,7 @@ func DiagnoseStatus(args []string) error {
 	defer cancel()
 	at := netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), config.StatusPort)
 	return Installer{Systemd: Systemctl{}, Root: "/"}.diagnose(ctx, func() error {
-		_, err := status.Ask(ctx, config.Status{Listen: config.AddrPort{AddrPort: at}})
+		_, err := status.FetchReport(ctx, config.Status{Listen: config.AddrPort{AddrPort: at}})
 		return err
 	})
 }

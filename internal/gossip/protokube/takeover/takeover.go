@@ -206,16 +206,16 @@ func (p Installer) awaitHealthy(ctx context.Context, cfg protokube.Config) error
 		if cfg.Status == (config.Status{}) {
 			return nil // nobody to ask
 		}
-		report, err := status.Ask(ctx, cfg.Status)
+		report, err := status.FetchReport(ctx, cfg.Status)
 		switch {
 		case err != nil:
 			return err
 		case report.Hosts != "ok":
 			return fmt.Errorf("hosts block: %s", report.Hosts)
-		case report.Overlay == nil || slices.Contains(report.Problems, protokube.ProblemIsolated):
+		case report.Mesh == nil || slices.Contains(report.Problems, protokube.ProblemIsolated):
 			return fmt.Errorf("it is not connected to a peer on another node: %s", strings.Join(report.Problems, "; "))
-		case cfg.Addons != nil && report.Duties != duties.Done:
-			return errors.New(report.Duties)
+		case cfg.Addons != nil && report.AddonsAndLabels != duties.Done:
+			return errors.New(report.AddonsAndLabels)
 		}
 		for _, problem := range report.Problems {
 			p.logf("note: %s", problem) // such as of another node's record
