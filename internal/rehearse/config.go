@@ -20,7 +20,7 @@ type Config struct {
 	// Cluster is the spec. Required.
 	Cluster *cluster.Cluster
 	// Mesh is the gossip mesh that the cluster runs initially. Required.
-	Overlay lab.Overlay
+	Mesh lab.Overlay
 	// Plan is the plan to rehearse, to hybrid or None. Required.
 	Plan *plan.Plan
 	// Audit is the audit of the real cluster; nil if only its spec is known. It covers the cloud's network rules, IAM
@@ -31,7 +31,7 @@ type Config struct {
 	// Dir receives the lab's files. Required; must be empty.
 	Dir string
 	// Binaries to run. Required.
-	Programs lab.Programs
+	Binaries lab.Programs
 	// Netns gives every node a network namespace.
 	Netns bool
 	// Kubernetes are the binaries of a real control plane; the zero value uses the lab's built-in API servers.
@@ -64,21 +64,21 @@ type Progress interface {
 	// Note is called with other messages, one line each.
 	Note(text string)
 	// Watch is called twice a second with the probers' figures.
-	Watch(Pulse)
+	Watch(ProbeStats)
 	// Repeating is called before the second and later attempts, with the reason why the last one was inconclusive.
 	Repeating(attempt int, why string)
 }
 
-// Pulse is a snapshot of the probers' figures.
-type Pulse struct {
+// ProbeStats is a snapshot of the probers' figures.
+type ProbeStats struct {
 	Sent, Failed int
 	Longest      time.Duration
 	Working      map[probe.Path]int // workers on which a path works
 	Workers      int
 }
 
-// Evidence returns what is known of a rehearsal before it begins.
-func (c Config) Evidence() evidence.Rehearsal {
+// InitialEvidence returns what is known of a rehearsal before it begins.
+func (c Config) InitialEvidence() evidence.Rehearsal {
 	p := c.Plan.Problem
 	e := evidence.New(c.File, c.Cluster.Name, string(p.To))
 	if p.Assumed != "" {
@@ -91,7 +91,7 @@ func (c Config) Evidence() evidence.Rehearsal {
 }
 
 // nodesAtRisk returns the audit's findings that put nodes at risk, one per line.
-func (c Config) atRisk() (lines []string) {
+func (c Config) nodesAtRisk() (lines []string) {
 	if c.Audit == nil {
 		return nil
 	}

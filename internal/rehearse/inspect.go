@@ -12,11 +12,11 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
-// overlayModules and cloudModules are prefixes of modules that a node without gossip
+// gossipModules and cloudModules are prefixes of modules that a node without gossip
 // must not link: the gossip libraries that Muster or kOps use, and the cloud
 // vendors' SDKs.
 var (
-	overlayModules = []string{
+	gossipModules = []string{
 		"github.com/hashicorp/memberlist",
 		"github.com/hashicorp/serf",
 		"github.com/weaveworks/mesh",
@@ -36,24 +36,24 @@ var (
 
 // inspectBinaries reads the linked modules from the binaries that the plan runs on nodes. Binaries that only simulate
 // kOps's components are left out.
-func (c Config) inspectPrograms() ([]evidence.Program, error) {
-	p := c.Programs
-	if c.kopsWorkers() {
+func (c Config) inspectBinaries() ([]evidence.Program, error) {
+	p := c.Binaries
+	if c.usesKopsWorkers() {
 		return []evidence.Program{}, nil
 	}
 	if c.Plan.Problem.Via != plan.Lab {
-		agent, err := inspect("nodes of a cluster without a load balancer", p.Agent)
+		agent, err := inspectBinary("nodes of a cluster without a load balancer", p.Agent)
 		return []evidence.Program{agent}, err
 	}
-	agent, err := inspect("workers in hybrid, every node in None", p.Agent)
+	agent, err := inspectBinary("workers in hybrid, every node in None", p.Agent)
 	if err != nil {
 		return nil, err
 	}
-	peer, err := inspect("control plane in gossip and hybrid, workers in gossip", p.Peer)
+	peer, err := inspectBinary("control plane in gossip and hybrid, workers in gossip", p.Peer)
 	return []evidence.Program{peer, agent}, err
 }
 
-func inspect(role, path string) (evidence.Program, error) {
+func inspectBinary(role, path string) (evidence.Program, error) {
 	p := evidence.Program{Role: role, Program: filepath.Base(path), Overlays: []string{}, Clouds: []string{}}
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
@@ -66,16 +66,16 @@ func inspect(role, path string) (evidence.Program, error) {
 	p.Bytes = stat.Size()
 	for _, dep := range info.Deps {
 		p.Modules = append(p.Modules, dep.Path+" "+dep.Version)
-		if hasPrefix(dep.Path, overlayModules) {
+		if hasAnyPrefix(dep.Path, gossipModules) {
 			p.Overlays = append(p.Overlays, dep.Path)
 		}
-		if hasPrefix(dep.Path, cloudModules) {
+		if hasAnyPrefix(dep.Path, cloudModules) {
 			p.Clouds = append(p.Clouds, dep.Path)
 		}
 	}
 	return p, nil
 }
 
-func hasPrefix(path string, prefixes []string) bool {
+func hasAnyPrefix(path string, prefixes []string) bool {
 	return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(path, p) })
 }

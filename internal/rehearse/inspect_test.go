@@ -17,8 +17,8 @@ func TestOnlyRulesAndBinariesThatApplyToThePlanAreShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	programs := lab.Programs{Peer: filepath.Join(dir, "muster-peer"), Agent: filepath.Join(dir, "muster-agent")}
-	for _, path := range []string{programs.Peer, programs.Agent} {
+	binaries := lab.Programs{Peer: filepath.Join(dir, "muster-peer"), Agent: filepath.Join(dir, "muster-agent")}
+	for _, path := range []string{binaries.Peer, binaries.Agent} {
 		if err := os.Symlink(self, path); err != nil {
 			t.Fatal(err)
 		}
@@ -37,8 +37,8 @@ func TestOnlyRulesAndBinariesThatApplyToThePlanAreShown(t *testing.T) {
 	} {
 		t.Run(string(tt.via)+" "+string(tt.endpoints), func(t *testing.T) {
 			r := perfect()
-			r.cfg.Programs, r.cfg.Plan.Problem = programs, plan.Problem{Via: tt.via, Endpoints: tt.endpoints}
-			inspected, err := r.cfg.inspectPrograms()
+			r.cfg.Binaries, r.cfg.Plan.Problem = binaries, plan.Problem{Via: tt.via, Endpoints: tt.endpoints}
+			inspected, err := r.cfg.inspectBinaries()
 			if err != nil || inspected == nil { // nil would be null in JSON
 				t.Fatalf("got %#v, %v; want a list", inspected, err)
 			}
@@ -46,7 +46,7 @@ func TestOnlyRulesAndBinariesThatApplyToThePlanAreShown(t *testing.T) {
 			for _, p := range inspected {
 				binaries = append(binaries, p.Program)
 			}
-			for _, rule := range r.judge(nil, nil) {
+			for _, rule := range r.evaluateRules(nil, nil) {
 				name, _, _ := strings.Cut(rule.Name, ":")
 				rules = append(rules, name)
 			}

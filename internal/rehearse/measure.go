@@ -17,8 +17,8 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
 )
 
-// watch reports the probers' figures to Progress, twice a second.
-func (r *rehearsal) watch(ctx context.Context) {
+// reportProbeStats reports the probers' figures to Progress, twice a second.
+func (r *rehearsal) reportProbeStats(ctx context.Context) {
 	tick := time.NewTicker(500 * time.Millisecond)
 	defer tick.Stop()
 	for {
@@ -26,16 +26,16 @@ func (r *rehearsal) watch(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			r.cfg.Progress.Watch(r.pulse())
+			r.cfg.Progress.Watch(r.probeStats())
 		}
 	}
 }
 
-func (r *rehearsal) pulse() Pulse {
-	p := Pulse{Working: make(map[probe.Path]int)}
+func (r *rehearsal) probeStats() ProbeStats {
+	p := ProbeStats{Working: make(map[probe.Path]int)}
 	for _, w := range r.evidence.PerNode {
 		p.Workers++
-		o, err := r.measured(w.Name, nil)
+		o, err := r.measurementOf(w.Name, nil)
 		if err != nil {
 			continue // finishEvidence reports it
 		}
@@ -71,7 +71,7 @@ func (r *rehearsal) recordStart(layout lab.Layout) error {
 		}
 		r.evidence.PerNode = append(r.evidence.PerNode, evidence.Worker{Name: n.Name, Group: n.Group, GossipBefore: gossip})
 	}
-	return r.noteStranded()
+	return r.recordUnjoinedWorkers()
 }
 
 // gossipOn returns the processes that gossip on a node, named as they would be in the real cluster.
@@ -91,7 +91,7 @@ type measurement struct {
 	stalledLosses []probe.Loss // those that the stalls explain; they are not in Losses
 }
 
-func (r *rehearsal) measured(place string, stalls stall.History) (all measurement, err error) {
+func (r *rehearsal) measurementOf(place string, stalls stall.History) (all measurement, err error) {
 	of := r.lab.Departed()
 	for _, n := range r.lab.Layout().Workers() {
 		if labexec.Place(n.Group, n.Name) != place {
@@ -114,7 +114,7 @@ func (r *rehearsal) measured(place string, stalls stall.History) (all measuremen
 
 // add adds what one worker has measured.
 func (m *measurement) add(o lab.Observation, stalls stall.History) {
-	m.Figures, m.Failures = sum(m.Figures, o.Figures), append(m.Failures, o.Failures...)
+	m.Figures, m.Failures = sumFigures(m.Figures, o.Figures), append(m.Failures, o.Failures...)
 	for _, loss := range o.Losses {
 		if len(stalls) > 0 && stalls.ExplainsLoss(loss, o.Failures) {
 			m.stalledLosses = append(m.stalledLosses, loss)
@@ -124,8 +124,8 @@ func (m *measurement) add(o lab.Observation, stalls stall.History) {
 	}
 }
 
-// sum adds figures, path by path.
-func sum(all, more []probe.Figures) []probe.Figures {
+// sumFigures adds figures, path by path.
+func sumFigures(all, more []probe.Figures) []probe.Figures {
 	for _, f := range more {
 		i := slices.IndexFunc(all, func(a probe.Figures) bool { return a.Path == f.Path })
 		if i < 0 {
@@ -139,8 +139,8 @@ func sum(all, more []probe.Figures) []probe.Figures {
 	return all
 }
 
-// conclude collects the figures and evaluates the rules.
-func (r *rehearsal) conclude() error {
+// finishEvidence collects the figures and evaluates the rules.
+func (r *rehearsal) finishEvidence() error {
 	var gossiping []string
 	gossip := make(map[string]evidence.Gossip) // by place
 	for _, n := range r.lab.Layout().Nodes {
@@ -160,12 +160,12 @@ func (r *rehearsal) conclude() error {
 	var failures []probe.Sample
 	for i := range e.PerNode {
 		w := &e.PerNode[i]
-		o, err := r.measured(w.Name, e.Stalls)
+		o, err := r.measurementOf(w.Name, e.Stalls)
 		if err != nil {
 			return err
 		}
 		w.Paths, w.Losses, w.StalledLosses, w.GossipAfter = o.Figures, o.Losses, o.stalledLosses, gossip[w.Name]
-		if s, ok := r.stranded[w.Name]; ok {
+		if s, ok := r.unjoined[w.Name]; ok {
 			w.Losses = slices.Insert(w.Losses, 0, s.loss())
 		}
 		failures = append(failures, o.Failures...)
@@ -180,7 +180,7 @@ func (r *rehearsal) conclude() error {
 			e.Probes.Failed += f.Failed
 		}
 	}
-	e.Rules = r.judge(failures, gossiping)
-	r.decide()
+	e.Rules = r.evaluateRules(failures, gossiping)
+	r.setVerdict()
 	return nil
 }

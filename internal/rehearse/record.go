@@ -15,17 +15,17 @@ import (
 // without probe sources calls it from one goroutine.
 type recorder struct {
 	*rehearsal
-	acting func(reconcile.Action) // called before each action
+	onAction func(reconcile.Action) // called before each action
 
 	stepBegan, actionBegan time.Time
 }
 
-func (r *recorder) step() *evidence.Step { return &r.evidence.Steps[len(r.evidence.Steps)-1] }
+func (r *recorder) currentStep() *evidence.Step { return &r.evidence.Steps[len(r.evidence.Steps)-1] }
 
 // currentAction returns the step's last action. Gates that are checked before the first action get an action of their
 // own.
-func (r *recorder) action() *evidence.Action {
-	s := r.step()
+func (r *recorder) currentAction() *evidence.Action {
+	s := r.currentStep()
 	if len(s.Actions) == 0 {
 		s.Actions = []evidence.Action{{What: "check the step's preconditions", Gates: []journal.GateResult{}}}
 	}
@@ -33,11 +33,11 @@ func (r *recorder) action() *evidence.Action {
 }
 
 // position describes the current step and action.
-func (r *recorder) where() string {
+func (r *recorder) position() string {
 	if len(r.evidence.Steps) == 0 {
 		return "the start"
 	}
-	return fmt.Sprintf("step %d, %s", len(r.evidence.Steps), r.action().What)
+	return fmt.Sprintf("step %d, %s", len(r.evidence.Steps), r.currentAction().What)
 }
 
 func (r *recorder) Step(s plan.Planned) {
@@ -49,20 +49,20 @@ func (r *recorder) Step(s plan.Planned) {
 }
 
 func (r *recorder) Acting(a reconcile.Action) {
-	s := r.step()
+	s := r.currentStep()
 	s.Actions, r.actionBegan = append(s.Actions, evidence.Action{Node: a.Node, What: a.What, Gates: []journal.GateResult{}}), time.Now()
 	r.cfg.Progress.Acting(a.Node, a.What)
-	r.acting(a)
+	r.onAction(a)
 }
 
 func (r *recorder) Gate(node string, g journal.GateResult) {
 	if now := time.Now(); g.Verdict != journal.Pass && r.failure == nil {
 		r.failure = &failure{began: now.Add(-g.Took), ended: now, gate: &g}
-		if r.failure.explainedBy(r.lab.Stalls()) {
+		if r.failure.isExplainedBy(r.lab.Stalls()) {
 			g.Verdict = journal.Unknown
 		}
 	}
-	a := r.action()
+	a := r.currentAction()
 	a.Gates = append(a.Gates, g)
 	r.cfg.Progress.Gate(node, g)
 }
@@ -71,12 +71,12 @@ func (r *recorder) Outcome(_ reconcile.Action, why string) {
 	if why != "" && r.failure == nil {
 		r.failure = &failure{began: r.actionBegan, ended: time.Now()}
 	}
-	a := r.action()
+	a := r.currentAction()
 	if len(a.Gates) == 0 {
 		a.Error = why
 	}
-	a.Took, r.step().Took = time.Since(r.actionBegan), time.Since(r.stepBegan)
-	r.noteRescues(len(r.evidence.Steps))
+	a.Took, r.currentStep().Took = time.Since(r.actionBegan), time.Since(r.stepBegan)
+	r.recordLateJoins(len(r.evidence.Steps))
 }
 
 func (r *recorder) Output(line string) { r.cfg.Progress.Note(line) }

@@ -29,15 +29,15 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 )
 
-// attempt rehearses a cluster once, on a new lab.
-func attempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
+// runAttempt rehearses a cluster once, on a new lab.
+func runAttempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 	cfg, scale := cfg.ScaleDown()
-	r := &rehearsal{cfg: cfg, evidence: cfg.Evidence()}
-	e, on := &r.evidence, cfg.lab()
+	r := &rehearsal{cfg: cfg, evidence: cfg.InitialEvidence()}
+	e, on := &r.evidence, cfg.labConfig()
 	e.Scale = scale
-	e.From, e.API, e.Dir = string(cfg.Start()), cfg.API(), cfg.Dir
+	e.From, e.API, e.Dir = string(cfg.StartMode()), cfg.API(), cfg.Dir
 	if on.Start != cluster.None {
-		e.Overlay = string(cfg.Overlay)
+		e.Overlay = string(cfg.Mesh)
 	}
 	var err error
 	if cfg.Fault != "" {
@@ -49,7 +49,7 @@ func attempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 		}
 		e.Fault = &evidence.Fault{Kind: r.fault.Name, What: r.fault.What}
 	}
-	if e.Programs, err = cfg.inspectPrograms(); err != nil {
+	if e.Programs, err = cfg.inspectBinaries(); err != nil {
 		return *e, err
 	}
 	r.began = time.Now()
@@ -65,43 +65,43 @@ type rehearsal struct {
 	cfg      Config
 	lab      *lab.Lab
 	evidence evidence.Rehearsal
-	complete bool                  // every step was carried out and every gate passed
-	stopped  string                // where and why it stopped, if it did
-	stranded map[string]*stranding // by worker
-	failure  *failure              // what stopped it; nil if nothing did
+	complete bool                       // every step was carried out and every gate passed
+	stopped  string                     // where and why it stopped, if it did
+	unjoined map[string]*unjoinedPeriod // by worker
+	failure  *failure                   // what stopped it; nil if nothing did
 
 	began, ready, ended time.Time // when the lab was started, was up, and was last observed
 
-	faultErr *failure // nil unless the fault could not be injected or repaired
-	fault    fault.Kind
-	strike   *fault.Strike // nil until the fault begins
-	striking sync.WaitGroup
+	faultErr  *failure // nil unless the fault could not be injected or repaired
+	fault     fault.Kind
+	injection *fault.Strike // nil until the fault begins
+	injecting sync.WaitGroup
 }
 
 // rehearseOn rehearses on a lab that is up.
 func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Client) error {
 	r.lab, r.ready = l, time.Now()
-	if err := client.Declare(ctx, r.cfg.declare); err != nil {
+	if err := client.Declare(ctx, r.cfg.declareStartState); err != nil {
 		return err
 	}
 	if err := r.recordStart(l.Layout()); err != nil {
 		return err
 	}
-	file := r.cfg.unattended()
+	file := r.cfg.planWithoutApprovals()
 	r.cfg.Progress.Started(l.Layout(), len(file.Steps), r.evidence.Procs)
 	for _, line := range r.cfg.describeBoots() {
 		r.cfg.Progress.Note(line)
 	}
 	watching, stopWatching := context.WithCancel(ctx)
 	var watch sync.WaitGroup
-	watch.Go(func() { r.watch(watching) })
-	course := &recorder{rehearsal: r, acting: func(a reconcile.Action) { r.disturb(ctx, a) }}
+	watch.Go(func() { r.reportProbeStats(watching) })
+	rec := &recorder{rehearsal: r, onAction: func(a reconcile.Action) { r.maybeInjectFault(ctx, a) }}
 	result, err := reconcile.Run(ctx, reconcile.Config{
-		Plan: file, Store: &mem.Store{Name: "rehearsal"}, Owner: "rehearsal", Progress: course,
-		Executor: &trials{Executor: labexec.StandIn(client, file.Problem), cfg: r.cfg, lab: l},
+		Plan: file, Store: &mem.Store{Name: "rehearsal"}, Owner: "rehearsal", Progress: rec,
+		Executor: &stressExecutor{Executor: labexec.StandIn(client, file.Problem), cfg: r.cfg, lab: l},
 	})
 	returned := time.Now()
-	r.striking.Wait()
+	r.injecting.Wait()
 	stopWatching()
 	watch.Wait()
 	if err := cmp.Or(context.Cause(ctx), err); err != nil {
@@ -113,15 +113,15 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 		if g := r.failure.gate; g != nil { // the run knows nothing of stalls, and has the gate as failed
 			why = strings.Replace(why, fmt.Sprintf("%q: %s:", g.Name, journal.Fail), fmt.Sprintf("%q: %s:", g.Name, g.Verdict), 1)
 		}
-		r.stopped = course.where() + ": " + strings.Join(strings.Fields(why), " ")
+		r.stopped = rec.position() + ": " + strings.Join(strings.Fields(why), " ")
 		r.cfg.Progress.Note("stopped at " + r.stopped)
 	}
-	return r.conclude()
+	return r.finishEvidence()
 }
 
 // planWithoutApprovals returns the plan with all approvals removed. A plan without steps gets a canary, which shows
 // that workers come back.
-func (c Config) unattended() plan.File {
+func (c Config) planWithoutApprovals() plan.File {
 	pl := *c.Plan
 	pl.Steps = slices.Clone(pl.Steps)
 	for i := range pl.Steps {
@@ -134,21 +134,21 @@ func (c Config) unattended() plan.File {
 }
 
 // maybeInjectFault starts the configured fault when the first action that replaces a worker begins.
-func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
+func (r *rehearsal) maybeInjectFault(ctx context.Context, a reconcile.Action) {
 	f, layout, n := r.evidence.Fault, r.lab.Layout(), len(r.evidence.Steps)
-	if f == nil || r.strike != nil {
+	if f == nil || r.injection != nil {
 		return
 	}
 	step := r.evidence.Steps[n-1]
-	moving := moved(layout, step.ID, a)
+	moving := replacedWorker(layout, step.ID, a)
 	if moving == "" && n < len(r.cfg.Plan.Steps) { // a plan that replaces no worker gets the fault in its last step
 		return
 	}
-	r.strike = r.fault.Aim(layout, moving)
-	f.Target, f.During = r.strike.Target, fmt.Sprintf("step %d: %s", n, step.Title)
-	r.striking.Go(func() {
-		if err := r.strike.Run(ctx, r.lab, r.cfg.Progress.Note); err != nil {
-			f.Error, r.faultErr = err.Error(), &failure{began: r.strike.Began, ended: time.Now()}
+	r.injection = r.fault.Aim(layout, moving)
+	f.Target, f.During = r.injection.Target, fmt.Sprintf("step %d: %s", n, step.Title)
+	r.injecting.Go(func() {
+		if err := r.injection.Run(ctx, r.lab, r.cfg.Progress.Note); err != nil {
+			f.Error, r.faultErr = err.Error(), &failure{began: r.injection.Began, ended: time.Now()}
 			r.cfg.Progress.Note("the fault could not be injected or undone: " + f.Error)
 		}
 	})
@@ -156,7 +156,7 @@ func (r *rehearsal) disturb(ctx context.Context, a reconcile.Action) {
 
 // replacedWorker returns the worker that an action of a step replaces, or "". A canary counts only if all workers are
 // canaries.
-func moved(layout lab.Layout, step plan.StepID, a reconcile.Action) string {
+func replacedWorker(layout lab.Layout, step plan.StepID, a reconcile.Action) string {
 	workers := layout.Workers()
 	if step.ReplacesAll(cluster.RoleNode) || a.Canary && len(workers) == len(layout.Groups(identity.Worker)) {
 		for _, n := range workers {

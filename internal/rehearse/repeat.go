@@ -25,10 +25,10 @@ const MaxAttempts = 3
 // An attempt that is inconclusive because this machine stalled is repeated on a new lab. Its files are kept beside
 // cfg.Dir, with the suffix ".attempt-N". The evidence is that of the last attempt.
 func Run(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
-	return repeat(ctx, cfg, attempt)
+	return retryIfInconclusive(ctx, cfg, runAttempt)
 }
 
-func repeat(ctx context.Context, cfg Config, attempt func(context.Context, Config) (evidence.Rehearsal, error)) (evidence.Rehearsal, error) {
+func retryIfInconclusive(ctx context.Context, cfg Config, attempt func(context.Context, Config) (evidence.Rehearsal, error)) (evidence.Rehearsal, error) {
 	var discarded []string
 	for n := 1; ; n++ {
 		e, err := attempt(ctx, cfg)
@@ -67,16 +67,16 @@ type failure struct {
 	gate         *journal.GateResult // nil if the failure was an error
 }
 
-// explainedBy reports whether stalls may have caused the failure.
-func (f failure) explainedBy(stalls stall.History) bool {
+// isExplainedBy reports whether stalls may have caused the failure.
+func (f failure) isExplainedBy(stalls stall.History) bool {
 	if f.gate != nil {
 		return stalls.ExplainsTimeout(f.began, f.ended)
 	}
 	return stalls.ExplainsError(f.began, f.ended)
 }
 
-// decide sets the verdict from the rules. A broken rule fails the rehearsal whatever else is unknown.
-func (r *rehearsal) decide() {
+// setVerdict sets the verdict from the rules. A broken rule fails the rehearsal whatever else is unknown.
+func (r *rehearsal) setVerdict() {
 	e := &r.evidence
 	if slices.ContainsFunc(e.Rules, evidence.Rule.Broken) {
 		return

@@ -87,8 +87,8 @@ func TestVerdictsOnAMachineThatStalls(t *testing.T) {
 			if !r.complete {
 				gossiping = []string{"w"}
 			}
-			r.evidence.Rules = r.judge(m.Failures, gossiping)
-			r.decide()
+			r.evidence.Rules = r.evaluateRules(m.Failures, gossiping)
+			r.setVerdict()
 			got := outcome(r.evidence)
 			for _, rule := range r.evidence.Rules {
 				if rule.Unknown {
@@ -140,7 +140,7 @@ func TestOnlyInconclusiveAttemptsAreRepeated(t *testing.T) {
 	} {
 		t.Run(sequence, func(t *testing.T) {
 			names, made, progress, dir := strings.Fields(sequence), 0, new(repeatCounter), t.TempDir()
-			e, err := repeat(t.Context(), Config{Dir: filepath.Join(dir, "lab"), Progress: progress}, func(_ context.Context, cfg Config) (evidence.Rehearsal, error) {
+			e, err := retryIfInconclusive(t.Context(), Config{Dir: filepath.Join(dir, "lab"), Progress: progress}, func(_ context.Context, cfg Config) (evidence.Rehearsal, error) {
 				if made++; made > len(names) {
 					t.Fatalf("attempt %d is one too many", made)
 				}

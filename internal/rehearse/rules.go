@@ -12,40 +12,42 @@ import (
 )
 
 // evaluateRules evaluates the rules that apply. A rule for which nothing was measured is not met.
-func (r *rehearsal) judge(failures []probe.Sample, gossiping []string) []evidence.Rule {
-	rules := []evidence.Rule{r.everyGate(), r.steady(), r.neverEmpty(failures), r.gossipGone(gossiping)}
-	if !r.cfg.kopsWorkers() { // these are about muster-agent
-		rules = append(rules, r.balancer(failures), r.leastPrivilege())
+func (r *rehearsal) evaluateRules(failures []probe.Sample, gossiping []string) []evidence.Rule {
+	rules := []evidence.Rule{r.gatesRule(), r.steadyRule(), r.endpointsRule(failures), r.gossipRule(gossiping)}
+	if !r.cfg.usesKopsWorkers() { // these are about muster-agent
+		rules = append(rules, r.balancerRule(failures), r.privilegeRule())
 	}
 	if r.cfg.Audit != nil {
-		rules = append(rules, r.joins())
+		rules = append(rules, r.joinsRule())
 	}
 	if r.evidence.Fault != nil {
-		rules = append(rules, r.faultInjected())
+		rules = append(rules, r.faultRule())
 	}
 	return rules
 }
 
-func rule(name string, held bool, format string, args ...any) evidence.Rule {
-	return evidence.Rule{Name: name, Held: held, Detail: fmt.Sprintf(format, args...)}
+func newRule(name string, met bool, format string, args ...any) evidence.Rule {
+	return evidence.Rule{Name: name, Held: met, Detail: fmt.Sprintf(format, args...)}
 }
 
 // unknownRule returns a rule that could not be evaluated.
-func unknown(name, format string, args ...any) evidence.Rule {
+func unknownRule(name, format string, args ...any) evidence.Rule {
 	return evidence.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
 }
 
-// stalled reports whether there is a failure, and stalls of this machine explain it.
-func (r *rehearsal) stalled(f *failure) bool { return f != nil && f.explainedBy(r.evidence.Stalls) }
+// isExplainedByStall reports whether there is a failure, and stalls of this machine explain it.
+func (r *rehearsal) isExplainedByStall(f *failure) bool {
+	return f != nil && f.isExplainedBy(r.evidence.Stalls)
+}
 
-func (r *rehearsal) everyGate() evidence.Rule {
+func (r *rehearsal) gatesRule() evidence.Rule {
 	const name = "gates: the checks of every step passed"
 	if !r.complete {
 		// A fault that was cut short may have left a node off for good.
-		if r.stalled(r.failure) || r.stalled(r.faultErr) {
-			return unknown(name, "stopped at %s", r.stopped)
+		if r.isExplainedByStall(r.failure) || r.isExplainedByStall(r.faultErr) {
+			return unknownRule(name, "stopped at %s", r.stopped)
 		}
-		return rule(name, false, "stopped at %s", r.stopped)
+		return newRule(name, false, "stopped at %s", r.stopped)
 	}
 	asked := 0
 	for _, s := range r.evidence.Steps {
@@ -53,20 +55,20 @@ func (r *rehearsal) everyGate() evidence.Rule {
 			asked += len(a.Gates)
 		}
 	}
-	return rule(name, asked > 0, "%s, %s", humanize.Count(len(r.evidence.Steps), "step"), humanize.Count(asked, "check"))
+	return newRule(name, asked > 0, "%s, %s", humanize.Count(len(r.evidence.Steps), "step"), humanize.Count(asked, "check"))
 }
 
-func (r *rehearsal) steady() evidence.Rule {
+func (r *rehearsal) steadyRule() evidence.Rule {
 	const name = "steady: every worker could always reach the API"
-	if n := len(r.stranded); n > 0 {
-		return rule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.strandedUntil())
+	if n := len(r.unjoined); n > 0 {
+		return newRule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.lastJoinStep())
 	}
 	var worst string
 	var longest time.Duration
 	stalledWorkers := 0
 	for _, w := range r.evidence.PerNode {
 		if len(w.Paths) == 0 {
-			return rule(name, false, "nothing was measured on %s", w.Name)
+			return newRule(name, false, "nothing was measured on %s", w.Name)
 		}
 		if len(w.StalledLosses) > 0 {
 			stalledWorkers++
@@ -78,15 +80,15 @@ func (r *rehearsal) steady() evidence.Rule {
 		}
 	}
 	if worst != "" {
-		return rule(name, false, "%d of %d workers lost the API; longest outage: %s", r.evidence.Lost, len(r.evidence.PerNode), worst)
+		return newRule(name, false, "%d of %d workers lost the API; longest outage: %s", r.evidence.Lost, len(r.evidence.PerNode), worst)
 	}
 	if stalledWorkers > 0 {
-		return unknown(name, "probes of %d of %d workers timed out while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
+		return unknownRule(name, "probes of %d of %d workers timed out while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
 	}
 	if s, found := r.evidence.Stalls.Unobserved(r.ready); found {
-		return unknown(name, "this machine stalled for %s from %s, long enough to hide an outage", humanize.Duration(s.Lasts), s.Began.Format("15:04:05.000"))
+		return unknownRule(name, "this machine stalled for %s from %s, long enough to hide an outage", humanize.Duration(s.Lasts), s.Began.Format("15:04:05.000"))
 	}
-	return rule(name, len(r.evidence.PerNode) > 0, "%s, %s", humanize.Count(len(r.evidence.PerNode), "worker"), humanize.Count(r.evidence.Probes.Sent, "probe"))
+	return newRule(name, len(r.evidence.PerNode) > 0, "%s, %s", humanize.Count(len(r.evidence.PerNode), "worker"), humanize.Count(r.evidence.Probes.Sent, "probe"))
 }
 
 // describeLoss returns when a worker could not reach the API. A loss that has not ended has no duration.
@@ -99,17 +101,17 @@ func describeLoss(l probe.Loss) string {
 }
 
 // joinsRule requires that the real cluster's nodes can join: otherwise their joining in the lab means nothing.
-func (r *rehearsal) joins() evidence.Rule {
+func (r *rehearsal) joinsRule() evidence.Rule {
 	const name = "joins: new and rebooted nodes of the real cluster can reach the API"
-	if lines := r.cfg.atRisk(); len(lines) > 0 {
-		return rule(name, false, "%s", strings.Join(lines, "; "))
+	if lines := r.cfg.nodesAtRisk(); len(lines) > 0 {
+		return newRule(name, false, "%s", strings.Join(lines, "; "))
 	}
-	return rule(name, len(r.cfg.Audit.Groups) > 0, "%s audited", humanize.Count(len(r.cfg.Audit.Groups), "instance group"))
+	return newRule(name, len(r.cfg.Audit.Groups) > 0, "%s audited", humanize.Count(len(r.cfg.Audit.Groups), "instance group"))
 }
 
 // balancerRule requires that no new connection through a worker's local balancer failed. Probes in flight when a fault
 // was injected are not new: the server that they had reached may be gone.
-func (r *rehearsal) balancer(failures []probe.Sample) evidence.Rule {
+func (r *rehearsal) balancerRule(failures []probe.Sample) evidence.Rule {
 	const name = "balancer: no new connection through the local load balancer of muster-agent failed"
 	sent, failed, inFlight, stalled := 0, 0, 0, 0
 	for _, w := range r.evidence.PerNode {
@@ -123,7 +125,7 @@ func (r *rehearsal) balancer(failures []probe.Sample) evidence.Rule {
 	for _, s := range failures {
 		switch {
 		case s.Path != probe.LocalBalancer:
-		case r.strike != nil && s.Began.Before(r.strike.Complete) && s.Began.Add(s.Took).After(r.strike.Began):
+		case r.injection != nil && s.Began.Before(r.injection.Complete) && s.Began.Add(s.Took).After(r.injection.Began):
 			inFlight++
 		case r.evidence.Stalls.ExplainsProbe(s):
 			stalled++
@@ -138,18 +140,18 @@ func (r *rehearsal) balancer(failures []probe.Sample) evidence.Rule {
 	}
 	switch {
 	case failed == 0 && stalled > 0:
-		return unknown(name, "%s sent, %s timed out while this machine stalled", humanize.Thousands(sent), humanize.Thousands(stalled))
+		return unknownRule(name, "%s sent, %s timed out while this machine stalled", humanize.Thousands(sent), humanize.Thousands(stalled))
 	case sent == 0 && !r.complete:
-		return unknown(name, "the rehearsal stopped before any worker ran muster-agent")
+		return unknownRule(name, "the rehearsal stopped before any worker ran muster-agent")
 	}
-	return rule(name, sent > 0 && failed == 0, "%s", detail)
+	return newRule(name, sent > 0 && failed == 0, "%s", detail)
 }
 
-func (r *rehearsal) neverEmpty(failures []probe.Sample) evidence.Rule {
+func (r *rehearsal) endpointsRule(failures []probe.Sample) evidence.Rule {
 	const name = "endpoints: the API's DNS name always resolved on every worker"
 	for _, s := range failures {
 		if s.Path == probe.ByName && strings.Contains(s.Err, probe.NoAddress) {
-			return rule(name, false, "%s", s.Err)
+			return newRule(name, false, "%s", s.Err)
 		}
 	}
 	lookups := 0
@@ -160,29 +162,29 @@ func (r *rehearsal) neverEmpty(failures []probe.Sample) evidence.Rule {
 			}
 		}
 	}
-	return rule(name, lookups > 0, "%s", humanize.Count(lookups, "lookup"))
+	return newRule(name, lookups > 0, "%s", humanize.Count(lookups, "lookup"))
 }
 
 // faultRule requires that the fault was injected: otherwise the rehearsal shows nothing about it.
-func (r *rehearsal) faultInjected() evidence.Rule {
+func (r *rehearsal) faultRule() evidence.Rule {
 	const name = "fault: the requested fault was injected"
 	f := r.evidence.Fault
 	switch {
-	case r.stalled(r.faultErr):
-		return unknown(name, "%s, while this machine stalled: %s", f.Kind, f.Error)
+	case r.isExplainedByStall(r.faultErr):
+		return unknownRule(name, "%s, while this machine stalled: %s", f.Kind, f.Error)
 	case f.Error != "":
-		return rule(name, false, "%s: %s", f.Kind, f.Error)
-	case r.strike == nil && !r.complete:
-		return unknown(name, "the rehearsal stopped before %s was due", f.Kind)
-	case r.strike == nil:
-		return rule(name, false, "the plan has no action during which to inject %s", f.Kind)
+		return newRule(name, false, "%s: %s", f.Kind, f.Error)
+	case r.injection == nil && !r.complete:
+		return unknownRule(name, "the rehearsal stopped before %s was due", f.Kind)
+	case r.injection == nil:
+		return newRule(name, false, "the plan has no action during which to inject %s", f.Kind)
 	}
-	return rule(name, true, "%s, during %s", f.Kind, f.During)
+	return newRule(name, true, "%s, during %s", f.Kind, f.During)
 }
 
 const stoppedEarly = "the rehearsal stopped before the end of the migration"
 
-func (r *rehearsal) gossipGone(gossiping []string) evidence.Rule {
+func (r *rehearsal) gossipRule(gossiping []string) evidence.Rule {
 	name := "gossip: no node runs gossip at the end"
 	if r.cfg.Plan.Problem.To == cluster.Hybrid {
 		name = "gossip: no worker runs gossip at the end"
@@ -193,27 +195,27 @@ func (r *rehearsal) gossipGone(gossiping []string) evidence.Rule {
 			}
 		}
 		if workers > 0 && !r.complete {
-			return unknown(name, stoppedEarly)
+			return unknownRule(name, stoppedEarly)
 		}
-		return rule(name, workers == 0 && len(r.evidence.PerNode) > 0, "%d of %d workers run gossip", workers, len(r.evidence.PerNode))
+		return newRule(name, workers == 0 && len(r.evidence.PerNode) > 0, "%d of %d workers run gossip", workers, len(r.evidence.PerNode))
 	}
 	if len(gossiping) > 0 && !r.complete {
-		return unknown(name, stoppedEarly)
+		return unknownRule(name, stoppedEarly)
 	}
 	if len(gossiping) > 0 {
-		return rule(name, false, "still running on %s", strings.Join(gossiping, ", "))
+		return newRule(name, false, "still running on %s", strings.Join(gossiping, ", "))
 	}
-	return rule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", humanize.Count(r.evidence.Nodes, "node"))
+	return newRule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", humanize.Count(r.evidence.Nodes, "node"))
 }
 
-func (r *rehearsal) leastPrivilege() evidence.Rule {
+func (r *rehearsal) privilegeRule() evidence.Rule {
 	const name = "privilege: the muster-agent binary contains no gossip library and no cloud SDK"
 	for _, p := range r.evidence.Programs {
 		if p.Program != "muster-agent" {
 			continue
 		}
-		held := len(p.Overlays)+len(p.Clouds) == 0 && len(p.Modules) > 0
-		return rule(name, held, "Go modules: %d, gossip libraries: %d, cloud SDKs: %d", len(p.Modules), len(p.Overlays), len(p.Clouds))
+		met := len(p.Overlays)+len(p.Clouds) == 0 && len(p.Modules) > 0
+		return newRule(name, met, "Go modules: %d, gossip libraries: %d, cloud SDKs: %d", len(p.Modules), len(p.Overlays), len(p.Clouds))
 	}
-	return rule(name, false, "muster-agent was not inspected")
+	return newRule(name, false, "muster-agent was not inspected")
 }

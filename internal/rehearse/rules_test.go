@@ -91,7 +91,7 @@ func TestRules(t *testing.T) {
 				tt.spoil(r)
 			}
 			var broken []string
-			for _, rule := range r.judge(tt.failures, tt.gossiping) {
+			for _, rule := range r.evaluateRules(tt.failures, tt.gossiping) {
 				if name, _, _ := strings.Cut(rule.Name, ":"); !rule.Held {
 					broken = append(broken, name)
 				}
@@ -107,16 +107,16 @@ func TestRules(t *testing.T) {
 func faultAt(at time.Time, err error) func(*rehearsal) {
 	return func(r *rehearsal) {
 		r.evidence.Fault = new(evidence.Fault)
-		r.strike = &fault.Strike{Began: at.Add(-time.Millisecond), Complete: at.Add(9 * time.Millisecond)}
+		r.injection = &fault.Strike{Began: at.Add(-time.Millisecond), Complete: at.Add(9 * time.Millisecond)}
 		if err != nil {
 			r.evidence.Fault.Error = err.Error()
 		}
 	}
 }
 
-func TestNothingMeasuredHoldsNothing(t *testing.T) {
+func TestNoRuleIsMetWithoutMeasurements(t *testing.T) {
 	r := &rehearsal{cfg: onALab(), evidence: evidence.New("f", "c", "none")}
-	for _, rule := range r.judge(nil, nil) {
+	for _, rule := range r.evaluateRules(nil, nil) {
 		if rule.Held {
 			t.Errorf("%q holds of nothing at all", rule.Name)
 		}
@@ -126,20 +126,20 @@ func TestNothingMeasuredHoldsNothing(t *testing.T) {
 func TestWorkersThatNeverJoinedHadNoPath(t *testing.T) {
 	for until, want := range map[int]string{0: "the end", 5: "step 5"} {
 		r := perfect()
-		r.stranded = map[string]*stranding{"w": {until: until}}
-		if got := r.steady(); got.Held || got.Detail != "1 of 1 workers had never joined, and could not reach the API until "+want {
+		r.unjoined = map[string]*unjoinedPeriod{"w": {until: until}}
+		if got := r.steadyRule(); got.Held || got.Detail != "1 of 1 workers had never joined, and could not reach the API until "+want {
 			t.Errorf("got %+v; want it broken until %s", got, want)
 		}
 	}
 }
 
-func TestOnlyThePlanAndTheWayBackRefuse(t *testing.T) {
+func TestOnlyARefusedPlanOrARollbackIsNotRehearsed(t *testing.T) {
 	for want, pl := range map[string]plan.Plan{
 		"":                 {Problem: plan.Problem{From: cluster.Gossip, To: cluster.Hybrid}},
 		"no plan: because": {Refused: &plan.Refusal{Why: "because"}},
 		"the cluster already uses None, and a rollback to hybrid cannot be rehearsed": {Problem: plan.Problem{From: cluster.None, To: cluster.Hybrid}},
 	} {
-		if got := (Config{Plan: &pl}).Refusal(); got != want {
+		if got := (Config{Plan: &pl}).RefusalReason(); got != want {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

@@ -26,17 +26,17 @@ const (
 // which stays as it is. Every trait that some group has is kept. So are the control plane, whose size decides what a fault
 // costs, the plan and the audit.
 func (c Config) ScaleDown() (Config, *evidence.Scale) {
-	born := c.born()
+	launchedWith := c.launchedWith()
 	groups := slices.DeleteFunc(c.Cluster.GroupsOf(cluster.RoleNode), func(g cluster.Group) bool { return g.Size() == 0 })
 	scale := &evidence.Scale{LeftOut: []string{}}
 	for i, g := range groups {
-		groups[i].MinSize = max(g.Size(), len(born[g.Name]))
+		groups[i].MinSize = max(g.Size(), len(launchedWith[g.Name]))
 		scale.Workers += groups[i].Size()
 	}
 	if scale.Workers <= maxUnscaled {
 		return c, nil
 	}
-	sizes := c.sample(groups, born)
+	sizes := c.sampleGroups(groups, launchedWith)
 	spec := *c.Cluster
 	spec.Groups = slices.DeleteFunc(slices.Clone(spec.Groups), func(g cluster.Group) bool { return g.Role == cluster.RoleNode })
 	for _, g := range groups {
@@ -56,8 +56,8 @@ func (c Config) ScaleDown() (Config, *evidence.Scale) {
 	return c, scale
 }
 
-// sample returns how many workers to simulate of each group that is kept. Larger groups are preferred.
-func (c Config) sample(groups []cluster.Group, born map[string][]lab.Template) map[string]int {
+// sampleGroups returns how many workers to simulate of each group that is kept. Larger groups are preferred.
+func (c Config) sampleGroups(groups []cluster.Group, launchedWith map[string][]lab.Template) map[string]int {
 	groups = slices.SortedStableFunc(slices.Values(groups), func(a, b cluster.Group) int { return cmp.Compare(b.Size(), a.Size()) })
 	sizes, workers := make(map[string]int), 0
 	keep := func(g cluster.Group) {
@@ -65,13 +65,13 @@ func (c Config) sample(groups []cluster.Group, born map[string][]lab.Template) m
 		if workers >= minScaled {
 			size = smallGroup
 		}
-		sizes[g.Name] = max(min(size, g.Size()), len(born[g.Name]))
+		sizes[g.Name] = max(min(size, g.Size()), len(launchedWith[g.Name]))
 		workers += sizes[g.Name]
 	}
 	covered := make(map[string]bool)
 	for _, g := range groups {
 		before := len(covered)
-		for _, trait := range c.traits(g, born[g.Name]) {
+		for _, trait := range c.groupTraits(g, launchedWith[g.Name]) {
 			covered[trait] = true
 		}
 		if len(covered) > before {
@@ -86,12 +86,12 @@ func (c Config) sample(groups []cluster.Group, born map[string][]lab.Template) m
 	return sizes
 }
 
-// traits returns what can make a group's migration differ from another's: how its workers were launched and how the next one
+// groupTraits returns what can make a group's migration differ from another's: how its workers were launched and how the next one
 // is, the audit's verdicts, and what the plan treats specially. Machine type, zone and size make no difference.
-func (c Config) traits(g cluster.Group, born []lab.Template) []string {
-	audited := c.audited(g.Name)
+func (c Config) groupTraits(g cluster.Group, launchedWith []lab.Template) []string {
+	audited := c.auditedGroup(g.Name)
 	traits := []string{
-		fmt.Sprintln("launch", born, c.template(g.Name)),
+		fmt.Sprintln("launch", launchedWith, c.nextTemplate(g.Name)),
 		fmt.Sprintln("join", audited.Path, audited.Joinable, audited.BrokenLink),
 		fmt.Sprintln("Karpenter", g.Karpenter),
 		fmt.Sprintln("own IAM role", g.Profile != ""),

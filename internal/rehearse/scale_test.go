@@ -38,7 +38,7 @@ func groupsOf(groups, size int) []int { return slices.Repeat([]int{size}, groups
 // simulated returns the number of nodes that the lab of a rehearsal starts, by group.
 func simulated(t *testing.T, c Config) map[string]int {
 	t.Helper()
-	layout, err := lab.NewLayout(c.lab().Cluster, netip.MustParsePrefix("127.90.0.0/16"))
+	layout, err := lab.NewLayout(c.labConfig().Cluster, netip.MustParsePrefix("127.90.0.0/16"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,14 +99,14 @@ func TestAGroupThatDiffersIsNeverLeftOut(t *testing.T) {
 		return audit.Verdict{Joinable: audit.DoesNotJoin, Path: cloud.BootAddresses, BrokenLink: link}
 	}
 	for _, tt := range []struct {
-		name     string
-		differ   func(Config)
-		born     []lab.Template // default: hybrid
-		template lab.Template   // default: hybrid
-		flaw     lab.Flaw
+		name         string
+		differ       func(Config)
+		launchedWith []lab.Template // default: hybrid
+		template     lab.Template   // default: hybrid
+		bootFailure  lab.Flaw
 	}{
-		{name: "its new workers meet a closed port", flaw: lab.ClosedPort, differ: func(c Config) { c.Audit.Groups[odd].Verdict = broken(audit.LinkNetwork) }},
-		{name: "it is broken in another way than all others", flaw: lab.WrongCertificate, differ: func(c Config) {
+		{name: "its new workers meet a closed port", bootFailure: lab.ClosedPort, differ: func(c Config) { c.Audit.Groups[odd].Verdict = broken(audit.LinkNetwork) }},
+		{name: "it is broken in another way than all others", bootFailure: lab.WrongCertificate, differ: func(c Config) {
 			for i := range c.Audit.Groups {
 				c.Audit.Groups[i].Verdict = broken(audit.LinkNetwork)
 			}
@@ -120,7 +120,7 @@ func TestAGroupThatDiffersIsNeverLeftOut(t *testing.T) {
 			c.Plan.Problem.Starts[0].State.WorkerTemplates |= plan.ClassSet(plan.Unresolved)
 			c.Audit.Groups[odd].Path = cloud.BootName
 		}},
-		{name: "some of its workers gossip or never joined", born: []lab.Template{lab.BornGossip, lab.BornUnresolved, lab.BornHybrid}, differ: func(c Config) {
+		{name: "some of its workers gossip or never joined", launchedWith: []lab.Template{lab.BornGossip, lab.BornUnresolved, lab.BornHybrid}, differ: func(c Config) {
 			c.Plan.Problem.Starts[0].State.RunningWorkers |= plan.ClassSet(plan.Gossip, plan.Unresolved)
 			c.Plan.Problem.Groups[odd].Live = map[string]int{"gossip": 1, "unresolved": 1, "hybrid": 1}
 		}},
@@ -132,17 +132,17 @@ func TestAGroupThatDiffersIsNeverLeftOut(t *testing.T) {
 			full := hybridCluster(slices.Insert(groupsOf(200, 5), odd, 1)...)
 			tt.differ(full)
 			small, _ := full.ScaleDown()
-			if tt.born == nil {
-				tt.born = []lab.Template{lab.BornHybrid}
+			if tt.launchedWith == nil {
+				tt.launchedWith = []lab.Template{lab.BornHybrid}
 			}
 			if tt.template == "" {
 				tt.template = lab.BornHybrid
 			}
-			if nodes := simulated(t, small); nodes[name] != len(tt.born) || len(nodes) > 3 {
-				t.Errorf("simulates %v; want %d of %s beside the control plane and one other group", nodes, len(tt.born), name)
+			if nodes := simulated(t, small); nodes[name] != len(tt.launchedWith) || len(nodes) > 3 {
+				t.Errorf("simulates %v; want %d of %s beside the control plane and one other group", nodes, len(tt.launchedWith), name)
 			}
-			if born := small.lab().Born[name]; !slices.Equal(born, tt.born) || small.template(name) != tt.template || small.flaw(name) != tt.flaw {
-				t.Errorf("launched as %q, next as %q, with flaw %q; want %q, %q, %q", born, small.template(name), small.flaw(name), tt.born, tt.template, tt.flaw)
+			if launchedWith := small.labConfig().Born[name]; !slices.Equal(launchedWith, tt.launchedWith) || small.nextTemplate(name) != tt.template || small.bootFailure(name) != tt.bootFailure {
+				t.Errorf("launched as %q, next as %q, with flaw %q; want %q, %q, %q", launchedWith, small.nextTemplate(name), small.bootFailure(name), tt.launchedWith, tt.template, tt.bootFailure)
 			}
 		})
 	}

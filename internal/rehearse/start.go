@@ -17,7 +17,7 @@ import (
 // StartMode returns the DNS mode in which the lab starts: None if the spec is None and no control-plane node gossips in
 // any start state of the plan; hybrid if the plan starts there, or if the spec is None and some still gossip; otherwise
 // gossip.
-func (c Config) Start() cluster.DNSMode {
+func (c Config) StartMode() cluster.DNSMode {
 	none, hybrid, gossips := c.Cluster.UsesNoneDNS(), c.Plan.Problem.From == cluster.Hybrid, false
 	for _, s := range c.Plan.Problem.Starts {
 		gossips = gossips || s.State.ControlPlane.GossipKnown+s.State.ControlPlane.GossipStale > 0
@@ -33,12 +33,12 @@ func (c Config) Start() cluster.DNSMode {
 }
 
 // usesKopsWorkers reports whether workers boot as kOps's do; otherwise they run Muster's binaries.
-func (c Config) kopsWorkers() bool {
+func (c Config) usesKopsWorkers() bool {
 	return c.Plan.Problem.Via != plan.Lab && c.Plan.Problem.Endpoints != plan.Addresses
 }
 
 // usesFloatingIPs reports whether the rehearsal exercises floating IPs, which needs network namespaces.
-func (c Config) holds() bool {
+func (c Config) usesFloatingIPs() bool {
 	return c.Netns && slices.ContainsFunc(c.Plan.Steps, reservesFloatingIPs)
 }
 
@@ -46,11 +46,11 @@ func reservesFloatingIPs(s plan.Planned) bool { return s.ID == plan.StepHoldAddr
 
 // labConfig returns the configuration of the lab that simulates the cluster. It has a load balancer if the plan's
 // workers use one, even if the plan has yet to create it.
-func (c Config) lab() lab.Config {
+func (c Config) labConfig() lab.Config {
 	spec := *c.Cluster
 	cfg := lab.Config{
-		Cluster: &spec, Start: c.Start(), Kops: c.kopsWorkers(), Born: c.born(), Overlay: c.Overlay, Hold: c.holds(),
-		Dir: c.Dir, Programs: c.Programs, Netns: c.Netns, Kubernetes: c.Kubernetes, Log: c.Log,
+		Cluster: &spec, Start: c.StartMode(), Kops: c.usesKopsWorkers(), Born: c.launchedWith(), Overlay: c.Mesh, Hold: c.usesFloatingIPs(),
+		Dir: c.Dir, Programs: c.Binaries, Netns: c.Netns, Kubernetes: c.Kubernetes, Log: c.Log,
 	}
 	spec.API.LoadBalancer, spec.Groups = nil, slices.Clone(spec.Groups)
 	if c.Plan.Problem.Endpoints != plan.Addresses {
@@ -59,7 +59,7 @@ func (c Config) lab() lab.Config {
 	for i, g := range spec.Groups {
 		spec.Groups[i].MinSize = max(g.MinSize, len(cfg.Born[g.Name]))
 	}
-	serves := !slices.ContainsFunc(c.Plan.Steps, labexec.StartsServing) || c.origin().RunningWorkers != plan.ClassSet(plan.Gossip)
+	serves := !slices.ContainsFunc(c.Plan.Steps, labexec.StartsServing) || c.startState().RunningWorkers != plan.ClassSet(plan.Gossip)
 	if cfg.Start == cluster.Gossip && serves {
 		cfg.Start = cluster.Hybrid // its control plane serves workers already
 	}
@@ -67,7 +67,7 @@ func (c Config) lab() lab.Config {
 }
 
 // startState returns the plan's first start state, without the permissions that another start state lacks.
-func (c Config) origin() plan.State {
+func (c Config) startState() plan.State {
 	s := c.Plan.Problem.Starts[0].State
 	for _, other := range c.Plan.Problem.Starts {
 		s.WorkersCanListInstances, s.WorkersTemporaryPolicy = s.WorkersCanListInstances && other.State.WorkersCanListInstances, s.WorkersTemporaryPolicy && other.State.WorkersTemporaryPolicy
@@ -77,26 +77,26 @@ func (c Config) origin() plan.State {
 
 // launchedWith returns the templates of the running workers of each group. A class that no group counts, such as a warm
 // pool's, is added to every group.
-func (c Config) born() map[string][]lab.Template {
+func (c Config) launchedWith() map[string][]lab.Template {
 	counted := make(map[plan.Class][]string)
-	for class := range c.origin().RunningWorkers.Each {
+	for class := range c.startState().RunningWorkers.Each {
 		counted[class] = c.groupsWith(class)
 	}
-	born := make(map[string][]lab.Template)
+	launchedWith := make(map[string][]lab.Template)
 	for _, g := range c.Cluster.GroupsOf(cluster.RoleNode) {
 		if g.Size() == 0 {
 			continue
 		}
-		for class := range c.origin().RunningWorkers.Each {
+		for class := range c.startState().RunningWorkers.Each {
 			if in := counted[class]; len(in) == 0 || slices.Contains(in, g.Name) {
-				born[g.Name] = append(born[g.Name], lab.Template(class.String()))
+				launchedWith[g.Name] = append(launchedWith[g.Name], lab.Template(class.String()))
 			}
 		}
-		if born[g.Name] == nil {
-			born[g.Name] = []lab.Template{c.template(g.Name)}
+		if launchedWith[g.Name] == nil {
+			launchedWith[g.Name] = []lab.Template{c.nextTemplate(g.Name)}
 		}
 	}
-	return born
+	return launchedWith
 }
 
 func (c Config) groupsWith(class plan.Class) (names []string) {
@@ -110,10 +110,10 @@ func (c Config) groupsWith(class plan.Class) (names []string) {
 
 // nextTemplate returns the template of a group's next worker: of the plan's classes the one whose boot path the audit
 // saw, or else the first.
-func (c Config) template(group string) (t lab.Template) {
+func (c Config) nextTemplate(group string) (t lab.Template) {
 	paths := map[plan.Class]cloud.BootPath{plan.Gossip: cloud.BootGossip, plan.Unresolved: cloud.BootName}
-	for class := range c.origin().WorkerTemplates.Each {
-		if t == "" || c.verdict(group).Path == cmp.Or(paths[class], cloud.BootAddresses) {
+	for class := range c.startState().WorkerTemplates.Each {
+		if t == "" || c.auditVerdict(group).Path == cmp.Or(paths[class], cloud.BootAddresses) {
 			t = lab.Template(class.String())
 		}
 	}
@@ -121,18 +121,18 @@ func (c Config) template(group string) (t lab.Template) {
 }
 
 // declareStartState sets the lab's declared state to the cluster's at the start.
-func (c Config) declare(d *lab.Declared) {
-	labexec.Declare(d, c.origin())
+func (c Config) declareStartState(d *lab.Declared) {
+	labexec.Declare(d, c.startState())
 	for g := range d.Templates {
-		d.Templates[g] = c.template(g)
+		d.Templates[g] = c.nextTemplate(g)
 	}
 }
 
 // auditVerdict returns the audit's verdict on the next node of a group; zero if there is none.
-func (c Config) verdict(group string) audit.Verdict { return c.audited(group).Verdict }
+func (c Config) auditVerdict(group string) audit.Verdict { return c.auditedGroup(group).Verdict }
 
-// audited returns the audit's verdicts on a group; zero if there are none.
-func (c Config) audited(group string) audit.Group {
+// auditedGroup returns the audit's verdicts on a group; zero if there are none.
+func (c Config) auditedGroup(group string) audit.Group {
 	if c.Audit != nil {
 		for _, g := range c.Audit.Groups {
 			if g.Name == group {
@@ -144,7 +144,7 @@ func (c Config) audited(group string) audit.Group {
 }
 
 // bootFailures maps the audit's broken links to the failures that simulate them. A lab cannot simulate the other links.
-var flaws = map[string]lab.Flaw{
+var bootFailures = map[string]lab.Flaw{
 	audit.LinkEndpoints:   lab.DeadServer,
 	audit.LinkNetwork:     lab.ClosedPort,
 	audit.LinkController:  lab.ClosedPort,
@@ -154,23 +154,23 @@ var flaws = map[string]lab.Flaw{
 }
 
 // bootFailure returns the failure that a group's next worker would meet, as far as a lab can simulate it.
-func (c Config) flaw(group string) lab.Flaw {
-	if v := c.verdict(group); c.kopsWorkers() && v.Path == cloud.BootAddresses {
-		return flaws[v.BrokenLink]
+func (c Config) bootFailure(group string) lab.Flaw {
+	if v := c.auditVerdict(group); c.usesKopsWorkers() && v.Path == cloud.BootAddresses {
+		return bootFailures[v.BrokenLink]
 	}
 	return lab.Sound
 }
 
 // describeBoots describes how the workers of an audited cluster boot, one line per group.
 func (c Config) describeBoots() (lines []string) {
-	if c.Audit == nil || !c.kopsWorkers() {
+	if c.Audit == nil || !c.usesKopsWorkers() {
 		return nil
 	}
 	phrases := map[lab.Template]string{lab.BornGossip: "with gossip", lab.BornUnresolved: "with a DNS name that does not resolve"}
 	words := func(t lab.Template) string { return cmp.Or(phrases[t], "with the load balancer's addresses") }
-	born := c.born()
-	for _, g := range slices.Sorted(maps.Keys(born)) {
-		lines = append(lines, fmt.Sprintf("%s: its workers were launched %s, and a new one would be launched %s", g, words(born[g][0]), words(c.template(g))))
+	launchedWith := c.launchedWith()
+	for _, g := range slices.Sorted(maps.Keys(launchedWith)) {
+		lines = append(lines, fmt.Sprintf("%s: its workers were launched %s, and a new one would be launched %s", g, words(launchedWith[g][0]), words(c.nextTemplate(g))))
 	}
 	return lines
 }

@@ -31,7 +31,7 @@ func TestWhereARehearsalStarts(t *testing.T) {
 		{"None with workers of before", cluster.DNSNone, &plan.Plan{Problem: plan.Problem{From: cluster.None, Starts: members(0)}}, cluster.None},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := Config{Cluster: &cluster.Cluster{Name: "t.k8s.local", DNSType: tt.dns}, Plan: tt.plan}.Start()
+			got := Config{Cluster: &cluster.Cluster{Name: "t.k8s.local", DNSType: tt.dns}, Plan: tt.plan}.StartMode()
 			if got != tt.want {
 				t.Errorf("starts in %s, want %s", got, tt.want)
 			}
@@ -56,12 +56,12 @@ func halfWay() Config {
 
 func TestALabHasAWorkerOfEachClassThatLives(t *testing.T) {
 	c := halfWay()
-	got := c.lab()
+	got := c.labConfig()
 	if diff := cmp.Diff(map[string][]lab.Template{"a": {lab.BornGossip, lab.BornNone}, "b": {lab.BornGossip}}, got.Born); diff != "" {
 		t.Errorf("born (-want +got):\n%s", diff)
 	}
-	if n := got.Cluster.Size(cluster.RoleNode); n != 3 || c.template("a") != lab.BornNone || c.template("b") != lab.BornGossip {
-		t.Errorf("%d workers, templates %s and %s; want 3, none and gossip", n, c.template("a"), c.template("b"))
+	if n := got.Cluster.Size(cluster.RoleNode); n != 3 || c.nextTemplate("a") != lab.BornNone || c.nextTemplate("b") != lab.BornGossip {
+		t.Errorf("%d workers, templates %s and %s; want 3, none and gossip", n, c.nextTemplate("a"), c.nextTemplate("b"))
 	}
 }
 
@@ -69,9 +69,9 @@ func TestAFaultWaitsForTheFirstWorkerAfterACanary(t *testing.T) {
 	layout := lab.Layout{Nodes: []lab.Node{{Name: "a-1", Group: "a", Role: identity.Worker}, {Name: "a-2", Group: "a", Role: identity.Worker}}}
 	canary := reconcile.Action{Group: "a", Node: "a-1-g2", Canary: true}
 	got := []string{
-		moved(layout, plan.StepCanary, canary),
-		moved(layout, plan.StepRollWorkers, reconcile.Action{Group: "a", Node: "a-2-g2"}),
-		moved(lab.Layout{Nodes: layout.Nodes[:1]}, plan.StepCanary, canary),
+		replacedWorker(layout, plan.StepCanary, canary),
+		replacedWorker(layout, plan.StepRollWorkers, reconcile.Action{Group: "a", Node: "a-2-g2"}),
+		replacedWorker(lab.Layout{Nodes: layout.Nodes[:1]}, plan.StepCanary, canary),
 	}
 	if want := []string{"", "a-2", "a-1"}; !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)

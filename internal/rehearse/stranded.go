@@ -9,12 +9,12 @@ import (
 
 // An unjoinedPeriod is the time in which a worker that has never joined cannot reach the API. No probe shows it,
 // because a worker's prober starts when the worker has joined.
-type stranding struct {
+type unjoinedPeriod struct {
 	began, ended time.Time
 	until        int // the step in which it ended; 0 while it lasts
 }
 
-func (s *stranding) loss() probe.Loss {
+func (s *unjoinedPeriod) loss() probe.Loss {
 	lasts := time.Since(s.began)
 	if s.until > 0 {
 		lasts = s.ended.Sub(s.began)
@@ -22,34 +22,34 @@ func (s *stranding) loss() probe.Loss {
 	return probe.Loss{Began: s.began, Lasts: lasts, Err: "it had never joined"}
 }
 
-// noteStranded records the workers that have not joined when the rehearsal begins.
-func (r *rehearsal) noteStranded() error {
-	r.stranded = map[string]*stranding{}
+// recordUnjoinedWorkers records the workers that have not joined when the rehearsal begins.
+func (r *rehearsal) recordUnjoinedWorkers() error {
+	r.unjoined = map[string]*unjoinedPeriod{}
 	for _, n := range r.lab.Layout().Workers() {
 		o, err := r.lab.Observe(n.Name)
 		if err != nil {
 			return err
 		}
 		if len(o.Figures) == 0 {
-			r.stranded[n.Name] = &stranding{began: time.Now()}
+			r.unjoined[n.Name] = &unjoinedPeriod{began: time.Now()}
 		}
 	}
 	return nil
 }
 
 // recordLateJoins records which of the unjoined workers can reach the API by now.
-func (r *rehearsal) noteRescues(step int) {
-	for name, s := range r.stranded {
-		if o, err := r.measured(name, nil); s.until == 0 && err == nil && len(o.Working) > 0 {
+func (r *rehearsal) recordLateJoins(step int) {
+	for name, s := range r.unjoined {
+		if o, err := r.measurementOf(name, nil); s.until == 0 && err == nil && len(o.Working) > 0 {
 			s.ended, s.until = time.Now(), step
 		}
 	}
 }
 
 // lastJoinStep names the step in which the last unjoined worker joined.
-func (r *rehearsal) strandedUntil() string {
+func (r *rehearsal) lastJoinStep() string {
 	last := 0
-	for _, s := range r.stranded {
+	for _, s := range r.unjoined {
 		if s.until == 0 {
 			return "the end"
 		}

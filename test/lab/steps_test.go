@@ -26,7 +26,7 @@ func (noProgress) Acting(string, string)           {}
 func (noProgress) Gate(string, journal.GateResult) {}
 func (noProgress) Note(string)                     {}
 func (noProgress) Repeating(int, string)           {}
-func (noProgress) Watch(rehearsal.Pulse)           {}
+func (noProgress) Watch(rehearsal.ProbeStats)      {}
 
 // rehearseSteps rehearses given steps, with workers as kOps boots them.
 func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...plan.StepID) evidence.Rehearsal {
@@ -62,8 +62,8 @@ func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...plan.Ste
 	ctx, cancel := context.WithTimeout(t.Context(), rehearsal.MaxAttempts*3*time.Minute)
 	defer cancel()
 	r, err := rehearsal.Run(ctx, rehearsal.Config{
-		File: spec, Cluster: c, Overlay: lab.Weave, Plan: &pl, Fault: fault,
-		Dir: filepath.Join(dir, "lab"), Programs: programs, Progress: noProgress{},
+		File: spec, Cluster: c, Mesh: lab.Weave, Plan: &pl, Fault: fault,
+		Dir: filepath.Join(dir, "lab"), Binaries: programs, Progress: noProgress{},
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -31,7 +31,7 @@ type progressPrinter struct {
 	steps  int
 	title  string
 	acting string
-	pulse  rehearse.Pulse
+	pulse  rehearse.ProbeStats
 	spark  []int
 }
 
@@ -71,7 +71,7 @@ func (p *progressPrinter) draw() {
 	})
 }
 
-func describeProbes(p rehearse.Pulse) string {
+func describeProbes(p rehearse.ProbeStats) string {
 	text := fmt.Sprintf("%s sent, %s failed", humanize.Thousands(p.Sent), humanize.Thousands(p.Failed))
 	if p.Longest > 0 {
 		text += ", longest gap " + humanize.Duration(p.Longest)
@@ -87,7 +87,7 @@ func (p *progressPrinter) printIntro(cfg rehearse.Config) {
 	if cfg.Kubernetes.Real() {
 		p.api = cfg.API()
 	}
-	c, start := cfg.Cluster, cfg.Start()
+	c, start := cfg.Cluster, cfg.StartMode()
 	p.printLine("Simulating the migration of %s on this machine: %s -> %s.", c.Name, start.Display(), cfg.Plan.Problem.To.Display())
 	p.printLine("No real cluster is changed.")
 	p.printLine("")
@@ -99,7 +99,7 @@ func (p *progressPrinter) printIntro(cfg rehearse.Config) {
 		p.printLine("              scaled down to %s", describeScale(scale))
 	}
 	if start != cluster.None {
-		p.printLine("  Gossip      %s", describeProtocol(cfg.Overlay))
+		p.printLine("  Gossip      %s", describeProtocol(cfg.Mesh))
 	}
 }
 
@@ -168,7 +168,7 @@ func (p *progressPrinter) Repeating(attempt int, why string) {
 	p.finish()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.began, p.pulse, p.spark = time.Now(), rehearse.Pulse{}, nil
+	p.began, p.pulse, p.spark = time.Now(), rehearse.ProbeStats{}, nil
 	p.printLine("attempt %d was inconclusive: %s", attempt-1, why)
 	p.printLine("repeating the rehearsal, attempt %d of %d", attempt, rehearse.MaxAttempts)
 }
@@ -178,7 +178,7 @@ func (p *progressPrinter) Repeating(attempt int, why string) {
 const plainEvery = 20
 
 // Watch implements rehearse.Progress.
-func (p *progressPrinter) Watch(now rehearse.Pulse) {
+func (p *progressPrinter) Watch(now rehearse.ProbeStats) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.spark = append(p.spark, now.Failed-p.pulse.Failed)

@@ -242,10 +242,10 @@ func outdatedPlanError(file, name string, changed []string) error {
 
 // rehearseOne rehearses one cluster, or refuses it.
 func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, binaries lab.Programs, dir string, p *progressPrinter) (evidence.Rehearsal, error) {
-	cfg.Overlay, cfg.Fault = cmp.Or(lab.Overlay(o.protocol), cfg.Overlay), o.fault
-	cfg.Programs, cfg.Kubernetes, cfg.Netns = binaries, o.kubernetes, o.netns
+	cfg.Mesh, cfg.Fault = cmp.Or(lab.Overlay(o.protocol), cfg.Mesh), o.fault
+	cfg.Binaries, cfg.Kubernetes, cfg.Netns = binaries, o.kubernetes, o.netns
 	cfg.Dir, cfg.Progress = filepath.Join(dir, "lab"), p
-	none, why := cfg.Evidence(), cfg.Refusal()
+	none, why := cfg.InitialEvidence(), cfg.RefusalReason()
 	if why != "" {
 		return none, console.Refusef("%s", why)
 	}

@@ -48,14 +48,14 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	in := audit.Input{Spec: m.Spec, Version: version}
 	audited, found := audit.Run(in, nil), planTo(cluster.None)
 	rehearsal := manifestTarget(m, found)
-	if refused := rehearsal.Refusal(); (refused != "") != (found.Refused != nil) {
+	if refused := rehearsal.RefusalReason(); (refused != "") != (found.Refused != nil) {
 		t.Errorf("the plan's refusal is %+v, the rehearsal's %q", found.Refused, refused)
 	}
-	if from := found.Problem.From; from != audited.DNSMode || found.Refused == nil && from != rehearsal.Start() {
-		t.Errorf("audit sees %s, the plan begins in %s, the rehearsal in %s", audited.DNSMode, from, rehearsal.Start())
+	if from := found.Problem.From; from != audited.DNSMode || found.Refused == nil && from != rehearsal.StartMode() {
+		t.Errorf("audit sees %s, the plan begins in %s, the rehearsal in %s", audited.DNSMode, from, rehearsal.StartMode())
 	}
 	for _, assumption := range audited.Assumed {
-		if assumed := rehearsal.Evidence().Assumed; !strings.HasPrefix(assumption, assumed[0]) {
+		if assumed := rehearsal.InitialEvidence().Assumed; !strings.HasPrefix(assumption, assumed[0]) {
 			t.Errorf("audit takes %q for granted, the rehearsal %q", assumption, assumed)
 		}
 	}
