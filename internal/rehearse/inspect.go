@@ -36,25 +36,25 @@ var (
 
 // inspectBinaries reads the linked modules from the binaries that the plan runs on nodes. Binaries that only simulate
 // kOps's components are left out.
-func (c Config) inspectBinaries() ([]evidence.Program, error) {
+func (c Config) inspectBinaries() ([]evidence.Binary, error) {
 	p := c.Binaries
 	if c.usesKopsWorkers() {
-		return []evidence.Program{}, nil
+		return []evidence.Binary{}, nil
 	}
 	if c.Plan.Problem.Via != plan.Lab {
 		agent, err := inspectBinary("nodes of a cluster without a load balancer", p.Agent)
-		return []evidence.Program{agent}, err
+		return []evidence.Binary{agent}, err
 	}
 	agent, err := inspectBinary("workers in hybrid, every node in None", p.Agent)
 	if err != nil {
 		return nil, err
 	}
 	peer, err := inspectBinary("control plane in gossip and hybrid, workers in gossip", p.Peer)
-	return []evidence.Program{peer, agent}, err
+	return []evidence.Binary{peer, agent}, err
 }
 
-func inspectBinary(role, path string) (evidence.Program, error) {
-	p := evidence.Program{Role: role, Program: filepath.Base(path), Overlays: []string{}, Clouds: []string{}}
+func inspectBinary(role, path string) (evidence.Binary, error) {
+	p := evidence.Binary{Role: role, Name: filepath.Base(path), GossipLibraries: []string{}, Clouds: []string{}}
 	info, err := buildinfo.ReadFile(path)
 	if err != nil {
 		return p, fmt.Errorf("read the build information of %s: %w", path, err)
@@ -67,7 +67,7 @@ func inspectBinary(role, path string) (evidence.Program, error) {
 	for _, dep := range info.Deps {
 		p.Modules = append(p.Modules, dep.Path+" "+dep.Version)
 		if hasAnyPrefix(dep.Path, gossipModules) {
-			p.Overlays = append(p.Overlays, dep.Path)
+			p.GossipLibraries = append(p.GossipLibraries, dep.Path)
 		}
 		if hasAnyPrefix(dep.Path, cloudModules) {
 			p.Clouds = append(p.Clouds, dep.Path)

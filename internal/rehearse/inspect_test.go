@@ -44,7 +44,7 @@ func TestOnlyRulesAndBinariesThatApplyToThePlanAreShown(t *testing.T) {
 			}
 			var rules, binaries []string
 			for _, p := range inspected {
-				binaries = append(binaries, p.Program)
+				binaries = append(binaries, p.Name)
 			}
 			for _, rule := range r.evaluateRules(nil, nil) {
 				name, _, _ := strings.Cut(rule.Name, ":")

@@ -37,7 +37,7 @@ func runAttempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 	e.Scale = scale
 	e.From, e.API, e.Dir = string(cfg.StartMode()), cfg.API(), cfg.Dir
 	if on.Start != cluster.None {
-		e.Overlay = string(cfg.Mesh)
+		e.Mesh = string(cfg.Mesh)
 	}
 	var err error
 	if cfg.Fault != "" {
@@ -49,7 +49,7 @@ func runAttempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 		}
 		e.Fault = &evidence.Fault{Kind: r.fault.Name, What: r.fault.What}
 	}
-	if e.Programs, err = cfg.inspectBinaries(); err != nil {
+	if e.Binaries, err = cfg.inspectBinaries(); err != nil {
 		return *e, err
 	}
 	r.began = time.Now()

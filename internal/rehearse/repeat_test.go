@@ -93,7 +93,7 @@ func TestVerdictsOnAMachineThatStalls(t *testing.T) {
 			for _, rule := range r.evidence.Rules {
 				if rule.Unknown {
 					got += " " + rule.ShortName() + "?"
-				} else if !rule.Held {
+				} else if !rule.Satisfied {
 					got += " " + rule.ShortName()
 				}
 			}

@@ -27,7 +27,7 @@ func (r *rehearsal) evaluateRules(failures []probe.Sample, gossiping []string) [
 }
 
 func newRule(name string, met bool, format string, args ...any) evidence.Rule {
-	return evidence.Rule{Name: name, Held: met, Detail: fmt.Sprintf(format, args...)}
+	return evidence.Rule{Name: name, Satisfied: met, Detail: fmt.Sprintf(format, args...)}
 }
 
 // unknownRule returns a rule that could not be evaluated.
@@ -210,12 +210,12 @@ func (r *rehearsal) gossipRule(gossiping []string) evidence.Rule {
 
 func (r *rehearsal) privilegeRule() evidence.Rule {
 	const name = "privilege: the muster-agent binary contains no gossip library and no cloud SDK"
-	for _, p := range r.evidence.Programs {
-		if p.Program != "muster-agent" {
+	for _, p := range r.evidence.Binaries {
+		if p.Name != "muster-agent" {
 			continue
 		}
-		met := len(p.Overlays)+len(p.Clouds) == 0 && len(p.Modules) > 0
-		return newRule(name, met, "Go modules: %d, gossip libraries: %d, cloud SDKs: %d", len(p.Modules), len(p.Overlays), len(p.Clouds))
+		met := len(p.GossipLibraries)+len(p.Clouds) == 0 && len(p.Modules) > 0
+		return newRule(name, met, "Go modules: %d, gossip libraries: %d, cloud SDKs: %d", len(p.Modules), len(p.GossipLibraries), len(p.Clouds))
 	}
 	return newRule(name, false, "muster-agent was not inspected")
 }

@@ -27,7 +27,7 @@ func perfect() *rehearsal {
 		Name:  "w",
 		Paths: []probe.Figures{{Path: probe.ByName, Sent: 10}, {Path: probe.LocalBalancer, Sent: 10}},
 	}}
-	r.evidence.Programs = []evidence.Program{{Program: "muster-agent", Modules: []string{"a v1"}}}
+	r.evidence.Binaries = []evidence.Binary{{Name: "muster-agent", Modules: []string{"a v1"}}}
 	return r
 }
 
@@ -81,9 +81,9 @@ func TestRules(t *testing.T) {
 			r.cfg.Plan.Problem.To = cluster.Hybrid
 			r.evidence.PerNode[0].GossipAfter.Processes = []string{"muster-peer"}
 		}, breaks: "gossip"},
-		{name: "the agent links an overlay", spoil: func(r *rehearsal) { r.evidence.Programs[0].Overlays = []string{"memberlist"} }, breaks: "privilege"},
-		{name: "the agent links a cloud SDK", spoil: func(r *rehearsal) { r.evidence.Programs[0].Clouds = []string{"aws"} }, breaks: "privilege"},
-		{name: "the agent was not inspected", spoil: func(r *rehearsal) { r.evidence.Programs = nil }, breaks: "privilege"},
+		{name: "the agent links an overlay", spoil: func(r *rehearsal) { r.evidence.Binaries[0].GossipLibraries = []string{"memberlist"} }, breaks: "privilege"},
+		{name: "the agent links a cloud SDK", spoil: func(r *rehearsal) { r.evidence.Binaries[0].Clouds = []string{"aws"} }, breaks: "privilege"},
+		{name: "the agent was not inspected", spoil: func(r *rehearsal) { r.evidence.Binaries = nil }, breaks: "privilege"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			r := perfect()
@@ -92,7 +92,7 @@ func TestRules(t *testing.T) {
 			}
 			var broken []string
 			for _, rule := range r.evaluateRules(tt.failures, tt.gossiping) {
-				if name, _, _ := strings.Cut(rule.Name, ":"); !rule.Held {
+				if name, _, _ := strings.Cut(rule.Name, ":"); !rule.Satisfied {
 					broken = append(broken, name)
 				}
 			}
@@ -117,7 +117,7 @@ func faultAt(at time.Time, err error) func(*rehearsal) {
 func TestNoRuleIsMetWithoutMeasurements(t *testing.T) {
 	r := &rehearsal{cfg: onALab(), evidence: evidence.New("f", "c", "none")}
 	for _, rule := range r.evaluateRules(nil, nil) {
-		if rule.Held {
+		if rule.Satisfied {
 			t.Errorf("%q holds of nothing at all", rule.Name)
 		}
 	}
@@ -127,7 +127,7 @@ func TestWorkersThatNeverJoinedHadNoPath(t *testing.T) {
 	for until, want := range map[int]string{0: "the end", 5: "step 5"} {
 		r := perfect()
 		r.unjoined = map[string]*unjoinedPeriod{"w": {until: until}}
-		if got := r.steadyRule(); got.Held || got.Detail != "1 of 1 workers had never joined, and could not reach the API until "+want {
+		if got := r.steadyRule(); got.Satisfied || got.Detail != "1 of 1 workers had never joined, and could not reach the API until "+want {
 			t.Errorf("got %+v; want it broken until %s", got, want)
 		}
 	}

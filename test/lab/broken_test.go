@@ -131,7 +131,7 @@ func TestBrokenClustersFailWhereAuditSays(t *testing.T) {
 					return // there is no plan, and so no lab
 				}
 				gates := r.Rehearsals[0].Rules[0]
-				if tt.meets != "" && (gates.Held || !strings.Contains(gates.Detail, "requirement "+tt.says) || !strings.Contains(gates.Detail, tt.meets)) {
+				if tt.meets != "" && (gates.Satisfied || !strings.Contains(gates.Detail, "requirement "+tt.says) || !strings.Contains(gates.Detail, tt.meets)) {
 					t.Errorf("%+v; want a worker that fails at %s with %q", gates, tt.says, tt.meets)
 				}
 			})

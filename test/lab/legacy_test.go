@@ -40,7 +40,7 @@ func TestLabAClusterOnKopssOverlaysLosesNobody(t *testing.T) {
 			if code != 0 || r.Verdict != journal.Pass || r.Lost != 0 || r.Gossip != 0 {
 				t.Fatalf("exit %d, verdict %s, %d lost, %d gossip; want 0, pass, 0, 0\n%s", code, r.Verdict, r.Lost, r.Gossip, details(r))
 			}
-			if got := r.Rehearsals[0].Overlay; got != tt.overlay {
+			if got := r.Rehearsals[0].Mesh; got != tt.overlay {
 				t.Errorf("the evidence says that it gossiped over %q, want %q", got, tt.overlay)
 			}
 			for _, w := range r.Rehearsals[0].PerNode {

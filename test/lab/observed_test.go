@@ -49,8 +49,8 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 				t.Errorf("%d lost; want 3 until they are replaced, the audit's word, and nothing else\n%s", r.Lost, details(r))
 			}
 			compareVerdicts(t, one, "cluster", name, "--state", "s3://kops-state")
-			if want.exit == 0 && (r.Lost != 0 || r.Gossip != 0 || one.From != want.from || one.Overlay != want.overlay) {
-				t.Errorf("%d lost, %d gossip, from %q, overlay %q; want 0, 0, %q, %q\n%s", r.Lost, r.Gossip, one.From, one.Overlay, want.from, want.overlay, details(r))
+			if want.exit == 0 && (r.Lost != 0 || r.Gossip != 0 || one.From != want.from || one.Mesh != want.overlay) {
+				t.Errorf("%d lost, %d gossip, from %q, overlay %q; want 0, 0, %q, %q\n%s", r.Lost, r.Gossip, one.From, one.Mesh, want.from, want.overlay, details(r))
 			}
 		})
 	}

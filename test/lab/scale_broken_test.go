@@ -33,7 +33,7 @@ func TestBrokenClustersFailWhenScaledDownToo(t *testing.T) {
 	if one.Scale == nil || one.Scale.Workers != 1000 || r.Workers != 3 {
 		t.Errorf("%d workers, scaled down from %+v; want 3 of 1000", r.Workers, one.Scale)
 	}
-	if gates := one.Rules[0]; code != 1 || gates.Held || !strings.Contains(gates.Detail, "requirement "+audit.LinkEndpoints) {
+	if gates := one.Rules[0]; code != 1 || gates.Satisfied || !strings.Contains(gates.Detail, "requirement "+audit.LinkEndpoints) {
 		t.Errorf("exit %d; want 1, and a worker that fails at link %s\n%s", code, audit.LinkEndpoints, details(r))
 	}
 }

@@ -27,7 +27,7 @@ func printRehearsal(s console.Streams, r evidence.Rehearsal, of rehearsalTarget)
 	}
 	printSteps(s, r.Steps)
 	printWorkers(s, r.PerNode)
-	printBinaries(s, r.Programs)
+	printBinaries(s, r.Binaries)
 	var page strings.Builder
 	writeScale(&page, r.Scale)
 	writeRules(&page, r)
@@ -92,11 +92,11 @@ func describeFinalGossip(w evidence.Worker) string {
 }
 
 // printBinaries prints which of Muster's binaries the plan runs on nodes; -o json lists their modules.
-func printBinaries(s console.Streams, binaries []evidence.Program) {
+func printBinaries(s console.Streams, binaries []evidence.Binary) {
 	var rows [][]string
 	for _, b := range binaries {
 		size := fmt.Sprintf("%.1f MiB", float64(b.Bytes)/(1<<20))
-		rows = append(rows, []string{b.Program, size, strconv.Itoa(len(b.Modules)), strconv.Itoa(len(b.Overlays)), strconv.Itoa(len(b.Clouds)), b.Role})
+		rows = append(rows, []string{b.Name, size, strconv.Itoa(len(b.Modules)), strconv.Itoa(len(b.GossipLibraries)), strconv.Itoa(len(b.Clouds)), b.Role})
 	}
 	printTable(s, []string{"BINARY", "SIZE", "GO MODULES", "GOSSIP LIBRARIES", "CLOUD SDKS", "RUNS ON"}, rows)
 }
@@ -107,7 +107,7 @@ func writeRules(w io.Writer, r evidence.Rehearsal) {
 		result := "met"
 		if rule.Unknown {
 			result = "unknown"
-		} else if !rule.Held {
+		} else if !rule.Satisfied {
 			result = "FAILED"
 		}
 		fmt.Fprintf(w, "  %-7s  %s (%s)\n", result, rule.Name, rule.Detail)
@@ -120,7 +120,7 @@ func writeContext(w io.Writer, r evidence.Rehearsal) {
 		fmt.Fprintf(w, "\nASSUMPTIONS\n  %s\n", strings.Join(r.Assumed, "\n  "))
 	}
 	fmt.Fprintln(w, "\nThis was a simulation on this machine, without kOps or your workloads.")
-	if len(r.Programs) == 0 {
+	if len(r.Binaries) == 0 {
 		fmt.Fprintln(w, "The migration installs no Muster daemon on your nodes.")
 	}
 	if f := r.Fault; f != nil && f.During == "" {

@@ -20,7 +20,7 @@ func passed() evidence.Rehearsal {
 	r.From, r.Verdict, r.Workers, r.Probes.Sent, r.Took = "gossip", journal.Pass, 1, 2357, 74*time.Second
 	r.Steps = []evidence.Step{{Title: "replace the workers", Took: 22400 * time.Millisecond, Actions: []evidence.Action{{Gates: make([]journal.GateResult, 3)}}}}
 	r.PerNode = []evidence.Worker{{Name: "nodes-1", Paths: []probe.Figures{{Path: probe.ByName, Sent: 2357}}, GossipBefore: evidence.Gossip{Ports: []string{"tcp 3999"}}}}
-	r.Rules = []evidence.Rule{{Name: "steady: every worker could always reach the API", Held: true, Detail: "1 worker"}}
+	r.Rules = []evidence.Rule{{Name: "steady: every worker could always reach the API", Satisfied: true, Detail: "1 worker"}}
 	return r
 }
 
@@ -55,7 +55,7 @@ next: muster audit cluster atlas.k8s.local
 
 func TestTheReportListsTheDaemonsThatAPlanInstalls(t *testing.T) {
 	r := passed()
-	r.Programs = []evidence.Program{{Program: "muster-agent", Role: "every node"}}
+	r.Binaries = []evidence.Binary{{Name: "muster-agent", Role: "every node"}}
 	if got := printed(r); !strings.Contains(got, "\nmuster-agent ") || !strings.Contains(got, "This was a simulation") || strings.Contains(got, "installs no") {
 		t.Errorf("got:\n%s", got)
 	}

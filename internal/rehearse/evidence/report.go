@@ -33,16 +33,16 @@ type Step struct {
 
 // Rule is a condition that must hold from beginning to end.
 type Rule struct {
-	Name   string `json:"name"`
-	Held   bool   `json:"held"`
-	Detail string `json:"detail"`
+	Name      string `json:"name"`
+	Satisfied bool   `json:"held"`
+	Detail    string `json:"detail"`
 	// Unknown means that a rule that is not Satisfied could not be evaluated: the machine stalled, or the rehearsal
 	// stopped first.
 	Unknown bool `json:"unknown,omitempty"`
 }
 
 // Broken reports whether the rule is known not to have held.
-func (r Rule) Broken() bool { return !r.Held && !r.Unknown }
+func (r Rule) Broken() bool { return !r.Satisfied && !r.Unknown }
 
 // ShortName returns the word before the colon in the rule's name.
 func (r Rule) ShortName() string {
@@ -72,13 +72,13 @@ type Worker struct {
 }
 
 // Binary describes what is linked into a role's binary.
-type Program struct {
-	Role     string   `json:"role"`
-	Program  string   `json:"program"`
-	Bytes    int64    `json:"bytes"`
-	Modules  []string `json:"modules"`
-	Overlays []string `json:"overlays"` // among the modules
-	Clouds   []string `json:"clouds"`   // cloud SDKs among the modules
+type Binary struct {
+	Role            string   `json:"role"`
+	Name            string   `json:"program"`
+	Bytes           int64    `json:"bytes"`
+	Modules         []string `json:"modules"`
+	GossipLibraries []string `json:"overlays"` // among the modules
+	Clouds          []string `json:"clouds"`   // cloud SDKs among the modules
 }
 
 // Fault is a fault injected into the cluster.
@@ -102,7 +102,7 @@ type Rehearsal struct {
 	Cluster  string          `json:"cluster"`
 	From     string          `json:"from"`
 	To       string          `json:"to"`
-	Overlay  string          `json:"overlay,omitempty"` // the gossip mesh; empty if none
+	Mesh     string          `json:"overlay,omitempty"` // the gossip mesh; empty if none
 	Verdict  journal.Verdict `json:"verdict"`
 	Refused  string          `json:"refused,omitempty"` // why it was not rehearsed
 	Assumed  []string        `json:"assumed,omitempty"` // the rehearsal's assumptions
@@ -117,7 +117,7 @@ type Rehearsal struct {
 	Procs    int             `json:"processes"`
 	API      string          `json:"apiServer"`
 	PerNode  []Worker        `json:"perWorker"`
-	Programs []Program       `json:"programs"`
+	Binaries []Binary        `json:"programs"`
 	Took     time.Duration   `json:"tookNs"`
 	Dir      string          `json:"dir,omitempty"` // where logs and samples are kept
 
@@ -139,7 +139,7 @@ func (r Rehearsal) Failed() bool {
 func New(file, cluster, to string) Rehearsal {
 	return Rehearsal{
 		File: file, Cluster: cluster, To: to, Verdict: journal.Fail,
-		Rules: []Rule{}, Steps: []Step{}, PerNode: []Worker{}, Programs: []Program{},
+		Rules: []Rule{}, Steps: []Step{}, PerNode: []Worker{}, Binaries: []Binary{},
 	}
 }
 
