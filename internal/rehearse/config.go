@@ -20,7 +20,7 @@ type Config struct {
 	// Cluster is the spec. Required.
 	Cluster *cluster.Cluster
 	// Mesh is the gossip mesh that the cluster runs initially. Required.
-	Mesh lab.Overlay
+	Mesh lab.Mesh
 	// Plan is the plan to rehearse, to hybrid or None. Required.
 	Plan *plan.Plan
 	// Audit is the audit of the real cluster; nil if only its spec is known. It covers the cloud's network rules, IAM
@@ -31,7 +31,7 @@ type Config struct {
 	// Dir receives the lab's files. Required; must be empty.
 	Dir string
 	// Binaries to run. Required.
-	Binaries lab.Programs
+	Binaries lab.Binaries
 	// Netns gives every node a network namespace.
 	Netns bool
 	// Kubernetes are the binaries of a real control plane; the zero value uses the lab's built-in API servers.
@@ -44,7 +44,7 @@ type Config struct {
 
 // API returns a name for what serves the lab's API.
 func (c Config) API() string {
-	if c.Kubernetes.Real() {
+	if c.Kubernetes.IsReal() {
 		return "kube-apiserver"
 	}
 	return "built in"

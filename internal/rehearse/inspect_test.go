@@ -17,7 +17,7 @@ func TestOnlyRulesAndBinariesThatApplyToThePlanAreShown(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := t.TempDir()
-	binaries := lab.Programs{Peer: filepath.Join(dir, "muster-peer"), Agent: filepath.Join(dir, "muster-agent")}
+	binaries := lab.Binaries{Peer: filepath.Join(dir, "muster-peer"), Agent: filepath.Join(dir, "muster-agent")}
 	for _, path := range []string{binaries.Peer, binaries.Agent} {
 		if err := os.Symlink(self, path); err != nil {
 			t.Fatal(err)

@@ -92,7 +92,7 @@ type measurement struct {
 }
 
 func (r *rehearsal) measurementOf(place string, stalls stall.History) (all measurement, err error) {
-	of := r.lab.Departed()
+	of := r.lab.RemovedWorkers()
 	for _, n := range r.lab.Layout().Workers() {
 		if labexec.Place(n.Group, n.Name) != place {
 			continue

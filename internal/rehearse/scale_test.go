@@ -103,7 +103,7 @@ func TestAGroupThatDiffersIsNeverLeftOut(t *testing.T) {
 		differ       func(Config)
 		launchedWith []lab.Template // default: hybrid
 		template     lab.Template   // default: hybrid
-		bootFailure  lab.Flaw
+		bootFailure  lab.BootFailure
 	}{
 		{name: "its new workers meet a closed port", bootFailure: lab.ClosedPort, differ: func(c Config) { c.Audit.Groups[odd].Verdict = broken(audit.LinkNetwork) }},
 		{name: "it is broken in another way than all others", bootFailure: lab.WrongCertificate, differ: func(c Config) {
@@ -116,11 +116,11 @@ func TestAGroupThatDiffersIsNeverLeftOut(t *testing.T) {
 		{name: "its old workers would not survive a reboot", differ: func(c Config) {
 			c.Audit.Groups[odd].Reboots = []audit.Reboot{{Verdict: broken(audit.LinkPermissions)}}
 		}},
-		{name: "its launch template has no address", template: lab.BornUnresolved, differ: func(c Config) {
+		{name: "its launch template has no address", template: lab.TemplateUnresolved, differ: func(c Config) {
 			c.Plan.Problem.Starts[0].State.WorkerTemplates |= plan.ClassSet(plan.Unresolved)
 			c.Audit.Groups[odd].Path = cloud.BootName
 		}},
-		{name: "some of its workers gossip or never joined", launchedWith: []lab.Template{lab.BornGossip, lab.BornUnresolved, lab.BornHybrid}, differ: func(c Config) {
+		{name: "some of its workers gossip or never joined", launchedWith: []lab.Template{lab.TemplateGossip, lab.TemplateUnresolved, lab.TemplateHybrid}, differ: func(c Config) {
 			c.Plan.Problem.Starts[0].State.RunningWorkers |= plan.ClassSet(plan.Gossip, plan.Unresolved)
 			c.Plan.Problem.Groups[odd].Live = map[string]int{"gossip": 1, "unresolved": 1, "hybrid": 1}
 		}},
@@ -133,15 +133,15 @@ func TestAGroupThatDiffersIsNeverLeftOut(t *testing.T) {
 			tt.differ(full)
 			small, _ := full.ScaleDown()
 			if tt.launchedWith == nil {
-				tt.launchedWith = []lab.Template{lab.BornHybrid}
+				tt.launchedWith = []lab.Template{lab.TemplateHybrid}
 			}
 			if tt.template == "" {
-				tt.template = lab.BornHybrid
+				tt.template = lab.TemplateHybrid
 			}
 			if nodes := simulated(t, small); nodes[name] != len(tt.launchedWith) || len(nodes) > 3 {
 				t.Errorf("simulates %v; want %d of %s beside the control plane and one other group", nodes, len(tt.launchedWith), name)
 			}
-			if launchedWith := small.labConfig().Born[name]; !slices.Equal(launchedWith, tt.launchedWith) || small.nextTemplate(name) != tt.template || small.bootFailure(name) != tt.bootFailure {
+			if launchedWith := small.labConfig().LaunchedWith[name]; !slices.Equal(launchedWith, tt.launchedWith) || small.nextTemplate(name) != tt.template || small.bootFailure(name) != tt.bootFailure {
 				t.Errorf("launched as %q, next as %q, with flaw %q; want %q, %q, %q", launchedWith, small.nextTemplate(name), small.bootFailure(name), tt.launchedWith, tt.template, tt.bootFailure)
 			}
 		})

@@ -49,15 +49,15 @@ func reservesFloatingIPs(s plan.Planned) bool { return s.ID == plan.StepHoldAddr
 func (c Config) labConfig() lab.Config {
 	spec := *c.Cluster
 	cfg := lab.Config{
-		Cluster: &spec, Start: c.StartMode(), Kops: c.usesKopsWorkers(), Born: c.launchedWith(), Overlay: c.Mesh, Hold: c.usesFloatingIPs(),
-		Dir: c.Dir, Programs: c.Binaries, Netns: c.Netns, Kubernetes: c.Kubernetes, Log: c.Log,
+		Cluster: &spec, Start: c.StartMode(), Kops: c.usesKopsWorkers(), LaunchedWith: c.launchedWith(), Mesh: c.Mesh, FloatingIPs: c.usesFloatingIPs(),
+		Dir: c.Dir, Binaries: c.Binaries, Netns: c.Netns, Kubernetes: c.Kubernetes, Log: c.Log,
 	}
 	spec.API.LoadBalancer, spec.Groups = nil, slices.Clone(spec.Groups)
 	if c.Plan.Problem.Endpoints != plan.Addresses {
 		spec.API.LoadBalancer = &cluster.LoadBalancer{Class: cluster.LoadBalancerNetwork}
 	}
 	for i, g := range spec.Groups {
-		spec.Groups[i].MinSize = max(g.MinSize, len(cfg.Born[g.Name]))
+		spec.Groups[i].MinSize = max(g.MinSize, len(cfg.LaunchedWith[g.Name]))
 	}
 	serves := !slices.ContainsFunc(c.Plan.Steps, labexec.StartsServing) || c.startState().RunningWorkers != plan.ClassSet(plan.Gossip)
 	if cfg.Start == cluster.Gossip && serves {
@@ -144,7 +144,7 @@ func (c Config) auditedGroup(group string) audit.Group {
 }
 
 // bootFailures maps the audit's broken links to the failures that simulate them. A lab cannot simulate the other links.
-var bootFailures = map[string]lab.Flaw{
+var bootFailures = map[string]lab.BootFailure{
 	audit.LinkEndpoints:   lab.DeadServer,
 	audit.LinkNetwork:     lab.ClosedPort,
 	audit.LinkController:  lab.ClosedPort,
@@ -154,11 +154,11 @@ var bootFailures = map[string]lab.Flaw{
 }
 
 // bootFailure returns the failure that a group's next worker would meet, as far as a lab can simulate it.
-func (c Config) bootFailure(group string) lab.Flaw {
+func (c Config) bootFailure(group string) lab.BootFailure {
 	if v := c.auditVerdict(group); c.usesKopsWorkers() && v.Path == cloud.BootAddresses {
 		return bootFailures[v.BrokenLink]
 	}
-	return lab.Sound
+	return lab.NoBootFailure
 }
 
 // describeBoots describes how the workers of an audited cluster boot, one line per group.
@@ -166,7 +166,7 @@ func (c Config) describeBoots() (lines []string) {
 	if c.Audit == nil || !c.usesKopsWorkers() {
 		return nil
 	}
-	phrases := map[lab.Template]string{lab.BornGossip: "with gossip", lab.BornUnresolved: "with a DNS name that does not resolve"}
+	phrases := map[lab.Template]string{lab.TemplateGossip: "with gossip", lab.TemplateUnresolved: "with a DNS name that does not resolve"}
 	words := func(t lab.Template) string { return cmp.Or(phrases[t], "with the load balancer's addresses") }
 	launchedWith := c.launchedWith()
 	for _, g := range slices.Sorted(maps.Keys(launchedWith)) {

@@ -57,10 +57,10 @@ func halfWay() Config {
 func TestALabHasAWorkerOfEachClassThatLives(t *testing.T) {
 	c := halfWay()
 	got := c.labConfig()
-	if diff := cmp.Diff(map[string][]lab.Template{"a": {lab.BornGossip, lab.BornNone}, "b": {lab.BornGossip}}, got.Born); diff != "" {
+	if diff := cmp.Diff(map[string][]lab.Template{"a": {lab.TemplateGossip, lab.TemplateNone}, "b": {lab.TemplateGossip}}, got.LaunchedWith); diff != "" {
 		t.Errorf("born (-want +got):\n%s", diff)
 	}
-	if n := got.Cluster.Size(cluster.RoleNode); n != 3 || c.nextTemplate("a") != lab.BornNone || c.nextTemplate("b") != lab.BornGossip {
+	if n := got.Cluster.Size(cluster.RoleNode); n != 3 || c.nextTemplate("a") != lab.TemplateNone || c.nextTemplate("b") != lab.TemplateGossip {
 		t.Errorf("%d workers, templates %s and %s; want 3, none and gossip", n, c.nextTemplate("a"), c.nextTemplate("b"))
 	}
 }

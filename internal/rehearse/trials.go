@@ -91,7 +91,7 @@ const failingBootTimeout = 10 * time.Second
 // it.
 func (t *stressExecutor) enqueueBeforePlan() {
 	for _, n := range t.newestWorkers() {
-		if bootFailure := t.cfg.bootFailure(n.Group); bootFailure != lab.Sound {
+		if bootFailure := t.cfg.bootFailure(n.Group); bootFailure != lab.NoBootFailure {
 			what := fmt.Sprintf("boot a new worker that fails the requirement %s, as in the real cluster (%s)", t.cfg.auditVerdict(n.Group).BrokenLink, bootFailure)
 			a := t.newBootAction(n.Name, what, func(ctx context.Context) error { return t.lab.Replace(ctx, n.Name, bootFailure) })
 			for i := range a.Gates {
@@ -122,7 +122,7 @@ func (t *stressExecutor) enqueueAfterStep(s plan.Planned) {
 	case s.ID.ReplacesAll(cluster.RoleNode):
 		gates = append(gates, labgate.WorkersQuiet)
 	case reservesFloatingIPs(s) && t.cfg.usesFloatingIPs():
-		t.enqueue(t.newAction("", "start muster-agent hold on the control plane", t.lab.HoldAddresses, labgate.Held))
+		t.enqueue(t.newAction("", "start muster-agent hold on the control plane", t.lab.StartFloatingIPs, labgate.Held))
 	case s.ID.Replaces() == cluster.RoleControlPlane && t.cfg.usesFloatingIPs():
 		t.enqueue(t.newAction("", "stop the workers, and replace each control-plane node with one that has a different IP address", t.replaceControlPlaneUnseen, labgate.Held, labgate.Healthy))
 		for _, n := range t.lab.Layout().Workers() {

@@ -23,10 +23,10 @@ import (
 const rounds = 5
 
 // builtBinaries returns the binaries to measure.
-func builtPrograms(t *testing.T) lab.Programs {
+func builtPrograms(t *testing.T) lab.Binaries {
 	t.Helper()
 	dir := fixture.Env(t, "MUSTER_BIN")
-	programs, err := lab.ProgramsIn(dir)
+	programs, err := lab.BinariesIn(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -38,7 +38,7 @@ func builtPrograms(t *testing.T) lab.Programs {
 func TestBenchConvergence(t *testing.T) {
 	programs := builtPrograms(t)
 	for _, tt := range []struct {
-		overlay lab.Overlay
+		overlay lab.Mesh
 		peers   int
 	}{
 		{lab.Native, 10}, {lab.Native, 30}, {lab.Native, 60},
@@ -54,7 +54,7 @@ func TestBenchConvergence(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer os.RemoveAll(base)
-			err = lab.Run(t.Context(), lab.Config{Cluster: spec(tt.peers), Start: cluster.Gossip, Overlay: tt.overlay, Dir: base, Programs: programs, Bare: true},
+			err = lab.Run(t.Context(), lab.Config{Cluster: spec(tt.peers), Start: cluster.Gossip, Mesh: tt.overlay, Dir: base, Binaries: programs, Bare: true},
 				func(ctx context.Context, l *lab.Lab) error { return measure(ctx, l, name) })
 			if err != nil {
 				t.Fatal(err)
@@ -178,7 +178,7 @@ func idle(ctx context.Context, l *lab.Lab) (cpu, rss float64, err error) {
 				return 0, 0, 0, err
 			}
 			for _, r := range running {
-				if r.Program == lab.Peer {
+				if r.Component == lab.Peer {
 					cpu, rss, n = cpu+r.Usage.CPU, rss+r.Usage.RSS, n+1
 				}
 			}

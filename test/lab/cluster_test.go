@@ -21,7 +21,7 @@ import (
 // A killed control-plane node is removed from every worker's endpoint set within 3 s, with gossip and with none, and no new
 // connection through a local balancer fails meanwhile.
 func TestLabAKilledControlPlaneNodeIsOutOfEverySetInThreeSeconds(t *testing.T) {
-	for start, program := range map[cluster.DNSMode]lab.Program{cluster.None: lab.Agent, cluster.Gossip: lab.Peer} {
+	for start, program := range map[cluster.DNSMode]lab.Component{cluster.None: lab.Agent, cluster.Gossip: lab.Peer} {
 		t.Run(string(start), func(t *testing.T) {
 			run(t, "testdata/three.yaml", lab.Config{Start: start}, func(ctx context.Context, l *lab.Lab) error {
 				victim := l.Layout().ControlPlane()[0]
@@ -90,7 +90,7 @@ func TestLabAnIdleAgentIsSmall(t *testing.T) {
 			return err
 		}
 		for _, r := range running {
-			if r.Program != lab.Agent {
+			if r.Component != lab.Agent {
 				continue
 			}
 			t.Logf("muster-agent: %.1f MiB resident, at most %.1f", float64(r.Usage.RSS)/(1<<20), float64(r.Usage.PeakRSS)/(1<<20))

@@ -51,7 +51,7 @@ func TestLabATemplateThatWasMendedJoins(t *testing.T) {
 // Any update of kOps narrows the workers' role; gossiping workers that boot after that find no seed, unless a policy bridges
 // it.
 func TestLabAGossipingWorkerNeedsItsPermissionsToBoot(t *testing.T) {
-	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Gossip, Overlay: lab.Weave, Kops: true}, func(ctx context.Context, l *lab.Lab) error {
+	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Gossip, Mesh: lab.Weave, Kops: true}, func(ctx context.Context, l *lab.Lab) error {
 		worker := l.Layout().Workers()[0].Name
 		if err := declare(ctx, l, func(d *lab.Declared) { d.Lookup = false }); err != nil {
 			return err
@@ -61,7 +61,7 @@ func TestLabAGossipingWorkerNeedsItsPermissionsToBoot(t *testing.T) {
 		}
 		waits := func(want string) func() (bool, error) {
 			return func() (bool, error) {
-				got, err := l.Boot(worker)
+				got, err := l.BootStatus(worker)
 				return err == nil && (got == want || want != "" && strings.Contains(got, want)), fmt.Errorf("%s waits for %q, want %q: %w", worker, got, want, err)
 			}
 		}
@@ -81,11 +81,11 @@ func TestLabAGossipingWorkerNeedsItsPermissionsToBoot(t *testing.T) {
 
 // The replacement of a gossiping worker, from a template with addresses, has nothing of the old one.
 func TestLabAReplacedWorkerIsBornFromItsTemplate(t *testing.T) {
-	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Hybrid, Overlay: lab.Weave, Kops: true, Born: map[string][]lab.Template{
-		"nodes": {lab.BornGossip},
+	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Hybrid, Mesh: lab.Weave, Kops: true, LaunchedWith: map[string][]lab.Template{
+		"nodes": {lab.TemplateGossip},
 	}}, func(ctx context.Context, l *lab.Lab) error {
 		worker := l.Layout().Workers()[0].Name
-		if err := l.Replace(ctx, worker, lab.Sound); err != nil {
+		if err := l.Replace(ctx, worker, lab.NoBootFailure); err != nil {
 			return err
 		}
 		if _, err := pollUntil(ctx, 30*time.Second, consecutive(l, worker, 5)); err != nil {
@@ -96,8 +96,8 @@ func TestLabAReplacedWorkerIsBornFromItsTemplate(t *testing.T) {
 			return err
 		}
 		for _, r := range running {
-			if r.Gossips() || r.Program != lab.Kubelet {
-				t.Errorf("%s runs %s; want the kubelet stand-in alone", worker, r.Program)
+			if r.Gossips() || r.Component != lab.Kubelet {
+				t.Errorf("%s runs %s; want the kubelet stand-in alone", worker, r.Component)
 			}
 		}
 		return nil
@@ -106,7 +106,7 @@ func TestLabAReplacedWorkerIsBornFromItsTemplate(t *testing.T) {
 
 // Without dns-controller the records are not corrected: the new address of a control-plane node is in no hosts block.
 func TestLabWithoutDNSControllerNobodyCorrectsTheRecords(t *testing.T) {
-	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Gossip, Overlay: lab.Weave, Kops: true}, func(ctx context.Context, l *lab.Lab) error {
+	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Gossip, Mesh: lab.Weave, Kops: true}, func(ctx context.Context, l *lab.Lab) error {
 		// A record is written once a second: it may begin with the first node alone.
 		if _, err := pollUntil(ctx, 30*time.Second, knowsControlPlane(l, l.Layout().Workers()[0].Name)); err != nil {
 			return err
@@ -180,9 +180,9 @@ func TestLabAnInterruptedRehearsalLeavesNothing(t *testing.T) {
 
 // In hybrid the control plane gossips and serves workers, which do not gossip.
 func TestLabHybridIsWhereALabCanStart(t *testing.T) {
-	for _, overlay := range []lab.Overlay{lab.Native, lab.Weave} {
+	for _, overlay := range []lab.Mesh{lab.Native, lab.Weave} {
 		t.Run(string(overlay), func(t *testing.T) {
-			run(t, "testdata/three.yaml", lab.Config{Start: cluster.Hybrid, Overlay: overlay}, func(_ context.Context, l *lab.Lab) error {
+			run(t, "testdata/three.yaml", lab.Config{Start: cluster.Hybrid, Mesh: overlay}, func(_ context.Context, l *lab.Lab) error {
 				for _, n := range l.Layout().Nodes {
 					running, err := l.Running(n.Name)
 					if err != nil {
@@ -191,7 +191,7 @@ func TestLabHybridIsWhereALabCanStart(t *testing.T) {
 					gossips, agent := false, false
 					for _, r := range running {
 						gossips = gossips || r.Gossips()
-						agent = agent || r.Program == lab.Agent
+						agent = agent || r.Component == lab.Agent
 					}
 					if worker := n.Group == "nodes"; gossips == worker || worker && !agent {
 						t.Errorf("%s gossips: %v, runs muster-agent: %v", n.Name, gossips, agent)

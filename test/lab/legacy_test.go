@@ -61,17 +61,17 @@ func TestLabHybridLeavesKopssGossipToTheControlPlane(t *testing.T) {
 
 // kOps's gossip is detected while a legacy peer runs or any process listens on one of its ports, and not otherwise.
 func TestLabKopssGossipIsSeen(t *testing.T) {
-	run(t, "testdata/legacy.yaml", lab.Config{Start: cluster.Gossip, Overlay: lab.Both}, func(ctx context.Context, l *lab.Lab) error {
+	run(t, "testdata/legacy.yaml", lab.Config{Start: cluster.Gossip, Mesh: lab.Both}, func(ctx context.Context, l *lab.Lab) error {
 		worker := l.Layout().Workers()[0]
-		gossips := func(when string, want bool, programs ...lab.Program) error {
+		gossips := func(when string, want bool, programs ...lab.Component) error {
 			running, err := l.Running(worker.Name)
 			if err != nil {
 				return err
 			}
-			var found []lab.Program
+			var found []lab.Component
 			for _, r := range running {
 				if r.Gossips() {
-					found = append(found, r.Program)
+					found = append(found, r.Component)
 				}
 			}
 			if (len(found) > 0) != want || !slices.Equal(found, programs) {
@@ -93,7 +93,7 @@ func TestLabKopssGossipIsSeen(t *testing.T) {
 			if err != nil {
 				return err
 			}
-			err = gossips(fmt.Sprintf("with somebody on port %d", port), true, lab.Stranger)
+			err = gossips(fmt.Sprintf("with somebody on port %d", port), true, lab.UnknownProcess)
 			ln.Close()
 			if err != nil {
 				return err
@@ -106,9 +106,9 @@ func TestLabKopssGossipIsSeen(t *testing.T) {
 // With kOps's protocols a removed control-plane node disappears from every hosts block, and a new address appears, without
 // intervention.
 func TestLabLegacyHostsBlocksFollowTheControlPlane(t *testing.T) {
-	for _, overlay := range []lab.Overlay{lab.Weave, lab.KopsMemberlist, lab.Both} {
+	for _, overlay := range []lab.Mesh{lab.Weave, lab.KopsMemberlist, lab.Both} {
 		t.Run(string(overlay), func(t *testing.T) {
-			run(t, "testdata/legacy.yaml", lab.Config{Start: cluster.Gossip, Overlay: overlay}, func(ctx context.Context, l *lab.Lab) error {
+			run(t, "testdata/legacy.yaml", lab.Config{Start: cluster.Gossip, Mesh: overlay}, func(ctx context.Context, l *lab.Lab) error {
 				const name = "api.internal.legacy.k8s.local"
 				agreed := func(away string) func() (bool, error) {
 					return func() (bool, error) {
@@ -163,7 +163,7 @@ func TestLabLegacyHostsBlocksFollowTheControlPlane(t *testing.T) {
 }
 
 func TestLabAnAgentTakesAWorkerOverFromItsPeer(t *testing.T) {
-	cfg := lab.Config{Start: cluster.Hybrid, Overlay: lab.Weave, Born: map[string][]lab.Template{"nodes": {lab.BornGossip}}}
+	cfg := lab.Config{Start: cluster.Hybrid, Mesh: lab.Weave, LaunchedWith: map[string][]lab.Template{"nodes": {lab.TemplateGossip}}}
 	run(t, "testdata/three.yaml", cfg, func(ctx context.Context, l *lab.Lab) error {
 		worker := l.Layout().Workers()[0].Name
 		await := func(kind labgate.Kind) error {

@@ -18,7 +18,7 @@ import (
 func run(t *testing.T, spec string, cfg lab.Config, use func(context.Context, *lab.Lab) error) {
 	t.Helper()
 	var err error
-	if cfg.Programs, err = lab.ProgramsIn(bin(t)); err != nil {
+	if cfg.Binaries, err = lab.BinariesIn(bin(t)); err != nil {
 		t.Fatal(err)
 	}
 	data, err := os.ReadFile(spec)

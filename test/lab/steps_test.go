@@ -31,7 +31,7 @@ func (noProgress) Watch(rehearsal.ProbeStats)      {}
 // rehearseSteps rehearses given steps, with workers as kOps boots them.
 func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...plan.StepID) evidence.Rehearsal {
 	t.Helper()
-	programs, err := lab.ProgramsIn(bin(t))
+	programs, err := lab.BinariesIn(bin(t))
 	if err != nil {
 		t.Fatal(err)
 	}

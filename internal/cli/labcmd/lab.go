@@ -80,7 +80,7 @@ func (o labUpOptions) validate() error {
 		return console.Usagef("--topology %q; want gossip or none", o.dnsMode)
 	}
 	if o.protocol != "" {
-		if _, err := lab.ParseOverlay(o.protocol); err != nil {
+		if _, err := lab.ParseMesh(o.protocol); err != nil {
 			return console.Usagef("--overlay %w", err)
 		}
 	}
@@ -105,7 +105,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 	if err != nil {
 		return err
 	}
-	o.netns = o.netns || kubernetes.Real()
+	o.netns = o.netns || kubernetes.IsReal()
 	if o.netns {
 		if err := netns.Check(); err != nil {
 			return console.Usagef("--netns: %w", err)
@@ -117,7 +117,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 	if ctx.Err() != nil {
 		return ctx.Err() // a lab may be running, and its directory must not be cleared
 	}
-	binaries, err := lab.FindPrograms()
+	binaries, err := lab.FindBinaries()
 	if err != nil {
 		return err
 	}

@@ -84,7 +84,7 @@ func (p *progressPrinter) printIntro(cfg rehearse.Config) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.api = "fake API servers"
-	if cfg.Kubernetes.Real() {
+	if cfg.Kubernetes.IsReal() {
 		p.api = cfg.API()
 	}
 	c, start := cfg.Cluster, cfg.StartMode()
@@ -113,7 +113,7 @@ func describeLoadBalancer(lb *cluster.LoadBalancer) string {
 	return fmt.Sprintf("with a %s Load Balancer", lb.Class)
 }
 
-func describeProtocol(o lab.Overlay) string {
+func describeProtocol(o lab.Mesh) string {
 	if o == lab.Both {
 		return fmt.Sprintf("%s and %s protocols", lab.Weave, lab.KopsMemberlist)
 	}

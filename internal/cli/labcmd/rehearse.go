@@ -132,7 +132,7 @@ func (o rehearseOptions) planOptions() (plan.Options, error) {
 		return ask, console.Usagef("-o %q; want json", o.output)
 	}
 	if o.protocol != "" {
-		if _, err := lab.ParseOverlay(o.protocol); err != nil {
+		if _, err := lab.ParseMesh(o.protocol); err != nil {
 			return ask, console.Usagef("--overlay %w", err)
 		}
 	}
@@ -154,13 +154,13 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 	if o.kubernetes, err = o.api.findBinaries(); err != nil {
 		return err
 	}
-	o.netns = o.netns || o.kubernetes.Real()
+	o.netns = o.netns || o.kubernetes.IsReal()
 	if o.netns {
 		if err := netns.Check(); err != nil {
 			return console.Usagef("--netns: %w", err)
 		}
 	}
-	binaries, err := lab.FindPrograms()
+	binaries, err := lab.FindBinaries()
 	if err != nil {
 		return err
 	}
@@ -241,8 +241,8 @@ func outdatedPlanError(file, name string, changed []string) error {
 }
 
 // rehearseOne rehearses one cluster, or refuses it.
-func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, binaries lab.Programs, dir string, p *progressPrinter) (evidence.Rehearsal, error) {
-	cfg.Mesh, cfg.Fault = cmp.Or(lab.Overlay(o.protocol), cfg.Mesh), o.fault
+func rehearseOne(ctx context.Context, o rehearseOptions, cfg rehearse.Config, binaries lab.Binaries, dir string, p *progressPrinter) (evidence.Rehearsal, error) {
+	cfg.Mesh, cfg.Fault = cmp.Or(lab.Mesh(o.protocol), cfg.Mesh), o.fault
 	cfg.Binaries, cfg.Kubernetes, cfg.Netns = binaries, o.kubernetes, o.netns
 	cfg.Dir, cfg.Progress = filepath.Join(dir, "lab"), p
 	none, why := cfg.InitialEvidence(), cfg.RefusalReason()

@@ -89,7 +89,7 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	}
 	in.Now = time.Now()
 	audited := audit.Run(in, nil)
-	one := rehearsalTarget{Config: rehearse.Config{File: flags.State, Cluster: seen.Spec, Plan: &chosen, Audit: &audited, Mesh: lab.KopsOverlayOf(seen.Spec)}}
+	one := rehearsalTarget{Config: rehearse.Config{File: flags.State, Cluster: seen.Spec, Plan: &chosen, Audit: &audited, Mesh: lab.KopsMeshOf(seen.Spec)}}
 	if atRisk := audited.NodesAtRisk(); len(atRisk) > 0 {
 		one.onFail = "muster explain " + atRisk[0].ID
 	}

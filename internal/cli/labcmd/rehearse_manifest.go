@@ -62,11 +62,11 @@ func (o *rehearseOptions) planOf(ctx context.Context, s console.Streams, m conso
 // manifestTarget returns the cluster that a plan is about: one that kOps made of the
 // manifest, or the lab that muster lab up makes of it.
 func manifestTarget(m console.Manifest, pl plan.Plan) rehearsalTarget {
-	one := rehearsalTarget{Config: rehearse.Config{File: m.Name, Cluster: m.Spec, Plan: &pl, Mesh: lab.OverlayOf(m.Spec)}}
+	one := rehearsalTarget{Config: rehearse.Config{File: m.Name, Cluster: m.Spec, Plan: &pl, Mesh: lab.MeshOf(m.Spec)}}
 	if pl.Problem.Via == plan.Lab {
 		return one
 	}
-	one.Mesh = lab.KopsOverlayOf(m.Spec)
+	one.Mesh = lab.KopsMeshOf(m.Spec)
 	one.onPass = "muster audit cluster " + m.Spec.Name
 	return one
 }

@@ -29,15 +29,15 @@ func Supervise(args []string, log *slog.Logger) error {
 	if err != nil {
 		return err
 	}
-	binaries, err := lab.FindPrograms()
+	binaries, err := lab.FindBinaries()
 	if err != nil {
 		return err
 	}
 	return labctl.Supervise(ctx, args[0], args[1], lab.Config{
 		Cluster:  m.Spec,
 		Start:    initialDNSMode(m.Spec, args[2]),
-		Overlay:  lab.Overlay(args[3]),
-		Programs: binaries,
+		Mesh:     lab.Mesh(args[3]),
+		Binaries: binaries,
 		Netns:    args[4] == "true",
 		Log:      log,
 

@@ -12,14 +12,14 @@ import (
 )
 
 // UsesKopsGossip reports whether the lab's meshes are kOps's, into which a leaf can publish.
-func (l *Lab) Gossips() bool { return l.legacy() }
+func (l *Lab) UsesKopsGossip() bool { return l.isLegacy() }
 
 // PublishBalancer adds the load balancer to the records of the legacy meshes, as a leaf that joins, writes and leaves.
 // The control plane's own addresses stay in the records: its peers keep them there, and keep the balancer too while it
 // answers. A record with the balancer alone would only be corrected.
 func (l *Lab) PublishBalancer(ctx context.Context) error {
 	layout := l.Layout()
-	if err := l.publish(ctx, layout.addrs(APIPort), layout.balancer(APIPort)); err != nil {
+	if err := l.publishRecords(ctx, layout.controlPlaneAddrs(APIPort), layout.balancerAddrs(APIPort)); err != nil {
 		return err
 	}
 	l.updateDeclared(func(d *Declared) { d.Bridge = true })
@@ -29,17 +29,17 @@ func (l *Lab) PublishBalancer(ctx context.Context) error {
 // WithdrawBalancer removes the load balancer from the records by writing the previous addresses: a record is never
 // withdrawn while nodes read it.
 func (l *Lab) WithdrawBalancer(ctx context.Context) error {
-	if err := l.publish(ctx, l.Layout().addrs(APIPort), nil); err != nil {
+	if err := l.publishRecords(ctx, l.Layout().controlPlaneAddrs(APIPort), nil); err != nil {
 		return err
 	}
 	l.updateDeclared(func(d *Declared) { d.Bridge = false })
 	return nil
 }
 
-// publish runs muster gossip publish for each name of the cluster.
-func (l *Lab) publish(ctx context.Context, members, balancer []netip.AddrPort) error {
-	if !l.legacy() {
-		return fmt.Errorf("publish the load balancer: the lab's gossip protocol is %s, which accepts records only from control-plane nodes", l.cfg.Overlay)
+// publishRecords runs muster gossip publish for each name of the cluster.
+func (l *Lab) publishRecords(ctx context.Context, members, balancer []netip.AddrPort) error {
+	if !l.isLegacy() {
+		return fmt.Errorf("publish the load balancer: the lab's gossip protocol is %s, which accepts records only from control-plane nodes", l.cfg.Mesh)
 	}
 	var at, addrs []string
 	for _, n := range l.Layout().ControlPlane() {
@@ -58,21 +58,21 @@ func (l *Lab) publish(ctx context.Context, members, balancer []netip.AddrPort) e
 	}
 	// With two meshes the peers copy to the secondary what they read from the primary, and would undo what was written
 	// to the secondary alone.
-	overlay := Weave
-	primary, _ := l.overlays()
+	mesh := Weave
+	primary, _ := l.meshProtocols()
 	if primary == cluster.ProtocolMemberlist {
-		overlay = KopsMemberlist
+		mesh = KopsMemberlist
 	}
 	for _, name := range []string{"api.internal", "kops-controller.internal"} {
 		args := []string{
 			"gossip", "publish", name + "." + l.cfg.Cluster.Name,
-			"--at=" + strings.Join(at, ","), "--overlay=" + string(overlay), "--cluster=" + l.cfg.Cluster.Name,
+			"--at=" + strings.Join(at, ","), "--overlay=" + string(mesh), "--cluster=" + l.cfg.Cluster.Name,
 			"--network=" + l.Layout().Network.String(), fmt.Sprintf("--check-port=%d", APIPort), "--yes",
 		}
-		if l.gossipSecrets()["gossip-secret"].Set() && overlay == Weave {
+		if l.gossipSecrets()["gossip-secret"].Set() && mesh == Weave {
 			args = append(args, "--secret-file="+l.path(filepath.Join(l.Layout().ControlPlane()[0].Name, "gossip-secret")))
 		}
-		spec := proc.Spec{Name: "leaf for " + name, Path: l.cfg.Programs.Muster, Args: append(args, addrs...), LogFile: l.path("leaf.log")}
+		spec := proc.Spec{Name: "leaf for " + name, Path: l.cfg.Binaries.Muster, Args: append(args, addrs...), LogFile: l.path("leaf.log")}
 		if l.balancerSpace != nil {
 			spec.Wrap = l.balancerSpace.Wrap
 		}
@@ -88,8 +88,8 @@ func (l *Lab) publish(ctx context.Context, members, balancer []netip.AddrPort) e
 }
 
 // isRunning reports whether a component runs on the node.
-func (m *machine) isRunning(p Program) bool {
+func (m *machine) isRunning(p Component) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.alive(p)
+	return m.isRunningLocked(p)
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // nodeConfig returns the configuration of a node daemon on m. The caller holds m.mu.
-func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
+func (l *Lab) nodeConfig(m *machine, p Component) config.Config {
 	layout := l.Layout()
 	cfg := config.Config{
 		Cluster:  l.cfg.Cluster.Name,
@@ -31,7 +31,7 @@ func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 	}
 	if p == Peer {
 		cfg.Mesh = &config.Mesh{
-			Listen:    config.AddrPort{AddrPort: netip.AddrPortFrom(m.Addr, overlayPort)},
+			Listen:    config.AddrPort{AddrPort: netip.AddrPortFrom(m.Addr, meshPort)},
 			Keyring:   m.path("overlay.keys"),
 			SeedsFile: l.seedsFile(m),
 			Networks:  []netip.Prefix{layout.Network},
@@ -40,14 +40,14 @@ func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 	switch {
 	case m.Role == identity.ControlPlane && m.discovery:
 		cfg.Discovery = &config.Discovery{
-			Listen: config.AddrPort{AddrPort: netip.AddrPortFrom(m.listen(), config.DiscoveryPort)},
+			Listen: config.AddrPort{AddrPort: netip.AddrPortFrom(m.listenAddr(), config.DiscoveryPort)},
 			CAKey:  l.path(filepath.Join("pki", "ca.key")),
 			Tokens: l.path("tokens.json"),
 		}
 	case m.Role == identity.Worker && p == Agent:
-		cfg.CA, cfg.CAPin = "", l.pin()
+		cfg.CA, cfg.CAPin = "", l.caPin()
 		cfg.Discovery = &config.Discovery{
-			Servers:   slices.Concat(layout.balancer(config.DiscoveryPort), layout.list(config.DiscoveryPort)),
+			Servers:   slices.Concat(layout.balancerAddrs(config.DiscoveryPort), layout.bootAddrs(config.DiscoveryPort)),
 			TokenFile: m.path("token"),
 		}
 		cfg.Services[0].Balance = config.AddrPort{AddrPort: m.balancerAddr(l)}
@@ -55,7 +55,7 @@ func (l *Lab) nodeConfig(m *machine, p Program) config.Config {
 	if m.Role == identity.ControlPlane && m.discovery {
 		// Other control-plane nodes may have left the mesh and still serve.
 		cfg.EndpointSlice = &config.EndpointSlice{}
-		if l.cfg.Kubernetes.Real() {
+		if l.cfg.Kubernetes.IsReal() {
 			cfg.EndpointSlice.Certificate, cfg.EndpointSlice.Key = l.path("pki/slice.crt"), l.path("pki/slice.key")
 		}
 	}
@@ -77,7 +77,7 @@ func (m *machine) balancerAddr(l *Lab) netip.AddrPort {
 	return netip.AddrPortFrom(m.Addr, balancerPort)
 }
 
-func (m *machine) socket(p Program) string {
+func (m *machine) socket(p Component) string {
 	if p == Peer {
 		return m.path("peer.sock")
 	}
@@ -86,7 +86,7 @@ func (m *machine) socket(p Program) string {
 
 // configFile returns the path of a component's configuration. It is written when the component first starts and then
 // kept: a node that reboots has its original configuration, whatever has changed meanwhile. See removeConfigs.
-func (m *machine) configFile(p Program) string {
+func (m *machine) configFile(p Component) string {
 	switch {
 	case p == KubeAPIServer:
 		return m.path("kube-apiserver.flags")
@@ -97,8 +97,8 @@ func (m *machine) configFile(p Program) string {
 }
 
 // removeConfigs makes the next start of the components write a new configuration.
-func (m *machine) removeConfigs(programs ...Program) error {
-	for _, p := range programs {
+func (m *machine) removeConfigs(components ...Component) error {
+	for _, p := range components {
 		if err := os.Remove(m.configFile(p)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
@@ -107,27 +107,27 @@ func (m *machine) removeConfigs(programs ...Program) error {
 }
 
 // processSpec writes a component's configuration, unless it exists, and returns how to start it.
-func (m *machine) spec(l *Lab, p Program) (proc.Spec, error) {
+func (m *machine) processSpec(l *Lab, p Component) (proc.Spec, error) {
 	name := strings.Fields(string(p))[0]
-	spec := proc.Spec{Name: m.Name + " " + p.Display(), Path: l.cfg.Programs.Muster, LogFile: m.path(name + ".log")}
+	spec := proc.Spec{Name: m.Name + " " + p.Display(), Path: l.cfg.Binaries.Muster, LogFile: m.path(name + ".log")}
 	config := m.configFile(p)
 	var content any
 	var err error
 	switch p {
 	case Peer, Agent:
 		if p == Peer && m.legacy {
-			spec.Path = l.cfg.Programs.Peer
+			spec.Path = l.cfg.Binaries.Peer
 			spec.Args, err = l.peerFlags(m)
 			return spec, err
 		}
-		spec.Path = l.cfg.Programs.Peer
+		spec.Path = l.cfg.Binaries.Peer
 		if p == Agent {
-			spec.Path = l.cfg.Programs.Agent
+			spec.Path = l.cfg.Binaries.Agent
 		}
 		spec.Args = []string{"--config", config}
 		content = l.nodeConfig(m, p)
-	case Holder:
-		spec.Path, spec.Args = l.cfg.Programs.Agent, l.holderArgs(m)
+	case FloatingIPDaemon:
+		spec.Path, spec.Args = l.cfg.Binaries.Agent, l.floatingIPArgs(m)
 		return spec, nil
 	case KubeAPIServer:
 		spec.Path = l.cfg.Kubernetes.APIServer
@@ -143,7 +143,7 @@ func (m *machine) spec(l *Lab, p Program) (proc.Spec, error) {
 	if _, err := os.Stat(config); !errors.Is(err, fs.ErrNotExist) {
 		return spec, err
 	}
-	if spec.Path == l.cfg.Programs.Muster {
+	if spec.Path == l.cfg.Binaries.Muster {
 		return spec, writeJSON(config, content)
 	}
 	data, err := yaml.Marshal(content)

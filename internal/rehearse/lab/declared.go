@@ -15,22 +15,22 @@ type Template string
 
 // The templates. To the lab the last three are the same: a worker with whatever addresses the cluster has.
 const (
-	BornGossip     Template = "gossip"
-	BornUnresolved Template = "unresolved" // has no address, and never joins
-	BornHybrid     Template = "hybrid"
-	BornNone       Template = "none"
-	BornList       Template = "list"
+	TemplateGossip     Template = "gossip"
+	TemplateUnresolved Template = "unresolved" // has no address, and never joins
+	TemplateHybrid     Template = "hybrid"
+	TemplateNone       Template = "none"
+	TemplateList       Template = "list"
 )
 
-// programs returns what a worker of the template runs.
-func (t Template) programs() []Program {
+// components returns what a worker of the template runs.
+func (t Template) components() []Component {
 	switch t {
-	case BornGossip:
-		return []Program{Peer}
-	case BornUnresolved:
+	case TemplateGossip:
+		return []Component{Peer}
+	case TemplateUnresolved:
 		return nil
 	}
-	return []Program{Agent}
+	return []Component{Agent}
 }
 
 // Declared is state that on a real cluster is in the state store and the cloud and not in any process. Templates,
@@ -78,18 +78,18 @@ func (d Declared) clone() Declared {
 }
 
 // initialDeclared returns the declared state of a lab that starts in this DNS mode.
-func (l Layout) declared(start cluster.DNSMode) Declared {
+func (l Layout) initialDeclared(start cluster.DNSMode) Declared {
 	gossips := start != cluster.None
 	d := Declared{
 		None: !gossips, Quiet: !gossips, Controller: gossips, Ports: gossips,
 		Lookup: start == cluster.Gossip, Templates: make(map[string]Template),
 	}
-	born := map[cluster.DNSMode]Template{cluster.Gossip: BornGossip, cluster.Hybrid: BornHybrid, cluster.None: BornNone}[start]
-	if born != BornGossip && !l.LoadBalancer.IsValid() {
-		born = BornList
+	launchedWith := map[cluster.DNSMode]Template{cluster.Gossip: TemplateGossip, cluster.Hybrid: TemplateHybrid, cluster.None: TemplateNone}[start]
+	if launchedWith != TemplateGossip && !l.LoadBalancer.IsValid() {
+		launchedWith = TemplateList
 	}
 	for _, g := range l.Groups(identity.Worker) {
-		d.Templates[g] = born
+		d.Templates[g] = launchedWith
 	}
 	return d
 }
@@ -126,8 +126,8 @@ func (l *Lab) updateDeclared(change func(*Declared)) {
 	change(&l.declared)
 }
 
-// mayBoot reports whether the role lets a gossiping worker boot, by itself or by a temporary policy.
-func (l *Lab) mayBoot() bool {
+// canWorkersListInstances reports whether the role lets a gossiping worker boot, by itself or by a temporary policy.
+func (l *Lab) canWorkersListInstances() bool {
 	d := l.Declared()
 	return d.Lookup || d.Policy
 }
@@ -135,7 +135,7 @@ func (l *Lab) mayBoot() bool {
 // restartPublishers makes the control plane's peers begin or cease to publish its names in kOps's meshes, which they do
 // in dns-controller's place. Without it the records stay, and nobody corrects them.
 func (l *Lab) restartPublishers(ctx context.Context) error {
-	if !l.legacy() {
+	if !l.isLegacy() {
 		return nil
 	}
 	for _, n := range l.Layout().ControlPlane() {

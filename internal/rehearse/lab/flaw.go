@@ -8,15 +8,15 @@ import (
 )
 
 // A BootFailure is a simulated reason why a kOps worker that boots with addresses cannot join.
-type Flaw string
+type BootFailure string
 
 // The boot failures.
 const (
-	Sound            Flaw = ""
-	DeadServer       Flaw = "its address of kops-controller is not in use"
-	ClosedPort       Flaw = "the port of kops-controller is closed"
-	WrongCertificate Flaw = "it rejects the certificate of kops-controller"
-	DeadAPI          Flaw = "api.internal resolves to an address without an API server"
+	NoBootFailure    BootFailure = ""
+	DeadServer       BootFailure = "its address of kops-controller is not in use"
+	ClosedPort       BootFailure = "the port of kops-controller is closed"
+	WrongCertificate BootFailure = "it rejects the certificate of kops-controller"
+	DeadAPI          BootFailure = "api.internal resolves to an address without an API server"
 )
 
 // userData is what a kOps worker with addresses boots with.
@@ -26,11 +26,11 @@ type userData struct {
 	api        netip.Addr     // for its hosts block
 }
 
-func (l *Lab) userData(flaw Flaw) userData {
+func (l *Lab) userData(bootFailure BootFailure) userData {
 	layout := l.Layout()
-	balancer, nobody := layout.LoadBalancer, layout.witness().Next()
+	balancer, nobody := layout.LoadBalancer, layout.witnessAddr().Next()
 	u := userData{netip.AddrPortFrom(balancer, config.DiscoveryPort), enrol.ServerName(l.cfg.Cluster.Name), balancer}
-	switch flaw {
+	switch bootFailure {
 	case DeadServer:
 		u.server = netip.AddrPortFrom(nobody, config.DiscoveryPort)
 	case ClosedPort:

@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-// BornAs returns the template that a worker was created from.
-func (l *Lab) BornAs(name string) (Template, error) {
+// LaunchedWith returns the template that a worker was created from.
+func (l *Lab) LaunchedWith(name string) (Template, error) {
 	m, err := l.machine(name)
 	if err != nil {
 		return "", err
@@ -29,7 +29,7 @@ func (l *Lab) BornAs(name string) (Template, error) {
 func (l *Lab) AddWorker(ctx context.Context, group, name string) error {
 	m, err := l.machine(name)
 	if err != nil {
-		if m, err = l.install(ctx, group, name); err != nil {
+		if m, err = l.createWorker(ctx, group, name); err != nil {
 			return fmt.Errorf("add worker %s: %w", name, err)
 		}
 	}
@@ -42,8 +42,8 @@ func (l *Lab) AddWorker(ctx context.Context, group, name string) error {
 	return nil
 }
 
-// install creates a machine.
-func (l *Lab) install(ctx context.Context, group, name string) (*machine, error) {
+// createWorker creates a machine.
+func (l *Lab) createWorker(ctx context.Context, group, name string) (*machine, error) {
 	l.mu.Lock()
 	template, known := l.declared.Templates[group]
 	node := Node{Name: name, Group: group, Role: identity.Worker, Addr: l.layout.nextFree}
@@ -52,15 +52,15 @@ func (l *Lab) install(ctx context.Context, group, name string) (*machine, error)
 	if !known {
 		return nil, fmt.Errorf("the lab has no worker instance group %q", group)
 	}
-	m := newMachine(node, filepath.Join(l.cfg.Dir, name), l.legacy())
+	m := newMachine(node, filepath.Join(l.cfg.Dir, name), l.isLegacy())
 	m.template = template
 	if err := os.RemoveAll(m.dir); err != nil { // of a removed machine of that name
 		return nil, err
 	}
-	if err := m.prepare(l, l.overlayKey); err != nil {
+	if err := m.prepare(l, l.meshKey); err != nil {
 		return nil, err
 	}
-	if err := l.equip(m); err != nil {
+	if err := l.setWorkerComponents(m); err != nil {
 		return nil, err
 	}
 	if l.net != nil {
@@ -78,16 +78,16 @@ func (l *Lab) install(ctx context.Context, group, name string) (*machine, error)
 
 // setWorkerComponents gives a worker that has not booted yet the components of its template. kOps workers get theirs
 // from nodeup.
-func (l *Lab) equip(m *machine) error {
-	if l.cfg.Kops || m.stranded {
+func (l *Lab) setWorkerComponents(m *machine) error {
+	if l.cfg.Kops || m.cannotJoin {
 		return nil
 	}
-	programs := m.template.programs()
+	components := m.template.components()
 	if !l.cfg.Bare {
-		programs = append(programs, Kubelet)
+		components = append(components, Kubelet)
 	}
-	m.want(programs...)
-	if slices.Contains(programs, Agent) {
+	m.setComponents(components...)
+	if slices.Contains(components, Agent) {
 		return l.writeToken(m)
 	}
 	return nil
@@ -129,7 +129,7 @@ func (m *machine) shutDown(ctx context.Context) error {
 	defer m.mu.Unlock()
 	m.off = true
 	var errs []error
-	for _, p := range []Program{Kubelet, Agent, Peer} {
+	for _, p := range []Component{Kubelet, Agent, Peer} {
 		if process := m.running[p]; process != nil {
 			errs = append(errs, process.Stop(ctx, stopGrace))
 		}
@@ -138,8 +138,8 @@ func (m *machine) shutDown(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Departed returns what the probers of removed workers have measured, by name.
-func (l *Lab) Departed() map[string]Observation {
+// RemovedWorkers returns what the probers of removed workers have measured, by name.
+func (l *Lab) RemovedWorkers() map[string]Observation {
 	l.mu.Lock()
 	gone := maps.Clone(l.removed)
 	l.mu.Unlock()
@@ -156,7 +156,7 @@ func (l *Lab) Tail(name string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return m.tail(), nil
+	return m.logTails(), nil
 }
 
 // JoinGossip starts muster-peer on a control-plane node again: in place of muster-agent, or next to it if the peer
@@ -176,7 +176,7 @@ func (l *Lab) JoinGossip(ctx context.Context, name string) error {
 	}
 	m.mu.Lock()
 	m.wanted[Peer] = true
-	up := m.off || m.alive(Peer)
+	up := m.off || m.isRunningLocked(Peer)
 	if !up {
 		err = m.start(ctx, l, Peer)
 	}
@@ -187,8 +187,8 @@ func (l *Lab) JoinGossip(ctx context.Context, name string) error {
 	return m.awaitDaemons(ctx)
 }
 
-// Serves reports whether a control-plane node is configured to serve workers.
-func (l *Lab) Serves(name string) (bool, error) {
+// ServesWorkers reports whether a control-plane node is configured to serve workers.
+func (l *Lab) ServesWorkers(name string) (bool, error) {
 	m, err := l.machine(name)
 	if err != nil {
 		return false, err
@@ -198,8 +198,8 @@ func (l *Lab) Serves(name string) (bool, error) {
 	return m.discovery, nil
 }
 
-// Balances reports whether the lab's load balancer runs, and whether it has a listener for the worker-facing service.
-func (l *Lab) Balances() (api, discovery bool) {
+// LoadBalancerState reports whether the lab's load balancer runs, and whether it has a listener for the worker-facing service.
+func (l *Lab) LoadBalancerState() (api, discovery bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	up := l.balancer != nil

@@ -9,10 +9,10 @@ import (
 )
 
 // FloatingIPDaemon keeps a control-plane node's floating IP on its interface.
-const Holder Program = "floating-ip daemon"
+const FloatingIPDaemon Component = "floating-ip daemon"
 
 // assignFloatingIPs gives each control-plane node a floating IP.
-func (l *Layout) hold() {
+func (l *Layout) assignFloatingIPs() {
 	for i := range l.ControlPlane() {
 		b := l.Nodes[i].Addr.As4()
 		b[2] = 0
@@ -20,12 +20,12 @@ func (l *Layout) hold() {
 	}
 }
 
-// witness returns the address of a machine that does nothing but answer ARP.
-func (l Layout) witness() netip.Addr { return l.etcd.Next() }
+// witnessAddr returns the address of a machine that does nothing but answer ARP.
+func (l Layout) witnessAddr() netip.Addr { return l.etcd.Next() }
 
-// list returns the addresses of the control plane that a node boots with.
-func (l Layout) list(port uint16) []netip.AddrPort {
-	addrs := l.addrs(port)
+// bootAddrs returns the addresses of the control plane that a node boots with.
+func (l Layout) bootAddrs(port uint16) []netip.AddrPort {
+	addrs := l.controlPlaneAddrs(port)
 	for i, n := range l.ControlPlane() {
 		if n.Held.IsValid() {
 			addrs[i] = netip.AddrPortFrom(n.Held, port)
@@ -34,8 +34,8 @@ func (l Layout) list(port uint16) []netip.AddrPort {
 	return addrs
 }
 
-// listen returns where the node's servers listen.
-func (n Node) listen() netip.Addr {
+// listenAddr returns where the node's servers listen.
+func (n Node) listenAddr() netip.Addr {
 	if n.Held.IsValid() {
 		return netip.IPv4Unspecified()
 	}
@@ -44,15 +44,15 @@ func (n Node) listen() netip.Addr {
 
 // floatingIPArgs returns the arguments of the FloatingIPDaemon. The lease is long, because all nodes share this
 // machine's CPUs.
-func (l *Lab) holderArgs(m *machine) []string {
-	return []string{"hold", "--on", "link", "--address", m.Held.String(), "--witness", l.Layout().witness().String(), "--port", strconv.Itoa(APIPort), "--lease", "10s"}
+func (l *Lab) floatingIPArgs(m *machine) []string {
+	return []string{"hold", "--on", "link", "--address", m.Held.String(), "--witness", l.Layout().witnessAddr().String(), "--port", strconv.Itoa(APIPort), "--lease", "10s"}
 }
 
 // StartFloatingIPs starts a FloatingIPDaemon on each control-plane node of a lab with [Config.FloatingIPs], and on its
 // replacements.
-func (l *Lab) HoldAddresses(ctx context.Context) error {
+func (l *Lab) StartFloatingIPs(ctx context.Context) error {
 	layout := l.Layout()
-	if _, err := l.addNamespace(ctx, "witness.lab", layout.witness(), l.path("witness.hosts")); err != nil {
+	if _, err := l.addNamespace(ctx, "witness.lab", layout.witnessAddr(), l.path("witness.hosts")); err != nil {
 		return err
 	}
 	for _, n := range layout.ControlPlane() {
@@ -61,9 +61,9 @@ func (l *Lab) HoldAddresses(ctx context.Context) error {
 			return err
 		}
 		m.mu.Lock()
-		m.wanted[Holder] = true
+		m.wanted[FloatingIPDaemon] = true
 		m.mu.Unlock()
-		if err := m.startWanted(ctx, l, Holder); err != nil {
+		if err := m.startWanted(ctx, l, FloatingIPDaemon); err != nil {
 			return err
 		}
 	}

@@ -30,21 +30,21 @@ type Kubernetes struct {
 	Etcd      string `json:"etcd,omitempty"`
 }
 
-// Real reports whether the API servers are real ones.
-func (k Kubernetes) Real() bool { return k.APIServer != "" }
+// IsReal reports whether the API servers are real ones.
+func (k Kubernetes) IsReal() bool { return k.APIServer != "" }
 
 // FindKubernetes finds both binaries: by flag, by the environment ($KUBE_APISERVER, $ETCD), or in PATH.
 func FindKubernetes(apiServer, etcd string) (k Kubernetes, err error) {
-	if k.APIServer, err = findProgram("kube-apiserver", "--kube-apiserver", apiServer, "KUBE_APISERVER"); err != nil {
+	if k.APIServer, err = findBinary("kube-apiserver", "--kube-apiserver", apiServer, "KUBE_APISERVER"); err != nil {
 		return Kubernetes{}, err
 	}
-	if k.Etcd, err = findProgram("etcd", "--etcd", etcd, "ETCD"); err != nil {
+	if k.Etcd, err = findBinary("etcd", "--etcd", etcd, "ETCD"); err != nil {
 		return Kubernetes{}, err
 	}
 	return k, nil
 }
 
-func findProgram(name, flag, given, env string) (string, error) {
+func findBinary(name, flag, given, env string) (string, error) {
 	source := flag
 	if given == "" {
 		if given = os.Getenv(env); given != "" {
@@ -118,7 +118,7 @@ func (l *Lab) startEtcd(ctx context.Context) error {
 // kubeAPIServerFlags returns the command line of a node's kube-apiserver.
 func (l *Lab) kubeAPIServerFlags(m *machine) []string {
 	return []string{
-		"--bind-address=" + m.listen().String(),
+		"--bind-address=" + m.listenAddr().String(),
 		"--advertise-address=" + m.Addr.String(),
 		fmt.Sprintf("--secure-port=%d", APIPort),
 		"--etcd-servers=http://" + l.etcdAddr().String(),
@@ -139,13 +139,13 @@ func (l *Lab) kubeAPIServerFlags(m *machine) []string {
 
 // awaitAPI waits until a node's real API server is ready. The built-in one is ready at once.
 func (m *machine) awaitAPI(ctx context.Context, l *Lab) error {
-	if !l.cfg.Kubernetes.Real() {
+	if !l.cfg.Kubernetes.IsReal() {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, l.startTimeout())
 	defer cancel()
 	err := poll(ctx, func() (bool, error) {
-		process, wanted, err := m.program(KubeAPIServer)
+		process, wanted, err := m.processOf(KubeAPIServer)
 		switch {
 		case !wanted:
 			return true, nil
@@ -159,7 +159,7 @@ func (m *machine) awaitAPI(ctx context.Context, l *Lab) error {
 		return err == nil, err
 	})
 	if err != nil {
-		return fmt.Errorf("API server on %s is not ready: %w%s", m.Name, err, m.tail())
+		return fmt.Errorf("API server on %s is not ready: %w%s", m.Name, err, m.logTails())
 	}
 	return nil
 }

@@ -16,17 +16,17 @@ import (
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
-func TestKubernetesIsFoundWhereItIsSaidToBe(t *testing.T) {
+func TestKubernetesIsFoundAtTheConfiguredPath(t *testing.T) {
 	dir := t.TempDir()
-	program := func(name string) string {
+	binary := func(name string) string {
 		path := filepath.Join(dir, name)
 		if err := os.WriteFile(path, []byte("#!/bin/sh\n"), 0o755); err != nil {
 			t.Fatal(err)
 		}
 		return path
 	}
-	flag, env := program("flag"), program("env")
-	inPath, etcd := program("kube-apiserver"), program("etcd")
+	flag, env := binary("flag"), binary("env")
+	inPath, etcd := binary("kube-apiserver"), binary("etcd")
 	for _, tt := range []struct {
 		name, flag, env, path string
 		want, fails           string
@@ -69,16 +69,16 @@ func grown(t *testing.T, start cluster.DNSMode) *Lab {
 	l := legacyLab(t, Native)
 	l.layout.LoadBalancer = netip.MustParseAddr("127.90.3.1")
 	l.layout.Nodes = []Node{{Name: "w", Group: "nodes", Role: identity.Worker}}
-	l.declared = l.layout.declared(start)
+	l.declared = l.layout.initialDeclared(start)
 	l.removed = make(map[string]*machine)
 	return l
 }
 
-func TestALabBeginsWithWhatItsTopologySays(t *testing.T) {
+func TestInitialStateFollowsTheDNSMode(t *testing.T) {
 	for start, want := range map[cluster.DNSMode]Declared{
-		cluster.Gossip: {Lookup: true, Controller: true, Ports: true, Templates: map[string]Template{"nodes": BornGossip}},
-		cluster.Hybrid: {Controller: true, Ports: true, Templates: map[string]Template{"nodes": BornHybrid}},
-		cluster.None:   {None: true, Quiet: true, Templates: map[string]Template{"nodes": BornNone}},
+		cluster.Gossip: {Lookup: true, Controller: true, Ports: true, Templates: map[string]Template{"nodes": TemplateGossip}},
+		cluster.Hybrid: {Controller: true, Ports: true, Templates: map[string]Template{"nodes": TemplateHybrid}},
+		cluster.None:   {None: true, Quiet: true, Templates: map[string]Template{"nodes": TemplateNone}},
 	} {
 		if diff := cmp.Diff(want, grown(t, start).Declared()); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", start, diff)
@@ -86,7 +86,7 @@ func TestALabBeginsWithWhatItsTopologySays(t *testing.T) {
 	}
 }
 
-func TestWorkersThatMayNotLookFindNoSeeds(t *testing.T) {
+func TestWorkersThatCannotListInstancesFindNoSeeds(t *testing.T) {
 	l := grown(t, cluster.Gossip)
 	l.layout.Nodes = append(l.layout.Nodes, Node{Name: "cp", Group: "cp", Role: identity.ControlPlane, Addr: netip.MustParseAddr("127.90.1.1")})
 	seeds := func() (workers, members string) {
@@ -122,7 +122,7 @@ func TestWorkersThatMayNotLookFindNoSeeds(t *testing.T) {
 	if workers, _ := seeds(); workers == "" {
 		t.Error("the policy lets workers look, and they find no seeds")
 	}
-	d.Templates["others"] = BornNone
+	d.Templates["others"] = TemplateNone
 	if err := l.Declare(t.Context(), d); err == nil || !strings.Contains(err.Error(), `"others"`) {
 		t.Errorf("a template of a group that is not there: %v", err)
 	}
@@ -131,13 +131,13 @@ func TestWorkersThatMayNotLookFindNoSeeds(t *testing.T) {
 func TestDeclaredIsACopy(t *testing.T) {
 	l := grown(t, cluster.Gossip)
 	d := l.Declared()
-	d.Templates["nodes"] = BornUnresolved
-	if got := l.Declared().Templates["nodes"]; got != BornGossip {
+	d.Templates["nodes"] = TemplateUnresolved
+	if got := l.Declared().Templates["nodes"]; got != TemplateGossip {
 		t.Errorf("a reader changed the template to %s", got)
 	}
 }
 
-func TestRemovingAWorkerThatIsNotThereIsNoFault(t *testing.T) {
+func TestRemovingAMissingWorkerIsNoError(t *testing.T) {
 	l := grown(t, cluster.Gossip)
 	if err := l.RemoveWorker(context.Background(), "nobody"); err != nil {
 		t.Errorf("error %v; want none", err)

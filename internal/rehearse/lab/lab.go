@@ -34,27 +34,27 @@ import (
 )
 
 // Binaries are the paths of the binaries that a lab runs.
-type Programs struct{ Muster, Peer, Agent string }
+type Binaries struct{ Muster, Peer, Agent string }
 
 // FindBinaries finds the node binaries next to the running muster.
-func FindPrograms() (Programs, error) {
+func FindBinaries() (Binaries, error) {
 	self, err := os.Executable()
 	if err != nil {
-		return Programs{}, fmt.Errorf("find the muster binary: %w", err)
+		return Binaries{}, fmt.Errorf("find the muster binary: %w", err)
 	}
-	return ProgramsIn(filepath.Dir(self))
+	return BinariesIn(filepath.Dir(self))
 }
 
 // BinariesIn returns the binaries in a directory; the error says which is missing.
-func ProgramsIn(dir string) (Programs, error) {
-	p := Programs{
+func BinariesIn(dir string) (Binaries, error) {
+	p := Binaries{
 		Muster: filepath.Join(dir, "muster"),
 		Peer:   filepath.Join(dir, "muster-peer"),
 		Agent:  filepath.Join(dir, "muster-agent"),
 	}
 	for _, path := range []string{p.Muster, p.Peer, p.Agent} {
 		if _, err := os.Stat(path); err != nil {
-			return Programs{}, fmt.Errorf("a simulation needs muster, muster-peer and muster-agent in one directory: %w; install all three, or run make build", err)
+			return Binaries{}, fmt.Errorf("a simulation needs muster, muster-peer and muster-agent in one directory: %w; install all three, or run make build", err)
 		}
 	}
 	return p, nil
@@ -71,18 +71,18 @@ type Config struct {
 	Kops bool
 	// LaunchedWith lists the templates of each group's first workers, assigned round-robin. Start decides for groups
 	// without an entry.
-	Born map[string][]Template
+	LaunchedWith map[string][]Template
 	// Mesh is the gossip mesh. Empty means that of MeshOf.
-	Overlay Overlay
+	Mesh Mesh
 	// Dir is for configuration, state and logs. It must be empty or missing.
 	Dir string
 	// Binaries are the binaries to run. Required.
-	Programs Programs
+	Binaries Binaries
 	// Netns gives every node a network namespace. It needs root on Linux.
 	Netns bool
 	// FloatingIPs gives workers a list of floating IPs, which control-plane nodes own from [Lab.StartFloatingIPs] on.
 	// It needs Netns.
-	Hold bool
+	FloatingIPs bool
 	// Kubernetes are the binaries of a real control plane, which needs Netns: Kubernetes refuses API servers that
 	// advertise a loopback address. The zero value means the built-in API server.
 	Kubernetes Kubernetes
@@ -103,7 +103,7 @@ type Lab struct {
 	ca            *enrol.CA
 	loopbackClaim net.Listener // reserves the lab's addresses against other labs
 
-	overlayKey    string      // of the native mesh; set before anything runs
+	meshKey       string      // of the native mesh; set before anything runs
 	balancerSpace *netns.Node // set before anything runs; nil without namespaces
 
 	mu       sync.Mutex // guards the fields below; never held while waiting
@@ -118,7 +118,7 @@ type Lab struct {
 
 // startTimeout bounds the start of a lab on a busy machine. Each real API server needs seconds of CPU time.
 func (l *Lab) startTimeout() time.Duration {
-	if l.cfg.Kubernetes.Real() {
+	if l.cfg.Kubernetes.IsReal() {
 		return 4 * time.Minute
 	}
 	return time.Minute
@@ -170,14 +170,14 @@ func Run(ctx context.Context, cfg Config, use func(context.Context, *Lab) error)
 }
 
 func newLab(cfg Config) (*Lab, error) {
-	if cfg.Overlay == "" {
-		cfg.Overlay = OverlayOf(cfg.Cluster)
+	if cfg.Mesh == "" {
+		cfg.Mesh = MeshOf(cfg.Cluster)
 	}
 	l := &Lab{
 		cfg: cfg, log: cfg.Log, sup: proc.New(cfg.Log),
 		machines: make(map[string]*machine), removed: make(map[string]*machine),
 	}
-	if cfg.Kubernetes.Real() && !cfg.Netns {
+	if cfg.Kubernetes.IsReal() && !cfg.Netns {
 		return nil, &UsageError{errors.New("real API servers need network namespaces, because Kubernetes refuses to advertise a loopback address; add --netns (Linux, root)")}
 	}
 	network := netip.MustParsePrefix("10.213.0.0/16")
@@ -189,7 +189,7 @@ func newLab(cfg Config) (*Lab, error) {
 		if err := netns.Check(); err != nil {
 			return nil, &UsageError{fmt.Errorf("--netns: %w", err)}
 		}
-		l.net, err = netns.New(netns.Config{Supervisor: l.sup, Self: cfg.Programs.Muster, LogDir: cfg.Dir, IPv4: network, Log: cfg.Log})
+		l.net, err = netns.New(netns.Config{Supervisor: l.sup, Self: cfg.Binaries.Muster, LogDir: cfg.Dir, IPv4: network, Log: cfg.Log})
 	} else {
 		network, l.loopbackClaim, err = claimLoopback()
 	}
@@ -199,18 +199,18 @@ func newLab(cfg Config) (*Lab, error) {
 	if l.layout, err = NewLayout(cfg.Cluster, network); err != nil {
 		return nil, err
 	}
-	if cfg.Hold {
-		l.layout.hold()
+	if cfg.FloatingIPs {
+		l.layout.assignFloatingIPs()
 	}
-	l.declared = l.layout.declared(cfg.Start)
-	l.declared.Lookup = l.declared.Lookup || len(cfg.Born) > 0 // they have joined, whatever their role allows by now
+	l.declared = l.layout.initialDeclared(cfg.Start)
+	l.declared.Lookup = l.declared.Lookup || len(cfg.LaunchedWith) > 0 // they have joined, whatever their role allows by now
 	for i, n := range l.layout.Nodes {
-		m := newMachine(n, filepath.Join(cfg.Dir, n.Name), l.legacy())
+		m := newMachine(n, filepath.Join(cfg.Dir, n.Name), l.isLegacy())
 		m.template = l.declared.Templates[n.Group]
-		if born := cfg.Born[n.Group]; len(born) > 0 {
-			m.template = born[i%len(born)]
+		if launchedWith := cfg.LaunchedWith[n.Group]; len(launchedWith) > 0 {
+			m.template = launchedWith[i%len(launchedWith)]
 		}
-		m.stranded = m.template == BornUnresolved || m.template == BornGossip && cfg.Start == cluster.None
+		m.cannotJoin = m.template == TemplateUnresolved || m.template == TemplateGossip && cfg.Start == cluster.None
 		l.machines[n.Name] = m
 	}
 	return l, nil
@@ -276,7 +276,7 @@ func (l *Lab) writeSecrets() error {
 	if err := os.Mkdir(l.path("etcd"), 0o755); err != nil {
 		return err
 	}
-	if l.cfg.Kubernetes.Real() {
+	if l.cfg.Kubernetes.IsReal() {
 		if err := l.writeKubernetes(); err != nil {
 			return err
 		}
@@ -284,11 +284,11 @@ func (l *Lab) writeSecrets() error {
 	if err := l.issueClient(l.path("pki/operator"), "muster lab", "system:masters"); err != nil {
 		return err
 	}
-	if l.overlayKey, err = newOverlayKey(); err != nil {
+	if l.meshKey, err = newMeshKey(); err != nil {
 		return err
 	}
 	for _, m := range l.machines {
-		if err := m.prepare(l, l.overlayKey); err != nil {
+		if err := m.prepare(l, l.meshKey); err != nil {
 			return fmt.Errorf("prepare node %s: %w", m.Name, err)
 		}
 	}
@@ -327,15 +327,15 @@ func (l *Lab) addNamespace(ctx context.Context, name string, addr netip.Addr, ho
 func (l *Lab) writeSeeds() error {
 	var seeds []byte
 	for _, n := range l.Layout().ControlPlane() {
-		if l.legacy() {
+		if l.isLegacy() {
 			// As protokube gets them from the cloud: without ports.
 			seeds = fmt.Appendln(seeds, n.Addr)
 		} else {
-			seeds = fmt.Appendln(seeds, netip.AddrPortFrom(n.Addr, overlayPort))
+			seeds = fmt.Appendln(seeds, netip.AddrPortFrom(n.Addr, meshPort))
 		}
 	}
 	err := replaceFile(l.path("seeds"), seeds, 0o644)
-	if !l.mayBoot() {
+	if !l.canWorkersListInstances() {
 		seeds = nil
 	}
 	return errors.Join(err, replaceFile(l.path("seeds.workers"), seeds, 0o644))

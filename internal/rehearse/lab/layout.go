@@ -116,15 +116,15 @@ func (l Layout) Groups(role identity.Role) (groups []string) {
 	return groups
 }
 
-func (l Layout) addrs(port uint16) (addrs []netip.AddrPort) {
+func (l Layout) controlPlaneAddrs(port uint16) (addrs []netip.AddrPort) {
 	for _, n := range l.ControlPlane() {
 		addrs = append(addrs, netip.AddrPortFrom(n.Addr, port))
 	}
 	return addrs
 }
 
-// balancer returns the load balancer's address for a port; empty without one.
-func (l Layout) balancer(port uint16) []netip.AddrPort {
+// balancerAddrs returns the load balancer's address for a port; empty without one.
+func (l Layout) balancerAddrs(port uint16) []netip.AddrPort {
 	if !l.LoadBalancer.IsValid() {
 		return nil
 	}
@@ -132,37 +132,37 @@ func (l Layout) balancer(port uint16) []netip.AddrPort {
 }
 
 // Component is a kind of process on a node.
-type Program string
+type Component string
 
 // The components of a lab. Their names are keys in the JSON of muster lab status; [Component.Display] is for messages.
 // Kubelet represents everything on a worker that calls the API; APIServer is the small built-in one, and KubeAPIServer
 // the real one.
 const (
-	Peer         Program = "muster-peer"
-	Agent        Program = "muster-agent"
-	Kubelet      Program = "kubelet stand-in"
-	APIServer    Program = "API server (built in)"
-	LoadBalancer Program = "load balancer"
-	Stranger     Program = "unknown program" // not started by the lab
+	Peer           Component = "muster-peer"
+	Agent          Component = "muster-agent"
+	Kubelet        Component = "kubelet stand-in"
+	APIServer      Component = "API server (built in)"
+	LoadBalancer   Component = "load balancer"
+	UnknownProcess Component = "unknown program" // not started by the lab
 
-	KubeAPIServer Program = "kube-apiserver"
+	KubeAPIServer Component = "kube-apiserver"
 )
 
 // Display returns the name of the process as messages write it.
-func (p Program) Display() string {
+func (p Component) Display() string {
 	switch p {
 	case Kubelet:
 		return "fake kubelet"
 	case APIServer:
 		return "fake API server"
-	case Stranger:
+	case UnknownProcess:
 		return "unknown process"
 	}
 	return string(p)
 }
 
 // services returns the services section of a node's configuration.
-func (l Layout) services(n Node, p Program, discovery bool) []config.Service {
+func (l Layout) services(n Node, p Component, discovery bool) []config.Service {
 	api := config.Service{Name: "api.internal"}
 	// In a kOps cluster kops-controller.internal is the worker-facing service; in the lab Muster's own is behind it.
 	controller := config.Service{
@@ -177,8 +177,8 @@ func (l Layout) services(n Node, p Program, discovery bool) []config.Service {
 		}
 	}
 	if p == Agent {
-		api.LoadBalancer, api.Addresses = l.balancer(APIPort), l.list(APIPort)
-		controller.LoadBalancer, controller.Addresses = l.balancer(config.DiscoveryPort), l.list(config.DiscoveryPort)
+		api.LoadBalancer, api.Addresses = l.balancerAddrs(APIPort), l.bootAddrs(APIPort)
+		controller.LoadBalancer, controller.Addresses = l.balancerAddrs(config.DiscoveryPort), l.bootAddrs(config.DiscoveryPort)
 	}
 	return []config.Service{api, controller}
 }

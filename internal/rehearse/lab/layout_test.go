@@ -64,7 +64,7 @@ func TestLayoutSizes(t *testing.T) {
 		name        string
 		cps, worker int
 		balanced    bool
-		fault       string
+		wantErr     string
 	}{
 		{"the smallest cluster fits", 1, 1, false, ""},
 		{"250 nodes of each role fit", 250, 250, true, ""},
@@ -74,9 +74,9 @@ func TestLayoutSizes(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			l, err := NewLayout(spec(tt.balanced, group("cp", cluster.RoleControlPlane, tt.cps),
 				group("a", cluster.RoleNode, tt.worker/2), group("b", cluster.RoleNode, tt.worker-tt.worker/2)), testNetwork)
-			if tt.fault != "" {
-				if !errors.As(err, new(*UsageError)) || !strings.Contains(err.Error(), tt.fault) {
-					t.Fatalf("error %v, want a usage error with %q in it", err, tt.fault)
+			if tt.wantErr != "" {
+				if !errors.As(err, new(*UsageError)) || !strings.Contains(err.Error(), tt.wantErr) {
+					t.Fatalf("error %v, want a usage error with %q in it", err, tt.wantErr)
 				}
 				return
 			}
@@ -114,17 +114,17 @@ func TestServicesOfANode(t *testing.T) {
 		name         string
 		balanced     bool
 		worker       bool
-		program      Program
+		binary       Component
 		setDiscovery bool
 
 		publishAPI, publishController bool
 		balancers, addresses          int
 	}{
-		{name: "a worker's peer is told nothing but gossip", balanced: true, worker: true, program: Peer},
-		{name: "a worker's agent has balancer and list", balanced: true, worker: true, program: Agent, balancers: 1, addresses: 2},
-		{name: "without a balancer the list is all", worker: true, program: Agent, addresses: 2},
-		{name: "a control-plane node publishes its API", balanced: true, program: Peer, publishAPI: true},
-		{name: "and the worker-facing service once it serves it", balanced: true, program: Peer, setDiscovery: true, publishAPI: true, publishController: true},
+		{name: "a worker's peer is told nothing but gossip", balanced: true, worker: true, binary: Peer},
+		{name: "a worker's agent has balancer and list", balanced: true, worker: true, binary: Agent, balancers: 1, addresses: 2},
+		{name: "without a balancer the list is all", worker: true, binary: Agent, addresses: 2},
+		{name: "a control-plane node publishes its API", balanced: true, binary: Peer, publishAPI: true},
+		{name: "and the worker-facing service once it serves it", balanced: true, binary: Peer, setDiscovery: true, publishAPI: true, publishController: true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			l, err := NewLayout(spec(tt.balanced, group("cp", cluster.RoleControlPlane, 2), group("w", cluster.RoleNode, 1)), testNetwork)
@@ -135,7 +135,7 @@ func TestServicesOfANode(t *testing.T) {
 			if tt.worker {
 				n = l.Workers()[0]
 			}
-			services := l.services(n, tt.program, tt.setDiscovery)
+			services := l.services(n, tt.binary, tt.setDiscovery)
 			for i, want := range []struct {
 				publish bool
 				port    uint16

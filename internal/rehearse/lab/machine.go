@@ -27,7 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-const overlayPort = config.MeshPort
+const meshPort = config.MeshPort
 
 // machine is one node: its files, what should run on it, and what does run.
 type machine struct {
@@ -37,19 +37,19 @@ type machine struct {
 
 	legacy bool // its peer runs in protokube's place
 
-	mu        sync.Mutex                // guards the fields below
-	wanted    map[Program]bool          // what a boot starts
-	running   map[Program]*proc.Process // what was started, and may have ended
-	discovery bool                      // serves the worker-facing API
-	off       bool
-	split     bool // its legacy peer is separated from most others
-	probes    probeTally
-	template  Template // what a worker was created from
-	stranded  bool     // it is one of the first workers, and cannot join
+	mu         sync.Mutex                  // guards the fields below
+	wanted     map[Component]bool          // what a boot starts
+	running    map[Component]*proc.Process // what was started, and may have ended
+	discovery  bool                        // serves the worker-facing API
+	off        bool
+	split      bool // its legacy peer is separated from most others
+	probes     probeTally
+	template   Template // what a worker was created from
+	cannotJoin bool     // it is one of the first workers, and cannot join
 
-	flaw       Flaw   // of a kOps worker
-	waitingFor string // what its boot waits for; "" once its kubelet runs
-	bootID     int    // counts its boots
+	bootFailure BootFailure // of a kOps worker
+	waitingFor  string      // what its boot waits for; "" once its kubelet runs
+	bootID      int         // counts its boots
 }
 
 // probeTally is what the node's prober has measured.
@@ -59,7 +59,7 @@ type probeTally struct {
 }
 
 func newMachine(n Node, dir string, legacy bool) *machine {
-	return &machine{Node: n, dir: dir, legacy: legacy, wanted: make(map[Program]bool), running: make(map[Program]*proc.Process), off: true}
+	return &machine{Node: n, dir: dir, legacy: legacy, wanted: make(map[Component]bool), running: make(map[Component]*proc.Process), off: true}
 }
 
 // network returns the node's namespace and address, which change with [Lab.ChangeAddress].
@@ -72,11 +72,11 @@ func (m *machine) network() (*netns.Node, netip.Addr) {
 func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
 
 // setComponents sets the components that a boot of the node starts.
-func (m *machine) want(programs ...Program) {
+func (m *machine) setComponents(components ...Component) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	clear(m.wanted)
-	for _, p := range programs {
+	for _, p := range components {
 		m.wanted[p] = true
 	}
 }
@@ -91,7 +91,7 @@ func (m *machine) stateDir(l *Lab) string {
 }
 
 // prepare writes the initial files of a node.
-func (m *machine) prepare(l *Lab, overlayKey string) error {
+func (m *machine) prepare(l *Lab, meshKey string) error {
 	if err := os.MkdirAll(m.stateDir(l), 0o755); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (m *machine) prepare(l *Lab, overlayKey string) error {
 			return err
 		}
 	}
-	if err := os.WriteFile(m.path("overlay.keys"), []byte(overlayKey), 0o600); err != nil {
+	if err := os.WriteFile(m.path("overlay.keys"), []byte(meshKey), 0o600); err != nil {
 		return err
 	}
 	if err := l.writeGossipSecrets(m); err != nil {
@@ -116,7 +116,7 @@ func (m *machine) prepare(l *Lab, overlayKey string) error {
 	return l.issueKubelet(m)
 }
 
-func newOverlayKey() (string, error) {
+func newMeshKey() (string, error) {
 	key := make([]byte, 32)
 	if _, err := rand.Read(key); err != nil {
 		return "", err
@@ -140,7 +140,7 @@ func (m *machine) boot(ctx context.Context, l *Lab) error {
 	if kops {
 		return nil
 	}
-	for _, p := range []Program{APIServer, KubeAPIServer, Holder, Peer, Agent, Kubelet} {
+	for _, p := range []Component{APIServer, KubeAPIServer, FloatingIPDaemon, Peer, Agent, Kubelet} {
 		if err := m.startWanted(ctx, l, p); err != nil {
 			return err
 		}
@@ -159,10 +159,10 @@ func (m *machine) boot(ctx context.Context, l *Lab) error {
 }
 
 // startWanted starts a component of the template that is not running.
-func (m *machine) startWanted(ctx context.Context, l *Lab, p Program) error {
+func (m *machine) startWanted(ctx context.Context, l *Lab, p Component) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.off || !m.wanted[p] || m.alive(p) {
+	if m.off || !m.wanted[p] || m.isRunningLocked(p) {
 		return nil
 	}
 	return m.start(ctx, l, p)
@@ -175,9 +175,9 @@ const readyTimeout = 20 * time.Second
 func (m *machine) awaitDaemons(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
-	for _, p := range []Program{Peer, Agent} {
+	for _, p := range []Component{Peer, Agent} {
 		err := poll(ctx, func() (bool, error) {
-			process, wanted, err := m.program(p)
+			process, wanted, err := m.processOf(p)
 			switch {
 			case !wanted || process == nil:
 				return true, nil
@@ -196,7 +196,7 @@ func (m *machine) awaitDaemons(ctx context.Context) error {
 
 // processOf returns the process of a component, nil if none was started, and an error that makes poll give up if it has
 // ended. wanted is false if the node is off or its template lacks the component.
-func (m *machine) program(p Program) (process *proc.Process, wanted bool, err error) {
+func (m *machine) processOf(p Component) (process *proc.Process, wanted bool, err error) {
 	m.mu.Lock() // a restart holds it until the new process is there
 	defer m.mu.Unlock()
 	process = m.running[p]
@@ -207,9 +207,9 @@ func (m *machine) program(p Program) (process *proc.Process, wanted bool, err er
 }
 
 // checkProcessesRun returns an error that makes poll give up if a component of the template has ended.
-func (m *machine) endedProgram() error {
-	for _, p := range []Program{Peer, Agent, Kubelet} {
-		if _, _, err := m.program(p); err != nil {
+func (m *machine) checkProcessesRun() error {
+	for _, p := range []Component{Peer, Agent, Kubelet} {
+		if _, _, err := m.processOf(p); err != nil {
 			return fmt.Errorf("%s: %w", p.Display(), err)
 		}
 	}
@@ -222,8 +222,8 @@ func (m *machine) hostsReady(r status.Report) bool {
 }
 
 // start starts one component. The caller holds m.mu.
-func (m *machine) start(ctx context.Context, l *Lab, p Program) error {
-	spec, err := m.spec(l, p)
+func (m *machine) start(ctx context.Context, l *Lab, p Component) error {
+	spec, err := m.processSpec(l, p)
 	if err != nil {
 		return fmt.Errorf("configure %s on %s: %w", p.Display(), m.Name, err)
 	}
@@ -239,7 +239,7 @@ func (m *machine) start(ctx context.Context, l *Lab, p Program) error {
 }
 
 // isRunningLocked reports whether a component runs. The caller holds m.mu.
-func (m *machine) alive(p Program) bool {
+func (m *machine) isRunningLocked(p Component) bool {
 	process := m.running[p]
 	if process == nil {
 		return false
@@ -257,7 +257,7 @@ func (m *machine) alive(p Program) bool {
 const stopGrace = 4 * time.Second
 
 // stop stops one component gracefully and removes it from the template.
-func (m *machine) stop(ctx context.Context, p Program) error {
+func (m *machine) stop(ctx context.Context, p Component) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.wanted, p)
@@ -295,8 +295,8 @@ func (m *machine) powerOff(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// tail returns the ends of the node's logs, for error messages.
-func (m *machine) tail() string {
+// logTails returns the ends of the node's logs, for error messages.
+func (m *machine) logTails() string {
 	if m == nil {
 		return ""
 	}

@@ -22,12 +22,12 @@ func TestNoProberSeesItsOwnNodeLosePower(t *testing.T) {
 		t.Fatal(err)
 	}
 	for round := range 100 {
-		scripts := map[Program]string{
+		scripts := map[Component]string{
 			Agent:   `exec sleep 600 >"$0"`,
 			Kubelet: `exec <"$0"; echo connected; read line; echo refused`,
 		}
 		for i := range 30 {
-			scripts[Program(fmt.Sprint("other-", i, "-"))] = "exec sleep 600"
+			scripts[Component(fmt.Sprint("other-", i, "-"))] = "exec sleep 600"
 		}
 		for p, script := range scripts {
 			process, err := l.sup.Start(ctx, proc.Spec{Name: string(p), Path: "/bin/sh", Args: []string{"-c", script, pipe}, LogFile: m.path(fmt.Sprint(p, round))})

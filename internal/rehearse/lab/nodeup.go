@@ -34,7 +34,7 @@ func (l *Lab) runNodeups(ctx context.Context) error {
 			if err != nil {
 				continue // it has just been removed
 			}
-			if bootID, booting := m.booting(); booting {
+			if bootID, booting := m.isBooting(); booting {
 				tries.Go(func() { m.setBootResult(bootID, l.nodeup(ctx, m, bootID)) })
 			}
 		}
@@ -46,20 +46,20 @@ func (l *Lab) runNodeups(ctx context.Context) error {
 // it waits for. bootID is the boot that the attempt belongs to: after that it has no effect.
 func (l *Lab) nodeup(ctx context.Context, m *machine, bootID int) error {
 	m.mu.Lock()
-	born, flaw := m.template, m.flaw
+	launchedWith, bootFailure := m.template, m.bootFailure
 	m.mu.Unlock()
-	switch born {
-	case BornGossip:
+	switch launchedWith {
+	case TemplateGossip:
 		return l.nodeupGossip(ctx, m, bootID)
-	case BornUnresolved:
+	case TemplateUnresolved:
 		return fmt.Errorf("nodeup cannot resolve kops-controller.internal.%s to get its configuration", l.cfg.Cluster.Name)
 	}
-	return l.nodeupAddresses(ctx, m, bootID, l.userData(flaw))
+	return l.nodeupAddresses(ctx, m, bootID, l.userData(bootFailure))
 }
 
 // nodeupGossip reads the state store and leaves the names to protokube.
 func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
-	if !l.mayBoot() {
+	if !l.canWorkersListInstances() {
 		return errors.New("its IAM role is no longer allowed to list instances and read the state store, so it finds no gossip seed")
 	}
 	if err := m.startDuring(ctx, l, bootID, Peer); err != nil {
@@ -103,10 +103,10 @@ func (m *machine) duringBoot(bootID int, do func() error) error {
 }
 
 // startDuring starts a component unless it runs, in the given boot only.
-func (m *machine) startDuring(ctx context.Context, l *Lab, bootID int, p Program) error {
+func (m *machine) startDuring(ctx context.Context, l *Lab, bootID int, p Component) error {
 	return m.duringBoot(bootID, func() error {
 		m.wanted[p] = true
-		if m.alive(p) {
+		if m.isRunningLocked(p) {
 			return nil
 		}
 		return m.start(ctx, l, p)
@@ -128,8 +128,8 @@ func (m *machine) rewriteHosts(entries ...hosts.Entry) error {
 	return os.WriteFile(m.path("hosts"), content, 0o644)
 }
 
-// booting reports whether the node is one of kOps's, is on and has no kubelet yet, and returns the ID of its boot.
-func (m *machine) booting() (bootID int, yes bool) {
+// isBooting reports whether the node is one of kOps's, is on and has no kubelet yet, and returns the ID of its boot.
+func (m *machine) isBooting() (bootID int, yes bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.bootID, !m.off && m.waitingFor != ""
@@ -147,7 +147,7 @@ func (m *machine) setBootResult(bootID int, err error) {
 }
 
 // BootStatus returns what a kOps worker waits for between power-on and its kubelet; empty once that runs.
-func (l *Lab) Boot(name string) (waitingFor string, err error) {
+func (l *Lab) BootStatus(name string) (waitingFor string, err error) {
 	m, err := l.machine(name)
 	if err != nil {
 		return "", err
@@ -159,7 +159,7 @@ func (l *Lab) Boot(name string) (waitingFor string, err error) {
 
 // Replace replaces a worker by a new one from its group's current template, which keeps only the name and the
 // address.
-func (l *Lab) Replace(ctx context.Context, name string, flaw Flaw) error {
+func (l *Lab) Replace(ctx context.Context, name string, bootFailure BootFailure) error {
 	m, err := l.machine(name)
 	if err != nil {
 		return err
@@ -173,9 +173,9 @@ func (l *Lab) Replace(ctx context.Context, name string, flaw Flaw) error {
 	if err := m.reimage(l); err != nil {
 		return fmt.Errorf("replace %s: %w", name, err)
 	}
-	born := l.Declared().Templates[m.Group]
+	launchedWith := l.Declared().Templates[m.Group]
 	m.mu.Lock()
-	m.template, m.flaw, m.stranded = born, flaw, false
+	m.template, m.bootFailure, m.cannotJoin = launchedWith, bootFailure, false
 	m.mu.Unlock()
 	return l.PowerOnAsBefore(ctx, name)
 }

@@ -51,7 +51,7 @@ func (m *machine) observation() Observation {
 		Figures:  m.probes.Figures(),
 		Losses:   m.probes.Losses(),
 		Failures: m.probes.Failures(),
-		Stranded: m.stranded,
+		Stranded: m.cannotJoin,
 	}
 	for _, p := range o.Working {
 		o.Streak[p] = m.probes.Streak(p)
@@ -103,11 +103,11 @@ func (m *machine) readSamples() error {
 		return err
 	}
 	counted := &countingReader{r: f}
-	unread, err := m.probes.Read(counted)
+	partial, err := m.probes.Read(counted)
 	if err != nil {
 		return err
 	}
-	m.probes.offset += counted.n - int64(len(unread))
+	m.probes.offset += counted.n - int64(len(partial))
 	return nil
 }
 
@@ -122,9 +122,9 @@ func (c *countingReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// restartTally records that the node was off. Its prober was killed, perhaps in the middle of a line, which is
+// restartProbeTally records that the node was off. Its prober was killed, perhaps in the middle of a line, which is
 // truncated here so that the next one stands alone.
-func (m *machine) restartTally() {
+func (m *machine) restartProbeTally() {
 	_ = m.readSamples() // collectSamples reports errors
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -136,7 +136,7 @@ func (m *machine) restartTally() {
 
 // RunningComponents returns the lab's components that run on a node. Unlike [Lab.Running] it does not read the kernel's
 // tables of sockets, which probes make long.
-func (l *Lab) Programs(name string) (alive []Program, err error) {
+func (l *Lab) RunningComponents(name string) (alive []Component, err error) {
 	m, err := l.machine(name)
 	if err != nil {
 		return nil, err
@@ -144,7 +144,7 @@ func (l *Lab) Programs(name string) (alive []Program, err error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for p := range m.running {
-		if m.alive(p) {
+		if m.isRunningLocked(p) {
 			alive = append(alive, p)
 		}
 	}
@@ -153,11 +153,11 @@ func (l *Lab) Programs(name string) (alive []Program, err error) {
 
 // Running is one process on a node, according to the kernel.
 type Running struct {
-	Node    string
-	Program Program
-	PID     int
-	Usage   proc.Usage
-	Sockets []proc.Socket
+	Node      string
+	Component Component
+	PID       int
+	Usage     proc.Usage
+	Sockets   []proc.Socket
 }
 
 // Running returns the processes that run on a node now. Foreign processes that listen on a gossip port of the node are
@@ -168,9 +168,9 @@ func (l *Lab) Running(name string) ([]Running, error) {
 		return nil, err
 	}
 	m.mu.Lock()
-	processes := make(map[Program]*proc.Process, len(m.running))
+	processes := make(map[Component]*proc.Process, len(m.running))
 	for p, process := range m.running {
-		if m.alive(p) {
+		if m.isRunningLocked(p) {
 			processes[p] = process
 		}
 	}
@@ -193,7 +193,7 @@ func (l *Lab) Running(name string) ([]Running, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Running{Node: name, Program: p, PID: process.PID(), Usage: usage, Sockets: sockets})
+		all = append(all, Running{Node: name, Component: p, PID: process.PID(), Usage: usage, Sockets: sockets})
 	}
 	slices.SortFunc(all, func(a, b Running) int { return a.PID - b.PID })
 	space, addr := m.network()
@@ -202,14 +202,14 @@ func (l *Lab) Running(name string) ([]Running, error) {
 		return !ours || !slices.Contains(gossipPorts, s.Local.Port()) || slices.ContainsFunc(all, func(r Running) bool { return slices.Contains(r.Sockets, s) })
 	})
 	if len(unknownListeners) > 0 {
-		all = append(all, Running{Node: name, Program: Stranger, Sockets: unknownListeners})
+		all = append(all, Running{Node: name, Component: UnknownProcess, Sockets: unknownListeners})
 	}
 	return all, nil
 }
 
 // listeners returns the listening sockets in the node's network namespace; without namespaces those of all nodes. A
 // namespace without processes has none.
-func (m *machine) listeners(processes map[Program]*proc.Process) ([]proc.Socket, error) {
+func (m *machine) listeners(processes map[Component]*proc.Process) ([]proc.Socket, error) {
 	pid := os.Getpid()
 	if space, _ := m.network(); space != nil {
 		if len(processes) == 0 {
@@ -230,7 +230,7 @@ func (m *machine) listeners(processes map[Program]*proc.Process) ([]proc.Socket,
 var gossipPorts = []uint16{config.MeshPort, kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort}
 
 // Gossips reports whether r is muster-peer, whatever protocol it speaks, or listens on a gossip port.
-func (r Running) Gossips() bool { return r.Program == Peer || len(r.GossipSockets()) > 0 }
+func (r Running) Gossips() bool { return r.Component == Peer || len(r.GossipSockets()) > 0 }
 
 // GossipSockets returns the sockets of r on gossip ports.
 func (r Running) GossipSockets() (sockets []proc.Socket) {
@@ -243,7 +243,7 @@ func (r Running) GossipSockets() (sockets []proc.Socket) {
 }
 
 // Report returns the status of a node daemon.
-func (l *Lab) Report(ctx context.Context, name string, p Program) (status.Report, error) {
+func (l *Lab) Report(ctx context.Context, name string, p Component) (status.Report, error) {
 	at, err := l.Socket(name, p)
 	if err != nil {
 		return status.Report{}, err

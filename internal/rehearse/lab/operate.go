@@ -61,7 +61,7 @@ func (l *Lab) PowerOnAsBefore(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	m.restartTally()
+	m.restartProbeTally()
 	return m.boot(ctx, l)
 }
 
@@ -122,7 +122,7 @@ func (l *Lab) StopPeer(ctx context.Context, name string) error {
 }
 
 // restart restarts a component with a new configuration. A node that is off gets the new configuration when it boots.
-func (l *Lab) restart(ctx context.Context, m *machine, p Program) error {
+func (l *Lab) restart(ctx context.Context, m *machine, p Component) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if !m.wanted[p] {
@@ -178,7 +178,7 @@ func (l *Lab) addAgent(ctx context.Context, m *machine) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.wanted[Agent] = true
-	if m.off || m.alive(Agent) {
+	if m.off || m.isRunningLocked(Agent) {
 		return nil
 	}
 	return m.start(ctx, l, Agent)
@@ -218,7 +218,7 @@ func (l *Lab) StartLoadBalancer(ctx context.Context) error {
 	}
 	spec := proc.Spec{
 		Name:    string(LoadBalancer),
-		Path:    l.cfg.Programs.Muster,
+		Path:    l.cfg.Binaries.Muster,
 		Args:    []string{ProcessVerb, "loadbalancer", l.path("load-balancer.json")},
 		LogFile: l.path("load-balancer.log"),
 	}
@@ -309,7 +309,7 @@ func (l *Lab) readdress(ctx context.Context, m *machine, addr netip.Addr) error 
 //
 // In the native mesh they get another key, so that every datagram from the other side is refused. Legacy meshes have no
 // keys; there the peers of the named nodes are restarted on other ports, with each other as seeds.
-func (l *Lab) SplitOverlay(ctx context.Context, names ...string) (heal func(context.Context) error, err error) {
+func (l *Lab) SplitMesh(ctx context.Context, names ...string) (heal func(context.Context) error, err error) {
 	var undo []func(context.Context) error
 	heal = func(ctx context.Context) error {
 		var errs []error
@@ -319,10 +319,10 @@ func (l *Lab) SplitOverlay(ctx context.Context, names ...string) (heal func(cont
 		return errors.Join(errs...)
 	}
 	var key string
-	if l.legacy() {
+	if l.isLegacy() {
 		err = l.writeSplitSeeds(names)
 	} else {
-		key, err = newOverlayKey()
+		key, err = newMeshKey()
 	}
 	if err != nil {
 		return nil, err
@@ -332,18 +332,18 @@ func (l *Lab) SplitOverlay(ctx context.Context, names ...string) (heal func(cont
 		if err != nil {
 			return heal, err
 		}
-		mend, err := l.splitNode(ctx, m, key)
+		undoSplit, err := l.splitNode(ctx, m, key)
 		if err != nil {
 			return heal, err
 		}
-		undo = append(undo, mend)
+		undo = append(undo, undoSplit)
 	}
 	return heal, nil
 }
 
 // splitNode splits one node off.
-func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (mend func(context.Context) error, err error) {
-	if l.legacy() {
+func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (undoSplit func(context.Context) error, err error) {
+	if l.isLegacy() {
 		setSplit := func(ctx context.Context, split bool) error {
 			m.mu.Lock()
 			m.split = split
@@ -357,8 +357,8 @@ func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (mend func(
 	if err != nil {
 		return nil, err
 	}
-	mend = func(context.Context) error { return replaceFile(path, old, 0o600) }
-	return mend, replaceFile(path, []byte(key), 0o600)
+	undoSplit = func(context.Context) error { return replaceFile(path, old, 0o600) }
+	return undoSplit, replaceFile(path, []byte(key), 0o600)
 }
 
 // writeSplitSeeds writes the seeds of the nodes that are split off.
@@ -382,7 +382,7 @@ func (l *Lab) HostsFile(name string) (string, error) {
 }
 
 // Socket returns the address of a node daemon's status.
-func (l *Lab) Socket(name string, p Program) (config.Status, error) {
+func (l *Lab) Socket(name string, p Component) (config.Status, error) {
 	m, err := l.machine(name)
 	if err != nil {
 		return config.Status{}, err

@@ -12,19 +12,19 @@ import (
 )
 
 // Mesh is the gossip mesh that the nodes of a lab run before they leave gossip.
-type Overlay string
+type Mesh string
 
 // The meshes. With all but Native every node runs muster-peer in the place of kOps's protokube, on kOps's own ports.
 const (
-	Native         Overlay = "native"          // Muster's own
-	Weave          Overlay = "weave"           // kOps's mesh
-	KopsMemberlist Overlay = "kops-memberlist" // kOps's memberlist
-	Both           Overlay = "both"            // a primary that is read, and a secondary that is written too
+	Native         Mesh = "native"          // Muster's own
+	Weave          Mesh = "weave"           // kOps's mesh
+	KopsMemberlist Mesh = "kops-memberlist" // kOps's memberlist
+	Both           Mesh = "both"            // a primary that is read, and a secondary that is written too
 )
 
 // ParseMesh parses the name of a mesh.
-func ParseOverlay(s string) (Overlay, error) {
-	switch o := Overlay(s); o {
+func ParseMesh(s string) (Mesh, error) {
+	switch o := Mesh(s); o {
 	case Native, Weave, KopsMemberlist, Both:
 		return o, nil
 	}
@@ -32,16 +32,16 @@ func ParseOverlay(s string) (Overlay, error) {
 }
 
 // MeshOf returns the default mesh of a lab of the cluster: Native, or that of the spec's gossipConfig if it has one.
-func OverlayOf(c *cluster.Cluster) Overlay {
+func MeshOf(c *cluster.Cluster) Mesh {
 	if c.Gossip == nil {
 		return Native
 	}
-	return KopsOverlayOf(c)
+	return KopsMeshOf(c)
 }
 
 // KopsMeshOf returns the mesh that kOps's own nodes of the cluster run.
-func KopsOverlayOf(c *cluster.Cluster) Overlay {
-	primary, secondary := protocols(c)
+func KopsMeshOf(c *cluster.Cluster) Mesh {
+	primary, secondary := specProtocols(c)
 	switch {
 	case primary != secondary:
 		return Both
@@ -52,7 +52,7 @@ func KopsOverlayOf(c *cluster.Cluster) Overlay {
 }
 
 // specProtocols returns the protocols of the primary and the secondary mesh of a kOps cluster, with kOps's defaults.
-func protocols(c *cluster.Cluster) (primary, secondary cluster.GossipProtocol) {
+func specProtocols(c *cluster.Cluster) (primary, secondary cluster.GossipProtocol) {
 	primary, secondary = cluster.ProtocolMesh, cluster.ProtocolMemberlist
 	if g := c.Gossip; g != nil {
 		if g.Protocol != "" {
@@ -71,19 +71,19 @@ var protokubePorts = map[cluster.GossipProtocol]uint16{cluster.ProtocolMesh: kop
 // splitOffset is added to the ports of peers that are split off.
 const splitOffset = 10000
 
-// legacy reports whether the lab's nodes gossip as kOps's do.
-func (l *Lab) legacy() bool { return l.cfg.Overlay != Native }
+// isLegacy reports whether the lab's nodes gossip as kOps's do.
+func (l *Lab) isLegacy() bool { return l.cfg.Mesh != Native }
 
 // meshProtocols returns the protocols of the lab's legacy meshes, primary first; the second is empty if there is only
 // one.
-func (l *Lab) overlays() (primary, secondary cluster.GossipProtocol) {
-	switch l.cfg.Overlay {
+func (l *Lab) meshProtocols() (primary, secondary cluster.GossipProtocol) {
+	switch l.cfg.Mesh {
 	case Weave:
 		return cluster.ProtocolMesh, ""
 	case KopsMemberlist:
 		return cluster.ProtocolMemberlist, ""
 	}
-	primary, secondary = protocols(l.cfg.Cluster)
+	primary, secondary = specProtocols(l.cfg.Cluster)
 	if primary == secondary {
 		return cluster.ProtocolMesh, cluster.ProtocolMemberlist
 	}
@@ -92,7 +92,7 @@ func (l *Lab) overlays() (primary, secondary cluster.GossipProtocol) {
 
 // protokubeFlags returns the command line of a node's legacy peer. The caller holds m.mu.
 func (l *Lab) protokubeFlags(m *machine) []string {
-	primary, secondary := l.overlays()
+	primary, secondary := l.meshProtocols()
 	seeds := l.seedsFile(m)
 	if m.split {
 		seeds = l.path("seeds.split")
@@ -144,7 +144,7 @@ func (l *Lab) gossipSecrets() map[string]cluster.Secret {
 	secrets := make(map[string]cluster.Secret)
 	if g := l.cfg.Cluster.Gossip; g != nil {
 		secrets["gossip-secret"] = g.Secret
-		if g.Secondary != nil && l.cfg.Overlay == Both {
+		if g.Secondary != nil && l.cfg.Mesh == Both {
 			secrets["gossip-secret-secondary"] = g.Secondary.Secret
 		}
 	}

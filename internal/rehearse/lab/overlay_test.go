@@ -11,11 +11,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-func TestOverlayFollowsTheSpec(t *testing.T) {
+func TestMeshFollowsTheSpec(t *testing.T) {
 	for _, tt := range []struct {
 		name               string
 		gossip             *cluster.GossipConfig
-		want               Overlay
+		want               Mesh
 		primary, secondary cluster.GossipProtocol // of a lab on both
 	}{
 		{"a spec that says nothing", nil, Native, cluster.ProtocolMesh, cluster.ProtocolMemberlist},
@@ -28,27 +28,27 @@ func TestOverlayFollowsTheSpec(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			c := spec(true)
 			c.Gossip = tt.gossip
-			if got := OverlayOf(c); got != tt.want {
+			if got := MeshOf(c); got != tt.want {
 				t.Errorf("overlay %s, want %s", got, tt.want)
 			}
-			l := &Lab{declared: Declared{Controller: true}, cfg: Config{Cluster: c, Overlay: Both}}
-			if primary, secondary := l.overlays(); primary != tt.primary || secondary != tt.secondary {
+			l := &Lab{declared: Declared{Controller: true}, cfg: Config{Cluster: c, Mesh: Both}}
+			if primary, secondary := l.meshProtocols(); primary != tt.primary || secondary != tt.secondary {
 				t.Errorf("on both: %s and %s, want %s and %s", primary, secondary, tt.primary, tt.secondary)
 			}
 		})
 	}
 	for _, s := range []string{"native", "weave", "kops-memberlist", "both"} {
-		if o, err := ParseOverlay(s); err != nil || string(o) != s {
+		if o, err := ParseMesh(s); err != nil || string(o) != s {
 			t.Errorf("%s: %q, %v", s, o, err)
 		}
 	}
-	if _, err := ParseOverlay("mesh"); err == nil || !strings.Contains(err.Error(), "weave") {
+	if _, err := ParseMesh("mesh"); err == nil || !strings.Contains(err.Error(), "weave") {
 		t.Errorf("an unknown overlay gave %v; want the list", err)
 	}
 }
 
 // legacyLab is a lab of a control-plane node and a worker in a mesh. Nothing runs.
-func legacyLab(t *testing.T, o Overlay) *Lab {
+func legacyLab(t *testing.T, o Mesh) *Lab {
 	t.Helper()
 	c := spec(true, group("cp", cluster.RoleControlPlane, 1), group("w", cluster.RoleNode, 1))
 	c.Gossip = &cluster.GossipConfig{Secret: cluster.NewSecret("quite secret"), Secondary: &cluster.GossipConfig{Secret: cluster.NewSecret("secret too")}}
@@ -56,9 +56,9 @@ func legacyLab(t *testing.T, o Overlay) *Lab {
 	if err != nil {
 		t.Fatal(err)
 	}
-	l := &Lab{declared: Declared{Controller: true}, cfg: Config{Cluster: c, Overlay: o, Dir: t.TempDir()}, layout: layout, machines: make(map[string]*machine)}
+	l := &Lab{declared: Declared{Controller: true}, cfg: Config{Cluster: c, Mesh: o, Dir: t.TempDir()}, layout: layout, machines: make(map[string]*machine)}
 	for _, n := range layout.Nodes {
-		m := newMachine(n, filepath.Join(l.cfg.Dir, n.Name), l.legacy())
+		m := newMachine(n, filepath.Join(l.cfg.Dir, n.Name), l.isLegacy())
 		if err := os.MkdirAll(m.dir, 0o755); err != nil {
 			t.Fatal(err)
 		}
@@ -69,21 +69,21 @@ func legacyLab(t *testing.T, o Overlay) *Lab {
 
 func TestALegacyPeersFlags(t *testing.T) {
 	for _, tt := range []struct {
-		name    string
-		overlay Overlay
-		node    string
-		split   bool
-		has     []string
-		hasNot  string // the beginning of a flag
+		name   string
+		mesh   Mesh
+		node   string
+		split  bool
+		has    []string
+		hasNot string // the beginning of a flag
 	}{
-		{name: "a worker on the mesh", overlay: Weave, node: "w", has: []string{"--gossip-protocol=mesh", "--gossip-listen=127.90.2.1:3999", "--gossip-protocol-secondary="}, hasNot: "--publish"},
-		{name: "one overlay listens once", overlay: KopsMemberlist, node: "w", has: []string{"--gossip-protocol=memberlist", "--gossip-listen=127.90.2.1:4000", "--gossip-protocol-secondary="}, hasNot: "--gossip-listen-secondary"},
-		{name: "both", overlay: Both, node: "w", has: []string{"--gossip-protocol=mesh", "--gossip-listen=127.90.2.1:3999", "--gossip-protocol-secondary=memberlist", "--gossip-listen-secondary=127.90.2.1:4000"}},
-		{name: "cut off", overlay: Both, node: "w", split: true, has: []string{"--gossip-listen=127.90.2.1:13999", "--gossip-listen-secondary=127.90.2.1:14000"}},
-		{name: "a control-plane node publishes", overlay: Weave, node: "cp", has: []string{"--publish=api.internal=127.90.1.1:6443/readyz", "--publish=kops-controller.internal=127.90.1.1:6443/readyz"}},
+		{name: "a worker on the mesh", mesh: Weave, node: "w", has: []string{"--gossip-protocol=mesh", "--gossip-listen=127.90.2.1:3999", "--gossip-protocol-secondary="}, hasNot: "--publish"},
+		{name: "one overlay listens once", mesh: KopsMemberlist, node: "w", has: []string{"--gossip-protocol=memberlist", "--gossip-listen=127.90.2.1:4000", "--gossip-protocol-secondary="}, hasNot: "--gossip-listen-secondary"},
+		{name: "both", mesh: Both, node: "w", has: []string{"--gossip-protocol=mesh", "--gossip-listen=127.90.2.1:3999", "--gossip-protocol-secondary=memberlist", "--gossip-listen-secondary=127.90.2.1:4000"}},
+		{name: "cut off", mesh: Both, node: "w", split: true, has: []string{"--gossip-listen=127.90.2.1:13999", "--gossip-listen-secondary=127.90.2.1:14000"}},
+		{name: "a control-plane node publishes", mesh: Weave, node: "cp", has: []string{"--publish=api.internal=127.90.1.1:6443/readyz", "--publish=kops-controller.internal=127.90.1.1:6443/readyz"}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			l := legacyLab(t, tt.overlay)
+			l := legacyLab(t, tt.mesh)
 			m := l.machines[tt.node]
 			m.split = tt.split
 			got := l.protokubeFlags(m)
@@ -122,7 +122,7 @@ func TestALegacyPeerKeepsItsFlags(t *testing.T) {
 	}
 }
 
-func TestSecretsOfALegacyOverlayAreFilesOfTheirOwn(t *testing.T) {
+func TestLegacyMeshSecretsAreInSeparateFiles(t *testing.T) {
 	l := legacyLab(t, Both)
 	m := l.machines["w"]
 	if err := l.writeGossipSecrets(m); err != nil {

@@ -18,7 +18,7 @@ import (
 )
 
 // supervised returns a lab with one worker on which a shell script runs in place of a component.
-func supervised(t *testing.T, p Program, script string) (*Lab, *machine) {
+func supervised(t *testing.T, p Component, script string) (*Lab, *machine) {
 	t.Helper()
 	dir := t.TempDir()
 	m := newMachine(Node{Name: "w", Role: identity.Worker, Addr: netip.MustParseAddr("127.80.1.2")}, filepath.Join(dir, "w"), false)
@@ -41,7 +41,7 @@ func supervised(t *testing.T, p Program, script string) (*Lab, *machine) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.want(p)
+	m.setComponents(p)
 	m.off, m.running[p] = false, process
 	return &Lab{
 		cfg:      Config{Dir: dir, Log: slog.New(slog.DiscardHandler), Cluster: &cluster.Cluster{Name: "a.k8s.local"}, Kubernetes: Kubernetes{APIServer: "/bin/sh"}},
@@ -55,15 +55,15 @@ func supervised(t *testing.T, p Program, script string) (*Lab, *machine) {
 func TestAProgramThatHasEndedIsWaitedForNoLonger(t *testing.T) {
 	const script = "echo it cannot bind 127.80.1.2:7947 >&2; exit 3"
 	for name, test := range map[string]struct {
-		program Program
-		await   func(context.Context, *Lab, *machine) error
+		binary Component
+		await  func(context.Context, *Lab, *machine) error
 	}{
 		"a node daemon":       {Agent, func(ctx context.Context, _ *Lab, m *machine) error { return m.awaitDaemons(ctx) }},
 		"an API server":       {KubeAPIServer, func(ctx context.Context, l *Lab, m *machine) error { return m.awaitAPI(ctx, l) }},
 		"a worker's programs": {Kubelet, func(ctx context.Context, l *Lab, _ *machine) error { return l.awaitWorkers(ctx) }},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l, m := supervised(t, test.program, script)
+			l, m := supervised(t, test.binary, script)
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute) // far more than a shell needs to end
 			defer cancel()
 			err := test.await(ctx, l, m)

@@ -41,20 +41,20 @@ func ProcessMain(ctx context.Context, args []string, log *slog.Logger) error {
 	}
 	switch args[0] {
 	case "apiserver":
-		return runFrom(data, func(cfg apiserver.Config) error {
+		return decodeAndRun(data, func(cfg apiserver.Config) error {
 			cfg.Log = log
 			return apiserver.Run(ctx, cfg)
 		})
 	case "loadbalancer":
 		return loadbalancer.Run(ctx, loadbalancer.Config{SettingsFile: args[1], StatusSocket: args[1] + ".sock", Log: log})
 	case "kubelet":
-		return runFrom(data, func(cfg kubelet.Config) error { return kubelet.Run(ctx, cfg) })
+		return decodeAndRun(data, func(cfg kubelet.Config) error { return kubelet.Run(ctx, cfg) })
 	default:
 		return fmt.Errorf("unknown lab component %q", args[0])
 	}
 }
 
-func runFrom[T any](data []byte, run func(T) error) error {
+func decodeAndRun[T any](data []byte, run func(T) error) error {
 	var cfg T
 	if err := json.Unmarshal(data, &cfg); err != nil {
 		return err
@@ -66,7 +66,7 @@ func runFrom[T any](data []byte, run func(T) error) error {
 func (l *Lab) apiServerConfig(m *machine) apiserver.Config {
 	return apiserver.Config{
 		Name:         m.Name,
-		Listen:       netip.AddrPortFrom(m.listen(), APIPort),
+		Listen:       netip.AddrPortFrom(m.listenAddr(), APIPort),
 		Advertise:    netip.AddrPortFrom(m.Addr, APIPort),
 		CertFile:     m.path("apiserver.crt"),
 		KeyFile:      m.path("apiserver.key"),
@@ -76,8 +76,8 @@ func (l *Lab) apiServerConfig(m *machine) apiserver.Config {
 }
 
 // apiServer returns the component that serves the API on control-plane nodes.
-func (l *Lab) apiServer() Program {
-	if l.cfg.Kubernetes.Real() {
+func (l *Lab) apiServer() Component {
+	if l.cfg.Kubernetes.IsReal() {
 		return KubeAPIServer
 	}
 	return APIServer
@@ -97,7 +97,7 @@ func (l *Lab) writeBalancer(ctx context.Context) error {
 		return loadbalancer.Listener{
 			Name:        name,
 			Listen:      netip.AddrPortFrom(layout.LoadBalancer, port),
-			Targets:     layout.addrs(port),
+			Targets:     layout.controlPlaneAddrs(port),
 			HealthCheck: check,
 		}
 	}
@@ -131,7 +131,7 @@ func (l *Lab) writeBalancer(ctx context.Context) error {
 func (l *Lab) issueServer(m *machine) error {
 	name := l.cfg.Cluster.Name
 	id := identity.Identity{Cluster: name, Role: identity.ControlPlane, Node: m.Name}
-	return l.issue(m.path("apiserver"), id, enrol.IssueOptions{DNSNames: []string{kops.APIInternalPrefix + name, kops.APIPrefix + name, kops.ControllerPrefix + name}})
+	return l.issueCertificate(m.path("apiserver"), id, enrol.IssueOptions{DNSNames: []string{kops.APIInternalPrefix + name, kops.APIPrefix + name, kops.ControllerPrefix + name}})
 }
 
 // issueKubelet issues the certificate of a worker's fake kubelet: a node's, which may register itself only.
@@ -139,8 +139,8 @@ func (l *Lab) issueKubelet(m *machine) error {
 	return l.issueClient(m.path("kubelet"), "system:node:"+m.Name, "system:nodes")
 }
 
-// issue writes base.crt and base.key.
-func (l *Lab) issue(base string, id identity.Identity, o enrol.IssueOptions) error {
+// issueCertificate writes base.crt and base.key.
+func (l *Lab) issueCertificate(base string, id identity.Identity, o enrol.IssueOptions) error {
 	_, key, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
 		return err
@@ -163,8 +163,8 @@ func writeKeyPair(base string, der []byte, key crypto.Signer) error {
 	)
 }
 
-// pin returns the pin of the CA, for a worker's boot configuration.
-func (l *Lab) pin() string { return enrol.PinOf(l.ca.Certificate).String() }
+// caPin returns the pin of the CA, for a worker's boot configuration.
+func (l *Lab) caPin() string { return enrol.PinOf(l.ca.Certificate).String() }
 
 func (l *Lab) kubeletConfig(m *machine) kubelet.Config {
 	layout := l.Layout()
@@ -177,13 +177,13 @@ func (l *Lab) kubeletConfig(m *machine) kubelet.Config {
 		Certificate: m.path("kubelet.crt"),
 		Key:         m.path("kubelet.key"),
 		Samples:     m.samplesFile(),
-		Lease:       l.cfg.Kubernetes.Real(),
+		Lease:       l.cfg.Kubernetes.IsReal(),
 		Targets:     []probe.Target{{Path: probe.ByName, Port: APIPort}},
 	}
 	if cfg.Lease {
 		cfg.Pause = kubernetesPause
 	}
-	for _, a := range layout.balancer(APIPort) {
+	for _, a := range layout.balancerAddrs(APIPort) {
 		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LoadBalancer, Addr: a})
 	}
 	if m.wanted[Agent] {

@@ -15,18 +15,18 @@ func (l *Lab) Stalls() stall.History { return l.stalls.History() }
 func (l *Lab) monitorStalls(ctx context.Context) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var monitor sync.WaitGroup
-	monitor.Go(func() { l.stalls.Run(ctx, l.monitored) })
+	monitor.Go(func() { l.stalls.Run(ctx, l.monitoredProcesses) })
 	return func() {
 		cancel()
 		monitor.Wait()
 	}
 }
 
-// monitored returns the lab's processes and this one, which runs the checks.
-func (l *Lab) monitored() []stall.Process {
+// monitoredProcesses returns the lab's processes and this one, which runs the checks.
+func (l *Lab) monitoredProcesses() []stall.Process {
 	all := []stall.Process{{PID: os.Getpid()}}
 	for _, p := range l.sup.Processes() {
-		all = append(all, stall.Process{PID: p.PID(), UnderTest: p.Path() == l.cfg.Programs.Peer || p.Path() == l.cfg.Programs.Agent})
+		all = append(all, stall.Process{PID: p.PID(), UnderTest: p.Path() == l.cfg.Binaries.Peer || p.Path() == l.cfg.Binaries.Agent})
 	}
 	return all
 }

@@ -24,7 +24,7 @@ func (l *Lab) startAll(ctx context.Context) error {
 	if err := l.addNamespaces(ctx, layout); err != nil {
 		return err
 	}
-	if l.cfg.Kubernetes.Real() {
+	if l.cfg.Kubernetes.IsReal() {
 		if err := l.startEtcd(ctx); err != nil {
 			return err
 		}
@@ -40,7 +40,7 @@ func (l *Lab) startAll(ctx context.Context) error {
 			if err != nil {
 				return err
 			}
-			m.want(l.controlPlanePrograms()...)
+			m.setComponents(l.controlPlaneComponents()...)
 			m.discovery = l.cfg.Start != cluster.Gossip
 			return l.PowerOn(ctx, n.Name)
 		})
@@ -61,14 +61,14 @@ func (l *Lab) startAll(ctx context.Context) error {
 }
 
 // controlPlaneComponents returns the initial components of a control-plane node.
-func (l *Lab) controlPlanePrograms() []Program {
+func (l *Lab) controlPlaneComponents() []Component {
 	switch {
 	case l.cfg.Start == cluster.None:
-		return []Program{l.apiServer(), Agent}
-	case l.cfg.Start == cluster.Hybrid && l.legacy():
-		return []Program{l.apiServer(), Peer, Agent} // a peer in protokube's place serves no workers
+		return []Component{l.apiServer(), Agent}
+	case l.cfg.Start == cluster.Hybrid && l.isLegacy():
+		return []Component{l.apiServer(), Peer, Agent} // a peer in protokube's place serves no workers
 	default:
-		return []Program{l.apiServer(), Peer}
+		return []Component{l.apiServer(), Peer}
 	}
 }
 
@@ -78,7 +78,7 @@ func (l *Lab) startWorker(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := l.equip(m); err != nil {
+	if err := l.setWorkerComponents(m); err != nil {
 		return err
 	}
 	return l.PowerOn(ctx, name)
@@ -93,14 +93,14 @@ func (l *Lab) awaitWorkers(ctx context.Context) error {
 		}
 		began := time.Now()
 		err = poll(ctx, func() (bool, error) {
-			if err := m.endedProgram(); err != nil {
+			if err := m.checkProcessesRun(); err != nil {
 				return false, err
 			}
 			o, err := l.Observe(n.Name)
 			return err == nil && (o.Stranded || o.Streak["name"] >= 3), err
 		})
 		if err != nil {
-			return fmt.Errorf("worker %s cannot reach the API after %s: %w%s", n.Name, humanize.Duration(time.Since(began)), err, m.tail())
+			return fmt.Errorf("worker %s cannot reach the API after %s: %w%s", n.Name, humanize.Duration(time.Since(began)), err, m.logTails())
 		}
 	}
 	return nil

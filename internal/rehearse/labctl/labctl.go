@@ -50,16 +50,16 @@ type Balancer struct {
 
 // NodeStatus is one node of a lab.
 type NodeStatus struct {
-	Name     string                  `json:"name"`
-	Role     string                  `json:"role"`
-	Group    string                  `json:"group"`
-	Born     lab.Template            `json:"born,omitempty"`   // workers: the template that they were made from
-	Serves   bool                    `json:"serves,omitempty"` // control plane: made to serve workers
-	Addr     string                  `json:"addr"`
-	Hosts    string                  `json:"hostsFile"`
-	Programs map[lab.Program]Process `json:"programs"`
-	Working  []probe.Path            `json:"working,omitempty"` // workers: paths that work
-	Probes   []probe.Figures         `json:"probes,omitempty"`
+	Name     string                    `json:"name"`
+	Role     string                    `json:"role"`
+	Group    string                    `json:"group"`
+	Born     lab.Template              `json:"born,omitempty"`   // workers: the template that they were made from
+	Serves   bool                      `json:"serves,omitempty"` // control plane: made to serve workers
+	Addr     string                    `json:"addr"`
+	Hosts    string                    `json:"hostsFile"`
+	Programs map[lab.Component]Process `json:"programs"`
+	Working  []probe.Path              `json:"working,omitempty"` // workers: paths that work
+	Probes   []probe.Figures           `json:"probes,omitempty"`
 }
 
 // Process is one process of a node.
@@ -103,7 +103,7 @@ func With(ctx context.Context, cfg lab.Config, use func(context.Context, *lab.La
 
 func newSupervisor(l *lab.Lab, cfg lab.Config, manifest string) *supervisor {
 	s := &supervisor{lab: l, cfg: cfg, manifest: manifest, api: lab.APIServer, since: time.Now(), log: cmp.Or(cfg.Log, slog.New(slog.DiscardHandler)), operating: make(chan struct{}, 1)}
-	if cfg.Kubernetes.Real() {
+	if cfg.Kubernetes.IsReal() {
 		s.api = lab.KubeAPIServer
 	}
 	return s
@@ -116,7 +116,7 @@ type supervisor struct {
 	lab      *lab.Lab
 	cfg      lab.Config
 	manifest string
-	api      lab.Program
+	api      lab.Component
 	since    time.Time
 	log      *slog.Logger
 
@@ -177,7 +177,7 @@ func (s *supervisor) strike(ctx context.Context, name, node string) (string, err
 	}
 	strike := kind.Aim(s.lab.Layout(), "")
 	if node != "" && strike.Target != "" {
-		if _, err := s.lab.Programs(node); err != nil {
+		if _, err := s.lab.RunningComponents(node); err != nil {
 			return "", &lab.UsageError{Err: err}
 		}
 		strike.Target = node
@@ -212,16 +212,16 @@ func (s *supervisor) status(outline bool) (Status, error) {
 	s.mu.Lock()
 	st := Status{
 		Cluster: s.cfg.Cluster.Name, Kops: s.cfg.Kops, Manifest: s.manifest, Dir: s.lab.Dir(), API: string(s.api), Since: s.since,
-		Faults: append([]string{}, s.faults...), Bridges: s.lab.Gossips(), Stalls: s.lab.Stalls(),
+		Faults: append([]string{}, s.faults...), Bridges: s.lab.UsesKopsGossip(), Stalls: s.lab.Stalls(),
 		Departed: make(map[string][]probe.Figures), Losses: make(map[string][]probe.Loss),
 	}
 	s.mu.Unlock()
 	layout := s.lab.Layout()
 	if layout.LoadBalancer.IsValid() {
 		st.Balancer = new(Balancer)
-		st.Balancer.API, st.Balancer.Discovery = s.lab.Balances()
+		st.Balancer.API, st.Balancer.Discovery = s.lab.LoadBalancerState()
 	}
-	for name, o := range s.lab.Departed() {
+	for name, o := range s.lab.RemovedWorkers() {
 		st.Departed[name] = o.Figures
 		if len(o.Losses) > 0 {
 			st.Losses[name] = o.Losses
@@ -244,7 +244,7 @@ func (s *supervisor) status(outline bool) (Status, error) {
 }
 
 func (s *supervisor) nodeStatus(n lab.Node, outline bool) (NodeStatus, []probe.Loss, error) {
-	ns := NodeStatus{Name: n.Name, Role: string(n.Role), Group: n.Group, Addr: n.Addr.String(), Programs: make(map[lab.Program]Process)}
+	ns := NodeStatus{Name: n.Name, Role: string(n.Role), Group: n.Group, Addr: n.Addr.String(), Programs: make(map[lab.Component]Process)}
 	var err error
 	if ns.Hosts, err = s.lab.HostsFile(n.Name); err != nil {
 		return ns, nil, err
@@ -254,17 +254,17 @@ func (s *supervisor) nodeStatus(n lab.Node, outline bool) (NodeStatus, []probe.L
 		return ns, nil, err
 	}
 	for _, r := range running {
-		ns.Programs[r.Program] = Process{PID: r.PID, RSS: r.Usage.RSS, Gossip: r.Gossips()}
+		ns.Programs[r.Component] = Process{PID: r.PID, RSS: r.Usage.RSS, Gossip: r.Gossips()}
 	}
 	o, err := s.lab.Observe(n.Name)
 	if err != nil {
 		return ns, nil, err
 	}
 	ns.Working, ns.Probes = o.Working, o.Figures
-	if ns.Born, err = s.lab.BornAs(n.Name); err != nil {
+	if ns.Born, err = s.lab.LaunchedWith(n.Name); err != nil {
 		return ns, nil, err
 	}
-	ns.Serves, err = s.lab.Serves(n.Name)
+	ns.Serves, err = s.lab.ServesWorkers(n.Name)
 	return ns, o.Losses, err
 }
 
@@ -273,9 +273,9 @@ func (s *supervisor) running(node string, outline bool) (all []lab.Running, err 
 	if !outline {
 		return s.lab.Running(node)
 	}
-	programs, err := s.lab.Programs(node)
+	programs, err := s.lab.RunningComponents(node)
 	for _, p := range programs {
-		all = append(all, lab.Running{Program: p})
+		all = append(all, lab.Running{Component: p})
 	}
 	return all, err
 }

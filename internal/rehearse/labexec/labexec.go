@@ -149,7 +149,7 @@ func (e *Executor) state(v view) plan.State {
 	for _, n := range v.controlPlane() {
 		s.ControlPlaneServesAgent = s.ControlPlaneServesAgent && n.Serves
 		switch {
-		case !runs(n, lab.Program(v.API)):
+		case !runs(n, lab.Component(v.API)):
 			s.ControlPlaneDown++
 		case gossips(n):
 			s.ControlPlane.GossipKnown++
@@ -169,8 +169,8 @@ func (e *Executor) state(v view) plan.State {
 // classes maps the lab's templates to the planner's classes, which have the same
 // names.
 var classes = map[lab.Template]plan.Class{
-	lab.BornGossip: plan.Gossip, lab.BornUnresolved: plan.Unresolved,
-	lab.BornHybrid: plan.Hybrid, lab.BornNone: plan.None, lab.BornList: plan.List,
+	lab.TemplateGossip: plan.Gossip, lab.TemplateUnresolved: plan.Unresolved,
+	lab.TemplateHybrid: plan.Hybrid, lab.TemplateNone: plan.None, lab.TemplateList: plan.List,
 }
 
 func classOf(t lab.Template) plan.Class { return classes[t] }

@@ -101,11 +101,11 @@ func gossiping(t *testing.T) *fakeLab {
 		},
 		declared: lab.Declared{
 			Lookup: true, Controller: true, Ports: true,
-			Templates: map[string]lab.Template{"blue": lab.BornGossip, "red": lab.BornGossip},
+			Templates: map[string]lab.Template{"blue": lab.TemplateGossip, "red": lab.TemplateGossip},
 		},
 	}
-	node := func(name, role, group string, born lab.Template, programs ...lab.Program) {
-		n := labctl.NodeStatus{Name: name, Role: role, Group: group, Born: born, Programs: make(map[lab.Program]labctl.Process)}
+	node := func(name, role, group string, born lab.Template, programs ...lab.Component) {
+		n := labctl.NodeStatus{Name: name, Role: role, Group: group, Born: born, Programs: make(map[lab.Component]labctl.Process)}
 		for _, p := range programs {
 			n.Programs[p] = labctl.Process{PID: 1, Gossip: p == lab.Peer}
 		}
@@ -115,9 +115,9 @@ func gossiping(t *testing.T) *fakeLab {
 		node(name, "control-plane", "cp", "", lab.APIServer, lab.Peer)
 	}
 	for _, name := range []string{"blue-1", "blue-2"} {
-		node(name, "worker", "blue", lab.BornGossip, lab.Peer)
+		node(name, "worker", "blue", lab.TemplateGossip, lab.Peer)
 	}
-	node("red-1", "worker", "red", lab.BornGossip, lab.Peer)
+	node("red-1", "worker", "red", lab.TemplateGossip, lab.Peer)
 	return f
 }
 
@@ -191,7 +191,7 @@ func TestAnEditedManifestIsAnotherFact(t *testing.T) {
 func TestEachStepIsLaidOut(t *testing.T) {
 	agents := func(f *fakeLab) {
 		f.declared.None = true
-		f.declared.Templates = map[string]lab.Template{"blue": lab.BornNone, "red": lab.BornNone}
+		f.declared.Templates = map[string]lab.Template{"blue": lab.TemplateNone, "red": lab.TemplateNone}
 	}
 	for _, tt := range []struct {
 		name string
@@ -211,7 +211,7 @@ func TestEachStepIsLaidOut(t *testing.T) {
 		}},
 		{name: "a canary that has not come to the end of its boot is booted again", step: "canary", now: func(f *fakeLab) {
 			agents(f)
-			f.status.Nodes = append(f.status.Nodes, labctl.NodeStatus{Name: "blue-1-g2", Role: "worker", Group: "blue", Born: lab.BornNone})
+			f.status.Nodes = append(f.status.Nodes, labctl.NodeStatus{Name: "blue-1-g2", Role: "worker", Group: "blue", Born: lab.TemplateNone})
 		}, want: []string{"join blue-1-g2", "leave blue-1", "join red-1-g2", "leave red-1"}},
 		{name: "a canary that is up does not join twice", step: "canary", now: func(f *fakeLab) {
 			agents(f)
@@ -219,17 +219,17 @@ func TestEachStepIsLaidOut(t *testing.T) {
 		}, want: []string{"leave blue-1", "join red-1-g2", "leave red-1"}},
 		{name: "a group with a canary gets no second", step: "canary", now: func(f *fakeLab) {
 			agents(f)
-			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.BornNone
+			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join red-1-g2", "leave red-1"}},
 		{name: "a roll leaves those alone that are new", step: "roll-workers", now: func(f *fakeLab) {
 			agents(f)
-			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.BornNone
+			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join blue-2-g2", "leave blue-2", "join red-1-g2", "leave red-1"}},
 		{name: "who is replaced on the way back is of a later generation", step: "roll-workers", now: func(f *fakeLab) {
-			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.BornNone
+			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join blue-1-g3", "leave blue-1-g2"}},
 		{name: "a successor is not called like another group", step: "roll-workers", now: func(f *fakeLab) {
-			f.declared.Templates = map[string]lab.Template{"gpu-g4": lab.BornNone, "gpu": lab.BornNone, "gpu-g2": lab.BornNone}
+			f.declared.Templates = map[string]lab.Template{"gpu-g4": lab.TemplateNone, "gpu": lab.TemplateNone, "gpu-g2": lab.TemplateNone}
 			f.status.Nodes[3].Name, f.status.Nodes[3].Group = "gpu-g4", "gpu-g4"
 			f.status.Nodes[4].Name, f.status.Nodes[4].Group = "gpu", "gpu"
 		}, want: []string{"join gpu-g3", "leave gpu", "join gpu-g4-g2", "leave gpu-g4"}},
@@ -263,8 +263,8 @@ func TestEachStepIsLaidOut(t *testing.T) {
 // booted is a worker without gossip that is up.
 func booted(name, group string) labctl.NodeStatus {
 	return labctl.NodeStatus{
-		Name: name, Role: "worker", Group: group, Born: lab.BornNone,
-		Programs: map[lab.Program]labctl.Process{lab.Agent: {PID: 1}, lab.Kubelet: {PID: 1}},
+		Name: name, Role: "worker", Group: group, Born: lab.TemplateNone,
+		Programs: map[lab.Component]labctl.Process{lab.Agent: {PID: 1}, lab.Kubelet: {PID: 1}},
 	}
 }
 
@@ -324,8 +324,8 @@ func TestWhatIsDeclaredComesBack(t *testing.T) {
 		carry(t, e, step)
 	}
 	for g, template := range f.declared.Templates {
-		if template != lab.BornNone {
-			t.Errorf("workers of %s are born %s; want %s", g, template, lab.BornNone)
+		if template != lab.TemplateNone {
+			t.Errorf("workers of %s are born %s; want %s", g, template, lab.TemplateNone)
 		}
 	}
 	for _, step := range []plan.StepID{"update-control-plane", "remove-dns-controller", "narrow", "unset-none", "restore-workers", "restore-control-plane"} {
@@ -344,7 +344,7 @@ func TestWhatIsDeclaredComesBack(t *testing.T) {
 
 func TestACanaryThatDoesNotJoinIsTakenAwayWithItsLastWords(t *testing.T) {
 	f := gossiping(t)
-	f.declared.Templates["red"] = lab.BornUnresolved
+	f.declared.Templates["red"] = lab.TemplateUnresolved
 	f.fails = "add-worker red red-1-g2"
 	e := executor(t, f)
 	actions, err := e.Actions(t.Context(), plan.Planned{ID: "canary"})
@@ -370,7 +370,7 @@ func TestACanaryThatDoesNotJoinIsTakenAwayWithItsLastWords(t *testing.T) {
 func TestAGateIsAskedWhereTheLabIs(t *testing.T) {
 	f := gossiping(t)
 	e := executor(t, f)
-	f.declared.Templates["red"] = lab.BornNone
+	f.declared.Templates["red"] = lab.TemplateNone
 	actions, err := e.Actions(t.Context(), plan.Planned{ID: "roll-workers"})
 	if err != nil {
 		t.Fatal(err)

@@ -48,10 +48,10 @@ func TestAnUpdateHasKopssSideEffects(t *testing.T) {
 		lookup, controller bool
 		born               lab.Template
 	}{
-		{plan.Kops, "update-workers", false, true, lab.BornHybrid},
-		{plan.Kops, "update-workers-held", true, true, lab.BornHybrid},
-		{plan.Kops, "set-none update-control-plane", false, false, lab.BornGossip},
-		{plan.Terraform, "set-none update-workers", true, true, lab.BornNone},
+		{plan.Kops, "update-workers", false, true, lab.TemplateHybrid},
+		{plan.Kops, "update-workers-held", true, true, lab.TemplateHybrid},
+		{plan.Kops, "set-none update-control-plane", false, false, lab.TemplateGossip},
+		{plan.Terraform, "set-none update-workers", true, true, lab.TemplateNone},
 	} {
 		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: tt.via}))
 		for step := range strings.FieldsSeq(tt.steps) {

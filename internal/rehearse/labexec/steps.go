@@ -270,7 +270,7 @@ func (l *layout) rollControlPlane() {
 	}
 }
 
-func runs(n labctl.NodeStatus, p lab.Program) bool {
+func runs(n labctl.NodeStatus, p lab.Component) bool {
 	_, up := n.Programs[p]
 	return up
 }

@@ -52,11 +52,11 @@ func (l *layout) template(group string) lab.Template {
 
 // joinsBy describes, by template, how a worker finds the API.
 var joinsBy = map[lab.Template]string{
-	lab.BornGossip:     "uses gossip",
-	lab.BornUnresolved: "has no API address, so it cannot join",
-	lab.BornHybrid:     "uses the load balancer",
-	lab.BornNone:       "uses the load balancer",
-	lab.BornList:       "uses the control plane's addresses",
+	lab.TemplateGossip:     "uses gossip",
+	lab.TemplateUnresolved: "has no API address, so it cannot join",
+	lab.TemplateHybrid:     "uses the load balancer",
+	lab.TemplateNone:       "uses the load balancer",
+	lab.TemplateList:       "uses the control plane's addresses",
 }
 
 // outdated returns the workers of a group that are not of its template.

@@ -30,11 +30,11 @@ type World interface {
 	// Running returns the processes on a node, as the kernel lists them.
 	Running(node string) ([]lab.Running, error)
 	// RunningComponents returns the lab's own components that run on a node.
-	Programs(node string) ([]lab.Program, error)
+	RunningComponents(node string) ([]lab.Component, error)
 	// BootStatus returns what a kOps worker waits for; empty once its kubelet runs.
-	Boot(node string) (string, error)
+	BootStatus(node string) (string, error)
 	// Report asks a node daemon for its status.
-	Report(ctx context.Context, node string, p lab.Program) (status.Report, error)
+	Report(ctx context.Context, node string, p lab.Component) (status.Report, error)
 	// Call makes one HTTPS request from a node. The certificate is verified against
 	// serverName, whatever the address.
 	Call(ctx context.Context, from string, to netip.AddrPort, serverName, path string) error
@@ -234,7 +234,7 @@ func servesAddr(r status.Report, addr netip.Addr) bool {
 // bootedGate checks that a kOps worker has booted and its kubelet runs.
 func (g gates) joined(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " has booted", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
-		waits, err := g.world.Boot(n.Name)
+		waits, err := g.world.BootStatus(n.Name)
 		switch {
 		case err != nil:
 			return unknown(err)
@@ -315,7 +315,7 @@ func GossipOn(w World, name string) (evidence.Gossip, error) {
 	}
 	for _, r := range running {
 		if r.Gossips() {
-			g.Processes = append(g.Processes, fmt.Sprintf("%s (pid %d)", r.Program.Display(), r.PID))
+			g.Processes = append(g.Processes, fmt.Sprintf("%s (pid %d)", r.Component.Display(), r.PID))
 		}
 		for _, s := range r.GossipSockets() {
 			g.Ports = append(g.Ports, fmt.Sprintf("%s %s", s.Network, s.Local))

@@ -38,13 +38,15 @@ func (w *world) Layout() lab.Layout                           { return w.layout 
 func (w *world) Observe(string) (lab.Observation, error)      { return w.observation, w.observeErr }
 func (w *world) Running(name string) ([]lab.Running, error)   { return w.running[name], w.runningErr }
 func (w *world) NodesReady(context.Context) ([]string, error) { return w.ready, w.nodesErr }
-func (w *world) Report(context.Context, string, lab.Program) (status.Report, error) {
+func (w *world) Report(context.Context, string, lab.Component) (status.Report, error) {
 	return w.agent, w.agentErr
 }
 func (w *world) Call(context.Context, string, netip.AddrPort, string, string) error { return w.callErr }
 
-func (w *world) Boot(string) (string, error)            { return w.waits, nil }
-func (w *world) Programs(string) ([]lab.Program, error) { return []lab.Program{lab.Agent}, nil }
+func (w *world) BootStatus(string) (string, error) { return w.waits, nil }
+func (w *world) RunningComponents(string) ([]lab.Component, error) {
+	return []lab.Component{lab.Agent}, nil
+}
 
 // healthy is a cluster of two control-plane nodes and three workers in two
 // groups, in which every gate passes.
@@ -80,8 +82,8 @@ func healthy(t *testing.T) *world {
 
 func TestGates(t *testing.T) {
 	broken := errors.New("cannot look")
-	gossip := lab.Running{Program: lab.Peer, PID: 7}
-	hidden := lab.Running{Program: lab.Kubelet, PID: 8, Sockets: []proc.Socket{{Network: "udp", Local: netip.MustParseAddrPort("127.9.2.1:4000")}}}
+	gossip := lab.Running{Component: lab.Peer, PID: 7}
+	hidden := lab.Running{Component: lab.Kubelet, PID: 8, Sockets: []proc.Socket{{Network: "udp", Local: netip.MustParseAddrPort("127.9.2.1:4000")}}}
 	for _, tt := range []struct {
 		name  string
 		gate  func(gates, lab.Node) reconcile.Gate
@@ -148,23 +150,23 @@ func TestGates(t *testing.T) {
 // A process gossips if it listens on a gossip port, Muster's own or one of kOps's
 // four, and so does every muster-peer, whatever its ports.
 func TestGossipIsGoneOnlyWithEveryProcessAndPort(t *testing.T) {
-	listener := func(program lab.Program, network string, port uint16) lab.Running {
-		return lab.Running{Program: program, Sockets: []proc.Socket{{Network: network, Local: netip.AddrPortFrom(netip.MustParseAddr("127.9.2.1"), port)}}}
+	listener := func(program lab.Component, network string, port uint16) lab.Running {
+		return lab.Running{Component: program, Sockets: []proc.Socket{{Network: network, Local: netip.AddrPortFrom(netip.MustParseAddr("127.9.2.1"), port)}}}
 	}
 	for _, tt := range []struct {
 		name    string
 		running lab.Running
 		want    journal.Verdict
 	}{
-		{"nothing at all", lab.Running{Program: lab.Kubelet}, journal.Pass},
+		{"nothing at all", lab.Running{Component: lab.Kubelet}, journal.Pass},
 		{"an agent and its balancer", listener(lab.Agent, "tcp", 6444), journal.Pass},
-		{"a peer that listens nowhere", lab.Running{Program: lab.Peer}, journal.Fail},
+		{"a peer that listens nowhere", lab.Running{Component: lab.Peer}, journal.Fail},
 		{"a peer on ports of its own", listener(lab.Peer, "tcp", 13999), journal.Fail},
 		{"Muster's own overlay", listener(lab.Agent, "udp", config.MeshPort), journal.Fail},
-		{"dns-controller's memberlist", listener(lab.Stranger, "udp", 3993), journal.Fail},
-		{"dns-controller's mesh", listener(lab.Stranger, "tcp", 3998), journal.Fail},
-		{"protokube's mesh", listener(lab.Stranger, "tcp", 3999), journal.Fail},
-		{"protokube's memberlist", listener(lab.Stranger, "tcp", 4000), journal.Fail},
+		{"dns-controller's memberlist", listener(lab.UnknownProcess, "udp", 3993), journal.Fail},
+		{"dns-controller's mesh", listener(lab.UnknownProcess, "tcp", 3998), journal.Fail},
+		{"protokube's mesh", listener(lab.UnknownProcess, "tcp", 3999), journal.Fail},
+		{"protokube's memberlist", listener(lab.UnknownProcess, "tcp", 4000), journal.Fail},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := healthy(t)

@@ -105,7 +105,7 @@ func (g gates) daemonReady(n lab.Node) reconcile.Gate {
 // through its local balancer.
 func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
-		running, err := g.world.Programs(n.Name)
+		running, err := g.world.RunningComponents(n.Name)
 		if err != nil {
 			return unknown(err)
 		}

@@ -22,8 +22,8 @@ type Lab interface {
 	ChangeAddress(ctx context.Context, node string) error
 	StopLoadBalancer(ctx context.Context) error
 	StartLoadBalancer(ctx context.Context) error
-	SplitOverlay(ctx context.Context, nodes ...string) (heal func(context.Context) error, err error)
-	Replace(ctx context.Context, node string, flaw lab.Flaw) error
+	SplitMesh(ctx context.Context, nodes ...string) (heal func(context.Context) error, err error)
+	Replace(ctx context.Context, node string, flaw lab.BootFailure) error
 }
 
 // duration is the time until a fault is repaired, as the cloud or a person
@@ -97,7 +97,7 @@ var Kinds = []Kind{
 		kopsOnly: true,
 		target:   otherWorker,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
-			return nil, s.Replace(ctx, target, lab.Sound)
+			return nil, s.Replace(ctx, target, lab.NoBootFailure)
 		},
 	},
 	{
@@ -110,7 +110,7 @@ var Kinds = []Kind{
 			for _, w := range workers[:len(workers)/2] {
 				cut = append(cut, w.Name)
 			}
-			return s.SplitOverlay(ctx, cut...)
+			return s.SplitMesh(ctx, cut...)
 		},
 	},
 }
