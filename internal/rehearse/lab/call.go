@@ -131,7 +131,7 @@ func (l *Lab) NodesReady(ctx context.Context) (ready []string, err error) {
 // deleteNode deletes a node from the API, if it exists.
 func (l *Lab) deleteNode(ctx context.Context, name string) error {
 	_, err := l.operatorRequest(ctx, http.MethodDelete, "/api/v1/nodes/"+name)
-	if apiserver.NotFound(err) {
+	if apiserver.IsNotFound(err) {
 		return nil
 	}
 	return err

@@ -107,26 +107,26 @@ func (c *Config) setDefaults() {
 }
 
 func (c *Config) validate() error {
-	var faults []error
-	if !validName(c.Name) {
-		faults = append(faults, fmt.Errorf("name %q is not a DNS name in lower case", c.Name))
+	var errs []error
+	if !isValidName(c.Name) {
+		errs = append(errs, fmt.Errorf("name %q is not a DNS name in lower case", c.Name))
 	}
 	if c.Listener == nil && !c.Listen.IsValid() {
-		faults = append(faults, errors.New("no address to serve on"))
+		errs = append(errs, errors.New("no address to serve on"))
 	}
 	if c.Advertise.IsValid() && (c.Advertise.Port() == 0 || c.Advertise.Addr().IsUnspecified()) {
-		faults = append(faults, fmt.Errorf("advertised address %s is not a valid destination", c.Advertise))
+		errs = append(errs, fmt.Errorf("advertised address %s is not a valid destination", c.Advertise))
 	}
 	if c.CertFile == "" || c.KeyFile == "" {
-		faults = append(faults, errors.New("no certificate and key"))
+		errs = append(errs, errors.New("no certificate and key"))
 	}
 	if c.StateDir == "" {
-		faults = append(faults, errors.New("no state directory"))
+		errs = append(errs, errors.New("no state directory"))
 	}
 	if min(c.LeaseTTL, c.NodeTimeout, c.ShutdownDelay, c.DrainTimeout, c.BookmarkInterval) < 0 {
-		faults = append(faults, errors.New("times must not be negative"))
+		errs = append(errs, errors.New("times must not be negative"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // Run serves until ctx ends, and then stops in order: it is unready and out of the EndpointSlice at once, serves for
@@ -146,7 +146,7 @@ func Run(ctx context.Context, cfg Config) error {
 }
 
 func run(ctx context.Context, cfg Config) error {
-	trust, err := tlsConfig(cfg)
+	tlsCfg, err := tlsConfig(cfg)
 	if err != nil {
 		return err
 	}
@@ -169,7 +169,7 @@ func run(ctx context.Context, cfg Config) error {
 		notReady: "starting", draining: make(chan struct{}),
 	}
 	s.latest.Store(&snapshot{changed: make(chan struct{})})
-	return s.serve(ctx, listener, trust)
+	return s.serve(ctx, listener, tlsCfg)
 }
 
 // server is one API server.
@@ -186,12 +186,12 @@ type server struct {
 }
 
 // serve runs everything until ctx ends and the server has drained.
-func (s *server) serve(ctx context.Context, listener net.Listener, trust *tls.Config) error {
+func (s *server) serve(ctx context.Context, listener net.Listener, tlsCfg *tls.Config) error {
 	working, cancel := context.WithCancel(ctx)
 	defer cancel()
 	server := &http.Server{
 		Handler:           s.handler(),
-		TLSConfig:         trust,
+		TLSConfig:         tlsCfg,
 		ReadHeaderTimeout: readHeaderTimeout,
 		IdleTimeout:       idleTimeout,
 		MaxHeaderBytes:    maxHeaderBytes,
@@ -207,7 +207,7 @@ func (s *server) serve(ctx context.Context, listener net.Listener, trust *tls.Co
 	})
 	group.Go(func() error {
 		defer cancel()
-		return s.register(working)
+		return s.leaseLoop(working)
 	})
 	group.Go(func() error {
 		<-working.Done()
@@ -236,26 +236,26 @@ func (s *server) shutDown(ctx context.Context, server *http.Server) error {
 
 // updateReadiness returns why the server is not ready, or "", and logs changes.
 func (s *server) updateReadiness() (reason string) {
-	is := s.unready()
+	is := s.unreadyReason()
 	s.mu.Lock()
 	was := s.notReady
 	s.notReady = is
 	s.mu.Unlock()
 	if is != was {
-		s.log.Info("API server changed", "from", readiness(was), "to", readiness(is))
+		s.log.Info("API server changed", "from", describeReadiness(was), "to", describeReadiness(is))
 	}
 	return is
 }
 
-func readiness(reason string) string {
+func describeReadiness(reason string) string {
 	if reason == "" {
 		return "ready"
 	}
 	return "unready: " + reason
 }
 
-// unready returns why the server is not ready, or "".
-func (s *server) unready() string {
+// unreadyReason returns why the server is not ready, or "".
+func (s *server) unreadyReason() string {
 	if s.stopping.Load() {
 		return "shutting down"
 	}
@@ -280,17 +280,17 @@ func tlsConfig(cfg Config) (*tls.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	trust := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{certificate}}
+	tlsCfg := &tls.Config{MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{certificate}}
 	if cfg.ClientCAFile != "" {
 		pem, err := os.ReadFile(cfg.ClientCAFile)
 		if err != nil {
 			return nil, err
 		}
-		trust.ClientCAs = x509.NewCertPool()
-		if !trust.ClientCAs.AppendCertsFromPEM(pem) {
+		tlsCfg.ClientCAs = x509.NewCertPool()
+		if !tlsCfg.ClientCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("%s has no certificate in PEM", cfg.ClientCAFile)
 		}
-		trust.ClientAuth = tls.VerifyClientCertIfGiven
+		tlsCfg.ClientAuth = tls.VerifyClientCertIfGiven
 	}
-	return trust, nil
+	return tlsCfg, nil
 }

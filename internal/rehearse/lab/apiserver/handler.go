@@ -23,13 +23,13 @@ func (s *server) handler() http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /livez", func(w http.ResponseWriter, _ *http.Request) { writeText(w, http.StatusOK, "ok") })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, _ *http.Request) {
-		if reason := s.unready(); reason != "" {
+		if reason := s.unreadyReason(); reason != "" {
 			writeText(w, http.StatusServiceUnavailable, "not ready: "+reason)
 			return
 		}
 		writeText(w, http.StatusOK, "ok")
 	})
-	mux.HandleFunc("GET /version", s.version)
+	mux.HandleFunc("GET /version", s.handleVersion)
 
 	mux.HandleFunc("GET "+nodesPath, handlerOf(s.listNodes))
 	mux.HandleFunc("GET "+nodesPath+"/{name}", handlerOf(s.getNode))
@@ -103,8 +103,8 @@ func requireClientCert(act func(*http.Request) (any, error)) http.HandlerFunc {
 	})
 }
 
-// version handles /version.
-func (s *server) version(w http.ResponseWriter, _ *http.Request) {
+// handleVersion handles /version.
+func (s *server) handleVersion(w http.ResponseWriter, _ *http.Request) {
 	number, _, _ := strings.Cut(strings.TrimPrefix(s.cfg.Version, "v"), "-")
 	major, rest, _ := strings.Cut(number, ".")
 	minor, _, _ := strings.Cut(rest, ".")
@@ -169,8 +169,8 @@ func writeError(w http.ResponseWriter, err error) {
 	})
 }
 
-// notFound turns fs.ErrNotExist into an apiError.
-func notFound(err error, resource, name string) error {
+// wrapNotFound turns fs.ErrNotExist into an apiError.
+func wrapNotFound(err error, resource, name string) error {
 	if errors.Is(err, fs.ErrNotExist) {
 		return &apiError{http.StatusNotFound, "NotFound", fmt.Sprintf("%s %q not found", resource, name)}
 	}

@@ -111,5 +111,5 @@ type status struct {
 
 var dnsName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
 
-// validName reports whether a name can be an object's, and so a file's.
-func validName(name string) bool { return len(name) <= 253 && dnsName.MatchString(name) }
+// isValidName reports whether a name can be an object's, and so a file's.
+func isValidName(name string) bool { return len(name) <= 253 && dnsName.MatchString(name) }

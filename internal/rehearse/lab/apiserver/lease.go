@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// tick is how often a server reads the shared state: it bounds the delay of watches, and of noticing that a lease has
+// pollInterval is how often a server reads the shared state: it bounds the delay of watches, and of noticing that a lease has
 // expired.
-const tick = 100 * time.Millisecond
+const pollInterval = 100 * time.Millisecond
 
 // lease says that a server is alive. It is renewed long before it expires.
 type lease struct {
@@ -22,8 +22,8 @@ type lease struct {
 	Expires   time.Time      `json:"expires"`
 }
 
-// errDisagree is for servers that cannot be in one EndpointSlice.
-var errDisagree = errors.New("all API servers of a lab must use the same port and IP family")
+// errIncompatibleServers is for servers that cannot be in one EndpointSlice.
+var errIncompatibleServers = errors.New("all API servers of a lab must use the same port and IP family")
 
 // snapshot is the EndpointSlice at a revision of the store. It is immutable; changed is closed when there is another.
 type snapshot struct {
@@ -40,11 +40,11 @@ type storedSlice struct {
 	Slice   endpointSlice `json:"slice"`
 }
 
-// register keeps the server's lease and the EndpointSlice up to date, and notifies watches, until ctx ends. Then it
+// leaseLoop keeps the server's lease and the EndpointSlice up to date, and notifies watches, until ctx ends. Then it
 // releases the lease. The first lease waits until the server is ready; later readiness has no effect, as with the
 // real one.
-func (s *server) register(ctx context.Context) error {
-	ticker := time.NewTicker(tick)
+func (s *server) leaseLoop(ctx context.Context) error {
+	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
 	var renewed time.Time
 	var lastError string
@@ -53,10 +53,10 @@ func (s *server) register(ctx context.Context) error {
 		renew := time.Since(renewed) >= s.cfg.LeaseTTL/3 && (reason == "" || !renewed.IsZero())
 		err := s.reconcile(ctx, renew)
 		switch {
-		case errors.Is(err, errDisagree):
+		case errors.Is(err, errIncompatibleServers):
 			return err
 		case ctx.Err() != nil:
-			return s.withdraw(context.WithoutCancel(ctx))
+			return s.releaseLease(context.WithoutCancel(ctx))
 		case err != nil && err.Error() != lastError:
 			lastError = err.Error()
 			s.log.Error("API server cannot renew its lease", "reason", err)
@@ -69,7 +69,7 @@ func (s *server) register(ctx context.Context) error {
 		select {
 		case <-ticker.C:
 		case <-ctx.Done():
-			return s.withdraw(context.WithoutCancel(ctx))
+			return s.releaseLease(context.WithoutCancel(ctx))
 		}
 	}
 }
@@ -90,7 +90,7 @@ func (s *server) reconcile(ctx context.Context, renew bool) error {
 	if err == nil && (renew || stale) {
 		err = s.store.update(ctx, func(tx *transaction) (err error) {
 			if renew {
-				if err := s.renew(tx); err != nil {
+				if err := s.renewLease(tx); err != nil {
 					return err
 				}
 			}
@@ -101,19 +101,19 @@ func (s *server) reconcile(ctx context.Context, renew bool) error {
 	if err != nil {
 		return err
 	}
-	s.publish(now)
+	s.publishSnapshot(now)
 	return nil
 }
 
-// withdraw releases the lease, so that the server leaves the slice at once.
-func (s *server) withdraw(ctx context.Context) error {
+// releaseLease releases the lease, so that the server leaves the slice at once.
+func (s *server) releaseLease(ctx context.Context) error {
 	err := s.store.update(ctx, func(tx *transaction) error {
 		if err := tx.remove(leaseFile(s.cfg.Name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
 		now, err := s.writeSlice(tx)
 		if err == nil {
-			s.publish(now)
+			s.publishSnapshot(now)
 		}
 		return err
 	})
@@ -125,7 +125,7 @@ func (s *server) withdraw(ctx context.Context) error {
 
 // publishSnapshot makes a snapshot the latest, and wakes the watches if it has another slice. Only leaseLoop's
 // goroutine calls it.
-func (s *server) publish(now snapshot) {
+func (s *server) publishSnapshot(now snapshot) {
 	former := s.latest.Load()
 	now.changed = former.changed
 	if now.version != former.version {
@@ -139,7 +139,7 @@ func (s *server) publish(now snapshot) {
 
 // renewLease writes the server's lease. It fails with errIncompatibleServers if another live server could not share a
 // slice with this one.
-func (s *server) renew(tx *transaction) error {
+func (s *server) renewLease(tx *transaction) error {
 	others, err := readLeases(tx)
 	if err != nil {
 		return err
@@ -147,7 +147,7 @@ func (s *server) renew(tx *transaction) error {
 	own := s.cfg.Advertise
 	for name, other := range others {
 		if name != s.cfg.Name && (other.Port() != own.Port() || other.Addr().Is4() != own.Addr().Is4()) {
-			return fmt.Errorf("%w: this one has %s, and %s has %s", errDisagree, own, name, other)
+			return fmt.Errorf("%w: this one has %s, and %s has %s", errIncompatibleServers, own, name, other)
 		}
 	}
 	return tx.put(leaseFile(s.cfg.Name), lease{Advertise: own, Expires: tx.now.Add(s.cfg.LeaseTTL)})
@@ -163,7 +163,7 @@ func (s *server) writeSlice(tx *transaction) (snapshot, error) {
 	if err != nil || desired == nil {
 		return now, err
 	}
-	revision, err := tx.advance()
+	revision, err := tx.nextRevision()
 	if err != nil {
 		return snapshot{}, err
 	}
@@ -243,7 +243,7 @@ func wantedSlice(tx *transaction, current *endpointSlice) (*endpointSlice, error
 
 // readLeases returns the addresses of the servers with a valid lease, by name.
 func readLeases(tx *transaction) (map[string]netip.AddrPort, error) {
-	names, err := tx.names(leaseDir)
+	names, err := tx.listNames(leaseDir)
 	if err != nil {
 		return nil, err
 	}

@@ -206,8 +206,8 @@ func (s *server) stop(t *testing.T) {
 }
 
 // clientWith returns a client that may use HTTP/2.
-func (s *server) clientWith(t *testing.T, trust *tls.Config, http2 bool) *http.Client {
-	transport := &http.Transport{TLSClientConfig: trust.Clone(), ForceAttemptHTTP2: http2}
+func (s *server) clientWith(t *testing.T, tlsCfg *tls.Config, http2 bool) *http.Client {
+	transport := &http.Transport{TLSClientConfig: tlsCfg.Clone(), ForceAttemptHTTP2: http2}
 	t.Cleanup(transport.CloseIdleConnections)
 	return &http.Client{Transport: transport}
 }
@@ -327,10 +327,10 @@ func (l *lab) spawn(t *testing.T, cfg apiserver.Config) *exec.Cmd {
 }
 
 // eventually waits until the condition is true.
-func eventually(t *testing.T, what string, holds func() bool) {
+func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout)
-	for !holds() {
+	for !condition() {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited %s in vain until %s", waitTimeout, what)
 		}

@@ -23,9 +23,9 @@ type storedNode struct {
 	Heartbeat time.Time `json:"heartbeat"`
 }
 
-// view returns the Node as seen at a time: with a Ready condition that is Unknown once the status is older than
+// asSeenAt returns the Node as seen at a time: with a Ready condition that is Unknown once the status is older than
 // timeout.
-func (n storedNode) view(now time.Time, timeout time.Duration) node {
+func (n storedNode) asSeenAt(now time.Time, timeout time.Duration) node {
 	seen := n.Node
 	if !n.Heartbeat.IsZero() && now.Sub(n.Heartbeat) <= timeout {
 		return seen
@@ -47,7 +47,7 @@ func (n storedNode) view(now time.Time, timeout time.Duration) node {
 // updateStatus returns the Node with a new status. A whole status replaces the old one; a patch merges, conditions by
 // type.
 func (n storedNode) updateStatus(posted nodeStatus, whole bool, now time.Time, timeout time.Duration) storedNode {
-	previous := n.view(now, timeout).Status.Conditions
+	previous := n.asSeenAt(now, timeout).Status.Conditions
 	fresh := slices.Clone(posted.Conditions)
 	for i := range fresh {
 		c := &fresh[i]
@@ -88,7 +88,7 @@ func withConditions(conditions []nodeCondition, others ...nodeCondition) []nodeC
 }
 
 func (s *server) listNodes(r *http.Request) (any, error) {
-	if err := refuseSelectors(r, "labelSelector", "fieldSelector", "watch", "continue"); err != nil {
+	if err := rejectUnsupportedParams(r, "labelSelector", "fieldSelector", "watch", "continue"); err != nil {
 		return nil, err
 	}
 	answer := list[node]{typeMeta: typeMeta{Kind: "NodeList", APIVersion: "v1"}, Items: []node{}}
@@ -98,7 +98,7 @@ func (s *server) listNodes(r *http.Request) (any, error) {
 			return err
 		}
 		answer.Metadata.ResourceVersion = strconv.FormatUint(revision, 10)
-		names, err := tx.names(nodeDir)
+		names, err := tx.listNames(nodeDir)
 		if err != nil {
 			return err
 		}
@@ -107,7 +107,7 @@ func (s *server) listNodes(r *http.Request) (any, error) {
 			if err := tx.get(nodeFile(name), &stored); err != nil {
 				return err
 			}
-			seen := stored.view(tx.now, s.cfg.NodeTimeout)
+			seen := stored.asSeenAt(tx.now, s.cfg.NodeTimeout)
 			seen.typeMeta = typeMeta{} // it is in the list
 			answer.Items = append(answer.Items, seen)
 		}
@@ -118,16 +118,16 @@ func (s *server) listNodes(r *http.Request) (any, error) {
 
 func (s *server) getNode(r *http.Request) (any, error) {
 	name := r.PathValue("name")
-	if !validName(name) {
-		return nil, notFound(fs.ErrNotExist, "nodes", name)
+	if !isValidName(name) {
+		return nil, wrapNotFound(fs.ErrNotExist, "nodes", name)
 	}
 	var seen node
 	err := s.store.view(r.Context(), func(tx *transaction) error {
 		var stored storedNode
 		if err := tx.get(nodeFile(name), &stored); err != nil {
-			return notFound(err, "nodes", name)
+			return wrapNotFound(err, "nodes", name)
 		}
-		seen = stored.view(tx.now, s.cfg.NodeTimeout)
+		seen = stored.asSeenAt(tx.now, s.cfg.NodeTimeout)
 		return nil
 	})
 	return seen, err
@@ -171,14 +171,14 @@ func (s *server) createNode(r *http.Request) (any, error) {
 
 func (s *server) deleteNode(r *http.Request) (any, error) {
 	name := r.PathValue("name")
-	if !validName(name) {
-		return nil, notFound(fs.ErrNotExist, "nodes", name)
+	if !isValidName(name) {
+		return nil, wrapNotFound(fs.ErrNotExist, "nodes", name)
 	}
 	err := s.store.update(r.Context(), func(tx *transaction) error {
 		if err := tx.remove(nodeFile(name)); err != nil {
-			return notFound(err, "nodes", name)
+			return wrapNotFound(err, "nodes", name)
 		}
-		_, err := tx.advance()
+		_, err := tx.nextRevision()
 		return err
 	})
 	return status{typeMeta: typeMeta{Kind: "Status", APIVersion: "v1"}, Status: "Success", Code: http.StatusOK}, err
@@ -210,7 +210,7 @@ func (s *server) updateStatus(r *http.Request, posted node, whole bool) (any, er
 	err := s.store.update(r.Context(), func(tx *transaction) error {
 		var stored storedNode
 		if err := tx.get(nodeFile(name), &stored); err != nil {
-			return notFound(err, "nodes", name)
+			return wrapNotFound(err, "nodes", name)
 		}
 		if version := posted.Metadata.ResourceVersion; version != "" && version != stored.Node.Metadata.ResourceVersion {
 			return &apiError{http.StatusConflict, "Conflict",
@@ -225,12 +225,12 @@ func (s *server) updateStatus(r *http.Request, posted node, whole bool) (any, er
 
 // putNode stores a Node at a new revision, and returns it as seen by clients.
 func (s *server) putNode(tx *transaction, stored storedNode) (node, error) {
-	revision, err := tx.advance()
+	revision, err := tx.nextRevision()
 	if err != nil {
 		return node{}, err
 	}
 	stored.Node.Metadata.ResourceVersion = strconv.FormatUint(revision, 10)
-	return stored.view(tx.now, s.cfg.NodeTimeout), tx.put(nodeFile(stored.Node.Metadata.Name), stored)
+	return stored.asSeenAt(tx.now, s.cfg.NodeTimeout), tx.put(nodeFile(stored.Node.Metadata.Name), stored)
 }
 
 // checkNode validates what a client sent for the named Node.
@@ -238,7 +238,7 @@ func checkNode(posted node, name string) error {
 	switch {
 	case posted.Kind != "" && posted.Kind != "Node":
 		return badRequest("kind %q is not Node", posted.Kind)
-	case !validName(name):
+	case !isValidName(name):
 		return badRequest("metadata.name %q is not a DNS name in lower case", name)
 	case posted.Metadata.Name != "" && posted.Metadata.Name != name:
 		return badRequest("metadata.name %q is not the %q of the URL", posted.Metadata.Name, name)
@@ -251,8 +251,8 @@ func checkNode(posted node, name string) error {
 	return nil
 }
 
-// refuseSelectors refuses query parameters that the server does not support.
-func refuseSelectors(r *http.Request, names ...string) error {
+// rejectUnsupportedParams refuses query parameters that the server does not support.
+func rejectUnsupportedParams(r *http.Request, names ...string) error {
 	for _, name := range names {
 		if value := r.URL.Query().Get(name); value != "" && value != "false" && value != "0" {
 			return badRequest("the lab's built-in API server does not have %s here", name)

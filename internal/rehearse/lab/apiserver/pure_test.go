@@ -46,7 +46,7 @@ func TestReadyFollowsTheHeartbeats(t *testing.T) {
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
-			seen := test.node.view(test.now, timeout)
+			seen := test.node.asSeenAt(test.now, timeout)
 			if len(seen.Status.Conditions) != 1 {
 				t.Fatalf("conditions %+v, want one", seen.Status.Conditions)
 			}
@@ -106,7 +106,7 @@ func TestSelectorsAreEqualities(t *testing.T) {
 		if (err != nil) != test.fails {
 			t.Errorf("parseSelector(%q) returned %v", test.text, err)
 		}
-		if err == nil && selector.selects(labels) != test.selects {
+		if err == nil && selector.matches(labels) != test.selects {
 			t.Errorf("%q selects %v: %t, want %t", test.text, labels, !test.selects, test.selects)
 		}
 	}
@@ -129,7 +129,7 @@ func FuzzNodesFromStrangers(f *testing.F) {
 		if err := json.Unmarshal(written, &read); err != nil {
 			t.Fatalf("a node that was stored cannot be read: %v in %s", err, written)
 		}
-		for _, c := range read.view(at(9), time.Second).Status.Conditions {
+		for _, c := range read.asSeenAt(at(9), time.Second).Status.Conditions {
 			if c.Type == "Ready" && c.Status != "Unknown" {
 				t.Errorf("a silent node is Ready %s", c.Status)
 			}

@@ -123,15 +123,15 @@ func TestChangingNeedsACertificateOfTheClientCA(t *testing.T) {
 		t.Errorf("reading without certificate: %d, want 200", got.code)
 	}
 
-	stranger, key := newCertificate(t, &x509.Certificate{
+	untrusted, key := newCertificate(t, &x509.Certificate{
 		Subject: pkix.Name{CommonName: "system:node:worker"}, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	}, nil, nil)
-	trust := l.nobody.Clone()
+	tlsCfg := l.nobody.Clone()
 	// A client would not offer a certificate that the server did not ask for.
-	trust.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-		return &tls.Certificate{Certificate: [][]byte{stranger.Raw}, PrivateKey: key}, nil
+	tlsCfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		return &tls.Certificate{Certificate: [][]byte{untrusted.Raw}, PrivateKey: key}, nil
 	}
-	if got, err := s.try(s.clientWith(t, trust, true), "POST", nodesPath, "application/json", body); err == nil {
+	if got, err := s.try(s.clientWith(t, tlsCfg, true), "POST", nodesPath, "application/json", body); err == nil {
 		t.Errorf("a certificate of another CA: %d %s, want a failing handshake", got.code, got.text)
 	}
 	old := l.client.Clone()
@@ -244,7 +244,7 @@ func TestServersThatCannotShareASliceAreRefused(t *testing.T) {
 	}
 }
 
-func TestRunSaysWhyItCannotBegin(t *testing.T) {
+func TestRunReportsWhyItCannotStart(t *testing.T) {
 	t.Parallel()
 	l := newLab(t)
 	good := l.config(t, "one", "10.213.1.1:6443")

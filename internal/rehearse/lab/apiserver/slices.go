@@ -24,7 +24,7 @@ const (
 )
 
 func (s *server) listSlices(r *http.Request) (any, error) {
-	if err := refuseSelectors(r, "fieldSelector", "continue"); err != nil {
+	if err := rejectUnsupportedParams(r, "fieldSelector", "continue"); err != nil {
 		return nil, err
 	}
 	selector, err := parseSelector(r.URL.Query().Get("labelSelector"))
@@ -40,7 +40,7 @@ func (s *server) listSlices(r *http.Request) (any, error) {
 		Metadata: listMeta{ResourceVersion: strconv.FormatUint(now.revision, 10)},
 		Items:    []endpointSlice{},
 	}
-	if now.slice != nil && selector.selects(now.slice.Metadata.Labels) {
+	if now.slice != nil && selector.matches(now.slice.Metadata.Labels) {
 		item := *now.slice
 		item.typeMeta = typeMeta{} // it is in the list
 		answer.Items = append(answer.Items, item)
@@ -55,7 +55,7 @@ func (s *server) getSlice(r *http.Request) (any, error) {
 		return nil, err
 	}
 	if now.slice == nil || now.slice.Metadata.Name != name {
-		return nil, notFound(fs.ErrNotExist, "endpointslices.discovery.k8s.io", name)
+		return nil, wrapNotFound(fs.ErrNotExist, "endpointslices.discovery.k8s.io", name)
 	}
 	return now.slice, nil
 }
@@ -107,7 +107,7 @@ func parseWatch(query url.Values) (watchOptions, error) {
 func (s *server) watchSlices(w http.ResponseWriter, r *http.Request) {
 	options, err := parseWatch(r.URL.Query())
 	if err == nil {
-		err = refuseSelectors(r, "fieldSelector", "sendInitialEvents")
+		err = rejectUnsupportedParams(r, "fieldSelector", "sendInitialEvents")
 	}
 	var initial snapshot
 	if err == nil {
@@ -131,14 +131,14 @@ func (s *server) watchSlices(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(http.StatusOK)
-	if stream.control.Flush() != nil || stream.slice(initial) != nil {
+	if stream.control.Flush() != nil || stream.sendSlice(initial) != nil {
 		return
 	}
-	s.follow(r, stream, options)
+	s.streamChanges(r, stream, options)
 }
 
-// follow sends the changes from now on.
-func (s *server) follow(r *http.Request, stream *eventStream, options watchOptions) {
+// streamChanges sends the changes from now on.
+func (s *server) streamChanges(r *http.Request, stream *eventStream, options watchOptions) {
 	end := time.NewTimer(options.timeout)
 	defer end.Stop()
 	var bookmarkTick <-chan time.Time // nil without bookmarks
@@ -149,14 +149,14 @@ func (s *server) follow(r *http.Request, stream *eventStream, options watchOptio
 	}
 	for {
 		now := s.latest.Load()
-		err := stream.slice(*now)
+		err := stream.sendSlice(*now)
 		if err != nil {
 			return
 		}
 		select {
 		case <-now.changed:
 		case <-bookmarkTick:
-			err = stream.bookmark(*s.latest.Load())
+			err = stream.sendBookmark(*s.latest.Load())
 		case <-end.C:
 			return
 		case <-s.draining:
@@ -178,9 +178,9 @@ type eventStream struct {
 	sent     uint64 // revision that the client has
 }
 
-// slice sends the slice of a snapshot, unless the client has it.
-func (e *eventStream) slice(now snapshot) error {
-	if now.slice == nil || now.version <= e.sent || !e.selector.selects(now.slice.Metadata.Labels) {
+// sendSlice sends the slice of a snapshot, unless the client has it.
+func (e *eventStream) sendSlice(now snapshot) error {
+	if now.slice == nil || now.version <= e.sent || !e.selector.matches(now.slice.Metadata.Labels) {
 		return nil
 	}
 	kind := "MODIFIED"
@@ -191,10 +191,10 @@ func (e *eventStream) slice(now snapshot) error {
 	return e.send(watchEvent{Type: kind, Object: now.slice})
 }
 
-// bookmark sends the revision up to which the client is up to date. The snapshot's slice is sent first if the client
+// sendBookmark sends the revision up to which the client is up to date. The snapshot's slice is sent first if the client
 // lacks it.
-func (e *eventStream) bookmark(now snapshot) error {
-	if err := e.slice(now); err != nil {
+func (e *eventStream) sendBookmark(now snapshot) error {
+	if err := e.sendSlice(now); err != nil {
 		return err
 	}
 	return e.send(watchEvent{Type: "BOOKMARK", Object: bookmark{
@@ -237,7 +237,7 @@ func parseSelector(text string) (selector, error) {
 	return parsed, nil
 }
 
-func (s selector) selects(labels map[string]string) bool {
+func (s selector) matches(labels map[string]string) bool {
 	for key, value := range s {
 		if labels[key] != value {
 			return false

@@ -13,8 +13,8 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return e.Message }
 
-// NotFound reports whether an API server answered that an object does not exist.
-func NotFound(err error) bool {
+// IsNotFound reports whether an API server answered that an object does not exist.
+func IsNotFound(err error) bool {
 	status := (*StatusError)(nil)
 	return errors.As(err, &status) && status.Code == http.StatusNotFound
 }

@@ -66,15 +66,15 @@ type transaction struct {
 
 // view calls fn while nobody writes.
 func (s *store) view(ctx context.Context, fn func(*transaction) error) error {
-	return s.locked(ctx, flock.TryRLock, fn)
+	return s.withLock(ctx, flock.TryRLock, fn)
 }
 
 // update calls fn while nobody else reads or writes. What it wrote before an error stays.
 func (s *store) update(ctx context.Context, fn func(*transaction) error) error {
-	return s.locked(ctx, flock.TryLock, fn)
+	return s.withLock(ctx, flock.TryLock, fn)
 }
 
-func (s *store) locked(ctx context.Context, lock func(*os.File) (bool, error), fn func(*transaction) error) error {
+func (s *store) withLock(ctx context.Context, lock func(*os.File) (bool, error), fn func(*transaction) error) error {
 	ctx, cancel := context.WithTimeout(ctx, lockTimeout)
 	defer cancel()
 	file, err := os.OpenFile(filepath.Join(s.dir, lockFile), os.O_RDWR|os.O_CREATE, 0o600)
@@ -122,14 +122,14 @@ func (tx *transaction) revision() (uint64, error) {
 	return revision, nil
 }
 
-// advance increments the revision and returns it.
-func (tx *transaction) advance() (uint64, error) {
+// nextRevision increments the revision and returns it.
+func (tx *transaction) nextRevision() (uint64, error) {
 	revision, err := tx.revision()
 	if err != nil {
 		return 0, err
 	}
 	revision++
-	return revision, tx.replace(revisionFile, []byte(strconv.FormatUint(revision, 10)+"\n"))
+	return revision, tx.writeAtomically(revisionFile, []byte(strconv.FormatUint(revision, 10)+"\n"))
 }
 
 // get reads an object. If it does not exist, the error is fs.ErrNotExist.
@@ -151,14 +151,14 @@ func (tx *transaction) put(name string, object any) error {
 	if err != nil {
 		return err
 	}
-	return tx.replace(name, text)
+	return tx.writeAtomically(name, text)
 }
 
 // remove deletes an object. If it does not exist, the error is fs.ErrNotExist.
 func (tx *transaction) remove(name string) error { return os.Remove(filepath.Join(tx.dir, name)) }
 
-// names returns the names of the objects in a directory, sorted.
-func (tx *transaction) names(dir string) ([]string, error) {
+// listNames returns the names of the objects in a directory, sorted.
+func (tx *transaction) listNames(dir string) ([]string, error) {
 	entries, err := os.ReadDir(filepath.Join(tx.dir, dir))
 	if err != nil {
 		return nil, err
@@ -172,8 +172,8 @@ func (tx *transaction) names(dir string) ([]string, error) {
 	return names, nil
 }
 
-// replace writes a file atomically.
-func (tx *transaction) replace(name string, text []byte) error {
+// writeAtomically writes a file atomically.
+func (tx *transaction) writeAtomically(name string, text []byte) error {
 	path := filepath.Join(tx.dir, name)
 	file, err := os.CreateTemp(filepath.Dir(path), tempPrefix)
 	if err != nil {

@@ -36,7 +36,7 @@ func TestRevisionsAreNeverGivenTwice(t *testing.T) {
 		group.Go(func() error {
 			for range writes {
 				err := s.update(t.Context(), func(tx *transaction) error {
-					revision, err := tx.advance()
+					revision, err := tx.nextRevision()
 					if err != nil {
 						return err
 					}
@@ -100,7 +100,7 @@ func TestWhatAKilledServerLeftIsNoObject(t *testing.T) {
 		t.Fatal(err)
 	}
 	err = s.view(t.Context(), func(tx *transaction) error {
-		names, err := tx.names(nodeDir)
+		names, err := tx.listNames(nodeDir)
 		if diff := cmp.Diff([]string{"a"}, names); diff != "" {
 			t.Errorf("names (-want +got):\n%s", diff)
 		}
@@ -117,16 +117,16 @@ func TestWhatAKilledServerLeftIsNoObject(t *testing.T) {
 
 func TestTheLockIsWaitedForUntilTheContextEnds(t *testing.T) {
 	s := openTestStore(t, t.TempDir())
-	held, release := make(chan struct{}), make(chan struct{})
+	locked, release := make(chan struct{}), make(chan struct{})
 	done := make(chan error, 1)
 	go func() {
 		done <- s.update(context.Background(), func(*transaction) error {
-			close(held)
+			close(locked)
 			<-release
 			return nil
 		})
 	}()
-	<-held
+	<-locked
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer cancel()
 	err := s.view(ctx, func(*transaction) error { t.Error("a reader got in beside a writer"); return nil })
@@ -143,7 +143,7 @@ func TestAFileThatIsNotReadableIsNamed(t *testing.T) {
 	dir := t.TempDir()
 	s := openTestStore(t, dir)
 	for name, read := range map[string]func(*transaction) error{
-		revisionFile: func(tx *transaction) error { _, err := tx.advance(); return err },
+		revisionFile: func(tx *transaction) error { _, err := tx.nextRevision(); return err },
 		sliceFile:    func(tx *transaction) error { _, err := readSnapshot(tx); return err },
 	} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte("nonsense"), 0o600); err != nil {

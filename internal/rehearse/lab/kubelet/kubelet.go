@@ -152,7 +152,7 @@ func (c Config) heartbeat(ctx context.Context, client *http.Client) error {
 	const nodes = "/api/v1/nodes"
 	// A patch, like a kubelet's: the server refuses a whole Node without the taints that it has added.
 	err := c.send(ctx, client, http.MethodPatch, nodes+"/"+c.Node+"/status", object)
-	if apiserver.NotFound(err) {
+	if apiserver.IsNotFound(err) {
 		err = c.send(ctx, client, http.MethodPost, nodes, object)
 	}
 	if err != nil || !c.Lease {
@@ -174,7 +174,7 @@ func (c Config) renew(ctx context.Context, client *http.Client) error {
 	}
 	const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
 	err := c.send(ctx, client, http.MethodPatch, leases+"/"+c.Node, lease)
-	if apiserver.NotFound(err) {
+	if apiserver.IsNotFound(err) {
 		err = c.send(ctx, client, http.MethodPost, leases, lease)
 	}
 	return err
