@@ -44,7 +44,7 @@ func runAttempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 		if r.fault, err = fault.Find(cfg.Fault); err != nil {
 			return *e, err
 		}
-		if err := r.fault.Fits(on); err != nil {
+		if err := r.fault.CheckApplicable(on); err != nil {
 			return *e, &lab.UsageError{Err: fmt.Errorf("--fault %s: %w", cfg.Fault, err)}
 		}
 		e.Fault = &evidence.Fault{Kind: r.fault.Name, What: r.fault.What}
@@ -74,7 +74,7 @@ type rehearsal struct {
 
 	faultErr  *failure // nil unless the fault could not be injected or repaired
 	fault     fault.Kind
-	injection *fault.Strike // nil until the fault begins
+	injection *fault.Injection // nil until the fault begins
 	injecting sync.WaitGroup
 }
 
@@ -144,7 +144,7 @@ func (r *rehearsal) maybeInjectFault(ctx context.Context, a reconcile.Action) {
 	if moving == "" && n < len(r.cfg.Plan.Steps) { // a plan that replaces no worker gets the fault in its last step
 		return
 	}
-	r.injection = r.fault.Aim(layout, moving)
+	r.injection = r.fault.Prepare(layout, moving)
 	f.Target, f.During = r.injection.Target, fmt.Sprintf("step %d: %s", n, step.Title)
 	r.injecting.Go(func() {
 		if err := r.injection.Run(ctx, r.lab, r.cfg.Progress.Note); err != nil {

@@ -107,7 +107,7 @@ func TestRules(t *testing.T) {
 func faultAt(at time.Time, err error) func(*rehearsal) {
 	return func(r *rehearsal) {
 		r.evidence.Fault = new(evidence.Fault)
-		r.injection = &fault.Strike{Began: at.Add(-time.Millisecond), Complete: at.Add(9 * time.Millisecond)}
+		r.injection = &fault.Injection{Began: at.Add(-time.Millisecond), Complete: at.Add(9 * time.Millisecond)}
 		if err != nil {
 			r.evidence.Fault.Error = err.Error()
 		}

@@ -170,12 +170,12 @@ func (s *supervisor) serve(ctx context.Context, ln net.Listener) error {
 func (s *supervisor) strike(ctx context.Context, name, node string) (string, error) {
 	kind, err := fault.Find(name)
 	if err == nil {
-		err = kind.Fits(s.cfg)
+		err = kind.CheckApplicable(s.cfg)
 	}
 	if err != nil {
 		return "", &lab.UsageError{Err: err}
 	}
-	strike := kind.Aim(s.lab.Layout(), "")
+	strike := kind.Prepare(s.lab.Layout(), "")
 	if node != "" && strike.Target != "" {
 		if _, err := s.lab.RunningComponents(node); err != nil {
 			return "", &lab.UsageError{Err: err}

@@ -26,9 +26,9 @@ type Lab interface {
 	Replace(ctx context.Context, node string, flaw lab.BootFailure) error
 }
 
-// duration is the time until a fault is repaired, as the cloud or a person
+// repairDelay is the time until a fault is repaired, as the cloud or a person
 // would.
-const duration = 10 * time.Second
+const repairDelay = 10 * time.Second
 
 // timeout bounds causing a fault, and repairing it.
 const timeout = time.Minute
@@ -61,7 +61,7 @@ func otherWorker(layout lab.Layout, moving string) string {
 var Kinds = []Kind{
 	{
 		Name:   "control-plane-killed",
-		What:   fmt.Sprintf("a control-plane node is killed, and comes back after %s", humanize.Duration(duration)),
+		What:   fmt.Sprintf("a control-plane node is killed, and comes back after %s", humanize.Duration(repairDelay)),
 		target: firstControlPlane,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return func(ctx context.Context) error { return s.PowerOn(ctx, target) }, s.PowerOff(ctx, target)
@@ -77,7 +77,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "load-balancer-gone",
-		What:   fmt.Sprintf("the load balancer is unavailable for %s", humanize.Duration(duration)),
+		What:   fmt.Sprintf("the load balancer is unavailable for %s", humanize.Duration(repairDelay)),
 		target: noTarget,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, _ string) (func(context.Context) error, error) {
 			return s.StartLoadBalancer, s.StopLoadBalancer(ctx)
@@ -102,7 +102,7 @@ var Kinds = []Kind{
 	},
 	{
 		Name:   "overlay-partition",
-		What:   fmt.Sprintf("one control-plane node and half of the workers are cut off from the gossip mesh for %s", humanize.Duration(duration)),
+		What:   fmt.Sprintf("one control-plane node and half of the workers are cut off from the gossip mesh for %s", humanize.Duration(repairDelay)),
 		target: firstControlPlane,
 		inject: func(ctx context.Context, s Lab, layout lab.Layout, target string) (func(context.Context) error, error) {
 			workers := layout.Workers()
@@ -131,8 +131,8 @@ func Find(name string) (Kind, error) {
 	return Kind{}, &lab.UsageError{Err: fmt.Errorf("unknown fault %q; use one of %s", name, strings.Join(Names(), ", "))}
 }
 
-// Fits returns why the fault cannot happen in a lab; nil if it can.
-func (k Kind) Fits(cfg lab.Config) error {
+// CheckApplicable returns why the fault cannot happen in a lab; nil if it can.
+func (k Kind) CheckApplicable(cfg lab.Config) error {
 	switch {
 	case k.Name == "load-balancer-gone" && cfg.Cluster.API.LoadBalancer == nil:
 		return fmt.Errorf("cluster %s has no load balancer", cfg.Cluster.Name)
@@ -143,7 +143,7 @@ func (k Kind) Fits(cfg lab.Config) error {
 }
 
 // An Injection is one occurrence of a fault.
-type Strike struct {
+type Injection struct {
 	Kind
 	Target string // the node; empty if it concerns none
 	// Began and Complete are the start and the end of injecting the fault. No balancer can save probes that are in
@@ -154,8 +154,8 @@ type Strike struct {
 }
 
 // Prepare returns an injection for while the worker moving is being replaced; empty means the first worker.
-func (k Kind) Aim(layout lab.Layout, moving string) *Strike {
-	return &Strike{Kind: k, Target: k.target(layout, cmp.Or(moving, layout.Workers()[0].Name)), layout: layout}
+func (k Kind) Prepare(layout lab.Layout, moving string) *Injection {
+	return &Injection{Kind: k, Target: k.target(layout, cmp.Or(moving, layout.Workers()[0].Name)), layout: layout}
 }
 
 // Describe returns what a fault does, with the node that it hits if there is one.
@@ -167,25 +167,25 @@ func Describe(what, target string) string {
 }
 
 // Run causes the fault, and repairs it after a while or when ctx ends.
-func (s *Strike) Run(ctx context.Context, l Lab, say func(string)) error {
-	say("injecting a fault: " + Describe(s.What, s.Target))
-	striking, cancel := context.WithTimeout(ctx, timeout)
+func (s *Injection) Run(ctx context.Context, l Lab, logf func(string)) error {
+	logf("injecting a fault: " + Describe(s.What, s.Target))
+	injecting, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	s.Began = time.Now()
-	repair, err := s.inject(striking, l, s.layout, s.Target)
+	repair, err := s.inject(injecting, l, s.layout, s.Target)
 	s.Complete = time.Now()
 	if err != nil || repair == nil {
 		return err
 	}
 	select {
 	case <-ctx.Done():
-	case <-time.After(duration):
+	case <-time.After(repairDelay):
 	}
 	repairing, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
 	if err := repair(repairing); err != nil {
 		return err
 	}
-	say("the injected fault has ended")
+	logf("the injected fault has ended")
 	return nil
 }

@@ -13,14 +13,14 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
-// stuckInjector is a Lab whose operations block until their context is done,
+// blockedInjector is a Lab whose operations block until their context is done,
 // except for powering off while off is set.
-type stuckInjector struct {
+type blockedInjector struct {
 	Lab
 	off bool
 }
 
-func (s stuckInjector) PowerOff(ctx context.Context, _ string) error {
+func (s blockedInjector) PowerOff(ctx context.Context, _ string) error {
 	if s.off {
 		return nil
 	}
@@ -28,7 +28,7 @@ func (s stuckInjector) PowerOff(ctx context.Context, _ string) error {
 	return ctx.Err()
 }
 
-func (s stuckInjector) PowerOn(ctx context.Context, _ string) error {
+func (s blockedInjector) PowerOn(ctx context.Context, _ string) error {
 	<-ctx.Done()
 	return ctx.Err()
 }
@@ -40,7 +40,7 @@ func TestAFaultHasADeadline(t *testing.T) {
 		want time.Duration
 	}{
 		{"to strike", false, timeout},
-		{"to be mended", true, duration + timeout},
+		{"to be mended", true, repairDelay + timeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -50,7 +50,7 @@ func TestAFaultHasADeadline(t *testing.T) {
 				}
 				var lines []string
 				began := time.Now()
-				err = (&Strike{Kind: f}).Run(t.Context(), stuckInjector{off: tt.off}, func(line string) { lines = append(lines, line) })
+				err = (&Injection{Kind: f}).Run(t.Context(), blockedInjector{off: tt.off}, func(line string) { lines = append(lines, line) })
 				if took := time.Since(began); !errors.Is(err, context.DeadlineExceeded) || took != tt.want {
 					t.Errorf("got %v after %v; want %v after %v", err, took, context.DeadlineExceeded, tt.want)
 				}
@@ -69,12 +69,12 @@ func TestReplacingAWorkerNeedsAnotherOneAndKopsNodes(t *testing.T) {
 	}
 	layout := lab.Layout{Nodes: []lab.Node{{Name: "a", Role: identity.Worker}, {Name: "b", Role: identity.Worker}}}
 	for moving, want := range map[string]string{"a": "b", "b": "a", "": "b"} {
-		if got := k.Aim(layout, moving).Target; got != want {
+		if got := k.Prepare(layout, moving).Target; got != want {
 			t.Errorf("while %q is moved, %s is replaced; want %s", moving, got, want)
 		}
 	}
 	for _, kops := range []bool{false, true} {
-		if err := k.Fits(lab.Config{Cluster: new(cluster.Cluster), Kops: kops}); (err == nil) != kops {
+		if err := k.CheckApplicable(lab.Config{Cluster: new(cluster.Cluster), Kops: kops}); (err == nil) != kops {
 			t.Errorf("workers are kOps's: %v: %v", kops, err)
 		}
 	}
