@@ -49,14 +49,14 @@ type Config struct {
 }
 
 func (c *Config) validate() error {
-	var faults []error
+	var errs []error
 	if c.SettingsFile == "" {
-		faults = append(faults, errors.New("no settings file"))
+		errs = append(errs, errors.New("no settings file"))
 	}
 	if c.StatusSocket == "" {
-		faults = append(faults, errors.New("no status socket"))
+		errs = append(errs, errors.New("no status socket"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // Run runs a balancer until ctx ends. Then it closes its listeners, resets its connections and returns nil. It
@@ -184,7 +184,7 @@ func (b *balancer) apply(ctx context.Context, settings Settings) error {
 
 	// From here on nothing can fail.
 	for i, l := range next {
-		l.update(&b.goroutines, settings.Listeners[i].Targets, checks[i])
+		l.setTargets(&b.goroutines, settings.Listeners[i].Targets, checks[i])
 		if current[l.name] == l {
 			delete(current, l.name)
 		}

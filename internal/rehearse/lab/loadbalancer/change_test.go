@@ -24,7 +24,7 @@ func TestSettingsChangeWhileItRuns(t *testing.T) {
 	api := tcpListener(a.address)
 	lb := run(t, api)
 	lb.awaitStates(t, loadbalancer.Healthy)
-	held := lb.dial(t)
+	openConn := lb.dial(t)
 	before := lb.status(t).Listeners[0].Address
 
 	controller := tcpListener(b.address)
@@ -51,7 +51,7 @@ func TestSettingsChangeWhileItRuns(t *testing.T) {
 		conn.Close()
 		t.Error("a listener that was taken out answers")
 	}
-	if got, err := conversation(held, "x"); err != nil || got != "ax" {
+	if got, err := conversation(openConn, "x"); err != nil || got != "ax" {
 		t.Errorf("a connection held through the changes answers %q, %v; want ax", got, err)
 	}
 }
@@ -292,7 +292,7 @@ func TestTheEndOfABalancerResetsItsConnections(t *testing.T) {
 	}
 }
 
-func TestRunSaysWhyItCannotBegin(t *testing.T) {
+func TestRunReportsWhyItCannotStart(t *testing.T) {
 	dir := shortDir(t)
 	file := filepath.Join(dir, "f")
 	bad := tcpListener(netip.MustParseAddrPort("127.0.0.1:1"))

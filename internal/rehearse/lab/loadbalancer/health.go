@@ -69,20 +69,20 @@ func newCheck(spec HealthCheck, settings Settings) (*check, error) {
 	if spec.Protocol != HTTPS {
 		return c, nil
 	}
-	trust := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: spec.ServerName, InsecureSkipVerify: spec.Insecure}
+	tlsConfig := &tls.Config{MinVersion: tls.VersionTLS12, ServerName: spec.ServerName, InsecureSkipVerify: spec.Insecure}
 	if !spec.Insecure {
 		pem, err := os.ReadFile(spec.CAFile)
 		if err != nil {
 			return nil, err
 		}
-		trust.RootCAs = x509.NewCertPool()
-		if !trust.RootCAs.AppendCertsFromPEM(pem) {
+		tlsConfig.RootCAs = x509.NewCertPool()
+		if !tlsConfig.RootCAs.AppendCertsFromPEM(pem) {
 			return nil, fmt.Errorf("%s has no certificate in PEM", spec.CAFile)
 		}
 	}
 	c.client = &http.Client{
 		// A kept connection would not show whether new ones work.
-		Transport: &http.Transport{TLSClientConfig: trust, DisableKeepAlives: true},
+		Transport: &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse
 		},

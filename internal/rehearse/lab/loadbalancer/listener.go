@@ -59,9 +59,9 @@ func (l *listener) address() netip.AddrPort {
 	return l.socket.Addr().(*net.TCPAddr).AddrPort()
 }
 
-// update sets the listener's targets and their check. Targets that remain keep their health and connections. Checks
+// setTargets sets the listener's targets and their check. Targets that remain keep their health and connections. Checks
 // run in goroutines.
-func (l *listener) update(goroutines *sync.WaitGroup, wanted []netip.AddrPort, check *check) {
+func (l *listener) setTargets(goroutines *sync.WaitGroup, wanted []netip.AddrPort, check *check) {
 	l.check.Store(check)
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -74,7 +74,7 @@ func (l *listener) update(goroutines *sync.WaitGroup, wanted []netip.AddrPort, c
 		t := current[addr]
 		if t == nil {
 			t = newTarget(l.ctx, addr)
-			goroutines.Go(func() { l.watch(t) })
+			goroutines.Go(func() { l.healthCheckLoop(t) })
 		}
 		delete(current, addr)
 		l.targets[i] = t
@@ -106,9 +106,9 @@ func (l *listener) serve(goroutines *sync.WaitGroup) {
 	}
 }
 
-// pick returns the next target in turn: of the healthy ones or, if there is none, of all. It returns nil if there is
+// pickTarget returns the next target in turn: of the healthy ones or, if there is none, of all. It returns nil if there is
 // no target.
-func (l *listener) pick() *target {
+func (l *listener) pickTarget() *target {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	var candidates []*target
@@ -129,7 +129,7 @@ func (l *listener) pick() *target {
 
 // forward forwards one connection until it ends.
 func (l *listener) forward(client *net.TCPConn) {
-	t := l.pick()
+	t := l.pickTarget()
 	if t == nil {
 		reset(client)
 		return

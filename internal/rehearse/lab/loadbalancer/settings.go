@@ -134,36 +134,36 @@ func (s *Settings) setDefaults() {
 
 // validate returns all errors, joined. Zero values are valid.
 func (s *Settings) validate() error {
-	var faults []error
+	var errs []error
 	if s.Interval < 0 || s.Timeout < 0 || s.HealthyThreshold < 0 || s.UnhealthyThreshold < 0 {
-		faults = append(faults, errors.New("interval, timeout and thresholds must not be negative"))
+		errs = append(errs, errors.New("interval, timeout and thresholds must not be negative"))
 	}
 	seen := make(map[string]bool)
 	for _, l := range s.Listeners {
 		if l.Name == "" || seen[l.Name] {
-			faults = append(faults, fmt.Errorf("listener %q has an empty or duplicate name", l.Name))
+			errs = append(errs, fmt.Errorf("listener %q has an empty or duplicate name", l.Name))
 		}
 		seen[l.Name] = true
 		if err := l.validate(); err != nil {
-			faults = append(faults, fmt.Errorf("listener %q: %w", l.Name, err))
+			errs = append(errs, fmt.Errorf("listener %q: %w", l.Name, err))
 		}
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 func (l *Listener) validate() error {
-	var faults []error
+	var errs []error
 	if !l.Listen.IsValid() {
-		faults = append(faults, errors.New("no address to listen on"))
+		errs = append(errs, errors.New("no address to listen on"))
 	}
 	seen := make(map[netip.AddrPort]bool)
 	for _, target := range l.Targets {
 		if !target.IsValid() || target.Port() == 0 || seen[target] {
-			faults = append(faults, fmt.Errorf("target %s is listed twice or has no port", target))
+			errs = append(errs, fmt.Errorf("target %s is listed twice or has no port", target))
 		}
 		seen[target] = true
 	}
-	return errors.Join(append(faults, l.HealthCheck.validate())...)
+	return errors.Join(append(errs, l.HealthCheck.validate())...)
 }
 
 func (h *HealthCheck) validate() error {
@@ -174,12 +174,12 @@ func (h *HealthCheck) validate() error {
 	default:
 		return fmt.Errorf("health check protocol %q is neither %s nor %s", h.Protocol, TCP, HTTPS)
 	}
-	var faults []error
+	var errs []error
 	if h.Path != "" && !strings.HasPrefix(h.Path, "/") {
-		faults = append(faults, fmt.Errorf("health check path %q does not begin with a slash", h.Path))
+		errs = append(errs, fmt.Errorf("health check path %q does not begin with a slash", h.Path))
 	}
 	if !h.Insecure && (h.CAFile == "" || h.ServerName == "") {
-		faults = append(faults, errors.New("an https health check needs caFile and serverName, or insecure"))
+		errs = append(errs, errors.New("an https health check needs caFile and serverName, or insecure"))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }

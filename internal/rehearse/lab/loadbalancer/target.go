@@ -33,8 +33,8 @@ func (t *target) state() State {
 	return t.health.state
 }
 
-// watch checks a target's health until the target is removed.
-func (l *listener) watch(t *target) {
+// healthCheckLoop checks a target's health until the target is removed.
+func (l *listener) healthCheckLoop(t *target) {
 	defer t.cancel()
 	for {
 		check := l.check.Load()
@@ -44,7 +44,7 @@ func (l *listener) watch(t *target) {
 			next.Stop()
 			return
 		}
-		l.record(t, check, err)
+		l.recordCheck(t, check, err)
 		select {
 		case <-next.C:
 		case <-t.ctx.Done():
@@ -54,8 +54,8 @@ func (l *listener) watch(t *target) {
 	}
 }
 
-// record adds the result of a check to the target's health.
-func (l *listener) record(t *target, check *check, outcome error) {
+// recordCheck adds the result of a check to the target's health.
+func (l *listener) recordCheck(t *target, check *check, outcome error) {
 	t.mu.Lock()
 	previous := t.health
 	t.health = previous.next(outcome, time.Now(), check.healthyThreshold, check.unhealthyThreshold)
