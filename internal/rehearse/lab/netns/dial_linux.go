@@ -14,7 +14,7 @@ import (
 // Dial connects from the node. A socket stays in the network namespace of the thread that created it, so a thread of
 // its own enters the node's namespace for that. Addresses only; no name is resolved.
 func (node *Node) Dial(ctx context.Context, network, address string) (net.Conn, error) {
-	namespace, err := node.holder.open()
+	namespace, err := node.holder.openNamespace()
 	if err != nil {
 		return nil, fmt.Errorf("dial from %s: %w", node.Name, err)
 	}

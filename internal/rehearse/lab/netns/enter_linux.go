@@ -16,21 +16,21 @@ import (
 
 // Check returns an error with everything that this machine lacks for network namespaces, on one line.
 func Check() error {
-	var faults []string
+	var errs []string
 	if !hasCapability(unix.CAP_SYS_ADMIN) || !hasCapability(unix.CAP_NET_ADMIN) {
-		faults = append(faults, "network namespaces need CAP_SYS_ADMIN and CAP_NET_ADMIN; run as root")
+		errs = append(errs, "network namespaces need CAP_SYS_ADMIN and CAP_NET_ADMIN; run as root")
 	}
 	for _, need := range []struct{ tool, pack string }{
 		{"ip", "iproute2"}, {"bridge", "iproute2"}, {"nsenter", "util-linux"},
 	} {
 		if _, err := exec.LookPath(need.tool); err != nil {
-			faults = append(faults, fmt.Sprintf("%q is not in PATH; install the package %s", need.tool, need.pack))
+			errs = append(errs, fmt.Sprintf("%q is not in PATH; install the package %s", need.tool, need.pack))
 		}
 	}
-	if len(faults) == 0 {
+	if len(errs) == 0 {
 		return nil
 	}
-	return errors.New(strings.Join(faults, "; "))
+	return errors.New(strings.Join(errs, "; "))
 }
 
 // hasCapability reports whether this process has the capability in effect.
@@ -49,13 +49,13 @@ func HoldMain(args []string) error {
 	if len(args) != 1 {
 		return fmt.Errorf("%s: usage: HOSTS-FILE", HoldVerb)
 	}
-	if err := hold(os.Stdin, args[0]); err != nil {
+	if err := holdNamespace(os.Stdin, args[0]); err != nil {
 		return fmt.Errorf("%s: %w", HoldVerb, err)
 	}
 	return nil
 }
 
-func hold(stdin io.Reader, hostsFile string) error {
+func holdNamespace(stdin io.Reader, hostsFile string) error {
 	// Run by hand it would cover the machine's own /etc/hosts.
 	parent := fmt.Sprintf("/proc/%d/ns/", os.Getppid())
 	for _, kind := range []string{"net", "mnt"} {

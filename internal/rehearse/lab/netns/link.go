@@ -19,7 +19,7 @@ const batchTimeout = 10 * time.Second
 // createBridge creates the bridge. It forwards at once: without spanning tree, and without multicast snooping,
 // because IPv6 depends on multicast.
 func createBridge(ctx context.Context, bridge *holder) error {
-	return bridge.ip(ctx, nil,
+	return bridge.runIP(ctx, nil,
 		"link set dev lo up",
 		"link add name br0 type bridge stp_state 0 forward_delay 0 mcast_snooping 0",
 		"link set dev br0 up",
@@ -28,7 +28,7 @@ func createBridge(ctx context.Context, bridge *holder) error {
 
 // connectNode creates the link between switch and node and assigns the node's addresses.
 func (n *Network) connectNode(ctx context.Context, node *Node) error {
-	err := n.bridge.ip(ctx, node.holder,
+	err := n.bridge.runIP(ctx, node.holder,
 		"link add name "+node.port+" type veth peer name eth0 netns "+peerNamespace,
 		// A port's name has at most 15 bytes, so the alias carries the node's name.
 		"link set dev "+node.port+" alias "+node.Name,
@@ -47,7 +47,7 @@ func (n *Network) connectNode(ctx context.Context, node *Node) error {
 		commands = append(commands,
 			"address add "+netip.PrefixFrom(node.IPv6, n.cfg.IPv6.Bits()).String()+" dev eth0 nodad")
 	}
-	return node.holder.ip(ctx, nil, append(commands, "link set dev eth0 up")...)
+	return node.holder.runIP(ctx, nil, append(commands, "link set dev eth0 up")...)
 }
 
 // Namespaces are passed to ip as descriptors: unlike process numbers, they cannot come to mean another process.
@@ -56,17 +56,17 @@ const (
 	peerNamespace = "/proc/self/fd/4"
 )
 
-// ip runs commands of ip(8) in the holder's namespace, in order, until one fails. A command may refer to the
+// runIP runs commands of ip(8) in the holder's namespace, in order, until one fails. A command may refer to the
 // namespace of peer as peerNamespace.
-func (h *holder) ip(ctx context.Context, peer *holder, commands ...string) error {
-	return h.batch(ctx, "ip", peer, commands)
+func (h *holder) runIP(ctx context.Context, peer *holder, commands ...string) error {
+	return h.runBatch(ctx, "ip", peer, commands)
 }
 
-// batch runs commands of ip or bridge.
-func (h *holder) batch(ctx context.Context, tool string, peer *holder, commands []string) error {
+// runBatch runs commands of ip or bridge.
+func (h *holder) runBatch(ctx context.Context, tool string, peer *holder, commands []string) error {
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 	defer cancel()
-	own, err := h.open()
+	own, err := h.openNamespace()
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func (h *holder) batch(ctx context.Context, tool string, peer *holder, commands 
 	cmd := exec.CommandContext(ctx, "nsenter", "--net="+ownNamespace, tool, "-batch", "-")
 	cmd.ExtraFiles = []*os.File{own}
 	if peer != nil {
-		other, err := peer.open()
+		other, err := peer.openNamespace()
 		if err != nil {
 			return err
 		}

@@ -280,10 +280,10 @@ func inNamespace(t *testing.T, p *proc.Process, argv ...string) string {
 }
 
 // eventually waits until the condition is true.
-func eventually(t *testing.T, what string, holds func() bool) {
+func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(waitTimeout)
-	for !holds() {
+	for !condition() {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited %s in vain until %s", waitTimeout, what)
 		}

@@ -77,20 +77,20 @@ func (c *Config) setDefaults() {
 }
 
 func (c *Config) validate() error {
-	var faults []error
+	var errs []error
 	if c.Supervisor == nil {
-		faults = append(faults, errors.New("no supervisor for the namespace processes"))
+		errs = append(errs, errors.New("no supervisor for the namespace processes"))
 	}
 	if !filepath.IsAbs(c.Self) {
-		faults = append(faults, fmt.Errorf("binary %q is not an absolute path", c.Self))
+		errs = append(errs, fmt.Errorf("binary %q is not an absolute path", c.Self))
 	}
 	if !c.IPv4.Addr().Is4() || !c.IPv4.Addr().IsPrivate() {
-		faults = append(faults, fmt.Errorf("%q is not a private IPv4 network", c.IPv4))
+		errs = append(errs, fmt.Errorf("%q is not a private IPv4 network", c.IPv4))
 	}
 	if !c.IPv6.Addr().Is6() || !c.IPv6.Addr().IsPrivate() {
-		faults = append(faults, fmt.Errorf("%q is not a private IPv6 network (fc00::/7)", c.IPv6))
+		errs = append(errs, fmt.Errorf("%q is not a private IPv6 network (fc00::/7)", c.IPv6))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // Network is a switch and the nodes on it. Create it with [New], keep [Network.Run] running, and call the other
@@ -107,8 +107,8 @@ type Network struct {
 	mu       sync.Mutex // guards the fields below
 	nodes    map[string]*Node
 	lastPort int
-	pool4    pool
-	pool6    pool
+	pool4    addrPool
+	pool6    addrPool
 }
 
 // New returns a network that does not run yet.
@@ -141,7 +141,7 @@ func (n *Network) Run(ctx context.Context) error {
 	// No node can join from here on, because register checks done under the lock.
 	teardown, cancel := context.WithTimeout(context.WithoutCancel(ctx), teardownTimeout)
 	defer cancel()
-	return errors.Join(err, n.releaseAll(teardown))
+	return errors.Join(err, n.stopHolders(teardown))
 }
 
 func (n *Network) run(ctx context.Context) error {
@@ -168,8 +168,8 @@ func (n *Network) run(ctx context.Context) error {
 	}
 }
 
-// releaseAll ends the holders of the switch and of all nodes.
-func (n *Network) releaseAll(ctx context.Context) error {
+// stopHolders ends the holders of the switch and of all nodes.
+func (n *Network) stopHolders(ctx context.Context) error {
 	n.mu.Lock()
 	var holders []*holder
 	for _, node := range n.nodes {
@@ -182,7 +182,7 @@ func (n *Network) releaseAll(ctx context.Context) error {
 	}
 	var group errgroup.Group
 	for _, h := range holders {
-		group.Go(func() error { return h.release(ctx) })
+		group.Go(func() error { return h.stop(ctx) })
 	}
 	return group.Wait()
 }
@@ -239,7 +239,7 @@ func (n *Network) startHolder(ctx context.Context, name, hostsFile string) (*hol
 	}
 	h := &holder{process: process, stdin: write}
 	if err := h.identify(); err != nil {
-		return nil, errors.Join(fmt.Errorf("namespace of %s: %w", process, err), h.release(ctx))
+		return nil, errors.Join(fmt.Errorf("namespace of %s: %w", process, err), h.stop(ctx))
 	}
 	return h, nil
 }
@@ -272,8 +272,8 @@ func (h *holder) path(name string) string {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", h.dir.Fd(), name)
 }
 
-// open opens the namespace. It fails when the holder is gone.
-func (h *holder) open() (*os.File, error) {
+// openNamespace opens the namespace. It fails when the holder is gone.
+func (h *holder) openNamespace() (*os.File, error) {
 	f, err := os.Open(h.path("ns/net"))
 	if err != nil {
 		return nil, fmt.Errorf("%s has exited, and its network namespace is lost: %w", h.process, err)
@@ -281,8 +281,8 @@ func (h *holder) open() (*os.File, error) {
 	return f, nil
 }
 
-// release ends the holder.
-func (h *holder) release(ctx context.Context) error {
+// stop ends the holder.
+func (h *holder) stop(ctx context.Context) error {
 	h.stdin.Close()
 	err := h.process.Stop(ctx, holderGrace)
 	if h.dir != nil {

@@ -241,7 +241,7 @@ func TestHoldAndEnterRefuseTheMachinesOwnNetwork(t *testing.T) {
 	}
 }
 
-func TestCheckSaysWhatToInstall(t *testing.T) {
+func TestCheckNamesWhatToInstall(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	err := netns.Check()
 	if err == nil {

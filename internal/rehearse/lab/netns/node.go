@@ -36,15 +36,15 @@ type NodeSpec struct {
 }
 
 func (s NodeSpec) validate() error {
-	var faults []error
+	var errs []error
 	// The name becomes part of a file name and of a command for ip.
 	if strings.Trim(s.Name, "abcdefghijklmnopqrstuvwxyz0123456789.-") != "" || strings.Trim(s.Name, ".-") == "" {
-		faults = append(faults, fmt.Errorf("name %q is not made of a-z, 0-9, dots and dashes", s.Name))
+		errs = append(errs, fmt.Errorf("name %q is not made of a-z, 0-9, dots and dashes", s.Name))
 	}
 	if !filepath.IsAbs(s.HostsFile) {
-		faults = append(faults, fmt.Errorf("hosts file %q is not an absolute path", s.HostsFile))
+		errs = append(errs, fmt.Errorf("hosts file %q is not an absolute path", s.HostsFile))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // Node is a node on a [Network]. Its fields do not change.
@@ -78,7 +78,7 @@ func (n *Network) addNode(ctx context.Context, spec NodeSpec) (*Node, error) {
 	if err := createHosts(spec.HostsFile); err != nil {
 		return nil, err
 	}
-	node, err := n.reserve(spec)
+	node, err := n.reserveNode(spec)
 	if err != nil {
 		return nil, err
 	}
@@ -90,15 +90,15 @@ func (n *Network) addNode(ctx context.Context, spec NodeSpec) (*Node, error) {
 		err = n.register(node)
 	}
 	if err != nil {
-		err = errors.Join(err, node.holder.release(ctx))
+		err = errors.Join(err, node.holder.stop(ctx))
 		n.releaseAddrs(node)
 		return nil, err
 	}
 	return node, nil
 }
 
-// reserve allocates the node's addresses and its port on the switch.
-func (n *Network) reserve(spec NodeSpec) (*Node, error) {
+// reserveNode allocates the node's addresses and its port on the switch.
+func (n *Network) reserveNode(spec NodeSpec) (*Node, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.nodes[spec.Name] != nil {
@@ -158,9 +158,9 @@ func (n *Network) RemoveNode(ctx context.Context, name string) error {
 	}
 	var unplug error
 	if node.holder.process.State() == nil {
-		unplug = n.bridge.ip(ctx, nil, "link delete dev "+node.port)
+		unplug = n.bridge.runIP(ctx, nil, "link delete dev "+node.port)
 	}
-	err := errors.Join(unplug, node.holder.release(ctx))
+	err := errors.Join(unplug, node.holder.stop(ctx))
 	n.releaseAddrs(node)
 	if err != nil {
 		return fmt.Errorf("remove lab node %q: %w", name, err)
@@ -186,7 +186,7 @@ func (n *Network) setPortState(ctx context.Context, name, verb, state string, nu
 	if err == nil {
 		// This is the one way that works everywhere: ip link set ... type bridge_slave state succeeds without an
 		// effect.
-		err = n.bridge.batch(ctx, "bridge", nil, []string{fmt.Sprintf("link set dev %s state %d", node.port, number)})
+		err = n.bridge.runBatch(ctx, "bridge", nil, []string{fmt.Sprintf("link set dev %s state %d", node.port, number)})
 	}
 	if err != nil {
 		return fmt.Errorf("%s lab node %q: %w", verb, name, err)

@@ -5,24 +5,24 @@ import (
 	"net/netip"
 )
 
-// pool allocates the addresses of a network. The caller locks.
-type pool struct {
+// addrPool allocates the addresses of a network. The caller locks.
+type addrPool struct {
 	prefix netip.Prefix
 	last   netip.Addr // the last address allocated in sequence
 	taken  map[netip.Addr]bool
 }
 
-func newPool(prefix netip.Prefix) pool {
+func newPool(prefix netip.Prefix) addrPool {
 	prefix = prefix.Masked()
-	return pool{prefix: prefix, last: prefix.Addr(), taken: make(map[netip.Addr]bool)}
+	return addrPool{prefix: prefix, last: prefix.Addr(), taken: make(map[netip.Addr]bool)}
 }
 
 // allocate allocates the wanted address or, if that is invalid, the next one never allocated before.
-func (p *pool) allocate(wanted netip.Addr) (netip.Addr, error) {
+func (p *addrPool) allocate(wanted netip.Addr) (netip.Addr, error) {
 	if !wanted.IsValid() {
 		return p.next()
 	}
-	if !p.usable(wanted) {
+	if !p.isUsable(wanted) {
 		return netip.Addr{}, fmt.Errorf("address %s is not a valid node address in %s", wanted, p.prefix)
 	}
 	if p.taken[wanted] {
@@ -32,10 +32,10 @@ func (p *pool) allocate(wanted netip.Addr) (netip.Addr, error) {
 	return wanted, nil
 }
 
-func (p *pool) next() (netip.Addr, error) {
+func (p *addrPool) next() (netip.Addr, error) {
 	for {
 		candidate := p.last.Next()
-		if !p.usable(candidate) {
+		if !p.isUsable(candidate) {
 			return netip.Addr{}, fmt.Errorf("no address is left in %s", p.prefix)
 		}
 		p.last = candidate
@@ -46,11 +46,11 @@ func (p *pool) next() (netip.Addr, error) {
 	}
 }
 
-// usable reports whether addr can be a node's: neither the first of the network nor the last, which is IPv4's
+// isUsable reports whether addr can be a node's: neither the first of the network nor the last, which is IPv4's
 // broadcast address.
-func (p *pool) usable(addr netip.Addr) bool {
+func (p *addrPool) isUsable(addr netip.Addr) bool {
 	return p.prefix.Contains(addr) && addr != p.prefix.Addr() && p.prefix.Contains(addr.Next())
 }
 
 // release releases an address. It is only allocated again on explicit request.
-func (p *pool) release(addr netip.Addr) { delete(p.taken, addr) }
+func (p *addrPool) release(addr netip.Addr) { delete(p.taken, addr) }

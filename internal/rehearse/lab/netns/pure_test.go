@@ -57,7 +57,7 @@ func TestAPoolNeverGivesAnAddressTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		prefix := netip.MustParsePrefix(rapid.SampledFrom([]string{"10.213.0.0/28", "fd00:213::/124"}).Draw(t, "prefix"))
 		p := newPool(prefix)
-		held := make(map[netip.Addr]bool)
+		allocated := make(map[netip.Addr]bool)
 		counted := make(map[netip.Addr]bool)
 		ever := make(map[netip.Addr]bool)
 		t.Repeat(map[string]func(*rapid.T){
@@ -69,10 +69,10 @@ func TestAPoolNeverGivesAnAddressTwice(t *testing.T) {
 					}
 					return
 				}
-				if held[addr] || counted[addr] || !prefix.Contains(addr) {
+				if allocated[addr] || counted[addr] || !prefix.Contains(addr) {
 					t.Fatalf("got %s again, or from elsewhere", addr)
 				}
-				held[addr], ever[addr], counted[addr] = true, true, true
+				allocated[addr], ever[addr], counted[addr] = true, true, true
 			},
 			"take one by name": func(t *rapid.T) {
 				addr := prefix.Addr()
@@ -81,17 +81,17 @@ func TestAPoolNeverGivesAnAddressTwice(t *testing.T) {
 				}
 				got, err := p.allocate(addr)
 				usable := prefix.Contains(addr) && addr != prefix.Addr() && prefix.Contains(addr.Next())
-				if want := usable && !held[addr]; (err == nil) != want || want && got != addr {
-					t.Fatalf("take(%s) = %s, %v while it is usable %t, held %t", addr, got, err, usable, held[addr])
+				if want := usable && !allocated[addr]; (err == nil) != want || want && got != addr {
+					t.Fatalf("take(%s) = %s, %v while it is usable %t, held %t", addr, got, err, usable, allocated[addr])
 				}
 				if err == nil {
-					held[addr], ever[addr] = true, true
+					allocated[addr], ever[addr] = true, true
 				}
 			},
 			"give one back": func(t *rapid.T) {
-				for addr := range held {
+				for addr := range allocated {
 					p.release(addr)
-					delete(held, addr)
+					delete(allocated, addr)
 					return
 				}
 			},
@@ -99,7 +99,7 @@ func TestAPoolNeverGivesAnAddressTwice(t *testing.T) {
 	})
 }
 
-func TestNewSaysEverythingThatIsWrong(t *testing.T) {
+func TestNewReportsAllErrors(t *testing.T) {
 	_, err := New(Config{
 		Self: "muster", IPv4: netip.MustParsePrefix("192.0.2.0/24"), IPv6: netip.MustParsePrefix("2001:db8::/64"),
 	})
