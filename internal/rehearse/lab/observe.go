@@ -189,7 +189,7 @@ func (l *Lab) Running(name string) ([]Running, error) {
 		if err != nil {
 			return nil, err
 		}
-		sockets, err := proc.Held(process.PID(), listening)
+		sockets, err := proc.SocketsOf(process.PID(), listening)
 		if err != nil {
 			return nil, err
 		}

@@ -52,7 +52,7 @@ func TestListenersAreThoseOfTheProcess(t *testing.T) {
 	log := awaitLog(t, listening, "ready")
 	awaitLog(t, idle, "ready")
 
-	sockets, err := held(listening.PID())
+	sockets, err := listenersOf(listening.PID())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -65,7 +65,7 @@ func TestListenersAreThoseOfTheProcess(t *testing.T) {
 		t.Errorf("listening sockets (-want +got):\n%s", diff)
 	}
 
-	if sockets, err := held(idle.PID()); err != nil || len(sockets) != 0 {
+	if sockets, err := listenersOf(idle.PID()); err != nil || len(sockets) != 0 {
 		t.Errorf("Held by a process without sockets: %v, %v", sockets, err)
 	}
 	around, err := proc.NamespaceListeners(idle.PID())
@@ -85,7 +85,7 @@ func TestListenersAreThoseOfTheProcess(t *testing.T) {
 	if err := listening.Stop(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
-	if sockets, err := held(listening.PID()); err == nil {
+	if sockets, err := listenersOf(listening.PID()); err == nil {
 		t.Errorf("Held by an ended process are %v, want an error", sockets)
 	}
 	if sockets, err := proc.NamespaceListeners(listening.PID()); err == nil {
@@ -93,10 +93,10 @@ func TestListenersAreThoseOfTheProcess(t *testing.T) {
 	}
 }
 
-func held(pid int) ([]proc.Socket, error) {
+func listenersOf(pid int) ([]proc.Socket, error) {
 	all, err := proc.NamespaceListeners(pid)
 	if err != nil {
 		return nil, err
 	}
-	return proc.Held(pid, all)
+	return proc.SocketsOf(pid, all)
 }

@@ -70,13 +70,13 @@ func show() int {
 
 // burn allocates 48 MiB and uses CPU time until it is killed.
 func burn() int {
-	held := make([]byte, 48<<20)
-	for n := 0; n < len(held); n += 1024 {
-		held[n] = 1
+	ballast := make([]byte, 48<<20)
+	for n := 0; n < len(ballast); n += 1024 {
+		ballast[n] = 1
 	}
 	fmt.Println("ready")
 	for n := 0; ; n++ {
-		held[n%len(held)]++
+		ballast[n%len(ballast)]++
 	}
 }
 
@@ -205,10 +205,10 @@ func awaitLog(t *testing.T, p *proc.Process, prefix string) string {
 }
 
 // eventually waits until the condition is true.
-func eventually(t *testing.T, what string, holds func() bool) {
+func eventually(t *testing.T, what string, condition func() bool) {
 	t.Helper()
 	deadline := time.Now().Add(graceTimer)
-	for !holds() {
+	for !condition() {
 		if time.Now().After(deadline) {
 			t.Fatalf("waited %s in vain until %s", graceTimer, what)
 		}

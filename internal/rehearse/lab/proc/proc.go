@@ -61,14 +61,14 @@ type Spec struct {
 
 // validate returns all errors of the spec, joined.
 func (s Spec) validate() error {
-	var faults []error
+	var errs []error
 	if s.Name == "" {
-		faults = append(faults, errors.New("the process has no name"))
+		errs = append(errs, errors.New("the process has no name"))
 	}
 	if !filepath.IsAbs(s.Path) {
-		faults = append(faults, fmt.Errorf("binary %q is not an absolute path", s.Path))
+		errs = append(errs, fmt.Errorf("binary %q is not an absolute path", s.Path))
 	}
-	return errors.Join(faults...)
+	return errors.Join(errs...)
 }
 
 // argv returns the command line to start.

@@ -36,10 +36,10 @@ const (
 	udpBound   = "07"
 )
 
-// Held returns those of the sockets from [NamespaceListeners] that the process has open. Reading the kernel's tables
+// SocketsOf returns those of the sockets from [NamespaceListeners] that the process has open. Reading the kernel's tables
 // is expensive, so they are read once for all processes of a namespace. Reading another user's process needs root. A
 // socket from a namespace other than that of the process's main thread is not seen.
-func Held(pid int, sockets []Socket) ([]Socket, error) {
+func SocketsOf(pid int, sockets []Socket) ([]Socket, error) {
 	p, err := procfs.NewProc(pid)
 	if err != nil {
 		return nil, fmt.Errorf("sockets of process %d: %w", pid, err)

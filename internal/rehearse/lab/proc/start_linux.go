@@ -18,9 +18,9 @@ import (
 // groupTimeout bounds the wait for the rest of a killed process group.
 const groupTimeout = 5 * time.Second
 
-// attributes gives the child its own process group, so that it can be killed with everything that it started and a
+// sysProcAttr gives the child its own process group, so that it can be killed with everything that it started and a
 // Ctrl-C at the terminal reaches only the supervisor, and makes it die with the thread that forks it.
-func attributes(spec Spec) *syscall.SysProcAttr {
+func sysProcAttr(spec Spec) *syscall.SysProcAttr {
 	attr := &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if spec.Isolate {
 		attr.Cloneflags = unix.CLONE_NEWNET | unix.CLONE_NEWNS
@@ -60,13 +60,13 @@ func awaitExit(pid int) {
 // group. Zombies do not count: they belong to init by now, which reaps them at any time.
 func awaitGroup(pid int) {
 	deadline := time.Now().Add(groupTimeout)
-	for unix.Kill(-pid, 0) == nil && groupLives(pid) && time.Now().Before(deadline) {
+	for unix.Kill(-pid, 0) == nil && isGroupAlive(pid) && time.Now().Before(deadline) {
 		time.Sleep(2 * time.Millisecond)
 	}
 }
 
-// groupLives reports whether /proc has a process of the group that is not a zombie.
-func groupLives(group int) bool {
+// isGroupAlive reports whether /proc has a process of the group that is not a zombie.
+func isGroupAlive(group int) bool {
 	stats, err := filepath.Glob("/proc/[0-9]*/stat")
 	if err != nil {
 		return false

@@ -9,7 +9,7 @@ import (
 	"syscall"
 )
 
-func attributes(Spec) *syscall.SysProcAttr { return nil }
+func sysProcAttr(Spec) *syscall.SysProcAttr { return nil }
 
 // startCommand fails: without PR_SET_PDEATHSIG a lab that is killed would leave its processes behind.
 func startCommand(*exec.Cmd, Spec) error {

@@ -116,7 +116,7 @@ func (s *Supervisor) start(spec Spec) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	cmd := &exec.Cmd{Path: argv[0], Args: argv, Env: spec.Env, Dir: spec.Dir, ExtraFiles: spec.Files, SysProcAttr: attributes(spec)}
+	cmd := &exec.Cmd{Path: argv[0], Args: argv, Env: spec.Env, Dir: spec.Dir, ExtraFiles: spec.Files, SysProcAttr: sysProcAttr(spec)}
 	if spec.Stdin != nil {
 		cmd.Stdin = spec.Stdin
 	}
@@ -164,10 +164,10 @@ func (s *Supervisor) reap(p *Process) {
 
 // killAll kills every child and waits until all are reaped.
 func (s *Supervisor) killAll() error {
-	var faults []error
+	var errs []error
 	for _, p := range s.Processes() {
 		if err := p.Kill(); err != nil {
-			faults = append(faults, err)
+			errs = append(errs, err)
 		}
 	}
 	reaped := make(chan struct{})
@@ -177,7 +177,7 @@ func (s *Supervisor) killAll() error {
 	}()
 	select {
 	case <-reaped:
-		return errors.Join(faults...)
+		return errors.Join(errs...)
 	case <-time.After(reapTimeout):
 		// The goroutines that wait for them are leaked with the processes: nothing can be done about a process stuck
 		// in the kernel.
@@ -185,7 +185,7 @@ func (s *Supervisor) killAll() error {
 		for _, p := range s.Processes() {
 			left = append(left, p.String())
 		}
-		faults = append(faults, fmt.Errorf("still running %s after SIGKILL: %s", reapTimeout, strings.Join(left, ", ")))
-		return errors.Join(faults...)
+		errs = append(errs, fmt.Errorf("still running %s after SIGKILL: %s", reapTimeout, strings.Join(left, ", ")))
+		return errors.Join(errs...)
 	}
 }

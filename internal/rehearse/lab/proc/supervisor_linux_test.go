@@ -22,7 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-func TestAChildGetsWhatItsSpecSays(t *testing.T) {
+func TestAChildIsStartedAsSpecified(t *testing.T) {
 	s := run(t)
 	spec := child(t, "show")
 	spec.Args = []string{"one", "two words"}
@@ -57,7 +57,7 @@ func TestAWrappedCommandLineIsWhatRuns(t *testing.T) {
 	}
 }
 
-func TestWaitSaysHowAProcessEnded(t *testing.T) {
+func TestWaitReportsHowAProcessEnded(t *testing.T) {
 	s := run(t)
 
 	p := start(t, s, child(t, "succeed"))
@@ -280,7 +280,7 @@ func TestAChildOutlivesTheThreadThatAskedForIt(t *testing.T) {
 	}
 }
 
-func TestStartSaysWhatIsWrong(t *testing.T) {
+func TestStartReportsWhatIsWrong(t *testing.T) {
 	s := run(t)
 	good := child(t, "sleep")
 	tests := map[string]struct {
