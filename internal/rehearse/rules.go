@@ -85,7 +85,7 @@ func (r *rehearsal) steadyRule() evidence.Rule {
 	if stalledWorkers > 0 {
 		return unknownRule(name, "probes of %d of %d workers timed out while this machine stalled", stalledWorkers, len(r.evidence.PerNode))
 	}
-	if s, found := r.evidence.Stalls.Unobserved(r.ready); found {
+	if s, found := r.evidence.Stalls.FirstLongStall(r.ready); found {
 		return unknownRule(name, "this machine stalled for %s from %s, long enough to hide an outage", humanize.Duration(s.Lasts), s.Began.Format("15:04:05.000"))
 	}
 	return newRule(name, len(r.evidence.PerNode) > 0, "%s, %s", humanize.Count(len(r.evidence.PerNode), "worker"), humanize.Count(r.evidence.Probes.Sent, "probe"))

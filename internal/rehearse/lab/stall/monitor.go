@@ -40,7 +40,7 @@ type Monitor struct {
 
 // Run monitors the given processes until ctx ends.
 func (m *Monitor) Run(ctx context.Context, processes func() []Process) {
-	m.run(ctx, func() reading { return read(processes()) })
+	m.run(ctx, func() reading { return readSchedStats(processes()) })
 }
 
 func (m *Monitor) run(ctx context.Context, read func() reading) {
@@ -52,7 +52,7 @@ func (m *Monitor) run(ctx context.Context, read func() reading) {
 		case <-time.After(interval):
 		}
 		next := read()
-		m.record(next.at.Add(interval), next.since(last, runtime.NumCPU())...)
+		m.record(next.at.Add(interval), next.stallsSince(last, runtime.NumCPU())...)
 		last = next
 	}
 	m.record(time.Time{})
@@ -92,8 +92,8 @@ type thread struct {
 	underTest   bool
 }
 
-// since returns the stall between an earlier reading and this one, if there was one.
-func (r reading) since(last reading, cpus int) []Stall {
+// stallsSince returns the stall between an earlier reading and this one, if there was one.
+func (r reading) stallsSince(last reading, cpus int) []Stall {
 	elapsed := r.at.Sub(last.at)
 	var waited, usedUnderTest time.Duration
 	for id, t := range r.threads {
@@ -115,9 +115,9 @@ func (r reading) since(last reading, cpus int) []Stall {
 	return []Stall{{Began: r.at.Add(-lasts), Lasts: lasts, Delay: delay}}
 }
 
-// read reads /proc/PID/task/TID/schedstat of every thread. What cannot be read is left out: the thread has ended, or the
+// readSchedStats reads /proc/PID/task/TID/schedstat of every thread. What cannot be read is left out: the thread has ended, or the
 // kernel keeps no such statistics, and then only the timer detects stalls.
-func read(processes []Process) reading {
+func readSchedStats(processes []Process) reading {
 	r := reading{threads: make(map[string]thread)}
 	for _, p := range processes {
 		dir := fmt.Sprintf("/proc/%d/task", p.PID)

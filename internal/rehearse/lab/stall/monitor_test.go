@@ -33,7 +33,7 @@ func TestStallBetweenTwoReadings(t *testing.T) {
 		}}, nil},
 		{"a clock that is set back", reading{at(-60), last.threads}, nil},
 	} {
-		if diff := cmp.Diff(tt.want, tt.next.since(last, 2)); diff != "" {
+		if diff := cmp.Diff(tt.want, tt.next.stallsSince(last, 2)); diff != "" {
 			t.Errorf("%s: %s", tt.name, diff)
 		}
 	}
@@ -72,7 +72,7 @@ func TestReadFindsTheSchedulersStatistics(t *testing.T) {
 	}
 	const noSuchProcess = 1 << 30
 	var ran time.Duration
-	for _, thread := range read([]Process{{PID: noSuchProcess}, {PID: os.Getpid(), UnderTest: true}}).threads {
+	for _, thread := range readSchedStats([]Process{{PID: noSuchProcess}, {PID: os.Getpid(), UnderTest: true}}).threads {
 		if thread.underTest {
 			ran += thread.ran
 		}

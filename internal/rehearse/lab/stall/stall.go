@@ -58,8 +58,8 @@ func (h History) Between(from, to time.Time) (stalled time.Duration) {
 	return stalled
 }
 
-// affected returns how much of the time between from and to was stalled or spent recovering.
-func (h History) affected(from, to time.Time) time.Duration {
+// affectedTime returns how much of the time between from and to was stalled or spent recovering.
+func (h History) affectedTime(from, to time.Time) time.Duration {
 	var extended History
 	for _, s := range h {
 		extended = extended.Add(s.withRecovery())
@@ -74,7 +74,7 @@ func (h History) Describe(from, to time.Time) string {
 
 // FirstLongStall returns the first stall after a time that delayed a process for as long as a probe may take. An outage
 // could have come and gone in it without a probe failing.
-func (h History) Unobserved(after time.Time) (Stall, bool) {
+func (h History) FirstLongStall(after time.Time) (Stall, bool) {
 	for _, s := range h {
 		if s.Delay >= probe.DefaultTimeout && s.ended().After(after) {
 			return s, true
@@ -86,16 +86,16 @@ func (h History) Unobserved(after time.Time) (Stall, bool) {
 // ExplainsTimeout reports whether something that was awaited between from and to lost over a third of that time to stalls.
 // A lab's deadlines are several times what a sound cluster needs, so a smaller loss is no excuse.
 func (h History) ExplainsTimeout(from, to time.Time) bool {
-	return h.affected(from, to) > to.Sub(from)/3
+	return h.affectedTime(from, to) > to.Sub(from)/3
 }
 
-// lastRequest is the deadline of the single requests that a lab's operations are made of.
-const lastRequest = 3 * time.Second
+// requestTimeout is the deadline of the single requests that a lab's operations are made of.
+const requestTimeout = 3 * time.Second
 
 // ExplainsError reports whether an operation that ran between from and to may have failed because of stalls: by its own
 // deadline, or by that of its last request.
 func (h History) ExplainsError(from, to time.Time) bool {
-	return h.ExplainsTimeout(from, to) || h.ExplainsTimeout(later(from, to.Add(-lastRequest)), to)
+	return h.ExplainsTimeout(from, to) || h.ExplainsTimeout(later(from, to.Add(-requestTimeout)), to)
 }
 
 // Error is an error that stalls explain.

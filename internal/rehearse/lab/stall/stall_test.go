@@ -124,10 +124,10 @@ func TestExplainsWhatTookThirtySeconds(t *testing.T) {
 
 func TestUnobserved(t *testing.T) {
 	slow := Stall{Began: at(10), Lasts: seconds(20), Delay: seconds(0.5)}
-	if s, found := (History{frozen(0, 5), slow}).Unobserved(at(6)); found {
+	if s, found := (History{frozen(0, 5), slow}).FirstLongStall(at(6)); found {
 		t.Errorf("%+v was before the migration, or let probes through", s)
 	}
-	if s, _ := (History{slow, frozen(40, 43)}).Unobserved(at(6)); s != frozen(40, 43) {
+	if s, _ := (History{slow, frozen(40, 43)}).FirstLongStall(at(6)); s != frozen(40, 43) {
 		t.Errorf("got %+v, want the stall of 3 s", s)
 	}
 }
