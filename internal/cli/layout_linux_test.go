@@ -127,11 +127,11 @@ func TestLabStatusKeepsEveryCellUnderItsHeading(t *testing.T) {
 	dir := serveLabStatus(t, labctl.Status{Cluster: "atlas.k8s.local", Dir: "/tmp/lab", Since: time.Now().Add(-74 * time.Minute), Nodes: []labctl.NodeStatus{
 		{
 			Name: "control-plane-us-east-1a", Role: "control-plane", Addr: "127.77.0.10",
-			Programs: map[lab.Component]labctl.Process{lab.APIServer: {PID: 1234567}, lab.Peer: {PID: 1234568}},
+			Components: map[lab.Component]labctl.Process{lab.APIServer: {PID: 1234567}, lab.Peer: {PID: 1234568}},
 		},
 		{
 			Name: "nodes-us-east-1a-1", Role: "worker", Addr: "127.77.0.20", Working: []probe.Path{probe.LoadBalancer, probe.ByName},
-			Programs: map[lab.Component]labctl.Process{lab.Kubelet: {PID: 1234569}, lab.Agent: {PID: 1234570}},
+			Components: map[lab.Component]labctl.Process{lab.Kubelet: {PID: 1234569}, lab.Agent: {PID: 1234570}},
 		},
 	}})
 	for width, want := range map[int]string{

@@ -53,7 +53,7 @@ func runAttempt(ctx context.Context, cfg Config) (evidence.Rehearsal, error) {
 		return *e, err
 	}
 	r.began = time.Now()
-	err = labctl.With(ctx, on, func(ctx context.Context, l *lab.Lab, client labctl.Client) error {
+	err = labctl.WithLab(ctx, on, func(ctx context.Context, l *lab.Lab, client labctl.Client) error {
 		return annotateStalls(l, r.rehearseOn(ctx, l, client))
 	})
 	e.Took = time.Since(r.began)

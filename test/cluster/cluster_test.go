@@ -46,7 +46,7 @@ func TestClusterNodesRegisterWithARealAPIServer(t *testing.T) {
 	}
 	servers := 0
 	for _, n := range st.Nodes {
-		if _, ok := n.Programs["kube-apiserver"]; ok {
+		if _, ok := n.Components["kube-apiserver"]; ok {
 			servers++
 		}
 		if n.Role == "control-plane" {
@@ -131,7 +131,7 @@ func TestClusterMigratesWithoutALostProbe(t *testing.T) {
 	}
 	workers := 0
 	for _, n := range after.Nodes {
-		for program, p := range n.Programs {
+		for program, p := range n.Components {
 			if p.Gossip {
 				t.Errorf("%s on %s still gossips", program, n.Name)
 			}

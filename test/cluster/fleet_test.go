@@ -154,7 +154,7 @@ func (f *labFleet) want(state fleet.State, phases string) {
 		gossips, replaced := false, false
 		for _, n := range lab.Nodes {
 			replaced = replaced || strings.HasSuffix(n.Name, "-g2")
-			for _, p := range n.Programs {
+			for _, p := range n.Components {
 				gossips = gossips || p.Gossip
 			}
 		}

@@ -80,7 +80,7 @@ func labStatus(t *testing.T, dir string) (st labctl.Status) {
 
 func pidsOf(st labctl.Status) (pids []int) {
 	for _, n := range st.Nodes {
-		for _, p := range n.Programs {
+		for _, p := range n.Components {
 			pids = append(pids, p.PID)
 		}
 	}
@@ -92,7 +92,7 @@ func processesOf(st labctl.Status, name string) map[string]int {
 	processes := make(map[string]int)
 	for _, n := range st.Nodes {
 		if n.Name == name {
-			for program, p := range n.Programs {
+			for program, p := range n.Components {
 				processes[string(program)] = p.PID
 			}
 		}

@@ -115,7 +115,7 @@ func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Option
 	if m.Lab, err = filepath.Abs(dir); err != nil {
 		return m, err
 	}
-	lab, err := labctl.Client{Dir: m.Lab}.Outline(ctx)
+	lab, err := labctl.Client{Dir: m.Lab}.BriefStatus(ctx)
 	if errors.Is(err, labctl.ErrNoLab) {
 		return m, console.Usagef("--lab %s: %w", dir, err)
 	}

@@ -82,7 +82,7 @@ func (o *webOptions) config(ctx context.Context, s console.Streams, patterns []s
 		if dir, err = filepath.Abs(dir); err != nil {
 			return cfg, err
 		}
-		if _, err := (labctl.Client{Dir: dir}).Outline(ctx); errors.Is(err, labctl.ErrNoLab) && labctl.StoredCluster(dir) == "" {
+		if _, err := (labctl.Client{Dir: dir}).BriefStatus(ctx); errors.Is(err, labctl.ErrNoLab) && labctl.StoredCluster(dir) == "" {
 			return cfg, console.Usagef("%w --dir %s", err, console.Quote(dir))
 		}
 		if err := os.MkdirAll(labctl.StoreDir(dir), 0o755); err != nil { // a lab has none before its first run

@@ -111,7 +111,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 			return console.Usagef("--netns: %w", err)
 		}
 	}
-	if _, err := (labctl.Client{Dir: dir}).Outline(ctx); err == nil || errors.Is(err, labctl.ErrSlowLab) {
+	if _, err := (labctl.Client{Dir: dir}).BriefStatus(ctx); err == nil || errors.Is(err, labctl.ErrSlowLab) {
 		return console.Usagef("a lab is already running in %s; stop it with: %s", dir, labCommand(dir, "down"))
 	}
 	if ctx.Err() != nil {
@@ -223,7 +223,7 @@ func awaitLab(ctx context.Context, dir string, supervisor *exec.Cmd) error {
 	gone := make(chan error, 1)
 	go func() { gone <- supervisor.Wait() }() // ends with the supervisor, or with this program
 	for {
-		if _, err := (labctl.Client{Dir: dir}).Outline(ctx); err == nil {
+		if _, err := (labctl.Client{Dir: dir}).BriefStatus(ctx); err == nil {
 			return nil
 		}
 		select {
@@ -251,7 +251,7 @@ func newLabFault(s console.Streams, dir *string) *cobra.Command {
 		},
 		ValidArgs: fault.Names(),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			what, err := labctl.Client{Dir: *dir}.Fault(cmd.Context(), args[0], node)
+			what, err := labctl.Client{Dir: *dir}.InjectFault(cmd.Context(), args[0], node)
 			if err != nil {
 				return err
 			}

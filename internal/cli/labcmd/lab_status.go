@@ -60,7 +60,7 @@ func workingPaths(n labctl.NodeStatus) string {
 
 func describeProcesses(n labctl.NodeStatus) string {
 	var all []string
-	for name, process := range n.Programs {
+	for name, process := range n.Components {
 		all = append(all, fmt.Sprintf("%s (%d)", name.Display(), process.PID))
 	}
 	slices.Sort(all)

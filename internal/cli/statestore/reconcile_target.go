@@ -40,7 +40,7 @@ func (f *RunTarget) Resolve(cmd *cobra.Command, args []string) error {
 		return err
 	}
 	name := labctl.StoredCluster(dir)
-	switch st, err := (labctl.Client{Dir: dir}).Outline(cmd.Context()); {
+	switch st, err := (labctl.Client{Dir: dir}).BriefStatus(cmd.Context()); {
 	case err == nil:
 		name = st.Cluster
 	case name != "": // the journal outlives the lab

@@ -102,13 +102,13 @@ func (c Client) Status(ctx context.Context) (st Status, err error) {
 }
 
 // BriefStatus is Status without the kernel's data about processes, which is slow to read.
-func (c Client) Outline(ctx context.Context) (st Status, err error) {
+func (c Client) BriefStatus(ctx context.Context) (st Status, err error) {
 	err = c.call(ctx, statusTimeout, http.MethodGet, "/status?outline", nil, &st)
 	return st, err
 }
 
-// Fault injects a fault into a node, or one of the lab's choice if node is empty. It returns a description.
-func (c Client) Fault(ctx context.Context, kind, node string) (what string, err error) {
+// InjectFault injects a fault into a node, or one of the lab's choice if node is empty. It returns a description.
+func (c Client) InjectFault(ctx context.Context, kind, node string) (what string, err error) {
 	err = c.call(ctx, callTimeout, http.MethodPost, "/fault?"+url.Values{"kind": {kind}, "node": {node}}.Encode(), nil, &what)
 	return what, err
 }

@@ -39,10 +39,10 @@ func TestASlowLabIsNotAMissingOne(t *testing.T) {
 func TestAGateNamesTheStallThatKeptItFromPassing(t *testing.T) {
 	stalls := stall.History{{Began: time.Now().Add(-30 * time.Second), Lasts: 25 * time.Second}}
 	passed, failed := gateResult{journal.Pass, "ready"}, gateResult{journal.Fail, "not ready"}
-	if passed.given(stalls, time.Minute) != passed || failed.given(nil, time.Minute) != failed {
+	if passed.unknownIfStalled(stalls, time.Minute) != passed || failed.unknownIfStalled(nil, time.Minute) != failed {
 		t.Error("a pass, or a failure without a stall, was changed")
 	}
-	if got, want := failed.given(stalls, time.Minute), (gateResult{journal.Unknown, "not ready; this machine stalled for 25 s of 1 min"}); got != want {
+	if got, want := failed.unknownIfStalled(stalls, time.Minute), (gateResult{journal.Unknown, "not ready; this machine stalled for 25 s of 1 min"}); got != want {
 		t.Errorf("got %+v, want %+v", got, want)
 	}
 }

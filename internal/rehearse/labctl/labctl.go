@@ -31,11 +31,11 @@ type Status struct {
 	Nodes    []NodeStatus `json:"nodes"`
 	Balancer *Balancer    `json:"loadBalancer,omitempty"` // nil for a cluster without
 	// KopsGossip reports whether the mesh is kOps's, so that a leaf can write its records.
-	Bridges bool `json:"bridges"`
+	KopsGossip bool `json:"bridges"`
 	// Kops reports whether workers boot as kOps's do.
 	Kops bool `json:"kopsWorkers,omitempty"`
-	// Departed are the measurements of removed workers' probers, by name.
-	Departed map[string][]probe.Figures `json:"departed,omitempty"`
+	// RemovedWorkers are the measurements of removed workers' probers, by name.
+	RemovedWorkers map[string][]probe.Figures `json:"departed,omitempty"`
 	// Losses are the periods in which a worker, removed or not, had no working path, by name.
 	Losses map[string][]probe.Loss `json:"losses,omitempty"`
 	// Stalls are the periods in which this machine did not run the lab's processes.
@@ -50,16 +50,16 @@ type Balancer struct {
 
 // NodeStatus is one node of a lab.
 type NodeStatus struct {
-	Name     string                    `json:"name"`
-	Role     string                    `json:"role"`
-	Group    string                    `json:"group"`
-	Born     lab.Template              `json:"born,omitempty"`   // workers: the template that they were made from
-	Serves   bool                      `json:"serves,omitempty"` // control plane: made to serve workers
-	Addr     string                    `json:"addr"`
-	Hosts    string                    `json:"hostsFile"`
-	Programs map[lab.Component]Process `json:"programs"`
-	Working  []probe.Path              `json:"working,omitempty"` // workers: paths that work
-	Probes   []probe.Figures           `json:"probes,omitempty"`
+	Name         string                    `json:"name"`
+	Role         string                    `json:"role"`
+	Group        string                    `json:"group"`
+	LaunchedWith lab.Template              `json:"born,omitempty"`   // workers: the template that they were made from
+	Serves       bool                      `json:"serves,omitempty"` // control plane: made to serve workers
+	Addr         string                    `json:"addr"`
+	Hosts        string                    `json:"hostsFile"`
+	Components   map[lab.Component]Process `json:"programs"`
+	Working      []probe.Path              `json:"working,omitempty"` // workers: paths that work
+	Probes       []probe.Figures           `json:"probes,omitempty"`
 }
 
 // Process is one process of a node.
@@ -86,7 +86,7 @@ func Supervise(ctx context.Context, dir, manifest string, cfg lab.Config) error 
 }
 
 // WithLab runs a lab for the duration of use, which gets the lab and a client of its control socket.
-func With(ctx context.Context, cfg lab.Config, use func(context.Context, *lab.Lab, Client) error) error {
+func WithLab(ctx context.Context, cfg lab.Config, use func(context.Context, *lab.Lab, Client) error) error {
 	return lab.Run(ctx, cfg, func(ctx context.Context, l *lab.Lab) error {
 		ln, err := net.Listen("unix", SocketPath(cfg.Dir))
 		if err != nil {
@@ -137,7 +137,7 @@ func (s *supervisor) serve(ctx context.Context, ln net.Listener) error {
 		respond(w, status, err)
 	})
 	mux.HandleFunc("POST /fault", func(w http.ResponseWriter, r *http.Request) {
-		what, err := s.strike(ctx, r.URL.Query().Get("kind"), r.URL.Query().Get("node"))
+		what, err := s.injectFault(ctx, r.URL.Query().Get("kind"), r.URL.Query().Get("node"))
 		respond(w, what, err)
 	})
 	s.handleOperations(ctx, mux)
@@ -166,8 +166,8 @@ func (s *supervisor) serve(ctx context.Context, ln net.Listener) error {
 	return nil
 }
 
-// strike starts a fault, on a node if it concerns one and node is not empty, and describes it.
-func (s *supervisor) strike(ctx context.Context, name, node string) (string, error) {
+// injectFault starts a fault, on a node if it concerns one and node is not empty, and describes it.
+func (s *supervisor) injectFault(ctx context.Context, name, node string) (string, error) {
 	kind, err := fault.Find(name)
 	if err == nil {
 		err = kind.CheckApplicable(s.cfg)
@@ -175,19 +175,19 @@ func (s *supervisor) strike(ctx context.Context, name, node string) (string, err
 	if err != nil {
 		return "", &lab.UsageError{Err: err}
 	}
-	strike := kind.Prepare(s.lab.Layout(), "")
-	if node != "" && strike.Target != "" {
+	injection := kind.Prepare(s.lab.Layout(), "")
+	if node != "" && injection.Target != "" {
 		if _, err := s.lab.RunningComponents(node); err != nil {
 			return "", &lab.UsageError{Err: err}
 		}
-		strike.Target = node
+		injection.Target = node
 	}
-	what := fault.Describe(kind.What, strike.Target)
+	what := fault.Describe(kind.What, injection.Target)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.faults = append(s.faults, what)
 	s.background.Go(func() {
-		if err := strike.Run(ctx, s.lab, func(string) {}); err != nil {
+		if err := injection.Run(ctx, s.lab, func(string) {}); err != nil {
 			s.log.Error("fault", "kind", name, "err", err)
 		}
 	})
@@ -208,12 +208,12 @@ func respond(w http.ResponseWriter, v any, err error) {
 	_ = json.NewEncoder(w).Encode(v) // the client has disconnected
 }
 
-func (s *supervisor) status(outline bool) (Status, error) {
+func (s *supervisor) status(brief bool) (Status, error) {
 	s.mu.Lock()
 	st := Status{
 		Cluster: s.cfg.Cluster.Name, Kops: s.cfg.Kops, Manifest: s.manifest, Dir: s.lab.Dir(), API: string(s.api), Since: s.since,
-		Faults: append([]string{}, s.faults...), Bridges: s.lab.UsesKopsGossip(), Stalls: s.lab.Stalls(),
-		Departed: make(map[string][]probe.Figures), Losses: make(map[string][]probe.Loss),
+		Faults: append([]string{}, s.faults...), KopsGossip: s.lab.UsesKopsGossip(), Stalls: s.lab.Stalls(),
+		RemovedWorkers: make(map[string][]probe.Figures), Losses: make(map[string][]probe.Loss),
 	}
 	s.mu.Unlock()
 	layout := s.lab.Layout()
@@ -222,13 +222,13 @@ func (s *supervisor) status(outline bool) (Status, error) {
 		st.Balancer.API, st.Balancer.Discovery = s.lab.LoadBalancerState()
 	}
 	for name, o := range s.lab.RemovedWorkers() {
-		st.Departed[name] = o.Figures
+		st.RemovedWorkers[name] = o.Figures
 		if len(o.Losses) > 0 {
 			st.Losses[name] = o.Losses
 		}
 	}
 	for _, n := range layout.Nodes {
-		ns, losses, err := s.nodeStatus(n, outline)
+		ns, losses, err := s.nodeStatus(n, brief)
 		if errors.Is(err, lab.ErrNoNode) {
 			continue // removed meanwhile
 		}
@@ -243,25 +243,25 @@ func (s *supervisor) status(outline bool) (Status, error) {
 	return st, nil
 }
 
-func (s *supervisor) nodeStatus(n lab.Node, outline bool) (NodeStatus, []probe.Loss, error) {
-	ns := NodeStatus{Name: n.Name, Role: string(n.Role), Group: n.Group, Addr: n.Addr.String(), Programs: make(map[lab.Component]Process)}
+func (s *supervisor) nodeStatus(n lab.Node, brief bool) (NodeStatus, []probe.Loss, error) {
+	ns := NodeStatus{Name: n.Name, Role: string(n.Role), Group: n.Group, Addr: n.Addr.String(), Components: make(map[lab.Component]Process)}
 	var err error
 	if ns.Hosts, err = s.lab.HostsFile(n.Name); err != nil {
 		return ns, nil, err
 	}
-	running, err := s.running(n.Name, outline)
+	running, err := s.running(n.Name, brief)
 	if err != nil {
 		return ns, nil, err
 	}
 	for _, r := range running {
-		ns.Programs[r.Component] = Process{PID: r.PID, RSS: r.Usage.RSS, Gossip: r.Gossips()}
+		ns.Components[r.Component] = Process{PID: r.PID, RSS: r.Usage.RSS, Gossip: r.Gossips()}
 	}
 	o, err := s.lab.Observe(n.Name)
 	if err != nil {
 		return ns, nil, err
 	}
 	ns.Working, ns.Probes = o.Working, o.Figures
-	if ns.Born, err = s.lab.LaunchedWith(n.Name); err != nil {
+	if ns.LaunchedWith, err = s.lab.LaunchedWith(n.Name); err != nil {
 		return ns, nil, err
 	}
 	ns.Serves, err = s.lab.ServesWorkers(n.Name)
@@ -269,12 +269,12 @@ func (s *supervisor) nodeStatus(n lab.Node, outline bool) (NodeStatus, []probe.L
 }
 
 // running returns what runs on a node; if brief is set, only the names.
-func (s *supervisor) running(node string, outline bool) (all []lab.Running, err error) {
-	if !outline {
+func (s *supervisor) running(node string, brief bool) (all []lab.Running, err error) {
+	if !brief {
 		return s.lab.Running(node)
 	}
-	programs, err := s.lab.RunningComponents(node)
-	for _, p := range programs {
+	components, err := s.lab.RunningComponents(node)
+	for _, p := range components {
 		all = append(all, lab.Running{Component: p})
 	}
 	return all, err

@@ -32,8 +32,8 @@ const (
 	Reboot           Operation = "reboot"
 )
 
-// operation returns the function that performs an operation.
-func (s *supervisor) operation(o Operation, group, node string) (func(context.Context) error, error) {
+// operationFunc returns the function that performs an operation.
+func (s *supervisor) operationFunc(o Operation, group, node string) (func(context.Context) error, error) {
 	onNode := map[Operation]func(context.Context, string) error{
 		ServeDiscovery: s.lab.ServeDiscovery,
 		LeaveGossip:    s.lab.LeaveGossip,
@@ -89,7 +89,7 @@ func (s *supervisor) runOperation(ctx, requestCtx context.Context, do func(conte
 func (s *supervisor) handleOperations(ctx context.Context, mux *http.ServeMux) {
 	mux.HandleFunc("POST /operate", func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		do, err := s.operation(Operation(q.Get("do")), q.Get("group"), q.Get("node"))
+		do, err := s.operationFunc(Operation(q.Get("do")), q.Get("group"), q.Get("node"))
 		if err == nil {
 			err = s.runOperation(ctx, r.Context(), do)
 		}
@@ -104,7 +104,7 @@ func (s *supervisor) handleOperations(ctx context.Context, mux *http.ServeMux) {
 		}
 		var a gateResult
 		a.Verdict, a.Reason = gate.Check(r.Context())
-		respond(w, a.given(s.lab.Stalls(), gate.Within), nil)
+		respond(w, a.unknownIfStalled(s.lab.Stalls(), gate.Within), nil)
 	})
 	mux.HandleFunc("GET /declared", func(w http.ResponseWriter, _ *http.Request) { respond(w, s.lab.Declared(), nil) })
 	mux.HandleFunc("PUT /declared", func(w http.ResponseWriter, r *http.Request) {
@@ -133,8 +133,8 @@ type gateResult struct {
 	Reason  string          `json:"reason"`
 }
 
-// given returns the result as unknown, with the reason, if stalls have kept the gate from passing within its time.
-func (a gateResult) given(stalls stall.History, within time.Duration) gateResult {
+// unknownIfStalled returns the result as unknown, with the reason, if stalls have kept the gate from passing within its time.
+func (a gateResult) unknownIfStalled(stalls stall.History, within time.Duration) gateResult {
 	now := time.Now()
 	if a.Verdict == journal.Pass || !stalls.ExplainsTimeout(now.Add(-within), now) {
 		return a
@@ -162,7 +162,7 @@ func (c Client) Gate(cluster string, kind labgate.Kind, node string) (reconcile.
 		if err := c.call(ctx, operationTimeout, http.MethodGet, "/gate?"+query.Encode(), nil, &a); err != nil {
 			a = gateResult{journal.Unknown, err.Error()}
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				a = a.given(c.stalls(context.WithoutCancel(ctx)), gate.Within)
+				a = a.unknownIfStalled(c.stalls(context.WithoutCancel(ctx)), gate.Within)
 			}
 		}
 		return a.Verdict, a.Reason
@@ -174,7 +174,7 @@ func (c Client) Gate(cluster string, kind labgate.Kind, node string) (reconcile.
 func (c Client) stalls(ctx context.Context) stall.History {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Second)
 	defer cancel()
-	st, _ := c.Outline(ctx) // the caller has an error to report already
+	st, _ := c.BriefStatus(ctx) // the caller has an error to report already
 	return st.Stalls
 }
 

@@ -33,7 +33,7 @@ func TestInvalidOperationsAreRefused(t *testing.T) {
 		{name: "nothing that a lab knows", operation: "format-disks", want: `unknown lab operation "format-disks"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			do, err := s.operation(tt.operation, "", tt.node)
+			do, err := s.operationFunc(tt.operation, "", tt.node)
 			if tt.want == "" && (err != nil || do == nil) || tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)) {
 				t.Errorf("error %v; want %q", err, tt.want)
 			}
@@ -61,7 +61,7 @@ func TestEveryGateIsAvailableToClients(t *testing.T) {
 	}
 }
 
-func TestTheClientsErrorIsToldFromTheLabs(t *testing.T) {
+func TestClientErrorsAreDistinguishedFromLabErrors(t *testing.T) {
 	for _, tt := range []struct {
 		err  error
 		want int

@@ -16,7 +16,7 @@ func TestTheWayBackFromAfterACanaryReplacesItAlone(t *testing.T) {
 	for _, step := range []plan.StepID{"set-none", "update-workers"} {
 		carry(t, e, step)
 	}
-	f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.TemplateNone
+	f.status.Nodes[3].Name, f.status.Nodes[3].LaunchedWith = "blue-1-g2", lab.TemplateNone
 	for _, restored := range []bool{false, true} {
 		if restored {
 			carry(t, e, "restore-workers")

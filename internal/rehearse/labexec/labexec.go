@@ -106,7 +106,7 @@ type view struct {
 }
 
 func (e *Executor) observe(ctx context.Context) (view, error) {
-	status, err := e.lab.Outline(ctx)
+	status, err := e.lab.BriefStatus(ctx)
 	if err != nil {
 		return view{}, err
 	}
@@ -122,7 +122,7 @@ func (v view) withRole(role identity.Role) []labctl.NodeStatus {
 }
 
 func gossips(n labctl.NodeStatus) bool {
-	for _, p := range n.Programs {
+	for _, p := range n.Components {
 		if p.Gossip {
 			return true
 		}
@@ -158,7 +158,7 @@ func (e *Executor) state(v view) plan.State {
 		}
 	}
 	for _, n := range v.workers() {
-		s.RunningWorkers |= plan.ClassSet(classOf(n.Born))
+		s.RunningWorkers |= plan.ClassSet(classOf(n.LaunchedWith))
 	}
 	for _, t := range d.Templates {
 		s.WorkerTemplates |= plan.ClassSet(classOf(t))

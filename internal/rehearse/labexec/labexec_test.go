@@ -105,9 +105,9 @@ func gossiping(t *testing.T) *fakeLab {
 		},
 	}
 	node := func(name, role, group string, born lab.Template, programs ...lab.Component) {
-		n := labctl.NodeStatus{Name: name, Role: role, Group: group, Born: born, Programs: make(map[lab.Component]labctl.Process)}
+		n := labctl.NodeStatus{Name: name, Role: role, Group: group, LaunchedWith: born, Components: make(map[lab.Component]labctl.Process)}
 		for _, p := range programs {
-			n.Programs[p] = labctl.Process{PID: 1, Gossip: p == lab.Peer}
+			n.Components[p] = labctl.Process{PID: 1, Gossip: p == lab.Peer}
 		}
 		f.status.Nodes = append(f.status.Nodes, n)
 	}
@@ -211,7 +211,7 @@ func TestEachStepIsLaidOut(t *testing.T) {
 		}},
 		{name: "a canary that has not come to the end of its boot is booted again", step: "canary", now: func(f *fakeLab) {
 			agents(f)
-			f.status.Nodes = append(f.status.Nodes, labctl.NodeStatus{Name: "blue-1-g2", Role: "worker", Group: "blue", Born: lab.TemplateNone})
+			f.status.Nodes = append(f.status.Nodes, labctl.NodeStatus{Name: "blue-1-g2", Role: "worker", Group: "blue", LaunchedWith: lab.TemplateNone})
 		}, want: []string{"join blue-1-g2", "leave blue-1", "join red-1-g2", "leave red-1"}},
 		{name: "a canary that is up does not join twice", step: "canary", now: func(f *fakeLab) {
 			agents(f)
@@ -219,14 +219,14 @@ func TestEachStepIsLaidOut(t *testing.T) {
 		}, want: []string{"leave blue-1", "join red-1-g2", "leave red-1"}},
 		{name: "a group with a canary gets no second", step: "canary", now: func(f *fakeLab) {
 			agents(f)
-			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.TemplateNone
+			f.status.Nodes[3].Name, f.status.Nodes[3].LaunchedWith = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join red-1-g2", "leave red-1"}},
 		{name: "a roll leaves those alone that are new", step: "roll-workers", now: func(f *fakeLab) {
 			agents(f)
-			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.TemplateNone
+			f.status.Nodes[3].Name, f.status.Nodes[3].LaunchedWith = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join blue-2-g2", "leave blue-2", "join red-1-g2", "leave red-1"}},
 		{name: "who is replaced on the way back is of a later generation", step: "roll-workers", now: func(f *fakeLab) {
-			f.status.Nodes[3].Name, f.status.Nodes[3].Born = "blue-1-g2", lab.TemplateNone
+			f.status.Nodes[3].Name, f.status.Nodes[3].LaunchedWith = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join blue-1-g3", "leave blue-1-g2"}},
 		{name: "a successor is not called like another group", step: "roll-workers", now: func(f *fakeLab) {
 			f.declared.Templates = map[string]lab.Template{"gpu-g4": lab.TemplateNone, "gpu": lab.TemplateNone, "gpu-g2": lab.TemplateNone}
@@ -236,12 +236,12 @@ func TestEachStepIsLaidOut(t *testing.T) {
 		{name: "nothing is left to roll", step: "roll-workers", want: []string{}},
 		{name: "the control plane is rolled node by node", step: "roll-control-plane", now: func(f *fakeLab) {
 			f.declared.Quiet = true
-			delete(f.status.Nodes[1].Programs, lab.Peer)
-			f.status.Nodes[1].Programs[lab.Agent] = labctl.Process{PID: 1}
-			delete(f.status.Nodes[2].Programs, lab.Peer) // and nothing came in its place yet
+			delete(f.status.Nodes[1].Components, lab.Peer)
+			f.status.Nodes[1].Components[lab.Agent] = labctl.Process{PID: 1}
+			delete(f.status.Nodes[2].Components, lab.Peer) // and nothing came in its place yet
 		}, want: []string{"replace cp-1", "replace cp-3"}},
 		{name: "and back", step: "roll-control-plane", now: func(f *fakeLab) {
-			delete(f.status.Nodes[1].Programs, lab.Peer)
+			delete(f.status.Nodes[1].Components, lab.Peer)
 		}, want: []string{"replace cp-2"}},
 		{name: "an agent that the groups carry is taken out", step: "remove-agent", now: func(f *fakeLab) { f.declared.Agent = true }, want: []string{"remove-agent"}},
 		{name: "an agent that they do not carry is not", step: "remove-agent", want: []string{}},
@@ -263,8 +263,8 @@ func TestEachStepIsLaidOut(t *testing.T) {
 // booted is a worker without gossip that is up.
 func booted(name, group string) labctl.NodeStatus {
 	return labctl.NodeStatus{
-		Name: name, Role: "worker", Group: group, Born: lab.TemplateNone,
-		Programs: map[lab.Component]labctl.Process{lab.Agent: {PID: 1}, lab.Kubelet: {PID: 1}},
+		Name: name, Role: "worker", Group: group, LaunchedWith: lab.TemplateNone,
+		Components: map[lab.Component]labctl.Process{lab.Agent: {PID: 1}, lab.Kubelet: {PID: 1}},
 	}
 }
 

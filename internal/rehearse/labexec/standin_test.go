@@ -29,7 +29,7 @@ func standIn(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
 // replace gives the last workers, of which the very last two are one of each group, the templates of now.
 func (f *fakeLab) replace(workers int) {
 	for i := len(f.status.Nodes) - workers; i < len(f.status.Nodes); i++ {
-		f.status.Nodes[i].Born = f.declared.Templates[f.status.Nodes[i].Group]
+		f.status.Nodes[i].LaunchedWith = f.declared.Templates[f.status.Nodes[i].Group]
 	}
 }
 
@@ -111,7 +111,7 @@ func follow(t *testing.T, p plan.Problem) int {
 		f.replace(map[plan.StepID]int{plan.StepCanary: 2, plan.StepRollWorkers: 3}[s.ID])
 		if s.ID == plan.StepRollControlPlane && f.declared.Quiet {
 			for _, n := range f.status.Nodes[:3] {
-				delete(n.Programs, lab.Peer)
+				delete(n.Components, lab.Peer)
 			}
 		}
 		f.mu.Unlock()
@@ -140,7 +140,7 @@ func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
 func TestABridgeThatDoesNotLastIsPublishedAgain(t *testing.T) {
 	t.Parallel() // it waits for a gate
 	f := gossiping(t)
-	f.status.Bridges, f.fails = true, "bridged"
+	f.status.KopsGossip, f.fails = true, "bridged"
 	carry(t, executor(t, f), plan.StepPublish)
 	if n := strings.Count(strings.Join(f.told, " "), "publish-balancer"); n != 2 {
 		t.Errorf("published %d times; want 2", n)

@@ -180,7 +180,7 @@ func (l *layout) publish(ctx context.Context, _ func(string)) error {
 	return l.lab.Operate(ctx, labctl.PublishBalancer, "", "")
 }
 
-func (v view) bridges() bool { return v.Bridges && v.Balancer != nil }
+func (v view) bridges() bool { return v.KopsGossip && v.Balancer != nil }
 
 // saveBefore saves the current declaration to return to, unless one is saved already.
 func saveBefore(d *lab.Declared) {
@@ -271,7 +271,7 @@ func (l *layout) rollControlPlane() {
 }
 
 func runs(n labctl.NodeStatus, p lab.Component) bool {
-	_, up := n.Programs[p]
+	_, up := n.Components[p]
 	return up
 }
 

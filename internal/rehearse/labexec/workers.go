@@ -19,7 +19,7 @@ func (l *layout) canaries() {
 	for _, group := range l.groups() {
 		old := l.outdated(group)
 		if len(old) > 0 && !slices.ContainsFunc(l.workers(), func(n labctl.NodeStatus) bool {
-			return n.Group == group && n.Born == l.template(group) && !l.isSuccessor(n.Name, old)
+			return n.Group == group && n.LaunchedWith == l.template(group) && !l.isSuccessor(n.Name, old)
 		}) {
 			l.replace(old[0], true)
 		}
@@ -62,7 +62,7 @@ var joinsBy = map[lab.Template]string{
 // outdated returns the workers of a group that are not of its template.
 func (l *layout) outdated(group string) []labctl.NodeStatus {
 	return slices.DeleteFunc(l.workers(), func(n labctl.NodeStatus) bool {
-		return n.Group != group || n.Born == l.template(group)
+		return n.Group != group || n.LaunchedWith == l.template(group)
 	})
 }
 

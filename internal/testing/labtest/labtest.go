@@ -83,7 +83,7 @@ func Measure(t *testing.T, client labctl.Client) Measured {
 	}
 	m := Measured{Losses: st.Losses}
 	all := make(map[string][]probe.Figures)
-	maps.Copy(all, st.Departed)
+	maps.Copy(all, st.RemovedWorkers)
 	for _, n := range st.Nodes {
 		all[n.Name] = n.Probes
 	}
