@@ -94,7 +94,7 @@ type measurement struct {
 func (r *rehearsal) measurementOf(place string, stalls stall.History) (all measurement, err error) {
 	of := r.lab.RemovedWorkers()
 	for _, n := range r.lab.Layout().Workers() {
-		if labexec.Place(n.Group, n.Name) != place {
+		if labexec.OriginalWorker(n.Group, n.Name) != place {
 			continue
 		}
 		if of[n.Name], err = r.lab.Observe(n.Name); err != nil {
@@ -103,7 +103,7 @@ func (r *rehearsal) measurementOf(place string, stalls stall.History) (all measu
 		all.Working = append(all.Working, of[n.Name].Working...)
 	}
 	for _, name := range slices.Sorted(maps.Keys(of)) {
-		if o := of[name]; labexec.Place(o.Group, name) == place {
+		if o := of[name]; labexec.OriginalWorker(o.Group, name) == place {
 			all.add(o, stalls)
 		}
 	}
@@ -151,7 +151,7 @@ func (r *rehearsal) finishEvidence() error {
 		if g.Any() {
 			gossiping = append(gossiping, n.Name)
 		}
-		if place := labexec.Place(n.Group, n.Name); !gossip[place].Any() {
+		if place := labexec.OriginalWorker(n.Group, n.Name); !gossip[place].Any() {
 			gossip[place] = g
 		}
 	}

@@ -98,7 +98,7 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 	rec := &recorder{rehearsal: r, onAction: func(a reconcile.Action) { r.maybeInjectFault(ctx, a) }}
 	result, err := reconcile.Run(ctx, reconcile.Config{
 		Plan: file, Store: &mem.Store{Name: "rehearsal"}, Owner: "rehearsal", Progress: rec,
-		Executor: &stressExecutor{Executor: labexec.StandIn(client, file.Problem), cfg: r.cfg, lab: l},
+		Executor: &stressExecutor{Executor: labexec.NewSimulated(client, file.Problem), cfg: r.cfg, lab: l},
 	})
 	returned := time.Now()
 	r.injecting.Wait()
@@ -160,7 +160,7 @@ func replacedWorker(layout lab.Layout, step plan.StepID, a reconcile.Action) str
 	workers := layout.Workers()
 	if step.ReplacesAll(cluster.RoleNode) || a.Canary && len(workers) == len(layout.Groups(identity.Worker)) {
 		for _, n := range workers {
-			if labexec.Place(n.Group, n.Name) == labexec.Place(a.Group, a.Node) {
+			if labexec.OriginalWorker(n.Group, n.Name) == labexec.OriginalWorker(a.Group, a.Node) {
 				return n.Name
 			}
 		}

@@ -10,7 +10,7 @@ import (
 )
 
 // Even before anything was restored, a dry run of the rollback names exactly the nodes that it will replace, and why.
-func TestTheWayBackFromAfterACanaryReplacesItAlone(t *testing.T) {
+func TestRollbackAfterACanaryReplacesOnlyTheCanary(t *testing.T) {
 	f := gossiping(t)
 	e := executor(t, f)
 	for _, step := range []plan.StepID{"set-none", "update-workers"} {

@@ -18,10 +18,10 @@ import (
 // Executor carries out plans on a lab. It keeps no state between calls: what is left
 // to do is read from the lab each time.
 type Executor struct {
-	lab     labctl.Client
-	problem plan.Problem
-	file    plan.File
-	standIn bool // the lab simulates a real cluster
+	lab       labctl.Client
+	problem   plan.Problem
+	file      plan.File
+	simulated bool // the lab simulates a real cluster
 }
 
 var _ reconcile.Executor = (*Executor)(nil)
@@ -37,8 +37,8 @@ func New(client labctl.Client, file plan.File) (*Executor, error) {
 
 // NewSimulated returns an executor of any plan, on a lab that simulates the plan's cluster. Steps have the side effects
 // that they would have there. The lab's declared state must be the plan's start state; see [Declare].
-func StandIn(client labctl.Client, p plan.Problem) *Executor {
-	return &Executor{lab: client, problem: p, standIn: true}
+func NewSimulated(client labctl.Client, p plan.Problem) *Executor {
+	return &Executor{lab: client, problem: p, simulated: true}
 }
 
 // Declare copies the spec, roles, add-ons and cloud of a planner state into d. An add-on that kOps is about to prune
@@ -52,7 +52,7 @@ func Declare(d *lab.Declared, s plan.State) {
 	d.Cloud = lab.CloudBalancer{Made: s.NLBExists, API: s.NLBServesAPI, Config: s.NLBServesKopsController}
 }
 
-// Look reads the lab.
+// ObserveCluster reads the lab.
 func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {
 	v, err := e.observe(ctx)
 	if err != nil {
@@ -62,9 +62,9 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
-	state := e.state(v)
-	if state.NLBServesAPI && state.NLBServesKopsController && !e.standIn { // a rehearsal is never resumed, and knows what it has proven
-		state.EndpointsVerified = e.proven(ctx, v)
+	state := e.planState(v)
+	if state.NLBServesAPI && state.NLBServesKopsController && !e.simulated { // a rehearsal is never resumed, and knows what it has proven
+		state.EndpointsVerified = e.endpointsVerified(ctx, v)
 	}
 	return reconcile.Snapshot{Facts: facts, States: []plan.State{state}}, nil
 }
@@ -75,7 +75,7 @@ func (e *Executor) readFacts(v view) ([]plan.Fact, error) {
 	if v.Cluster != e.problem.Cluster {
 		return nil, fmt.Errorf("the lab in %s simulates cluster %s, but the plan is for %s", e.lab.Dir, v.Cluster, e.problem.Cluster)
 	}
-	if e.standIn {
+	if e.simulated {
 		return nil, nil
 	}
 	manifest, err := os.ReadFile(v.Manifest)
@@ -85,8 +85,8 @@ func (e *Executor) readFacts(v view) ([]plan.Fact, error) {
 	return e.file.FactsOf(manifest), nil
 }
 
-// proven reports whether every new endpoint answers from one worker.
-func (e *Executor) proven(ctx context.Context, v view) bool {
+// endpointsVerified reports whether every new endpoint answers from one worker.
+func (e *Executor) endpointsVerified(ctx context.Context, v view) bool {
 	workers := v.workers()
 	if len(workers) == 0 {
 		return false
@@ -121,7 +121,7 @@ func (v view) withRole(role identity.Role) []labctl.NodeStatus {
 	return slices.DeleteFunc(slices.Clone(v.Nodes), func(n labctl.NodeStatus) bool { return n.Role != string(role) })
 }
 
-func gossips(n labctl.NodeStatus) bool {
+func runsGossip(n labctl.NodeStatus) bool {
 	for _, p := range n.Components {
 		if p.Gossip {
 			return true
@@ -130,9 +130,9 @@ func gossips(n labctl.NodeStatus) bool {
 	return false
 }
 
-// state reduces the view to the planner's state. A lab's nodes keep their addresses,
+// planState reduces the view to the planner's state. A lab's nodes keep their addresses,
 // so its records are never stale.
-func (e *Executor) state(v view) plan.State {
+func (e *Executor) planState(v view) plan.State {
 	d := v.declared
 	s := plan.State{
 		SpecDNSNone: d.None, SpecHasAgent: d.Agent, ControlPlaneTemplateNoGossip: d.Quiet, StableControlPlaneIPs: true, ControlPlaneServesAgent: true,
@@ -140,7 +140,7 @@ func (e *Executor) state(v view) plan.State {
 		OldTemplateVersionsExist: d.Before != nil, DNSControllerProtected: d.Kept, DNSControllerPruning: d.AddonEmpty,
 		ControlPlaneOldNodeup: d.ControlPlaneRole.OldNodeup, ControlPlaneRoleLacksRandom: d.ControlPlaneRole.Denied, ControlPlaneTemporaryPolicy: d.ControlPlaneRole.Policy,
 	}
-	if e.standIn {
+	if e.simulated {
 		s.NLBExists, s.NLBServesAPI, s.NLBServesKopsController = d.Cloud.Made, d.Cloud.API, d.Cloud.Config
 		s.BoothookMissing, s.BoothookUnapplied = d.BoothookMissing, d.BoothookUnapplied
 	} else if b := v.Balancer; b != nil {
@@ -149,9 +149,9 @@ func (e *Executor) state(v view) plan.State {
 	for _, n := range v.controlPlane() {
 		s.ControlPlaneServesAgent = s.ControlPlaneServesAgent && n.Serves
 		switch {
-		case !runs(n, lab.Component(v.API)):
+		case !runsComponent(n, lab.Component(v.API)):
 			s.ControlPlaneDown++
-		case gossips(n):
+		case runsGossip(n):
 			s.ControlPlane.GossipKnown++
 		default:
 			s.ControlPlane.NoGossipKnown++

@@ -27,7 +27,7 @@ type fakeLab struct {
 	mu       sync.Mutex // guards what follows
 	status   labctl.Status
 	declared lab.Declared
-	told     []string
+	requests []string
 	fails    string // the operation or the gate that fails
 }
 
@@ -54,12 +54,12 @@ func (f *fakeLab) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	q := r.URL.Query()
-	var say any = "done"
+	var reply any = "done"
 	switch r.Method + " " + r.URL.Path {
 	case "GET /status":
-		say = f.status
+		reply = f.status
 	case "GET /declared":
-		say = f.declared
+		reply = f.declared
 	case "PUT /declared":
 		f.declared = lab.Declared{}
 		if err := json.NewDecoder(r.Body).Decode(&f.declared); err != nil {
@@ -67,23 +67,23 @@ func (f *fakeLab) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		}
 	case "POST /operate":
 		what := strings.TrimRight(strings.Join([]string{q.Get("do"), q.Get("group"), q.Get("node")}, " "), " ")
-		f.told = append(f.told, what)
+		f.requests = append(f.requests, what)
 		if what == f.fails {
 			w.WriteHeader(http.StatusInternalServerError)
-			say = map[string]string{"error": "it does not come up"}
+			reply = map[string]string{"error": "it does not come up"}
 		}
 	case "GET /gate":
-		f.told = append(f.told, "gate "+q.Get("kind")+" "+q.Get("node"))
-		say = map[string]string{"verdict": string(journal.Pass), "reason": "as asked"}
+		f.requests = append(f.requests, "gate "+q.Get("kind")+" "+q.Get("node"))
+		reply = map[string]string{"verdict": string(journal.Pass), "reason": "as asked"}
 		if q.Get("kind") == f.fails {
-			say = map[string]journal.Verdict{"verdict": journal.Fail}
+			reply = map[string]journal.Verdict{"verdict": journal.Fail}
 		}
 	case "GET /tail":
-		say = "no route to host"
+		reply = "no route to host"
 	default:
 		w.WriteHeader(http.StatusNotFound)
 	}
-	_ = json.NewEncoder(w).Encode(say)
+	_ = json.NewEncoder(w).Encode(reply)
 }
 
 // gossiping is a lab of three control-plane nodes and two groups of workers, all
@@ -104,9 +104,9 @@ func gossiping(t *testing.T) *fakeLab {
 			Templates: map[string]lab.Template{"blue": lab.TemplateGossip, "red": lab.TemplateGossip},
 		},
 	}
-	node := func(name, role, group string, born lab.Template, programs ...lab.Component) {
-		n := labctl.NodeStatus{Name: name, Role: role, Group: group, LaunchedWith: born, Components: make(map[lab.Component]labctl.Process)}
-		for _, p := range programs {
+	node := func(name, role, group string, launchedWith lab.Template, components ...lab.Component) {
+		n := labctl.NodeStatus{Name: name, Role: role, Group: group, LaunchedWith: launchedWith, Components: make(map[lab.Component]labctl.Process)}
+		for _, p := range components {
 			n.Components[p] = labctl.Process{PID: 1, Gossip: p == lab.Peer}
 		}
 		f.status.Nodes = append(f.status.Nodes, n)
@@ -362,7 +362,7 @@ func TestACanaryThatDoesNotJoinIsTakenAwayWithItsLastWords(t *testing.T) {
 	if err != nil || evidence != "no route to host" {
 		t.Errorf("evidence %q, %v; want the end of its logs", evidence, err)
 	}
-	if last := f.told[len(f.told)-1]; last != "remove-worker  red-1-g2" {
+	if last := f.requests[len(f.requests)-1]; last != "remove-worker  red-1-g2" {
 		t.Errorf("the lab was told %q last; want the canary to go", last)
 	}
 }
@@ -375,7 +375,7 @@ func TestAGateIsAskedWhereTheLabIs(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f.told = nil
+	f.requests = nil
 	for _, g := range actions[0].Gates {
 		if verdict, reason := g.Check(t.Context()); verdict != journal.Pass || reason != "as asked" {
 			t.Errorf("%s: %s, %s", g.Name, verdict, reason)
@@ -385,12 +385,12 @@ func TestAGateIsAskedWhereTheLabIs(t *testing.T) {
 		}
 	}
 	want := []string{"gate daemon-ready red-1-g2", "gate ways-work red-1-g2", "gate node-ready red-1-g2", "gate healthy ", "gate all-work "}
-	if diff := cmp.Diff(want, f.told); diff != "" {
+	if diff := cmp.Diff(want, f.requests); diff != "" {
 		t.Errorf("asked (-want +got):\n%s", diff)
 	}
 }
 
-func TestWhatALabCannotDoIsSaid(t *testing.T) {
+func TestUnsupportedStepsAreReported(t *testing.T) {
 	other := file()
 	other.Problem.Via = plan.Kops
 	if _, err := New(labctl.Client{}, other); err == nil || !strings.Contains(err.Error(), "--via lab") {

@@ -15,7 +15,7 @@ import (
 )
 
 // newSimulated returns a lab that simulates a cluster at the start of its plan, and its executor.
-func standIn(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
+func newSimulated(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
 	t.Helper()
 	f := gossiping(t)
 	Declare(&f.declared, p.Starts[0].State)
@@ -23,7 +23,7 @@ func standIn(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
 		f.declared.Templates = map[string]lab.Template{"blue": templateOf(class), "red": templateOf(class)}
 		f.replace(3)
 	}
-	return f, StandIn(f.start(t), p)
+	return f, NewSimulated(f.start(t), p)
 }
 
 // replace gives the last workers, of which the very last two are one of each group, the templates of now.
@@ -46,18 +46,18 @@ func TestAnUpdateHasKopssSideEffects(t *testing.T) {
 		via                plan.Executor
 		steps              string
 		lookup, controller bool
-		born               lab.Template
+		launchedWith       lab.Template
 	}{
 		{plan.Kops, "update-workers", false, true, lab.TemplateHybrid},
 		{plan.Kops, "update-workers-held", true, true, lab.TemplateHybrid},
 		{plan.Kops, "set-none update-control-plane", false, false, lab.TemplateGossip},
 		{plan.Terraform, "set-none update-workers", true, true, lab.TemplateNone},
 	} {
-		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: tt.via}))
+		f, e := newSimulated(t, problem(cluster.AWS, network, plan.Options{Via: tt.via}))
 		for step := range strings.FieldsSeq(tt.steps) {
 			carry(t, e, plan.StepID(step))
 		}
-		if d := f.declared; d.Lookup != tt.lookup || d.Controller != tt.controller || d.Templates["red"] != tt.born {
+		if d := f.declared; d.Lookup != tt.lookup || d.Controller != tt.controller || d.Templates["red"] != tt.launchedWith {
 			t.Errorf("declared %+v; want %+v", d, tt)
 		}
 	}
@@ -97,13 +97,13 @@ func follow(t *testing.T, p plan.Problem) int {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, e := standIn(t, p)
+	f, e := newSimulated(t, p)
 	var done []plan.StepID
 	for _, s := range found.Steps {
-		w, errLook := e.ObserveCluster(t.Context())
+		w, errObserve := e.ObserveCluster(t.Context())
 		states, errStates := p.CompleteStates(done, "", w.States)
 		needs, err := p.Preconditions(s.ID, states)
-		if err := errors.Join(errLook, errStates, err); err != nil || slices.ContainsFunc(needs, func(n plan.Precondition) bool { return n.Met != cloud.Yes }) {
+		if err := errors.Join(errObserve, errStates, err); err != nil || slices.ContainsFunc(needs, func(n plan.Precondition) bool { return n.Met != cloud.Yes }) {
 			t.Fatalf("%s after %s: %v, %v", s.ID, done, needs, err)
 		}
 		carry(t, e, s.ID)
@@ -126,7 +126,7 @@ func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
 		plan.Terraform: "replace it with a node without gossip",
 		plan.Lab:       "replace muster-peer with muster-agent",
 	} {
-		f, e := standIn(t, problem(cluster.AWS, network, plan.Options{Via: via}))
+		f, e := newSimulated(t, problem(cluster.AWS, network, plan.Options{Via: via}))
 		f.mu.Lock()
 		f.declared.Quiet = true
 		f.mu.Unlock()
@@ -142,7 +142,7 @@ func TestABridgeThatDoesNotLastIsPublishedAgain(t *testing.T) {
 	f := gossiping(t)
 	f.status.KopsGossip, f.fails = true, "bridged"
 	carry(t, executor(t, f), plan.StepPublish)
-	if n := strings.Count(strings.Join(f.told, " "), "publish-balancer"); n != 2 {
+	if n := strings.Count(strings.Join(f.requests, " "), "publish-balancer"); n != 2 {
 		t.Errorf("published %d times; want 2", n)
 	}
 }

@@ -21,36 +21,38 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	if err != nil {
 		return nil, err
 	}
-	l := layout{Executor: e, view: v, back: s.Reverts}
+	l := actionBuilder{Executor: e, view: v, rollback: s.Reverts}
 	add, ok := map[plan.StepID]func(){
-		plan.StepServe:               l.serve,
-		plan.StepExpose:              func() { l.expose(); l.inCloud(s) },
-		plan.StepProve:               l.prove,
-		plan.StepPublish:             func() { l.bridge(true) },
-		plan.StepWithdraw:            func() { l.bridge(false) },
-		plan.StepAddPolicy:           func() { l.addPolicy(s) },
-		plan.StepRemovePolicy:        func() { l.declare(s, func(d *lab.Declared) { d.Policy, d.ControlPlaneRole.Policy = false, false }) },
-		plan.StepAddAgent:            func() { l.declare(s, func(d *lab.Declared) { d.Agent = true }) },
-		plan.StepRemoveAgent:         func() { l.declare(s, func(d *lab.Declared) { d.Agent = false }) },
-		plan.StepSetNone:             func() { l.declare(s, func(d *lab.Declared) { d.None = true }) },
-		plan.StepUnsetNone:           func() { l.declare(s, func(d *lab.Declared) { d.None = false }) },
-		plan.StepUpdateWorkers:       func() { l.update(s) },
-		plan.StepUpdateWorkersHeld:   func() { l.update(s) },
-		plan.StepUpdateControlPlane:  func() { l.update(s) },
-		plan.StepRestoreWorkers:      func() { l.restore(s, restoreWorkers) },
-		plan.StepRestoreControlPlane: func() { l.restore(s, restoreControlPlane) },
-		plan.StepCanary:              l.canaries,
-		plan.StepRollWorkers:         l.rollWorkers,
-		plan.StepRollControlPlane:    l.rollControlPlane,
-		plan.StepRemoveDNSController: func() {
-			l.declare(s, func(d *lab.Declared) { d.Controller, d.Kept, d.AddonEmpty = false, false, false })
+		plan.StepServe:     l.addServe,
+		plan.StepExpose:    func() { l.addExpose(); l.addCloudEffects(s) },
+		plan.StepProve:     l.addVerify,
+		plan.StepPublish:   func() { l.addTemporaryRecord(true) },
+		plan.StepWithdraw:  func() { l.addTemporaryRecord(false) },
+		plan.StepAddPolicy: func() { l.addPolicy(s) },
+		plan.StepRemovePolicy: func() {
+			l.addDeclaration(s, func(d *lab.Declared) { d.Policy, d.ControlPlaneRole.Policy = false, false })
 		},
-		plan.StepNarrow:     func() { l.declare(s, func(d *lab.Declared) { d.Lookup = false }) },
-		plan.StepClosePorts: func() { l.declare(s, func(d *lab.Declared) { d.Ports = false }) },
-		plan.StepScrub:      func() { l.declare(s, func(d *lab.Declared) { d.Before = nil }) },
+		plan.StepAddAgent:            func() { l.addDeclaration(s, func(d *lab.Declared) { d.Agent = true }) },
+		plan.StepRemoveAgent:         func() { l.addDeclaration(s, func(d *lab.Declared) { d.Agent = false }) },
+		plan.StepSetNone:             func() { l.addDeclaration(s, func(d *lab.Declared) { d.None = true }) },
+		plan.StepUnsetNone:           func() { l.addDeclaration(s, func(d *lab.Declared) { d.None = false }) },
+		plan.StepUpdateWorkers:       func() { l.addUpdate(s) },
+		plan.StepUpdateWorkersHeld:   func() { l.addUpdate(s) },
+		plan.StepUpdateControlPlane:  func() { l.addUpdate(s) },
+		plan.StepRestoreWorkers:      func() { l.addRestore(s, restoreWorkers) },
+		plan.StepRestoreControlPlane: func() { l.addRestore(s, restoreControlPlane) },
+		plan.StepCanary:              l.addCanaries,
+		plan.StepRollWorkers:         l.addWorkerRoll,
+		plan.StepRollControlPlane:    l.addControlPlaneRoll,
+		plan.StepRemoveDNSController: func() {
+			l.addDeclaration(s, func(d *lab.Declared) { d.Controller, d.Kept, d.AddonEmpty = false, false, false })
+		},
+		plan.StepNarrow:     func() { l.addDeclaration(s, func(d *lab.Declared) { d.Lookup = false }) },
+		plan.StepClosePorts: func() { l.addDeclaration(s, func(d *lab.Declared) { d.Ports = false }) },
+		plan.StepScrub:      func() { l.addDeclaration(s, func(d *lab.Declared) { d.Before = nil }) },
 	}[s.ID]
-	if !ok && e.standIn {
-		add, ok = func() { l.inCloud(s) }, true
+	if !ok && e.simulated {
+		add, ok = func() { l.addCloudEffects(s) }, true
 	}
 	if !ok {
 		return nil, fmt.Errorf("a lab cannot run step %s (%s), because it simulates only what is in its manifest", s.ID, s.Title)
@@ -62,19 +64,19 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 // StartsServing reports whether a step makes the control plane serve workers that do not gossip.
 func StartsServing(s plan.Planned) bool { return s.ID == plan.StepServe || s.ID == plan.StepExpose }
 
-// layout collects the actions of one step.
-type layout struct {
+// actionBuilder collects the actions of one step.
+type actionBuilder struct {
 	*Executor
 	view
-	back    bool // the step belongs to a rollback
-	actions []reconcile.Action
-	err     error
+	rollback bool // the step belongs to a rollback
+	actions  []reconcile.Action
+	err      error
 }
 
 // add appends an action with its gates.
-func (l *layout) add(a reconcile.Action) {
+func (l *actionBuilder) add(a reconcile.Action) {
 	var err error
-	if a.Gates, err = l.gates(a.ID); err != nil {
+	if a.Gates, err = l.gatesFor(a.ID); err != nil {
 		l.err = cmp.Or(l.err, err)
 	}
 	a.Timeout = cmp.Or(a.Timeout, 2*time.Minute)
@@ -83,21 +85,21 @@ func (l *layout) add(a reconcile.Action) {
 
 // describe returns the description of an action that fits the plan. In the simulation of a real cluster, Muster's binaries
 // play the parts of protokube and kops-controller, and the plan's reader knows nothing of them.
-func (l *layout) describe(inLab, inCluster string) string {
+func (l *actionBuilder) describe(inLab, inCluster string) string {
 	if l.problem.Via == plan.Lab {
 		return inLab
 	}
 	return inCluster
 }
 
-// operate returns the Do of an action that is one operation of the lab.
-func (l *layout) operate(o labctl.Operation, group, node string) func(context.Context, func(string)) error {
+// operationFunc returns the Do of an action that is one operation of the lab.
+func (l *actionBuilder) operationFunc(o labctl.Operation, group, node string) func(context.Context, func(string)) error {
 	return func(ctx context.Context, _ func(string)) error { return l.lab.Operate(ctx, o, group, node) }
 }
 
-// declare adds an action that changes what the lab declares, unless it would change
+// addDeclaration adds an action that changes what the lab declares, unless it would change
 // nothing.
-func (l *layout) declare(s plan.Planned, change func(*lab.Declared)) {
+func (l *actionBuilder) addDeclaration(s plan.Planned, change func(*lab.Declared)) {
 	after := clone(l.declared)
 	change(&after)
 	if equalDeclared(after, l.declared) {
@@ -109,20 +111,20 @@ func (l *layout) declare(s plan.Planned, change func(*lab.Declared)) {
 	l.add(a)
 }
 
-func (l *layout) serve() {
+func (l *actionBuilder) addServe() {
 	for _, n := range l.controlPlane() {
 		if n.Serves {
 			continue
 		}
 		l.add(reconcile.Action{
 			ID: "serve " + n.Name, What: l.describe("start serving enrollment and API addresses to workers", "accept requests from new workers"),
-			Group: n.Group, Node: n.Name, Do: l.operate(labctl.ServeDiscovery, "", n.Name),
+			Group: n.Group, Node: n.Name, Do: l.operationFunc(labctl.ServeDiscovery, "", n.Name),
 		})
 	}
 }
 
-func (l *layout) expose() {
-	l.serve() // a lab's control plane serves workers only on request
+func (l *actionBuilder) addExpose() {
+	l.addServe() // a lab's control plane serves workers only on request
 	if l.Balancer == nil {
 		l.err = cmp.Or(l.err, fmt.Errorf("the lab of %s has no load balancer", l.Cluster))
 		return
@@ -131,11 +133,11 @@ func (l *layout) expose() {
 		return
 	}
 	l.add(reconcile.Action{
-		ID: "expose", What: "add the bootstrap port for new workers to the load balancer", Do: l.operate(labctl.ExposeDiscovery, "", ""),
+		ID: "expose", What: "add the bootstrap port for new workers to the load balancer", Do: l.operationFunc(labctl.ExposeDiscovery, "", ""),
 	})
 }
 
-func (l *layout) prove() {
+func (l *actionBuilder) addVerify() {
 	for _, n := range l.workers() {
 		l.add(reconcile.Action{
 			ID: "prove " + n.Name, What: "connect to each new endpoint", Group: n.Group, Node: n.Name,
@@ -145,19 +147,19 @@ func (l *layout) prove() {
 
 // addTemporaryRecord adds the action that puts the load balancer into the gossip records, or removes it if up is false.
 // Muster's own mesh accepts writes from control-plane nodes only, so there the action just checks.
-func (l *layout) bridge(up bool) {
+func (l *actionBuilder) addTemporaryRecord(up bool) {
 	a := reconcile.Action{
-		ID: "publish", What: "add the load balancer to the gossip records", Do: l.publish,
+		ID: "publish", What: "add the load balancer to the gossip records", Do: l.publishBalancer,
 	}
 	if !up {
 		a = reconcile.Action{
-			ID: "withdraw", What: "remove the load balancer from the gossip records", Do: l.operate(labctl.WithdrawBalancer, "", ""),
+			ID: "withdraw", What: "remove the load balancer from the gossip records", Do: l.operationFunc(labctl.WithdrawBalancer, "", ""),
 		}
 	}
 	if l.declared.Bridge == up {
 		return
 	}
-	if !l.bridges() {
+	if !l.canPublishTemporaryRecord() {
 		a.What = "check that every worker can reach the API (this gossip protocol needs no temporary record)"
 		a.Do = func(ctx context.Context, _ func(string)) error {
 			return l.lab.Declare(ctx, func(d *lab.Declared) { d.Bridge = up })
@@ -168,7 +170,7 @@ func (l *layout) bridge(up bool) {
 
 // publishBalancer publishes the load balancer, and once more if the record does not last: peers remove an address that
 // is slow to answer, and the lab's leaf does not stay to republish it.
-func (l *layout) publish(ctx context.Context, _ func(string)) error {
+func (l *actionBuilder) publishBalancer(ctx context.Context, _ func(string)) error {
 	up, err := l.lab.Gate(l.Cluster, labgate.Bridged, "")
 	if err != nil {
 		return err
@@ -180,7 +182,7 @@ func (l *layout) publish(ctx context.Context, _ func(string)) error {
 	return l.lab.Operate(ctx, labctl.PublishBalancer, "", "")
 }
 
-func (v view) bridges() bool { return v.KopsGossip && v.Balancer != nil }
+func (v view) canPublishTemporaryRecord() bool { return v.KopsGossip && v.Balancer != nil }
 
 // saveBefore saves the current declaration to return to, unless one is saved already.
 func saveBefore(d *lab.Declared) {
@@ -191,37 +193,37 @@ func saveBefore(d *lab.Declared) {
 	}
 }
 
-// after returns the state that the planner expects of a step.
-func (l *layout) after(s plan.Planned) plan.State {
-	after, err := l.problem.After(s.ID, l.state(l.view))
+// stateAfter returns the state that the planner expects of a step.
+func (l *actionBuilder) stateAfter(s plan.Planned) plan.State {
+	after, err := l.problem.After(s.ID, l.planState(l.view))
 	l.err = cmp.Or(l.err, err)
 	return after
 }
 
 // addCloudEffects adds a step's effects on the simulated cluster's cloud, if the lab simulates a real cluster.
-func (l *layout) inCloud(s plan.Planned) {
-	if l.standIn {
-		after := l.after(s)
-		l.declare(s, func(d *lab.Declared) { Declare(d, after) })
+func (l *actionBuilder) addCloudEffects(s plan.Planned) {
+	if l.simulated {
+		after := l.stateAfter(s)
+		l.addDeclaration(s, func(d *lab.Declared) { Declare(d, after) })
 	}
 }
 
 // addPolicy adds the temporary IAM policy to the roles that the planner expects to get it.
-func (l *layout) addPolicy(s plan.Planned) {
-	after := l.after(s)
-	l.declare(s, func(d *lab.Declared) {
-		d.Policy, d.ControlPlaneRole.Policy = after.WorkersTemporaryPolicy || !l.standIn, after.ControlPlaneTemporaryPolicy
+func (l *actionBuilder) addPolicy(s plan.Planned) {
+	after := l.stateAfter(s)
+	l.addDeclaration(s, func(d *lab.Declared) {
+		d.Policy, d.ControlPlaneRole.Policy = after.WorkersTemporaryPolicy || !l.simulated, after.ControlPlaneTemporaryPolicy
 	})
 }
 
 // addUpdate adds an update of the launch templates, with its side effects.
-func (l *layout) update(s plan.Planned) {
-	after := l.after(s)
+func (l *actionBuilder) addUpdate(s plan.Planned) {
+	after := l.stateAfter(s)
 	rendered := l.problem.RenderedClass(after)
-	l.declare(s, func(d *lab.Declared) {
+	l.addDeclaration(s, func(d *lab.Declared) {
 		saveBefore(d)
 		d.Quiet = after.ControlPlaneTemplateNoGossip
-		if l.standIn {
+		if l.simulated {
 			Declare(d, after)
 		}
 		if after.WorkerTemplates == plan.ClassSet(rendered) {
@@ -232,12 +234,12 @@ func (l *layout) update(s plan.Planned) {
 	})
 }
 
-// restore adds an action that restores part of the saved declaration.
-func (l *layout) restore(s plan.Planned, change func(d *lab.Declared, before lab.Declared)) {
+// addRestore adds an action that restores part of the saved declaration.
+func (l *actionBuilder) addRestore(s plan.Planned, change func(d *lab.Declared, before lab.Declared)) {
 	if l.declared.Before == nil {
 		return // nothing was updated
 	}
-	l.declare(s, func(d *lab.Declared) {
+	l.addDeclaration(s, func(d *lab.Declared) {
 		if d.Before != nil {
 			change(d, *d.Before)
 		}
@@ -255,22 +257,22 @@ func restoreControlPlane(d *lab.Declared, before lab.Declared) {
 	d.ControlPlaneRole.OldNodeup, d.ControlPlaneRole.Denied = before.ControlPlaneRole.OldNodeup && !before.ControlPlaneRole.Denied, false
 }
 
-// rollControlPlane exchanges node daemons, one node at a time.
-func (l *layout) rollControlPlane() {
+// addControlPlaneRoll exchanges node daemons, one node at a time.
+func (l *actionBuilder) addControlPlaneRoll() {
 	for _, n := range l.controlPlane() {
 		a := reconcile.Action{ID: "replace " + n.Name, Group: n.Group, Node: n.Name, Replaces: 1}
 		switch {
-		case l.declared.Quiet && (gossips(n) || !runs(n, lab.Agent)):
-			a.What, a.Do = l.describe("replace muster-peer with muster-agent", "replace it with a node without gossip"), l.operate(labctl.LeaveGossip, "", n.Name)
+		case l.declared.Quiet && (runsGossip(n) || !runsComponent(n, lab.Agent)):
+			a.What, a.Do = l.describe("replace muster-peer with muster-agent", "replace it with a node without gossip"), l.operationFunc(labctl.LeaveGossip, "", n.Name)
 			l.add(a)
-		case !l.declared.Quiet && !gossips(n):
-			a.What, a.Do = l.describe("start muster-peer again", "replace it with a node that uses gossip"), l.operate(labctl.JoinGossip, "", n.Name)
+		case !l.declared.Quiet && !runsGossip(n):
+			a.What, a.Do = l.describe("start muster-peer again", "replace it with a node that uses gossip"), l.operationFunc(labctl.JoinGossip, "", n.Name)
 			l.add(a)
 		}
 	}
 }
 
-func runs(n labctl.NodeStatus, p lab.Component) bool {
+func runsComponent(n labctl.NodeStatus, p lab.Component) bool {
 	_, up := n.Components[p]
 	return up
 }

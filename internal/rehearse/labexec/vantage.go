@@ -17,18 +17,18 @@ import (
 
 // Workers is the vantage point of all of a lab's workers. Each probes every path that
 // it has for as long as it runs, and a path counts as working only while it works on
-// every worker that has it; see [probe.VantageGroup].
+// every worker that has it; see [probe.ProbeSourceGroup].
 type Workers struct{ Lab labctl.Client }
 
 var _ probe.ProbeSource = Workers{}
 
-// Name implements [probe.Vantage].
+// Name implements [probe.ProbeSource].
 func (w Workers) Name() string { return "the lab's workers" }
 
 // pollInterval is the interval between reads of the probers' files.
 const pollInterval = 200 * time.Millisecond
 
-// Watch implements [probe.Vantage]. Samples from before the call are skipped. If
+// Watch implements [probe.ProbeSource]. Samples from before the call are skipped. If
 // the lab does not answer for a while none are lost: its probers keep writing.
 func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	all := &probe.ProbeSourceGroup{Sink: sink}

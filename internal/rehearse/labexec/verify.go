@@ -19,7 +19,7 @@ func (e *Executor) Verify(ctx context.Context, _ plan.Planned, begun []reconcile
 	if err != nil {
 		return nil, err
 	}
-	l := layout{Executor: e, view: v}
+	l := actionBuilder{Executor: e, view: v}
 	for _, b := range begun {
 		a := reconcile.Action{ID: b.ID, What: b.What, Group: b.Group, Node: b.Node, Canary: b.Canary, Replaces: b.Replaces}
 		if strings.HasPrefix(b.ID, "join ") {
@@ -39,9 +39,9 @@ type gateRef struct {
 	node string
 }
 
-// gates returns an action's gates, derived from its ID, and those common to all
+// gatesFor returns an action's gates, derived from its ID, and those common to all
 // actions: that the lab is healthy and every path works.
-func (l *layout) gates(id string) ([]reconcile.Gate, error) {
+func (l *actionBuilder) gatesFor(id string) ([]reconcile.Gate, error) {
 	var gates []reconcile.Gate
 	for _, w := range append(l.actionGates(id), gateRef{kind: labgate.Healthy}, gateRef{kind: labgate.AllWork}) {
 		gate, err := l.lab.Gate(l.Cluster, w.kind, w.node)
@@ -54,7 +54,7 @@ func (l *layout) gates(id string) ([]reconcile.Gate, error) {
 }
 
 // actionGates returns the gates of one kind of action.
-func (l *layout) actionGates(id string) []gateRef {
+func (l *actionBuilder) actionGates(id string) []gateRef {
 	verb, node, _ := strings.Cut(id, " ")
 	switch verb {
 	case "serve":
@@ -65,7 +65,7 @@ func (l *layout) actionGates(id string) []gateRef {
 		return []gateRef{{labgate.Proven, node}}
 	case "publish", "withdraw":
 		switch {
-		case !l.bridges():
+		case !l.canPublishTemporaryRecord():
 			return nil
 		case verb == "publish":
 			return []gateRef{{kind: labgate.Bridged}}
@@ -88,7 +88,7 @@ func (l *layout) actionGates(id string) []gateRef {
 }
 
 // replacedGates returns the gates of a control-plane node whose daemons were exchanged.
-func (l *layout) replacedGates(node string) []gateRef {
+func (l *actionBuilder) replacedGates(node string) []gateRef {
 	gates := []gateRef{{labgate.Gossips, node}}
 	if l.declared.Quiet {
 		gates = []gateRef{{labgate.Quiet, node}, {labgate.OwnsHosts, node}}

@@ -15,43 +15,45 @@ import (
 )
 
 // addCanaries replaces one worker in each group that has no worker from its target template yet.
-func (l *layout) canaries() {
-	for _, group := range l.groups() {
-		old := l.outdated(group)
+func (l *actionBuilder) addCanaries() {
+	for _, group := range l.workerGroups() {
+		old := l.outdatedWorkers(group)
 		if len(old) > 0 && !slices.ContainsFunc(l.workers(), func(n labctl.NodeStatus) bool {
-			return n.Group == group && n.LaunchedWith == l.template(group) && !l.isSuccessor(n.Name, old)
+			return n.Group == group && n.LaunchedWith == l.targetTemplate(group) && !l.isReplacement(n.Name, old)
 		}) {
-			l.replace(old[0], true)
+			l.addReplacement(old[0], true)
 		}
 	}
 }
 
-// isSuccessor reports whether a worker replaces one that has not left yet.
-func (l *layout) isSuccessor(name string, old []labctl.NodeStatus) bool {
-	return slices.ContainsFunc(old, func(n labctl.NodeStatus) bool { return l.successor(n) == name })
+// isReplacement reports whether a worker replaces one that has not left yet.
+func (l *actionBuilder) isReplacement(name string, old []labctl.NodeStatus) bool {
+	return slices.ContainsFunc(old, func(n labctl.NodeStatus) bool { return l.replacementName(n) == name })
 }
 
-func (l *layout) rollWorkers() {
-	for _, group := range l.groups() {
-		for _, n := range l.outdated(group) {
-			l.replace(n, false)
+func (l *actionBuilder) addWorkerRoll() {
+	for _, group := range l.workerGroups() {
+		for _, n := range l.outdatedWorkers(group) {
+			l.addReplacement(n, false)
 		}
 	}
 }
 
-func (l *layout) groups() []string { return slices.Sorted(maps.Keys(l.declared.Templates)) }
+func (l *actionBuilder) workerGroups() []string {
+	return slices.Sorted(maps.Keys(l.declared.Templates))
+}
 
-// template returns the template that a group's workers are to have. On a rollback it is
+// targetTemplate returns the template that a group's workers are to have. On a rollback it is
 // the saved one, even before that is restored.
-func (l *layout) template(group string) lab.Template {
-	if before := l.declared.Before; l.back && before != nil {
+func (l *actionBuilder) targetTemplate(group string) lab.Template {
+	if before := l.declared.Before; l.rollback && before != nil {
 		return before.Templates[group]
 	}
 	return l.declared.Templates[group]
 }
 
-// joinsBy describes, by template, how a worker finds the API.
-var joinsBy = map[lab.Template]string{
+// templateDescriptions describes, by template, how a worker finds the API.
+var templateDescriptions = map[lab.Template]string{
 	lab.TemplateGossip:     "uses gossip",
 	lab.TemplateUnresolved: "has no API address, so it cannot join",
 	lab.TemplateHybrid:     "uses the load balancer",
@@ -59,26 +61,26 @@ var joinsBy = map[lab.Template]string{
 	lab.TemplateList:       "uses the control plane's addresses",
 }
 
-// outdated returns the workers of a group that are not of its template.
-func (l *layout) outdated(group string) []labctl.NodeStatus {
+// outdatedWorkers returns the workers of a group that are not of its template.
+func (l *actionBuilder) outdatedWorkers(group string) []labctl.NodeStatus {
 	return slices.DeleteFunc(l.workers(), func(n labctl.NodeStatus) bool {
-		return n.Group != group || n.LaunchedWith == l.template(group)
+		return n.Group != group || n.LaunchedWith == l.targetTemplate(group)
 	})
 }
 
-// replace adds the join of a new machine and then the removal of an old one.
-func (l *layout) replace(old labctl.NodeStatus, canary bool) {
-	name := l.successor(old)
+// addReplacement adds the join of a new machine and then the removal of an old one.
+func (l *actionBuilder) addReplacement(old labctl.NodeStatus, canary bool) {
+	name := l.replacementName(old)
 	if !l.hasBooted(name) {
 		l.add(reconcile.Action{
-			ID: "join " + name, What: fmt.Sprintf("launch a replacement for %s that %s", old.Name, joinsBy[l.template(old.Group)]),
+			ID: "join " + name, What: fmt.Sprintf("launch a replacement for %s that %s", old.Name, templateDescriptions[l.targetTemplate(old.Group)]),
 			Group: old.Group, Node: name, Canary: canary,
-			Do: l.operate(labctl.AddWorker, old.Group, name), Abort: l.removeUnjoined(name),
+			Do: l.operationFunc(labctl.AddWorker, old.Group, name), Abort: l.removeUnjoined(name),
 		})
 	}
 	l.add(reconcile.Action{
 		ID: "leave " + old.Name, What: "shut it down and remove it", Group: old.Group, Node: old.Name, Canary: canary, Replaces: 1,
-		Do: l.operate(labctl.RemoveWorker, "", old.Name),
+		Do: l.operationFunc(labctl.RemoveWorker, "", old.Name),
 	})
 }
 
@@ -86,13 +88,13 @@ func (l *layout) replace(old labctl.NodeStatus, canary bool) {
 // joined is for its gates to say; see [Executor.Verify].
 func (v view) hasBooted(name string) bool {
 	return slices.ContainsFunc(v.Nodes, func(n labctl.NodeStatus) bool {
-		return n.Name == name && runs(n, lab.Kubelet)
+		return n.Name == name && runsComponent(n, lab.Kubelet)
 	})
 }
 
 // removeUnjoined returns the Abort of a machine that did not join: it returns the ends
 // of its logs as evidence and removes it.
-func (l *layout) removeUnjoined(name string) func(context.Context) (string, error) {
+func (l *actionBuilder) removeUnjoined(name string) func(context.Context) (string, error) {
 	return func(ctx context.Context) (string, error) {
 		tail, err := l.lab.Tail(ctx, name)
 		if err != nil {
@@ -105,10 +107,10 @@ func (l *layout) removeUnjoined(name string) func(context.Context) (string, erro
 // generationSuffix matches the names of machines that replaced others.
 var generationSuffix = regexp.MustCompile(`-g[0-9]+$`)
 
-// successor returns the name of the machine that replaces a worker. It is derived from
+// replacementName returns the name of the machine that replaces a worker. It is derived from
 // the worker's name, so that a run resumed after a crash finds it. Groups may be called like that, too: gpu-g4, gpu-g5.
-func (l *layout) successor(n labctl.NodeStatus) string {
-	place := Place(n.Group, n.Name)
+func (l *actionBuilder) replacementName(n labctl.NodeStatus) string {
+	place := OriginalWorker(n.Group, n.Name)
 	generation, _ := strconv.Atoi(strings.TrimPrefix(n.Name, place+"-g")) // the first has no number
 	for g := max(generation, 1) + 1; ; g++ {
 		if name := fmt.Sprintf("%s-g%d", place, g); l.declared.Templates[name] == "" {
@@ -118,7 +120,7 @@ func (l *layout) successor(n labctl.NodeStatus) string {
 }
 
 // OriginalWorker returns the name of the first worker in the chain of replacements that name belongs to.
-func Place(group, name string) string {
+func OriginalWorker(group, name string) string {
 	if name == group {
 		return name
 	}
