@@ -67,7 +67,7 @@ func (t *stressExecutor) newAction(node, what string, do func(context.Context) e
 		a.Do = func(ctx context.Context, _ func(string)) error { return do(ctx) }
 	}
 	for _, kind := range gates {
-		gate, err := labgate.Of(t.lab, t.cfg.Cluster.Name, kind, node)
+		gate, err := labgate.New(t.lab, t.cfg.Cluster.Name, kind, node)
 		a.Gates, t.err = append(a.Gates, gate), cmp.Or(t.err, err)
 	}
 	return a
@@ -79,7 +79,7 @@ func (t *stressExecutor) newBootAction(node, what string, do func(context.Contex
 	if t.cfg.usesKopsWorkers() {
 		up = labgate.Booted
 	}
-	a := t.newAction(node, what, do, up, labgate.WaysWork, labgate.NodeReady)
+	a := t.newAction(node, what, do, up, labgate.ReachesAPI, labgate.NodeReady)
 	a.Abort = func(context.Context) (string, error) { return t.lab.Tail(node) }
 	return a
 }
@@ -113,18 +113,18 @@ func (t *stressExecutor) newestWorkers() (nodes []lab.Node) {
 // enqueueAfterStep adds the actions that end a step. The last one checks every node, even if the step changes only the
 // cloud.
 func (t *stressExecutor) enqueueAfterStep(s plan.Planned) {
-	gates := []labgate.Kind{labgate.Healthy, labgate.AllWork}
+	gates := []labgate.Kind{labgate.Healthy, labgate.AllReachAPI}
 	switch {
 	case s.ID.IsCanary():
 		for _, n := range t.newestWorkers() {
 			t.enqueue(t.newBootAction(n.Name, "reboot it", func(ctx context.Context) error { return t.lab.Reboot(ctx, n.Name, lab.RebootTime) }))
 		}
 	case s.ID.ReplacesAll(cluster.RoleNode):
-		gates = append(gates, labgate.WorkersQuiet)
+		gates = append(gates, labgate.NoGossipOnWorkers)
 	case reservesFloatingIPs(s) && t.cfg.usesFloatingIPs():
-		t.enqueue(t.newAction("", "start muster-agent hold on the control plane", t.lab.StartFloatingIPs, labgate.Held))
+		t.enqueue(t.newAction("", "start muster-agent hold on the control plane", t.lab.StartFloatingIPs, labgate.FloatingIPsRespond))
 	case s.ID.Replaces() == cluster.RoleControlPlane && t.cfg.usesFloatingIPs():
-		t.enqueue(t.newAction("", "stop the workers, and replace each control-plane node with one that has a different IP address", t.replaceControlPlaneUnseen, labgate.Held, labgate.Healthy))
+		t.enqueue(t.newAction("", "stop the workers, and replace each control-plane node with one that has a different IP address", t.replaceControlPlaneUnseen, labgate.FloatingIPsRespond, labgate.Healthy))
 		for _, n := range t.lab.Layout().Workers() {
 			t.enqueue(t.newBootAction(n.Name, "boot it with only its original list of API addresses", func(ctx context.Context) error { return t.lab.PowerOnAsNew(ctx, n.Name) }))
 		}

@@ -54,7 +54,7 @@ func TestClusterNodesRegisterWithARealAPIServer(t *testing.T) {
 		}
 		pass(t, client, st.Cluster, labgate.NodeReady, n.Name)
 		// It registered through the address in its own hosts file.
-		pass(t, client, st.Cluster, labgate.WaysWork, n.Name)
+		pass(t, client, st.Cluster, labgate.ReachesAPI, n.Name)
 	}
 	if servers != 3 {
 		t.Errorf("%d kube-apiservers; want 3", servers)

@@ -167,7 +167,7 @@ func TestLabAnAgentTakesAWorkerOverFromItsPeer(t *testing.T) {
 	run(t, "testdata/three.yaml", cfg, func(ctx context.Context, l *lab.Lab) error {
 		worker := l.Layout().Workers()[0].Name
 		await := func(kind labgate.Kind) error {
-			gate, err := labgate.Of(l, l.Layout().Cluster.Name, kind, worker)
+			gate, err := labgate.New(l, l.Layout().Cluster.Name, kind, worker)
 			if err != nil {
 				return err
 			}
@@ -176,7 +176,7 @@ func TestLabAnAgentTakesAWorkerOverFromItsPeer(t *testing.T) {
 			}
 			return nil
 		}
-		err := errors.Join(l.StartAgent(ctx, worker), await(labgate.WaysWork), l.StopPeer(ctx, worker), await(labgate.OwnsHosts), await(labgate.WaysWork))
+		err := errors.Join(l.StartAgent(ctx, worker), await(labgate.ReachesAPI), l.StopPeer(ctx, worker), await(labgate.OwnsHosts), await(labgate.ReachesAPI))
 		if o, _ := l.Observe(worker); len(o.Losses) > 0 {
 			t.Errorf("it was without a path: %+v", o.Losses)
 		}

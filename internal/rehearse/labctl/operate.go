@@ -97,7 +97,7 @@ func (s *supervisor) handleOperations(ctx context.Context, mux *http.ServeMux) {
 	})
 	mux.HandleFunc("GET /gate", func(w http.ResponseWriter, r *http.Request) {
 		q := r.URL.Query()
-		gate, err := labgate.Of(s.lab, s.cfg.Cluster.Name, labgate.Kind(q.Get("kind")), q.Get("node"))
+		gate, err := labgate.New(s.lab, s.cfg.Cluster.Name, labgate.Kind(q.Get("kind")), q.Get("node"))
 		if err != nil {
 			respond(w, nil, err)
 			return
@@ -155,7 +155,7 @@ func (c Client) Operate(ctx context.Context, o Operation, group, node string) er
 
 // Gate returns a gate that is checked in the lab. Its verdict is unknown if the lab does not respond.
 func (c Client) Gate(cluster string, kind labgate.Kind, node string) (reconcile.Gate, error) {
-	gate, err := labgate.Of(nil, cluster, kind, node)
+	gate, err := labgate.New(nil, cluster, kind, node)
 	query := url.Values{"kind": {string(kind)}, "node": {node}}
 	gate.Check = func(ctx context.Context) (journal.Verdict, string) {
 		var a gateResult

@@ -43,8 +43,8 @@ func TestInvalidOperationsAreRefused(t *testing.T) {
 
 func TestEveryGateIsAvailableToClients(t *testing.T) {
 	for _, kind := range []labgate.Kind{
-		labgate.Healthy, labgate.Serves, labgate.Balanced, labgate.Proven, labgate.Bridged, labgate.Unbridged, labgate.DaemonReady,
-		labgate.OwnsHosts, labgate.WaysWork, labgate.AllWork, labgate.NodeReady, labgate.NodeGone, labgate.Quiet, labgate.Gossips, labgate.AllQuiet,
+		labgate.Healthy, labgate.ServesWorkers, labgate.LoadBalancerForwards, labgate.EndpointsVerified, labgate.TemporaryRecordPresent, labgate.TemporaryRecordAbsent, labgate.DaemonReady,
+		labgate.OwnsHosts, labgate.ReachesAPI, labgate.AllReachAPI, labgate.NodeReady, labgate.NodeGone, labgate.NoGossip, labgate.GossipRuns, labgate.NoGossipOnNodes,
 	} {
 		gate, err := Client{Dir: t.TempDir()}.Gate("a.k8s.local", kind, "w")
 		if err != nil || gate.Name == "" || gate.Within == 0 || gate.Every == 0 {

@@ -91,7 +91,7 @@ func (e *Executor) endpointsVerified(ctx context.Context, v view) bool {
 	if len(workers) == 0 {
 		return false
 	}
-	gate, err := e.lab.Gate(v.Cluster, labgate.Proven, workers[0].Name)
+	gate, err := e.lab.Gate(v.Cluster, labgate.EndpointsVerified, workers[0].Name)
 	if err != nil {
 		return false
 	}

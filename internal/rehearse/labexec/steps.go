@@ -171,7 +171,7 @@ func (l *actionBuilder) addTemporaryRecord(up bool) {
 // publishBalancer publishes the load balancer, and once more if the record does not last: peers remove an address that
 // is slow to answer, and the lab's leaf does not stay to republish it.
 func (l *actionBuilder) publishBalancer(ctx context.Context, _ func(string)) error {
-	up, err := l.lab.Gate(l.Cluster, labgate.Bridged, "")
+	up, err := l.lab.Gate(l.Cluster, labgate.TemporaryRecordPresent, "")
 	if err != nil {
 		return err
 	}

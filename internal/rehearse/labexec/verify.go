@@ -43,7 +43,7 @@ type gateRef struct {
 // actions: that the lab is healthy and every path works.
 func (l *actionBuilder) gatesFor(id string) ([]reconcile.Gate, error) {
 	var gates []reconcile.Gate
-	for _, w := range append(l.actionGates(id), gateRef{kind: labgate.Healthy}, gateRef{kind: labgate.AllWork}) {
+	for _, w := range append(l.actionGates(id), gateRef{kind: labgate.Healthy}, gateRef{kind: labgate.AllReachAPI}) {
 		gate, err := l.lab.Gate(l.Cluster, w.kind, w.node)
 		if err != nil {
 			return nil, err
@@ -58,43 +58,43 @@ func (l *actionBuilder) actionGates(id string) []gateRef {
 	verb, node, _ := strings.Cut(id, " ")
 	switch verb {
 	case "serve":
-		return []gateRef{{labgate.Serves, node}}
+		return []gateRef{{labgate.ServesWorkers, node}}
 	case "expose":
-		return []gateRef{{kind: labgate.Balanced}}
+		return []gateRef{{kind: labgate.LoadBalancerForwards}}
 	case "prove":
-		return []gateRef{{labgate.Proven, node}}
+		return []gateRef{{labgate.EndpointsVerified, node}}
 	case "publish", "withdraw":
 		switch {
 		case !l.canPublishTemporaryRecord():
 			return nil
 		case verb == "publish":
-			return []gateRef{{kind: labgate.Bridged}}
+			return []gateRef{{kind: labgate.TemporaryRecordPresent}}
 		}
-		return []gateRef{{kind: labgate.Unbridged}}
+		return []gateRef{{kind: labgate.TemporaryRecordAbsent}}
 	case "join":
 		up := labgate.DaemonReady
 		if l.Kops {
 			up = labgate.Booted
 		}
-		return []gateRef{{up, node}, {labgate.WaysWork, node}, {labgate.NodeReady, node}}
+		return []gateRef{{up, node}, {labgate.ReachesAPI, node}, {labgate.NodeReady, node}}
 	case "leave":
 		return []gateRef{{labgate.NodeGone, node}}
 	case "replace":
 		return l.replacedGates(node)
 	case "close-ports":
-		return []gateRef{{kind: labgate.AllQuiet}}
+		return []gateRef{{kind: labgate.NoGossipOnNodes}}
 	}
 	return nil
 }
 
 // replacedGates returns the gates of a control-plane node whose daemons were exchanged.
 func (l *actionBuilder) replacedGates(node string) []gateRef {
-	gates := []gateRef{{labgate.Gossips, node}}
+	gates := []gateRef{{labgate.GossipRuns, node}}
 	if l.declared.Quiet {
-		gates = []gateRef{{labgate.Quiet, node}, {labgate.OwnsHosts, node}}
+		gates = []gateRef{{labgate.NoGossip, node}, {labgate.OwnsHosts, node}}
 	}
 	if slices.ContainsFunc(l.Nodes, func(n labctl.NodeStatus) bool { return n.Name == node && n.Serves }) {
-		gates = append(gates, gateRef{labgate.Serves, node})
+		gates = append(gates, gateRef{labgate.ServesWorkers, node})
 	}
 	return gates
 }

@@ -23,7 +23,7 @@ import (
 )
 
 // Observer is the read-only view of a lab that gates check.
-type World interface {
+type Observer interface {
 	Layout() lab.Layout
 	// Observe returns what a worker's prober has measured.
 	Observe(node string) (lab.Observation, error)
@@ -44,13 +44,13 @@ type World interface {
 
 // gates makes the gates of a lab.
 type gates struct {
-	world   World
-	cluster string
+	observer Observer
+	cluster  string
 }
 
 // requiredProbes is the number of consecutive successful probes that verify a path: at ten per second and path, two
 // seconds without a failure.
-const provenProbes = 20
+const requiredProbes = 20
 
 // pollInterval is the pause between two checks of a gate.
 const pollInterval = 100 * time.Millisecond
@@ -75,25 +75,25 @@ func unknown(err error) (journal.Verdict, string) { return journal.Unknown, err.
 
 // nodeReport returns the status of a node's daemon: the agent's where both run, since the agent stays.
 func (g gates) nodeReport(ctx context.Context, name string) (status.Report, error) {
-	r, err := g.world.Report(ctx, name, lab.Agent)
+	r, err := g.observer.Report(ctx, name, lab.Agent)
 	if err != nil {
-		return g.world.Report(ctx, name, lab.Peer)
+		return g.observer.Report(ctx, name, lab.Peer)
 	}
 	return r, nil
 }
 
 // servesWorkersGate checks that a control-plane node's worker-facing service answers and its daemon reports no problem.
-func (g gates) serves(n lab.Node) reconcile.Gate {
+func (g gates) servesWorkersGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " accepts requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		at := netip.AddrPortFrom(g.current(n).Addr, config.DiscoveryPort)
-		if err := g.world.Call(ctx, n.Name, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
+		at := netip.AddrPortFrom(g.currentNode(n).Addr, config.DiscoveryPort)
+		if err := g.observer.Call(ctx, n.Name, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
 			return fail("%v", err)
 		}
 		r, err := g.nodeReport(ctx, n.Name)
 		if err != nil {
 			return unknown(err)
 		}
-		if p := problems(r); len(p) > 0 {
+		if p := blockingProblems(r); len(p) > 0 {
 			return fail("%s", strings.Join(p, "; "))
 		}
 		return pass("at %s", at)
@@ -102,13 +102,13 @@ func (g gates) serves(n lab.Node) reconcile.Gate {
 
 // blockingProblems returns the problems that a daemon reports, except that another process still owns the hosts block:
 // that process is about to be replaced.
-func problems(r status.Report) []string {
+func blockingProblems(r status.Report) []string {
 	return slices.DeleteFunc(slices.Clone(r.Problems), func(p string) bool { return strings.Contains(p, hosts.Waiting) })
 }
 
-// current returns the current layout of a node: its address may have changed.
-func (g gates) current(n lab.Node) lab.Node {
-	for _, now := range g.world.Layout().Nodes {
+// currentNode returns the current layout of a node: its address may have changed.
+func (g gates) currentNode(n lab.Node) lab.Node {
+	for _, now := range g.observer.Layout().Nodes {
 		if now.Name == n.Name {
 			return now
 		}
@@ -118,11 +118,11 @@ func (g gates) current(n lab.Node) lab.Node {
 
 // healthyGate checks that every API server is ready and every control-plane node knows every other, so that none is
 // down when the next is replaced.
-func (g gates) healthy() reconcile.Gate {
+func (g gates) healthyGate() reconcile.Gate {
 	return reconcile.Gate{Name: "the control plane is healthy", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		nodes := g.world.Layout().ControlPlane()
+		nodes := g.observer.Layout().ControlPlane()
 		for _, n := range nodes {
-			if err := g.world.Call(ctx, n.Name, netip.AddrPortFrom(n.Addr, lab.APIPort), g.apiName(), "/readyz"); err != nil {
+			if err := g.observer.Call(ctx, n.Name, netip.AddrPortFrom(n.Addr, lab.APIPort), g.apiName(), "/readyz"); err != nil {
 				return fail("API server on %s: %v", n.Name, err)
 			}
 		}
@@ -132,7 +132,7 @@ func (g gates) healthy() reconcile.Gate {
 				return unknown(err)
 			}
 			for _, other := range nodes {
-				if !serving(r, netip.AddrPortFrom(other.Addr, lab.APIPort)) {
+				if !servesAddrPort(r, netip.AddrPortFrom(other.Addr, lab.APIPort)) {
 					return fail("%s does not know the API server on %s", n.Name, other.Name)
 				}
 			}
@@ -143,7 +143,7 @@ func (g gates) healthy() reconcile.Gate {
 
 func (g gates) apiName() string { return kops.APIInternalPrefix + g.cluster }
 
-func serving(r status.Report, addr netip.AddrPort) bool {
+func servesAddrPort(r status.Report, addr netip.AddrPort) bool {
 	if len(r.Services) == 0 {
 		return false
 	}
@@ -157,9 +157,9 @@ func serving(r status.Report, addr netip.AddrPort) bool {
 
 // endpointsGate checks that a worker can reach the API and the worker-facing service at each address that it will be
 // given.
-func (g gates) proven(n lab.Node) reconcile.Gate {
+func (g gates) endpointsGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " can reach the API and the bootstrap port at every address", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		layout := g.world.Layout()
+		layout := g.observer.Layout()
 		hosts := []netip.Addr{}
 		if layout.LoadBalancer.IsValid() {
 			hosts = append(hosts, layout.LoadBalancer)
@@ -169,10 +169,10 @@ func (g gates) proven(n lab.Node) reconcile.Gate {
 		}
 		for _, h := range hosts {
 			api, discovery := netip.AddrPortFrom(h, lab.APIPort), netip.AddrPortFrom(h, config.DiscoveryPort)
-			if err := g.world.Call(ctx, n.Name, api, g.apiName(), "/readyz"); err != nil {
+			if err := g.observer.Call(ctx, n.Name, api, g.apiName(), "/readyz"); err != nil {
 				return fail("API at %s: %v", api, err)
 			}
-			if err := g.world.Call(ctx, n.Name, discovery, enrol.ServerName(g.cluster), "/healthz"); err != nil {
+			if err := g.observer.Call(ctx, n.Name, discovery, enrol.ServerName(g.cluster), "/healthz"); err != nil {
 				return fail("bootstrap port at %s: %v", discovery, err)
 			}
 		}
@@ -181,11 +181,11 @@ func (g gates) proven(n lab.Node) reconcile.Gate {
 }
 
 // loadBalancerGate checks that a worker can reach the worker-facing service through the load balancer.
-func (g gates) balanced() reconcile.Gate {
+func (g gates) loadBalancerGate() reconcile.Gate {
 	return reconcile.Gate{Name: "the load balancer forwards requests from new workers", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		layout := g.world.Layout()
+		layout := g.observer.Layout()
 		from, at := layout.Workers()[0].Name, netip.AddrPortFrom(layout.LoadBalancer, config.DiscoveryPort)
-		if err := g.world.Call(ctx, from, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
+		if err := g.observer.Call(ctx, from, at, enrol.ServerName(g.cluster), "/healthz"); err != nil {
 			return fail("%v", err)
 		}
 		return pass("%s, from %s", at, from)
@@ -194,22 +194,22 @@ func (g gates) balanced() reconcile.Gate {
 
 // temporaryRecordGate checks that every node that still gossips has the load balancer among the API's addresses; with
 // want unset, that none does.
-func (g gates) bridged(want bool) reconcile.Gate {
+func (g gates) temporaryRecordGate(want bool) reconcile.Gate {
 	name := "the gossip record of the API includes the load balancer"
 	if !want {
 		name = "the gossip record of the API no longer includes the load balancer"
 	}
 	return reconcile.Gate{Name: name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		layout, asked := g.world.Layout(), 0
+		layout, asked := g.observer.Layout(), 0
 		for _, n := range layout.Nodes {
-			found, err := GossipOn(g.world, n.Name)
+			found, err := GossipOn(g.observer, n.Name)
 			if err != nil {
 				return unknown(err)
 			}
 			if !found.Any() {
 				continue
 			}
-			r, err := g.world.Report(ctx, n.Name, lab.Peer)
+			r, err := g.observer.Report(ctx, n.Name, lab.Peer)
 			if err != nil {
 				return unknown(err)
 			}
@@ -232,9 +232,9 @@ func servesAddr(r status.Report, addr netip.Addr) bool {
 }
 
 // bootedGate checks that a kOps worker has booted and its kubelet runs.
-func (g gates) joined(n lab.Node) reconcile.Gate {
+func (g gates) bootedGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " has booted", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
-		waits, err := g.world.BootStatus(n.Name)
+		waits, err := g.observer.BootStatus(n.Name)
 		switch {
 		case err != nil:
 			return unknown(err)
@@ -246,9 +246,9 @@ func (g gates) joined(n lab.Node) reconcile.Gate {
 }
 
 // ownsHostsGate checks that the agent has taken over the hosts block.
-func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
+func (g gates) ownsHostsGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "/etc/hosts no longer depends on gossip on " + n.Name, Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		r, err := g.world.Report(ctx, n.Name, lab.Agent)
+		r, err := g.observer.Report(ctx, n.Name, lab.Agent)
 		if err != nil {
 			return unknown(err)
 		}
@@ -260,22 +260,22 @@ func (g gates) ownsHosts(n lab.Node) reconcile.Gate {
 }
 
 // checkProbeStreak checks that the last requiredProbes probes of a node succeeded on each of the paths.
-func (g gates) noFailures(n lab.Node, paths []probe.Path) (journal.Verdict, string) {
-	o, err := g.world.Observe(n.Name)
+func (g gates) checkProbeStreak(n lab.Node, paths []probe.Path) (journal.Verdict, string) {
+	o, err := g.observer.Observe(n.Name)
 	if err != nil {
 		return unknown(err)
 	}
 	for _, p := range paths {
-		if o.Streak[p] < provenProbes {
-			return fail("path %s: only %d consecutive probes succeeded, and %d are required", p, o.Streak[p], provenProbes)
+		if o.Streak[p] < requiredProbes {
+			return fail("path %s: only %d consecutive probes succeeded, and %d are required", p, o.Streak[p], requiredProbes)
 		}
 	}
-	return pass("%d consecutive probes succeeded on %s", provenProbes, humanize.Count(len(paths), "path"))
+	return pass("%d consecutive probes succeeded on %s", requiredProbes, humanize.Count(len(paths), "path"))
 }
 
-func (g gates) nodeReady(n lab.Node) reconcile.Gate {
+func (g gates) nodeReadyGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "Node " + n.Name + " is Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		ready, err := g.world.NodesReady(ctx)
+		ready, err := g.observer.NodesReady(ctx)
 		if err != nil {
 			return unknown(err)
 		}
@@ -287,14 +287,14 @@ func (g gates) nodeReady(n lab.Node) reconcile.Gate {
 }
 
 // noGossipGate checks that the kernel lists no gossip process and no gossip port on the nodes.
-func (g gates) gossipGone(nodes []lab.Node) reconcile.Gate {
+func (g gates) noGossipGate(nodes []lab.Node) reconcile.Gate {
 	what := fmt.Sprintf("no gossip on %d nodes", len(nodes))
 	if len(nodes) == 1 {
 		what = "no gossip on " + nodes[0].Name
 	}
 	return reconcile.Gate{Name: what, Within: shortTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
 		for _, n := range nodes {
-			found, err := GossipOn(g.world, n.Name)
+			found, err := GossipOn(g.observer, n.Name)
 			if err != nil {
 				return unknown(err)
 			}
@@ -307,7 +307,7 @@ func (g gates) gossipGone(nodes []lab.Node) reconcile.Gate {
 }
 
 // GossipOn returns the gossip processes and ports on a node.
-func GossipOn(w World, name string) (evidence.Gossip, error) {
+func GossipOn(w Observer, name string) (evidence.Gossip, error) {
 	g := evidence.Gossip{Processes: []string{}, Ports: []string{}}
 	running, err := w.Running(name)
 	if err != nil {
@@ -326,11 +326,11 @@ func GossipOn(w World, name string) (evidence.Gossip, error) {
 
 // floatingIPsGate checks that an API server answers at each floating IP. A new owner first waits for its predecessor's
 // lease to end.
-func (g gates) held() reconcile.Gate {
+func (g gates) floatingIPsGate() reconcile.Gate {
 	return reconcile.Gate{Name: "the API responds at every floating IP", Within: gateTimeout + time.Minute, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		nodes := g.world.Layout().ControlPlane()
+		nodes := g.observer.Layout().ControlPlane()
 		for _, n := range nodes {
-			if err := g.world.Call(ctx, nodes[0].Name, netip.AddrPortFrom(n.Held, lab.APIPort), g.apiName(), "/readyz"); err != nil {
+			if err := g.observer.Call(ctx, nodes[0].Name, netip.AddrPortFrom(n.Held, lab.APIPort), g.apiName(), "/readyz"); err != nil {
 				return fail("%s of %s: %v", n.Held, n.Name, err)
 			}
 		}

@@ -20,7 +20,7 @@ import (
 )
 
 // fakeObserver is a fake cluster, healthy until a test changes it.
-type world struct {
+type fakeObserver struct {
 	layout      lab.Layout
 	observation lab.Observation
 	observeErr  error
@@ -34,23 +34,27 @@ type world struct {
 	waits       string // what a worker's boot waits for
 }
 
-func (w *world) Layout() lab.Layout                           { return w.layout }
-func (w *world) Observe(string) (lab.Observation, error)      { return w.observation, w.observeErr }
-func (w *world) Running(name string) ([]lab.Running, error)   { return w.running[name], w.runningErr }
-func (w *world) NodesReady(context.Context) ([]string, error) { return w.ready, w.nodesErr }
-func (w *world) Report(context.Context, string, lab.Component) (status.Report, error) {
+func (w *fakeObserver) Layout() lab.Layout                      { return w.layout }
+func (w *fakeObserver) Observe(string) (lab.Observation, error) { return w.observation, w.observeErr }
+func (w *fakeObserver) Running(name string) ([]lab.Running, error) {
+	return w.running[name], w.runningErr
+}
+func (w *fakeObserver) NodesReady(context.Context) ([]string, error) { return w.ready, w.nodesErr }
+func (w *fakeObserver) Report(context.Context, string, lab.Component) (status.Report, error) {
 	return w.agent, w.agentErr
 }
-func (w *world) Call(context.Context, string, netip.AddrPort, string, string) error { return w.callErr }
+func (w *fakeObserver) Call(context.Context, string, netip.AddrPort, string, string) error {
+	return w.callErr
+}
 
-func (w *world) BootStatus(string) (string, error) { return w.waits, nil }
-func (w *world) RunningComponents(string) ([]lab.Component, error) {
+func (w *fakeObserver) BootStatus(string) (string, error) { return w.waits, nil }
+func (w *fakeObserver) RunningComponents(string) ([]lab.Component, error) {
 	return []lab.Component{lab.Agent}, nil
 }
 
 // healthy is a cluster of two control-plane nodes and three workers in two
 // groups, in which every gate passes.
-func healthy(t *testing.T) *world {
+func healthy(t *testing.T) *fakeObserver {
 	t.Helper()
 	c := &cluster.Cluster{
 		Name:    "t.k8s.local",
@@ -67,8 +71,8 @@ func healthy(t *testing.T) *world {
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{layout: layout, running: make(map[string][]lab.Running)}
-	w.observation.Streak = map[probe.Path]int{probe.ByName: provenProbes, probe.LocalBalancer: provenProbes}
+	w := &fakeObserver{layout: layout, running: make(map[string][]lab.Running)}
+	w.observation.Streak = map[probe.Path]int{probe.ByName: requiredProbes, probe.LocalBalancer: requiredProbes}
 	serving := status.ServiceView{Name: "api.internal.t.k8s.local"}
 	for _, n := range layout.ControlPlane() {
 		serving.Serving = append(serving.Serving, endpoint.Endpoint{Addr: netip.AddrPortFrom(n.Addr, lab.APIPort), Sources: []endpoint.Source{endpoint.Stream}})
@@ -87,51 +91,51 @@ func TestGates(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		gate  func(gates, lab.Node) reconcile.Gate
-		spoil func(*world)
+		spoil func(*fakeObserver)
 		want  journal.Verdict
 	}{
-		{"proven passes when every address answers", gates.proven, nil, journal.Pass},
-		{"proven fails when one does not", gates.proven, func(w *world) { w.callErr = broken }, journal.Fail},
-		{"the balancer's gate passes when it answers", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, nil, journal.Pass},
-		{"the balancer's gate fails when it does not", func(g gates, _ lab.Node) reconcile.Gate { return g.balanced() }, func(w *world) { w.callErr = broken }, journal.Fail},
-		{"a bridge that no peer serves is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, journal.Fail},
-		{"a bridge that nobody could hear of is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(true) }, nil, journal.Fail},
-		{"a bridge that is down is down", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(false) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, journal.Pass},
-		{"a bridge that a peer still serves is not down", func(g gates, _ lab.Node) reconcile.Gate { return g.bridged(false) }, func(w *world) {
+		{"proven passes when every address answers", gates.endpointsGate, nil, journal.Pass},
+		{"proven fails when one does not", gates.endpointsGate, func(w *fakeObserver) { w.callErr = broken }, journal.Fail},
+		{"the balancer's gate passes when it answers", func(g gates, _ lab.Node) reconcile.Gate { return g.loadBalancerGate() }, nil, journal.Pass},
+		{"the balancer's gate fails when it does not", func(g gates, _ lab.Node) reconcile.Gate { return g.loadBalancerGate() }, func(w *fakeObserver) { w.callErr = broken }, journal.Fail},
+		{"a bridge that no peer serves is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(true) }, func(w *fakeObserver) { w.running["a-1"] = []lab.Running{gossip} }, journal.Fail},
+		{"a bridge that nobody could hear of is not there", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(true) }, nil, journal.Fail},
+		{"a bridge that is down is down", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(false) }, func(w *fakeObserver) { w.running["a-1"] = []lab.Running{gossip} }, journal.Pass},
+		{"a bridge that a peer still serves is not down", func(g gates, _ lab.Node) reconcile.Gate { return g.temporaryRecordGate(false) }, func(w *fakeObserver) {
 			w.running["a-1"] = []lab.Running{gossip}
 			s := &w.agent.Services[0].Serving
 			*s = append(*s, endpoint.Endpoint{Addr: netip.AddrPortFrom(w.layout.LoadBalancer, lab.APIPort)})
 		}, journal.Fail},
-		{"an agent that serves all is ready", gates.daemonReady, nil, journal.Pass},
-		{"an agent that waits for the hosts block is ready", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, journal.Pass},
-		{"an agent with another problem is not", gates.daemonReady, func(w *world) { w.agent.Problems = []string{"not enrolled yet"} }, journal.Fail},
-		{"an agent that lacks a server is not", gates.daemonReady, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[:1] }, journal.Fail},
-		{"an agent that reports no service at all is not", gates.daemonReady, func(w *world) { w.agent.Services = nil }, journal.Fail},
-		{"an agent that does not answer is unknown", gates.daemonReady, func(w *world) { w.agentErr = broken }, journal.Unknown},
-		{"hosts handed over", gates.ownsHosts, nil, journal.Pass},
-		{"hosts still waited for", gates.ownsHosts, func(w *world) { w.agent.Hosts = "waiting for the lock" }, journal.Fail},
-		{"hosts not to be seen", gates.ownsHosts, func(w *world) { w.agentErr = broken }, journal.Unknown},
-		{"paths proven", gates.allPathsWork, nil, journal.Pass},
-		{"one probe short of proof", gates.allPathsWork, func(w *world) { w.observation.Streak[probe.LocalBalancer]-- }, journal.Fail},
-		{"paths not to be seen", gates.allPathsWork, func(w *world) { w.observeErr = broken }, journal.Unknown},
-		{"every worker steady", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, nil, journal.Pass},
-		{"no worker is not every worker", func(g gates, _ lab.Node) reconcile.Gate { return g.allWorkersWork() }, func(w *world) { w.layout.Nodes = w.layout.ControlPlane() }, journal.Fail},
-		{"a boot that is over", gates.joined, nil, journal.Pass},
-		{"a boot that waits", gates.joined, func(w *world) { w.waits = "it finds no seed" }, journal.Fail},
-		{"node ready", gates.nodeReady, nil, journal.Pass},
-		{"node not ready", gates.nodeReady, func(w *world) { w.ready = nil }, journal.Fail},
-		{"nodes not to be listed", gates.nodeReady, func(w *world) { w.nodesErr = broken }, journal.Unknown},
-		{"no gossip", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, nil, journal.Pass},
-		{"a gossip process", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{gossip} }, journal.Fail},
-		{"a gossip port under another name", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.running["a-1"] = []lab.Running{hidden} }, journal.Fail},
-		{"processes not to be seen", func(g gates, n lab.Node) reconcile.Gate { return g.gossipGone([]lab.Node{n}) }, func(w *world) { w.runningErr = broken }, journal.Unknown},
-		{"control plane healthy", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, nil, journal.Pass},
-		{"an API server that is not ready", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.callErr = broken }, journal.Fail},
-		{"a control-plane node that does not know its fellow", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[1:] }, journal.Fail},
-		{"a control-plane daemon that does not answer", func(g gates, _ lab.Node) reconcile.Gate { return g.healthy() }, func(w *world) { w.agentErr = broken }, journal.Unknown},
-		{"the worker-facing service", gates.serves, nil, journal.Pass},
-		{"the worker-facing service beside a program that owns the hosts block", gates.serves, func(w *world) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, journal.Pass},
-		{"the worker-facing service with a problem", gates.serves, func(w *world) { w.agent.Problems = []string{"x"} }, journal.Fail},
+		{"an agent that serves all is ready", gates.daemonReadyGate, nil, journal.Pass},
+		{"an agent that waits for the hosts block is ready", gates.daemonReadyGate, func(w *fakeObserver) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, journal.Pass},
+		{"an agent with another problem is not", gates.daemonReadyGate, func(w *fakeObserver) { w.agent.Problems = []string{"not enrolled yet"} }, journal.Fail},
+		{"an agent that lacks a server is not", gates.daemonReadyGate, func(w *fakeObserver) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[:1] }, journal.Fail},
+		{"an agent that reports no service at all is not", gates.daemonReadyGate, func(w *fakeObserver) { w.agent.Services = nil }, journal.Fail},
+		{"an agent that does not answer is unknown", gates.daemonReadyGate, func(w *fakeObserver) { w.agentErr = broken }, journal.Unknown},
+		{"hosts handed over", gates.ownsHostsGate, nil, journal.Pass},
+		{"hosts still waited for", gates.ownsHostsGate, func(w *fakeObserver) { w.agent.Hosts = "waiting for the lock" }, journal.Fail},
+		{"hosts not to be seen", gates.ownsHostsGate, func(w *fakeObserver) { w.agentErr = broken }, journal.Unknown},
+		{"paths proven", gates.reachesAPIGate, nil, journal.Pass},
+		{"one probe short of proof", gates.reachesAPIGate, func(w *fakeObserver) { w.observation.Streak[probe.LocalBalancer]-- }, journal.Fail},
+		{"paths not to be seen", gates.reachesAPIGate, func(w *fakeObserver) { w.observeErr = broken }, journal.Unknown},
+		{"every worker steady", func(g gates, _ lab.Node) reconcile.Gate { return g.allReachAPIGate() }, nil, journal.Pass},
+		{"no worker is not every worker", func(g gates, _ lab.Node) reconcile.Gate { return g.allReachAPIGate() }, func(w *fakeObserver) { w.layout.Nodes = w.layout.ControlPlane() }, journal.Fail},
+		{"a boot that is over", gates.bootedGate, nil, journal.Pass},
+		{"a boot that waits", gates.bootedGate, func(w *fakeObserver) { w.waits = "it finds no seed" }, journal.Fail},
+		{"node ready", gates.nodeReadyGate, nil, journal.Pass},
+		{"node not ready", gates.nodeReadyGate, func(w *fakeObserver) { w.ready = nil }, journal.Fail},
+		{"nodes not to be listed", gates.nodeReadyGate, func(w *fakeObserver) { w.nodesErr = broken }, journal.Unknown},
+		{"no gossip", func(g gates, n lab.Node) reconcile.Gate { return g.noGossipGate([]lab.Node{n}) }, nil, journal.Pass},
+		{"a gossip process", func(g gates, n lab.Node) reconcile.Gate { return g.noGossipGate([]lab.Node{n}) }, func(w *fakeObserver) { w.running["a-1"] = []lab.Running{gossip} }, journal.Fail},
+		{"a gossip port under another name", func(g gates, n lab.Node) reconcile.Gate { return g.noGossipGate([]lab.Node{n}) }, func(w *fakeObserver) { w.running["a-1"] = []lab.Running{hidden} }, journal.Fail},
+		{"processes not to be seen", func(g gates, n lab.Node) reconcile.Gate { return g.noGossipGate([]lab.Node{n}) }, func(w *fakeObserver) { w.runningErr = broken }, journal.Unknown},
+		{"control plane healthy", func(g gates, _ lab.Node) reconcile.Gate { return g.healthyGate() }, nil, journal.Pass},
+		{"an API server that is not ready", func(g gates, _ lab.Node) reconcile.Gate { return g.healthyGate() }, func(w *fakeObserver) { w.callErr = broken }, journal.Fail},
+		{"a control-plane node that does not know its fellow", func(g gates, _ lab.Node) reconcile.Gate { return g.healthyGate() }, func(w *fakeObserver) { w.agent.Services[0].Serving = w.agent.Services[0].Serving[1:] }, journal.Fail},
+		{"a control-plane daemon that does not answer", func(g gates, _ lab.Node) reconcile.Gate { return g.healthyGate() }, func(w *fakeObserver) { w.agentErr = broken }, journal.Unknown},
+		{"the worker-facing service", gates.servesWorkersGate, nil, journal.Pass},
+		{"the worker-facing service beside a program that owns the hosts block", gates.servesWorkersGate, func(w *fakeObserver) { w.agent.Problems = []string{"hosts block: waiting for the lock of /etc/hosts"} }, journal.Pass},
+		{"the worker-facing service with a problem", gates.servesWorkersGate, func(w *fakeObserver) { w.agent.Problems = []string{"x"} }, journal.Fail},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			w := healthy(t)
@@ -139,7 +143,7 @@ func TestGates(t *testing.T) {
 			if tt.spoil != nil {
 				tt.spoil(w)
 			}
-			got, reason := tt.gate(gates{world: w, cluster: "t.k8s.local"}, worker).Check(t.Context())
+			got, reason := tt.gate(gates{observer: w, cluster: "t.k8s.local"}, worker).Check(t.Context())
 			if got != tt.want || reason == "" {
 				t.Errorf("got %s, %q; want %s and a reason", got, reason, tt.want)
 			}
@@ -150,8 +154,8 @@ func TestGates(t *testing.T) {
 // A process gossips if it listens on a gossip port, Muster's own or one of kOps's
 // four, and so does every muster-peer, whatever its ports.
 func TestGossipIsGoneOnlyWithEveryProcessAndPort(t *testing.T) {
-	listener := func(program lab.Component, network string, port uint16) lab.Running {
-		return lab.Running{Component: program, Sockets: []proc.Socket{{Network: network, Local: netip.AddrPortFrom(netip.MustParseAddr("127.9.2.1"), port)}}}
+	listener := func(component lab.Component, network string, port uint16) lab.Running {
+		return lab.Running{Component: component, Sockets: []proc.Socket{{Network: network, Local: netip.AddrPortFrom(netip.MustParseAddr("127.9.2.1"), port)}}}
 	}
 	for _, tt := range []struct {
 		name    string
@@ -172,7 +176,7 @@ func TestGossipIsGoneOnlyWithEveryProcessAndPort(t *testing.T) {
 			w := healthy(t)
 			n := w.layout.Workers()[0]
 			w.running[n.Name] = []lab.Running{tt.running}
-			if got, reason := (gates{world: w}).gossipGone([]lab.Node{n}).Check(t.Context()); got != tt.want {
+			if got, reason := (gates{observer: w}).noGossipGate([]lab.Node{n}).Check(t.Context()); got != tt.want {
 				t.Errorf("%s: %s; want %s", got, reason, tt.want)
 			}
 		})
@@ -196,9 +200,9 @@ func TestAGateIsPolledUntilItPassesOrTimesOut(t *testing.T) {
 	}
 	t.Run("a look that the deadline cuts short hides no failure", func(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
-			looks := 0
+			checks := 0
 			g := reconcile.Gate{Name: "g", Within: 5 * time.Second, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-				if looks++; looks == 1 {
+				if checks++; checks == 1 {
 					return journal.Fail, "it finds no seed"
 				}
 				<-ctx.Done()

@@ -21,58 +21,58 @@ type Kind string
 
 // The kinds of gates.
 const (
-	Healthy      Kind = "healthy"       // every API server is ready and known to every control-plane node
-	Serves       Kind = "serves"        // a control-plane node serves workers
-	Balanced     Kind = "balanced"      // the worker-facing service answers on the load balancer
-	Proven       Kind = "proven"        // every endpoint answers a worker
-	Bridged      Kind = "bridged"       // the gossip record includes the load balancer
-	Unbridged    Kind = "unbridged"     // the gossip record no longer does
-	DaemonReady  Kind = "daemon-ready"  // a worker's daemon knows every control-plane node
-	Booted       Kind = "booted"        // a kOps worker's kubelet runs
-	Held         Kind = "held"          // the API answers at every floating IP
-	WorkersQuiet Kind = "workers-quiet" // nothing gossips on any worker
-	OwnsHosts    Kind = "owns-hosts"    // a node's agent writes the hosts block
-	WaysWork     Kind = "ways-work"     // a worker calls the API on every path that it has
-	AllWork      Kind = "all-work"      // every worker does
-	NodeReady    Kind = "node-ready"    // the API reports a worker's Node as ready
-	NodeGone     Kind = "node-gone"     // the API no longer does
-	Quiet        Kind = "quiet"         // nothing gossips on a node
-	Gossips      Kind = "gossips"       // something does
-	AllQuiet     Kind = "all-quiet"     // nothing gossips on any node
+	Healthy                Kind = "healthy"       // every API server is ready and known to every control-plane node
+	ServesWorkers          Kind = "serves"        // a control-plane node serves workers
+	LoadBalancerForwards   Kind = "balanced"      // the worker-facing service answers on the load balancer
+	EndpointsVerified      Kind = "proven"        // every endpoint answers a worker
+	TemporaryRecordPresent Kind = "bridged"       // the gossip record includes the load balancer
+	TemporaryRecordAbsent  Kind = "unbridged"     // the gossip record no longer does
+	DaemonReady            Kind = "daemon-ready"  // a worker's daemon knows every control-plane node
+	Booted                 Kind = "booted"        // a kOps worker's kubelet runs
+	FloatingIPsRespond     Kind = "held"          // the API answers at every floating IP
+	NoGossipOnWorkers      Kind = "workers-quiet" // nothing gossips on any worker
+	OwnsHosts              Kind = "owns-hosts"    // a node's agent writes the hosts block
+	ReachesAPI             Kind = "ways-work"     // a worker calls the API on every path that it has
+	AllReachAPI            Kind = "all-work"      // every worker does
+	NodeReady              Kind = "node-ready"    // the API reports a worker's Node as ready
+	NodeGone               Kind = "node-gone"     // the API no longer does
+	NoGossip               Kind = "quiet"         // nothing gossips on a node
+	GossipRuns             Kind = "gossips"       // something does
+	NoGossipOnNodes        Kind = "all-quiet"     // nothing gossips on any node
 )
 
-// Of returns a gate of a lab; node is empty for one about the cluster. Only its
+// New returns a gate of a lab; node is empty for one about the cluster. Only its
 // Check uses w: a remote caller takes name and limits from here, and the verdict
 // from the process that runs the lab. The error means that there is no such gate,
 // or that it needs a node.
-func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error) {
-	g := gates{world: w, cluster: cluster}
+func New(w Observer, cluster string, kind Kind, node string) (reconcile.Gate, error) {
+	g := gates{observer: w, cluster: cluster}
 	n := lab.Node{Name: node}
 	one, ok := map[Kind]func() reconcile.Gate{
-		Serves:      func() reconcile.Gate { return g.serves(n) },
-		Proven:      func() reconcile.Gate { return g.proven(n) },
-		DaemonReady: func() reconcile.Gate { return g.daemonReady(n) },
-		Booted:      func() reconcile.Gate { return g.joined(n) },
-		OwnsHosts:   func() reconcile.Gate { return g.ownsHosts(n) },
-		WaysWork:    func() reconcile.Gate { return g.allPathsWork(n) },
-		NodeReady:   func() reconcile.Gate { return g.nodeReady(n) },
-		NodeGone:    func() reconcile.Gate { return g.nodeGone(n) },
-		Quiet:       func() reconcile.Gate { return g.gossipGone([]lab.Node{n}) },
-		Gossips:     func() reconcile.Gate { return g.gossips(n) },
+		ServesWorkers:     func() reconcile.Gate { return g.servesWorkersGate(n) },
+		EndpointsVerified: func() reconcile.Gate { return g.endpointsGate(n) },
+		DaemonReady:       func() reconcile.Gate { return g.daemonReadyGate(n) },
+		Booted:            func() reconcile.Gate { return g.bootedGate(n) },
+		OwnsHosts:         func() reconcile.Gate { return g.ownsHostsGate(n) },
+		ReachesAPI:        func() reconcile.Gate { return g.reachesAPIGate(n) },
+		NodeReady:         func() reconcile.Gate { return g.nodeReadyGate(n) },
+		NodeGone:          func() reconcile.Gate { return g.nodeGoneGate(n) },
+		NoGossip:          func() reconcile.Gate { return g.noGossipGate([]lab.Node{n}) },
+		GossipRuns:        func() reconcile.Gate { return g.gossipRunsGate(n) },
 	}[kind]
 	if ok && node == "" {
 		return reconcile.Gate{}, fmt.Errorf("check %s needs a node", kind)
 	}
 	if !ok {
 		one, ok = map[Kind]func() reconcile.Gate{
-			Healthy:      g.healthy,
-			Balanced:     g.balanced,
-			Bridged:      func() reconcile.Gate { return g.bridged(true) },
-			Unbridged:    func() reconcile.Gate { return g.bridged(false) },
-			AllWork:      g.allWorkersWork,
-			AllQuiet:     g.allQuiet,
-			WorkersQuiet: g.workersQuiet,
-			Held:         g.held,
+			Healthy:                g.healthyGate,
+			LoadBalancerForwards:   g.loadBalancerGate,
+			TemporaryRecordPresent: func() reconcile.Gate { return g.temporaryRecordGate(true) },
+			TemporaryRecordAbsent:  func() reconcile.Gate { return g.temporaryRecordGate(false) },
+			AllReachAPI:            g.allReachAPIGate,
+			NoGossipOnNodes:        g.noGossipOnNodesGate,
+			NoGossipOnWorkers:      g.noGossipOnWorkersGate,
+			FloatingIPsRespond:     g.floatingIPsGate,
 		}[kind]
 	}
 	if !ok {
@@ -83,17 +83,17 @@ func Of(w World, cluster string, kind Kind, node string) (reconcile.Gate, error)
 
 // daemonReadyGate checks that the worker's daemon, agent or peer, reports no problem and knows every control-plane
 // node.
-func (g gates) daemonReady(n lab.Node) reconcile.Gate {
+func (g gates) daemonReadyGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "Muster's daemon is ready on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.nodeReport(ctx, n.Name)
 		if err != nil {
 			return unknown(err)
 		}
-		if p := problems(r); len(p) > 0 {
+		if p := blockingProblems(r); len(p) > 0 {
 			return fail("%s", strings.Join(p, "; "))
 		}
-		for _, c := range g.world.Layout().ControlPlane() {
-			if !serving(r, netip.AddrPortFrom(c.Addr, lab.APIPort)) && !servesAddr(r, c.Addr) {
+		for _, c := range g.observer.Layout().ControlPlane() {
+			if !servesAddrPort(r, netip.AddrPortFrom(c.Addr, lab.APIPort)) && !servesAddr(r, c.Addr) {
 				return fail("it does not know the address of %s yet", c.Name)
 			}
 		}
@@ -103,33 +103,33 @@ func (g gates) daemonReady(n lab.Node) reconcile.Gate {
 
 // reachesAPIGate checks that the worker's last requiredProbes calls of the API succeeded, by name and, if it has one,
 // through its local balancer.
-func (g gates) allPathsWork(n lab.Node) reconcile.Gate {
+func (g gates) reachesAPIGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: n.Name + " can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(context.Context) (journal.Verdict, string) {
-		running, err := g.world.RunningComponents(n.Name)
+		running, err := g.observer.RunningComponents(n.Name)
 		if err != nil {
 			return unknown(err)
 		}
-		ways := []probe.Path{probe.ByName}
+		paths := []probe.Path{probe.ByName}
 		if slices.Contains(running, lab.Agent) {
-			ways = append(ways, probe.LocalBalancer)
+			paths = append(paths, probe.LocalBalancer)
 		}
-		return g.noFailures(n, ways)
+		return g.checkProbeStreak(n, paths)
 	}}
 }
 
 // allReachAPIGate applies reachesAPIGate to every worker except those that could not join from the start, which the
 // plan may be meant to replace.
-func (g gates) allWorkersWork() reconcile.Gate {
+func (g gates) allReachAPIGate() reconcile.Gate {
 	return reconcile.Gate{Name: "every worker can reach the API", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		workers, working := g.world.Layout().Workers(), 0
+		workers, working := g.observer.Layout().Workers(), 0
 		if len(workers) == 0 {
 			return fail("there are no workers")
 		}
 		for _, n := range workers {
-			if o, err := g.world.Observe(n.Name); err == nil && o.Stranded {
+			if o, err := g.observer.Observe(n.Name); err == nil && o.Stranded {
 				continue
 			}
-			if v, reason := g.allPathsWork(n).Check(ctx); v != journal.Pass {
+			if v, reason := g.reachesAPIGate(n).Check(ctx); v != journal.Pass {
 				return v, n.Name + ": " + reason
 			}
 			working++
@@ -142,9 +142,9 @@ func (g gates) allWorkersWork() reconcile.Gate {
 }
 
 // nodeGoneGate checks that the API no longer lists the worker as ready.
-func (g gates) nodeGone(n lab.Node) reconcile.Gate {
+func (g gates) nodeGoneGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "Node " + n.Name + " is no longer Ready", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		ready, err := g.world.NodesReady(ctx)
+		ready, err := g.observer.NodesReady(ctx)
 		if err != nil {
 			return unknown(err)
 		}
@@ -156,27 +156,27 @@ func (g gates) nodeGone(n lab.Node) reconcile.Gate {
 }
 
 // gossipRunsGate checks that muster-peer runs on the node and reports no problem.
-func (g gates) gossips(n lab.Node) reconcile.Gate {
+func (g gates) gossipRunsGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "gossip runs on " + n.Name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		r, err := g.world.Report(ctx, n.Name, lab.Peer)
+		r, err := g.observer.Report(ctx, n.Name, lab.Peer)
 		if err != nil {
 			return unknown(err)
 		}
-		if p := problems(r); len(p) > 0 {
+		if p := blockingProblems(r); len(p) > 0 {
 			return fail("%s", strings.Join(p, "; "))
 		}
 		return pass("%s runs", r.Binary)
 	}}
 }
 
-func (g gates) allQuiet() reconcile.Gate {
+func (g gates) noGossipOnNodesGate() reconcile.Gate {
 	return reconcile.Gate{Name: "no gossip on any node", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		return g.gossipGone(g.world.Layout().Nodes).Check(ctx)
+		return g.noGossipGate(g.observer.Layout().Nodes).Check(ctx)
 	}}
 }
 
-func (g gates) workersQuiet() reconcile.Gate {
+func (g gates) noGossipOnWorkersGate() reconcile.Gate {
 	return reconcile.Gate{Name: "no gossip on any worker", Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-		return g.gossipGone(g.world.Layout().Workers()).Check(ctx)
+		return g.noGossipGate(g.observer.Layout().Workers()).Check(ctx)
 	}}
 }
