@@ -51,7 +51,7 @@ func TestAWSAuditInBetween(t *testing.T) {
 	const name, config = "atlas.k8s.local", "usesLegacyGossip: true\n"
 	sum := sha256.Sum256([]byte(config))
 	workers := awstest.UserData{Release: "1.35.2", Group: "nodes", Role: "Node"}
-	w := awstest.NewWorld(t, name, awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, name, awstest.NetworkBalancer)
 	w.AddGroup(awstest.UserData{Release: "1.36.2", Group: "control-plane", Role: "ControlPlane"}, 1)
 	w.AddGroup(workers, 2)
 	workers.Release, workers.Addresses, workers.Hash = "1.36.2", []string{awstest.BalancerAddress}, base64.StdEncoding.EncodeToString(sum[:])

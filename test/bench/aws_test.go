@@ -30,7 +30,7 @@ const (
 
 // build creates the cluster in the AWS of the environment.
 func build(t *testing.T) {
-	w := awstest.NewWorld(t, name, awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, name, awstest.NetworkBalancer)
 	w.AddGroup(awstest.UserData{Release: "1.36.2", Group: "control-plane-a", Role: "ControlPlane"}, 3)
 	for n := range groups {
 		u := awstest.UserData{Release: "1.35.2", Group: fmt.Sprintf("nodes-%02d", n), Role: "Node"}

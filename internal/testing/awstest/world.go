@@ -20,9 +20,9 @@ import (
 	iamtypes "github.com/aws/aws-sdk-go-v2/service/iam/types"
 )
 
-// World is a cluster in the emulator, as kOps creates it in one zone: groups, launch templates, security groups, roles and
+// Cluster is a cluster in the emulator, as kOps creates it in one zone: groups, launch templates, security groups, roles and
 // a load balancer.
-type World struct {
+type Cluster struct {
 	Cluster string
 	EC2     *ec2.Client
 	ASG     *autoscaling.Client
@@ -39,7 +39,7 @@ type World struct {
 	t testing.TB
 }
 
-// The load balancer of a [World].
+// The load balancer of a [Cluster].
 const (
 	NoBalancer      = ""
 	NetworkBalancer = "network"
@@ -49,12 +49,12 @@ const (
 // BalancerAddress is the address of a network load balancer's interface.
 const BalancerAddress = "10.9.0.250"
 
-// NewWorld creates a cluster without groups in the AWS of the environment.
-func NewWorld(t testing.TB, cluster, balancer string) *World {
+// NewCluster creates a cluster without groups in the AWS of the environment.
+func NewCluster(t testing.TB, cluster, balancer string) *Cluster {
 	t.Helper()
 	cfg, err := config.LoadDefaultConfig(t.Context())
 	must(t, err)
-	w := &World{
+	w := &Cluster{
 		Cluster:        cluster,
 		EC2:            ec2.NewFromConfig(cfg),
 		ASG:            autoscaling.NewFromConfig(cfg),
@@ -80,7 +80,7 @@ func NewWorld(t testing.TB, cluster, balancer string) *World {
 
 // AddClassic adds a classic load balancer of the cluster, by its name and the tag
 // that kOps, or a Service's controller, calls it by. No group joins it.
-func (w *World) AddClassic(name, called string) {
+func (w *Cluster) AddClassic(name, called string) {
 	w.t.Helper()
 	_, err := w.ELB.CreateLoadBalancer(w.ctx(), &elb.CreateLoadBalancerInput{
 		LoadBalancerName: &name,
@@ -92,7 +92,7 @@ func (w *World) AddClassic(name, called string) {
 	must(w.t, err)
 }
 
-func (w *World) ctx() context.Context { return w.t.Context() }
+func (w *Cluster) ctx() context.Context { return w.t.Context() }
 
 func must(t testing.TB, err error) {
 	t.Helper()
@@ -101,7 +101,7 @@ func must(t testing.TB, err error) {
 	}
 }
 
-func (w *World) network() {
+func (w *Cluster) network() {
 	vpc, err := w.EC2.CreateVpc(w.ctx(), &ec2.CreateVpcInput{CidrBlock: aws.String("10.9.0.0/16")})
 	must(w.t, err)
 	w.VPC = *vpc.Vpc.VpcId
@@ -126,7 +126,7 @@ func (w *World) network() {
 }
 
 // Allow allows a security group or a network to reach ports of another group.
-func (w *World) Allow(to, protocol string, low, high int, from, network string) {
+func (w *Cluster) Allow(to, protocol string, low, high int, from, network string) {
 	w.t.Helper()
 	p := ec2types.IpPermission{IpProtocol: aws.String(protocol), FromPort: aws.Int32(int32(low)), ToPort: aws.Int32(int32(high))}
 	if from != "" {
@@ -139,11 +139,11 @@ func (w *World) Allow(to, protocol string, low, high int, from, network string) 
 	must(w.t, err)
 }
 
-func (w *World) tagged(kind ec2types.ResourceType) []ec2types.TagSpecification {
+func (w *Cluster) tagged(kind ec2types.ResourceType) []ec2types.TagSpecification {
 	return []ec2types.TagSpecification{{ResourceType: kind, Tags: []ec2types.Tag{{Key: aws.String("KubernetesCluster"), Value: &w.Cluster}}}}
 }
 
-func (w *World) role(name, policy string) {
+func (w *Cluster) role(name, policy string) {
 	_, err := w.IAM.CreateRole(w.ctx(), &iam.CreateRoleInput{
 		RoleName: &name, AssumeRolePolicyDocument: aws.String(`{"Version":"2012-10-17","Statement":[]}`),
 		Tags: []iamtypes.Tag{{Key: aws.String("KubernetesCluster"), Value: &w.Cluster}},
@@ -157,7 +157,7 @@ func (w *World) role(name, policy string) {
 	must(w.t, err)
 }
 
-func (w *World) networkBalancer() {
+func (w *Cluster) networkBalancer() {
 	const name = "api-network"
 	lb, err := w.ELBv2.CreateLoadBalancer(w.ctx(), &elbv2.CreateLoadBalancerInput{
 		Name: aws.String(name), Type: elbv2types.LoadBalancerTypeEnumNetwork, Scheme: elbv2types.LoadBalancerSchemeEnumInternetFacing,
@@ -192,7 +192,7 @@ func (w *World) networkBalancer() {
 }
 
 // AddGroup adds an instance group with its launch template and size instances.
-func (w *World) AddGroup(u UserData, size int) {
+func (w *Cluster) AddGroup(u UserData, size int) {
 	w.t.Helper()
 	u.Cluster = w.Cluster
 	id := w.id(u)
@@ -223,7 +223,7 @@ func (w *World) AddGroup(u UserData, size int) {
 }
 
 // Update creates a new version of a group's launch template, like kops update.
-func (w *World) Update(u UserData) {
+func (w *Cluster) Update(u UserData) {
 	w.t.Helper()
 	u.Cluster = w.Cluster
 	id := w.id(u)
@@ -236,14 +236,14 @@ func (w *World) Update(u UserData) {
 	must(w.t, err)
 }
 
-func (w *World) id(u UserData) string {
+func (w *Cluster) id(u UserData) string {
 	if u.Role == "ControlPlane" {
 		return u.Group + ".masters." + w.Cluster
 	}
 	return u.Group + "." + w.Cluster
 }
 
-func (w *World) data(u UserData) *ec2types.RequestLaunchTemplateData {
+func (w *Cluster) data(u UserData) *ec2types.RequestLaunchTemplateData {
 	sg, profile := "nodes", "nodes."+w.Cluster
 	if u.Role == "ControlPlane" {
 		sg, profile = "control-plane", "masters."+w.Cluster
@@ -260,7 +260,7 @@ func (w *World) data(u UserData) *ec2types.RequestLaunchTemplateData {
 }
 
 // InstanceIDs returns the ids of a group's instances.
-func (w *World) InstanceIDs(u UserData) (ids []string) {
+func (w *Cluster) InstanceIDs(u UserData) (ids []string) {
 	w.t.Helper()
 	out, err := w.ASG.DescribeAutoScalingGroups(w.ctx(), &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{w.id(u)}})
 	must(w.t, err)
@@ -273,7 +273,7 @@ func (w *World) InstanceIDs(u UserData) (ids []string) {
 }
 
 // Detach detaches instances from their group, which starts replacements.
-func (w *World) Detach(u UserData, ids ...string) {
+func (w *Cluster) Detach(u UserData, ids ...string) {
 	w.t.Helper()
 	id := w.id(u)
 	_, err := w.ASG.DetachInstances(w.ctx(), &autoscaling.DetachInstancesInput{AutoScalingGroupName: &id, InstanceIds: ids, ShouldDecrementDesiredCapacity: aws.Bool(false)})

@@ -16,7 +16,7 @@ import (
 
 func TestAWSKeepsTheRulesOfTheFake(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, emulated, awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, emulated, awstest.NetworkBalancer)
 	w.AddGroup(members, 1)
 	w.AddGroup(before, 2)
 	if _, err := w.ASG.PutWarmPool(t.Context(), &autoscaling.PutWarmPoolInput{AutoScalingGroupName: aws.String("nodes-a." + emulated), MinSize: aws.Int32(1)}); err != nil {

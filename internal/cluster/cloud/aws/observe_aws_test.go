@@ -51,7 +51,7 @@ func count(g cloud.Group) map[cloud.Generation]int {
 
 func TestAWSObservesAClusterHalfWayThroughARoll(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.NetworkBalancer)
 	w.AddGroup(controlPlane, 1)
 	w.AddGroup(gossiping, 3)
 	w.Update(addressed)
@@ -132,7 +132,7 @@ func TestAWSObservesAClusterHalfWayThroughARoll(t *testing.T) {
 
 func TestAWSGenerationsCompareContentsWhereVersionsDiffer(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.NoBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.NoBalancer)
 	w.AddGroup(controlPlane, 1)
 	w.AddGroup(gossiping, 2)
 	w.Update(gossiping) // kOps makes versions that change nothing
@@ -147,7 +147,7 @@ func TestAWSGenerationsCompareContentsWhereVersionsDiffer(t *testing.T) {
 
 func TestAWSObservesAClassicLoadBalancer(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.ClassicBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.ClassicBalancer)
 	w.AddGroup(controlPlane, 1)
 	o := observe(t, "lyra.k8s.local")
 	if len(o.LoadBalancers) != 1 || o.LoadBalancers[0].Class != "classic" {
@@ -167,7 +167,7 @@ func TestAWSFindsTheClassicLoadBalancerThatNoGroupJoinsAndNoServices(t *testing.
 	for _, with := range []string{awstest.NetworkBalancer, awstest.NoBalancer} {
 		t.Run("beside "+with, func(t *testing.T) {
 			awstest.Start(t)
-			w := awstest.NewWorld(t, "lyra.k8s.local", with)
+			w := awstest.NewCluster(t, "lyra.k8s.local", with)
 			w.AddGroup(controlPlane, 1)
 			w.AddClassic("api-lyra-k8s-local-4f", "api.lyra.k8s.local")
 			w.AddClassic("api-of-the-shop", "shop")
@@ -195,10 +195,10 @@ func TestAWSFindsTheClassicLoadBalancerThatNoGroupJoinsAndNoServices(t *testing.
 
 func TestAWSSeedsAreTheControlPlaneAlone(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.NoBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.NoBalancer)
 	w.AddGroup(controlPlane, 3)
 	w.AddGroup(gossiping, 2)
-	other := awstest.NewWorld(t, "vega.k8s.local", awstest.NoBalancer)
+	other := awstest.NewCluster(t, "vega.k8s.local", awstest.NoBalancer)
 	other.AddGroup(controlPlane, 1)
 	p, err := aws.New(t.Context(), aws.Config{Cluster: "lyra.k8s.local"})
 	if err != nil {

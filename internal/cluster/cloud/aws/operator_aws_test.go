@@ -49,7 +49,7 @@ func ids(g cloud.Group) (all []string) {
 
 func TestAWSReplacesAnInstanceAndUndoesIt(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.NetworkBalancer)
 	w.AddGroup(controlPlane, 2)
 	w.AddGroup(gossiping, 2)
 	w.Update(addressed)
@@ -102,7 +102,7 @@ func TestAWSReplacesAnInstanceAndUndoesIt(t *testing.T) {
 
 func TestAWSTouchesNothingOfAnotherCluster(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.ClassicBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.ClassicBalancer)
 	w.AddGroup(gossiping, 1)
 	o := operate(t, "vega.k8s.local")
 	g := groupNamed(t, observe(t, w.Cluster), "nodes-a")
@@ -129,7 +129,7 @@ func TestAWSTouchesNothingOfAnotherCluster(t *testing.T) {
 
 func TestAWSContractsOnce(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.ClassicBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.ClassicBalancer)
 	w.AddGroup(gossiping, 1)
 	w.Update(addressed)
 	w.Allow("control-plane", "udp", 1, 65535, "nodes", "")
@@ -176,7 +176,7 @@ func TestAWSContractsOnce(t *testing.T) {
 }
 
 // lets reports whether TCP rules let workers reach a port of the control plane.
-func lets(t *testing.T, w *awstest.World, port int32) bool {
+func lets(t *testing.T, w *awstest.Cluster, port int32) bool {
 	t.Helper()
 	out, err := w.EC2.DescribeSecurityGroups(t.Context(), &ec2.DescribeSecurityGroupsInput{GroupIds: []string{w.SecurityGroups["control-plane"]}})
 	if err != nil {

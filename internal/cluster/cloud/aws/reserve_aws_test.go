@@ -12,7 +12,7 @@ import (
 
 func TestAWSReservesOneAddressAGroup(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.NetworkBalancer)
 	w.AddGroup(controlPlane, 1)
 	instance := ids(observe(t, w.Cluster).Groups[0])[0]
 	var got []cloud.Reservation

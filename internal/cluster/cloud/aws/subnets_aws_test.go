@@ -12,7 +12,7 @@ import (
 
 func TestAWSShowsHowFullAGroupsSubnetsAre(t *testing.T) {
 	awstest.Start(t)
-	w := awstest.NewWorld(t, "lyra.k8s.local", awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.NetworkBalancer)
 	w.AddGroup(gossiping, 2)
 	g := groupNamed(t, observe(t, w.Cluster), gossiping.Group)
 	if len(g.Subnets) != 1 || g.Instances[0].AddressCount != 1 {

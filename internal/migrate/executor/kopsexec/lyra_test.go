@@ -58,7 +58,7 @@ var (
 )
 
 // fromScratch is a scene of a cluster of our own.
-func fromScratch(t *testing.T) (*scene, *awstest.World) {
+func fromScratch(t *testing.T) (*scene, *awstest.Cluster) {
 	t.Helper()
 	url := awstest.Start(t)
 	r, err := http.NewRequestWithContext(t.Context(), http.MethodPut, url+"/kops-state", nil)
@@ -83,7 +83,7 @@ func fromScratch(t *testing.T) (*scene, *awstest.World) {
 			t.Fatal(err)
 		}
 	}
-	w := awstest.NewWorld(t, name, awstest.NetworkBalancer)
+	w := awstest.NewCluster(t, name, awstest.NetworkBalancer)
 	w.AddGroup(members, 0)
 	w.AddGroup(workers, 0)
 	s := newScene(t, name, state)
@@ -107,7 +107,7 @@ func (s *scene) update(version string) {
 	}
 }
 
-func resize(t *testing.T, w *awstest.World, group string, size int32) {
+func resize(t *testing.T, w *awstest.Cluster, group string, size int32) {
 	t.Helper()
 	if _, err := w.ASG.UpdateAutoScalingGroup(t.Context(), &autoscaling.UpdateAutoScalingGroupInput{
 		AutoScalingGroupName: &group, MinSize: &size, MaxSize: &size, DesiredCapacity: &size,
