@@ -88,10 +88,10 @@ func Self(t *testing.T, got cloud.Self, err error, want cloud.Self) {
 }
 
 // WantError checks that an error has a kind, contains texts, is one line, and contains no secret.
-func WantError(t *testing.T, err, kind error, says ...string) {
+func WantError(t *testing.T, err, kind error, wantTexts ...string) {
 	t.Helper()
 	Vendor{}.wantKind(t, "refusal", err, kind)
-	for _, text := range says {
+	for _, text := range wantTexts {
 		if err != nil && !strings.Contains(err.Error(), text) {
 			t.Errorf("the error %q does not say %q", err, text)
 		}

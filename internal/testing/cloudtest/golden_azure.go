@@ -26,7 +26,7 @@ func (s *Site) azure() http.Handler {
 			vms = append(vms, object{
 				"id": vm, "name": s.id(m), "instanceId": fmt.Sprint(m.n), "location": r.text("location"), "zones": r.list("zones"),
 				"properties": object{
-					"latestModelApplied": !m.marked, "timeCreated": m.born, "osProfile": object{"computerName": s.name(m)},
+					"latestModelApplied": !m.marked, "timeCreated": m.created, "osProfile": object{"computerName": s.name(m)},
 					"instanceView": object{"statuses": []object{{"code": "PowerState/" + m.state("running", "deallocated")}}},
 				},
 			})

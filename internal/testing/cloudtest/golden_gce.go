@@ -106,7 +106,7 @@ func (s *Site) gceInstance(m *machine) object {
 	}
 	return object{
 		"id": fmt.Sprint(7001 + m.n), "name": s.name(m), "selfLink": s.id(m),
-		"zone": googleZone, "status": m.state("RUNNING", "TERMINATED"), "creationTimestamp": m.born, "tags": properties["tags"],
+		"zone": googleZone, "status": m.state("RUNNING", "TERMINATED"), "creationTimestamp": m.created, "tags": properties["tags"],
 		"metadata":          object{"items": slices.Concat(properties["metadata"].(object)["items"].([]object), made)},
 		"networkInterfaces": []object{{"network": googleAt + "global/networks/golden", "networkIP": m.addr}},
 	}

@@ -50,7 +50,7 @@ func (s *Site) hetzner() http.Handler {
 			labels["kops.k8s.io/needs-update"] = ""
 		}
 		servers = append(servers, object{
-			"id": 7001 + m.n, "name": s.name(m), "status": m.state("running", "off"), "created": m.born, "labels": labels,
+			"id": 7001 + m.n, "name": s.name(m), "status": m.state("running", "off"), "created": m.created, "labels": labels,
 			"location": object{"name": r.text("location")}, "private_net": []object{{"network": 1, "ip": m.addr}},
 		})
 		if labels["kops.k8s.io/instance-role"] == "ControlPlane" {
@@ -106,7 +106,7 @@ func (s *Site) scaleway() http.Handler {
 		if m.marked {
 			tags = append(tags, "noprefix=kops.k8s.io/needs-update")
 		}
-		servers = append(servers, object{"id": id, "name": s.name(m), "zone": zone, "state": m.state("running", "stopped"), "creation_date": m.born, "tags": tags, "security_group": group})
+		servers = append(servers, object{"id": id, "name": s.name(m), "zone": zone, "state": m.state("running", "stopped"), "creation_date": m.created, "tags": tags, "security_group": group})
 		ips = append(ips, object{"id": id, "address": m.addr + "/32", "resource": object{"type": "instance_server", "id": id}})
 		all["/servers/"+id+"/user_data/cloud-init"] = m.userData
 	}

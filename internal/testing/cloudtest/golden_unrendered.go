@@ -22,7 +22,7 @@ func (s *Site) digitalOcean() http.Handler {
 			tags = append(tags, "kops-instance-role:"+string(m.group.Role))
 		}
 		droplets = append(droplets, object{
-			"id": 7001 + m.n, "name": m.group.Name + "." + s.Spec.Name, "status": m.state("active", "off"), "created_at": m.born, "tags": tags,
+			"id": 7001 + m.n, "name": m.group.Name + "." + s.Spec.Name, "status": m.state("active", "off"), "created_at": m.created, "tags": tags,
 			"networks": object{"v4": []object{{"type": "private", "ip_address": m.addr}}},
 		})
 	}
@@ -52,7 +52,7 @@ func (s *Site) openStack() http.Handler {
 			metadata["KubernetesCluster"] = s.Spec.Name
 		}
 		servers = append(servers, object{
-			"id": s.id(m), "name": s.name(m), "status": m.state("ACTIVE", "SHUTOFF"), "created": m.born, "metadata": metadata,
+			"id": s.id(m), "name": s.name(m), "status": m.state("ACTIVE", "SHUTOFF"), "created": m.created, "metadata": metadata,
 			"addresses": object{s.Spec.Name: []object{{"addr": m.addr, "OS-EXT-IPS:type": "fixed"}}},
 		})
 	}

@@ -108,15 +108,15 @@ func (v Vendor) bootOfOld(t *testing.T) {
 // tokens checks that the secret of an old worker is found.
 func (v Vendor) tokens(t *testing.T, o *cloud.Observation) {
 	t.Helper()
-	held := map[string]bool{}
+	exported := map[string]bool{}
 	for _, r := range o.Roles {
 		if r.Kind != cloud.KindToken || len(r.Roles) != 1 {
 			t.Errorf("role %+v is no token of one role", r)
 		}
-		held[r.Name] = strings.Contains(strings.Join(r.Bindings, " "), Exported)
+		exported[r.Name] = strings.Contains(strings.Join(r.Bindings, " "), Exported)
 	}
 	for _, g := range o.Groups {
-		if want := g.Name != "nodes-b"; held[g.Template.Permissions] != want {
+		if want := g.Name != "nodes-b"; exported[g.Template.Permissions] != want {
 			t.Errorf("group %s carries %s: %v, want %v; roles %+v", g.Name, Exported, !want, want, o.Roles)
 		}
 	}

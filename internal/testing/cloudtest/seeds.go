@@ -15,7 +15,7 @@ import (
 
 func (v Vendor) seeds(t *testing.T) { v.wantSeeds(t, Small()) }
 
-func (v Vendor) wantSeeds(t *testing.T, w World) *server {
+func (v Vendor) wantSeeds(t *testing.T, w Scenario) *server {
 	t.Helper()
 	p, s := v.provider(t, w)
 	got, err := p.Seeds(t.Context())
@@ -31,7 +31,7 @@ func (v Vendor) wantSeeds(t *testing.T, w World) *server {
 func (v Vendor) workers(t *testing.T) {
 	mixed := Small()
 	mixed.add(Machine{Group: "nodes-a", Role: cluster.RoleNode, State: Stopped})
-	for name, w := range map[string]World{"mixed": mixed, "several pages": Large(1, 130), "none": Large(1, 0)} {
+	for name, w := range map[string]Scenario{"mixed": mixed, "several pages": Large(1, 130), "none": Large(1, 0)} {
 		var want []netip.Addr
 		for _, m := range w.Own() {
 			if m.Role == cluster.RoleNode && m.State != Stopped {
@@ -69,7 +69,7 @@ func (v Vendor) everySeed(t *testing.T) {
 }
 
 func (v Vendor) otherCluster(t *testing.T) {
-	w := World{}
+	w := Scenario{}
 	w.add(Machine{Cluster: Name + "2", Group: "control-plane-a", Role: cluster.RoleControlPlane})
 	w.add(Machine{Cluster: "big-" + Name, Group: "control-plane-a", Role: cluster.RoleControlPlane})
 	p, _ := v.provider(t, w)
@@ -121,7 +121,7 @@ func (v Vendor) eventually(t *testing.T) {
 }
 
 // seedsOf returns the seeds that a world must have.
-func seedsOf(w World) (seeds []netip.Addr) {
+func seedsOf(w Scenario) (seeds []netip.Addr) {
 	for _, m := range w.Own() {
 		if m.Role == cluster.RoleControlPlane && m.State != Stopped && m.Addr.IsValid() {
 			seeds = append(seeds, m.Addr)

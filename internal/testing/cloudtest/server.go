@@ -26,7 +26,7 @@ type server struct {
 	requests map[string]int // requests by service, under mu
 }
 
-func newServer(t testing.TB, v Vendor, w World, faults ...fault) *server {
+func newServer(t testing.TB, v Vendor, w Scenario, faults ...fault) *server {
 	t.Helper()
 	s := &server{vendor: v, inner: v.Serve(t, w), faults: faults, requests: map[string]int{}}
 	s.Server = httptest.NewServer(s)

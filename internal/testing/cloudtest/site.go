@@ -42,7 +42,7 @@ type machine struct {
 	*rendering
 	n, slot    int // among all that were ever made, and among those of its group that live
 	addr       string
-	born       time.Time
+	created    time.Time
 	generation string // of the cluster's spec
 	marked     bool   // as needing an update
 	booted     bool
@@ -122,7 +122,7 @@ func (s *Site) fill(g cluster.Group) {
 		if slices.ContainsFunc(s.of(g.Name), func(m *machine) bool { return m.slot == slot }) {
 			continue
 		}
-		m := &machine{rendering: s.template(g.Name), n: s.made, slot: slot, addr: addr(s.made), born: time.Now(), generation: cmp.Or(s.applied.Generation, "0")}
+		m := &machine{rendering: s.template(g.Name), n: s.made, slot: slot, addr: addr(s.made), created: time.Now(), generation: cmp.Or(s.applied.Generation, "0")}
 		if s.on(cluster.OpenStack) {
 			m.addr = s.port(g.Name, slot)
 		}
@@ -172,7 +172,7 @@ func (s *Site) Boot(node string) error {
 		return errors.New("it is gone")
 	}
 	switch m := s.machines[at]; {
-	case m.booted || m.stopped || time.Since(m.born) < bootTime:
+	case m.booted || m.stopped || time.Since(m.created) < bootTime:
 		return errors.New("its kubelet is not starting")
 	case m.config != s.template(m.group.Name).config:
 		return errors.New("nodeup refuses the node configuration")

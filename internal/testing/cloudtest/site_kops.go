@@ -170,10 +170,10 @@ type rendering struct {
 
 // What differs in a golden's files with the topology and the release.
 var (
-	topologyLines = regexp.MustCompile(`usesLegacyGossip: \w+\nusesNoneDNS: \w+`)
-	serverBlock   = regexp.MustCompile(`ConfigServer:\n(  .*\n)+`)
-	serverLine    = regexp.MustCompile(`  - https://kops-controller\..*\n`)
-	pinLine       = regexp.MustCompile(`NodeupConfigHash: .*`)
+	dnsModeLines = regexp.MustCompile(`usesLegacyGossip: \w+\nusesNoneDNS: \w+`)
+	serverBlock  = regexp.MustCompile(`ConfigServer:\n(  .*\n)+`)
+	serverLine   = regexp.MustCompile(`  - https://kops-controller\..*\n`)
+	pinLine      = regexp.MustCompile(`NodeupConfigHash: .*`)
 )
 
 // goldenVersion is what kOps calls itself in its own tests, whatever its release.
@@ -191,7 +191,7 @@ func (s *Site) render(g cluster.Group) *rendering {
 		!since136(r.version) && s.on(cluster.DigitalOcean, cluster.Hetzner, cluster.Scaleway)
 	r.userData = strings.ReplaceAll(s.resourceOf(g).userData(), goldenVersion, r.version)
 	r.config = strings.ReplaceAll(s.stored("/"+configFolder(g)), goldenVersion, r.version)
-	r.config = topologyLines.ReplaceAllString(r.config, fmt.Sprintf("usesLegacyGossip: %t\nusesNoneDNS: %t", !r.none, r.none))
+	r.config = dnsModeLines.ReplaceAllString(r.config, fmt.Sprintf("usesLegacyGossip: %t\nusesNoneDNS: %t", !r.none, r.none))
 	switch {
 	case g.Role != cluster.RoleNode:
 	case r.served:

@@ -21,7 +21,7 @@ import (
 type Vendor struct {
 	Cloud cluster.Cloud
 	// Serve returns the API of a world.
-	Serve func(testing.TB, World) http.Handler
+	Serve func(testing.TB, Scenario) http.Handler
 	// Connect returns a provider of [Name] for the server at url, with fast retries.
 	Connect func(t testing.TB, url string) cloud.Provider
 	// Credential is what Connect uses, if the vendor's format cannot contain [Secret]; it must not leak either.
@@ -75,13 +75,13 @@ func Run(t *testing.T, v Vendor) {
 	t.Run("a provider is safe for concurrent use", v.concurrent)
 }
 
-func (v Vendor) provider(t testing.TB, w World, faults ...fault) (cloud.Provider, *server) {
+func (v Vendor) provider(t testing.TB, w Scenario, faults ...fault) (cloud.Provider, *server) {
 	t.Helper()
 	s := newServer(t, v, w, faults...)
 	return v.Connect(t, s.URL), s
 }
 
-func (v Vendor) observe(t *testing.T, w World, faults ...fault) *cloud.Observation {
+func (v Vendor) observe(t *testing.T, w Scenario, faults ...fault) *cloud.Observation {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), generous)
 	defer cancel()

@@ -14,10 +14,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// Name is the cluster of every [World].
+// Name is the cluster of every [Scenario].
 const Name = "atlas.k8s.local"
 
-// Secret is part of every credential and every secret of a [World]; nothing
+// Secret is part of every credential and every secret of a [Scenario]; nothing
 // that a provider returns may contain it.
 const Secret = "hush-hush"
 
@@ -33,7 +33,7 @@ const (
 	Listed
 )
 
-// Machine is one machine of a [World].
+// Machine is one machine of a [Scenario].
 type Machine struct {
 	N        int // unique; fakes derive IDs from it
 	Name     string
@@ -48,8 +48,8 @@ type Machine struct {
 	Launched time.Time
 }
 
-// World is the contents of a fake vendor.
-type World struct {
+// Scenario is the contents of a fake vendor.
+type Scenario struct {
 	Machines []Machine
 	// Balanced is true if the control plane has a load balancer, with the ports 443 and 3988.
 	Balanced bool
@@ -67,8 +67,8 @@ var launched = time.Date(2026, 3, 1, 8, 0, 0, 0, time.UTC)
 
 // Small returns a cluster of three control-plane machines and three workers in two groups, and machines that must not be
 // taken for part of it.
-func Small() World {
-	w := World{Balanced: true, Unhealthy: 3}
+func Small() Scenario {
+	w := Scenario{Balanced: true, Unhealthy: 3}
 	for i := range 3 {
 		w.add(Machine{Group: "control-plane-" + string(rune('a'+i)), Role: cluster.RoleControlPlane, Zone: i})
 	}
@@ -82,8 +82,8 @@ func Small() World {
 }
 
 // Large returns a cluster with enough machines for several pages, the control plane last.
-func Large(controlPlane, workers int) World {
-	var w World
+func Large(controlPlane, workers int) Scenario {
+	var w Scenario
 	for i := range workers {
 		w.add(Machine{Group: "nodes-a", Role: cluster.RoleNode, Zone: i % 3})
 	}
@@ -94,7 +94,7 @@ func Large(controlPlane, workers int) World {
 }
 
 // add adds a machine, with defaults.
-func (w *World) add(m Machine) {
+func (w *Scenario) add(m Machine) {
 	m.N = len(w.Machines) + 1
 	if m.Cluster == "" {
 		m.Cluster = Name
@@ -109,7 +109,7 @@ func (w *World) add(m Machine) {
 }
 
 // Own returns the machines of the cluster.
-func (w World) Own() (own []Machine) {
+func (w Scenario) Own() (own []Machine) {
 	for _, m := range w.Machines {
 		if m.Cluster == Name {
 			own = append(own, m)
@@ -119,7 +119,7 @@ func (w World) Own() (own []Machine) {
 }
 
 // ControlPlane returns the targets of the load balancer.
-func (w World) ControlPlane() (cps []Machine) {
+func (w Scenario) ControlPlane() (cps []Machine) {
 	for _, m := range w.Own() {
 		if m.Role == cluster.RoleControlPlane && m.State == Running {
 			cps = append(cps, m)

@@ -34,7 +34,7 @@ func TestConformanceNetwork(t *testing.T) {
 func vendor() cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud:      cluster.AWS,
-		Serve:      func(_ testing.TB, w cloudtest.World) http.Handler { return fakeQueryAPI{w} },
+		Serve:      func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fakeQueryAPI{w} },
 		Connect:    connect,
 		Credential: "the-secret-key",
 		Service: func(r *http.Request) string {
@@ -78,7 +78,7 @@ func connect(t testing.TB, url string) cloud.Provider {
 }
 
 // fakeQueryAPI serves a fixture as AWS's query APIs do: it filters by tag and state, in pages of 100 with tokens.
-type fakeQueryAPI struct{ fixture cloudtest.World }
+type fakeQueryAPI struct{ fixture cloudtest.Scenario }
 
 func (a fakeQueryAPI) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	_ = r.ParseForm()

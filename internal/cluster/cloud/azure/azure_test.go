@@ -29,7 +29,7 @@ func TestConformance(t *testing.T) { cloudtest.Run(t, vendor()) }
 func vendor() cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud:   cluster.Azure,
-		Serve:   func(_ testing.TB, w cloudtest.World) http.Handler { return fake(w, "internal") },
+		Serve:   func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fake(w, "internal") },
 		Connect: connect,
 		Service: service,
 		Fail:    fail,
@@ -100,7 +100,7 @@ func setName(m cloudtest.Machine) string { return m.Group + "." + m.Cluster }
 
 // fake answers as the resource manager does: pages of at most 40 (two scale
 // sets) with a link to the next, and paths whose case does not matter.
-func fake(w cloudtest.World, scheme string) http.Handler {
+func fake(w cloudtest.Scenario, scheme string) http.Handler {
 	return http.HandlerFunc(func(rw http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer "+cloudtest.Secret || r.URL.Query().Get("api-version") == "" {
 			fail(rw, http.StatusUnauthorized, "no token or no version")
@@ -163,7 +163,7 @@ func asg(r cluster.Role) string {
 	return inGroup + "Microsoft.Network/applicationSecurityGroups/" + strings.ToLower(string(r))
 }
 
-func sets(w cloudtest.World) (all []object) {
+func sets(w cloudtest.Scenario) (all []object) {
 	var names []string
 	for _, m := range w.Machines {
 		if slices.Contains(names, setName(m)) {
@@ -186,7 +186,7 @@ func sets(w cloudtest.World) (all []object) {
 	return append(all, object{"name": "untagged", "tags": object{"KubernetesCluster": nil}})
 }
 
-func addUserData(s object, w cloudtest.World, r *http.Request) {
+func addUserData(s object, w cloudtest.Scenario, r *http.Request) {
 	if r.URL.Query().Get("$expand") != "userData" {
 		return
 	}
@@ -201,7 +201,7 @@ func machineID(m cloudtest.Machine) string {
 	return fmt.Sprintf("%sMicrosoft.Compute/virtualMachineScaleSets/%s/virtualMachines/%d", inGroup, setName(m), m.N)
 }
 
-func machines(rw http.ResponseWriter, r *http.Request, w cloudtest.World, segments []string) {
+func machines(rw http.ResponseWriter, r *http.Request, w cloudtest.Scenario, segments []string) {
 	var all []object
 	for _, m := range w.Machines {
 		vm := toMachine(m)
@@ -237,7 +237,7 @@ func toMachine(m cloudtest.Machine) object {
 	}
 }
 
-func balancers(w cloudtest.World, scheme string) []object {
+func balancers(w cloudtest.Scenario, scheme string) []object {
 	const id = inGroup + "Microsoft.Network/loadBalancers/api-atlas"
 	all := []object{{"id": "other", "name": "api-other", "tags": object{"KubernetesCluster": cloudtest.Name + "2"}, "properties": object{}}}
 	if !w.Balanced {

@@ -24,7 +24,7 @@ func TestConformance(t *testing.T) { cloudtest.Run(t, vendor(kopsFirewalls)) }
 // Droplets of kOps up to 1.35 have no tag with their role.
 func TestConformanceOfEarlierReleases(t *testing.T) {
 	v := vendor(kopsFirewalls)
-	v.Serve = func(_ testing.TB, w cloudtest.World) http.Handler { return fake(w, kopsFirewalls, tagsOf135) }
+	v.Serve = func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fake(w, kopsFirewalls, tagsOf135) }
 	cloudtest.Run(t, v)
 }
 
@@ -46,7 +46,7 @@ func tagsOf136(m cloudtest.Machine) []string {
 func vendor(firewalls []godo.Firewall) cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud:   cluster.DigitalOcean,
-		Serve:   func(_ testing.TB, w cloudtest.World) http.Handler { return fake(w, firewalls, tagsOf136) },
+		Serve:   func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fake(w, firewalls, tagsOf136) },
 		Connect: connect,
 		Service: func(r *http.Request) string { return strings.TrimPrefix(r.URL.Path, "/v2/") },
 		Fail:    fail,
@@ -75,7 +75,7 @@ func connect(t testing.TB, url string) cloud.Provider {
 // fake answers as the DigitalOcean API does: pages of at most 200 that link to
 // the next, droplets selected by a tag. A tag is matched as a part of the text
 // here, so that a provider which trusts the selection alone is found out.
-func fake(w cloudtest.World, firewalls []godo.Firewall, tags func(cloudtest.Machine) []string) http.Handler {
+func fake(w cloudtest.Scenario, firewalls []godo.Firewall, tags func(cloudtest.Machine) []string) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v2/droplets", func(rw http.ResponseWriter, r *http.Request) {
 		all := []godo.Droplet{}
@@ -131,7 +131,7 @@ func droplet(m cloudtest.Machine) godo.Droplet {
 	return d
 }
 
-func balancer(w cloudtest.World) godo.LoadBalancer {
+func balancer(w cloudtest.Scenario) godo.LoadBalancer {
 	lb := godo.LoadBalancer{
 		ID: "lb-1", Name: "api-atlas-k8s-local", IP: cloudtest.PublicVIP.String(), Status: "active", Type: godo.LoadBalancerTypeRegional,
 		ForwardingRules: []godo.ForwardingRule{

@@ -29,7 +29,7 @@ func TestConformance(t *testing.T) { cloudtest.Run(t, vendor()) }
 func vendor() cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud:   cluster.GCE,
-		Serve:   func(_ testing.TB, w cloudtest.World) http.Handler { return fake(w) },
+		Serve:   func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fake(w) },
 		Connect: connect,
 		Service: service,
 		Fail:    fail,
@@ -108,7 +108,7 @@ const (
 // fake answers as Google's APIs do: a token for a signed assertion, pages of at
 // most 60 with a token for the next, aggregated lists by zone with warnings
 // where there is nothing.
-func fake(w cloudtest.World) *http.ServeMux {
+func fake(w cloudtest.Scenario) *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /token", func(rw http.ResponseWriter, r *http.Request) {
 		if r.FormValue("assertion") == "" {
@@ -242,7 +242,7 @@ func template(m cloudtest.Machine) object {
 }
 
 // balancer is the internal load balancer of kOps, and a rule of another cluster.
-func balancer(mux *http.ServeMux, w cloudtest.World) {
+func balancer(mux *http.ServeMux, w cloudtest.Scenario) {
 	const at = "/compute/v1/projects/atlas-project/"
 	mux.HandleFunc("GET "+at+"aggregated/forwardingRules", func(rw http.ResponseWriter, _ *http.Request) {
 		rules := []object{{"name": "api-other", "IPAddress": "172.21.0.9", "ports": []string{"443"}, "labels": object{"k8s-io-cluster-name": "atlas-k8s-local2"}}}

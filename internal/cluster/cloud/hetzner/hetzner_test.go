@@ -23,7 +23,7 @@ func TestConformance(t *testing.T) {
 func vendor() cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud: cluster.Hetzner,
-		Serve: func(_ testing.TB, w cloudtest.World) http.Handler { return fake(w) },
+		Serve: func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fake(w) },
 		Connect: func(t testing.TB, url string) cloud.Provider {
 			return connect(t, url)
 		},
@@ -55,7 +55,7 @@ func connect(t testing.TB, url string) *hetzner.Provider {
 
 // fake answers as the Hetzner Cloud API does: pages of at most 50, selected by
 // labels.
-func fake(w cloudtest.World) http.Handler {
+func fake(w cloudtest.Scenario) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/servers", func(rw http.ResponseWriter, r *http.Request) {
 		var all []schema.Server
@@ -138,7 +138,7 @@ func server(m cloudtest.Machine) schema.Server {
 	return s
 }
 
-func balancer(w cloudtest.World) schema.LoadBalancer {
+func balancer(w cloudtest.Scenario) schema.LoadBalancer {
 	lb := schema.LoadBalancer{
 		ID:         9,
 		Name:       "api." + cloudtest.Name,

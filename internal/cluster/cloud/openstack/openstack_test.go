@@ -32,7 +32,7 @@ func TestConformanceForMembersWhoSeeNoUserData(t *testing.T) { cloudtest.Run(t, 
 func vendor(admin bool) cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud:   cluster.OpenStack,
-		Serve:   func(_ testing.TB, w cloudtest.World) http.Handler { return fake(w, admin) },
+		Serve:   func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fake(w, admin) },
 		Connect: connect,
 		Service: func(r *http.Request) string {
 			for _, s := range []string{"servers", "security-groups", "floatingips", "members", "lbaas"} {
@@ -103,7 +103,7 @@ type object = map[string]any
 
 // fake answers as Keystone, Nova, Neutron and Octavia do: a login with a
 // catalogue, services that tell their versions, pages of 40 with links.
-func fake(w cloudtest.World, admin bool) http.Handler {
+func fake(w cloudtest.Scenario, admin bool) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /identity/v3/auth/tokens", func(rw http.ResponseWriter, r *http.Request) {
 		rw.Header().Set("X-Subject-Token", cloudtest.Secret+"-token")
@@ -156,7 +156,7 @@ func catalogue(base string) (services []object) {
 	return services
 }
 
-func octavia(mux *http.ServeMux, w cloudtest.World) {
+func octavia(mux *http.ServeMux, w cloudtest.Scenario) {
 	answer := func(path, name string, list ...object) {
 		mux.HandleFunc("GET /load-balancer/v2.0/lbaas/"+path, func(rw http.ResponseWriter, _ *http.Request) {
 			if list == nil {

@@ -33,7 +33,7 @@ const (
 func vendor() cloudtest.Vendor {
 	return cloudtest.Vendor{
 		Cloud:       cluster.Scaleway,
-		Serve:       func(_ testing.TB, w cloudtest.World) http.Handler { return fake(w) },
+		Serve:       func(_ testing.TB, w cloudtest.Scenario) http.Handler { return fake(w) },
 		Connect:     connect,
 		Credential:  secretKey,
 		Service:     service,
@@ -82,7 +82,7 @@ var zones = []scw.Zone{"fr-par-1", "fr-par-2", "fr-par-3"}
 func id(m cloudtest.Machine) string { return fmt.Sprintf("00000000-0000-4000-8000-%012d", m.N) }
 
 // fake imitates Scaleway's API: each zone lists its own resources, in pages of at most 50 with a total count.
-func fake(w cloudtest.World) http.Handler {
+func fake(w cloudtest.Scenario) http.Handler {
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /instance/v1/zones/{zone}/servers", func(rw http.ResponseWriter, r *http.Request) {
 		all := []*instance.Server{}
@@ -133,7 +133,7 @@ func fake(w cloudtest.World) http.Handler {
 	return mux
 }
 
-func balancers(mux *http.ServeMux, w cloudtest.World) {
+func balancers(mux *http.ServeMux, w cloudtest.Scenario) {
 	mux.HandleFunc("GET /lb/v1/zones/{zone}/lbs", func(rw http.ResponseWriter, r *http.Request) {
 		all := []*lb.LB{}
 		if w.Balanced && r.PathValue("zone") == "fr-par-2" {
