@@ -24,7 +24,7 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 		want.release(t)
 		want.run(t)
 	})
-	trace := killtest.Story(want.record(t).Entries)
+	trace := killtest.Trace(want.record(t).Entries)
 	rapid.Check(t, func(rt *rapid.T) {
 		bad := rapid.SliceOfN(rapid.IntRange(0, 60), 0, 6).Draw(rt, "gates that do not pass")
 		fails := rapid.SliceOfN(rapid.IntRange(0, 40), 0, 4).Draw(rt, "actions that fail")

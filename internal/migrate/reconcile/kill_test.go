@@ -45,7 +45,7 @@ func killAndResume(t *testing.T, stride int) {
 		want.release(t)
 		points = want.migrate(t, 0)
 	})
-	trace := killtest.Story(want.record(t).Entries)
+	trace := killtest.Trace(want.record(t).Entries)
 	for at := 1; at <= points; at += stride {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
@@ -72,7 +72,7 @@ func sameEnd(t testing.TB, what string, trace []string, want, got *scene) {
 	if got.backend.t.Lowest < 2 {
 		t.Errorf("%s: only %d control-plane nodes were up at once", what, got.backend.t.Lowest)
 	}
-	if diff := cmp.Diff(trace, killtest.Ended(killtest.Story(got.record(t).Entries))); diff != "" {
+	if diff := cmp.Diff(trace, killtest.Ended(killtest.Trace(got.record(t).Entries))); diff != "" {
 		t.Errorf("%s: the journal's story (-want +got):\n%s", what, diff)
 	}
 }
@@ -85,7 +85,7 @@ func TestARunThatIsKilledManyTimesEndsLikeOneThatIsNot(t *testing.T) {
 		want.release(t)
 		want.migrate(t, 0)
 	})
-	trace := killtest.Story(want.record(t).Entries)
+	trace := killtest.Trace(want.record(t).Entries)
 	rapid.Check(t, func(rt *rapid.T) {
 		deaths := rapid.SliceOfN(rapid.IntRange(1, 120), 1, 8).Draw(rt, "deaths")
 		synctest.Test(t, func(t *testing.T) {

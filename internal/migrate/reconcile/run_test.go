@@ -93,7 +93,7 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 		if at.Lowest < 2 {
 			t.Errorf("only %d control-plane nodes were up at once", at.Lowest)
 		}
-		for _, line := range killtest.Story(s.record(t).Entries) {
+		for _, line := range killtest.Trace(s.record(t).Entries) {
 			t.Log(line)
 		}
 		if p := s.position(t); p.finalResult() != EndedDone || len(p.temporary) > 0 || p.reached != len(s.plan.Steps) {

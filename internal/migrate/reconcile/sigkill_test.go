@@ -123,7 +123,7 @@ func sigkillAndResume(t *testing.T, stride int) {
 		t.Fatalf("the run that nobody killed said %q: %v", out, err)
 	}
 	want.settleAt(t, home)
-	trace := killtest.Story(want.record(t).Entries)
+	trace := killtest.Trace(want.record(t).Entries)
 	var killings atomic.Int32
 	t.Run("at", func(t *testing.T) {
 		for at := 1; at <= points; at += stride {

@@ -99,25 +99,25 @@ func (s Store) Put(ctx context.Context, key string, data []byte, old store.Versi
 	return v, err
 }
 
-// Story reduces a journal to its successful outcomes, in order, each once.
-func Story(entries []journal.Entry) (story []string) {
+// Trace reduces a journal to its successful outcomes, in order, each once.
+func Trace(entries []journal.Entry) (trace []string) {
 	for _, e := range entries {
 		line := strings.TrimSpace(e.Step + " " + e.Action + " " + e.Result)
 		switch {
-		case e.Kind == journal.Outcome && e.Result == "done" && !slices.Contains(story, line):
-			story = append(story, line)
+		case e.Kind == journal.Outcome && e.Result == "done" && !slices.Contains(trace, line):
+			trace = append(trace, line)
 		case e.Kind == journal.Ended && e.Result == "done":
-			story = append(story, "ended")
+			trace = append(trace, "ended")
 		}
 	}
-	return story
+	return trace
 }
 
 // Ended appends the end to a story if it is missing: a process may die when that is
 // the only entry left to write.
-func Ended(story []string) []string {
-	if len(story) == 0 || story[len(story)-1] != "ended" {
-		story = append(story, "ended")
+func Ended(trace []string) []string {
+	if len(trace) == 0 || trace[len(trace)-1] != "ended" {
+		trace = append(trace, "ended")
 	}
-	return story
+	return trace
 }

@@ -183,7 +183,7 @@ func (s *scene) journal() []string {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	return killtest.Ended(killtest.Story(r.Entries))
+	return killtest.Ended(killtest.Trace(r.Entries))
 }
 
 // unkilled is how a migration on the fake AWS ends that nobody kills.
