@@ -34,10 +34,10 @@ func newCrossing(t *testing.T, sample string) *realScene {
 }
 
 // stand starts the cluster's control plane and its machines.
-func (s *realScene) stand() { s.standIn(func() kopstest.World { return s.site }) }
+func (s *realScene) stand() { s.standIn(func() kopstest.Environment { return s.site }) }
 
 // standWith is stand with machines that boot in an environment which builds on the site.
-func (s *realScene) standIn(world func() kopstest.World) {
+func (s *realScene) standIn(world func() kopstest.Environment) {
 	s.Helper()
 	ca := s.clusterCA()
 	s.kube = startControlPlane(s.T, s.name, ca)

@@ -80,7 +80,7 @@ func newListSite(s *realScene) *listSite {
 }
 
 // Prepare implements [kopstest.Environment].
-func (l *listSite) Look(ctx context.Context, seen *observe.Cluster) error {
+func (l *listSite) Prepare(ctx context.Context, seen *observe.Cluster) error {
 	living := map[string]bool{}
 	for _, g := range seen.Cloud.Groups {
 		for _, i := range g.Living() {
@@ -96,7 +96,7 @@ func (l *listSite) Look(ctx context.Context, seen *observe.Cluster) error {
 			}
 		}
 	}
-	errs := []error{l.scene.site.Look(ctx, seen)}
+	errs := []error{l.scene.site.Prepare(ctx, seen)}
 	for _, g := range seen.Cloud.Groups {
 		for _, i := range g.Living() {
 			if m := l.machines[i.ID]; m != nil && g.Role == cluster.RoleControlPlane {

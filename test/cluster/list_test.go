@@ -23,7 +23,7 @@ func TestCrossingAlongAList(t *testing.T) {
 	s := &realScene{scene: loadScene(t, "gossip-1.35-no-lb")}
 	s.realKops()
 	var l *listSite
-	s.standIn(func() kopstest.World { l = newListSite(s); return l })
+	s.standIn(func() kopstest.Environment { l = newListSite(s); return l })
 	before := instances(s.observe().Cloud)
 
 	s.do(0, "plan", "cluster", "--endpoints", "list", "-o", "list.yaml")

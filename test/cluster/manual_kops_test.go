@@ -20,7 +20,7 @@ func TestManualMigratesToFloatingIPs(t *testing.T) {
 	s := &realScene{scene: loadScene(t, "gossip-1.35-no-lb")}
 	s.realKops()
 	var site *listSite
-	s.standIn(func() kopstest.World { site = newListSite(s); return site })
+	s.standIn(func() kopstest.Environment { site = newListSite(s); return site })
 	r := reader{manual.NewShell(t, s.dir), s.scene}
 
 	r.Run(0, "muster plan cluster --to none --endpoints list -o plan.yaml")

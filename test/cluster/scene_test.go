@@ -87,9 +87,9 @@ func loadScene(t *testing.T, sample string) *scene {
 }
 
 // play makes machines boot and kubelets work, until the test ends. Without a site a model of nodeup decides who joins.
-func (s *scene) play(at kopstest.World) {
+func (s *scene) play(at kopstest.Environment) {
 	s.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.typed, Kubelets: s.overlay.kubelet, World: at}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.typed, Kubelets: s.overlay.kubelet, Environment: at}
 	ctx, stop := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })

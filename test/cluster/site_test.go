@@ -46,7 +46,7 @@ type site struct {
 	trouble     map[string]string // why an instance is no node, by its ID
 }
 
-var _ kopstest.World = (*site)(nil)
+var _ kopstest.Environment = (*site)(nil)
 
 func newSite(t *testing.T, cluster string, api string, ca *testca.Authority, store nodeConfigs) *site {
 	t.Helper()
@@ -77,7 +77,7 @@ func (s *site) close() {
 }
 
 // Prepare implements [kopstest.Environment].
-func (s *site) Look(ctx context.Context, seen *observe.Cluster) error {
+func (s *site) Prepare(ctx context.Context, seen *observe.Cluster) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.seen = seen

@@ -65,8 +65,8 @@ type machines struct {
 var _ kopstest.NodeEditor = (*machines)(nil)
 
 // Look implements [kopstest.World].
-func (ms *machines) Look(ctx context.Context, seen *observe.Cluster) error {
-	if err := ms.site.Look(ctx, seen); err != nil {
+func (ms *machines) Prepare(ctx context.Context, seen *observe.Cluster) error {
+	if err := ms.site.Prepare(ctx, seen); err != nil {
 		return err
 	}
 	ms.mu.Lock()

@@ -43,31 +43,31 @@ type Booter struct {
 	Kubelets netip.AddrPort
 	// Every is the pause between two observations. 0: half a second.
 	Every time.Duration
-	// World plays machines and the network between them in more detail. If nil, a model
+	// Environment plays machines and the network between them in more detail. If nil, a model
 	// of nodeup on AWS decides whether an instance joins.
-	World World
+	Environment Environment
 
 	refuse atomic.Pointer[func(g cloud.Group, i cloud.Instance) bool]
 	// registry is the only one that kubelets can pull from; see [Booter.RestrictPulls].
 	registry atomic.Pointer[string]
 
-	mu     sync.Mutex // guards what follows
-	nodes  int
-	births int // nodes that joined since the first observation
-	looks  int
-	fault  error // of the last observation
+	mu           sync.Mutex // guards what follows
+	nodes        int
+	births       int // nodes that joined since the first observation
+	observations int
+	lastErr      error // of the last observation
 }
 
-// World is where machines stand.
-type World interface {
-	// Look takes note of what there is, before anything boots.
-	Look(ctx context.Context, seen *observe.Cluster) error
+// Environment is where machines stand.
+type Environment interface {
+	// Prepare takes note of what there is, before anything boots.
+	Prepare(ctx context.Context, seen *observe.Cluster) error
 	// Boot does what an instance does until its kubelet registers. The error says why it
 	// does not; it is called again until there is none.
 	Boot(ctx context.Context, g cloud.Group, i cloud.Instance) error
 }
 
-// NodeEditor is a [World] that changes Nodes before they register.
+// NodeEditor is a [Environment] that changes Nodes before they register.
 type NodeEditor interface {
 	EditNode(n *corev1.Node)
 }
@@ -75,13 +75,13 @@ type NodeEditor interface {
 // Run boots machines until ctx ends. What cannot be seen is looked at again.
 func (b *Booter) Run(ctx context.Context) {
 	for {
-		nodes, births, err := b.look(ctx)
+		nodes, births, err := b.observe(ctx)
 		b.mu.Lock()
-		if b.fault = err; err == nil {
-			if b.nodes = nodes; b.looks > 0 {
+		if b.lastErr = err; err == nil {
+			if b.nodes = nodes; b.observations > 0 {
 				b.births += births
 			}
-			b.looks++
+			b.observations++
 		}
 		b.mu.Unlock()
 		every := b.Every
@@ -111,9 +111,9 @@ func (b *Booter) refuses(g cloud.Group, i cloud.Instance) bool {
 func (b *Booter) Settled(ctx context.Context) error {
 	for {
 		b.mu.Lock()
-		looks := b.looks
+		observations := b.observations
 		b.mu.Unlock()
-		if looks > 0 {
+		if observations > 0 {
 			return nil
 		}
 		select {
@@ -129,8 +129,8 @@ func (b *Booter) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	text := fmt.Sprintf("%d nodes, %d of them born meanwhile", b.nodes, b.births)
-	if b.fault != nil {
-		text += "; the last look: " + b.fault.Error()
+	if b.lastErr != nil {
+		text += "; the last look: " + b.lastErr.Error()
 	}
 	return text
 }
@@ -142,9 +142,9 @@ type place struct {
 	node *corev1.Node
 }
 
-// look does once what machines do: it boots those that would join, and lets each
+// observe does once what machines do: it boots those that would join, and lets each
 // node's kubelet work.
-func (b *Booter) look(ctx context.Context) (nodes, births int, err error) {
+func (b *Booter) observe(ctx context.Context) (nodes, births int, err error) {
 	seen, err := observe.ReadStore(ctx, b.Store, b.Cluster)
 	if err != nil {
 		return 0, 0, err
@@ -205,8 +205,8 @@ const gossipAnnotation = "kopstest.muster.dev/gossip"
 
 // whoBoots returns the question whether an instance becomes a node now.
 func (b *Booter) whoBoots(ctx context.Context, seen *observe.Cluster, nodes []corev1.Node) (func(cloud.Group, cloud.Instance, nodeConfig) bool, error) {
-	if b.World != nil {
-		return func(g cloud.Group, i cloud.Instance, _ nodeConfig) bool { return b.World.Boot(ctx, g, i) == nil }, b.World.Look(ctx, seen)
+	if b.Environment != nil {
+		return func(g cloud.Group, i cloud.Instance, _ nodeConfig) bool { return b.Environment.Boot(ctx, g, i) == nil }, b.Environment.Prepare(ctx, seen)
 	}
 	// Without any Node the test is only beginning, and its cluster has a past: outdated instances booted before the last update.
 	beginning := len(nodes) == 0
@@ -245,7 +245,7 @@ func (b *Booter) join(ctx context.Context, g cloud.Group, i cloud.Instance, conf
 		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: b.Kubelets.Addr().String()}}
 		node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(b.Kubelets.Port())
 	}
-	if editor, ok := b.World.(NodeEditor); ok {
+	if editor, ok := b.Environment.(NodeEditor); ok {
 		editor.EditNode(&node)
 	}
 	return b.Kube.CoreV1().Nodes().Create(ctx, &node, metav1.CreateOptions{})

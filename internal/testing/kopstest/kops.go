@@ -140,7 +140,7 @@ func (k Kops) Run(ctx context.Context, args []string, stdout io.Writer) error {
 		return errors.New("the fake takes --state only for a preview")
 	}
 	r := run{Kops: k, name: *name, out: stdout}
-	if err := r.look(ctx); err != nil {
+	if err := r.observe(ctx); err != nil {
 		return err
 	}
 	if *config {
@@ -166,7 +166,7 @@ type run struct {
 // configBase is where the spec says that the cluster's state is.
 var configBase = regexp.MustCompile(`(?m)^\s+configBase: s3://(\S+)$`)
 
-func (k *run) look(ctx context.Context) error {
+func (k *run) observe(ctx context.Context) error {
 	kept, err := store.Read(ctx, k.Store, k.name)
 	if err != nil {
 		return err
@@ -264,8 +264,8 @@ func (k *run) put(ctx context.Context, key string, data []byte) error {
 
 // The workers' policies of two releases, as far as gossip is concerned.
 const (
-	narrow = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
-	broad  = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:Get*"],"Resource":["arn:aws:s3:::%[1]s/cluster-completed.spec","arn:aws:s3:::%[1]s/igconfig/node/*"]},{"Effect":"Allow","Action":["ec2:DescribeInstances","ec2:DescribeInstanceTypes","kms:GenerateRandom"],"Resource":"*"}]}`
+	reducedPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
+	broad         = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:Get*"],"Resource":["arn:aws:s3:::%[1]s/cluster-completed.spec","arn:aws:s3:::%[1]s/igconfig/node/*"]},{"Effect":"Allow","Action":["ec2:DescribeInstances","ec2:DescribeInstanceTypes","kms:GenerateRandom"],"Resource":"*"}]}`
 )
 
 // The control plane's policies, as far as they differ in what nodeup needs (tests/integration/update_cluster/minimal_gossip of
@@ -289,7 +289,7 @@ func (k *run) role(ctx context.Context, uses, keep bool) error {
 		case r.Name != "nodes."+k.name:
 			continue
 		case uses:
-			policy = narrow
+			policy = reducedPolicy
 		default:
 			policy = fmt.Sprintf(broad, k.base)
 		}
@@ -322,7 +322,7 @@ func (k *run) addons(ctx context.Context) error {
 	return cloudtest.PutChannel(ctx, k.Store, k.name, dnsEntry.ReplaceAll(channel.Data, []byte("${1}"+hex.EncodeToString(sum[:]))))
 }
 
-var topologyLines = regexp.MustCompile(`(?m)^(usesLegacyGossip|usesNoneDNS): .*\n?`)
+var dnsModeLines = regexp.MustCompile(`(?m)^(usesLegacyGossip|usesNoneDNS): .*\n?`)
 
 // group renders one group: its node configuration, then its template.
 func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, uses bool) error {
@@ -335,7 +335,7 @@ func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, u
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		return err
 	}
-	text := topologyLines.ReplaceAllString(string(old.Data), "")
+	text := dnsModeLines.ReplaceAllString(string(old.Data), "")
 	if g.Role == cluster.RoleControlPlane {
 		if text, err = k.controlPlane(ctx, g.Name, text); err != nil {
 			return err

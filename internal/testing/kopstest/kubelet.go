@@ -125,24 +125,24 @@ func (b *Booter) runProbePod(ctx context.Context, o *cloud.Observation, at place
 func (at place) probes(o *cloud.Observation, p corev1.Pod) (s corev1.PodStatus, events []corev1.Event) {
 	s = at.runs()
 	for _, c := range p.Spec.Containers {
-		said := "connection refused"
+		message := "connection refused"
 		switch probe := c.ReadinessProbe; {
 		case probe.TCPSocket != nil:
 			if ask(o, probe.TCPSocket.Host, probe.TCPSocket.Port.IntValue()) != 0 {
-				said = ""
+				message = ""
 			}
 		case probe.HTTPGet != nil:
 			switch code := ask(o, probe.HTTPGet.Host, probe.HTTPGet.Port.IntValue()); code {
 			case 0:
 			case http.StatusOK:
-				said = ""
+				message = ""
 			default: // kubernetes:pkg/probe/http/http.go
-				said = fmt.Sprintf("HTTP probe failed with statuscode: %d", code)
+				message = fmt.Sprintf("HTTP probe failed with statuscode: %d", code)
 			}
 		}
-		s.ContainerStatuses = append(s.ContainerStatuses, corev1.ContainerStatus{Name: c.Name, Ready: said == ""})
-		if said != "" {
-			events = append(events, containerEvent(p, c.Name, corev1.EventTypeWarning, "Unhealthy", "Readiness probe failed: "+said))
+		s.ContainerStatuses = append(s.ContainerStatuses, corev1.ContainerStatus{Name: c.Name, Ready: message == ""})
+		if message != "" {
+			events = append(events, containerEvent(p, c.Name, corev1.EventTypeWarning, "Unhealthy", "Readiness probe failed: "+message))
 		}
 	}
 	return s, events
@@ -182,7 +182,7 @@ func (b *Booter) recordEvents(ctx context.Context, p corev1.Pod, events []corev1
 // before 1.36 has no such path.
 func ask(o *cloud.Observation, host string, port int) int {
 	addr, _ := netip.ParseAddr(host) // nobody holds zero
-	if _, held := o.FloatingIPOwner(addr); held {
+	if _, owned := o.FloatingIPOwner(addr); owned {
 		return http.StatusOK
 	}
 	for _, lb := range o.LoadBalancers {

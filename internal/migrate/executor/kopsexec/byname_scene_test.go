@@ -64,7 +64,7 @@ func sceneOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(ctx context.Context, args []string, _ io.Writer) error { return s.runKops(ctx, version, args) }}
 	}
 	time.Sleep(time.Hour)
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: inside{site: site}, World: inside{site: site}, Kube: s.kube.Client(t), Every: 47 * time.Second}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: inside{site: site}, Environment: inside{site: site}, Kube: s.kube.Client(t), Every: 47 * time.Second}
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(t.Context()) })
 	t.Cleanup(running.Wait)
@@ -170,7 +170,7 @@ type inside struct {
 }
 
 func (w inside) Observe(context.Context) (*cloud.Observation, error) { return w.site.Inside(), nil }
-func (w inside) Look(context.Context, *observe.Cluster) error        { return nil }
+func (w inside) Prepare(context.Context, *observe.Cluster) error     { return nil }
 func (w inside) Boot(_ context.Context, _ cloud.Group, i cloud.Instance) error {
 	return w.site.Boot(i.ID)
 }
