@@ -177,9 +177,9 @@ func (f *Follower) Gate(node string, g journal.GateResult) {
 	}
 }
 
-func (f *Follower) Outcome(a reconcile.Action, trouble string) {
-	if trouble != "" {
-		f.T.Logf("%s: %s", a.ID, trouble)
+func (f *Follower) Outcome(a reconcile.Action, problem string) {
+	if problem != "" {
+		f.T.Logf("%s: %s", a.ID, problem)
 		return
 	}
 	if strings.HasPrefix(a.ID, "leave ") {
