@@ -69,12 +69,12 @@ func (m *Member) Put(key, value string) {
 	m.t.Helper()
 	m.overwrite(key, legacy.Record{Value: value})
 	message := wire.AppendPart(nil, wire.Part{Key: legacy.Channel, Data: m.encoded()})
-	told := 0
+	notified := 0
 	for _, n := range m.list.Members() {
-		if n.Name == m.list.LocalNode().Name || told == tellMembers {
+		if n.Name == m.list.LocalNode().Name || notified == tellMembers {
 			continue
 		}
-		told++
+		notified++
 		if err := m.list.SendBestEffort(n, message); err != nil {
 			m.t.Error(err)
 		}

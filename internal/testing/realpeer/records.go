@@ -28,8 +28,8 @@ type records struct {
 func (r *records) Value(key string) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	held, _ := r.state.Get(key)
-	return held.Value
+	current, _ := r.state.Get(key)
+	return current.Value
 }
 
 // Heard returns what others have written at key, as far as it has arrived.
