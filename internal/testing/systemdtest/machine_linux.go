@@ -71,9 +71,9 @@ func New(t *testing.T) *Machine {
 // Start boots it, again with the files that it had.
 func (m *Machine) Start(t *testing.T) {
 	t.Helper()
-	var said bytes.Buffer
+	var output bytes.Buffer
 	m.boot = exec.Command("sh", "-c", `echo $$ > "$0/cgroup.procs" && exec unshare -m -p -f -n -u -i -C --kill-child --propagation private sh -c "$1" boot "$2"`, m.cgroup, bootScript, m.dir)
-	m.boot.Stdout, m.boot.Stderr = &said, &said
+	m.boot.Stdout, m.boot.Stderr = &output, &output
 	if err := m.boot.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -94,7 +94,7 @@ func (m *Machine) Start(t *testing.T) {
 		}
 	}
 	m.Halt()
-	fixture.Missing(t, "systemd does not boot in namespaces here: %s", said.String())
+	fixture.Missing(t, "systemd does not boot in namespaces here: %s", output.String())
 }
 
 // Halt switches it off.
