@@ -27,7 +27,7 @@ var traits = map[string]func(*Problem){
 //	explain STEP       one step of it
 //	why-not ORDER      what becomes of another order
 func TestTranscripts(t *testing.T) {
-	transcript.Each(t, func(t *testing.T, trace transcript.Story) {
+	transcript.Each(t, func(t *testing.T, trace transcript.Path) {
 		var f File
 		trace.Play(t, map[string]transcript.Command{
 			"cluster": func(args string) (string, error) {

@@ -20,7 +20,7 @@ import (
 //	edit                   somebody else changes the spec
 //	cluster                what the cluster is now
 func TestTranscripts(t *testing.T) {
-	transcript.Each(t, func(t *testing.T, trace transcript.Story) {
+	transcript.Each(t, func(t *testing.T, trace transcript.Path) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
 			trace.Play(t, map[string]transcript.Command{

@@ -145,7 +145,7 @@ var worlds = map[string]struct {
 
 func TestTranscripts(t *testing.T) {
 	rolls := map[string]roll.Options{"canary": {Canary: true}, "workers": {}, "back": {Rollback: true}, "control-plane": {ControlPlane: true}}
-	transcript.Each(t, func(t *testing.T, trace transcript.Story) {
+	transcript.Each(t, func(t *testing.T, trace transcript.Path) {
 		begin := worlds[path.Base(t.Name())]
 		synctest.Test(t, func(t *testing.T) {
 			w := newFakeCluster(t, begin.budget, begin.sizes...)

@@ -19,35 +19,35 @@ import (
 
 var update = flag.Bool("update", false, "rewrite the transcripts; commit only what you understand")
 
-// Story is the path of a transcript.
-type Story string
+// Path is the path of a transcript.
+type Path string
 
 // Command returns what it prints for the rest of its line. An error fails the test.
 type Command func(args string) (string, error)
 
 // Each runs a subtest for each testdata/*.txt.
-func Each(t *testing.T, test func(*testing.T, Story)) {
+func Each(t *testing.T, test func(*testing.T, Path)) {
 	t.Helper()
 	paths, err := filepath.Glob("testdata/*.txt")
 	if len(paths) == 0 {
 		t.Fatalf("no transcripts in testdata: %v", err)
 	}
 	for _, path := range paths {
-		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { test(t, Story(path)) })
+		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) { test(t, Path(path)) })
 	}
 }
 
 // Play runs the story's commands, and compares what they print with what it says.
-func (s Story) Play(t *testing.T, commands map[string]Command) {
+func (s Path) Play(t *testing.T, commands map[string]Command) {
 	t.Helper()
 	want, err := os.ReadFile(string(s))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var told strings.Builder
+	var text strings.Builder
 	for line := range strings.Lines(string(want)) {
 		if strings.HasPrefix(line, "#") {
-			told.WriteString(line)
+			text.WriteString(line)
 		}
 		typed, ok := strings.CutPrefix(strings.TrimSuffix(line, "\n"), "> ")
 		if !ok {
@@ -61,9 +61,9 @@ func (s Story) Play(t *testing.T, commands map[string]Command) {
 		if err != nil {
 			t.Fatalf("%s: %s: %v", s, typed, err)
 		}
-		told.WriteString(strings.TrimSpace("> "+typed+"\n"+printed) + "\n\n")
+		text.WriteString(strings.TrimSpace("> "+typed+"\n"+printed) + "\n\n")
 	}
-	got := strings.TrimSuffix(told.String(), "\n")
+	got := strings.TrimSuffix(text.String(), "\n")
 	if *update {
 		if err := os.WriteFile(string(s), []byte(got), 0o644); err != nil {
 			t.Fatal(err)
