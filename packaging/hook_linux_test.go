@@ -22,17 +22,17 @@ const byNodeup = hosts.GuardBegin + "\n10.0.0.2\tapi.internal.home.example kops-
 // The unit that muster install derives from the agent's fetches the binary, and cannot write kOps's binaries.
 func TestOnSystemdTheHookWritesNothingButItsOwn(t *testing.T) {
 	m, self := boot(t)
-	program, err := os.ReadFile(self)
+	binary, err := os.ReadFile(self)
 	if err != nil {
 		t.Fatal(err)
 	}
-	serve := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(program) })
+	serve := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.Write(binary) })
 	server := &httptest.Server{Listener: m.Listen(t, "127.0.0.1:0"), Config: &http.Server{Handler: serve}}
 	server.Start()
 	defer server.Close()
 	group, err := kopshook.Install([]byte("kind: InstanceGroup\nspec:\n  role: Node\n"), kopshook.Config{
 		Cluster: "home.example", Servers: []netip.Addr{netip.MustParseAddr("10.0.0.1")},
-		URL: server.URL + "/muster-agent", SHA256: fmt.Sprintf("%x", sha256.Sum256(program)),
+		URL: server.URL + "/muster-agent", SHA256: fmt.Sprintf("%x", sha256.Sum256(binary)),
 	})
 	if err != nil {
 		t.Fatal(err)

@@ -45,11 +45,11 @@ func TestScriptsStartNothingAndStopOnRemovalOnly(t *testing.T) {
 			if out, err := cmd.CombinedOutput(); err != nil {
 				t.Fatalf("%v\n%s", err, out)
 			}
-			said, err := os.ReadFile(filepath.Join(dir, "said"))
+			output, err := os.ReadFile(filepath.Join(dir, "said"))
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := string(said); got != tt.want {
+			if got := string(output); got != tt.want {
 				t.Errorf("systemctl was called with %q; want %q", got, tt.want)
 			}
 		})

@@ -106,7 +106,7 @@ func TestUnits(t *testing.T) {
 
 // A real protokube replaces the hosts file, so /etc is writable in its place. A daemon that is taken over could start
 // programs outside its sandbox through any of these.
-func TestInProtokubesPlaceWhatStartsProgramsIsReadOnly(t *testing.T) {
+func TestProtokubeDropInMakesPathsThatStartProcessesReadOnly(t *testing.T) {
 	protected := readUnit(t, dropIn).words("Service.ReadOnlyPaths")
 	for _, path := range []string{
 		"/etc/systemd", "/etc/cron.d", "/etc/cron.weekly", "/etc/cron.monthly", "/etc/anacrontab", "/etc/udev", "/etc/modprobe.d", "/etc/ld.so.preload",
@@ -136,7 +136,7 @@ func TestTheSandboxLetsTheDaemonConfineItself(t *testing.T) {
 	}
 }
 
-func TestWhoRunsProgramsCannotBeAsked(t *testing.T) {
+func TestServicesThatStartProcessesAreInaccessible(t *testing.T) {
 	for _, name := range sandboxed {
 		u := readUnit(t, name)
 		for _, socket := range []string{"-/run/systemd/private", "-/run/dbus/system_bus_socket", "-/run/containerd", "-/run/crio", "-/run/docker.sock"} {
