@@ -48,12 +48,12 @@ func run(args []string) error {
 		fmt.Println(sums)
 		return err
 	case is("finish", 2):
-		if err := b.verify(args[1], args[2]); err != nil {
+		if err := b.verifyChecksums(args[1], args[2]); err != nil {
 			return err
 		}
 		return errors.Join(b.writeImages(args[1]), b.writeSBOM(args[1]))
 	case is("fleet-image", 3):
-		fleet := b.image("muster-fleet", map[string][]string{muster: {args[1]}, "kops": {args[2]}})
+		fleet := b.newImage("muster-fleet", map[string][]string{muster: {args[1]}, "kops": {args[2]}})
 		fleet.User, fleet.Env = "65532:65532", []string{"KOPS=/kops"}
 		return writeImage(args[3], fleet)
 	}
@@ -67,33 +67,33 @@ type build struct {
 	created time.Time
 }
 
-// find returns the paths of a binary for the platforms that match a pattern such as linux_*. GoReleaser names a directory after
+// findBinaries returns the paths of a binary for the platforms that match a pattern such as linux_*. GoReleaser names a directory after
 // each build and its target.
-func find(dir, binary, platform string) []string {
+func findBinaries(dir, binary, platform string) []string {
 	paths, _ := filepath.Glob(filepath.Join(dir, binary+"_"+platform+"_*", binary+"*")) // the pattern is valid
 	return paths
 }
 
-func (b build) image(name string, binaries map[string][]string) image.Image {
+func (b build) newImage(name string, binaries map[string][]string) image.Image {
 	return image.Image{Name: name, Version: b.version, Created: b.created, License: b.license, Binaries: binaries}
 }
 
 // imageOf returns the image of a binary. That of muster has the node binaries as well, which rehearsals run.
 func (b build) imageOf(dir, binary string) image.Image {
-	binaries := map[string][]string{muster: find(dir, binary, "linux_*")}
+	binaries := map[string][]string{muster: findBinaries(dir, binary, "linux_*")}
 	if binary == muster {
 		for _, name := range []string{release.Agent, release.Peer} {
-			binaries[name] = find(dir, name, "linux_*")
+			binaries[name] = findBinaries(dir, name, "linux_*")
 		}
 	}
-	return b.image(binary, binaries)
+	return b.newImage(binary, binaries)
 }
 
 func (b build) checksums(dir string) (release.Checksums, error) {
 	sums := release.Checksums{}
 	for _, binary := range []string{release.Agent, release.Peer} {
 		for _, arch := range kopshook.Architectures() {
-			for _, path := range find(dir, binary, "linux_"+arch) {
+			for _, path := range findBinaries(dir, binary, "linux_"+arch) {
 				data, err := os.ReadFile(path)
 				if err != nil {
 					return nil, err
@@ -109,7 +109,7 @@ func (b build) checksums(dir string) (release.Checksums, error) {
 
 // verifyChecksums checks that the second build of the node binaries has the checksums that were linked into muster
 // after the first.
-func (b build) verify(dir, linked string) error {
+func (b build) verifyChecksums(dir, linked string) error {
 	sums, err := b.checksums(dir)
 	if err == nil && sums.String() != linked {
 		err = fmt.Errorf("muster is linked with checksums %s, but the node binaries now have %s; did a file change during the build?", linked, sums)
@@ -142,7 +142,7 @@ func writeImage(path string, i image.Image) error {
 func (b build) writeSBOM(dir string) error {
 	var report programs.Report
 	for _, binary := range []string{muster, release.Agent, release.Peer} {
-		for _, path := range find(dir, binary, "*_*") {
+		for _, path := range findBinaries(dir, binary, "*_*") {
 			p, err := programs.ReadFile(path)
 			if err != nil {
 				return err
