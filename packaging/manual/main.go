@@ -26,13 +26,13 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: manual DIRECTORY")
 		os.Exit(2)
 	}
-	if err := write(os.Args[1]); err != nil {
+	if err := writeAll(os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "manual:", err)
 		os.Exit(1)
 	}
 }
 
-func write(dir string) error {
+func writeAll(dir string) error {
 	os.Clearenv() // so that flags have their built-in defaults
 	all, err := pages()
 	if err != nil {

@@ -21,7 +21,7 @@ func TestEveryCommandHasAPage(t *testing.T) {
 			os.Setenv(key, value)
 		}
 	})
-	if err := write(dir); err != nil {
+	if err := writeAll(dir); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string][]string{
