@@ -15,17 +15,17 @@ import (
 
 // A run begins where the one before has ended: a serves and b yields. It returns once a node serves.
 var runs = []struct {
-	name        string
-	fault, mend func(*site)
+	name          string
+	fault, repair func(*site)
 }{
 	{"two-at-once", func(s *site) {
-		s.hold(s.a)
-		s.hold(s.b)
+		s.startDaemon(s.a)
+		s.startDaemon(s.b)
 		s.until("a node serves", func() bool { return s.serves(s.a) || s.serves(s.b) })
 	}, func(*site) {}},
 	{"split", cut, restore},
 	{"hangs", func(s *site) {
-		s.must(s.a.holder.Signal(syscall.SIGSTOP))
+		s.must(s.a.daemon.Signal(syscall.SIGSTOP))
 		next := s.b
 		if s.vpc != nil {
 			next = s.a // whose server works all the same
@@ -33,7 +33,7 @@ var runs = []struct {
 		s.until(next.Name+" serves", func() bool { return s.serves(next) })
 	}, wake},
 	{"hangs-in-a-split", func(s *site) {
-		s.must(s.a.holder.Signal(syscall.SIGSTOP))
+		s.must(s.a.daemon.Signal(syscall.SIGSTOP))
 		cut(s)
 	}, func(s *site) { restore(s); wake(s) }},
 	{"server-hangs", func(s *site) {
@@ -49,14 +49,14 @@ func cut(s *site) {
 
 func awaitSuccessor(s *site) {
 	if s.vpc != nil { // a successor, which is bound by no truce of the runs before
-		s.must(s.b.holder.Stop(s.Context(), time.Minute))
-		s.hold(s.b)
+		s.must(s.b.daemon.Stop(s.Context(), time.Minute))
+		s.startDaemon(s.b)
 	}
 	s.until("the other node serves", func() bool { return s.serves(s.b) })
 }
 
 func restore(s *site) { s.must(s.network.Restore(s.Context(), s.a.Name)) }
-func wake(s *site)    { s.must(s.a.holder.Signal(syscall.SIGCONT)) }
+func wake(s *site)    { s.must(s.a.daemon.Signal(syscall.SIGCONT)) }
 
 // It prints a line for each run that ends with one server: address NETWORK RUN SECONDS_UNTIL_SERVED.
 func TestOneServerIsBehindAnAddress(t *testing.T) {
@@ -69,7 +69,7 @@ func TestOneServerIsBehindAnAddress(t *testing.T) {
 				began := time.Now()
 				r.fault(s)
 				took := time.Since(began)
-				r.mend(s)
+				r.repair(s)
 				s.settle()
 				fmt.Printf("address %s %s %.1f\n", network, r.name, took.Seconds())
 			}
@@ -81,7 +81,7 @@ func TestOneServerIsBehindAnAddress(t *testing.T) {
 func TestOneServerKeepsItsOwnAddressFirst(t *testing.T) {
 	needNamespaces(t)
 	s := newSite(t, "10.213.200.1", true)
-	s.hold(s.a)
+	s.startDaemon(s.a)
 	s.until("a serves", func() bool { return s.serves(s.a) })
 	first := func() (device, prefix string) {
 		fields := strings.Fields(s.ip(s.a.Node, "-o", "-4", "address", "show", "scope", "global"))
@@ -94,7 +94,7 @@ func TestOneServerKeepsItsOwnAddressFirst(t *testing.T) {
 		return has && prefix == own && s.serves(s.a)
 	}
 
-	s.must(s.a.holder.Signal(syscall.SIGSTOP))
+	s.must(s.a.daemon.Signal(syscall.SIGSTOP))
 	s.ip(s.a.Node, "address", "delete", own, "dev", device)
 	s.ip(s.a.Node, "address", "add", own, "dev", device)
 	wake(s)

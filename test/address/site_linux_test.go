@@ -87,7 +87,7 @@ type site struct {
 
 type member struct {
 	*netns.Node
-	holder, server *proc.Process
+	daemon, server *proc.Process
 }
 
 func newSite(t *testing.T, addr string, onAWS bool) *site {
@@ -161,7 +161,7 @@ func (s *site) start(m *member, args ...string) *proc.Process {
 }
 
 // startDaemon starts a node's floating IP daemon.
-func (s *site) hold(m *member) {
+func (s *site) startDaemon(m *member) {
 	on := []string{"--on", "link", "--witness", s.worker.IPv4.String()}
 	switch {
 	case s.vpc != nil:
@@ -169,7 +169,7 @@ func (s *site) hold(m *member) {
 	case s.addr.Is6():
 		on[3] = s.worker.IPv6.String()
 	}
-	m.holder = s.start(m, append([]string{"agent", "hold", "--address", s.addr.String()}, on...)...)
+	m.daemon = s.start(m, append([]string{"agent", "hold", "--address", s.addr.String()}, on...)...)
 }
 
 func (s *site) ip(n *netns.Node, args ...string) string {
@@ -204,13 +204,13 @@ func (s *site) server() string {
 }
 
 // until waits for a condition. Meanwhile no two nodes on a link may have the address.
-func (s *site) until(what string, holds func() bool) {
+func (s *site) until(what string, condition func() bool) {
 	s.Helper()
 	for deadline := time.Now().Add(3 * time.Minute); ; time.Sleep(250 * time.Millisecond) {
 		switch {
 		case s.vpc == nil && s.has(s.b) && s.has(s.a) && s.has(s.b):
 			s.Fatalf("both nodes have %s before %s", s.addr, what)
-		case holds():
+		case condition():
 			return
 		case time.Now().After(deadline):
 			s.Fatalf("it never came to pass that %s", what)
@@ -223,7 +223,7 @@ func (s *site) serves(m *member) bool { return s.has(m) && s.server() == m.Name 
 
 // yields reports whether a node does not have the address, and knows that another has.
 func (s *site) yields(m *member) bool {
-	last := fmt.Sprint(m.holder.Tail(1))
+	last := fmt.Sprint(m.daemon.Tail(1))
 	return strings.Contains(last, "does not own") && (strings.Contains(last, "has it") || strings.Contains(last, "another node serves")) && !s.has(m)
 }
 

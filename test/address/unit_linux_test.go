@@ -22,8 +22,8 @@ import (
 
 // What a migration writes into a control-plane group fetches the program and takes the address, inside its sandbox.
 func TestOnSystemdANewNodeTakesItsAddress(t *testing.T) {
-	const own, held = "10.213.0.10", "10.213.0.254"
-	program, err := os.ReadFile(filepath.Join(fixture.Env(t, "MUSTER_BIN"), "muster-agent"))
+	const own, floatingIP = "10.213.0.10", "10.213.0.254"
+	binary, err := os.ReadFile(filepath.Join(fixture.Env(t, "MUSTER_BIN"), "muster-agent"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,13 +34,13 @@ func TestOnSystemdANewNodeTakesItsAddress(t *testing.T) {
 
 	mux := http.NewServeMux()
 	mux.Handle("/", new(addresstest.VPC).Instance("eni-1", own))
-	mux.HandleFunc("/muster-agent", func(w http.ResponseWriter, _ *http.Request) { w.Write(program) })
+	mux.HandleFunc("/muster-agent", func(w http.ResponseWriter, _ *http.Request) { w.Write(binary) })
 	server := &httptest.Server{Listener: m.Listen(t, "127.0.0.1:0"), Config: &http.Server{Handler: mux}}
 	server.Start()
 	defer server.Close()
 
 	group, err := kopshook.InstallFloatingIPOwner([]byte("kind: InstanceGroup\nspec:\n  role: Master\n"), kopshook.Config{
-		URL: server.URL + "/muster-agent", SHA256: fmt.Sprintf("%x", sha256.Sum256(program)), Servers: []netip.Addr{netip.MustParseAddr(held)},
+		URL: server.URL + "/muster-agent", SHA256: fmt.Sprintf("%x", sha256.Sum256(binary)), Servers: []netip.Addr{netip.MustParseAddr(floatingIP)},
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -49,9 +49,9 @@ func TestOnSystemdANewNodeTakesItsAddress(t *testing.T) {
 	m.Write(t, "/etc/systemd/system/"+unit+".d/aws.conf", "[Service]\nEnvironment="+strings.Join(addresstest.Environ(server.URL), " ")+"\n")
 	m.Must(t, "systemctl", "daemon-reload")
 	m.Must(t, "systemctl", "start", unit)
-	for began := time.Now(); !strings.Contains(m.Must(t, "ip", "address", "show", "eth0"), held); time.Sleep(200 * time.Millisecond) {
+	for began := time.Now(); !strings.Contains(m.Must(t, "ip", "address", "show", "eth0"), floatingIP); time.Sleep(200 * time.Millisecond) {
 		if time.Since(began) > 2*time.Minute {
-			t.Fatalf("%s is not on the interface\n%s", held, m.Must(t, "journalctl", "--no-pager", "-u", unit))
+			t.Fatalf("%s is not on the interface\n%s", floatingIP, m.Must(t, "journalctl", "--no-pager", "-u", unit))
 		}
 	}
 	pid := strings.TrimSpace(m.Must(t, "systemctl", "show", "--value", "-p", "MainPID", unit))
