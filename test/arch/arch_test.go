@@ -28,7 +28,7 @@ const module = "github.com/muster-dev/muster"
 type forbidden map[string]string
 
 var (
-	overlays = forbidden{
+	gossipLibraries = forbidden{
 		"github.com/hashicorp/memberlist": "a gossip overlay",
 		"github.com/hashicorp/serf":       "a gossip overlay",
 		"github.com/weaveworks/mesh":      "a gossip overlay",
@@ -74,51 +74,51 @@ func (f forbidden) hits(paths []string) (hits []string) {
 }
 
 // deps returns the packages that a binary links, as go list has them.
-func deps(t *testing.T, program string) []string {
+func deps(t *testing.T, binary string) []string {
 	t.Helper()
-	cmd := exec.Command("go", "list", "-deps", "./cmd/"+program)
+	cmd := exec.Command("go", "list", "-deps", "./cmd/"+binary)
 	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(), "GOOS=linux", "CGO_ENABLED=0")
 	out, err := cmd.Output()
 	if err != nil {
-		t.Fatalf("go list -deps %s: %v", program, err)
+		t.Fatalf("go list -deps %s: %v", binary, err)
 	}
 	return strings.Fields(string(out))
 }
 
 // built builds a binary as a release has it.
-func built(t *testing.T, program string) string {
+func built(t *testing.T, binary string) string {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), program)
-	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/"+program)
+	path := filepath.Join(t.TempDir(), binary)
+	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/"+binary)
 	cmd.Dir = "../.."
 	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build %s: %v\n%s", program, err, out)
+		t.Fatalf("go build %s: %v\n%s", binary, err, out)
 	}
 	return path
 }
 
-func TestTheAgentImportsNoOverlayAndNoCloudSDK(t *testing.T) {
+func TestTheAgentImportsNoGossipLibraryAndNoCloudSDK(t *testing.T) {
 	got := deps(t, "muster-agent")
 	if !slices.Contains(got, module+"/internal/node") {
 		t.Fatalf("go list gave %d packages without internal/node; it did not look at the agent", len(got))
 	}
-	if hits := overlays.hits(got); len(hits) > 0 {
+	if hits := gossipLibraries.hits(got); len(hits) > 0 {
 		t.Errorf("muster-agent imports:\n  %s", strings.Join(hits, "\n  "))
 	}
 }
 
 func TestThePeerIsCaughtByTheSameTest(t *testing.T) {
-	if hits := overlays.hits(deps(t, "muster-peer")); len(hits) == 0 {
+	if hits := gossipLibraries.hits(deps(t, "muster-peer")); len(hits) == 0 {
 		t.Error("muster-peer links an overlay and the test does not see it: it would not see one in the agent either")
 	}
 }
 
-func TestNoProgramLinksTemplatesOrGRPC(t *testing.T) {
-	for program, never := range map[string]forbidden{"muster": everywhere, "muster-agent": everywhere, "muster-peer": inThePeer} {
-		if hits := never.hits(deps(t, program)); len(hits) > 0 {
-			t.Errorf("%s links:\n  %s", program, strings.Join(hits, "\n  "))
+func TestNoBinaryLinksTemplatesOrGRPC(t *testing.T) {
+	for binary, never := range map[string]forbidden{"muster": everywhere, "muster-agent": everywhere, "muster-peer": inThePeer} {
+		if hits := never.hits(deps(t, binary)); len(hits) > 0 {
+			t.Errorf("%s links:\n  %s", binary, strings.Join(hits, "\n  "))
 		}
 	}
 }
@@ -126,17 +126,17 @@ func TestNoProgramLinksTemplatesOrGRPC(t *testing.T) {
 // ceilings are the largest that stripped programs may be, in bytes.
 var ceilings = map[string]int64{"muster-agent": 12 << 20, "muster-peer": 25 << 20, "muster": 50 << 20}
 
-func TestBuiltPrograms(t *testing.T) {
-	for program, ceiling := range ceilings {
-		t.Run(program, func(t *testing.T) {
-			path := built(t, program)
+func TestBuiltBinaries(t *testing.T) {
+	for binary, ceiling := range ceilings {
+		t.Run(binary, func(t *testing.T) {
+			path := built(t, binary)
 			info, err := os.Stat(path)
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Logf("%s: %.1f MiB of at most %d", program, float64(info.Size())/(1<<20), ceiling>>20)
+			t.Logf("%s: %.1f MiB of at most %d", binary, float64(info.Size())/(1<<20), ceiling>>20)
 			if info.Size() > ceiling {
-				t.Errorf("%s has %d bytes; at most %d", program, info.Size(), ceiling)
+				t.Errorf("%s has %d bytes; at most %d", binary, info.Size(), ceiling)
 			}
 			build, err := buildinfo.ReadFile(path)
 			if err != nil {
@@ -147,10 +147,10 @@ func TestBuiltPrograms(t *testing.T) {
 				modules = append(modules, d.Path)
 			}
 			slices.Sort(modules)
-			compareList(t, filepath.Join("testdata", program+".modules"), modules)
-			if program == "muster-agent" {
-				if hits := overlays.hits(modules); len(hits) > 0 {
-					t.Errorf("the binary of %s is linked from:\n  %s", program, strings.Join(hits, "\n  "))
+			compareList(t, filepath.Join("testdata", binary+".modules"), modules)
+			if binary == "muster-agent" {
+				if hits := gossipLibraries.hits(modules); len(hits) > 0 {
+					t.Errorf("the binary of %s is linked from:\n  %s", binary, strings.Join(hits, "\n  "))
 				}
 			}
 		})

@@ -13,14 +13,14 @@ import (
 // What is built for other systems is well typed there, our own functions and what they
 // call. Compiling and linking all of it takes ten times as long: make dist.
 func TestWhatIsBuiltForOtherSystemsIsWellTyped(t *testing.T) {
-	for _, tt := range []struct{ program, system, arch string }{
+	for _, tt := range []struct{ binary, system, arch string }{
 		{"muster", "darwin", "arm64"},
 		{"muster", "windows", "amd64"},
 		{"muster-peer", "linux", "arm64"},
 	} {
-		t.Run(tt.program+" "+tt.system+"/"+tt.arch, func(t *testing.T) {
+		t.Run(tt.binary+" "+tt.system+"/"+tt.arch, func(t *testing.T) {
 			env := append(os.Environ(), "GOOS="+tt.system, "GOARCH="+tt.arch, "CGO_ENABLED=0")
-			names, err := packages.Load(&packages.Config{Dir: "../..", Env: env, Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps}, "./cmd/"+tt.program)
+			names, err := packages.Load(&packages.Config{Dir: "../..", Env: env, Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps}, "./cmd/"+tt.binary)
 			if err != nil {
 				t.Fatal(err)
 			}

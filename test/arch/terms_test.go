@@ -35,7 +35,7 @@ func retiredTerms(text string) []string {
 	}), -1)
 }
 
-func TestRetiredTermsAreToldFromReleasedNames(t *testing.T) {
+func TestRetiredTermsAreDistinguishedFromReleasedNames(t *testing.T) {
 	for text, want := range map[string]int{
 		"the gate failed, and there is no way back.": 2,
 		"a stand-in for the Overlay":                 2,
