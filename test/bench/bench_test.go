@@ -23,30 +23,30 @@ import (
 const rounds = 5
 
 // builtBinaries returns the binaries to measure.
-func builtPrograms(t *testing.T) lab.Binaries {
+func builtBinaries(t *testing.T) lab.Binaries {
 	t.Helper()
 	dir := fixture.Env(t, "MUSTER_BIN")
-	programs, err := lab.BinariesIn(dir)
+	binaries, err := lab.BinariesIn(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return programs
+	return binaries
 }
 
 // TestBenchConvergence changes a control-plane node's address and measures how long it takes until the last of N hosts blocks
 // is right, from when the API server responds at the new address: before that there is nothing to publish.
 func TestBenchConvergence(t *testing.T) {
-	programs := builtPrograms(t)
+	binaries := builtBinaries(t)
 	for _, tt := range []struct {
-		overlay lab.Mesh
-		peers   int
+		gossipMesh lab.Mesh
+		peers      int
 	}{
 		{lab.Native, 10}, {lab.Native, 30}, {lab.Native, 60},
 		{lab.Weave, 60}, {lab.KopsMemberlist, 60}, {lab.Both, 60},
 	} {
 		name := fmt.Sprint(tt.peers)
-		if tt.overlay != lab.Native {
-			name = fmt.Sprintf("%s_%d", strings.ReplaceAll(string(tt.overlay), "-", "_"), tt.peers)
+		if tt.gossipMesh != lab.Native {
+			name = fmt.Sprintf("%s_%d", strings.ReplaceAll(string(tt.gossipMesh), "-", "_"), tt.peers)
 		}
 		t.Run(name, func(t *testing.T) {
 			base, err := os.MkdirTemp("", "muster-bench-")
@@ -54,7 +54,7 @@ func TestBenchConvergence(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer os.RemoveAll(base)
-			err = lab.Run(t.Context(), lab.Config{Cluster: spec(tt.peers), Start: cluster.Gossip, Mesh: tt.overlay, Dir: base, Binaries: programs, Bare: true},
+			err = lab.Run(t.Context(), lab.Config{Cluster: spec(tt.peers), Start: cluster.Gossip, Mesh: tt.gossipMesh, Dir: base, Binaries: binaries, Bare: true},
 				func(ctx context.Context, l *lab.Lab) error { return measure(ctx, l, name) })
 			if err != nil {
 				t.Fatal(err)

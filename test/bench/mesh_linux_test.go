@@ -39,7 +39,7 @@ const (
 // TestBenchMesh runs meshes of muster-peer protokube, all full participants, and measures how long after a change the last
 // hosts block is right, and what the mesh costs. Changes are made by another full participant, and then by a leaf.
 func TestBenchMesh(t *testing.T) {
-	programs := builtPrograms(t)
+	binaries := builtBinaries(t)
 	for _, peers := range []int{60, 200} {
 		t.Run(strconv.Itoa(peers), func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
@@ -55,7 +55,7 @@ func TestBenchMesh(t *testing.T) {
 					t.Error(err)
 				}
 			}()
-			if err := m.start(ctx, supervisor, programs.Peer, peers); err != nil {
+			if err := m.start(ctx, supervisor, binaries.Peer, peers); err != nil {
 				t.Fatal(err)
 			}
 			if err := m.measure(ctx); err != nil {
@@ -82,7 +82,7 @@ func (m *mesh) hostsFile(i int) string {
 	return filepath.Join(m.dir, strconv.Itoa(i), "hosts")
 }
 
-func (m *mesh) start(ctx context.Context, s *proc.Supervisor, program string, count int) error {
+func (m *mesh) start(ctx context.Context, s *proc.Supervisor, binary string, count int) error {
 	var seeds []string
 	for i := range 3 {
 		seeds = append(seeds, netip.AddrPortFrom(meshAddr(i), m.port).String())
@@ -97,7 +97,7 @@ func (m *mesh) start(ctx context.Context, s *proc.Supervisor, program string, co
 		}
 		p, err := s.Start(ctx, proc.Spec{
 			Name: "peer-" + strconv.Itoa(i),
-			Path: program,
+			Path: binary,
 			Args: []string{
 				"protokube", "--node-name", "i-" + strconv.Itoa(i), "--cluster", "bench.k8s.local",
 				"--gossip-listen", netip.AddrPortFrom(meshAddr(i), m.port).String(), "--gossip-protocol-secondary", "",

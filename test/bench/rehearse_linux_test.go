@@ -22,7 +22,7 @@ import (
 // TestBenchRehearsal rehearses the example, and then the same cluster with 1,000 workers, spread in several ways. It prints
 // the ratios of time and of peak memory, and fails if one is above 2.
 func TestBenchRehearsal(t *testing.T) {
-	muster, example := builtPrograms(t).Muster, fixture.Path("examples/atlas.k8s.local.yaml")
+	muster, example := builtBinaries(t).Muster, fixture.Path("examples/atlas.k8s.local.yaml")
 	base := rehearse(t, muster, "example", "-f", example)
 	for _, tt := range []struct {
 		groups, size int
