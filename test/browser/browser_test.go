@@ -22,18 +22,18 @@ import (
 // start starts a browser for a test.
 func start(t testing.TB) context.Context {
 	t.Helper()
-	program := ""
+	binary := ""
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
-			program = path
+			binary = path
 			break
 		}
 	}
-	if program == "" {
+	if binary == "" {
 		fixture.Missing(t, "chromium is not installed (Debian package chromium)")
 	}
 	ctx, stop := chromedp.NewExecAllocator(t.Context(), append(chromedp.DefaultExecAllocatorOptions[:],
-		chromedp.ExecPath(program), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WSURLReadTimeout(limit),
+		chromedp.ExecPath(binary), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.WSURLReadTimeout(limit),
 		chromedp.Flag("disable-quic", true), chromedp.Flag("disable-component-update", true), chromedp.Flag("hide-scrollbars", true))...)
 	t.Cleanup(stop)
 	ctx, close := chromedp.NewContext(ctx)
@@ -41,7 +41,7 @@ func start(t testing.TB) context.Context {
 	// The first run starts the browser, and lives as long as its context: it has no
 	// limit.
 	if err := chromedp.Do(ctx, chromedp.Navigate("about:blank")); err != nil {
-		t.Fatalf("start %s: %v", program, err)
+		t.Fatalf("start %s: %v", binary, err)
 	}
 	return ctx
 }
@@ -95,8 +95,8 @@ func eval[T any](s sheet, expression string) T {
 	return got
 }
 
-// look sets the screen: how wide it is, light or dark, on screen or in print.
-func (s sheet) look(width int64, scheme, media string) {
+// setScreen sets the screen: how wide it is, light or dark, on screen or in print.
+func (s sheet) setScreen(width int64, scheme, media string) {
 	s.t.Helper()
 	s.do(chromedp.EmulateViewport(width, 900), func(ctx context.Context, _ *chromedp.Target) (chromedp.Void, error) {
 		_, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{

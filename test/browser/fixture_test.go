@@ -46,9 +46,9 @@ func planned() plan.File {
 	}, may("d6f01c7e8a11", "ec2:DescribeInstances on *", "ec2:DescribeInstanceTypes on *", "s3:Get* on arn:aws:s3:::kops-state/atlas.k8s.local/addons/*", "s3:GetObject on arn:aws:s3:::kops-state/atlas.k8s.local/igconfig/node/nodes-general/nodeupconfig.yaml"))
 }
 
-func may(digest string, says ...string) []plan.Fact {
+func may(digest string, texts ...string) []plan.Fact {
 	return []plan.Fact{
-		{Subject: role, What: "permissions", Value: digest, Digest: digest, Description: says},
+		{Subject: role, What: "permissions", Value: digest, Digest: digest, Description: texts},
 		{Subject: "masters.atlas.k8s.local", What: "permissions", Value: "77ab", Digest: "77ab", Description: []string{"ec2:AttachVolume on * with StringEquals aws:ResourceTag/KubernetesCluster atlas.k8s.local"}},
 	}
 }

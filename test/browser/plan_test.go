@@ -36,12 +36,12 @@ func found(t *testing.T) plan.File {
 func TestAPlanIsReadableEverywhereAndFetchesNothing(t *testing.T) {
 	f := found(t)
 	b := start(t)
-	story := []string{"control-plane-eu-central-1a is replaced; the new one does not gossip", "a new node of nodes-general finds no seed -> it never joins"}
+	trace := []string{"control-plane-eu-central-1a is replaced; the new one does not gossip", "a new node of nodes-general finds no seed -> it never joins"}
 	for _, width := range []int64{1200, 400} {
 		for _, scheme := range []string{"light", "dark"} {
 			t.Run(fmt.Sprintf("%d wide, %s", width, scheme), func(t *testing.T) {
-				s := open(t, b, draw.HTML(f, story))
-				s.look(width, scheme, "screen")
+				s := open(t, b, draw.HTML(f, trace))
+				s.setScreen(width, scheme, "screen")
 				requests, complaints := s.overheard(func() { s.do(chromedp.Navigate(s.url)) })
 				if len(requests) != 1 || len(complaints) > 0 {
 					t.Errorf("it asked for %q, and the browser says %q; want nothing but itself, and nothing", requests, complaints)

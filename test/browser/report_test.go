@@ -34,7 +34,7 @@ func TestAReportShowsEveryStepGateAndChart(t *testing.T) {
 	for name, m := range map[string]report.Migration{"done": migrated(t), "stopped": stopped(t)} {
 		t.Run(name, func(t *testing.T) {
 			s := open(t, b, m.HTML())
-			s.look(1200, "light", "screen")
+			s.setScreen(1200, "light", "screen")
 			s.do(chromedp.Navigate(s.url))
 			if got := eval[int](s, `document.querySelectorAll('details[open] .act').length`); (got > 0) != (name == "stopped") {
 				t.Errorf("%d actions are open at first; want those of a step that was stopped, and of no other", got)
@@ -47,21 +47,21 @@ func TestAReportShowsEveryStepGateAndChart(t *testing.T) {
 			}
 			gates := 0
 			shown := eval[string](s, `document.querySelector('main').innerText`)
-			says := func(text string) {
+			texts := func(text string) {
 				if !strings.Contains(shown, text) {
 					t.Errorf("%q is not shown", text)
 				}
 			}
 			for _, step := range m.Steps {
-				says(step.Title)
+				texts(step.Title)
 				gates += len(step.Preconditions)
 				for _, a := range step.Actions {
-					says(a.What)
-					says(a.Evidence)
+					texts(a.What)
+					texts(a.Evidence)
 					gates += len(a.Gates)
 					for _, g := range a.Gates {
-						says(g.Name)
-						says(g.Reason)
+						texts(g.Name)
+						texts(g.Reason)
 					}
 				}
 			}
@@ -73,8 +73,8 @@ func TestAReportShowsEveryStepGateAndChart(t *testing.T) {
 			if got := eval[int](s, charts); got != len(m.Availability) {
 				t.Errorf("%d charts; want %d, one a path and place", got, len(m.Availability))
 			}
-			says("ec2:DescribeInstances on *") // what workers might do, and may not when it is done
-			says("grace@bastion.example"[:len("grace@bastion.example")*map[bool]int{true: 1}[name == "done"]])
+			texts("ec2:DescribeInstances on *") // what workers might do, and may not when it is done
+			texts("grace@bastion.example"[:len("grace@bastion.example")*map[bool]int{true: 1}[name == "done"]])
 		})
 	}
 }
@@ -87,7 +87,7 @@ func TestAReportFitsOnAPhone(t *testing.T) {
 	for _, width := range []int64{400, 320} {
 		t.Run(fmt.Sprint(width), func(t *testing.T) {
 			s := open(t, b, stopped(t).HTML())
-			s.look(width, "light", "screen")
+			s.setScreen(width, "light", "screen")
 			s.do(chromedp.Navigate(s.url))
 			eval[any](s, opened)
 			s.picture(fmt.Sprintf("report-%d", width))
@@ -111,7 +111,7 @@ const brokenWords = `[...document.querySelectorAll('td[data-label=by], td[data-l
 
 func TestALongReasonBreaksNoNameBesideIt(t *testing.T) {
 	s := open(t, start(t), stopped(t).HTML())
-	s.look(900, "light", "screen")
+	s.setScreen(900, "light", "screen")
 	s.do(chromedp.Navigate(s.url))
 	eval[any](s, `document.querySelector('main > table td[data-label=result]').append(' and so on'.repeat(200))`)
 	if got := eval[[]string](s, brokenWords); len(got) > 0 {
@@ -149,7 +149,7 @@ func TestAReportIsReadableInLightAndInDark(t *testing.T) {
 		for name, m := range map[string]report.Migration{"done": migrated(t), "stopped": stopped(t)} {
 			t.Run(scheme+" "+name, func(t *testing.T) {
 				s := open(t, b, m.HTML())
-				s.look(1200, scheme, "screen")
+				s.setScreen(1200, scheme, "screen")
 				s.do(chromedp.Navigate(s.url))
 				eval[any](s, opened)
 				s.picture("report-" + name + "-" + scheme)
@@ -191,7 +191,7 @@ func TestAReportNeedsNoScriptAndNoMouse(t *testing.T) {
 func TestAReportIsPrintedWithAllItsEvidence(t *testing.T) {
 	m := migrated(t)
 	s := open(t, start(t), m.HTML())
-	s.look(800, "dark", "print")
+	s.setScreen(800, "dark", "print")
 	s.do(chromedp.Navigate(s.url))
 	s.picture("report-print")
 	actions := 0

@@ -171,7 +171,7 @@ func (e *estate) serve(browser context.Context) (s sheet, stop func()) {
 	e.t.Cleanup(serving.Wait)
 	s = open(e.t, browser, "")
 	s.url = "http://" + l.Addr().String() + "/"
-	s.look(1280, "light", "screen")
+	s.setScreen(1280, "light", "screen")
 	return s, stop
 }
 
@@ -185,11 +185,11 @@ func (s sheet) visit(query string, texts ...string) {
 	s.t.Helper()
 	s.do(chromedp.Navigate(s.url + query))
 	s.until(`document.getElementById('link').textContent === 'live'`)
-	s.says(texts...)
+	s.wantText(texts...)
 }
 
-// says waits until a page shows each text.
-func (s sheet) says(texts ...string) {
+// wantText waits until a page shows each text.
+func (s sheet) wantText(texts ...string) {
 	s.t.Helper()
 	for _, text := range texts {
 		s.until(fmt.Sprintf(`document.body.innerText.includes(%q)`, text))
@@ -202,8 +202,8 @@ func (s sheet) until(condition string) {
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
 	defer cancel()
 	for ; ; time.Sleep(100 * time.Millisecond) {
-		holds, err := chromedp.Run(ctx, chromedp.Evaluate[bool](condition))
-		if holds {
+		met, err := chromedp.Run(ctx, chromedp.Evaluate[bool](condition))
+		if met {
 			return
 		}
 		if ctx.Err() != nil {

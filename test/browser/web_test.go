@@ -25,11 +25,11 @@ func TestWebFollowsARunAndKeepsTheReadersPlace(t *testing.T) {
 	s, stop := e.serve(start(t))
 	s.visit(e.page(0), "ready to migrate")
 	run := e.begin(0).steps(2)
-	s.says("2 of 7 steps", "0 of 3 replaced")
+	s.wantText("2 of 7 steps", "0 of 3 replaced")
 	eval[any](s, `document.querySelector('summary').focus()`)
 	s.do(chromedp.KeyEvent(kb.Enter))
 	run.steps(1).replace("i-0b77")
-	s.says("1 of 3 replaced", "replace i-0b77, since", "new old (gossip)", "Node i-0a13 ready", "420", "step 5, remove the temporary gossip record")
+	s.wantText("1 of 3 replaced", "replace i-0b77, since", "new old (gossip)", "Node i-0a13 ready", "420", "step 5, remove the temporary gossip record")
 	s.until(`document.activeElement === document.querySelector('summary') && document.activeElement.parentNode.open`)
 
 	s.do(chromedp.Click("#freeze"))
@@ -39,7 +39,7 @@ func TestWebFollowsARunAndKeepsTheReadersPlace(t *testing.T) {
 	s.do(chromedp.Click("#freeze"))
 	s.until(`document.querySelector('#news[role=status]').textContent.match(/^stopped step 4 .*: check of i-0b77/) !== null`)
 	stop()
-	s.says("no connection since")
+	s.wantText("no connection since")
 }
 
 func TestWebIsWorkedByKeyboardAndScreenReader(t *testing.T) {
@@ -74,21 +74,21 @@ func TestWebIsWorkedByKeyboardAndScreenReader(t *testing.T) {
 	}, chromedp.KeyEvent("team=ci"))
 	s.until(shownRows + ` === 5`)
 	s.do(chromedp.KeyEvent("x"))
-	s.says("No cluster matches")
+	s.wantText("No cluster matches")
 	s.do(chromedp.KeyEvent(kb.Backspace + kb.Tab + kb.Tab + kb.Tab))
 	e.begin(4) // the row with the focus goes to the top
-	s.says("step 1")
+	s.wantText("step 1")
 	s.until(shownRows + ` === 5 && document.activeElement === document.querySelector('#clusters a')`)
 	s.do(chromedp.KeyEvent(kb.Enter))
 	s.until(`document.querySelector('h1').textContent === 'ci-004.k8s.local'`)
 }
 
-// looksGood checks that a page fits and can be read, wide and narrow, in light and in dark.
-func (s sheet) looksGood(name string) {
+// checkLayout checks that a page fits and can be read, wide and narrow, in light and in dark.
+func (s sheet) checkLayout(name string) {
 	s.t.Helper()
 	for _, width := range []int64{1280, 390, 320} {
 		for _, scheme := range []string{"light", "dark"} {
-			s.look(width, scheme, "screen")
+			s.setScreen(width, scheme, "screen")
 			at := fmt.Sprintf("web-%s-%d-%s", name, width, scheme)
 			s.picture(at)
 			if got := eval[int64](s, `document.documentElement.scrollWidth`); got > width {
@@ -112,10 +112,10 @@ func TestWebFitsAndIsReadable(t *testing.T) {
 	e.waves(nil, 1, 4, 12)
 	s, _ := e.serve(start(t))
 	s.visit("", "2 need attention", "migrated", "step 2", "step 4", "1 of 3 done")
-	s.looksGood("fleet")
+	s.checkLayout("fleet")
 	for word, row := range map[string]int{"running": 1, "waiting for approval": 2, "stopped": 3} {
 		s.visit(e.page(row), word)
-		s.looksGood(strings.ReplaceAll(word, " ", "-"))
+		s.checkLayout(strings.ReplaceAll(word, " ", "-"))
 	}
 }
 
@@ -133,12 +133,12 @@ func TestWebShowsHostileNamesAsTextAndFetchesNothingElse(t *testing.T) {
 	requests, complaints := s.overheard(func() {
 		s.visit("", hostile, "Paused by "+closing)
 		run.replace(closing).stop(closing)
-		s.says("check of " + closing)
+		s.wantText("check of " + closing)
 		s.until(clean)
-		s.looksGood("hostile")
+		s.checkLayout("hostile")
 		s.visit(eval[string](s, `document.querySelector('#clusters a').search`), "replace "+closing)
 		s.until(clean + fmt.Sprintf(` && document.querySelector('h1').textContent === %q`, hostile))
-		s.looksGood("hostile-cluster")
+		s.checkLayout("hostile-cluster")
 	})
 	elsewhere := slices.DeleteFunc(slices.Clone(requests), func(url string) bool { return strings.HasPrefix(url, s.url) || url == "data:," })
 	if len(requests) == 0 || len(elsewhere) > 0 || len(complaints) > 0 {
@@ -147,7 +147,7 @@ func TestWebShowsHostileNamesAsTextAndFetchesNothingElse(t *testing.T) {
 
 	file := open(t, b, web.Snapshot(e.rows, time.Now()))
 	file.do(chromedp.Navigate(file.url))
-	file.says(hostile, closing)
+	file.wantText(hostile, closing)
 	eval[any](file, `document.querySelector('[value=stuck]').click()`)
 	file.until(shownRows + ` === 2 && document.images.length + document.scripts.length + document.links.length === 0`)
 }
