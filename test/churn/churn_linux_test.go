@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-const lookEvery = 100 * time.Millisecond
+const observeInterval = 100 * time.Millisecond
 
 type event struct {
 	at   time.Duration
@@ -28,7 +28,7 @@ type event struct {
 }
 
 // schedule returns the faults of a run and their ends, in order. Afterwards everything runs, with the new password.
-func (w *world) schedule(r *rand.Rand, length time.Duration) (events []event) {
+func (w *testCluster) schedule(r *rand.Rand, length time.Duration) (events []event) {
 	add := func(at time.Duration, kind string, do func()) {
 		events = append(events, event{min(at, length), kind, do})
 	}
@@ -71,7 +71,7 @@ func (w *world) schedule(r *rand.Rand, length time.Duration) (events []event) {
 }
 
 func TestNoHostsFileLosesAServerThatAnswers(t *testing.T) {
-	w := newWorld(t, filepath.Join(fixture.Env(t, "MUSTER_BIN"), "muster-peer"))
+	w := newTestCluster(t, filepath.Join(fixture.Env(t, "MUSTER_BIN"), "muster-peer"))
 	length, err := time.ParseDuration(fixture.Env(t, "CHURNTIME"))
 	w.check(err)
 	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("CHURNSEED"), "1"), 10, 64)
@@ -91,8 +91,8 @@ func TestNoHostsFileLosesAServerThatAnswers(t *testing.T) {
 
 	began := time.Now()
 	for _, e := range w.schedule(rand.New(rand.NewPCG(seed, 0)), length) {
-		for w.look(); time.Since(began) < e.at; w.look() {
-			time.Sleep(lookEvery)
+		for w.observe(); time.Since(began) < e.at; w.observe() {
+			time.Sleep(observeInterval)
 		}
 		e.do()
 		w.counts[e.kind]++

@@ -41,14 +41,14 @@ const (
 var names = []string{ourName, theirName}
 
 // A testCluster is a cluster in two zones. One goroutine uses it.
-type world struct {
+type testCluster struct {
 	*testing.T
-	program, ca string
+	binary, ca  string
 	certificate tls.Certificate
 	zones       [2]zone
 	nodes       []*node
 	counts      map[string]int // of what happened, by kind
-	lookedAt    time.Time      // when the last read of all hosts files began
+	observedAt  time.Time      // when the last read of all hosts files began
 	parted      bool
 	joinedAt    time.Time // when the last partition ended
 }
@@ -67,9 +67,9 @@ type node struct {
 	entries  map[string][]netip.Addr // in the hosts file at the last read
 }
 
-func newWorld(t *testing.T, program string) *world {
+func newTestCluster(t *testing.T, binary string) *testCluster {
 	ca := testca.New(t)
-	w := &world{T: t, program: program, ca: filepath.Join(t.TempDir(), "ca.crt"), certificate: ca.Issue(t, names...), zones: newZones(t)}
+	w := &testCluster{T: t, binary: binary, ca: filepath.Join(t.TempDir(), "ca.crt"), certificate: ca.Issue(t, names...), zones: newZones(t)}
 	w.counts = make(map[string]int)
 	w.check(os.WriteFile(w.ca, ca.PEM(), 0o644))
 	for i := range allNodes {
@@ -83,7 +83,7 @@ func newWorld(t *testing.T, program string) *world {
 	return w
 }
 
-func (w *world) check(err error) {
+func (w *testCluster) check(err error) {
 	w.Helper()
 	if err != nil {
 		w.Fatal(err)
@@ -91,7 +91,7 @@ func (w *world) check(err error) {
 }
 
 // start starts a node's peer, unless it runs.
-func (w *world) start(n *node) {
+func (w *testCluster) start(n *node) {
 	switch {
 	case n.ours != nil || n.theirs != nil:
 	case n.index < ourNodes:
@@ -101,8 +101,8 @@ func (w *world) start(n *node) {
 	}
 }
 
-func (w *world) startOurs(n *node) {
-	cmd := exec.Command(w.program, "--cloud=metal", "--cluster="+clusterName, "--node-name="+n.addr.String(),
+func (w *testCluster) startOurs(n *node) {
+	cmd := exec.Command(w.binary, "--cloud=metal", "--cluster="+clusterName, "--node-name="+n.addr.String(),
 		fmt.Sprintf("--gossip-listen=%s:3999", n.addr), fmt.Sprintf("--gossip-listen-secondary=%s:4000", n.addr), "--gossip-secret="+n.secret,
 		fmt.Sprintf("--seeds=%s,%s,%s", w.nodes[0].addr, w.nodes[1].addr, w.nodes[2].addr),
 		"--ca="+w.ca, "--hosts-file="+n.dir+"/hosts", "--state-dir="+n.dir, "--status=off")
@@ -120,7 +120,7 @@ func (w *world) startOurs(n *node) {
 }
 
 // startTheirs starts a stand-in that dials the seeds, another of ours and another stand-in.
-func (w *world) startTheirs(n *node) {
+func (w *testCluster) startTheirs(n *node) {
 	n.zone.must(w.T, func() error {
 		n.theirs = realpeer.StartMesh(w.T, n.addr.String(), netip.AddrPortFrom(n.addr, 3999), n.secret)
 		return nil
@@ -134,7 +134,7 @@ func (w *world) startTheirs(n *node) {
 }
 
 // kill ends a node's peer without warning, and fails if it has ended by itself.
-func (w *world) kill(n *node) {
+func (w *testCluster) kill(n *node) {
 	if n.ours != nil {
 		n.ours.Process.Kill()
 		if n.ours.Wait(); n.ours.ProcessState.Exited() {
@@ -151,21 +151,21 @@ func (w *world) kill(n *node) {
 }
 
 // freeze lets a muster-peer run for a moment, and then no more until it is thawed.
-func (w *world) freeze(n *node) {
+func (w *testCluster) freeze(n *node) {
 	if w.thaw(n); n.ours != nil {
 		time.Sleep(time.Millisecond)
 		w.check(n.ours.Process.Signal(syscall.SIGSTOP))
 	}
 }
 
-func (w *world) thaw(n *node) {
+func (w *testCluster) thaw(n *node) {
 	if n.ours != nil {
 		w.check(n.ours.Process.Signal(syscall.SIGCONT))
 	}
 }
 
 // serve starts or stops a node's API server.
-func (w *world) serve(n *node, up bool) {
+func (w *testCluster) serve(n *node, up bool) {
 	switch {
 	case up && n.server == nil:
 		n.server = &http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}), ErrorLog: log.New(io.Discard, "", 0)}
@@ -183,7 +183,7 @@ func (w *world) serve(n *node, up bool) {
 }
 
 // serving returns what the records should say.
-func (w *world) serving() string {
+func (w *testCluster) serving() string {
 	var all []netip.Addr
 	for _, n := range w.nodes[:controlPlane] {
 		if n.server != nil {
@@ -194,13 +194,13 @@ func (w *world) serving() string {
 }
 
 // publish has the stand-in for dns-controller write, if it runs.
-func (w *world) publish() {
+func (w *testCluster) publish() {
 	if writer := w.nodes[allNodes-1].theirs; writer != nil {
 		writer.Put("dns/local/A/"+theirName, w.serving())
 	}
 }
 
-func (w *world) part(parted bool) {
+func (w *testCluster) part(parted bool) {
 	if parted == w.parted {
 		return
 	}
@@ -213,13 +213,13 @@ func (w *world) part(parted bool) {
 // settling is how long a server must have been within a node's reach to count as one that answers: a check that began before may fail.
 const settling = 25 * time.Second
 
-func (w *world) answers(server, to *node) bool {
-	near := server.zone == to.zone || !w.parted && w.lookedAt.Sub(w.joinedAt) > settling
-	return near && server.server != nil && w.lookedAt.Sub(server.backAt) > settling
+func (w *testCluster) answers(server, to *node) bool {
+	near := server.zone == to.zone || !w.parted && w.observedAt.Sub(w.joinedAt) > settling
+	return near && server.server != nil && w.observedAt.Sub(server.backAt) > settling
 }
 
-// look reads all hosts files, and fails if one has lost a server that answers, or its last.
-func (w *world) look() {
+// observe reads all hosts files, and fails if one has lost a server that answers, or its last.
+func (w *testCluster) observe() {
 	began := time.Now()
 	for _, n := range w.nodes[:ourNodes] {
 		for _, name := range names {
@@ -235,39 +235,39 @@ func (w *world) look() {
 			n.entries[name] = is
 		}
 	}
-	w.lookedAt = began
+	w.observedAt = began
 }
 
-func (w *world) judge(n, lost *node, name string, left []netip.Addr) {
+func (w *testCluster) judge(n, lost *node, name string, left []netip.Addr) {
 	if len(left) == 0 || w.answers(lost, n) {
 		w.Fatalf("%s has lost %s for %s, and has %v\n%s", n.addr, lost.addr, name, left, n.log())
 	}
 	w.counts["removed-rightly"]++
 }
 
-func (w *world) lookup(n *node, name string) []netip.Addr {
+func (w *testCluster) lookup(n *node, name string) []netip.Addr {
 	content, err := os.ReadFile(n.dir + "/hosts")
 	w.check(err)
 	return hosts.Lookup(content, name)
 }
 
 // agree waits until every node has just the servers that run.
-func (w *world) agree(when string) {
+func (w *testCluster) agree(when string) {
 	began := time.Now()
-	w.look()
+	w.observe()
 	for _, n := range w.nodes {
 		for _, name := range names {
-			for ; n.believes(name) != w.serving(); w.look() {
+			for ; n.resolve(name) != w.serving(); w.observe() {
 				if time.Since(began) > 5*time.Minute {
-					w.Fatalf("%s %s has %q for %s; want %s\n%s", when, n.addr, n.believes(name), name, w.serving(), n.log())
+					w.Fatalf("%s %s has %q for %s; want %s\n%s", when, n.addr, n.resolve(name), name, w.serving(), n.log())
 				}
-				time.Sleep(lookEvery)
+				time.Sleep(observeInterval)
 			}
 		}
 	}
 }
 
-func (n *node) believes(name string) string {
+func (n *node) resolve(name string) string {
 	if n.theirs != nil {
 		return n.theirs.Value("dns/local/A/" + name)
 	}
