@@ -25,15 +25,15 @@ func TestClusterReconcileAbortsAndRollsBack(t *testing.T) {
 	s.wantExit(3, func() *command { return s.reconcile(nil, "--gate-exec", "tickets="+gate) }, "paused by ", ": a look around; end the pause with: muster reconcile resume")
 	s.do(0, "reconcile", "resume")
 	s.do(0, "reconcile", "abort")
-	s.policyBridge(true)
+	s.wantTemporaryPolicy(true)
 	s.do(0, "reconcile", "abort", "--yes")
-	s.policyBridge(false)
+	s.wantTemporaryPolicy(false)
 	s.do(4, "reconcile", "cluster", "--plan", "plan.yaml", "--yes")
 
 	s.do(0, "plan", "cluster", "--to", "hybrid", "-o", "plan.yaml")
 	s.kopsFails()
 	s.do(4, "reconcile", "abort", "--yes") // kOps may have narrowed the role that workers need
-	s.policyBridge(true)
+	s.wantTemporaryPolicy(true)
 	c := s.runUntil(`done: replace i-`)
 	if err := c.cmd.Process.Signal(syscall.SIGINT); err != nil {
 		t.Fatal(err)

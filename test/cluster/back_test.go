@@ -46,8 +46,8 @@ func (s *scene) rollBack() {
 	s.Fatal("this machine is too slow")
 }
 
-// policyBridge checks whether a role has a policy of muster's.
-func (s *scene) policyBridge(want bool) {
+// wantTemporaryPolicy checks whether a role has a policy of muster's.
+func (s *scene) wantTemporaryPolicy(want bool) {
 	s.Helper()
 	got := false
 	for _, r := range s.observe().Cloud.Roles {
@@ -74,6 +74,6 @@ func (s *scene) gossipsAgain() {
 			}
 		}
 	}
-	s.policyBridge(false)
+	s.wantTemporaryPolicy(false)
 	s.checkKubernetes()
 }

@@ -131,9 +131,9 @@ func TestClusterMigratesWithoutALostProbe(t *testing.T) {
 	}
 	workers := 0
 	for _, n := range after.Nodes {
-		for program, p := range n.Components {
+		for binary, p := range n.Components {
 			if p.Gossip {
-				t.Errorf("%s on %s still gossips", program, n.Name)
+				t.Errorf("%s on %s still gossips", binary, n.Name)
 			}
 		}
 		if n.Role != "worker" {

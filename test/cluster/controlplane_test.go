@@ -40,22 +40,22 @@ type controlPlane struct {
 }
 
 // binaries are the binaries of a control plane and the environment variables with their paths.
-var programs = map[string]string{"etcd": "ETCD", "kube-apiserver": "KUBE_APISERVER", "kube-controller-manager": "KUBE_CONTROLLER_MANAGER"}
+var binaries = map[string]string{"etcd": "ETCD", "kube-apiserver": "KUBE_APISERVER", "kube-controller-manager": "KUBE_CONTROLLER_MANAGER"}
 
-func program(t *testing.T, name string) string {
+func binaryPath(t *testing.T, name string) string {
 	t.Helper()
-	if programs[name] == "" { // it is one of ours
+	if binaries[name] == "" { // it is one of ours
 		return filepath.Join(os.Getenv("MUSTER_BIN"), name)
 	}
-	return fixture.Env(t, programs[name])
+	return fixture.Env(t, binaries[name])
 }
 
 // startControlPlane starts the API of a cluster, until the test ends. Its certificate is signed by ca, or by one of its own
 // if that is nil.
 func startControlPlane(t *testing.T, cluster string, ca *testca.Authority) *controlPlane {
 	t.Helper()
-	for name := range programs {
-		program(t, name)
+	for name := range binaries {
+		binaryPath(t, name)
 	}
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
@@ -154,7 +154,7 @@ func run(t *testing.T, name string, args ...string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(program(t, name), args...)
+	cmd := exec.Command(binaryPath(t, name), args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

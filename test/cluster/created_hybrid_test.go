@@ -10,8 +10,8 @@ import (
 
 // A crossing is a migration of a cluster that the real kOps made, by the real kOps 1.36 and muster reconcile.
 // Its nodes are fakes; test/e2e has real ones, and the migration that begins with gossip.
-func TestCrossingOfAClusterThatWasCreatedHybrid(t *testing.T) {
-	s := newCrossing(t, "hybrid-1.36")
-	s.cross("hybrid", cluster.None)
+func TestMigrationOfAClusterThatWasCreatedHybrid(t *testing.T) {
+	s := newMigration(t, "hybrid-1.36")
+	s.migrate("hybrid", cluster.None)
 	s.belongsToKops()
 }

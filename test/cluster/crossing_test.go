@@ -22,7 +22,7 @@ type realScene struct {
 	site *site
 }
 
-func newCrossing(t *testing.T, sample string) *realScene {
+func newMigration(t *testing.T, sample string) *realScene {
 	t.Helper()
 	s := &realScene{scene: loadScene(t, sample)}
 	s.realKops()
@@ -34,10 +34,10 @@ func newCrossing(t *testing.T, sample string) *realScene {
 }
 
 // stand starts the cluster's control plane and its machines.
-func (s *realScene) stand() { s.standIn(func() kopstest.Environment { return s.site }) }
+func (s *realScene) stand() { s.standWith(func() kopstest.Environment { return s.site }) }
 
 // standWith is stand with machines that boot in an environment which builds on the site.
-func (s *realScene) standIn(world func() kopstest.Environment) {
+func (s *realScene) standWith(environment func() kopstest.Environment) {
 	s.Helper()
 	ca := s.clusterCA()
 	s.kube = startControlPlane(s.T, s.name, ca)
@@ -46,12 +46,12 @@ func (s *realScene) standIn(world func() kopstest.Environment) {
 		o, err := s.store.Get(ctx, store.Paths(s.name).NodeConfig("node", group))
 		return o.Data, err
 	})
-	s.overlay = s.startOverlay()
-	s.overlay.controllers = s.site.dialController
-	s.overlay.kubelets.HandleFunc("GET /containerLogs/{namespace}/{pod}/{container}", s.runProbePod)
+	s.mesh = s.startMesh()
+	s.mesh.controllers = s.site.dialController
+	s.mesh.kubelets.HandleFunc("GET /containerLogs/{namespace}/{pod}/{container}", s.runProbePod)
 	s.publishControlPlane()
-	s.site.gossip = s.overlay.worker
-	s.play(world())
+	s.site.gossip = s.mesh.worker
+	s.play(environment())
 	s.exportKubeconfig()
 }
 
@@ -79,14 +79,14 @@ func (s *realScene) publishControlPlane() {
 	}
 	var sides []gossip.Connector
 	var changes []gossip.Change
-	for overlay, port := range map[gossip.Mesh]string{gossip.Weave: meshPort, gossip.Memberlist: memberlistPort} {
+	for mesh, port := range map[gossip.Mesh]string{gossip.Weave: meshPort, gossip.Memberlist: memberlistPort} {
 		var at []netip.AddrPort
-		for _, ports := range s.overlay.at {
+		for _, ports := range s.mesh.at {
 			at = append(at, netip.MustParseAddrPort(ports[port]))
 		}
-		sides = append(sides, gossip.NewConnector(overlay, at, nil, nil))
+		sides = append(sides, gossip.NewConnector(mesh, at, nil, nil))
 		for _, name := range []string{"api.internal.", "kops-controller.internal."} {
-			c, _, err := gossip.Publication{Name: name + s.name, Addrs: addrs}.Changes(overlay, nil, time.Now())
+			c, _, err := gossip.Publication{Name: name + s.name, Addrs: addrs}.Changes(mesh, nil, time.Now())
 			if err != nil {
 				s.Fatal(err)
 			}
@@ -98,15 +98,15 @@ func (s *realScene) publishControlPlane() {
 	go func() {
 		written <- gossip.Maintain(ctx, sides, gossip.MaintainOptions{Changes: changes, Timeout: 30 * time.Second}, func(gossip.Event) {})
 	}()
-	s.wantHostsEntry(s.overlay, addrs[0].String())
+	s.wantHostsEntry(s.mesh, addrs[0].String())
 	cancel()
 	if err := <-written; err != nil {
 		s.Fatal(err)
 	}
 }
 
-// cross makes a plan and carries it out, through mishaps if there are any.
-func (s *realScene) cross(name string, to cluster.DNSMode, mishaps ...func()) {
+// migrate makes a plan and carries it out, through mishaps if there are any.
+func (s *realScene) migrate(name string, to cluster.DNSMode, mishaps ...func()) {
 	s.Helper()
 	s.measure(name, to, func() {
 		s.do(0, "plan", "cluster", "--to", string(to), "-o", "plan.yaml")
@@ -139,7 +139,7 @@ func (s *realScene) measure(name string, to cluster.DNSMode, migrate func()) {
 	switch {
 	case failed > 0 || m.Status != "done":
 		verdict = "lost"
-	case time.Since(began) > crossingTime:
+	case time.Since(began) > migrationTimeout:
 		verdict = "late"
 	}
 	s.tell(fmt.Sprintf("minutes %s-to-%s %.1f\n", name, to, time.Since(began).Minutes()))
@@ -184,5 +184,5 @@ func (s *realScene) tell(line string) {
 	}
 }
 
-// crossingTime is how long a migration of six instances may take on two cores that other tests share.
-const crossingTime = 15 * time.Minute
+// migrationTimeout is how long a migration of six instances may take on two cores that other tests share.
+const migrationTimeout = 15 * time.Minute

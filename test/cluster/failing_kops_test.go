@@ -16,10 +16,10 @@ import (
 
 // The real kOps panics, and is then denied a permission half-way through its update. Each time the run stops with the cause,
 // and goes on once that is mended.
-func TestCrossingByHybridWithAKopsThatFails(t *testing.T) {
-	s := newCrossing(t, "gossip-1.35")
-	s.cross("gossip-by-hybrid", cluster.Hybrid, s.kopsPanics, s.kopsIsDenied)
-	s.cross("gossip-by-hybrid", cluster.None)
+func TestMigrationByHybridWithAKopsThatFails(t *testing.T) {
+	s := newMigration(t, "gossip-1.35")
+	s.migrate("gossip-by-hybrid", cluster.Hybrid, s.kopsPanics, s.kopsIsDenied)
+	s.migrate("gossip-by-hybrid", cluster.None)
 	s.belongsToKops()
 }
 
@@ -48,5 +48,5 @@ func (s *realScene) kopsIsDenied() {
 	denying := startDenyingAWS(s.T, s.aws, func(call string) bool { return call == "CreateLaunchTemplateVersion" })
 	s.wantStop(func() *command { return s.reconcile(denying.environ()) },
 		"kops update: interrupted, because a permission is missing: LaunchTemplate/nodes-us-east-1a."+s.name+": UnauthorizedOperation", "tasks are done")
-	s.policyBridge(true)
+	s.wantTemporaryPolicy(true)
 }

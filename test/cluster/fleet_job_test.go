@@ -140,8 +140,8 @@ func (k *kubelet) harass(ctx context.Context, index int, pod *os.Process) {
 func (k *kubelet) runPod(alive context.Context, pod corev1.Pod) {
 	k.setStatus(pod, `{"phase": "Running", "conditions": [{"type": "Ready", "status": "True"}]}`)
 	cmd := k.container(alive, pod)
-	var said bytes.Buffer
-	cmd.Stdout, cmd.Stderr = &said, &said
+	var output bytes.Buffer
+	cmd.Stdout, cmd.Stderr = &output, &output
 	index, err := strconv.Atoi(pod.Annotations[batchv1.JobCompletionIndexAnnotation])
 	if err := errors.Join(err, cmd.Start()); err != nil {
 		k.Logf("pod %s, which may have been deleted: %v", pod.Name, err)
@@ -151,7 +151,7 @@ func (k *kubelet) runPod(alive context.Context, pod corev1.Pod) {
 	go func() { cmd.Wait(); ended() }()
 	k.harass(running, index, cmd.Process)
 	<-running.Done()
-	out := said.Bytes()
+	out := output.Bytes()
 	code, phase := cmd.ProcessState.ExitCode(), corev1.PodFailed
 	switch code {
 	case 0:
@@ -168,7 +168,7 @@ func (k *kubelet) runPod(alive context.Context, pod corev1.Pod) {
 // are expanded as the comment of [corev1.Container.Args] says.
 func (k *kubelet) container(alive context.Context, pod corev1.Pod) *exec.Cmd {
 	c := pod.Spec.Containers[0]
-	cmd, replace := exec.CommandContext(alive, program(k.T, "muster")), []string{"$$", "$"}
+	cmd, replace := exec.CommandContext(alive, binaryPath(k.T, "muster")), []string{"$$", "$"}
 	for _, e := range c.Env {
 		if e.ValueFrom != nil { // metadata.labels['KEY'], which the controller adds
 			e.Value = pod.Labels[strings.Split(e.ValueFrom.FieldRef.FieldPath, "'")[1]]

@@ -75,7 +75,7 @@ func (f *labFleet) keepUp(from, to int) {
 		if f.isUp[i] = want; want {
 			args = []string{"lab", "up", "--dir", lab.Dir, "-f", f.file(fmt.Sprint(i))}
 		}
-		if out, err := exec.Command(program(f.T, "muster"), args...).CombinedOutput(); err != nil {
+		if out, err := exec.Command(binaryPath(f.T, "muster"), args...).CombinedOutput(); err != nil {
 			f.Errorf("muster %s: %v\n%s", args, err, out)
 		}
 		os.MkdirAll(labctl.StoreDir(lab.Dir), 0o755) // lab up clears its directory
@@ -91,7 +91,7 @@ func (f *labFleet) muster(ctx context.Context, args ...string) (code int, output
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-time.Minute))
 		defer cancel()
 	}
-	cmd := exec.CommandContext(ctx, program(f.T, "muster"), append([]string{"fleet"}, args...)...)
+	cmd := exec.CommandContext(ctx, binaryPath(f.T, "muster"), append([]string{"fleet"}, args...)...)
 	cmd.Dir = f.dir
 	out, _ := cmd.CombinedOutput()
 	return cmd.ProcessState.ExitCode(), string(out)

@@ -20,9 +20,9 @@ import (
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )
 
-// overlay is the cluster's gossip: muster-peer protokube for each control-plane node and one worker, on loopback. The API
+// gossipMesh is the cluster's gossip: muster-peer protokube for each control-plane node and one worker, on loopback. The API
 // server forwards ports to them through a fake kubelet.
-type overlay struct {
+type gossipMesh struct {
 	kubelet netip.AddrPort // of all nodes
 	worker  string         // the worker's hosts file
 	// controllers connects to the kops-controller of a node; nil where none runs.
@@ -39,10 +39,10 @@ const (
 	memberlistPort = "4000"
 )
 
-// startOverlay starts a peer for each current control-plane node and for one worker. Later nodes do not gossip.
-func (s *scene) startOverlay() *overlay {
+// startMesh starts a peer for each current control-plane node and for one worker. Later nodes do not gossip.
+func (s *scene) startMesh() *gossipMesh {
 	s.Helper()
-	o := &overlay{at: make(map[string]map[string]string), kubelets: http.NewServeMux()}
+	o := &gossipMesh{at: make(map[string]map[string]string), kubelets: http.NewServeMux()}
 	seeds := ""
 	for _, g := range s.observe().Cloud.Groups {
 		for _, i := range g.Instances {
@@ -80,7 +80,7 @@ func (s *scene) startOverlay() *overlay {
 }
 
 // forward implements a kubelet's /portForward/NAMESPACE/POD. The pod's name ends in its node's.
-func (o *overlay) forward(w http.ResponseWriter, r *http.Request) {
+func (o *gossipMesh) forward(w http.ResponseWriter, r *http.Request) {
 	pod, ok := strings.CutPrefix(r.URL.Path, "/portForward/kube-system/")
 	at := strings.LastIndex(pod, "-i-")
 	if !ok || at < 0 {
@@ -108,7 +108,7 @@ func (s *scene) wantNoDNSController() {
 }
 
 // wantHostsEntry waits until the worker's hosts file has an address for the API.
-func (s *scene) wantHostsEntry(o *overlay, addr string) {
+func (s *scene) wantHostsEntry(o *gossipMesh, addr string) {
 	s.Helper()
 	eventually(s.T, time.Minute, "a worker's hosts file leads to "+addr, func(context.Context) error {
 		data, err := os.ReadFile(o.worker)

@@ -21,7 +21,7 @@ func TestClusterReconcileActsOnTheClusterThatWasNamed(t *testing.T) {
 	s, ca := loadScene(t, "gossip-1.35"), testca.New(t)
 	s.kube = startControlPlane(t, s.name, ca)
 	s.environ()
-	s.overlay = s.startOverlay()
+	s.mesh = s.startMesh()
 	s.play(nil)
 	other := startControlPlane(t, "other.k8s.local", nil)
 	s.do(0, "plan", "cluster", "--to", "none", "-o", "plan.yaml")

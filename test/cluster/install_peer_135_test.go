@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-func TestCrossingPutOffByAPeerThatKops135Installs(t *testing.T) {
+func TestMigrationPutOffByAPeerThatKops135Installs(t *testing.T) {
 	s := loadScene(t, "gossip-1.35")
 	s.installPeer(cluster.RoleNode, "node", s.kopsBefore)
 }

@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-func TestCrossingPutOffByAPeerOnTheControlPlane(t *testing.T) {
+func TestMigrationPutOffByAPeerOnTheControlPlane(t *testing.T) {
 	s := loadScene(t, "hybrid-1.36")
 	s.installPeer(cluster.RoleControlPlane, "control-plane", s.kops)
 }

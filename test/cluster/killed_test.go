@@ -17,8 +17,8 @@ import (
 const kills = 10
 
 // A run that is killed in the middle of the real kOps's updates, again and again, ends like one that was not.
-func TestCrossingThatIsKilled(t *testing.T) {
-	s := newCrossing(t, "gossip-1.35")
+func TestMigrationThatIsKilled(t *testing.T) {
+	s := newMigration(t, "gossip-1.35")
 	before, joined := instances(s.observe().Cloud), s.site.joined()
 	s.do(0, "plan", "cluster", "--to", "none", "-o", "plan.yaml")
 	points := rand.New(rand.NewPCG(1, 36))

@@ -13,8 +13,8 @@ import (
 )
 
 // The real kOps 1.36 judges the spec before step 1. Every call that could change the state store or the cloud is denied and counted.
-func TestCrossingBeginsWithAPreviewOfKops(t *testing.T) {
-	s := newCrossing(t, "gossip-1.35")
+func TestMigrationBeginsWithAPreviewOfKops(t *testing.T) {
+	s := newMigration(t, "gossip-1.35")
 	readOnly := startDenyingAWS(t, s.aws, func(call string) bool { return !reads.MatchString(call) })
 	kubeconfig, err := os.ReadFile(os.Getenv("KUBECONFIG"))
 	if err != nil {

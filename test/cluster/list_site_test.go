@@ -42,12 +42,12 @@ import (
 // listSite is a site with one control-plane node and no load balancer. Machines run muster-agent with the arguments and the
 // configuration that kOps rendered, or that the DaemonSet has. Only fetching it and systemd are left out.
 type listSite struct {
-	scene    *realScene
-	dir      string
-	vpc      addresstest.VPC
-	machines map[string]*machine // by instance; the booter's alone
-	born     int
-	held     atomic.Pointer[relay] // the API at the floating IP
+	scene      *realScene
+	dir        string
+	vpc        addresstest.VPC
+	machines   map[string]*machine // by instance; the booter's alone
+	launched   int
+	floatingIP atomic.Pointer[relay] // the API at the floating IP
 
 	mu      sync.Mutex                // guards what follows
 	samples map[string][]probe.Sample // through local balancers, by instance
@@ -107,7 +107,7 @@ func (l *listSite) Prepare(ctx context.Context, seen *observe.Cluster) error {
 	return errors.Join(errs...)
 }
 
-// Boot implements [kopstest.World].
+// Boot implements [kopstest.Environment].
 func (l *listSite) Boot(ctx context.Context, g cloud.Group, i cloud.Instance) (err error) {
 	m := &machine{}
 	switch boot := kopstest.UserData(g, i); {
@@ -236,7 +236,7 @@ func (l *listSite) deliver(m *machine, i cloud.Instance) error {
 		r.send(netip.AddrPortFrom(i.Addr, port))
 		m.stops = append(m.stops, func() { r.Close() })
 		if port == 443 {
-			l.held.Store(r)
+			l.floatingIP.Store(r)
 		}
 	}
 	m.serves, m.stops = true, append(m.stops, func() {
@@ -290,8 +290,8 @@ func (l *listSite) bootWorker(ctx context.Context, m *machine, g cloud.Group, i 
 	if err != nil {
 		return err
 	}
-	l.born++
-	local := fmt.Sprintf("127.1.0.%d", l.born)
+	l.launched++
+	local := fmt.Sprintf("127.1.0.%d", l.launched)
 	node := strings.NewReplacer("/run/muster", dir, "/var/lib/kubelet", dir, "127.0.0.1", local).Replace(fileAsset(config, boot, "/etc/muster/node.yaml")) +
 		fmt.Sprintf("node: %s\nstateDir: %s/state\nhosts: {path: %[2]s/hosts}\nstatus: {listen: '%s:7948'}\n", i.ID, dir, local)
 	if err := errors.Join(os.WriteFile(dir+"/node.yaml", []byte(node), 0o600), os.WriteFile(dir+"/ca.crt", []byte(boot.CA), 0o600), l.writeKubeconfig(dir, i.ID)); err != nil {

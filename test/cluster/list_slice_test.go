@@ -43,12 +43,12 @@ func (l *listSite) workersFollowTheSlice() {
 		s.Fatal(err)
 	}
 	l.eachWorker("has heard of the node's own address", func(dir string) error {
-		return shell(fmt.Sprintf("%s status --config %s/node.yaml | grep '%s:443 *standby *up'", program(s.T, "muster-agent"), dir, member.Addr))
+		return shell(fmt.Sprintf("%s status --config %s/node.yaml | grep '%s:443 *standby *up'", binaryPath(s.T, "muster-agent"), dir, member.Addr))
 	})
 	l.wantHosts(member.FloatingIPs[0])
-	l.held.Load().send()
+	l.floatingIP.Load().send()
 	l.wantHosts(member.Addr, member.FloatingIPs[0]) // an adopted address stays, behind those that answer
-	l.held.Load().send(netip.AddrPortFrom(member.Addr, 443))
+	l.floatingIP.Load().send(netip.AddrPortFrom(member.Addr, 443))
 	l.wantHosts(member.FloatingIPs[0])
 }
 

@@ -19,11 +19,11 @@ import (
 )
 
 // A cluster without a load balancer crosses along a list, with muster-agent itself on its nodes.
-func TestCrossingAlongAList(t *testing.T) {
+func TestMigrationAlongAList(t *testing.T) {
 	s := &realScene{scene: loadScene(t, "gossip-1.35-no-lb")}
 	s.realKops()
 	var l *listSite
-	s.standIn(func() kopstest.Environment { l = newListSite(s); return l })
+	s.standWith(func() kopstest.Environment { l = newListSite(s); return l })
 	before := instances(s.observe().Cloud)
 
 	s.do(0, "plan", "cluster", "--endpoints", "list", "-o", "list.yaml")
@@ -66,7 +66,7 @@ func (l *listSite) replaceControlPlaneWhileAWorkerJoins() {
 	}
 	for _, g := range s.observe().Cloud.Groups {
 		for _, i := range g.Living() {
-			for g.Role == cluster.RoleNode && !l.reachedSince(i.ID, ended) || g.Role == cluster.RoleControlPlane && !holds(i.Addr.String()) {
+			for g.Role == cluster.RoleNode && !l.reachedSince(i.ID, ended) || g.Role == cluster.RoleControlPlane && !ownsFloatingIP(i.Addr.String()) {
 				if time.Since(ended) > commandTimeout {
 					s.Fatalf("%s of %s has not found its way; %s", i.ID, g.Name, s.booter)
 				}
@@ -77,7 +77,7 @@ func (l *listSite) replaceControlPlaneWhileAWorkerJoins() {
 }
 
 // ownsFloatingIP asks the floating IP daemon that a node has started by itself.
-func holds(node string) bool {
+func ownsFloatingIP(node string) bool {
 	answer, err := (&http.Client{Timeout: 5 * time.Second}).Get(fmt.Sprintf("http://%s:%d/", node, kopshook.FloatingIPStatusPort))
 	return err == nil && answer.Body.Close() == nil && answer.StatusCode == http.StatusOK
 }

@@ -19,20 +19,20 @@ import (
 func eachWay(t *testing.T, name string, begin func(*testing.T) (*realScene, func())) {
 	t.Run("at once", func(t *testing.T) {
 		s, mishap := begin(t)
-		s.cross(name, cluster.None, mishap)
+		s.migrate(name, cluster.None, mishap)
 		s.belongsToKops()
 	})
 	t.Run("by hybrid", func(t *testing.T) {
 		s, mishap := begin(t)
-		s.cross(name+"-by-hybrid", cluster.Hybrid, mishap)
-		s.cross(name+"-by-hybrid", cluster.None)
+		s.migrate(name+"-by-hybrid", cluster.Hybrid, mishap)
+		s.migrate(name+"-by-hybrid", cluster.None)
 		s.belongsToKops()
 	})
 }
 
 // kOps's name for the target group of prod.k8s.local has two dashes in a row, and with one control-plane node its load
 // balancer stands in a zone without a target. One group has a warm pool, the other spot instances and a role of its owner's.
-func TestCrossingOfAClusterThatKops135Makes(t *testing.T) {
+func TestMigrationOfAClusterThatKops135Makes(t *testing.T) {
 	const warm, spot = "nodes-us-east-1a", "nodes-us-east-1b"
 	eachWay(t, "prod-warm-spot", func(t *testing.T) (*realScene, func()) {
 		s := emptyAccount(t, "prod.k8s.local")
@@ -83,9 +83,9 @@ func (s *realScene) spotEnds(group string) {
 	}
 }
 
-func TestCrossingWithAClassicLoadBalancer(t *testing.T) {
+func TestMigrationWithAClassicLoadBalancer(t *testing.T) {
 	eachWay(t, "classic", func(t *testing.T) (*realScene, func()) {
-		s := newCrossing(t, "gossip-1.35-classic-lb")
+		s := newMigration(t, "gossip-1.35-classic-lb")
 		return s, s.replaceClassic
 	})
 }

@@ -15,19 +15,19 @@ import (
 	"github.com/muster-dev/muster/test/manual"
 )
 
-// The run is interrupted once a node has its floating IP. TestCrossingAlongAList has the other steps.
+// The run is interrupted once a node has its floating IP. TestMigrationAlongAList has the other steps.
 func TestManualMigratesToFloatingIPs(t *testing.T) {
 	s := &realScene{scene: loadScene(t, "gossip-1.35-no-lb")}
 	s.realKops()
 	var site *listSite
-	s.standIn(func() kopstest.Environment { site = newListSite(s); return site })
+	s.standWith(func() kopstest.Environment { site = newListSite(s); return site })
 	r := reader{manual.NewShell(t, s.dir), s.scene}
 
 	r.Run(0, "muster plan cluster --to none --endpoints list -o plan.yaml")
 	// Only a release knows where its agent is, and the name of the sample's image does not tell its distribution.
 	agent := manual.Append("--cloud-init --agent-image registry.example.com/muster-agent --agent-url https://downloads.example.com/muster-agent --agent-sha256 " + strings.Repeat("0", 64))
 	run := r.Start("muster reconcile cluster --plan plan.yaml --yes", agent, shortWaits)
-	run.Await("the API is served at a floating IP", func() bool { return site.held.Load() != nil })
+	run.Await("the API is served at a floating IP", func() bool { return site.floatingIP.Load() != nil })
 	run.Interrupt()
 	if node := s.living(cluster.RoleControlPlane)[0]; len(node.FloatingIPs) != 1 {
 		t.Errorf("the control-plane node has the floating IPs %v, want one", node.FloatingIPs)
@@ -73,7 +73,7 @@ func TestManualMigratesWithTerraform(t *testing.T) {
 		workers      = "aws_launch_template.nodes-us-east-1a-atlas-k8s-local"
 		controlPlane = "aws_launch_template.control-plane-us-east-1a-masters-atlas-k8s-local"
 	)
-	s := newCrossing(t, "gossip-1.35")
+	s := newMigration(t, "gossip-1.35")
 	r := reader{manual.NewShell(t, s.dir), s.scene}
 	r.Write("bin/terraform", fakeTerraform)
 	r.Write("kops-1.36", fmt.Sprintf("#!/bin/sh\nexec %s \"$@\"\n", os.Getenv("KOPS")))

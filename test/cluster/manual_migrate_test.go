@@ -141,9 +141,9 @@ func TestManualRecoversFromAStoppedRun(t *testing.T) {
 	if st := r.status(); st.Reached != 4 || r.usesNone() {
 		t.Errorf("%d steps remain after a rollback to step 4; the spec has None: %v", st.Reached, r.usesNone())
 	}
-	r.s.policyBridge(true)
+	r.s.wantTemporaryPolicy(true)
 	r.reconcile(0, "muster reconcile rollback atlas.k8s.local --kops-before ./kops-1.35 --yes")
-	r.s.policyBridge(false)
+	r.s.wantTemporaryPolicy(false)
 
 	r.Run(0, "muster plan cluster --to none --context atlas.k8s.local -o plan.yaml")
 	r.crashInACustomCheck()
@@ -159,7 +159,7 @@ func TestManualRecoversFromAStoppedRun(t *testing.T) {
 	r.wantPaused(false)
 
 	r.reconcile(0, "muster reconcile abort atlas.k8s.local --yes")
-	r.s.policyBridge(false)
+	r.s.wantTemporaryPolicy(false)
 	if st := r.status(); st.Over != "aborted" || !r.usesNone() {
 		t.Errorf("the run is %q after an abort; the spec still has None: %v", st.Over, r.usesNone())
 	}

@@ -98,7 +98,7 @@ func (s *scene) nothingGossips() {
 			s.Errorf("workers may reach port %d of the control plane: %s", port, got)
 		}
 	}
-	s.policyBridge(false)
+	s.wantTemporaryPolicy(false)
 	s.checkKubernetes()
 	s.do(0, "plan", "cluster", "--to", "none")
 }

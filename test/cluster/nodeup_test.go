@@ -33,7 +33,7 @@ import (
 // nodeConfigs reads the node configuration of a group of workers from the state store.
 type nodeConfigs func(ctx context.Context, group string) ([]byte, error)
 
-// Boot implements [kopstest.World]: it does what nodeup does, as far as that depends on finding the control plane
+// Boot implements [kopstest.Environment]: it does what nodeup does, as far as that depends on finding the control plane
 // (v1.36.2:upup/pkg/fi/nodeup/command.go). A control-plane node needs only its IAM role.
 func (s *site) Boot(ctx context.Context, g cloud.Group, i cloud.Instance) error {
 	s.mu.Lock()
@@ -48,9 +48,9 @@ func (s *site) Boot(ctx context.Context, g cloud.Group, i cloud.Instance) error 
 	w, err := s.nodeup(ctx, seen, g, i)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	delete(s.trouble, i.ID)
+	delete(s.problems, i.ID)
 	if err != nil {
-		s.trouble[i.ID] = fmt.Sprintf("%s of %s: %v", i.ID, g.Name, err)
+		s.problems[i.ID] = fmt.Sprintf("%s of %s: %v", i.ID, g.Name, err)
 		return err
 	}
 	s.workers[i.ID] = w

@@ -43,7 +43,7 @@ func (s *realScene) runProbePod(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(node.alive, cancel)()
-	cmd := exec.CommandContext(ctx, program(s.T, "muster"), args...)
+	cmd := exec.CommandContext(ctx, binaryPath(s.T, "muster"), args...)
 	cmd.Stdout = flushing{w}
 	cmd.Stderr = cmd.Stdout
 	_ = cmd.Run() // until it is killed; one that ends sooner has measured nothing, which stops the run
@@ -89,11 +89,11 @@ func (f flushing) Write(p []byte) (int, error) {
 // sent them is left.
 func (s *realScene) wantMeasuredEverywhere(m report.Migration) {
 	s.Helper()
-	vantages := []string{"operator"}
+	probeSources := []string{"operator"}
 	for _, g := range s.observe().Spec.GroupsOf(cluster.RoleNode) {
-		vantages = append(vantages, "workers of "+g.Name)
+		probeSources = append(probeSources, "workers of "+g.Name)
 	}
-	for _, v := range vantages {
+	for _, v := range probeSources {
 		if !slices.ContainsFunc(m.Availability, func(a probe.Availability) bool { return a.ProbeSource == v && a.Sent > 0 }) {
 			s.Errorf("the report has no probe of %s: %+v", v, m.Availability)
 		}

@@ -47,7 +47,7 @@ type scene struct {
 	kube     *controlPlane
 	store    store.Store
 	provider *aws.Provider
-	overlay  *overlay
+	mesh     *gossipMesh
 	booter   *kopstest.Booter
 
 	stopPlaying func() // ends what play began
@@ -62,7 +62,7 @@ func newScene(t *testing.T, sample string) *scene {
 	s := loadScene(t, sample)
 	s.kube = startControlPlane(t, s.name, nil)
 	s.environ()
-	s.overlay = s.startOverlay()
+	s.mesh = s.startMesh()
 	s.play(nil)
 	return s
 }
@@ -89,7 +89,7 @@ func loadScene(t *testing.T, sample string) *scene {
 // play makes machines boot and kubelets work, until the test ends. Without a site a model of nodeup decides who joins.
 func (s *scene) play(at kopstest.Environment) {
 	s.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.typed, Kubelets: s.overlay.kubelet, Environment: at}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.typed, Kubelets: s.mesh.kubelet, Environment: at}
 	ctx, stop := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })
@@ -114,11 +114,11 @@ func (s *scene) environ() {
 	if err != nil {
 		s.Fatal(err)
 	}
-	programs := s.TempDir()
-	if err := os.Symlink(self, filepath.Join(programs, "kops")); err != nil {
+	binaries := s.TempDir()
+	if err := os.Symlink(self, filepath.Join(binaries, "kops")); err != nil {
 		s.Fatal(err)
 	}
-	s.Setenv("PATH", programs+":"+os.Getenv("PATH"))
+	s.Setenv("PATH", binaries+":"+os.Getenv("PATH"))
 }
 
 // acting returns the arguments of a muster reconcile that changes the cluster.

@@ -43,7 +43,7 @@ type site struct {
 	relays      map[netip.AddrPort]*relay
 	controllers map[netip.AddrPort]*controller
 	workers     map[string]*worker
-	trouble     map[string]string // why an instance is no node, by its ID
+	problems    map[string]string // why an instance is no node, by its ID
 }
 
 var _ kopstest.Environment = (*site)(nil)
@@ -56,7 +56,7 @@ func newSite(t *testing.T, cluster string, api string, ca *testca.Authority, sto
 	}
 	s := &site{
 		t: t, cluster: cluster, api: netip.MustParseAddrPort(api), ca: ca, store: store, elb: elbv2.NewFromConfig(c), ec2: ec2.NewFromConfig(c),
-		relays: make(map[netip.AddrPort]*relay), controllers: make(map[netip.AddrPort]*controller), workers: make(map[string]*worker), trouble: make(map[string]string),
+		relays: make(map[netip.AddrPort]*relay), controllers: make(map[netip.AddrPort]*controller), workers: make(map[string]*worker), problems: make(map[string]string),
 	}
 	t.Cleanup(s.close)
 	return s
@@ -169,17 +169,17 @@ func (s *site) forward(at netip.AddrPort, to ...netip.AddrPort) error {
 
 // balance makes a load balancer forward.
 func (s *site) balance(ctx context.Context, lb cloud.LoadBalancer, there map[netip.AddrPort]bool) error {
-	cross, zones := true, map[netip.Addr]string{}
+	migrate, zones := true, map[netip.Addr]string{}
 	if lb.Class == "network" {
 		var err error
-		if cross, zones, err = s.zones(ctx, lb); err != nil {
+		if migrate, zones, err = s.zones(ctx, lb); err != nil {
 			return err
 		}
 	}
 	for _, l := range lb.Listeners {
 		for _, addr := range lb.Addresses {
 			var to []netip.AddrPort
-			for _, id := range receives(l, func(id string) bool { return cross || s.instance(id).Zone == zones[addr] }) {
+			for _, id := range receives(l, func(id string) bool { return migrate || s.instance(id).Zone == zones[addr] }) {
 				to = append(to, netip.AddrPortFrom(s.instance(id).Addr, uint16(l.Port)))
 			}
 			at := netip.AddrPortFrom(addr, uint16(l.Port))
@@ -193,13 +193,13 @@ func (s *site) balance(ctx context.Context, lb cloud.LoadBalancer, there map[net
 }
 
 // zones returns whether a load balancer sends across zones, and the zone of each of its addresses.
-func (s *site) zones(ctx context.Context, lb cloud.LoadBalancer) (cross bool, of map[netip.Addr]string, err error) {
+func (s *site) zones(ctx context.Context, lb cloud.LoadBalancer) (migrate bool, of map[netip.Addr]string, err error) {
 	attributes, err := s.elb.DescribeLoadBalancerAttributes(ctx, &elbv2.DescribeLoadBalancerAttributesInput{LoadBalancerArn: &lb.ID})
 	if err != nil {
 		return false, nil, err
 	}
 	for _, a := range attributes.Attributes {
-		cross = cross || aws.ToString(a.Key) == "load_balancing.cross_zone.enabled" && aws.ToString(a.Value) == "true"
+		migrate = migrate || aws.ToString(a.Key) == "load_balancing.cross_zone.enabled" && aws.ToString(a.Value) == "true"
 	}
 	interfaces, err := s.ec2.DescribeNetworkInterfaces(ctx, &ec2.DescribeNetworkInterfacesInput{})
 	if err != nil {
@@ -211,7 +211,7 @@ func (s *site) zones(ctx context.Context, lb cloud.LoadBalancer) (cross bool, of
 			of[addr] = aws.ToString(n.AvailabilityZone)
 		}
 	}
-	return cross, of, nil
+	return migrate, of, nil
 }
 
 func (s *site) instance(id string) cloud.Instance {

@@ -16,8 +16,8 @@ import (
 )
 
 // The stand-in that quick tests use makes the same difference to a cluster as the real kOps, by each update that plans have.
-func TestCrossingUpdatesAreTheSameByTheStandIn(t *testing.T) {
-	story := func(name string, kops func(*scene, ...string)) (worlds []string) {
+func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
+	trace := func(name string, kops func(*scene, ...string)) (worlds []string) {
 		t.Run(name, func(t *testing.T) {
 			s := loadScene(t, "gossip-1.35")
 			s.realKops()
@@ -36,8 +36,8 @@ func TestCrossingUpdatesAreTheSameByTheStandIn(t *testing.T) {
 		})
 		return worlds
 	}
-	want := story("real", func(s *scene, args ...string) { s.kops(args...) })
-	got := story("stand-in", func(s *scene, args ...string) {
+	want := trace("real", func(s *scene, args ...string) { s.kops(args...) })
+	got := trace("stand-in", func(s *scene, args ...string) {
 		if out := new(strings.Builder); kopstest.Main(args, out, out) != 0 {
 			s.Fatal(out)
 		}

@@ -55,7 +55,7 @@ func newVersus(t *testing.T, workers, maxSurge int) *versus {
 	t.Helper()
 	s := &realScene{scene: loadScene(t, "gossip-1.35")}
 	s.realKops()
-	s.standIn(func() kopstest.Environment { return &machines{site: s.site, kube: s.kube.client} })
+	s.standWith(func() kopstest.Environment { return &machines{site: s.site, kube: s.kube.client} })
 	v := &versus{
 		scene: s.scene, site: s.site, scaling: autoscaling.NewFromConfig(s.awsConfig()),
 		startingPoint: &startingPoint{root: t, workers: workers, oldVersion: s.group(workerGroup).Template.Version},

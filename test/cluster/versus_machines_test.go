@@ -57,21 +57,21 @@ type machines struct {
 	site *site
 	kube kubernetes.Interface
 
-	mu    sync.Mutex     // guards what follows
-	all   []*fakeMachine // in order of launch
-	looks int
+	mu           sync.Mutex     // guards what follows
+	all          []*fakeMachine // in order of launch
+	observations int
 }
 
 var _ kopstest.NodeEditor = (*machines)(nil)
 
-// Look implements [kopstest.World].
+// Prepare implements [kopstest.Environment].
 func (ms *machines) Prepare(ctx context.Context, seen *observe.Cluster) error {
 	if err := ms.site.Prepare(ctx, seen); err != nil {
 		return err
 	}
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
-	ms.looks++
+	ms.observations++
 	living := make(map[string]bool)
 	for _, g := range seen.Cloud.Groups {
 		for _, i := range g.Living() {
@@ -114,7 +114,7 @@ func (ms *machines) find(id string) *fakeMachine {
 
 func (ms *machines) has(m *fakeMachine, d defect) bool { return m.faulty && ms.fault.defect == d }
 
-// Boot implements [kopstest.World]. Each node gets the pod of a CNI add-on.
+// Boot implements [kopstest.Environment]. Each node gets the pod of a CNI add-on.
 func (ms *machines) Boot(ctx context.Context, _ cloud.Group, i cloud.Instance) error {
 	ms.mu.Lock()
 	defer ms.mu.Unlock()
@@ -162,14 +162,14 @@ func (ms *machines) EditNode(n *corev1.Node) {
 // settle waits until Nodes and pods reflect all changes so far: for the look that is under way, a whole one, and the start
 // of the next.
 func (ms *machines) settle(ctx context.Context) error {
-	looks := func() int {
+	observations := func() int {
 		ms.mu.Lock()
 		defer ms.mu.Unlock()
-		return ms.looks
+		return ms.observations
 	}
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for until := looks() + 3; looks() < until; {
+	for until := observations() + 3; observations() < until; {
 		select {
 		case <-time.After(20 * time.Millisecond):
 		case <-ctx.Done():

@@ -13,7 +13,7 @@ import (
 )
 
 // A migration by the real kOps 1.36 is interrupted and rolled back with the real 1.35, and no worker notices.
-func TestCrossingAndBack(t *testing.T) {
+func TestMigrationAndRollback(t *testing.T) {
 	before := fixture.Env(t, "KOPS_BEFORE")
 	for name, place := range map[string]string{
 		"from the canary":                 `done: replace i-`,
@@ -21,7 +21,7 @@ func TestCrossingAndBack(t *testing.T) {
 		"from the control plane's update": `step +\d+/\d+ +update the control plane's launch templates(?s:.*)Cluster changes have been applied`,
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := newCrossing(t, "gossip-1.35")
+			s := newMigration(t, "gossip-1.35")
 			s.do(0, "plan", "cluster", "--to", "none", "-o", "plan.yaml")
 			c := s.runUntil(place)
 			if err := c.cmd.Process.Signal(syscall.SIGINT); err != nil {
@@ -38,8 +38,8 @@ func TestCrossingAndBack(t *testing.T) {
 					if sent, failed, what := s.site.probed(); failed > 0 {
 						t.Errorf("%d of %d probes of workers failed: %s", failed, sent, strings.Join(what, "; "))
 					}
-					if topology := s.observe().Spec.DNSMode(kops.Release135); topology != cluster.Gossip {
-						t.Errorf("the spec asks for %s", topology)
+					if mode := s.observe().Spec.DNSMode(kops.Release135); mode != cluster.Gossip {
+						t.Errorf("the spec asks for %s", mode)
 					}
 					return
 				case c.starved():

@@ -8,7 +8,7 @@ import (
 )
 
 // A dry run of kOps validates the spec and builds every task of it.
-func TestCrossingSpecsThatMusterWritesAreTakenByKops(t *testing.T) {
+func TestMigrationSpecsThatMusterWritesAreAcceptedByKops(t *testing.T) {
 	for _, balancer := range []string{"public", "internal"} {
 		t.Run(balancer, func(t *testing.T) {
 			s := emptyAccount(t, "written.k8s.local")
@@ -16,8 +16,8 @@ func TestCrossingSpecsThatMusterWritesAreTakenByKops(t *testing.T) {
 				"--image=ami-1e749f67", "--control-plane-size=m5.large", "--node-size=m5.large", "--yes")
 			s.do(0, "edit", "cluster", "--set", "spec.api.loadBalancer.crossZoneLoadBalancing=true", "--yes")
 			s.do(0, "install", "--via", "kops", "--program", "https://downloads.example.com/muster-agent", "--sha256", strings.Repeat("0a", 32), "--yes")
-			if said := s.kops("update", "cluster"); !strings.Contains(said, "NetworkLoadBalancer/") {
-				t.Errorf("kOps would make no load balancer:\n%s", said)
+			if output := s.kops("update", "cluster"); !strings.Contains(output, "NetworkLoadBalancer/") {
+				t.Errorf("kOps would make no load balancer:\n%s", output)
 			}
 		})
 	}
