@@ -14,10 +14,10 @@ import (
 
 // installAgent adds muster-agent to the cluster's spec, for the workers that are launched after the next kops update.
 func (c *cluster) installAgent(flags ...string) {
-	program, err := os.ReadFile(bin("muster-agent"))
+	binary, err := os.ReadFile(bin("muster-agent"))
 	c.must(err)
 	c.run(muster, append([]string{
-		"install", "--via", "kops", "--yes", "--program", "https://" + mirror.Host + "/muster-agent", "--sha256", fmt.Sprintf("%x", sha256.Sum256(program)),
+		"install", "--via", "kops", "--yes", "--program", "https://" + mirror.Host + "/muster-agent", "--sha256", fmt.Sprintf("%x", sha256.Sum256(binary)),
 	}, flags...)...)
 }
 

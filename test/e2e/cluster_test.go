@@ -36,7 +36,7 @@ type clusterSpec struct {
 	workerImages      []image // one worker for each; those of an image form an instance group
 	zones             int     // if more than controlPlaneNodes; the load balancer has an address in each
 	usesTerraform     bool    // kOps generates Terraform, and OpenTofu applies it
-	topologyNone      bool    // kOps 1.36 creates the cluster, without gossip
+	dnsNone           bool    // kOps 1.36 creates the cluster, without gossip
 	// editManifest changes the manifest before kOps creates the cluster from it; may be nil.
 	editManifest func(c *cluster, manifest []byte) []byte
 	// beforeLaunch runs when the spec is in the state store, and no instance exists yet; may be nil.

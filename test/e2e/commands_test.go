@@ -23,29 +23,29 @@ var (
 const commandTimeout = time.Hour
 
 // command returns a command that the operator types.
-func (c *cluster) command(program string, args ...string) *exec.Cmd {
+func (c *cluster) command(binary string, args ...string) *exec.Cmd {
 	ctx, cancel := context.WithTimeout(c.Context(), commandTimeout)
 	c.Cleanup(cancel)
-	cmd := exec.CommandContext(ctx, program, args...)
+	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir = scratch()
 	return cmd
 }
 
 // output runs a command that has to succeed, and returns its standard output.
-func (c *cluster) output(program string, args ...string) string {
+func (c *cluster) output(binary string, args ...string) string {
 	c.Helper()
-	out, err := c.command(program, args...).Output()
+	out, err := c.command(binary, args...).Output()
 	if failed, ok := errors.AsType[*exec.ExitError](err); ok {
-		c.Fatalf("%s %s: %v\n%s%s", program, strings.Join(args, " "), err, out, failed.Stderr)
+		c.Fatalf("%s %s: %v\n%s%s", binary, strings.Join(args, " "), err, out, failed.Stderr)
 	}
 	c.must(err)
 	return string(out)
 }
 
 // run runs a command that has to succeed, and logs its output.
-func (c *cluster) run(program string, args ...string) {
+func (c *cluster) run(binary string, args ...string) {
 	c.Helper()
-	c.follow(c.command(program, args...), func(string) {})
+	c.follow(c.command(binary, args...), func(string) {})
 }
 
 // follow is run, and passes each line of the output to react.

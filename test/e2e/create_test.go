@@ -51,7 +51,7 @@ func (c *cluster) create() {
 	c.installKops(kops136)
 
 	kops, dns := kops135, "private" // which is gossip for a name that ends in .k8s.local
-	if c.topologyNone {
+	if c.dnsNone {
 		kops, dns = kops136, "none"
 	}
 	zones := func(n int) string { return strings.Join([]string{"us-east-1a", "us-east-1b", "us-east-1c"}[:n], ",") }

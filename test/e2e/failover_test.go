@@ -30,7 +30,7 @@ const (
 
 // failoverCluster has a load balancer with two addresses.
 var failoverCluster = clusterSpec{
-	controlPlaneNodes: 1, zones: 2, topologyNone: true,
+	controlPlaneNodes: 1, zones: 2, dnsNone: true,
 	workerImages: []image{debian12.in(plainGroup), debian12.in(agentGroup), debian12.in(proxiedGroup)},
 	beforeLaunch: func(c *cluster) { c.installAgent("--instance-group", agentGroup, "--instance-group", proxiedGroup) },
 }

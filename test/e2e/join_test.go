@@ -32,7 +32,7 @@ var (
 	addressList = []netip.Addr{netip.MustParseAddr("172.20.255.253"), netip.MustParseAddr("172.20.255.254")}
 
 	withAddressList = clusterSpec{
-		controlPlaneNodes: 1, workerImages: []image{debian12}, topologyNone: true,
+		controlPlaneNodes: 1, workerImages: []image{debian12}, dnsNone: true,
 		editManifest: removeLoadBalancer, beforeLaunch: installAddressList,
 	}
 )

@@ -13,13 +13,13 @@ import (
 // installOperatorTools puts the programs that the printed commands call first into PATH.
 func (c *cluster) installOperatorTools() {
 	c.must(os.MkdirAll(scratch("path"), 0o755))
-	for name, program := range map[string]string{
+	for name, binary := range map[string]string{
 		"kops": kops136, "terraform": openTofu, "muster": muster,
 		"aws": bin("e2e", "_clients", "bin", "aws"), "kubectl": bin("e2e", "_clients", "bin", "kubectl"),
 	} {
-		_, err := os.Stat(program)
+		_, err := os.Stat(binary)
 		c.must(err)
-		c.must(os.Symlink(program, scratch("path", name)))
+		c.must(os.Symlink(binary, scratch("path", name)))
 	}
 	c.Setenv("PATH", scratch("path")+":"+os.Getenv("PATH"))
 	c.Setenv("AWS_CA_BUNDLE", os.Getenv("SSL_CERT_FILE"))
