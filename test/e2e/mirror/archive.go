@@ -64,15 +64,15 @@ const libraryDir = "/usr/lib/x86_64-linux-gnu"
 func (a archive) addLibraries(rootFS string) {
 	queue := slices.Collect(maps.Values(a.copies))
 	for ; len(queue) > 0; queue = queue[1:] {
-		program, err := elf.Open(queue[0])
+		binary, err := elf.Open(queue[0])
 		if err != nil {
 			continue // not a program
 		}
-		libraries, _ := program.ImportedLibraries() // none if it is linked statically
-		if program.Section(".interp") != nil {
+		libraries, _ := binary.ImportedLibraries() // none if it is linked statically
+		if binary.Section(".interp") != nil {
 			a.copies["/lib64/ld-linux-x86-64.so.2"] = filepath.Join(rootFS, libraryDir, "ld-linux-x86-64.so.2")
 		}
-		_ = program.Close()
+		_ = binary.Close()
 		for _, library := range libraries {
 			if name := filepath.Join(libraryDir, library); a.copies[name] == "" {
 				a.copies[name] = filepath.Join(rootFS, name)

@@ -23,24 +23,24 @@ type image struct {
 
 // image returns the image of a name, without its repository, and of a release such as 1.36.
 func (m *Mirror) image(name, release string) (image, bool) {
-	program := func(at, from string) image {
+	binary := func(at, from string) image {
 		return image{entrypoint: at, archive: archive{copies: map[string]string{at: from}}}
 	}
 	switch name {
 	case "kube-apiserver", "kube-controller-manager", "kube-scheduler":
-		return program("/usr/local/bin/"+name, filepath.Join(m.Bin, name)), true
+		return binary("/usr/local/bin/"+name, filepath.Join(m.Bin, name)), true
 	case "kube-proxy":
-		i := program("/usr/local/bin/"+name, filepath.Join(m.Bin, name))
+		i := binary("/usr/local/bin/"+name, filepath.Join(m.Bin, name))
 		m.addIptables(&i.archive)
 		return i, true
 	case "kops-controller", "channels", "kube-apiserver-healthcheck", "kops-utils-cp":
-		return program("/ko-app/"+name, m.kops(release, name)), true
+		return binary("/ko-app/"+name, m.kops(release, name)), true
 	case "dns-controller":
-		i := program("/ko-app/"+name, m.kops(release, name))
+		i := binary("/ko-app/"+name, m.kops(release, name))
 		i.user = "65532" // its pod has runAsNonRoot and names no user
 		return i, true
 	case "muster":
-		return program("/usr/bin/muster", filepath.Join(m.Bin, name)), true
+		return binary("/usr/bin/muster", filepath.Join(m.Bin, name)), true
 	case "etcd-manager-slim":
 		return image{entrypoint: "/ko-app/etcd-manager", archive: archive{
 			copies: map[string]string{"/etcd": filepath.Join(m.Bin, "etcd"), "/bin/busybox": m.debian("usr/bin/busybox")},
