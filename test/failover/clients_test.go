@@ -300,11 +300,11 @@ func (c *clients) pingEnded(i int, began time.Time, err error) {
 }
 
 func ping(conn *tls.Conn, in *answers, wait time.Duration) error {
-	return say(conn, in, pingLine, wait)
+	return echo(conn, in, pingLine, wait)
 }
 
-// say sends a line and waits for its echo.
-func say(conn *tls.Conn, in *answers, words string, wait time.Duration) error {
+// echo sends a line and waits for its echo.
+func echo(conn *tls.Conn, in *answers, words string, wait time.Duration) error {
 	conn.SetDeadline(time.Now().Add(wait))
 	if _, err := io.WriteString(conn, words); err != nil {
 		return err

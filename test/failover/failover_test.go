@@ -70,7 +70,7 @@ func TestFailover(t *testing.T) {
 	if err != nil || rounds < 0 {
 		t.Fatalf("ROUNDS is %q, want a number from 1", os.Getenv("ROUNDS"))
 	}
-	w := newWorld(t, 6, lasting)
+	w := newTestbed(t, 6, lasting)
 	w.crowd()
 	w.addRivals()
 	for _, r := range rows() {
@@ -99,7 +99,7 @@ func TestFailover(t *testing.T) {
 }
 
 // crowd prints how long all clients take to reconnect directly to one server, a lower bound for rows in which all have to.
-func (w *world) crowd() {
+func (w *testbed) crowd() {
 	w.t.Helper()
 	w.stopClients()
 	defer w.startClients()
@@ -126,7 +126,7 @@ func phases(n int) []time.Duration {
 
 // run plays the fault once, at a point of the beat that begins with the rivals' start, and returns the report of muster-agent's
 // clients and then of each rival's. A total outage is longer by as much, or it would always end at the same point of TCP's beat.
-func (r row) run(w *world, phase time.Duration) []report {
+func (r row) run(w *testbed, phase time.Duration) []report {
 	// Connections do not move back: after the last fault the victim has none.
 	w.restartClients()
 	time.Sleep((beat + phase - time.Since(w.rivalsStarted)%beat) % beat)
@@ -170,7 +170,7 @@ func (r row) run(w *world, phase time.Duration) []report {
 }
 
 // recovery waits until all connections have worked for stableFor.
-func (w *world) recovery(s since) report {
+func (w *testbed) recovery(s since) report {
 	w.t.Helper()
 	began := time.Now()
 	good := time.Time{}
@@ -208,7 +208,7 @@ func printResult(name string, r report, total bool, lasts time.Duration) {
 
 // alternatingOutages takes each server down in turn for 16 s, the next one before the previous one is back: k3s's agents got stuck if that
 // took longer than 15 s.
-func alternatingOutages(w *world) {
+func alternatingOutages(w *testbed) {
 	const away, overlap = 16 * time.Second, 2 * time.Second
 	w.restartClients()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Minute+recoveryTimeout)

@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 }
 
 // binariesDir returns the directory of the built binaries, and skips the test where they cannot run in namespaces.
-func programs(t testing.TB) string {
+func binariesDir(t testing.TB) string {
 	t.Helper()
 	bin := fixture.Env(t, "MUSTER_BIN")
 	if err := netns.Check(); err != nil {
@@ -73,11 +73,11 @@ func lengthAndSeed(t *testing.T, run string) (length time.Duration, seed uint64)
 	return length, seed
 }
 
-func run(ctx context.Context, program string, args ...string) error {
+func run(ctx context.Context, binaryPath string, args ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	if out, err := exec.CommandContext(ctx, program, args...).CombinedOutput(); err != nil {
-		return fmt.Errorf("%s %q: %w: %s", program, args, err, out)
+	if out, err := exec.CommandContext(ctx, binaryPath, args...).CombinedOutput(); err != nil {
+		return fmt.Errorf("%s %q: %w: %s", binaryPath, args, err, out)
 	}
 	return nil
 }

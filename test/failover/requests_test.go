@@ -37,7 +37,7 @@ func (c *clients) ask(conn *tls.Conn, in *answers, line string, wait time.Durati
 	c.mu.Lock()
 	c.unanswered[r] = struct{}{}
 	c.mu.Unlock()
-	err := say(conn, in, line, wait)
+	err := echo(conn, in, line, wait)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if r.ended = time.Now(); err == nil {

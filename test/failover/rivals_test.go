@@ -16,7 +16,7 @@ import (
 
 // A rival is another balancer on the same worker, with clients of its own, which lives through the same faults.
 type rival struct {
-	world   *world
+	testbed *testbed
 	name    string
 	addr    string
 	path    string // of the program
@@ -74,7 +74,7 @@ listen api
 %s`
 
 // addRivals puts HAProxy beside muster-agent, as kubespray runs it and tuned.
-func (w *world) addRivals() {
+func (w *testbed) addRivals() {
 	w.t.Helper()
 	haproxy := fixture.Command(w.t, "haproxy", "haproxy")
 	var servers strings.Builder
@@ -82,7 +82,7 @@ func (w *world) addRivals() {
 		fmt.Fprintf(&servers, "    server s%d %s check check-ssl verify none\n", i+1, m.addr())
 	}
 	for i, kind := range []struct{ name, config string }{{"haproxy-kubespray", kubespray}, {"haproxy-tuned", tuned}} {
-		r := &rival{world: w, name: kind.name, addr: fmt.Sprintf("127.0.0.1:%d", 6445+i), path: haproxy}
+		r := &rival{testbed: w, name: kind.name, addr: fmt.Sprintf("127.0.0.1:%d", 6445+i), path: haproxy}
 		if err := os.WriteFile(w.path(r.name+".cfg"), fmt.Appendf(nil, kind.config, r.addr, servers.String()), 0o600); err != nil {
 			w.t.Fatal(err)
 		}
@@ -95,19 +95,19 @@ func (w *world) addRivals() {
 }
 
 func (r *rival) start() {
-	w := r.world
+	w := r.testbed
 	r.process = w.start(r.name, r.path, w.worker, "-db", "-f", w.path(r.name+".cfg"))
 	r.clients = w.start(r.name+"-clients", w.self, w.worker, "clients", r.addr, w.path(testca.CA), strconv.Itoa(w.lasting), r.socket())
 }
 
-func (r *rival) socket() string { return r.world.path(r.name + ".sock") }
+func (r *rival) socket() string { return r.testbed.path(r.name + ".sock") }
 
 // restart spreads the connections over all servers again.
 func (r *rival) restart() {
-	r.world.t.Helper()
+	r.testbed.t.Helper()
 	for _, p := range []*proc.Process{r.clients, r.process} {
 		if err := p.Kill(); err != nil {
-			r.world.t.Fatal(err)
+			r.testbed.t.Fatal(err)
 		}
 		<-p.Exited()
 	}
@@ -115,18 +115,18 @@ func (r *rival) restart() {
 }
 
 func (r *rival) report(s since) (got report, err error) {
-	return got, post(r.world.t.Context(), r.socket(), "/report", s, &got)
+	return got, post(r.testbed.t.Context(), r.socket(), "/report", s, &got)
 }
 
 // waitServed waits until all long-lived connections work.
 func (r *rival) waitServed() {
-	r.world.t.Helper()
+	r.testbed.t.Helper()
 	for began := time.Now(); time.Since(began) < time.Minute; time.Sleep(200 * time.Millisecond) {
 		if got, err := r.report(since{After: began}); err == nil && got.Unusable == 0 {
 			return
 		}
 	}
-	r.world.t.Fatalf("%s does not serve:\n%s", r.name, r.process.Tail(10))
+	r.testbed.t.Fatalf("%s does not serve:\n%s", r.name, r.process.Tail(10))
 }
 
 // rivalPatience is how long a rival may take until its connections work again. One that needs longer is not waited for.
@@ -137,12 +137,12 @@ const never = math.MaxInt32
 
 // recovery waits until the rival's connections work again.
 func (r *rival) recovery(s since) report {
-	r.world.t.Helper()
+	r.testbed.t.Helper()
 	for ; ; time.Sleep(50 * time.Millisecond) {
 		got, err := r.report(s)
 		switch {
 		case err != nil:
-			r.world.t.Fatal(err)
+			r.testbed.t.Fatal(err)
 		case got.Unusable == 0:
 			return got
 		case time.Since(s.Moment) > rivalPatience:
@@ -171,7 +171,7 @@ func summarize(rounds [][]report) []report {
 }
 
 // compare prints how muster-agent, which is first, and its rivals came through a fault.
-func (w *world) compare(row string, all []report) {
+func (w *testbed) compare(row string, all []report) {
 	if len(all) == 1 {
 		return
 	}
@@ -183,7 +183,7 @@ func (w *world) compare(row string, all []report) {
 }
 
 // printRounds prints the time of each round, which a median hides.
-func (w *world) printRounds(row string, rounds [][]report) {
+func (w *testbed) printRounds(row string, rounds [][]report) {
 	if len(rounds) == 1 {
 		return
 	}

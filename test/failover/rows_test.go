@@ -11,16 +11,16 @@ import (
 // row is one fault.
 type row struct {
 	name  string
-	fault func(w *world)
-	undo  func(w *world)
+	fault func(w *testbed)
+	undo  func(w *testbed)
 	// back ends the total outage; nil without one.
-	back func(w *world)
+	back func(w *testbed)
 	// totalOutage is the length of the total outage; 0 means totalOutage.
 	totalOutage time.Duration
 	// lasts is how long a fault lasts that ends by itself: nothing can work again before.
 	lasts time.Duration
 	// ends is for a server that shuts down in order: it ends after orderly.
-	ends func(w *world)
+	ends func(w *testbed)
 	// answers says that the server answers whatever it was asked, if in the end: new connections count during the fault.
 	answers bool
 	// dead is how many servers, from the first, answer nothing any more.
@@ -42,20 +42,20 @@ func (r row) rounds() int {
 }
 
 func rows() []row {
-	victim := func(w *world) *machine { return w.servers[0] }
+	victim := func(w *testbed) *machine { return w.servers[0] }
 	simple := func(name string, on func(*mode, bool)) row {
 		return row{
 			name:    name,
-			fault:   func(w *world) { victim(w).set(func(m *mode) { on(m, true) }) },
-			undo:    func(w *world) { victim(w).set(func(m *mode) { on(m, false) }) },
+			fault:   func(w *testbed) { victim(w).set(func(m *mode) { on(m, true) }) },
+			undo:    func(w *testbed) { victim(w).set(func(m *mode) { on(m, false) }) },
 			answers: true,
 		}
 	}
 	ending := func(name string, on func(*mode, bool)) row {
 		r := simple(name, on)
 		r.dead = 1
-		r.ends = func(w *world) { victim(w).kill() }
-		r.undo = func(w *world) {
+		r.ends = func(w *testbed) { victim(w).kill() }
+		r.undo = func(w *testbed) {
 			on(&victim(w).mode, false)
 			victim(w).start()
 		}
@@ -65,36 +65,36 @@ func rows() []row {
 		{
 			name:  "crash",
 			dead:  1,
-			fault: func(w *world) { victim(w).kill() },
-			undo:  func(w *world) { victim(w).start() },
+			fault: func(w *testbed) { victim(w).kill() },
+			undo:  func(w *testbed) { victim(w).start() },
 		},
 		{
 			name:   "stopped",
 			silent: true,
 			dead:   1,
-			fault:  func(w *world) { victim(w).signal(syscall.SIGSTOP) },
-			undo:   func(w *world) { victim(w).signal(syscall.SIGCONT) },
+			fault:  func(w *testbed) { victim(w).signal(syscall.SIGSTOP) },
+			undo:   func(w *testbed) { victim(w).signal(syscall.SIGCONT) },
 		},
 		{
 			name:   "cable-pulled",
 			silent: true,
 			dead:   1,
-			fault:  func(w *world) { w.cut(victim(w).Name) },
-			undo:   func(w *world) { w.restore(victim(w).Name) },
+			fault:  func(w *testbed) { w.cut(victim(w).Name) },
+			undo:   func(w *testbed) { w.restore(victim(w).Name) },
 		},
 		{
 			name:   "one-way-to-server",
 			silent: true,
 			dead:   1,
-			fault:  func(w *world) { w.blackhole(w.worker, victim(w).IPv4) },
-			undo:   func(w *world) { w.clearNeighbour(w.worker, victim(w).IPv4) },
+			fault:  func(w *testbed) { w.blackhole(w.worker, victim(w).IPv4) },
+			undo:   func(w *testbed) { w.clearNeighbour(w.worker, victim(w).IPv4) },
 		},
 		{
 			name:   "one-way-from-server",
 			silent: true,
 			dead:   1,
-			fault:  func(w *world) { w.blackhole(victim(w).Node, w.worker.IPv4) },
-			undo:   func(w *world) { w.clearNeighbour(victim(w).Node, w.worker.IPv4) },
+			fault:  func(w *testbed) { w.blackhole(victim(w).Node, w.worker.IPv4) },
+			undo:   func(w *testbed) { w.clearNeighbour(victim(w).Node, w.worker.IPv4) },
 		},
 		simple("reject", func(m *mode, on bool) { m.Refuse = on }),
 		simple("slow-accept", func(m *mode, on bool) { m.SlowAccept = on }),
@@ -103,24 +103,24 @@ func rows() []row {
 		{
 			name:   "stopped-for-3s",
 			silent: true,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				victim(w).signal(syscall.SIGSTOP)
 				time.Sleep(3 * time.Second)
 				victim(w).signal(syscall.SIGCONT)
 			},
-			undo:    func(*world) {},
+			undo:    func(*testbed) {},
 			lasts:   3 * time.Second,
 			answers: true,
 		},
 		{
 			name:   "cable-out-for-1.5s",
 			silent: true,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				w.cut(victim(w).Name)
 				time.Sleep(1500 * time.Millisecond)
 				w.restore(victim(w).Name)
 			},
-			undo:    func(*world) {},
+			undo:    func(*testbed) {},
 			lasts:   1500 * time.Millisecond,
 			answers: true,
 		},
@@ -129,12 +129,12 @@ func rows() []row {
 		ending("orderly-without-delay", func(m *mode, on bool) { m.Ending, m.Refuse = on, on }),
 		{
 			name: "k3s-10240-all-checks-fail",
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				for _, m := range w.servers[:3] {
 					m.set(func(m *mode) { m.SlowReady = true })
 				}
 			},
-			undo: func(w *world) {
+			undo: func(w *testbed) {
 				for _, m := range w.servers[:3] {
 					m.set(func(m *mode) { m.SlowReady = false })
 				}
@@ -145,11 +145,11 @@ func rows() []row {
 			name:   "kubespray-5663-two-of-three-dead",
 			silent: true,
 			dead:   2,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				w.cut(w.servers[0].Name)
 				w.servers[1].kill()
 			},
-			undo: func(w *world) {
+			undo: func(w *testbed) {
 				w.restore(w.servers[0].Name)
 				w.servers[1].start()
 			},
@@ -158,7 +158,7 @@ func rows() []row {
 			name:  "list-replaced-wholesale",
 			dead:  3,
 			alone: true,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				for _, m := range w.servers {
 					m.set(func(m *mode) { m.Slice = w.addrs(w.servers[3:6]) })
 				}
@@ -166,7 +166,7 @@ func rows() []row {
 					m.kill() // faster than agents learn: rke2#6208
 				}
 			},
-			undo: func(w *world) {
+			undo: func(w *testbed) {
 				for _, m := range w.servers[:3] {
 					m.start()
 				}
@@ -179,9 +179,9 @@ func rows() []row {
 			name:   "total-all-down-then-one-up",
 			silent: true,
 			dead:   3,
-			fault:  func(w *world) { killAtOnce(w.servers[:3]) },
-			back:   func(w *world) { w.servers[1].start() },
-			undo: func(w *world) {
+			fault:  func(w *testbed) { killAtOnce(w.servers[:3]) },
+			back:   func(w *testbed) { w.servers[1].start() },
+			undo: func(w *testbed) {
 				w.servers[0].start()
 				w.servers[2].start()
 			},
@@ -191,25 +191,25 @@ func rows() []row {
 			// influence: the neighbour entries are permanent here.
 			name:   "total-loss-for-10s",
 			silent: true,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				w.pinNeighbours(w.servers[:3])
 				w.cut(w.worker.Name)
 			},
-			back: func(w *world) { w.restore(w.worker.Name) },
-			undo: func(w *world) { w.unpinNeighbours(w.servers[:3]) },
+			back: func(w *testbed) { w.restore(w.worker.Name) },
+			undo: func(w *testbed) { w.unpinNeighbours(w.servers[:3]) },
 		},
 		{
 			// Talos's balancer fails with "no upstreams" once all scores are bad.
 			name:   "total-all-stopped-then-one-goes-on",
 			silent: true,
 			dead:   2,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				for _, m := range w.servers[:3] {
 					m.signal(syscall.SIGSTOP)
 				}
 			},
-			back: func(w *world) { w.servers[2].signal(syscall.SIGCONT) },
-			undo: func(w *world) {
+			back: func(w *testbed) { w.servers[2].signal(syscall.SIGCONT) },
+			undo: func(w *testbed) {
 				w.servers[0].signal(syscall.SIGCONT)
 				w.servers[1].signal(syscall.SIGCONT)
 			},
@@ -219,16 +219,16 @@ func rows() []row {
 			name:       "total-rke2-5364-restart-with-a-dead-boot-address",
 			killsAgent: true,
 			alone:      true,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				w.servers[0].kill()
 				if err := w.running.Kill(); err != nil {
 					w.t.Fatal(err)
 				}
 				<-w.running.Exited()
 			},
-			back:        func(w *world) { w.startAgent(w.config([]netip.AddrPort{w.servers[0].addr()}, nil)) },
+			back:        func(w *testbed) { w.startAgent(w.config([]netip.AddrPort{w.servers[0].addr()}, nil)) },
 			totalOutage: restart,
-			undo:        func(w *world) { w.servers[0].start() },
+			undo:        func(w *testbed) { w.servers[0].start() },
 		},
 		{
 			// Every control-plane node was replaced while the worker was off: only the
@@ -236,7 +236,7 @@ func rows() []row {
 			name:       "total-all-replaced-while-off",
 			killsAgent: true,
 			alone:      true,
-			fault: func(w *world) {
+			fault: func(w *testbed) {
 				if err := w.running.Kill(); err != nil {
 					w.t.Fatal(err)
 				}
@@ -248,11 +248,11 @@ func rows() []row {
 					m.kill()
 				}
 			},
-			back: func(w *world) {
+			back: func(w *testbed) {
 				w.startAgent(w.config(w.addrs(w.servers[:3]), []netip.AddrPort{w.servers[3].addr()}))
 			},
 			totalOutage: restart,
-			undo: func(w *world) {
+			undo: func(w *testbed) {
 				for _, m := range w.servers[:3] {
 					m.start()
 				}

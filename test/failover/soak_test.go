@@ -30,7 +30,7 @@ import (
 func TestSoak(t *testing.T) {
 	length, seed := lengthAndSeed(t, "SOAK")
 	fmt.Printf("soak seed %d number\n", seed)
-	s := &soak{world: newWorld(t, 6, 200), rand: rand.New(rand.NewPCG(seed, 0)), minServing: 1 << 20}
+	s := &soak{testbed: newTestbed(t, 6, 200), rand: rand.New(rand.NewPCG(seed, 0)), minServing: 1 << 20}
 
 	// What a first round of connections and faults allocates is not a leak.
 	s.run(length / 10)
@@ -83,7 +83,7 @@ func TestSoak(t *testing.T) {
 
 // soak is a testbed with random faults.
 type soak struct {
-	*world
+	*testbed
 	rand       *rand.Rand
 	active     []*activeFault
 	faults     int

@@ -25,16 +25,16 @@ var epochs sync.Map
 
 // setClock makes the wall clock of a process wrong by some seconds.
 func setClock(pid int, seconds int8) error {
-	program, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
+	binaryPath, err := os.Readlink(fmt.Sprintf("/proc/%d/exe", pid))
 	if err != nil {
 		return err
 	}
-	at, known := epochs.Load(program)
+	at, known := epochs.Load(binaryPath)
 	if !known {
-		if at, err = findEpoch(program); err != nil {
-			return fmt.Errorf("%s: %w", program, err)
+		if at, err = findEpoch(binaryPath); err != nil {
+			return fmt.Errorf("%s: %w", binaryPath, err)
 		}
-		epochs.Store(program, at)
+		epochs.Store(binaryPath, at)
 	}
 	memory, err := os.OpenFile(fmt.Sprintf("/proc/%d/mem", pid), os.O_WRONLY, 0)
 	if err != nil {
@@ -45,8 +45,8 @@ func setClock(pid int, seconds int8) error {
 	return err
 }
 
-func findEpoch(program string) (int64, error) {
-	f, err := elf.Open(program)
+func findEpoch(binaryPath string) (int64, error) {
+	f, err := elf.Open(binaryPath)
 	if err != nil {
 		return 0, err
 	}

@@ -34,7 +34,7 @@ const (
 
 // week is a cluster of real daemons, each on a node with a network and a small disk of its own.
 type week struct {
-	*world
+	*testbed
 	nodes, controlPlane, workers []*member
 	client                       *clients // for its way to connect
 	diary                        diary
@@ -46,7 +46,7 @@ type week struct {
 // A member is a node of the cluster.
 type member struct {
 	*netns.Node
-	program    string
+	binary     string
 	etc, state string // its /etc/muster, which is a disk, and its stateDir
 	hosts, log string
 
@@ -62,14 +62,14 @@ func (m *member) alone(do func() error) error {
 }
 
 func newWeek(t *testing.T, controlPlane, workers int, length time.Duration) *week {
-	w, ctx := &week{world: emptyWorld(t)}, t.Context()
+	w, ctx := &week{testbed: emptyTestbed(t)}, t.Context()
 	var err error
 	w.client, err = newClients([]string{balancer, w.path(testca.CA), "0"})
 	w.must(err)
 	for i := range controlPlane {
 		m := w.join(fmt.Sprintf("cp-%d", i+1), "muster-peer", ".")
 		w.controlPlane = append(w.controlPlane, m)
-		(&machine{Node: m.Node, world: w.world}).start()
+		(&machine{Node: m.Node, testbed: w.testbed}).start()
 	}
 	w.must(w.newCA(ctx, "old"))
 	for _, m := range w.controlPlane {
@@ -103,8 +103,8 @@ func (w *week) must(err error) {
 	}
 }
 
-func (w *week) join(name, program, stateDir string) *member {
-	m := &member{Node: w.node(name), program: program, etc: w.path(name + "/muster"), hosts: w.path(name + "/hosts"), log: w.path(name + "/log")}
+func (w *week) join(name, binaryPath, stateDir string) *member {
+	m := &member{Node: w.node(name), binary: binaryPath, etc: w.path(name + "/muster"), hosts: w.path(name + "/hosts"), log: w.path(name + "/log")}
 	m.state = filepath.Join(m.etc, stateDir)
 	w.must(os.MkdirAll(m.etc, 0o700))
 	w.must(os.WriteFile(m.hosts, []byte(plainHosts), 0o644))
@@ -120,7 +120,7 @@ func (w *week) join(name, program, stateDir string) *member {
 	return m
 }
 
-func (w *week) program(name string) string { return filepath.Join(filepath.Dir(w.agent), name) }
+func (w *week) binary(name string) string { return filepath.Join(filepath.Dir(w.agent), name) }
 
 // restart starts a node's daemon, after stopping the one that runs.
 func (w *week) restart(ctx context.Context, m *member) error {
@@ -132,7 +132,7 @@ func (w *week) restart(ctx context.Context, m *member) error {
 	daemon, err := w.sup.Start(ctx, proc.Spec{
 		Name: m.Name, Path: "/bin/sh", Wrap: m.Wrap, LogFile: m.log,
 		Env:  append(os.Environ(), "HTTPS_PROXY=http://127.0.0.1:1", "NO_PROXY=", "no_proxy="), // which it must not follow
-		Args: []string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$0" --config "$1/node.yaml"`, descriptors), w.program(m.program), m.etc},
+		Args: []string{"-c", fmt.Sprintf(`ulimit -n %d && exec "$0" --config "$1/node.yaml"`, descriptors), w.binary(m.binary), m.etc},
 	})
 	if err != nil {
 		return err

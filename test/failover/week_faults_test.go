@@ -39,8 +39,8 @@ func (w *week) mishaps() []mishap {
 		{"control_plane_expired", w.controlPlane, w.expireControlPlane},
 		{"no_descriptors", w.nodes, w.takeDescriptors},
 		{"too_many_clients", w.workers, w.crowdBalancer},
-		{"strangers", w.controlPlane, w.sendStrangers},
-		{"strangers", w.workers, w.sendStrangers},
+		{"strangers", w.controlPlane, w.sendUnauthenticatedClients},
+		{"strangers", w.workers, w.sendUnauthenticatedClients},
 	}
 	if err := w.workers[0].alone(func() error { return setClock(w.workers[0].daemon.PID(), 0) }); err != nil {
 		fmt.Println("SKIPPED: no clock jumps:", err)
@@ -117,14 +117,14 @@ func (w *week) crowdBalancer(ctx context.Context, m *member, size float64) error
 	return errors.New("the daemon has no limit")
 }
 
-// sendStrangers opens more connections to each port of a daemon than it takes, from a worker, and sends nonsense on some.
-func (w *week) sendStrangers(ctx context.Context, m *member, size float64) error {
+// sendUnauthenticatedClients opens more connections to each port of a daemon than it takes, from a worker, and sends nonsense on some.
+func (w *week) sendUnauthenticatedClients(ctx context.Context, m *member, size float64) error {
 	type port struct {
 		from          *member
 		network, addr string
 	}
 	ports := []port{{m, "tcp", statusAddr}}
-	if from := w.workers[int(size*float64(len(w.workers)))]; m.program == "muster-peer" {
+	if from := w.workers[int(size*float64(len(w.workers)))]; m.binary == "muster-peer" {
 		ports = append(ports, port{from, "tcp", m.at(config.DiscoveryPort)}, port{from, "tcp", m.at(config.MeshPort)}, port{from, "udp", m.at(config.MeshPort)})
 	}
 	for _, p := range ports {

@@ -23,7 +23,7 @@ func (w *week) newCA(ctx context.Context, name string) error {
 	for _, m := range w.controlPlane {
 		args = append(args, "--control-plane", m.Name+"="+m.IPv4.String())
 	}
-	return run(ctx, w.program("muster"), args...)
+	return run(ctx, w.binary("muster"), args...)
 }
 
 // invite gives a worker a token of a control-plane node, and the configuration that comes with it.
@@ -31,7 +31,7 @@ func (w *week) invite(ctx context.Context, m, by *member) error {
 	out := w.path("enrol-" + m.Name)
 	defer os.RemoveAll(out)
 	err := by.alone(func() error {
-		return run(ctx, w.program("muster"), "token", "create", "--dir", by.etc, "--node", m.Name, "--out", out, "--balance", balancer)
+		return run(ctx, w.binary("muster"), "token", "create", "--dir", by.etc, "--node", m.Name, "--out", out, "--balance", balancer)
 	})
 	if err != nil {
 		return err

@@ -32,7 +32,7 @@ const (
 //
 // WEEKSEED repeats the faults of an earlier run, apart from timing.
 func TestABadWeek(t *testing.T) {
-	if programs(t); !hasOwnMounts(t) {
+	if binariesDir(t); !hasOwnMounts(t) {
 		return
 	}
 	length, seed := lengthAndSeed(t, "WEEK")
@@ -137,20 +137,20 @@ func (w *week) judgeUsage(ctx context.Context, before, middle []usage) {
 		}
 		return nil
 	}))
-	for _, program := range []string{"muster-agent", "muster-peer"} {
+	for _, binaryPath := range []string{"muster-agent", "muster-peer"} {
 		most := func(all []usage) (u usage) {
 			for i, m := range w.nodes {
-				if m.program == program {
+				if m.binary == binaryPath {
 					u = usage{max(u.descriptors, all[i].descriptors), max(u.resident, all[i].resident)}
 				}
 			}
 			return u
 		}
 		b, m, a := most(before), most(middle), most(after)
-		fmt.Printf("week %s_descriptors %d,%d,%d\n", program, b.descriptors, m.descriptors, a.descriptors)
-		fmt.Printf("week %s_resident_MiB %.1f,%.1f,%.1f\n", program, b.resident, m.resident, a.resident)
+		fmt.Printf("week %s_descriptors %d,%d,%d\n", binaryPath, b.descriptors, m.descriptors, a.descriptors)
+		fmt.Printf("week %s_resident_MiB %.1f,%.1f,%.1f\n", binaryPath, b.resident, m.resident, a.resident)
 		if a.resident > m.resident*1.25+8 {
-			w.t.Errorf("a %s has %.1f MiB, and none had more than %.1f in the middle", program, a.resident, m.resident)
+			w.t.Errorf("a %s has %.1f MiB, and none had more than %.1f in the middle", binaryPath, a.resident, m.resident)
 		}
 	}
 }

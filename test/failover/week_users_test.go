@@ -45,11 +45,11 @@ func (w *week) use(ctx context.Context, users *sync.WaitGroup) {
 		})
 		for _, every := range []time.Duration{pingEvery, 5 * time.Second} {
 			for range w.controlPlane {
-				users.Go(func() { w.hold(ctx, m, balancer, every, cut, closed) })
+				users.Go(func() { w.keepConnection(ctx, m, balancer, every, cut, closed) })
 			}
 		}
 		users.Go(func() {
-			w.hold(ctx, m, w.controlPlane[i%len(w.controlPlane)].at(apiPort), pingEvery, cutDirect, cutDirect)
+			w.keepConnection(ctx, m, w.controlPlane[i%len(w.controlPlane)].at(apiPort), pingEvery, cutDirect, cutDirect)
 		})
 	}
 	for _, m := range w.controlPlane {
@@ -95,8 +95,8 @@ func (w *week) repeat(ctx context.Context, m *member, name string, failure harm,
 	}
 }
 
-// hold keeps a connection, and notes it as busy or as quiet if it ends.
-func (w *week) hold(ctx context.Context, m *member, addr string, every time.Duration, busy, quiet harm) {
+// keepConnection keeps a connection, and notes it as busy or as quiet if it ends.
+func (w *week) keepConnection(ctx context.Context, m *member, addr string, every time.Duration, busy, quiet harm) {
 	for ; ctx.Err() == nil; pause(ctx, redialDelay) {
 		conn, in, err := w.connect(ctx, m, addr)
 		if err != nil {

@@ -29,8 +29,8 @@ const (
 	balancer   = "127.0.0.1:6444"
 )
 
-// world is a worker with muster-agent and clients, and API servers, each in its own network namespace.
-type world struct {
+// testbed is a worker with muster-agent and clients, and API servers, each in its own network namespace.
+type testbed struct {
 	t       testing.TB
 	dir     string
 	self    string
@@ -50,18 +50,18 @@ type world struct {
 
 type machine struct {
 	*netns.Node
-	world *world
-	proc  *proc.Process
-	life  string // what proc calls itself
-	mode  mode
+	testbed *testbed
+	proc    *proc.Process
+	life    string // what proc calls itself
+	mode    mode
 }
 
 func (m *machine) addr() netip.AddrPort { return netip.AddrPortFrom(m.IPv4, apiPort) }
 
-// newWorld starts everything: API servers, of which the agent knows the first three, and long-lived connections.
-func newWorld(t testing.TB, servers, lasting int) *world {
+// newTestbed starts everything: API servers, of which the agent knows the first three, and long-lived connections.
+func newTestbed(t testing.TB, servers, lasting int) *testbed {
 	t.Helper()
-	w := emptyWorld(t)
+	w := emptyTestbed(t)
 	w.lasting = lasting
 	w.worker = w.node("worker")
 	// When a lost request is sent again must not depend on this machine's choice: under BBR, TCP_THIN_LINEAR_TIMEOUTS has no
@@ -71,7 +71,7 @@ func newWorld(t testing.TB, servers, lasting int) *world {
 		t.Log("the worker keeps this machine's congestion control:", err)
 	}
 	for i := range servers {
-		m := &machine{Node: w.node(fmt.Sprintf("server-%d", i+1)), world: w}
+		m := &machine{Node: w.node(fmt.Sprintf("server-%d", i+1)), testbed: w}
 		w.servers = append(w.servers, m)
 	}
 	for _, m := range w.servers {
@@ -84,15 +84,15 @@ func newWorld(t testing.TB, servers, lasting int) *world {
 	return w
 }
 
-// emptyWorld starts a network without nodes, and writes the certificates of API servers.
-func emptyWorld(t testing.TB) *world {
+// emptyTestbed starts a network without nodes, and writes the certificates of API servers.
+func emptyTestbed(t testing.TB) *testbed {
 	t.Helper()
-	bin := programs(t)
+	bin := binariesDir(t)
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
 	}
-	w := &world{t: t, dir: t.TempDir(), self: self, agent: filepath.Join(bin, "muster-agent"), sup: proc.New(nil)}
+	w := &testbed{t: t, dir: t.TempDir(), self: self, agent: filepath.Join(bin, "muster-agent"), sup: proc.New(nil)}
 	w.background(w.sup.Run)
 	if w.net, err = netns.New(netns.Config{Supervisor: w.sup, Self: self, LogDir: w.dir}); err != nil {
 		t.Fatal(err)
@@ -103,7 +103,7 @@ func emptyWorld(t testing.TB) *world {
 }
 
 // background runs a function until the test ends, in reverse order of starting.
-func (w *world) background(run func(context.Context) error) {
+func (w *testbed) background(run func(context.Context) error) {
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan error, 1)
 	go func() { done <- run(ctx) }()
@@ -115,7 +115,7 @@ func (w *world) background(run func(context.Context) error) {
 	})
 }
 
-func (w *world) node(name string) *netns.Node {
+func (w *testbed) node(name string) *netns.Node {
 	w.t.Helper()
 	n, err := w.net.AddNode(w.t.Context(), netns.NodeSpec{Name: name, HostsFile: filepath.Join(w.dir, name+".hosts")})
 	if err != nil {
@@ -124,9 +124,9 @@ func (w *world) node(name string) *netns.Node {
 	return n
 }
 
-func (w *world) path(name string) string { return filepath.Join(w.dir, name) }
+func (w *testbed) path(name string) string { return filepath.Join(w.dir, name) }
 
-func (w *world) start(name, path string, node *netns.Node, args ...string) *proc.Process {
+func (w *testbed) start(name, path string, node *netns.Node, args ...string) *proc.Process {
 	w.t.Helper()
 	p, err := w.sup.Start(w.t.Context(), proc.Spec{Name: name, Path: path, Args: args, Wrap: node.Wrap, LogFile: w.path(name + ".log")})
 	if err != nil {
@@ -135,7 +135,7 @@ func (w *world) start(name, path string, node *netns.Node, args ...string) *proc
 	return p
 }
 
-func (w *world) addrs(machines []*machine) (addrs []netip.AddrPort) {
+func (w *testbed) addrs(machines []*machine) (addrs []netip.AddrPort) {
 	for _, m := range machines {
 		addrs = append(addrs, m.addr())
 	}
@@ -143,7 +143,7 @@ func (w *world) addrs(machines []*machine) (addrs []netip.AddrPort) {
 }
 
 // config writes the agent's configuration.
-func (w *world) config(addresses, loadBalancer []netip.AddrPort) string {
+func (w *testbed) config(addresses, loadBalancer []netip.AddrPort) string {
 	w.t.Helper()
 	list := func(addrs []netip.AddrPort) string {
 		texts := make([]string, len(addrs))
@@ -176,7 +176,7 @@ status: {socket: status}
 	return w.path("node.yaml")
 }
 
-func (w *world) startAgent(config string) {
+func (w *testbed) startAgent(config string) {
 	w.t.Helper()
 	sockets := w.manager.sockets()
 	p, err := w.sup.Start(w.t.Context(), proc.Spec{
@@ -189,13 +189,13 @@ func (w *world) startAgent(config string) {
 	w.running = p
 }
 
-func (w *world) startClients() {
+func (w *testbed) startClients() {
 	w.clients = w.start("clients", w.self, w.worker, "clients", balancer, w.path(testca.CA), strconv.Itoa(w.lasting), w.path("clients.sock"))
 	w.waitHealthy(time.Minute)
 }
 
 // restartClients spreads the connections over the first three servers again.
-func (w *world) restartClients() {
+func (w *testbed) restartClients() {
 	w.t.Helper()
 	w.stopClients()
 	w.waitBalancing(w.servers[:3])
@@ -210,7 +210,7 @@ func (w *world) restartClients() {
 }
 
 // waitBalancing waits until the agent prefers some servers: a fault of one without connections would show nothing.
-func (w *world) waitBalancing(over []*machine) {
+func (w *testbed) waitBalancing(over []*machine) {
 	w.t.Helper()
 	want := w.addrs(over)
 	var got []netip.AddrPort
@@ -232,7 +232,7 @@ func (w *world) waitBalancing(over []*machine) {
 	w.t.Fatalf("the agent balances over %v and not over %v", got, want)
 }
 
-func (w *world) stopClients() {
+func (w *testbed) stopClients() {
 	w.t.Helper()
 	if err := w.clients.Kill(); err != nil {
 		w.t.Fatal(err)
@@ -241,13 +241,13 @@ func (w *world) stopClients() {
 }
 
 // report returns the clients' report.
-func (w *world) report(s since) (report, error) {
+func (w *testbed) report(s since) (report, error) {
 	var r report
 	return r, post(w.t.Context(), w.path("clients.sock"), "/report", s, &r)
 }
 
 // waitHealthy waits until all long-lived connections work and new ones succeed.
-func (w *world) waitHealthy(timeout time.Duration) {
+func (w *testbed) waitHealthy(timeout time.Duration) {
 	w.t.Helper()
 	var r report
 	var err error
@@ -263,45 +263,45 @@ func (w *world) waitHealthy(timeout time.Duration) {
 }
 
 func (m *machine) start() {
-	m.world.t.Helper()
+	m.testbed.t.Helper()
 	os.Remove(m.control())
 	m.life = fmt.Sprintf("%s/%d", m.Name, time.Now().UnixNano())
-	m.proc = m.world.start(m.Name, m.world.self, m.Node, "server", m.addr().String(), m.world.path(testca.Cert), m.world.path(testca.Key), m.control(), m.life)
+	m.proc = m.testbed.start(m.Name, m.testbed.self, m.Node, "server", m.addr().String(), m.testbed.path(testca.Cert), m.testbed.path(testca.Key), m.control(), m.life)
 	m.apply()
 }
 
-func (m *machine) control() string { return m.world.path(m.Name + ".sock") }
+func (m *machine) control() string { return m.testbed.path(m.Name + ".sock") }
 
 // apply sends the server its mode.
 func (m *machine) apply() {
-	m.world.t.Helper()
+	m.testbed.t.Helper()
 	var err error
 	for range 200 {
-		if err = post(m.world.t.Context(), m.control(), "/mode", m.mode, nil); err == nil {
+		if err = post(m.testbed.t.Context(), m.control(), "/mode", m.mode, nil); err == nil {
 			return
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
-	m.world.t.Fatalf("%s: %v\n%s", m.Name, err, m.proc.Tail(5))
+	m.testbed.t.Fatalf("%s: %v\n%s", m.Name, err, m.proc.Tail(5))
 }
 
 func (m *machine) set(change func(*mode)) {
-	m.world.t.Helper()
+	m.testbed.t.Helper()
 	change(&m.mode)
 	m.apply()
 }
 
 func (m *machine) signal(s syscall.Signal) {
-	m.world.t.Helper()
+	m.testbed.t.Helper()
 	if err := m.proc.Signal(s); err != nil {
-		m.world.t.Fatal(err)
+		m.testbed.t.Fatal(err)
 	}
 }
 
 func (m *machine) kill() {
-	m.world.t.Helper()
+	m.testbed.t.Helper()
 	if err := m.proc.Kill(); err != nil {
-		m.world.t.Fatal(err)
+		m.testbed.t.Fatal(err)
 	}
 	<-m.proc.Exited()
 }
@@ -316,14 +316,14 @@ func killAtOnce(servers []*machine) {
 	}
 }
 
-func (w *world) cut(name string) {
+func (w *testbed) cut(name string) {
 	w.t.Helper()
 	if err := w.net.Cut(w.t.Context(), name); err != nil {
 		w.t.Fatal(err)
 	}
 }
 
-func (w *world) restore(name string) {
+func (w *testbed) restore(name string) {
 	w.t.Helper()
 	if err := w.net.Restore(w.t.Context(), name); err != nil {
 		w.t.Fatal(err)
@@ -331,13 +331,13 @@ func (w *world) restore(name string) {
 }
 
 // blackhole loses all packets from one node to another, by a neighbour entry with an unused MAC address.
-func (w *world) blackhole(from *netns.Node, to netip.Addr) { w.neighbour(from, to, "replace") }
+func (w *testbed) blackhole(from *netns.Node, to netip.Addr) { w.neighbour(from, to, "replace") }
 
 // clearNeighbour removes the entry again.
-func (w *world) clearNeighbour(from *netns.Node, to netip.Addr) { w.neighbour(from, to, "del") }
+func (w *testbed) clearNeighbour(from *netns.Node, to netip.Addr) { w.neighbour(from, to, "del") }
 
 // pinNeighbours makes the neighbour entries between the worker and servers permanent.
-func (w *world) pinNeighbours(servers []*machine) {
+func (w *testbed) pinNeighbours(servers []*machine) {
 	w.t.Helper()
 	for _, m := range servers {
 		w.neighbour(w.worker, m.IPv4, "change")
@@ -346,7 +346,7 @@ func (w *world) pinNeighbours(servers []*machine) {
 }
 
 // unpinNeighbours undoes pinNeighbours.
-func (w *world) unpinNeighbours(servers []*machine) {
+func (w *testbed) unpinNeighbours(servers []*machine) {
 	w.t.Helper()
 	for _, m := range servers {
 		w.clearNeighbour(w.worker, m.IPv4)
@@ -354,7 +354,7 @@ func (w *world) unpinNeighbours(servers []*machine) {
 	}
 }
 
-func (w *world) neighbour(from *netns.Node, to netip.Addr, verb string) {
+func (w *testbed) neighbour(from *netns.Node, to netip.Addr, verb string) {
 	w.t.Helper()
 	pid := strconv.Itoa(from.Holder().PID())
 	link, err := exec.Command("nsenter", "-t", pid, "-n", "ip", "-o", "route", "get", to.String()).Output()
