@@ -76,36 +76,36 @@ const (
 )
 
 var brokenClusters = []struct {
-	name   string
-	damage damage
-	hosts  string // or what is in a node's hosts file
-	says   string // how the finding begins: with the broken link
-	meets  string // what stops a worker in the lab; empty where a lab has no such link
+	name       string
+	damage     damage
+	hosts      string // or what is in a node's hosts file
+	wantPrefix string // how the finding begins: with the broken link
+	meets      string // what stops a worker in the lab; empty where a lab has no such link
 }{
-	{name: "a template of another cluster", damage: inUserData("Node", `ClusterName: \w+`, "ClusterName: other"), says: audit.LinkBoot},
-	{name: "a template of another group", damage: inUserData("Node", `InstanceGroupName: .*`, "InstanceGroupName: gpu"), says: audit.LinkBoot},
-	{name: "a stale label on a group", damage: inAnswers(`<Value>nodes-us-east-1a<`, "<Value>nodes-old<"), says: audit.LinkBoot},
-	{name: "a stale hash", damage: inUserData("Node", `NodeupConfigHash: .*`, "NodeupConfigHash: b2xk"), says: audit.LinkHash},
-	{name: "a stale hash on the control plane", damage: inUserData("ControlPlane", `NodeupConfigHash: .*`, "NodeupConfigHash: b2xk"), says: audit.LinkHash},
-	{name: "a dead first server", damage: inUserData("Node", `0\.250:3988`, "0.2:3988"), says: audit.LinkEndpoints, meets: refused},
-	{name: "a load balancer that has moved", damage: inAnswers(`\.250<`, ".251<"), says: audit.LinkEndpoints, meets: refused},
-	{name: "dead addresses of the API", damage: inUserData("Node", `(?m)\.250$`, ".2"), says: audit.LinkNames, meets: noAPI},
-	{name: "another port", damage: inUserData("Node", `:3988/`, ":3989/"), says: audit.LinkController, meets: refused},
-	{name: "no listener for the API", damage: inAnswers(`<Port>443<`, "<Port>444<"), says: audit.LinkAPI, meets: noAPI},
-	{name: "no listener for kops-controller", damage: inAnswers(`<Port>3988<`, "<Port>3989<"), says: audit.LinkController, meets: refused},
-	{name: "listeners that end TLS", damage: inAnswers(`<Protocol>TCP<`, "<Protocol>TLS<"), says: audit.LinkAPI},
-	{name: "unhealthy targets", damage: inAnswers(`<State>healthy<`, "<State>unhealthy<"), says: audit.LinkAPI, meets: noAPI},
-	{name: "no CA", damage: inUserData("Node", `  CACertificates: \|\n(    .*\n)+`, ""), says: audit.LinkCertificate, meets: distrusted},
-	{name: "no name to check", damage: inUserData("Node", `  tlsServerName: .*\n`, ""), says: audit.LinkCertificate, meets: distrusted},
-	{name: "another name to check", damage: inUserData("Node", `tlsServerName: kops-controller`, "tlsServerName: api"), says: audit.LinkCertificate, meets: distrusted},
-	{name: "no rule for port 3988", damage: inAnswers(`(from|to)Port>3988<`, "${1}Port>3989<"), says: audit.LinkNetwork, meets: refused},
-	{name: "a workers' role that is too narrow", damage: inAnswers(`DescribeInstanceTypes`, "DescribeImages"), says: audit.LinkPermissions},
-	{name: "a role that attaches no volumes", damage: inAnswers(`AttachVolume`, "DescribeVolumes"), says: audit.LinkPermissions},
-	{name: "a hosts file without the API", hosts: "127.0.0.1 localhost\n", says: "the hosts file has no address"},
-	{name: "a hosts file with a dead address", hosts: "10.0.0.1 api.internal.atlas.k8s.local\n", says: "the hosts file has only"},
+	{name: "a template of another cluster", damage: inUserData("Node", `ClusterName: \w+`, "ClusterName: other"), wantPrefix: audit.LinkBoot},
+	{name: "a template of another group", damage: inUserData("Node", `InstanceGroupName: .*`, "InstanceGroupName: gpu"), wantPrefix: audit.LinkBoot},
+	{name: "a stale label on a group", damage: inAnswers(`<Value>nodes-us-east-1a<`, "<Value>nodes-old<"), wantPrefix: audit.LinkBoot},
+	{name: "a stale hash", damage: inUserData("Node", `NodeupConfigHash: .*`, "NodeupConfigHash: b2xk"), wantPrefix: audit.LinkHash},
+	{name: "a stale hash on the control plane", damage: inUserData("ControlPlane", `NodeupConfigHash: .*`, "NodeupConfigHash: b2xk"), wantPrefix: audit.LinkHash},
+	{name: "a dead first server", damage: inUserData("Node", `0\.250:3988`, "0.2:3988"), wantPrefix: audit.LinkEndpoints, meets: refused},
+	{name: "a load balancer that has moved", damage: inAnswers(`\.250<`, ".251<"), wantPrefix: audit.LinkEndpoints, meets: refused},
+	{name: "dead addresses of the API", damage: inUserData("Node", `(?m)\.250$`, ".2"), wantPrefix: audit.LinkNames, meets: noAPI},
+	{name: "another port", damage: inUserData("Node", `:3988/`, ":3989/"), wantPrefix: audit.LinkController, meets: refused},
+	{name: "no listener for the API", damage: inAnswers(`<Port>443<`, "<Port>444<"), wantPrefix: audit.LinkAPI, meets: noAPI},
+	{name: "no listener for kops-controller", damage: inAnswers(`<Port>3988<`, "<Port>3989<"), wantPrefix: audit.LinkController, meets: refused},
+	{name: "listeners that end TLS", damage: inAnswers(`<Protocol>TCP<`, "<Protocol>TLS<"), wantPrefix: audit.LinkAPI},
+	{name: "unhealthy targets", damage: inAnswers(`<State>healthy<`, "<State>unhealthy<"), wantPrefix: audit.LinkAPI, meets: noAPI},
+	{name: "no CA", damage: inUserData("Node", `  CACertificates: \|\n(    .*\n)+`, ""), wantPrefix: audit.LinkCertificate, meets: distrusted},
+	{name: "no name to check", damage: inUserData("Node", `  tlsServerName: .*\n`, ""), wantPrefix: audit.LinkCertificate, meets: distrusted},
+	{name: "another name to check", damage: inUserData("Node", `tlsServerName: kops-controller`, "tlsServerName: api"), wantPrefix: audit.LinkCertificate, meets: distrusted},
+	{name: "no rule for port 3988", damage: inAnswers(`(from|to)Port>3988<`, "${1}Port>3989<"), wantPrefix: audit.LinkNetwork, meets: refused},
+	{name: "a workers' role that is too narrow", damage: inAnswers(`DescribeInstanceTypes`, "DescribeImages"), wantPrefix: audit.LinkPermissions},
+	{name: "a role that attaches no volumes", damage: inAnswers(`AttachVolume`, "DescribeVolumes"), wantPrefix: audit.LinkPermissions},
+	{name: "a hosts file without the API", hosts: "127.0.0.1 localhost\n", wantPrefix: "the hosts file has no address"},
+	{name: "a hosts file with a dead address", hosts: "10.0.0.1 api.internal.atlas.k8s.local\n", wantPrefix: "the hosts file has only"},
 }
 
-func TestBrokenClustersFailWhereAuditSays(t *testing.T) {
+func TestBrokenClustersFailWhereAuditPredicts(t *testing.T) {
 	bin(t)
 	aws := awstest.Start(t)
 	sample := awstest.LoadSample(t, aws, "none-1.36")
@@ -118,8 +118,8 @@ func TestBrokenClustersFailWhereAuditSays(t *testing.T) {
 				of = append(of, "--hosts", hostsOfANode(t, aws, tt.hosts))
 			}
 			found := answer[audit.Report](t, []string{"audit"}, of).NodesAtRisk()
-			if len(found) == 0 || !strings.HasPrefix(found[0].Observed, tt.says) {
-				t.Fatalf("audit finds %+v; want %q", found, tt.says)
+			if len(found) == 0 || !strings.HasPrefix(found[0].Observed, tt.wantPrefix) {
+				t.Fatalf("audit finds %+v; want %q", found, tt.wantPrefix)
 			}
 			t.Run("rehearsed", func(t *testing.T) {
 				r, code := rehearse(t, of...)
@@ -131,8 +131,8 @@ func TestBrokenClustersFailWhereAuditSays(t *testing.T) {
 					return // there is no plan, and so no lab
 				}
 				gates := r.Rehearsals[0].Rules[0]
-				if tt.meets != "" && (gates.Satisfied || !strings.Contains(gates.Detail, "requirement "+tt.says) || !strings.Contains(gates.Detail, tt.meets)) {
-					t.Errorf("%+v; want a worker that fails at %s with %q", gates, tt.says, tt.meets)
+				if tt.meets != "" && (gates.Satisfied || !strings.Contains(gates.Detail, "requirement "+tt.wantPrefix) || !strings.Contains(gates.Detail, tt.meets)) {
+					t.Errorf("%+v; want a worker that fails at %s with %q", gates, tt.wantPrefix, tt.meets)
 				}
 			})
 		})

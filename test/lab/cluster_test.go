@@ -21,7 +21,7 @@ import (
 // A killed control-plane node is removed from every worker's endpoint set within 3 s, with gossip and with none, and no new
 // connection through a local balancer fails meanwhile.
 func TestLabAKilledControlPlaneNodeIsOutOfEverySetInThreeSeconds(t *testing.T) {
-	for start, program := range map[cluster.DNSMode]lab.Component{cluster.None: lab.Agent, cluster.Gossip: lab.Peer} {
+	for start, component := range map[cluster.DNSMode]lab.Component{cluster.None: lab.Agent, cluster.Gossip: lab.Peer} {
 		t.Run(string(start), func(t *testing.T) {
 			run(t, "testdata/three.yaml", lab.Config{Start: start}, func(ctx context.Context, l *lab.Lab) error {
 				victim := l.Layout().ControlPlane()[0]
@@ -30,7 +30,7 @@ func TestLabAKilledControlPlaneNodeIsOutOfEverySetInThreeSeconds(t *testing.T) {
 				everyWorker := func(want bool) func() (bool, error) {
 					return func() (bool, error) {
 						for _, w := range workers {
-							r, err := l.Report(ctx, w.Name, program)
+							r, err := l.Report(ctx, w.Name, component)
 							if err != nil {
 								return false, err
 							}

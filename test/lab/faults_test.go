@@ -74,7 +74,7 @@ func TestLabEverySampleIsRehearsedOrRefused(t *testing.T) {
 
 // The plan with bridges replaces each worker once, the one without twice. Both are plans for kOps, and neither loses a node in
 // the lab.
-func TestLabWithBridgesOrWithoutNobodyIsLost(t *testing.T) {
+func TestLabWithOrWithoutTemporaryRecordsNobodyIsLost(t *testing.T) {
 	bin(t)
 	const spec = "testdata/legacy.yaml"
 	for name, tt := range map[string]struct {

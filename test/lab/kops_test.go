@@ -40,7 +40,7 @@ func TestLabATemplateThatCannotJoinStopsAtItsCanary(t *testing.T) {
 }
 
 // The same cluster after an update that fixes the template, while autoscaling replaces another worker.
-func TestLabATemplateThatWasMendedJoins(t *testing.T) {
+func TestLabATemplateThatWasFixedJoins(t *testing.T) {
 	r := rehearseSteps(t, hybrid(plan.Unresolved), "worker-replaced",
 		"prove", "set-none", "update-workers", "canary", "roll-workers", "update-control-plane", "roll-control-plane", "remove-dns-controller", "close-ports")
 	if r.Verdict != journal.Pass || r.Lost != 0 {
@@ -80,7 +80,7 @@ func TestLabAGossipingWorkerNeedsItsPermissionsToBoot(t *testing.T) {
 }
 
 // The replacement of a gossiping worker, from a template with addresses, has nothing of the old one.
-func TestLabAReplacedWorkerIsBornFromItsTemplate(t *testing.T) {
+func TestLabAReplacedWorkerIsLaunchedFromItsTemplate(t *testing.T) {
 	run(t, "testdata/three.yaml", lab.Config{Start: cluster.Hybrid, Mesh: lab.Weave, Kops: true, LaunchedWith: map[string][]lab.Template{
 		"nodes": {lab.TemplateGossip},
 	}}, func(ctx context.Context, l *lab.Lab) error {
@@ -180,9 +180,9 @@ func TestLabAnInterruptedRehearsalLeavesNothing(t *testing.T) {
 
 // In hybrid the control plane gossips and serves workers, which do not gossip.
 func TestLabHybridIsWhereALabCanStart(t *testing.T) {
-	for _, overlay := range []lab.Mesh{lab.Native, lab.Weave} {
-		t.Run(string(overlay), func(t *testing.T) {
-			run(t, "testdata/three.yaml", lab.Config{Start: cluster.Hybrid, Mesh: overlay}, func(_ context.Context, l *lab.Lab) error {
+	for _, mesh := range []lab.Mesh{lab.Native, lab.Weave} {
+		t.Run(string(mesh), func(t *testing.T) {
+			run(t, "testdata/three.yaml", lab.Config{Start: cluster.Hybrid, Mesh: mesh}, func(_ context.Context, l *lab.Lab) error {
 				for _, n := range l.Layout().Nodes {
 					running, err := l.Running(n.Name)
 					if err != nil {

@@ -44,8 +44,8 @@ func TestLabUpFaultDown(t *testing.T) {
 	old := processesOf(before, "nodes-2")
 	_, err = pollUntil(t.Context(), 20*time.Second, func() (bool, error) {
 		now := processesOf(labStatus(t, dir), "nodes-2")
-		for program, pid := range old {
-			if now[program] == 0 || now[program] == pid {
+		for component, pid := range old {
+			if now[component] == 0 || now[component] == pid {
 				return false, nil
 			}
 		}
@@ -92,8 +92,8 @@ func processesOf(st labctl.Status, name string) map[string]int {
 	processes := make(map[string]int)
 	for _, n := range st.Nodes {
 		if n.Name == name {
-			for program, p := range n.Components {
-				processes[string(program)] = p.PID
+			for component, p := range n.Components {
+				processes[string(component)] = p.PID
 			}
 		}
 	}

@@ -20,28 +20,28 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
 )
 
-func TestLabAClusterOnKopssOverlaysLosesNobody(t *testing.T) {
+func TestLabAClusterOnKopsMeshesLosesNobody(t *testing.T) {
 	for _, tt := range []struct {
-		overlay string // "" is what the spec says
-		ports   int    // that a worker gossips on at first
+		mesh  string // "" is what the spec says
+		ports int    // that a worker gossips on at first
 	}{
 		{"weave", 1},
 		{"kops-memberlist", 2},
 		{"", 3},
 	} {
-		t.Run("overlay "+tt.overlay, func(t *testing.T) {
+		t.Run("overlay "+tt.mesh, func(t *testing.T) {
 			args := []string{"-f", "testdata/legacy.yaml", "--via", "lab"}
-			if tt.overlay != "" {
-				args = append(args, "--overlay", tt.overlay)
+			if tt.mesh != "" {
+				args = append(args, "--overlay", tt.mesh)
 			} else {
-				tt.overlay = "both"
+				tt.mesh = "both"
 			}
 			r, code := rehearse(t, args...)
 			if code != 0 || r.Verdict != journal.Pass || r.Lost != 0 || r.Gossip != 0 {
 				t.Fatalf("exit %d, verdict %s, %d lost, %d gossip; want 0, pass, 0, 0\n%s", code, r.Verdict, r.Lost, r.Gossip, details(r))
 			}
-			if got := r.Rehearsals[0].Mesh; got != tt.overlay {
-				t.Errorf("the evidence says that it gossiped over %q, want %q", got, tt.overlay)
+			if got := r.Rehearsals[0].Mesh; got != tt.mesh {
+				t.Errorf("the evidence says that it gossiped over %q, want %q", got, tt.mesh)
 			}
 			for _, w := range r.Rehearsals[0].PerNode {
 				if len(w.GossipBefore.Ports) != tt.ports || w.GossipAfter.Any() {
@@ -63,7 +63,7 @@ func TestLabHybridLeavesKopssGossipToTheControlPlane(t *testing.T) {
 func TestLabKopssGossipIsSeen(t *testing.T) {
 	run(t, "testdata/legacy.yaml", lab.Config{Start: cluster.Gossip, Mesh: lab.Both}, func(ctx context.Context, l *lab.Lab) error {
 		worker := l.Layout().Workers()[0]
-		gossips := func(when string, want bool, programs ...lab.Component) error {
+		gossips := func(when string, want bool, binaries ...lab.Component) error {
 			running, err := l.Running(worker.Name)
 			if err != nil {
 				return err
@@ -74,8 +74,8 @@ func TestLabKopssGossipIsSeen(t *testing.T) {
 					found = append(found, r.Component)
 				}
 			}
-			if (len(found) > 0) != want || !slices.Equal(found, programs) {
-				t.Errorf("%s: %q gossip, want %q", when, found, programs)
+			if (len(found) > 0) != want || !slices.Equal(found, binaries) {
+				t.Errorf("%s: %q gossip, want %q", when, found, binaries)
 			}
 			return nil
 		}
@@ -106,9 +106,9 @@ func TestLabKopssGossipIsSeen(t *testing.T) {
 // With kOps's protocols a removed control-plane node disappears from every hosts block, and a new address appears, without
 // intervention.
 func TestLabLegacyHostsBlocksFollowTheControlPlane(t *testing.T) {
-	for _, overlay := range []lab.Mesh{lab.Weave, lab.KopsMemberlist, lab.Both} {
-		t.Run(string(overlay), func(t *testing.T) {
-			run(t, "testdata/legacy.yaml", lab.Config{Start: cluster.Gossip, Mesh: overlay}, func(ctx context.Context, l *lab.Lab) error {
+	for _, mesh := range []lab.Mesh{lab.Weave, lab.KopsMemberlist, lab.Both} {
+		t.Run(string(mesh), func(t *testing.T) {
+			run(t, "testdata/legacy.yaml", lab.Config{Start: cluster.Gossip, Mesh: mesh}, func(ctx context.Context, l *lab.Lab) error {
 				const name = "api.internal.legacy.k8s.local"
 				agreed := func(away string) func() (bool, error) {
 					return func() (bool, error) {

@@ -21,12 +21,12 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 		exit    int
 		refused string
 		from    string
-		overlay string
+		mesh    string
 	}{
-		"gossip-1.35": {from: "gossip", overlay: "both"},
-		"hybrid-1.36": {from: "hybrid", overlay: "both"},
+		"gossip-1.35": {from: "gossip", mesh: "both"},
+		"hybrid-1.36": {from: "hybrid", mesh: "both"},
 		// None of its workers ever joined; the plan's update fixes that, and until then they have no path.
-		"hybrid-1.36-empty-endpoints": {exit: 1, from: "hybrid", overlay: "both"},
+		"hybrid-1.36-empty-endpoints": {exit: 1, from: "hybrid", mesh: "both"},
 		"none-1.36":                   {from: "none"},
 		"gossip-1.35-no-lb":           {exit: 4, refused: "no plan: the cluster has no load balancer"},
 	} {
@@ -49,8 +49,8 @@ func TestLabAnObservedClusterIsRehearsedOrRefused(t *testing.T) {
 				t.Errorf("%d lost; want 3 until they are replaced, the audit's word, and nothing else\n%s", r.Lost, details(r))
 			}
 			compareVerdicts(t, one, "cluster", name, "--state", "s3://kops-state")
-			if want.exit == 0 && (r.Lost != 0 || r.Gossip != 0 || one.From != want.from || one.Mesh != want.overlay) {
-				t.Errorf("%d lost, %d gossip, from %q, overlay %q; want 0, 0, %q, %q\n%s", r.Lost, r.Gossip, one.From, one.Mesh, want.from, want.overlay, details(r))
+			if want.exit == 0 && (r.Lost != 0 || r.Gossip != 0 || one.From != want.from || one.Mesh != want.mesh) {
+				t.Errorf("%d lost, %d gossip, from %q, overlay %q; want 0, 0, %q, %q\n%s", r.Lost, r.Gossip, one.From, one.Mesh, want.from, want.mesh, details(r))
 			}
 		})
 	}

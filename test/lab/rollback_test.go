@@ -21,9 +21,9 @@ import (
 // A rollback after each step of a migration restores the cluster, and no worker is ever without a path. One lab goes forward
 // and back for each step, each time in a separate run.
 func TestLabRollsBackFromEveryStep(t *testing.T) {
-	programs := bin(t)
+	binaries := bin(t)
 	file := labtest.Plan(t, "testdata/three.yaml")
-	client := labtest.Up(t, programs, "-f", "testdata/three.yaml")
+	client := labtest.Up(t, binaries, "-f", "testdata/three.yaml")
 	executor, err := labexec.New(client, file)
 	if err != nil {
 		t.Fatal(err)
@@ -46,8 +46,8 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 		runUpTo(t, cfg, way.After)
 		back := cfg
 		back.Direction = journal.Back
-		said := &labtest.Follower{T: t}
-		back.Progress = said
+		follower := &labtest.Follower{T: t}
+		back.Progress = follower
 		result, err := labtest.Drive(t, t.Context(), back)
 		if err != nil || result.Ended != reconcile.EndedRolledBack {
 			t.Fatalf("the way back from step %d ended %+v, %v", way.After, result, err)
@@ -66,7 +66,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 			t.Fatalf("on the way to step %d and back workers had no working path: %+v", way.After, m.Losses)
 		}
 		ways = append(ways, fmt.Sprintf("step %d (%s): %d workers replaced on the way back, %v there and back",
-			way.After, file.Steps[way.After-1].ID, len(said.Left), time.Since(began).Round(time.Second)))
+			way.After, file.Steps[way.After-1].ID, len(follower.Left), time.Since(began).Round(time.Second)))
 	}
 	m := labtest.Measure(t, client)
 	t.Logf("%d ways back; %d probes, %d through local balancers, of which %d failed; %d workers without a path\n%s",

@@ -31,7 +31,7 @@ func (noProgress) Watch(rehearsal.ProbeStats)      {}
 // rehearseSteps rehearses given steps, with workers as kOps boots them.
 func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...plan.StepID) evidence.Rehearsal {
 	t.Helper()
-	programs, err := lab.BinariesIn(bin(t))
+	binaries, err := lab.BinariesIn(bin(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,7 +63,7 @@ func rehearseSteps(t *testing.T, start plan.State, fault string, ids ...plan.Ste
 	defer cancel()
 	r, err := rehearsal.Run(ctx, rehearsal.Config{
 		File: spec, Cluster: c, Mesh: lab.Weave, Plan: &pl, Fault: fault,
-		Dir: filepath.Join(dir, "lab"), Binaries: programs, Progress: noProgress{},
+		Dir: filepath.Join(dir, "lab"), Binaries: binaries, Progress: noProgress{},
 	})
 	if err != nil {
 		t.Fatal(err)
