@@ -15,11 +15,11 @@ import (
 // statusFlag serves muster-peer's status where the test can reach it.
 const statusFlag = "--status=/var/lib/muster/status"
 
-func (n *node) awaitStatus(what string, holds func(status.Report) bool) {
+func (n *node) awaitStatus(what string, condition func(status.Report) bool) {
 	n.Helper()
 	n.await(what, func() bool {
 		r, err := status.FetchReport(n.Context(), config.Status{Socket: n.dir + "/var/lib/muster/status"})
-		return err == nil && holds(r)
+		return err == nil && condition(r)
 	})
 }
 

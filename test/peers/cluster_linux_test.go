@@ -141,16 +141,16 @@ func (c *cluster) awaitAllHosts(name string, addrs ...string) {
 	}
 }
 
-func (c *cluster) await(what string, holds func() bool) {
+func (c *cluster) await(what string, condition func() bool) {
 	c.Helper()
-	if !poll(timeout, holds) {
+	if !poll(timeout, condition) {
 		c.Fatalf("not within %v: %s", timeout, what)
 	}
 }
 
 // poll reports whether a condition becomes true within a limit.
-func poll(limit time.Duration, holds func() bool) bool {
-	for deadline := time.Now().Add(limit); !holds(); time.Sleep(100 * time.Millisecond) {
+func poll(limit time.Duration, condition func() bool) bool {
+	for deadline := time.Now().Add(limit); !condition(); time.Sleep(100 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			return false
 		}

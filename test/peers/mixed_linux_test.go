@@ -79,7 +79,7 @@ func TestMusterPeerRelaysAChangeToProtokubeOnMemberlist(t *testing.T) {
 	}
 }
 
-func TestMembersAreToldAnAddressThatTheyCanReach(t *testing.T) {
+func TestMembersAdvertiseAReachableAddress(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, memberlist)
 	seed, n := c.launch(controlPlane).start(protokube135), c.launch(worker)
@@ -99,7 +99,7 @@ func TestMembersAreToldAnAddressThatTheyCanReach(t *testing.T) {
 	})
 }
 
-func TestTheConnectionLimitOfKopsHolds(t *testing.T) {
+func TestTheConnectionLimitOfKopsIsEnforced(t *testing.T) {
 	t.Parallel()
 	const limit = 2
 	c := newCluster(t, weave)
