@@ -34,7 +34,7 @@ func problem(text string) func(status.Report) bool {
 	return func(r status.Report) bool { return strings.Contains(strings.Join(r.Problems, "\n"), text) }
 }
 
-func TestTheAPIStaysWhenOnlyAnotherNameIsBelieved(t *testing.T) {
+func TestTheAPIStaysWhenOnlyAnotherNameIsAccepted(t *testing.T) {
 	for name, write := range map[string]func(*realpeer.Mesh){
 		"unpublished": func(*realpeer.Mesh) {},
 		"outside":     func(p *realpeer.Mesh) { p.Put(key(api), "203.0.113.9") },
@@ -78,7 +78,7 @@ func TestASecondTakeOverDoesNotGoBack(t *testing.T) {
 }
 
 // The golden unit of 1.35 is of a cluster with DNS. What the duties do, package takeover shows on a real control plane.
-func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoAndWhateverBecomesOfItsDuties(t *testing.T) {
+func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoEvenIfAddonsFail(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		const name = "api.internal.minimal.example.com"
 		peer, m := n.mesh(one), n.newMachine()
@@ -117,7 +117,7 @@ func TestNamesOfServicesStayAndFollow(t *testing.T) {
 	})
 }
 
-func TestMembersAreToldAnAddressThatTheyReach(t *testing.T) {
+func TestMembersAdvertiseAReachableAddress(t *testing.T) {
 	for name, route := range map[string]func(*machine){"private": func(*machine) {}, "public": (*machine).routeByPublicAddress} {
 		t.Run(name, func(t *testing.T) {
 			inNetwork(t, func(n *network) {
@@ -160,7 +160,7 @@ func TestOneOfOursCarriesAChangeToAllRealMembers(t *testing.T) {
 	})
 }
 
-func TestKopssLimitOfConnectionsHolds(t *testing.T) {
+func TestKopsConnectionLimitIsEnforced(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		peers, m := []*realpeer.Mesh{n.mesh(one), n.mesh(two), n.mesh("10.0.16.3")}, n.newMachine()
 		m.env = []string{"GOSSIP_DNS_CONN_LIMIT=2"}

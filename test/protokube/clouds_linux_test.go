@@ -98,7 +98,7 @@ func TestKopssUnitsFindTheirSeedsOnEveryCloud(t *testing.T) {
 					case cluster.Hetzner:
 						m.routeByPublicAddress()
 					}
-					m.standIn(v, api, strings.NewReplacer("$id", self.Link, "$name", self.ID, "$addr", m.addr, "$secret", cloudtest.Secret,
+					m.fakeCloud(v, api, strings.NewReplacer("$id", self.Link, "$name", self.ID, "$addr", m.addr, "$secret", cloudtest.Secret,
 						"$cluster", name, "$hyphenated", strings.ReplaceAll(name, ".", "-"),
 						"$userData", n.read(fixture.KopsSource(n, "1.36").Golden("gossip-hetzner")+"/data/hcloud_server_nodes-fsn1_user_data")))
 					realpeer.StartMesh(n, "control-plane", meshAt(seed), "").Put(key("api.internal."+name), seed)
@@ -122,7 +122,7 @@ func TestARebootedNodeGossipsAlthoughItsCloudIsUnreachable(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		name, handler, seen := n.build(cluster.Hetzner, "1.36")
 		api, seed, m := "api.internal."+name, first(seen, cluster.RoleControlPlane).Addr.String(), n.newMachine()
-		m.standIn(vendors[cluster.Hetzner], handler, strings.NewReplacer("$id", first(seen, cluster.RoleNode).Link, "$secret", cloudtest.Secret))
+		m.fakeCloud(vendors[cluster.Hetzner], handler, strings.NewReplacer("$id", first(seen, cluster.RoleNode).Link, "$secret", cloudtest.Secret))
 		peer := realpeer.StartMesh(n, "control-plane", meshAt(seed), "")
 		peer.Put(key(api), seed)
 		kill := m.start("--cloud=hetzner")
@@ -185,8 +185,8 @@ func first(seen *cloud.Observation, role cluster.Role) cloud.Instance {
 	return cloud.Instance{}
 }
 
-// standIn puts a machine into a cloud: the test answers under the vendor's names, to those who show the node's credentials.
-func (m *machine) standIn(v vendor, api http.Handler, own *strings.Replacer) {
+// fakeCloud puts a machine into a cloud: the test answers under the vendor's names, to those who show the node's credentials.
+func (m *machine) fakeCloud(v vendor, api http.Handler, own *strings.Replacer) {
 	ca := testca.New(m)
 	m.env = strings.Fields(own.Replace(v.env))
 	m.write("etc/hosts", gateway+"\t"+v.hosts+"\n169.254.169.254\tmetadata.google.internal\n")

@@ -75,7 +75,7 @@ func (m *machine) block(lines ...string) {
 func (m *machine) peer(ctx context.Context, flags string) *exec.Cmd {
 	const boot = `mount --bind "$0/var/lib" /var/lib && mount --bind "$0/etc" /etc && exec env -i "$@"`
 	enter := []string{"--net=" + m.root + "/net", "sh", "-c", boot, m.root}
-	cmd := exec.CommandContext(ctx, "nsenter", slices.Concat(enter, m.env, []string{program("muster-peer")}, strings.Fields(flags))...)
+	cmd := exec.CommandContext(ctx, "nsenter", slices.Concat(enter, m.env, []string{binaryPath("muster-peer")}, strings.Fields(flags))...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	return cmd
 }
@@ -112,11 +112,11 @@ func (m *machine) flags(seeds ...string) string {
 	return fmt.Sprintf("--cloud=metal --cluster=%s --node-name=node-%s --seeds=%s --status=/var/lib/muster/status ", clusterName, m.addr, strings.Join(seeds, ","))
 }
 
-func (m *machine) awaitStatus(what string, holds func(status.Report) bool) {
+func (m *machine) awaitStatus(what string, condition func(status.Report) bool) {
 	m.Helper()
 	m.await(what, func() bool {
 		r, err := status.FetchReport(m.Context(), config.Status{Socket: m.root + "/var/lib/muster/status"})
-		return err == nil && holds(r)
+		return err == nil && condition(r)
 	})
 }
 

@@ -80,9 +80,9 @@ func (n *network) sh(format string, args ...any) {
 	n.check(cmd.Run())
 }
 
-func (n *network) await(what string, holds func() bool) {
+func (n *network) await(what string, condition func() bool) {
 	n.Helper()
-	for deadline := time.Now().Add(patience); !holds(); time.Sleep(20 * time.Millisecond) {
+	for deadline := time.Now().Add(patience); !condition(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			n.Fatalf("not within %v: %s", patience, what)
 		}
@@ -91,12 +91,12 @@ func (n *network) await(what string, holds func() bool) {
 
 // gossip runs muster gossip as an operator, and returns all that it says.
 func (n *network) gossip(args string) string {
-	out, err := exec.CommandContext(n.Context(), program("muster"), strings.Fields("gossip "+args+" --cluster "+clusterName)...).CombinedOutput()
+	out, err := exec.CommandContext(n.Context(), binaryPath("muster"), strings.Fields("gossip "+args+" --cluster "+clusterName)...).CombinedOutput()
 	n.Logf("$ muster gossip %s\n%s%v", args, out, err)
 	return string(out)
 }
 
-func program(name string) string { return filepath.Join(os.Getenv("MUSTER_BIN"), name) }
+func binaryPath(name string) string { return filepath.Join(os.Getenv("MUSTER_BIN"), name) }
 
 func meshAt(addr string) netip.AddrPort   { return netip.MustParseAddrPort(addr + ":3999") }
 func memberAt(addr string) netip.AddrPort { return netip.MustParseAddrPort(addr + ":4000") }

@@ -115,7 +115,7 @@ func TestStatusAndInspectTellOfATie(t *testing.T) {
 	})
 }
 
-func TestAHoldBesideAPublisherSaysWhoWrote(t *testing.T) {
+func TestMaintainBesideAPublisherReportsTheWriter(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		ca, m := testca.New(n), n.newMachine()
 		n.mesh(one)
