@@ -34,7 +34,7 @@ func TestATierIsTheTestsThatItsTagAdds(t *testing.T) {
 	}
 }
 
-func TestTheLastLineSaysWhatPassedAndWhatWasNotTested(t *testing.T) {
+func TestTheLastLineReportsWhatPassedAndWhatWasNotTested(t *testing.T) {
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-json", "-vet=off", "./mixed")
 	cmd.Dir = "testdata"
 	events, failed := cmd.Output()
