@@ -1,6 +1,5 @@
 package kops
 
-
 // OldestKops is the first release of kOps for which an upgrade path is known.
 const OldestKops Release = 18
 

@@ -74,7 +74,7 @@ func TestMessagesHaveNoRetiredTerms(t *testing.T) {
 			return
 		}
 		// These write scripts into instance groups' specs, where a changed word would replace every node.
-		writesScripts := slices.ContainsFunc([]string{"files.go", "holder.go", "peer.go"}, func(name string) bool {
+		writesScripts := slices.ContainsFunc([]string{"files.go", "floatingip.go", "peer.go"}, func(name string) bool {
 			return strings.HasSuffix(path, "/kopshook/"+name)
 		})
 		ast.Inspect(file, func(n ast.Node) bool {
