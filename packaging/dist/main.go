@@ -20,7 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/audit/programs"
+	"github.com/muster-dev/muster/internal/audit/binscan"
 	"github.com/muster-dev/muster/internal/cli/release"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/packaging/image"
@@ -140,20 +140,20 @@ func writeImage(path string, i image.Image) error {
 
 // writeSBOM lists the modules that the linker recorded in each binary, and Go's standard library, which scanners match by that name.
 func (b build) writeSBOM(dir string) error {
-	var report programs.Report
+	var report binscan.Report
 	for _, binary := range []string{muster, release.Agent, release.Peer} {
 		for _, path := range findBinaries(dir, binary, "*_*") {
-			p, err := programs.ReadFile(path)
+			p, err := binscan.ReadFile(path)
 			if err != nil {
 				return err
 			}
 			target := strings.Split(filepath.Base(filepath.Dir(path)), "_") // BINARY_OS_ARCH_LEVEL
 			p.Path, p.Module.Version = target[1]+"-"+target[2]+"/"+filepath.Base(path), b.version
-			p.Modules = append(p.Modules, programs.Module{Path: "stdlib", Version: strings.TrimPrefix(p.Go, "go")})
+			p.Modules = append(p.Modules, binscan.Module{Path: "stdlib", Version: strings.TrimPrefix(p.Go, "go")})
 			report.Binaries = append(report.Binaries, p)
 		}
 	}
-	data, err := programs.SBOM(report, b.version)
+	data, err := binscan.SBOM(report, b.version)
 	if err != nil {
 		return err
 	}

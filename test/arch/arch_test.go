@@ -32,7 +32,7 @@ var (
 		"github.com/hashicorp/memberlist": "a gossip overlay",
 		"github.com/hashicorp/serf":       "a gossip overlay",
 		"github.com/weaveworks/mesh":      "a gossip overlay",
-		module + "/internal/node/overlay": "a gossip overlay",
+		module + "/internal/node/mesh":    "a gossip overlay",
 		module + "/internal/gossip":       "what the peer has and the agent has not",
 		"github.com/aws/":                 "a cloud SDK",
 		"cloud.google.com/":               "a cloud SDK",

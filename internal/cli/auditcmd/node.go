@@ -9,7 +9,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/muster-dev/muster/internal/audit/programs"
+	"github.com/muster-dev/muster/internal/audit/binscan"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/daemon"
@@ -32,7 +32,7 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 	}
 	switch o.output {
 	case "cyclonedx":
-		data, err := programs.SBOM(r, daemon.Version())
+		data, err := binscan.SBOM(r, daemon.Version())
 		if err != nil {
 			return err
 		}
@@ -47,35 +47,35 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 			return err
 		}
 	}
-	if slices.ContainsFunc(r.Binaries, func(p programs.Binary) bool { return len(p.Unmaintained) > 0 }) {
+	if slices.ContainsFunc(r.Binaries, func(p binscan.Binary) bool { return len(p.Unmaintained) > 0 }) {
 		return console.ErrFound
 	}
 	return nil
 }
 
-func readBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) (programs.Report, error) {
+func readBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) (binscan.Report, error) {
 	if o.binary != "" {
-		p, err := programs.ReadFile(o.binary)
+		p, err := binscan.ReadFile(o.binary)
 		switch {
-		case errors.Is(err, programs.ErrNotGo), errors.Is(err, fs.ErrNotExist):
-			return programs.Report{}, console.UsageError{Err: err}
+		case errors.Is(err, binscan.ErrNotGo), errors.Is(err, fs.ErrNotExist):
+			return binscan.Report{}, console.UsageError{Err: err}
 		case err != nil:
-			return programs.Report{}, err
+			return binscan.Report{}, err
 		}
-		return programs.Report{Scanned: 1, Binaries: []programs.Binary{p}, Unreadable: []string{}}, nil
+		return binscan.Report{Scanned: 1, Binaries: []binscan.Binary{p}, Unreadable: []string{}}, nil
 	}
 	root := o.root
 	if o.node {
 		root = "/"
 	}
 	if info, err := os.Stat(root); err != nil || !info.IsDir() {
-		return programs.Report{}, console.Usagef("--root %q is not a readable directory", root)
+		return binscan.Report{}, console.Usagef("--root %q is not a readable directory", root)
 	}
 	scanned, last, every := 0, time.Now(), 10*time.Second
 	if console.IsTerminal(s.Err) {
 		every = 2 * time.Second
 	}
-	return programs.Scan(ctx, root, func(path string) {
+	return binscan.Scan(ctx, root, func(path string) {
 		if scanned++; time.Since(last) > every {
 			last = time.Now()
 			fmt.Fprintf(s.Err, "muster: scanned %s, now at %s\n", humanize.Count(scanned, "file"), path)
@@ -83,7 +83,7 @@ func readBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) (p
 	})
 }
 
-func printBinaries(s console.Streams, r programs.Report) error {
+func printBinaries(s console.Streams, r binscan.Report) error {
 	var rows [][]string
 	for _, p := range r.Binaries {
 		path := p.Path

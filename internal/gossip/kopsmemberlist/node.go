@@ -13,8 +13,8 @@ import (
 	hashicorp "github.com/hashicorp/memberlist"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/node/mesh/upstream"
 	"github.com/muster-dev/muster/internal/node/notify"
-	"github.com/muster-dev/muster/internal/node/overlay/upstream"
 )
 
 // Leaving, at the end of Run: the last write is sent, and the leave announced. Gossip takes a second and a half to

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/daemon"
-	"github.com/muster-dev/muster/internal/node/overlay/memberlist"
+	"github.com/muster-dev/muster/internal/node/mesh/memberlist"
 	"github.com/muster-dev/muster/internal/node/record"
 	"github.com/muster-dev/muster/internal/node/status"
 )

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
+	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/status"
 )
@@ -16,7 +16,7 @@ import (
 // opens no gossip port, calls no cloud API, and leaves the hosts file alone.
 func runAddonsOnly(ctx context.Context, cfg Config, notify func(string), log *slog.Logger) error {
 	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Addons.String())
-	keeper, started := duties.NewKeeper(*cfg.Addons, log), time.Now()
+	keeper, started := controlplane.NewKeeper(*cfg.Addons, log), time.Now()
 	report := func() status.Report {
 		r := status.Report{Binary: binaryName, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
 		reportAddons(&r, keeper)

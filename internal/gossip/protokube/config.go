@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/netaddr"
-	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
+	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
@@ -28,7 +28,7 @@ type Config struct {
 	Cluster string
 
 	// Addons configures the add-ons and node labels of a control-plane node of kOps 1.35 and older; nil elsewhere.
-	Addons *duties.Config
+	Addons *controlplane.Config
 	// AddonsOnly is true if the node has Addons and does not gossip. No other field is required then.
 	AddonsOnly bool
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
+	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 )
 
 // kopsFlags are the flags of real protokubes that are not about gossip. kOps 1.28 to 1.35 write them to every unit, 1.36 writes
@@ -30,14 +30,14 @@ func hasOldFlags(parsed *flag.FlagSet) (found bool) {
 
 // addonsConfig returns the add-on and node label configuration, or nil for a worker: its unit has the same flags, and
 // protokube ignores them there.
-func (k kopsFlags) addonsConfig(node string) *duties.Config {
+func (k kopsFlags) addonsConfig(node string) *controlplane.Config {
 	if !k.master {
 		return nil
 	}
-	d := &duties.Config{
+	d := &controlplane.Config{
 		Channels:   strings.FieldsFunc(k.channels, func(r rune) bool { return r == ',' }),
-		Kubeconfig: cmp.Or(os.Getenv("KUBECONFIG"), duties.KopsKubeconfig),
-		Binary:     duties.KopsChannelsBinary,
+		Kubeconfig: cmp.Or(os.Getenv("KUBECONFIG"), controlplane.KopsKubeconfig),
+		Binary:     controlplane.KopsChannelsBinary,
 	}
 	if k.labels {
 		d.Node = node

@@ -31,7 +31,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
-	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
+	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/node"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/node/status"
@@ -101,7 +101,7 @@ type daemon struct {
 	mesh            Mesh
 	table           *addressTable
 	keeper          *hosts.Keeper
-	addons          *duties.Keeper // nil unless the node maintains add-ons or labels
+	addons          *controlplane.Keeper // nil unless the node maintains add-ons or labels
 	publishers      []*publisher
 	writes          writePacer
 	noWorkerGossips atomic.Bool // the workers refused connections to the gossip port when they were last probed
@@ -128,7 +128,7 @@ func newDaemon(cfg Config, open OpenFunc, notify func(string), log *slog.Logger)
 	hostsConfig.OpenFile = d.openHostsFile
 	d.keeper = hosts.NewKeeper(hostsConfig, d.table.hostEntries)
 	if cfg.Addons != nil {
-		d.addons = duties.NewKeeper(*cfg.Addons, log)
+		d.addons = controlplane.NewKeeper(*cfg.Addons, log)
 	}
 	if cfg.CA == "" {
 		return d, nil
@@ -314,8 +314,8 @@ func statusErrorHandler(status *lastError, log *slog.Logger) func(part string, e
 }
 
 // reportAddons adds the state of add-ons and node labels to a report.
-func reportAddons(r *status.Report, k *duties.Keeper) {
-	if r.AddonsAndLabels = k.State(); r.AddonsAndLabels != duties.Done {
+func reportAddons(r *status.Report, k *controlplane.Keeper) {
+	if r.AddonsAndLabels = k.State(); r.AddonsAndLabels != controlplane.Done {
 		r.Problems = append(r.Problems, r.AddonsAndLabels)
 	}
 }

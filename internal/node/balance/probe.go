@@ -6,7 +6,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/dialfault"
+	"github.com/muster-dev/muster/internal/node/dialerr"
 )
 
 // silence tracks how long a server process, or its machine, has not responded. A request is a dial or a TLS hello; a
@@ -75,8 +75,8 @@ func (b *Balancer) probe(ctx context.Context, s *server) {
 	began := time.Now()
 	conn, err := b.dial(ctx, began.Add(tcpProbeTimeout), s.addr)
 	if err != nil {
-		b.recordResult(s, began, false, dialfault.Classify(err))
-		if dialfault.Classify(err) == dialfault.Answer {
+		b.recordResult(s, began, false, dialerr.Classify(err))
+		if dialerr.Classify(err) == dialerr.Answer {
 			b.recordRefusal(s)
 		}
 		return
@@ -92,16 +92,16 @@ func (b *Balancer) probe(ctx context.Context, s *server) {
 	}
 	defer b.endTLSProbe(s)
 	if b.cfg.helloTimeout < 0 {
-		b.recordResult(s, began, true, dialfault.Answer) // the server is not expected to speak TLS
+		b.recordResult(s, began, true, dialerr.Answer) // the server is not expected to speak TLS
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, tlsProbeTimeout)
 	defer cancel()
 	// The server's identity does not matter: nothing else is sent on this connection.
-	tlsConn := tls.Client(readNotifier{conn, func() { b.recordResult(s, began, true, dialfault.Answer) }}, &tls.Config{InsecureSkipVerify: true})
+	tlsConn := tls.Client(readNotifier{conn, func() { b.recordResult(s, began, true, dialerr.Answer) }}, &tls.Config{InsecureSkipVerify: true})
 	defer func() { _ = tlsConn.Close() }() // an orderly close, so that the server logs no error
-	if err := tlsConn.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialfault.Classify(err) == dialfault.Answer {
-		b.recordResult(s, began, true, dialfault.Answer) // it hung up
+	if err := tlsConn.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialerr.Classify(err) == dialerr.Answer {
+		b.recordResult(s, began, true, dialerr.Answer) // it hung up
 		b.recordRefusal(s)
 	}
 }
@@ -133,17 +133,17 @@ func (b *Balancer) recordRefusal(s *server) {
 }
 
 // recordResult updates the server's silence timers with the result of a dial or hello that began at asked.
-func (b *Balancer) recordResult(s *server, asked time.Time, connected bool, meaning dialfault.Meaning) {
+func (b *Balancer) recordResult(s *server, asked time.Time, connected bool, meaning dialerr.Meaning) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.recordResultLocked(s, asked, connected, meaning)
 }
 
 // recordResultLocked is recordResult for callers that hold mu.
-func (b *Balancer) recordResultLocked(s *server, asked time.Time, connected bool, meaning dialfault.Meaning) {
+func (b *Balancer) recordResultLocked(s *server, asked time.Time, connected bool, meaning dialerr.Meaning) {
 	now := time.Now()
 	switch {
-	case meaning != dialfault.Silence:
+	case meaning != dialerr.Silence:
 		s.machine.recordResponse(now)
 	case connected:
 		s.machine.recordResponse(asked)
@@ -151,7 +151,7 @@ func (b *Balancer) recordResultLocked(s *server, asked time.Time, connected bool
 		s.machine.recordRequest(asked)
 	}
 	// If this node could not even send the request, nothing is known, and the timer restarts.
-	if meaning != dialfault.Silence {
+	if meaning != dialerr.Silence {
 		s.process.recordResponse(now)
 	} else {
 		s.process.recordRequest(asked)
@@ -182,7 +182,7 @@ func (b *Balancer) recordDialSuccess(s *server, took time.Duration, answered boo
 // recordDialFailure marks the attempt's server as suspect and calls OnDialFailure, unless the cause was local to this
 // node.
 func (b *Balancer) recordDialFailure(a attempt, err error) {
-	if a.meaning == dialfault.LocalFailure {
+	if a.meaning == dialerr.LocalFailure {
 		b.cfg.Logger.Debug("cannot dial", "server", a.server.addr, "reason", err)
 		return
 	}

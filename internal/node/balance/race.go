@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/balance/stream"
-	"github.com/muster-dev/muster/internal/node/dialfault"
+	"github.com/muster-dev/muster/internal/node/dialerr"
 )
 
 // attempt is one dial that has ended, with the exchange of hellos if there was one.
@@ -22,7 +22,7 @@ type attempt struct {
 	answer  []byte // the start of the server's answer
 	alert   bool   // the answer is a TLS alert
 	err     error
-	meaning dialfault.Meaning // what err indicates about the server
+	meaning dialerr.Meaning // what err indicates about the server
 	began   time.Time
 	took    time.Duration
 
@@ -246,7 +246,7 @@ func (r *race) handleResult(a attempt) (more bool) {
 		a.conn.Close()
 	case r.winner.conn != nil:
 		if a.took >= r.stagger && !b.Answered(a.server.addr).After(a.began) {
-			a.meaning = dialfault.Silence
+			a.meaning = dialerr.Silence
 			b.recordDialFailure(a, fmt.Errorf("no response in %s; %s was faster", humanize.Duration(a.took), r.winner.server.addr))
 		}
 	case r.outdated || errors.Is(r.ctx.Err(), context.Canceled): // a canceled dial shows nothing about the server
@@ -316,7 +316,7 @@ func (b *Balancer) finishAttempt(a attempt) attempt {
 	a.server.dialing--
 	b.mu.Unlock()
 	if a.err != nil {
-		a.meaning = dialfault.Classify(a.err)
+		a.meaning = dialerr.Classify(a.err)
 		a.err = simplifyDialError(a.err, a.took)
 	}
 	return a

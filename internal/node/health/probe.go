@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/node/dialfault"
+	"github.com/muster-dev/muster/internal/node/dialerr"
 )
 
 // maxResponse bounds a response in bytes, headers and body together. An API server's has about 500.
@@ -163,10 +163,10 @@ func (o outcome) classifyError(f *probeError, limit time.Duration) outcome {
 		return o
 	}
 	o.kind, o.reason = silent, humanize.Line(f.stage+": "+rootCause(f.err))
-	switch dialfault.Classify(f.err) {
-	case dialfault.LocalFailure:
+	switch dialerr.Classify(f.err) {
+	case dialerr.LocalFailure:
 		o.kind = localFailure
-	case dialfault.Silence:
+	case dialerr.Silence:
 		o.timedOut = true
 		o.noConn = f.stage == connect || f.stage == handshake
 		o.unreachable = f.stage == connect

@@ -14,7 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
-	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
+	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/hosts"
 )
@@ -126,7 +126,7 @@ func (p Installer) awaitSameBlock(ctx context.Context, preview protokube.Preview
 
 // awaitAddonsDryRun waits until a dry run of the add-ons and node labels succeeds. On a booting node, protokube has to
 // bring up the control plane first.
-func (p Installer) awaitAddonsDryRun(ctx context.Context, d *duties.Config) error {
+func (p Installer) awaitAddonsDryRun(ctx context.Context, d *controlplane.Config) error {
 	if d == nil {
 		return nil
 	}

@@ -23,7 +23,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
-	"github.com/muster-dev/muster/internal/gossip/protokube/duties"
+	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/packaging"
@@ -214,7 +214,7 @@ func (p Installer) awaitHealthy(ctx context.Context, cfg protokube.Config) error
 			return fmt.Errorf("hosts block: %s", report.Hosts)
 		case report.Mesh == nil || slices.Contains(report.Problems, protokube.ProblemIsolated):
 			return fmt.Errorf("it is not connected to a peer on another node: %s", strings.Join(report.Problems, "; "))
-		case cfg.Addons != nil && report.AddonsAndLabels != duties.Done:
+		case cfg.Addons != nil && report.AddonsAndLabels != controlplane.Done:
 			return errors.New(report.AddonsAndLabels)
 		}
 		for _, problem := range report.Problems {

@@ -1,10 +1,10 @@
-// Package duties maintains add-ons and node labels, as protokube of kOps 1.28 to 1.35 does on a control-plane node:
+// Package controlplane maintains add-ons and node labels, as protokube of kOps 1.28 to 1.35 does on a control-plane node:
 // once the node's API server answers, it applies the cluster's add-ons and keeps the labels by which kops-controller
 // finds the node, each minute (protokube/pkg/protokube/kube_boot.go). From kOps 1.36 on a static pod does both.
 //
 // It knows nothing of add-ons: kOps's channels binary, which nodeup installs beside protokube, applies them. A task
 // that fails or hangs blocks neither the other task nor gossip.
-package duties
+package controlplane
 
 import (
 	"context"

@@ -11,8 +11,8 @@ import (
 
 	hashicorp "github.com/hashicorp/memberlist"
 
+	"github.com/muster-dev/muster/internal/node/mesh/upstream"
 	"github.com/muster-dev/muster/internal/node/notify"
-	"github.com/muster-dev/muster/internal/node/overlay/upstream"
 	"github.com/muster-dev/muster/internal/node/record"
 )
 

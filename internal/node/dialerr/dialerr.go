@@ -1,6 +1,6 @@
-// Package dialfault classifies what a failed connection shows about the server: often nothing, because the cause is on
+// Package dialerr classifies what a failed connection shows about the server: often nothing, because the cause is on
 // this node. The health checks and the balancer use it.
-package dialfault
+package dialerr
 
 import (
 	"errors"

@@ -1,4 +1,4 @@
-package programs
+package binscan
 
 import (
 	"bytes"

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/overlay/upstream"
+	"github.com/muster-dev/muster/internal/node/mesh/upstream"
 	"github.com/muster-dev/muster/internal/node/record"
 )
 

@@ -1,10 +1,10 @@
-package dialfault_test
+package dialerr_test
 
 import (
 	"net"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/node/dialfault"
+	"github.com/muster-dev/muster/internal/node/dialerr"
 	"github.com/muster-dev/muster/internal/testing/fdtest"
 )
 
@@ -21,7 +21,7 @@ func TestADialWithoutADescriptorShowsNothing(t *testing.T) {
 		conn.Close()
 		t.Fatal("dialled without a descriptor")
 	}
-	if got := dialfault.Classify(err); got != dialfault.LocalFailure {
-		t.Errorf("%v: got %d, want %d", err, got, dialfault.LocalFailure)
+	if got := dialerr.Classify(err); got != dialerr.LocalFailure {
+		t.Errorf("%v: got %d, want %d", err, got, dialerr.LocalFailure)
 	}
 }

@@ -1,6 +1,6 @@
 //go:build unix
 
-package duties
+package controlplane
 
 import (
 	"context"

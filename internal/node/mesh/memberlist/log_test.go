@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/overlay/upstream"
+	"github.com/muster-dev/muster/internal/node/mesh/upstream"
 )
 
 func TestUpstreamsRefusalsAreCountedInPlaceOfLogged(t *testing.T) {

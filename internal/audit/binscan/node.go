@@ -1,10 +1,10 @@
-// Package programs reads the build information of a machine's Go binaries and reports which contain unmaintained
+// Package binscan reads the build information of a machine's Go binaries and reports which contain unmaintained
 // modules. It works on a running node, a mounted image or a single file.
 //
 // It is not a vulnerability scanner, and it sees only modules, not code vendored under the binary's own module path,
 // such as kOps's fork of memberlist. It writes nothing, follows no symbolic links, and never leaves the given
 // directory.
-package programs
+package binscan
 
 import (
 	"context"
