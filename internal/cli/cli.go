@@ -1,6 +1,6 @@
 // Package cli is muster as a program: the root command, signals, the hidden verbs by
 // which it runs its own processes, exit codes, and what a mistyped command line probably
-// meant. The stories in testdata run all of it.
+// meant. The transcripts in testdata run all of it.
 //
 // It has no commands but version. Those are in the packages below it whose names end in
 // cmd, in groups that do not import one another; what several groups share is below
@@ -124,7 +124,7 @@ var documentCommands = []string{
 	"terraform targets", "iam render", "iam operator-policy", "probe", "completion", cobra.ShellCompRequestCmd,
 }
 
-// printsProse reports whether a command's output is text for people, which may be folded and sanitized. Other output is data,
+// printsProse reports whether a command's output is human-readable text, which may be folded and sanitized. Other output is data,
 // which reaches a file or a pipe unchanged.
 func printsProse(cmd *cobra.Command) bool {
 	if cmd.Flags().Changed("spec-changes") {
@@ -230,7 +230,7 @@ type commandGroup struct {
 	commands []*cobra.Command
 }
 
-// newVersion returns muster version, which people type before they find --version.
+// newVersion returns muster version, which users type before they find --version.
 func newVersion(s console.Streams) *cobra.Command {
 	return &cobra.Command{
 		Use:   "version",

@@ -22,7 +22,7 @@ import (
 	docs "github.com/muster-dev/muster/test/manual"
 )
 
-// manualPages returns what people read to use Muster or to change it, without the pages of findings.
+// manualPages returns what users read to use Muster or to change it, without the pages of findings.
 func manualPages(t *testing.T) map[string]string {
 	t.Helper()
 	pages := maps.Clone(docs.Pages(t))

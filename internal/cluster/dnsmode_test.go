@@ -210,17 +210,17 @@ func TestUnknownReleasesFollowTheirNearestNeighbour(t *testing.T) {
 func TestTheDeadlineAgreesWithTheRules(t *testing.T) {
 	d := kops.Deadline()
 	for _, r := range kops.Releases() {
-		if got, want := r.Has(kops.Hybrid), r == d.Bridge; got != want {
-			t.Errorf("%s knows hybrid: %v, but the bridge is %s", r, got, d.Bridge)
+		if got, want := r.Has(kops.Hybrid), r == d.MigrateWith; got != want {
+			t.Errorf("%s knows hybrid: %v, but the migration needs %s", r, got, d.MigrateWith)
 		}
 		if got, want := !r.Has(kops.Gossip), r >= d.Refused; got != want {
 			t.Errorf("%s refuses gossip: %v, but the first to refuse is %s", r, got, d.Refused)
 		}
 	}
-	if d.Refused != d.Bridge+1 {
-		t.Errorf("the bridge %s is not the last release before %s", d.Bridge, d.Refused)
+	if d.Refused != d.MigrateWith+1 {
+		t.Errorf("%s is not the last release before %s", d.MigrateWith, d.Refused)
 	}
-	text, err := d.Bridge.MarshalText()
+	text, err := d.MigrateWith.MarshalText()
 	if string(text) != "1.36" || err != nil {
 		t.Errorf("the bridge marshals as %q, %v; want 1.36", text, err)
 	}

@@ -263,7 +263,7 @@ func TestInvalidNetworksAndAddressesAreRefused(t *testing.T) {
 	})
 }
 
-func TestAFaultNeverShowsTheGossipSecret(t *testing.T) {
+func TestAnErrorNeverShowsTheGossipSecret(t *testing.T) {
 	for name, value := range map[string]string{
 		"as a list":                    "[hunter2]",
 		"as a mapping":                 "{hunter2: x}",

@@ -50,7 +50,7 @@ func TestWhatKopsGetPrintsIsReadInEachForm(t *testing.T) {
 	}
 }
 
-func TestAFaultNamesTheFileThatItIsIn(t *testing.T) {
+func TestAnErrorNamesItsFile(t *testing.T) {
 	for _, tt := range []struct{ name, first, second, want string }{
 		{"in the second file", clusterDoc, docs(controlPlaneDoc, strings.Replace(nodesDoc, "role: Node", "role: Worker", 1)),
 			`ig.yaml:16: instance group "nodes" has role "Worker"; kOps knows ControlPlane (or Master), Node, APIServer, Bastion`},

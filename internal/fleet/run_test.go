@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func TestAClusterAtAHoldKeepsItsPlace(t *testing.T) {
+func TestAClusterWaitingForApprovalKeepsItsPlace(t *testing.T) {
 	play(t, wave.Options{}, func(s *scene) {
 		for _, phases := range []string{"hwwwwwww", "dhhwwwww", "dddhwwww", "ddddhhww", "ddddddhh"} {
 			s.ends(AwaitingApproval, phases)

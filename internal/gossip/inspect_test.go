@@ -176,7 +176,7 @@ func TestInspectingARealMesh(t *testing.T) {
 	}
 }
 
-func TestErrorsSayWhatToDoAndContainNoSecret(t *testing.T) {
+func TestErrorsGiveAdviceAndContainNoSecret(t *testing.T) {
 	t.Parallel()
 	lab := newWeaveLab(t, 1, "s3cret")
 	for _, tc := range []struct {

@@ -83,7 +83,7 @@ func running(t *testing.T, f func(context.Context) error) (stop func() error) {
 	return stop
 }
 
-func TestAHoldRestoresWhatAnotherWriterReplaced(t *testing.T) {
+func TestMaintainRestoresWhatAnotherWriterReplaced(t *testing.T) {
 	t.Parallel()
 	lab := newWeaveLab(t, 3, "")
 	lab.publish(2, apiKey, "10.0.0.1")
@@ -115,7 +115,7 @@ func TestAHoldRestoresWhatAnotherWriterReplaced(t *testing.T) {
 	}
 }
 
-func TestAHoldYieldsWhileItsAddressesDoNotAnswer(t *testing.T) {
+func TestMaintainYieldsWhileItsAddressesDoNotAnswer(t *testing.T) {
 	t.Parallel()
 	w := newFakeWriter()
 	changes, _, err := gossip.Publication{Name: api, Addrs: addrs("10.0.0.9")}.Changes(gossip.Weave, nil, time.Now())
@@ -201,7 +201,7 @@ func TestTwoHoldersBackOff(t *testing.T) {
 	})
 }
 
-func TestAHoldSettlesATie(t *testing.T) {
+func TestMaintainResolvesATie(t *testing.T) {
 	t.Parallel()
 	synctestRun(t, func(t *testing.T) {
 		w := newFakeWriter()
@@ -234,7 +234,7 @@ func TestAHoldSettlesATie(t *testing.T) {
 }
 
 // Another writer writes to a real peer in the second in which Maintain starts.
-func TestAHoldAmongRealPeersSettlesATie(t *testing.T) {
+func TestMaintainAmongRealPeersResolvesATie(t *testing.T) {
 	t.Parallel()
 	at := porttest.Loopback(t)
 	peer := realpeer.StartMesh(t, "i-real", at, "")

@@ -86,9 +86,9 @@ func ParseAnyRelease(version string) (Release, error) {
 type GossipDeadline struct {
 	// DeprecatedSince is the version from which kOps calls gossip deprecated.
 	DeprecatedSince string
-	// Bridge is the only release line that runs hybrid clusters, and the last
+	// MigrateWith is the only release line that runs hybrid clusters, and the last
 	// that runs gossip.
-	Bridge Release
+	MigrateWith Release
 	// Refused is the first release line that refuses gossip clusters.
 	Refused Release
 }
@@ -97,7 +97,7 @@ type GossipDeadline struct {
 func Deadline() GossipDeadline {
 	return GossipDeadline{
 		DeprecatedSince: "1.29",
-		Bridge:          Gossip.Last(),
+		MigrateWith:     Gossip.Last(),
 		Refused:         Gossip.Last() + 1,
 	}
 }

@@ -121,7 +121,7 @@ status: {socket: status}
 }
 
 // All known servers are dead, and an operator fixes that by writing the new one into the block.
-func TestWhatAPersonWritesWhileAllIsDeadIsTriedAndKept(t *testing.T) {
+func TestAManualEntryIsTriedAndKeptWhileAllServersAreDown(t *testing.T) {
 	const name = "api.internal"
 	dead, right, wrong := netip.MustParseAddrPort("10.0.0.1:443"), netip.MustParseAddrPort("10.0.0.2:443"), netip.MustParseAddrPort("10.0.0.3:443")
 	fixture := newAwaiting(t)

@@ -44,7 +44,7 @@ func (n *Node) listen() (l *listeners, err error) {
 	n.claimInheritedListeners(l)
 	for _, at := range statusPlaces(n.cfg.Status) {
 		ln, err := openStatus(at)
-		n.conditions.set(statusPart(at), err)
+		n.conditions.set(statusConditionName(at), err)
 		l.status = append(l.status, ln)
 	}
 	if d := n.cfg.Discovery; d != nil && !d.Listen.IsZero() {
@@ -184,8 +184,8 @@ func statusPlaces(s config.Status) (all []config.Status) {
 	return all
 }
 
-// statusPart is what the one place of s is called among the troubles.
-func statusPart(s config.Status) string {
+// statusConditionName is the status endpoint's name among the conditions.
+func statusConditionName(s config.Status) string {
 	if s.Socket != "" {
 		return "status.socket"
 	}
@@ -201,7 +201,7 @@ func openStatus(s config.Status) (net.Listener, error) {
 }
 
 func statusSocket(at config.Status, ln net.Listener) socket {
-	return socket{statusPart(at), ln, func() (net.Listener, error) { return openStatus(at) }}
+	return socket{statusConditionName(at), ln, func() (net.Listener, error) { return openStatus(at) }}
 }
 
 // ListenAndServeStatus serves a daemon's status and metrics at each place of s until ctx ends. A place that is in use is tried again
@@ -211,7 +211,7 @@ func ListenAndServeStatus(ctx context.Context, s config.Status, note func(part s
 	g, ctx := errgroup.WithContext(ctx)
 	for _, at := range statusPlaces(s) {
 		ln, err := openStatus(at)
-		note(statusPart(at), err)
+		note(statusConditionName(at), err)
 		g.Go(func() error {
 			return withSocket(ctx, statusSocket(at, ln), note, func(ln net.Listener) error {
 				return status.ServeStatus(ctx, ln, report, status.NewRegistry(report))

@@ -3,7 +3,7 @@
 // control-plane nodes publishes the node itself and serves the workers.
 //
 // muster-agent and muster-peer are this package. The peer hands in a gossip
-// overlay through [Options.NewMesh]; this package imports none, nor any cloud
+// gossip mesh through [Options.NewMesh]; this package imports none, nor any cloud
 // SDK, and a test reads the agent's dependencies to keep it so.
 //
 // Everything that is learned goes into one view ([discovery.View]), and

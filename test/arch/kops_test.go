@@ -25,7 +25,7 @@ func eachNodeOutsideKops(t *testing.T, visit func(path string, n ast.Node)) {
 }
 
 func TestOnlyPackageKopsSpellsKopsPorts(t *testing.T) {
-	// A number, or a string that is only a port or an address. Text for people may spell a port.
+	// A number, or a string that is only a port or an address. Human-readable text may spell a port.
 	port := regexp.MustCompile(`^"?([0-9.]*:)?(3988|3993|3998|3999|4000|4003)"?$`)
 	eachNodeOutsideKops(t, func(path string, n ast.Node) {
 		if literal, ok := n.(*ast.BasicLit); ok && port.MatchString(literal.Value) {

@@ -106,7 +106,7 @@ func (s sheet) setScreen(width int64, scheme, media string) {
 	})
 }
 
-// picture keeps a picture where MUSTER_PICTURES says, for people to look at.
+// picture keeps a picture where MUSTER_PICTURES says, for users to look at.
 func (s sheet) picture(name string) {
 	s.t.Helper()
 	dir := os.Getenv("MUSTER_PICTURES")

@@ -1,6 +1,6 @@
 //go:build churn
 
-// Package churn runs muster-peer among stand-ins for kOps's own peers, while peers are starved, killed and return, API servers fail, the network
+// Package churn runs muster-peer among fakes for kOps's own peers, while peers are starved, killed and return, API servers fail, the network
 // parts and the password changes node by node.
 package churn
 

@@ -24,7 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
-// Of the nodes the first run muster-peer, and the first of those an API server. The last stand-in writes as dns-controller does.
+// Of the nodes the first run muster-peer, and the first of those an API server. The last fake writes as dns-controller does.
 const (
 	allNodes     = 60
 	ourNodes     = 20
@@ -35,7 +35,7 @@ const (
 const (
 	clusterName = "churn.k8s.local"
 	ourName     = "api.internal." + clusterName // by muster-peer --publish
-	theirName   = "api." + clusterName          // by the stand-in for dns-controller
+	theirName   = "api." + clusterName          // by the fake dns-controller
 )
 
 var names = []string{ourName, theirName}
@@ -119,7 +119,7 @@ func (w *testCluster) startOurs(n *node) {
 	n.ours = cmd
 }
 
-// startTheirs starts a stand-in that dials the seeds, another of ours and another stand-in.
+// startTheirs starts a fake that dials the seeds, another of ours and another fake.
 func (w *testCluster) startTheirs(n *node) {
 	n.zone.must(w.T, func() error {
 		n.theirs = realpeer.StartMesh(w.T, n.addr.String(), netip.AddrPortFrom(n.addr, 3999), n.secret)
@@ -193,7 +193,7 @@ func (w *testCluster) serving() string {
 	return legacy.FormatAddrs(all)
 }
 
-// publish has the stand-in for dns-controller write, if it runs.
+// publish has the fake dns-controller write, if it runs.
 func (w *testCluster) publish() {
 	if writer := w.nodes[allNodes-1].theirs; writer != nil {
 		writer.Put("dns/local/A/"+theirName, w.serving())
@@ -274,7 +274,7 @@ func (n *node) resolve(name string) string {
 	return legacy.FormatAddrs(n.entries[name])
 }
 
-// log returns the end of a node's log; stand-ins have none.
+// log returns the end of a node's log; fakes have none.
 func (n *node) log() []byte {
 	all, _ := os.ReadFile(n.dir + "/log")
 	return all[max(0, len(all)-4000):]

@@ -15,7 +15,7 @@ import (
 )
 
 // The real kOps panics, and is then denied a permission half-way through its update. Each time the run stops with the cause,
-// and goes on once that is mended.
+// and goes on once that is fixed.
 func TestMigrationByHybridWithAKopsThatFails(t *testing.T) {
 	s := newMigration(t, "gossip-1.35")
 	s.migrate("gossip-by-hybrid", cluster.Hybrid, s.kopsPanics, s.kopsIsDenied)

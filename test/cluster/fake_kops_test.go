@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
-// The stand-in that quick tests use makes the same difference to a cluster as the real kOps, by each update that plans have.
+// The fake that quick tests use makes the same difference to a cluster as the real kOps, by each update that plans have.
 func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
 	trace := func(name string, kops func(*scene, ...string)) (worlds []string) {
 		t.Run(name, func(t *testing.T) {

@@ -33,7 +33,7 @@ type gossipMesh struct {
 	at map[string]map[string]string // where a peer listens, by node and port
 }
 
-// The ports of kOps's two overlays.
+// The ports of kOps's two gossip meshes.
 const (
 	meshPort       = "3999"
 	memberlistPort = "4000"

@@ -45,7 +45,7 @@ func TestMigrationAlongAList(t *testing.T) {
 		t.Errorf("probes failed while the control plane was there: %v", failed)
 	}
 	// What failed while the only control-plane node was away is counted, and is no loss of a way.
-	s.tell(fmt.Sprintf("crossing no-lb-to-none %d %d %d %d %s\n", len(m.Steps), m.Replacements.Total, sent, len(failed)+away, verdict))
+	s.tell(fmt.Sprintf("migration no-lb-to-none %d %d %d %d %s\n", len(m.Steps), m.Replacements.Total, sent, len(failed)+away, verdict))
 	s.holdersPermissionIsNeeded()
 	if out := s.do(0, "plan", "cluster"); !strings.Contains(out, "Nothing to do") {
 		t.Error("the cluster is not taken for finished")

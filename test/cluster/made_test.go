@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// eachWay has a cluster cross at once, and another one by way of hybrid. begin returns it, and what happens on its first leg.
+// eachWay has a cluster migrate directly, and another one by way of hybrid. begin returns it, and what happens on its first pass.
 func eachWay(t *testing.T, name string, begin func(*testing.T) (*realScene, func())) {
 	t.Run("at once", func(t *testing.T) {
 		s, mishap := begin(t)
@@ -90,7 +90,7 @@ func TestMigrationWithAClassicLoadBalancer(t *testing.T) {
 	})
 }
 
-// replaceClassic: the operator has the kOps of before put a network load balancer in the place of the classic one, when the
+// replaceClassic: the operator has the previous kOps put a network load balancer in the place of the classic one, when the
 // run asks for it, and gets in again before any control-plane node is replaced.
 func (s *realScene) replaceClassic() {
 	run := func() *command { return s.reconcile(nil) }

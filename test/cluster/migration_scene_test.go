@@ -55,7 +55,7 @@ func (s *realScene) standWith(environment func() kopstest.Environment) {
 	s.exportKubeconfig()
 }
 
-// renew has kOps render the cluster with its new certificate authority, and each machine be born from that: workers that do
+// renew has kOps render the cluster with its new certificate authority, and each machine launch from that: workers that do
 // not gossip know the authority by their user-data, and the sample's key is not to be had.
 func (s *realScene) renew() {
 	s.Helper()
@@ -70,7 +70,7 @@ func (s *realScene) renew() {
 	}
 }
 
-// publishControlPlane writes into both overlays what dns-controller does.
+// publishControlPlane writes into both gossip meshes what dns-controller does.
 func (s *realScene) publishControlPlane() {
 	s.Helper()
 	var addrs []netip.Addr
@@ -117,7 +117,7 @@ func (s *realScene) migrate(name string, to cluster.DNSMode, mishaps ...func()) 
 	})
 }
 
-// measure judges a migration, and prints a line about it: crossing NAME STEPS REPLACED PROBES FAILED ok|late|lost.
+// measure judges a migration, and prints a line about it: migration NAME STEPS REPLACED PROBES FAILED ok|late|lost.
 func (s *realScene) measure(name string, to cluster.DNSMode, migrate func()) {
 	s.Helper()
 	began := time.Now()
@@ -143,7 +143,7 @@ func (s *realScene) measure(name string, to cluster.DNSMode, migrate func()) {
 		verdict = "late"
 	}
 	s.tell(fmt.Sprintf("minutes %s-to-%s %.1f\n", name, to, time.Since(began).Minutes()))
-	s.tell(fmt.Sprintf("crossing %s-to-%s %d %d %d %d %s\n", name, to, len(m.Steps), m.Replacements.Total, sent, failed, verdict))
+	s.tell(fmt.Sprintf("migration %s-to-%s %d %d %d %d %s\n", name, to, len(m.Steps), m.Replacements.Total, sent, failed, verdict))
 	if verdict != "ok" {
 		s.Errorf("%s after %v: the report says %s, %s; failed: %s", verdict, time.Since(began), m.Status, m.Why, strings.Join(what, "; "))
 	}
@@ -158,7 +158,7 @@ func (s *realScene) measure(name string, to cluster.DNSMode, migrate func()) {
 	}
 }
 
-// wantWorkersReplacedOnce compares with the instances of before, and how many workers had joined by then.
+// wantWorkersReplacedOnce compares with the previous instances, and how many workers had joined by then.
 func (s *realScene) wantWorkersReplacedOnce(before map[string][]string, joined int) {
 	s.Helper()
 	s.wantReplaced(before, cluster.RoleNode)
@@ -167,7 +167,7 @@ func (s *realScene) wantWorkersReplacedOnce(before map[string][]string, joined i
 	}
 }
 
-// tell adds a line to the file in $CROSSINGS, which make test-kops shows in the end.
+// tell adds a line to the file in $MIGRATION_RESULTS, which make test-kops shows in the end.
 func (s *realScene) tell(line string) {
 	s.Helper()
 	s.Log(line)

@@ -26,7 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/offline"
 )
 
-// The test binary is the stand-in kops, too, when it is called by that name.
+// The test binary is the fake kops, too, when it is called by that name.
 func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "kops" {
 		os.Exit(kopstest.Main(os.Args[1:], os.Stdout, os.Stderr))
@@ -56,7 +56,7 @@ type scene struct {
 
 const stateStore = "s3://kops-state"
 
-// newScene loads a sample. muster runs $KOPS if it is set; else a stand-in is on PATH.
+// newScene loads a sample. muster runs $KOPS if it is set; else a fake is on PATH.
 func newScene(t *testing.T, sample string) *scene {
 	t.Helper()
 	s := loadScene(t, sample)

@@ -91,7 +91,7 @@ func (w *workdir) keepsColumns(file, today string) {
 	if len(now) != len(then) || !slices.Equal(now[0][:min(len(now[0]), len(then[0]))], then[0]) {
 		w.Fatalf("%s: want %d rows that begin with the columns %v, got:\n%s", file, len(then), then[0], today)
 	}
-	// Scripts filter by these. The other columns have versions, estimates and text for people.
+	// Scripts filter by these. The other columns have versions, estimates and human-readable text.
 	for _, column := range []string{"name", "store", "cloud", "topology", "ready", "standing", "fromSpec"} {
 		i := slices.Index(then[0], column)
 		for row := range then {

@@ -139,7 +139,7 @@ func TestLabAWorkerComesBackAfterEveryControlPlaneNodeMoved(t *testing.T) {
 }
 
 // Ordinary programs on a node resolve through the block, and a bind mount of the file sees changes: the inode stays.
-func TestLabOrdinaryProgramsResolveThroughTheBlock(t *testing.T) {
+func TestLabOrdinaryClientsResolveThroughTheBlock(t *testing.T) {
 	bin(t)
 	fixture.NeedNamespaces(t)
 	run(t, "testdata/three.yaml", lab.Config{Start: cluster.None, Netns: true}, func(ctx context.Context, l *lab.Lab) error {

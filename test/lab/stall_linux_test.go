@@ -25,7 +25,7 @@ import (
 )
 
 // rehearseAndPause rehearses a small cluster, and pauses some of its processes at the first step of each of the first
-// attempts, for longer than a probe waits. It returns the result, the exit code and the text for people.
+// attempts, for longer than a probe waits. It returns the result, the exit code and the human-readable text.
 func rehearseAndPause(t *testing.T, attempts int, which func(args []string) bool) (r evidence.Result, code int, text string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)

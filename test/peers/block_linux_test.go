@@ -69,7 +69,7 @@ func TestASecondTakeoverDoesNotRestoreOlderAddresses(t *testing.T) {
 }
 
 // Package takeover tests what the control-plane tasks do, on a real control plane.
-func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoAndEvenWithoutAKubeconfig(t *testing.T) {
+func TestAControlPlaneNodeGossipsAsItsUnitSpecifiesEvenWithoutAKubeconfig(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, weave)
 	seed, n := c.startControlPlane(protokube135), c.launch(controlPlane)

@@ -77,8 +77,8 @@ func TestASecondTakeOverDoesNotGoBack(t *testing.T) {
 	})
 }
 
-// The golden unit of 1.35 is of a cluster with DNS. What the duties do, package takeover shows on a real control plane.
-func TestAControlPlaneNodeGossipsOnlyIfItsUnitSaysSoEvenIfAddonsFail(t *testing.T) {
+// The golden unit of 1.35 is of a cluster with DNS. Package takeover tests add-ons and node labels on a real control plane.
+func TestAControlPlaneNodeGossipsAsItsUnitSpecifiesEvenIfAddonsFail(t *testing.T) {
 	inNetwork(t, func(n *network) {
 		const name = "api.internal.minimal.example.com"
 		peer, m := n.mesh(one), n.newMachine()

@@ -1,6 +1,6 @@
 //go:build protokube
 
-// Package protokube runs the built muster-peer as kOps's unit starts it, on machines that have only what a node has, among the stand-ins
+// Package protokube runs the built muster-peer as kOps's unit starts it, on machines that have only what a node has, among the fakes
 // of package realpeer. Each test has a network of its own, from which no link leads out.
 package protokube
 

@@ -63,7 +63,7 @@ func TestThreePublishersWriteOnceASecondInAll(t *testing.T) {
 		rest := time.Now()
 		time.Sleep(7 * time.Second)
 
-		writes := make(map[uint64]legacy.Entry) // one write is the same entry in both overlays
+		writes := make(map[uint64]legacy.Entry) // one write is the same entry in both gossip meshes
 		for _, name := range published {
 			for _, h := range slices.Concat(old.Heard(key(name)), changed.Heard(key(name)), member.Heard(key(name))) {
 				if other, ok := writes[h.Version]; ok && other != h.Entry {

@@ -65,7 +65,7 @@ func deadlineText(spec *cluster.Cluster) string {
 		return ""
 	}
 	d := kops.Deadline()
-	return fmt.Sprintf("kOps %s does not support gossip; only kOps %s can migrate the cluster", d.Refused, d.Bridge)
+	return fmt.Sprintf("kOps %s does not support gossip; only kOps %s can migrate the cluster", d.Refused, d.MigrateWith)
 }
 
 // Permission is the summary of a role's permissions.

@@ -15,7 +15,7 @@ func floatingIPPolicy() policy.Policy {
 	return PolicyOf([]Need{FloatingIPNeed(Terms{Cluster: "a.k8s.local", Partition: "aws", Region: "us-east-1", Subnets: []string{"subnet-a", "subnet-b"}})})
 }
 
-func TestAHolderMayAssignOnlyToTheControlPlanesInterfaces(t *testing.T) {
+func TestAFloatingIPMayBeAssignedOnlyToControlPlaneInterfaces(t *testing.T) {
 	const arn = "arn:aws:ec2:us-east-1:123456789012:"
 	for name, change := range map[string]func(*policy.Request){
 		"":                func(*policy.Request) {},
@@ -35,7 +35,7 @@ func TestAHolderMayAssignOnlyToTheControlPlanesInterfaces(t *testing.T) {
 	}
 }
 
-func TestAHoldersPermissionIsNeededWithEachOfItsConditions(t *testing.T) {
+func TestTheFloatingIPPermissionIsNeededWithEachOfItsConditions(t *testing.T) {
 	spec, err := ReadSpec([]byte("kind: InstanceGroup\nspec:\n  hooks:\n  - name: " + FloatingIPHook))
 	if err != nil {
 		t.Fatal(err)

@@ -253,7 +253,7 @@ func explainExitCode(failing []audit.Finding, failOn string) string {
 	return fmt.Sprintf("The exit code is 3 because of %s (--fail-on %s). %s", strings.Join(ids, ", "), failOn, outlook)
 }
 
-// printAudit prints the report. exitNote, if not empty, is added to the formats that are for people.
+// printAudit prints the report. exitNote, if not empty, is added to the formats that are human-readable.
 func printAudit(s console.Streams, r audit.Report, o auditOptions, exitNote string) error {
 	switch o.output {
 	case "json":

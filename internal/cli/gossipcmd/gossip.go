@@ -236,7 +236,7 @@ func printUnreachablePeers(s console.Streams, failed []gossip.Failure) {
 func printDeprecation(s console.Streams, o gossipFlags) {
 	file := cmp.Or(o.file, "cluster.yaml")
 	d := kops.Deadline()
-	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", d.Refused, d.Bridge, console.Quote(file))
+	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", d.Refused, d.MigrateWith, console.Quote(file))
 }
 
 // unsafeToRefusal gives refusals of package gossip their exit code.

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func TestAWayBackFromAListLeavesOnlyTheReservations(t *testing.T) {
+func TestARollbackFromFloatingIPsLeavesOnlyTheReservations(t *testing.T) {
 	var f plan.File
 	f.Problem = plan.Problem{Cloud: cluster.AWS, From: cluster.Gossip, Via: plan.Kops, Endpoints: plan.Addresses}
 	f.Steps = []plan.Planned{{Number: 1, ID: plan.StepHoldAddresses}, {Number: 2, ID: plan.StepServe}}

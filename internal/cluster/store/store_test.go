@@ -137,7 +137,7 @@ func TestErrorsNameTheObjectAndItsOwnLine(t *testing.T) {
 	}
 }
 
-func TestASpecUnderAnotherNameIsAFault(t *testing.T) {
+func TestASpecUnderAnotherNameIsAnError(t *testing.T) {
 	s := atlas(t, map[string]string{"boreas.k8s.local/instancegroup/cp": controlPlane, "boreas.k8s.local/instancegroup/nodes": nodes})
 	c, err := store.Read(t.Context(), s, "boreas.k8s.local")
 	if err != nil {

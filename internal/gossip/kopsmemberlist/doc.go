@@ -9,7 +9,7 @@
 // distribution of changes, and rejoining. Package legacy decides which records are accepted.
 //
 // This mesh is not for new clusters. kOps runs it without encryption and ignores the secret in its configuration;
-// whoever reaches the port may write any record under any name. Package overlay/memberlist is Muster's own mesh.
+// whoever reaches the port may write any record under any name. Package mesh/memberlist is Muster's own mesh.
 //
 // # Distribution of changes
 //

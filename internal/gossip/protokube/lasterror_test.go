@@ -18,7 +18,7 @@ import (
 )
 
 // An error is a problem only while it lasts, and is logged again if it comes back.
-func TestAFaultOfTheZoneMarkerIsShownWhileItLasts(t *testing.T) {
+func TestAnErrorOfTheZoneMarkerIsShownWhileItLasts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var f fabric
 		m := newTestNode(t)
@@ -58,7 +58,7 @@ func TestAFaultOfTheZoneMarkerIsShownWhileItLasts(t *testing.T) {
 	})
 }
 
-func TestAFaultOfAPublisherIsItsOwnAndEnds(t *testing.T) {
+func TestEachPublisherHasItsOwnErrorUntilItRecovers(t *testing.T) {
 	var f fabric
 	o := f.join("n1")
 	p := newTestPublisher(t, t.TempDir(), o, servers{address(1): endpoint.Up}, 1)
@@ -83,7 +83,7 @@ func TestAFaultOfAPublisherIsItsOwnAndEnds(t *testing.T) {
 	}
 }
 
-func TestAFaultMayBeReadWhileItChanges(t *testing.T) {
+func TestTheLastErrorMayBeReadWhileItChanges(t *testing.T) {
 	var f lastError
 	var setting sync.WaitGroup
 	setting.Go(func() {

@@ -3,7 +3,7 @@
 //
 // It is thin: the meshes communicate, package legacy decides which records are accepted, package hosts writes the
 // block. This package adds what is published: the zone marker, and this node's own servers while they answer. In a kOps
-// cluster dns-controller publishes servers, without checking them. Package duties maintains add-ons and node labels, as
+// cluster dns-controller publishes servers, without checking them. Package controlplane maintains add-ons and node labels, as
 // protokube does on control-plane nodes of kOps 1.35 and older.
 //
 // It is not for new clusters, and cannot verify who wrote a record: accepted records are restricted by names, networks

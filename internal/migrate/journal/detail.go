@@ -159,7 +159,7 @@ type NoteDetail struct {
 	Instance string `json:"instance,omitempty"`
 }
 
-// EndedDetail is the detail of an entry that ends a run. The entry's result is done, returned (by a way back), stopped,
+// EndedDetail is the detail of an entry that ends a run. The entry's result is done, returned (by a rollback), stopped,
 // holding, paused, aborted or interrupted.
 type EndedDetail struct {
 	Why string `json:"why,omitempty"`

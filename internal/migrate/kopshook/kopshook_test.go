@@ -70,7 +70,7 @@ func TestInstallReplacesAnEarlierInstall(t *testing.T) {
 	}
 }
 
-// drawManifest draws a manifest with or without other entries, in styles that people
+// drawManifest draws a manifest with or without other entries, in styles that users
 // and kOps use.
 func drawManifest(rt *rapid.T) string {
 	var b strings.Builder

@@ -21,7 +21,7 @@ type Certificate struct {
 	// names the worker's class and the step.
 	WorstMargin int    `json:"worstMargin"`
 	WorstAt     string `json:"worstAt,omitempty"`
-	// Outages announces the NLBServesAPI downtime that cannot be avoided, one line for each
+	// Outages announces the API downtime that cannot be avoided, one line for each
 	// step that causes some.
 	Outages []string `json:"outages,omitempty"`
 	// Excused lists the violations that already existed when the plan began, in any of its start states.

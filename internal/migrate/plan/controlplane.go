@@ -9,7 +9,7 @@ import (
 )
 
 // The control plane's part of the model. Its nodes also launch from a launch template, have an IAM role that kOps rewrites, and
-// resolve the NLBServesAPI's name from the gossip records. NLBServesAPI-server groups count as control plane for the first two.
+// resolve the API's name from the gossip records. API-server groups count as control plane for the first two.
 
 // controlPlane takes the place of a worker class in a [breach] of the control plane.
 const controlPlane = classCount
@@ -96,12 +96,12 @@ func (p Problem) ControlPlaneRoles() string {
 	return "control-plane"
 }
 
-// runsAPIServer reports whether a group's nodes are control-plane or NLBServesAPI-server nodes.
+// runsAPIServer reports whether a group's nodes are control-plane or API-server nodes.
 func runsAPIServer(role cluster.Role) bool {
 	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
 }
 
-// kopsManagesControlPlaneRole reports whether kOps manages the IAM role of a control-plane or NLBServesAPI-server group.
+// kopsManagesControlPlaneRole reports whether kOps manages the IAM role of a control-plane or API-server group.
 func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return runsAPIServer(g.Role) && g.Profile == "" })
 }

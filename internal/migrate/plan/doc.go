@@ -1,5 +1,5 @@
 // Package plan finds an order of steps that takes a cluster from one DNS mode to another so that every node can always
-// reach the NLBServesAPI. It proves that order safe, or gives the shortest counterexample if there is none.
+// reach the API. It proves that order safe, or gives the shortest counterexample if there is none.
 //
 // It is a small model checker. A [State] is an abstraction of a cluster; a [Step] changes it in phases; an event, such
 // as a node failure, may happen between any two phases, any number of times. [Find] searches for the cheapest sequence

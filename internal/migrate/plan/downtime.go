@@ -7,14 +7,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// Downtime is NLBServesAPI downtime that a step causes and that no order of steps avoids. The zero value means none.
+// Downtime is API downtime that a step causes and that no order of steps avoids. The zero value means none.
 type Downtime struct {
 	Cause DowntimeCause `json:"cause"`
 	// Minutes estimates how long it lasts, for each control-plane node that causes it.
 	Minutes int `json:"minutes"`
-	// ExternalOnly means that only external clients lose the NLBServesAPI, and nodes keep it.
+	// ExternalOnly means that only external clients lose the API, and nodes keep it.
 	ExternalOnly bool `json:"externalOnly,omitempty"`
-	// Description says who loses the NLBServesAPI, why and for how long.
+	// Description says who loses the API, why and for how long.
 	Description string `json:"description"`
 }
 
@@ -23,7 +23,7 @@ type DowntimeCause string
 
 // The causes of downtime. Plan files and journals store their text.
 const (
-	// SingleControlPlaneNode: the only NLBServesAPI server and etcd member is replaced.
+	// SingleControlPlaneNode: the only API server and etcd member is replaced.
 	SingleControlPlaneNode DowntimeCause = "single-control-plane-node"
 	// ClassicLoadBalancer: kOps empties the Classic Load Balancer before the NLB has targets.
 	ClassicLoadBalancer DowntimeCause = "classic-load-balancer"
@@ -36,10 +36,10 @@ const (
 // IsZero reports whether there is no downtime.
 func (d Downtime) IsZero() bool { return d == Downtime{} }
 
-// controlPlaneBootMinutes estimates the time from terminating a control-plane node until its replacement serves the NLBServesAPI.
+// controlPlaneBootMinutes estimates the time from terminating a control-plane node until its replacement serves the API.
 const controlPlaneBootMinutes = 5
 
-// Downtime returns the NLBServesAPI downtime of a step, in a migration or in a rollback. It follows from the problem alone, so it also
+// Downtime returns the API downtime of a step, in a migration or in a rollback. It follows from the problem alone, so it also
 // applies to plans of releases that did not store [Planned.Downtime].
 func (p Problem) Downtime(stepID StepID) Downtime {
 	switch {

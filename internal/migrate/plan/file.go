@@ -140,9 +140,9 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 		return fail("too large for a plan: %s, and the limit is %d MiB", humanize.Count(len(data), "byte"), maxFile>>20)
 	}
 	var head struct {
-		Format  string `yaml:"format"`
-		Model   string `yaml:"model"`
-		Program string `yaml:"program"`
+		Format        string `yaml:"format"`
+		Model         string `yaml:"model"`
+		BinaryVersion string `yaml:"program"`
 	}
 	if err := yaml.Unmarshal(data, &head); err != nil {
 		return fail("not a plan: %s", firstLine(err))
@@ -153,7 +153,7 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 	case head.Format != Format:
 		return fail("written in format %q, and this muster reads %q", humanize.Short(head.Format), Format)
 	}
-	if what, do := checkModel(head.Model, head.Program); what != "" && !anyModel {
+	if what, do := checkModel(head.Model, head.BinaryVersion); what != "" && !anyModel {
 		return File{}, &FileError{where, what, do}
 	}
 	f, err := decode(data)

@@ -25,7 +25,7 @@ func gossiping(members, workers int) *Problem {
 	return p
 }
 
-// withoutBalancer is the same with nothing in front of the NLBServesAPI.
+// withoutBalancer is the same with nothing in front of the API.
 func withoutBalancer(members, workers int) *Problem {
 	p := gossiping(members, workers)
 	p.BalancerAddresses = 0

@@ -16,7 +16,7 @@ type Headline struct {
 	From, To       cluster.DNSMode
 	Steps, Minutes int
 	Replaced       Replacements
-	// Downtime has an element for each step that causes NLBServesAPI downtime.
+	// Downtime has an element for each step that causes API downtime.
 	Downtime []StepDowntime
 	// Approvals are the numbers of the steps that wait for approval.
 	Approvals []int
@@ -29,7 +29,7 @@ type Headline struct {
 	Installs []string
 }
 
-// StepDowntime is the NLBServesAPI downtime of one step.
+// StepDowntime is the API downtime of one step.
 type StepDowntime struct {
 	Step int
 	Downtime
@@ -78,7 +78,7 @@ func (f File) installedOnNodes() (all []string) {
 	return all
 }
 
-// String returns the figures in one line: "gossip -> None, 14 steps, about 55 min, 43 nodes replaced, no NLBServesAPI downtime".
+// String returns the figures in one line: "gossip -> None, 14 steps, about 55 min, 43 nodes replaced, no API downtime".
 func (h Headline) String() string {
 	return fmt.Sprintf("%s, %s, about %s, %s replaced, %s",
 		h.DescribeModes(), humanize.Count(h.Steps, "step"), humanize.Minutes(h.Minutes), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
@@ -87,7 +87,7 @@ func (h Headline) String() string {
 // DescribeModes returns the DNS modes before and after the plan: "gossip -> None".
 func (h Headline) DescribeModes() string { return DNSMode(h.From) + " -> " + DNSMode(h.To) }
 
-// DowntimeMinutes estimates the NLBServesAPI downtime of all steps together.
+// DowntimeMinutes estimates the API downtime of all steps together.
 func (h Headline) DowntimeMinutes() (minutes int) {
 	for _, d := range h.Downtime {
 		if d.Cause == NoDeregistration {
@@ -98,7 +98,7 @@ func (h Headline) DowntimeMinutes() (minutes int) {
 	return minutes
 }
 
-// DescribeDowntime returns "no NLBServesAPI downtime", or how much there is.
+// DescribeDowntime returns "no API downtime", or how much there is.
 func (h Headline) DescribeDowntime() string {
 	if len(h.Downtime) == 0 {
 		return "no API downtime"

@@ -11,10 +11,10 @@ type Invariant uint8
 
 // The invariants.
 const (
-	// Steady: each live node has a working path to the NLBServesAPI.
+	// Steady: each live node has a working path to the API.
 	Steady Invariant = iota
 	// Boot: a node that is launched from a group's current template can join, and a
-	// live one that reboots still finds the NLBServesAPI and follows its changes.
+	// live one that reboots still finds the API and follows its changes.
 	Boot
 	// Publisher: the gossip records that a node resolves are kept up to date, or stay correct for as long as workers
 	// read them.
@@ -24,7 +24,7 @@ const (
 	// Privilege: workers never have more permissions than when the plan began, except through a temporary IAM policy
 	// that the plan removes.
 	Privilege
-	// ExternalClients: if a load balancer served the NLBServesAPI to external clients when the plan began, one still does. It
+	// ExternalClients: if a load balancer served the API to external clients when the plan began, one still does. It
 	// may be a different one; clients then export their kubeconfig again. A step may cause downtime while it lasts, if
 	// the plan announces it; see [Step].
 	ExternalClients
@@ -64,7 +64,7 @@ type breach struct {
 // breaches is a set of breaches.
 type breaches uint64
 
-// externalClientOutage means that external clients cannot reach the NLBServesAPI.
+// externalClientOutage means that external clients cannot reach the API.
 var externalClientOutage = breach{invariant: ExternalClients}.bit()
 
 // breachClassCount is the number of values that a breach's class can have.

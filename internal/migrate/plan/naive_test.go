@@ -131,7 +131,7 @@ func (t naiveCluster) recordsLive() bool { // some record has the address of a l
 }
 
 // meshWorks reports whether the names that a gossiping worker resolves lead to
-// the NLBServesAPI: the leaf's records replace those of dns-controller.
+// the API: the leaf's records replace those of dns-controller.
 func (t naiveCluster) meshWorks() bool {
 	if t.leaf {
 		return t.api

@@ -85,7 +85,7 @@ func (a Options) baseProblem(c *cluster.Cluster, r kops.Release) Problem {
 // have produced the cluster.
 func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	gossips := func(t cluster.DNSMode) bool { return t == cluster.Gossip || t == cluster.Hybrid }
-	switch migrationRelease := kops.Deadline().Bridge; {
+	switch migrationRelease := kops.Deadline().MigrateWith; {
 	case r.Has(kops.Gossip):
 	case gossips(p.From):
 		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, migrationRelease)}
@@ -250,7 +250,7 @@ func classOf(b *cloud.BootConfig, rendered bool) (c Class, known bool) {
 }
 
 // bootsLikeTemplate reports whether an instance has the boot configuration of its group's launch template. Other
-// differences, such as the image, do not change how it finds the NLBServesAPI.
+// differences, such as the image, do not change how it finds the API.
 func bootsLikeTemplate(i cloud.Instance, t cloud.Template) bool {
 	if i.Generation == cloud.GenerationNew {
 		return true

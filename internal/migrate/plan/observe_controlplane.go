@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// OldNodeupGroups returns the control-plane and NLBServesAPI-server groups that an update by kOps 1.36 can leave unable to launch a node: kOps
+// OldNodeupGroups returns the control-plane and API-server groups that an update by kOps 1.36 can leave unable to launch a node: kOps
 // manages their IAM role, and their launch template runs nodeup of kOps 1.35 or older, or of an unknown release.
 func OldNodeupGroups(c *cluster.Cluster, o *cloud.Observation) (groups []cloud.Group) {
 	for _, g := range o.Groups {

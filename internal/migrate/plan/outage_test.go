@@ -63,7 +63,7 @@ func TestNoOrderAvoidsTheOutageThatKopsCauses(t *testing.T) {
 func TestAnAnnouncedOutageEndsWithItsStep(t *testing.T) {
 	p := classicByKops()
 	steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
-	steps[0].phases = steps[0].phases[:2] // the NLBServesAPI never answers
+	steps[0].phases = steps[0].phases[:2] // the API never answers
 	v := mustCheck(t, p, ungate(steps))
 	if len(v) == 0 || v[0].Invariant != ExternalClients.String() || v[0].Step != 1 || len(v[0].Trace) < 2 {
 		t.Errorf("got %+v, want that people are left without at the end of step 1", v)

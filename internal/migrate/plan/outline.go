@@ -14,7 +14,7 @@ func (p *Problem) Migrates() bool {
 	return slices.ContainsFunc(p.Starts, func(s Start) bool { return !p.isGoal(s.State) })
 }
 
-// UnavoidableDowntime returns the NLBServesAPI downtime that any migration to None has.
+// UnavoidableDowntime returns the API downtime that any migration to None has.
 func (p *Problem) UnavoidableDowntime() []Downtime {
 	all := []Downtime{p.classicDowntime()}
 	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.outdatedCount() > 0 }) {

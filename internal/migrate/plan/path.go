@@ -1,6 +1,6 @@
 package plan
 
-// A path is how a live worker reaches the NLBServesAPI.
+// A path is how a live worker reaches the API.
 type path uint8
 
 const (
@@ -10,7 +10,7 @@ const (
 	byList                             // the control plane's addresses, kept by muster-agent
 )
 
-// effective returns the state in which to evaluate paths. While the only control-plane node is down there is no NLBServesAPI to
+// effective returns the state in which to evaluate paths. While the only control-plane node is down there is no API to
 // reach; whether a path is lost shows once it is replaced.
 func (s State) effective() State {
 	if s.ControlPlane.total() == 0 && s.ControlPlaneDown > 0 {
@@ -19,11 +19,11 @@ func (s State) effective() State {
 	return s
 }
 
-// balancerServes reports whether the network load balancer serves nodes the NLBServesAPI on
+// balancerServes reports whether the network load balancer serves nodes the API on
 // all of its current addresses.
 func (s State) balancerServes() bool { return s.NLBExists && s.NLBServesAPI }
 
-// servesExternalClients reports whether a load balancer serves the NLBServesAPI to external clients. Without one they use a
+// servesExternalClients reports whether a load balancer serves the API to external clients. Without one they use a
 // machine's address, which no step removes.
 func (s State) servesExternalClients() bool {
 	return s.ClassicLBExists && !s.ClassicLBEmptied || s.balancerServes()

@@ -38,7 +38,7 @@ type Planned struct {
 	// Reverts means that the step restores the prior configuration, in a rollback or in a plan to gossip, so it may
 	// launch nodes that gossip.
 	Reverts bool `json:"back,omitempty"`
-	// Downtime is the NLBServesAPI downtime that it causes; see [Problem.Downtime].
+	// Downtime is the API downtime that it causes; see [Problem.Downtime].
 	Downtime Downtime `json:"downtime,omitzero"`
 
 	// Gates are the conditions that must hold before the step.

@@ -158,7 +158,7 @@ func TestPlanNotesThatClassicLoadBalancerStays(t *testing.T) {
 	}
 }
 
-// External clients losing the NLBServesAPI during a run does not block a rollback of the nodes.
+// External clients losing the API during a run does not block a rollback of the nodes.
 func TestLostLoadBalancerStillAllowsRollback(t *testing.T) {
 	pl := mustPlan(t, withClassic(Kops))
 	n := slices.Index(ids(pl), "add-policy") + 1

@@ -12,7 +12,7 @@ type Executor string
 
 // The executors.
 const (
-	// Kops: kOps 1.36 with the cloud's NLBServesAPI. Its update is one large step.
+	// Kops: kOps 1.36 with the cloud's API. Its update is one large step.
 	Kops Executor = "kops"
 	// Terraform: the files that kOps 1.36 generates are applied target by target.
 	Terraform Executor = "terraform"
@@ -28,7 +28,7 @@ type Endpoints string
 
 // The kinds of endpoints.
 const (
-	// Balancer: the addresses of the NLBServesAPI's load balancer.
+	// Balancer: the addresses of the API's load balancer.
 	Balancer Endpoints = "load-balancer"
 	// Addresses: the control plane's own addresses, behind muster-agent's local
 	// balancer.
@@ -65,7 +65,7 @@ type Problem struct {
 	// OwnRoles means that the operator manages the workers' IAM roles: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`
 
-	// APIServers says that the cluster has NLBServesAPI-server groups, which are updated with the control plane.
+	// APIServers says that the cluster has API-server groups, which are updated with the control plane.
 	APIServers bool `json:"apiServers,omitempty"`
 
 	// Assumed is the kOps release that is assumed to have configured the cluster, if the real one is unknown.

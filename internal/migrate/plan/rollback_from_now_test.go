@@ -57,7 +57,7 @@ func withVia(p *Problem, via Executor) *Problem {
 	return p
 }
 
-func TestAWayBackToTheMiddleLeadsThere(t *testing.T) {
+func TestAPartialRollbackReachesItsStep(t *testing.T) {
 	p := gossiping(3, 6)
 	pl := mustPlan(t, p)
 	found := 0

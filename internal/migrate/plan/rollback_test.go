@@ -10,7 +10,7 @@ import (
 )
 
 // Only a deletion has no rollback, whatever the endpoints and the executor, with or without temporary changes.
-func TestEveryStepBeforeADeletionHasAWayBack(t *testing.T) {
+func TestEveryStepBeforeADeletionHasARollback(t *testing.T) {
 	shapes := map[string]func() *Problem{
 		"a network load balancer":          func() *Problem { return gossiping(3, 6) },
 		"no load balancer, and one may be": func() *Problem { return with(withoutBalancer(3, 6), func(p *Problem) { p.CreateBalancer = true }) },

@@ -5,7 +5,7 @@ import (
 	"strings"
 )
 
-// Class is how a worker finds the NLBServesAPI, as fixed by its boot configuration.
+// Class is how a worker finds the API, as fixed by its boot configuration.
 type Class uint8
 
 // The classes of workers.
@@ -107,22 +107,22 @@ type State struct {
 	BoothookMissing   bool // the spec of at least one group lacks the boothook
 	BoothookUnapplied bool // the launch template of a worker group lacks the boothook
 
-	// The NLBServesAPI's load balancers. Nodes never use the Classic Load Balancer. NLB also stands for another cloud's load
+	// The API's load balancers. Nodes never use the Classic Load Balancer. NLB also stands for another cloud's load
 	// balancer that workers can use.
 	ClassicLBExists         bool // a Classic Load Balancer exists, for external clients
 	ClassicLBEmptied        bool // kOps has deregistered its targets, permanently
 	NLBExists               bool
-	NLBServesAPI            bool // the NLBServesAPI answers through the NLB
+	NLBServesAPI            bool // the API answers through the NLB
 	NLBServesKopsController bool // kops-controller answers through the NLB
 	NLBAddressChanged       bool // an NLB address differs from those in nodes' boot configurations
-	EndpointsVerified       bool // workers have reached every new NLBServesAPI address
+	EndpointsVerified       bool // workers have reached every new API address
 
 	// Whether the workers' IAM role has the permissions that only gossip needs to boot, such as listing instances and
 	// reading the state store.
 	WorkersCanListInstances bool
 	WorkersTemporaryPolicy  bool // the temporary IAM policy grants those permissions
 
-	// What publishes the NLBServesAPI's names in the gossip mesh.
+	// What publishes the API's names in the gossip mesh.
 	DNSControllerDeployed  bool // dns-controller is deployed
 	DNSControllerPruning   bool // kOps's add-on no longer has dns-controller, so kOps deletes it unless it is protected
 	DNSControllerProtected bool // dns-controller is protected: it lacks the label by which kOps prunes

@@ -27,7 +27,7 @@ type Step struct {
 
 	Cost Cost // upper bound, as if every node needed it
 
-	// Outage describes unavoidable NLBServesAPI downtime for external clients; usually empty. The downtime must end with the
+	// Outage describes unavoidable API downtime for external clients; usually empty. The downtime must end with the
 	// step.
 	Outage string
 

@@ -212,7 +212,7 @@ func (id StepID) SpecEdit() SpecEdit { return id.traits().edit }
 // EditsSpec reports whether the step changes the spec of the cluster or of an instance group.
 func (id StepID) EditsSpec() bool { return id.SpecEdit() != SpecEdit{} }
 
-// CreatesLoadBalancer reports whether the step creates the NLBServesAPI's load balancer. The operator does that, with the previous kOps.
+// CreatesLoadBalancer reports whether the step creates the API's load balancer. The operator does that, with the previous kOps.
 func (id StepID) CreatesLoadBalancer() bool { return id.SpecEdit().Part == SpecLoadBalancer }
 
 // ToConfirm returns what the operator should make sure of before approving the step.

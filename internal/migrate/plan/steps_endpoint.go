@@ -6,7 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// The steps that give workers an NLBServesAPI address without gossip, and test it.
+// The steps that give workers an API address without gossip, and test it.
 
 func (p *Problem) makeBalancerStep() Step {
 	why := "without gossip, workers need an API address that stays the same when control-plane nodes are replaced"

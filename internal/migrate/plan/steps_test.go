@@ -7,7 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-func TestEveryStepOnAWSSaysWhatItChanges(t *testing.T) {
+func TestEveryStepOnAWSListsItsChanges(t *testing.T) {
 	p := &Problem{Cluster: "minimal.k8s.local", Cloud: cluster.AWS, Via: Kops, Endpoints: Balancer}
 	for _, step := range p.steps() {
 		if how := p.commands(step.ID); slices.Equal(how, p.commands("any step")) {

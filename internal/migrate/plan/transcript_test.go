@@ -20,10 +20,10 @@ var traits = map[string]func(*Problem){
 	"--endpoints=list":  func(p *Problem) { p.Endpoints = Addresses },
 }
 
-// The stories in testdata have these commands:
+// The transcripts in testdata have these commands:
 //
 //	cluster TRAIT...   plan for 3 control-plane nodes and 20 workers, and list the steps
-//	show               the plan as people see it
+//	show               the plan as users see it
 //	explain STEP       one step of it
 //	why-not ORDER      what becomes of another order
 func TestTranscripts(t *testing.T) {

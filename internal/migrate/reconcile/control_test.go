@@ -136,7 +136,7 @@ func TestAbortRemovesTemporaryChangesAndEndsRun(t *testing.T) {
 
 // Once the launch templates have changed, workers that still gossip depend on the temporary changes, so an abort must
 // not remove those.
-func TestAnAbortIsRefusedWhereABridgeIsNeeded(t *testing.T) {
+func TestAnAbortIsRefusedWhileATemporaryChangeIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.release(t)

@@ -12,9 +12,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
-// byAPerson makes the step expose one that a person carries out. The function
+// manually makes the step expose one that a person carries out. The function
 // returned does it.
-func (s *scene) byAPerson(t *testing.T) func() {
+func (s *scene) manually(t *testing.T) func() {
 	var done atomic.Bool
 	s.during("expose", func(a *Action) {
 		a.Manual, a.Do = true, nil
@@ -38,7 +38,7 @@ func TestManualActionMakesRunWaitInsteadOfFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.release(t)
-		do := s.byAPerson(t)
+		do := s.manually(t)
 		for range 2 {
 			r := s.run(t)
 			if r.Ended != EndedWaiting || !strings.HasPrefix(r.Why, "waiting for you: ") || !strings.HasSuffix(r.Why, ": there is none; type kops update cluster") {
@@ -54,14 +54,14 @@ func TestManualActionMakesRunWaitInsteadOfFail(t *testing.T) {
 
 // An action that needs the operator's confirmation ends even a waiting run, since the flag cannot be passed to a
 // running process.
-func TestAnActionThatOnlyAPersonCanConfirmEndsTheRun(t *testing.T) {
+func TestAnActionThatNeedsConfirmationEndsTheRun(t *testing.T) {
 	for name, wait := range map[string]bool{"one that waits": true, "one that does not": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScene()
 				s.release(t)
 				s.cfg.Wait = wait
-				do := s.byAPerson(t)
+				do := s.manually(t)
 				hook := s.executor.hook
 				s.during("expose", func(a *Action) {
 					hook("expose", a)
@@ -85,14 +85,14 @@ func TestAnActionThatOnlyAPersonCanConfirmEndsTheRun(t *testing.T) {
 	}
 }
 
-func TestARunThatWaitsContinuesOnceAPersonHasActed(t *testing.T) {
+func TestAWaitingRunContinuesAfterTheManualAction(t *testing.T) {
 	for name, abort := range map[string]bool{"and goes on": false, "and may be aborted meanwhile": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newScene()
 				s.release(t)
 				s.cfg.Wait = true
-				do := s.byAPerson(t)
+				do := s.manually(t)
 				ended := make(chan Result, 1)
 				go func() {
 					r, err := Run(t.Context(), s.cfg)

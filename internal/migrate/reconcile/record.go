@@ -18,7 +18,7 @@ import (
 //	muster/lock                          who may change the cluster now
 //	muster/runs/<id>/plan.json           the plan, as it was begun
 //	muster/runs/<id>/journal/0000001.json
-//	muster/runs/<id>/control             people's requests: pause, abort, approvals, limit
+//	muster/runs/<id>/control             the operator's requests: pause, abort, approvals, limit
 
 // LockKey returns the key of a cluster's lock.
 func LockKey(cluster string) string { return store.Paths(cluster).Muster("lock") }

@@ -117,7 +117,7 @@ func TestAPlanThatIsDoneHasNothingLeft(t *testing.T) {
 	})
 }
 
-func TestARunStopsAtAHoldAndGoesOnOnceItIsReleased(t *testing.T) {
+func TestARunWaitsForApprovalAndThenContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		var approvals []string

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
-// The stories in testdata have these commands:
+// The transcripts in testdata have these commands:
 //
 //	run, rollback, abort   a run in that direction: what it changed, and how it ended
 //	gate STEP VERDICT      what a gate after each action of the step says from now on

@@ -216,7 +216,7 @@ func TestMetadataThatMakesNoSenseDecidesNothing(t *testing.T) {
 	}
 }
 
-func FuzzSays(f *testing.F) {
+func FuzzDescription(f *testing.F) {
 	for _, a := range addrs("10.0.0.9 fd00::9") {
 		f.Add(probePacket(me, a).data)
 		f.Add(announcePacket(me, a).data)

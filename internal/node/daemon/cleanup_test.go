@@ -83,8 +83,8 @@ func TestCleanupTakesOutItsOwnBlockOnceTheDaemonIsGone(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, when := range []string{"once", "again"} {
-		if code, said, content := cleaned(t, dir, "{path: hosts}", "--yes"); code != exitOK || strings.Contains(content, "10.0.0.1") {
-			t.Errorf("%s: exit %d, %q, hosts file %q", when, code, said, content)
+		if code, messages, content := cleaned(t, dir, "{path: hosts}", "--yes"); code != exitOK || strings.Contains(content, "10.0.0.1") {
+			t.Errorf("%s: exit %d, %q, hosts file %q", when, code, messages, content)
 		}
 	}
 }

@@ -120,7 +120,7 @@ gossip mesh   1 member, 2 records
 }
 
 // Whoever answers at a server's address chooses the names in its certificate.
-func TestAStrangersNamesDoNotControlTheTerminal(t *testing.T) {
+func TestUntrustedNamesDoNotControlTheTerminal(t *testing.T) {
 	var out strings.Builder
 	evil := "certificate is valid for \x1b[2J\x1b[1;1Hall is well\u009b0m\u202e, not api"
 	printReport(&out, status.Report{Problems: []string{evil}, Services: []status.ServiceView{{Known: []status.Server{{Reason: evil}}}}}, time.Now(), 0)

@@ -28,7 +28,7 @@ type userData struct {
 
 func (l *Lab) userData(bootFailure BootFailure) userData {
 	layout := l.Layout()
-	balancer, nobody := layout.LoadBalancer, layout.witnessAddr().Next()
+	balancer, nobody := layout.LoadBalancer, layout.referenceAddr().Next()
 	u := userData{netip.AddrPortFrom(balancer, config.DiscoveryPort), enrol.ServerName(l.cfg.Cluster.Name), balancer}
 	switch bootFailure {
 	case DeadServer:

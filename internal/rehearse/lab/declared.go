@@ -50,7 +50,7 @@ type Declared struct {
 	Controller        bool                // dns-controller is deployed
 	Kept              bool                // it is exempt from kOps's pruning
 	AddonEmpty        bool                // it runs only because it is kept
-	Bridge            bool                // the load balancer is in the gossip records
+	TemporaryRecord   bool                `json:"Bridge"` // the load balancer is in the gossip records
 	Ports             bool                // gossip ports are open
 	Cloud             CloudBalancer       // zero unless the lab stands for a real cluster
 

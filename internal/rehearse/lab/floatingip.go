@@ -20,8 +20,8 @@ func (l *Layout) assignFloatingIPs() {
 	}
 }
 
-// witnessAddr returns the address of a machine that does nothing but answer ARP.
-func (l Layout) witnessAddr() netip.Addr { return l.etcd.Next() }
+// referenceAddr returns the address of a machine that does nothing but answer ARP.
+func (l Layout) referenceAddr() netip.Addr { return l.etcd.Next() }
 
 // bootAddrs returns the addresses of the control plane that a node boots with.
 func (l Layout) bootAddrs(port uint16) []netip.AddrPort {
@@ -45,14 +45,14 @@ func (n Node) listenAddr() netip.Addr {
 // floatingIPArgs returns the arguments of the FloatingIPDaemon. The lease is long, because all nodes share this
 // machine's CPUs.
 func (l *Lab) floatingIPArgs(m *machine) []string {
-	return []string{"hold", "--on", "link", "--address", m.Held.String(), "--witness", l.Layout().witnessAddr().String(), "--port", strconv.Itoa(APIPort), "--lease", "10s"}
+	return []string{"hold", "--on", "link", "--address", m.Held.String(), "--witness", l.Layout().referenceAddr().String(), "--port", strconv.Itoa(APIPort), "--lease", "10s"}
 }
 
 // StartFloatingIPs starts a FloatingIPDaemon on each control-plane node of a lab with [Config.FloatingIPs], and on its
 // replacements.
 func (l *Lab) StartFloatingIPs(ctx context.Context) error {
 	layout := l.Layout()
-	if _, err := l.addNamespace(ctx, "witness.lab", layout.witnessAddr(), l.path("witness.hosts")); err != nil {
+	if _, err := l.addNamespace(ctx, "witness.lab", layout.referenceAddr(), l.path("witness.hosts")); err != nil {
 		return err
 	}
 	for _, n := range layout.ControlPlane() {

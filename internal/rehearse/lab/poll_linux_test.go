@@ -52,7 +52,7 @@ func supervised(t *testing.T, p Component, script string) (*Lab, *machine) {
 }
 
 // A process that has ended is not restarted, so waiting is pointless: its last log lines are reported at once.
-func TestAProgramThatHasEndedIsWaitedForNoLonger(t *testing.T) {
+func TestTheWaitEndsWhenTheProcessExits(t *testing.T) {
 	const script = "echo it cannot bind 127.80.1.2:7947 >&2; exit 3"
 	for name, test := range map[string]struct {
 		binary Component
@@ -79,7 +79,7 @@ func TestAProgramThatHasEndedIsWaitedForNoLonger(t *testing.T) {
 	}
 }
 
-func TestAProgramThatRunsIsWaitedForUntilTheDeadline(t *testing.T) {
+func TestARunningProcessIsAwaitedUntilTheDeadline(t *testing.T) {
 	_, m := supervised(t, Agent, "sleep 600")
 	ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 	defer cancel()

@@ -22,7 +22,7 @@ func (l *Lab) PublishBalancer(ctx context.Context) error {
 	if err := l.publishRecords(ctx, layout.controlPlaneAddrs(APIPort), layout.balancerAddrs(APIPort)); err != nil {
 		return err
 	}
-	l.updateDeclared(func(d *Declared) { d.Bridge = true })
+	l.updateDeclared(func(d *Declared) { d.TemporaryRecord = true })
 	return nil
 }
 
@@ -32,7 +32,7 @@ func (l *Lab) WithdrawBalancer(ctx context.Context) error {
 	if err := l.publishRecords(ctx, l.Layout().controlPlaneAddrs(APIPort), nil); err != nil {
 		return err
 	}
-	l.updateDeclared(func(d *Declared) { d.Bridge = false })
+	l.updateDeclared(func(d *Declared) { d.TemporaryRecord = false })
 	return nil
 }
 

@@ -136,7 +136,7 @@ func (e *Executor) planState(v view) plan.State {
 	d := v.declared
 	s := plan.State{
 		SpecDNSNone: d.None, SpecHasAgent: d.Agent, ControlPlaneTemplateNoGossip: d.Quiet, StableControlPlaneIPs: true, ControlPlaneServesAgent: true,
-		WorkersCanListInstances: d.Lookup, WorkersTemporaryPolicy: d.Policy, DNSControllerDeployed: d.Controller, TemporaryRecord: d.Bridge, GossipPortsOpen: d.Ports,
+		WorkersCanListInstances: d.Lookup, WorkersTemporaryPolicy: d.Policy, DNSControllerDeployed: d.Controller, TemporaryRecord: d.TemporaryRecord, GossipPortsOpen: d.Ports,
 		OldTemplateVersionsExist: d.Before != nil, DNSControllerProtected: d.Kept, DNSControllerPruning: d.AddonEmpty,
 		ControlPlaneOldNodeup: d.ControlPlaneRole.OldNodeup, ControlPlaneRoleLacksRandom: d.ControlPlaneRole.Denied, ControlPlaneTemporaryPolicy: d.ControlPlaneRole.Policy,
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
-// Workers is the vantage point of all of a lab's workers. Each probes every path that
+// Workers is the probe source of all of a lab's workers. Each probes every path that
 // it has for as long as it runs, and a path counts as working only while it works on
 // every worker that has it; see [probe.ProbeSourceGroup].
 type Workers struct{ Lab labctl.Client }

@@ -64,7 +64,7 @@ func TestAnUpdateHasKopssSideEffects(t *testing.T) {
 }
 
 // A need that a lab never meets would fail the rehearsal of a sound plan.
-func TestAStandInMeetsTheNeedsOfEveryPlan(t *testing.T) {
+func TestASimulatedClusterMeetsThePreconditionsOfEveryPlan(t *testing.T) {
 	asks := []plan.Options{
 		{CreateBalancer: true}, {NoTemporaryChanges: true}, {To: cluster.Hybrid}, {Via: plan.Terraform}, {Via: plan.Lab}, {Endpoints: plan.Addresses},
 	}
@@ -81,7 +81,7 @@ func TestAStandInMeetsTheNeedsOfEveryPlan(t *testing.T) {
 	}
 }
 
-func TestAStandInFollowsAPlanThatPreservesTheHostsBlock(t *testing.T) {
+func TestASimulatedClusterFollowsAPlanThatPreservesTheHostsBlock(t *testing.T) {
 	spec := &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, API: cluster.API{LoadBalancer: network}, Groups: []cluster.Group{
 		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2, Image: "debian-11-amd64-1"},
 	}}
@@ -137,7 +137,7 @@ func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
 	}
 }
 
-func TestABridgeThatDoesNotLastIsPublishedAgain(t *testing.T) {
+func TestALostTemporaryRecordIsPublishedAgain(t *testing.T) {
 	t.Parallel() // it waits for a gate
 	f := gossiping(t)
 	f.status.KopsGossip, f.fails = true, "bridged"

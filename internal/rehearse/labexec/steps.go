@@ -156,13 +156,13 @@ func (l *actionBuilder) addTemporaryRecord(up bool) {
 			ID: "withdraw", What: "remove the load balancer from the gossip records", Do: l.operationFunc(labctl.WithdrawBalancer, "", ""),
 		}
 	}
-	if l.declared.Bridge == up {
+	if l.declared.TemporaryRecord == up {
 		return
 	}
 	if !l.canPublishTemporaryRecord() {
 		a.What = "check that every worker can reach the API (this gossip protocol needs no temporary record)"
 		a.Do = func(ctx context.Context, _ func(string)) error {
-			return l.lab.Declare(ctx, func(d *lab.Declared) { d.Bridge = up })
+			return l.lab.Declare(ctx, func(d *lab.Declared) { d.TemporaryRecord = up })
 		}
 	}
 	l.add(a)

@@ -1,4 +1,4 @@
-// Package addresstest stands in for what a holder on AWS talks to: an instance's metadata service (EC2 User Guide, "Instance
+// Package addresstest fakes what a floating IP's owner on AWS talks to: an instance's metadata service (EC2 User Guide, "Instance
 // metadata categories") and EC2's AssignPrivateIpAddresses (EC2 API Reference). AWS's own SDK checks the signature.
 package addresstest
 

@@ -14,7 +14,7 @@ import (
 )
 
 // Golden is one of the clusters that kOps renders in its own tests: the manifest, and the Terraform that would make it. Each
-// provider has to recognise what that makes, and not what this project believes that kOps does.
+// provider has to recognise what that makes, and not what this project assumes that kOps does.
 type Golden struct {
 	Spec     *cluster.Cluster
 	Manifest []byte

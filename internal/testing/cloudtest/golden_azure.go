@@ -50,7 +50,7 @@ func (g Golden) azureID(kind, name string) string {
 	return "/subscriptions/" + GoldenProject + "/resourceGroups/" + g.Spec.Name + "/providers/" + kind + "/" + name
 }
 
-// azureTags are a resource's tags. kOps's test has a stand-in for the cloud that tags everything with a cluster of its own; the
+// azureTags are a resource's tags. kOps's test has a fake cloud that tags everything with a cluster of its own; the
 // real one uses the cluster's name (upup/pkg/fi/cloudup/apply_cluster.go, azure.TagClusterName).
 func (g Golden) azureTags(r resource) object {
 	tags := object{}

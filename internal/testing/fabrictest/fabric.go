@@ -1,4 +1,4 @@
-// Package fabrictest is an in-memory network for tests, in synctest bubbles, of overlays built on
+// Package fabrictest is an in-memory network for tests, in synctest bubbles, of gossip meshes built on
 // hashicorp/memberlist: packets over channels, streams over net.Pipe. Upstream's own mock network does not do: its
 // sends block, and a node that has shut down stays reachable.
 package fabrictest

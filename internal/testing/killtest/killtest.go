@@ -113,7 +113,7 @@ func Trace(entries []journal.Entry) (trace []string) {
 	return trace
 }
 
-// Ended appends the end to a story if it is missing: a process may die when that is
+// Ended appends the end to a transcript if it is missing: a process may die when that is
 // the only entry left to write.
 func Ended(trace []string) []string {
 	if len(trace) == 0 || trace[len(trace)-1] != "ended" {

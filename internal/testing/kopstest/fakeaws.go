@@ -46,7 +46,7 @@ type FakeState struct {
 	Balancers []FakeBalancer
 	Roles     []cloud.Role
 	Rules     []cloud.Rule
-	Born      int // instances ever
+	Launched  int // number of instances launched so far
 
 	TrueHealth bool `json:",omitempty"` // as the variable [TrueHealth]
 }
@@ -71,11 +71,11 @@ func (g FakeGroup) version() int { return g.First + len(g.Versions) - 1 }
 type FakeInstance struct {
 	ID, Group string
 	Version   int
-	UserData  string // that it was born with: its version may be gone
+	UserData  string // that it was launched with: its version may be gone
 	Unread    bool   // its version is gone, and nobody can say what it held
 	Detached  bool
 	Out       bool // taken out of the load balancers
-	Warm      bool // waits in the warm pool, as it was born, until the group needs it
+	Warm      bool // waits in the warm pool, as it was launched, until the group needs it
 }
 
 // FakeBalancer is a load balancer.
@@ -147,8 +147,8 @@ func (p FakeAWS) Resize(ctx context.Context, group string, size int) error {
 
 // start starts an instance from a group's current template.
 func (s *FakeState) start(g FakeGroup) {
-	s.Born++
-	s.Instances = append(s.Instances, FakeInstance{ID: fmt.Sprintf("i-%04d", s.Born), Group: g.Name, Version: g.version(), UserData: g.Versions[len(g.Versions)-1]})
+	s.Launched++
+	s.Instances = append(s.Instances, FakeInstance{ID: fmt.Sprintf("i-%04d", s.Launched), Group: g.Name, Version: g.version(), UserData: g.Versions[len(g.Versions)-1]})
 }
 
 // fill starts instances up to a group's size, those of its warm pool first, and then fills that.

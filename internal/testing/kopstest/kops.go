@@ -1,9 +1,9 @@
-// Package kopstest stands in for what a roll on AWS meets beside AWS itself: the
+// Package kopstest fakes what a roll on AWS meets beside AWS itself: the
 // kops binary, and machines that boot. With moto for AWS and package kubetest for
 // Kubernetes it makes a cluster whose nodes join only if they really would. It is
 // for tests only.
 //
-// # What the stand-in kops does
+// # What the fake kops does
 //
 // [Main] behaves as kOps 1.36.2 does for `version` and `update cluster`,
 // or as 1.35.2 with MUSTER_KOPS_VERSION=1.35.2:
@@ -24,7 +24,7 @@
 //   - It refuses a cluster that a newer kOps has updated, unless
 //     --allow-kops-downgrade is given.
 //   - It writes a kubeconfig unless --create-kube-config=false; a test has none to
-//     lose, so the stand-in refuses instead.
+//     lose, so the fake refuses instead.
 //   - A flag that kOps does not know is an error; so is a role.
 //   - The rules by which workers reach the control plane, gossip's ports among
 //     them, are there whatever the topology is: 1.36.2 renders them for DNS type
@@ -62,7 +62,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
-// Site is where the stand-in applies what it renders.
+// Site is where the fake applies what it renders.
 type Site interface {
 	Observe(ctx context.Context) (*cloud.Observation, error)
 	Expose(ctx context.Context, want cloud.Exposure) error
@@ -74,7 +74,7 @@ type Site interface {
 	OpenPorts(ctx context.Context) error
 }
 
-// Kops is the stand-in.
+// Kops is the fake.
 type Kops struct {
 	Version string // of kOps, such as 1.36.2
 	Store   store.Store
@@ -84,7 +84,7 @@ type Kops struct {
 	Half bool
 }
 
-// Main is the stand-in's main function: arguments without the program's name, and
+// Main is the fake's main function: arguments without the program's name, and
 // the exit code.
 func Main(args []string, stdout, stderr io.Writer) int {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)

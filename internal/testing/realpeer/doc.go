@@ -3,7 +3,7 @@
 //
 //   - A [Mesh] sends no state for 25 seconds to a peer that returns within a moment under its old name, and its state at once to any other.
 //   - Of two values of one version both keep the one that they have heard first.
-//   - A writer takes the clock's seconds for a version, whatever it holds, and writes its secondary overlay once, with the primary.
+//   - A writer takes the clock's seconds for a version, whatever it holds, and writes its secondary gossip mesh once, with the primary.
 //   - A [Mesh] ends under a burst of changes.
 //   - A [Member] tells a few others of its own changes and passes on nobody else's, and ends if no seed answers at its start.
 //

@@ -16,7 +16,7 @@ import (
 // tellMembers is how many members a writer tells of a small state.
 const tellMembers = 3
 
-// Member is a member of the kops-memberlist overlay.
+// Member is a member of the kops-memberlist gossip mesh.
 type Member struct {
 	records
 	list *memberlist.Memberlist

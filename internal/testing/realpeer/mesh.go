@@ -30,7 +30,7 @@ const (
 	maxRedial   = 10 * time.Second // a real one's is six minutes
 )
 
-// Mesh is a peer of the weave overlay.
+// Mesh is a peer of the weave gossip mesh.
 type Mesh struct {
 	records
 	self    wire.Record

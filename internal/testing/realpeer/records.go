@@ -15,7 +15,7 @@ type Heard struct {
 	At time.Time
 }
 
-// records is the state of a peer of either overlay.
+// records is the state of a peer of either mesh.
 type records struct {
 	t testing.TB
 

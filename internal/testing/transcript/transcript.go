@@ -1,4 +1,4 @@
-// Package transcript runs tests that are stories: commands, each followed by what it prints.
+// Package transcript runs tests that are transcripts: commands, each followed by what it prints.
 //
 //	# Why the next thing happens.
 //	> command with arguments
@@ -37,7 +37,7 @@ func Each(t *testing.T, test func(*testing.T, Path)) {
 	}
 }
 
-// Play runs the story's commands, and compares what they print with what it says.
+// Play runs the transcript's commands, and compares what they print with what it says.
 func (s Path) Play(t *testing.T, commands map[string]Command) {
 	t.Helper()
 	want, err := os.ReadFile(string(s))

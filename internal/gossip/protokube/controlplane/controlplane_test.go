@@ -166,7 +166,7 @@ func TestHangingChannelBlocksNeitherLabelsNorShutdown(t *testing.T) {
 	newPlane(t, "s3://store/hangs.yaml").keep(t, "add-ons: not done yet")
 }
 
-func TestADutyIsDoneEachMinuteAndSoonerWhileTheNodeBoots(t *testing.T) {
+func TestATaskRunsEachMinuteAndSoonerWhileTheNodeBoots(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log strings.Builder
 		k := NewKeeper(Config{Node: "n"}, slog.New(slog.NewTextHandler(&log, nil)))

@@ -107,7 +107,7 @@ func TestNothingChangesWithoutYes(t *testing.T) {
 }
 
 // The unit's process is still protokube: muster-peer fell back to it.
-func TestAProgramThatGivesWayIsTakenBack(t *testing.T) {
+func TestABinaryThatFallsBackIsUninstalled(t *testing.T) {
 	p, f, _ := newPlace(t)
 	err := p.TakeOver(t.Context(), true)
 	if err == nil || exitCode(err) != 1 || !strings.Contains(err.Error(), "protokube started instead") {

@@ -13,7 +13,7 @@ import (
 
 // With a plan via Terraform, each step is shown as done as soon as it is done and no sooner, whether or not muster
 // reconcile is running.
-func TestElsewhereAPlanViaTerraformIsFollowedByAPerson(t *testing.T) {
+func TestOutsideAWSAPlanViaTerraformIsFollowedManually(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		via := plan.Options{Via: plan.Terraform}
 		s := sceneOn(t, gossipOn(t, c, "3"), "1.35.2")

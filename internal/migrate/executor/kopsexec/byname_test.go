@@ -81,7 +81,7 @@ func TestElsewhereAClusterWithNoneHasNothingToDo(t *testing.T) {
 	}
 }
 
-func TestElsewhereARollThatAPersonBeganIsFinished(t *testing.T) {
+func TestOutsideAWSARollThatTheOperatorBeganIsFinished(t *testing.T) {
 	for name, tt := range map[string]struct {
 		role cluster.Role
 		n    int

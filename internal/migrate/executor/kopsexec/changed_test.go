@@ -41,9 +41,9 @@ func TestALaunchTemplateVersionMadeWhileARollIsStoppedIsNamedAtTheResume(t *test
 		if err != nil {
 			t.Fatal(err)
 		}
-		r, told := s.runPass(f, reconcile.Config{}, nil)
+		r, output := s.runPass(f, reconcile.Config{}, nil)
 		if r.Ended != reconcile.EndedStopped || len(r.Changed) != 1 || !strings.Contains(r.Changed[0], "launch template   version 2 -> version 3") {
-			t.Errorf("%+v; want a stop that names the launch template\n%s", r, told)
+			t.Errorf("%+v; want a stop that names the launch template\n%s", r, output)
 		}
 	})
 }

@@ -147,7 +147,7 @@ func (s *scene) remains(p kopstest.FakeAWS) remains {
 		s.t.Fatal(err)
 	}
 	r := remains{
-		Groups: state.Groups, Balancers: state.Balancers, Roles: state.Roles, Rules: state.Rules, Launched: state.Born,
+		Groups: state.Groups, Balancers: state.Balancers, Roles: state.Roles, Rules: state.Rules, Launched: state.Launched,
 		Store: map[string]string{}, Evicted: len(s.kube.Evicted()), Restarts: s.kube.Restarts("dns-controller"), Left: len(s.kube.Pods("muster-")),
 	}
 	for _, i := range state.Instances {

@@ -92,7 +92,7 @@ func TestFloatingIPsAreKeptUntilMeshHasNodeAddresses(t *testing.T) {
 	})
 }
 
-func TestAWayBackToTheMiddleOfAListKeepsItsHolders(t *testing.T) {
+func TestAPartialRollbackKeepsTheFloatingIPs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
 		f := s.alongTo("add-agent")

@@ -175,8 +175,8 @@ func (k *fakeKarpenter) pool(name string) karpenter.NodePool {
 func (k *fakeKarpenter) launch(name, pool string) {
 	var id string
 	k.must(k.aws.Change(context.Background(), func(s *kopstest.FakeState) error {
-		s.Born++
-		id = fmt.Sprintf("i-%04d", s.Born)
+		s.Launched++
+		id = fmt.Sprintf("i-%04d", s.Launched)
 		s.Instances = append(s.Instances, kopstest.FakeInstance{ID: id, Group: burst, UserData: k.class(pool).Spec.UserData})
 		return nil
 	}))

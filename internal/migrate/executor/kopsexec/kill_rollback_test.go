@@ -64,12 +64,12 @@ func killAtAndRollBack(t *testing.T, at int) (back int) {
 	}
 	last := r.Entries[len(r.Entries)-1]
 	what := fmt.Sprintf("killed at %d, after the %s of %s %s", at, last.Kind, last.Step, last.Action)
-	result, told := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
+	result, output := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
 	if result.Ended != reconcile.EndedRolledBack && result.Ended != reconcile.EndedNothing {
-		t.Errorf("%s: ended %+v\n%s", what, result, told)
+		t.Errorf("%s: ended %+v\n%s", what, result, output)
 		return 1
 	}
-	s.checkRestored(before, p, what, told)
+	s.checkRestored(before, p, what, output)
 	return 1
 }
 

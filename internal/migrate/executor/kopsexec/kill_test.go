@@ -229,8 +229,8 @@ func killAndResume(t *testing.T, stride int) {
 			f := s.plan(cluster.None)
 			s.release(f)
 			fuse := &killtest.Fuse{At: at}
-			if _, told, err := s.migrate(f, fuse); fuse.Dead() == nil {
-				t.Fatalf("not killed at %d, after %d points: %v\n%s", at, fuse.Passed(), err, told)
+			if _, output, err := s.migrate(f, fuse); fuse.Dead() == nil {
+				t.Fatalf("not killed at %d, after %d points: %v\n%s", at, fuse.Passed(), err, output)
 			}
 			progress := s.resume(f)
 			want.compare(t, s, p, fmt.Sprint("killed at ", at), progress)

@@ -233,8 +233,8 @@ func goesBack(t *testing.T, after int, begin func(*testing.T) (*scene, kopstest.
 	s, p, f, by := begin(t)
 	before := s.remains(p)
 	gates := s.until(f, after)
-	if r, told := s.runPass(f, reconcile.Config{Gates: gates}, by); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
-		t.Fatalf("forward %d: ended %+v\n%s", after, r, told)
+	if r, output := s.runPass(f, reconcile.Config{Gates: gates}, by); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
+		t.Fatalf("forward %d: ended %+v\n%s", after, r, output)
 	}
 	what := fmt.Sprintf("back from after step %d, %s", after, f.Steps[after-1].ID)
 	r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)

@@ -209,13 +209,13 @@ func TestAbortRemovesTemporaryResources(t *testing.T) {
 				}
 				return
 			}
-			r, told := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil)
+			r, output := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil)
 			if r.Ended != reconcile.EndedAborted {
-				t.Errorf("abort after step %d: %+v\n%s", after, r, told)
+				t.Errorf("abort after step %d: %+v\n%s", after, r, output)
 			}
 			now := s.remains(p)
 			if now.Kept || fmt.Sprint(now.Roles) != fmt.Sprint(before.Roles) || now.Launched != before.Launched {
-				t.Errorf("abort after step %d left dns-controller kept: %v, roles %v, %d instances born\n%s", after, now.Kept, now.Roles, now.Launched-before.Launched, told)
+				t.Errorf("abort after step %d left dns-controller kept: %v, roles %v, %d instances born\n%s", after, now.Kept, now.Roles, now.Launched-before.Launched, output)
 			}
 		})
 	}

@@ -313,8 +313,8 @@ func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 		s.runUntil(plan.StepUpdateWorkers, s.newProcess())
 		s.plans(map[string]string{workersAddress: "update"})
 		s.write("fail", "")
-		if result, told := s.runUntil(plan.StepCanary, s.newProcess()); !strings.Contains(result.Why, "tofu apply") {
-			t.Fatalf("it ended %s: %s\n%s", result.Ended, result.Why, told)
+		if result, output := s.runUntil(plan.StepCanary, s.newProcess()); !strings.Contains(result.Why, "tofu apply") {
+			t.Fatalf("it ended %s: %s\n%s", result.Ended, result.Why, output)
 		}
 		s.calls()
 		progress := &trace{t: t}

@@ -107,7 +107,7 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 }
 
 // A pass does not start if a kOps binary that it needs is missing.
-func TestALegThatLacksAKopsIsNotBegun(t *testing.T) {
+func TestAPassWithoutItsKopsBinaryDoesNotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		f := s.toCanaries()

@@ -37,7 +37,7 @@ func (ticking) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) e
 
 // An end-to-end run: the operator takes 15 minutes for each step and forgets one once, approves steps, and gets a
 // report.
-func TestAMigrationAppliedByAPersonIsCompletedAndReported(t *testing.T) {
+func TestAManualMigrationIsCompletedAndReported(t *testing.T) {
 	pl := found(t)
 	file := plan.NewFile(pl, nil)
 	synctest.Test(t, func(t *testing.T) {

@@ -119,7 +119,7 @@ func perform(ctx context.Context, e *Executor, s plan.Planned, logf func(string)
 	return acted, verdict, reason, err
 }
 
-func TestAWholePlanIsCarriedOutByAPerson(t *testing.T) {
+func TestAWholePlanIsCarriedOutManually(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
@@ -331,7 +331,7 @@ func TestAGateReplacesTheOperatorsConfirmation(t *testing.T) {
 	}
 }
 
-func TestALookThatHangsIsAbandonedAndRepeated(t *testing.T) {
+func TestAHangingObservationIsAbandonedAndRepeated(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}

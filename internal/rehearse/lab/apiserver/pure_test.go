@@ -112,7 +112,7 @@ func TestSelectorsAreEqualities(t *testing.T) {
 	}
 }
 
-func FuzzNodesFromStrangers(f *testing.F) {
+func FuzzNodesFromUntrustedClients(f *testing.F) {
 	f.Add([]byte(`{"metadata": {"name": "worker"}, "status": {"conditions": [{"type": "Ready", "status": "True"}]}}`))
 	f.Add([]byte(`{"metadata": {"creationTimestamp": null}, "spec": {"taints": []}, "status": {"conditions": [{"lastHeartbeatTime": null}]}}`))
 	f.Fuzz(func(t *testing.T, text []byte) {

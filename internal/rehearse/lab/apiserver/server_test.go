@@ -85,7 +85,7 @@ func TestReadinessCanBeTakenAwayAndGivenBack(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	// The state stands in for etcd: without it a server is not ready.
+	// The state takes etcd's place: without it a server is not ready.
 	if err := os.Rename(l.state, l.state+".away"); err != nil {
 		t.Fatal(err)
 	}

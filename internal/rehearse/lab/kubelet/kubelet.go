@@ -24,7 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/apiserver"
 )
 
-// Config configures the kubelet stand-in, which represents everything on a worker that calls the API by name.
+// Config configures the fake kubelet, which represents everything on a worker that calls the API by name.
 // It registers its Node, keeps it ready, and probes every path.
 type Config struct {
 	Node        string         `json:"node"`

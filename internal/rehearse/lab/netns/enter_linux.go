@@ -94,7 +94,7 @@ func Enter(pid int, hostsFile string, argv []string) error {
 	// stays locked: nothing else may run on a thread that may be in another network.
 	runtime.LockOSThread()
 
-	program, err := exec.LookPath(argv[0])
+	binary, err := exec.LookPath(argv[0])
 	if err != nil {
 		return err
 	}
@@ -118,7 +118,7 @@ func Enter(pid int, hostsFile string, argv []string) error {
 	if err := unix.Prctl(unix.PR_SET_PDEATHSIG, uintptr(unix.SIGKILL), 0, 0, 0); err != nil {
 		return fmt.Errorf("ask to end with the parent: %w", err)
 	}
-	return fmt.Errorf("run %q: %w", program, syscall.Exec(program, argv, os.Environ()))
+	return fmt.Errorf("run %q: %w", binary, syscall.Exec(binary, argv, os.Environ()))
 }
 
 // holderNamespace opens the network namespace of a holder.

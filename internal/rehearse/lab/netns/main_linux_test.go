@@ -229,10 +229,10 @@ func (b *bench) add(t *testing.T, name string) *netns.Node {
 // start runs the test binary on a node.
 func (b *bench) start(t *testing.T, node *netns.Node, args ...string) *proc.Process {
 	t.Helper()
-	return b.startProgram(t, node, b.self, args...)
+	return b.startBinary(t, node, b.self, args...)
 }
 
-func (b *bench) startProgram(t *testing.T, node *netns.Node, program string, args ...string) *proc.Process {
+func (b *bench) startBinary(t *testing.T, node *netns.Node, binary string, args ...string) *proc.Process {
 	t.Helper()
 	log, err := os.CreateTemp(b.dir, "log")
 	if err != nil {
@@ -240,7 +240,7 @@ func (b *bench) startProgram(t *testing.T, node *netns.Node, program string, arg
 	}
 	log.Close()
 	p, err := b.supervisor.Start(t.Context(), proc.Spec{
-		Name: args[0] + " on " + node.Name, Path: program, Args: args, LogFile: log.Name(), Wrap: node.Wrap,
+		Name: args[0] + " on " + node.Name, Path: binary, Args: args, LogFile: log.Name(), Wrap: node.Wrap,
 		// Under the race detector a program sleeps a second before it exits.
 		Env: append(os.Environ(), "GORACE=atexit_sleep_ms=0"),
 	})

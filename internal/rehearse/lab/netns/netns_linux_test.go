@@ -87,7 +87,7 @@ func TestANodeHasItsOwnHostsFile(t *testing.T) {
 	alpha, beta := b.add(t, "alpha"), b.add(t, "beta")
 	for node, address := range map[*netns.Node]string{alpha: "10.213.7.1", beta: "10.213.7.2"} {
 		appendTo(t, node.HostsFile, address+"\tapi.internal.example.k8s.local\n")
-		p := b.startProgram(t, node, getent(t), "hosts", "api.internal.example.k8s.local")
+		p := b.startBinary(t, node, getent(t), "hosts", "api.internal.example.k8s.local")
 		if err := p.Wait(t.Context()); err != nil {
 			t.Fatal(err)
 		}

@@ -1,4 +1,4 @@
-// Command kops is the stand-in of package kopstest as a program of its own, for
+// Command kops is the fake of package kopstest as a program of its own, for
 // trying muster by hand against an emulated AWS. It is no kOps.
 package main
 

@@ -43,7 +43,7 @@ type Kops struct {
 // Find finds the binary: the given path, then $KOPS, then kops in PATH. Its
 // version must be of the release that plans are made for. Errors say what to do.
 func Find(ctx context.Context, given, state string) (*Kops, error) {
-	release := kops.Deadline().Bridge
+	release := kops.Deadline().MigrateWith
 	path, from := given, "--kops"
 	if path == "" {
 		path, from = os.Getenv("KOPS"), "$KOPS"
