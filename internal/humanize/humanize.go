@@ -15,6 +15,12 @@ func Line(s string) string {
 // JoinedErrors returns the text of an error on one line, with semicolons where errors.Join puts line breaks.
 func JoinedErrors(err error) string { return strings.ReplaceAll(err.Error(), "\n", "; ") }
 
+// FirstLine returns the first line of an error's text.
+func FirstLine(err error) string {
+	line, _, _ := strings.Cut(err.Error(), "\n")
+	return line
+}
+
 // Clip truncates text of more than limit bytes at a character boundary, and appends "...".
 func Clip(s string, limit int) string {
 	if len(s) <= limit {

@@ -1,7 +1,10 @@
 // Package lists has the functions on slices that the standard library lacks. It imports nothing of Muster.
 package lists
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Map returns the result of convert for each item. The result is never nil, so it is encoded as an empty JSON array.
 func Map[In, Out any](items []In, convert func(In) Out) []Out {
@@ -20,6 +23,17 @@ func Find[T any](items []T, matches func(T) bool) (found T, ok bool) {
 		}
 	}
 	return found, false
+}
+
+// Union returns a, followed by the items of b that it lacks. It changes neither.
+func Union[T comparable](a, b []T) []T {
+	all := slices.Clone(a)
+	for _, item := range b {
+		if !slices.Contains(all, item) {
+			all = append(all, item)
+		}
+	}
+	return all
 }
 
 // Strings converts values of a string type.

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
@@ -59,7 +60,7 @@ func (n *Node) adoptAll() bool {
 			done = false
 			continue
 		}
-		n.view.SetAddresses(s.Name, endpoint.Boot, union(s.Addresses, all))
+		n.view.SetAddresses(s.Name, endpoint.Boot, lists.Union(s.Addresses, all))
 	}
 	return done
 }
@@ -85,17 +86,6 @@ func addrsInHostsBlock(content []byte, names ...string) (addrs []netip.Addr) {
 		}
 	}
 	return addrs
-}
-
-// union returns a with what b has besides.
-func union(a, b []netip.AddrPort) []netip.AddrPort {
-	all := slices.Clone(a)
-	for _, addr := range b {
-		if !slices.Contains(all, addr) {
-			all = append(all, addr)
-		}
-	}
-	return all
 }
 
 // A hostsFallback tries the addresses that an operator writes into the hosts block while no known server is up: the
@@ -162,6 +152,6 @@ func (h *hostsFallback) tryNewAddresses(ctx context.Context) error {
 		if err != nil {
 			h.log.Error("cannot save adopted addresses", "service", h.service.Name, "err", err)
 		}
-		h.view.SetAddresses(h.service.Name, endpoint.Boot, union(h.service.Addresses, all))
+		h.view.SetAddresses(h.service.Name, endpoint.Boot, lists.Union(h.service.Addresses, all))
 	})
 }

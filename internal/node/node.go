@@ -25,6 +25,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/discovery"
@@ -199,7 +200,7 @@ func (n *Node) seedView() {
 		n.cachedAtStart[s.Name] = n.cache.get(s.Name)
 		learn(s.Name, endpoint.Balancer, s.LoadBalancer)
 		adopted, _ := n.cache.adopt(s.Name, nil) // nothing new, so nothing to save
-		learn(s.Name, endpoint.Boot, union(s.Addresses, adopted))
+		learn(s.Name, endpoint.Boot, lists.Union(s.Addresses, adopted))
 		learn(s.Name, endpoint.Disk, n.cachedAtStart[s.Name])
 		// Until the source itself reports; see cachedServersNotDown.
 		if n.mesh != nil {

@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/balance"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/endpoint"
@@ -31,7 +32,7 @@ func (n *Node) followMesh(ctx context.Context) error {
 		for _, s := range n.cfg.Services {
 			addrs := set.Resolve(n.cfg.FullName(s.Name), now)
 			if now.Sub(began) < recordLifetime {
-				addrs = union(addrs, n.cachedServersNotDown(s.Name))
+				addrs = lists.Union(addrs, n.cachedServersNotDown(s.Name))
 			}
 			n.view.SetAddresses(s.Name, endpoint.Mesh, addrs)
 		}

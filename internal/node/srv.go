@@ -10,6 +10,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
@@ -81,7 +82,7 @@ func (f *srvFinder) find(ctx context.Context) error {
 		return nil
 	}
 	return f.verify(ctx, servers[:min(len(servers), maxSRV)], func(server netip.AddrPort) {
-		f.verified = union(f.verified, []netip.AddrPort{server})
+		f.verified = lists.Union(f.verified, []netip.AddrPort{server})
 		f.view.SetAddresses(f.service.Name, endpoint.DNS, f.verified)
 	})
 }

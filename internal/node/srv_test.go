@@ -15,6 +15,7 @@ import (
 
 	"pgregory.net/rapid"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
@@ -107,7 +108,7 @@ func TestAServerWithACertificateOfAnotherClusterIsNotLearned(t *testing.T) {
 	prove := verifyByHealthCheck(health.Config{ServerName: "kubernetes", Roots: roots})
 	ctx, stop := context.WithTimeout(t.Context(), srvTimeout)
 	defer stop()
-	if err := prove(ctx, []netip.AddrPort{impostor, genuine}, func(a netip.AddrPort) { found = union(found, []netip.AddrPort{a}) }); err != nil {
+	if err := prove(ctx, []netip.AddrPort{impostor, genuine}, func(a netip.AddrPort) { found = lists.Union(found, []netip.AddrPort{a}) }); err != nil {
 		t.Fatal(err)
 	}
 	if !slices.Equal(found, []netip.AddrPort{genuine}) {

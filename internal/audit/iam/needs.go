@@ -88,7 +88,7 @@ func Possible(t Terms) []Need { return t.selectNeeds(maybe) }
 // reason.
 func (t Terms) selectNeeds(applies truth) (needs []Need) {
 	names := t.placeholderValues()
-	for _, r := range table() {
+	for _, r := range rows {
 		if slices.Contains(r.roles, t.Role) && r.applies(t) == applies {
 			needs = append(needs, t.expandRow(r, names))
 		}

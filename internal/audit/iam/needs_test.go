@@ -89,7 +89,7 @@ func TestTermsThatMeanNothingAreRefused(t *testing.T) {
 }
 
 func TestEveryNeedHasACallerAndAReason(t *testing.T) {
-	for _, r := range table() {
+	for _, r := range rows {
 		n := r.need
 		if r.unused && n.Why != "" && len(n.Actions) > 0 && len(n.Resources) > 0 {
 			continue

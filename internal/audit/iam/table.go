@@ -1,6 +1,8 @@
 package iam
 
 import (
+	"slices"
+
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
@@ -40,17 +42,8 @@ var (
 	requestsClusterTag = []policy.Condition{equals(requestTag, "{cluster}")}
 )
 
-// table returns all rows. The first row that matches an action explains it.
-func table() []row { return rows }
-
-var rows = concat(unusedRows, bootRows, storeRows, keyRows, networkRows, registryRows, addOnRows, balancerRows, []row{floatingIPRow})
-
-func concat(parts ...[]row) (all []row) {
-	for _, p := range parts {
-		all = append(all, p...)
-	}
-	return all
-}
+// rows has all tables. The first row that matches an action explains it.
+var rows = slices.Concat(unusedRows, bootRows, storeRows, keyRows, networkRows, registryRows, addOnRows, balancerRows, []row{floatingIPRow})
 
 var regionsNeed = Need{
 	Name: "ListRegions", Caller: "nodeup", Actions: []string{"ec2:DescribeRegions"}, Resources: everything,

@@ -1,6 +1,8 @@
 package iam
 
 import (
+	"slices"
+
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/kops"
 )
@@ -19,7 +21,7 @@ func taggedOnCreate(actions ...string) []policy.Condition {
 }
 
 // addOnRows are what add-ons on the control plane call (lines 438-466, 905-986, 1108-1238, 1361-1374).
-var addOnRows = concat(ccmRows, diskRows, []row{
+var addOnRows = slices.Concat(ccmRows, diskRows, []row{
 	{roles: control, addOn: true, need: Need{
 		Name: "ScaleGroups", Caller: "cluster autoscaler", Resources: everything, Conditions: hasClusterTag,
 		Actions: []string{"autoscaling:SetDesiredCapacity", "autoscaling:TerminateInstanceInAutoScalingGroup"},

@@ -23,6 +23,14 @@ func (s Streams) Table(header []string, rows [][]string) {
 	writeTable(s.Out, "", sanitizeCells(append([][]string{header}, rows...), Cell), columnsOfStream(s.Out))
 }
 
+// OptionalTable prints a blank line and a table, or nothing if there are no rows.
+func (s Streams) OptionalTable(header []string, rows [][]string) {
+	if len(rows) > 0 {
+		fmt.Fprintln(s.Out)
+		s.Table(header, rows)
+	}
+}
+
 // writeTable prints rows, the header first. A width of 0 is no limit.
 func writeTable(w io.Writer, indent string, rows [][]string, width int) {
 	width = cmp.Or(width, math.MaxInt32)

@@ -127,17 +127,9 @@ func printInspection(s console.Streams, r gossip.Report) {
 		}
 		findings = append(findings, []string{string(f.Severity), f.Code, text})
 	}
-	printTable(s, records, "RECORD", "TYPE", "VALUE", "WRITTEN", "VERSION", "ACCEPTED")
-	printTable(s, peers, "PEER", "ADDRESS", "STATE", "CONNECTED TO")
-	printTable(s, findings, "SEVERITY", "CODE", "FINDING")
-}
-
-// printTable prints a table after an empty line, unless it has no rows.
-func printTable(s console.Streams, rows [][]string, header ...string) {
-	if len(rows) > 0 {
-		fmt.Fprintln(s.Out)
-		s.Table(header, rows)
-	}
+	s.OptionalTable([]string{"RECORD", "TYPE", "VALUE", "WRITTEN", "VERSION", "ACCEPTED"}, records)
+	s.OptionalTable([]string{"PEER", "ADDRESS", "STATE", "CONNECTED TO"}, peers)
+	s.OptionalTable([]string{"SEVERITY", "CODE", "FINDING"}, findings)
 }
 
 func recordName(rec gossip.Record, r gossip.Report) string {

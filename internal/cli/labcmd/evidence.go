@@ -43,14 +43,6 @@ func printRehearsal(s console.Streams, r evidence.Rehearsal, of rehearsalTarget)
 	}
 }
 
-// printTable prints a table after a blank line, unless it has no rows.
-func printTable(s console.Streams, header []string, rows [][]string) {
-	if len(rows) > 0 {
-		fmt.Fprintln(s.Out)
-		s.Table(header, rows)
-	}
-}
-
 func printSteps(s console.Streams, steps []evidence.Step) {
 	var rows [][]string
 	for i, step := range steps {
@@ -60,7 +52,7 @@ func printSteps(s console.Streams, steps []evidence.Step) {
 		}
 		rows = append(rows, []string{strconv.Itoa(i + 1), humanize.Duration(step.Took), humanize.Thousands(checks), step.Title})
 	}
-	printTable(s, []string{"STEP", "TIME", "CHECKS", "TITLE"}, rows)
+	s.OptionalTable([]string{"STEP", "TIME", "CHECKS", "TITLE"}, rows)
 }
 
 // printWorkers prints what was measured on each worker and path.
@@ -77,7 +69,7 @@ func printWorkers(s console.Streams, workers []evidence.Worker) {
 			name, gossip = "", ""
 		}
 	}
-	printTable(s, []string{"WORKER", "PATH TO API", "PROBES", "FAILED", "LONGEST GAP", "GOSSIP"}, rows)
+	s.OptionalTable([]string{"WORKER", "PATH TO API", "PROBES", "FAILED", "LONGEST GAP", "GOSSIP"}, rows)
 }
 
 // describeFinalGossip describes a worker's gossip at the end; -o json lists the processes and ports.
@@ -98,7 +90,7 @@ func printBinaries(s console.Streams, binaries []evidence.Binary) {
 		size := fmt.Sprintf("%.1f MiB", float64(b.Bytes)/(1<<20))
 		rows = append(rows, []string{b.Name, size, strconv.Itoa(len(b.Modules)), strconv.Itoa(len(b.GossipLibraries)), strconv.Itoa(len(b.Clouds)), b.Role})
 	}
-	printTable(s, []string{"BINARY", "SIZE", "GO MODULES", "GOSSIP LIBRARIES", "CLOUD SDKS", "RUNS ON"}, rows)
+	s.OptionalTable([]string{"BINARY", "SIZE", "GO MODULES", "GOSSIP LIBRARIES", "CLOUD SDKS", "RUNS ON"}, rows)
 }
 
 func writeRules(w io.Writer, r evidence.Rehearsal) {

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Kind is what a release of kOps does with a spec that has a [Problem].
@@ -110,7 +111,7 @@ func Check(s Spec, release kops.Release) []Problem {
 		for _, m := range d.find(subject{s, release}) {
 			p := d.problem(m, release)
 			if at := slices.IndexFunc(all, p.Same); at >= 0 {
-				all[at].Fields, all[at].Edit = union(all[at].Fields, p.Fields), union(all[at].Edit, p.Edit)
+				all[at].Fields, all[at].Edit = lists.Union(all[at].Fields, p.Fields), lists.Union(all[at].Edit, p.Edit)
 			} else {
 				all = append(all, p)
 			}
@@ -142,13 +143,4 @@ func (d difference) problem(m match, release kops.Release) Problem {
 		p.Fields = []string{m.Path}
 	}
 	return p
-}
-
-func union(a, b []string) []string {
-	for _, s := range b {
-		if !slices.Contains(a, s) {
-			a = append(a, s)
-		}
-	}
-	return a
 }

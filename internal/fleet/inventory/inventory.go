@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/probe"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -131,7 +132,7 @@ func (c Config) list(ctx context.Context) (folders []folder, unreadable []Row, e
 }
 
 func (f folder) unreadableRow(err error) Row {
-	return Row{Name: f.name, Store: f.store.URL(), Status: Unreadable, Blocker: firstLine(err), Error: firstLine(err)}
+	return Row{Name: f.name, Store: f.store.URL(), Status: Unreadable, Blocker: humanize.FirstLine(err), Error: humanize.FirstLine(err)}
 }
 
 // result is what is left of a cluster's observation.
@@ -170,7 +171,7 @@ func (t *collector) readCluster(ctx context.Context, f folder) *result {
 	row := Row{Name: f.name, Store: f.store.URL(), Labels: labels}
 	if t.Observe != nil {
 		if err := t.Observe(ctx, seen); err != nil {
-			row.Error = "cannot read the cloud: " + firstLine(err)
+			row.Error = "cannot read the cloud: " + humanize.FirstLine(err)
 		}
 	}
 	if err := seen.Inspect(ctx, nil); err != nil {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -26,7 +27,7 @@ func (t *collector) planMigration(ctx context.Context, seen *observe.Cluster, in
 	}
 	problem, facts, err := seen.Problem(t.Ask)
 	if err != nil {
-		problem, m.uncertainty = observe.ProblemOfSpec(in, t.Ask), firstLine(err)
+		problem, m.uncertainty = observe.ProblemOfSpec(in, t.Ask), humanize.FirstLine(err)
 	}
 	if problem.To == cluster.None {
 		m.outline = observe.Outline(problem)
@@ -40,7 +41,7 @@ func (t *collector) planMigration(ctx context.Context, seen *observe.Cluster, in
 		find = plan.Find
 	}
 	if m.plan, err = find(ctx, problem); err != nil {
-		return migration{uncertainty: firstLine(err)}
+		return migration{uncertainty: humanize.FirstLine(err)}
 	}
 	m.facts = facts
 	return m

@@ -3,7 +3,6 @@ package inventory
 import (
 	"cmp"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -144,10 +143,4 @@ func (r Row) describeBlocker(f audit.Finding) string {
 		return name + ": " + stages
 	}
 	return name + "; " + audit.TooOld + " too old: " + stages
-}
-
-// firstLine returns the first line of an error; an invalid spec has one line for each problem.
-func firstLine(err error) string {
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return line
 }

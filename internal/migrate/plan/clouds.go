@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // WhyManual returns why muster reconcile cannot run plans for the problem on its cloud, and what to do instead. It
@@ -142,10 +143,7 @@ func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 }
 
 func gapHidingMachines(o *cloud.Observation) (cloud.Gap, bool) {
-	for _, g := range o.Gaps {
-		if g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups {
-			return g, true
-		}
-	}
-	return cloud.Gap{}, false
+	return lists.Find(o.Gaps, func(g cloud.Gap) bool {
+		return g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups
+	})
 }

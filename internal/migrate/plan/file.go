@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -24,7 +23,7 @@ type File struct {
 	Format string `json:"format"`
 	// ID is the SHA-256 of everything else in the file, in hexadecimal.
 	ID string `json:"id"`
-	// Model is the fingerprint of the model that the plan was made with; see [Model].
+	// Model identifies the model that the plan was made with; see [Model].
 	// Empty in files of an earlier muster.
 	Model    string `json:"model,omitempty"`
 	Observed []Fact `json:"observed"`
@@ -145,7 +144,7 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 		BinaryVersion string `yaml:"program"`
 	}
 	if err := yaml.Unmarshal(data, &head); err != nil {
-		return fail("not a plan: %s", firstLine(err))
+		return fail("not a plan: %s", humanize.FirstLine(err))
 	}
 	switch {
 	case head.Format == "":
@@ -158,7 +157,7 @@ func read(ctx context.Context, where string, data []byte, cluster string, anyMod
 	}
 	f, err := decode(data)
 	if err != nil {
-		return fail("not a plan of this format: %s", firstLine(err))
+		return fail("not a plan of this format: %s", humanize.FirstLine(err))
 	}
 	if cluster != "" && f.Problem.Cluster != cluster {
 		return fail("a plan for %s, not for %s", humanize.Short(f.Problem.Cluster), cluster)
@@ -216,7 +215,7 @@ func (f File) describeEdit(ctx context.Context) string {
 	p.visitLimit = 1_000_000 // an edited problem may be arbitrarily large
 	made, err := Find(ctx, p)
 	if err != nil {
-		return "its field \"problem\" was edited: " + firstLine(err)
+		return "its field \"problem\" was edited: " + humanize.FirstLine(err)
 	}
 	for i := range max(len(made.Steps), len(f.Steps)) {
 		switch {
@@ -231,9 +230,4 @@ func (f File) describeEdit(ctx context.Context) string {
 		}
 	}
 	return "a field outside its steps was changed"
-}
-
-func firstLine(err error) string {
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return line
 }

@@ -179,9 +179,6 @@ func (f File) RemovedInStep(s Planned) string {
 	return string(s.Undo)
 }
 
-// DescribeRollback is [Headline.DescribeRollback].
-func (f File) DescribeRollback() string { return f.Headline().DescribeRollback() }
-
 // DescribeWorkerReplacements says how often the plan replaces a worker at most.
 func (f File) DescribeWorkerReplacements() string {
 	switch n := f.Replaced.MaxPerWorker; n {

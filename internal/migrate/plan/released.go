@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// releasedModel is the fingerprint of the model of releases 4a151cb and 6817821. The current model has all of its steps
+// releasedModel identifies the model of releases 4a151cb and 6817821. The current model has all of its steps
 // and packs states the same way, so their plans can be read, checked again and rolled back.
 const releasedModel = "bfd0e6dac3f1"
 

@@ -80,7 +80,7 @@ func (s Classes) String() string {
 // of each kind. Two clusters with the same State have the same future. It is comparable, and [State.key] packs it into
 // a number without loss.
 //
-// Plan files store that number and the [Model] fingerprint, which covers the names and the order of these fields.
+// Plan files store that number, so a change to the order of these fields needs a new [Model].
 type State struct {
 	// The spec. A change takes effect with the next update.
 	SpecDNSNone        bool // spec.topology.dns.type is None

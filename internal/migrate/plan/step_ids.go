@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // A StepID names a step. Plan files and journals store its text, and operators type it.
@@ -144,11 +145,7 @@ const classicLoadBalancer = "the Classic Load Balancer"
 
 // StepIDs returns the ID of every step.
 func StepIDs() []StepID {
-	ids := make([]StepID, len(stepTable))
-	for i, t := range stepTable {
-		ids[i] = t.id
-	}
-	return ids
+	return lists.Map(stepTable, func(t stepTraits) StepID { return t.id })
 }
 
 // IDs returns the IDs of steps.
@@ -160,13 +157,7 @@ func IDs(steps []Planned) (ids []StepID) {
 }
 
 // JoinIDs lists IDs, separated by commas.
-func JoinIDs(ids []StepID) string {
-	texts := make([]string, len(ids))
-	for i, id := range ids {
-		texts[i] = string(id)
-	}
-	return strings.Join(texts, ", ")
-}
+func JoinIDs(ids []StepID) string { return strings.Join(lists.Strings(ids), ", ") }
 
 // stepRanks maps each step to its position in stepTable.
 var stepRanks = func() map[StepID]int {

@@ -29,6 +29,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -160,12 +161,7 @@ var errNoOldKops = errors.New("a rollback needs the kops binary that managed the
 
 // group returns an observed group by name.
 func (w snapshot) group(name string) (cloud.Group, bool) {
-	for _, g := range w.Cloud.Groups {
-		if g.Name == name {
-			return g, true
-		}
-	}
-	return cloud.Group{}, false
+	return lists.Find(w.Cloud.Groups, func(g cloud.Group) bool { return g.Name == name })
 }
 
 // runningCount returns how many instances of a role are running.
