@@ -105,3 +105,18 @@ func TestMessagesHaveNoRetiredTerms(t *testing.T) {
 		t.Errorf("only %d messages were read", messages)
 	}
 }
+
+// retiredInNames are the retired words that have no other sense in Muster's subject.
+var retiredInNames = regexp.MustCompile(`\b(crossings?|ways? back|mend(s|ed)?|tid(y|ies|ied)|born|stand ins?|overlays?|vantages?|legs?|` +
+	`stor(y|ies)|people|person|strangers?|fellows?|guests?|scouts?|knocks?|hasten|troubles?|dut(y|ies)|world|say|says|said|told)\b`)
+
+func TestGoNamesHaveNoRetiredTerms(t *testing.T) {
+	wordStart := regexp.MustCompile(`[A-Z][a-z]`)
+	eachFile(t, func(path string, file *ast.File) {
+		for n := range ast.Preorder(file) {
+			if id, ok := n.(*ast.Ident); ok && retiredInNames.MatchString(strings.ToLower(wordStart.ReplaceAllString(id.Name, " $0"))) {
+				t.Errorf("%s has the name %s", path, id.Name)
+			}
+		}
+	})
+}

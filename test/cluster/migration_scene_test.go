@@ -167,7 +167,7 @@ func (s *realScene) wantWorkersReplacedOnce(before map[string][]string, joined i
 	}
 }
 
-// tell adds a line to the file in $MIGRATION_RESULTS, which make test-kops shows in the end.
+// tell adds a line to the file in $MIGRATIONS_FILE, which make test-kops shows in the end.
 func (s *realScene) tell(line string) {
 	s.Helper()
 	s.Log(line)
