@@ -73,10 +73,10 @@ type Certificate struct {
 	Names []string `json:"names"` // its DNS names and IP addresses
 }
 
-// Run evaluates the input. Accepted findings stay in the report, marked as such.
+// Run audits a cluster: it runs every check on in. Findings that an acceptance covers stay, marked as accepted.
 func Run(in Input, accepted []Acceptance) Report {
 	r := in.newReport()
-	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.assumptions(), in.unobserved()
+	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.describeAssumedKopsVersion(), in.describeUnobservedInputs()
 	r.runChecks(in, accepted, slices.Concat(dnsChecks, upgradeChecks))
 	r.runChecks(in, accepted, []func(Input, *Report){checkPlanRefusals})
 	return r
@@ -84,7 +84,7 @@ func Run(in Input, accepted []Acceptance) Report {
 
 // dnsChecks are about how nodes find the API.
 var dnsChecks = []func(Input, *Report){
-	reportPlanEffects, checkGossipDeadline, checkMigrationBlockers, checkWorkerPermissions, checkMesh, checkControllerExposure, checkGossipDependents, checkProtokubeNodes, checkJoinability, checkReboots, mergeUnknownReleaseFindings,
+	reportPlanEffects, checkGossipDeadline, checkMigrationBlockers, checkWorkerPermissions, checkMesh, checkKopsControllerOpenToInternet, checkGossipDependents, checkProtokubeNodes, checkJoinability, checkReboots, mergeUnknownReleaseFindings,
 }
 
 func (in Input) newReport() Report {
@@ -148,7 +148,7 @@ func (in Input) certificates() []Certificate {
 	return list
 }
 
-func (in Input) unobserved() []string {
+func (in Input) describeUnobservedInputs() []string {
 	list := []string{}
 	if in.Version == "" {
 		list = append(list, "the kOps version: the state store was not read, or does not record it")
@@ -210,7 +210,7 @@ func (in Input) describeUnreadHosts() string {
 	return fmt.Sprintf("/etc/hosts of %s of %s", humanize.Thousands(unread), humanize.Count(all, "node"))
 }
 
-// gapLines formats gaps, those of one kind with the same reason on one line.
+// gapLines formats the failed reads, merging those of the same kind and reason into one line.
 func gapLines(gaps []cloud.Gap) (list []string) {
 	type cause struct{ what, why string }
 	at := map[cause]int{}

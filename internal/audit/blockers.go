@@ -95,7 +95,7 @@ func checkPlanRefusals(in Input, r *Report) {
 	}
 }
 
-// reportPlanEffects says what every migration does to a running cluster.
+// reportPlanEffects adds to r what the planned migration causes: API downtime, replaced nodes and a kOps upgrade.
 func reportPlanEffects(in Input, r *Report) {
 	if in.Plan.Replaced == 0 {
 		return

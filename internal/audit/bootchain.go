@@ -45,7 +45,8 @@ func (b BootChain) ReadError() string {
 	return why
 }
 
-// isControlPlaneKeyset leaves out the cluster's CA, which a copy of a state store may have so that clients can be verified.
+// isControlPlaneKeyset reports whether a state store path is a keyset under pki/. It leaves out the cluster's CA, which
+// a copy of a state store may have so that clients can be verified.
 func isControlPlaneKeyset(path string) bool {
 	return strings.HasPrefix(path, "pki/") && !strings.HasPrefix(path, "pki/private/kubernetes-ca/")
 }
@@ -55,7 +56,7 @@ func isManifest(path string) bool { return strings.HasPrefix(path, "manifests/")
 // isSecret reports whether an object is one that kOps cannot generate again without breaking the cluster.
 func isSecret(path string) bool { return !isManifest(path) && !strings.HasPrefix(path, "addons/") }
 
-func isMissing(m addons.Mismatch) bool { return m.Missing }
+func isManifestMissing(m addons.Mismatch) bool { return m.Missing }
 
 // lacksAll reports whether node configurations name objects of a kind, and none of them exists.
 func (b BootChain) lacksAll(kind func(path string) bool) bool {
@@ -72,7 +73,7 @@ func (b BootChain) lacksAll(kind func(path string) bool) bool {
 // isPartialCopy reports whether the state store is a copy that was made without keys, as for a review or an emulator. What such a copy
 // lacks says nothing about the cluster. A bucket that has every add-on and no key has lost its keys.
 func (b BootChain) isPartialCopy() bool {
-	return b.lacksAll(isControlPlaneKeyset) && (b.IsLocalCopy || slices.ContainsFunc(b.Mismatches, isMissing))
+	return b.lacksAll(isControlPlaneKeyset) && (b.IsLocalCopy || slices.ContainsFunc(b.Mismatches, isManifestMissing))
 }
 
 // missingObjects returns the objects that a group's nodes would not find at boot.
@@ -89,12 +90,12 @@ func (b BootChain) addonMismatches() []addons.Mismatch {
 	if !b.isPartialCopy() {
 		return b.Mismatches
 	}
-	return slices.DeleteFunc(slices.Clone(b.Mismatches), isMissing)
+	return slices.DeleteFunc(slices.Clone(b.Mismatches), isManifestMissing)
 }
 
 const partialCopy = "the state store has none of the control plane's keysets, so it is assumed to be a partial copy"
 
-// evaluateObjects evaluates whether the objects exist that the group's node configuration names.
+// evaluateObjects records whether the state store has every object that the group's new node reads at boot.
 func (c *bootCheck) evaluateObjects() {
 	b := c.in.Inspection.Boot
 	g, read := b.Groups[c.group.Name]

@@ -40,7 +40,7 @@ func checkGossipDeadline(in Input, r *Report) {
 	}
 }
 
-// workersHaveNone reports whether an update has written a worker's node configuration for DNS mode None.
+// workersHaveNone reports whether the state store has a worker node configuration without gossip, as for DNS mode None.
 func (in Input) workersHaveNone() bool {
 	return slices.ContainsFunc(in.Spec.GroupsOf(cluster.RoleNode), func(g cluster.Group) bool {
 		config, exists := in.Store.NodeConfigs[g.Name]
@@ -48,7 +48,6 @@ func (in Input) workersHaveNone() bool {
 	})
 }
 
-// checkMigrationBlockers reports what blocks the migration to DNS mode None.
 func checkMigrationBlockers(in Input, r *Report) {
 	spec := in.Spec
 	if in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
@@ -90,7 +89,6 @@ func checkMigrationBlockers(in Input, r *Report) {
 	checkLeftoverClassicBalancers(in, r)
 }
 
-// checkLeftoverClassicBalancers reports classic load balancers that the spec no longer has.
 func checkLeftoverClassicBalancers(in Input, r *Report) {
 	if in.Cloud == nil || in.Spec.Cloud != cluster.AWS || in.Spec.API.LoadBalancer == nil || in.Spec.API.LoadBalancer.Class != cluster.LoadBalancerNetwork {
 		return
@@ -103,7 +101,6 @@ func checkLeftoverClassicBalancers(in Input, r *Report) {
 	}
 }
 
-// checkWorkerPermissions reports excess and missing permissions of the workers' roles.
 func checkWorkerPermissions(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
@@ -116,7 +113,7 @@ func checkWorkerPermissions(in Input, r *Report) {
 		if !ok {
 			continue
 		}
-		if isUnknownRelease(in.Version) {
+		if isUnknownKopsRelease(in.Version) {
 			checkRoleOfUnknownRelease(in, r, role, terms)
 			continue
 		}
@@ -130,8 +127,8 @@ func checkWorkerPermissions(in Input, r *Report) {
 	checkUserDataSecrets(in, r)
 }
 
-// workerTerms returns the terms under which a worker role is evaluated. ok is false with hosted DNS, which Muster does
-// not manage.
+// workerTerms returns the DNS mode, kOps release and spec that decide what a worker IAM role needs. ok is false if the
+// needs are not known for those, or with hosted DNS, which Muster does not manage.
 func (in Input) workerTerms(role cloud.Role) (t iam.Terms, ok bool) {
 	t = in.PermissionFacts().Terms(role)
 	return t, t.DNSMode != cluster.Public && t.DNSMode != cluster.Private && t.Validate() == nil
@@ -276,7 +273,6 @@ func unneededReadableObject(in Input, role cloud.Role) string {
 	return ""
 }
 
-// checkUserDataSecrets reports credentials in workers' user-data.
 func checkUserDataSecrets(in Input, r *Report) {
 	for _, g := range in.Cloud.Groups {
 		if g.Role == cluster.RoleControlPlane || g.Role == cluster.RoleAPIServer {

@@ -23,7 +23,7 @@ type Capacity struct {
 // address there (Network Load Balancer guide, "Update the Availability Zones for your Network Load Balancer").
 const minFreeAddressesForNLB = 8
 
-func checkFreeAddresses(in Input, r *Report) {
+func checkFreeSubnetAddresses(in Input, r *Report) {
 	capacity := in.Inspection.Run.Capacity
 	if capacity == nil || in.Cloud == nil {
 		return

@@ -25,7 +25,7 @@ func (b Backup) isRecent() bool { return b.Found && b.Age <= max(time.Hour, 2*b.
 // isDisposable reports whether the etcd cluster has only objects that expire anyway.
 func (b Backup) isDisposable() bool { return b.Etcd == "events" || b.Etcd == "leases" }
 
-func (b Backup) problem() string {
+func (b Backup) describeMissingOrOld() string {
 	if !b.Found {
 		return fmt.Sprintf("etcd cluster %s has no backup in %s", b.Etcd, b.Store)
 	}
@@ -50,7 +50,7 @@ func backupProblems(backups []Backup) string {
 	var problems []string
 	for _, b := range backups {
 		if !b.isRecent() {
-			problems = append(problems, b.problem())
+			problems = append(problems, b.describeMissingOrOld())
 		}
 	}
 	return strings.Join(problems, "; ")

@@ -134,7 +134,6 @@ func checkStaleAddons(in Input, r *Report) {
 	f.Next = "have all add-ons applied again, since the others may be as old: " + reapplyCommand(b.Addons)
 }
 
-// imageTag returns the tag of an image reference; empty if it has none.
 func imageTag(image string) string {
 	name, _, _ := strings.Cut(image, "@")
 	_, tag, _ := strings.Cut(path.Base(name), ":")

@@ -75,6 +75,7 @@ func checkDisruptionBudgets(in Input, r *Report) {
 	expectBlockedDrains(r, delegated, "until their pods are moved")
 }
 
+// expectBlockedDrains notes in r that the PodDisruptionBudgets, if any, block drains; until is a clause "until ...".
 func expectBlockedDrains(r *Report, budgets []string, until string) {
 	if len(budgets) > 0 {
 		r.addExpectation("Drains", "these PodDisruptionBudgets allow no eviction %s, and the run stops after --drain-timeout: %s", until, joinFirstFew(budgets, ", "))

@@ -27,6 +27,7 @@ func (in Input) checkImageReadiness(out *Readiness) {
 	out.NotChecked = append(out.NotChecked, r.NotChecked...)
 }
 
+// checkImagesUpTo reports instance groups whose image is unusable, or would not boot under kOps releases up to last.
 func (in Input) checkImagesUpTo(last kops.Release, r *Report) {
 	var doubts []cloud.Gap // which gapLines merges by image
 	for _, g := range in.Spec.Groups {
@@ -55,6 +56,7 @@ type imageCheck struct {
 	os     identifiedOS
 }
 
+// addFinding adds a finding that the instance group's image would not boot; next is the suggested fix.
 func (c imageCheck) addFinding(next, format string, args ...any) *Finding {
 	f := c.report.addFinding("MU707", c.group.Name, format, args...)
 	f.Next = next
@@ -63,7 +65,7 @@ func (c imageCheck) addFinding(next, format string, args ...any) *Finding {
 
 // templateAMI returns the AMI of the group's launch template; the zero image if it was not described.
 func (c imageCheck) templateAMI() (id string, ami cloud.Image) {
-	seen, _ := c.in.observedGroup(c.group.Name)
+	seen, _ := c.in.findCloudGroup(c.group.Name)
 	return seen.Template.Image, c.in.Inspection.Images[seen.Template.Image]
 }
 
@@ -76,7 +78,7 @@ func (c imageCheck) reportUnusableAMI() bool {
 	case ami.Unusable == "":
 		return false
 	case isDynamicImage(c.group.Image) || isAMI(c.group.Image):
-		next := fmt.Sprintf("update the launch template with %s: %s", c.currentKops(), c.in.updateCommands())
+		next := fmt.Sprintf("update the launch template with %s: %s", c.describeCurrentKops(), c.in.updateCommands())
 		c.addFinding(next, "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
 	default:
 		c.addFinding(c.changeImageAdvice(), "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
@@ -145,13 +147,13 @@ func (c imageCheck) installsContainerd21(r kops.Release) bool {
 
 // containerdField returns a field of the group's spec.containerd, or else of the cluster's.
 func (c imageCheck) containerdField(key string) upgrade.Field {
-	if f := c.spec().At("containerd", key); f.IsSet() {
+	if f := c.instanceGroupSpec().At("containerd", key); f.IsSet() {
 		return f
 	}
 	return c.in.Manifest.Spec.Cluster.At("containerd", key)
 }
 
-func (c imageCheck) spec() upgrade.Field {
+func (c imageCheck) instanceGroupSpec() upgrade.Field {
 	groups := c.in.Manifest.Spec.Groups
 	if i := slices.IndexFunc(groups, func(g upgrade.Group) bool { return g.Name == c.group.Name }); i >= 0 {
 		return groups[i].Spec
@@ -192,14 +194,14 @@ func (c imageCheck) changeImageAdvice() string {
 			c.group.Name, upgrade.RecommendedOS())
 	}
 	if partition := c.in.Spec.AWSPartition(); image == "" || partition != "" && partition != "aws" {
-		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, upgrade.RecommendedOS(), c.currentKops())
+		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, upgrade.RecommendedOS(), c.describeCurrentKops())
 	}
 	return fmt.Sprintf("change the instance group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
 		"%[6]s && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
-		upgrade.RecommendedOS(), c.currentKops(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
+		upgrade.RecommendedOS(), c.describeCurrentKops(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
 }
 
-func (c imageCheck) currentKops() string {
+func (c imageCheck) describeCurrentKops() string {
 	if _, minor, known := majorMinor(c.in.Version); known {
 		return "kOps " + kops.Release(minor).String()
 	}
@@ -212,5 +214,5 @@ var graviton = regexp.MustCompile(`^(a1\.|[a-z]+\d+g)`)
 func (c imageCheck) isARM() bool {
 	_, ami := c.templateAMI()
 	return ami.ARM || strings.Contains(c.group.Image, "arm64") || strings.Contains(c.group.Image, "aarch64") ||
-		c.in.Spec.Cloud == cluster.AWS && graviton.MatchString(c.spec().At("machineType").Text())
+		c.in.Spec.Cloud == cluster.AWS && graviton.MatchString(c.instanceGroupSpec().At("machineType").Text())
 }

@@ -72,6 +72,7 @@ type karpenterCheck struct {
 	group cluster.Group
 }
 
+// addBlocker adds a finding that the Karpenter instance group blocks the migration; next is the suggested fix.
 func (c karpenterCheck) addBlocker(next, format string, args ...any) {
 	c.r.addFinding("MU720", c.group.Name, format, args...).Next = next
 }
@@ -82,6 +83,7 @@ func (c karpenterCheck) removeGroupAdvice() string {
 		"(kops delete instancegroup %s --name %s --yes), and create them again after the migration", c.group.Name, c.in.Spec.Name)
 }
 
+// checkSupported reports whether Muster supports the group's version of Karpenter, and adds a blocker if it does not.
 func (c karpenterCheck) checkSupported() bool {
 	switch {
 	case slices.Contains(c.Legacy, c.group.Name):
@@ -96,8 +98,9 @@ func (c karpenterCheck) checkSupported() bool {
 	return false
 }
 
+// checkInstances adds a blocker if the Karpenter group still has an ASG, or its user data or IAM role is unknown.
 func (c karpenterCheck) checkInstances() {
-	g, ok := c.in.observedGroup(c.group.Name)
+	g, ok := c.in.findCloudGroup(c.group.Name)
 	if !ok {
 		return
 	}
@@ -116,7 +119,7 @@ func (c karpenterCheck) checkInstances() {
 	}
 }
 
-// gapOfKind returns the first gap of the cloud about a part of the observation, whatever its subject.
+// gapOfKind returns the first failed cloud read of the kind what, such as permissions, whichever resource it was for.
 func (in Input) gapOfKind(what string) (cloud.Gap, bool) {
 	at := slices.IndexFunc(in.Cloud.Gaps, func(g cloud.Gap) bool { return g.What == what })
 	if at < 0 {
@@ -147,6 +150,8 @@ func (c karpenterCheck) checkObjects() {
 	c.checkNameConflicts()
 }
 
+// checkNodeClass adds blockers if an EC2NodeClass lacks the group's current nodeup script or its instance tags. An
+// outdated script is accepted if interrupted says that an earlier migration stopped midway.
 func (c karpenterCheck) checkNodeClass(class karpenter.NodeClass, interrupted bool) {
 	script, known := c.Scripts[c.group.Name]
 	paste := fmt.Sprintf("copy %s from the state store into spec.userData unchanged (kubectl edit ec2nodeclass %s); put your own commands "+

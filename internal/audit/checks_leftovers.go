@@ -20,8 +20,7 @@ func (l Leftover) RemovalAdvice(kubectl string) string {
 	return kubectl + " " + l.KubectlArgs
 }
 
-// checkLeftovers reports what is left of gossip in a cluster that no longer uses it.
-func checkLeftovers(in Input, r *Report) {
+func checkGossipLeftovers(in Input, r *Report) {
 	if in.DNSMode() != cluster.None {
 		return
 	}

@@ -37,7 +37,7 @@ func checkOtherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
 	config := in.Manifest.Spec.Cluster.At("cloudConfig")
 	spotinst := config.At("spotinstProduct").Text() != "" || config.At("spotinstOrientation").Text() != ""
 	for _, g := range in.Manifest.Spec.Groups {
-		seen, _ := in.observedGroup(g.Name)
+		seen, _ := in.findCloudGroup(g.Name)
 		manager := g.Spec.At("manager").Text()
 		switch {
 		case seen.ID != "" || manager == cloud.ManagerKarpenter || g.Spec.At("role").Text() == string(cluster.RoleBastion):

@@ -55,7 +55,7 @@ func checkHostsAPIEntry(in Input, r *Report) {
 		} else if file.Malformed != "" {
 			seen = fmt.Sprintf("the line %q for %s in /etc/hosts is malformed", file.Malformed, name)
 		}
-		r.addFinding("MU327", node, "%s", seen).ResolvedBy = in.modeReplacingRole(in.roleOf(node))
+		r.addFinding("MU327", node, "%s", seen).ResolvedBy = in.modeReplacingRole(in.roleOfLivingInstance(node))
 	}
 }
 
@@ -64,9 +64,9 @@ func checkGossipSecrets(in Input, r *Report) {
 	g := in.Spec.Gossip
 	switch {
 	case g == nil, !g.Secret.Set():
-		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.secret is not set: anyone who can reach port %d can redirect api.internal", in.gossipPort())
+		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.secret is not set: anyone who can reach port %d can redirect api.internal", in.primaryGossipPort())
 	case g.Protocol == cluster.ProtocolMemberlist:
-		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.protocol is memberlist, which ignores the secret: anyone who can reach port %d can redirect api.internal", in.gossipPort())
+		r.addFinding("MU310", in.Spec.Name, "spec.gossipConfig.protocol is memberlist, which ignores the secret: anyone who can reach port %d can redirect api.internal", in.primaryGossipPort())
 	}
 	switch {
 	case g == nil, g.Secondary == nil:
@@ -108,8 +108,7 @@ func checkGossipPorts(in Input, r *Report) {
 	}
 }
 
-// checkControllerExposure reports a kops-controller that is open to the internet.
-func checkControllerExposure(in Input, r *Report) {
+func checkKopsControllerOpenToInternet(in Input, r *Report) {
 	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyAnyone, partyControl, "tcp", kops.ControllerPort) == cloud.Yes {
 		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", kops.ControllerPort)
 	}
@@ -130,7 +129,7 @@ func (in Input) anyWorkerGossips() bool {
 	return false
 }
 
-// openPorts returns those of the control plane's TCP ports that a party can reach.
+// openPorts returns the control-plane TCP ports that the firewall opens to from, such as workers or the internet.
 func openPorts(in Input, from string, ports []int) (open []int) {
 	for _, p := range ports {
 		if in.Cloud.Network.Allows(from, partyControl, "tcp", p) == cloud.Yes {
@@ -172,7 +171,7 @@ func checkStaleHostsEntries(in Input, r *Report) {
 			}
 		}
 		if len(dead) > 0 {
-			r.addFinding("MU321", node, "/etc/hosts has stale entries: %s", strings.Join(dead, ", ")).ResolvedBy = in.modeReplacingRole(in.roleOf(node))
+			r.addFinding("MU321", node, "/etc/hosts has stale entries: %s", strings.Join(dead, ", ")).ResolvedBy = in.modeReplacingRole(in.roleOfLivingInstance(node))
 		}
 	}
 }
@@ -212,7 +211,7 @@ func checkWorkloads(in Input, r *Report) {
 	if in.Workloads == nil {
 		return
 	}
-	checkLeftovers(in, r)
+	checkGossipLeftovers(in, r)
 	for _, w := range in.Workloads.Pods {
 		subject := w.Namespace + "/" + w.Owner
 		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.usesGossip() {
@@ -238,7 +237,7 @@ func checkStaleBootAddresses(in Input, r *Report) {
 	if _, missing := in.instancesUnreadable(); missing {
 		return
 	}
-	for _, i := range in.controlPlaneInstances() {
+	for _, i := range in.livingControlPlaneInstances() {
 		balancers = append(append(balancers, i.Addr), i.FloatingIPs...)
 	}
 	for _, g := range in.Cloud.Groups {
@@ -287,7 +286,7 @@ func checkProtokubeNodes(in Input, r *Report) {
 	}
 }
 
-// checkJoinability reports the verdicts that are not [Joins].
+// checkJoinability reports instance groups whose new nodes cannot or may not join, and unhealthy listeners.
 func checkJoinability(in Input, r *Report) {
 	for _, g := range r.Groups {
 		switch g.Joinable {

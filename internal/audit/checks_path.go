@@ -66,7 +66,6 @@ func (in Input) osByGroup() map[string]upgrade.OS {
 	return systems
 }
 
-// describeVersions names the cluster's versions, as far as they are known.
 func (in Input) describeVersions() string {
 	var known []string
 	if r, err := kops.ParseAnyRelease(in.Version); err == nil {

@@ -28,10 +28,10 @@ type LastRun struct {
 	ReachedNone time.Time
 }
 
-// NeedsLastRun reports whether the last run can change a finding. A journal is too long to be read for every audit.
+// NeedsLastRun reports whether the last migration's journal can change a finding. It is too long to read every time.
 func (in Input) NeedsLastRun() bool {
 	outdated := func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }
-	return len(in.findReverts()) > 0 || in.specGossips() && slices.ContainsFunc(in.controlPlaneInstances(), outdated)
+	return len(in.findReverts()) > 0 || in.specGossips() && slices.ContainsFunc(in.livingControlPlaneInstances(), outdated)
 }
 
 // revert is a change of a migration that the cluster has and its spec lacks.
@@ -48,6 +48,7 @@ func checkRevertedSpec(in Input, r *Report) {
 	}
 }
 
+// findReverts returns the migration's changes that the cluster or instance group specs have lost, outside a rollback.
 func (in Input) findReverts() (all []revert) {
 	if !cluster.IsGossipName(in.Spec.Name) || in.Inspection.LastRun.Reverting {
 		return nil
@@ -87,15 +88,15 @@ func (in Input) isNoneReverted() bool {
 	return len(groups) > 0 && !slices.ContainsFunc(groups, func(g cluster.Group) bool { return !in.isConfiguredForNone(g) })
 }
 
-// evidenceOfNone names what shows None although the spec says gossip; empty if nothing does. updated is true if an update has
-// already applied the reverted spec.
+// evidenceOfNone describes what shows that the cluster reached DNS mode None although its spec says gossip; empty if
+// nothing does. updated is true if an update has already applied the reverted spec.
 func (in Input) evidenceOfNone() (evidence string, updated bool) {
 	if !in.specGossips() {
 		return "", false
 	}
 	completed, run := in.Inspection.LastUpdate.Completed, in.Inspection.LastRun
 	configured := slices.DeleteFunc(slices.Clone(in.Spec.Groups), func(g cluster.Group) bool { return !in.isConfiguredForNone(g) })
-	migrated := slices.DeleteFunc(in.controlPlaneInstances(), func(i cloud.Instance) bool { return i.Launched.IsZero() || !i.Launched.Before(run.ReachedNone) })
+	migrated := slices.DeleteFunc(in.livingControlPlaneInstances(), func(i cloud.Instance) bool { return i.Launched.IsZero() || !i.Launched.Before(run.ReachedNone) })
 	switch {
 	case len(configured) > 0:
 		return "the node configuration of " + humanize.Count(len(configured), "instance group") + " has None", !run.ReachedNone.IsZero() && !in.isNoneReverted()
@@ -160,7 +161,7 @@ const changeSourceAdvice = "Make the same change in git or in terraform-provider
 
 // revertOfGroup finds a boothook that an instance group's nodes have and need, and that its spec has lost.
 func (in Input) revertOfGroup(g cluster.Group) (v revert, ok bool) {
-	seen, _ := in.observedGroup(g.Name)
+	seen, _ := in.findCloudGroup(g.Name)
 	boot := seen.Template.Boot
 	edit := "kops edit instancegroup " + g.Name + " --name " + in.Spec.Name
 	switch {

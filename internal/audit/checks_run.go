@@ -31,7 +31,7 @@ func checkRunPreconditions(in Input, r *Report) {
 		return
 	}
 	for _, check := range []func(Input, *Report){
-		checkEtcdBackups, checkDisruptionBudgets, checkFreeAddresses, checkSuspendedProcesses, checkClusterValidation, checkCordonedGroups, reportManualGroups, reportSkippedRunChecks,
+		checkEtcdBackups, checkDisruptionBudgets, checkFreeSubnetAddresses, checkSuspendedProcesses, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
 	} {
 		check(in, r)
 	}
@@ -40,7 +40,7 @@ func checkRunPreconditions(in Input, r *Report) {
 // NeedsMigration reports whether the cluster has yet to reach DNS mode None.
 func (in Input) NeedsMigration() bool { return in.reachedDNSMode() != cluster.None }
 
-// stageReplacing returns the next stage that replaces the workers, or else the control plane. Only None replaces the control plane.
+// stageReplacing returns the next migration stage that replaces workers or, if false, the control plane (always None).
 func (in Input) stageReplacing(workers bool) Stage {
 	if workers {
 		return in.nextStage(migrationStages)
@@ -48,8 +48,8 @@ func (in Input) stageReplacing(workers bool) Stage {
 	return ToNone
 }
 
-// warn is [Report.addExpectation] for a risk that does not block the migration. Warnings come before other
-// expectations.
+// warn adds a risk that does not block the migration to the report's list of what the operator should expect. Warnings
+// come before the other entries.
 func (r *Report) warn(topic, text string) {
 	const prefix = "warning: "
 	at := slices.IndexFunc(r.Expect, func(e Expectation) bool { return !strings.HasPrefix(e.Text, prefix) })
@@ -99,7 +99,7 @@ func isSuspended(g cloud.Group) bool {
 	return len(g.Suspended) > 0 && g.Role != cluster.RoleBastion && g.Desired+len(g.Living()) > 0
 }
 
-// isReportedAsSuspended reports whether MU713 covers a broken link of a group.
+// isReportedAsSuspended reports whether the failed join precondition l is covered by MU713 (suspended ASG processes).
 func (in Input) isReportedAsSuspended(group string, l Link) bool {
 	return l.Name == LinkScaling && in.NeedsMigration() &&
 		slices.ContainsFunc(in.Cloud.Groups, func(g cloud.Group) bool { return g.Name == group && isSuspended(g) })
@@ -117,7 +117,7 @@ func checkClusterValidation(in Input, r *Report) {
 	r.warn("Validation", "the cluster does not validate, which stops a run when it replaces nodes: "+failures+" (MU714)")
 }
 
-// checkCordonedGroups finds the groups on which the step prove could not run its pod. Only a cluster that gossips has that step.
+// checkCordonedGroups reports fully cordoned groups of a gossip cluster: the step "prove" cannot run its pod there.
 func checkCordonedGroups(in Input, r *Report) {
 	if health := in.Inspection.Run.Health; health != nil && in.reachedDNSMode() == cluster.Gossip {
 		for _, group := range health.Cordoned {
@@ -126,7 +126,7 @@ func checkCordonedGroups(in Input, r *Report) {
 	}
 }
 
-func reportManualGroups(in Input, r *Report) {
+func reportManuallyReplacedGroups(in Input, r *Report) {
 	var names []string
 	for _, g := range in.Spec.Groups {
 		if g.RollingUpdate.Manual && g.Size() > 0 && (g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane) {

@@ -36,6 +36,7 @@ func (in Input) specProblems(release kops.Release) []upgrade.Problem {
 	return upgrade.Check(in.Manifest.Spec, release)
 }
 
+// reportProblems adds a finding for each spec problem that kOps refuses or that breaks the cluster, blocking a stage.
 func (in Input) reportProblems(r *Report, problems []upgrade.Problem, blocks Stage) {
 	for _, p := range problems {
 		if id, ok := map[upgrade.Kind]string{upgrade.Refused: specRefused, upgrade.Breaks: specBreaks}[p.Kind]; ok {

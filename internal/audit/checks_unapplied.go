@@ -97,12 +97,12 @@ func checkPendingKubernetesVersion(in Input, r *Report) {
 	for _, id := range slices.Sorted(maps.Keys(kubelets)) {
 		if runs := unapplied.Version(kubelets[id]); isOlderVersion(runs, want) {
 			next := fmt.Sprintf("roll the control plane first, with %s: kops rolling-update cluster --name %s --instance-group-roles=control-plane,apiserver --yes",
-				in.lastKops(), in.Spec.Name)
+				in.describeLastKopsVersion(), in.Spec.Name)
 			add(next, "Kubernetes %s is in the launch templates, but control-plane node %s still runs %s", want, id, runs)
 			return
 		}
 	}
-	for _, i := range in.controlPlaneInstances() {
+	for _, i := range in.livingControlPlaneInstances() {
 		if !migrated && kubelets[i.ID] == "" && i.Generation != cloud.GenerationNew {
 			r.addNotChecked("Kubernetes version of control-plane instance %s, which may have been launched before the last update: "+
 				"pass --kubeconfig or --context", i.ID)
@@ -141,15 +141,14 @@ func (in Input) applyOrRevertAdvice(want, applied string) string {
 	apply := "kops reconcile cluster --name " + in.Spec.Name + " --yes"
 	switch {
 	case in.Manifest.Spec.UsesTerraform(): // which kops reconcile refuses
-		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.lastKops(), revert)
+		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.describeLastKopsVersion(), revert)
 	case !kops.Release(last[1]).Has(kops.ReconcileCommand):
 		apply = in.updateCommands() + " && kops rolling-update cluster --name " + in.Spec.Name + " --yes"
 	}
-	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.lastKops(), apply, revert)
+	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.describeLastKopsVersion(), apply, revert)
 }
 
-// lastKops names the kOps that configured the cluster's nodes.
-func (in Input) lastKops() string {
+func (in Input) describeLastKopsVersion() string {
 	if version := cmp.Or(in.templatesVersion(), in.Version); version != "" {
 		return "kOps " + version
 	}

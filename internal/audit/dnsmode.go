@@ -78,7 +78,7 @@ func (in Input) DNSModeBefore136() cluster.DNSMode {
 	return ""
 }
 
-func (in Input) assumptions() []string {
+func (in Input) describeAssumedKopsVersion() []string {
 	r, from := in.AppliedRelease()
 	if from != "" || in.Version != "" {
 		return nil

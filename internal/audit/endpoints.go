@@ -14,8 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// serverAddr returns the host of a server's URL if it is an address.
-func serverAddr(server string) (netip.Addr, bool) {
+func parseIPFromServerURL(server string) (netip.Addr, bool) {
 	u, err := url.Parse(server)
 	if err != nil {
 		return netip.Addr{}, false
@@ -38,7 +37,7 @@ func (c *bootCheck) evaluateEndpoints() {
 
 // evaluateSeeds evaluates the control-plane instances that a gossiping node can join.
 func (c *bootCheck) evaluateSeeds() {
-	n := len(c.in.controlPlaneInstances())
+	n := len(c.in.livingControlPlaneInstances())
 	switch {
 	case c.runsAPIServer():
 		c.addLink(LinkEndpoints, Satisfied, "reads %s, and runs its own API server", c.boot.ConfigBase)
@@ -128,7 +127,7 @@ func (c *bootCheck) firstAddressDelay(addr netip.Addr) string {
 
 // evaluateServer evaluates one server URL. only is true if the node tries no other.
 func (c *bootCheck) evaluateServer(text string, only bool) (s serverResult) {
-	addr, ok := serverAddr(text)
+	addr, ok := parseIPFromServerURL(text)
 	if !ok {
 		s.state, s.detail = c.evaluateServerName(text)
 		if only {
@@ -141,7 +140,7 @@ func (c *bootCheck) evaluateServer(text string, only bool) (s serverResult) {
 	unread, missing := c.in.instancesUnreadable()
 	switch {
 	case slices.Contains(balancers, addr):
-	case slices.ContainsFunc(c.in.controlPlaneInstances(), func(i cloud.Instance) bool { return i.Has(addr) }):
+	case slices.ContainsFunc(c.in.livingControlPlaneInstances(), func(i cloud.Instance) bool { return i.Has(addr) }):
 		s.direct = true
 	case !known:
 		s.state, s.detail = Undecided, fmt.Sprintf("%s does not belong to a control-plane node, and the load balancer's addresses are unknown", addr)
@@ -230,8 +229,7 @@ func (in Input) mayServeAPI(addr netip.Addr) bool {
 	return false
 }
 
-// configPort returns the port at which the node asks for its configuration.
-func (c *bootCheck) configPort() int {
+func (c *bootCheck) configServerPort() int {
 	for _, server := range c.boot.Servers {
 		if u, err := url.Parse(server); err == nil {
 			if port, err := strconv.Atoi(u.Port()); err == nil {

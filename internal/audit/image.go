@@ -31,7 +31,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 			return identifiedOS{os, true, "spec.image is empty, and this is kOps's default for the cluster's Kubernetes version"}
 		}
 	}
-	seen, _ := in.observedGroup(g.Name)
+	seen, _ := in.findCloudGroup(g.Name)
 	ami, described := in.Inspection.Images[seen.Template.Image]
 	applied := described && namesAMI(g.Image, ami)
 	running := in.osOfLaunchTemplate(seen)

@@ -140,8 +140,7 @@ func (in Input) release() (r kops.Release, known bool) {
 	return min(max(kops.Release(minor), all[0]), all[len(all)-1]), false
 }
 
-// gossipPort returns the port of protokube's primary gossip protocol.
-func (in Input) gossipPort() int {
+func (in Input) primaryGossipPort() int {
 	if g := in.Spec.Gossip; g != nil && g.Listen.Port() != 0 {
 		return int(g.Listen.Port())
 	}
@@ -190,8 +189,7 @@ func (in Input) findRole(name string) (cloud.Role, bool) {
 	return lists.Find(in.Cloud.Roles, func(r cloud.Role) bool { return r.Name == name })
 }
 
-// controlPlaneInstances returns the control-plane instances that run or start.
-func (in Input) controlPlaneInstances() []cloud.Instance {
+func (in Input) livingControlPlaneInstances() []cloud.Instance {
 	if in.Cloud == nil {
 		return nil
 	}
@@ -213,7 +211,7 @@ func (in Input) isUsedAtBoot(lb cloud.LoadBalancer) bool {
 				continue
 			}
 			for _, s := range b.Servers {
-				if a, ok := serverAddr(s); ok && slices.Contains(lb.Addresses, a) {
+				if a, ok := parseIPFromServerURL(s); ok && slices.Contains(lb.Addresses, a) {
 					return true
 				}
 			}

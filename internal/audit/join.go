@@ -76,8 +76,8 @@ type Group struct {
 	Reboots []Reboot `json:"reboots,omitempty"`
 }
 
-// Verdicts evaluates all groups but bastions: those of the spec in its order, then
-// those that only the cloud has.
+// Verdicts returns for each instance group but bastions whether a new node would join and live nodes survive a reboot:
+// first the groups of the spec in its order, then those that only the cloud has.
 func (in Input) Verdicts() []Group {
 	var all []Group
 	seen := map[string]bool{}
@@ -86,21 +86,21 @@ func (in Input) Verdicts() []Group {
 		if g.Role == cluster.RoleBastion {
 			continue
 		}
-		all = append(all, in.evaluateGroup(g.Name, g.Role))
+		all = append(all, in.evaluateJoinAndReboots(g.Name, g.Role))
 	}
 	if in.Cloud != nil {
 		for _, g := range in.Cloud.Groups {
 			if !seen[g.Name] && g.Role != cluster.RoleBastion {
-				all = append(all, in.evaluateGroup(g.Name, g.Role))
+				all = append(all, in.evaluateJoinAndReboots(g.Name, g.Role))
 			}
 		}
 	}
 	return all
 }
 
-func (in Input) evaluateGroup(name string, role cluster.Role) Group {
+func (in Input) evaluateJoinAndReboots(name string, role cluster.Role) Group {
 	out := Group{Name: name, Role: role}
-	seen, ok := in.observedGroup(name)
+	seen, ok := in.findCloudGroup(name)
 	if !ok {
 		why, missing := in.gapReason(cloud.GapScalingGroups, name)
 		if !missing {
@@ -115,8 +115,8 @@ func (in Input) evaluateGroup(name string, role cluster.Role) Group {
 	foreign, isForeign := in.gapReason(cloud.GapForeignBoot, name)
 	absent, isAbsent := in.absenceReason("boot configuration", name)
 	switch {
-	case isForeign && isUnknownRelease(in.Version): // its user-data may have another form
-		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{{LinkRelease, Undecided, unknownReleaseDetail(in.Version)}, {LinkBoot, Undecided, foreign}}, in.Strict)
+	case isForeign && isUnknownKopsRelease(in.Version): // its user-data may have another form
+		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{{LinkRelease, Undecided, describeUnknownKopsRelease(in.Version)}, {LinkBoot, Undecided, foreign}}, in.Strict)
 	case isForeign:
 		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{in.evaluateTemplate(seen), {LinkBoot, Broken, foreign}}, in.Strict)
 	case isAbsent && seen.Template.ID == "":
@@ -130,8 +130,7 @@ func (in Input) evaluateGroup(name string, role cluster.Role) Group {
 	return out
 }
 
-// observedGroup returns the group as the cloud has it.
-func (in Input) observedGroup(name string) (cloud.Group, bool) {
+func (in Input) findCloudGroup(name string) (cloud.Group, bool) {
 	if in.Cloud == nil {
 		return cloud.Group{}, false
 	}
@@ -154,7 +153,7 @@ func (in Input) evaluateTemplate(g cloud.Group) Link {
 	return Link{LinkTemplate, Satisfied, detail}
 }
 
-// evaluateFirstBoot evaluates all links of a new instance of a group.
+// evaluateFirstBoot returns whether a new instance of a group would join the cluster, with each precondition's result.
 func (in Input) evaluateFirstBoot(g cloud.Group) Verdict {
 	c := bootCheck{in: in, group: g, links: []Link{in.evaluateTemplate(g)}}
 	if err := g.CheckReplaces(); err != nil {
@@ -200,6 +199,7 @@ func (c *bootCheck) loadBootConfig(boot *cloud.BootConfig) bool {
 // the state store and uses its own API server.
 const PathStore cloud.BootPath = "state-store"
 
+// verdictFromLinks derives from its preconditions whether a node joins. With strict, unobservable ones make it unknown.
 func verdictFromLinks(path cloud.BootPath, links []Link, strict bool) Verdict {
 	v := Verdict{Joinable: Joins, Path: path, Evidence: links}
 	has := func(s State) bool { return slices.ContainsFunc(links, func(l Link) bool { return l.State == s }) }
@@ -212,7 +212,7 @@ func verdictFromLinks(path cloud.BootPath, links []Link, strict bool) Verdict {
 	return v
 }
 
-// Link returns the link with a name; zero if it was not evaluated.
+// Link returns the result of the named precondition for joining the cluster; zero if it was not evaluated.
 func (v Verdict) Link(name string) Link {
 	for _, l := range v.Evidence {
 		if l.Name == name {
@@ -222,7 +222,7 @@ func (v Verdict) Link(name string) Link {
 	return Link{}
 }
 
-// firstLink returns the first link in a state.
+// firstLink returns the first precondition for joining the cluster that is in state s; zero if there is none.
 func (v Verdict) firstLink(s State) Link {
 	for _, l := range v.Evidence {
 		if l.State == s {
@@ -232,7 +232,7 @@ func (v Verdict) firstLink(s State) Link {
 	return Link{}
 }
 
-// undecidedLink returns the link that makes a verdict unknown.
+// undecidedLink returns the precondition that makes it unknown whether a node would join the cluster.
 func (v Verdict) undecidedLink() Link {
 	if l := v.firstLink(Undecided); l.Name != "" {
 		return l

@@ -27,6 +27,7 @@ type bootCheck struct {
 	direct bool
 }
 
+// addLink records the result of the named precondition for a node to join the cluster, with a formatted explanation.
 func (c *bootCheck) addLink(name string, state State, format string, args ...any) {
 	c.links = append(c.links, Link{name, state, fmt.Sprintf(format, args...)})
 }
@@ -68,7 +69,7 @@ func (c *bootCheck) evaluateNames() {
 		return
 	}
 	of := func(g cloud.Generation) bool {
-		return slices.ContainsFunc(c.in.controlPlaneInstances(), func(i cloud.Instance) bool { return i.Generation == g })
+		return slices.ContainsFunc(c.in.livingControlPlaneInstances(), func(i cloud.Instance) bool { return i.Generation == g })
 	}
 	switch {
 	case c.in.DNSMode() != cluster.None, of(cloud.GenerationOld):
@@ -104,7 +105,7 @@ func (c *bootCheck) evaluateNetwork() {
 	var hops []hop
 	switch {
 	case c.path == cloud.BootGossip:
-		hops = []hop{{partyWorkers, partyControl, c.in.gossipPort()}, {partyWorkers, partyControl, kops.APIPort}, {partyWorkers, partyControl, kops.ControllerPort}}
+		hops = []hop{{partyWorkers, partyControl, c.in.primaryGossipPort()}, {partyWorkers, partyControl, kops.APIPort}, {partyWorkers, partyControl, kops.ControllerPort}}
 	case c.direct:
 		hops = []hop{{partyWorkers, partyControl, kops.APIPort}, {partyWorkers, partyControl, kops.ControllerPort}}
 	default:
@@ -121,7 +122,7 @@ func (c *bootCheck) evaluateNetwork() {
 	for _, h := range hops {
 		text := fmt.Sprintf("%s to %s port %d", h.from, h.to, h.port)
 		allowed := c.in.Cloud.Network.Allows(h.from, h.to, "tcp", h.port)
-		if c.path == cloud.BootGossip && h.port == c.in.gossipPort() && allowed == cloud.No {
+		if c.path == cloud.BootGossip && h.port == c.in.primaryGossipPort() && allowed == cloud.No {
 			allowed = c.in.meshDialsWorkers()
 		}
 		switch allowed {
@@ -151,7 +152,7 @@ func (in Input) meshDialsWorkers() cloud.Answer {
 	if g := in.Spec.Gossip; known && release.Has(kops.ControlPlaneSeedsOnly) || g != nil && g.Protocol == cluster.ProtocolMemberlist {
 		return cloud.No
 	}
-	answer := in.Cloud.Network.Allows(partyControl, partyWorkers, "tcp", in.gossipPort())
+	answer := in.Cloud.Network.Allows(partyControl, partyWorkers, "tcp", in.primaryGossipPort())
 	if answer == cloud.Yes && !known {
 		return cloud.Unknown
 	}
@@ -179,7 +180,7 @@ func (c *bootCheck) evaluateTargets() {
 	}
 	c.evaluatePort(LinkAPI, kops.APIPort, balancers)
 	if !c.live {
-		c.evaluatePort(LinkController, c.configPort(), balancers)
+		c.evaluatePort(LinkController, c.configServerPort(), balancers)
 	}
 }
 
@@ -238,7 +239,7 @@ func (in Input) TLSTerminatingListeners() (lines []string) {
 	return lines
 }
 
-// evaluatePort evaluates one port of load balancers, by the one with most healthy targets.
+// evaluatePort records, as the join precondition named link, whether a port works on the healthiest load balancer.
 func (c *bootCheck) evaluatePort(link string, port int, balancers []cloud.LoadBalancer) {
 	var best *cloud.Listener
 	name, ends := "", ""

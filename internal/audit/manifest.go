@@ -70,7 +70,7 @@ func (m *Manifest) addObject(n *yaml.Node) error {
 	if err := n.Decode(&doc); err != nil {
 		return err
 	}
-	m.addDocument(doc)
+	m.recordFeaturesOfDocument(doc)
 	return nil
 }
 
@@ -89,7 +89,7 @@ type document struct {
 	} `yaml:"spec"`
 }
 
-func (m *Manifest) addDocument(d document) {
+func (m *Manifest) recordFeaturesOfDocument(d document) {
 	network, cilium := d.Spec.Networking["cilium"]
 	var own struct {
 		Etcd bool `yaml:"etcdManaged"`

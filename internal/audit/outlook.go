@@ -54,7 +54,7 @@ func (in Input) reachedDNSMode() cluster.DNSMode {
 	return t
 }
 
-// applyRuleDefaults sets Blocks and ResolvedBy of a finding to those of its rule, unless the check has set them.
+// applyRuleDefaults sets what a finding blocks and which DNS mode resolves it to its ID's defaults, unless already set.
 func (in Input) applyRuleDefaults(f *Finding) {
 	rule, _ := RuleOf(f.ID)
 	if f.Blocks == "" {
@@ -65,7 +65,7 @@ func (in Input) applyRuleDefaults(f *Finding) {
 	}
 }
 
-// nextStage returns the first of the stages that is still ahead, or [Nothing].
+// nextStage returns the first of the stages, such as the migration to None, that is still ahead, or [Nothing].
 func (in Input) nextStage(stages []Stage) Stage {
 	at := in.reachedDNSMode()
 	for _, s := range stages {
@@ -90,8 +90,8 @@ func (in Input) resolvingMode(t cluster.DNSMode) cluster.DNSMode {
 	return t
 }
 
-// setBlocksFromLinks sets Blocks of a finding: new nodes only if one of the given links
-// is what keeps them from joining, otherwise the rule's other stages.
+// setBlocksFromLinks sets which stage a finding blocks: new nodes only if one of the preconditions named in links keeps
+// them from joining, otherwise the next of the other stages that findings of its ID block.
 func (r *Report) setBlocksFromLinks(in Input, f *Finding, links ...string) {
 	rule, _ := RuleOf(f.ID)
 	broken := slices.ContainsFunc(r.Groups, func(g Group) bool { return slices.Contains(links, g.BrokenLink) })
@@ -106,8 +106,7 @@ func (in Input) modeReplacingRole(role cluster.Role) cluster.DNSMode {
 	return in.resolvingMode(cluster.None)
 }
 
-// roleOf returns the role of a living instance; empty if there is no such instance.
-func (in Input) roleOf(id string) cluster.Role {
+func (in Input) roleOfLivingInstance(id string) cluster.Role {
 	for _, g := range in.Cloud.Groups {
 		if slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool { return i.ID == id }) {
 			return g.Role

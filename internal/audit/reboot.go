@@ -30,7 +30,7 @@ type Reboot struct {
 	Verdict
 }
 
-// DecidingReason returns in one line what decides the verdict.
+// DecidingReason explains in one line why the nodes would or would not reach the API after a reboot.
 func (r Reboot) DecidingReason() string {
 	if l := r.Link(LinkHostsFile); r.Joinable == Joins && l.Name != "" {
 		return l.Detail
@@ -38,7 +38,7 @@ func (r Reboot) DecidingReason() string {
 	return r.Verdict.DecidingReason()
 }
 
-// Age returns "up-to-date" or "outdated".
+// Age returns "up-to-date" if the instances have their group's current launch template version, or else "outdated".
 func (r Reboot) Age() string {
 	if r.Current {
 		return "up-to-date"
@@ -65,7 +65,7 @@ func (in Input) evaluateReboots(g cloud.Group) (all []Reboot) {
 		c := bootCheck{in: in, group: g, live: true}
 		c.addLink(LinkTemplate, Satisfied, "%d running, launched from version %s", len(r.Instances), cmp.Or(r.Version, "unknown"))
 		if c.loadBootConfig(boot) {
-			c.evaluateReboot(&r)
+			c.evaluateAPIAccessAfterReboot(&r)
 		}
 		if c.markUnknownRelease(in.Version) {
 			r.Frozen = ""
@@ -117,7 +117,7 @@ func firstBootConfigOf(g cloud.Group, ids []string) *cloud.BootConfig {
 	return nil
 }
 
-func (c *bootCheck) evaluateReboot(r *Reboot) {
+func (c *bootCheck) evaluateAPIAccessAfterReboot(r *Reboot) {
 	hosts := c.in.hostsAtBoot(c.group, c.boot.Hosts)
 	switch {
 	case c.path == cloud.BootGossip && c.runsAPIServer():
@@ -133,7 +133,7 @@ func (c *bootCheck) evaluateReboot(r *Reboot) {
 		c.evaluatePermissions()
 		c.evaluateControlPlaneHostsFile(hosts)
 	default:
-		c.direct = slices.ContainsFunc(c.in.controlPlaneInstances(), c.callsDirectly)
+		c.direct = slices.ContainsFunc(c.in.livingControlPlaneInstances(), c.callsDirectly)
 		c.evaluateAPIAddresses()
 		c.evaluateNetwork()
 		c.evaluateTargets()
@@ -223,7 +223,7 @@ func (in Input) unprotectedGroups(yield func(cluster.Group, cloudinit.Evidence) 
 		if g.Role == cluster.RoleBastion || g.PreservesHosts || g.Role == cluster.RoleNode && in.Manifest.hasAgent(g.Name) {
 			continue
 		}
-		seen, _ := in.observedGroup(g.Name)
+		seen, _ := in.findCloudGroup(g.Name)
 		seen.Name = g.Name
 		if !yield(g, in.hostsAtBoot(seen, g.Hosts)) {
 			return

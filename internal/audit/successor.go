@@ -19,8 +19,8 @@ type Successor struct {
 	NotChecked []string
 }
 
-// Successor evaluates the next instance of a group: the links of its first boot, and its image under the nodeup that its launch
-// template downloads. Of [Input.Inspection] it uses Images and OSImages.
+// Successor returns what would keep a group's next instance from joining, and what could not be checked: its boot
+// preconditions, and its image under its launch template's nodeup. Of [Input.Inspection] it uses Images and OSImages.
 func (in Input) Successor(g cloud.Group) (s Successor) {
 	for _, l := range in.evaluateFirstBoot(g).Evidence {
 		switch l.State {

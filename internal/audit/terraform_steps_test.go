@@ -23,7 +23,7 @@ func afterTargetedApply(t *testing.T, roles ...cluster.Role) Input {
 		for n := range g.Instances {
 			g.Instances[n].Generation, g.Instances[n].Boot = cloud.GenerationOld, g.Template.Boot
 		}
-		applied, _ := target.observedGroup(g.Name)
+		applied, _ := target.findCloudGroup(g.Name)
 		g.Template = applied.Template
 		in.Store.NodeConfigs[g.Name] = target.Store.NodeConfigs[g.Name]
 		in.Inspection.LastUpdate.NodeConfigs[g.Name] = target.Inspection.LastUpdate.NodeConfigs[g.Name]

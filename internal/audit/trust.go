@@ -45,7 +45,7 @@ func (c *bootCheck) evaluateCertificate() {
 		c.addLink(LinkCertificate, Broken, "kOps issues kops-controller's certificate for %s, but the node expects %s", own, want)
 		return
 	}
-	if _, isAddr := serverAddr(c.boot.Servers[0]); isAddr && c.boot.TLSServerName == "" {
+	if _, isAddr := parseIPFromServerURL(c.boot.Servers[0]); isAddr && c.boot.TLSServerName == "" {
 		c.evaluateAddressCertificate(want)
 		return
 	}
@@ -144,7 +144,7 @@ func (c *bootCheck) evaluatePermissions() {
 		return
 	}
 	if !ok {
-		c.addMissingRoleLink(name)
+		c.recordMissingOrUnreadIAMRole(name)
 		return
 	}
 	why, missing := c.in.gapReason(cloud.GapPermissions, name)
@@ -185,7 +185,7 @@ func (c *bootCheck) evaluatePermissions() {
 	}
 }
 
-func (c *bootCheck) addMissingRoleLink(name string) {
+func (c *bootCheck) recordMissingOrUnreadIAMRole(name string) {
 	if why, absent := c.in.absenceReason(cloud.GapPermissions, name); absent && c.in.Spec.Cloud == cluster.AWS {
 		c.addLink(LinkPermissions, Broken, "instance profile %s: %s", name, why)
 		return
@@ -197,7 +197,7 @@ func (c *bootCheck) addMissingRoleLink(name string) {
 	c.addLink(LinkPermissions, Undecided, "%s", why)
 }
 
-// iamTerms returns the IAM terms of the node's boot path, which may belong to an earlier DNS mode than the cluster's.
+// iamTerms returns the role, DNS mode and release that decide the node's IAM needs; its mode may lag the cluster's.
 func (c *bootCheck) iamTerms(held []policy.Policy) iam.Terms {
 	release, _ := c.in.release()
 	if r, err := kops.ParseRelease(c.boot.KopsVersion); err == nil {
@@ -225,7 +225,7 @@ func (c *bootCheck) evaluateNonAWSPermissions(role cloud.Role, known bool) {
 		c.addLink(LinkPermissions, Satisfied, "no permission is needed to reach kops-controller")
 	case c.in.Spec.Cloud == cluster.GCE || c.in.Spec.Cloud == cluster.Azure:
 		if !known {
-			c.addMissingRoleLink(c.group.Template.Permissions)
+			c.recordMissingOrUnreadIAMRole(c.group.Template.Permissions)
 			return
 		}
 		c.evaluateRoleBindings(role)

@@ -15,24 +15,22 @@ import (
 // LinkRelease is the link of a verdict on a release of kOps that is not one of [kops.Releases]. It is always [Undecided].
 const LinkRelease = "kops-release"
 
-// isUnknownRelease reports whether a version names a release of kOps whose rules are not known.
-func isUnknownRelease(version string) bool {
+func isUnknownKopsRelease(version string) bool {
 	r, err := kops.ParseAnyRelease(version)
 	return err == nil && !r.Known()
 }
 
-// unknownReleaseDetail says why nothing is known about the nodes of a version.
-func unknownReleaseDetail(version string) string {
+func describeUnknownKopsRelease(version string) string {
 	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", kops.Release134, kops.Release137, humanize.Short(version))
 }
 
 // markUnknownRelease makes the verdict unknown if the rules of a version are not known, because the links were evaluated by those of
 // another release. A role of kOps 1.21, for example, lacks kms:GenerateRandom, which nodeup calls only since 1.22.
 func (c *bootCheck) markUnknownRelease(version string) (doubted bool) {
-	if !isUnknownRelease(version) {
+	if !isUnknownKopsRelease(version) {
 		return false
 	}
-	detail := unknownReleaseDetail(version)
+	detail := describeUnknownKopsRelease(version)
 	for i, l := range c.links {
 		if l.State == Broken && l.Name != LinkScaling { // Auto Scaling is the same under every kOps
 			c.links[i].State, c.links[i].Detail = Undecided, "by the rules of the nearest known release: "+l.Detail
@@ -43,15 +41,15 @@ func (c *bootCheck) markUnknownRelease(version string) (doubted bool) {
 	return true
 }
 
-// mergeUnknownReleaseFindings replaces the findings that [checkJoinability] and [checkReboots] have for each instance group by one for the cluster.
+// mergeUnknownReleaseFindings replaces the per-group findings that the kOps release is unknown by one for the cluster.
 func mergeUnknownReleaseFindings(in Input, r *Report) {
-	if in.Cloud == nil || !isUnknownRelease(in.Version) {
+	if in.Cloud == nil || !isUnknownKopsRelease(in.Version) {
 		return
 	}
 	r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool {
 		return (f.ID == "MU502" || f.ID == "MU504") && strings.HasPrefix(f.Observed, LinkRelease+":")
 	})
-	r.addFinding("MU502", in.Spec.Name, "%s", unknownReleaseDetail(in.Version)).Next = in.unknownReleaseAdvice()
+	r.addFinding("MU502", in.Spec.Name, "%s", describeUnknownKopsRelease(in.Version)).Next = in.unknownReleaseAdvice()
 }
 
 // checkRoleOfUnknownRelease reports what a role of workers is allowed to read, but not what it lacks or has in excess.

@@ -71,6 +71,7 @@ func (f Finding) BlocksMigrationTo(to cluster.DNSMode) bool {
 	return blocksAll && to != cluster.Gossip || f.Blocks == ToNone && to == cluster.None
 }
 
+// addExpectation adds, under a topic, an effect of the migration that the operator should know beforehand.
 func (r *Report) addExpectation(topic, format string, args ...any) {
 	r.Expect = append(r.Expect, Expectation{Topic: topic, Text: fmt.Sprintf(format, args...)})
 }

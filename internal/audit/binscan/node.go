@@ -66,7 +66,6 @@ var unmaintained = []struct {
 		"maintained, but this version lacks the limits on message sizes of July 2026"},
 }
 
-// findUnmaintained returns the unmaintained ones of modules.
 func findUnmaintained(modules []Module) (dead []UnmaintainedModule) {
 	for _, m := range modules {
 		for _, u := range unmaintained {

@@ -160,7 +160,6 @@ func excessText(idle, wider []string, unclear int) string {
 	return b.String()
 }
 
-// hasGap reports whether there is a gap of a kind.
-func hasGap(gaps []cloud.Gap, what string) bool {
+func hasGapOfKind(gaps []cloud.Gap, what string) bool {
 	return slices.ContainsFunc(gaps, func(g cloud.Gap) bool { return g.What == what })
 }

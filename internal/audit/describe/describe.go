@@ -192,7 +192,7 @@ func summarizeGroup(g cloud.Group, f Facts, decision modeDecision) Group {
 	if b := g.Template.Boot; b != nil {
 		out.KopsVersion, out.Credentials = b.KopsVersion, b.Credentials
 		out.Servers = append(out.Servers, b.Servers...)
-		out.Addresses = append(out.Addresses, serverAddresses(b)...)
+		out.Addresses = append(out.Addresses, serverIPAddresses(b)...)
 		if out.BootPath == cloud.BootAddresses && len(b.Servers) == 0 {
 			out.Addresses = []string{ownServer}
 		}
@@ -228,8 +228,8 @@ type route struct {
 	warning string
 }
 
-// routeOf returns the route of a boot configuration. A control-plane node reads the state store in every DNS mode.
-// Whether it then gossips is in the node configuration that its boot configuration pins, or follows from the DNS mode.
+// routeOf describes how a node that boots with b finds the control plane. A control-plane node reads the state store in
+// every DNS mode. Whether it then gossips is in the node configuration that b pins, or follows from the DNS mode.
 func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision modeDecision) route {
 	if role == cluster.RoleBastion {
 		return route{path: cloud.BootUnknown, leads: "a bastion boots without kOps"}
@@ -245,11 +245,11 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision modeDecis
 			r.warning = "the DNS mode is " + audit.ModeName(cluster.DNSMode(t)) + ", but the launch template still uses gossip, so new nodes use gossip too"
 		}
 	case cloud.BootAddresses:
-		r.leads = strings.Join(serverAddresses(b), " ")
-		switch owner, stale := ownerOf(serverAddresses(b), f); {
+		r.leads = strings.Join(serverIPAddresses(b), " ")
+		switch owner, stale := ownerOf(serverIPAddresses(b), f); {
 		case len(stale) == 0:
 			r.leads += " (" + owner + ")"
-		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasGap(f.Seen.Gaps, what) }):
+		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasGapOfKind(f.Seen.Gaps, what) }):
 			r.leads += " (owner unknown)"
 		case owner != "":
 			r.leads += " (" + owner + "; stale: " + strings.Join(stale, " ") + ")"
@@ -295,8 +295,7 @@ func serverHosts(b *cloud.BootConfig) (all []string) {
 	return all
 }
 
-// serverAddresses returns the hosts that are addresses.
-func serverAddresses(b *cloud.BootConfig) []string {
+func serverIPAddresses(b *cloud.BootConfig) []string {
 	return slices.DeleteFunc(serverHosts(b), func(h string) bool { _, err := netip.ParseAddr(h); return err != nil })
 }
 
@@ -334,8 +333,7 @@ func ownerOf(addresses []string, f Facts) (owner string, stale []string) {
 	return strings.Join(slices.Compact(owners), ", "), stale
 }
 
-// serviceAtPort returns the service at a port of the API's load balancer.
-func serviceAtPort(port int) string {
+func serviceNameAtListenerPort(port int) string {
 	switch port {
 	case 443, 8443, 6443:
 		return "API"
@@ -351,7 +349,7 @@ func summarizeBalancer(on cluster.Cloud, lb cloud.LoadBalancer) LoadBalancer {
 		out.Addresses = append(out.Addresses, a.String())
 	}
 	for _, l := range lb.Listeners {
-		one := Listener{Port: l.Port, What: serviceAtPort(l.Port), TerminatesTLS: audit.TerminatesTLS(on, l), Check: l.Check, Healthy: l.Healthy(), Targets: len(l.Targets)}
+		one := Listener{Port: l.Port, What: serviceNameAtListenerPort(l.Port), TerminatesTLS: audit.TerminatesTLS(on, l), Check: l.Check, Healthy: l.Healthy(), Targets: len(l.Targets)}
 		if l.Targets == nil || one.Healthy == 0 && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnknown || t.Health == "" }) {
 			one.Targets = -1
 		}
@@ -360,7 +358,7 @@ func summarizeBalancer(on cluster.Cloud, lb cloud.LoadBalancer) LoadBalancer {
 	return out
 }
 
-// setAttention lists what an operator should see first.
+// setAttention fills d.Attention with warnings: nodes that cannot join or reboot, and load balancer problems.
 func (d *Description) setAttention(f Facts) {
 	add := func(format string, args ...any) { d.Attention = append(d.Attention, fmt.Sprintf(format, args...)) }
 	for _, g := range f.Verdicts {

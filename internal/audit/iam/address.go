@@ -22,7 +22,7 @@ var floatingIPRow = row{roles: control, with: []Feature{FloatingIPs}, need: Need
 // FloatingIPNeed returns the permission that control-plane nodes need to assign their floating IPs in t's subnets.
 func FloatingIPNeed(t Terms) Need {
 	t.Spec = t.Spec.With(FloatingIPs)
-	return t.expandRow(floatingIPRow, t.placeholderValues())
+	return t.expandRow(floatingIPRow, t.arnPlaceholderValues())
 }
 
 // FloatingIPHook names the hook of an instance group that runs muster-agent hold.

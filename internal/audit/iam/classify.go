@@ -19,6 +19,8 @@ type classifier struct {
 	bucket   []Need // like other, on the state store's bucket whose name is unknown, so that any bucket may be meant
 }
 
+// newClassifier returns a classifier of a role's actions as needed or not by the nodes that t describes. kOps wrote the
+// policies in granted; added are the role's other policies.
 func newClassifier(granted, added []policy.Policy, t Terms) classifier {
 	j := classifier{granted: slices.Concat(granted, added), added: len(added), needs: Needs(t)}
 	for _, n := range Possible(t) {
@@ -129,8 +131,8 @@ func (j classifier) firstOverlappingNeed(action string, part []policy.Policy) (N
 	return Need{}, false
 }
 
-// excessReason explains why an action that kOps grants under other terms is not needed. It prefers a row that covers
-// the whole statement.
+// excessReason explains why an action is not needed that kOps grants in other DNS modes or releases; empty if unknown.
+// It prefers the reason of a known permission that covers the whole statement in part.
 func (j classifier) excessReason(action string, part []policy.Policy) string {
 	why := ""
 	for _, n := range j.other {

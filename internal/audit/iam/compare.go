@@ -44,10 +44,10 @@ func (c Comparison) IsMinimal() bool {
 	return len(c.Missing) == 0 && !slices.ContainsFunc(c.Grants, func(h Grant) bool { return h.Necessity != Needed })
 }
 
-// Compare compares the policies that kOps wrote for a role with what its nodes need under the given terms.
+// Compare returns the needed, excess and missing permissions of the policies that kOps wrote for the nodes in t.
 func Compare(granted []policy.Policy, t Terms) Comparison { return compare(granted, nil, t) }
 
-// compare is [Compare], with the policies that kOps did not write in added.
+// compare finds a role's needed, excess and missing permissions. kOps wrote the policies in granted, but not added.
 func compare(granted, added []policy.Policy, t Terms) Comparison {
 	j := newClassifier(granted, added, t)
 	granted = j.granted
@@ -112,7 +112,7 @@ func actionsOf(policies []policy.Policy) []string {
 				continue
 			}
 			if s.Effect == policy.Allow && s.Action.Not {
-				all = append(all, notAction(s.Action))
+				all = append(all, describeNotAction(s.Action))
 			} else if s.Effect == policy.Allow {
 				all = append(all, s.Action.Patterns...)
 			}
@@ -122,7 +122,7 @@ func actionsOf(policies []policy.Policy) []string {
 	return slices.CompactFunc(all, func(a, b string) bool { return policy.Fold(a) == policy.Fold(b) })
 }
 
-func notAction(s policy.Selector) string { return "all but " + strings.Join(s.Patterns, ", ") }
+func describeNotAction(s policy.Selector) string { return "all but " + strings.Join(s.Patterns, ", ") }
 
 // restrictTo returns the part of policies that is about one of their action patterns.
 func restrictTo(action string, policies []policy.Policy) []policy.Policy {
@@ -133,7 +133,7 @@ func restrictTo(action string, policies []policy.Policy) []policy.Policy {
 			switch {
 			case s.Effect == policy.Deny: // denials stay
 			case s.Action.Not:
-				if notAction(s.Action) != action {
+				if describeNotAction(s.Action) != action {
 					continue
 				}
 			case slices.ContainsFunc(s.Action.Patterns, func(p string) bool { return policy.Fold(p) == policy.Fold(action) }):
@@ -180,6 +180,7 @@ func Diff(first, second []policy.Policy) Difference {
 	}
 }
 
+// excessGrants returns the actions for which the policies in of allow, or may allow, a request that other does not.
 func excessGrants(of, other []policy.Policy) (all []Grant) {
 	for _, action := range actionsOf(of) {
 		proof := policy.Prove(restrictTo(action, of), other)

@@ -11,7 +11,7 @@ import (
 
 // DescribeRole describes what a role of any cloud may do, one line for each action or binding, sorted, so that two
 // descriptions can be compared by eye. Equal lines mean equally written policies; whether one allows more than
-// another is for [Prove].
+// another is for [policy.Prove].
 func DescribeRole(role cloud.Role) []string {
 	var lines []string
 	policies, err := PoliciesOf(role)
@@ -40,7 +40,7 @@ func describeStatement(s policy.Statement) (lines []string) {
 	}
 	actions := s.Action.Patterns
 	if s.Action.Not {
-		actions = []string{notAction(s.Action)}
+		actions = []string{describeNotAction(s.Action)}
 	}
 	resources := strings.Join(s.Resource.Patterns, ", ")
 	if s.Resource.Not {

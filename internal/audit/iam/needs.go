@@ -43,7 +43,7 @@ func ParseRelease(version string) (kops.Release, error) {
 	return kops.ParseRelease(version)
 }
 
-// Validate returns an error for terms without a table of needs.
+// Validate returns an error if no IAM permissions are known for t's node role, DNS mode and kOps release.
 func (t Terms) Validate() error {
 	switch {
 	case t.Role != cluster.RoleControlPlane && t.Role != cluster.RoleNode && t.Role != cluster.RoleAPIServer:
@@ -76,30 +76,30 @@ type Need struct {
 	featureDisabled bool // the spec was read and lacks the feature that needs it
 }
 
-// Needs returns what nodes need on AWS under the given terms, which must have passed [Terms.Validate]. Where the spec was
-// not read it leaves out what only some features need: see [Possible].
+// Needs returns the IAM permissions that nodes of t's role, DNS mode and kOps release need; t must have passed
+// [Terms.Validate]. If the spec was not read, it leaves out what only some features need: see [Possible].
 func Needs(t Terms) []Need { return t.selectNeeds(yes) }
 
 // Possible returns what nodes may need in addition, each with the condition in Why: what kOps grants for features that
 // an unread spec may have, or that the spec no longer has but nodes may still run, and what the next kOps requires.
 func Possible(t Terms) []Need { return t.selectNeeds(maybe) }
 
-// selectNeeds returns the needs that apply (yes), may apply (maybe) or do not (no). For the last two, Why has the
-// reason.
+// selectNeeds returns the known IAM permissions that t's nodes need (yes), may need (maybe) or do not need (no). For
+// the last two, Why has the reason.
 func (t Terms) selectNeeds(applies truth) (needs []Need) {
-	names := t.placeholderValues()
+	names := t.arnPlaceholderValues()
 	for _, r := range rows {
-		if slices.Contains(r.roles, t.Role) && r.applies(t) == applies {
+		if slices.Contains(r.roles, t.Role) && r.isNeededBy(t) == applies {
 			needs = append(needs, t.expandRow(r, names))
 		}
 	}
 	return needs
 }
 
-// expandRow returns the need of a row, with its placeholders filled in.
+// expandRow returns the IAM permission in a row of the permission table, with placeholders such as {cluster} filled in.
 func (t Terms) expandRow(r row, names placeholders) Need {
 	n := r.need
-	switch r.applies(t) {
+	switch r.isNeededBy(t) {
 	case no:
 		n.Why = r.unneededReason(t)
 	case maybe:
@@ -135,7 +135,7 @@ type row struct {
 	need     Need
 }
 
-func (r row) applies(t Terms) truth {
+func (r row) isNeededBy(t Terms) truth {
 	switch {
 	case r.unused, len(r.dnsModes) > 0 && !slices.Contains(r.dnsModes, t.DNSMode):
 		return no
@@ -149,8 +149,8 @@ func (r row) applies(t Terms) truth {
 	return yes
 }
 
-// uncertainty describes the case in which a row may be needed; empty if it certainly is. Nodes may still run a feature
-// that the spec no longer has, until they are replaced.
+// uncertainty describes the case in which t's nodes may need the row's IAM permission; empty if they certainly do.
+// Nodes may still run a feature that the spec no longer has, until they are replaced.
 func (r row) uncertainty(t Terms) string {
 	on := yes
 	if len(r.with) > 0 {
@@ -185,7 +185,7 @@ func (r row) unneededReason(t Terms) string {
 // placeholders maps each placeholder in the table to its values; none if the terms do not specify it.
 type placeholders map[string][]string
 
-func (t Terms) placeholderValues() placeholders {
+func (t Terms) arnPlaceholderValues() placeholders {
 	one := func(s string) []string {
 		if s == "" {
 			return nil

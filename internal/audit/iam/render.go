@@ -75,7 +75,7 @@ func PolicyOf(needs []Need) policy.Policy {
 // policy and, with invalid characters replaced, of the resources. Comments say who needs each permission and why.
 func Terraform(name string, needs []Need) []byte {
 	var b bytes.Buffer
-	label := labelOf(name)
+	label := toTerraformLabel(name)
 	fmt.Fprintf(&b, "data \"aws_iam_policy_document\" %q {\n", label)
 	for i, g := range groupByStatement(needs) {
 		if i > 0 {
@@ -84,18 +84,18 @@ func Terraform(name string, needs []Need) []byte {
 		for _, n := range g {
 			fmt.Fprintf(&b, "  # %s: %s\n", n.Caller, n.Why)
 		}
-		fmt.Fprintf(&b, "  statement {\n    sid       = %s\n", quoteHCL(g[0].Name))
+		fmt.Fprintf(&b, "  statement {\n    sid       = %s\n", quoteHCLString(g[0].Name))
 		fmt.Fprintf(&b, "    effect    = \"Allow\"\n")
 		writeList(&b, "actions  ", g.actions())
 		writeList(&b, "resources", g[0].Resources)
 		for _, c := range g[0].Conditions {
 			fmt.Fprintf(&b, "\n    condition {\n      test     = %s\n      variable = %s\n      values   = [%s]\n    }\n",
-				quoteHCL(c.Operator), quoteHCL(c.Key), quoteAll(c.Values))
+				quoteHCLString(c.Operator), quoteHCLString(c.Key), quoteAll(c.Values))
 		}
 		b.WriteString("  }\n")
 	}
 	fmt.Fprintf(&b, "}\n\nresource \"aws_iam_role_policy\" %q {\n", label)
-	fmt.Fprintf(&b, "  name   = %s\n  role   = %s\n  policy = data.aws_iam_policy_document.%s.json\n}\n", quoteHCL(name), quoteHCL(name), label)
+	fmt.Fprintf(&b, "  name   = %s\n  role   = %s\n  policy = data.aws_iam_policy_document.%s.json\n}\n", quoteHCLString(name), quoteHCLString(name), label)
 	return b.Bytes()
 }
 
@@ -106,22 +106,20 @@ func writeList(b *bytes.Buffer, name string, values []string) {
 	}
 	fmt.Fprintf(b, "    %s = [\n", name)
 	for _, v := range values {
-		fmt.Fprintf(b, "      %s,\n", quoteHCL(v))
+		fmt.Fprintf(b, "      %s,\n", quoteHCLString(v))
 	}
 	b.WriteString("    ]\n")
 }
 
 func quoteAll(values []string) string {
-	return lists.Join(values, quoteHCL)
+	return lists.Join(values, quoteHCLString)
 }
 
-// quoteHCL quotes a text, escaping ${ and %{.
-func quoteHCL(s string) string {
+func quoteHCLString(s string) string {
 	return strings.NewReplacer("${", "$${", "%{", "%%{").Replace(strconv.Quote(s))
 }
 
-// labelOf turns a name into a valid label.
-func labelOf(name string) string {
+func toTerraformLabel(name string) string {
 	label := strings.Map(func(r rune) rune {
 		if r == '-' || r == '_' || '0' <= r && r <= '9' || 'a' <= r && r <= 'z' || 'A' <= r && r <= 'Z' {
 			return r

@@ -18,7 +18,7 @@ func ReadSpec(manifest []byte) (Spec, error) {
 	}
 	r := specReader{spec: Spec{Read: true}}
 	for _, n := range objects {
-		r.add(field{n})
+		r.readClusterOrInstanceGroup(field{n})
 	}
 	return r.finish(), nil
 }
@@ -109,13 +109,13 @@ type specReader struct {
 	groups []field
 }
 
-func (r *specReader) set(f Feature, on bool) {
+func (r *specReader) enableFeatureIf(f Feature, on bool) {
 	if on {
 		r.spec = r.spec.With(f)
 	}
 }
 
-func (r *specReader) add(doc field) {
+func (r *specReader) readClusterOrInstanceGroup(doc field) {
 	spec := doc.at("spec")
 	switch doc.at("kind").text() {
 	case "InstanceGroup":
@@ -131,38 +131,38 @@ func (r *specReader) add(doc field) {
 func (r *specReader) readNetworking(spec field) {
 	network := spec.at("networking")
 	ipv6 := strings.Contains(spec.at("nonMasqueradeCIDR").or(network.at("nonMasqueradeCIDR")).text(), ":")
-	r.set(IPv6, ipv6)
-	r.set(AmazonVPC, network.at("amazonVPC").isPresent())
-	r.set(CiliumENI, network.at("cilium", "ipam").text() == "eni")
-	r.set(Calico, network.at("calico").isPresent() && network.at("calico", "awsSrcDstCheck").text() != "DoNothing" && !ipv6)
-	r.set(KubeRouter, network.at("kubeRouter").isPresent())
-	r.set(Kindnet, network.at("kindnet").isPresent())
-	r.set(Kubenet, network.at("kubenet").isPresent())
+	r.enableFeatureIf(IPv6, ipv6)
+	r.enableFeatureIf(AmazonVPC, network.at("amazonVPC").isPresent())
+	r.enableFeatureIf(CiliumENI, network.at("cilium", "ipam").text() == "eni")
+	r.enableFeatureIf(Calico, network.at("calico").isPresent() && network.at("calico", "awsSrcDstCheck").text() != "DoNothing" && !ipv6)
+	r.enableFeatureIf(KubeRouter, network.at("kubeRouter").isPresent())
+	r.enableFeatureIf(Kindnet, network.at("kindnet").isPresent())
+	r.enableFeatureIf(Kubenet, network.at("kubenet").isPresent())
 }
 
 func (r *specReader) readAddons(spec field) {
 	aws := spec.at("cloudProvider", "aws")
 	r.spec.ServiceAccounts = spec.at("iam", "useServiceAccountExternalPermissions").isTrue()
-	r.set(Registry, spec.at("iam", "allowContainerRegistry").isTrue())
-	r.set(RegistryCache, spec.at("containerd", "useECRCredentialsForMirrors").isTrue())
-	r.set(Nvidia, spec.at("containerd", "nvidiaGPU", "enabled").isTrue())
-	r.set(Encryption, spec.at("encryptionConfig").isTrue())
-	r.set(Snapshots, spec.at("snapshotController", "enabled").isTrue())
+	r.enableFeatureIf(Registry, spec.at("iam", "allowContainerRegistry").isTrue())
+	r.enableFeatureIf(RegistryCache, spec.at("containerd", "useECRCredentialsForMirrors").isTrue())
+	r.enableFeatureIf(Nvidia, spec.at("containerd", "nvidiaGPU", "enabled").isTrue())
+	r.enableFeatureIf(Encryption, spec.at("encryptionConfig").isTrue())
+	r.enableFeatureIf(Snapshots, spec.at("snapshotController", "enabled").isTrue())
 
 	handler := spec.at("nodeTerminationHandler").or(aws.at("nodeTerminationHandler"))
 	off := func(name string) bool { return handler.at(name).equalsBool(false) }
 	// The handler is on by default, except with Karpenter (pkg/model/components/nodeterminationhandler.go:37 of
 	// v1.35.2).
-	r.set(Termination, !off("enabled") && !off("enableSQSTerminationDraining") && (!spec.at("karpenter", "enabled").isTrue() || handler.at("enabled").isTrue()))
+	r.enableFeatureIf(Termination, !off("enabled") && !off("enableSQSTerminationDraining") && (!spec.at("karpenter", "enabled").isTrue() || handler.at("enabled").isTrue()))
 
 	balancers := spec.at("awsLoadBalancerController").or(aws.at("loadBalancerController"))
 	if balancers.at("enabled").isTrue() {
-		r.set(Balancers, true)
-		r.set(WAF, balancers.at("enableWAF").isTrue())
-		r.set(WAFv2, balancers.at("enableWAFv2").isTrue())
-		r.set(Shield, balancers.at("enableShield").isTrue())
+		r.enableFeatureIf(Balancers, true)
+		r.enableFeatureIf(WAF, balancers.at("enableWAF").isTrue())
+		r.enableFeatureIf(WAFv2, balancers.at("enableWAFv2").isTrue())
+		r.enableFeatureIf(Shield, balancers.at("enableShield").isTrue())
 	}
-	r.set(ManagedGroups, spec.at("cloudConfig", "nlbSecurityGroupMode").or(aws.at("nlbSecurityGroupMode")).text() == "Managed")
+	r.enableFeatureIf(ManagedGroups, spec.at("cloudConfig", "nlbSecurityGroupMode").or(aws.at("nlbSecurityGroupMode")).text() == "Managed")
 }
 
 // bucketPath returns the place of a URL on S3 as BUCKET/PATH; empty if it is elsewhere.
@@ -196,8 +196,8 @@ func (r *specReader) readStores(spec field) {
 // finish adds the features that instance groups enable, and returns the result.
 func (r *specReader) finish() Spec {
 	for _, g := range r.groups {
-		r.set(Nvidia, g.at("containerd", "nvidiaGPU", "enabled").isTrue())
-		r.set(FloatingIPs, hasFloatingIPHook(g))
+		r.enableFeatureIf(Nvidia, g.at("containerd", "nvidiaGPU", "enabled").isTrue())
+		r.enableFeatureIf(FloatingIPs, hasFloatingIPHook(g))
 		own := g.at("warmPool")
 		// Without a size a pool is on; a group inherits what it does not say (pkg/apis/kops/cluster.go:1179 of v1.36.2).
 		size := own.at("maxSize").or(r.warm.at("maxSize")).text()
@@ -207,9 +207,9 @@ func (r *specReader) finish() Spec {
 		}
 		switch cluster.Role(g.at("role").text()) {
 		case cluster.RoleNode:
-			r.set(WarmPools, true)
+			r.enableFeatureIf(WarmPools, true)
 		case cluster.RoleAPIServer:
-			r.set(WarmServers, true)
+			r.enableFeatureIf(WarmServers, true)
 		}
 	}
 	return r.spec

@@ -117,6 +117,7 @@ var bootRows = []row{
 	}},
 }
 
+// warmRow returns the permission table's entry for nodeup's warm pool lifecycle hook, needed if the spec has f.
 func warmRow(roles []cluster.Role, f Feature, actions []string, conditions []policy.Condition) row {
 	name := "KnowWarmPoolHook"
 	if conditions != nil {

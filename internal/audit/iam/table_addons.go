@@ -45,18 +45,18 @@ var addOnRows = slices.Concat(ccmRows, diskRows, []row{
 		Name: "LetTerminate", Caller: "node termination handler", Resources: everything, Conditions: hasClusterTag, Actions: []string{"autoscaling:CompleteLifecycleAction"},
 		Why: "completes the lifecycle hook of a drained node; without it each termination waits for a timeout",
 	}},
-	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
+	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
-	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
-	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: dnsNeed("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
+	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
+	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
 	// Up to 1.36 the role keeps them beside roles of the add-ons' own (lines 431-432).
-	{roles: control, to: kops.Release136, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
+	{roles: control, to: kops.Release136, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
-	{roles: control, to: kops.Release136, dnsModes: hosted, need: dnsNeed("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
-	{roles: control, to: kops.Release136, dnsModes: hosted, need: dnsNeed("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
+	{roles: control, to: kops.Release136, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
+	{roles: control, to: kops.Release136, dnsModes: hosted, need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
 })
 
-func dnsNeed(resource, name string, actions ...string) Need {
+func hostedZonePermission(resource, name string, actions ...string) Need {
 	return Need{
 		Name: name, Caller: "dns-controller, protokube", Actions: actions, Resources: []string{resource},
 		Why: "keeps the API's names in the hosted zone; without it nodes do not find a new control-plane node",

@@ -18,9 +18,9 @@ type Facts struct {
 	Seen    *cloud.Observation // nil if the cloud was not observed
 }
 
-// Terms returns the terms of one role. A role serves nodes of all launch template versions, so the terms have the
-// oldest kOps that any of them boots with, and gossip as long as one of them gossips. Terms without a table of needs
-// fail [Terms.Validate].
+// Terms returns what decides an IAM role's needs: node role, DNS mode, kOps release and cluster. A role serves nodes of
+// all launch template versions, so the result has the oldest kOps that any of them boots with, and gossip as long as
+// one of them gossips. If no needs are known for the result, it fails [Terms.Validate].
 func (f Facts) Terms(role cloud.Role) Terms {
 	t := Terms{DNSMode: f.DNSMode, Release: f.Release, Cluster: f.Cluster, Spec: f.Spec}
 	for _, r := range []cluster.Role{cluster.RoleAPIServer, cluster.RoleNode, cluster.RoleControlPlane} {
@@ -61,7 +61,7 @@ func bootConfigsOf(g cloud.Group) []*cloud.BootConfig {
 	return slices.DeleteFunc(all, func(b *cloud.BootConfig) bool { return b == nil })
 }
 
-// includeNode widens the terms to a node that boots with b.
+// includeNode makes t cover a node that boots with b: it takes b's kOps release if older, and a worker's gossip mode.
 func (t *Terms) includeNode(b *cloud.BootConfig) {
 	if r, err := ParseRelease(b.KopsVersion); err == nil {
 		t.Release = min(t.Release, r)

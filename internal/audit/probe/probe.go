@@ -123,7 +123,7 @@ func (p *prober) readCertificate(ctx context.Context, s server) {
 		p.addGap("serving certificate", s.addr, err.Error())
 		return
 	}
-	names := namesIn(leaf)
+	names := dnsNamesAndIPsOf(leaf)
 	ours := slices.ContainsFunc(names, func(n string) bool { return isSubdomain(p.in.Spec.Name, n) })
 	if !ours && !isPublic(s.addr) {
 		p.addGap("serving certificate", s.addr, fmt.Sprintf("the server that this machine reaches has a certificate for %s, and for none of the cluster's names", summarizeNames(names)))
@@ -160,8 +160,7 @@ func (p *prober) handshake(ctx context.Context, s server) (*x509.Certificate, er
 	return leaf, nil
 }
 
-// namesIn returns the DNS names and addresses in a certificate.
-func namesIn(leaf *x509.Certificate) []string {
+func dnsNamesAndIPsOf(leaf *x509.Certificate) []string {
 	names := slices.Clone(leaf.DNSNames)
 	for _, ip := range leaf.IPAddresses {
 		names = append(names, ip.String())

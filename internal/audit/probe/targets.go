@@ -35,7 +35,7 @@ func probeTargets(in audit.Input) (names []string, servers []server) {
 	hosted := in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private
 	// A resolver does not know the names of a gossip cluster.
 	known := func(host string) bool { return hosted || !isSubdomain(in.Spec.Name, host) }
-	for _, b := range bootConfigsOf(in.Cloud) {
+	for _, b := range allBootConfigs(in.Cloud) {
 		for _, s := range b.Servers {
 			u, err := url.Parse(s)
 			if err != nil || u.Hostname() == "" {
@@ -81,8 +81,7 @@ func probeTargets(in audit.Input) (names []string, servers []server) {
 	return slices.Compact(names), slices.CompactFunc(servers, func(a, b server) bool { return a.addr == b.addr })
 }
 
-// bootConfigsOf returns the boot configurations of templates and instances.
-func bootConfigsOf(o *cloud.Observation) (all []cloud.BootConfig) {
+func allBootConfigs(o *cloud.Observation) (all []cloud.BootConfig) {
 	for _, g := range o.Groups {
 		if g.Template.Boot != nil {
 			all = append(all, *g.Template.Boot)

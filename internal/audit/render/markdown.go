@@ -15,7 +15,7 @@ import (
 // Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
 func Markdown(r audit.Report) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", escapeCell(r.Cluster), audit.ModeName(r.DNSMode), escapeCell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
+	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", escapeTableCell(r.Cluster), audit.ModeName(r.DNSMode), escapeTableCell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
 	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
 	var blockers, expect []string
 	for _, f := range r.Blockers() {
@@ -24,15 +24,15 @@ func Markdown(r audit.Report) string {
 	for _, e := range r.Expect {
 		expect = append(expect, e.Topic+": "+e.Text)
 	}
-	writeList(&b, "Blockers", blockers)
+	writeSectionUnlessEmpty(&b, "Blockers", blockers)
 	writeUpgradePath(&b, r.UpgradePath)
-	writeList(&b, "What to expect", expect)
+	writeSectionUnlessEmpty(&b, "What to expect", expect)
 	b.WriteString("## Would a new node join?\n\n| instance group | verdict | boot method | reason |\n|---|---|---|---|\n")
 	for _, g := range r.Groups {
-		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escapeCell(g.Name), g.Joinable, g.Path, escapeCell(g.DecidingReason()))
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escapeTableCell(g.Name), g.Joinable, g.Path, escapeTableCell(g.DecidingReason()))
 		for _, re := range g.Reboots {
 			fmt.Fprintf(&b, "| %s | after a reboot: %s | %s | %s |\n",
-				escapeCell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, escapeCell(re.DecidingReason()))
+				escapeTableCell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, escapeTableCell(re.DecidingReason()))
 		}
 	}
 	b.WriteString("\n## Findings\n\n")
@@ -49,32 +49,29 @@ func Markdown(r audit.Report) string {
 		if f.Accepted != nil {
 			severity += ", accepted until " + f.Accepted.LastDay() + ": " + f.Accepted.Reason
 		}
-		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, escapeCell(severity), escapeCell(f.Subject), escapeCell(f.Observed), escapeCell(f.Why), f.Blocks, removed, escapeCell(f.Next))
+		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, escapeTableCell(severity), escapeTableCell(f.Subject), escapeTableCell(f.Observed), escapeTableCell(f.Why), f.Blocks, removed, escapeTableCell(f.Next))
 	}
 	b.WriteString("\n")
-	writeList(&b, "Assumptions", r.Assumed)
-	writeList(&b, "Not checked", slices.Concat(r.NotChecked, r.Unknown))
+	writeSectionUnlessEmpty(&b, "Assumptions", r.Assumed)
+	writeSectionUnlessEmpty(&b, "Not checked", slices.Concat(r.NotChecked, r.Unknown))
 	return strings.TrimSuffix(b.String(), "\n")
 }
 
-// writeList writes a section, unless it is empty.
-func writeList(b *strings.Builder, title string, lines []string) {
+func writeSectionUnlessEmpty(b *strings.Builder, title string, lines []string) {
 	if len(lines) == 0 {
 		return
 	}
 	fmt.Fprintf(b, "## %s\n\n", title)
 	for _, line := range lines {
-		fmt.Fprintf(b, "- %s\n", escapeCell(line))
+		fmt.Fprintf(b, "- %s\n", escapeTableCell(line))
 	}
 	b.WriteString("\n")
 }
 
-// escapeCell escapes text for one cell of a table.
-func escapeCell(s string) string {
+func escapeTableCell(s string) string {
 	return strings.NewReplacer("|", `\|`, "\n", " ", "<", "&lt;").Replace(s)
 }
 
-// writeUpgradePath writes the section of [Markdown] about the upgrade path, if there is one.
 func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
 	if path == nil || len(path.Stages) == 0 {
 		return
@@ -83,9 +80,9 @@ func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
 	for i, s := range path.Stages {
 		var first []string
 		for _, p := range s.First {
-			first = append(first, escapeCell(p.Text))
+			first = append(first, escapeTableCell(p.Text))
 		}
-		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, escapeCell(s.KubernetesVersion), strings.Join(first, "<br>"))
+		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, escapeTableCell(s.KubernetesVersion), strings.Join(first, "<br>"))
 	}
 	for heading, commands := range path.CommandPatterns {
 		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))

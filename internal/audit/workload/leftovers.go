@@ -26,7 +26,7 @@ const (
 // alone. With an error it returns what it has found nevertheless.
 func Leftovers(ctx context.Context, api API) ([]audit.Leftover, error) {
 	services, errServices := gossipServices(ctx, api)
-	hosts, errHosts := corednsHosts(ctx, api)
+	hosts, errHosts := findLeftoverCoreDNSHosts(ctx, api)
 	return append(services, hosts...), errors.Join(errServices, errHosts)
 }
 
@@ -47,7 +47,7 @@ func gossipServices(ctx context.Context, api API) (found []audit.Leftover, err e
 	return found, nil
 }
 
-func corednsHosts(ctx context.Context, api API) ([]audit.Leftover, error) {
+func findLeftoverCoreDNSHosts(ctx context.Context, api API) ([]audit.Leftover, error) {
 	type managedFields struct {
 		Manager string `json:"manager"`
 	}

@@ -20,6 +20,7 @@ type automaton struct {
 // end follows the last token of a pattern.
 const end tokenKind = 0xff
 
+// newAutomaton returns a lazily built DFA that matches all globs at once, and reports globs[i] as index[i].
 func newAutomaton(globs []glob, index []int) *automaton {
 	a := &automaton{index: index, symbols: map[rune]int{}, byName: map[string]int{}}
 	var start []int32
@@ -39,7 +40,7 @@ func newAutomaton(globs []glob, index []int) *automaton {
 			}
 		}
 	}
-	a.stateOf(a.closure(start))
+	a.findOrAddState(a.closure(start))
 	return a
 }
 
@@ -99,7 +100,7 @@ func (a *automaton) closure(at []int32) []int32 {
 	return kept
 }
 
-func (a *automaton) stateOf(set []int32) int {
+func (a *automaton) findOrAddState(set []int32) int {
 	name := make([]byte, 0, 4*len(set))
 	for _, p := range set {
 		name = append(name, byte(p), byte(p>>8), byte(p>>16), byte(p>>24))
@@ -159,7 +160,7 @@ func (a *automaton) next(state, symbol int) (int, error) {
 	}
 	to = a.closure(to)
 	a.scratch = to
-	s := a.stateOf(to)
+	s := a.findOrAddState(to)
 	a.steps[state][symbol] = s
 	return s, nil
 }

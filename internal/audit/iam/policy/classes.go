@@ -28,7 +28,7 @@ const (
 // have left the trie are distinguished by the automaton alone, which keeps the walk linear in the number of literals.
 func classify(globs []glob, hints []string) ([]class, error) {
 	w := newWalk(globs)
-	if err := w.run(); err != nil {
+	if err := w.findAllPatternClasses(); err != nil {
 		return nil, err
 	}
 	for _, hint := range hints {
@@ -40,7 +40,7 @@ func classify(globs []glob, hints []string) ([]class, error) {
 	return w.classes, nil
 }
 
-// classOf returns the class of a text.
+// classOf returns the index of the class of texts that match the same patterns as text, if there is one.
 func (w *walk) classOf(text string) (at int, ok bool) {
 	p := place{}
 	for _, r := range text {
@@ -54,11 +54,11 @@ func (w *walk) classOf(text string) (at int, ok bool) {
 		}
 		p = place{state: state, node: node}
 	}
-	at, ok = w.byHits[bitsOf(w.hits(p))]
+	at, ok = w.byHits[boolsToMapKey(w.hits(p))]
 	return at, ok && text != ""
 }
 
-// hits returns which patterns match a text that ends at a place.
+// hits returns, for each pattern, whether it matches a text that ends at p's automaton state and trie node.
 func (w *walk) hits(p place) []bool {
 	hits := make([]bool, len(w.globs))
 	for _, i := range w.dfa.accepts(p.state) {
@@ -112,6 +112,7 @@ type place struct {
 	r           rune
 }
 
+// newWalk prepares a search for the classes of texts that match the same globs, with a trie and an automaton.
 func newWalk(globs []glob) *walk {
 	w := &walk{
 		globs: globs, trie: []trieNode{{}}, offTrie: map[int]bool{}, recorded: map[int]bool{},
@@ -121,7 +122,7 @@ func newWalk(globs []glob) *walk {
 	var index []int
 	for i, g := range globs {
 		if text, ok := g.literal(); ok {
-			w.insert(text, i)
+			w.insertLiteralIntoTrie(text, i)
 			continue
 		}
 		wild, index = append(wild, g), append(index, i)
@@ -130,7 +131,7 @@ func newWalk(globs []glob) *walk {
 	return w
 }
 
-func (w *walk) insert(text string, pattern int) {
+func (w *walk) insertLiteralIntoTrie(text string, pattern int) {
 	at := 0
 	for _, r := range text {
 		next := w.trie[at].child(r)
@@ -144,7 +145,7 @@ func (w *walk) insert(text string, pattern int) {
 	w.trie[at].ends = append(w.trie[at].ends, pattern)
 }
 
-func (w *walk) run() error {
+func (w *walk) findAllPatternClasses() error {
 	w.places = append(w.places, place{from: -1})
 	for at := 0; at < len(w.places); at++ {
 		if at > 0 {
@@ -160,7 +161,7 @@ func (w *walk) run() error {
 	return nil
 }
 
-// expand adds the places after a place, for every character that makes a difference.
+// expand queues the successors of search position at, one for each character that the patterns distinguish.
 func (w *walk) expand(at int) error {
 	p := w.places[at]
 	var here trieNode // empty if off the trie
@@ -186,7 +187,7 @@ func (w *walk) expand(at int) error {
 	return w.leaveTrie(at, len(w.dfa.alphabet), w.dfa.unusedRune(here))
 }
 
-// leaveTrie adds the place after a place for a character that leaves the trie.
+// leaveTrie queues the successor of search position at for a character that no literal pattern has next, unless seen.
 func (w *walk) leaveTrie(at, symbol int, r rune) error {
 	state, err := w.dfa.next(w.places[at].state, symbol)
 	if err != nil {
@@ -199,7 +200,7 @@ func (w *walk) leaveTrie(at, symbol int, r rune) error {
 	return nil
 }
 
-// recordClass adds the class of the texts that end at a place.
+// recordClass records, unless known, which set of patterns matches the text that leads to search position at.
 func (w *walk) recordClass(at int) {
 	p := w.places[at]
 	if p.node < 0 || len(w.trie[p.node].ends) == 0 {
@@ -209,15 +210,15 @@ func (w *walk) recordClass(at int) {
 		w.recorded[p.state] = true
 	}
 	hits := w.hits(p)
-	key := bitsOf(hits)
+	key := boolsToMapKey(hits)
 	if _, ok := w.byHits[key]; ok {
 		return
 	}
 	w.byHits[key] = len(w.classes)
-	w.classes = append(w.classes, class{example: w.textAt(at), hits: hits})
+	w.classes = append(w.classes, class{example: w.textLeadingTo(at), hits: hits})
 }
 
-func (w *walk) textAt(at int) string {
+func (w *walk) textLeadingTo(at int) string {
 	var rs []rune
 	for ; w.places[at].from >= 0; at = w.places[at].from {
 		rs = append(rs, w.places[at].r)
@@ -226,7 +227,7 @@ func (w *walk) textAt(at int) string {
 	return string(rs)
 }
 
-func bitsOf(hits []bool) string {
+func boolsToMapKey(hits []bool) string {
 	b := make([]byte, len(hits))
 	for i, hit := range hits {
 		if hit {

@@ -92,7 +92,7 @@ var operators = map[string]struct {
 	"NotIpAddress":              {kind: opaqueValue, negated: true},
 }
 
-// compile compiles a condition. variables says whether ${...} is a variable.
+// compile turns an IAM condition into a predicate on one context key. variables says whether ${...} is a variable.
 func (c Condition) compile(variables bool) atom {
 	a := atom{key: Fold(c.Key), name: c.Key, text: c.Operator + " on " + c.Key}
 	values := slices.Clone(c.Values)
@@ -118,7 +118,7 @@ func (c Condition) compile(variables bool) atom {
 	a.kind, a.negated = op.kind, op.negated
 	switch a.kind {
 	case null:
-		a.readNull(c.Values)
+		a.parseNullConditionValues(c.Values)
 	case text:
 		op.dialect.variables = variables
 		a.readText(name, op.arn, op.dialect, c.Values)
@@ -126,7 +126,7 @@ func (c Condition) compile(variables bool) atom {
 	return a
 }
 
-func (a *atom) readNull(values []string) {
+func (a *atom) parseNullConditionValues(values []string) {
 	for _, v := range values {
 		v = Fold(v)
 		if v != "true" && v != "false" {
@@ -137,6 +137,7 @@ func (a *atom) readNull(values []string) {
 	}
 }
 
+// readText compiles a condition's values into patterns, as ARNs if arn is set. An unsupported one makes it unknown.
 func (a *atom) readText(operator string, arn bool, d dialect, values []string) {
 	for _, v := range values {
 		g, ok := d.compile(v), true
@@ -160,7 +161,7 @@ func isASCII(s string) bool {
 	return strings.IndexFunc(s, func(r rune) bool { return r > 127 }) < 0
 }
 
-// eval evaluates the atom for a request's context, whose keys are lower case.
+// eval reports whether the IAM condition holds in a request's context, whose keys are lower case; maybe if unknown.
 func (a atom) eval(ctx map[string][]string) truth {
 	values := ctx[a.key]
 	if (a.kind == null || a.quantity == allValues) && !slices.ContainsFunc(values, func(v string) bool { return v != "" }) {
@@ -186,7 +187,7 @@ func (a atom) eval(ctx map[string][]string) truth {
 		result = yes
 	}
 	for _, v := range values {
-		if t := a.evalOne(v, ctx); a.quantity == allValues {
+		if t := a.holdsForValue(v, ctx); a.quantity == allValues {
 			result = min(result, t)
 		} else {
 			result = max(result, t)
@@ -211,7 +212,7 @@ func (a atom) evalAbsent() truth {
 	}
 }
 
-func (a atom) evalOne(value string, ctx map[string][]string) truth {
+func (a atom) holdsForValue(value string, ctx map[string][]string) truth {
 	if a.kind == opaqueValue {
 		return maybe
 	}

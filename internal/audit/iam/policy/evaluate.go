@@ -14,17 +14,17 @@ const (
 
 // Evaluate decides a request by all policies of a role.
 func Evaluate(policies []Policy, r Request) Decision {
-	return evaluate(compilePolicies(policies, documented), r)
+	return decideRequest(compilePolicies(policies, documented), r)
 }
 
-func evaluate(statements []statement, r Request) Decision {
+func decideRequest(statements []statement, r Request) Decision {
 	ctx := make(map[string][]string, len(r.Context))
 	for k, v := range r.Context {
 		ctx[Fold(k)] = append(ctx[Fold(k)], v...)
 	}
 	allow, deny := no, no
 	for _, s := range statements {
-		t := min(s.action.eval(Fold(r.Action), ctx), s.resource.eval(r.Resource, ctx))
+		t := min(s.action.matchesText(Fold(r.Action), ctx), s.resource.matchesText(r.Resource, ctx))
 		for _, a := range s.atoms {
 			t = min(t, a.eval(ctx))
 		}
@@ -94,7 +94,7 @@ func (s Statement) compile(variables bool, r interpretation) statement {
 	return c
 }
 
-func (m matcher) eval(text string, ctx map[string][]string) truth {
+func (m matcher) matchesText(text string, ctx map[string][]string) truth {
 	t := no
 	for _, g := range m.globs {
 		switch resolved, known := g.resolve(ctx); {

@@ -35,7 +35,7 @@ func Parse(file string, data []byte) (p Policy, err error) {
 	r := &reader{file: file, data: data}
 	defer func() {
 		if syntaxErr := (*SyntaxError)(nil); err != nil && !errors.As(err, &syntaxErr) {
-			err = r.errorAt(r.lastOffset(), "%v", err)
+			err = r.errorAt(r.offsetAfterLastToken(), "%v", err)
 		}
 	}()
 	if len(data) > MaxPolicySize {
@@ -46,7 +46,7 @@ func Parse(file string, data []byte) (p Policy, err error) {
 	if p, err = r.policy(true); err != nil {
 		return p, err
 	}
-	after := r.nextOffset()
+	after := r.offsetOfNextToken()
 	if _, err := r.dec.Token(); !errors.Is(err, io.EOF) {
 		return p, r.errorAt(after, "unexpected text after the policy; put one policy in each file")
 	}
@@ -60,17 +60,15 @@ type reader struct {
 	dec  *json.Decoder
 }
 
-// lastOffset returns the offset after the last token.
-func (r *reader) lastOffset() int {
+func (r *reader) offsetAfterLastToken() int {
 	if r.dec == nil {
 		return 0
 	}
 	return int(r.dec.InputOffset())
 }
 
-// nextOffset returns the offset of the next token.
-func (r *reader) nextOffset() int {
-	at := r.lastOffset()
+func (r *reader) offsetOfNextToken() int {
+	at := r.offsetAfterLastToken()
 	for at < len(r.data) && strings.IndexByte(" \t\r\n:,", r.data[at]) >= 0 {
 		at++
 	}
@@ -99,7 +97,7 @@ func (r *reader) token() (json.Token, error) {
 // object reads an object and calls member for each member, which must read the value. Names must be unique; fold says
 // that letter case does not distinguish them.
 func (r *reader) object(what string, fold bool, member func(name string, at int) error) error {
-	start := r.nextOffset()
+	start := r.offsetOfNextToken()
 	t, err := r.token()
 	if err != nil {
 		return err
@@ -109,7 +107,7 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 	}
 	seen := map[string]bool{}
 	for r.dec.More() {
-		at := r.nextOffset()
+		at := r.offsetOfNextToken()
 		t, err := r.token()
 		if err != nil {
 			return err
@@ -131,23 +129,24 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 	return err
 }
 
+// policy parses a policy document. If outermost is set, it also accepts the AWS CLI's output around the document.
 func (r *reader) policy(outermost bool) (p Policy, err error) {
 	statements, wrapped := false, false
-	start := r.nextOffset()
+	start := r.offsetOfNextToken()
 	err = r.object("policy", false, func(name string, at int) error {
 		switch name {
 		case "Version":
-			p.Version, err = r.text("Version")
+			p.Version, err = r.readJSONString("Version")
 			if err == nil && p.Version != Version2012 && p.Version != "2008-10-17" {
 				err = r.errorAt(at, "Version is %q; AWS accepts 2012-10-17 and 2008-10-17", p.Version)
 			}
 			return err
 		case "Id":
-			p.ID, err = r.text("Id")
+			p.ID, err = r.readJSONString("Id")
 			return err
 		case "Statement":
 			statements = true
-			p.Statements, err = r.statements()
+			p.Statements, err = r.parseStatementOrList()
 			return err
 		case "PolicyDocument":
 			if !outermost {
@@ -167,7 +166,7 @@ func (r *reader) policy(outermost bool) (p Policy, err error) {
 			if !outermost {
 				break
 			}
-			_, err = r.text(name)
+			_, err = r.readJSONString(name)
 			return err
 		}
 		return r.errorAt(at, "policy has the element %q; it takes Version, Id and Statement", name)
@@ -180,7 +179,7 @@ func (r *reader) policy(outermost bool) (p Policy, err error) {
 
 // policyVersion reads the document of a version of a managed policy.
 func (r *reader) policyVersion() (p Policy, err error) {
-	found, start := false, r.nextOffset()
+	found, start := false, r.offsetOfNextToken()
 	err = r.object("PolicyVersion", false, func(name string, _ int) error {
 		if name != "Document" {
 			return r.dec.Decode(new(json.RawMessage)) // its number and date
@@ -195,9 +194,8 @@ func (r *reader) policyVersion() (p Policy, err error) {
 	return p, err
 }
 
-// statements reads one statement or a list of them.
-func (r *reader) statements() ([]Statement, error) {
-	at := r.nextOffset()
+func (r *reader) parseStatementOrList() ([]Statement, error) {
+	at := r.offsetOfNextToken()
 	if at < len(r.data) && r.data[at] == '{' {
 		s, err := r.statement()
 		return []Statement{s}, err
@@ -222,21 +220,21 @@ func (r *reader) statements() ([]Statement, error) {
 }
 
 func (r *reader) statement() (s Statement, err error) {
-	start := r.nextOffset()
+	start := r.offsetOfNextToken()
 	err = r.object("statement", false, func(name string, at int) error {
 		switch name {
 		case "Sid":
-			s.Sid, err = r.text(name)
+			s.Sid, err = r.readJSONString(name)
 		case "Effect":
 			var text string
-			text, err = r.text(name)
+			text, err = r.readJSONString(name)
 			if s.Effect = Effect(text); err == nil && s.Effect != Allow && s.Effect != Deny {
 				err = r.errorAt(at, "Effect is %q; want Allow or Deny", text)
 			}
 		case "Action", "NotAction":
-			err = r.selector(&s.Action, name, at)
+			err = r.parseActionOrResource(&s.Action, name, at)
 		case "Resource", "NotResource":
-			err = r.selector(&s.Resource, name, at)
+			err = r.parseActionOrResource(&s.Resource, name, at)
 		case "Condition":
 			s.Conditions, err = r.conditions()
 		case "Principal", "NotPrincipal":
@@ -258,7 +256,7 @@ func (r *reader) statement() (s Statement, err error) {
 	return s, err
 }
 
-func (r *reader) selector(s *Selector, name string, at int) (err error) {
+func (r *reader) parseActionOrResource(s *Selector, name string, at int) (err error) {
 	if s.Patterns != nil {
 		return r.errorAt(at, "statement has both %s and its opposite; keep one", name)
 	}
@@ -278,8 +276,8 @@ func (r *reader) conditions() (all []Condition, err error) {
 	return all, err
 }
 
-func (r *reader) text(what string) (string, error) {
-	at := r.nextOffset()
+func (r *reader) readJSONString(what string) (string, error) {
+	at := r.offsetOfNextToken()
 	t, err := r.token()
 	if err != nil {
 		return "", err
@@ -293,7 +291,7 @@ func (r *reader) text(what string) (string, error) {
 
 // values reads one value or a list. Scalars that are not text are accepted only where AWS accepts them.
 func (r *reader) values(what string, scalars bool) ([]string, error) {
-	at := r.nextOffset()
+	at := r.offsetOfNextToken()
 	t, err := r.token()
 	if err != nil {
 		return nil, err
@@ -304,7 +302,7 @@ func (r *reader) values(what string, scalars bool) ([]string, error) {
 	}
 	all := []string{}
 	for r.dec.More() {
-		at := r.nextOffset()
+		at := r.offsetOfNextToken()
 		t, err := r.token()
 		if err != nil {
 			return nil, err
@@ -319,6 +317,7 @@ func (r *reader) values(what string, scalars bool) ([]string, error) {
 	return all, err
 }
 
+// value returns the token t, read at offset at, as a string. With scalars it also accepts booleans, numbers and "".
 func (r *reader) value(what string, t json.Token, at int, scalars bool) (string, error) {
 	switch v := t.(type) {
 	case string:

@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// classify computes the classes of all dimensions.
+// classify groups actions, resources and context values into classes that no policy statement tells apart.
 func (p *prover) classify() error {
-	if err := p.classifyActions(); err != nil {
+	if err := p.groupEquivalentActions(); err != nil {
 		return fmt.Errorf("actions: %w", err)
 	}
-	if err := p.classifyResources(); err != nil {
+	if err := p.groupEquivalentResources(); err != nil {
 		return fmt.Errorf("resources: %w", err)
 	}
-	return p.classifyKeys()
+	return p.groupEquivalentContextValues()
 }
 
 // patternSet numbers distinct patterns.
@@ -23,7 +23,7 @@ type patternSet struct {
 	index map[string]int
 }
 
-func (p *patternSet) add(g glob) int {
+func (p *patternSet) indexOrAdd(g glob) int {
 	if p.index == nil {
 		p.index = map[string]int{}
 	}
@@ -36,12 +36,12 @@ func (p *patternSet) add(g glob) int {
 	return at
 }
 
-func (p *prover) classifyActions() error {
+func (p *prover) groupEquivalentActions() error {
 	var patterns patternSet
 	members := make([][]int, len(p.statements))
 	for i, s := range p.statements {
 		for _, g := range s.action.globs {
-			members[i] = append(members[i], patterns.add(g))
+			members[i] = append(members[i], patterns.indexOrAdd(g))
 		}
 	}
 	spelling := map[string]string{}
@@ -74,7 +74,7 @@ func (p *prover) classifyActions() error {
 			hit := slices.ContainsFunc(members[i], func(g int) bool { return c.hits[g] })
 			a.in[i] = hit != s.action.not
 		}
-		if key := bitsOf(a.in); !seen[key] {
+		if key := boolsToMapKey(a.in); !seen[key] {
 			seen[key] = true
 			p.actions = append(p.actions, a)
 		}
@@ -82,13 +82,13 @@ func (p *prover) classifyActions() error {
 	return nil
 }
 
-func (p *prover) classifyResources() error {
+func (p *prover) groupEquivalentResources() error {
 	var patterns patternSet
 	members := make([][]int, len(p.statements))
 	variables := make([]bool, 0)
 	for i, s := range p.statements {
 		for _, g := range s.resource.globs {
-			at := patterns.add(taggedGlob(g))
+			at := patterns.indexOrAdd(taggedGlob(g))
 			members[i] = append(members[i], at)
 			if at == len(variables) {
 				variables = append(variables, g.variable)
@@ -108,7 +108,7 @@ func (p *prover) classifyResources() error {
 				case c.hits[at] && !variables[at]:
 					m.sure = true
 				case c.hits[at]:
-					m.anyOf = append(m.anyOf, p.unknownIndex("resource\x00"+patterns.globs[at].text, "the variable in resource "+p.plainText(patterns.globs[at])))
+					m.anyOf = append(m.anyOf, p.unknownIndex("resource\x00"+patterns.globs[at].text, "the variable in resource "+p.untaggedPatternText(patterns.globs[at])))
 				}
 			}
 			m.fixed = m.sure || len(m.anyOf) == 0
@@ -127,12 +127,12 @@ func taggedGlob(g glob) glob {
 	return g
 }
 
-func (p *prover) plainText(g glob) string { return strings.TrimPrefix(g.text, "\x00") }
+func (p *prover) untaggedPatternText(g glob) string { return strings.TrimPrefix(g.text, "\x00") }
 
 // maxSets bounds the sets of values of one key that are tried.
 const maxSets = 1 << 13
 
-func (p *prover) classifyKeys() error {
+func (p *prover) groupEquivalentContextValues() error {
 	at := map[string]int{}
 	for i, a := range p.atoms {
 		k, ok := at[a.key]
@@ -152,6 +152,7 @@ func (p *prover) classifyKeys() error {
 	return nil
 }
 
+// classifyKey fills k.points with sample values of a context key, one for each distinct outcome of its conditions.
 func (p *prover) classifyKey(k *keyDomain) error {
 	var globs []glob
 	sets := 0
@@ -194,9 +195,9 @@ func (p *prover) classifyKey(k *keyDomain) error {
 	return nil
 }
 
-// growSets adds the sets of two to limit values. For the atoms, one witness each is enough: a value that satisfies
-// "any", or one that fails "all". So larger sets than there are atoms are represented by smaller ones; sets of two
-// are needed besides single values for operators that want one value.
+// growSets appends to candidates every set of two to limit class examples, as values of a multivalued context key. A
+// condition needs one witness: a value that satisfies "any", or fails "all". So sets with more values than there are
+// conditions are represented by smaller ones; sets of two are needed for operators that want one value.
 func growSets(candidates [][]string, classes []class, limit int) [][]string {
 	type open struct {
 		values []string

@@ -60,7 +60,7 @@ func lowerRune(r rune) rune {
 	return r
 }
 
-// compile compiles a pattern.
+// compile parses an IAM pattern into a glob, with wildcards, ${...} variables and case folding as far as d has them.
 func (d dialect) compile(text string) glob {
 	g := glob{text: text, tokens: make([]token, 0, len(text))}
 	for rest := text; rest != ""; {
@@ -241,8 +241,8 @@ func (g glob) match(text string) bool {
 	return at == len(g.tokens)
 }
 
-// matchSets is match for wildcards that cannot take any text, where backtracking to the last one is not enough: it
-// follows all possible matches at once.
+// matchSets reports whether text matches, following all possible matches at once. It is for wildcards that cannot take
+// any text, where backtracking to the last one is not enough.
 func (g glob) matchSets(text string) bool {
 	// at holds the positions in the pattern that the text so far can lead to.
 	at := make([]bool, len(g.tokens)+1)

@@ -95,18 +95,18 @@ func (p Policy) MarshalJSON() ([]byte, error) {
 	if p.ID != "" {
 		doc = append(doc, member{"Id", p.ID})
 	}
-	return json.Marshal(append(doc, member{"Statement", lists.Map(p.Statements, Statement.object)}))
+	return json.Marshal(append(doc, member{"Statement", lists.Map(p.Statements, Statement.toJSONObject)}))
 }
 
-func (s Statement) object() object {
+func (s Statement) toJSONObject() object {
 	var o object
 	if s.Sid != "" {
 		o = append(o, member{"Sid", s.Sid})
 	}
 	o = append(o,
 		member{"Effect", s.Effect},
-		member{s.Action.name("Action"), s.Action.value()},
-		member{s.Resource.name("Resource"), s.Resource.value()})
+		member{s.Action.jsonElementName("Action"), s.Action.jsonValue()},
+		member{s.Resource.jsonElementName("Resource"), s.Resource.jsonValue()})
 	if len(s.Conditions) == 0 {
 		return o
 	}
@@ -122,14 +122,14 @@ func (s Statement) object() object {
 	return append(o, member{"Condition", operators})
 }
 
-func (s Selector) name(what string) string {
+func (s Selector) jsonElementName(what string) string {
 	if s.Not {
 		return "Not" + what
 	}
 	return what
 }
 
-func (s Selector) value() any {
+func (s Selector) jsonValue() any {
 	if s.AsList {
 		return s.Patterns
 	}

@@ -45,6 +45,7 @@ func Prove(newer, older []Policy) Proof {
 	return proof
 }
 
+// prove decides whether older allows every request that newer allows, under one interpretation of ARN wildcards.
 func prove(newer, older []Policy, r interpretation) Proof {
 	p := newProver(newer, older, r)
 	if err := p.classify(); err != nil {
@@ -127,6 +128,7 @@ type point struct {
 	truths []truth  // of each atom of the domain
 }
 
+// newProver prepares the search for a request that newer allows and older does not; r says how to read ARN wildcards.
 func newProver(newer, older []Policy, r interpretation) *prover {
 	p := &prover{
 		newer: compilePolicies(newer, r), older: compilePolicies(older, r),
@@ -176,7 +178,7 @@ func dropIrrelevant(statements, newer []statement) []statement {
 		}
 	}
 	allowable := func(action string) bool {
-		return literals[action] || slices.ContainsFunc(wide, func(m matcher) bool { return m.eval(action, nil) == yes })
+		return literals[action] || slices.ContainsFunc(wide, func(m matcher) bool { return m.matchesText(action, nil) == yes })
 	}
 	var kept []statement
 	for _, s := range statements {
@@ -195,6 +197,7 @@ func dropIrrelevant(statements, newer []statement) []statement {
 	return kept
 }
 
+// unknownIndex returns the index of an undecidable condition or variable, and registers it under name if id is new.
 func (p *prover) unknownIndex(id, name string) int {
 	at, ok := p.unknowns[id]
 	if !ok {

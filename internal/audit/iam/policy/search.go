@@ -62,6 +62,7 @@ type liveStatement struct {
 	resource membership
 }
 
+// residual returns the search problem left for one action and resource: the statements that may match both.
 func (p *prover) residual(a actionClass, r resourceClass) *residual {
 	rest := &residual{p: p, chosen: slices.Repeat([]int{-1}, len(p.keys))}
 	for i, s := range p.statements {
@@ -80,7 +81,7 @@ func (p *prover) residual(a actionClass, r resourceClass) *residual {
 	return rest
 }
 
-// key identifies the problem.
+// key returns a map key that is equal for search problems with the same remaining statements and conditions.
 func (r *residual) key() string {
 	var b []byte
 	add := func(indexes []int) {
@@ -109,9 +110,10 @@ func (r *residual) hasNewAllow() bool {
 	return slices.ContainsFunc(r.live, func(l liveStatement) bool { return l.newer && l.allow })
 }
 
-// solve tries every choice of values for the keys, pruning branches without a counter-example.
+// solve tries all context key values for a request that only the newer policies allow, pruning hopeless branches.
 func (r *residual) solve() (*Request, error) { return r.choose(0) }
 
+// choose backtracks over the context keys from index depth on, to find a request that only the newer policies allow.
 func (r *residual) choose(depth int) (*Request, error) {
 	if r.p.visits++; r.p.visits > maxTries {
 		return nil, errTooMany
@@ -144,7 +146,7 @@ func (r *residual) checkCandidate() (*Request, error) {
 			request.Context[r.p.keys[k].name] = r.p.keys[k].points[i].values
 		}
 	}
-	nowAllowed, wasAllowed := evaluate(r.p.newer, request), evaluate(r.p.older, request)
+	nowAllowed, wasAllowed := decideRequest(r.p.newer, request), decideRequest(r.p.older, request)
 	if nowAllowed == Allowed && (wasAllowed == Denied || wasAllowed == ExplicitlyDenied) {
 		return &request, nil
 	}
@@ -187,7 +189,7 @@ func (r *residual) mayBeCounterExample(open []int) bool {
 	return false
 }
 
-// unknowns returns the unknown facts that are relevant to the choices.
+// unknowns returns the indexes of the conditions and resource variables that the chosen context values leave open.
 func (r *residual) unknowns() (open []int) {
 	note := func(u int) {
 		if !slices.Contains(open, u) {
@@ -209,7 +211,7 @@ func (r *residual) unknowns() (open []int) {
 	return open
 }
 
-// violation reports whether the new side allows and the old side does not, given the keys chosen and the facts.
+// violation reports whether only the newer policies allow the chosen request; facts settle undecidable conditions.
 func (r *residual) violation(facts map[int]truth) truth {
 	var allow, deny [2]truth
 	for _, l := range r.live {
@@ -229,6 +231,7 @@ func (r *residual) violation(facts map[int]truth) truth {
 	return min(nowAllowed, wasAllowed.not())
 }
 
+// matches reports whether a statement applies to the chosen context values; facts settle undecidable conditions.
 func (r *residual) matches(l liveStatement, facts map[int]truth) truth {
 	t := yes
 	if !l.resource.fixed {
@@ -256,7 +259,7 @@ func (r *residual) matches(l liveStatement, facts map[int]truth) truth {
 	return t
 }
 
-// atomValue returns the value of an atom for the choices: maybe if its key is not chosen, or the operator unknown.
+// atomValue reports whether condition c holds for the chosen values; maybe for an unchosen key or unknown operator.
 func (r *residual) atomValue(c int) truth {
 	h := r.p.atomIndexes[c]
 	if r.chosen[h.key] < 0 {
