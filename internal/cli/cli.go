@@ -155,23 +155,23 @@ func Commands() *cobra.Command {
 // exitCode is the one place where errors become numbers.
 func exitCode(err error) int {
 	switch {
-	case is[console.Refusal](err), is[*reconcile.RefusedError](err):
+	case hasErrorType[console.Refusal](err), hasErrorType[*reconcile.RefusedError](err):
 		return ExitRefused
-	case is[*lock.HeldError](err):
+	case hasErrorType[*lock.HeldError](err):
 		return ExitLocked
-	case is[console.Findings](err):
+	case hasErrorType[console.Findings](err):
 		return ExitFindings
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // the path was good
 		return ExitFailed
-	case is[console.UsageError](err), is[console.CommandLineError](err), is[*cluster.SpecError](err), is[*config.ConfigError](err),
-		is[*lab.UsageError](err), is[*plan.FileError](err), is[*plan.SizeError](err), is[*policy.SyntaxError](err), isKubeconfigError(err), is[*store.Error](err):
+	case hasErrorType[console.UsageError](err), hasErrorType[console.CommandLineError](err), hasErrorType[*cluster.SpecError](err), hasErrorType[*config.ConfigError](err),
+		hasErrorType[*lab.UsageError](err), hasErrorType[*plan.FileError](err), hasErrorType[*plan.SizeError](err), hasErrorType[*policy.SyntaxError](err), isKubeconfigError(err), hasErrorType[*store.Error](err):
 		return ExitUsage
 	default:
 		return ExitFailed
 	}
 }
 
-func is[E error](err error) bool { return errors.As(err, new(E)) }
+func hasErrorType[E error](err error) bool { return errors.As(err, new(E)) }
 
 func newRoot(s console.Streams) *cobra.Command {
 	root := &cobra.Command{

@@ -35,7 +35,7 @@ type auditOptions struct {
 	more     cmdflags.Audit
 }
 
-// NewAudit returns muster audit.
+// NewAudit returns the command muster audit, which checks a cluster's readiness or scans binaries for gossip code.
 func NewAudit(s console.Streams) *cobra.Command {
 	var o auditNodeOptions
 	cmd := &cobra.Command{

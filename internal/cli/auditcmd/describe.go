@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 )
 
-// NewDescribe returns muster describe.
+// NewDescribe returns the command muster describe, which shows the current state of a cluster.
 func NewDescribe(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "describe",

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-// NewExplain returns muster explain.
+// NewExplain returns the command muster explain, which explains an audit finding and its fix, or lists all findings.
 func NewExplain(s console.Streams) *cobra.Command {
 	var ids []string
 	for _, r := range audit.Rules() {

@@ -28,7 +28,7 @@ func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in aud
 		return in, nil, err
 	}
 	if len(o.files) > 0 {
-		in, err = gatherManifest(ctx, s, o)
+		in, err = auditInputFromManifest(ctx, s, o)
 	} else {
 		in, readErr, err = gatherCluster(ctx, s, o)
 	}
@@ -38,6 +38,7 @@ func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in aud
 	return in, readErr, fromNodes.AddTo(&in)
 }
 
+// gatherCluster reads the audit's input from a live cluster. readErr is why the cloud or the pods could not be read.
 func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, readErr, err error) {
 	var api *kube.Client
 	if o.kube != (kube.Config{}) { // report a wrong kubeconfig before any request
@@ -76,7 +77,7 @@ func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in a
 	return in, errors.Join(readErr, podsErr), err
 }
 
-func gatherManifest(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, err error) {
+func auditInputFromManifest(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, err error) {
 	m, err := s.ReadManifest(ctx, o.files...)
 	if err != nil {
 		return in, err

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-// NewIAM returns muster iam.
+// NewIAM returns the command muster iam, which audits, compares and generates IAM policies.
 func NewIAM(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "iam",
@@ -24,7 +24,6 @@ offline and need no credentials. A file contains one policy document, or the out
 	return cmd
 }
 
-// readPolicy reads one policy document.
 func readPolicy(ctx context.Context, s console.Streams, file string) ([]policy.Policy, error) {
 	data, err := s.ReadText(ctx, file)
 	if err != nil {
@@ -45,7 +44,7 @@ func readTwoPolicies(ctx context.Context, s console.Streams, files []string) (fi
 	return first, second, err
 }
 
-func twoFiles(first, second string) cobra.PositionalArgs {
+func requireTwoFileArgs(first, second string) cobra.PositionalArgs {
 	return func(cmd *cobra.Command, args []string) error {
 		if len(args) != 2 {
 			return console.CommandLinef(cmd, "%s takes two files, %s and %s", cmd.CommandPath(), first, second)
@@ -68,7 +67,7 @@ func newIAMProve(s console.Streams) *cobra.Command {
 The answer is never "subset" if NEW allows more. Deny statements are evaluated in both
 policies, and several statements of OLD can together cover one statement of NEW.`,
 		Example: "  muster iam prove new.json old.json",
-		Args:    twoFiles("NEW", "OLD"),
+		Args:    requireTwoFileArgs("NEW", "OLD"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := console.CheckOutput(output, "json"); err != nil {
 				return err
@@ -133,7 +132,7 @@ Exit codes:
   0  the policies allow the same
   1  Muster cannot decide
   3  the policies differ`,
-		Args: twoFiles("A", "B"),
+		Args: requireTwoFileArgs("A", "B"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := console.CheckOutput(output, "json"); err != nil {
 				return err

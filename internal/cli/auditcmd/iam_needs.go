@@ -57,7 +57,7 @@ func (o *termsOptions) fromEnvironment() {
 // roles maps the values of --role to node roles.
 var roles = map[string]cluster.Role{"node": cluster.RoleNode, "control-plane": cluster.RoleControlPlane, "apiserver": cluster.RoleAPIServer}
 
-// terms reads the flags, and the manifest that they may name.
+// terms returns the node role, DNS mode, kOps release and spec that decide IAM needs, from the flags and --spec.
 func (o *termsOptions) terms(ctx context.Context, s console.Streams) (t iam.Terms, err error) {
 	known := false
 	if t.Role, known = roles[o.role]; !known {
@@ -269,7 +269,7 @@ else of AWS_REGION or the AWS profile.`,
 			if t.Partition == "" {
 				t.Partition = cmp.Or(o.specPartition, defaultPartition(cmd.Context(), o.region))
 			}
-			return renderNeeds(s, t, o)
+			return printRequiredIAMPolicy(s, t, o)
 		},
 	}
 	o.addFlags(cmd, "json or terraform")
@@ -287,7 +287,7 @@ var nothingNeeded = map[bool]string{
 	false: "no permission is needed with these flags",
 }
 
-func renderNeeds(s console.Streams, t iam.Terms, o termsOptions) error {
+func printRequiredIAMPolicy(s console.Streams, t iam.Terms, o termsOptions) error {
 	needs := iam.Needs(t)
 	if !t.Spec.Read {
 		fmt.Fprintln(s.Err, "muster: without --spec, the policy lacks the permissions of the CNI, add-ons and registries; "+

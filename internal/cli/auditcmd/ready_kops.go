@@ -58,8 +58,8 @@ func (r *readiness) addKopsPreview(ctx context.Context, kops *kopsbin.Kops, in a
 	return nil
 }
 
-// planDespiteRefusal returns the plan to suggest after a refusal: kOps 1.37 refuses gossip, which a plan fixes, whereas a plan
-// cannot start with a spec that kOps 1.36 refuses.
+// planDespiteRefusal returns the DNS mode to suggest a migration to after kOps refused the spec, or "": kOps 1.37
+// refuses gossip, which a migration fixes, whereas none can start with a spec that kOps 1.36 refuses.
 func (r *readiness) planDespiteRefusal() cluster.DNSMode {
 	if r.Release.Has(kops.Hybrid) {
 		return ""

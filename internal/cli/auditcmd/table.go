@@ -82,7 +82,7 @@ type similarFindings struct {
 	subjects []string
 }
 
-// groupSimilar keeps the order of the findings. The cluster itself is not among the subjects, nor one that the text names.
+// groupSimilar merges findings that differ only in subject, in order. It omits the cluster and subjects in the text.
 func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFindings) {
 	at := map[audit.Finding]int{}
 	for _, f := range findings {
@@ -167,7 +167,7 @@ func expectationRows(all []audit.Expectation) (rows [][]string) {
 // maxNames is how many names are listed before the others are only counted.
 const maxNames = 3
 
-// joinSummary returns the verdict on one line: the worst, and the groups that have it.
+// joinSummary says on one line whether new nodes can join, in which groups not, and how many would fail a reboot.
 func joinSummary(r audit.Report) string {
 	groups := map[audit.Joinable][]string{}
 	lost := 0

@@ -31,7 +31,7 @@ type createOptions struct {
 	yes                 bool
 }
 
-// NewCreate returns muster create.
+// NewCreate returns the command muster create, which writes the spec of a new cluster in DNS mode None.
 func NewCreate(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "create cluster",
@@ -78,7 +78,7 @@ have no flag. To build the cluster afterwards, run kops update cluster --yes.
 	return cmd
 }
 
-// config parses the flags that are not plain values.
+// config parses the flags into the settings of a new cluster's manifest. base is the state store's URL.
 func (o createOptions) config(base string) (manifest.Config, error) {
 	c := o.Config
 	c.Name, c.StateStore, c.Cloud = o.Flags.Name, base, cluster.Cloud(o.cloud)
@@ -173,9 +173,9 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 	return nil
 }
 
-// proposeNew proposes a cluster, groups first: it exists once its spec does. Groups that
-// a killed writer left are overwritten; others would become part of the cluster, and are
-// an error.
+// proposeNew returns, without applying them, the state store writes that create a cluster, instance groups first: it
+// exists once its spec does. Groups that a killed writer left are overwritten; others would become part of the cluster,
+// and are an error.
 func proposeNew(ctx context.Context, st store.Store, name string, spec []byte, groups []manifest.Document) (statestore.Proposal, error) {
 	layout := store.Paths(name)
 	config := store.Object{Key: layout.Config(), Data: spec}

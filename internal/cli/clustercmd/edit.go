@@ -32,7 +32,7 @@ written are saved in a file, whose path is printed.
 
 `
 
-// NewEdit returns muster edit.
+// NewEdit returns the command muster edit, which edits a cluster's spec or an instance group in the state store.
 func NewEdit(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "edit cluster|instancegroup",

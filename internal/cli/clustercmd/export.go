@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// NewExport returns muster export.
+// NewExport returns the command muster export, which writes a cluster's stored objects as one manifest.
 func NewExport(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export cluster",

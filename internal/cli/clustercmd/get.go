@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// NewGet returns muster get.
+// NewGet returns the command muster get, which shows the clusters and instance groups of a state store.
 func NewGet(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "get clusters|instancegroups",
@@ -56,13 +56,13 @@ func newGetClusters(s console.Streams) *cobra.Command {
 		},
 	}
 	f.AddTo(cmd)
-	addOutput(cmd, &output)
+	addOutputFlag(cmd, &output)
 	return cmd
 }
 
 var getOutputs = []string{"table", "wide", "yaml", "json"}
 
-func addOutput(cmd *cobra.Command, output *string) {
+func addOutputFlag(cmd *cobra.Command, output *string) {
 	cmd.Flags().StringVarP(output, "output", "o", "table", "output `format`: table, wide, yaml (exactly as stored) or json")
 }
 
@@ -223,7 +223,7 @@ func newGetGroups(s console.Streams) *cobra.Command {
 		},
 	}
 	f.AddTo(cmd)
-	addOutput(cmd, &output)
+	addOutputFlag(cmd, &output)
 	return cmd
 }
 

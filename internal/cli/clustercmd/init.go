@@ -32,7 +32,7 @@ type initOptions struct {
 	hosts        string
 }
 
-// NewInit returns muster init.
+// NewInit returns the command muster init, which writes a CA and node configurations for a cluster without kOps.
 func NewInit(s console.Streams) *cobra.Command {
 	var o initOptions
 	cmd := &cobra.Command{
@@ -100,7 +100,7 @@ type controlPlaneRow struct {
 	Addr netip.Addr `yaml:"address"`
 }
 
-func (c clusterFile) addrs(port uint16) (addrs []netip.AddrPort) {
+func (c clusterFile) controlPlaneAddrs(port uint16) (addrs []netip.AddrPort) {
 	for _, n := range c.ControlPlane {
 		addrs = append(addrs, netip.AddrPortFrom(n.Addr, port))
 	}
@@ -124,7 +124,7 @@ func (o initOptions) toClusterFile() (clusterFile, error) {
 	return c, err
 }
 
-// parseNodes reads the values of a flag.
+// parseNodes parses the NODE=ADDRESS values of the named flag into control-plane nodes, and rejects duplicates.
 func parseNodes(flag string, values []string) (nodes []controlPlaneRow, err error) {
 	for _, row := range values {
 		name, text, ok := strings.Cut(row, "=")
@@ -201,13 +201,13 @@ func (c clusterFile) writeNode(out string, n controlPlaneRow, keyring []byte) er
 	return writeYAML(filepath.Join(dir, "cluster.yaml"), clusterHeader, c)
 }
 
-func (c clusterFile) service() config.Service {
+func (c clusterFile) apiServiceConfig() config.Service {
 	return config.Service{Name: "api.internal", CA: c.APICA, ServerName: c.APIName}
 }
 
 // controlPlaneConfig is the configuration of muster-peer on a control-plane node.
 func (c clusterFile) controlPlaneConfig(n controlPlaneRow) config.Config {
-	api := c.service()
+	api := c.apiServiceConfig()
 	api.Publish = config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, c.APIPort)}
 	var status config.Status
 	if n.Addr.IsLoopback() {
@@ -225,7 +225,7 @@ func (c clusterFile) controlPlaneConfig(n controlPlaneRow) config.Config {
 		Mesh: &config.Mesh{
 			Listen:  config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.MeshPort)},
 			Keyring: "overlay.keys",
-			Seeds:   c.addrs(config.MeshPort),
+			Seeds:   c.controlPlaneAddrs(config.MeshPort),
 		},
 		Discovery: &config.Discovery{
 			Listen: config.AddrPort{AddrPort: netip.AddrPortFrom(n.Addr, config.DiscoveryPort)},
@@ -237,8 +237,8 @@ func (c clusterFile) controlPlaneConfig(n controlPlaneRow) config.Config {
 
 // workerConfig is the configuration of muster-agent on a worker.
 func (c clusterFile) workerConfig(name, pin string, balance config.AddrPort) config.Config {
-	api := c.service()
-	api.Addresses = c.addrs(c.APIPort)
+	api := c.apiServiceConfig()
+	api.Addresses = c.controlPlaneAddrs(c.APIPort)
 	api.Balance = balance
 	return config.Config{
 		Cluster:   c.Cluster,
@@ -248,7 +248,7 @@ func (c clusterFile) workerConfig(name, pin string, balance config.AddrPort) con
 		CAPin:     pin,
 		Services:  []config.Service{api},
 		Hosts:     config.Hosts{Path: c.Hosts},
-		Discovery: &config.Discovery{Servers: c.addrs(config.DiscoveryPort), TokenFile: "token"},
+		Discovery: &config.Discovery{Servers: c.controlPlaneAddrs(config.DiscoveryPort), TokenFile: "token"},
 	}
 }
 

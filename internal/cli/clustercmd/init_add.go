@@ -68,7 +68,7 @@ func runAdd(s console.Streams, o initOptions) error {
 			return err
 		}
 		if len(revoked) > 0 {
-			if err := ledgerIn(dir).Merge(revoked); err != nil {
+			if err := enrollmentLedgerIn(dir).Merge(revoked); err != nil {
 				return err
 			}
 		}
@@ -91,7 +91,7 @@ func runAdd(s console.Streams, o initOptions) error {
 // another before it refuses those workers.
 func revocationsIn(dirs []string) (all []enrol.Revocation, err error) {
 	for _, dir := range dirs {
-		refusals, err := ledgerIn(dir).Revocations()
+		refusals, err := enrollmentLedgerIn(dir).Revocations()
 		if err != nil && !errors.Is(err, syscall.ENOTDIR) {
 			return nil, console.Usagef("read revocations: %w", err)
 		}

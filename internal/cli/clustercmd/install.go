@@ -44,7 +44,7 @@ func (o *installOptions) addTo(cmd *cobra.Command) {
 	f.BoolVar(&o.yes, "yes", false, "write the change without asking")
 }
 
-// NewInstall returns muster install.
+// NewInstall returns the command muster install, which adds muster-agent or muster-peer to a kOps cluster's spec.
 func NewInstall(s console.Streams) *cobra.Command {
 	var o installOptions
 	cmd := &cobra.Command{
@@ -115,7 +115,7 @@ muster-peer. Workers come first, and the control plane last.
 	return cmd
 }
 
-// NewUninstall returns muster uninstall.
+// NewUninstall returns the command muster uninstall, which removes muster-agent and muster-peer from a cluster's spec.
 func NewUninstall(s console.Streams) *cobra.Command {
 	var o installOptions
 	cmd := &cobra.Command{
@@ -137,6 +137,7 @@ muster-peer until they are replaced, or until you run muster-peer release.
 	return cmd
 }
 
+// config validates the flags, and returns the settings of the kOps hook that installs a binary, by default from r.
 func (o *installOptions) config(r release.Release) (c kopshook.Config, err error) {
 	c = kopshook.Config{Cluster: o.Name, CloudInit: o.cloudInit}
 	named, ownBinary := o.binary == release.Agent || o.binary == release.Peer, o.url != "" || o.sha256 != ""
@@ -182,7 +183,7 @@ func releasedBinaries(r release.Release, binary, mirror string) ([]kopshook.Bina
 	return binaries, nil
 }
 
-// readCluster returns the cluster, and a proposal that changes nothing of it yet.
+// readCluster reads the cluster from the state store. It returns an empty set of pending writes, and the parsed spec.
 func (o *installOptions) readCluster(ctx context.Context, s console.Streams) (p statestore.Proposal, parsed *cluster.Cluster, err error) {
 	if o.via != "kops" {
 		return p, nil, console.Usagef("--via %q; want kops", o.via)
@@ -208,14 +209,14 @@ func runUninstall(ctx context.Context, s console.Streams, o installOptions) erro
 	if err != nil {
 		return err
 	}
-	objects, err := o.namedGroups(p.Was)
+	objects, err := o.instanceGroupsNamedByFlag(p.Was)
 	if err != nil {
 		return err
 	}
 	if len(objects) == 0 {
 		objects = append(slices.Clone(p.Was.Groups), p.Was.Spec)
 	}
-	next := o.nextRollingUpdate()
+	next := o.rollingUpdateAdvice()
 	if needsBoothook(parsed) {
 		next = fmt.Sprintf("change the DNS mode or add spec.api.loadBalancer, or new workers get no API address and cannot join; only then run kops update cluster --name %s", o.Name)
 	}
@@ -254,12 +255,11 @@ func (o *installOptions) confirmAndWrite(ctx context.Context, s console.Streams,
 	return err
 }
 
-func (o *installOptions) nextRollingUpdate() string {
+func (o *installOptions) rollingUpdateAdvice() string {
 	return fmt.Sprintf("kops update cluster --name %s --yes, then replace the workers one instance group at a time (kops rolling-update cluster)", o.Name)
 }
 
-// namedGroups returns the objects of --instance-group.
-func (o *installOptions) namedGroups(c *store.Cluster) (objects []store.Object, err error) {
+func (o *installOptions) instanceGroupsNamedByFlag(c *store.Cluster) (objects []store.Object, err error) {
 	for _, name := range o.groups {
 		g, ok := c.Group(name)
 		if !ok {

@@ -33,7 +33,7 @@ func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, c
 	config.FloatingIPs = len(config.Servers) > 0 && slices.ContainsFunc(p.Was.Groups, func(g store.Object) bool { return kopshook.UsesFloatingIPs(g.Data) })
 	objects := targets
 	if needsBoothook(parsed) && len(o.groups) == 0 {
-		objects = append(workerGroups(p.Was, parsed), p.Was.Spec)
+		objects = append(workerInstanceGroupObjects(p.Was, parsed), p.Was.Spec)
 	}
 	return o.confirmAndWrite(ctx, s, p, objects, func(object store.Object) (data []byte, err error) {
 		data, config.Workers = object.Data, object.Key == p.Was.Spec.Key
@@ -48,7 +48,7 @@ func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, c
 			fmt.Fprintf(s.Err, "note: entry %q of spec.additionalUserData already has kops-controller's name, so no boothook is added; make sure that it lists each --server\n", kept)
 		}
 		return data, err
-	}, o.nextRollingUpdate())
+	}, o.rollingUpdateAdvice())
 }
 
 // needsBoothook reports whether kOps has no address of the API to give to workers.
@@ -95,13 +95,13 @@ func checkWorkersGetAddresses(c *cluster.Cluster, r kops.Release) error {
 // agentTargets returns the manifests that get the agent's entries, instance groups first.
 func (o *installOptions) agentTargets(s console.Streams, p statestore.Proposal, parsed *cluster.Cluster, config kopshook.Config) ([]store.Object, error) {
 	if len(o.groups) > 0 {
-		groups, err := o.namedGroups(p.Was)
+		groups, err := o.instanceGroupsNamedByFlag(p.Was)
 		if err != nil {
 			return nil, err
 		}
 		return groups, refuseConflicts(p.Store, kopshook.AgentEntries(), cluster.RoleNode, p.Was.Spec)
 	}
-	workers := workerGroups(p.Was, parsed)
+	workers := workerInstanceGroupObjects(p.Was, parsed)
 	if err := refuseConflicts(p.Store, kopshook.AgentEntries(), cluster.RoleNode, workers...); err != nil {
 		return nil, err
 	}
@@ -143,8 +143,7 @@ func platformOf(group store.Object) string {
 	return cmp.Or(doc.Spec.Image, doc.Spec.MachineType)
 }
 
-// workerGroups returns the objects of the groups of workers.
-func workerGroups(c *store.Cluster, parsed *cluster.Cluster) (objects []store.Object) {
+func workerInstanceGroupObjects(c *store.Cluster, parsed *cluster.Cluster) (objects []store.Object) {
 	for _, g := range parsed.GroupsOf(cluster.RoleNode) {
 		if object, ok := c.Group(g.Name); ok {
 			objects = append(objects, object)

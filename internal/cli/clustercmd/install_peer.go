@@ -55,6 +55,7 @@ type peerRollout struct {
 	release kops.Release
 }
 
+// newPeerRollout returns the state for replacing protokube with muster-peer group by group. It fails without gossip.
 func newPeerRollout(stored *store.Cluster, c *cluster.Cluster) (peerRollout, error) {
 	release, err := protokubeRelease(stored)
 	if err != nil {

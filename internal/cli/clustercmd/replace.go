@@ -24,7 +24,7 @@ type replaceOptions struct {
 	yes   bool
 }
 
-// NewReplace returns muster replace.
+// NewReplace returns the command muster replace, which overwrites a stored spec and instance groups from a manifest.
 func NewReplace(s console.Streams) *cobra.Command {
 	var o replaceOptions
 	cmd := &cobra.Command{
@@ -209,7 +209,8 @@ func clusterOf(docs []manifestDoc, flag string) (string, error) {
 	return name, nil
 }
 
-// proposeDocuments proposes to overwrite objects with documents, groups first.
+// proposeDocuments returns the writes that replace stored objects with docs, groups first; force allows new objects.
+// was is the stored cluster. If it is nil, left are the instance groups that the store has without a spec.
 func proposeDocuments(st store.Store, name string, was *store.Cluster, left []store.Object, docs []manifestDoc, force bool) (statestore.Proposal, error) {
 	p := statestore.Proposal{Store: st, Was: was, Now: was}
 	if was == nil {

@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/enrol"
 )
 
-// NewToken returns muster token.
+// NewToken returns the command muster token, which creates, lists and revokes workers' one-time enrollment tokens.
 func NewToken(s console.Streams) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
@@ -82,7 +82,7 @@ func tokensIn(dir string) *enrol.TokenStore {
 	return &enrol.TokenStore{Path: filepath.Join(dir, "tokens.json")}
 }
 
-func ledgerIn(dir string) *enrol.Ledger {
+func enrollmentLedgerIn(dir string) *enrol.Ledger {
 	return &enrol.Ledger{Path: filepath.Join(dir, enrol.LedgerFile)}
 }
 
@@ -170,7 +170,7 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 			}
 			var rows [][]string
 			for _, t := range tokens {
-				rows = append(rows, []string{t.ID, orAny(t.Node), tokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime + " MST")})
+				rows = append(rows, []string{t.ID, nodeOrAnyWorker(t.Node), tokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime + " MST")})
 			}
 			s.Table([]string{"TOKEN", "WORKER", "STATE", "EXPIRES"}, rows)
 			return nil
@@ -180,7 +180,7 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 	return cmd
 }
 
-func orAny(node string) string {
+func nodeOrAnyWorker(node string) string {
 	return cmp.Or(node, "any worker")
 }
 
@@ -261,7 +261,7 @@ func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
 		}
 		until = given.UTC()
 	}
-	if err := ledgerIn(dir).Revoke(enrol.Revocation{Node: o.worker, Until: until, Reason: "revoked by muster token revoke"}); err != nil {
+	if err := enrollmentLedgerIn(dir).Revoke(enrol.Revocation{Node: o.worker, Until: until, Reason: "revoked by muster token revoke"}); err != nil {
 		return err
 	}
 	tokens := 0

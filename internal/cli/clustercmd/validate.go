@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// NewValidate returns muster validate.
+// NewValidate returns the command muster validate, which checks a cluster's spec in the state store for errors.
 func NewValidate(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "validate cluster",

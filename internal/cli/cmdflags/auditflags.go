@@ -19,7 +19,7 @@ type Audit struct {
 	Hosts    []string // INSTANCE=FILE
 }
 
-// AddTo gives a command the flags.
+// AddTo adds the flags --no-probes, --gossip and --hosts to cmd.
 func (f *Audit) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.BoolVar(&f.NoProbes, "no-probes", false, "skip the DNS lookups and TLS handshakes from this machine")

@@ -22,7 +22,7 @@ type Gates struct {
 	within     time.Duration
 }
 
-// AddTo gives a command the flags.
+// AddTo adds the flags for custom checks to cmd: --gate-exec, --gate-prometheus and --gate-timeout.
 func (o *Gates) AddTo(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringArrayVar(&o.execs, "gate-exec", nil, "`NAME=COMMAND`: a custom check, run without a shell; exit code 0 passes, 1 fails, anything else is unknown; repeatable")
@@ -30,7 +30,7 @@ func (o *Gates) AddTo(cmd *cobra.Command) {
 	f.DurationVar(&o.within, "gate-timeout", 0, "how long a custom check may take to pass (default 2m)")
 }
 
-// For returns the gates of a cluster, whose name takes the place of {cluster}.
+// For parses the --gate-* flags into custom checks for a cluster, whose name takes the place of {cluster}.
 func (o *Gates) For(cluster string) (all []reconcile.Gate, err error) {
 	if o.within < 0 {
 		return nil, console.Usagef("--gate-timeout %v; want a duration such as 90s or 15m", o.within)
@@ -55,7 +55,7 @@ func (o *Gates) For(cluster string) (all []reconcile.Gate, err error) {
 	return all, nil
 }
 
-// Args returns the flags as arguments of another command.
+// Args returns the --gate-* flags that were set, as arguments for another muster command.
 func (o *Gates) Args() (args []string) {
 	for _, text := range o.execs {
 		args = append(args, "--gate-exec="+text)

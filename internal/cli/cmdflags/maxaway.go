@@ -6,7 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// AddMaxAway gives a command --max-away. Without the flag, amount stays zero.
+// AddMaxAway adds --max-away, the number or percentage of workers replaced at once. If unset, amount stays zero.
 func AddMaxAway(cmd *cobra.Command, amount *limit.Amount) {
 	cmd.Flags().Var(maxAway{amount}, "max-away", "`number` or percentage of a cluster's workers to replace at once, such as 3 or 10% (default: the spec's rollingUpdate)")
 }

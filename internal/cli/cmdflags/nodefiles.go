@@ -26,7 +26,7 @@ type NodeFiles struct {
 	hosts   map[string][]byte // texts by instance
 }
 
-// ReadNodeFiles reads the files that the flags name.
+// ReadNodeFiles reads the gossip report of --gossip, and the copies of nodes' /etc/hosts that --hosts names.
 func (f Audit) ReadNodeFiles(ctx context.Context, s console.Streams) (n NodeFiles, err error) {
 	if f.Gossip != "" {
 		data, err := s.ReadText(ctx, f.Gossip)
@@ -85,7 +85,7 @@ func parseInspection(data []byte) (cluster string, mesh map[string][]netip.Addr,
 	return r.Cluster, mesh, nil
 }
 
-// AddTo adds what was read to the input of the cluster that it must be about.
+// AddTo adds the gossip records and hosts files to an audit's input. It fails if they are of another cluster or node.
 func (n NodeFiles) AddTo(in *audit.Input) error {
 	if n.cluster != "" && n.cluster != in.Spec.Name {
 		return console.Usagef("--gossip: the file is from cluster %s, not %s", n.cluster, in.Spec.Name)

@@ -20,7 +20,7 @@ type Plan struct {
 	maxAway                            limit.Amount
 }
 
-// AddTo gives a command the flags.
+// AddTo adds the flags that shape a migration plan to cmd, such as --via, --endpoints and --max-away.
 func (f *Plan) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
 	set.StringVar(&f.via, "via", "kops", "tool that applies the changes: kops, terraform or lab")
@@ -33,7 +33,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 }
 
 // Options validates the flags, and returns the planner's options for a migration to a DNS mode.
-func (f *Plan) Ask(to cluster.DNSMode) (plan.Options, error) {
+func (f *Plan) Options(to cluster.DNSMode) (plan.Options, error) {
 	a := plan.Options{
 		To: to, Via: plan.Executor(f.via), Endpoints: plan.Endpoints(f.endpoints),
 		NoTemporaryChanges: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
@@ -50,12 +50,12 @@ func (f *Plan) Ask(to cluster.DNSMode) (plan.Options, error) {
 // Release is --kops-version, which a manifest does not tell; empty if it was not given.
 type Release string
 
-// AddTo gives a command the flag.
+// AddTo adds the flag --kops-version to cmd.
 func (r *Release) AddTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar((*string)(r), "kops-version", "", "`release` of kOps that last updated the manifest's cluster (default "+kops.AssumedRelease.String()+")")
 }
 
-// Problem returns the planning problem for a manifest, and the facts that it is based on.
+// Problem returns the migration planner's input for a manifest under kOps release r, and the facts it is based on.
 func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, _ []plan.Fact, err error) {
 	release := kops.AssumedRelease
 	if r != "" {
@@ -67,8 +67,8 @@ func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, 
 	return plan.FromSpec(m.Spec, release, ask), plan.ManifestFacts(m.Spec.Name, m.Data, release.String()), nil
 }
 
-// parse accepts a release that is too old for a plan, so that the refusal can name the upgrade path, unless that release
-// cannot have configured the cluster.
+// parse parses --kops-version. It accepts a release that is too old for a plan, so that the refusal can name the
+// upgrade path, unless that release cannot have configured the cluster.
 func (r Release) parse(c *cluster.Cluster, ask plan.Options) (kops.Release, error) {
 	release, err := kops.ParseAnyRelease(string(r))
 	if err != nil || !release.TooOld() || !ask.LeavesGossip(c.DNSMode(release)) {

@@ -29,7 +29,7 @@ type SpecChanges struct {
 	Files  []string
 }
 
-// ChooseFormat checks the format, which has the given flag, and fills in its default.
+// ChooseFormat validates o.Format, set by the named flag, and resolves the default: diff for regular files, else yaml.
 func (o *SpecChanges) ChooseFormat(flag string) error {
 	hasFiles := len(o.Files) > 0 && !slices.ContainsFunc(o.Files, isStream)
 	switch {
@@ -52,7 +52,7 @@ func isStream(name string) bool {
 	return name == console.Stdin || err == nil && !info.Mode().IsRegular()
 }
 
-// Print writes the changes to standard output, and reports whether there were any.
+// Print writes a plan's spec changes to standard output as HCL, YAML or a diff, and reports whether it wrote any.
 func (o SpecChanges) Print(ctx context.Context, s console.Streams, changes specchange.Changes) (printed bool, err error) {
 	var text string
 	switch o.Format {

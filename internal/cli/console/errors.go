@@ -15,7 +15,7 @@ func (e UsageError) Error() string { return e.Err.Error() }
 // Unwrap returns what was wrong.
 func (e UsageError) Unwrap() error { return e.Err }
 
-// Usagef returns a [UsageError].
+// Usagef formats a [UsageError]: a mistake in flags, arguments or input, for which muster exits with 2.
 func Usagef(format string, args ...any) error { return UsageError{Err: fmt.Errorf(format, args...)} }
 
 // CommandLineError is a usage error about the shape of a command line: it has words or
@@ -31,7 +31,7 @@ func (e CommandLineError) Error() string { return e.Err.Error() }
 // Unwrap returns what was wrong.
 func (e CommandLineError) Unwrap() error { return e.Err }
 
-// CommandLinef returns a [CommandLineError] of cmd.
+// CommandLinef formats a [CommandLineError]: cmd got arguments or flags that it does not take, or lacks some.
 func CommandLinef(cmd *cobra.Command, format string, args ...any) error {
 	return CommandLineError{Err: fmt.Errorf(format, args...), Cmd: cmd}
 }
@@ -44,7 +44,7 @@ func (e Refusal) Error() string { return e.Err.Error() }
 // Unwrap returns why.
 func (e Refusal) Unwrap() error { return e.Err }
 
-// Refusef returns a [Refusal].
+// Refusef formats a [Refusal]: the error for a request that is refused as unsafe, for which muster exits with 4.
 func Refusef(format string, args ...any) error { return Refusal{Err: fmt.Errorf(format, args...)} }
 
 // Findings is the error of a command that completed and found something. The findings are already printed, so its

@@ -10,7 +10,7 @@ import (
 // Fit folds the lines of a text that the terminal would break inside a word. What goes to a
 // file or a program stays as it is, so that a line can be searched for.
 func (s Streams) Fit(text string) string {
-	if columnsOfStream(s.Out) == 0 {
+	if terminalWidthOrZero(s.Out) == 0 {
 		return text
 	}
 	return fitToWidth(text, s.Width())

@@ -34,11 +34,11 @@ func Help(cmd *cobra.Command, _ []string) {
 	about := paragraph.ReplaceAllStringFunc(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n", func(text string) string {
 		return strings.Join(fillParagraph(text, HelpWidth), "\n") + "\n"
 	})
-	usage := flagLine.ReplaceAllStringFunc(cmd.UsageString(), wrapFlag)
-	fmt.Fprint(cmd.OutOrStdout(), fitToWidth(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamples(usage, cmd.Example), HelpWidth))
+	usage := flagLine.ReplaceAllStringFunc(cmd.UsageString(), wrapFlagHelpLine)
+	fmt.Fprint(cmd.OutOrStdout(), fitToWidth(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamplesSection(usage, cmd.Example), HelpWidth))
 }
 
-func wrapFlag(line string) string {
+func wrapFlagHelpLine(line string) string {
 	m := flagLine.FindStringSubmatch(line)
 	below := "\n" + strings.Repeat(" ", flagColumn)
 	head := fmt.Sprintf("%-*s", flagColumn, m[1])
@@ -48,8 +48,7 @@ func wrapFlag(line string) string {
 	return head + strings.Join(fillParagraph(m[2], HelpWidth-flagColumn), below)
 }
 
-// wrapExamples wraps the section of a usage text that has the examples.
-func wrapExamples(usage, examples string) string {
+func wrapExamplesSection(usage, examples string) string {
 	return strings.Replace(usage, examples, indentedLine.ReplaceAllStringFunc(examples, wrapExample), 1)
 }
 
@@ -78,7 +77,7 @@ func wrapExample(lines string) string {
 
 // Reflow refills the paragraphs of a page that are too wide for the terminal.
 func (s Streams) Reflow(page string) string {
-	if columnsOfStream(s.Out) == 0 {
+	if terminalWidthOrZero(s.Out) == 0 {
 		return page
 	}
 	return paragraph.ReplaceAllStringFunc(page, func(lines string) string {

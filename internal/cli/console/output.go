@@ -21,14 +21,14 @@ type Output struct {
 // Write implements [io.Writer]. A reader that went away, such as head, is no error:
 // what a command does is not cut short for that.
 func (o *Output) Write(p []byte) (int, error) {
-	n, err := o.write(p)
+	n, err := o.writeAndKeepFirstError(p)
 	if errors.Is(err, syscall.EPIPE) {
 		return len(p), nil
 	}
 	return n, err
 }
 
-func (o *Output) write(p []byte) (int, error) {
+func (o *Output) writeAndKeepFirstError(p []byte) (int, error) {
 	n, err := o.W.Write(p)
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -50,7 +50,7 @@ func (o *Output) Failed() (why error, left bool) {
 // command.
 type streamingOutput struct{ *Output }
 
-func (w streamingOutput) Write(p []byte) (int, error) { return w.write(p) }
+func (w streamingOutput) Write(p []byte) (int, error) { return w.writeAndKeepFirstError(p) }
 
 // Streaming returns streams for a command that runs for as long as its output is read.
 func (s Streams) Streaming() Streams {

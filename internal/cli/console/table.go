@@ -20,7 +20,7 @@ const (
 // Table prints as many columns as the header has. On a terminal that is too narrow, the last column is wrapped, and cells
 // for which there is no room are printed below their row, each with its heading.
 func (s Streams) Table(header []string, rows [][]string) {
-	writeTable(s.Out, "", sanitizeCells(append([][]string{header}, rows...), Cell), columnsOfStream(s.Out))
+	writeTable(s.Out, "", sanitizeCells(append([][]string{header}, rows...), Cell), terminalWidthOrZero(s.Out))
 }
 
 // OptionalTable prints a blank line and a table, or nothing if there are no rows.

@@ -39,7 +39,7 @@ func Redrawing(w io.Writer) io.Writer {
 	return w
 }
 
-// Verbatim returns what is behind the writer of [Messages], and any other w as it is.
+// Verbatim strips the sanitizing and line wrapping that [Messages] adds to a writer. It returns any other w as is.
 func Verbatim(w io.Writer) io.Writer {
 	switch w := w.(type) {
 	case *humanize.Sanitizer:
@@ -72,7 +72,7 @@ func (o *Output) EscapeOnTerminal() {
 // Flush ends a buffered, incomplete line. It must not be called concurrently with Write.
 func (o *Output) Flush() {
 	if o.folding != nil && len(o.folding.rest) > 0 {
-		_, _ = o.write([]byte("\n")) // which remembers a failure
+		_, _ = o.writeAndKeepFirstError([]byte("\n")) // which remembers a failure
 	}
 }
 

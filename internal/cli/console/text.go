@@ -67,20 +67,19 @@ const minPageWidth = 40
 // a pager, and at most [PageWidth].
 func (s Streams) Width() int {
 	for _, stream := range []any{s.Out, s.Err, s.In} {
-		if columns := columnsOfStream(stream); columns > 0 {
+		if columns := terminalWidthOrZero(stream); columns > 0 {
 			return min(max(columns, minPageWidth), PageWidth)
 		}
 	}
 	return PageWidth
 }
 
-// columnsOfStream returns the width of a terminal; 0 for any other stream.
-func columnsOfStream(stream any) int {
+func terminalWidthOrZero(stream any) int {
 	switch s := stream.(type) {
 	case *Output:
-		return columnsOfStream(s.W)
+		return terminalWidthOrZero(s.W)
 	case *humanize.Sanitizer:
-		return columnsOfStream(s.W)
+		return terminalWidthOrZero(s.W)
 	case *Terminal:
 		return columnsOf(s.file)
 	case *os.File:

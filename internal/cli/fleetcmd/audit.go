@@ -50,7 +50,7 @@ cloud could not be read, 2 bad input or no cluster matches, 3 not all are ready`
 		},
 	}
 	sel.addTo(cmd)
-	sel.addNoCloud(cmd)
+	sel.addNoCloudFlag(cmd)
 	cmd.Flags().StringVarP(&output, "output", "o", "table", "`format`: "+console.OrNone(auditOutputs))
 	console.CompleteFlag(cmd, "output", auditOutputs...)
 	return cmd

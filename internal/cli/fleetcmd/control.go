@@ -15,11 +15,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func requestNow(why string) reconcile.Request {
+func newOperatorRequest(why string) reconcile.Request {
 	return reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 }
 
-// newControlCommand returns a command that controls the fleet of a wave file. Its arguments, if any, are clusters.
+// newControlCommand returns a command that opens a wave file's fleet, runs steer on it, and prints steer's message.
 func newControlCommand(s console.Streams, use, short string, steer func(context.Context, fleet.Fleet, []string) (string, error)) *cobra.Command {
 	var file waveFile
 	cmd := &cobra.Command{
@@ -49,7 +49,7 @@ func newPause(s console.Streams) *cobra.Command {
 	var why string
 	cmd := newControlCommand(s, "pause --plan FILE", "Pause a fleet: clusters finish their current action, and no others start",
 		func(ctx context.Context, f fleet.Fleet, _ []string) (string, error) {
-			return "paused: clusters in progress finish their current action, and no others start", f.Pause(ctx, requestNow(why))
+			return "paused: clusters in progress finish their current action, and no others start", f.Pause(ctx, newOperatorRequest(why))
 		})
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journals")
 	return cmd
@@ -82,7 +82,7 @@ type approveOptions struct {
 	why      string
 }
 
-// run prints a line for each step, and returns the closing line.
+// run approves, or withdraws approval of, steps of the selected clusters, printing each. It returns the closing line.
 func (o *approveOptions) run(ctx context.Context, s console.Streams, f fleet.Fleet, names []string) (string, error) {
 	for _, n := range o.waves {
 		if n < 1 || n > len(f.Waves) {
@@ -112,7 +112,7 @@ func (o *approveOptions) run(ctx context.Context, s console.Streams, f fleet.Fle
 	}
 }
 
-// apply changes the approvals of one cluster, and returns how many.
+// apply approves steps of one cluster's migration, or withdraws the approvals, prints each, and returns how many.
 func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.Fleet, c fleet.ClusterStatus) (int, error) {
 	if o.withdraw {
 		steps, err := f.Withdraw(ctx, c)
@@ -124,7 +124,7 @@ func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.F
 		}
 		return len(steps), nil
 	}
-	steps, err := f.Approve(ctx, c, len(o.waves) > 0, requestNow(o.why))
+	steps, err := f.Approve(ctx, c, len(o.waves) > 0, newOperatorRequest(o.why))
 	if err != nil {
 		return 0, err
 	}

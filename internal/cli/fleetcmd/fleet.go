@@ -6,7 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
-// NewFleet returns muster fleet.
+// NewFleet returns the command muster fleet, which audits, plans and migrates many clusters.
 func NewFleet(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fleet",

@@ -45,7 +45,7 @@ exits with code 3. If it leaves out all clusters, it exits with code 4.
 			if len(o.labs) > 0 && selects {
 				return console.Usagef("--lab cannot be combined with --state, name patterns or selectors")
 			}
-			return o.run(cmd.Context(), s, args)
+			return o.planAndWriteWaves(cmd.Context(), s, args)
 		},
 	}
 	o.selection.addTo(cmd)
@@ -83,7 +83,7 @@ func (o *planOptions) validate() error {
 	return nil
 }
 
-func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []string) error {
+func (o *planOptions) planAndWriteWaves(ctx context.Context, s console.Streams, patterns []string) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
@@ -92,7 +92,7 @@ func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []str
 			return err
 		}
 	}
-	found, err := o.findCandidates(ctx, s, patterns)
+	found, err := o.planSelectedClusters(ctx, s, patterns)
 	if err != nil {
 		return err
 	}
@@ -109,13 +109,13 @@ func (o *planOptions) run(ctx context.Context, s console.Streams, patterns []str
 	if err != nil {
 		return console.UsageError{Err: err}
 	}
-	if err := o.write(s, file); err != nil || len(found.leftOut) == 0 {
+	if err := o.printOrSaveWaves(s, file); err != nil || len(found.leftOut) == 0 {
 		return err
 	}
 	return console.Findings{Err: fmt.Errorf("%s left out", console.Count(len(found.leftOut), "cluster is", "clusters are"))}
 }
 
-func (o *planOptions) write(s console.Streams, f wave.File) error {
+func (o *planOptions) printOrSaveWaves(s console.Streams, f wave.File) error {
 	data, err := f.YAML()
 	if err != nil {
 		return err

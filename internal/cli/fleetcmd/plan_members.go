@@ -47,9 +47,9 @@ func newPlanFile(p plan.Plan, facts []plan.Fact) plan.File {
 	return plan.NewFile(p, facts)
 }
 
-func (o *planOptions) findCandidates(ctx context.Context, s console.Streams, patterns []string) (found candidates, err error) {
+func (o *planOptions) planSelectedClusters(ctx context.Context, s console.Streams, patterns []string) (found candidates, err error) {
 	if len(o.labs) == 0 {
-		return o.planStored(ctx, s, patterns)
+		return o.planClustersInStateStores(ctx, s, patterns)
 	}
 	for _, dir := range o.labs {
 		m, err := planLab(ctx, s, dir, o.ask)
@@ -61,7 +61,7 @@ func (o *planOptions) findCandidates(ctx context.Context, s console.Streams, pat
 	return found, nil
 }
 
-func (o *planOptions) planStored(ctx context.Context, s console.Streams, patterns []string) (found candidates, err error) {
+func (o *planOptions) planClustersInStateStores(ctx context.Context, s console.Streams, patterns []string) (found candidates, err error) {
 	cfg, err := o.selection.open(ctx, s, patterns)
 	if err != nil {
 		return found, err
@@ -110,7 +110,7 @@ func checkIdle(ctx context.Context, st store.Store, name string) error {
 	return fmt.Errorf("run %s is not finished; see: muster reconcile status %s", r.ID, (&statestore.Flags{Name: name, State: st.URL()}).Args())
 }
 
-// planLab plans for a lab that is up, by its manifest.
+// planLab plans the migration of the running simulated cluster in dir, by its manifest, as a member of a fleet.
 func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Options) (m wave.Cluster, err error) {
 	if m.Lab, err = filepath.Abs(dir); err != nil {
 		return m, err

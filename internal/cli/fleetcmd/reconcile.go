@@ -68,7 +68,7 @@ wait for approval, for the end of a pause, or for the maintenance window.
 			case o.via == viaKubernetes:
 				return o.runJob(cmd.Context(), s, f)
 			}
-			return o.runLocally(cmd.Context(), s, f)
+			return o.migrateFleetLocally(cmd.Context(), s, f)
 		},
 	}
 	o.file.addTo(cmd)
@@ -115,7 +115,7 @@ func (o *reconcileOptions) remainingClusters(f fleet.Fleet, at fleet.Status) (le
 	return left
 }
 
-func (o *reconcileOptions) runLocally(ctx context.Context, s console.Streams, f fleet.Fleet) error {
+func (o *reconcileOptions) migrateFleetLocally(ctx context.Context, s console.Streams, f fleet.Fleet) error {
 	at, err := f.Status(ctx)
 	if err != nil {
 		return err
@@ -130,7 +130,7 @@ func (o *reconcileOptions) runLocally(ctx context.Context, s console.Streams, f 
 	if err := f.Amend(ctx, at, o.skip, o.retry); err != nil {
 		return err
 	}
-	if err := f.Run(ctx, o.config(s)); err != nil && !errors.Is(err, fleet.ErrHalted) {
+	if err := f.Run(ctx, o.fleetRunConfig(s)); err != nil && !errors.Is(err, fleet.ErrHalted) {
 		return err
 	}
 	return o.reportEnd(ctx, s, f, nil)
@@ -151,7 +151,7 @@ func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fl
 			return console.UsageError{Err: missing[0]}
 		}
 	}
-	cfg := o.config(s)
+	cfg := o.fleetRunConfig(s)
 	cfg.Only = members[o.index].Name
 	err := f.Run(ctx, cfg)
 	if errors.Is(err, fleet.ErrHalted) {
@@ -160,7 +160,7 @@ func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fl
 	return err
 }
 
-func (o *reconcileOptions) config(s console.Streams) fleet.Config {
+func (o *reconcileOptions) fleetRunConfig(s console.Streams) fleet.Config {
 	progress := newProgressLogger(s)
 	return fleet.Config{
 		Wait: o.each.wait, Poll: o.poll, Progress: progress,
@@ -215,6 +215,7 @@ func newProgressLogger(s console.Streams) progressLogger {
 
 func (t progressLogger) Note(text string) { t.log.Print(console.Cell(text)) }
 
+// Changed logs a cluster's new migration status, with the command to approve it if it waits for approval.
 func (t progressLogger) Changed(c fleet.ClusterStatus) {
 	line := c.Name + " " + c.String()
 	if c.Phase == wave.AwaitingApproval {

@@ -71,7 +71,7 @@ func (o *clusterFlags) validate() (err error) {
 	return err
 }
 
-func (o *clusterFlags) passedArgs() (args []string) {
+func (o *clusterFlags) forwardedFlagArgs() (args []string) {
 	o.passed.VisitAll(func(f *pflag.Flag) {
 		value := f.Value.String()
 		if list, ok := f.Value.(pflag.SliceValue); ok {
@@ -129,7 +129,7 @@ func (o *clusterFlags) reconcileArgs(m wave.Cluster) []string {
 	args := []string{"reconcile", "lab", "--dir=" + m.Lab}
 	if m.Lab == "" {
 		args = []string{"reconcile", "cluster", "--name=" + m.Name, "--state=" + m.State, "--kubeconfig=" + o.kubeconfig, "--context=" + o.kubeContext(m.Name)}
-		args = append(args, o.passedArgs()...)
+		args = append(args, o.forwardedFlagArgs()...)
 	}
 	args = append(args, "--plan="+console.Stdin, "--yes", fmt.Sprint("--wait=", o.wait))
 	return append(args, o.gates.Args()...)

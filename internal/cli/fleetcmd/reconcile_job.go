@@ -55,12 +55,12 @@ func (o *jobFlags) validate() error {
 	return nil
 }
 
-func (o *reconcileOptions) manifest(s console.Streams, f wave.File) (job.Manifest, error) {
+func (o *reconcileOptions) kubernetesJobManifest(s console.Streams, f wave.File) (job.Manifest, error) {
 	if err := o.job.validate(); err != nil {
 		return job.Manifest{}, err
 	}
 	cfg := o.job.Config
-	cfg.Args = slices.Concat([]string{"--poll=" + o.poll.String()}, o.each.passedArgs(), o.each.gates.Args())
+	cfg.Args = slices.Concat([]string{"--poll=" + o.poll.String()}, o.each.forwardedFlagArgs(), o.each.gates.Args())
 	for _, name := range slices.Sorted(maps.Keys(o.each.contexts)) {
 		cfg.Args = append(cfg.Args, "--context="+name+"="+o.each.contexts[name])
 	}
@@ -82,7 +82,7 @@ func (o *reconcileOptions) printManifest(ctx context.Context, s console.Streams)
 	if err != nil {
 		return err
 	}
-	m, err := o.manifest(s, f)
+	m, err := o.kubernetesJobManifest(s, f)
 	if err != nil {
 		return err
 	}
@@ -95,7 +95,7 @@ func (o *reconcileOptions) printManifest(ctx context.Context, s console.Streams)
 }
 
 func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Client, error) {
-	m, err := o.manifest(s, f)
+	m, err := o.kubernetesJobManifest(s, f)
 	if err != nil {
 		return nil, err
 	}

@@ -23,8 +23,8 @@ import (
 // concurrentChecks bounds the clusters whose contexts are checked at a time.
 const concurrentChecks = 8
 
-// checkContexts returns the contexts that lead to another cluster or have expired, so that they do not fail a late wave. What
-// it cannot find out is left to each cluster's own run, which verifies everything when its turn comes.
+// checkContexts returns an error for each kubeconfig context that leads to another cluster or has expired, before it
+// fails a late wave. What it cannot find out is left to each cluster's own run, which verifies everything.
 func (o *clusterFlags) checkContexts(ctx context.Context, stores map[string]store.Store, members []wave.Cluster) []error {
 	errs := make([]error, len(members))
 	var checks errgroup.Group

@@ -43,11 +43,11 @@ func (o *selection) addTo(cmd *cobra.Command) {
 	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
 }
 
-func (o *selection) addNoCloud(cmd *cobra.Command) {
+func (o *selection) addNoCloudFlag(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.noCloud, "no-cloud", false, "read only the state stores; needs no other cloud permissions")
 }
 
-// open checks the flags and opens the stores. patterns select by name.
+// open validates the flags, opens the state stores, and returns which clusters to audit; patterns match their names.
 func (o *selection) open(ctx context.Context, s console.Streams, patterns []string) (cfg inventory.Config, err error) {
 	cfg = inventory.Config{Parallel: o.parallel, Probes: !o.noProbes, Progress: newReadProgress(s.Err)}
 	if o.parallel < 1 || o.parallel > maxParallel {

@@ -31,7 +31,7 @@ func (w waveFile) command(verb string) string {
 	return "muster fleet " + verb + " --plan " + console.Quote(w.path)
 }
 
-// read reads the file, which may be packed, as it is for a Job.
+// read reads and parses the wave file of --plan, which may be gzipped, as it is for a Kubernetes Job.
 func (w waveFile) read(ctx context.Context, s console.Streams) (wave.File, error) {
 	if w.path == "" {
 		return wave.File{}, console.Usagef("--plan FILE is required; write a wave file with: muster fleet plan -o FILE")

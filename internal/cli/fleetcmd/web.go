@@ -24,7 +24,7 @@ type webOptions struct {
 	labs   []string
 }
 
-// NewWeb returns muster web.
+// NewWeb returns the command muster web, which shows clusters and their migrations in a browser.
 func NewWeb(s console.Streams) *cobra.Command {
 	var o webOptions
 	cmd := &cobra.Command{
@@ -42,7 +42,7 @@ login. It listens only on loopback, where every user of this machine can read it
 		RunE:    func(cmd *cobra.Command, patterns []string) error { return o.serve(cmd.Context(), s, patterns) },
 	}
 	o.addTo(cmd)
-	o.addNoCloud(cmd)
+	o.addNoCloudFlag(cmd)
 	cmd.Flags().StringVar(&o.listen, "listen", "127.0.0.1:7949", "loopback `address` to serve on; port 0 picks a free port")
 	cmd.Flags().StringArrayVar(&o.labs, "dir", nil, "show the lab in this `directory`; may be repeated")
 	return cmd
@@ -52,7 +52,7 @@ func (o *webOptions) serve(ctx context.Context, s console.Streams, patterns []st
 	if host, _, err := net.SplitHostPort(o.listen); err != nil || !web.IsLoopback(host) {
 		return console.Usagef("--listen %q; want a loopback address such as 127.0.0.1:7949, since the page has no login; to connect from another machine, use ssh -L", o.listen)
 	}
-	cfg, err := o.config(ctx, s, patterns)
+	cfg, err := o.webServerConfig(ctx, s, patterns)
 	if err != nil {
 		return err
 	}
@@ -70,7 +70,7 @@ func (o *webOptions) serve(ctx context.Context, s console.Streams, patterns []st
 	return web.New(cfg).Serve(ctx, l)
 }
 
-func (o *webOptions) config(ctx context.Context, s console.Streams, patterns []string) (cfg web.Config, err error) {
+func (o *webOptions) webServerConfig(ctx context.Context, s console.Streams, patterns []string) (cfg web.Config, err error) {
 	dirs := map[string]string{} // of labs, by the URLs of their stores
 	cfg = web.Config{Take: inventory.Take, Args: func(url, name string) string {
 		if dir, lab := dirs[url]; lab {

@@ -38,7 +38,7 @@ type gossipFlags struct {
 	context    string
 }
 
-// NewGossip returns muster gossip.
+// NewGossip returns the command muster gossip, which inspects and changes the records in a cluster's gossip mesh.
 func NewGossip(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "gossip",
@@ -96,7 +96,7 @@ func (o *gossipFlags) newSession(ctx context.Context, s console.Streams, at []st
 	if err != nil {
 		return sc, err
 	}
-	if sc.expect, err = o.expectations(spec); err != nil {
+	if sc.expect, err = o.expectedClusterAndNetworks(spec); err != nil {
 		return sc, err
 	}
 	secret, err := o.readSecret(spec)
@@ -169,7 +169,7 @@ func (o *gossipFlags) readSpec(ctx context.Context, s console.Streams) (*cluster
 	return m.Spec, err
 }
 
-func (o *gossipFlags) expectations(spec *cluster.Cluster) (gossip.Expectations, error) {
+func (o *gossipFlags) expectedClusterAndNetworks(spec *cluster.Cluster) (gossip.Expectations, error) {
 	var e gossip.Expectations
 	name := strings.TrimSuffix(o.cluster, ".")
 	switch {
@@ -239,7 +239,7 @@ func printDeprecation(s console.Streams, o gossipFlags) {
 	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", d.Refused, d.MigrateWith, console.Quote(file))
 }
 
-// unsafeToRefusal gives refusals of package gossip their exit code.
+// unsafeToRefusal wraps a [gossip.UnsafeError] in a [console.Refusal], for its exit code. Other errors pass through.
 func unsafeToRefusal(err error) error {
 	var unsafe *gossip.UnsafeError
 	if errors.As(err, &unsafe) {

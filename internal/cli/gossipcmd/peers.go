@@ -49,7 +49,7 @@ func (o *gossipFlags) resolvePeer(ctx context.Context, text string, spec *cluste
 	return nil
 }
 
-// meshesAt returns the meshes that a peer's address stands for.
+// meshesAt returns the gossip protocols of the peer text: those that which names, or else by its port or the spec.
 func meshesAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.Mesh, error) {
 	byPort := gossip.MeshOfPort(port)
 	both := []gossip.Mesh{gossip.Weave, gossip.Memberlist}

@@ -104,7 +104,7 @@ type publishResult struct {
 	Arrivals []gossip.Arrival `json:"arrivals"`
 }
 
-func (o publishOptions) parsePublication(cmd string, args []string) (gossip.Publication, error) {
+func (o publishOptions) parseNameAndAddresses(cmd string, args []string) (gossip.Publication, error) {
 	var p gossip.Publication
 	if len(args) == 0 {
 		return p, console.Usagef("no name; see muster gossip %s --help", cmd)
@@ -124,7 +124,7 @@ func (o publishOptions) parsePublication(cmd string, args []string) (gossip.Publ
 }
 
 func runPublish(ctx context.Context, s console.Streams, o publishOptions, args []string) error {
-	p, err := o.parsePublication("publish", args)
+	p, err := o.parseNameAndAddresses("publish", args)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 	if !o.yes {
 		return sc.printDryRun(s, o, result, views)
 	}
-	if err := sc.write(ctx, s, o, result); err != nil || !o.republish {
+	if err := sc.writeRecordsAndPrintResult(ctx, s, o, result); err != nil || !o.republish {
 		return err
 	}
 	fmt.Fprintln(s.Err, "maintaining the record; Ctrl-C stops the command and leaves the record in place")
@@ -164,7 +164,7 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 }
 
 func runWithdraw(ctx context.Context, s console.Streams, o publishOptions, args []string) error {
-	p, err := o.parsePublication("withdraw", args)
+	p, err := o.parseNameAndAddresses("withdraw", args)
 	if err != nil {
 		return err
 	}
@@ -190,7 +190,7 @@ func runWithdraw(ctx context.Context, s console.Streams, o publishOptions, args 
 	if !o.yes {
 		return sc.printDryRun(s, o, result, views)
 	}
-	return sc.write(ctx, s, o, result)
+	return sc.writeRecordsAndPrintResult(ctx, s, o, result)
 }
 
 // computeChanges returns what a publication would write, given the current records in the meshes.
@@ -242,7 +242,7 @@ func countTrue(m map[string]bool) (n int) {
 	return n
 }
 
-func (sc session) write(ctx context.Context, s console.Streams, o publishOptions, r publishResult) error {
+func (sc session) writeRecordsAndPrintResult(ctx context.Context, s console.Streams, o publishOptions, r publishResult) error {
 	var err error
 	if len(r.Changes) > 0 {
 		fmt.Fprintf(s.Err, "writing the record, and waiting up to %s for peers to confirm it\n", humanize.Duration(sc.timeout))

@@ -30,7 +30,7 @@ func printRehearsal(s console.Streams, r evidence.Rehearsal, of rehearsalTarget)
 	printBinaries(s, r.Binaries)
 	var page strings.Builder
 	writeScale(&page, r.Scale)
-	writeRules(&page, r)
+	writePassCriteria(&page, r)
 	writeContext(&page, r)
 	writeVerdict(&page, r)
 	fmt.Fprint(s.Out, s.Fit(page.String()))
@@ -93,7 +93,7 @@ func printBinaries(s console.Streams, binaries []evidence.Binary) {
 	s.OptionalTable([]string{"BINARY", "SIZE", "GO MODULES", "GOSSIP LIBRARIES", "CLOUD SDKS", "RUNS ON"}, rows)
 }
 
-func writeRules(w io.Writer, r evidence.Rehearsal) {
+func writePassCriteria(w io.Writer, r evidence.Rehearsal) {
 	fmt.Fprintln(w, "\nRULES")
 	for _, rule := range r.Rules {
 		result := "met"

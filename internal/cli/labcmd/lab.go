@@ -22,7 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
-// NewLab returns muster lab.
+// NewLab returns the command muster lab, which runs a simulated cluster on this machine.
 func NewLab(s console.Streams) *cobra.Command {
 	var dir string
 	cmd := &cobra.Command{
@@ -167,7 +167,7 @@ func newLabDir(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	if err := checkPath(base); err != nil {
+	if err := checkLabDirLength(base); err != nil {
 		return "", err
 	}
 	if err := os.MkdirAll(base, 0o755); err != nil {
@@ -198,8 +198,7 @@ func newLabDir(dir string) (string, error) {
 // Unix sockets, which are below it, to about a hundred.
 const maxPath = 50
 
-// checkPath refuses directories whose path is too long for a lab.
-func checkPath(dir string) error {
+func checkLabDirLength(dir string) error {
 	if len(dir) > maxPath {
 		return console.Usagef("--dir %s has %d characters; use at most %d, because the paths of Unix sockets are limited", dir, len(dir), maxPath)
 	}
@@ -241,7 +240,7 @@ func newLabFault(s console.Streams, dir *string) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "fault KIND",
 		Short: "Inject a failure into the lab",
-		Long:  "Inject a failure into the running lab. The lab recovers from it by itself.\n" + faultHelp("KIND is one of:"),
+		Long:  "Inject a failure into the running lab. The lab recovers from it by itself.\n" + formatFaultKindsHelp("KIND is one of:"),
 		Args: func(cmd *cobra.Command, args []string) error {
 			if len(args) != 1 {
 				return console.CommandLinef(cmd, "want exactly one fault")

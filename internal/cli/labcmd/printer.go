@@ -96,7 +96,7 @@ func (p *progressPrinter) printIntro(cfg rehearse.Config) {
 	p.printLine("  Nodes       %s, %s in %s", humanize.Count(c.Size(cluster.RoleControlPlane), "control-plane node"),
 		humanize.Count(c.Size(cluster.RoleNode), "worker"), humanize.Count(len(c.GroupsOf(cluster.RoleNode)), "instance group"))
 	if _, scale := cfg.ScaleDown(); scale != nil {
-		p.printLine("              scaled down to %s", describeScale(scale))
+		p.printLine("              scaled down to %s", describeSimulatedShare(scale))
 	}
 	if start != cluster.None {
 		p.printLine("  Gossip      %s", describeProtocol(cfg.Mesh))
@@ -120,7 +120,7 @@ func describeProtocol(o lab.Mesh) string {
 	return string(o) + " protocol"
 }
 
-// Started implements rehearse.Progress.
+// Started prints the size of the simulated cluster, and remembers the number of steps for the progress lines.
 func (p *progressPrinter) Started(layout lab.Layout, steps, processes int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -129,7 +129,7 @@ func (p *progressPrinter) Started(layout lab.Layout, steps, processes int) {
 	p.printLine("")
 }
 
-// Step implements rehearse.Progress.
+// Step prints the number and title of the plan step that the rehearsal begins.
 func (p *progressPrinter) Step(number int, title string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -137,7 +137,7 @@ func (p *progressPrinter) Step(number int, title string) {
 	p.printLine("step %2d/%d  %s", number, p.steps, title)
 }
 
-// Acting implements rehearse.Progress.
+// Acting sets the current action, on node if not empty, for the live display. In verbose mode it also prints it.
 func (p *progressPrinter) Acting(node, what string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -147,7 +147,7 @@ func (p *progressPrinter) Acting(node, what string) {
 	}
 }
 
-// Gate implements rehearse.Progress.
+// Gate prints the result of a check if it did not pass, or in verbose mode.
 func (p *progressPrinter) Gate(node string, g journal.GateResult) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -156,16 +156,16 @@ func (p *progressPrinter) Gate(node string, g journal.GateResult) {
 	}
 }
 
-// Note implements rehearse.Progress.
+// Note prints a message of the rehearsal as an indented, permanent line.
 func (p *progressPrinter) Note(text string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.printLine("            %s", text)
 }
 
-// Repeating implements rehearse.Progress.
+// Repeating resets the live display, and prints why the last attempt was inconclusive and that a new one starts.
 func (p *progressPrinter) Repeating(attempt int, why string) {
-	p.finish()
+	p.clearLiveLines()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.began, p.pulse, p.spark = time.Now(), rehearse.ProbeStats{}, nil
@@ -177,7 +177,7 @@ func (p *progressPrinter) Repeating(attempt int, why string) {
 // redrawn: ten seconds.
 const plainEvery = 20
 
-// Watch implements rehearse.Progress.
+// Watch updates the live display with the API probes' totals; without a terminal it prints them periodically.
 func (p *progressPrinter) Watch(now rehearse.ProbeStats) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -194,8 +194,7 @@ func (p *progressPrinter) Watch(now rehearse.ProbeStats) {
 	p.draw()
 }
 
-// finish ends the live line.
-func (p *progressPrinter) finish() {
+func (p *progressPrinter) clearLiveLines() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.terminal {

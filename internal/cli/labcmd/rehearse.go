@@ -42,7 +42,7 @@ type rehearseOptions struct {
 	kubernetes lab.Kubernetes // the binaries that api found
 }
 
-// NewRehearse returns muster rehearse.
+// NewRehearse returns the command muster rehearse, which simulates a cluster's migration on this machine.
 func NewRehearse(s console.Streams) *cobra.Command {
 	var o rehearseOptions
 	cmd := &cobra.Command{
@@ -62,7 +62,7 @@ instance group, and similar instance groups are left out. The report lists them.
 The verdict is PASS (exit code 0) if every rule is met, for example that no worker
 loses the API. If this machine is overloaded, the rehearsal is repeated. After
 three such attempts, the verdict is INCONCLUSIVE (exit code 3).
-` + faultHelp("--fault KIND injects a failure while the first worker is being migrated:") + "\n" + console.ExitCodes,
+` + formatFaultKindsHelp("--fault KIND injects a failure while the first worker is being migrated:") + "\n" + console.ExitCodes,
 		Example: `  muster rehearse -f cluster.yaml --to none
   muster rehearse -f cluster.yaml --plan plan.yaml
   muster rehearse -f cluster.yaml --via lab
@@ -110,8 +110,7 @@ const protocolUsage = "gossip `protocol` of the simulated nodes: weave, kops-mem
 // gossipProtocols are the values of --overlay.
 var gossipProtocols = []string{string(lab.Native), string(lab.Weave), string(lab.KopsMemberlist), string(lab.Both)}
 
-// faultHelp lists the kinds of faults below a heading.
-func faultHelp(heading string) string {
+func formatFaultKindsHelp(heading string) string {
 	var b strings.Builder
 	b.WriteString("\n" + heading + "\n")
 	for _, k := range fault.Kinds {
@@ -122,7 +121,7 @@ func faultHelp(heading string) string {
 
 // planOptions validates the flags, and returns the options for the planner.
 func (o rehearseOptions) planOptions() (plan.Options, error) {
-	ask, err := o.planFlags.Ask(cluster.DNSMode(o.to))
+	ask, err := o.planFlags.Options(cluster.DNSMode(o.to))
 	switch {
 	case ask.To != cluster.Hybrid && ask.To != cluster.None:
 		return ask, console.Usagef("--to %q; want hybrid or none", o.to)
@@ -182,7 +181,7 @@ func runRehearse(ctx context.Context, s console.Streams, o rehearseOptions, subj
 	for i, subject := range subjects {
 		printer := newProgressPrinter(s.Err, o.verbose)
 		r, err := rehearseOne(ctx, o, subject.Config, binaries, filepath.Join(base, fmt.Sprint(i+1)), printer)
-		printer.finish()
+		printer.clearLiveLines()
 		if errors.As(err, new(console.Refusal)) {
 			refused++
 			r.Refused = err.Error()
@@ -278,7 +277,7 @@ func workDir(dir string) (base string, keep bool, err error) {
 	if base, err = filepath.Abs(dir); err != nil {
 		return "", true, err
 	}
-	if err := checkPath(base); err != nil {
+	if err := checkLabDirLength(base); err != nil {
 		return "", true, err
 	}
 	if entries, err := os.ReadDir(base); err == nil && len(entries) > 0 {
@@ -287,7 +286,7 @@ func workDir(dir string) (base string, keep bool, err error) {
 	return base, true, os.MkdirAll(base, 0o755)
 }
 
-// brokenRules names the rules that were broken.
+// brokenRules lists the pass criteria that the rehearsals violated, each with its cluster, separated by commas.
 func brokenRules(all []evidence.Rehearsal) string {
 	var names []string
 	for _, r := range all {

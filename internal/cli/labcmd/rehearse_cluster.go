@@ -42,7 +42,7 @@ rehearsal fails if the audit finds that a node might not reach the API.
 Each instance group gets minSize nodes. A cluster of more than 12 workers is scaled
 down. Instance groups that boot differently or have different audit results are
 all kept.
-` + faultHelp("--fault KIND injects a failure while the first worker is being migrated:") + "\n" + console.ExitCodes,
+` + formatFaultKindsHelp("--fault KIND injects a failure while the first worker is being migrated:") + "\n" + console.ExitCodes,
 		Example: `  muster rehearse cluster atlas.k8s.local --state s3://kops-state
   muster rehearse cluster atlas.k8s.local --plan plan.yaml`,
 		RunE: func(cmd *cobra.Command, args []string) error {

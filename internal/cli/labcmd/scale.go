@@ -12,8 +12,7 @@ import (
 // maxNamed is how many of the instance groups that were left out are named; -o json names all.
 const maxNamed = 5
 
-// describeScale says how much of a cluster is simulated.
-func describeScale(s *evidence.Scale) string {
+func describeSimulatedShare(s *evidence.Scale) string {
 	return fmt.Sprintf("%d of %s, in %d of %s", s.Simulated(), humanize.Count(s.Workers, "worker"), len(s.Groups),
 		humanize.Count(len(s.Groups)+len(s.LeftOut), "instance group"))
 }
@@ -23,7 +22,7 @@ func writeScale(w io.Writer, s *evidence.Scale) {
 	if s == nil {
 		return
 	}
-	fmt.Fprintf(w, "\nSCALED DOWN to %s\n", describeScale(s))
+	fmt.Fprintf(w, "\nSCALED DOWN to %s\n", describeSimulatedShare(s))
 	for _, g := range s.Groups {
 		fmt.Fprintf(w, "  %s: %d of %s\n", g.Name, g.Simulated, humanize.Count(g.Workers, "worker"))
 	}

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
-// NewPatch returns muster patch.
+// NewPatch returns the command muster patch, which writes the load balancer's addresses into kOps's Terraform files.
 func NewPatch(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "patch terraform DIR",

@@ -28,7 +28,7 @@ type probeOptions struct {
 // load and measures no better.
 const minInterval = 10 * time.Millisecond
 
-// NewProbe returns muster probe.
+// NewProbe returns the command muster probe, which calls the API continuously at several addresses and prints results.
 func NewProbe(s console.Streams) *cobra.Command {
 	var o probeOptions
 	cmd := &cobra.Command{

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
-// NewReconcile returns muster reconcile.
+// NewReconcile returns the command muster reconcile, which runs a migration plan, resumes it, or rolls it back.
 func NewReconcile(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "reconcile cluster NAME | lab",

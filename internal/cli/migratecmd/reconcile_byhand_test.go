@@ -24,7 +24,7 @@ func TestALaunchedCanaryCountsOnlyOnceItsNodeIsReady(t *testing.T) {
 		}}
 	}
 	for want, nodes := range map[string][]corev1.Node{"i-canary of nodes has not joined": nil, "i-canary of nodes: ": canary(corev1.ConditionFalse), "": canary(corev1.ConditionTrue)} {
-		if got := firstNotReady(groups, nodes); !strings.HasPrefix(got, want) || (got == "") != (want == "") {
+		if got := describeUnreadyUpdatedInstance(groups, nodes); !strings.HasPrefix(got, want) || (got == "") != (want == "") {
 			t.Errorf("got %q, want %q", got, want)
 		}
 	}

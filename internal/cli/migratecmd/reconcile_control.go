@@ -21,7 +21,7 @@ type runFlags struct {
 	resumeArgs string
 }
 
-// readRunState is a run and its current status.
+// runState is a run and its current status.
 type runState struct {
 	store  store.Store
 	status reconcile.Status
@@ -29,6 +29,7 @@ type runState struct {
 	args   string // identify the cluster in another command
 }
 
+// updateControl applies change to the run's operator requests (pause, abort, approvals) in the state store.
 func (at runState) updateControl(ctx context.Context, change func(*reconcile.Control)) error {
 	return reconcile.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, change)
 }
@@ -59,7 +60,7 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (runStat
 	return out, err
 }
 
-// newControlCommand returns a command that changes the control object of a run.
+// newControlCommand returns a command that calls action to steer a migration, such as pause it, and prints the result.
 func newControlCommand(s console.Streams, use, short string, action func(ctx context.Context, at runState, w reconcile.Request) (string, error)) *cobra.Command {
 	var f runFlags
 	var why string

@@ -44,7 +44,8 @@ const (
 	commandFlag = "gate-exec"
 )
 
-// add remembers the flags that AddTo gives to a command.
+// add calls addTo, and marks the flags that it adds to cmd to be restored when a run is resumed. With oneDirection they
+// are not carried over to another run direction, such as a rollback.
 func (m *flagMemory) add(cmd *cobra.Command, addTo func(*cobra.Command), oneDirection bool) {
 	had := make(map[string]bool)
 	cmd.Flags().VisitAll(func(f *pflag.Flag) { had[f.Name] = true })
@@ -76,7 +77,7 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 		switch {
 		case len(values) == 0:
 			f.lost = from.Direction == d
-		case f.isPath() && f.valueName() != "directory" && isMissing(values[0]): // a directory may be written later
+		case f.isPath() && f.valueNameInUsage() != "directory" && isMissing(values[0]): // a directory may be written later
 			console.Warnf(w, "the run had --%s %s, which does not exist on this machine; using the default", f.Name, console.Cell(values[0]))
 		default:
 			if err := f.set(values); err != nil {
@@ -108,7 +109,7 @@ func (m *flagMemory) save() (all []journal.Flag) {
 		values := f.values()
 		switch {
 		case len(values) == 0:
-		case !f.isPath() && slices.ContainsFunc(values, func(v string) bool { return redact.FlagMayHaveSecret(f.valueName(), v) }):
+		case !f.isPath() && slices.ContainsFunc(values, func(v string) bool { return redact.FlagMayHaveSecret(f.valueNameInUsage(), v) }):
 			f.lost = true
 			all = append(all, journal.Flag{Name: f.Name})
 		case f.Name == commandFlag:
@@ -131,7 +132,7 @@ func (m *flagMemory) args() string {
 	for _, f := range m.flags {
 		switch {
 		case f.lost:
-			fmt.Fprintf(&b, " --%s %s", f.Name, console.Quote(strings.ToUpper(f.valueName())))
+			fmt.Fprintf(&b, " --%s %s", f.Name, console.Quote(strings.ToUpper(f.valueNameInUsage())))
 		case f.Name == commandFlag: // it is restored
 		default:
 			separator := " "
@@ -146,14 +147,13 @@ func (m *flagMemory) args() string {
 	return b.String()
 }
 
-// valueName returns the name that the usage has for the flag's value.
-func (f *rememberedFlag) valueName() string {
+func (f *rememberedFlag) valueNameInUsage() string {
 	name, _ := pflag.UnquoteUsage(f.Flag)
 	return name
 }
 
 func (f *rememberedFlag) isPath() bool {
-	kind := f.valueName()
+	kind := f.valueNameInUsage()
 	return kind == "file" || kind == "directory" || kind == "binary"
 }
 
@@ -167,7 +167,7 @@ func (f *rememberedFlag) values() []string {
 		values = slices.DeleteFunc(slices.Clone(list.GetSlice()), func(v string) bool { return v == "" })
 	}
 	for i, v := range values {
-		if !f.isPath() || f.valueName() == "binary" && filepath.Base(v) == v {
+		if !f.isPath() || f.valueNameInUsage() == "binary" && filepath.Base(v) == v {
 			continue
 		}
 		if abs, err := filepath.Abs(v); err == nil {

@@ -21,6 +21,7 @@ type history struct {
 	starts []journal.BegunDetail
 }
 
+// readHistory reads the status and earlier starts of a plan's run from its journal; zero if it was never started.
 func readHistory(ctx context.Context, st store.Store, file plan.File) (h history, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
@@ -38,7 +39,7 @@ func readHistory(ctx context.Context, st store.Store, file plan.File) (h history
 	return h, err
 }
 
-// last returns the most recent start; zero if there is none.
+// last returns the journal's record of the run's most recent start or resumption; zero if there is none.
 func (h history) last() journal.BegunDetail {
 	if len(h.starts) == 0 {
 		return journal.BegunDetail{}
@@ -46,7 +47,7 @@ func (h history) last() journal.BegunDetail {
 	return h.starts[len(h.starts)-1]
 }
 
-// lastIn returns the most recent start in a direction; zero if there is none.
+// lastIn returns the journal's record of the run's last start in a direction, such as rollback; zero if there is none.
 func (h history) lastIn(d journal.Direction) journal.BegunDetail {
 	for _, b := range slices.Backward(h.starts) {
 		if b.Direction == d {
@@ -72,6 +73,7 @@ func (h history) endsImmediately(cfg reconcile.Config) bool {
 	return h.isResume(cfg) && !cfg.Wait && h.status.Control.Abort == nil && (h.status.IsAwaitingApproval() || h.status.Control.Paused != nil)
 }
 
+// canStartWithoutAPI reports whether a run may start with the API down: to abort, roll back or resume planned downtime.
 func (h history) canStartWithoutAPI(api preflight.API, cfg reconcile.Config) bool {
 	next, _ := h.status.Next()
 	switch {

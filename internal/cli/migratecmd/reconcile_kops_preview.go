@@ -41,7 +41,7 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &refused):
-		o.upgrade.Blockers = append(o.upgrade.Blockers, refusalFinding(o.Name, kops.Version, refused.Reason))
+		o.upgrade.Blockers = append(o.upgrade.Blockers, kopsRefusesSpecFinding(o.Name, kops.Version, refused.Reason))
 	case err != nil && (o.isDryRun() || executor.Terraform != nil): // generating reads less of the cloud than a preview
 		o.upgrade.NotChecked = append(o.upgrade.NotChecked, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
 	case err != nil:
@@ -55,7 +55,7 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	return nil
 }
 
-func refusalFinding(name, kopsVersion, reason string) audit.Finding {
+func kopsRefusesSpecFinding(name, kopsVersion, reason string) audit.Finding {
 	rule, _ := audit.RuleOf(specRefused)
 	return audit.Finding{
 		ID: specRefused, Severity: rule.Severity, Title: rule.Title, Why: rule.Why, Link: rule.Link, Blocks: audit.ToNone, ResolvedBy: audit.Unresolved,

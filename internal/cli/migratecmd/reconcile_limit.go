@@ -16,7 +16,7 @@ import (
 
 func newReconcileLimit(s console.Streams) *cobra.Command {
 	var o limitOptions
-	cmd := newControlCommand(s, "limit NAME --max-away AMOUNT", "Change how many workers a run replaces at once", o.run)
+	cmd := newControlCommand(s, "limit NAME --max-away AMOUNT", "Change how many workers a run replaces at once", o.changeWorkerReplacementLimit)
 	cmd.Long = `limit changes --max-away of a run, whether it is running or not. A lower limit
 interrupts nothing: no further worker is replaced until the run is below it.
 Control-plane nodes are always replaced one at a time.
@@ -25,7 +25,7 @@ Control-plane nodes are always replaced one at a time.
 
 In a fleet with --max-nodes-away, more workers than the fleet counts for this
 cluster are refused (exit 4) without --force.`
-	cmd.PreRunE = func(*cobra.Command, []string) error { return o.parse() }
+	cmd.PreRunE = func(*cobra.Command, []string) error { return o.parseMaxAway() }
 	cmd.Flags().StringVar(&o.value, "max-away", "", "`amount` of workers in all instance groups together: a number, a percentage, or spec for the spec's rollingUpdate")
 	cmd.Flags().BoolVar(&o.force, "force", false, "allow more workers than the cluster's fleet counts for it")
 	return cmd
@@ -37,7 +37,7 @@ type limitOptions struct {
 	force  bool
 }
 
-func (o *limitOptions) parse() (err error) {
+func (o *limitOptions) parseMaxAway() (err error) {
 	if o.value == reconcile.MaxAwayFromSpec {
 		return nil
 	}
@@ -48,7 +48,7 @@ func (o *limitOptions) parse() (err error) {
 	return nil
 }
 
-func (o *limitOptions) run(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runState, w reconcile.Request) (string, error) {
 	starts, err := at.record.Starts()
 	if err != nil {
 		return "", err

@@ -26,8 +26,8 @@ func (l *listFlags) addTo(cmd *cobra.Command) {
 	f.BoolVar(&l.Agent.CloudInit, "cloud-init", false, "cloud-init sets up the workers' images, where their names do not tell: none is Flatcar (--endpoints list)")
 }
 
-// resolve takes from the release what the flags leave open, and refuses a binary that no node could download. Most plans need no
-// agent, so it is the executor that reports a missing one. The flags stay as they are, since the run remembers them.
+// resolve returns muster-agent's image and binary from the flags, or else from r, and refuses an unusable download. The
+// executor reports a missing agent, as most plans need none. The flags stay unchanged, as the run remembers them.
 func (l *listFlags) resolve(r release.Release) (list kopsexec.FloatingIPConfig, err error) {
 	list = l.FloatingIPConfig
 	list.Image = cmp.Or(l.Image, r.AgentImage())

@@ -42,7 +42,6 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 	return result, err
 }
 
-// resumeCommand returns the command that continues a run.
 func (f *runFlags) resumeCommand(d journal.Direction) string {
 	args := f.Args() + f.resumeArgs
 	switch {
@@ -71,7 +70,7 @@ func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 	return m.ReplacedInLastPass(cfg.Direction)
 }
 
-// runKeys returns what keys do to a run: the same as the commands pause, resume and
+// runKeys returns the keyboard shortcuts of a running migration, which do the same as the commands pause, resume and
 // approve.
 func runKeys(cfg reconcile.Config) []live.Key {
 	id := reconcile.RunID(cfg.Plan)

@@ -97,10 +97,10 @@ func (w *manualObserver) readinessProblem(ctx context.Context) (whyNot string) {
 	if err != nil {
 		return humanize.Line(err.Error())
 	}
-	return firstNotReady(w.last.Cloud.Groups, nodes.Items)
+	return describeUnreadyUpdatedInstance(w.last.Cloud.Groups, nodes.Items)
 }
 
-func firstNotReady(groups []cloud.Group, nodes []corev1.Node) string {
+func describeUnreadyUpdatedInstance(groups []cloud.Group, nodes []corev1.Node) string {
 	byName := map[string]*corev1.Node{}
 	for at, n := range nodes {
 		byName[n.Name], byName[path.Base(n.Spec.ProviderID)] = &nodes[at], &nodes[at]
@@ -122,7 +122,7 @@ func firstNotReady(groups []cloud.Group, nodes []corev1.Node) string {
 	return ""
 }
 
-// workspace returns what is filled into printed commands, from the flags and the last observation.
+// workspace returns the directories, binaries, addresses and worker names to fill into the commands printed for a step.
 func (w *manualObserver) workspace() plan.Workspace {
 	f := w.flags
 	ws := plan.Workspace{Dir: f.targetDir, Root: f.terraform.root, Module: f.terraform.module, Kops: f.kops, KopsBefore: f.kopsBefore}

@@ -67,7 +67,7 @@ func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
 	return o.gates.For(o.Name)
 }
 
-// restoreFlags adds the flags that the run remembers to those that were given, and returns the operator's own gates.
+// restoreFlags adds the flags saved with the run to those given now, and returns the operator's custom checks.
 func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]reconcile.Gate, error) {
 	if err := o.flags.restore(w, o.history, d); err != nil {
 		return nil, err
@@ -84,7 +84,7 @@ func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]rec
 	return gates, nil
 }
 
-// rememberedArgs returns the flags with which a run would be resumed on this machine; see [flagMemory.args].
+// rememberedArgs returns the flags saved in a run's history, for resuming it on this machine; see [flagMemory.args].
 func rememberedArgs(h history) string {
 	var o reconcileOptions
 	cmd := new(cobra.Command)

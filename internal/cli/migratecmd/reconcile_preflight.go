@@ -49,20 +49,20 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 		return console.UsageError{Err: api.Err}
 	}
 	if api.Verified {
-		fmt.Fprintln(w, describeTarget(api, cfg.Identity))
+		fmt.Fprintln(w, describeVerifiedCluster(api, cfg.Identity))
 	}
 	if api.Err == nil && expiresWithin(api.Expires, left) {
 		console.Warnf(w, "the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. "+
 			"Renew them first: %s=%dh", o.context, roundMinutes(time.Until(api.Expires)), roundMinutes(left), c.ExportCommand, adminHours(left))
 	}
-	warnOfCloudSession(ctx, w, provider, left)
+	warnIfAWSCredentialsMayExpire(ctx, w, provider, left)
 	return nil
 }
 
-// adminHours returns a lifetime for a certificate that leaves room for slow steps, and is at least kOps's default.
+// adminHours returns hours for an admin certificate: twice the run's time left, for slow steps; at least kOps's 18.
 func adminHours(left time.Duration) int { return max(18, 2*int(left.Hours()+1)) }
 
-func describeTarget(api preflight.API, id journal.Identity) string {
+func describeVerifiedCluster(api preflight.API, id journal.Identity) string {
 	line := fmt.Sprintf("Cluster: context %s (verified)", console.Cell(console.OrNotSet(api.Config.Context)))
 	if id.Account != "" {
 		line += ", AWS account " + id.Account
@@ -81,7 +81,7 @@ type cloudSession interface {
 // shortestSession is how long an STS session lasts by default.
 const shortestSession = time.Hour
 
-func warnOfCloudSession(ctx context.Context, w io.Writer, provider cloud.Provider, left time.Duration) {
+func warnIfAWSCredentialsMayExpire(ctx context.Context, w io.Writer, provider cloud.Provider, left time.Duration) {
 	session, ok := provider.(cloudSession)
 	if !ok {
 		return
@@ -95,7 +95,7 @@ func warnOfCloudSession(ctx context.Context, w io.Writer, provider cloud.Provide
 	}
 }
 
-// expiresWithin allows for a run that takes a quarter longer than estimated.
+// expiresWithin reports whether expires comes before the run ends, if it takes a quarter longer than the time left.
 func expiresWithin(expires time.Time, left time.Duration) bool {
 	return !expires.IsZero() && time.Until(expires) < left+left/4
 }
@@ -113,5 +113,5 @@ type unverifiedProvider struct {
 	err error
 }
 
-// Observe implements [cloud.Provider].
+// Observe always returns the error with which verifying the cloud account failed. It never calls the cloud.
 func (u unverifiedProvider) Observe(context.Context) (*cloud.Observation, error) { return nil, u.err }

@@ -58,7 +58,7 @@ func TestAWSCredentialsThatMayExpireDuringTheRunAreWarnedOf(t *testing.T) {
 			t.Fatal(err)
 		}
 		var out strings.Builder
-		if warnOfCloudSession(t.Context(), &out, provider, 74*time.Minute); (out.Len() == 0) != (tt.want == "") || !strings.Contains(out.String(), tt.want) {
+		if warnIfAWSCredentialsMayExpire(t.Context(), &out, provider, 74*time.Minute); (out.Len() == 0) != (tt.want == "") || !strings.Contains(out.String(), tt.want) {
 			t.Errorf("token %q until %q: %q; want %q", tt.token, tt.expires, &out, tt.want)
 		}
 	}

@@ -84,7 +84,7 @@ func (d dryRun) print(w io.Writer, width int) {
 		fmt.Fprintf(w, "nothing to do: %s\n", d.Over)
 		return
 	case d.Refused != "": // which is the command's error
-		d.printChanged(w)
+		d.printChangedClusterFacts(w)
 		return
 	}
 	d.printHeadline(w)
@@ -124,7 +124,7 @@ func (d dryRun) printReadiness(w io.Writer) {
 			fmt.Fprintln(w, describeCheck(reconcile.PreviewGate{GateResult: c}))
 		}
 	}
-	d.printChanged(w)
+	d.printChangedClusterFacts(w)
 	for _, f := range d.Failing {
 		fmt.Fprintf(w, "failing   %s\n", f)
 	}
@@ -142,7 +142,7 @@ func (d dryRun) printReadiness(w io.Writer) {
 	}
 }
 
-func (d dryRun) printChanged(w io.Writer) {
+func (d dryRun) printChangedClusterFacts(w io.Writer) {
 	for _, line := range d.Changed {
 		fmt.Fprintf(w, "changed   %s\n", line)
 	}

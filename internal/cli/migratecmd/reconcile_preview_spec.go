@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
-// addSpecDiffs sets the SpecDiff of each step that edits the spec. A lab has no spec in its store.
+// addSpecDiffs sets the SpecDiff of each step that edits the spec. It skips labs (simulated clusters): they store none.
 func addSpecDiffs(ctx context.Context, p *reconcile.Preview, cfg reconcile.Config) error {
 	if cfg.Plan.Problem.Via == plan.Lab || len(p.Steps) == 0 {
 		return nil

@@ -15,7 +15,7 @@ const nothingChanged = "Nothing was changed."
 
 // verdict returns the last line of a dry run, and whether the run can start.
 func (d dryRun) verdict() (line string, ready bool) {
-	tally := d.tallyChecks()
+	tally := d.countChecksByVerdict()
 	if problems := d.problems(tally); len(problems) > 0 {
 		return fmt.Sprintf("Not ready: %s. %s", strings.Join(problems, ", "), nothingChanged), false
 	}
@@ -32,7 +32,7 @@ func (d dryRun) verdict() (line string, ready bool) {
 // checkTally counts the results of checks.
 type checkTally struct{ passed, notYet, failed, unknown int }
 
-func (d dryRun) tallyChecks() (t checkTally) {
+func (d dryRun) countChecksByVerdict() (t checkTally) {
 	var all []reconcile.PreviewGate
 	for _, c := range d.Checks {
 		all = append(all, reconcile.PreviewGate{GateResult: c})

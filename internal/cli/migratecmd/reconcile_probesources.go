@@ -30,7 +30,7 @@ func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.
 		return nil, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}, {ProbeSource: "workers", Why: err.Error()}}
 	}
 	workers, noWorkers := r.workerProbeSources(api.Rest, seen)
-	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.apiName(), balancerTargets(seen), r.flags.probeEvery)
+	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.internalAPIHostname(), balancerTargets(seen), r.flags.probeEvery)
 	if err != nil {
 		console.Warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
 		return workers, slices.Concat(missing, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}}, noWorkers)
@@ -38,7 +38,7 @@ func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.
 	return append([]probe.ProbeSource{operator}, workers...), append(missing, noWorkers...)
 }
 
-func (r liveCluster) apiName() string { return kops.APIInternalPrefix + r.spec.Name }
+func (r liveCluster) internalAPIHostname() string { return kops.APIInternalPrefix + r.spec.Name }
 
 func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.CloudTimeout)
@@ -57,7 +57,7 @@ func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observa
 		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: err.Error()}}
 	}
 	targets := append([]probe.Target{{Path: probe.ByName, Port: 443}}, preferPrivate(balancerTargets(seen))...)
-	args := probesource.Args(r.apiName(), targets, r.flags.probeEvery)
+	args := probesource.Args(r.internalAPIHostname(), targets, r.flags.probeEvery)
 	membership := &probesource.Membership{Observe: r.observeCloud}
 	for _, g := range r.spec.GroupsOf(cluster.RoleNode) {
 		workers := probesource.NewWorkers(probesource.Config{Client: client, Group: g.Name, Membership: membership, Image: r.flags.probeImage, Args: args})

@@ -93,7 +93,7 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 	return specchange.AfterRollback(file.Plan, stepsKept(file, past.status), now)
 }
 
-// stepsKept returns how many steps of a plan are in effect once its run ends.
+// stepsKept returns how many steps of a plan remain applied once its run ends: all, or fewer after a rollback or abort.
 func stepsKept(file plan.File, at reconcile.Status) int {
 	switch at.Pass.Direction {
 	case journal.Back:

@@ -86,11 +86,11 @@ func (v statusView) toJSON() statusOutput {
 	return out
 }
 
-// print prints the state first, and the commands last.
+// print writes a migration's status for people: its state first, and the commands to type next last.
 func (v statusView) print(w io.Writer) {
 	fmt.Fprintf(w, "%s\n\n", v.Summary())
 	var rows reconcile.Rows
-	v.addRun(&rows)
+	v.addRunAndLockRows(&rows)
 	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
 		v.addRequests(&rows)
 		resume := ""
@@ -102,10 +102,10 @@ func (v statusView) print(w io.Writer) {
 		}
 		rows = append(rows, prompt.Lines(v.at.args, resume)...)
 	} else {
-		v.addStep(&rows)
+		v.addCurrentStepRows(&rows)
 		v.addRequests(&rows)
 		rows = append(rows, "")
-		v.addCommands(&rows)
+		v.addSuggestedCommandRows(&rows)
 	}
 	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
 }
@@ -118,7 +118,7 @@ func (v statusView) hasStaleLock() bool { return v.at.status.Lock.Held(v.AsOf) &
 
 func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.status.Pass.Direction) }
 
-func (v statusView) addRun(rows *reconcile.Rows) {
+func (v statusView) addRunAndLockRows(rows *reconcile.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
 	rows.Add("Run", fmt.Sprintf("%s of %s, %s -> %s", st.Run, st.Cluster, plan.DNSMode(p.From), plan.DNSMode(p.To)))
 	switch owner := console.Cell(st.Lock.Owner); {
@@ -143,7 +143,7 @@ func (v statusView) addRun(rows *reconcile.Rows) {
 	rows.Add("Temporary", temporary...)
 }
 
-func (v statusView) addStep(rows *reconcile.Rows) {
+func (v statusView) addCurrentStepRows(rows *reconcile.Rows) {
 	add := func(label, text string) {
 		if text != "" {
 			rows.Add(label, console.Cell(text))
@@ -193,7 +193,7 @@ func (v statusView) addRequests(rows *reconcile.Rows) {
 	}
 }
 
-func (v statusView) addCommands(rows *reconcile.Rows) {
+func (v statusView) addSuggestedCommandRows(rows *reconcile.Rows) {
 	st, args := v.at.status, v.at.args
 	if v.State == journal.StateStopped {
 		rows.Add("inspect", "muster journal "+args)
@@ -257,7 +257,7 @@ func (v statusView) availableRollback() (plan.PlannedRollback, bool) {
 	return all[i], true
 }
 
-// kopsBeforeArg returns the flag that a rollback needs and the run does not remember; usually empty.
+// kopsBeforeArg returns " --kops-before KOPS" if the rollback needs the old kOps binary and the run has not saved it.
 func (v statusView) kopsBeforeArg(rollback plan.PlannedRollback) string {
 	remembered := func(flag string) bool { return strings.Contains(v.flags.resumeArgs, " --"+flag+" ") }
 	runsKops := v.at.record.Plan.Problem.Via == plan.Kops || remembered(terraformFlag)

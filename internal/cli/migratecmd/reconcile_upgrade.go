@@ -47,7 +47,7 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 	return nil
 }
 
-// describeBlockers returns the refusal that the blockers make.
+// describeBlockers returns the message that the migration cannot start, with a line for each blocker of the upgrade.
 func (o *reconcileOptions) describeBlockers() string {
 	lines := make([]string, len(o.upgrade.Blockers))
 	for i, f := range o.upgrade.Blockers {

@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
-// NewTerraform returns muster terraform.
+// NewTerraform returns the muster terraform command, which prints a step's -target flags and checks saved plans.
 func NewTerraform(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "terraform",

@@ -51,7 +51,7 @@ It prints resource addresses, and never a resource's values.
 				return err
 			}
 			in.step.Allow = allow
-			result, err := checkSavedPlan(cmd.Context(), s, in, args[len(args)-1])
+			result, err := checkTerraformPlanAgainstStep(cmd.Context(), s, in, args[len(args)-1])
 			if err != nil {
 				return err
 			}
@@ -64,7 +64,7 @@ It prints resource addresses, and never a resource's values.
 	return cmd
 }
 
-func checkSavedPlan(ctx context.Context, s console.Streams, in stepInput, file string) (result terraform.Result, err error) {
+func checkTerraformPlanAgainstStep(ctx context.Context, s console.Streams, in stepInput, file string) (result terraform.Result, err error) {
 	if in.step.ID == "" {
 		if in.step.ID, err = currentStep(in.run); err != nil {
 			return result, err
@@ -112,7 +112,7 @@ func hasBegun(run reconcile.Status, id plan.StepID) bool {
 	return at >= 0 && (at < run.Pass.Done || at == run.Pass.Done && run.Begun)
 }
 
-// printCheck prints the verdict, and returns a refusal if there are problems.
+// printCheck prints whether a saved Terraform plan is safe to apply, as text or JSON, and returns an error if not.
 func printCheck(s console.Streams, r terraform.Result, output string) error {
 	safe := len(r.Problems) == 0
 	if output == "json" {

@@ -35,9 +35,9 @@ Without --step it lists every resource with its step.
 				return err
 			}
 			if f.step == "" {
-				return printAssignments(s, in, f.output)
+				return printResourcesByStep(s, in, f.output)
 			}
-			return printTargets(s, in, f.output)
+			return printTerraformTargetFlags(s, in, f.output)
 		},
 	}
 	f.addTo(cmd)
@@ -45,7 +45,7 @@ Without --step it lists every resource with its step.
 	return cmd
 }
 
-func printTargets(s console.Streams, in stepInput, output string) error {
+func printTerraformTargetFlags(s console.Streams, in stepInput, output string) error {
 	targets, err := in.dir.Targets(in.step)
 	if err != nil {
 		return console.UsageError{Err: err}
@@ -65,7 +65,7 @@ func printTargets(s console.Streams, in stepInput, output string) error {
 	return nil
 }
 
-func printAssignments(s console.Streams, in stepInput, output string) error {
+func printResourcesByStep(s console.Streams, in stepInput, output string) error {
 	all, err := in.dir.Assign(in.step)
 	if err != nil {
 		return console.UsageError{Err: err}

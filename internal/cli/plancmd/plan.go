@@ -38,7 +38,7 @@ type planOptions struct {
 	specChanges cmdflags.SpecChanges
 }
 
-// NewPlan returns muster plan.
+// NewPlan returns the muster plan command, which finds and prints a safe order of migration steps.
 func NewPlan(s console.Streams) *cobra.Command {
 	var (
 		o       planOptions
@@ -61,7 +61,7 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
   muster plan -f cluster.yaml --why-not 'roll control plane first'
   muster plan -f cluster.yaml -o plan.html
   muster plan -f cluster.yaml --spec-changes
-` + whyNotHelp() + "\n" + console.ExitCodes,
+` + helpForWhyNotFlag() + "\n" + console.ExitCodes,
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(files) == 0 {
@@ -112,7 +112,7 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 	o.planFlags.AddTo(cmd)
 }
 
-func whyNotHelp() string {
+func helpForWhyNotFlag() string {
 	var b strings.Builder
 	b.WriteString("\n--why-not takes 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP',\nwhere STEP is a step's ID, or one of these orders:\n")
 	var rows [][]string
@@ -125,7 +125,7 @@ func whyNotHelp() string {
 
 // plannerOptions validates the flags, and returns the options for the planner.
 func (o *planOptions) plannerOptions() (plan.Options, error) {
-	a, err := o.planFlags.Ask(cluster.DNSMode(o.to))
+	a, err := o.planFlags.Options(cluster.DNSMode(o.to))
 	switch {
 	case !slices.Contains([]cluster.DNSMode{cluster.Hybrid, cluster.None, cluster.Gossip}, a.To):
 		return a, console.Usagef("--to %q; want hybrid, none or gossip", o.to)
@@ -320,7 +320,7 @@ func (o *planOptions) printWhyNot(ctx context.Context, s console.Streams, f plan
 	return nil
 }
 
-// specChangesExpectation tells the reader of a plan about its spec changes.
+// specChangesExpectation returns a plan's note to repeat its spec edits in git or Terraform, if the spec is there.
 func specChangesExpectation(changes specchange.Changes) audit.Expectation {
 	return audit.Expectation{Topic: "Spec changes", Text: "the plan edits " + changes.Summary() + ". If you keep the spec in git or in " +
 		"terraform-provider-kops, change it there too, or the next kops replace or terraform apply undoes that. --spec-changes prints the change"}

@@ -42,7 +42,7 @@ kubeconfig is for this cluster, PodDisruptionBudgets are checked too.
 
 The plan file records the facts that it is based on. If they have changed,
 muster reconcile refuses to start the plan.
-` + whyNotHelp() + "\n" + console.ExitCodes,
+` + helpForWhyNotFlag() + "\n" + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := flags.ParseName(cmd, args); err != nil {
 				return err
@@ -85,7 +85,8 @@ muster reconcile refuses to start the plan.
 	return cmd
 }
 
-// inspectForPlan uses the API only if the kubeconfig leads to the cluster. Otherwise the checks that need it say so.
+// inspectForPlan gathers what the upgrade checks need into seen. It uses the API only if the kubeconfig leads to the
+// cluster. Otherwise the checks that need the API say so.
 func inspectForPlan(ctx context.Context, seen *observe.Cluster, via kube.Config) error {
 	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud}
 	api, err := c.SelectContext(ctx, via, "")

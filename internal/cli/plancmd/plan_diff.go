@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// printDiff implements --diff.
+// printDiff prints how now differs from the plan saved in the file of --diff, and returns an error if that is drift.
 func (o *planOptions) printDiff(ctx context.Context, s console.Streams, now plan.File) error {
 	data, err := s.ReadText(ctx, o.diff)
 	if err != nil {

@@ -20,7 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
-// NewJournal returns muster journal.
+// NewJournal returns the muster journal command, which shows every action, check and approval of a migration.
 func NewJournal(s console.Streams) *cobra.Command {
 	var f statestore.RunTarget
 	var run, output string
@@ -131,7 +131,6 @@ func entryText(e journal.Entry) string {
 	}
 }
 
-// joinNonEmpty joins the parts that are not empty.
 func joinNonEmpty(parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ": ")
 }

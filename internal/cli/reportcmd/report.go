@@ -28,7 +28,7 @@ import (
 // valid for a report.
 const signatureNamespace = "muster-report"
 
-// NewReport returns muster report.
+// NewReport returns the muster report command, which writes the report of a migration or verifies a signed one.
 func NewReport(s console.Streams) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "report",

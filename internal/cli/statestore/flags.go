@@ -29,7 +29,7 @@ type Flags struct {
 	Name  string // of the cluster
 }
 
-// AddTo gives a command the flags. The environment is their default, as in kOps.
+// AddTo adds --state and --name to a command. As in kOps, they default to KOPS_STATE_STORE and KOPS_CLUSTER_NAME.
 func (f *Flags) AddTo(cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.State, "state", os.Getenv("KOPS_STATE_STORE"), "`URL` of the state store: s3://, gs://, azureblob://, file:// (KOPS_STATE_STORE)")
 	cmd.Flags().StringVar(&f.Name, "name", os.Getenv("KOPS_CLUSTER_NAME"), "`cluster` name (KOPS_CLUSTER_NAME)")

@@ -63,7 +63,7 @@ func ObserveCloud(ctx context.Context, s console.Streams, c *observe.Cluster, ti
 	return nil
 }
 
-// Problem returns the planning problem for a cluster, and the facts that it is based on.
+// Problem returns the migration planner's input for an observed cluster, and the facts that it is based on.
 func Problem(seen *observe.Cluster, ask plan.Options) (plan.Problem, []plan.Fact, error) {
 	problem, facts, err := seen.Problem(ask)
 	if errors.Is(err, cloud.ErrUsage) {

@@ -30,8 +30,8 @@ type Proposal struct {
 	Writes []store.Write
 }
 
-// Check refuses what kOps would refuse, and what would leave nodes unable to reach the API. Problems that the cluster
-// already had are left to muster validate.
+// Check parses the proposed spec, and returns an error if kOps would refuse it or nodes could not reach the API.
+// Problems that the cluster already had are left to muster validate.
 func (p Proposal) Check() (*cluster.Cluster, error) {
 	now, err := p.Now.Parse()
 	if err != nil {
@@ -60,7 +60,7 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 		gossiped = was.UsesLegacyGossip(kops.Release136)
 	}
 	if now.UsesLegacyGossip(kops.Release136) && !gossiped {
-		return nil, refusedGossip(now.Name)
+		return nil, errWouldUseGossip(now.Name)
 	}
 	for _, f := range now.Refusals(now.DNSMode(r), r) {
 		if !accepted(f) && (p.Was != nil || !f.KopsAccepts) {
@@ -87,7 +87,7 @@ func (p Proposal) refuseUnknown(now *cluster.Cluster) error {
 	return nil
 }
 
-func refusedGossip(name string) error {
+func errWouldUseGossip(name string) error {
 	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, kops.Deadline().Refused)
 }
 

@@ -21,13 +21,13 @@ type RunTarget struct {
 	Dir string
 }
 
-// AddTo adds the flags to a command.
+// AddTo adds the flags that identify a cluster to a command: --state, --name, and --dir for a lab (simulated cluster).
 func (f *RunTarget) AddTo(cmd *cobra.Command) {
 	f.Flags.AddTo(cmd)
 	cmd.Flags().StringVar(&f.Dir, "dir", "", "the lab's `directory`, for a plan that runs on a lab")
 }
 
-// resolveCluster sets the cluster's name and state store from the arguments, or from the lab in --dir.
+// Resolve sets the cluster's name and state store from the arguments, or from the lab (simulated cluster) in --dir.
 func (f *RunTarget) Resolve(cmd *cobra.Command, args []string) error {
 	if f.Dir == "" {
 		return f.ParseName(cmd, args)
@@ -72,7 +72,7 @@ func (f *RunTarget) Current(ctx context.Context, st store.Store) (reconcile.Reco
 	return r, err
 }
 
-// readRun reads the named run, or the current one if run is empty.
+// Entries reads the journal of the named migration run; if run is empty, that of the current or last one.
 func (f *RunTarget) Entries(ctx context.Context, st store.Store, run string) (reconcile.Record, error) {
 	if run == "" {
 		return f.Current(ctx, st)
