@@ -62,7 +62,7 @@ func Parse(file string, data []byte) (*Cluster, error) {
 	return ParseAll(Source{Name: file, Data: data})
 }
 
-// ParseAll is like [Parse] for a manifest that is spread over several sources. Each error names its source.
+// ParseAll parses and validates a kOps Cluster and its InstanceGroups from several sources. Errors name their source.
 func ParseAll(sources ...Source) (*Cluster, error) {
 	r := &reader{sources: placeSources(sources), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	c := r.parse()

@@ -133,7 +133,6 @@ func (r *reader) readManifest(m *manifest) *Cluster {
 	return c
 }
 
-// readName reads metadata.name.
 func (r *reader) readName(root field, kind string) (name string, line int) {
 	f := root.at("metadata").at("name")
 	switch name = f.text(); {
@@ -166,7 +165,7 @@ func (r *reader) readCluster(root field) *Cluster {
 	azure := spec.at("cloudConfig").at("azure")
 	c.Place = Place{Project: spec.at("project").text(), Subscription: azure.at("subscriptionId").text(), ResourceGroup: azure.at("resourceGroupName").text()}
 	c.Place.Unverified = spec.at("cloudConfig").at("openstack").at("insecureSkipVerify").boolean()
-	c.VPCPodNetwork, c.StartupScript = vpcPodNetwork(networking), spec.at("cloudConfig").at("gceUseStartupScript").boolean()
+	c.VPCPodNetwork, c.StartupScript = cniWithVPCPodAddresses(networking), spec.at("cloudConfig").at("gceUseStartupScript").boolean()
 	c.Name, c.Line = r.readName(root, "Cluster")
 	if p := eitherSpelling(spec.at("networkCIDR"), networking.at("networkCIDR")).prefix(); p.IsValid() {
 		c.NetworkCIDRs = append(c.NetworkCIDRs, p)
@@ -192,7 +191,7 @@ func (r *reader) readCluster(root field) *Cluster {
 	return c
 }
 
-func vpcPodNetwork(networking field) string {
+func cniWithVPCPodAddresses(networking field) string {
 	switch {
 	case eitherSpelling(networking.at("amazonvpc"), networking.at("amazonVPC")).present():
 		return "Amazon VPC CNI"

@@ -17,7 +17,8 @@ type rules struct {
 	credentialsRemovedClouds []Cloud
 }
 
-// rulesOf returns the rules of a release line.
+// rulesOf returns how a kOps release treats gossip workers: which use a load balancer or kops-controller, or lose
+// credentials.
 func rulesOf(r kops.Release) rules {
 	switch {
 	case r.Has(kops.WorkersAlwaysGossip):

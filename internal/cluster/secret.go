@@ -49,17 +49,17 @@ func (s Secret) String() string {
 	return redacted
 }
 
-// Format writes what String gives, whatever the verb.
+// Format writes "redacted" instead of the value, whatever the verb; nothing if the secret is unset.
 func (s Secret) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, s.String()) }
 
-// MarshalJSON writes what String gives.
+// MarshalJSON returns "redacted" instead of the value; an empty string if the secret is unset.
 func (s Secret) MarshalJSON() ([]byte, error) { return json.Marshal(s.String()) }
 
-// MarshalText writes what String gives.
+// MarshalText returns "redacted" instead of the value; nothing if the secret is unset.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// MarshalYAML writes what String gives.
+// MarshalYAML returns "redacted" instead of the value; an empty string if the secret is unset.
 func (s Secret) MarshalYAML() (any, error) { return s.String(), nil }
 
-// LogValue logs what String gives.
+// LogValue returns "redacted" instead of the value; an empty string if the secret is unset.
 func (s Secret) LogValue() slog.Value { return slog.StringValue(s.String()) }

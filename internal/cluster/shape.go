@@ -35,7 +35,7 @@ type shape struct {
 	each   *shape            // of the values of a list, or of a mapping with any keys
 }
 
-// has reports whether the shape is a mapping with a field of this name.
+// has reports whether the schema s is that of a mapping with a field of this name.
 func (s *shape) has(name string) (ok bool) {
 	if s != nil {
 		_, ok = s.fields[name]
@@ -50,7 +50,7 @@ var documentShapes = sync.OnceValue(func() map[string]*shape {
 	return all.fields
 })
 
-// readShape parses the shape that follows a field name and returns the remaining words.
+// readShape parses one field's schema from words, such as :text, [] or a field list in (), and returns the other words.
 func readShape(words []string) (s *shape, rest []string) {
 	switch rest = words[1:]; words[0] {
 	case ":text":

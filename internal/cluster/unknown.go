@@ -54,7 +54,7 @@ func (r *reader) collectUnknownFields(c *Cluster, root field, kind, group string
 	r.checkShape(c, root.node, documentShapes()[kind], UnknownField{Group: group})
 }
 
-// checkShape checks a node against its shape. at carries the group and the path so far.
+// checkShape adds to c.Unknown the fields in n that do not fit the schema want. at has the group and the path so far.
 func (r *reader) checkShape(c *Cluster, n *yaml.Node, want *shape, at UnknownField) {
 	if n = resolve(n); n == nil || want == nil || len(c.Unknown) == maxUnknown {
 		return

@@ -44,7 +44,7 @@ type Rule struct {
 	Name string `json:"name,omitempty"` // its origin, such as a security group
 }
 
-// Allows reports whether a party may connect to a port of another.
+// Allows reports whether firewall rules let from, such as the workers, connect to a port of to: Yes, No or Unknown.
 func (n Network) Allows(from, to, protocol string, port int) Answer {
 	for _, r := range n.Rules {
 		if r.To == to && (r.Protocol == "all" || r.Protocol == protocol) && r.Low <= port && port <= r.High &&

@@ -41,8 +41,8 @@ func (e Evidence) NeedsBoothook() bool {
 	return e.Hosts == Rewritten || e.Hosts == Unknown && e.RunsBoothooks
 }
 
-// Combine weighs the sources. User-data overrides the image's setting, and a running node shows the outcome of both. The
-// node may be older than the user-data, though, so it does not overrule user-data that asks for a rewrite.
+// Combine decides whether cloud-init rewrites /etc/hosts. User-data overrides the image, and a running node shows the
+// outcome of both. The node may predate the user-data, so it does not overrule user-data that asks for a rewrite.
 func Combine(image Evidence, userData Hosts, node Evidence) Evidence {
 	const setting = "manage_etc_hosts in the user-data"
 	switch {

@@ -152,7 +152,7 @@ func Read(ctx context.Context, get Getter) (o Objects, err error) {
 	return o, nil
 }
 
-// ReadWithClaims is [Read], and also returns the NodeClaims.
+// ReadWithClaims returns Karpenter's EC2NodeClasses, NodePools and NodeClaims from the Kubernetes API.
 func ReadWithClaims(ctx context.Context, get Getter) (Objects, error) {
 	o, err := Read(ctx, get)
 	if err == nil {

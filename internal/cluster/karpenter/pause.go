@@ -17,11 +17,11 @@ var noDisruption = map[string]any{"nodes": "0"}
 // HasPauseAnnotation reports whether Muster has paused the NodePool and not resumed it.
 func (p NodePool) HasPauseAnnotation() bool { return p.Annotations[PausedAnnotation] != "" }
 
-// Paused reports whether Muster's budget is in effect. A NodePool that has only the annotation has had its budgets
-// overwritten since.
+// Paused reports whether Muster's disruption budget of 0 nodes is in effect. A NodePool that has only the pause
+// annotation has had its budgets overwritten since.
 func (p NodePool) Paused() bool { return p.HasPauseAnnotation() && p.pauseBudgetIndex() >= 0 }
 
-// pauseBudgetIndex returns the index of the last budget that is like Muster's, or -1. An earlier one is the operator's.
+// pauseBudgetIndex returns the index of the last disruption budget of 0 nodes, or -1. An earlier one is the operator's.
 func (p NodePool) pauseBudgetIndex() int {
 	for at, budget := range slices.Backward(p.Spec.Disruption.Budgets) {
 		if reflect.DeepEqual(budget, noDisruption) {
@@ -31,7 +31,7 @@ func (p NodePool) pauseBudgetIndex() int {
 	return -1
 }
 
-// PausePatch returns the merge patch that adds Muster's budget to a NodePool that is not paused.
+// PausePatch returns the merge patch that pauses a NodePool that is not paused, with a disruption budget of 0 nodes.
 func (p NodePool) PausePatch() map[string]any {
 	return p.budgetPatch("true", append(slices.Clone(p.Spec.Disruption.Budgets), noDisruption))
 }

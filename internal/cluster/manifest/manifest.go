@@ -67,7 +67,7 @@ type Manifest struct {
 	Groups  []Document
 }
 
-// New returns the manifest, or all errors in the configuration, joined.
+// New generates the kOps Cluster and InstanceGroup documents of a new cluster, or returns all errors in c, joined.
 func New(c Config) (*Manifest, error) {
 	c = c.withDefaults()
 	if err := c.validate(); err != nil {

@@ -100,7 +100,7 @@ func Edit(data []byte, changes ...Change) ([]byte, error) {
 		return append([]byte(plaintext.Mark), edited...), nil
 	}
 	for _, c := range changes {
-		edited, err := edit(data, c)
+		edited, err := applyChangeToText(data, c)
 		if err != nil {
 			return nil, err
 		}
@@ -109,7 +109,7 @@ func Edit(data []byte, changes ...Change) ([]byte, error) {
 	return data, nil
 }
 
-func edit(data []byte, c Change) ([]byte, error) {
+func applyChangeToText(data []byte, c Change) ([]byte, error) {
 	if len(c.path) == 0 {
 		return nil, &Error{Msg: "no field is named"}
 	}

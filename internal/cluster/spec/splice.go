@@ -104,7 +104,7 @@ func keyIndex(n *yaml.Node, key string) int {
 	return -1
 }
 
-// replacementFor returns the replacement for a change that apply accepted.
+// replacementFor returns the byte range and new text that make change c in the YAML source. c must be valid for it.
 func (s *source) replacementFor(root *yaml.Node, c Change) (replacement, error) {
 	at, rest := descend(root, c.path)
 	if c.remove {
@@ -118,7 +118,7 @@ func (s *source) replacementFor(root *yaml.Node, c Change) (replacement, error) 
 	value := nest(rest, c.value)
 	if text, ok := s.inlineText(at, value); ok {
 		from, to, err := s.extent(at, 0)
-		return replacement{from, to, text}, s.wrap(err, c.path)
+		return replacement{from, to, text}, s.wrapAsManualEditError(err, c.path)
 	}
 	done := c.path[:len(c.path)-len(rest)]
 	if len(done) == 0 {
@@ -217,7 +217,6 @@ func (s *source) renderEntry(step Step, value any, indent int) (string, error) {
 	return b.String(), nil
 }
 
-// insertEntry inserts an entry into a mapping or a list.
 func (s *source) insertEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
 	if parent.Kind == yaml.AliasNode || len(parent.Content) == 0 {
 		return replacement{}, s.errUnsupported(path, parent)
@@ -238,11 +237,11 @@ func (s *source) insertEntry(parent *yaml.Node, step Step, value any, path Path)
 	}
 	_, end, err := s.extent(last, parent.Column-1)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	text, err := s.renderEntry(step, value, parent.Column-1)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	at := s.afterLine(end)
 	if at == len(s.data) && at > 0 && s.data[at-1] != '\n' { // no newline at the end of the file
@@ -251,7 +250,6 @@ func (s *source) insertEntry(parent *yaml.Node, step Step, value any, path Path)
 	return replacement{at, at, text}, nil
 }
 
-// insertFlowEntry inserts an entry into a mapping or list in flow style.
 func (s *source) insertFlowEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
 	var entry any = map[string]any{step.Key: value}
 	if step.List {
@@ -263,7 +261,7 @@ func (s *source) insertFlowEntry(parent *yaml.Node, step Step, value any, path P
 	}
 	_, end, err := s.extent(parent.Content[len(parent.Content)-1], 0)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	return replacement{end, end, ", " + text[1:len(text)-1]}, nil
 }
@@ -304,11 +302,11 @@ func (s *source) rewriteEntry(parent *yaml.Node, step Step, value any, path Path
 	}
 	from, to, err := s.entryExtent(parent, step)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	text, err := s.renderEntry(step, value, parent.Column-1)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	return replacement{from, to, strings.TrimSpace(text)}, nil
 }
@@ -325,7 +323,7 @@ func (s *source) removeEntry(root, parent *yaml.Node, path Path) (replacement, e
 	}
 	from, to, err := s.entryExtent(parent, step)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	if s.indentOnly(from) {
 		return replacement{s.lines[s.lineOf(from)-1], s.afterLine(to), ""}, nil
@@ -354,14 +352,14 @@ func (s *source) removeOnlyEntry(root, parent *yaml.Node, path Path) (replacemen
 	}
 	from, to, err := s.entryExtent(parent, step)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	if field.List || isFlow(above) || above.Kind != yaml.MappingNode || !s.indentOnly(from) {
 		return s.rewriteEntry(above, field, empty, path)
 	}
 	_, key, err := s.extent(above.Content[keyIndex(above, field.Key)], 0)
 	if err != nil {
-		return replacement{}, s.wrap(err, path)
+		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
 	colon := key + bytes.IndexByte(s.data[key:], ':') + 1
 	between := s.data[colon:s.lines[s.lineOf(from)-1]]
@@ -372,7 +370,7 @@ func (s *source) errUnsupported(path Path, n *yaml.Node) error {
 	return &Error{Path: path.String(), Line: n.Line, Msg: "uses YAML syntax that muster cannot edit; change it in an editor"}
 }
 
-func (s *source) wrap(err error, path Path) error {
+func (s *source) wrapAsManualEditError(err error, path Path) error {
 	if err == nil {
 		return nil
 	}

@@ -66,7 +66,7 @@ func Clusters(ctx context.Context, s Store) ([]string, error) {
 	return clusters, nil
 }
 
-// Read reads a cluster's spec, its groups and the version of kOps. For a missing cluster it returns a [*Fault] that wraps
+// Read reads a cluster's spec, its groups and the version of kOps. For a missing cluster it returns a [*Error] that wraps
 // [ErrNotFound].
 func Read(ctx context.Context, s Store, name string) (*Cluster, error) {
 	if err := CheckKey(name); err != nil || strings.Contains(name, "/") {

@@ -114,7 +114,7 @@ func CheckKey(key string) error {
 	return nil
 }
 
-// CheckPrefix is [CheckKey] for the prefixes of List and Names, which may be empty.
+// CheckPrefix returns an error unless prefix, as passed to List and Names, is empty or a valid object key.
 func CheckPrefix(prefix string) error {
 	if prefix == "" {
 		return nil

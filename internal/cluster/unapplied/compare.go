@@ -18,9 +18,9 @@ type comparison struct {
 	changes []Change
 }
 
-func (c *comparison) add(field string, kind Kind, from, to string) {
+func (c *comparison) recordChange(field string, kind Kind, from, to string) {
 	change := Change{Group: c.group, Field: humanize.Short(field), Kind: kind}
-	if isPrintable(field, from) && isPrintable(field, to) {
+	if isValueSafeToShow(field, from) && isValueSafeToShow(field, to) {
 		change.From, change.To = from, to
 	}
 	c.changes = append(c.changes, change)
@@ -30,7 +30,7 @@ func (c *comparison) add(field string, kind Kind, from, to string) {
 // (v1.36.2:upup/pkg/fi/loader/options_loader.go, iterate), so each must be in what it wrote.
 func (c *comparison) compare(field string, want, applied upgrade.Field) {
 	switch {
-	case isIgnored(field):
+	case isExcludedFromComparison(field):
 	case !want.IsSet():
 		c.findRemoved(field, applied)
 	case want.Text() != "":
@@ -46,16 +46,16 @@ func (c *comparison) compareScalars(field string, want, applied upgrade.Field) {
 	switch to, from := want.Text(), applied.Text(); {
 	case from == "" && (want.IsFalse() || to == "0"): // kOps omits most zero values
 	case from == "":
-		c.add(field, Added, "", to)
+		c.recordChange(field, Added, "", to)
 	case want.IsTrue() && applied.IsTrue(), want.IsFalse() && applied.IsFalse(), isSameValue(field, to, from):
 	default:
-		c.add(field, Changed, from, to)
+		c.recordChange(field, Changed, from, to)
 	}
 }
 
 func (c *comparison) compareObjects(field string, want, applied upgrade.Field) {
 	if !applied.IsSet() && isChoice(field) {
-		c.add(field, Added, "", "")
+		c.recordChange(field, Added, "", "")
 		return
 	}
 	if hasNoDefault(field) && len(applied.Items()) > 0 { // want is an empty list
@@ -74,11 +74,11 @@ func (c *comparison) compareObjects(field string, want, applied upgrade.Field) {
 // findRemoved adds the parts of an applied value that cannot be defaults.
 func (c *comparison) findRemoved(field string, applied upgrade.Field) {
 	switch {
-	case isIgnored(field):
+	case isExcludedFromComparison(field):
 	case hasNoDefault(field) && len(applied.Items()) > 0:
 		c.compareLists(field, nil, applied.Items())
 	case hasNoDefault(field) && applied.IsSet():
-		c.add(field, Removed, "", "")
+		c.recordChange(field, Removed, "", "")
 	default:
 		for key, value := range applied.Entries() {
 			c.findRemoved(field+"."+key, value)
@@ -99,11 +99,11 @@ func (c *comparison) compareLists(field string, want, applied []upgrade.Field) {
 	}
 	switch {
 	case len(applied) == 0:
-		c.add(field, Added, "", "")
+		c.recordChange(field, Added, "", "")
 	case len(want) == 0:
-		c.add(field, Removed, "", "")
+		c.recordChange(field, Removed, "", "")
 	case len(want) != len(applied) || len(inner.changes) > 0:
-		c.add(field, Changed, "", "")
+		c.recordChange(field, Changed, "", "")
 	}
 }
 
@@ -113,12 +113,12 @@ func (c *comparison) compareNamed(field string, want, applied []upgrade.Field) {
 		if i := indexOfName(applied, nameOf(item)); i >= 0 {
 			c.compare(at, item, applied[i])
 		} else {
-			c.add(at, Added, "", "")
+			c.recordChange(at, Added, "", "")
 		}
 	}
 	for _, item := range applied {
 		if indexOfName(want, nameOf(item)) < 0 {
-			c.add(field+"["+nameOf(item)+"]", Removed, "", "")
+			c.recordChange(field+"["+nameOf(item)+"]", Removed, "", "")
 		}
 	}
 }

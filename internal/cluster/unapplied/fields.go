@@ -44,7 +44,7 @@ var freeMaps = []string{"spec.additionalPolicies.", "spec.cloudLabels.", "spec.e
 
 var itemName = regexp.MustCompile(`\[[^]]*\]`)
 
-func isIgnored(field string) bool {
+func isExcludedFromComparison(field string) bool {
 	if strings.Contains(field, "[") {
 		field = itemName.ReplaceAllString(field, "[]")
 	}
@@ -69,7 +69,7 @@ var (
 	plainValue      = regexp.MustCompile(`^[\w./:+*,-]{0,120}$`)
 )
 
-func isPrintable(field, value string) bool {
+func isValueSafeToShow(field, value string) bool {
 	return value == "" || value == "true" || value == "false" ||
 		publicField.MatchString(field) && !userDefinedKeys.MatchString(field) && plainValue.MatchString(value)
 }

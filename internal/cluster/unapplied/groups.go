@@ -26,7 +26,7 @@ func CompareGroups(groups []upgrade.Group, nodeConfigs map[string][]byte, seen *
 		delete(built, g.Name)
 		// Older releases write no node configurations, and none writes one for a bastion.
 		if !configured && !exists && len(nodeConfigs) > 0 && (g.Spec.At("role").Text() != "Bastion" || hasAllGroups(seen)) {
-			found.add("", Added, "", "")
+			found.recordChange("", Added, "", "")
 		}
 		if exists && seen.Cloud == cluster.AWS && inCloud.ID != "" {
 			found.compareScalingGroup(g.Spec, inCloud)
@@ -66,7 +66,7 @@ func (c *comparison) compareScalingGroup(spec upgrade.Field, built cloud.Group) 
 		{"spec.minSize", strconv.Itoa(built.Min), spec.At("minSize").Text()},
 	} {
 		if f.applied != "" && f.want != "" && f.applied != f.want {
-			c.add(f.field, Changed, f.applied, f.want)
+			c.recordChange(f.field, Changed, f.applied, f.want)
 		}
 	}
 }
@@ -92,7 +92,7 @@ func (c *comparison) compareNodeConfig(spec upgrade.Field, nodeConfig []byte) {
 	applied := kubelet.At("taints").Items()
 	for _, taint := range spec.At("taints").Items() {
 		if !slices.ContainsFunc(applied, func(a upgrade.Field) bool { return a.Text() == taint.Text() }) {
-			c.add("spec.taints", Changed, "", "")
+			c.recordChange("spec.taints", Changed, "", "")
 			return
 		}
 	}

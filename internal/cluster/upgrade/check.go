@@ -64,7 +64,7 @@ func (p Problem) String() string {
 	return p.Where() + ": " + p.Why
 }
 
-// Same reports whether q is the same difference in the same object, perhaps found for another release.
+// Same reports whether p and q are the same upgrade problem in the same object, perhaps found for another kOps release.
 func (p Problem) Same(q Problem) bool { return p.ID == q.ID && p.Group == q.Group }
 
 // Commands returns the commands that fix the problem in the named cluster, for the kOps that the cluster has.
@@ -100,7 +100,7 @@ func (s Spec) UpdateCommands(name string) []string {
 // Check returns the problems of a spec if the given release updates it: the differences introduced from kOps 1.35 up to
 // that release, one problem for each difference and object.
 //
-// It does not check the DNS mode ([cluster.Cluster.Refusals]), the Kubernetes version ([Runs]) or operating systems
+// It does not check the DNS mode ([cluster.Cluster.Refusals]), the Kubernetes version ([kops.Runs]) or operating systems
 // ([OS.SupportedBy]).
 func Check(s Spec, release kops.Release) []Problem {
 	var all []Problem
@@ -109,7 +109,7 @@ func Check(s Spec, release kops.Release) []Problem {
 			continue
 		}
 		for _, m := range d.find(subject{s, release}) {
-			p := d.problem(m, release)
+			p := d.toUpgradeProblem(m, release)
 			if at := slices.IndexFunc(all, p.Same); at >= 0 {
 				all[at].Fields, all[at].Edit = lists.Union(all[at].Fields, p.Fields), lists.Union(all[at].Edit, p.Edit)
 			} else {
@@ -134,7 +134,7 @@ type difference struct {
 	source string
 }
 
-func (d difference) problem(m match, release kops.Release) Problem {
+func (d difference) toUpgradeProblem(m match, release kops.Release) Problem {
 	p := Problem{
 		ID: d.id, Since: d.since, Kind: d.kind, Group: m.group, Why: "kOps " + release.String() + " " + d.why, Fix: d.fix + m.detail,
 		Edit: m.edit, Roll: d.roll, Source: d.source,

@@ -14,7 +14,7 @@ var differences = slices.Concat(since135, since136, since137)
 
 var since135 = []difference{
 	{
-		id: "pod-infra-image", since: kops.Release135, kind: Refused, find: podInfraImage,
+		id: "pod-infra-image", since: kops.Release135, kind: Refused, find: findPodInfraContainerImage,
 		why:    "refuses this field",
 		fix:    "remove it; to keep a pause image of your own, then set spec.containerd.sandboxImage with kOps 1.35 or newer",
 		source: "v1.35.1:pkg/apis/kops/validation/validation.go:920",
@@ -38,7 +38,7 @@ var since135 = []difference{
 		source: "v1.35.1:util/pkg/vfs/context.go:493",
 	},
 	{
-		id: "group-pod-infra-image", since: kops.Release135, kind: Changes, find: inEachGroup(groupPodInfraImage),
+		id: "group-pod-infra-image", since: kops.Release135, kind: Changes, find: inEachGroup(findGroupPodInfraContainerImage),
 		why:    "ignores this field",
 		fix:    "set spec.containerd.sandboxImage if nodes cannot pull the default pause image",
 		source: "v1.35.1:pkg/model/components/containerd.go:71",
@@ -59,7 +59,7 @@ var since136 = []difference{
 		source: "v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:989",
 	},
 	{
-		id: "file-addon", since: kops.Release136, kind: Refused, find: inEachItem("addons", fileAddon),
+		id: "file-addon", since: kops.Release136, kind: Refused, find: inEachItem("addons", findAddonWithFileURL),
 		why:    "refuses file:// add-on manifests",
 		fix:    "remove the entry, which leaves the add-on running; to have kOps keep updating it, copy its files to the state store and list that URL instead",
 		source: "v1.36.2:pkg/apis/kops/validation/validation.go:184",
@@ -95,19 +95,19 @@ var since136 = []difference{
 		source: "v1.36.2:pkg/nodemodel/wellknownassets/runc.go:41",
 	},
 	{
-		id: "karpenter-size", since: kops.Release136, kind: Refused, find: inEachKarpenterGroup(sizeNotPositive),
+		id: "karpenter-size", since: kops.Release136, kind: Refused, find: inEachKarpenterGroup(nonPositiveMinOrMaxSize),
 		why:    "refuses a size of 0 for a Karpenter group",
 		fix:    "remove it: without minSize and maxSize, Karpenter scales the group from zero",
 		source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:332",
 	},
 	{
-		id: "karpenter-static-gate", since: kops.Release136, kind: Refused, find: inEachKarpenterGroup(staticWithoutGate),
+		id: "karpenter-static-gate", since: kops.Release136, kind: Refused, find: inEachKarpenterGroup(minSizeWithoutStaticCapacityGate),
 		why:    "refuses minSize for a Karpenter group unless spec.karpenter.featureGates has StaticCapacity=true",
 		fix:    "remove it, so that Karpenter keeps scaling the group",
 		source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:349",
 	},
 	{
-		id: "karpenter-role", since: kops.Release136, kind: Refused, find: inEachKarpenterGroup(notAWSWorkers),
+		id: "karpenter-role", since: kops.Release136, kind: Refused, find: inEachKarpenterGroup(karpenterGroupNotAWSWorkers),
 		why:    "accepts Karpenter only for instance groups of role Node on AWS",
 		fix:    "remove it, so that kOps creates the group's instances",
 		source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:326",
@@ -137,13 +137,13 @@ var since136 = []difference{
 		source: "v1.36.2:nodeup/pkg/model/kubelet.go:519",
 	},
 	{
-		id: "etcd-manager-image", since: kops.Release136, kind: Breaks, find: inEachItem("etcdClusters", managerWithoutGoRunner),
+		id: "etcd-manager-image", since: kops.Release136, kind: Breaks, find: inEachItem("etcdClusters", etcdManagerImageBeforeGoRunner),
 		why:    "starts etcd-manager with /go-runner, which images before v3.0." + firstGoRunnerImage + " do not have: etcd does not start on a new control-plane node",
 		fix:    "remove it, so that kOps chooses the image",
 		source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
 	},
 	{
-		id: "etcd-manager-custom-image", since: kops.Release136, kind: Unknown, find: inEachItem("etcdClusters", managerOfUnknownAge),
+		id: "etcd-manager-custom-image", since: kops.Release136, kind: Unknown, find: inEachItem("etcdClusters", undatedEtcdManagerImage),
 		why:    "needs /go-runner in this image, or etcd does not start",
 		fix:    "build it from etcd-manager v3.0." + firstGoRunnerImage + " or newer",
 		source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
@@ -247,7 +247,7 @@ var since137 = []difference{
 		source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",
 	},
 	{
-		id: "karpenter-excluded-types", since: kops.Release137, kind: Refused, find: inEachKarpenterGroup(invalidExclusions),
+		id: "karpenter-excluded-types", since: kops.Release137, kind: Refused, find: inEachKarpenterGroup(invalidExcludedInstanceTypes),
 		why:    "refuses this pattern for a Karpenter group",
 		fix:    "name instance types such as m5.large, or families such as m5.*",
 		source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",

@@ -29,7 +29,7 @@ func azureURLWithoutAccount(s subject) []match {
 	return base.when(azure && strings.Count(strings.Trim(rest, "/"), "/") < 2)
 }
 
-// everyClusterOn is the condition of a difference that depends on nothing but the cloud.
+// everyClusterOn returns an upgrade check that matches every cluster on cloud c, whatever else its spec has.
 func everyClusterOn(c cluster.Cloud) func(subject) []match {
 	return func(s subject) []match { return match{}.when(s.isOnCloud(c)) }
 }
@@ -39,12 +39,12 @@ func kubernetesNewerThanKops(s subject) []match {
 	return version.when(parseSemver(version.Text()).atLeast(1, int(s.release)+1))
 }
 
-func fileAddon(s subject, addon match) []match {
+func findAddonWithFileURL(s subject, addon match) []match {
 	isFile := func(addon Field) bool { return strings.HasPrefix(addon.At("manifest").Text(), "file://") }
 	m := addon.at("manifest")
 	// kops edit cannot remove one element of a list.
 	if addons := s.field("addons"); !slices.ContainsFunc(addons.Items(), func(a Field) bool { return !isFile(a) }) {
-		m = m.withFlags(addons.withUnset().edit...)
+		m = m.withKopsEditFlags(addons.withUnset().edit...)
 	}
 	return m.when(isFile(addon.Field))
 }

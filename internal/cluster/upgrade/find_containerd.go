@@ -29,12 +29,12 @@ func (s subject) generatesConfig(g Group) (generates, forContainerd2 bool) {
 	return !s.effectiveField(g, "containerd", "configOverride").IsSet(), s.usesContainerd2(s.effectiveField(g, "containerd", "version"))
 }
 
-// withVersionUnset adds the flags that remove containerd's version and what goes with it.
+// withVersionUnset returns containerd.version with the kops edit flags that unset it, and runc and packages if set.
 func withVersionUnset(containerd match) match {
 	m := containerd.at("version").withUnset()
 	for _, key := range []string{"runc", "packages"} {
 		if other := containerd.at(key); other.IsSet() {
-			m = m.withFlags(other.withUnset().edit...)
+			m = m.withKopsEditFlags(other.withUnset().edit...)
 		}
 	}
 	return m
@@ -53,8 +53,8 @@ func containerdBefore21(s subject) (all []match) {
 	return all
 }
 
-// groupAheadOfContainerd relies on kOps choosing the binary by the cluster's version alone
-// (v1.36.2:pkg/nodemodel/wellknownassets/containerd.go:38).
+// groupAheadOfContainerd finds a group that is configured for containerd 2 but gets containerd 1, since kOps chooses
+// the binary by the cluster's version alone (v1.36.2:pkg/nodemodel/wellknownassets/containerd.go:38).
 func groupAheadOfContainerd(s subject, g Group) []match {
 	generates, forContainerd2 := s.generatesConfig(g)
 	installs1 := !s.usesImageContainerd(g) && !s.usesContainerd2(s.field("containerd", "version")) && !s.field("containerd", "packages").IsSet()
@@ -67,6 +67,7 @@ func (s subject) usesImageContainerd(g Group) bool {
 	return os.Distribution == Flatcar || os.Distribution == ContainerOS || s.effectiveField(g, "containerd", "skipInstall").IsTrue()
 }
 
+// containerdOfImage matches a group that runs its image's own containerd, if kOps relies on a recent containerd there.
 func containerdOfImage(s subject, g Group) []match {
 	generates, forContainerd2 := s.generatesConfig(g)
 	needsImageVolumes := s.release.Has(kops.ImageVolumes) && g.isControlPlane()
@@ -185,6 +186,7 @@ func additionsOfVersion2(s subject, g Group) (all []match) {
 	return all
 }
 
+// registryTLSWithMirrors finds configAdditions that set a registry's TLS next to registryMirrors, for containerd 1.
 func registryTLSWithMirrors(s subject, g Group) (all []match) {
 	generates, forContainerd2 := s.generatesConfig(g)
 	if !generates || forContainerd2 || !s.effectiveField(g, "containerd", "registryMirrors").IsSet() {

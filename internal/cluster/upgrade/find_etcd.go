@@ -60,13 +60,13 @@ func etcdManagerImageDate(image string) string {
 	return date
 }
 
-func managerWithoutGoRunner(_ subject, etcd match) []match {
+func etcdManagerImageBeforeGoRunner(_ subject, etcd match) []match {
 	image := etcd.at("manager", "image")
 	date := etcdManagerImageDate(image.Text())
 	return image.withUnset().when(date != "" && date < firstGoRunnerImage)
 }
 
-func managerOfUnknownAge(_ subject, etcd match) []match {
+func undatedEtcdManagerImage(_ subject, etcd match) []match {
 	image := etcd.at("manager", "image")
 	return image.when(image.Text() != "" && etcdManagerImageDate(image.Text()) == "")
 }

@@ -21,7 +21,7 @@ func inEachKarpenterGroup(find func(subject, Group) []match) func(subject) []mat
 	}
 }
 
-func sizeNotPositive(_ subject, g Group) (all []match) {
+func nonPositiveMinOrMaxSize(_ subject, g Group) (all []match) {
 	for _, size := range []match{g.field("minSize"), g.field("maxSize")} {
 		n, err := strconv.Atoi(size.Text())
 		all = append(all, size.withUnset().when(err == nil && n <= 0)...)
@@ -29,7 +29,7 @@ func sizeNotPositive(_ subject, g Group) (all []match) {
 	return all
 }
 
-func staticWithoutGate(s subject, g Group) []match {
+func minSizeWithoutStaticCapacityGate(s subject, g Group) []match {
 	gates := s.field("karpenter", "featureGates").Text()
 	enabled := gates == ""
 	for gate := range strings.SplitSeq(gates, ",") {
@@ -41,7 +41,7 @@ func staticWithoutGate(s subject, g Group) []match {
 	return g.field("minSize").withUnset().when(err == nil && size > 0 && !enabled)
 }
 
-func notAWSWorkers(s subject, g Group) []match {
+func karpenterGroupNotAWSWorkers(s subject, g Group) []match {
 	return g.field("manager").withUnset().when(!s.isOnCloud(cluster.AWS) || g.role() != "Node")
 }
 
@@ -87,7 +87,7 @@ func parseQuantity(text string) (float64, bool) {
 // exclusionPattern matches a family of instance types, or a label value.
 var exclusionPattern = lazyRegexp(`^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.\*|[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?)$`)
 
-func invalidExclusions(_ subject, g Group) []match {
+func invalidExcludedInstanceTypes(_ subject, g Group) []match {
 	m := g.field("mixedInstancesPolicy", "instanceRequirements", "excludedInstanceTypes")
 	return m.when(slices.ContainsFunc(m.Items(), func(f Field) bool { return !exclusionPattern().MatchString(strings.TrimSpace(f.Text())) }))
 }

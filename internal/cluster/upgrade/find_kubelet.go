@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-func podInfraImage(s subject) (all []match) {
+func findPodInfraContainerImage(s subject) (all []match) {
 	for _, kubelet := range []string{"kubelet", "masterKubelet"} {
 		m := s.field(kubelet, "podInfraContainerImage")
 		all = append(all, m.withUnset().when(m.Text() != "")...)
@@ -14,7 +14,7 @@ func podInfraImage(s subject) (all []match) {
 	return all
 }
 
-func groupPodInfraImage(_ subject, g Group) []match {
+func findGroupPodInfraContainerImage(_ subject, g Group) []match {
 	m := g.field("kubelet", "podInfraContainerImage")
 	return m.when(m.Text() != "")
 }
@@ -36,7 +36,7 @@ func malformedEvictionLists(s subject) (all []match) {
 	return all
 }
 
-// imageVolumesDisabled looks at the control plane's kubelet alone, since kOps's own entry there overrides spec.kubelet.
+// imageVolumesDisabled finds control-plane ImageVolume gates set to false. kOps overrides spec.kubelet's gate there.
 func imageVolumesDisabled(s subject) (all []match) {
 	kubelets := []match{s.field("masterKubelet")}
 	for _, g := range s.Groups {

@@ -32,15 +32,15 @@ func (g Group) field(keys ...string) match { return match{Field: g.Spec.At(keys.
 // at returns a field below m.
 func (m match) at(keys ...string) match { return match{Field: m.At(keys...), group: m.group} }
 
-// withSet adds the flag that gives the field a value.
+// withSet returns the matched spec field with a suggested fix: the kops edit flag that sets it to value.
 func (m match) withSet(value string) match {
-	return m.withFlags("--set=" + editPath(m.Path) + "=" + value)
+	return m.withKopsEditFlags("--set=" + editPath(m.Path) + "=" + value)
 }
 
-// withUnset adds the flag that removes the field.
-func (m match) withUnset() match { return m.withFlags("--unset=" + editPath(m.Path)) }
+// withUnset returns the matched spec field with a suggested fix: the kops edit flag that removes it.
+func (m match) withUnset() match { return m.withKopsEditFlags("--unset=" + editPath(m.Path)) }
 
-func (m match) withFlags(flags ...string) match {
+func (m match) withKopsEditFlags(flags ...string) match {
 	m.edit = slices.Concat(m.edit, flags)
 	return m
 }
@@ -58,7 +58,7 @@ func (m match) when(condition bool) []match {
 	return []match{m}
 }
 
-// everyCluster is the condition of a difference that depends on no field.
+// everyCluster always returns one empty match, for a change in kOps that affects every cluster whatever its spec.
 func everyCluster(subject) []match { return []match{{}} }
 
 // isSet is the condition that the Cluster object has a field.

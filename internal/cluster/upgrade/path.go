@@ -128,6 +128,7 @@ func (s Start) nextVersions(from, goal Versions) Versions {
 	return Versions{Kops: max(release, from.Kops), Kubernetes: minor}
 }
 
+// buildStage returns one stage of an upgrade path, with its kOps commands. first is what to do before the stage.
 func (s Start) buildStage(from, to Versions, first []Prerequisite) Stage {
 	stage := Stage{
 		KopsVersion: s.kopsPatch(to.Kops), KubernetesVersion: humanize.Short(s.Cluster.KubernetesVersion), First: first,

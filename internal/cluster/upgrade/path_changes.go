@@ -58,9 +58,9 @@ var requiredChanges = []pathChange{
 		text: "Set spec.serviceClusterIPRange to the range in use (kops get cluster CLUSTER --full -o yaml): kOps 1.28 no longer derives it from FIELD."},
 
 	// The API load balancer
-	{kubernetes: 19, when: certificateOnClassic, source: "v1.19.3" + validationGo + "228",
+	{kubernetes: 19, when: sslCertificateOnClassicELB, source: "v1.19.3" + validationGo + "228",
 		text: "Set spec.api.loadBalancer.class to Network in this stage, which replaces the load balancer: FIELD needs an NLB from Kubernetes 1.19 on."},
-	{kops: 27, once: true, when: overrideOnNetworkLoadBalancer, source: "v1.27.3:pkg/apis/kops/validation/aws.go:173",
+	{kops: 27, once: true, when: securityGroupOverrideOnNLB, source: "v1.27.3:pkg/apis/kops/validation/aws.go:173",
 		text: "Remove FIELD: kOps 1.27 to 1.31 refuse it for an NLB."},
 
 	// IAM, authentication and authorization
@@ -93,7 +93,7 @@ var requiredChanges = []pathChange{
 	{kops: 29, when: isDisabled("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855", text: "Remove FIELD: kOps refuses it."},
 
 	// Add-ons
-	{kops: 20, when: withoutCertManager(secureMetricsServer), source: "v1.20.3" + validationGo + "1322",
+	{kops: 20, when: withoutCertManager(metricsServerWithTLSVerification), source: "v1.20.3" + validationGo + "1322",
 		text: "Set spec.certManager.enabled or spec.metricsServer.insecure to true in this stage."},
 	{kops: 29, when: isDisabled("cloudConfig.awsEBSCSIDriver.enabled"), source: "v1.29.2:pkg/apis/kops/validation/aws.go:71",
 		text: "Remove FIELD: kOps 1.29 requires the EBS CSI driver. If you install it yourself, set managed to false."},
@@ -108,7 +108,7 @@ var requiredChanges = []pathChange{
 }
 
 // changedBehavior is what kOps accepts, and what can still break workloads or clients.
-var changedBehavior = markOnce([]pathChange{
+var changedBehavior = markOnlyForIntroducingStage([]pathChange{
 	{kubernetes: 12, when: etcdFields(isAbsent, "provider"), source: "v1.36.2:docs/etcd3-migration.md:31",
 		text: "Back up etcd and plan API downtime: this stage moves to etcd-manager, etcd 3 and TLS. See https://kops.sigs.k8s.io/etcd3-migration/."},
 	{kops: 19, when: onClouds(), source: notesOf + "1.19-NOTES.md:11",
@@ -116,11 +116,11 @@ var changedBehavior = markOnce([]pathChange{
 	{kops: 19, when: onClouds(cluster.AWS), source: notesOf + "1.19-NOTES.md:93",
 		text: "Launch templates replace launch configurations. With Terraform, follow https://kops.sigs.k8s.io/releases/1.19-notes/ first, or it may delete etcd's volumes."},
 	{kops: 19, when: onClouds(cluster.OpenStack), source: notesOf + "1.19-NOTES.md:26", text: "Remove a Cinder CSI plugin that you installed: kOps now installs one."},
-	{kubernetes: 20, when: defaultRuntime, source: "v1.20.3:pkg/model/components/defaults.go:40",
+	{kubernetes: 20, when: containerRuntimeUnset, source: "v1.20.3:pkg/model/components/defaults.go:40",
 		text: "Change pods that mount /var/run/docker.sock: containerd replaces Docker in this stage."},
 	{kops: 20, when: isEnabled("networking.calico.crossSubnet"), source: notesOf + "1.20-NOTES.md:33",
 		text: "Delete the Deployment kube-system/k8s-ec2-srcdst after this stage: Calico takes over its job."},
-	{kops: 22, when: nodeLocalDNSByDefault, source: notesOf + "1.22-NOTES.md:39",
+	{kops: 22, when: nodeLocalDNSForwardingUnset, source: notesOf + "1.22-NOTES.md:39",
 		text: "Set spec.kubeDNS.nodeLocalDNS.forwardToKubeDNS to true to keep today's behaviour: the default becomes false."},
 	{kops: 22, when: isPresent("target.terraform"), source: notesOf + "1.22-NOTES.md:99", text: "Upgrade to Terraform 0.15 or later."},
 	{kubernetes: 23, when: isPresent("addons"), source: notesOf + "1.22-NOTES.md:85",
@@ -133,9 +133,9 @@ var changedBehavior = markOnce([]pathChange{
 		text: "Convert cert-manager's resources to cert-manager.io/v1: this stage removes the older API versions."},
 	{kops: 24, when: withoutNFSPackage, source: notesOf + "1.24-NOTES.md:36",
 		text: "If pods mount NFS volumes, add nfs-common or nfs-utils to spec.packages of their instance groups: kOps no longer installs it."},
-	{kops: 26, when: terminationHandlerByDefault, source: notesOf + "1.26-NOTES.md:36",
+	{kops: 26, when: terminationHandlerModeUnset, source: notesOf + "1.26-NOTES.md:36",
 		text: "Set FIELD to false to keep the node termination handler's mode: the default becomes the mode with an SQS queue."},
-	{kubernetes: 27, when: defaultInstanceMetadata, source: notesOf + "1.27-NOTES.md:16",
+	{kubernetes: 27, when: metadataHTTPTokensUnset, source: notesOf + "1.27-NOTES.md:16",
 		text: "If pods use the node's IAM role, set spec.instanceMetadata of the instance groups: the default becomes IMDSv2 with a hop limit of 1."},
 	{kops: 29, when: networkLoadBalancer, source: notesOf + "1.29-NOTES.md:12",
 		text: "kOps creates a second API NLB, with a security group. After this stage, give clients its name and run kops update cluster --name CLUSTER --prune --yes."},
@@ -145,7 +145,7 @@ var changedBehavior = markOnce([]pathChange{
 		text: "Check that FIELD does not need crictl, nerdctl, ebtables, ethtool, socat or conntrack: kOps 1.34 and 1.35 stop installing them."},
 })
 
-func markOnce(changes []pathChange) []pathChange {
+func markOnlyForIntroducingStage(changes []pathChange) []pathChange {
 	for i := range changes {
 		changes[i].once = true
 	}

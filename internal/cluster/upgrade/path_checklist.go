@@ -23,11 +23,12 @@ type checklist struct {
 	systems map[string]OS // by instance group, after the stages so far
 }
 
+// newChecklist returns the changes in kOps to prepare for, which takeDue hands out to the stages of an upgrade path.
 func newChecklist(start Start) *checklist {
 	return &checklist{start: start, changes: slices.Concat(requiredChanges, changedBehavior), systems: start.Systems()}
 }
 
-// takeDue returns the prerequisites of the stage between two versions.
+// takeDue returns what to do before an upgrade stage, and removes it from the checklist. last marks the final stage.
 func (c *checklist) takeDue(from, to Versions, last bool) []Prerequisite {
 	due := c.replaceImages(from.Kops, to, last)
 	c.changes = slices.DeleteFunc(c.changes, func(change pathChange) bool {
@@ -43,7 +44,7 @@ func (c *checklist) takeDue(from, to Versions, last bool) []Prerequisite {
 	return slices.Concat(due, c.recentDifferences(from.Kops, to.Kops), c.skippedCilium(from.Kops, to.Kops))
 }
 
-// recentDifferences returns what [Check] knows to block the releases after from, up to to.
+// recentDifferences returns the spec's problems that [Check] says block an upgrade from one kOps release to the other.
 func (c *checklist) recentDifferences(from, to kops.Release) (due []Prerequisite) {
 	for _, p := range Check(c.start.Spec, to) {
 		if p.Kind.Blocks() && p.Since > from {

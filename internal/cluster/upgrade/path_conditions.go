@@ -15,7 +15,7 @@ type condition func(Start) []string
 // field returns the field of the cluster's spec at a dotted path.
 func (s Start) field(dotted string) Field { return s.Spec.Cluster.At(strings.Split(dotted, ".")...) }
 
-// fieldIf returns the field at a dotted path if a change applies.
+// fieldIf returns the one-element list "spec.<dotted>" if applies is true, and nil otherwise.
 func fieldIf(applies bool, dotted string) []string {
 	if !applies {
 		return nil
@@ -99,29 +99,29 @@ func withoutCertManager(c condition) condition {
 	}
 }
 
-func secureMetricsServer(s Start) []string {
+func metricsServerWithTLSVerification(s Start) []string {
 	return fieldIf(s.field("metricsServer.enabled").IsTrue() && !s.field("metricsServer.insecure").IsTrue(), "metricsServer")
 }
 
-// legacyIAM also matches a spec without spec.iam, unless its Kubernetes version shows that a kOps that refuses legacy
-// IAM has updated it.
+// legacyIAM returns spec.iam if the cluster uses legacy IAM permissions. A spec without spec.iam counts too, unless its
+// Kubernetes version shows that a kOps that refuses legacy IAM has updated it.
 func legacyIAM(s Start) []string {
 	minor, _ := s.Cluster.KubernetesMinor()
 	return fieldIf(s.field("iam.legacy").IsTrue() || !s.field("iam").IsSet() && minor < 20, "iam")
 }
 
-func certificateOnClassic(s Start) []string {
+func sslCertificateOnClassicELB(s Start) []string {
 	lb := s.field("api.loadBalancer")
 	return fieldIf(lb.At("sslCertificate").Text() != "" && lb.At("class").Text() != "Network", "api.loadBalancer.sslCertificate")
 }
 
-// networkLoadBalancer also holds for a Classic Load Balancer with a certificate, which an earlier stage replaces.
+// networkLoadBalancer matches an API behind an NLB, or a Classic ELB with a certificate: an earlier stage replaces it.
 func networkLoadBalancer(s Start) []string {
-	network := s.field("api.loadBalancer.class").Text() == "Network" || len(certificateOnClassic(s)) > 0
+	network := s.field("api.loadBalancer.class").Text() == "Network" || len(sslCertificateOnClassicELB(s)) > 0
 	return fieldIf(s.Cluster.Cloud == cluster.AWS && network, "api.loadBalancer")
 }
 
-func overrideOnNetworkLoadBalancer(s Start) []string {
+func securityGroupOverrideOnNLB(s Start) []string {
 	const dotted = "api.loadBalancer.securityGroupOverride"
 	return fieldIf(s.field(dotted).IsSet() && len(networkLoadBalancer(s)) > 0, dotted)
 }
@@ -139,11 +139,11 @@ var usesDocker = anyOf(fieldsWhere(equalTo("docker"), "containerRuntime"), isPre
 
 var basicAuth = anyOf(isPresent("kubeAPIServer.basicAuthFile"), isDisabled("kubeAPIServer.disableBasicAuth"))
 
-func defaultRuntime(s Start) []string {
+func containerRuntimeUnset(s Start) []string {
 	return fieldIf(!s.field("containerRuntime").IsSet() && !s.field("docker").IsSet(), "containerRuntime")
 }
 
-// derivedServiceRange holds if the default range of kOps 1.27 differs from that of 1.28, which is the same for IPv6.
+// derivedServiceRange matches a custom IPv4 nonMasqueradeCIDR from which kOps before 1.28 derives the service range.
 func derivedServiceRange(s Start) []string {
 	cidr := s.field("nonMasqueradeCIDR").Text()
 	custom := cidr != "" && cidr != "100.64.0.0/10" && !strings.Contains(cidr, ":")
@@ -160,7 +160,7 @@ func filesInSrvKubernetes(s Start) (found []string) {
 	return found
 }
 
-func nodeLocalDNSByDefault(s Start) []string {
+func nodeLocalDNSForwardingUnset(s Start) []string {
 	dns := s.field("kubeDNS.nodeLocalDNS")
 	return fieldIf(dns.At("enabled").IsTrue() && !dns.At("forwardToKubeDNS").IsSet(), "kubeDNS.nodeLocalDNS")
 }
@@ -170,7 +170,7 @@ func inTreeCloudProvider(s Start) []string {
 	return fieldIf(switches && !s.field("cloudControllerManager").IsSet(), "cloudControllerManager")
 }
 
-func defaultInstanceMetadata(s Start) []string {
+func metadataHTTPTokensUnset(s Start) []string {
 	unset := slices.ContainsFunc(s.Spec.Groups, func(g Group) bool { return !g.Spec.At("instanceMetadata", "httpTokens").IsSet() })
 	return fieldIf(s.Cluster.Cloud == cluster.AWS && unset, "instanceMetadata")
 }
@@ -182,7 +182,7 @@ func withoutNFSPackage(s Start) []string {
 	return fieldIf(!listed, "packages")
 }
 
-func terminationHandlerByDefault(s Start) []string {
+func terminationHandlerModeUnset(s Start) []string {
 	const dotted = "nodeTerminationHandler.enableSQSTerminationDraining"
 	return fieldIf(s.field("nodeTerminationHandler.enabled").IsTrue() && !s.field(dotted).IsSet(), dotted)
 }

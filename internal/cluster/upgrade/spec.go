@@ -37,7 +37,7 @@ func NewSpec(objects []*yaml.Node) Spec {
 	return s
 }
 
-// ParseSpec is [NewSpec] for the text of a manifest.
+// ParseSpec returns the specs of the Cluster and InstanceGroup objects in a kOps manifest.
 func ParseSpec(manifest []byte) (Spec, error) {
 	objects, err := cluster.Objects(manifest)
 	return NewSpec(objects), err

@@ -132,8 +132,8 @@ var _ cloud.Provider = (*Provider)(nil)
 // regionName matches names of AWS regions.
 var regionName = regexp.MustCompile(`^[a-z]{2,}(-[a-z]+)+-[0-9]+$`)
 
-// New returns a provider. It makes no call, except to the metadata service with OnInstance and without a Region. Errors
-// are of kind [cloud.ErrUsage].
+// New returns a read-only client for a cluster's AWS resources. It makes no call, except to the metadata service with
+// OnInstance and without a Region. Errors are of kind [cloud.ErrUsage].
 func New(ctx context.Context, c Config) (*Provider, error) {
 	cfg, err := c.load(ctx)
 	if err != nil {

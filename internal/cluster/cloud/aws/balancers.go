@@ -47,7 +47,6 @@ func (l *lookup) findLoadBalancers(ctx context.Context, groups []*group) []cloud
 
 func unique(s []string) []string { return slices.Compact(slices.Sorted(slices.Values(s))) }
 
-// balancersOfTargetGroups returns the load balancers of target groups.
 func (l *lookup) balancersOfTargetGroups(ctx context.Context, targets []string) []cloud.LoadBalancer {
 	if len(targets) == 0 {
 		return nil
@@ -294,7 +293,6 @@ func healthOf(s types.TargetHealthStateEnum) cloud.TargetHealth {
 	return cloud.TargetUnknown
 }
 
-// listenerTargetGroups returns the target groups that a listener forwards to.
 func listenerTargetGroups(f types.Listener) (groups []string) {
 	for _, a := range f.DefaultActions {
 		if a.TargetGroupArn != nil {

@@ -60,7 +60,6 @@ func (l *lookup) filterAPIClassics(ctx context.Context, names []string) (own []s
 	return own, nil
 }
 
-// hasAPIBalancerTags reports whether tags mark a classic load balancer as that of the cluster's API.
 func hasAPIBalancerTags(tags []types.Tag, cluster string) bool {
 	has := func(key, value string) bool {
 		return slices.ContainsFunc(tags, func(t types.Tag) bool { return aws.ToString(t.Key) == key && aws.ToString(t.Value) == value })

@@ -127,7 +127,6 @@ func (o *Operator) DeleteClassic(ctx context.Context, name string) error {
 	return wrap(err, "delete classic load balancer %s", name)
 }
 
-// ownSecurityGroups returns the cluster's security groups.
 func (o *Operator) ownSecurityGroups(ctx context.Context) ([]ec2types.SecurityGroup, error) {
 	in := &ec2.DescribeSecurityGroupsInput{Filters: []ec2types.Filter{filter("tag:"+tagCluster, o.cluster)}}
 	var all []ec2types.SecurityGroup

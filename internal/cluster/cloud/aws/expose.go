@@ -55,7 +55,7 @@ func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) 
 		return err
 	}
 	for _, s := range services {
-		if err := o.exposeService(ctx, lb, s, listeners.Listeners); err != nil {
+		if err := o.ensureListenerAndTargetGroup(ctx, lb, s, listeners.Listeners); err != nil {
 			return fmt.Errorf("port %d: %w", s.port, err)
 		}
 	}
@@ -89,7 +89,7 @@ func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalanc
 	return all[0], nil
 }
 
-func (o *Operator) exposeService(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener) error {
+func (o *Operator) ensureListenerAndTargetGroup(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener) error {
 	at := slices.IndexFunc(listeners, func(l types.Listener) bool { return aws.ToInt32(l.Port) == s.port })
 	var group string
 	var err error

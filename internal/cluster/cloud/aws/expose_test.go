@@ -28,7 +28,7 @@ func operatorOn(t *testing.T, f *fakeAWS) *aws.Operator {
 	return o
 }
 
-// asked returns the calls of some actions with some of their parameters.
+// calls returns the calls of some actions with some of their parameters.
 func (f *fakeAWS) calls(wanted map[string][]string) (all []string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

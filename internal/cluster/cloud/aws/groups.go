@@ -84,7 +84,7 @@ func (l *lookup) scalingGroups(ctx context.Context) ([]*group, error) {
 			return nil, err
 		}
 		for _, g := range out.AutoScalingGroups {
-			groups = append(groups, l.groupOf(g))
+			groups = append(groups, l.groupFromASG(g))
 			if g.WarmPoolConfiguration != nil {
 				warm = append(warm, groups[len(groups)-1])
 			}
@@ -114,7 +114,7 @@ func (l *lookup) addWarmPoolInstances(ctx context.Context, g *group) {
 	}
 }
 
-func (l *lookup) groupOf(g asgtypes.AutoScalingGroup) *group {
+func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 	tags := make(map[string]string, len(g.Tags))
 	for _, t := range g.Tags {
 		tags[aws.ToString(t.Key)] = aws.ToString(t.Value)
@@ -293,8 +293,8 @@ func (l *lookup) assignToGroups(groups []*group, machines []machine) []*group {
 	return groups
 }
 
-// resolveGroup adds what depends on launch templates: the next instance's boot configuration, and the generation of each
-// instance.
+// resolveGroup adds to g what depends on launch templates: the next instance's boot configuration, and whether each
+// instance is up to date.
 func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 	next, err := templates.find(g.from, g.version)
 	switch {
@@ -306,7 +306,7 @@ func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 	if err != nil {
 		l.addGap(cloud.GapBoot, g.Name, err)
 	} else {
-		l.resolveTemplate(g, next, templates)
+		l.setLaunchTemplateFields(g, next, templates)
 	}
 	for n := range g.machines {
 		m := &g.machines[n]
@@ -326,7 +326,7 @@ func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 	}
 }
 
-func (l *lookup) resolveTemplate(g *group, next *version, templates *templateSet) {
+func (l *lookup) setLaunchTemplateFields(g *group, next *version, templates *templateSet) {
 	g.Template = cloud.Template{
 		ID:      next.template.id,
 		Version: next.numberText(),

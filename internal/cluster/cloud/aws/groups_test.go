@@ -29,7 +29,7 @@ func TestSuspendedProcessesThatAReplacementNeedsAreObserved(t *testing.T) {
 		for name := range strings.FieldsSeq(test.suspended) {
 			in.SuspendedProcesses = append(in.SuspendedProcesses, asgtypes.SuspendedProcess{ProcessName: aws.String(name)})
 		}
-		g := (&lookup{Provider: &Provider{}}).groupOf(in)
+		g := (&lookup{Provider: &Provider{}}).groupFromASG(in)
 		if got := strings.Join(g.Suspended, " "); got != test.want {
 			t.Errorf("%+v: got %q", test, got)
 		}

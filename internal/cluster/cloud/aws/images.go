@@ -18,7 +18,7 @@ const maxImagesPerCall = 100
 
 var _ cloud.ImageReader = (*Provider)(nil)
 
-// Images implements [cloud.ImageReader].
+// Images describes AMIs, by ID. One that does not exist or is no longer shared has an entry that marks it unusable.
 func (p *Provider) Images(ctx context.Context, ids []string) (map[string]cloud.Image, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()

@@ -36,7 +36,7 @@ func listed(instances ...string) string {
 	return b.String()
 }
 
-// memberships answers which group instances are in; they are given as for groupOf.
+// memberships answers which group instances are in; they are given as for groupFromASG.
 func memberships(instances ...string) answer {
 	return elbv2Answer("DescribeAutoScalingInstances", "<AutoScalingInstances>"+listed(instances...)+"</AutoScalingInstances>")
 }

@@ -28,14 +28,14 @@ type party struct {
 	lacksGroup bool
 }
 
-// addSecurityGroups records the security groups of one member, if they are known.
+// addSecurityGroups records the security groups of one of the instances or load balancers in p, if they are known.
 func (p *party) addSecurityGroups(sgs []string) {
 	if len(sgs) > 0 && !slices.ContainsFunc(p.securityGroupSets, func(have []string) bool { return slices.Equal(have, sgs) }) {
 		p.securityGroupSets = append(p.securityGroupSets, sgs)
 	}
 }
 
-// hasSecurityGroup reports whether all members have a security group, and whether some do.
+// hasSecurityGroup reports whether all of the instances or load balancers in p have a security group, and if some do.
 func (p *party) hasSecurityGroup(sg string) (all, some bool) {
 	all = len(p.securityGroupSets) > 0
 	for _, sgs := range p.securityGroupSets {
@@ -48,8 +48,8 @@ func (p *party) hasSecurityGroup(sg string) (all, some bool) {
 	return all, some
 }
 
-// network returns what security groups allow between the parties. It ignores network ACLs and routes, which kOps leaves
-// open.
+// network returns what security groups allow between the workers, the control plane and the API load balancer. It
+// ignores network ACLs and routes, which kOps leaves open.
 func (l *lookup) network(ctx context.Context, groups []*group, balancers []cloud.LoadBalancer) cloud.Network {
 	parties := parties(groups, balancers)
 	var ids []string
@@ -70,7 +70,7 @@ func (l *lookup) network(ctx context.Context, groups []*group, balancers []cloud
 	return networkRules(parties, sgs)
 }
 
-// parties returns the cluster's three parties.
+// parties returns the security groups and addresses of the workers, the control plane and the API load balancer.
 func parties(groups []*group, balancers []cloud.LoadBalancer) []*party {
 	workers := &party{name: cloud.PartyWorkers}
 	control := &party{name: cloud.PartyControlPlane}
@@ -128,8 +128,8 @@ func (l *lookup) securityGroups(ctx context.Context, ids []string) (map[string]t
 	return sgs, nil
 }
 
-// networkRules turns security groups into rules that hold for all members of a party. A security group that only some have
-// makes the network partial.
+// networkRules turns security groups into rules that hold for all of a party: the workers, the control plane or the
+// load balancer. A security group that only some of a party have marks the result as incomplete.
 func networkRules(parties []*party, sgs map[string]types.SecurityGroup) cloud.Network {
 	b := networkBuilder{parties: parties, network: cloud.Network{Rules: []cloud.Rule{}}}
 	for _, p := range parties {
@@ -137,13 +137,13 @@ func networkRules(parties []*party, sgs map[string]types.SecurityGroup) cloud.Ne
 	}
 	for _, to := range parties {
 		if to.lacksGroup {
-			b.markPartialIf(true)
+			b.markRulesIncompleteIf(true)
 			if len(to.securityGroupSets) == 0 {
 				b.network.Rules = append(b.network.Rules, cloud.Rule{From: cloud.PartyAnyone, To: to.name, Protocol: "all", High: 65535, Name: "no security group"})
 			}
 		}
 		// Nothing is known of a party without members.
-		b.markPartialIf(len(to.securityGroupSets) == 0 && to.name != cloud.PartyLoadBalancer)
+		b.markRulesIncompleteIf(len(to.securityGroupSets) == 0 && to.name != cloud.PartyLoadBalancer)
 		for id, sg := range sgs {
 			switch all, some := to.hasSecurityGroup(id); {
 			case all:
@@ -151,7 +151,7 @@ func networkRules(parties []*party, sgs map[string]types.SecurityGroup) cloud.Ne
 					b.addPermission(to, aws.ToString(sg.GroupName), permission)
 				}
 			case some:
-				b.markPartialIf(true)
+				b.markRulesIncompleteIf(true)
 			}
 		}
 		b.addJointRules(to, sgs)
@@ -164,7 +164,8 @@ func sortKey(r cloud.Rule) string {
 	return fmt.Sprintf("%s|%s|%s|%05d|%05d|%s|%v", r.To, r.From, r.Protocol, r.Low, r.High, r.Name, r.Sources)
 }
 
-// allAllowEgress reports whether every member of a party has a security group that allows all egress, as kOps's do.
+// allAllowEgress reports whether every instance or load balancer in p has a security group that allows all egress, as
+// kOps's do.
 func allAllowEgress(p *party, sgs map[string]types.SecurityGroup) bool {
 	return !slices.ContainsFunc(p.securityGroupSets, func(member []string) bool {
 		return !slices.ContainsFunc(member, func(id string) bool { return allowsAllEgress(sgs[id]) })
@@ -183,9 +184,11 @@ type networkBuilder struct {
 	network cloud.Network
 }
 
-func (b *networkBuilder) markPartialIf(yes bool) { b.network.Partial = b.network.Partial || yes }
+func (b *networkBuilder) markRulesIncompleteIf(yes bool) {
+	b.network.Partial = b.network.Partial || yes
+}
 
-// addPermission adds the rules of one permission of a security group that every member of a party has.
+// addPermission adds network rules for ingress permission p of the named security group, which all machines in to have.
 func (b *networkBuilder) addPermission(to *party, name string, p types.IpPermission) {
 	rule := cloud.Rule{To: to.name, Name: name}
 	rule.Protocol, rule.Low, rule.High = portsOf(p)
@@ -195,14 +198,14 @@ func (b *networkBuilder) addPermission(to *party, name string, p types.IpPermiss
 			case all:
 				b.allowFrom(rule, from)
 			case some:
-				b.markPartialIf(true)
+				b.markRulesIncompleteIf(true)
 			}
 		}
 	}
 	for _, text := range rangesOf(p) {
 		prefix, err := netip.ParsePrefix(text)
 		if err != nil {
-			b.markPartialIf(true)
+			b.markRulesIncompleteIf(true)
 			continue
 		}
 		rule.Sources = []netip.Prefix{prefix}
@@ -221,12 +224,12 @@ func (b *networkBuilder) addPermission(to *party, name string, p types.IpPermiss
 		}
 	}
 	// Prefix lists are not resolved.
-	b.markPartialIf(len(p.PrefixListIds) > 0)
+	b.markRulesIncompleteIf(len(p.PrefixListIds) > 0)
 }
 
-// addJointRules adds the rules that hold for all members by different security groups. An instance group with a
-// securityGroupOverride has none in common with the others, and kOps gives each pair the same rules (v1.36.2,
-// pkg/model/awsmodel/firewall.go).
+// addJointRules adds the ingress rules that all instances in to have, but through different security groups. An
+// instance group with a securityGroupOverride has none in common with the others, and kOps gives each pair the same
+// rules (v1.36.2, pkg/model/awsmodel/firewall.go).
 func (b *networkBuilder) addJointRules(to *party, sgs map[string]types.SecurityGroup) {
 	if len(to.securityGroupSets) == 0 {
 		return
@@ -247,8 +250,8 @@ func (b *networkBuilder) addJointRules(to *party, sgs map[string]types.SecurityG
 	}
 }
 
-// allowsIngressFrom reports whether every member of p accepts the rule's ports from a security group of every member of
-// from.
+// allowsIngressFrom reports whether every instance or load balancer in p accepts the rule's ports from a security group
+// of every one in from.
 func (p *party) allowsIngressFrom(from *party, rule cloud.Rule, sgs map[string]types.SecurityGroup) bool {
 	for _, member := range p.securityGroupSets {
 		sources := map[string]bool{}
@@ -271,10 +274,11 @@ func (p *party) allowsIngressFrom(from *party, rule cloud.Rule, sgs map[string]t
 	return len(from.securityGroupSets) > 0
 }
 
-// allowFrom adds a rule from a party, unless that party's own security groups may restrict egress.
+// allowFrom adds rule with from as its source. If from's security groups may restrict egress, it marks the rules
+// incomplete.
 func (b *networkBuilder) allowFrom(rule cloud.Rule, from *party) {
 	if !from.allowsEgress {
-		b.markPartialIf(true)
+		b.markRulesIncompleteIf(true)
 		return
 	}
 	rule.From = from.name

@@ -41,7 +41,7 @@ func (l *lookup) sortedGaps() []cloud.Gap {
 	return slices.Compact(l.gaps)
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's instances, groups, load balancers, IAM roles and security groups; Gaps lists what failed.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	parent := ctx
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)

@@ -41,7 +41,7 @@ type Operator struct {
 // defaultPoll is the interval at which the effect of a change is polled.
 const defaultPoll = 5 * time.Second
 
-// NewOperator returns an operator. It makes no call. Errors are of kind [cloud.ErrUsage].
+// NewOperator returns a client that changes a cluster's AWS resources. It makes no call. Errors wrap [cloud.ErrUsage].
 func NewOperator(ctx context.Context, c Config) (*Operator, error) {
 	cfg, err := c.load(ctx)
 	if err != nil {

@@ -28,8 +28,8 @@ func ReservePermissions() []string {
 	return []string{string(createReservation), string(getReservations)}
 }
 
-// Reserve reserves an address for a group in the subnet of one of its instances, unless it has one there. AWS then
-// assigns it to no new interface, even while it is unused.
+// Reserve creates a subnet CIDR reservation of one IP for an instance group in its instance's subnet, unless it has one
+// there. AWS then assigns the IP to no new interface, even while it is unused.
 func (o *Operator) Reserve(ctx context.Context, group, instance string) (r cloud.Reservation, err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()

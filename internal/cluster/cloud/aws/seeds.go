@@ -28,7 +28,7 @@ const (
 // pageSize is the number of instances per page: AWS's maximum.
 const pageSize = 1000
 
-// Seeds implements [cloud.Provider], from running and pending instances with either control-plane tag.
+// Seeds returns the private IPs of running and pending instances with either control-plane tag, or an error if none.
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	instances, err := p.liveInstances(ctx, "control plane", filter("tag-key", tagControlPlane, tagMaster))
 	if err != nil {
@@ -42,8 +42,8 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	return seeds, nil
 }
 
-// Workers implements [cloud.GossipProvider]. Like protokube, it does not require a role tag, which instances that kOps has not launched
-// may lack (v1.35.2:protokube/pkg/protokube/aws_volume.go:140).
+// Workers returns the private IPs of live instances but the control plane and bastions. Like protokube, it requires no
+// role tag, which instances that kOps has not launched may lack (v1.35.2:protokube/pkg/protokube/aws_volume.go:140).
 func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	instances, err := p.liveInstances(ctx, "workers")
 	if err != nil {

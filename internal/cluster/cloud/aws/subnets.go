@@ -14,7 +14,7 @@ import (
 
 var _ cloud.SubnetLister = (*Provider)(nil)
 
-// Subnets implements [cloud.SubnetLister].
+// Subnets returns all IPv4 subnets of the VPC that subnetID is in, each with its number of free addresses.
 func (p *Provider) Subnets(ctx context.Context, subnetID string) ([]cloud.Subnet, error) {
 	ctx, cancel := context.WithTimeout(ctx, p.timeout)
 	defer cancel()

@@ -88,7 +88,7 @@ type templateSet struct {
 	errs  map[string]error // why a template is not there, by key
 }
 
-// find returns the version that a group or an instance refers to.
+// find returns the launch template version that want names, from those read: a number, $Latest, or $Default or empty.
 func (s *templateSet) find(ref templateRef, want string) (*version, error) {
 	if ref.empty() {
 		return nil, errors.New("no launch template is specified")
@@ -278,7 +278,6 @@ func (s *templateSet) missingVersions(w templateRequest) (missing []string) {
 	return missing
 }
 
-// readAllVersions reads all versions of one template.
 func (l *lookup) readAllVersions(ctx context.Context, set *templateSet, ref templateRef) {
 	in := &ec2.DescribeLaunchTemplateVersionsInput{MaxResults: aws.Int32(200)}
 	in.LaunchTemplateId, in.LaunchTemplateName = ref.idOrName()

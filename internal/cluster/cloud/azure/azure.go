@@ -81,7 +81,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/Microsoft.Authorization/roleAssignments", Action: "roleAssignments list", Permission: "Microsoft.Authorization/roleAssignments/read"},
 }
 
-// New returns a provider. It makes no call.
+// New returns a read-only client for a cluster's Azure resources. It makes no call.
 func New(c Config) (*Provider, error) {
 	switch {
 	case c.Cluster == "":
@@ -141,7 +141,7 @@ func (p *Provider) login(ctx context.Context) error {
 
 var aadCode = regexp.MustCompile(`AADSTS\d+`)
 
-// Seeds implements [cloud.Provider].
+// Seeds returns the private addresses of the live control-plane VMs, to join gossip through; an error if there is none.
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	machines, listErr := p.listMachines(ctx, func(r cluster.Role) bool { return r == cluster.RoleControlPlane })
 	seeds, err := survey.Seeds(p.config.Cluster, machines)
@@ -151,7 +151,7 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	return seeds, nil // of the scale sets that answer: some are better than none
 }
 
-// Workers implements [cloud.GossipProvider].
+// Workers returns the private addresses of the cluster's live VMs, except for the control plane and bastions.
 func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Workers(p.listMachines(ctx, survey.IsWorker))
 }
@@ -177,7 +177,7 @@ func (p *Provider) listMachines(ctx context.Context, wanted func(cluster.Role) b
 	return machines, listErr
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's scale sets, load balancers, security groups and role assignments; Gaps lists what failed.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, ctx, cancel := survey.Begin(ctx, p.config.Cluster, cluster.Azure)
 	defer cancel()

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
-// loadBalancers returns those with the cluster's tag.
+// loadBalancers returns the load balancers in the resource group that have the cluster's tag.
 func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) ([]cloud.LoadBalancer, error) {
 	all, err := list[loadBalancer](ctx, p, "list load balancers", p.resourceGroupURL("Microsoft.Network/loadBalancers"+networkVersion))
 	if err != nil {

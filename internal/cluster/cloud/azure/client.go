@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 )
 
-// subscriptionURL returns the URL of a path in the subscription.
 func (p *Provider) subscriptionURL(path string) string {
 	return strings.TrimSuffix(p.manager.Endpoint(), "/") + "/subscriptions/" + url.PathEscape(p.config.Subscription) + path
 }
@@ -21,7 +20,6 @@ func (p *Provider) resourceGroupURL(path string) string {
 	return p.subscriptionURL("/resourceGroups/" + url.PathEscape(p.config.ResourceGroup) + "/providers/" + path)
 }
 
-// scaleSetURL returns the URL of a path in a scale set.
 func (p *Provider) scaleSetURL(name, path string) string {
 	return p.resourceGroupURL("Microsoft.Compute/virtualMachineScaleSets/" + url.PathEscape(name) + path)
 }

@@ -39,9 +39,9 @@ type side struct {
 	unsupported    bool // has something that is not represented
 }
 
-// evaluateNetwork evaluates the security groups. They have priorities and denials, which cloud.Rule does not, so each pair of
-// parties is evaluated port range by port range. Load balancers pass packets through unchanged; packets from the cluster's
-// network keep their source address at an internal one only.
+// evaluateNetwork returns what security groups allow between workers, control plane and load balancer, port range by
+// port range, since cloud.Rule has no priorities or denials. missing means that the input is incomplete. Load balancers
+// pass packets through unchanged; those from the cluster's network keep their source address at an internal one only.
 func evaluateNetwork(nsgs []networkSecurityGroup, sets []scaleSet, balancers []cloud.LoadBalancer, missing bool) cloud.Network {
 	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing || len(nsgs) == 0}
 	if missing {
@@ -51,7 +51,7 @@ func evaluateNetwork(nsgs []networkSecurityGroup, sets []scaleSet, balancers []c
 	for _, s := range sets {
 		if name := survey.Party(s.role); name != "" {
 			m := members[name]
-			m.add(s)
+			m.addScaleSet(s)
 			members[name] = m
 		}
 	}
@@ -86,7 +86,7 @@ type party struct {
 	addrs  []netip.Addr
 }
 
-func (p *party) add(s scaleSet) {
+func (p *party) addScaleSet(s scaleSet) {
 	p.groups = append(p.groups, s.asgs)
 	for _, a := range s.addrs {
 		if addr := survey.Addr(a); addr.IsValid() {
@@ -95,15 +95,15 @@ func (p *party) add(s scaleSet) {
 	}
 }
 
-// match reports whether a side of a rule contains a party. If it contains part of it, the answer is unknown.
+// match reports whether a security rule's source or destination covers the machines p; Unknown if only some of them.
 func (s side) match(name string, p party) cloud.Answer {
 	switch {
 	case s.anyone:
 		return cloud.Yes
 	case name == cloud.PartyAnyone:
-		return answerOf(s.internet, false)
+		return yesUnknownOrNo(s.internet, false)
 	case name == cloud.PartyLoadBalancer:
-		return answerOf(s.healthProbes, false)
+		return yesUnknownOrNo(s.healthProbes, false)
 	case s.virtualNetwork:
 		return cloud.Yes
 	case s.unsupported:
@@ -123,10 +123,10 @@ func (s side) match(name string, p party) cloud.Answer {
 			}
 		}
 	}
-	return answerOf(hits > 0 && hits == all, hits > 0)
+	return yesUnknownOrNo(hits > 0 && hits == all, hits > 0)
 }
 
-func answerOf(yes, perhaps bool) cloud.Answer {
+func yesUnknownOrNo(yes, perhaps bool) cloud.Answer {
 	switch {
 	case yes:
 		return cloud.Yes
@@ -136,8 +136,8 @@ func answerOf(yes, perhaps bool) cloud.Answer {
 	return cloud.No
 }
 
-// allowedPortRanges returns the ports of to that from may reach. certain is false if, for any port, a rule that may match precedes
-// the one that does.
+// allowedPortRanges returns the port ranges that security rules open from source to target, whose names are from and
+// to. certain is false if, for any port, a rule that may match precedes the one that does.
 func allowedPortRanges(rules []rule, from string, source party, to string, target party, protocol string) (out []cloud.Rule, certain bool) {
 	edges := []int{0, maxPort + 1}
 	for _, r := range rules {
@@ -164,7 +164,8 @@ func allowedPortRanges(rules []rule, from string, source party, to string, targe
 	return out, certain
 }
 
-// firstMatch returns the first rule that matches, or nil. known is false if an earlier one may match.
+// firstMatch returns the first security rule for traffic from source to target, or nil; known is false if an earlier
+// one may match.
 func firstMatch(rules []rule, from string, source party, to string, target party, protocol string, port int) (r *rule, known bool) {
 	known = true
 	for i := range rules {
@@ -208,8 +209,8 @@ func readRules(g networkSecurityGroup) (rules []rule, complete bool) {
 				out.ports = append(out.ports, [2]int{low, high})
 			}
 		}
-		out.from = readSide(nonEmpty(p.SourceAddressPrefix, p.SourceAddressPrefixes), p.SourceApplicationSecurityGroups)
-		out.to = readSide(nonEmpty(p.DestinationAddressPrefix, p.DestinationAddressPrefixes), p.DestinationApplicationSecurityGroups)
+		out.from = parseRuleSourceOrDestination(nonEmpty(p.SourceAddressPrefix, p.SourceAddressPrefixes), p.SourceApplicationSecurityGroups)
+		out.to = parseRuleSourceOrDestination(nonEmpty(p.DestinationAddressPrefix, p.DestinationAddressPrefixes), p.DestinationApplicationSecurityGroups)
 		rules = append(rules, out)
 	}
 	slices.SortStableFunc(rules, func(a, b rule) int { return cmp.Compare(a.priority, b.priority) })
@@ -221,7 +222,7 @@ func nonEmpty(one string, more []string) []string {
 	return slices.DeleteFunc(append([]string{one}, more...), func(s string) bool { return s == "" })
 }
 
-func readSide(prefixes []string, groups []subResource) (s side) {
+func parseRuleSourceOrDestination(prefixes []string, groups []subResource) (s side) {
 	for _, g := range groups {
 		s.groups = append(s.groups, strings.ToLower(g.ID))
 	}

@@ -131,7 +131,7 @@ func vmState(vm virtualMachineScaleSetVM) string {
 	return cmp.Or(strings.ToLower(vm.Properties.ProvisioningState), "unknown")
 }
 
-// observeGroups reads each scale set; failures are gaps of the group.
+// observeGroups reads each scale set as an instance group, and records in s what could not be read.
 func (p *Provider) observeGroups(ctx context.Context, s *survey.Survey, sets []scaleSet) []cloud.Group {
 	groups := make([]cloud.Group, len(sets))
 	// errors are gaps, so none is returned

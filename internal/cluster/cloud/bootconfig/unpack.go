@@ -64,39 +64,39 @@ func (f *unpacker) unpack(data []byte, depth int) error {
 	text := bytes.TrimSpace(bytes.TrimPrefix(data, []byte("\xef\xbb\xbf")))
 	switch {
 	case bytes.HasPrefix(data, []byte{0x1f, 0x8b}):
-		f.noteWrapping("gzip")
+		f.recordEncodingLayer("gzip")
 		plain, err := f.gunzip(data)
 		if err != nil {
 			return err
 		}
 		return f.unpack(plain, depth+1)
 	case isMultipart(text):
-		f.noteWrapping("MIME")
+		f.recordEncodingLayer("MIME")
 		return f.unpackMultipart(text, depth)
 	case bytes.HasPrefix(text, []byte("#cloud-config")):
-		f.noteWrapping("cloud-init")
+		f.recordEncodingLayer("cloud-init")
 		return f.unpackCloudConfig(text, depth)
 	case bytes.HasPrefix(text, []byte("#include")):
 		return errors.New("user-data is a list of URLs (#include), which Muster does not download")
 	case bytes.HasPrefix(text, []byte("#!")), bytes.Contains(text, []byte("<<")):
-		f.noteWrapping("shell script")
+		f.recordEncodingLayer("shell script")
 		return f.unpackShell(text, depth)
 	case isBootYAML(text):
-		f.noteWrapping("boot YAML")
+		f.recordEncodingLayer("boot YAML")
 		return f.setBoot(text)
 	}
 	if plain, err := f.unbase64(text); err == nil && len(plain) > 0 {
-		f.noteWrapping("base64")
+		f.recordEncodingLayer("base64")
 		return f.unpack(plain, depth+1)
 	}
 	if !utf8.Valid(text) {
-		f.noteWrapping("binary data")
+		f.recordEncodingLayer("binary data")
 	}
 	f.scanReleaseAndSecrets(text)
 	return nil
 }
 
-func (f *unpacker) noteWrapping(what string) { f.wrappings = append(f.wrappings, what) }
+func (f *unpacker) recordEncodingLayer(what string) { f.wrappings = append(f.wrappings, what) }
 
 // isBootYAML recognises a bare boot YAML by fields that it always has; up to kOps 1.26 it has no ClusterName.
 func isBootYAML(text []byte) bool {
@@ -204,7 +204,6 @@ func (f *unpacker) unpackMultipart(text []byte, depth int) error {
 	}
 }
 
-// decodeTransferEncoding decodes a MIME transfer encoding.
 func (f *unpacker) decodeTransferEncoding(encoding string, body []byte) ([]byte, error) {
 	switch strings.ToLower(strings.TrimSpace(encoding)) {
 	case "", "7bit", "8bit", "binary":

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
-// loadBalancers returns the one that kOps names after the cluster.
+// loadBalancers returns the API load balancer, which kOps names after the cluster.
 func (p *Provider) loadBalancers(ctx context.Context) ([]cloud.LoadBalancer, error) {
 	all, err := allPages(ctx, "list load balancers", p.client.LoadBalancers.List)
 	if err != nil {

@@ -77,7 +77,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/v2/firewalls", Action: "firewalls.list", Permission: "firewall:read"},
 }
 
-// New returns a provider. It makes no call.
+// New returns a read-only client for a cluster's DigitalOcean resources. It makes no call.
 func New(c Config) (*Provider, error) {
 	if c.Cluster == "" {
 		return nil, fmt.Errorf("digitalocean: %w: no cluster name", cloud.ErrUsage)
@@ -100,7 +100,7 @@ func New(c Config) (*Provider, error) {
 	return &Provider{config: c, client: g}, nil
 }
 
-// Seeds implements [cloud.Provider].
+// Seeds returns the private addresses of the live control-plane droplets, to join gossip through; an error if none.
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
@@ -111,7 +111,7 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Seeds(p.config.Cluster, toMachines(droplets))
 }
 
-// Workers implements [cloud.GossipProvider].
+// Workers returns the private addresses of the cluster's live droplets, except for the control plane and bastions.
 func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
@@ -119,7 +119,7 @@ func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Workers(toMachines(droplets), err)
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's droplets, load balancer and firewalls. The result's Gaps lists what could not be read.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, ctx, cancel := survey.Begin(ctx, p.config.Cluster, cluster.DigitalOcean)
 	defer cancel()
@@ -214,7 +214,6 @@ func roleFromTags(tags []string) cluster.Role {
 	return cluster.RoleNode
 }
 
-// tagValue returns the value of the tag with the given key.
 func tagValue(tags []string, key string) string {
 	for _, t := range tags {
 		if k, v, ok := strings.Cut(t, ":"); ok && k == key {

@@ -156,7 +156,6 @@ type probe struct {
 	RequestPath string
 }
 
-// describeHealthCheck describes a health check.
 func (s *session) describeHealthCheck(ctx context.Context, link string) (string, error) {
 	var c struct {
 		Type             string

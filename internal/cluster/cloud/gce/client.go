@@ -132,5 +132,4 @@ func (s *session) resolveLink(link string) string {
 	return link
 }
 
-// lastSegment returns the last path segment of a link.
 func lastSegment(link string) string { return link[strings.LastIndexByte(link, '/')+1:] }

@@ -83,7 +83,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/b/*/iam", Action: "storage.buckets.getIamPolicy", Permission: "storage.buckets.getIamPolicy"},
 }
 
-// New returns a provider. It makes no call.
+// New returns a read-only client for a cluster's GCE resources. It makes no call.
 func New(c Config) (*Provider, error) {
 	if c.Cluster == "" {
 		return nil, fmt.Errorf("gce: %w: no cluster name", cloud.ErrUsage)
@@ -138,7 +138,7 @@ func (p *Provider) credentials(ctx context.Context) (*google.Credentials, error)
 	return google.CredentialsFromJSONWithType(ctx, p.config.Credentials, file.Type, scope)
 }
 
-// Seeds implements [cloud.Provider].
+// Seeds returns the private addresses of the live control-plane instances, to join gossip through; an error if none.
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	machines, listErr := p.listMachines(ctx)
 	seeds, err := survey.Seeds(p.config.Cluster, machines)
@@ -148,7 +148,7 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	return seeds, nil // of the zones that answer: some are better than none
 }
 
-// Workers implements [cloud.GossipProvider].
+// Workers returns the private addresses of the cluster's live instances, except for the control plane and bastions.
 func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Workers(p.listMachines(ctx))
 }
@@ -170,7 +170,7 @@ func (p *Provider) listMachines(ctx context.Context) ([]survey.Machine, error) {
 	return machines, err
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's instances, groups, load balancers, firewalls and IAM bindings; Gaps lists what failed.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, ctx, cancel := survey.Begin(ctx, p.config.Cluster, cluster.GCE)
 	defer cancel()
@@ -195,7 +195,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 			return err
 		}},
 		survey.Into(&firewalls, cloud.GapNetwork, in.firewalls),
-		survey.Into(&policy, cloud.GapPermissions, in.policy),
+		survey.Into(&policy, cloud.GapPermissions, in.projectIAMPolicy),
 	)
 	if err != nil {
 		return nil, err

@@ -66,7 +66,7 @@ func fail(w http.ResponseWriter, status int, text string) {
 
 type object = map[string]any
 
-// keyFile is a service account's, for the token endpoint of a fake.
+// privateKey is a service account's, for the token endpoint of a fake.
 var privateKey = sync.OnceValue(func() string {
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

@@ -30,7 +30,7 @@ func (g *group) addManager(m manager, template string) {
 	}
 }
 
-// finish adds the group's template, which is unknown if its managers have different ones.
+// finish returns the instance group with its instance template, which is unknown if its MIGs have different ones.
 func (g *group) finish(s *survey.Survey, byName map[string]template, all []template) cloud.Group {
 	slices.Sort(g.ids)
 	slices.Sort(g.Zones)
@@ -48,7 +48,7 @@ func (g *group) finish(s *survey.Survey, byName map[string]template, all []templ
 			g.Template.Permissions = accounts[0].Email
 		}
 		for _, other := range all {
-			if other.group() == g.Name && other.CreationTimestamp.Before(t.CreationTimestamp) {
+			if other.instanceGroupName() == g.Name && other.CreationTimestamp.Before(t.CreationTimestamp) {
 				g.Template.Older++
 			}
 		}

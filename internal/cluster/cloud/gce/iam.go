@@ -34,7 +34,7 @@ func (p policy) bindingsOf(account, resource string) (out []string) {
 	return out
 }
 
-func (s *session) policy(ctx context.Context) (p policy, err error) {
+func (s *session) projectIAMPolicy(ctx context.Context) (p policy, err error) {
 	at := s.config.Projects + "/projects/" + url.PathEscape(s.project) + ":getIamPolicy"
 	err = s.get(ctx, "read the permissions on project "+s.project, at, struct{}{}, &p)
 	return p, err

@@ -27,7 +27,7 @@ type metadata struct {
 	Items []struct{ Key, Value string }
 }
 
-func (m metadata) get(keys ...string) string {
+func (m metadata) firstValueOf(keys ...string) string {
 	for _, k := range keys {
 		for _, i := range m.Items {
 			if i.Key == k {
@@ -99,7 +99,7 @@ func (i instance) isAlive() bool {
 func (i instance) toInstance() cloud.Instance {
 	out := cloud.Instance{
 		ID: i.ID, Name: i.Name, Zone: lastSegment(i.Zone), State: strings.ToLower(i.Status), Launched: i.CreationTimestamp,
-		Version: lastSegment(i.Metadata.get(metaTemplate)), Generation: cloud.GenerationUnknown, Link: i.SelfLink,
+		Version: lastSegment(i.Metadata.firstValueOf(metaTemplate)), Generation: cloud.GenerationUnknown, Link: i.SelfLink,
 	}
 	if len(i.NetworkInterfaces) > 0 {
 		out.Addr = survey.Addr(i.NetworkInterfaces[0].NetworkIP)
@@ -110,7 +110,7 @@ func (i instance) toInstance() cloud.Instance {
 // instances lists the cluster's instances in all zones. The API cannot filter by metadata, so all of the project's are read.
 func (s *session) instances(ctx context.Context) ([]instance, error) {
 	all, err := list[instance](ctx, s, "list instances of "+s.config.Cluster, "aggregated/instances", "instances")
-	return slices.DeleteFunc(all, func(i instance) bool { return i.Metadata.get(metaCluster) != s.config.Cluster }), err
+	return slices.DeleteFunc(all, func(i instance) bool { return i.Metadata.firstValueOf(metaCluster) != s.config.Cluster }), err
 }
 
 type manager struct {
@@ -136,11 +136,11 @@ type template struct {
 	}
 }
 
-func (t template) group() string { return t.Properties.Metadata.get(metaGroup) }
+func (t template) instanceGroupName() string { return t.Properties.Metadata.firstValueOf(metaGroup) }
 
 // userData returns the boot script, whichever key the image uses.
 func (t template) userData() []byte {
-	if text := t.Properties.Metadata.get("startup-script", "user-data"); text != "" {
+	if text := t.Properties.Metadata.firstValueOf("startup-script", "user-data"); text != "" {
 		return []byte(text)
 	}
 	return nil
@@ -148,7 +148,7 @@ func (t template) userData() []byte {
 
 func (s *session) templates(ctx context.Context) ([]template, error) {
 	all, err := list[template](ctx, s, "list instance templates of "+s.config.Cluster, "global/instanceTemplates", "")
-	return slices.DeleteFunc(all, func(t template) bool { return t.Properties.Metadata.get(metaCluster) != s.config.Cluster }), err
+	return slices.DeleteFunc(all, func(t template) bool { return t.Properties.Metadata.firstValueOf(metaCluster) != s.config.Cluster }), err
 }
 
 // assembleGroups returns kOps's groups. A group has one manager per zone; templates tell which. Without managers or templates the
@@ -169,20 +169,20 @@ func assembleGroups(s *survey.Survey, name string, list []instance, managers []m
 	current := map[string]string{} // template names by managerKey
 	for _, m := range managers {
 		t, ok := byTemplate[lastSegment(m.InstanceTemplate)]
-		if !ok || t.group() == "" {
+		if !ok || t.instanceGroupName() == "" {
 			continue // another cluster's
 		}
 		current[managerKey(m.SelfLink)] = t.Name
-		of(t.group(), t.Properties.Tags.role(name)).addManager(m, t.Name)
+		of(t.instanceGroupName(), t.Properties.Tags.role(name)).addManager(m, t.Name)
 	}
 	for _, i := range list {
-		if i.Metadata.get(metaGroup) == "" {
+		if i.Metadata.firstValueOf(metaGroup) == "" {
 			s.Gap(cloud.GapGroups, i.Name, "the instance's metadata names the cluster but no instance group")
 			continue
 		}
-		g := of(i.Metadata.get(metaGroup), i.role(name))
+		g := of(i.Metadata.firstValueOf(metaGroup), i.role(name))
 		in := i.toInstance()
-		createdBy := i.Metadata.get(metaManager)
+		createdBy := i.Metadata.firstValueOf(metaManager)
 		in.Detached = createdBy == ""
 		if now := current[managerKey(createdBy)]; now != "" && in.Version != "" {
 			in.Generation = cloud.GenerationOld

@@ -83,7 +83,7 @@ func evaluateNetwork(name string, instances []instance, rules []firewall, missin
 	return n
 }
 
-// partiesOf returns the parties with one of the tags.
+// partiesOf returns which of the workers and the control plane have one of the network tags; parties is keyed by tag.
 func partiesOf(parties map[string][]string, tags []string) (out []string) {
 	for _, t := range tags {
 		for _, p := range parties[t] {

@@ -65,7 +65,7 @@ type Provider struct {
 
 var _ cloud.Provider = (*Provider)(nil)
 
-// New returns a provider. It makes no call.
+// New returns a read-only client for a cluster's Hetzner resources. It makes no call.
 func New(c Config) (*Provider, error) {
 	if c.Cluster == "" {
 		return nil, fmt.Errorf("hetzner: %w: no cluster name", cloud.ErrUsage)
@@ -94,7 +94,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/firewalls", Action: "firewalls.list", Permission: "token:read"},
 }
 
-// Seeds implements [cloud.Provider].
+// Seeds returns the private addresses of the live control-plane servers, to join gossip through; an error if none.
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
@@ -105,14 +105,14 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Seeds(p.config.Cluster, machines)
 }
 
-// Workers implements [cloud.GossipProvider].
+// Workers returns the private addresses of the cluster's live servers, except for the control plane and bastions.
 func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
 	return survey.Workers(p.machines(ctx, ""))
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's servers, load balancers and firewalls. The result's Gaps lists what could not be read.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, ctx, cancel := survey.Begin(ctx, p.config.Cluster, cluster.Hetzner)
 	defer cancel()

@@ -23,7 +23,7 @@ import (
 )
 
 var vendors = map[cluster.Cloud]vendor{
-	cluster.AWS:          {operatorOnAWS, nodeOnAWS()},
+	cluster.AWS:          {openAWSProvider, nodeOnAWS()},
 	cluster.Azure:        vendorOf(azure.FromEnv, azure.Self, azure.New, azure.OnNode, configureAzure),
 	cluster.DigitalOcean: vendorOf(digitalocean.FromEnv, digitalocean.Self, digitalocean.New, nil, nil),
 	cluster.GCE:          vendorOf(gce.FromEnv, gce.Self, gce.New, nil, configureGCE),
@@ -85,11 +85,11 @@ func vendorOf[C any, P cloud.GossipProvider](
 	}
 }
 
-func operatorOnAWS(ctx context.Context, spec *cluster.Cluster, c Config) (cloud.Provider, error) {
+func openAWSProvider(ctx context.Context, spec *cluster.Cluster, c Config) (cloud.Provider, error) {
 	return asProvider(aws.New(ctx, aws.Config{Cluster: spec.Name, Region: Region(spec), Timeout: c.Timeout}))
 }
 
-// nodeOnAWS takes credentials and region from the instance.
+// nodeOnAWS returns the AWS client with which a node finds itself and its peers, using the instance's role and region.
 func nodeOnAWS() *Node {
 	open := func(ctx context.Context, cluster string) (*aws.Provider, error) {
 		return aws.New(ctx, aws.Config{Cluster: cluster, OnInstance: true})

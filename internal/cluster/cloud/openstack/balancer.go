@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
-// loadBalancers returns the one with kOps's name for the cluster.
+// loadBalancers returns the API load balancer, found by the name that kOps gives it, with its addresses and listeners.
 func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey, in *session) ([]cloud.LoadBalancer, error) {
 	const attempt = "list load balancers"
 	client, err := openstack.NewLoadBalancerV2(in.provider, in.region)

@@ -67,14 +67,14 @@ func (p *Provider) evaluateNetwork(list []servers.Server, all []securityGroup, m
 		}
 	}
 	for _, party := range []string{cloud.PartyControlPlane, cloud.PartyWorkers} {
-		if !hasGroup(parties, party) {
+		if !partyHasSecurityGroup(parties, party) {
 			n.Partial = true // its groups are not in the list, such as another project's
 		}
 	}
 	return n
 }
 
-func hasGroup(parties map[string][]string, party string) bool {
+func partyHasSecurityGroup(parties map[string][]string, party string) bool {
 	for _, ps := range parties {
 		if slices.Contains(ps, party) {
 			return true
@@ -83,7 +83,7 @@ func hasGroup(parties map[string][]string, party string) bool {
 	return false
 }
 
-// groupRules converts a rule; ok is false if it cannot be represented.
+// groupRules converts a rule of the named security group into rules for traffic to to; ok is false if it cannot.
 func groupRules(name, to string, r rules.SecGroupRule, parties map[string][]string) (out []cloud.Rule, ok bool) {
 	rule := cloud.Rule{To: to, Protocol: r.Protocol, Low: r.PortRangeMin, High: r.PortRangeMax, Name: name}
 	if r.Protocol == "" {

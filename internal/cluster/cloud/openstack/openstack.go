@@ -134,7 +134,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "*", Action: "service versions list"},
 }
 
-// New returns a provider. It makes no call.
+// New returns a read-only client for a cluster's OpenStack resources. It makes no call.
 func New(c Config) (*Provider, error) {
 	switch a := c.Auth; {
 	case c.Cluster == "":
@@ -177,7 +177,7 @@ func (p *Provider) loginWithTransport(ctx context.Context, transport func(*rest.
 	return &session{provider: client, region: gophercloud.EndpointOpts{Region: p.config.Region}}, nil
 }
 
-// Seeds implements [cloud.Provider].
+// Seeds returns the private addresses of the live control-plane servers, to join gossip through; an error if none.
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	machines, err := p.listMachines(ctx)
 	if err != nil {
@@ -186,7 +186,7 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Seeds(p.config.Cluster, machines)
 }
 
-// Workers implements [cloud.GossipProvider].
+// Workers returns the private addresses of the cluster's live servers, except for the control plane and bastions.
 func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Workers(p.listMachines(ctx))
 }
@@ -205,7 +205,7 @@ func (p *Provider) listMachines(ctx context.Context) ([]survey.Machine, error) {
 	return p.toMachines(list), nil
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's servers, load balancer and security groups. The result's Gaps lists what failed.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, ctx, cancel := survey.Begin(ctx, p.config.Cluster, cluster.OpenStack)
 	defer cancel()

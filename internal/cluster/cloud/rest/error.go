@@ -60,7 +60,7 @@ func (e *Error) Unwrap() (errs []error) {
 	return errs
 }
 
-func kindOf(status int, login bool) error {
+func errorKindOfStatus(status int, login bool) error {
 	switch {
 	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status == http.StatusTooEarly,
 		status >= 500 && status != http.StatusNotImplemented:
@@ -82,8 +82,8 @@ func kindOfDial(err error) error {
 	return cloud.ErrTransient
 }
 
-// Classify adds what was attempted and a kind to an error: the kind of the [Error] in it, or that of what an SDK returns for
-// an invalid response or an ended context. Nil stays nil.
+// Classify prefixes err with what was attempted and makes it wrap a kind, such as [cloud.ErrDenied]: that of the
+// [Error] in it, or that of what an SDK returns for an invalid response or an ended context. Nil stays nil.
 func Classify(attempt string, err error) error {
 	if err == nil {
 		return nil

@@ -131,7 +131,7 @@ func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Er
 	if resp.StatusCode < 400 {
 		return resp, nil, 0
 	}
-	kind := kindOf(resp.StatusCode, route.Login)
+	kind := errorKindOfStatus(resp.StatusCode, route.Login)
 	if t.Throttled != nil && t.Throttled(resp.StatusCode, body) {
 		kind = cloud.ErrTransient
 	}
@@ -192,7 +192,6 @@ func retryAfter(h http.Header) time.Duration {
 	return time.Duration(min(n, 3600)) * time.Second
 }
 
-// pathAndQuery returns the path and query of a request.
 func pathAndQuery(req *http.Request) string {
 	if req.URL.RawQuery == "" {
 		return req.URL.Path

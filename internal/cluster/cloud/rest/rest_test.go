@@ -273,7 +273,7 @@ func TestARouteMatchesFromTheEnd(t *testing.T) {
 		{"/[", "/v1/[", false},
 	}
 	for _, tt := range tests {
-		if got := matchEnd(tt.pattern, tt.path); got != tt.want {
+		if got := pathEndsWithPattern(tt.pattern, tt.path); got != tt.want {
 			t.Errorf("%s matches %s: %v", tt.pattern, tt.path, got)
 		}
 	}

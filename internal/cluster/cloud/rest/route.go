@@ -23,14 +23,14 @@ type Route struct {
 
 func (t *Transport) matchRoute(req *http.Request) (Route, bool) {
 	for _, r := range t.Routes {
-		if r.Method == req.Method && matchEnd(r.Path, req.URL.Path) {
+		if r.Method == req.Method && pathEndsWithPattern(r.Path, req.URL.Path) {
 			return r, true
 		}
 	}
 	return Route{Action: req.Method + " " + req.URL.Path}, false
 }
 
-func matchEnd(pattern, p string) bool {
+func pathEndsWithPattern(pattern, p string) bool {
 	want := strings.Split(strings.Trim(pattern, "/"), "/")
 	got := strings.Split(strings.Trim(p, "/"), "/")
 	if len(got) < len(want) {
@@ -45,7 +45,6 @@ func matchEnd(pattern, p string) bool {
 	return true
 }
 
-// requestSecrets returns the secrets of a request.
 func requestSecrets(req *http.Request) (secrets []string) {
 	for _, name := range []string{"Authorization", "X-Auth-Token", "X-Subject-Token"} {
 		for _, v := range req.Header.Values(name) {

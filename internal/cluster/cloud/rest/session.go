@@ -38,7 +38,7 @@ func (s *Session) RoundTrip(req *http.Request) (*http.Response, error) {
 	return resp, err
 }
 
-// Classify is [Classify] for errors that an SDK may have reduced to their text.
+// Classify adds what was attempted and a kind, such as [cloud.ErrDenied], to err, even if an SDK reduced it to text.
 func (s *Session) Classify(attempt string, err error) error {
 	var e *Error
 	if err == nil || errors.As(err, &e) {

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
-// loadBalancers returns the one with kOps's name for the cluster, in any zone, and its ports that are open to all.
+// loadBalancers returns the API load balancer, found by kOps's name for it in any zone, and its ports open to all.
 func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey) (out []cloud.LoadBalancer, open []cloud.Rule, err error) {
 	name := "api." + p.config.Cluster
 	var mu sync.Mutex // guards the results

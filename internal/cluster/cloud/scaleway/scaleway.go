@@ -126,7 +126,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/lbs/*/backend-stats", Action: "lb.ListBackendStats", Permission: "LoadBalancersReadOnly"},
 }
 
-// New returns a provider. It makes no call.
+// New returns a read-only client for a cluster's Scaleway resources. It makes no call.
 func New(c Config) (*Provider, error) {
 	if c.Cluster == "" {
 		return nil, fmt.Errorf("scaleway: %w: no cluster name", cloud.ErrUsage)
@@ -169,7 +169,7 @@ func (p *Provider) zonesInRegion(zones []scw.Zone) []scw.Zone {
 	})
 }
 
-// Seeds implements [cloud.Provider].
+// Seeds returns the private addresses of the live control-plane servers, to join gossip through; an error if none.
 func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
@@ -181,7 +181,7 @@ func (p *Provider) Seeds(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Seeds(p.config.Cluster, machines) // some are better than none
 }
 
-// Workers implements [cloud.GossipProvider].
+// Workers returns the private addresses of the cluster's live servers, except for the control plane and bastions.
 func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	ctx, cancel := survey.WithDeadline(ctx)
 	defer cancel()
@@ -190,7 +190,7 @@ func (p *Provider) Workers(ctx context.Context) ([]netip.Addr, error) {
 	return survey.Workers(machines, cmp.Or(listErr, err))
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's servers, load balancer and security groups. The result's Gaps lists what failed.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, ctx, cancel := survey.Begin(ctx, p.config.Cluster, cluster.Scaleway)
 	defer cancel()
@@ -352,7 +352,6 @@ func roleFromTags(tags []string) cluster.Role {
 	return cluster.RoleNode
 }
 
-// tagValue returns the value of the tag with the given key.
 func tagValue(tags []string, key string) string {
 	for _, t := range tags {
 		if v, ok := strings.CutPrefix(t, key+"="); ok {

@@ -59,7 +59,7 @@ func lineErrorf(line int, format string, args ...any) error {
 	return lineError{line: line, text: fmt.Sprintf(format, args...)}
 }
 
-func read(c Config) (file, error) {
+func readMachinesFile(c Config) (file, error) {
 	f, err := os.Open(c.Path)
 	if err != nil {
 		kind := cloud.ErrUsage

@@ -47,7 +47,7 @@ type Provider struct{ config Config }
 
 var _ cloud.Provider = (*Provider)(nil)
 
-// New returns a provider. It does not read the file.
+// New returns a provider that takes a cluster's machines from a file instead of a cloud. It does not read the file yet.
 func New(c Config) (*Provider, error) {
 	if c.Path == "" {
 		return nil, fmt.Errorf("static: %w: no machines file; set MUSTER_MACHINES", cloud.ErrUsage)
@@ -58,16 +58,16 @@ func New(c Config) (*Provider, error) {
 // Seeds implements [cloud.Provider]: the addresses of the control-plane
 // machines in the file.
 func (p *Provider) Seeds(context.Context) ([]netip.Addr, error) {
-	f, err := read(p.config)
+	f, err := readMachinesFile(p.config)
 	if err != nil {
 		return nil, err
 	}
 	return survey.Seeds(f.Cluster, f.machines())
 }
 
-// Observe implements [cloud.Provider].
+// Observe reads the cluster's machines and load balancers from the machines file; Gaps lists what a file cannot tell.
 func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
-	f, err := read(p.config)
+	f, err := readMachinesFile(p.config)
 	if err != nil {
 		return nil, err
 	}

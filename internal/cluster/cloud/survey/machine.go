@@ -63,9 +63,9 @@ func IsWorker(role cluster.Role) bool {
 	return role != cluster.RoleControlPlane && role != cluster.RoleBastion
 }
 
-// Groups groups machines on a cloud without instance groups. A group's template is that of its newest machine; Desired is
-// the number of machines that are alive; Min and Max are 0, because only the spec has them. unreadable is the reason of the
-// gap if user-data is nil.
+// Groups builds instance groups from machines, on a cloud that has none. A group's template is that of its newest
+// machine; Desired is the number of live machines; Min and Max are 0, because only the spec has them. If user-data is
+// nil, unreadable is recorded in s as the reason.
 func (s *Survey) Groups(machines []Machine, unreadable string) []cloud.Group {
 	byName := map[string][]Machine{}
 	for _, m := range machines {
@@ -124,8 +124,8 @@ func generationOf(m, newest Machine) cloud.Generation {
 	return cloud.GenerationUnknown
 }
 
-// Template returns a group's template from its user-data. If that cannot be parsed it is a gap; if it is nil, one with the
-// reason unreadable.
+// Template returns a group's launch template with the boot configuration parsed from userData. If that fails, it
+// records the error in s; if userData is nil, it records unreadable as the reason.
 func (s *Survey) Template(group, id string, userData []byte, unreadable string) cloud.Template {
 	t := cloud.Template{ID: id}
 	if userData == nil {
@@ -149,8 +149,8 @@ func SortInstances(is []cloud.Instance) {
 	})
 }
 
-// Tokens returns a role for each group, with the names of the secrets in its user-data, and sets it in the template. A group
-// whose user-data cannot be read is a gap, because its permissions are unknown.
+// Tokens describes each group's permissions as a role that lists the names of the secrets in its user-data, and sets it
+// in the group's template. If the user-data cannot be read, it records in s that the permissions are unknown.
 func (s *Survey) Tokens(groups []cloud.Group) (roles []cloud.Role) {
 	for i := range groups {
 		g := &groups[i]
@@ -190,7 +190,7 @@ func Role(text string) cluster.Role {
 	return ""
 }
 
-// Party returns the party of a role, or nothing.
+// Party returns the name by which network rules refer to machines of a role: control plane, workers, or "" for others.
 func Party(r cluster.Role) string {
 	switch r {
 	case cluster.RoleControlPlane, cluster.RoleAPIServer:

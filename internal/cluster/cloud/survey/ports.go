@@ -33,8 +33,8 @@ func Prefix(text string) (netip.Prefix, bool) {
 	return netip.PrefixFrom(a, a.BitLen()), true
 }
 
-// addRulesForContainedParties adds, for each rule whose sources are networks, rules for the parties in them: a rule for the cluster's own
-// network admits the workers. Networks that contain only some of a party make the observation partial.
+// addRulesForContainedParties adds, for each firewall rule from CIDRs, a rule from the workers or the control plane if
+// all their addresses are in those CIDRs. If only some are, it marks the network rules as incomplete.
 func addRulesForContainedParties(o *cloud.Observation) {
 	parties := map[string][]netip.Addr{}
 	for _, g := range o.Groups {

@@ -38,8 +38,8 @@ type Survey struct {
 	gaps []cloud.Gap // under mu
 }
 
-// Begin starts a survey and returns the context for its calls, which records them and has a deadline. The caller cancels it
-// when done.
+// Begin starts an observation of the named cluster's cloud resources. It returns the collector of failed reads, and the
+// context for API calls, which records them and has a deadline. The caller cancels it when done.
 func Begin(ctx context.Context, name string, c cluster.Cloud) (*Survey, context.Context, context.CancelFunc) {
 	ctx, log := rest.WithLog(ctx)
 	ctx, cancel := WithDeadline(ctx)
@@ -61,7 +61,7 @@ type Part struct {
 	Observe func(context.Context) error
 }
 
-// Into returns a part that stores the result of read in result, also if read fails.
+// Into returns a task for [Survey.Observe] that stores read's value in result, even on error; what names the data read.
 func Into[T any](result *T, what string, read func(context.Context) (T, error)) Part {
 	return Part{What: what, Observe: func(ctx context.Context) (err error) {
 		*result, err = read(ctx)
@@ -69,8 +69,8 @@ func Into[T any](result *T, what string, read func(context.Context) (T, error)) 
 	}}
 }
 
-// Observe reads all parts concurrently and waits. A failed part is a gap. Only if all fail it returns an error, that of the
-// first part.
+// Observe runs the cloud reads in parts concurrently, waits, and records each failure in s. It returns an error only if
+// all fail: that of the first.
 func (s *Survey) Observe(ctx context.Context, parts ...Part) error {
 	errs := make([]error, len(parts))
 	var wg sync.WaitGroup
@@ -100,14 +100,14 @@ func (s *Survey) addGap(g cloud.Gap) {
 	s.gaps = append(s.gaps, g)
 }
 
-// Missing reports whether a whole part is a gap.
+// Missing reports whether reading the kind of resource named by what failed as a whole, not just for one resource.
 func (s *Survey) Missing(what string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return slices.ContainsFunc(s.gaps, func(g cloud.Gap) bool { return g.What == what && g.Subject == "" })
 }
 
-// Finish completes an observation with what all have in common, and sorts it.
+// Finish adds the cluster's name, the API calls, the failed reads and implied network rules to o, and sorts it.
 func (s *Survey) Finish(o cloud.Observation) *cloud.Observation {
 	s.mu.Lock()
 	defer s.mu.Unlock()

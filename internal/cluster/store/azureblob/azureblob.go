@@ -107,7 +107,7 @@ func clientOptions(minBackoff time.Duration) policy.ClientOptions {
 // server that answers early would have two attempts share out the bytes of one object.
 type bodyPerAttempt struct{}
 
-// Do implements policy.Policy.
+// Do gives this attempt at a request its own copy of the body, so that retries share no reader, and sends it on.
 func (bodyPerAttempt) Do(req *policy.Request) (*http.Response, error) {
 	if req.Body() != nil {
 		data, err := io.ReadAll(req.Body())
@@ -121,10 +121,10 @@ func (bodyPerAttempt) Do(req *policy.Request) (*http.Response, error) {
 	return req.Next()
 }
 
-// URL implements store.Store.
+// URL returns the state store's base URL as kOps spells it, without credentials.
 func (s *Store) URL() string { return s.url }
 
-// Get implements store.Store.
+// Get reads the blob at key, with its ETag as the version. A missing one is [store.ErrNotFound].
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := store.CheckKey(key); err != nil {
 		return store.Object{}, err
@@ -149,7 +149,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	return o, nil
 }
 
-// Put implements store.Store.
+// Put writes the blob if its version is old and returns the new version; otherwise it returns [store.ErrConflict].
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
 	if err := store.CheckKey(key); err != nil {
 		return "", err
@@ -197,7 +197,7 @@ func (s *Store) findOwnWrite(ctx context.Context, key, id string) (store.Version
 	return "", false
 }
 
-// Delete implements store.Store.
+// Delete removes the blob if its version is old. A missing one is [store.ErrNotFound].
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
 	if err := store.CheckKey(key); err != nil {
 		return err
@@ -226,7 +226,7 @@ func accessConditions(old store.Version) *blob.AccessConditions {
 	}
 }
 
-// List implements store.Store.
+// List returns the keys of all blobs below prefix, at any depth, sorted.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	fullPrefix, err := s.fullPrefix(prefix)
 	if err != nil {
@@ -246,7 +246,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return keys, nil
 }
 
-// Names implements store.Store.
+// Names returns the names of the blobs and virtual directories directly below prefix, sorted.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	fullPrefix, err := s.fullPrefix(prefix)
 	if err != nil {

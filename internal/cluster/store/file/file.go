@@ -60,10 +60,10 @@ func Open(dir string) (*Store, error) {
 	return &Store{dir: dir, url: url, writing: make(chan struct{}, 1)}, nil
 }
 
-// URL implements store.Store.
+// URL returns the file:// URL of the state store's directory.
 func (s *Store) URL() string { return s.url }
 
-// Get implements store.Store.
+// Get reads the file at key, with a hash of its content as the version. A missing one is [store.ErrNotFound].
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	var o store.Object
 	err := s.withKey(ctx, "read", key, func(root *os.Root) error {
@@ -77,7 +77,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	return o, nil
 }
 
-// Put implements store.Store.
+// Put writes the file if its version is old and returns the new version; otherwise it returns [store.ErrConflict].
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
 	err := s.withLock(ctx, "write", key, func(root *os.Root) error {
 		err := checkVersion(root, key, old)
@@ -98,7 +98,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	return contentVersion(data), nil
 }
 
-// Delete implements store.Store.
+// Delete removes the file if its version is old. A missing one is [store.ErrNotFound].
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
 	return s.withLock(ctx, "delete", key, func(root *os.Root) error {
 		if err := checkVersion(root, key, old); err != nil {
@@ -125,7 +125,7 @@ func checkVersion(root *os.Root, key string, old store.Version) error {
 	return nil
 }
 
-// List implements store.Store.
+// List returns the keys of all files below prefix, at any depth, sorted. It skips names that begin with a dot.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	var keys []string
 	err := s.withPrefix(ctx, prefix, func(root *os.Root, start string) error {
@@ -151,7 +151,7 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return keys, err
 }
 
-// Names implements store.Store.
+// Names returns the names of the files and directories directly below prefix, sorted, except those with a leading dot.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	var names []string
 	err := s.withPrefix(ctx, prefix, func(root *os.Root, start string) error {
@@ -228,7 +228,7 @@ func (s *Store) withRoot(ctx context.Context, do func(*os.Root) error) error {
 	return do(root)
 }
 
-// withLock is withKey under the lock, for writers.
+// withLock checks the key and runs do under the file lock that excludes other writers. verb is for error messages.
 func (s *Store) withLock(ctx context.Context, verb, key string, do func(*os.Root) error) error {
 	return s.withKey(ctx, verb, key, func(root *os.Root) error {
 		select {

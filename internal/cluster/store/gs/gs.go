@@ -83,10 +83,10 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	return s, nil
 }
 
-// URL implements store.Store.
+// URL returns the state store's base URL as kOps spells it, without credentials.
 func (s *Store) URL() string { return s.url }
 
-// Get implements store.Store.
+// Get reads the object at key, with its generation as the version. A missing one is [store.ErrNotFound].
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := store.CheckKey(key); err != nil {
 		return store.Object{}, err
@@ -110,7 +110,7 @@ type object struct {
 	Metadata   map[string]string `json:"metadata,omitempty"`
 }
 
-// Put implements store.Store.
+// Put writes the object if its version is old and returns the new version; otherwise it returns [store.ErrConflict].
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
 	if err := store.CheckKey(key); err != nil {
 		return "", err
@@ -159,7 +159,7 @@ func (s *Store) findOwnWrite(ctx context.Context, key, id string) (store.Version
 	return store.Version(o.Generation), true
 }
 
-// Delete implements store.Store.
+// Delete removes the object if its version is old. A missing one is [store.ErrNotFound].
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
 	if err := store.CheckKey(key); err != nil {
 		return err
@@ -184,12 +184,12 @@ func addPrecondition(query url.Values, old store.Version) {
 	}
 }
 
-// List implements store.Store.
+// List returns the keys of all objects below prefix, at any depth, sorted.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.list(ctx, prefix, "")
 }
 
-// Names implements store.Store.
+// Names returns the names of the objects and common prefixes directly below prefix, sorted.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	keys, err := s.list(ctx, prefix, "/")
 	return store.BaseNames(keys), err

@@ -60,7 +60,7 @@ func (s *Store) withLock(ctx context.Context, cluster store.Paths, do func(conte
 	return do(ctx)
 }
 
-// waitForTurn takes a number and returns when it is the smallest.
+// waitForTurn takes the write lock by Lamport's bakery algorithm: it draws a number and waits until that is the lowest.
 func (w *waiter) waitForTurn(ctx context.Context) error {
 	if err := w.writeTicket(ctx); err != nil {
 		return err
@@ -106,7 +106,7 @@ func (w *waiter) waitForTurn(ctx context.Context) error {
 	}
 }
 
-// writeTicket writes or renews our own ticket.
+// writeTicket writes or renews the expiring object that keeps this writer's place in the queue for the write lock.
 func (w *waiter) writeTicket(ctx context.Context) error {
 	at := time.Now()
 	w.ticket.Renewed++

@@ -47,7 +47,7 @@ type Store struct {
 	trusted bool
 }
 
-// New returns a store that enforces preconditions on inner.
+// New wraps inner so that conditional writes work, by means of a lock, even if its server ignores preconditions.
 func New(inner store.Store, c Config) *Store {
 	if c.Notice == nil {
 		c.Notice = func(string) {}
@@ -58,7 +58,7 @@ func New(inner store.Store, c Config) *Store {
 	return &Store{Store: inner, config: c, owner: fmt.Sprintf("%s, process %d", host, os.Getpid()), writing: make(chan struct{}, 1), probing: make(chan struct{}, 1)}
 }
 
-// Put implements store.Store.
+// Put writes the object if its version is old. If the server ignores preconditions, it checks that itself under a lock.
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
 	if err := store.CheckKey(key); err != nil {
 		return "", err
@@ -81,7 +81,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	return version, err
 }
 
-// Delete implements store.Store.
+// Delete removes the object if its version is old. If the server ignores preconditions, it checks that under a lock.
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
 	if err := store.CheckKey(key); err != nil {
 		return err
@@ -181,10 +181,10 @@ func (s *Store) probe(ctx context.Context, key string) (trusted bool, err error)
 	return err == nil, errIfInconclusive(err)
 }
 
-// errIfInconclusivePut is [errIfInconclusive] for a write that no other writer can conflict with. If the object has the
-// written content, the driver retried a write whose response was lost, and a server that honors preconditions reports
-// exactly that conflict. Treating the server as one that does not would let this writer overwrite others, which do not
-// wait for tickets.
+// errIfInconclusivePut returns nil if err, from a test write that no other writer can conflict with, is nil or shows
+// that preconditions do not work. If the object has the content wrote, the driver retried a write whose response was
+// lost, and a server that honors preconditions reports exactly that conflict, so it returns an error. Treating the
+// server as one that does not would let this writer overwrite others, which do not wait for the lock.
 func (s *Store) errIfInconclusivePut(ctx context.Context, key, wrote string, err error) error {
 	if !errors.Is(err, store.ErrConflict) {
 		return errIfInconclusive(err)

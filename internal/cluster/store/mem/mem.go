@@ -30,10 +30,10 @@ type object struct {
 	modified time.Time
 }
 
-// URL implements store.Store.
+// URL returns memory:// followed by the store's name.
 func (s *Store) URL() string { return "memory://" + s.Name }
 
-// Get implements store.Store.
+// Get returns a copy of the object at key, with its version. A missing one is [store.ErrNotFound].
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := checkKeyAndContext(ctx, key); err != nil {
 		return store.Object{}, err
@@ -47,7 +47,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	return store.Object{Key: key, Data: bytes.Clone(o.data), Version: o.version, Modified: o.modified}, nil
 }
 
-// Put implements store.Store.
+// Put stores the object if its version is old and returns the new version; otherwise it returns [store.ErrConflict].
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
 	if err := checkKeyAndContext(ctx, key); err != nil {
 		return "", err
@@ -66,7 +66,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	return version, nil
 }
 
-// Delete implements store.Store.
+// Delete removes the object if its version is old. A missing one is [store.ErrNotFound].
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
 	if err := checkKeyAndContext(ctx, key); err != nil {
 		return err
@@ -84,12 +84,12 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 	return nil
 }
 
-// List implements store.Store.
+// List returns the keys of all objects below prefix, at any depth, sorted.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.listBelow(ctx, prefix, func(_, key string) string { return key })
 }
 
-// Names implements store.Store.
+// Names returns the names of the objects and common prefixes directly below prefix, sorted.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	return s.listBelow(ctx, prefix, func(rest, _ string) string {
 		name, _, _ := strings.Cut(rest, "/")

@@ -34,7 +34,7 @@ type original struct {
 	version store.Version
 }
 
-// New returns a store that finds what an earlier muster left in st.
+// New wraps st so that Muster's objects are also found at the keys of earlier releases, and moved on the first write.
 func New(st store.Store) *Store {
 	return &Store{Store: st, migrated: make(map[string]bool), copies: make(map[original]store.Version)}
 }
@@ -50,11 +50,11 @@ func legacyKey(key string) (place, cluster string, ok bool) {
 	return cluster + "/" + then + strings.TrimPrefix(rest, now), cluster, true
 }
 
-// Get implements [store.Store].
+// Get reads the object at key. If one of Muster's own is missing, it tries the key that earlier releases used.
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	o, err := s.Store.Get(ctx, key)
 	place, cluster, own := legacyKey(key)
-	if !own || !errors.Is(err, store.ErrNotFound) || s.isMigrated(cluster) {
+	if !own || !errors.Is(err, store.ErrNotFound) || s.hasMovedLegacyObjects(cluster) {
 		return o, err
 	}
 	if o, err = s.Store.Get(ctx, place); err == nil {
@@ -63,11 +63,11 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	return o, err
 }
 
-// List implements [store.Store].
+// List returns the sorted keys below prefix, including Muster's objects that are still where earlier releases put them.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	keys, err := s.Store.List(ctx, prefix)
 	place, cluster, own := legacyKey(prefix)
-	if err != nil || !own || s.isMigrated(cluster) {
+	if err != nil || !own || s.hasMovedLegacyObjects(cluster) {
 		return keys, err
 	}
 	there, err := s.Store.List(ctx, place)
@@ -77,11 +77,11 @@ func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return sortedUnique(keys), err
 }
 
-// Names implements [store.Store].
+// Names returns the sorted names directly below prefix, including those still where earlier Muster releases put them.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	names, err := s.Store.Names(ctx, prefix)
 	place, cluster, own := legacyKey(prefix)
-	if err != nil || !own || s.isMigrated(cluster) {
+	if err != nil || !own || s.hasMovedLegacyObjects(cluster) {
 		return names, err
 	}
 	there, err := s.Store.Names(ctx, place)
@@ -93,7 +93,7 @@ func sortedUnique(keys []string) []string {
 	return slices.Compact(keys)
 }
 
-// Put implements [store.Store].
+// Put writes the object if its version is was. For Muster's own, it first moves those of earlier releases, if it can.
 func (s *Store) Put(ctx context.Context, key string, data []byte, was store.Version) (store.Version, error) {
 	key, was, err := s.prepareWrite(ctx, key, was)
 	if err != nil {
@@ -102,7 +102,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, was store.Vers
 	return s.Store.Put(ctx, key, data, was)
 }
 
-// Delete implements [store.Store].
+// Delete removes the object if its version is was. For Muster's own, it first tries to move earlier releases' objects.
 func (s *Store) Delete(ctx context.Context, key string, was store.Version) error {
 	key, was, err := s.prepareWrite(ctx, key, was)
 	if err != nil {
@@ -111,7 +111,7 @@ func (s *Store) Delete(ctx context.Context, key string, was store.Version) error
 	return s.Store.Delete(ctx, key, was)
 }
 
-func (s *Store) isMigrated(cluster string) bool {
+func (s *Store) hasMovedLegacyObjects(cluster string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.migrated[cluster]

@@ -24,7 +24,7 @@ type Config struct {
 
 const knownSchemes = "file://, s3://, gs://, azureblob://, swift://, do://, linode://, hos://, scw://, memory://"
 
-// Store opens the store with a URL as kOps spells it. Errors that the user can correct are a [*store.Fault].
+// Store opens the store with a URL as kOps spells it. Errors that the user can correct are a [*store.Error].
 func Store(ctx context.Context, where string, c Config) (store.Store, error) {
 	st, err := openDriver(ctx, where, c)
 	if err != nil {

@@ -176,10 +176,10 @@ func (s *Store) findRegion(ctx context.Context, cfg aws.Config) error {
 // Endpoint is the server's URL, or empty when it is Amazon.
 func (s *Store) Endpoint() string { return s.endpoint }
 
-// URL implements store.Store.
+// URL returns the state store's base URL as kOps spells it, without credentials.
 func (s *Store) URL() string { return s.url }
 
-// Get implements store.Store.
+// Get reads the object at key, with its ETag as the version. A missing one is [store.ErrNotFound].
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := store.CheckKey(key); err != nil {
 		return store.Object{}, err
@@ -196,7 +196,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	return store.Object{Key: key, Data: data, Version: store.Version(aws.ToString(out.ETag)), Modified: aws.ToTime(out.LastModified)}, nil
 }
 
-// Put implements store.Store.
+// Put writes the object if its version is old and returns the new version; otherwise it returns [store.ErrConflict].
 func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
 	if err := store.CheckKey(key); err != nil {
 		return "", err
@@ -240,7 +240,7 @@ func (s *Store) findOwnWrite(ctx context.Context, key, id string) (store.Version
 	return store.Version(aws.ToString(head.ETag)), true
 }
 
-// Delete implements store.Store. The protocol does not report whether the object existed, so that is checked first.
+// Delete removes the object if its version is old. S3 does not report whether it existed, so that is checked first.
 func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
 	if err := store.CheckKey(key); err != nil {
 		return err
@@ -262,12 +262,12 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 	return nil
 }
 
-// List implements store.Store.
+// List returns the keys of all objects below prefix, at any depth, sorted.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.list(ctx, prefix, "")
 }
 
-// Names implements store.Store.
+// Names returns the names of the objects and common prefixes directly below prefix, sorted.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	keys, err := s.list(ctx, prefix, "/")
 	return store.BaseNames(keys), err

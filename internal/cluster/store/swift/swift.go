@@ -65,10 +65,10 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	return s, nil
 }
 
-// URL implements store.Store.
+// URL returns the state store's base URL as kOps spells it, without credentials.
 func (s *Store) URL() string { return s.url }
 
-// Get implements store.Store. The version is the hash of the content.
+// Get reads the object at key. The version is the hash of the content.
 func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := store.CheckKey(key); err != nil {
 		return store.Object{}, err
@@ -88,12 +88,12 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	return store.Object{Key: key, Data: data, Version: store.Version(header.Get("Etag")), Modified: modified}, nil
 }
 
-// Put implements store.Store: it is refused.
+// Put always returns an error: Muster only reads state stores on Swift.
 func (s *Store) Put(_ context.Context, key string, _ []byte, _ store.Version) (store.Version, error) {
 	return "", s.errReadOnly("write", key)
 }
 
-// Delete implements store.Store: it is refused.
+// Delete always returns an error: Muster only reads state stores on Swift.
 func (s *Store) Delete(_ context.Context, key string, _ store.Version) error {
 	return s.errReadOnly("delete", key)
 }
@@ -108,12 +108,12 @@ func (s *Store) errReadOnly(verb, key string) error {
 	}
 }
 
-// List implements store.Store.
+// List returns the keys of all objects below prefix, at any depth.
 func (s *Store) List(ctx context.Context, prefix string) ([]string, error) {
 	return s.list(ctx, prefix, s.prefix, "")
 }
 
-// Names implements store.Store.
+// Names returns the names of the objects and common prefixes directly below prefix.
 func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	cut := s.prefix
 	if prefix != "" {
