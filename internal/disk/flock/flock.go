@@ -7,8 +7,8 @@ package flock
 import "os"
 
 // TryLock takes the exclusive lock of f and reports whether it got it; false means that another open file holds a lock.
-func TryLock(f *os.File) (bool, error) { return try(f, true) }
+func TryLock(f *os.File) (bool, error) { return tryLockFile(f, true) }
 
 // TryRLock takes a shared lock of f and reports whether it got it; false means that another open file holds the
 // exclusive one.
-func TryRLock(f *os.File) (bool, error) { return try(f, false) }
+func TryRLock(f *os.File) (bool, error) { return tryLockFile(f, false) }

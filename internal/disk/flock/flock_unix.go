@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func try(f *os.File, exclusive bool) (bool, error) {
+func tryLockFile(f *os.File, exclusive bool) (bool, error) {
 	how := unix.LOCK_SH | unix.LOCK_NB
 	if exclusive {
 		how = unix.LOCK_EX | unix.LOCK_NB

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/windows"
 )
 
-func try(f *os.File, exclusive bool) (bool, error) {
+func tryLockFile(f *os.File, exclusive bool) (bool, error) {
 	how := uint32(windows.LOCKFILE_FAIL_IMMEDIATELY)
 	if exclusive {
 		how |= windows.LOCKFILE_EXCLUSIVE_LOCK

@@ -192,7 +192,6 @@ func describeScalarType(t reflect.Type) string {
 	}
 }
 
-// describeNode returns how an error refers to n.
 func describeNode(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
