@@ -48,12 +48,12 @@ type Control struct {
 // storeTimeout bounds each operation on a state store.
 const storeTimeout = 2 * time.Minute
 
-// controlLocation returns the store and key of the fleet's [Control].
+// controlLocation returns the store and key of the fleet-wide record of passed waves, pause and failed clusters.
 func (f Fleet) controlLocation() (s store.Store, key string) {
 	return f.Stores[f.Clusters()[0].State], store.Fleets + "/" + f.Short() + ".json"
 }
 
-// Controls returns the controls of all fleets in a state store, newest first.
+// Controls returns each fleet's record of waves, pause and failed clusters from a state store, newest first.
 func Controls(ctx context.Context, s store.Store) ([]Control, error) {
 	keys, err := s.List(ctx, store.Fleets)
 	if err != nil {
@@ -92,7 +92,7 @@ func parseControl(where string, data []byte) (Control, error) {
 	return c, nil
 }
 
-// updateControl changes the control with compare-and-swap. change may be called more than once.
+// updateControl changes the fleet's stored progress record with compare-and-swap. change may be called more than once.
 func (f Fleet) updateControl(ctx context.Context, change func(*Control)) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

@@ -23,7 +23,7 @@ type Follower struct {
 	shown    map[string]string // by cluster
 }
 
-// Follow returns a follower that has read nothing yet.
+// Follow returns a Follower, each of whose Observe calls reports to p the clusters whose migration status has changed.
 func (f Fleet) Follow(p Progress) *Follower {
 	return &Follower{fleet: f, progress: p, shown: map[string]string{}}
 }
@@ -48,7 +48,7 @@ func (f *Follower) observeWave(ctx context.Context, c Control, index int) ([]Clu
 		f.current = f.fleet.newWaveWatcher(index)
 		f.progress.Note(fmt.Sprintf("wave %d of %d", index+1, len(f.fleet.Waves)))
 	}
-	all, turn := f.current.read(ctx, c)
+	all, turn := f.current.readStatusesAndSchedule(ctx, c)
 	for _, s := range all {
 		if now := string(s.Phase) + string(s.State) + s.Why; f.shown[s.Name] != now && (s.Begun || s.Phase != wave.Waiting) && ctx.Err() == nil {
 			f.shown[s.Name] = now

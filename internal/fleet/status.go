@@ -117,7 +117,7 @@ func (f Fleet) Status(ctx context.Context) (Status, error) {
 	s := Status{Fleet: f.Short(), Waves: len(f.Waves), Passed: c.Passed, Paused: c.Paused}
 	halted := false
 	for n := range f.Waves {
-		all, turn := f.newWaveWatcher(n).read(ctx, c)
+		all, turn := f.newWaveWatcher(n).readStatusesAndSchedule(ctx, c)
 		s.Clusters = append(s.Clusters, all...)
 		if n == s.Passed {
 			if halted = turn.Halted; turn.Passed() {
@@ -139,6 +139,7 @@ func (f Fleet) InProgress(ctx context.Context) (bool, error) {
 	return s.Passed < s.Waves, err
 }
 
+// state derives the fleet's state. halted: too many clusters have failed. open: the maintenance window is open.
 func (s Status) state(halted, open bool) State {
 	switch {
 	case len(s.In(wave.Unknown)) > 0:
@@ -179,7 +180,7 @@ func (f Fleet) newWaveWatcher(index int) *waveWatcher {
 // parallel bounds the clusters that are read at once.
 const parallel = 8
 
-func (w *waveWatcher) read(ctx context.Context, c Control) ([]ClusterStatus, wave.Turn) {
+func (w *waveWatcher) readStatusesAndSchedule(ctx context.Context, c Control) ([]ClusterStatus, wave.Turn) {
 	current := w.fleet.Waves[w.index]
 	all, at := make([]ClusterStatus, len(w.runs)), make([]wave.Position, len(w.runs))
 	var reading errgroup.Group
@@ -188,7 +189,7 @@ func (w *waveWatcher) read(ctx context.Context, c Control) ([]ClusterStatus, wav
 		reading.Go(func() error {
 			s := ClusterStatus{Name: m.Name, Wave: w.index + 1, Steps: len(m.Plan.Steps), cluster: m}
 			_, s.Retried = c.Retried[m.Name]
-			readErr := s.read(ctx, &w.runs[i])
+			readErr := s.readLockAndJournal(ctx, &w.runs[i])
 			s.Phase, s.Why = s.phaseAndReason(c, readErr)
 			s.Why = oneLine(s.Why)
 			for _, step := range s.approvedSteps() {
@@ -202,7 +203,7 @@ func (w *waveWatcher) read(ctx context.Context, c Control) ([]ClusterStatus, wav
 	return all, current.Turn(w.fleet.Budget, at)
 }
 
-func (s *ClusterStatus) read(ctx context.Context, w *reconcile.Watcher) error {
+func (s *ClusterStatus) readLockAndJournal(ctx context.Context, w *reconcile.Watcher) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	// Read the lock first: once it is free, the journal shows how its holder ended.
@@ -259,7 +260,7 @@ func (s *ClusterStatus) phaseAndReason(c Control, readErr error) (wave.Phase, st
 	return wave.Waiting, s.Detail()
 }
 
-// oneLine cuts a reason down to what fits a table, and keeps the control small. The journal has all of it.
+// oneLine returns a reason's first line, cut to fit a table and keep the fleet's record small. The journal has it all.
 func oneLine(why string) string {
 	line, _, _ := strings.Cut(why, "\n")
 	return fmt.Sprintf("%.400s", line)

@@ -88,7 +88,7 @@ func (f Fleet) changeApprovals(ctx context.Context, s ClusterStatus, steps []pla
 	})
 }
 
-// passNumber returns the number of the cluster's current pass, or 1 if it has not started.
+// passNumber numbers the current pass (migration, rollback or abort) of the cluster's run; 1 if it has not started.
 func (s ClusterStatus) passNumber() int { return max(1, s.run.Pass.Number) }
 
 // stepsToApprove returns the steps that have not started and need approval, whether they have it or not.
@@ -110,7 +110,7 @@ func (s ClusterStatus) approvedSteps() []plan.Planned {
 	})
 }
 
-// DowntimeNotice is [reconcile.DowntimeNotice] for a step of the cluster's plan.
+// DowntimeNotice returns "; API downtime: ..." to append to a sentence about a step; empty if the step causes none.
 func (s ClusterStatus) DowntimeNotice(step plan.Planned) string {
 	return reconcile.DowntimeNotice(s.cluster.Plan.Problem, step.ID)
 }

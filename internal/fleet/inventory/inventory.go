@@ -62,8 +62,8 @@ type Config struct {
 	Planned func(Row, plan.Plan, []plan.Fact)
 }
 
-// Take returns a row for each selected cluster, sorted by name and store. It fails only if ctx ends or if none of the
-// stores can be listed.
+// Take audits the selected clusters of the state stores and returns an inventory row for each, sorted by name and
+// store. It fails only if ctx ends or if none of the stores can be listed.
 func Take(ctx context.Context, c Config) ([]Row, error) {
 	folders, rows, err := c.list(ctx)
 	if err != nil {
@@ -165,7 +165,7 @@ func (t *collector) readCluster(ctx context.Context, f folder) *result {
 	if err != nil {
 		return &result{row: f.unreadableRow(err)}
 	}
-	if !isSelected(t.Select.clouds, seen.Spec.Cloud) || !t.Select.hasLabels(labels) {
+	if !isEmptyOrContains(t.Select.clouds, seen.Spec.Cloud) || !t.Select.hasLabels(labels) {
 		return nil
 	}
 	row := Row{Name: f.name, Store: f.store.URL(), Labels: labels}
@@ -178,7 +178,7 @@ func (t *collector) readCluster(ctx context.Context, f folder) *result {
 		return nil
 	}
 	in := seen.Audit()
-	if !isSelected(t.Select.dnsModes, in.DNSMode()) { // not earlier: the launch templates affect the DNS mode
+	if !isEmptyOrContains(t.Select.dnsModes, in.DNSMode()) { // not earlier: the launch templates affect the DNS mode
 		return nil
 	}
 	m := t.planMigration(ctx, seen, in)
@@ -189,7 +189,6 @@ func (t *collector) readCluster(ctx context.Context, f folder) *result {
 	return &result{row, m}
 }
 
-// auditCluster runs the audit and copies its results into row.
 func (t *collector) auditCluster(ctx context.Context, in audit.Input, row *Row) {
 	if t.Probes && in.Cloud != nil {
 		ctx, cancel := context.WithTimeout(ctx, probesTimeout)

@@ -36,7 +36,7 @@ func (t *collector) planMigration(ctx context.Context, seen *observe.Cluster, in
 	if seen.Cloud == nil {
 		m.uncertainty = "the cloud was not read"
 	}
-	find := t.plans.find
+	find := t.plans.findOrReusePlan
 	if t.Planned != nil && facts != nil {
 		find = plan.Find
 	}
@@ -69,7 +69,7 @@ type planCache struct {
 	plans map[string]func() (plan.Plan, error)
 }
 
-func (s *planCache) find(ctx context.Context, p plan.Problem) (plan.Plan, error) {
+func (s *planCache) findOrReusePlan(ctx context.Context, p plan.Problem) (plan.Plan, error) {
 	p.Cluster = "the cluster"
 	shape := fmt.Sprintf("%#v", p)
 	s.mu.Lock()

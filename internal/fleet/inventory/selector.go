@@ -93,7 +93,7 @@ func (s Selector) hasLabels(labels map[string]string) bool {
 	return true
 }
 
-func isSelected[T comparable](wanted []T, v T) bool {
+func isEmptyOrContains[T comparable](wanted []T, v T) bool {
 	return len(wanted) == 0 || slices.Contains(wanted, v)
 }
 

@@ -54,7 +54,7 @@ const (
 	exitUsage, exitRefused = 2, 4
 )
 
-// New returns the manifest of a fleet.
+// New returns the Kubernetes Job that migrates the clusters of a wave file, and the ConfigMap that holds the file.
 func New(f wave.File, cfg Config) (Manifest, error) {
 	packed, err := compressWaveFile(f)
 	if err != nil {

@@ -13,7 +13,7 @@ import (
 // begins. An empty window is always open.
 type Hours string
 
-// Check returns an error if the hours cannot be read.
+// Check returns an error if h is not a maintenance window such as "Mon-Fri 09:00-17:00 Europe/Berlin".
 func (h Hours) Check() error {
 	if _, err := h.parse(); err != nil {
 		return fmt.Errorf("hours %.60q: %w; write them like 'Mon-Fri 09:00-17:00 Europe/Berlin'", string(h), err)
@@ -21,7 +21,7 @@ func (h Hours) Check() error {
 	return nil
 }
 
-// Open reports whether t is within the hours. Those that cannot be read are never open.
+// Open reports whether t is within the maintenance window. A window that does not parse is never open.
 func (h Hours) Open(t time.Time) bool {
 	w, err := h.parse()
 	if err != nil {

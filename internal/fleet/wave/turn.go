@@ -44,7 +44,7 @@ type Turn struct {
 // Passed reports whether the next wave may begin.
 func (t Turn) Passed() bool { return !t.Halted && !t.Deferred && len(t.Due) == 0 }
 
-// Turn assigns the budget to the first clusters of the wave that have not ended.
+// Turn picks the first unfinished clusters that fit the concurrency budget. at has the status of each cluster.
 func (w Wave) Turn(b Budget, at []Position) Turn {
 	var t Turn
 	failed, retried, away := 0, 0, 0

@@ -113,7 +113,7 @@ func byCost(a, b Cluster) int {
 	return cmp.Or(cmp.Compare(x.Replaced, y.Replaced), cmp.Compare(x.Risk, y.Risk), cmp.Compare(a.Name, b.Name))
 }
 
-// hardCaseReason returns what makes a plan a hard case; empty if nothing does.
+// hardCaseReason returns why a cluster belongs in the last, risky waves, such as API downtime; empty if it does not.
 func hardCaseReason(p plan.File) string {
 	switch c := p.Certificate; {
 	case c != nil && len(c.Excused) > 0:

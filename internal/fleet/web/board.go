@@ -81,7 +81,7 @@ func (m clusterState) isAuditOutdated() bool {
 	return !m.lab && m.run != nil && m.run.Ended != "" && m.run.noticed.After(m.audited)
 }
 
-// New returns a board that has read nothing yet.
+// New returns the web dashboard of a fleet's audits and migrations. It has no data until [Board.Run] is called.
 func New(cfg Config) *Board {
 	b := &Board{cfg: cfg, clusters: map[id]*clusterState{}, waves: map[string]fleet.Control{}, warnings: map[string]string{}, lastRequest: time.Now()}
 	b.cfg.Inventory.Progress = func(done, of int) {
@@ -92,7 +92,7 @@ func New(cfg Config) *Board {
 	return b
 }
 
-// Run reads until ctx ends. It fails only if the first audit does; later errors are shown on the pages.
+// Run refreshes the dashboard until ctx ends. It fails only if the first audit does; later errors show on the pages.
 func (b *Board) Run(ctx context.Context) error {
 	if err := b.auditAll(ctx); err != nil {
 		return err
@@ -100,7 +100,7 @@ func (b *Board) Run(ctx context.Context) error {
 	var g errgroup.Group
 	for i, st := range slices.Concat(b.cfg.Labs, b.cfg.Inventory.Stores) { // separately, so that an unresponsive store delays no other
 		r := &reader{board: b, store: st, lab: i < len(b.cfg.Labs)}
-		g.Go(func() error { return b.whileWatched(ctx, r.read) })
+		g.Go(func() error { return b.whileWatched(ctx, r.refreshClustersOfStore) })
 	}
 	due := time.Now().Add(auditEvery)
 	g.Go(func() error {
@@ -151,7 +151,6 @@ func (b *Board) auditAll(ctx context.Context) error {
 	return nil
 }
 
-// auditOutdated audits the clusters whose runs have just ended.
 func (b *Board) auditOutdated(ctx context.Context) {
 	for _, st := range b.cfg.Inventory.Stores {
 		for _, m := range b.clustersOf(st) {
@@ -211,7 +210,7 @@ func (b *Board) currentView() view {
 		v.waves = append(v.waves, b.waves[url])
 	}
 	for _, m := range b.clusters {
-		v.add(*m)
+		v.addCluster(*m)
 	}
 	return v
 }

@@ -27,7 +27,7 @@ const (
 func (v view) clusterPage(it item, args string) string {
 	return v.renderPage(it.title()+": "+it.word, it.word+" "+it.detail, func(p *page.Page) {
 		p.Put(`%s<h1>%s</h1><ul class="facts">`, backLink, it.title())
-		for _, fact := range slices.Concat([]string{it.dnsModeText(), string(it.Cloud), prefixed("kOps ", it.KopsVersion), it.Store}, it.labels()) {
+		for _, fact := range slices.Concat([]string{it.dnsModeText(), string(it.Cloud), prefixIfNotEmpty("kOps ", it.KopsVersion), it.Store}, it.labels()) {
 			if fact != "" {
 				p.Put(`<li>%s</li>`, fact)
 			}
@@ -52,10 +52,10 @@ func (it item) dnsModeText() string {
 	if it.isInProgress() {
 		return it.run.migration.FormatTransition("→")
 	}
-	return prefixed("DNS mode ", plan.DNSMode(it.DNSMode))
+	return prefixIfNotEmpty("DNS mode ", plan.DNSMode(it.DNSMode))
 }
 
-func prefixed(prefix, text string) string {
+func prefixIfNotEmpty(prefix, text string) string {
 	if text == "" {
 		return ""
 	}
@@ -94,7 +94,7 @@ func (it item) putCurrentStatus(p *page.Page, args string) {
 func (r *run) statusRows() [][2]string {
 	var action, next, approval string
 	if a, ok := r.currentAction(); ok {
-		action = fmt.Sprintf("%s, since %s%s", a.What, a.Began.UTC().Format(time.TimeOnly), prefixed(": ", report.DescribeResult(a.Result)))
+		action = fmt.Sprintf("%s, since %s%s", a.What, a.Began.UTC().Format(time.TimeOnly), prefixIfNotEmpty(": ", report.DescribeResult(a.Result)))
 	}
 	if ahead := r.NotStarted(); r.Begun && len(ahead) > 0 { // otherwise the heading names it
 		next = fmt.Sprintf("step %d, %s", ahead[0].Number, ahead[0].Title)
@@ -112,7 +112,7 @@ func (r *run) statusRows() [][2]string {
 		[][2]string{
 			{"Replaced", humanize.Count(r.migration.Replacements.Total, "node")}, {"API", r.migration.DescribeProbes()},
 			{"Next approval", approval}, {"Approved", strings.Join(approved, "; ")},
-			{"Last entry", formatTime(r.migration.Ended) + prefixed(", by ", r.Lock.Owner)},
+			{"Last entry", formatTime(r.migration.Ended) + prefixIfNotEmpty(", by ", r.Lock.Owner)},
 		})
 }
 
@@ -157,7 +157,7 @@ func (r *run) putGroups(p *page.Page) {
 			}
 			p.Put(`<i class="%s"></i>`, class)
 		}
-		facts := prefixed(" · new nodes use: ", r.fact(g.Name, "boot path")) + prefixed(" · instances after the last step: ", r.fact(g.Name, "generations"))
+		facts := prefixIfNotEmpty(" · new nodes use: ", r.fact(g.Name, "boot path")) + prefixIfNotEmpty(" · instances after the last step: ", r.fact(g.Name, "generations"))
 		p.Put(`</span><small>%s</small></li>`, strings.TrimPrefix(facts, " · "))
 	}
 	p.Put(`</ul><p class="nodes keys" aria-hidden="true"><i class="behind"></i>replaced<i class="now"></i>being replaced<i class="ahead"></i>not replaced</p></section>`)
@@ -167,7 +167,7 @@ func (r *run) putGates(p *page.Page) {
 	p.Put(`<section class="card"><h2>Latest checks</h2><ul class="rows">`)
 	gates := r.latestGates(maxGates)
 	for _, g := range gates {
-		p.Put(`<li><span>%s</span>%s<small>%s%s</small></li>`, g.Name, page.Tag(string(g.Verdict), string(g.Verdict)), g.At.UTC().Format(time.TimeOnly), prefixed(" · ", g.Reason))
+		p.Put(`<li><span>%s</span>%s<small>%s%s</small></li>`, g.Name, page.Tag(string(g.Verdict), string(g.Verdict)), g.At.UTC().Format(time.TimeOnly), prefixIfNotEmpty(" · ", g.Reason))
 	}
 	if len(gates) == 0 {
 		p.Put(`<li class="soft">No checks yet.</li>`)

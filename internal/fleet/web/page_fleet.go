@@ -58,7 +58,7 @@ func (v view) fleetPage() string {
 	})
 }
 
-// putMap draws all clusters by kind, by which they are sorted.
+// putMap draws each cluster as a square, grouped by status. v.items is sorted by status; counts has each group's size.
 func (v view) putMap(p *page.Page, counts [kinds]int) {
 	p.Put(`<div id="map" aria-hidden="true">`)
 	rest := v.items
@@ -76,7 +76,7 @@ func (v view) putMap(p *page.Page, counts [kinds]int) {
 	p.Put(`</div>`)
 }
 
-// labelForCount returns the status as it follows the number n.
+// labelForCount returns the status label to print after n clusters: "1 needs attention", "2 need attention".
 func (k kind) labelForCount(n int) string {
 	if k == needsAttention && n > 1 {
 		return "need attention"
@@ -140,7 +140,7 @@ func (v view) putBlockers(p *page.Page) {
 	p.Put(`</ol></section>`)
 }
 
-// putFilters puts a radio button for each kind, which the style sheet obeys, and the script's search.
+// putFilters writes a radio button per cluster status, by which CSS filters the table, and a live page's search box.
 func (v view) putFilters(p *page.Page, counts [kinds]int) {
 	p.Put(`<div id="filters"><fieldset><legend class="unseen">Show</legend><label><input type="radio" name="show" value="all" checked>all <b>%d</b></label>`, len(v.items))
 	for k := range kinds {
@@ -153,7 +153,7 @@ func (v view) putFilters(p *page.Page, counts [kinds]int) {
 	p.Put(`</div>`)
 }
 
-// putTable sets ARIA roles explicitly, since some browsers drop them for a table that is laid out as a grid.
+// putTable writes the table of clusters, with explicit ARIA roles: some browsers drop them in a grid layout.
 func (v view) putTable(p *page.Page, severalStores bool) {
 	p.Put(`<table id="clusters" role="table" aria-label="Clusters"><thead><tr role="row">`)
 	for _, head := range []string{"Cluster", "Status", "DNS mode, kOps", "Step, blocker or downtime", "Migration"} {

@@ -28,7 +28,7 @@ func (k kind) String() string {
 	return [kinds]string{"needs attention", "migrating", inventory.Blocked.String(), inventory.ReadyToMigrate.String(), "unknown", "migrated", inventory.Ready.String()}[k]
 }
 
-// class is the kind's name in the style sheet.
+// class returns the CSS class for clusters of this status.
 func (k kind) class() string {
 	return [kinds]string{"needs-you", "moving", "stuck", "can-go", "unknown", "crossed", "ready"}[k]
 }
@@ -68,7 +68,7 @@ func (m clusterState) phase(failed string) phase {
 // isInProgress reports whether the cluster has a run with something left to do.
 func (m clusterState) isInProgress() bool { return m.run != nil && !m.run.migration.State.Final() }
 
-// phase shows the state of an unfinished run.
+// phase returns the dashboard status of an unfinished migration: its label, detail and the command to type next.
 func (r *run) phase() phase {
 	state := r.migration.State
 	p := phase{needsAttention, state.String(), r.migration.Detail(), "reconcile status"}
@@ -108,7 +108,7 @@ func (r *run) latestGates(n int) (all []report.GateResult) {
 	return all[:min(n, len(all))]
 }
 
-// fact returns what was last observed of a subject; empty if it was not.
+// fact returns the value that the run last observed for the property what of a subject; empty if there is none.
 func (r *run) fact(subject, what string) string {
 	for _, f := range r.facts {
 		if f.Subject == subject && f.What == what {

@@ -36,7 +36,7 @@ type reader struct {
 	followers map[string]*follower // by cluster
 }
 
-func (r *reader) read(ctx context.Context) {
+func (r *reader) refreshClustersOfStore(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	r.board.setWarning("The data from "+r.store.URL()+" may be out of date", r.readFleetAndLabs(ctx))

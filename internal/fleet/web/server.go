@@ -33,7 +33,7 @@ func IsLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || err == nil && addr.IsLoopback()
 }
 
-// ServeHTTP implements [http.Handler].
+// ServeHTTP serves the read-only fleet and cluster pages. It refuses a request whose Host is not a loopback host.
 func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h := w.Header()
 	h.Set("Content-Security-Policy", "frame-ancestors 'none'") // the rest is in the page, which may be a file
@@ -63,11 +63,11 @@ func (b *Board) render(query url.Values) string {
 	at := slices.IndexFunc(v.items, func(it item) bool { return it.id() == wanted })
 	switch {
 	case v.audited.IsZero():
-		return v.readingPage()
+		return v.auditProgressPage()
 	case !query.Has("cluster"):
 		return v.fleetPage()
 	case at < 0:
-		return v.missingPage(wanted)
+		return v.clusterNotFoundPage(wanted)
 	}
 	b.updateCluster(wanted, func(m *clusterState) { m.lastRequest = time.Now() })
 	return v.clusterPage(v.items[at], b.cfg.Args(wanted.store, wanted.name))

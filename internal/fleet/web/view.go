@@ -37,7 +37,7 @@ type item struct {
 	phase
 }
 
-func (v *view) add(m clusterState) {
+func (v *view) addCluster(m clusterState) {
 	failed := ""
 	for _, c := range v.waves {
 		failed = cmp.Or(failed, c.Failed[m.Name])
@@ -56,7 +56,7 @@ func (it item) badge() page.Markup {
 func Snapshot(rows []inventory.Row, audited time.Time) string {
 	v := view{audited: audited}
 	for _, r := range rows {
-		v.add(clusterState{Row: r})
+		v.addCluster(clusterState{Row: r})
 	}
 	return v.fleetPage()
 }
@@ -89,7 +89,7 @@ func (v view) renderPage(title, news string, content func(*page.Page)) string {
 	return p.String()
 }
 
-func (v view) readingPage() string {
+func (v view) auditProgressPage() string {
 	const title = "Auditing the clusters"
 	return v.renderPage(title, title, func(p *page.Page) {
 		p.Put(`<h1>%s</h1><p><progress aria-label="clusters read" value="%d" max="%d"></progress> %[2]d of %[4]d</p>`, title, v.done, max(v.of, 1), v.of)
@@ -98,7 +98,7 @@ func (v view) readingPage() string {
 
 const backLink page.Markup = `<nav id="back"><a href="./">All clusters</a></nav>`
 
-func (v view) missingPage(wanted id) string {
+func (v view) clusterNotFoundPage(wanted id) string {
 	const title = "No such cluster"
 	return v.renderPage(title, title, func(p *page.Page) {
 		p.Put(`%s<h1>%s</h1><p><bdi>%s</bdi> in <bdi>%s</bdi> is not among the selected clusters.</p>`, backLink, title, wanted.name, wanted.store)
