@@ -40,7 +40,7 @@ func findings(e Expectations, r Report, now time.Time) []Finding {
 		}
 	}
 	for _, rec := range r.Records {
-		recordFindings(e, rec, now, add)
+		addFindingsForRecord(e, rec, now, add)
 	}
 	for _, t := range r.Ties {
 		add(CodeTie, Medium, t.Mesh, "%s has two values with version %d (%s): peers disagree until the record is written again", t.Key, t.Version, strings.Join(t.Values, " and "))
@@ -63,7 +63,7 @@ func textOrNothing(s string) string {
 	return cmp.Or(s, "nothing")
 }
 
-func recordFindings(e Expectations, rec Record, now time.Time, add func(string, Severity, Mesh, string, ...any)) {
+func addFindingsForRecord(e Expectations, rec Record, now time.Time, add func(string, Severity, Mesh, string, ...any)) {
 	ours := slices.Contains(e.names(), rec.Name)
 	address := rec.Type == legacy.TypeA || rec.Type == legacy.TypeAAAA
 	switch {

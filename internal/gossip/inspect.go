@@ -39,7 +39,7 @@ func (e Expectations) policy() legacy.Policy {
 	return legacy.Policy{Names: e.names(), Domain: e.Cluster, Networks: e.networks()}
 }
 
-// Inspect makes a report from views. It is pure. Without any view the report says that nothing is known.
+// Inspect reports the records, peers and problems in the peers' states (views); "unknown" without any. It is pure.
 func Inspect(e Expectations, views []View, failed []Failure, now time.Time) Report {
 	r := Report{
 		Cluster: e.Cluster, Networks: e.networks(), NetworksAssumed: len(e.Networks) == 0,
@@ -69,7 +69,7 @@ func Inspect(e Expectations, views []View, failed []Failure, now time.Time) Repo
 		r.Differences = compareMeshes(newest[Weave], newest[Memberlist])
 	}
 	r.Findings = findings(e, r, now)
-	r.Verdict = verdict(e, r)
+	r.Verdict = summarizeAPIAddresses(e, r)
 	return r
 }
 
@@ -177,6 +177,7 @@ func mergePeers(o Mesh, views []View) []SeenPeer {
 	return seenPeers(o, best, label)
 }
 
+// seenPeers converts the peers of a mesh to sorted report rows. label maps a peer's ID to its display name.
 func seenPeers(o Mesh, peers map[string]Peer, label map[string]string) []SeenPeer {
 	var out []SeenPeer
 	for _, p := range peers {
@@ -231,7 +232,6 @@ func findTies(o Mesh, views []View) []Tie {
 	return out
 }
 
-// valueText formats a record's value for display.
 func valueText(r legacy.Record) string {
 	switch {
 	case r.Tombstone:
@@ -259,7 +259,7 @@ func compareMeshes(weave, memberlist []legacy.Entry) []Difference {
 // apiName is the name that kubelets connect to.
 func (e Expectations) apiName() string { return e.names()[1] }
 
-func verdict(e Expectations, r Report) string {
+func summarizeAPIAddresses(e Expectations, r Report) string {
 	if len(r.Meshes) == 0 {
 		return "unknown: no peer could be read"
 	}

@@ -13,6 +13,7 @@ type liveness struct {
 	changes chan struct{} // closed at the next change
 }
 
+// newLiveness returns a tracker of whether the published addresses respond. They count as up at first.
 func newLiveness() *liveness { return &liveness{changes: make(chan struct{})} }
 
 func (g *liveness) isUp() bool {
@@ -27,7 +28,7 @@ func (g *liveness) changed() <-chan struct{} {
 	return g.changes
 }
 
-func (g *liveness) set(down bool) (flipped bool) {
+func (g *liveness) setDown(down bool) (flipped bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.down == down {
@@ -53,7 +54,7 @@ func (g *liveness) watch(ctx context.Context, check func(context.Context) error,
 		if ctx.Err() != nil {
 			return nil
 		}
-		if !g.set(err != nil) {
+		if !g.setDown(err != nil) {
 			continue
 		}
 		e := Event{Time: time.Now(), Kind: MaintainResumed, Note: "the published addresses respond again"}

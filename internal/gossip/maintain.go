@@ -92,13 +92,13 @@ func (k *maintainer) maintain(ctx context.Context, changes []Change) error {
 		}
 	}
 	group, ctx := errgroup.WithContext(ctx)
-	group.Go(func() error { return k.run(ctx) })
+	group.Go(func() error { return k.republishLoop(ctx) })
 	group.Go(func() error { return k.runTieChecks(ctx) })
 	group.Go(func() error { return watchLink(ctx, k.leaf) })
 	return group.Wait()
 }
 
-func (k *maintainer) run(ctx context.Context) error {
+func (k *maintainer) republishLoop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {

@@ -22,7 +22,7 @@ import (
 // MemberlistReader reads peers of the kops-memberlist mesh.
 type MemberlistReader struct{ Dial visit.Dialer }
 
-// Read implements Reader.
+// Read returns the records and members that the kops-memberlist peer at addr knows, without joining the mesh.
 func (r MemberlistReader) Read(ctx context.Context, addr netip.AddrPort) (View, error) {
 	got, err := visit.Read(ctx, r.Dial, addr)
 	if err != nil {
@@ -97,12 +97,12 @@ type MemberlistLeaf struct {
 	changed  chan struct{} // closed at the next change
 }
 
-// NewMemberlistLeaf returns a leaf that visits the peers at the given addresses in turn.
+// NewMemberlistLeaf returns a client that follows a kops-memberlist mesh without joining it, by polling at in turn.
 func NewMemberlistLeaf(dial visit.Dialer, at []netip.AddrPort) *MemberlistLeaf {
 	return &MemberlistLeaf{dial: dial, at: at, synced: make(chan struct{}), source: make(map[string]string), own: make(map[string]bool), changed: make(chan struct{})}
 }
 
-// Run implements Leaf.
+// Run polls the peers in turn for their state, and resends our records to a peer that lacks them, until ctx ends.
 func (l *MemberlistLeaf) Run(ctx context.Context) error {
 	ticker := time.NewTicker(pollInterval)
 	defer ticker.Stop()
@@ -170,48 +170,48 @@ func (l *MemberlistLeaf) notify() {
 	l.changed = make(chan struct{})
 }
 
-// Synced implements Leaf.
+// Synced returns a channel that is closed once the full state of a peer has been received.
 func (l *MemberlistLeaf) Synced() <-chan struct{} { return l.synced }
 
-// Changed implements Leaf.
+// Changed returns a channel that is closed at the next change of the records. Call it before State.
 func (l *MemberlistLeaf) Changed() <-chan struct{} {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.changed
 }
 
-// State implements Leaf.
+// State returns all gossip records, tombstones included, ordered by key.
 func (l *MemberlistLeaf) State() []legacy.Entry {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.Entries()
 }
 
-// Peers implements Leaf.
+// Peers returns the members of the mesh, as the last successful poll reported them.
 func (l *MemberlistLeaf) Peers() []Peer {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.Clone(l.peers)
 }
 
-// Source implements Leaf.
+// Source describes who wrote the record at key, or sent it to us first; empty if that is unknown.
 func (l *MemberlistLeaf) Source(key string) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.source[key]
 }
 
-// Put implements Leaf.
+// Put sets the record at key to value and, if that changes it, sends it to every member.
 func (l *MemberlistLeaf) Put(ctx context.Context, key, value string) error {
 	return l.write(ctx, key, func(now time.Time) (bool, error) { return l.state.Put(key, value, now) })
 }
 
-// Delete implements Leaf.
+// Delete writes a tombstone at key and sends it to every member.
 func (l *MemberlistLeaf) Delete(ctx context.Context, key string) error {
 	return l.write(ctx, key, func(now time.Time) (bool, error) { return l.state.Delete(key, now) })
 }
 
-// Renew implements Leaf.
+// Renew sends the record at key to every member with a greater version, which wins a tie with another value.
 func (l *MemberlistLeaf) Renew(ctx context.Context, key string) error {
 	return l.write(ctx, key, func(now time.Time) (bool, error) { return l.state.Renew(key, now) })
 }

@@ -17,7 +17,7 @@ import (
 // change notification, so the maintainer has to poll.
 var tieCheckDelays = []time.Duration{time.Second, 5 * time.Second, 30 * time.Second}
 
-// noteWrite schedules the tie checks.
+// noteWrite signals that a record was written, which starts the checks for peers with another value of its version.
 func (k *maintainer) noteWrite() {
 	notify.Send(k.wrote)
 }

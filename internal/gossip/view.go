@@ -103,7 +103,7 @@ type Reader interface {
 // EitherReader reads a peer whose mesh is not known.
 type EitherReader struct{ Weave, Memberlist Reader }
 
-// Read implements Reader. View.Mesh is the mesh that answered.
+// Read reads the gossip peer at addr with weave or, failing that, kops-memberlist. View.Mesh is the one that answered.
 func (r EitherReader) Read(ctx context.Context, addr netip.AddrPort) (View, error) {
 	v, errWeave := r.Weave.Read(ctx, addr)
 	if errWeave == nil {

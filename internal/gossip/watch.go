@@ -121,7 +121,6 @@ func recordEvents(before, after []legacy.Entry, first bool) (found []keyedEvent)
 	return found
 }
 
-// hasConnectedPeer reports whether any peer is connected.
 func hasConnectedPeer(peers []Peer) bool {
 	return slices.ContainsFunc(peers, func(p Peer) bool { return p.State == Connected || p.State == Alive })
 }

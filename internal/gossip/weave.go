@@ -27,7 +27,7 @@ const leafRefreshInterval = time.Minute
 // suffix to the node name, because weave refuses a second peer of the same name.
 type WeaveReader struct{ Config weave.Config }
 
-// Read implements Reader.
+// Read connects to the weave peer at addr and returns the records and peers that it knows.
 func (r WeaveReader) Read(ctx context.Context, addr netip.AddrPort) (View, error) {
 	cfg := r.Config
 	var unique [4]byte
@@ -150,19 +150,19 @@ func NewWeaveLeaf(cfg weave.Config, peerAddrs []netip.AddrPort) (*WeaveLeaf, err
 	return &WeaveLeaf{node, cfg.NodeName}, nil
 }
 
-// Run implements Leaf.
+// Run keeps the connection to the weave mesh up, and receives its changes, until ctx ends.
 func (l *WeaveLeaf) Run(ctx context.Context) error { return l.node.Run(ctx) }
 
-// Synced implements Leaf.
+// Synced returns a channel that is closed once the full state of a peer has been received.
 func (l *WeaveLeaf) Synced() <-chan struct{} { return l.node.Synced() }
 
-// Changed implements Leaf.
+// Changed returns a channel that is closed at the next change of the records. Call it before State.
 func (l *WeaveLeaf) Changed() <-chan struct{} { return l.node.Changed() }
 
-// State implements Leaf.
+// State returns all gossip records, tombstones included, ordered by key.
 func (l *WeaveLeaf) State() []legacy.Entry { return l.node.State() }
 
-// Peers implements Leaf.
+// Peers returns the known peers of the weave mesh, with those that we have a connection to marked as Connected.
 func (l *WeaveLeaf) Peers() []Peer {
 	all := l.node.Peers()
 	connected := make(map[string]bool)
@@ -178,7 +178,7 @@ func (l *WeaveLeaf) Peers() []Peer {
 	return peers
 }
 
-// Source implements Leaf.
+// Source describes who wrote the record at key, or sent it to us first; empty if that is unknown.
 func (l *WeaveLeaf) Source(key string) string {
 	heard, ok := l.node.RecordSource(key)
 	if !ok {
@@ -199,7 +199,7 @@ func (l *WeaveLeaf) Source(key string) string {
 	return "first reported by " + label
 }
 
-// Put implements Leaf.
+// Put sets the record at key to value, and waits until it has been sent to the connected peers.
 func (l *WeaveLeaf) Put(ctx context.Context, key, value string) error {
 	if err := l.node.Publish(key, value); err != nil {
 		return err
@@ -207,7 +207,7 @@ func (l *WeaveLeaf) Put(ctx context.Context, key, value string) error {
 	return l.node.Flush(ctx)
 }
 
-// Delete implements Leaf.
+// Delete writes a tombstone at key, and waits until it has been sent to the connected peers.
 func (l *WeaveLeaf) Delete(ctx context.Context, key string) error {
 	if err := l.node.Delete(key); err != nil {
 		return err
@@ -215,7 +215,7 @@ func (l *WeaveLeaf) Delete(ctx context.Context, key string) error {
 	return l.node.Flush(ctx)
 }
 
-// Renew implements Leaf.
+// Renew rewrites the record at key with a greater version, to win a tie, and waits until it has been sent.
 func (l *WeaveLeaf) Renew(ctx context.Context, key string) error {
 	if err := l.node.Renew(key); err != nil {
 		return err

@@ -163,6 +163,7 @@ func hasAddr(polled map[string]netip.AddrPort, addr netip.AddrPort) bool {
 // visitTimeout bounds a visit to one peer. One that we cannot reach must not hold up the others.
 const visitTimeout = 5 * time.Second
 
+// pollPeers reads each peer and returns the labels of those that have all changes, lack some, or do not respond.
 func pollPeers(ctx context.Context, s Connector, polled map[string]netip.AddrPort, changes []Change) (have, lack, silent []string) {
 	var mu sync.Mutex // guards the results
 	have, lack, silent = []string{}, []string{}, []string{}
@@ -194,7 +195,6 @@ func pollPeers(ctx context.Context, s Connector, polled map[string]netip.AddrPor
 	return have, lack, silent
 }
 
-// hasAll reports whether a state has all changes.
 func hasAll(state []legacy.Entry, changes []Change) bool {
 	for _, c := range changes {
 		if !slices.ContainsFunc(state, func(e legacy.Entry) bool { return e.Key == c.Key && c.isAppliedIn(e.Record) }) {

@@ -86,7 +86,7 @@ type Status struct {
 	Failures int       // since the start
 }
 
-// New creates the meshes, which do nothing until Run but may be written to.
+// New creates the primary and the optional secondary gossip mesh, which do nothing until Run but may be written to.
 func New(cfg Config) (*Pair, error) {
 	if cfg.Primary.Make == nil {
 		return nil, errors.New("configure gossip: no primary mesh")
@@ -226,7 +226,6 @@ func (p *Pair) notify() {
 	p.changed = make(chan struct{})
 }
 
-// recordFailure records and logs that a mesh is not running.
 func (p *Pair) recordFailure(s *meshRunner, err error, wait time.Duration) {
 	p.mu.Lock()
 	level := slog.LevelWarn

@@ -33,7 +33,6 @@ func (e eventDelegate) NotifyJoin(m *hashicorp.Node)   { e.n.updateMember(m, fal
 func (e eventDelegate) NotifyLeave(m *hashicorp.Node)  { e.n.updateMember(m, true) }
 func (e eventDelegate) NotifyUpdate(m *hashicorp.Node) { e.n.updateMember(m, false) }
 
-// updateMember records a change of a member.
 func (n *Node) updateMember(node *hashicorp.Node, gone bool) {
 	ip, _ := netip.AddrFromSlice(node.Addr)
 	m := member{node: *node, addr: netip.AddrPortFrom(ip.Unmap(), node.Port), gone: gone, since: time.Now()}

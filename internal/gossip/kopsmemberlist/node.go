@@ -143,7 +143,7 @@ func (n *Node) ownAddr() netip.AddrPort {
 	return n.members[n.cfg.NodeName].addr
 }
 
-// applyOutcome carries out an outcome. The caller holds mu.
+// applyOutcome wakes the waiters, and requests the relay or broadcast, that a state change needs. The caller holds mu.
 func (n *Node) applyOutcome(out outcome) {
 	if out.changed {
 		close(n.changed)
@@ -162,7 +162,7 @@ func (n *Node) applyOutcome(out outcome) {
 	}
 }
 
-// handleMessage calls f for a message from upstream, and logs errors at most once per logInterval.
+// handleMessage runs f, which processes a received message, under mu, and logs errors at most once per logInterval.
 func (n *Node) handleMessage(f func(now time.Time) outcome) {
 	now := time.Now()
 	n.mu.Lock()

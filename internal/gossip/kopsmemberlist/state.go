@@ -34,7 +34,7 @@ type outcome struct {
 	errs    []error
 }
 
-// write writes r at key.
+// write sets or deletes the record at key with a new version, and returns whether the state changed and must be sent.
 func (b *sharedState) write(now time.Time, key string, r legacy.Record) (outcome, error) {
 	put := b.state.Put
 	if r.Tombstone {

@@ -88,7 +88,7 @@ func (s *State) Merge(message []byte) (MergeResult, error) {
 			}
 			return
 		}
-		if !s.set(e.entry()) {
+		if !s.storeIfFits(e.entry()) {
 			m.Refused++
 			return
 		}
@@ -139,13 +139,13 @@ func (s *State) replace(key string, r Record, now time.Time) (bool, error) {
 		}
 		r.Version = max(r.Version, current.Version+1)
 	}
-	if !s.set(Entry{key, r}) {
+	if !s.storeIfFits(Entry{key, r}) {
 		return false, fmt.Errorf("write %q: exceeds the limit of %d bytes for a record or %d bytes for all records", key, MaxRecordBytes, MaxStateBytes)
 	}
 	return true, nil
 }
 
-func (s *State) set(e Entry) bool {
+func (s *State) storeIfFits(e Entry) bool {
 	n := e.encodedSize()
 	var old int
 	if current, ok := s.records[e.Key]; ok {

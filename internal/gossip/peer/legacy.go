@@ -54,10 +54,10 @@ func meshFactory(cfg protokube.MeshConfig, g protokube.Gossip) dual.MeshFactory 
 // pair implements protokube.Mesh.
 type pair struct{ *dual.Pair }
 
-// Publish implements protokube.Mesh.
+// Publish sets the record at key in the primary gossip mesh and in the secondary, if there is one.
 func (p pair) Publish(key, value string) error { return p.Put(key, value) }
 
-// State implements protokube.Mesh.
+// State returns the primary mesh's records and ties, and the keys that have another value in the secondary.
 func (p pair) State() protokube.State {
 	// Not the secondary's ties: a publisher would carry their addresses from a mesh without a secret into one with a
 	// secret.
@@ -70,10 +70,10 @@ func (p pair) State() protokube.State {
 	return s
 }
 
-// Reaches implements protokube.Mesh.
+// Reaches reports whether a reachable peer of the primary mesh is at an address that matches.
 func (p pair) Reaches(match func(netip.Addr) bool) bool { return p.Primary().Reaches(match) }
 
-// View implements protokube.Mesh.
+// View returns the reachable peers of the primary mesh, and a problem for each mesh that is not running.
 func (p pair) View() (v protokube.View) {
 	v.Members = p.Primary().Members()
 	for _, s := range p.Status() {

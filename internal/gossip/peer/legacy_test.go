@@ -186,8 +186,11 @@ func (g *threeNodes) expect(when string, nodes []int, servers ...int) {
 				break
 			}
 			if time.Now().After(deadline) {
-				log, _ := os.ReadFile(g.path(i, "log"))
-				g.t.Fatalf("%s: node %d has %v, want %v; its log:\n%s", when, i, got, want, log)
+				for n := range g.peers {
+					log, _ := os.ReadFile(g.path(n, "log"))
+					g.t.Logf("the log of node %d:\n%s", n, log)
+				}
+				g.t.Fatalf("%s: node %d has %v, want %v", when, i, got, want)
 			}
 			time.Sleep(20 * time.Millisecond)
 		}

@@ -41,7 +41,7 @@ func NewMesh(cfg config.Config, verifier record.Verifier, log *slog.Logger) (nod
 // nativeMesh adds the view for status and metrics.
 type nativeMesh struct{ *memberlist.Mesh }
 
-// View implements node.GossipOverlay.
+// View returns the mesh's status: the sorted names of live members, and the counts of records held and rejected.
 func (o nativeMesh) View() *status.MeshView {
 	stats := o.Stats()
 	v := &status.MeshView{Records: stats.Records, Dropped: stats.Dropped}

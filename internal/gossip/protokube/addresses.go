@@ -296,8 +296,8 @@ func (t *addressTable) logRefusal(v legacy.Verdict) {
 // maxLogged bounds the refusals that are remembered: anybody can make up keys.
 const maxLogged = 1000
 
-// hostEntries implements what a hosts.Keeper asks for. Each node has an order of its own, its own server first, so that not all try the
-// same one first.
+// hostEntries returns the entries for the hosts file, and a channel that is closed when they may change. Each node has
+// an order of its own, its own server first, so that not all try the same one first.
 func (t *addressTable) hostEntries() ([]hosts.Entry, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -71,7 +71,7 @@ func (c Config) completeFromCloud(ctx context.Context, clouds Clouds) (Config, e
 	}
 	if c.Node == "" || c.Cluster == "" {
 		self, err := c.lookUpSelf(ctx, cl)
-		if err != nil && c.hasSavedSelf() && !errors.Is(err, cloud.ErrUsage) {
+		if err != nil && c.hasSavedNodeAndClusterName() && !errors.Is(err, cloud.ErrUsage) {
 			// Only now, because a disk image may have carried the saved names to another instance.
 			self, c.selfErr = c.savedSelf, err
 		} else if err != nil {
@@ -86,12 +86,14 @@ func (c Config) completeFromCloud(ctx context.Context, clouds Clouds) (Config, e
 	return c, nil
 }
 
-func (c Config) hasSavedSelf() bool { return c.savedSelf.Name != "" && c.savedSelf.Cluster != "" }
+func (c Config) hasSavedNodeAndClusterName() bool {
+	return c.savedSelf.Name != "" && c.savedSelf.Cluster != ""
+}
 
 // lookUpSelf asks the cloud which instance this is.
 func (c Config) lookUpSelf(ctx context.Context, cl Cloud) (cloud.Self, error) {
 	timeout := selfTimeout
-	if c.hasSavedSelf() {
+	if c.hasSavedNodeAndClusterName() {
 		timeout = savedSelfTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -92,7 +92,7 @@ To rehearse the migration, run muster rehearse -f cluster.yaml --to none.
 exit codes: 0 done, 1 failed, 2 usage or bad input
 `
 
-// IsSelected reports whether a command line selects this mode, by its verb or by any of its flags.
+// IsSelected reports whether args ask to run in protokube's place, by the verb protokube or by any of its flags.
 func IsSelected(args []string) bool {
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		return args[0] == Verb // another verb may have a flag of the same name, such as hold --status
@@ -193,7 +193,7 @@ func parseArgs(ctx context.Context, args []string, clouds Clouds) (Config, error
 	return parseArgsAt(ctx, args, clouds, netaddr.Uplink)
 }
 
-// parseArgsAt is parseArgs with a function that returns this machine's addresses and networks.
+// parseArgsAt parses a command line and asks the cloud for the rest. localPrefixes returns this machine's addresses.
 func parseArgsAt(ctx context.Context, args []string, clouds Clouds, localPrefixes func() ([]netip.Prefix, error)) (Config, error) {
 	p, err := parseFlags(args, localPrefixes)
 	if err != nil {

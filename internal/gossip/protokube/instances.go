@@ -20,6 +20,7 @@ type instanceList struct {
 	controlPlane, workers *cloudQuery
 }
 
+// newInstanceList returns cached cloud queries for the addresses of a cluster's control-plane nodes and workers.
 func newInstanceList(c Cloud, cluster string) *instanceList {
 	return &instanceList{
 		controlPlane: newCloudQuery(controlPlaneMaxAge, func(ctx context.Context) ([]netip.Addr, error) {

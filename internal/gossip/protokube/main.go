@@ -30,8 +30,8 @@ const (
 	exitUsage  = 2
 )
 
-// Main runs a program in this mode and returns its exit code. It stops on SIGTERM
-// and SIGINT.
+// Main runs the daemon that replaces protokube, and returns its exit code. name is the binary's name in messages, and
+// open creates the gossip mesh. It stops on SIGTERM and SIGINT.
 func Main(name string, open OpenFunc, clouds Clouds, args []string, stdout, stderr io.Writer) int {
 	fail := func(code int, err error) int {
 		fmt.Fprintf(stderr, "%s: %s\n", name, humanize.JoinedErrors(err))

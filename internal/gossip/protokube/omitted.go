@@ -59,7 +59,7 @@ func readRoots(path string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// enableOmittedChecks makes the daemon keep omitted servers that answer with a certificate issued by roots.
+// enableOmittedChecks keeps servers that a record drops in the hosts file while they serve a certificate from roots.
 func (d *daemon) enableOmittedChecks(roots *x509.CertPool) {
 	d.table.keepsOmitted = true
 	d.newChecker = func(name string) (checker, error) {
@@ -73,7 +73,7 @@ func (d *daemon) enableOmittedChecks(roots *x509.CertPool) {
 	}
 }
 
-// watchOmitted checks an omitted server until it is removed from the block, a record has it again, or ctx ends.
+// watchOmitted probes a server that a record dropped, until it leaves the hosts file, is recorded again, or ctx ends.
 func (d *daemon) watchOmitted(ctx context.Context, l omittedServer) {
 	c, err := d.newChecker(l.name)
 	if err != nil {
@@ -106,7 +106,7 @@ func (d *daemon) watchOmitted(ctx context.Context, l omittedServer) {
 	}
 }
 
-// removalReason returns why an omitted server must be removed now, or "".
+// removalReason returns why a server, missing from its record for stayed, must now leave the hosts file, or "".
 func removalReason(r health.Result, stayed time.Duration) string {
 	switch {
 	case stayed >= maxRetention:

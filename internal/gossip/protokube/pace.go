@@ -27,8 +27,8 @@ type writePacer struct {
 	last        int64      // the second of its last write
 }
 
-// assignSlot gives this node the slot of its position among the seeds. A node that is not a seed guesses a free slot
-// from its address.
+// assignSlot gives this node its time slot for gossip writes, by its position among the seeds. A node that is not a
+// seed guesses a free slot from its address.
 func (p *writePacer) assignSlot(own netip.Addr, seeds []netip.AddrPort) {
 	var all []netip.Addr
 	for _, s := range seeds {

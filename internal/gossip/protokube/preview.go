@@ -13,7 +13,7 @@ import (
 // A Preview shows what a daemon with a given command line would do. It changes nothing.
 type Preview struct{ Config Config }
 
-// NewPreview parses a command line of protokube's unit, asking the cloud as a daemon would, and adds the administrator's own flags.
+// NewPreview predicts the daemon's configuration from protokube's args, the administrator's own flags and the cloud.
 func NewPreview(ctx context.Context, args, own []string, clouds Clouds) (Preview, error) {
 	cfg, err := parseArgs(ctx, append(append([]string{}, args...), own...), clouds)
 	return Preview{cfg}, err

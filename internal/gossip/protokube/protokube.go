@@ -158,7 +158,6 @@ func (c Config) hostsConfig(log *slog.Logger) hosts.Config {
 	return hosts.Config{Path: c.HostsFile, StateDir: c.StateDir, Watch: c.watch, WriteBeforeSync: true, Logger: log}
 }
 
-// openHostsFile opens the hosts file for writing.
 func (d *daemon) openHostsFile() (*os.File, error) {
 	if d.openHosts != nil {
 		return d.openHosts()
@@ -175,7 +174,6 @@ func (c Config) writableDirs() []string {
 	return dirs
 }
 
-// run runs the daemon until ctx ends, and returns nil then.
 func (d *daemon) run(ctx context.Context) error {
 	d.started = time.Now()
 	g, ctx := errgroup.WithContext(ctx)
@@ -313,7 +311,6 @@ func statusErrorHandler(status *lastError, log *slog.Logger) func(part string, e
 	}
 }
 
-// reportAddons adds the state of add-ons and node labels to a report.
 func reportAddons(r *status.Report, k *controlplane.Keeper) {
 	if r.AddonsAndLabels = k.State(); r.AddonsAndLabels != controlplane.Done {
 		r.Problems = append(r.Problems, r.AddonsAndLabels)

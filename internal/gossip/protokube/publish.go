@@ -68,6 +68,7 @@ const (
 	suspectExpiry = 2 * maxRemovalDelay
 )
 
+// newPublisher returns a publisher, which keeps this node's server in a name's gossip record while it is healthy.
 func newPublisher(p Publication, roots *x509.CertPool, t *addressTable, o Mesh, writes *writePacer, log *slog.Logger) (*publisher, error) {
 	log = log.With("name", p.Name)
 	checker, err := health.New(health.Config{ServerName: p.Name, Roots: roots, Path: p.Path, Interval: 500 * time.Millisecond, Logger: log})

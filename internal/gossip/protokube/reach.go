@@ -35,7 +35,7 @@ const (
 	probeTimeout = 3 * time.Second
 )
 
-// isIsolated reports whether the status has ProblemIsolated.
+// isIsolated reports whether this node reaches no other gossip peer although there may be one.
 func (d *daemon) isIsolated() bool {
 	own := d.cfg.ownAddrs()
 	return !d.mesh.Reaches(own.lacks) && d.expectsPeers(own)

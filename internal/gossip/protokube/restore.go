@@ -18,8 +18,8 @@ import (
 // itself.
 const restoreTimeout = time.Second
 
-// configureStart is parseArgs for a daemon that is about to start. It first restores a lost hosts block, because the cloud may take a
-// minute to answer, or not answer at all.
+// configureStart returns a starting daemon's configuration, from its flags and the cloud. It first restores a lost
+// hosts block, because the cloud may take a minute to answer, or not answer at all.
 func configureStart(ctx context.Context, args []string, clouds Clouds, stderr io.Writer) (Config, error) {
 	p, err := parseFlags(args, netaddr.Uplink)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 // and passes on the answer.
 const meshCloudTimeout = 5 * time.Second
 
-// meshSeeds is querySeeds with a short timeout, so that an unresponsive cloud API does not keep a mesh from its peers.
+// meshSeeds returns possible peers. If the hosts file has some, a timeout keeps a hung cloud API from delaying them.
 func (c Config) meshSeeds(ctx context.Context) ([]netip.AddrPort, error) {
 	if c.instances == nil || len(c.hostsFileSeeds()) == 0 {
 		return c.querySeeds(ctx)
@@ -110,7 +110,6 @@ type addrSet map[netip.Addr]bool
 func (s addrSet) has(a netip.Addr) bool   { return s[a.Unmap().WithZone("")] }
 func (s addrSet) lacks(a netip.Addr) bool { return !s.has(a) }
 
-// ownAddrs returns the addresses of this node.
 func (c Config) ownAddrs() addrSet {
 	own := addrSet{c.Primary.Listen.Addr(): true, netip.AddrFrom4([4]byte{127, 0, 0, 1}): true, netip.IPv6Loopback(): true}
 	for _, p := range c.Publish {

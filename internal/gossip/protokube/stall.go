@@ -17,6 +17,7 @@ type stallDetector struct {
 	lastStall time.Time // when a tick last came late
 }
 
+// tick records an iteration of the loop, and a stall of this process if it is more than a tickInterval late.
 func (p *stallDetector) tick(now time.Time) {
 	if !p.last.IsZero() && now.Sub(p.last) > 2*tickInterval {
 		p.lastStall = now

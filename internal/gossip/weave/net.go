@@ -24,7 +24,6 @@ func listenTCP(ctx context.Context, addr netip.AddrPort) (net.Listener, error) {
 	return new(net.ListenConfig).Listen(ctx, "tcp", addr.String())
 }
 
-// acceptLoop accepts connections until the listener is closed.
 func (n *Node) acceptLoop(ctx context.Context, listener net.Listener) error {
 	limit := rate.NewLimiter(acceptRate, acceptBurst)
 	for {
@@ -80,7 +79,6 @@ func (n *Node) dialTCP(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 	return d.DialContext(ctx, "tcp", to.String())
 }
 
-// addrPort returns the address of a listener or connection.
 func addrPort(a net.Addr) netip.AddrPort {
 	p, err := netip.ParseAddrPort(a.String())
 	if err != nil {

@@ -31,7 +31,7 @@ type Reading struct {
 
 // Read reads the whole state of the member at addr. Without a deadline in ctx it takes at most 20 seconds.
 func Read(ctx context.Context, dial Dialer, addr netip.AddrPort) (Reading, error) {
-	r, err := visit(ctx, dial, addr, nil)
+	r, err := pushAndPullState(ctx, dial, addr, nil)
 	if err != nil {
 		return Reading{}, fmt.Errorf("read memberlist peer %s: %w", addr, err)
 	}
@@ -43,14 +43,14 @@ func Read(ctx context.Context, dial Dialer, addr netip.AddrPort) (Reading, error
 // meshes four, so to reach all members send to all. Without a deadline in ctx Push takes at most 20 seconds.
 func Push(ctx context.Context, dial Dialer, addr netip.AddrPort, entries ...legacy.Entry) (Reading, error) {
 	payload := wire.AppendFullState(nil, wire.Part{Key: legacy.Channel, Data: legacy.Append(nil, entries...)})
-	r, err := visit(ctx, dial, addr, payload)
+	r, err := pushAndPullState(ctx, dial, addr, payload)
 	if err != nil {
 		return Reading{}, fmt.Errorf("write to memberlist peer %s: %w", addr, err)
 	}
 	return r, nil
 }
 
-func visit(ctx context.Context, dial Dialer, addr netip.AddrPort, payload []byte) (Reading, error) {
+func pushAndPullState(ctx context.Context, dial Dialer, addr netip.AddrPort, payload []byte) (Reading, error) {
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
 	if dial == nil {

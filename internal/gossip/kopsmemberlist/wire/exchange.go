@@ -201,7 +201,6 @@ func (d decoder) readMember() (m Member, err error) {
 	return m, err
 }
 
-// readPeerError returns the error sent by the peer.
 func (d decoder) readPeerError() error {
 	var text []byte
 	err := d.readMap(func(key string) (err error) {

@@ -188,6 +188,7 @@ func (d decoder) skip(depth int) error {
 	return err
 }
 
+// discard skips size bytes, unless err, the error from reading that size, is set: then it returns that error.
 func (d decoder) discard(size uint64, err error) error {
 	if err == nil {
 		_, err = io.CopyN(io.Discard, d.in, int64(size))

@@ -104,7 +104,7 @@ type Keeper struct {
 	lastErrors map[string]string // by task; empty after a success, missing until the first run ends
 }
 
-// NewKeeper returns a Keeper that has done nothing yet.
+// NewKeeper returns a Keeper, whose Run keeps a control-plane node's labels and the cluster's add-ons applied.
 func NewKeeper(cfg Config, log *slog.Logger) *Keeper {
 	return &Keeper{cfg: cfg, log: log, lastErrors: make(map[string]string)}
 }
@@ -116,7 +116,7 @@ const (
 	notReadyInterval = 5 * time.Second
 )
 
-// Run runs the tasks until ctx ends.
+// Run periodically applies the control-plane node's labels and the add-on channels, until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
 	var all sync.WaitGroup
 	for _, d := range k.cfg.tasks() {

@@ -44,11 +44,11 @@ If muster-peer does not become healthy, takeover restores protokube.
 // Reader returns the records of the node's own protokube.
 type Reader = func(context.Context, protokube.Config) ([]legacy.Entry, error)
 
-// Main runs one of the commands and returns its exit code.
+// Main runs takeover or release, which replace protokube with muster-peer or restore it, and returns the exit code.
 func Main(name string, read Reader, clouds protokube.Clouds, args []string, stdout, stderr io.Writer) int {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT, syscall.SIGHUP)
 	defer stop()
-	err := run(ctx, read, clouds, args, stdout)
+	err := runTakeoverOrRelease(ctx, read, clouds, args, stdout)
 	if errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintf(stdout, usage, name)
 		return 0
@@ -77,7 +77,7 @@ func exitCode(err error) int {
 	return 1
 }
 
-func run(ctx context.Context, read Reader, clouds protokube.Clouds, args []string, stdout io.Writer) error {
+func runTakeoverOrRelease(ctx context.Context, read Reader, clouds protokube.Clouds, args []string, stdout io.Writer) error {
 	verb := args[0]
 	flags := flag.NewFlagSet(verb, flag.ContinueOnError)
 	flags.SetOutput(io.Discard)

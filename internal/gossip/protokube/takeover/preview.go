@@ -26,11 +26,11 @@ func (e previewError) Unwrap() error { return e.error }
 
 // preview reads the command line and the environment of the running protokube, which muster-peer will be started with.
 func (p Installer) preview(ctx context.Context, unit Unit) (protokube.Preview, error) {
-	args, err := readNULSeparated(p.path(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
+	args, err := readNULSeparated(p.pathUnderRoot(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
 	if err != nil {
 		return protokube.Preview{}, err
 	}
-	env, err := readNULSeparated(p.path(fmt.Sprintf("proc/%d/environ", unit.MainPID)))
+	env, err := readNULSeparated(p.pathUnderRoot(fmt.Sprintf("proc/%d/environ", unit.MainPID)))
 	if err != nil {
 		return protokube.Preview{}, err
 	}
@@ -58,7 +58,7 @@ func (p Installer) preview(ctx context.Context, unit Unit) (protokube.Preview, e
 		err = errors.New("no seeds found")
 	}
 	if err != nil {
-		return preview, unsafeError{fmt.Errorf("muster-peer could not find any peer: %w; add --seeds to MUSTER_ARGS in %s", err, p.path(defaultsPath))}
+		return preview, unsafeError{fmt.Errorf("muster-peer could not find any peer: %w; add --seeds to MUSTER_ARGS in %s", err, p.pathUnderRoot(defaultsPath))}
 	}
 	return preview, nil
 }
@@ -74,7 +74,7 @@ func readNULSeparated(path string) ([]string, error) {
 
 // readExtraArgs returns MUSTER_ARGS as systemd will read it.
 func (p Installer) readExtraArgs() (flags []string, err error) {
-	data, err := os.ReadFile(p.path(defaultsPath))
+	data, err := os.ReadFile(p.pathUnderRoot(defaultsPath))
 	if errors.Is(err, os.ErrNotExist) {
 		return nil, nil
 	}
@@ -95,7 +95,7 @@ func (p Installer) awaitSameBlock(ctx context.Context, preview protokube.Preview
 			return fmt.Errorf("read the records of this node's protokube: %w", err)
 		}
 		if err := preview.CheckAcceptsAPIRecord(records, time.Now()); err != nil {
-			return fmt.Errorf("%w; add the cluster's networks as --networks to MUSTER_ARGS in %s", err, p.path(defaultsPath))
+			return fmt.Errorf("%w; add the cluster's networks as --networks to MUSTER_ARGS in %s", err, p.pathUnderRoot(defaultsPath))
 		}
 		content, err := os.ReadFile(preview.Config.HostsFile)
 		if err != nil {

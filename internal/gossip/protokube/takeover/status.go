@@ -41,9 +41,9 @@ func DiagnoseStatus(args []string) error {
 	})
 }
 
-// diagnose is DiagnoseStatus with a function that requests the status.
+// diagnose explains why ask, a status request to muster-peer, fails on a node with protokube.service; otherwise nil.
 func (p Installer) diagnose(ctx context.Context, ask func() error) error {
-	if _, err := os.Stat(p.path(nodeConfigPath)); !errors.Is(err, os.ErrNotExist) {
+	if _, err := os.Stat(p.pathUnderRoot(nodeConfigPath)); !errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
 	unit, err := p.Systemd.Unit(ctx)
@@ -61,16 +61,16 @@ func (p Installer) diagnose(ctx context.Context, ask func() error) error {
 		return errors.New("protokube runs on this node, not muster-peer; to replace it, run muster-peer takeover")
 	case p.runsProtokube(unit):
 		return fmt.Errorf("protokube runs instead of muster-peer, which could not start; journalctl -u protokube has the reason. "+
-			"Check MUSTER_ARGS in %s, then run systemctl restart protokube", p.path(defaultsPath))
+			"Check MUSTER_ARGS in %s, then run systemctl restart protokube", p.pathUnderRoot(defaultsPath))
 	}
 	return fmt.Errorf("protokube.service does not respond: %w; muster-peer may still be starting, or MUSTER_ARGS in %s may set --status",
-		askErr, p.path(defaultsPath))
+		askErr, p.pathUnderRoot(defaultsPath))
 }
 
 // runsProtokube reports whether the unit's process is known to be the real protokube. Only root can tell by its binary.
 func (p Installer) runsProtokube(unit Unit) bool {
-	cmdline, _ := os.ReadFile(p.path(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
-	p.Binary = p.path(realPath)
+	cmdline, _ := os.ReadFile(p.pathUnderRoot(fmt.Sprintf("proc/%d/cmdline", unit.MainPID)))
+	p.Binary = p.pathUnderRoot(realPath)
 	same, _ := p.runsBinary(unit)
 	return same || strings.HasPrefix(string(cmdline), fallbackPath+"\x00")
 }

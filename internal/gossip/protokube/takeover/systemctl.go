@@ -16,7 +16,7 @@ const minSystemd = 233
 // Systemctl implements Systemd by running systemctl.
 type Systemctl struct{}
 
-// Unit implements Systemd.
+// Unit returns whether protokube.service is loaded and active, and its main PID.
 func (s Systemctl) Unit(ctx context.Context) (Unit, error) {
 	text, err := s.run(ctx, "show", "-p", "LoadState,ActiveState,MainPID", unitName)
 	if err != nil {
@@ -33,7 +33,7 @@ func (s Systemctl) Unit(ctx context.Context) (Unit, error) {
 	return u, nil
 }
 
-// Restart implements Systemd.
+// Restart reloads systemd's unit files and restarts protokube.service.
 func (s Systemctl) Restart(ctx context.Context) error {
 	if _, err := s.run(ctx, "daemon-reload"); err != nil {
 		return err

@@ -80,7 +80,7 @@ type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-func (p Installer) path(name string) string { return filepath.Join(p.Root, name) }
+func (p Installer) pathUnderRoot(name string) string { return filepath.Join(p.Root, name) }
 
 func (p Installer) logf(format string, args ...any) { fmt.Fprintf(p.Out, format+"\n", args...) }
 
@@ -93,7 +93,7 @@ func (p Installer) timeout() time.Duration {
 
 // hasDropIn reports whether the drop-in is there.
 func (p Installer) hasDropIn() (bool, error) {
-	_, err := os.Stat(p.path(dropInPath))
+	_, err := os.Stat(p.pathUnderRoot(dropInPath))
 	if errors.Is(err, os.ErrNotExist) {
 		return false, nil
 	}
@@ -128,14 +128,14 @@ func (p Installer) TakeOver(ctx context.Context, yes bool) error {
 		return err
 	}
 	if !yes {
-		p.logf("would write %s and restart protokube.service, which then runs %s", p.path(dropInPath), p.Binary)
+		p.logf("would write %s and restart protokube.service, which then runs %s", p.pathUnderRoot(dropInPath), p.Binary)
 		p.logf("nothing was changed; add --yes")
 		return nil
 	}
 	if err := p.writeDropIn(); err != nil {
 		return err
 	}
-	p.logf("wrote %s", p.path(dropInPath))
+	p.logf("wrote %s", p.pathUnderRoot(dropInPath))
 	err = p.Systemd.Restart(ctx)
 	if err == nil {
 		err = p.awaitHealthy(ctx, preview.Config)
@@ -159,7 +159,7 @@ func (p Installer) runsBinary(unit Unit) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	running, err := os.Stat(p.path(fmt.Sprintf("proc/%d/exe", unit.MainPID)))
+	running, err := os.Stat(p.pathUnderRoot(fmt.Sprintf("proc/%d/exe", unit.MainPID)))
 	if err != nil {
 		return false, fmt.Errorf("inspect the process of protokube.service: %w", err)
 	}
@@ -174,7 +174,7 @@ func (p Installer) writeDropIn() error {
 }
 
 func (p Installer) removeFile(name string) error {
-	if err := os.Remove(p.path(name)); !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(p.pathUnderRoot(name)); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -182,7 +182,7 @@ func (p Installer) removeFile(name string) error {
 
 // writeFile writes a file whole or not at all: with half a drop-in the unit might not start.
 func (p Installer) writeFile(name, text string) error {
-	path := p.path(name)
+	path := p.pathUnderRoot(name)
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
@@ -255,14 +255,14 @@ func (p Installer) Release(ctx context.Context, yes bool) error {
 	case err != nil:
 		return err
 	case !taken:
-		p.logf("nothing to do: protokube has not been replaced (%s does not exist)", p.path(dropInPath))
+		p.logf("nothing to do: protokube has not been replaced (%s does not exist)", p.pathUnderRoot(dropInPath))
 		return nil
 	case !yes:
-		p.logf("would remove %s and restart protokube.service, which then runs the original protokube; the hosts block would not change", p.path(dropInPath))
+		p.logf("would remove %s and restart protokube.service, which then runs the original protokube; the hosts block would not change", p.pathUnderRoot(dropInPath))
 		p.logf("nothing was changed; add --yes")
 		return nil
 	}
-	if _, err := os.Stat(p.path(realPath)); err != nil {
+	if _, err := os.Stat(p.pathUnderRoot(realPath)); err != nil {
 		return unsafeError{fmt.Errorf("cannot restore protokube, because its binary is missing: %w", err)}
 	}
 	if err := p.restoreProtokube(ctx); err != nil {

@@ -120,7 +120,7 @@ func TestABinaryThatFallsBackIsUninstalled(t *testing.T) {
 
 func TestThePlaceIsNotGivenToNobody(t *testing.T) {
 	p, f, _ := newPlace(t)
-	if err := errors.Join(p.writeDropIn(), os.Remove(p.path(realPath))); err != nil {
+	if err := errors.Join(p.writeDropIn(), os.Remove(p.pathUnderRoot(realPath))); err != nil {
 		t.Fatal(err)
 	}
 	if err := p.Release(t.Context(), true); exitCode(err) != 4 || f.restarts != 0 {

@@ -63,7 +63,7 @@ func (m *Mesh) SetSeeds(now time.Time, seeds []netip.AddrPort) {
 		if addr == m.listen || addr.Port() == 0 || !addr.Addr().IsValid() {
 			continue
 		}
-		t := m.ensureTarget(addr)
+		t := m.ensureDialTarget(addr)
 		if !t.seed { // listed again: retry soon
 			t.interval, t.due = minRetry, minTime(t.due, now)
 		}
@@ -86,7 +86,7 @@ func maxTime(a, b time.Time) time.Time {
 	return b
 }
 
-func (m *Mesh) ensureTarget(addr netip.AddrPort) *target {
+func (m *Mesh) ensureDialTarget(addr netip.AddrPort) *target {
 	t := m.targets[addr]
 	if t == nil {
 		t = &target{addr: addr, interval: minRetry, order: m.cfg.Rand.Uint64()}
@@ -138,7 +138,7 @@ func (m *Mesh) scheduleRetry(now time.Time, t *target) {
 
 // dialSucceeded records the peer at h.Target and, unless l is nil, that we are connected to it.
 func (m *Mesh) dialSucceeded(h HandshakeResult, l *link) {
-	t := m.ensureTarget(h.Target)
+	t := m.ensureDialTarget(h.Target)
 	t.name, t.named = h.Remote.Name, true
 	if l != nil {
 		t.dialing, t.link, t.lastError = false, l.id, ""

@@ -90,7 +90,7 @@ func (m *Mesh) resolveDuplicateLink(now time.Time, p *peer, l *link) error {
 func (m *Mesh) queueInitial(now time.Time, l *link) {
 	if m.cfg.Leaf {
 		for key := range m.own {
-			l.out.addKey(key)
+			l.out.queueRecordKey(key)
 		}
 	} else {
 		// The protocol sends the state only together with the topology. But the state is small, and a new connection
@@ -126,7 +126,7 @@ func (m *Mesh) removeLink(now time.Time, l *link) {
 	setIfEarlier(&m.planDue, now)
 }
 
-// updateEdges updates the connections in our record: those to peers that claim any themselves. A leaf claims none.
+// updateEdges updates the connections that we announce in the topology, except to leaves (clients that announce none).
 func (m *Mesh) updateEdges(now time.Time) {
 	if m.cfg.Leaf {
 		return
@@ -152,7 +152,7 @@ func (m *Mesh) updateEdges(now time.Time) {
 	setIfZero(&m.updateDue, now.Add(updateDelay))
 }
 
-// markReady makes the caller fetch frames of l.
+// markReady adds l to Effects.Ready if it has frames to send, so that the caller fetches them with NextFrame.
 func (m *Mesh) markReady(l *link) {
 	if !l.out.notified && !l.out.isEmpty() {
 		l.out.notified = true

@@ -176,7 +176,7 @@ type Stats struct {
 	Settled bool
 }
 
-// New returns a peer without connections.
+// New returns the state machine of one weave peer, without connections. It makes decisions; the caller does the I/O.
 func New(cfg Config, now time.Time) *Mesh {
 	self := &peer{name: wire.NameOf(cmp.Or(cfg.Name, cfg.Node)), nick: cfg.Node, uid: cfg.UID}
 	if !cfg.Leaf {

@@ -38,21 +38,21 @@ type queuedBroadcast struct {
 	state    map[string]struct{}
 }
 
-func (o *outbox) addKey(key string) {
+func (o *outbox) queueRecordKey(key string) {
 	if o.state == nil {
 		o.state = make(map[string]struct{})
 	}
 	o.state[key] = struct{}{}
 }
 
-func (o *outbox) addName(n wire.Name) {
+func (o *outbox) queuePeerTopology(n wire.Name) {
 	if o.topology == nil {
 		o.topology = make(map[wire.Name]struct{})
 	}
 	o.topology[n] = struct{}{}
 }
 
-func (o *outbox) broadcastFrom(origin wire.Name) *queuedBroadcast {
+func (o *outbox) ensureQueuedBroadcast(origin wire.Name) *queuedBroadcast {
 	for _, c := range o.broadcasts {
 		if c.origin == origin {
 			return c
@@ -104,7 +104,7 @@ func (m *Mesh) NextFrame(now time.Time, id LinkID) []byte {
 		o.state = nil
 		return m.encodeGossip(wire.ChannelDNS, data)
 	case o.flush:
-		data := m.encodeUpdate(o.topology)
+		data := m.encodeTopologyUpdate(o.topology)
 		o.flush, o.topology = false, nil
 		return m.encodeGossip(wire.ChannelTopology, data)
 	case len(o.broadcasts) > 0:
@@ -118,7 +118,7 @@ func (m *Mesh) nextBroadcast(o *outbox) []byte {
 	message := wire.Message{Tag: wire.Broadcast, From: c.origin}
 	switch {
 	case len(c.topology) > 0:
-		message.Channel, message.Data = wire.ChannelTopology, m.encodeUpdate(c.topology)
+		message.Channel, message.Data = wire.ChannelTopology, m.encodeTopologyUpdate(c.topology)
 		clear(c.topology)
 	case c.stateAll:
 		message.Channel, message.Data = wire.ChannelDNS, m.state.Append(nil)
@@ -138,7 +138,7 @@ func (m *Mesh) encodeGossip(channel string, data []byte) []byte {
 	return wire.Message{Tag: wire.Gossip, Channel: channel, From: m.table.self.name, Data: data}.Append(nil)
 }
 
-func (m *Mesh) encodeUpdate(names map[wire.Name]struct{}) []byte {
+func (m *Mesh) encodeTopologyUpdate(names map[wire.Name]struct{}) []byte {
 	records := make([]wire.EncodedRecord, 0, len(names))
 	for _, n := range slices.SortedFunc(maps.Keys(names), wire.Name.Compare) {
 		if p := m.table.peers[n]; p != nil {

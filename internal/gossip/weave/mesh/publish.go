@@ -57,14 +57,14 @@ func (m *Mesh) write(now time.Time, key string, r legacy.Record) error {
 func (m *Mesh) sendOwn(now time.Time, key string) {
 	if m.cfg.Leaf {
 		for _, l := range m.links {
-			l.out.addKey(key)
+			l.out.queueRecordKey(key)
 			m.markReady(l)
 		}
 		return
 	}
 	self := m.table.self.name
 	for _, l := range m.links {
-		l.out.broadcastFrom(self).stateAll = true
+		l.out.ensureQueuedBroadcast(self).stateAll = true
 		m.markReady(l)
 	}
 	m.echoLater(now, []string{key})

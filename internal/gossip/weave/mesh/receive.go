@@ -126,7 +126,7 @@ func (m *Mesh) receiveTopology(now time.Time, l *link, p Packet) error {
 func (m *Mesh) relayTopology(now time.Time, l *link, origin wire.Name, a applyResult) {
 	m.queueTopology(now, nil, l, peerNames(a.fresh))
 	for _, r := range m.relayLinks(now, origin) {
-		c := r.out.broadcastFrom(origin)
+		c := r.out.ensureQueuedBroadcast(origin)
 		for _, n := range a.named {
 			c.topology[n] = struct{}{}
 			delete(r.missed, n)
@@ -157,13 +157,13 @@ func (m *Mesh) receiveState(now time.Time, l *link, msg wire.Message) error {
 	case wire.Gossip:
 		for _, r := range m.gossipLinks(now, l) {
 			for _, key := range merged.Changed {
-				r.out.addKey(key)
+				r.out.queueRecordKey(key)
 			}
 			m.markReady(r)
 		}
 	case wire.Broadcast:
 		for _, r := range m.relayLinks(now, msg.From) {
-			c := r.out.broadcastFrom(msg.From)
+			c := r.out.ensureQueuedBroadcast(msg.From)
 			for _, key := range merged.Changed {
 				c.state[key] = struct{}{}
 			}

@@ -60,6 +60,7 @@ func (m *Mesh) topologyChanged(now time.Time) {
 	setIfEarlier(&m.planDue, m.ringDue())
 }
 
+// ringDue returns when the topology counts as settled, so that peers to dial are chosen again; zero if it is unchanged.
 func (m *Mesh) ringDue() time.Time {
 	if m.firstChange.IsZero() {
 		return time.Time{}
@@ -67,7 +68,7 @@ func (m *Mesh) ringDue() time.Time {
 	return minTime(m.lastChange.Add(replanDelay), m.firstChange.Add(maxReplanDelay))
 }
 
-// wantedPeers returns targets for the peers of the ring without a connection: for each peer the address to try next.
+// wantedPeers returns the next address to dial for each peer that ringPeers picks and that we have no connection to.
 func (m *Mesh) wantedPeers(now time.Time) []*target {
 	if due := m.ringDue(); now.Before(due) {
 		setIfEarlier(&m.planDue, due)
@@ -118,7 +119,7 @@ func (m *Mesh) targetForEdge(e edge) *target {
 	if addr == m.listen || addr.Port() == 0 || addr.Addr().IsUnspecified() || addr.Addr().IsMulticast() {
 		return nil
 	}
-	t := m.ensureTarget(addr)
+	t := m.ensureDialTarget(addr)
 	if t.neverDial || t.named && t.name != e.to.name {
 		return nil
 	}
@@ -148,7 +149,7 @@ func (m *Mesh) dropSurplusLink(now time.Time) {
 	}
 }
 
-// refreshDue returns when a leaf must open its oldest connection again.
+// refreshDue returns when a leaf (a client of the mesh) must reopen its oldest connection; zero if never.
 func (m *Mesh) refreshDue() time.Time {
 	if !m.cfg.Leaf || m.cfg.Refresh <= 0 || len(m.links) == 0 {
 		return time.Time{}

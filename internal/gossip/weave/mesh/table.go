@@ -123,7 +123,7 @@ func (t *peerTable) supersedeOldInstance(h wire.Head) bool {
 	return true
 }
 
-// store stores a record. It returns nil if there is no room for it.
+// store stores a peer's topology record and returns the peer, or nil if the table is full.
 func (t *peerTable) store(r wire.Record) *peer {
 	p := t.ensurePeer(r.Name)
 	if p == nil {
@@ -161,13 +161,13 @@ func (t *peerTable) ensurePeer(n wire.Name) *peer {
 	return p
 }
 
-// markChanged records a change of p.
+// markChanged invalidates what is cached about p: its encoded record, and whatever was derived from the table.
 func (t *peerTable) markChanged(p *peer) {
 	t.gen++
 	p.encoded = wire.EncodedRecord{}
 }
 
-// bumpVersion records a change of our own record.
+// bumpVersion increments the version of our own topology record, after a change to it.
 func (t *peerTable) bumpVersion() {
 	if t.self.version < math.MaxUint64 {
 		t.self.version++
@@ -241,7 +241,6 @@ func (t *peerTable) dropStaleEdges(reached map[*peer]bool) {
 	}
 }
 
-// encode returns the encoding of a peer's record.
 func (p *peer) encode() wire.EncodedRecord {
 	if p.encoded.Size() == 0 {
 		p.encoded = p.record().Encode()

@@ -71,7 +71,7 @@ func (m *Mesh) dropUnreachable(now time.Time) {
 	}
 }
 
-// sendUpdate sends our own record and those of our new neighbours.
+// sendUpdate gossips our own topology record and those of our new neighbors.
 func (m *Mesh) sendUpdate(now time.Time) {
 	if m.cfg.Leaf {
 		return
@@ -89,9 +89,9 @@ func (m *Mesh) queueTopology(now time.Time, chosen []*link, except *link, names 
 		if l == except {
 			continue
 		}
-		add := l.out.addName
+		add := l.out.queuePeerTopology
 		if !slices.Contains(chosen, l) {
-			add = l.markMissed
+			add = l.markTopologyRecordMissed
 			setIfZero(&m.repairDue, now.Add(repairDelay))
 		}
 		for _, n := range names {
@@ -117,7 +117,7 @@ func (m *Mesh) sendMissedRecords(now time.Time) {
 			break
 		}
 		for n := range l.missed {
-			l.out.addName(n)
+			l.out.queuePeerTopology(n)
 			if p := m.table.peers[n]; p != nil {
 				budget -= p.encode().Size()
 			}
@@ -128,14 +128,13 @@ func (m *Mesh) sendMissedRecords(now time.Time) {
 	}
 }
 
-func (l *link) markMissed(n wire.Name) {
+func (l *link) markTopologyRecordMissed(n wire.Name) {
 	if l.missed == nil {
 		l.missed = make(map[wire.Name]struct{})
 	}
 	l.missed[n] = struct{}{}
 }
 
-// flushTopology sends the queued topology changes.
 func (m *Mesh) flushTopology() {
 	for _, l := range m.links {
 		if len(l.out.topology) > 0 {
@@ -164,10 +163,11 @@ func (m *Mesh) sendPeriodicGossip(now time.Time) {
 	m.markReady(longest)
 }
 
+// sendEcho gossips recently changed records to some neighbors, for peers that the broadcast missed.
 func (m *Mesh) sendEcho(now time.Time) {
 	for _, l := range m.gossipLinks(now, nil) {
 		for key := range m.echo {
-			l.out.addKey(key)
+			l.out.queueRecordKey(key)
 		}
 		m.markReady(l)
 	}

@@ -227,7 +227,7 @@ func defineField(t *gobType, kind, field uint64, c *gobCursor) {
 			c.fail(errors.New("gob: struct with too many fields"))
 		}
 		for range n {
-			t.fields = append(t.fields, readField(c))
+			t.fields = append(t.fields, readFieldDefinition(c))
 		}
 	case kind == 4 && field == 2: // map: the key
 		t.key = c.int()
@@ -240,7 +240,7 @@ func defineField(t *gobType, kind, field uint64, c *gobCursor) {
 	}
 }
 
-func readField(c *gobCursor) (f gobField) {
+func readFieldDefinition(c *gobCursor) (f gobField) {
 	readStructFields(c, func(number uint64) {
 		switch number {
 		case 1:

@@ -52,6 +52,7 @@ type fieldWriter struct {
 	skipped byte
 }
 
+// field advances to the next field of a gob struct and, if it is present, writes its number delta. It returns present.
 func (w *fieldWriter) field(present bool) bool {
 	w.skipped++
 	if present {
