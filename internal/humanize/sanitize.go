@@ -41,7 +41,7 @@ type Sanitizer struct {
 	partial []byte // the start of a character that the next write completes; guarded by mu
 }
 
-// Write implements [io.Writer], with one write to W.
+// Write passes p to W in one write, escaping control characters and, unless KeepCredentials, hiding URL credentials.
 func (s *Sanitizer) Write(p []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
