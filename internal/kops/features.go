@@ -8,36 +8,36 @@ import (
 // A Feature is a behavior that a range of releases has.
 type Feature struct{ first, last Release }
 
-func since(r Release) Feature { return Feature{r, math.MaxInt} }
-func until(r Release) Feature { return Feature{math.MinInt, r} }
+func featureSince(r Release) Feature { return Feature{r, math.MaxInt} }
+func featureUntil(r Release) Feature { return Feature{math.MinInt, r} }
 
 // The differences between releases that Muster's decisions depend on. Packages audit/iam and cluster/upgrade have their own
 // tables of permissions and spec fields, in which each row names its releases.
 var (
 	// DNS modes and load balancers.
-	Gossip              = until(Release136)               // runs gossip clusters; later releases refuse them and their spec fields
+	Gossip              = featureUntil(Release136)        // runs gossip clusters; later releases refuse them and their spec fields
 	Hybrid              = Feature{Release136, Release136} // workers behind a suitable load balancer do not gossip; Muster migrates with it
-	WorkersAlwaysGossip = until(Release135)               // the DNS mode hybrid does not exist yet
-	ClassicLoadBalancer = until(Release136)               // AWS clusters may have a classic load balancer
+	WorkersAlwaysGossip = featureUntil(Release135)        // the DNS mode hybrid does not exist yet
+	ClassicLoadBalancer = featureUntil(Release136)        // AWS clusters may have a classic load balancer
 
 	// Nodes.
-	ControlPlaneSeedsOnly   = since(Release136) // protokube uses only control-plane nodes as gossip seeds
-	ControllerHealthz       = since(Release136) // kops-controller serves /healthz
-	CertsWithoutBalancerIPs = since(Release136) // on some clouds, the control plane's certificates lack the load balancer's addresses
-	TriesAllConfigServers   = since(Release137) // nodeup tries the next kops-controller if the first fails
-	OldNodeup               = until(Release135) // nodeup needs IAM permissions that later releases remove
-	NodeupPermissionsOf136  = until(Release136) // nodeup and etcd-manager keep the IAM permissions that 1.37 removes
-	ExportsCloudCredentials = until(Release136) // control-plane nodes get the cloud's credentials in their environment
+	ControlPlaneSeedsOnly   = featureSince(Release136) // protokube uses only control-plane nodes as gossip seeds
+	ControllerHealthz       = featureSince(Release136) // kops-controller serves /healthz
+	CertsWithoutBalancerIPs = featureSince(Release136) // on some clouds, the control plane's certificates lack the load balancer's addresses
+	TriesAllConfigServers   = featureSince(Release137) // nodeup tries the next kops-controller if the first fails
+	OldNodeup               = featureUntil(Release135) // nodeup needs IAM permissions that later releases remove
+	NodeupPermissionsOf136  = featureUntil(Release136) // nodeup and etcd-manager keep the IAM permissions that 1.37 removes
+	ExportsCloudCredentials = featureUntil(Release136) // control-plane nodes get the cloud's credentials in their environment
 
 	// Components.
-	DefaultsToContainerd21 = since(Release134) // with Kubernetes 1.32 and later
-	RequiresContainerd21   = since(Release137) // whatever the spec pins
-	ImageVolumes           = since(Release137) // control-plane nodes need image volumes
-	CustomEtcdImage        = since(Release137) // an etcd cluster may run any version from the user's image
-	ObjectStoreRepository  = since(Release137) // assets.fileRepository may be an object store
-	KarpenterObjects       = since(Release136) // kOps generates Karpenter's EC2NodeClasses and NodePools
-	ReconcileCommand       = since(31)         // kops reconcile exists
-	PeerCompatibleFlags    = since(28)         // muster-peer knows protokube's flags
+	DefaultsToContainerd21 = featureSince(Release134) // with Kubernetes 1.32 and later
+	RequiresContainerd21   = featureSince(Release137) // whatever the spec pins
+	ImageVolumes           = featureSince(Release137) // control-plane nodes need image volumes
+	CustomEtcdImage        = featureSince(Release137) // an etcd cluster may run any version from the user's image
+	ObjectStoreRepository  = featureSince(Release137) // assets.fileRepository may be an object store
+	KarpenterObjects       = featureSince(Release136) // kOps generates Karpenter's EC2NodeClasses and NodePools
+	ReconcileCommand       = featureSince(31)         // kops reconcile exists
+	PeerCompatibleFlags    = featureSince(28)         // muster-peer knows protokube's flags
 )
 
 // Has reports whether the release has a feature.
@@ -59,7 +59,7 @@ func BundledEtcd(r Release) [][3]int {
 }
 
 // TagsInterfaces reports whether the launch templates of a kOps version tag network interfaces
-// (v1.34.2:upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:125). An unknown version is left to the check of the step serve.
+// (v1.34.2:upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:125). If unknown, true: step serve checks it.
 func TagsInterfaces(version string) bool {
 	var minor, patch int
 	if _, err := fmt.Sscanf(version, "1.%d.%d", &minor, &patch); err != nil {

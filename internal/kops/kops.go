@@ -86,7 +86,7 @@ var factsByCloud = map[string]Facts{
 	"scaleway":     {UpdatesAllRoles: true, UpdatesAfterDelete: true, ReusesNames: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, TerraformResource: "scaleway_instance_server", Applied: MayLoseVolumes},
 }
 
-// On returns the facts of a cloud. A cluster without a cloud, as in a lab, is treated as one on AWS.
+// On returns how kOps behaves on a cloud. A cluster without a cloud, as in a lab, is treated as one on AWS.
 func On[Cloud ~string](c Cloud) Facts {
 	if f, ok := factsByCloud[string(c)]; ok || c != "" {
 		return f

@@ -47,8 +47,8 @@ func (r Release) TooNew() bool { return r > Release137 }
 // Known reports whether the release is one of [Releases].
 func (r Release) Known() bool { return !r.TooOld() && !r.TooNew() }
 
-// ParseRelease is [ParseAnyRelease] for callers that depend on the rules of the release: one that is not known is an error,
-// since guessing them would be worse.
+// ParseRelease returns the release line of a kOps version such as "v1.36.2". A release that Muster does not know is an
+// error, since guessing how it behaves would be worse.
 func ParseRelease(version string) (Release, error) {
 	r, err := ParseAnyRelease(version)
 	if err != nil || r.Known() {
@@ -93,7 +93,7 @@ type GossipDeadline struct {
 	Refused Release
 }
 
-// Deadline returns kOps's deadline for gossip clusters.
+// Deadline returns the kOps releases that deprecate gossip, last support it, and first refuse it.
 func Deadline() GossipDeadline {
 	return GossipDeadline{
 		DeprecatedSince: "1.29",
