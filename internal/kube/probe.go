@@ -42,7 +42,7 @@ type singleUseTransport struct {
 	timeout time.Duration
 }
 
-// RoundTrip implements [http.RoundTripper].
+// RoundTrip sends req with a timeout, on a connection that is not used again, and discards the response's body.
 func (s singleUseTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	ctx, cancel := context.WithTimeout(req.Context(), s.timeout)
 	defer cancel()

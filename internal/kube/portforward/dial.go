@@ -142,7 +142,7 @@ func newConn(tunnel httpstream.Connection, data, errs httpstream.Stream, addr ne
 	c := &conn{Conn: local, tunnel: tunnel, addr: addr, sent: make(chan struct{}), received: make(chan struct{}), reported: make(chan struct{})}
 	go c.send(data, remote)
 	go c.receive(data, remote)
-	go c.readReport(errs)
+	go c.readErrorStream(errs)
 	return c
 }
 
@@ -172,7 +172,7 @@ func (c *conn) receive(data httpstream.Stream, remote net.Conn) {
 // maxReport bounds an error message, in bytes.
 const maxReport = 1 << 10
 
-func (c *conn) readReport(errs httpstream.Stream) {
+func (c *conn) readErrorStream(errs httpstream.Stream) {
 	defer close(c.reported)
 	// A stream that breaks reports nothing.
 	text, _ := io.ReadAll(io.LimitReader(errs, maxReport))
@@ -181,7 +181,7 @@ func (c *conn) readReport(errs httpstream.Stream) {
 	}
 }
 
-// Read implements net.Conn.
+// Read reads from the forwarded port. At the end of the data it returns the remote error, if any, instead of io.EOF.
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if errors.Is(err, io.EOF) {
