@@ -31,7 +31,7 @@ const (
 	StateAborted          State = "aborted"
 )
 
-// States returns all states.
+// States returns every state that a migration run can be in, such as running, paused or rolled back.
 func States() []State {
 	return []State{
 		StateNotStarted, StateRunning, StateAwaitingApproval, StateAwaitingManual, StatePausing, StatePaused, StateStopped,

@@ -65,7 +65,7 @@ func validateDownload(rawURL, sha256 string) (errs []error) {
 	return errs
 }
 
-// selectBinary returns the lines of [Config.fetchScript] that set $url and $sum.
+// selectBinary returns shell lines that set $url and $sum of the named binary for the node's architecture.
 func (c Config) selectBinary(name string) string {
 	if len(c.Binaries) == 0 {
 		return fmt.Sprintf("url='%s'\nsum='%s'\n", c.URL, c.SHA256)

@@ -45,7 +45,7 @@ func FloatingIPOwnerEntries() Entries {
 
 // Find returns the entry as a manifest has it; its Fields are nil if the manifest does not.
 func (e Entry) Find(manifest []byte) (Entry, error) {
-	list, err := e.listIn(manifest)
+	list, err := e.specListIn(manifest)
 	e.Fields = nil
 	if i := slices.IndexFunc(list, e.matches); i >= 0 {
 		e.Fields, _ = list[i].(map[string]any)
@@ -72,14 +72,14 @@ func (e Entry) AddTo(manifest []byte) ([]byte, error) {
 
 // RemoveFrom returns the manifest without the entry. An entry of the user's with the same name stays.
 func (e Entry) RemoveFrom(manifest []byte) ([]byte, error) {
-	list, err := e.listIn(manifest)
+	list, err := e.specListIn(manifest)
 	if err != nil {
 		return nil, err
 	}
 	return spec.Edit(manifest, removeChanges(e.List, list, e.matches)...)
 }
 
-func (e Entry) listIn(manifest []byte) ([]any, error) {
+func (e Entry) specListIn(manifest []byte) ([]any, error) {
 	var doc struct {
 		Spec map[string]any `yaml:"spec"`
 	}

@@ -45,7 +45,7 @@ services:
   addresses: %[7]s
   adoptPort: %[8]d
   check: /healthz
-`, c.Cluster, caPath, addrPorts(c.Servers, kops.APIPort), kops.APIPort, localBalancer, kubeconfigPath, addrPorts(c.Servers, kops.ControllerPort), kops.ControllerPort)
+`, c.Cluster, caPath, formatAddrPortArray(c.Servers, kops.APIPort), kops.APIPort, localBalancer, kubeconfigPath, formatAddrPortArray(c.Servers, kops.ControllerPort), kops.ControllerPort)
 	if c.FloatingIPs {
 		text += fmt.Sprintf("endpointSlice:\n  standby: true\n  certificate: %s\n  key: %[1]s\n", kubeconfigPath)
 	}
@@ -60,7 +60,7 @@ func UsesFloatingIPs(manifest []byte) bool {
 	return strings.Contains(content, "\nendpointSlice:\n  standby: true\n") || FloatingIPOwnerEntries().In(manifest)
 }
 
-func addrPorts(addrs []netip.Addr, port uint16) string {
+func formatAddrPortArray(addrs []netip.Addr, port uint16) string {
 	return "[" + lists.Join(addrs, func(a netip.Addr) string { return strconv.Quote(netip.AddrPortFrom(a, port).String()) }) + "]"
 }
 

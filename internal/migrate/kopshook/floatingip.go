@@ -46,7 +46,7 @@ func InstallFloatingIPOwner(manifest []byte, c Config) ([]byte, error) {
 
 // UninstallFloatingIPOwner returns the manifest without what [InstallFloatingIPOwner] added, if anything.
 func UninstallFloatingIPOwner(manifest []byte) ([]byte, error) {
-	return FloatingIPOwnerEntries().removeFrom(manifest)
+	return FloatingIPOwnerEntries().removeFromManifest(manifest)
 }
 
 const ownerUnit = `[Unit]

@@ -83,9 +83,9 @@ func Install(manifest []byte, c Config) ([]byte, error) {
 		return nil, err
 	}
 	return reinstall(manifest, AgentEntries(), Uninstall,
-		spec.Set(appendPath(fileAssets), c.forRole(map[string]any{"name": configName, "path": configPath, "content": c.nodeConfig()})),
-		spec.Set(appendPath(fileAssets), c.forRole(map[string]any{"name": startName, "path": startPath, "content": c.startScript()})),
-		spec.Set(appendPath(hooks), c.forRole(map[string]any{"name": hookName, "useRawManifest": true, "manifest": agentUnit()})),
+		spec.Set(appendPath(fileAssets), c.limitToWorkersIfConfigured(map[string]any{"name": configName, "path": configPath, "content": c.nodeConfig()})),
+		spec.Set(appendPath(fileAssets), c.limitToWorkersIfConfigured(map[string]any{"name": startName, "path": startPath, "content": c.startScript()})),
+		spec.Set(appendPath(hooks), c.limitToWorkersIfConfigured(map[string]any{"name": hookName, "useRawManifest": true, "manifest": agentUnit()})),
 	)
 }
 
@@ -113,7 +113,7 @@ func reinstall(manifest []byte, entries Entries, uninstall func([]byte) ([]byte,
 	return with, nil
 }
 
-func (c Config) forRole(fields map[string]any) map[string]any {
+func (c Config) limitToWorkersIfConfigured(fields map[string]any) map[string]any {
 	if c.Workers {
 		fields["roles"] = []any{"Node"}
 	}
@@ -127,7 +127,7 @@ func appendPath(list string) spec.Path {
 
 // Uninstall returns the manifest without what Install and [Boothook] added, if anything.
 func Uninstall(manifest []byte) ([]byte, error) {
-	without, err := AgentEntries().removeFrom(manifest)
+	without, err := AgentEntries().removeFromManifest(manifest)
 	if err != nil {
 		return nil, err
 	}

@@ -87,7 +87,7 @@ func (entries Entries) ConflictOnNodes(manifest []byte, role cluster.Role) error
 
 func (entries Entries) firstConflict(manifest []byte, applies func(fields map[string]any) bool) error {
 	for _, e := range entries {
-		list, err := e.listIn(manifest)
+		list, err := e.specListIn(manifest)
 		if err != nil {
 			return err
 		}
@@ -115,8 +115,7 @@ func (entries Entries) In(manifest []byte) bool {
 	})
 }
 
-// removeFrom returns the manifest without the entries.
-func (entries Entries) removeFrom(manifest []byte) (_ []byte, err error) {
+func (entries Entries) removeFromManifest(manifest []byte) (_ []byte, err error) {
 	for _, e := range entries {
 		if manifest, err = e.RemoveFrom(manifest); err != nil {
 			return nil, err

@@ -29,10 +29,10 @@ func InstallPeer(manifest []byte, c Config) ([]byte, error) {
 
 // UninstallPeer returns the manifest without what [InstallPeer] added, if anything.
 func UninstallPeer(manifest []byte) ([]byte, error) {
-	return PeerEntries().removeFrom(manifest)
+	return PeerEntries().removeFromManifest(manifest)
 }
 
-// takeoverUnit returns the packages' unit, adapted to start the script.
+// takeoverUnit returns the packaged systemd unit that runs muster-peer takeover, adapted to run the start script.
 func takeoverUnit() string {
 	var b strings.Builder
 	for line := range strings.Lines(packaging.TakeoverUnit) {

@@ -27,7 +27,7 @@ func withHeading(head string, lines ...string) []string {
 	return all
 }
 
-func formatTransition(p plan.Problem) string {
+func formatDNSModeChange(p plan.Problem) string {
 	return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To)
 }
 
@@ -39,7 +39,7 @@ func (m *model) lines(width, height int, now time.Time) []string {
 	}
 	room, p := width-headWidth, m.plan.Problem
 	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.pass.Steps)), humanize.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
-	top := append([]string{strings.Repeat("─", max(width, 0))}, withHeading("run", packLines(room, "   ", p.Cluster, formatTransition(p), step, elapsed)...)...)
+	top := append([]string{strings.Repeat("─", max(width, 0))}, withHeading("run", packLines(room, "   ", p.Cluster, formatDNSModeChange(p), step, elapsed)...)...)
 	rest := m.lowerLines(room, maxGates)
 	for gates := maxGates - 1; gates >= 0 && len(top)+1+len(rest) > height; gates-- {
 		rest = m.lowerLines(room, gates)
@@ -51,7 +51,7 @@ func (m *model) lines(width, height int, now time.Time) []string {
 	return all[:min(len(all), max(height, 0))]
 }
 
-// lowerLines returns the lines below the groups, with at most the given number of checks.
+// lowerLines renders the live view below the instance groups, from node progress to keys, with at most gates checks.
 func (m *model) lowerLines(width, gates int) []string {
 	var checks []string
 	for _, g := range m.gates[max(len(m.gates)-gates, 0):] {
@@ -63,7 +63,7 @@ func (m *model) lowerLines(width, gates int) []string {
 		withHeading("now", m.nowLines(width)...),
 		withHeading("checks", checks...),
 		m.probeRows(width),
-		withHeading("next", m.nextText()),
+		withHeading("next", m.describeNextStep()),
 		withHeading("keys", m.keyLines(width)...))
 }
 
@@ -88,7 +88,7 @@ func (m *model) renderGroups(shown, others []group, width int) (lines []string) 
 		nameWidth = max(nameWidth, len(g.name))
 	}
 	for _, g := range shown {
-		lines = append(lines, g.lines(nameWidth, width, m.inProgress(g))...)
+		lines = append(lines, g.lines(nameWidth, width, m.countNodesBeingReplaced(g))...)
 	}
 	if len(others) == 0 {
 		return lines
@@ -107,7 +107,7 @@ func (m *model) renderGroups(shown, others []group, width int) (lines []string) 
 // groupRank sorts groups: those where something happens first, those that are done last.
 func (m *model) groupRank(g group) int {
 	switch {
-	case g.name == m.activeGroup || m.inProgress(g) > 0 || g.replaced > 0 && g.replaced < g.size:
+	case g.name == m.activeGroup || m.countNodesBeingReplaced(g) > 0 || g.replaced > 0 && g.replaced < g.size:
 		return 0
 	case g.replaced == 0:
 		return 1
@@ -151,7 +151,7 @@ func (m *model) stateLines(width int) []string {
 	return []string{text}
 }
 
-// keyLines returns the keys, and the result of the last one pressed.
+// keyLines renders the keyboard shortcuts that are available, and the result of the last one pressed.
 func (m *model) keyLines(width int) []string {
 	var parts []string
 	for _, k := range m.keys {
@@ -207,7 +207,7 @@ func (m *model) probeRows(width int) []string {
 	}
 	var wide, removesPermissions []string
 	for _, path := range slices.Sorted(maps.Keys(byPath)) {
-		sent, failed, longest := sumPaths(byPath[path])
+		sent, failed, longest := sumProbeResults(byPath[path])
 		figures := []string{humanize.Thousands(sent) + " sent", humanize.Thousands(failed) + " failed", "longest gap " + report.FormatGap(longest)}
 		wide = append(wide, fmt.Sprintf("%-*s  %s", nameWidth, path, strings.Join(figures, "  ")))
 		removesPermissions = append(append(removesPermissions, string(path)), indent(packLines(width-2, "  ", figures...))...)
@@ -219,8 +219,7 @@ func (m *model) probeRows(width int) []string {
 	return append(withHeading("probes", wide...), withHeading("failed", Sparkline(recent))...)
 }
 
-// nextText describes the next step.
-func (m *model) nextText() string {
+func (m *model) describeNextStep() string {
 	s, ok := m.nextStep()
 	switch {
 	case !ok:

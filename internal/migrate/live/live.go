@@ -72,7 +72,7 @@ type View struct {
 
 var _ reconcile.Progress = (*View)(nil)
 
-// New returns a view that shows nothing before [View.Run].
+// New returns a terminal view of a migration's progress. It shows nothing before [View.Run].
 func New(cfg Config) *View {
 	v := &View{cfg: cfg, model: newModel(cfg)}
 	v.screen.Out, v.interactive = cfg.Out, CanRedraw(cfg.Out)
@@ -95,13 +95,13 @@ func (v *View) Run(ctx context.Context) error {
 			defer restore()
 			reading.Go(func() { v.readKeys(ctx, v.cfg.In) })
 		} else {
-			v.update(func(m *model) { m.keys = nil })
+			v.updateModelAndRedraw(func(m *model) { m.keys = nil })
 		}
 	}
 	tick := time.NewTicker(redrawInterval)
 	defer tick.Stop()
 	for ctx.Err() == nil {
-		v.update(func(*model) {})
+		v.updateModelAndRedraw(func(*model) {})
 		select {
 		case <-ctx.Done():
 		case <-tick.C:
@@ -143,18 +143,17 @@ func (v *View) readKeys(ctx context.Context, in io.Reader) {
 }
 
 func (v *View) handleKey(ctx context.Context, k Key) {
-	v.update(func(m *model) { m.keyResult = k.Label + " ..." })
+	v.updateModelAndRedraw(func(m *model) { m.keyResult = k.Label + " ..." })
 	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
 	defer cancel()
 	message, err := k.Do(ctx)
 	if err != nil {
 		message = k.Label + ": " + err.Error()
 	}
-	v.update(func(m *model) { m.keyResult = message })
+	v.updateModelAndRedraw(func(m *model) { m.keyResult = message })
 }
 
-// update changes the model and redraws it.
-func (v *View) update(change func(*model)) {
+func (v *View) updateModelAndRedraw(change func(*model)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	change(&v.model)
@@ -173,7 +172,7 @@ func (v *View) draw() {
 func (v *View) printLine(format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	text := sanitize(fmt.Sprintf(format, args...))
+	text := removeControlCharacters(fmt.Sprintf(format, args...))
 	if v.interactive && !v.stopped {
 		v.screen.PrintAbove(text)
 		v.draw()
@@ -182,57 +181,59 @@ func (v *View) printLine(format string, args ...any) {
 	fmt.Fprintln(v.cfg.Out, text)
 }
 
-// Started implements [reconcile.Progress].
+// Started shows that a migration, rollback or abort begins or resumes, with its number of steps and how many are done.
 func (v *View) Started(l reconcile.Pass) {
-	v.update(func(m *model) { m.startPass(l, time.Now()) })
+	v.updateModelAndRedraw(func(m *model) { m.startPass(l, time.Now()) })
 	what := ""
 	if l.Direction != journal.Forward {
 		what = l.Direction.Label() + " of "
 	}
-	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, formatTransition(v.cfg.Plan.Problem), humanize.Count(len(l.Steps), "step"), l.Done)
+	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, formatDNSModeChange(v.cfg.Plan.Problem), humanize.Count(len(l.Steps), "step"), l.Done)
 }
 
-// Observed implements [reconcile.Progress].
-func (v *View) Observed(w reconcile.Snapshot) { v.update(func(m *model) { m.setSnapshot(w) }) }
+// Observed updates the view with a new snapshot of the cluster's state and its instance groups.
+func (v *View) Observed(w reconcile.Snapshot) {
+	v.updateModelAndRedraw(func(m *model) { m.setSnapshot(w) })
+}
 
-// Step implements [reconcile.Progress].
+// Step shows that a plan step begins, and prints its number and title.
 func (v *View) Step(s plan.Planned) {
-	v.update(func(m *model) { m.startStep(s) })
+	v.updateModelAndRedraw(func(m *model) { m.startStep(s) })
 	v.mu.Lock()
 	steps := len(v.model.pass.Steps)
 	v.mu.Unlock()
 	v.printLine("step %2d/%d  %s", s.Number, steps, s.Title)
 }
 
-// Acting implements [reconcile.Progress].
+// Acting shows the action that begins. In verbose or non-interactive mode it also prints it.
 func (v *View) Acting(a reconcile.Action) {
 	title := ""
-	v.update(func(m *model) { m.startAction(a); title = m.step.Title })
+	v.updateModelAndRedraw(func(m *model) { m.startAction(a); title = m.step.Title })
 	// The only action of a step has the step's title, which was printed just before.
 	if (v.cfg.Verbose || !v.interactive) && describeAction(a) != title {
 		v.printLine("            %s", describeAction(a))
 	}
 }
 
-// Output implements [reconcile.Progress].
+// Output shows a line of the current action's output. In verbose or non-interactive mode it also prints it.
 func (v *View) Output(text string) {
-	v.update(func(m *model) { m.lastOutput = text })
+	v.updateModelAndRedraw(func(m *model) { m.lastOutput = text })
 	if v.cfg.Verbose || !v.interactive {
 		v.printLine("              %s", text)
 	}
 }
 
-// Gate implements [reconcile.Progress].
+// Gate shows the result of a check, and prints it if it did not pass or the view is verbose.
 func (v *View) Gate(node string, g journal.GateResult) {
-	v.update(func(m *model) { m.addGate(g) })
+	v.updateModelAndRedraw(func(m *model) { m.recordCheckResult(g) })
 	if v.cfg.Verbose || g.Verdict != journal.Pass {
 		v.printLine("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, humanize.Duration(g.Took))
 	}
 }
 
-// Outcome implements [reconcile.Progress].
+// Outcome shows that an action has ended; problem is empty on success. It prints failures and node replacements.
 func (v *View) Outcome(a reconcile.Action, problem string) {
-	v.update(func(m *model) { m.endAction(a, problem) })
+	v.updateModelAndRedraw(func(m *model) { m.endAction(a, problem) })
 	switch {
 	case problem != "":
 		v.printLine("            not done: %s: %s", describeAction(a), problem)
@@ -241,24 +242,24 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 	}
 }
 
-// Waiting implements [reconcile.Progress].
+// Waiting shows what the run waits for, and prints how the operator can make it continue.
 func (v *View) Waiting(what, how string) {
-	v.update(func(m *model) { m.waiting = what })
+	v.updateModelAndRedraw(func(m *model) { m.waiting = what })
 	v.printLine("%s", what)
 	for line := range strings.SplitSeq(how, "\n") {
 		v.printLine("%s", line)
 	}
 }
 
-// Note implements [reconcile.Progress].
+// Note prints an indented message as a permanent line.
 func (v *View) Note(text string) { v.printLine("            %s", text) }
 
 // plainInterval is how often plain output includes what probes measured.
 const plainInterval = time.Minute
 
-// Measured implements [reconcile.Progress].
+// Measured shows the API availability that probes have measured. In non-interactive mode it prints totals periodically.
 func (v *View) Measured(all []probe.Availability) {
-	v.update(func(m *model) { m.setPaths(all) })
+	v.updateModelAndRedraw(func(m *model) { m.setPaths(all) })
 	if v.interactive {
 		return
 	}
@@ -269,7 +270,7 @@ func (v *View) Measured(all []probe.Availability) {
 	}
 	v.mu.Unlock()
 	if due {
-		sent, failed, longest := sumPaths(all)
+		sent, failed, longest := sumProbeResults(all)
 		v.printLine("            %s, %s failed, longest gap %s", humanize.Count(sent, "probe"), humanize.Thousands(failed), report.FormatGap(longest))
 	}
 }

@@ -96,7 +96,7 @@ func (m *model) startAction(a reconcile.Action) {
 	}
 }
 
-func (m *model) addGate(g journal.GateResult) {
+func (m *model) recordCheckResult(g journal.GateResult) {
 	if g.Name == reconcile.ValidationGate && g.Verdict == journal.Pass {
 		m.progress = g.Reason
 		return
@@ -118,8 +118,7 @@ func (m *model) endAction(a reconcile.Action, problem string) {
 	}
 }
 
-// inProgress counts a group's nodes that are being replaced.
-func (m *model) inProgress(g group) (n int) {
+func (m *model) countNodesBeingReplaced(g group) (n int) {
 	for _, a := range m.replacing {
 		if a.Group == g.name {
 			n += a.Replaces
@@ -130,15 +129,15 @@ func (m *model) inProgress(g group) (n int) {
 
 // setPaths sets what probes have measured so far. It is called once a second.
 func (m *model) setPaths(all []probe.Availability) {
-	_, before, _ := sumPaths(m.paths)
-	_, now, _ := sumPaths(all)
+	_, before, _ := sumProbeResults(m.paths)
+	_, now, _ := sumProbeResults(all)
 	m.paths = all
 	if m.failures = append(m.failures, max(now-before, 0)); len(m.failures) > historyLen {
 		m.failures = m.failures[1:]
 	}
 }
 
-func sumPaths(all []probe.Availability) (sent, failed int, longest float64) {
+func sumProbeResults(all []probe.Availability) (sent, failed int, longest float64) {
 	for _, a := range all {
 		sent += a.Sent
 		failed += a.Failed

@@ -89,7 +89,7 @@ func (s *Screen) Draw(lines []string) {
 // PrintAbove prints a permanent line where the drawn ones began. They must be drawn again.
 func (s *Screen) PrintAbove(line string) {
 	s.Clear()
-	_, _ = io.WriteString(s.Out, sanitize(line)+"\n") // plain text by itself, which Out may fold
+	_, _ = io.WriteString(s.Out, removeControlCharacters(line)+"\n") // plain text by itself, which Out may fold
 }
 
 // Clear removes the drawn lines.

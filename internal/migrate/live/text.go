@@ -66,7 +66,7 @@ var unbreakable = regexp.MustCompile(`\S*\d(?: of [\d,]+|(?: (?:h|min) \d+)? (?:
 // truncate returns text as one line of at most width characters. It cuts between words and figures, unless the first one is
 // too long.
 func truncate(text string, width int) string {
-	text = strings.TrimRight(sanitize(text), " ")
+	text = strings.TrimRight(removeControlCharacters(text), " ")
 	r := []rune(text)
 	switch {
 	case len(r) <= width:
@@ -84,8 +84,7 @@ func truncate(text string, width int) string {
 	return text[:end] + "…"
 }
 
-// sanitize removes characters that control a terminal.
-func sanitize(text string) string {
+func removeControlCharacters(text string) string {
 	return strings.Map(func(r rune) rune {
 		switch {
 		case r == '\n' || r == '\t':

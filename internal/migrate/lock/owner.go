@@ -72,7 +72,7 @@ func pidSpace() string {
 	return strings.TrimSpace(string(boot)) + " " + namespace
 }
 
-// BreakOrphaned is [Break] for a lock that is [State.Orphaned]. It leaves any other alone.
+// BreakOrphaned releases the lock at key if its owner process is certain to have died. It leaves any other alone.
 func BreakOrphaned(ctx context.Context, s store.Store, key string) error {
 	_, err := breakIf(ctx, s, key, State.Orphaned)
 	return err

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// inspectBootChain reads the boot chain, and which kops-controller the cluster runs.
+// inspectBootChain records whether the state store has what the control plane boots from, and kops-controller's image.
 func (c *Cluster) inspectBootChain(ctx context.Context, from Sources) {
 	chain, manifests := c.readBootChain(ctx)
 	if from.API != nil {
@@ -37,7 +37,7 @@ func (c *Cluster) AuditBoot(ctx context.Context) audit.Input {
 	return in
 }
 
-// readBootChain also returns the add-on manifests that it has read, by their path in the channel.
+// readBootChain checks the state store's boot objects and add-ons, and also returns add-on manifests by channel path.
 func (c *Cluster) readBootChain(ctx context.Context) (audit.BootChain, map[string][]byte) {
 	chain, index := audit.BootChain{Groups: map[string]audit.GroupObjects{}}, c.newObjectIndex()
 	for _, g := range c.Spec.Groups {
@@ -60,7 +60,7 @@ func (c *Cluster) readBootChain(ctx context.Context) (audit.BootChain, map[strin
 	return chain, manifests
 }
 
-// compareAddons sets the add-ons of a chain and their mismatches, and returns the manifests.
+// compareAddons records in chain the channel's add-ons and which manifests do not match it, and returns the manifests.
 func (c *Cluster) compareAddons(ctx context.Context, chain *audit.BootChain) (map[string][]byte, error) {
 	if c.channelErr != nil {
 		if errors.Is(c.channelErr, store.ErrNotFound) {
@@ -117,6 +117,7 @@ type listing struct {
 	err  error
 }
 
+// newObjectIndex returns an empty cache of state store listings, which is used to check that objects exist.
 func (c *Cluster) newObjectIndex() objectIndex {
 	return objectIndex{cluster: c, folders: map[string]listing{}}
 }

@@ -29,7 +29,7 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectBootChain,
 	(*Cluster).inspectImages,
 	(*Cluster).inspectOperatingSystems,
-	(*Cluster).inspectBackups,
+	(*Cluster).inspectEtcdBackups,
 	(*Cluster).inspectSubnets,
 	(*Cluster).noteUnreadableWorkloads,
 }

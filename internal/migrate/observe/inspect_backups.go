@@ -24,7 +24,7 @@ const (
 	maxIncompleteBackups = 5
 )
 
-func (c *Cluster) inspectBackups(ctx context.Context, from Sources) {
+func (c *Cluster) inspectEtcdBackups(ctx context.Context, from Sources) {
 	if c.Audit().NeedsMigration() {
 		backups, gaps := c.Backups(ctx, from.Store)
 		c.Inspection.Run.Backups, c.Inspection.Gaps = backups, append(c.Inspection.Gaps, gaps...)

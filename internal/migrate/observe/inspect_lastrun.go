@@ -20,14 +20,14 @@ func (c *Cluster) inspectLastRun(ctx context.Context, from Sources) {
 	}
 	record, err := reconcile.Current(ctx, from.Store, c.Spec.Name)
 	if err == nil {
-		c.Inspection.LastRun, err = describeRun(record)
+		c.Inspection.LastRun, err = summarizeLastRunOutcome(record)
 	}
 	if err != nil && !errors.Is(err, reconcile.ErrNoRun) {
 		c.AddInspectionGap("whether the spec was reverted, or a rollback is in progress", "read Muster's last run: "+humanize.Line(err.Error()))
 	}
 }
 
-func describeRun(record reconcile.Record) (run audit.LastRun, err error) {
+func summarizeLastRunOutcome(record reconcile.Record) (run audit.LastRun, err error) {
 	at, err := record.Status(lock.State{})
 	if err != nil {
 		return run, err

@@ -29,8 +29,8 @@ func (c *Cluster) CheckNoLinkBroken(ctx context.Context) (verdict journal.Verdic
 	return verdict, reason
 }
 
-// checkChain fails for a broken link or an add-on mismatch, and is unknown if the boot objects could not be read. Otherwise it
-// passes, and describes the first link that is unknown, if any.
+// checkChain checks that a new instance of every group would join. An unmet requirement or an add-on mismatch fails;
+// unreadable boot objects are unknown. On a pass, unknownLink describes the first requirement that is unknown, if any.
 func (c *Cluster) checkChain(ctx context.Context) (verdict journal.Verdict, reason, unknownLink string) {
 	in := c.AuditBoot(ctx)
 	in.Now = time.Now()

@@ -21,8 +21,7 @@ type nodeupScript struct {
 	err  error // why it could not be read
 }
 
-// readNodeupScripts reads the script of each group that Karpenter manages.
-func (c *Cluster) readNodeupScripts(ctx context.Context, st store.Store) {
+func (c *Cluster) readKarpenterGroupNodeupScripts(ctx context.Context, st store.Store) {
 	c.scripts = map[string]nodeupScript{}
 	for _, g := range c.Spec.Groups {
 		if g.Karpenter {

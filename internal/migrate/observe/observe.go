@@ -85,7 +85,7 @@ func ReadStore(ctx context.Context, st store.Store, name string) (*Cluster, erro
 		return nil, err
 	}
 	c.readChannel(ctx, st)
-	c.readNodeupScripts(ctx, st)
+	c.readKarpenterGroupNodeupScripts(ctx, st)
 	return c, nil
 }
 
@@ -106,7 +106,7 @@ func (c *Cluster) Observe(ctx context.Context, p cloud.Provider) error {
 	return nil
 }
 
-// SetObservation is [Cluster.Observe] for an observation that the provider has made already.
+// SetObservation stores in c what provider p has already read from the cloud, completed from the spec and state store.
 func (c *Cluster) SetObservation(p cloud.Provider, observation *cloud.Observation) {
 	survey.ApplySpec(c.Spec, c.configVersions, observation)
 	c.addKarpenterGroups(observation)
@@ -169,7 +169,7 @@ func (c *Cluster) readChannel(ctx context.Context, st store.Store) {
 	c.Addons = audit.Addons(c.channelAddons)
 }
 
-// Facts returns the input of package describe. A group without a readable node configuration is a gap there.
+// Facts returns the spec, cloud state and join verdicts for package describe. An unreadable node config is a gap.
 func (c *Cluster) Facts() describe.Facts {
 	gaps := slices.Clone(c.Gaps)
 	for _, g := range c.Spec.Groups {
@@ -189,7 +189,7 @@ func (c *Cluster) Facts() describe.Facts {
 	return describe.Facts{Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.CloudError, NodeConfigs: c.Configs, Verdicts: in.Verdicts(), Gaps: gaps}
 }
 
-// Audit returns the input of package audit, without the results of probes.
+// Audit returns what was read from the state store, cloud and nodes as input for the audit, without probe results.
 func (c *Cluster) Audit() audit.Input {
 	in := audit.Input{Spec: c.Spec, Manifest: c.Features, Version: c.Version, Cloud: c.Cloud, Nodes: c.Nodes, Inspection: c.Inspection, Store: &audit.Store{
 		NodeConfigs: map[string]audit.NodeConfig{}, Addons: c.Addons, Gaps: c.Gaps,

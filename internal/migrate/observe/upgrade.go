@@ -23,7 +23,7 @@ func CheckUpgrade(in audit.Input, p *plan.Problem) audit.Upgrade {
 	return u
 }
 
-// CheckVersions is [CheckUpgrade] for a rehearsal: it adds only the blocker of a cluster that is too old for any plan.
+// CheckVersions adds a blocker to p if the cluster is too old for any plan. A rehearsal runs no other upgrade check.
 func CheckVersions(in audit.Input, p *plan.Problem) {
 	if !p.Migrates() {
 		return
@@ -35,7 +35,7 @@ func CheckVersions(in audit.Input, p *plan.Problem) {
 	}
 }
 
-// Outline returns what the audit reports of a problem whose goal is None.
+// Outline summarizes a migration to None for the audit: its blockers, nodes to replace and unavoidable API downtime.
 func Outline(p plan.Problem) (o audit.PlanOutline) {
 	if !p.Migrates() {
 		return o

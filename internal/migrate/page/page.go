@@ -60,14 +60,14 @@ func (p *Page) Table(heads []string, rows [][]any) {
 	}
 	p.Put("<table>\n<thead><tr>")
 	for _, h := range heads {
-		class, name := headClass(h)
+		class, name := splitHeadingClassPrefix(h)
 		p.Put("<th scope=\"col\"%s>%s</th>", class, name)
 	}
 	p.Put("</tr></thead>\n<tbody>\n")
 	for _, row := range rows {
 		p.Put("<tr>")
 		for i, cell := range row {
-			class, name := headClass(heads[i])
+			class, name := splitHeadingClassPrefix(heads[i])
 			p.Put("<td%s data-label=\"%s\">%s</td>", class, name, cell)
 		}
 		p.Put("</tr>\n")
@@ -75,7 +75,7 @@ func (p *Page) Table(heads []string, rows [][]any) {
 	p.Put("</tbody>\n</table>\n")
 }
 
-func headClass(head string) (class Markup, name string) {
+func splitHeadingClassPrefix(head string) (class Markup, name string) {
 	if name, ok := strings.CutPrefix(head, ">"); ok {
 		return " class=\"n\"", name
 	}

@@ -15,6 +15,7 @@ func (s *searcher) lowerBound(n *searchNode) (most uint64) {
 	return most
 }
 
+// remainingCost returns a lower bound on the nodes replaced, risk and minutes that the migration still takes from s.
 func (p *Problem) remainingCost(s State) (c Cost) {
 	want := ClassSet(p.targetClass())
 	add := func(missing bool, risk, minutes int) {
@@ -31,7 +32,7 @@ func (p *Problem) remainingCost(s State) (c Cost) {
 	}
 	add(s.WorkerTemplates != want, 3, 3)
 	add(s.TemporaryRecord, 1, 1)
-	add(s.hasTemporaryPolicy(), 1, 1)
+	add(s.anyRoleHasTemporaryIAMPolicy(), 1, 1)
 	add(s.DNSControllerProtected, 1, 1)
 	add(p.To == cluster.Hybrid && s.ControlPlaneOldNodeup, 3, 3)
 	add(s.ClassicLBExists && p.To != cluster.Gossip && !p.keepsClassic(s), 2, 1)

@@ -156,7 +156,7 @@ func (p *Problem) findViolations(ctx context.Context, steps []Step) ([]Violation
 		}
 		all = append(all, v)
 	}
-	if last := w.end.runs[0].nominal; w.blockedAt < 0 && last.hasTemporaryPolicy() && !p.firstStart().hasTemporaryPolicy() {
+	if last := w.end.runs[0].nominal; w.blockedAt < 0 && last.anyRoleHasTemporaryIAMPolicy() && !p.firstStartState().anyRoleHasTemporaryIAMPolicy() {
 		all = append(all, Violation{
 			Invariant: Privilege.String(), Step: len(steps),
 			Trace: []string{"all steps are done", "the temporary IAM policy still exists -> nodes keep permissions that only the migration needed"},

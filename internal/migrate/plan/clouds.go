@@ -103,19 +103,19 @@ func (p *Problem) withAllRoleUpdates(steps []Step) []Step {
 	for i := range steps {
 		switch t := &steps[i]; {
 		case t.ID.CreatesLoadBalancer():
-			t.phases = append(t.phases, p.exposeStep().phases...)
+			t.phases = append(t.phases, p.addKopsControllerListenerStep().phases...)
 		case t.ID.Updates() != "":
 			t.updateFlags = []string{"--yes"}
 			t.Title, t.Why = "update the configuration of all instance groups", "on this cloud, kOps cannot update only the workers or the control plane; no node is replaced"
-			t.preconditions = append(p.updateWorkersStep().preconditions, noGossipWorkersAtNone)
-			t.phases = append(p.updateControlPlaneStep().phases, renderWorkerTemplates((*Problem).renderedClass))
+			t.preconditions = append(p.updateWorkerTemplatesStep().preconditions, noGossipWorkersAtNone)
+			t.phases = append(p.updateControlPlaneTemplatesStep().phases, renderWorkerTemplates((*Problem).renderedClass))
 			if p.Cloud == cluster.OpenStack {
 				t.phases = slices.Insert(t.phases, 0, assumeOutdatedNeedGossip)
 			}
 		case t.ID.Restores() != "":
 			t.updateFlags = []string{"--allow-kops-downgrade", "--yes"}
 			t.Title = "restore the configuration of all instance groups with your previous kOps"
-			t.phases = slices.Concat(p.restoreControlPlaneStep().phases, p.restoreWorkersStep().phases)
+			t.phases = slices.Concat(p.restoreControlPlaneTemplatesStep().phases, p.restoreWorkerTemplatesStep().phases)
 		case t.ID.Replaces() != "":
 			t.how = []string{"for each outdated NODE, once the previous replacement is Ready: " + deleteInstance}
 			if t.ID.IsCanary() {
@@ -142,7 +142,7 @@ func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 	return ""
 }
 
-func gapHidingMachines(o *cloud.Observation) (cloud.Gap, bool) {
+func findUnreadableInstancesOrGroupsGap(o *cloud.Observation) (cloud.Gap, bool) {
 	return lists.Find(o.Gaps, func(g cloud.Gap) bool {
 		return g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups
 	})

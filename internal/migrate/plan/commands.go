@@ -55,8 +55,7 @@ func (p *Problem) rolesFlag(role cluster.Role) string {
 	return "--instance-group-roles=" + p.ControlPlaneRoles()
 }
 
-// onAWS returns lines if the cluster is on AWS, and nil otherwise.
-func (p *Problem) onAWS(lines ...string) []string {
+func (p *Problem) linesIfOnAWS(lines ...string) []string {
 	if p.Cloud != cluster.AWS {
 		return nil
 	}

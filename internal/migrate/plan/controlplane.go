@@ -96,12 +96,10 @@ func (p Problem) ControlPlaneRoles() string {
 	return "control-plane"
 }
 
-// runsAPIServer reports whether a group's nodes are control-plane or API-server nodes.
-func runsAPIServer(role cluster.Role) bool {
+func isControlPlaneOrAPIServerRole(role cluster.Role) bool {
 	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
 }
 
-// kopsManagesControlPlaneRole reports whether kOps manages the IAM role of a control-plane or API-server group.
 func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
-	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return runsAPIServer(g.Role) && g.Profile == "" })
+	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return isControlPlaneOrAPIServerRole(g.Role) && g.Profile == "" })
 }

@@ -44,14 +44,14 @@ const controlPlaneBootMinutes = 5
 func (p Problem) Downtime(stepID StepID) Downtime {
 	switch {
 	case stepID.CreatesLoadBalancer():
-		return p.classicDowntime()
+		return p.classicToNLBSwitchDowntime()
 	case stepID.Replaces() == cluster.RoleControlPlane:
 		return p.controlPlaneDowntime()
 	}
 	return Downtime{}
 }
 
-func (p *Problem) classicDowntime() Downtime {
+func (p *Problem) classicToNLBSwitchDowntime() Downtime {
 	if p.Via != Kops || !p.hasClassic() {
 		return Downtime{}
 	}

@@ -38,7 +38,7 @@ func commonAssumptions(starts []Start) []string {
 	return common
 }
 
-// describeExcused describes what is violated in a start.
+// describeExcused describes a safety invariant that is already violated in s, before the plan's first step.
 func (p *Problem) describeExcused(b breach, s State) string {
 	if b.class == controlPlane {
 		return p.describeControlPlaneBreach(b.invariant)

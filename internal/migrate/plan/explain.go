@@ -38,13 +38,13 @@ func (f File) Details(s Planned) (all []Detail) {
 	replaces := s.ID.Replaces() != ""
 	add("how", s.How...)
 	if replaces {
-		add("applies to", f.describeGroups(s)...)
+		add("applies to", f.describeReplacedGroups(s)...)
 	}
 	if s.ID.ReplacesAll(cluster.RoleNode) {
 		add("limit", f.Problem.describeLimit())
 	}
 	add("checks before", s.Gates...)
-	if replaces && f.Problem.roller() == byMuster {
+	if replaces && f.Problem.whoReplacesWorkers() == byMuster {
 		add("checks during", "each new node and its critical pods become Ready")
 	}
 	add("what happens", s.Effects...)
@@ -77,8 +77,8 @@ func (f File) describeRollbackAfter(s Planned) []string {
 	}
 }
 
-func (f File) describeGroups(s Planned) (lines []string) {
-	for _, g := range f.Problem.groups(s.ID.Replaces()) {
+func (f File) describeReplacedGroups(s Planned) (lines []string) {
+	for _, g := range f.Problem.groupsWithRole(s.ID.Replaces()) {
 		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, humanize.Count(g.Size(), "node")))
 	}
 	return lines

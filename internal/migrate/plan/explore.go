@@ -69,6 +69,7 @@ type explorer struct {
 // of it.
 const maxVisits = 20_000_000
 
+// newExplorer returns a model checker that visits every cluster state that steps and outside events can lead to.
 func newExplorer(ctx context.Context, p *Problem) *explorer {
 	limit := p.visitLimit
 	if limit == 0 {
@@ -123,8 +124,8 @@ func (e *explorer) explore(start State, from []uint64, steps []Step, all bool) (
 	return slices.Compact(ends)
 }
 
-// expand enqueues what may follow a visit, and reports whether every step is
-// done.
+// expand enqueues the states that an outside event or the plan's next phase leads to from s, the state of the search's
+// visit v at index i. It reports whether every step is done.
 func (e *explorer) expand(i int32, v visit, s State, steps []Step) (done bool) {
 	for m := range e.events {
 		e.apply(i, v, e.events[m], int16(eventBase+m), s)
@@ -148,7 +149,7 @@ func (e *explorer) expand(i int32, v visit, s State, steps []Step) (done bool) {
 	return false
 }
 
-// apply enqueues the states that a transition leads to, and reports whether there are any.
+// apply enqueues the states that event or phase c leads to from s, as children of visit i, and reports if any exist.
 func (e *explorer) apply(i int32, v visit, c transition, cause int16, s State) bool {
 	e.scratch = c.next(e.p, s, e.scratch[:0])
 	for _, t := range e.scratch {

@@ -27,6 +27,7 @@ type Fact struct {
 	Content string `json:"content,omitempty"`
 }
 
+// newFact returns an observation that a plan rests on. Its digest, which detects changes, covers of, or else value.
 func newFact(subject, what, value string, of ...any) Fact {
 	if len(of) == 0 {
 		of = []any{value}
@@ -54,7 +55,7 @@ const (
 	loadBalancerFact = "load balancer"
 )
 
-// SpecFacts returns what a plan made from the spec alone rests on.
+// SpecFacts returns the manifest's digest and the kOps version, which a plan made from the spec alone rests on.
 func SpecFacts(name string, manifest []byte, kopsVersion string) []Fact {
 	d := digest(manifest)
 	return []Fact{

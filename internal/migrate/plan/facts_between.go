@@ -7,8 +7,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// ChangedBetweenSteps is [Changed] for the time between two steps, which may be days. It accepts what Auto Scaling does
-// meanwhile, and the search has covered: a group launches instances from its current launch template, or loses instances.
+// ChangedBetweenSteps describes how the cluster's facts changed between two steps, which may be days. It ignores what
+// Auto Scaling does, and the search has covered: a group launches from its current launch template, or loses instances.
 func ChangedBetweenSteps(then, now []Fact) []string {
 	now = slices.Clone(now)
 	for _, before := range then {

@@ -121,16 +121,16 @@ const maxFile = 8 << 20
 // [*FileError] that says what differs. where names the file in errors; an empty
 // cluster accepts any.
 func Read(ctx context.Context, where string, data []byte, cluster string) (File, error) {
-	return read(ctx, where, data, cluster, false)
+	return parseAndValidatePlanFile(ctx, where, data, cluster, false)
 }
 
 // ReadRecorded is [Read] for inspecting a run's plan. It accepts a plan made with another cluster model, whose starts
 // then have no State. See [File.Usable].
 func ReadRecorded(ctx context.Context, where string, data []byte, cluster string) (File, error) {
-	return read(ctx, where, data, cluster, true)
+	return parseAndValidatePlanFile(ctx, where, data, cluster, true)
 }
 
-func read(ctx context.Context, where string, data []byte, cluster string, anyModel bool) (File, error) {
+func parseAndValidatePlanFile(ctx context.Context, where string, data []byte, cluster string, anyModel bool) (File, error) {
 	next := "make a new plan with muster plan"
 	fail := func(format string, args ...any) (File, error) {
 		return File{}, &FileError{where, fmt.Sprintf(format, args...), next}

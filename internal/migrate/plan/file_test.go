@@ -48,7 +48,7 @@ func TestUnusablePlanFileReportsWhatDiffers(t *testing.T) {
 		}
 		return strings.Replace(text, old, new, 1)
 	}
-	start := gossiping(3, 20).firstStart()
+	start := gossiping(3, 20).firstStartState()
 	crowded := start
 	crowded.ControlPlane = ControlPlaneNodes{GossipKnown: 15, NoGossipKnown: 10}
 	from, to := strings.Index(text, "  - number: 9\n"), strings.Index(text, "  - number: 10\n")

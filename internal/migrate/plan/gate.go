@@ -59,7 +59,7 @@ func (p *Problem) stepByID(id StepID) (Step, error) {
 // The temporary IAM policy hides what the workers' role itself allows. While it is attached, the role is assumed to
 // allow no more than the steps have left it.
 func (p Problem) CompleteStates(completed []StepID, begun StepID, seen []State) ([]State, error) {
-	known := []State{p.firstStart()}
+	known := []State{p.firstStartState()}
 	e := &explorer{p: &p}
 	for _, id := range completed {
 		t, err := p.stepByID(id)

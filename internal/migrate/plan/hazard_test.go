@@ -27,7 +27,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 		},
 		"None set while workers gossip prunes dns-controller under them": {
 			problem: gossip,
-			steps:   append([]Step{gossip.setNoneStep()}, gossip.kopsReconcile()...),
+			steps:   append([]Step{gossip.setDNSTypeNoneStep()}, gossip.kopsReconcile()...),
 			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
 				"the control plane's launch templates no longer use gossip",
@@ -40,7 +40,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 		},
 		"an empty endpoint list makes templates that cannot join": {
 			problem: bare,
-			steps:   []Step{bare.setNoneStep(), bare.kopsUpdate(true)},
+			steps:   []Step{bare.setDNSTypeNoneStep(), bare.kopsUpdate(true)},
 			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
 				"the control plane's launch templates no longer use gossip",
@@ -54,7 +54,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			problem: with(gossiping(3, 20), func(p *Problem) { p.Via = Lab }),
 			steps: func() []Step {
 				p := with(gossiping(3, 20), func(p *Problem) { p.Via = Lab })
-				return []Step{p.setNoneStep(), p.updateControlPlaneStep(), p.rollControlPlaneStep()}
+				return []Step{p.setDNSTypeNoneStep(), p.updateControlPlaneTemplatesStep(), p.rollControlPlaneStep()}
 			}(),
 			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
@@ -66,7 +66,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 		},
 		"Terraform's first pass has no address to write": {
 			problem: with(withoutBalancer(3, 20), func(p *Problem) { p.Via = Terraform }),
-			steps:   []Step{bare.setNoneStep(), bare.terraformFirstPass()},
+			steps:   []Step{bare.setDNSTypeNoneStep(), bare.terraformFirstPass()},
 			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
 				"the launch template of the first worker instance group now has no API address",
@@ -91,7 +91,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 
 func TestTheControlPlaneFirstLosesWorkersInTheEnd(t *testing.T) {
 	p := with(gossiping(3, 20), func(p *Problem) { p.Via = Lab })
-	all := mustCheck(t, p, []Step{p.setNoneStep(), p.updateControlPlaneStep(), p.rollControlPlaneStep()})
+	all := mustCheck(t, p, []Step{p.setDNSTypeNoneStep(), p.updateControlPlaneTemplatesStep(), p.rollControlPlaneStep()})
 	i := slices.IndexFunc(all, func(v Violation) bool { return v.Invariant == "steady" })
 	if i < 0 {
 		t.Fatalf("no worker loses the API: %+v", all)

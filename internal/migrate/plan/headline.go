@@ -106,7 +106,7 @@ func (h Headline) DescribeDowntime() string {
 	return "about " + humanize.Minutes(h.DowntimeMinutes()) + " of API downtime"
 }
 
-// DescribeRollback completes the sentence "Rollback is".
+// DescribeRollback completes the sentence "Rollback is", with a phrase such as "possible until step 9".
 func (h Headline) DescribeRollback() string {
 	switch {
 	case h.RollbackUntil == h.Steps:
@@ -136,7 +136,7 @@ func (h Headline) DescribeApprovals() string {
 	return "Steps " + joinAnd(numbers) + " need approval."
 }
 
-// DescribeInstalls completes the sentence "The plan".
+// DescribeInstalls returns a phrase such as "installs muster-agent on nodes", which follows "The plan".
 func (h Headline) DescribeInstalls() string {
 	return "installs " + cmp.Or(joinAnd(h.Installs), "nothing") + " on nodes"
 }

@@ -64,7 +64,7 @@ func TestACheckThatIsCutShortGivesNoVerdict(t *testing.T) {
 func TestTheFirstStatesAreExploredInFull(t *testing.T) {
 	p := gossiping(3, 6)
 	p.visitLimit = 2
-	if _, err := p.rollbackRoot(t.Context(), []State{p.firstStart()}); !errors.Is(err, errTooManyStates) {
+	if _, err := p.rollbackRoot(t.Context(), []State{p.firstStartState()}); !errors.Is(err, errTooManyStates) {
 		t.Errorf("after 2 states: got %v; want %v", err, errTooManyStates)
 	}
 	done := gossiping(3, 6).starting(func(s *State) {

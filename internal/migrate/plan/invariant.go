@@ -70,6 +70,7 @@ var externalClientOutage = breach{invariant: ExternalClients}.bit()
 // breachClassCount is the number of values that a breach's class can have.
 const breachClassCount = uint(controlPlane) + 1
 
+// bit returns the bit that stands for this violation, an invariant and a class of node, in a set of violations.
 func (b breach) bit() breaches { return 1 << (uint(b.invariant)*breachClassCount + uint(b.class)) }
 
 func (b breaches) each(yield func(breach) bool) {
@@ -106,8 +107,8 @@ func (p *Problem) violations(start, s State) (all breaches) {
 	return all | p.controlPlaneViolations(s)
 }
 
-// fewestPaths returns the fewest paths of any live worker in a state, and its class,
-// among the classes whose Steady breach is in target.
+// fewestPaths returns the fewest working paths to the API of any running worker in a state, and that worker's class. It
+// considers only the classes for which target, the violations to look for, has a [Steady] violation.
 func (p *Problem) fewestPaths(s State, target breaches) (fewest int, of Class) {
 	fewest = math.MaxInt
 	for c := range s.RunningWorkers.Each {

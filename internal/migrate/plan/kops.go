@@ -45,7 +45,7 @@ func (p *Problem) permissionRemovalIsImmediate() bool {
 // kopsUpdate is `kops update cluster`, for the control plane's groups or for all;
 // kOps itself has no gates.
 func (p *Problem) kopsUpdate(all bool) Step {
-	control := p.updateControlPlaneStep()
+	control := p.updateControlPlaneTemplatesStep()
 	t := Step{ID: "kops-update-control-plane", Title: "kops update cluster --instance-group-roles=control-plane,apiserver --yes", phases: control.phases, Cost: control.Cost}
 	if all {
 		t.ID, t.Title = "kops-update", "kops update cluster --yes"

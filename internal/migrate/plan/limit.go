@@ -46,7 +46,7 @@ func (p *Problem) setLimit(c *cluster.Cluster, maxAway limit.Amount) {
 }
 
 func (p *Problem) workerGroups() (groups []limit.Group) {
-	for _, g := range p.groups(cluster.RoleNode) {
+	for _, g := range p.groupsWithRole(cluster.RoleNode) {
 		groups = append(groups, limit.Group{Name: g.Name, Size: g.Size(), Spec: g.RollingUpdate})
 	}
 	return groups
@@ -62,7 +62,7 @@ const (
 	byLab
 )
 
-func (p *Problem) roller() roller {
+func (p *Problem) whoReplacesWorkers() roller {
 	switch {
 	case p.Via == Lab:
 		return byLab
@@ -77,7 +77,7 @@ func (p *Problem) roller() roller {
 // limits returns the limits that apply when the plan runs, if the groups keep their sizes.
 func (p *Problem) limits() limit.Limits {
 	maxAway := limit.Amount{N: 1}
-	switch p.roller() {
+	switch p.whoReplacesWorkers() {
 	case byMuster:
 		maxAway = p.Limit()
 	case byRollingUpdate:
@@ -102,7 +102,7 @@ func (p *Problem) describePace() string {
 func (p *Problem) describeLimit() string {
 	maxAway, most := p.Limit(), humanize.Count(p.MaxWorkersAway(), "worker")+" at a time"
 	var text string
-	switch p.roller() {
+	switch p.whoReplacesWorkers() {
 	case byLab:
 		text = "a lab replaces " + most
 	case byOperator:
@@ -139,7 +139,7 @@ const minutesPerControlPlaneNode = 10
 // rollMinutes estimates the time to replace the workers of some classes: the canaries, and the rest.
 func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {
 	var groups []limit.Progress
-	for _, g := range p.groups(cluster.RoleNode) {
+	for _, g := range p.groupsWithRole(cluster.RoleNode) {
 		n := 0
 		for c := range old.Each {
 			n += g.Live[c.String()]
@@ -147,7 +147,7 @@ func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {
 		groups = append(groups, limit.Progress{Name: g.Name, Old: n, New: g.Size() - n})
 	}
 	together := max(len(groups), 1)
-	if p.roller() == byRollingUpdate {
+	if p.whoReplacesWorkers() == byRollingUpdate {
 		together = 1
 	}
 	limits := p.limits()

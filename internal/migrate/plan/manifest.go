@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/disk/plaintext"
 )
 
-// ManifestFacts is [SpecFacts] for an operator's manifest file. The facts do not depend on its formatting or encoding.
+// ManifestFacts returns a plan's facts: the manifest's digest, ignoring formatting and encoding, and the kOps version.
 func ManifestFacts(name string, manifest []byte, kopsVersion string) []Fact {
 	return SpecFacts(name, normalizeManifest(manifest), kopsVersion)
 }
@@ -29,8 +29,8 @@ func (f File) FactsOf(manifest []byte) []Fact {
 	return ManifestFacts(f.Problem.Cluster, manifest, f.KopsVersion())
 }
 
-// ChangedFacts is [Changed] from the facts of f to those of a plan that was just made from a manifest. It accepts each way in
-// which a release has identified that manifest.
+// ChangedFacts describes how the facts that f rests on differ from those of now, a plan that was just made from
+// manifest. It accepts each way in which a release has identified that manifest.
 func (f File) ChangedFacts(now File, manifest []byte) []string {
 	facts := slices.Clone(now.Observed)
 	if i := slices.IndexFunc(facts, func(fact Fact) bool { return fact.What == SpecFact }); i >= 0 && f.Problem.Cluster == now.Problem.Cluster {

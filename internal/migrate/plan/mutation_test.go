@@ -99,7 +99,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 			return slices.Insert(s, 0, took)
 		}},
 		{"the classic load balancer goes where there never is another", ExternalClients, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
-			return ungate(append(s, p.dropClassicStep()))
+			return ungate(append(s, p.deleteClassicLoadBalancerStep()))
 		}},
 	} {
 		t.Run(fmt.Sprintf("%s: %s", test.invariant, test.bug), func(t *testing.T) {
@@ -110,7 +110,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 			}
 			if test.invariant == Privilege {
 				p.starting(func(s *State) { s.WorkersCanListInstances = test.bug == "the bridge policy stays" })
-				if !p.firstStart().WorkersCanListInstances {
+				if !p.firstStartState().WorkersCanListInstances {
 					p.starting(func(s *State) {
 						s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController = ClassSet(Hybrid), ClassSet(Hybrid), true
 					})

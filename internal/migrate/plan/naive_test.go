@@ -313,7 +313,7 @@ func exploreNaively(start naiveCluster, steps []StepID, gated bool) map[string]b
 func exploreModel(p *Problem, steps []Step) map[string]bool {
 	e := newExplorer(context.Background(), p)
 	e.target = func(int) breaches { return ^breaches(0) }
-	start := p.firstStart()
+	start := p.firstStartState()
 	e.explore(start, []uint64{start.key()}, steps, true)
 	violated := make(map[string]bool)
 	for b := range e.found.each {

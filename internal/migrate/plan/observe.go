@@ -184,15 +184,15 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored Stored, o *cloud
 	p := a.baseProblem(c, r)
 	w := &observer{p: &p, spec: c, o: o, stored: stored}
 	w.state.SpecDNSNone = c.UsesNoneDNS()
-	if gap, ok := gapHidingMachines(o); ok {
+	if gap, ok := findUnreadableInstancesOrGroupsGap(o); ok {
 		return p, fmt.Errorf("plan %s: cannot list all nodes: %s", p.Cluster, gap)
 	}
 	for _, g := range o.Groups {
 		switch g.Role = roleOf(c, g); g.Role {
 		case cluster.RoleNode:
-			w.observeWorkers(g)
+			w.recordWorkerGroupBootConfigs(g)
 		case cluster.RoleControlPlane:
-			w.observeControlPlane(g)
+			w.recordControlPlaneGossipUse(g)
 		case "":
 			return p, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see muster describe cluster %[1]s", p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"))
 		}
@@ -216,7 +216,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored Stored, o *cloud
 	p.addStepBlockers(c, o)
 	p.setLimit(c, a.MaxAway)
 	if n := len(p.Starts); n > maxStarts {
-		return p, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, maxStarts, w.describeGaps())
+		return p, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, maxStarts, w.describeUnreadableResources())
 	}
 	if w.state.ControlPlane.total() == 0 {
 		return p, fmt.Errorf("plan %s: no control-plane node was found; see muster describe cluster %s", p.Cluster, p.Cluster)
@@ -227,6 +227,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored Stored, o *cloud
 // maxStarts bounds the number of states in which a cluster may be.
 const maxStarts = 64
 
+// addFork records alternatives for something that could not be observed. Each leads to start states of its own.
 func (w *observer) addFork(branches ...branch) { w.forks = append(w.forks, fork{branches}) }
 
 // classOf returns the class of a worker with this boot configuration. rendered says
@@ -260,7 +261,7 @@ func bootsLikeTemplate(i cloud.Instance, t cloud.Template) bool {
 		bootconfig.Path(a) == bootconfig.Path(b) && slices.Equal(a.Servers, b.Servers) && slices.Equal(a.APIServerIPs, b.APIServerIPs)
 }
 
-func (w *observer) observeWorkers(g cloud.Group) {
+func (w *observer) recordWorkerGroupBootConfigs(g cloud.Group) {
 	none, known := w.stored.Rendered[g.Name]
 	addressed := Hybrid
 	if none {
@@ -325,7 +326,7 @@ func (w *observer) observeWarmPool(g cloud.Group, template Class, readable bool,
 	}
 }
 
-func (w *observer) observeControlPlane(g cloud.Group) {
+func (w *observer) recordControlPlaneGossipUse(g cloud.Group) {
 	quiet, known := w.stored.Rendered[g.Name]
 	if !known && w.state.SpecDNSNone {
 		w.addFork(branch{"the control plane's launch templates still use gossip", func(s *State) { s.ControlPlaneTemplateNoGossip = false }},
@@ -391,7 +392,7 @@ func (w *observer) starts() []Start {
 	return all
 }
 
-func (w *observer) describeGaps() string {
+func (w *observer) describeUnreadableResources() string {
 	var names []string
 	for _, g := range w.o.Gaps {
 		names = append(names, g.String())

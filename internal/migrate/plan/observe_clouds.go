@@ -47,7 +47,7 @@ func (p *Problem) withControlPlaneAddresses(c *cluster.Cluster, s State) State {
 // is hidden, so they are assumed to need gossip, unless no worker did when the plan was made.
 func (p *Problem) withKnownWorkers(s State) State {
 	if p.Cloud == cluster.OpenStack && p.updatesAllRoles() && !p.restoreTarget().hasGossipWorkers() && s.RunningWorkers.Has(Gossip) && !s.WorkerTemplates.Has(Gossip) {
-		s.RunningWorkers, s.WorkersCanListInstances = s.RunningWorkers&^ClassSet(Gossip)|p.firstStart().RunningWorkers, false
+		s.RunningWorkers, s.WorkersCanListInstances = s.RunningWorkers&^ClassSet(Gossip)|p.firstStartState().RunningWorkers, false
 	}
 	return s
 }

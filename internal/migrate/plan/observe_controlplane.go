@@ -16,7 +16,7 @@ func OldNodeupGroups(c *cluster.Cluster, o *cloud.Observation) (groups []cloud.G
 	for _, g := range o.Groups {
 		g.Role = roleOf(c, g)
 		ownProfile := slices.ContainsFunc(c.Groups, func(s cluster.Group) bool { return s.Name == g.Name && s.Profile != "" })
-		if runsAPIServer(g.Role) && !ownProfile && mayRunOldNodeup(g.Template.Boot) {
+		if isControlPlaneOrAPIServerRole(g.Role) && !ownProfile && mayRunOldNodeup(g.Template.Boot) {
 			groups = append(groups, g)
 		}
 	}

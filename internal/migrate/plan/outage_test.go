@@ -91,7 +91,7 @@ func TestAClassicLoadBalancerWithoutTargetsServesNobody(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := p.firstStart(); !got.ClassicLBExists || got.servesExternalClients() != tt.want {
+			if got := p.firstStartState(); !got.ClassicLBExists || got.servesExternalClients() != tt.want {
 				t.Errorf("people are served: %v, want %v, by %s", got.servesExternalClients(), tt.want, got)
 			}
 		})

@@ -16,7 +16,7 @@ func (p *Problem) Migrates() bool {
 
 // UnavoidableDowntime returns the API downtime that any migration to None has.
 func (p *Problem) UnavoidableDowntime() []Downtime {
-	all := []Downtime{p.classicDowntime()}
+	all := []Downtime{p.classicToNLBSwitchDowntime()}
 	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.outdatedCount() > 0 }) {
 		all = append(all, p.controlPlaneDowntime())
 	}

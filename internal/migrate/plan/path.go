@@ -29,7 +29,7 @@ func (s State) servesExternalClients() bool {
 	return s.ClassicLBExists && !s.ClassicLBEmptied || s.balancerServes()
 }
 
-// paths returns the working paths of a live worker of a class.
+// paths returns the ways in which a running worker of a class reaches the API: gossip, load balancer or address list.
 func (p *Problem) paths(s State, c Class) (w path) {
 	s = s.effective()
 	switch c {
@@ -38,7 +38,7 @@ func (p *Problem) paths(s State, c Class) (w path) {
 		switch {
 		case s.TemporaryRecord && s.balancerServes():
 			w |= byTemporaryRecord
-		case !s.TemporaryRecord && (s.isPublishing() || s.ControlPlane.inRecords() > 0):
+		case !s.TemporaryRecord && (s.isPublishing() || s.ControlPlane.countInGossipRecords() > 0):
 			w |= byRecords
 		}
 	case Hybrid, None:

@@ -9,17 +9,15 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// firstStart returns the first of the states in which the cluster may have started.
-func (p *Problem) firstStart() State { return p.Starts[0].State }
+func (p *Problem) firstStartState() State { return p.Starts[0].State }
 
-// groups returns the groups of a role.
-func (p *Problem) groups(role cluster.Role) []Group {
+func (p *Problem) groupsWithRole(role cluster.Role) []Group {
 	return slices.DeleteFunc(slices.Clone(p.Groups), func(g Group) bool { return g.Role != role })
 }
 
 // describeNode returns a phrase for a node of a role, for traces.
 func (p *Problem) describeNode(role cluster.Role) string {
-	if all := p.groups(role); len(all) > 0 {
+	if all := p.groupsWithRole(role); len(all) > 0 {
 		return "a node of " + all[0].Name
 	}
 	return fmt.Sprintf("a %s node", role)
@@ -27,7 +25,7 @@ func (p *Problem) describeNode(role cluster.Role) string {
 
 // describeWorker returns the phrase for a running worker of a class, with its instance group if the plan knows one.
 func (p *Problem) describeWorker(c Class) string {
-	for _, g := range p.groups(cluster.RoleNode) {
+	for _, g := range p.groupsWithRole(cluster.RoleNode) {
 		if g.Live[c.String()] > 0 {
 			return fmt.Sprintf("%s in %s", c.describeWorker(), g.Name)
 		}
@@ -42,7 +40,7 @@ var classPhrases = [classCount]string{
 	Gossip: "gossip", Unresolved: "no API address", Hybrid: "DNS mode hybrid", None: "DNS mode None", List: "a list of API addresses",
 }
 
-// describe returns what workers or launch templates of the classes have.
+// describe returns a phrase for how workers or launch templates of the classes find the API, joined by "or".
 func (s Classes) describe() string {
 	var phrases []string
 	for c := range s.Each {
@@ -101,7 +99,7 @@ func (s State) String() string {
 	add(s.DNSControllerProtected, "dns-controller is protected from pruning")
 	add(s.TemporaryRecord, "temporary gossip record")
 	add(s.WorkersCanListInstances, "workers have the gossip permissions")
-	add(s.hasTemporaryPolicy(), "temporary IAM policy")
+	add(s.anyRoleHasTemporaryIAMPolicy(), "temporary IAM policy")
 	add(!s.controlPlaneCanLaunch(), "no new control-plane node can join")
 	return strings.Join(parts, "; ")
 }

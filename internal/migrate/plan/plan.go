@@ -104,7 +104,7 @@ func Find(ctx context.Context, p Problem) (Plan, error) {
 	return p.buildPlan(ctx, steps)
 }
 
-// solve searches for the problem's goal.
+// solve searches for the cheapest safe steps that complete the migration. It returns their last search node, or nil.
 func (p *Problem) solve(ctx context.Context) (*searchNode, *searcher, error) {
 	s := &searcher{p: p, steps: p.forwardSteps(), explorer: newExplorer(ctx, p)}
 	n, err := s.search(s.root(p.Starts), p.isGoal)
@@ -124,7 +124,7 @@ func (p *Problem) buildPlan(ctx context.Context, steps []Step) (Plan, error) {
 	if w.err != nil {
 		return Plan{}, w.err
 	}
-	if len(w.found) > 0 || w.blockedAt >= 0 || !w.end.satisfies(p.isGoal) {
+	if len(w.found) > 0 || w.blockedAt >= 0 || !w.end.allStatesSatisfy(p.isGoal) {
 		return Plan{}, errors.New("the plan that was found failed its final check; this is a bug in Muster")
 	}
 	pl := Plan{Problem: *p, Steps: []Planned{}, Cost: w.end.cost}
@@ -139,6 +139,7 @@ func (p *Problem) buildPlan(ctx context.Context, steps []Step) (Plan, error) {
 	return pl, nil
 }
 
+// certify summarizes what checking the steps has proven: the states, invariants, assumptions, risks and API downtime.
 func (p *Problem) certify(w walkResult, steps []Step) *Certificate {
 	c := &Certificate{States: w.states, Invariants: Invariants(), Assumptions: p.assumptions(), Risks: p.risks()}
 	if len(steps) == 0 {
@@ -166,8 +167,8 @@ func (p *Problem) describeStep(ctx context.Context, i int, t Step, w walkResult)
 		Cost: w.costs[i], States: w.perStep[i], After: w.nominal[i+1].String(),
 	}
 	d.Downtime = p.Downtime(t.ID)
-	if t.Title == p.replaceControlPlaneTitle(p.controlPlaneCount()) { // some may be up to date already
-		d.Title = p.replaceControlPlaneTitle(d.Cost.Replaced)
+	if t.Title == p.replaceControlPlaneNodesStepTitle(p.controlPlaneCount()) { // some may be up to date already
+		d.Title = p.replaceControlPlaneNodesStepTitle(d.Cost.Replaced)
 	}
 	for _, n := range t.preconditions {
 		d.Gates = append(d.Gates, n.text)
@@ -179,7 +180,7 @@ func (p *Problem) describeStep(ctx context.Context, i int, t Step, w walkResult)
 
 // countCanaries moves the canaries from the cost of roll-workers, where the search counts them, to the step that replaces them.
 func (p *Problem) countCanaries(steps []Planned) {
-	groups := len(slices.DeleteFunc(p.groups(cluster.RoleNode), func(g Group) bool { return g.Size() == 0 }))
+	groups := len(slices.DeleteFunc(p.groupsWithRole(cluster.RoleNode), func(g Group) bool { return g.Size() == 0 }))
 	var canary *Cost
 	for i := range steps {
 		switch cost := &steps[i].Cost; {
@@ -273,12 +274,12 @@ func (p *Problem) explainRefusal(ctx context.Context) (Refusal, error) {
 		r.Invariant, r.Trace = all[0].Invariant, all[0].Trace
 	}
 	switch {
-	case p.Endpoints == Balancer && !p.CreateBalancer && !p.firstStart().NLBExists:
+	case p.Endpoints == Balancer && !p.CreateBalancer && !p.firstStartState().NLBExists:
 		r.Why = "the cluster has no load balancer that workers could use; add one with --create-balancer, or give workers the control plane's own addresses with --endpoints list"
 		if r.Alternatives, err = p.describeAlternatives(ctx); err != nil {
 			return r, err
 		}
-	case p.To == cluster.None && p.hasClassic() && !p.CreateBalancer && !p.firstStart().NLBExists:
+	case p.To == cluster.None && p.hasClassic() && !p.CreateBalancer && !p.firstStartState().NLBExists:
 		r.Why = "kOps refuses None with a Classic Load Balancer; add an NLB with --create-balancer"
 	case r.Invariant == Privilege.String():
 		r.Why = "gossip needs cloud permissions that the workers do not have, and a plan never grants workers more"
@@ -307,13 +308,13 @@ func (p *Problem) explainRefusal(ctx context.Context) (Refusal, error) {
 
 // documentedSteps returns the steps that kOps documents.
 func (p *Problem) documentedSteps() []Step {
-	steps := []Step{p.setNoneStep()}
+	steps := []Step{p.setDNSTypeNoneStep()}
 	steps[0].preconditions = nil // kOps has no gates
 	switch p.To {
 	case cluster.Hybrid:
 		steps = nil
 	case cluster.Gossip:
-		steps = []Step{p.unsetNoneStep(), p.restoreControlPlaneStep(), p.rollControlPlaneStep(), p.restoreWorkersStep(), p.rollWorkersStep()}
+		steps = []Step{p.revertDNSTypeToPrivateStep(), p.restoreControlPlaneTemplatesStep(), p.rollControlPlaneStep(), p.restoreWorkerTemplatesStep(), p.rollWorkersStep()}
 		for i := range steps {
 			steps[i].preconditions = nil
 		}

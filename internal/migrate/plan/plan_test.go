@@ -260,7 +260,7 @@ func TestEveryRollbackEndsInTheInitialState(t *testing.T) {
 			t.Errorf("after step %d the way back %q violates %+v", i+1, b.Steps, v[0])
 		}
 		w := p.walkSteps(t.Context(), steps, true)
-		if !isRestored(p.firstStart(), w.end.runs[0].nominal) {
+		if !isRestored(p.firstStartState(), w.end.runs[0].nominal) {
 			t.Errorf("after step %d the way back %q ends in %+v", i+1, b.Steps, w.end.runs[0].nominal)
 		}
 	}

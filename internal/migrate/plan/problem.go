@@ -20,7 +20,7 @@ const (
 	Lab Executor = "lab"
 )
 
-// Executors returns all executors.
+// Executors returns the ways in which a plan can be carried out: with kOps, with Terraform, or in the lab.
 func Executors() []Executor { return []Executor{Kops, Terraform, Lab} }
 
 // Endpoints is what workers boot with once they do not gossip.
@@ -120,7 +120,7 @@ func (p Problem) ReplanCommand(name string) string {
 	if p.NoTemporaryChanges {
 		command += " --no-bridge"
 	}
-	if p.CreateBalancer && len(p.Starts) > 0 && !p.firstStart().NLBExists && !p.hasClassic() { // otherwise the spec implies it
+	if p.CreateBalancer && len(p.Starts) > 0 && !p.firstStartState().NLBExists && !p.hasClassic() { // otherwise the spec implies it
 		command += " --create-balancer"
 	}
 	if maxAway := p.Limit(); !maxAway.IsZero() {
@@ -175,7 +175,7 @@ func (p *Problem) controlPlaneCount() (n int) {
 	return n
 }
 
-// targetClass returns the class that every worker is to have.
+// targetClass returns how every worker is to find the API at the end of the plan: gossip, hybrid, None or address list.
 func (p *Problem) targetClass() Class {
 	switch {
 	case p.To == cluster.Gossip:

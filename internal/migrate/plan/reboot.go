@@ -69,8 +69,8 @@ func (p *Problem) leavesGossip(role cluster.Role) bool {
 	})
 }
 
-// observeHosts chooses the instance groups that need the boothook, and adds to the starts whether they have it. o is nil for
-// a problem that is made from a spec alone.
+// observeHosts chooses the instance groups that need the boothook that preserves /etc/hosts, and records in the start
+// states whether they have it. o is nil for a problem that is made from a spec alone.
 func (p *Problem) observeHosts(c *cluster.Cluster, o *cloud.Observation, a Options) {
 	var missing, unapplied bool
 	for _, g := range c.Groups {
@@ -160,5 +160,5 @@ func (p *Problem) withHostsSteps(steps []Step) []Step {
 			}
 		}
 	}
-	return append(steps, p.preserveHostsStep(), p.unpreserveHostsStep())
+	return append(steps, p.addEtcHostsBoothookStep(), p.removeEtcHostsBoothookStep())
 }

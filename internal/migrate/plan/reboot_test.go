@@ -148,8 +148,8 @@ func TestAPlanOfAnEarlierReleaseIsCheckedByTheImage(t *testing.T) {
 func TestALaterObservationKeepsThePlansChoiceOfGroups(t *testing.T) {
 	kept := cloudinit.Evidence{Hosts: cloudinit.Kept}
 	p := FromSpec(imageSpec(debian11), kops.Release135, Options{Nodes: map[string]cloudinit.Evidence{"cp": kept, "blue": kept}})
-	if later := FromSpec(imageSpec(debian11), kops.Release135, p.Options()); len(p.PreserveHosts) > 0 || later.firstStart() != p.firstStart() {
-		t.Errorf("preserved in %q; later %+v", p.PreserveHosts, later.firstStart())
+	if later := FromSpec(imageSpec(debian11), kops.Release135, p.Options()); len(p.PreserveHosts) > 0 || later.firstStartState() != p.firstStartState() {
+		t.Errorf("preserved in %q; later %+v", p.PreserveHosts, later.firstStartState())
 	}
 }
 

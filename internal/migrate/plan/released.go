@@ -12,7 +12,7 @@ import (
 // and packs states the same way, so their plans can be read, checked again and rolled back.
 const releasedModel = "bfd0e6dac3f1"
 
-// completeReleasedStarts adds to the starts of a [releasedModel] plan what that model did not record.
+// completeReleasedStarts infers whether the control plane began with nodeup 1.35 or older, which earlier plans omit.
 func (f *File) completeReleasedStarts() {
 	r, err := kops.ParseRelease(f.KopsVersion())
 	for i := range f.Problem.Starts {

@@ -22,7 +22,7 @@ func (p *Problem) findRollbacks(ctx context.Context, steps []Step, w walkResult)
 	var all []PlannedRollback
 	n := w.root
 	walker := &searcher{p: p, steps: steps, explorer: newExplorer(ctx, p)}
-	origin := p.firstStart()
+	origin := p.firstStartState()
 	var deletion StepID // the ID of the first step that deletes what a rollback needs
 	for i, t := range steps {
 		if n = walker.successor(n, i); n == nil {
@@ -83,7 +83,7 @@ func (p *Problem) searchRollback(ctx context.Context, begin *searchNode, target 
 // restoreTarget returns the configuration that a restore leads to: the one that the plan
 // started with, or a gossip cluster's where gossip is the target.
 func (p *Problem) restoreTarget() State {
-	s := p.firstStart()
+	s := p.firstStartState()
 	if p.To == cluster.Gossip {
 		s.SpecDNSNone, s.SpecHasAgent, s.ControlPlaneTemplateNoGossip, s.WorkerTemplates, s.WorkersCanListInstances, s.DNSControllerDeployed = false, false, false, ClassSet(Gossip), true, true
 		s.ControlPlaneOldNodeup, s.ControlPlaneRoleLacksRandom = false, false // whichever kOps restores, the role fits its nodeup
@@ -138,7 +138,7 @@ func (p Problem) TemplatesRestored(s State, role cluster.Role) bool {
 	return s.WorkerTemplates&^p.restoreTarget().WorkerTemplates == 0
 }
 
-// remainingCostTo is [Problem.remainingCost] for a rollback to origin.
+// remainingCostTo returns a lower bound on the nodes replaced, risk and minutes of a rollback from s to origin.
 func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 	if s.RunningWorkers != origin.RunningWorkers {
 		t := s
@@ -153,7 +153,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 			c = c.plus(Cost{0, 4, 3})
 		}
 	}
-	for _, differs := range []bool{s.SpecDNSNone != origin.SpecDNSNone, s.SpecHasAgent != origin.SpecHasAgent, s.TemporaryRecord != origin.TemporaryRecord, s.hasTemporaryPolicy() != origin.hasTemporaryPolicy(), s.DNSControllerProtected != origin.DNSControllerProtected} {
+	for _, differs := range []bool{s.SpecDNSNone != origin.SpecDNSNone, s.SpecHasAgent != origin.SpecHasAgent, s.TemporaryRecord != origin.TemporaryRecord, s.anyRoleHasTemporaryIAMPolicy() != origin.anyRoleHasTemporaryIAMPolicy(), s.DNSControllerProtected != origin.DNSControllerProtected} {
 		if differs {
 			c = c.plus(Cost{0, 1, 1})
 		}
@@ -166,7 +166,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 func isRestored(origin, s State) bool {
 	return s.SpecDNSNone == origin.SpecDNSNone && s.WorkerTemplates == origin.WorkerTemplates && s.RunningWorkers == origin.RunningWorkers &&
 		controlPlaneRestored(origin, s) && (s.ControlPlane.withoutGossip() == 0) == (origin.ControlPlane.withoutGossip() == 0) &&
-		s.TemporaryRecord == origin.TemporaryRecord && s.hasTemporaryPolicy() == origin.hasTemporaryPolicy() && s.WorkersCanListInstances == origin.WorkersCanListInstances &&
+		s.TemporaryRecord == origin.TemporaryRecord && s.anyRoleHasTemporaryIAMPolicy() == origin.anyRoleHasTemporaryIAMPolicy() && s.WorkersCanListInstances == origin.WorkersCanListInstances &&
 		s.DNSControllerDeployed == origin.DNSControllerDeployed && s.SpecHasAgent == origin.SpecHasAgent && s.BoothookMissing == origin.BoothookMissing &&
 		s.DNSControllerProtected == origin.DNSControllerProtected && s.DNSControllerPruning == (origin.DNSControllerPruning && origin.DNSControllerProtected)
 }

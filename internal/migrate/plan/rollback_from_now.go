@@ -33,11 +33,11 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 	for _, s := range pl.Steps[to:reached] {
 		// For any other step that is marked irreversible the search decides: it may find a rollback while the step is incomplete.
 		if what := s.ID.traits().deletes; what != "" {
-			return Rollback{}, fmt.Errorf("%s: step %d (%s) deletes %s, which a rollback needs", cannotRollBack(to), s.Number, s.ID, what)
+			return Rollback{}, fmt.Errorf("%s: step %d (%s) deletes %s, which a rollback needs", cannotRollBackMessage(to), s.Number, s.ID, what)
 		}
 	}
 	if n := len(now); n == 0 || n > maxStarts {
-		return Rollback{}, fmt.Errorf("%s: too much is unknown about the cluster (%d possible states; want 1 to %d)", cannotRollBack(to), n, maxStarts)
+		return Rollback{}, fmt.Errorf("%s: too much is unknown about the cluster (%d possible states; want 1 to %d)", cannotRollBackMessage(to), n, maxStarts)
 	}
 	target, err := p.stateAfter(pl.Steps[:to])
 	if err != nil {
@@ -45,11 +45,11 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 	}
 	begin, err := p.rollbackRoot(ctx, now)
 	if err != nil {
-		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBack(to), err)
+		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBackMessage(to), err)
 	}
 	steps, states, err := p.searchRollback(ctx, begin, target, p.rollbackSteps())
 	if err != nil {
-		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBack(to), err)
+		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBackMessage(to), err)
 	}
 	w := Rollback{Steps: p.describeRollbackSteps(ctx, steps, begin), States: states}
 	for b := range begin.excused().each {
@@ -58,7 +58,7 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 	return w, nil
 }
 
-func cannotRollBack(to int) string {
+func cannotRollBackMessage(to int) string {
 	if to == 0 {
 		return "cannot roll back"
 	}
@@ -67,7 +67,7 @@ func cannotRollBack(to int) string {
 
 // stateAfter returns where steps lead from the first start if no event occurs.
 func (p *Problem) stateAfter(steps []Planned) (State, error) {
-	s := p.firstStart()
+	s := p.firstStartState()
 	e := &explorer{p: p}
 	for _, d := range steps {
 		t, err := p.stepByID(d.ID)
@@ -89,9 +89,9 @@ func (p *Problem) rollbackRoot(ctx context.Context, now []State) (*searchNode, e
 	e := newExplorer(ctx, p)
 	n := (&searcher{p: p, explorer: e}).root(starts)
 	for i := range n.runs {
-		n.runs[i].start = p.firstStart()
+		n.runs[i].start = p.firstStartState()
 		// An outage for external clients must not block the rollback of nodes.
-		n.runs[i].excused |= p.violations(p.firstStart(), n.runs[i].nominal) & externalClientOutage
+		n.runs[i].excused |= p.violations(p.firstStartState(), n.runs[i].nominal) & externalClientOutage
 	}
 	return n, e.err()
 }

@@ -101,7 +101,7 @@ func TestNoRollbackAfterDeletion(t *testing.T) {
 
 func TestPreconditionIsMetUnmetOrUnknown(t *testing.T) {
 	p := gossiping(3, 6)
-	proven, not := p.firstStart(), p.firstStart()
+	proven, not := p.firstStartState(), p.firstStartState()
 	proven.EndpointsVerified = true
 	for name, tt := range map[string]struct {
 		seen []State
@@ -130,7 +130,7 @@ func TestPreconditionIsMetUnmetOrUnknown(t *testing.T) {
 
 func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 	p := gossiping(3, 6)
-	seen := p.firstStart()
+	seen := p.firstStartState()
 	recall := func(completed []StepID, begun StepID) []State {
 		t.Helper()
 		states, err := p.CompleteStates(completed, begun, []State{seen})
@@ -160,7 +160,7 @@ func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 // must not lead to the policy being removed.
 func TestTemporaryPolicyDoesNotHideRemovedPermissions(t *testing.T) {
 	p := gossiping(3, 6)
-	seen := p.firstStart() // Lookup, by the policy
+	seen := p.firstStartState() // Lookup, by the policy
 	states, err := p.CompleteStates([]StepID{"expose", "prove", "publish", "add-policy", "set-none", "update-workers"}, "", []State{seen})
 	if err != nil {
 		t.Fatal(err)

@@ -41,11 +41,11 @@ func (p *Problem) whyNoRollback(stepID StepID) string {
 	case p.To == cluster.Gossip:
 		return fmt.Sprintf("this plan is itself a return to gossip; to go to %s again, make a new plan", DNSMode(p.From))
 	case len(p.Starts) == 0: // only in a damaged file
-	case p.firstStart().WorkerTemplates.Has(Unresolved):
+	case p.firstStartState().WorkerTemplates.Has(Unresolved):
 		return "the workers' previous launch templates have no API address, so workers launched from them would never join"
-	case p.firstStart().RunningWorkers&^p.firstStart().WorkerTemplates != 0 && stepID.Replaces() == cluster.RoleNode:
+	case p.firstStartState().RunningWorkers&^p.firstStartState().WorkerTemplates != 0 && stepID.Replaces() == cluster.RoleNode:
 		return "some workers were already outdated when the plan was made, and a rollback cannot launch such workers again"
-	case p.updatesAllRoles() && p.firstStart().WorkerTemplates.Has(Gossip) && stepID.Updates() != "":
+	case p.updatesAllRoles() && p.firstStartState().WorkerTemplates.Has(Gossip) && stepID.Updates() != "":
 		return "kOps would restore all instance groups at once, so new workers would need gossip while the control plane may no longer run it"
 	}
 	return errNoRollback.Error()

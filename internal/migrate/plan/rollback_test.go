@@ -53,7 +53,7 @@ func TestRollbackFromAddressListRemovesAgent(t *testing.T) {
 			t.Errorf("after %s back by %s, want %s", id, got, want)
 		}
 	}
-	completed := p.firstStart()
+	completed := p.firstStartState()
 	completed.SpecHasAgent, completed.OldTemplateVersionsExist = true, true
 	if missing := p.stepsOf(t, []StepID{"restore-workers"})[0].unmetPrecondition(p, completed); missing != "the spec has its previous DNS mode and hooks" {
 		t.Errorf("with muster-agent in the spec templates are restored; missing is %q", missing)

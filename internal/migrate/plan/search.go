@@ -14,7 +14,7 @@ type goal func(s State) bool
 // isGoal reports whether the migration is complete in s.
 func (p *Problem) isGoal(s State) bool {
 	want := ClassSet(p.targetClass())
-	if s.WorkerTemplates != want || s.RunningWorkers != want || s.TemporaryRecord || s.hasTemporaryPolicy() || s.DNSControllerProtected {
+	if s.WorkerTemplates != want || s.RunningWorkers != want || s.TemporaryRecord || s.anyRoleHasTemporaryIAMPolicy() || s.DNSControllerProtected {
 		return false
 	}
 	classic := s.ClassicLBExists && !p.keepsClassic(s)
@@ -44,7 +44,7 @@ type searchNode struct {
 	order  int // insertion order; breaks ties
 }
 
-// excused returns what is excused in any run.
+// excused returns the violations that predate the plan and that no step has repaired yet, from any start state.
 func (n *searchNode) excused() (all breaches) {
 	for _, r := range n.runs {
 		all |= r.excused
@@ -136,7 +136,7 @@ func (s *searcher) search(begin *searchNode, reached goal) (*searchNode, error) 
 			continue
 		}
 		done[key] = true
-		if n.satisfies(reached) {
+		if n.allStatesSatisfy(reached) {
 			return n, nil
 		}
 		for i := range s.steps {
@@ -150,7 +150,7 @@ func (s *searcher) search(begin *searchNode, reached goal) (*searchNode, error) 
 	return nil, s.explorer.err()
 }
 
-func (n *searchNode) satisfies(reached goal) bool {
+func (n *searchNode) allStatesSatisfy(reached goal) bool {
 	for _, r := range n.runs {
 		if !reached(r.nominal) {
 			return false
@@ -203,7 +203,7 @@ func (s *searcher) successor(n *searchNode, step int) *searchNode {
 	return next
 }
 
-// stillExcused returns a run's excused violations that remain in at least one of the states.
+// stillExcused returns the violations that predate the plan in r and remain in at least one of the packed states.
 func (p *Problem) stillExcused(r run, states []uint64) (left breaches) {
 	for _, k := range states {
 		if left == r.excused {
@@ -226,7 +226,7 @@ func (s *searcher) changesReachableState(t Step, r run) bool {
 	return false
 }
 
-// distinctRuns drops duplicate runs.
+// distinctRuns drops the search runs that repeat another's start state, reachable states and preexisting violations.
 func distinctRuns(runs []run) []run {
 	var out []run
 	seen := make(map[string]bool)
@@ -240,7 +240,6 @@ func distinctRuns(runs []run) []run {
 	return out
 }
 
-// stepCost returns the cost of a step taken in a state.
 func (p *Problem) stepCost(t Step, from State) Cost {
 	c := t.Cost
 	switch {
@@ -272,7 +271,7 @@ func (p *Problem) outdatedWorkers(s State) (n int) {
 	for c := range (s.RunningWorkers &^ s.WorkerTemplates).Each {
 		n += counted[c]
 	}
-	if n == 0 || s.RunningWorkers&^s.WorkerTemplates&^p.firstStart().RunningWorkers != 0 {
+	if n == 0 || s.RunningWorkers&^s.WorkerTemplates&^p.firstStartState().RunningWorkers != 0 {
 		return p.workerCount() // a class that the plan itself introduced was not counted
 	}
 	return n
@@ -280,7 +279,7 @@ func (p *Problem) outdatedWorkers(s State) (n int) {
 
 // workersByClass returns the number of workers of each class, as observed.
 func (p *Problem) workersByClass() (n [classCount]int) {
-	for _, g := range p.groups(cluster.RoleNode) {
+	for _, g := range p.groupsWithRole(cluster.RoleNode) {
 		for c := range classCount {
 			n[c] += g.Live[c.String()]
 		}
@@ -292,7 +291,7 @@ func maxCost(a, b Cost) Cost {
 	return Cost{max(a.Replaced, b.Replaced), max(a.Risk, b.Risk), max(a.Minutes, b.Minutes)}
 }
 
-// reorder swaps adjacent steps into [preferredOrder] where both orders are safe and equivalent, so that the plan stays
+// reorder swaps adjacent steps into the order of stepTable where both orders are safe and equivalent, so that the plan stays
 // proven at the same cost.
 func (s *searcher) reorder(begin *searchNode, steps []int) []int {
 	for swapped := true; swapped; {

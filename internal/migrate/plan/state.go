@@ -142,10 +142,10 @@ type ControlPlaneNodes struct {
 // maxControlPlaneNodes bounds each counter, so that a state packs into a number.
 const maxControlPlaneNodes = 15
 
-func (m ControlPlaneNodes) withGossip() uint8    { return m.GossipKnown + m.GossipStale }
-func (m ControlPlaneNodes) withoutGossip() uint8 { return m.NoGossipKnown + m.NoGossipStale }
-func (m ControlPlaneNodes) inRecords() uint8     { return m.GossipKnown + m.NoGossipKnown }
-func (m ControlPlaneNodes) total() uint8         { return m.withGossip() + m.withoutGossip() }
+func (m ControlPlaneNodes) withGossip() uint8           { return m.GossipKnown + m.GossipStale }
+func (m ControlPlaneNodes) withoutGossip() uint8        { return m.NoGossipKnown + m.NoGossipStale }
+func (m ControlPlaneNodes) countInGossipRecords() uint8 { return m.GossipKnown + m.NoGossipKnown }
+func (m ControlPlaneNodes) total() uint8                { return m.withGossip() + m.withoutGossip() }
 
 // eachWithOneRemoved calls visit with every result of removing one node.
 func (m ControlPlaneNodes) eachWithOneRemoved(visit func(ControlPlaneNodes)) {
@@ -158,6 +158,7 @@ func (m ControlPlaneNodes) eachWithOneRemoved(visit func(ControlPlaneNodes)) {
 	}
 }
 
+// plusOne returns the counts with one more node. known says whether the gossip records have its current address.
 func (m ControlPlaneNodes) plusOne(gossips, known bool) ControlPlaneNodes {
 	switch {
 	case gossips && known:
@@ -200,8 +201,7 @@ func (s State) isPublishing() bool {
 // hasGossipWorkers reports whether any running worker, or any worker launch template, uses gossip.
 func (s State) hasGossipWorkers() bool { return (s.RunningWorkers | s.WorkerTemplates).Has(Gossip) }
 
-// hasTemporaryPolicy reports whether any role has the plan's temporary IAM policy.
-func (s State) hasTemporaryPolicy() bool {
+func (s State) anyRoleHasTemporaryIAMPolicy() bool {
 	return s.WorkersTemporaryPolicy || s.ControlPlaneTemporaryPolicy
 }
 

@@ -73,7 +73,7 @@ func TestChangesConserveControlPlaneNodes(t *testing.T) {
 		for _, s := range append(p.steps(), p.kopsUpdate(true), p.kopsRoll(true), p.terraformFirstPass()) {
 			all = append(all, s.phases...)
 		}
-		s := p.firstStart()
+		s := p.firstStartState()
 		for range rapid.IntRange(1, 40).Draw(t, "changes") {
 			next := all[rapid.IntRange(0, len(all)-1).Draw(t, "change")].next(p, s, nil)
 			if len(next) == 0 {

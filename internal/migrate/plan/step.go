@@ -74,7 +74,7 @@ func (c Cost) weight() uint64 {
 	return uint64(c.Replaced)<<36 | uint64(c.Risk)<<20 | uint64(c.Minutes)
 }
 
-// announcedOutage returns the breaches that the step may cause while it lasts.
+// announcedOutage returns the violation that a step with announced downtime may cause: external clients lose the API.
 func (t Step) announcedOutage() breaches {
 	if t.Outage == "" {
 		return 0
@@ -103,7 +103,7 @@ func (t Step) unmetPrecondition(p *Problem, s State) (missing string) {
 	return ""
 }
 
-// newPhase returns a phase that applies f to the state, once.
+// newPhase returns one part of a step in the planner's model, which applies f to the state, once. text describes it.
 func newPhase(text string, f func(p *Problem, s *State)) transition {
 	return transition{
 		text: func(*Problem, State, State) string { return text },

@@ -9,20 +9,20 @@ import (
 // steps returns every step that the problem's executor can take, in the order in
 // which the search tries steps of equal cost.
 func (p *Problem) steps() []Step {
-	all := []Step{p.setNoneStep(), p.unsetNoneStep()}
+	all := []Step{p.setDNSTypeNoneStep(), p.revertDNSTypeToPrivateStep()}
 	if p.Endpoints == Addresses {
 		if p.Via != Lab && p.hasClassic() {
-			all = append(all, p.makeBalancerStep()) // for external clients
+			all = append(all, p.createAPILoadBalancerStep()) // for external clients
 		}
 		all = append(all, p.reserveFloatingIPsStep(), p.serveStep(), p.addAgentStep(), p.removeAgentStep(), p.verifyEndpointsStep())
 	} else {
-		all = append(all, p.makeBalancerStep(), p.exposeStep(), p.verifyEndpointsStep())
+		all = append(all, p.createAPILoadBalancerStep(), p.addKopsControllerListenerStep(), p.verifyEndpointsStep())
 	}
 	all = append(all, p.temporarySteps()...)
 	all = append(all,
-		p.updateWorkersStep(), p.canaryStep(), p.rollWorkersStep(),
-		p.updateControlPlaneStep(), p.rollControlPlaneStep(),
-		p.restoreWorkersStep(), p.restoreControlPlaneStep())
+		p.updateWorkerTemplatesStep(), p.replaceCanaryWorkersStep(), p.rollWorkersStep(),
+		p.updateControlPlaneTemplatesStep(), p.rollControlPlaneStep(),
+		p.restoreWorkerTemplatesStep(), p.restoreControlPlaneTemplatesStep())
 	if p.Via == Kops && !p.updatesAllRoles() {
 		all = append(all, p.updateWorkersSkipIAMStep())
 	}
@@ -30,7 +30,7 @@ func (p *Problem) steps() []Step {
 		all = p.withAllRoleUpdates(all)
 	}
 	all = p.withHostsSteps(all)
-	return append(all, p.removeDNSControllerStep(), p.removePermissionsStep(), p.closePortsStep(), p.dropClassicStep(), p.deleteOldVersionsStep())
+	return append(all, p.removeDNSControllerStep(), p.removeGossipIAMPermissionsStep(), p.closeGossipPortsStep(), p.deleteClassicLoadBalancerStep(), p.deleteOldLaunchTemplateVersionsStep())
 }
 
 // forwardSteps returns the steps that a plan for the problem may consist of; a detour

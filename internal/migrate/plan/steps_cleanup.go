@@ -28,7 +28,7 @@ func (p *Problem) removeDNSControllerStep() Step {
 	}
 }
 
-func (p *Problem) removePermissionsStep() Step {
+func (p *Problem) removeGossipIAMPermissionsStep() Step {
 	t := Step{
 		ID:            StepNarrow,
 		Title:         "remove the gossip permissions from the workers' IAM role",
@@ -44,7 +44,7 @@ func (p *Problem) removePermissionsStep() Step {
 	return t
 }
 
-func (p *Problem) closePortsStep() Step {
+func (p *Problem) closeGossipPortsStep() Step {
 	why := "no node listens on them any more"
 	if p.Via == Kops && p.Cloud == cluster.AWS {
 		why += "; the next kops update cluster opens them again, which is harmless"
@@ -63,7 +63,7 @@ func (p *Problem) closePortsStep() Step {
 		preconditions: needs,
 		phases:        []transition{newPhase("the gossip ports are closed", func(_ *Problem, s *State) { s.GossipPortsOpen = false })},
 
-		how: p.onAWS(
+		how: p.linesIfOnAWS(
 			"ec2:AuthorizeSecurityGroupIngress: new rules between nodes, for the same port ranges without the gossip ports",
 			"ec2:RevokeSecurityGroupIngress: the old rules"),
 		terraform: func(w Workspace) []string {
@@ -75,7 +75,7 @@ func (p *Problem) closePortsStep() Step {
 	}
 }
 
-func (p *Problem) dropClassicStep() Step {
+func (p *Problem) deleteClassicLoadBalancerStep() Step {
 	return Step{
 		ID:            StepDropClassic,
 		Title:         "delete the Classic Load Balancer",
@@ -86,12 +86,12 @@ func (p *Problem) dropClassicStep() Step {
 		preconditions: []condition{endpointsVerified, workersCurrent, noGossipWorkers, nlbServesAPI},
 		phases:        []transition{newPhase("the Classic Load Balancer is deleted", func(_ *Problem, s *State) { s.ClassicLBExists = false })},
 
-		how:       p.onAWS("elasticloadbalancing:DeleteLoadBalancer: the Classic Load Balancer"),
+		how:       p.linesIfOnAWS("elasticloadbalancing:DeleteLoadBalancer: the Classic Load Balancer"),
 		terraform: p.applyStep(StepDropClassic),
 	}
 }
 
-func (p *Problem) deleteOldVersionsStep() Step {
+func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 	title := "delete old launch template versions"
 	if p.ManagesFloatingIPs() {
 		title += " and the temporary DaemonSet"
@@ -108,7 +108,7 @@ func (p *Problem) deleteOldVersionsStep() Step {
 		}}},
 		phases: []transition{newPhase("the old launch template versions are deleted", func(_ *Problem, s *State) { s.OldTemplateVersionsExist = false })},
 
-		how: p.onAWS(
+		how: p.linesIfOnAWS(
 			"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default",
 			"ec2:DeleteLaunchTemplateVersions: all older versions"),
 		terraform: func(w Workspace) []string {

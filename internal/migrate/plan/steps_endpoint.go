@@ -8,7 +8,7 @@ import (
 
 // The steps that give workers an API address without gossip, and test it.
 
-func (p *Problem) makeBalancerStep() Step {
+func (p *Problem) createAPILoadBalancerStep() Step {
 	why := "without gossip, workers need an API address that stays the same when control-plane nodes are replaced"
 	if p.Endpoints == Addresses {
 		why = "kOps refuses None with a Classic Load Balancer, and kubectl and CI need a load balancer"
@@ -32,13 +32,13 @@ func (p *Problem) makeBalancerStep() Step {
 	}
 	if p.Via == Kops && p.hasClassic() {
 		t.NeedsApproval = true
-		t.Outage = p.classicDowntime().Description
+		t.Outage = p.classicToNLBSwitchDowntime().Description
 		t.phases = slices.Insert(t.phases, 0, newPhase("kOps deregisters all instances from the Classic Load Balancer", func(_ *Problem, s *State) { s.ClassicLBEmptied = s.ClassicLBExists }))
 	}
 	return t
 }
 
-func (p *Problem) exposeStep() Step {
+func (p *Problem) addKopsControllerListenerStep() Step {
 	return Step{
 		ID:            StepExpose,
 		Title:         "add port 3988 to the " + p.balancerKind(),
@@ -47,7 +47,7 @@ func (p *Problem) exposeStep() Step {
 		preconditions: []condition{{"the API answers through the " + p.balancerKind(), func(_ *Problem, s State) bool { return s.NLBExists && s.NLBServesAPI }}},
 		phases:        []transition{newPhase("kops-controller answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesKopsController = true })},
 
-		how: p.onAWS(
+		how: p.linesIfOnAWS(
 			"ec2:AuthorizeSecurityGroupIngress: TCP 3988 from workers to the NLB, and from the NLB to the control plane",
 			"elasticloadbalancing:CreateTargetGroup: port 3988, with the health check HTTPS /healthz, and kOps's name and tags",
 			"autoscaling:AttachLoadBalancerTargetGroups: to each Auto Scaling group of the control plane",
@@ -75,6 +75,7 @@ func (p *Problem) reserveFloatingIPsStep() Step {
 	}
 }
 
+// serveStep returns the step that assigns the control-plane nodes their floating IPs, or starts muster-peer on them.
 func (p *Problem) serveStep() Step {
 	title, why := "start muster-peer on the control-plane nodes", "muster-agent on the workers gets the current API addresses from muster-peer"
 	how, installs := "you: install muster-peer on each control-plane node, and start it", "muster-peer"

@@ -7,7 +7,7 @@ import (
 
 // The steps that change launch templates and replace nodes.
 
-func (p *Problem) updateWorkersStep() Step {
+func (p *Problem) updateWorkerTemplatesStep() Step {
 	why := "new workers will reach the API without gossip; no node is replaced"
 	if p.Via == Kops {
 		why += "; kOps also updates the add-ons and IAM roles"
@@ -28,7 +28,7 @@ func (p *Problem) updateWorkersStep() Step {
 // updateWorkersSkipIAMStep is update-workers with kOps told not to change IAM role policies. It is riskier than the
 // temporary IAM policy: the next plain update removes the permissions.
 func (p *Problem) updateWorkersSkipIAMStep() Step {
-	t := p.updateWorkersStep()
+	t := p.updateWorkerTemplatesStep()
 	t.ID = StepUpdateWorkersHeld
 	t.Title = "update the workers' launch templates, but no IAM policy"
 	t.Why = "old workers keep the IAM permissions that gossip needs, unless someone runs a plain kops update cluster"
@@ -38,7 +38,7 @@ func (p *Problem) updateWorkersSkipIAMStep() Step {
 	return t
 }
 
-func (p *Problem) canaryStep() Step {
+func (p *Problem) replaceCanaryWorkersStep() Step {
 	minutes, _ := p.rollMinutes(allClasses)
 	return Step{
 		ID:    StepCanary,
@@ -56,7 +56,7 @@ func (p *Problem) canaryStep() Step {
 		}},
 
 		how:       p.replaceWorkersOnAWS(),
-		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepCanary) },
+		terraform: func(w Workspace) []string { return p.nodeReplacementCommands(w, StepCanary) },
 	}
 }
 
@@ -71,18 +71,18 @@ func (p *Problem) rollWorkersStep() Step {
 		phases:        []transition{replaceWorkers()},
 
 		how:       p.replaceWorkersOnAWS(),
-		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepRollWorkers) },
+		terraform: func(w Workspace) []string { return p.nodeReplacementCommands(w, StepRollWorkers) },
 	}
 }
 
 // replaceWorkersOnAWS describes how Muster replaces a worker on AWS. It returns nil on other clouds.
 func (p *Problem) replaceWorkersOnAWS() []string {
-	return p.onAWS(
+	return p.linesIfOnAWS(
 		"autoscaling:DetachInstances: detaches an old worker from its Auto Scaling group, which launches a new one",
 		"once the new worker is Ready, the old node is drained and its instance terminated")
 }
 
-func (p *Problem) updateControlPlaneStep() Step {
+func (p *Problem) updateControlPlaneTemplatesStep() Step {
 	t := Step{
 		ID:            StepUpdateControlPlane,
 		Title:         "update the control plane's launch templates",
@@ -112,20 +112,19 @@ func (p *Problem) rollControlPlaneStep() Step {
 	}
 	return Step{
 		ID:            StepRollControlPlane,
-		Title:         p.replaceControlPlaneTitle(n),
+		Title:         p.replaceControlPlaneNodesStepTitle(n),
 		Why:           why,
 		NeedsApproval: true,
 		Cost:          Cost{Replaced: n, Risk: 2, Minutes: minutesPerControlPlaneNode * n},
 		preconditions: []condition{controlPlaneUp, dnsController},
 		phases:        []transition{replaceControlPlaneNodes(1)},
 
-		how:       p.onAWS("each node in turn is deregistered from the load balancer, drained and terminated; its Auto Scaling group launches the replacement"),
-		terraform: func(w Workspace) []string { return p.replaceCommands(w, StepRollControlPlane) },
+		how:       p.linesIfOnAWS("each node in turn is deregistered from the load balancer, drained and terminated; its Auto Scaling group launches the replacement"),
+		terraform: func(w Workspace) []string { return p.nodeReplacementCommands(w, StepRollControlPlane) },
 	}
 }
 
-// replaceControlPlaneTitle returns the title of a step that replaces n control-plane nodes.
-func (p *Problem) replaceControlPlaneTitle(n int) string {
+func (p *Problem) replaceControlPlaneNodesStepTitle(n int) string {
 	switch {
 	case p.controlPlaneCount() == 1:
 		return "replace the only control-plane node"
@@ -135,7 +134,7 @@ func (p *Problem) replaceControlPlaneTitle(n int) string {
 	return "replace " + humanize.Count(n, "control-plane node") + ", one at a time"
 }
 
-func (p *Problem) restoreWorkersStep() Step {
+func (p *Problem) restoreWorkerTemplatesStep() Step {
 	return Step{
 		ID:    StepRestoreWorkers,
 		Title: "restore the workers' launch templates with your previous kOps",
@@ -161,8 +160,8 @@ func (p *Problem) restoreWorkersStep() Step {
 	}
 }
 
-func (p *Problem) restoreControlPlaneStep() Step {
-	t := p.restoreWorkersStep()
+func (p *Problem) restoreControlPlaneTemplatesStep() Step {
+	t := p.restoreWorkerTemplatesStep()
 	t.ID = StepRestoreControlPlane
 	t.Title = "restore the control plane's launch templates with your previous kOps"
 	t.updateFlags = []string{p.rolesFlag(cluster.RoleControlPlane), "--allow-kops-downgrade", "--yes"}

@@ -8,7 +8,7 @@ import (
 
 // The steps that only edit the spec.
 
-func (p *Problem) setNoneStep() Step {
+func (p *Problem) setDNSTypeNoneStep() Step {
 	return Step{
 		ID:            StepSetNone,
 		Title:         "set spec.topology.dns.type to None",
@@ -23,7 +23,7 @@ func (p *Problem) setNoneStep() Step {
 	}
 }
 
-func (p *Problem) unsetNoneStep() Step {
+func (p *Problem) revertDNSTypeToPrivateStep() Step {
 	return Step{
 		ID:            StepUnsetNone,
 		Title:         "set spec.topology.dns.type back to Private",
@@ -77,7 +77,7 @@ func (p *Problem) removeAgentStep() Step {
 	}
 }
 
-func (p *Problem) preserveHostsStep() Step {
+func (p *Problem) addEtcHostsBoothookStep() Step {
 	return Step{
 		ID:            StepPreserveHosts,
 		Title:         "add a boothook that preserves /etc/hosts",
@@ -93,7 +93,7 @@ func (p *Problem) preserveHostsStep() Step {
 	}
 }
 
-func (p *Problem) unpreserveHostsStep() Step {
+func (p *Problem) removeEtcHostsBoothookStep() Step {
 	return Step{
 		ID:            StepUnpreserveHosts,
 		Title:         "remove the boothook that preserves /etc/hosts",
@@ -116,7 +116,7 @@ func (p *Problem) editBoothookCommand(edit string) []string {
 	return []string{"for each GROUP of " + strings.Join(p.PreserveHosts, " ") + ": kops edit instancegroup GROUP --name " + p.Cluster + ": " + edit}
 }
 
-// editBoothookForTerraform is editBoothookCommand as lines of a shell script.
+// editBoothookForTerraform returns script lines that tell the operator to add or remove the /etc/hosts boothook.
 func (p *Problem) editBoothookForTerraform(edit string) func(Workspace) []string {
 	return func(w Workspace) []string {
 		return []string{

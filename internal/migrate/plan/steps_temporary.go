@@ -2,16 +2,16 @@ package plan
 
 // The steps whose effect lasts only while the plan runs, and those that end it.
 
-// temporarySteps returns the temporary steps that the problem allows, with those that undo them.
+// temporarySteps returns the allowed temporary steps (dns-controller, gossip record, IAM policy) and their undo steps.
 func (p *Problem) temporarySteps() (all []Step) {
 	if p.CanKeepDNSController() {
-		all = append(all, p.keepDNSControllerStep(), p.releaseDNSControllerStep())
+		all = append(all, p.protectDNSControllerFromPruningStep(), p.endDNSControllerProtectionStep())
 	}
 	if !p.NoTemporaryChanges && p.Via == Kops {
-		all = append(all, p.publishRecordStep(), p.withdrawRecordStep())
+		all = append(all, p.publishRecordStep(), p.withdrawTemporaryGossipRecordStep())
 	}
 	if !p.NoTemporaryChanges {
-		all = append(all, p.addPolicyStep(), p.removePolicyStep())
+		all = append(all, p.addTemporaryIAMPolicyStep(), p.removeTemporaryIAMPolicyStep())
 	}
 	return all
 }
@@ -26,7 +26,7 @@ func (p Problem) CanKeepDNSController() bool {
 // dnsControllerObjects names the objects of kOps's dns-controller add-on.
 const dnsControllerObjects = "dns-controller's Deployment, ServiceAccount, ClusterRole and ClusterRoleBinding"
 
-func (p *Problem) keepDNSControllerStep() Step {
+func (p *Problem) protectDNSControllerFromPruningStep() Step {
 	return Step{
 		ID:        StepKeepDNSController,
 		Title:     "keep dns-controller running",
@@ -43,7 +43,7 @@ func (p *Problem) keepDNSControllerStep() Step {
 	}
 }
 
-func (p *Problem) releaseDNSControllerStep() Step {
+func (p *Problem) endDNSControllerProtectionStep() Step {
 	return Step{
 		ID:    StepReleaseDNSController,
 		Title: "return dns-controller to kOps",
@@ -61,8 +61,8 @@ func (p *Problem) releaseDNSControllerStep() Step {
 	}
 }
 
-// publishRecordStep occurs only in plans of earlier releases. It is modeled so that those are refused with the reason,
-// and can be rolled back.
+// publishRecordStep returns the step that publishes the load balancer as a temporary gossip record. Only plans of
+// earlier releases have it; it is modeled so that those are refused with the reason, and can be rolled back.
 func (p *Problem) publishRecordStep() Step {
 	return Step{
 		ID:        StepPublish,
@@ -81,7 +81,7 @@ func (p *Problem) publishRecordStep() Step {
 	}
 }
 
-func (p *Problem) withdrawRecordStep() Step {
+func (p *Problem) withdrawTemporaryGossipRecordStep() Step {
 	return Step{
 		ID:            StepWithdraw,
 		Title:         "withdraw the temporary gossip record",
@@ -100,7 +100,7 @@ func (p *Problem) workersNeedPolicy(s State) bool {
 	return s.hasGossipWorkers() && p.permissionRemovalIsImmediate()
 }
 
-func (p *Problem) addPolicyStep() Step {
+func (p *Problem) addTemporaryIAMPolicyStep() Step {
 	return Step{
 		ID:        StepAddPolicy,
 		Title:     "add a temporary IAM policy to the nodes' roles",
@@ -119,7 +119,7 @@ func (p *Problem) addPolicyStep() Step {
 			}),
 		},
 
-		how: p.onAWS("iam:PutRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+		how: p.linesIfOnAWS("iam:PutRolePolicy: " + p.temporaryPolicyName() + inEachRole),
 		terraform: func(w Workspace) []string {
 			return []string{
 				"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
@@ -129,7 +129,7 @@ func (p *Problem) addPolicyStep() Step {
 	}
 }
 
-func (p *Problem) removePolicyStep() Step {
+func (p *Problem) removeTemporaryIAMPolicyStep() Step {
 	return Step{
 		ID:    StepRemovePolicy,
 		Title: "remove the temporary IAM policy",
@@ -144,7 +144,7 @@ func (p *Problem) removePolicyStep() Step {
 		},
 		phases: []transition{newPhase("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.WorkersTemporaryPolicy, s.ControlPlaneTemporaryPolicy = false, false })},
 
-		how: p.onAWS("iam:DeleteRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+		how: p.linesIfOnAWS("iam:DeleteRolePolicy: " + p.temporaryPolicyName() + inEachRole),
 		terraform: func(w Workspace) []string {
 			return []string{w.awsCommand() + " iam delete-role-policy " + p.temporaryPolicyFlags()}
 		},

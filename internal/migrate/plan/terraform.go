@@ -36,13 +36,12 @@ func (p *Problem) applyStep(id StepID) func(Workspace) []string {
 	}
 }
 
-// replaceCommands returns the commands of a step that replaces nodes.
-func (p *Problem) replaceCommands(w Workspace, id StepID) []string {
+func (p *Problem) nodeReplacementCommands(w Workspace, id StepID) []string {
 	switch {
 	case kops.On(p.Cloud).Applied != kops.Kept:
 		return p.machineCommands(id)
 	case id.IsCanary():
-		return p.canaryCommands(w)
+		return p.replaceOneWorkerPerGroupCommands(w)
 	}
 	return []string{w.Kops + " rolling-update cluster " + w.cluster + " --yes " + p.rolesFlag(id.Replaces())}
 }
@@ -116,8 +115,7 @@ func (p *Problem) proveCommands(w Workspace) []string {
 	return lines
 }
 
-// canaryCommands returns the commands that replace one worker of each group.
-func (p *Problem) canaryCommands(w Workspace) (lines []string) {
+func (p *Problem) replaceOneWorkerPerGroupCommands(w Workspace) (lines []string) {
 	if len(w.Workers) == 0 {
 		lines, w.Workers = []string{"# " + p.canaryHint()}, []Worker{{Instance: "NODE"}}
 	}

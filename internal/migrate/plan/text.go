@@ -129,7 +129,7 @@ func (r Refusal) Options() (all []string) {
 	return all
 }
 
-// Text renders the verdict on an order.
+// Text renders whether a proposed order of migration steps is safe, with its cost or a counterexample.
 func (p Proposal) Text() string {
 	var b strings.Builder
 	if !p.Safe() {

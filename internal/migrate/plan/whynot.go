@@ -21,7 +21,7 @@ type Proposal struct {
 	SafeOrder []StepID `json:"instead"`
 }
 
-// Safe reports whether the order keeps every invariant.
+// Safe reports whether the proposed order of migration steps violates no safety invariant.
 func (p Proposal) Safe() bool { return len(p.Violations) == 0 }
 
 // namedOrders are the orders that can be checked by name.
@@ -32,20 +32,20 @@ var namedOrders = []struct {
 }{
 	{"reconcile", "kops reconcile cluster with the spec unchanged", func(p *Problem) []Step { return p.kopsReconcile() }},
 	{"reconcile twice", "kOps's own guide: reconcile, set None, reconcile", func(p *Problem) []Step {
-		return append(append(p.kopsReconcile(), p.setNoneStep()), p.kopsReconcile()...)
+		return append(append(p.kopsReconcile(), p.setDNSTypeNoneStep()), p.kopsReconcile()...)
 	}},
-	{"none directly", "set None and reconcile once", func(p *Problem) []Step { return append([]Step{p.setNoneStep()}, p.kopsReconcile()...) }},
+	{"none directly", "set None and reconcile once", func(p *Problem) []Step { return append([]Step{p.setDNSTypeNoneStep()}, p.kopsReconcile()...) }},
 	{"roll control plane first", "set None, update and replace the control plane, then the workers", func(p *Problem) []Step {
-		return []Step{p.setNoneStep(), p.kopsUpdate(false), p.kopsRoll(false), p.updateWorkersStep(), p.rollWorkersStep()}
+		return []Step{p.setDNSTypeNoneStep(), p.kopsUpdate(false), p.kopsRoll(false), p.updateWorkerTemplatesStep(), p.rollWorkersStep()}
 	}},
 	{"roll workers first", "set None, update everything, replace the workers, then the control plane", func(p *Problem) []Step {
-		return []Step{p.setNoneStep(), p.kopsUpdate(true), p.rollWorkersStep(), p.kopsRoll(false)}
+		return []Step{p.setDNSTypeNoneStep(), p.kopsUpdate(true), p.rollWorkersStep(), p.kopsRoll(false)}
 	}},
-	{"narrow first", "remove the workers' gossip permissions before anything else", func(p *Problem) []Step { return []Step{p.removePermissionsStep()} }},
-	{"terraform apply", "apply everything that kOps generated at once", func(p *Problem) []Step { return []Step{p.setNoneStep(), p.terraformFirstPass()} }},
+	{"narrow first", "remove the workers' gossip permissions before anything else", func(p *Problem) []Step { return []Step{p.removeGossipIAMPermissionsStep()} }},
+	{"terraform apply", "apply everything that kOps generated at once", func(p *Problem) []Step { return []Step{p.setDNSTypeNoneStep(), p.terraformFirstPass()} }},
 }
 
-// ProposalNames returns the name and description of each order that has a name.
+// ProposalNames returns the name and description of each predefined order of steps that [WhyNot] can check.
 func ProposalNames() (all [][2]string) {
 	for _, i := range namedOrders {
 		all = append(all, [2]string{i.name, i.text})
@@ -81,11 +81,11 @@ func WhyNot(ctx context.Context, pl Plan, text string) (Proposal, error) {
 	if w.err != nil {
 		return Proposal{}, fmt.Errorf("check %q: %w", humanize.Short(text), w.err)
 	}
-	proposal.Cost, proposal.ReachesGoal = w.end.cost, w.blockedAt < 0 && w.end.satisfies(p.isGoal)
+	proposal.Cost, proposal.ReachesGoal = w.end.cost, w.blockedAt < 0 && w.end.allStatesSatisfy(p.isGoal)
 	return proposal, nil
 }
 
-// parseOrder returns the steps that text stands for.
+// parseOrder returns the steps that text stands for: a predefined order, or a change to pl such as "without STEP".
 func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 	for _, i := range namedOrders {
 		if i.name == text {
@@ -93,7 +93,7 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 		}
 	}
 	if len(pl.Steps) == 0 {
-		return nil, fmt.Errorf("%q reorders the plan's steps, and there are no steps; want one of %s", humanize.Short(text), orderNames())
+		return nil, fmt.Errorf("%q reorders the plan's steps, and there are no steps; want one of %s", humanize.Short(text), joinPredefinedStepOrderNames())
 	}
 	var steps []Step
 	for _, s := range pl.Steps {
@@ -117,10 +117,10 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 	case len(parts) == 3 && parts[1] == "before":
 		return moveStep(steps, parts[0], parts[2])
 	}
-	return nil, fmt.Errorf("unknown order %q; want one of %s, 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP'", humanize.Short(text), orderNames())
+	return nil, fmt.Errorf("unknown order %q; want one of %s, 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP'", humanize.Short(text), joinPredefinedStepOrderNames())
 }
 
-func orderNames() string {
+func joinPredefinedStepOrderNames() string {
 	var names []string
 	for _, i := range namedOrders {
 		names = append(names, "'"+i.name+"'")

@@ -88,10 +88,10 @@ func (c Cluster) candidates(given kube.Config, before string) []kube.Config {
 // Recognizes reports whether a context looks like the cluster's. It makes no request, and does not need [Cluster.Cloud].
 func (c Cluster) Recognizes(config kube.Config) bool {
 	client, err := kube.Open(config)
-	return err == nil && c.recognizes(client)
+	return err == nil && c.matchesClusterCAOrPreviousEndpoint(client)
 }
 
-func (c Cluster) recognizes(client *kube.Client) bool {
+func (c Cluster) matchesClusterCAOrPreviousEndpoint(client *kube.Client) bool {
 	if c.otherClusterName(client) != "" { // several clusters may have been given the same CA
 		return false
 	}
@@ -137,7 +137,7 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 		return api, nil
 	}
 	defer client.Close()
-	api.Verified, api.Expires, api.endpoint = c.recognizes(client), client.Expiry(), endpointDigest(client)
+	api.Verified, api.Expires, api.endpoint = c.matchesClusterCAOrPreviousEndpoint(client), client.Expiry(), endpointDigest(client)
 	name, advice := describeContext(config), "pass another --context, or "+c.exportAdvice(config)
 	nodes, err := listNodes(ctx, client)
 	switch other := c.otherClusterName(client); {

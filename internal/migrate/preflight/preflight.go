@@ -39,7 +39,7 @@ func (e *MismatchError) Error() string { return e.text }
 
 func mismatchf(format string, args ...any) error { return &MismatchError{fmt.Sprintf(format, args...)} }
 
-// Identity returns what a later start of the same run is verified against.
+// Identity returns the API endpoint, account and launch templates by which a resumed run recognizes its cluster.
 func (c Cluster) Identity(api API) journal.Identity {
 	id := c.PreviousIdentity
 	if api.Verified {

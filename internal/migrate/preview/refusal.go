@@ -53,7 +53,7 @@ func classifyFailure(output string, exit error) error {
 	switch {
 	case reason == "":
 		return fmt.Errorf("kops failed: %w", exit)
-	case panicLine.MatchString(output), environmentError.MatchString(rawReason(output)):
+	case panicLine.MatchString(output), environmentError.MatchString(unredactedFailureReason(output)):
 		return errors.New(reason)
 	case taskError.MatchString(output):
 		if !taskRefusal.MatchString(reason) {
@@ -68,13 +68,13 @@ func classifyFailure(output string, exit error) error {
 
 // failureReason returns why kops failed, with secrets redacted; empty if the output has no reason.
 func failureReason(output string) string {
-	reason := requestID.ReplaceAllString(rawReason(output), "")
+	reason := requestID.ReplaceAllString(unredactedFailureReason(output), "")
 	reason = quotedValue.ReplaceAllString(reason, "$1(secret)")
 	reason = dumpedObject.ReplaceAllString(reason, "$1(omitted)")
 	return humanize.Clip(strings.TrimSpace(redact.Text(reason)), maxReason)
 }
 
-func rawReason(output string) string {
+func unredactedFailureReason(output string) string {
 	var fatal, task string
 	if m := fatalLine.FindStringSubmatch(output); m != nil {
 		fatal = m[1]

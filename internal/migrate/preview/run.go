@@ -94,6 +94,7 @@ type recorder struct {
 	stalls    int
 }
 
+// Write records kops's output up to a size limit, and calls stalled once kops has repeatedly reported no progress.
 func (r *recorder) Write(p []byte) (int, error) {
 	if r.stalls += bytes.Count(p, []byte("No progress made, sleeping before retrying")); r.stalls >= maxStalls {
 		r.stalled()

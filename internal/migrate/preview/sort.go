@@ -42,26 +42,27 @@ type Causes struct {
 	Edits []unapplied.Change
 }
 
-// Sort sorts a preview. kOps does not say why a resource changes, so this goes by its type, its fields and the known edits.
+// Sort groups the changes in kOps's preview by cause: the migration, the kOps upgrade, or spec edits never applied.
+// kOps does not say why a resource changes, so this goes by its type, its fields and the known edits.
 func Sort(resources []Resource, c Causes) Summary {
 	s := Summary{Kops: c.Kops, Migration: []Change{}, Upgrade: []Change{}, Unapplied: []Change{}, Versions: versionsIn(resources)}
 	for _, r := range resources {
 		ofSpec, others := r.splitFields()
 		if isUserDefined(r) || r.Action != Modify && c.isCausedByEdit(r) || len(ofSpec) > 0 && len(others) == 0 {
-			s.Unapplied = append(s.Unapplied, r.change(r.fieldNames()))
+			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.fieldNames()))
 			continue
 		}
 		migration, upgrade := c.attribute(r)
 		if migration {
-			s.Migration = append(s.Migration, r.change(others))
+			s.Migration = append(s.Migration, r.toRedactedChange(others))
 		}
 		if upgrade {
-			s.Upgrade = append(s.Upgrade, r.change(others))
+			s.Upgrade = append(s.Upgrade, r.toRedactedChange(others))
 		}
 		if c.showsEdit(r) || !migration && !upgrade {
-			s.Unapplied = append(s.Unapplied, r.change(r.fieldNames()))
+			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.fieldNames()))
 		} else if len(ofSpec) > 0 {
-			s.Unapplied = append(s.Unapplied, r.change(ofSpec))
+			s.Unapplied = append(s.Unapplied, r.toRedactedChange(ofSpec))
 		}
 	}
 	return s
@@ -76,7 +77,7 @@ func (c Causes) attribute(r Resource) (migration, upgrade bool) {
 	return migration, !migration || isRewrittenByEveryRelease(r)
 }
 
-func (r Resource) change(fields []string) Change {
+func (r Resource) toRedactedChange(fields []string) Change {
 	return Change{Action: r.Action, Type: r.Type, Name: humanize.Clip(redact.Text(r.Name), 200), Fields: fields}
 }
 
@@ -97,7 +98,7 @@ var specFields = map[string][]string{
 	"InstanceGroupManager": {"TargetSize"},
 }
 
-// splitFields returns the changed fields that are of specFields, and the others.
+// splitFields splits a resource's changed fields into those that follow from the cluster spec alone, and the others.
 func (r Resource) splitFields() (ofSpec, others []string) {
 	for _, name := range r.fieldNames() {
 		if slices.Contains(specFields[r.Type], name) {

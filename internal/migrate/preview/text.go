@@ -27,7 +27,7 @@ var nouns = []struct {
 	{"state store file", []string{"ManagedFile", "BootstrapChannel"}},
 }
 
-// Expectations returns the summary in at most four lines.
+// Expectations summarizes kOps's preview in at most four lines: migration, upgrade, new versions and unapplied edits.
 func (s Summary) Expectations() (lines []audit.Expectation) {
 	add := func(topic, text string) {
 		if text != "" {

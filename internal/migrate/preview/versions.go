@@ -29,14 +29,14 @@ func versionsIn(resources []Resource) []Version {
 				continue
 			}
 			for _, f := range r.fields {
-				all = appendVersions(all, pattern, f)
+				all = appendVersionChangesInDiff(all, pattern, f)
 			}
 		}
 	}
 	return all
 }
 
-func appendVersions(all []Version, pattern *regexp.Regexp, f field) []Version {
+func appendVersionChangesInDiff(all []Version, pattern *regexp.Regexp, f field) []Version {
 	before := map[string]string{}
 	for _, line := range f.removed {
 		if m := pattern.FindStringSubmatch(line); m != nil {

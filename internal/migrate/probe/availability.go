@@ -65,7 +65,7 @@ func BestPath(all []Availability, source string) (best Availability, ok bool) {
 	return best, ok
 }
 
-// withCell inserts a cell at its place, which is nearly always the end.
+// withCell adds the probe counts of one time slot to a sorted timeline. Their place is nearly always the end.
 func withCell(timeline []Cell, c Cell) []Cell {
 	i := len(timeline)
 	for i > 0 && timeline[i-1].At > c.At {

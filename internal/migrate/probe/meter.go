@@ -28,7 +28,7 @@ type route struct {
 }
 
 type routeStats struct {
-	taken, recent Availability // before the last Take, without Course; since then
+	taken, recent Availability // before the last Take, without Timeline; since then
 	last          time.Time    // when the last probe began
 	lastGood      time.Time
 	failing       bool
@@ -46,7 +46,7 @@ func (m *Meter) Add(source string, path Path, s Sample) {
 		if m.stats == nil {
 			m.stats = make(map[route]*routeStats)
 		}
-		t = &routeStats{taken: emptyFigures(r), recent: emptyFigures(r)}
+		t = &routeStats{taken: emptyAvailability(r), recent: emptyAvailability(r)}
 		m.stats[r] = t
 	}
 	if s.Began.Before(t.downtimeEnd) {
@@ -104,12 +104,12 @@ func (m *Meter) forEachPath(source string, f func(*routeStats)) {
 	}
 }
 
-func emptyFigures(r route) Availability {
+func emptyAvailability(r route) Availability {
 	return Availability{Path: r.path, ProbeSource: r.source}
 }
 
-// Take returns the figures since the last Take, with Course, for the journal. Paths
-// without a probe since then are omitted.
+// Take returns the API availability per probe source and path since the last Take, with its timeline, for the journal,
+// and starts a new period. Paths without a probe since then are omitted.
 func (m *Meter) Take() []Availability {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -118,13 +118,13 @@ func (m *Meter) Take() []Availability {
 		if t.recent.Sent > 0 {
 			all = append(all, t.recent)
 			t.taken = t.total()
-			t.recent = emptyFigures(r)
+			t.recent = emptyAvailability(r)
 		}
 	}
 	return sortAvailability(all)
 }
 
-// SinceTake returns the figures since the last [Meter.Take], without Course and without resetting them.
+// SinceTake returns each path's API availability since the last [Meter.Take], without a timeline or a reset.
 func (m *Meter) SinceTake() []Availability {
 	return m.collect(func(t *routeStats) Availability {
 		recent := t.recent
@@ -133,7 +133,7 @@ func (m *Meter) SinceTake() []Availability {
 	})
 }
 
-// Total returns the figures since the beginning, without Course.
+// Total returns the API availability per probe source and path since the beginning, without a timeline.
 func (m *Meter) Total() []Availability {
 	return m.collect((*routeStats).total)
 }
@@ -150,7 +150,7 @@ func (m *Meter) collect(of func(*routeStats) Availability) (all []Availability) 
 	return sortAvailability(all)
 }
 
-// total returns the figures since the beginning, without Course.
+// total returns one path's API availability since the beginning, without a timeline.
 func (t *routeStats) total() Availability {
 	sum := t.taken
 	recent := t.recent

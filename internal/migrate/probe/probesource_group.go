@@ -14,7 +14,7 @@ type ProbeSourceGroup struct {
 	failing map[Path]map[string]bool // probers for which a path fails now
 }
 
-// Add forwards failures, and forwards successes while the path fails for no other prober.
+// Add passes a prober's sample to Sink: a failure always, a success only while the path fails for no other prober.
 func (t *ProbeSourceGroup) Add(prober string, s Sample) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

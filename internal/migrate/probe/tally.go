@@ -90,7 +90,7 @@ func (p *pathTally) gap() time.Duration {
 	return p.Longest
 }
 
-// openLoss records a loss if no path works any more.
+// openLoss records that an API outage begins with the failed sample s, if no path to the API works any more.
 func (t *Tally) openLoss(s Sample) {
 	if _, probed := t.works[ByName]; !probed {
 		return // the node has just joined by name, and a refusal elsewhere is quicker than the first answer there
@@ -101,8 +101,8 @@ func (t *Tally) openLoss(s Sample) {
 	}
 }
 
-// closeLoss ends the open loss, if there is one. Samples arrive when their probes end: if s began before the loss, its
-// path was back before the last other one went.
+// closeLoss ends the current API outage, if any, with the successful sample s. Samples arrive when their probes end: if
+// s began before the outage, its path was back before the last other one went, and the outage is dropped.
 func (t *Tally) closeLoss(s Sample) {
 	if !t.open {
 		return

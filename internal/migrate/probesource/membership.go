@@ -38,7 +38,7 @@ const lookupInterval = 30 * time.Second
 func (m *Membership) nodesInGroup(ctx context.Context, nodes []corev1.Node, group string) ([]corev1.Node, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if slices.ContainsFunc(nodes, m.needsLookup) {
+	if slices.ContainsFunc(nodes, m.needsInstanceGroupLookup) {
 		m.lookUp(ctx, nodes)
 	}
 	members := slices.DeleteFunc(slices.Clone(nodes), func(n corev1.Node) bool { return m.groups[idOf(n)] != group })
@@ -48,7 +48,7 @@ func (m *Membership) nodesInGroup(ctx context.Context, nodes []corev1.Node, grou
 	return members, nil
 }
 
-func (m *Membership) needsLookup(n corev1.Node) bool {
+func (m *Membership) needsInstanceGroupLookup(n corev1.Node) bool {
 	group, known := m.groups[idOf(n)]
 	return !known || group == "" && time.Since(m.observed) >= lookupInterval
 }

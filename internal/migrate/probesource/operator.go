@@ -95,10 +95,10 @@ func tryPath(ctx context.Context, config *rest.Config) (kube.Prober, error) {
 	return kube.NewProber(config, probeTimeout)
 }
 
-// Name implements [probe.ProbeSource].
+// Name returns the name under which probes from the operator's machine are reported.
 func (o Operator) Name() string { return probe.OperatorProbeSource }
 
-// Watch implements [probe.ProbeSource].
+// Watch probes the API from the operator's machine until ctx ends, and passes each sample to sink.
 func (o Operator) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	return probe.Watch(ctx, o.cfg, func(s probe.Sample) error {
 		sink(s.Path, s)

@@ -44,7 +44,7 @@ func Args(serverName string, targets []probe.Target, interval time.Duration) []s
 	return args
 }
 
-func (w *Workers) selector() string { return probeLabel + "=" + w.cfg.Group }
+func (w *Workers) probePodLabelSelector() string { return probeLabel + "=" + w.cfg.Group }
 
 // podName is the same in every run, so that a node never has two pods.
 func (w *Workers) podName(node string) string {

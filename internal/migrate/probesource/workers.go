@@ -46,7 +46,7 @@ type Workers struct{ cfg Config }
 
 var _ probe.ProbeSource = (*Workers)(nil)
 
-// NewWorkers returns a probe source.
+// NewWorkers returns a probe source that measures API availability from pods on the workers of one instance group.
 func NewWorkers(cfg Config) *Workers {
 	cfg.Namespace = cmp.Or(cfg.Namespace, "kube-system")
 	cfg.PollInterval = cmp.Or(cfg.PollInterval, 5*time.Second)
@@ -54,7 +54,7 @@ func NewWorkers(cfg Config) *Workers {
 	return &Workers{cfg}
 }
 
-// Name implements [probe.ProbeSource].
+// Name returns the name under which the probes are reported: "workers of" and the instance group.
 func (w *Workers) Name() string { return "workers of " + w.cfg.Group }
 
 const (
@@ -67,8 +67,8 @@ const (
 	callTimeout = 15 * time.Second
 )
 
-// Watch implements [probe.ProbeSource]. It continues while the API does not answer this machine: workers go on
-// measuring, and their samples are read later.
+// Watch runs probe pods on the group's workers until ctx ends, passes their samples to sink, and deletes the pods. It
+// continues while the API does not answer this machine: workers go on measuring, and their samples are read later.
 func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	switch err := w.removeStalePods(ctx); {
 	case ctx.Err() != nil:
@@ -84,7 +84,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 		if err == nil {
 			podSet.setNodes(watching, nodes)
 		}
-		if time.Since(began) > w.cfg.StartTimeout && !podSet.anySample() {
+		if time.Since(began) > w.cfg.StartTimeout && !podSet.hasReceivedSample() {
 			stop(fmt.Errorf("no probe pod reported a result within %s: %s", humanize.Duration(w.cfg.StartTimeout), w.describeFailure(watching, err)))
 		}
 		select {
@@ -96,7 +96,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 	cleanupCtx, done := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer done()
 	if err := w.removePods(cleanupCtx); err != nil {
-		return fmt.Errorf("delete the probe pods on %s: %w; run: kubectl -n %s delete pod -l %s", w.Name(), err, w.cfg.Namespace, w.selector())
+		return fmt.Errorf("delete the probe pods on %s: %w; run: kubectl -n %s delete pod -l %s", w.Name(), err, w.cfg.Namespace, w.probePodLabelSelector())
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -139,7 +139,7 @@ func (w *Workers) describeFailure(ctx context.Context, listing error) string {
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	pods, err := w.cfg.Client.CoreV1().Pods(w.cfg.Namespace).List(ctx, metav1.ListOptions{LabelSelector: w.selector()})
+	pods, err := w.cfg.Client.CoreV1().Pods(w.cfg.Namespace).List(ctx, metav1.ListOptions{LabelSelector: w.probePodLabelSelector()})
 	if err != nil {
 		return err.Error()
 	}
@@ -175,7 +175,7 @@ func (w *Workers) removeStalePods(ctx context.Context) error {
 // removePods removes every pod of this probe source, including those of earlier runs.
 func (w *Workers) removePods(ctx context.Context) error {
 	now := int64(0)
-	return w.cfg.Client.CoreV1().Pods(w.cfg.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{GracePeriodSeconds: &now}, metav1.ListOptions{LabelSelector: w.selector()})
+	return w.cfg.Client.CoreV1().Pods(w.cfg.Namespace).DeleteCollection(ctx, metav1.DeleteOptions{GracePeriodSeconds: &now}, metav1.ListOptions{LabelSelector: w.probePodLabelSelector()})
 }
 
 // podSet is the set of pods that measure now.
@@ -216,7 +216,7 @@ func (t *podSet) stopAndWait() {
 	t.running.Wait()
 }
 
-func (t *podSet) anySample() bool {
+func (t *podSet) hasReceivedSample() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.hasSample
@@ -244,7 +244,7 @@ func (t *podSet) measure(ctx context.Context, node string) {
 	for ctx.Err() == nil {
 		err := t.workers.ensurePod(ctx, node)
 		// An API server that has just started refuses requests until its caches are filled.
-		if apierrors.IsForbidden(err) && !t.anySample() || apierrors.IsInvalid(err) {
+		if apierrors.IsForbidden(err) && !t.hasReceivedSample() || apierrors.IsInvalid(err) {
 			t.fail(err) // retrying will not help
 			return
 		}

@@ -33,10 +33,10 @@ func (d *driver) beginAction(ctx context.Context, s plan.Planned, a Action) erro
 	if err := d.checkLock(ctx); err != nil {
 		return err
 	}
-	return d.writeIntent(s, a)
+	return d.journalActionStart(s, a)
 }
 
-func (d *driver) writeIntent(s plan.Planned, a Action) error {
+func (d *driver) journalActionStart(s plan.Planned, a Action) error {
 	e := journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s), Action: a.ID}
 	if err := d.appendEntry(e, journal.IntentDetail{What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces, Manual: a.Manual}); err != nil {
 		return err
@@ -95,7 +95,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	return context.Cause(ctx)
 }
 
-// withEvidence describes why an action failed, with what its Abort found.
+// withEvidence returns an action's failure message, followed by the diagnostics that its cleanup collected in out.
 func withEvidence(a Action, failure string, out journal.OutcomeDetail) string {
 	if failure == out.Error {
 		failure = a.What + ": " + failure
@@ -113,7 +113,7 @@ func appendEvidence(failure, evidence string) string {
 	return failure
 }
 
-// doWithTimeout runs an action's Do within its limit.
+// doWithTimeout calls a.Do, if set, under the action's timeout or the default one, and logs its messages to output.
 func (d *driver) doWithTimeout(ctx context.Context, a Action, output *outputLog) error {
 	if a.Do == nil {
 		return nil

@@ -29,7 +29,7 @@ type Approval struct {
 	Request
 }
 
-// Approval returns the approval of a step, if it has one.
+// Approval returns the operator's approval of a step, if any. pass numbers the run's migration, rollback or abort.
 func (c Control) Approval(pass int, s plan.Planned) (Approval, bool) {
 	i := slices.IndexFunc(c.Approvals, matchesStep(pass, s))
 	if i < 0 {
@@ -38,14 +38,14 @@ func (c Control) Approval(pass int, s plan.Planned) (Approval, bool) {
 	return Approval{Step: s.Number, ID: s.ID, Title: s.Title, Irreversible: s.Irreversible, Request: c.Approvals[i].Request}, true
 }
 
-// Approve approves a step. An earlier approval of it stays as it is.
+// Approve records w as the approval of a step in the run's pass with that number. An earlier approval is kept.
 func (c *Control) Approve(pass int, s plan.Planned, w Request) {
 	if !slices.ContainsFunc(c.Approvals, matchesStep(pass, s)) {
 		c.Approvals = append(c.Approvals, StoredApproval{Pass: pass, Step: journal.StepKey(s), Request: w})
 	}
 }
 
-// Withdraw removes the approval of a step.
+// Withdraw removes the approval of a step in the given pass: one migration, rollback or abort within the run.
 func (c *Control) Withdraw(pass int, s plan.Planned) {
 	c.Approvals = slices.DeleteFunc(c.Approvals, matchesStep(pass, s))
 }

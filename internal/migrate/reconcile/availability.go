@@ -142,7 +142,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 	return gates
 }
 
-// checkAvailability evaluates what one probe source measured.
+// checkAvailability passes if source has a working path to the API whose longest recent gap is within tolerance.
 func checkAvailability(source string, recent, failing []probe.Availability, tolerance time.Duration) (journal.Verdict, string) {
 	fails := make(map[probe.Path]bool)
 	for _, f := range failing {

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// cleanUpBeforePass cleans up unfinished actions before a new pass begins, and then chooses that pass again from a new
-// snapshot.
+// cleanUpBeforePass cleans up unfinished actions if b starts a new migration, rollback or abort. If there were any, it
+// plans b again from a new snapshot, for direction to and rollback target after.
 func (d *driver) cleanUpBeforePass(ctx context.Context, b journal.BegunDetail, to journal.Direction, after int) (journal.BegunDetail, error) {
 	if b.Pass == d.pos.pass.Number {
 		return b, nil

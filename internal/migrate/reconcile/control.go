@@ -73,8 +73,8 @@ func (w Request) String() string {
 	return fmt.Sprintf("by %s: %s", w.By, w.Why)
 }
 
-// UpdateControl updates a run's control with compare-and-swap, so that concurrent requests
-// are kept. change may be called more than once.
+// UpdateControl edits the operators' requests for a run (pause, abort, approvals, limits) in the state store. It uses
+// compare-and-swap, so that concurrent requests are kept; change may be called more than once.
 func UpdateControl(ctx context.Context, s store.Store, cluster, id string, change func(*Control)) error {
 	key := runKey(cluster, id, "control")
 	_, err := store.Update(ctx, s, key, func(old []byte) ([]byte, error) {
@@ -92,6 +92,7 @@ func UpdateControl(ctx context.Context, s store.Store, cluster, id string, chang
 	return nil
 }
 
+// readControl reads the operators' requests for a run, such as pause, abort and approvals; zero if there are none.
 func readControl(ctx context.Context, s store.Store, cluster, id string) (Control, error) {
 	key := runKey(cluster, id, "control")
 	object, err := s.Get(ctx, key)
@@ -104,6 +105,7 @@ func readControl(ctx context.Context, s store.Store, cluster, id string) (Contro
 	return parseControl(store.Where(s, key), object.Data)
 }
 
+// parseControl decodes the JSON file of operators' requests for a run. where names the file in errors.
 func parseControl(where string, data []byte) (Control, error) {
 	var c Control
 	if len(data) == 0 {

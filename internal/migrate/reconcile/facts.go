@@ -2,8 +2,8 @@ package reconcile
 
 import "github.com/muster-dev/muster/internal/migrate/plan"
 
-// Facts returns the latest facts in a run's journal: those observed when a step ended, a pass began or the plan was
-// made.
+// Facts returns the latest cluster observations that the plan depends on, from the run's journal: those made when a
+// step ended, when a migration, rollback or abort began, or when the plan was made.
 func (r Record) Facts() ([]plan.Fact, error) {
 	p, err := replay(r.Plan, r.Entries)
 	return p.facts, err

@@ -184,7 +184,7 @@ type fakeExecutor struct {
 	calls      int
 }
 
-// change makes one change to the cluster, before and after which a process may be killed.
+// act makes one change to the cluster, before and after which a process may be killed.
 func (m *fakeExecutor) act(what string, f func(*fakeCluster)) error {
 	return m.fuse.Around(func() error {
 		return m.change(func(t *fakeCluster) {

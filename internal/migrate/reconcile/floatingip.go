@@ -24,7 +24,7 @@ func withUnassignStep(steps []plan.Planned) []plan.Planned {
 	})
 }
 
-// LeftBehind returns the resources of the undone steps that remain after the rollback, if those steps ran.
+// LeftBehind describes the resources that a rollback to step c.To does not remove, if the undone steps created them.
 func (c Config) LeftBehind() []string {
 	if unassignsFloatingIPs(c.Plan.Problem, c.To) {
 		return []string{"the reservations of the floating IPs, which keep other instances from getting them (step 1)"}

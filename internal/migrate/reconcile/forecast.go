@@ -57,7 +57,7 @@ func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []jour
 	return instances, max(len(instances), s.Cost.Replaced)
 }
 
-// claim returns the instances that no earlier step replaces; for a canary, only the first of each group.
+// claim returns the instances that no earlier step replaces (for a canary, one per group) and marks them as taken.
 func (f *forecast) claim(instances []journal.Machine, canary bool) (claimed []journal.Machine) {
 	taken, hasCanary := make(map[journal.Machine]bool, len(f.listed)), map[string]bool{}
 	for _, m := range f.listed {

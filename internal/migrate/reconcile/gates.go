@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// gatesOf returns an action's own gates followed by those common to all actions.
+// gatesOf returns the checks to run after an action: its own, then API availability, then the operator's custom ones.
 func (d *driver) gatesOf(s plan.Planned, a Action) []Gate {
 	gates := append(a.Gates[:len(a.Gates):len(a.Gates)], d.availabilityGates(s)...)
 	return append(gates, d.Gates...)
@@ -35,7 +35,6 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 	return "", nil
 }
 
-// describeFailure says why a check did not pass.
 func describeFailure(g journal.GateResult) string {
 	if g.Verdict == journal.Fail {
 		return fmt.Sprintf("check %q failed: %s", g.Name, g.Reason)
@@ -43,7 +42,7 @@ func describeFailure(g journal.GateResult) string {
 	return fmt.Sprintf("check %q could not be evaluated: %s", g.Name, g.Reason)
 }
 
-// stepGates returns the caller's further checks before a step.
+// stepGates returns the extra checks that Config.StepGates requires before a step; none in a rollback or an abort.
 func (d *driver) stepGates(s plan.Planned) []Gate {
 	if d.StepGates == nil || d.pos.pass.Direction != journal.Forward {
 		return nil

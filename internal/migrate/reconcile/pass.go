@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// choosePass returns the pass to run: the one in progress, or a new one.
+// choosePass resumes or plans the run's migration, abort or rollback, as to says. after is a rollback's target step.
 func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
 	b := journal.BegunDetail{
 		Plan: d.Plan.ID, MusterVersion: d.BinaryVersion, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
@@ -113,6 +113,7 @@ func (d *driver) possibleStates() ([]plan.State, error) {
 	return d.Plan.Problem.CompleteStates(d.pos.completed, d.pos.stepInProgress(), d.snapshot.States)
 }
 
+// rollbackSteps plans the steps that return the cluster to its state after step number to, or refuses if none can.
 func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, error) {
 	states, err := d.possibleStates()
 	if e, ok := d.Executor.(PartialApplier); ok && err == nil && e.MayBePartial(d.pos.stepInProgress()) {

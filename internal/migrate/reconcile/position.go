@@ -37,9 +37,8 @@ type position struct {
 	ended, why string
 }
 
-// replay derives a position from a journal. It is pure, and the only function that
-// decides what comes next. An error means that the journal does not belong to the
-// plan.
+// replay computes a run's progress (current step, unfinished actions) from its plan and journal. It is pure, and the
+// only function that decides what comes next. An error means that the journal does not belong to the plan.
 func replay(f plan.File, entries []journal.Entry) (position, error) {
 	p := position{facts: f.Observed}
 	for _, e := range entries {
@@ -50,7 +49,7 @@ func replay(f plan.File, entries []journal.Entry) (position, error) {
 	return p, nil
 }
 
-// apply advances the position by one entry.
+// apply updates the run's progress with one journal entry. It fails if the entry does not fit the plan f.
 func (p *position) apply(f plan.File, e journal.Entry) error {
 	p.ended, p.why = "", ""
 	wholeStep := e.Action == ""
@@ -67,7 +66,7 @@ func (p *position) apply(f plan.File, e journal.Entry) error {
 			return err
 		}
 		p.begun, p.open = true, nil
-		p.beginStep(p.pass.Steps[p.pass.Done])
+		p.recordStepStarted(p.pass.Steps[p.pass.Done])
 	case wholeStep && e.Kind == journal.Outcome && e.Result == resultDone:
 		if err := p.checkNextStep(e); err != nil {
 			return err
@@ -89,7 +88,6 @@ func (p *position) apply(f plan.File, e journal.Entry) error {
 	return nil
 }
 
-// addToSet adds a key to a set, which may be nil.
 func addToSet(set map[string]bool, key string) map[string]bool {
 	if set == nil {
 		set = map[string]bool{}
@@ -98,12 +96,12 @@ func addToSet(set map[string]bool, key string) map[string]bool {
 	return set
 }
 
-// closeAction removes an action from the open ones.
+// closeAction removes the action with this ID from the current step's list of started but unfinished actions.
 func (p *position) closeAction(action string) {
 	p.open = slices.DeleteFunc(slices.Clone(p.open), func(e journal.Entry) bool { return e.Action == action })
 }
 
-// applyBegun applies the entry that starts or resumes a pass.
+// applyBegun updates the run's progress with the journal entry that starts or resumes a migration, rollback or abort.
 func (p *position) applyBegun(f plan.File, e journal.Entry) error {
 	var d journal.BegunDetail
 	if err := decodeDetail(e, &d); err != nil {
@@ -115,7 +113,7 @@ func (p *position) applyBegun(f plan.File, e journal.Entry) error {
 	case d.Pass == p.pass.Number && d.Pass > 0:
 		return nil // the pass is resumed
 	case d.Pass != p.pass.Number+1:
-		return fmt.Errorf("entry %d has leg %d, which cannot follow leg %d", e.Seq, d.Pass, p.pass.Number)
+		return fmt.Errorf("entry %d has pass %d, which cannot follow pass %d", e.Seq, d.Pass, p.pass.Number)
 	case d.After < 0 || d.After > len(f.Steps):
 		return fmt.Errorf("entry %d names step %d, but the plan has %d steps", e.Seq, d.After, len(f.Steps))
 	}
@@ -153,7 +151,7 @@ func (p *position) checkNextStep(e journal.Entry) error {
 	return nil
 }
 
-func (p *position) beginStep(s plan.Planned) {
+func (p *position) recordStepStarted(s plan.Planned) {
 	if p.pass.Direction == journal.Forward {
 		p.reached = s.Number
 	}
@@ -162,7 +160,7 @@ func (p *position) beginStep(s plan.Planned) {
 	}
 }
 
-// finishStep applies the end of a step.
+// finishStep marks the current step as done, and takes over the observations and node changes in its journal entry.
 func (p *position) finishStep(e journal.Entry) error {
 	var d journal.OutcomeDetail
 	if err := decodeDetail(e, &d); err != nil {
@@ -193,7 +191,7 @@ func difference(all, others []journal.Machine) []journal.Machine {
 	return slices.DeleteFunc(slices.Clone(all), func(n journal.Machine) bool { return in[n] })
 }
 
-// updateReached lowers reached once a rollback is complete.
+// updateReached resets the number of the furthest step reached to the rollback's target, once a rollback is complete.
 func (p *position) updateReached() {
 	if p.pass.Direction == journal.Back && p.isPassDone() {
 		p.reached = p.pass.After

@@ -96,7 +96,7 @@ type PreviewGate struct {
 	Custom bool `json:"custom,omitempty"`
 }
 
-// Headline sums up the remaining steps of a plan's run.
+// Headline returns the totals of a dry run's remaining steps: their number, duration, replaced nodes and API downtime.
 func (p Preview) Headline(f plan.File) plan.Headline {
 	h := f.Headline()
 	h.Steps, h.Minutes, h.Replaced, h.Downtime = len(p.Steps), 0, plan.Replacements{}, nil
@@ -193,7 +193,7 @@ func (d *driver) previewPass(ctx context.Context, p *Preview, shadow bool) error
 	return context.Cause(ctx)
 }
 
-// previewGates checks each gate once in shadow mode, and otherwise only names it.
+// previewGates lists the checks for a dry run. With shadow it evaluates each once; otherwise results have only names.
 func previewGates(ctx context.Context, gates []Gate, shadow bool) (results []journal.GateResult) {
 	for _, g := range gates {
 		result := journal.GateResult{Name: g.Name}
@@ -281,7 +281,7 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 	return p.Commands(s.ID, plan.Workspace{})
 }
 
-// missingInputs returns what the executor needs for the rest of a pass and does not have.
+// missingInputs describes what the operator has yet to provide for the executor to run the remaining steps of b.
 func (d *driver) missingInputs(b journal.BegunDetail) []string {
 	e, ok := d.Executor.(PreflightChecker)
 	if !ok {

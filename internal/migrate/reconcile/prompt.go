@@ -110,7 +110,7 @@ func (p ApprovalPrompt) Lines(clusterArgs, resume string) []string {
 		next = append(next, "no rollback afterwards")
 	}
 	var rows Rows
-	rows.Add("Verified", p.verifiedLines()...)
+	rows.Add("Verified", p.describeVerifiedSoFar()...)
 	rows.Add("Next", next...)
 	rows.Add("Check first", p.CheckFirst...)
 	rows = append(rows, "")
@@ -124,7 +124,7 @@ func (p ApprovalPrompt) Lines(clusterArgs, resume string) []string {
 	return rows
 }
 
-func (p ApprovalPrompt) verifiedLines() (lines []string) {
+func (p ApprovalPrompt) describeVerifiedSoFar() (lines []string) {
 	if p.Replaced != (NodeCount{}) {
 		lines = append(lines, p.Replaced.String()+" replaced")
 	}
@@ -145,7 +145,7 @@ func RollbackCommand(clusterArgs string) string {
 // Rows are indented lines with a column of labels.
 type Rows []string
 
-// Add adds lines, the first of them beside a label.
+// Add appends indented lines to a two-column text, with label in the left column of the first line.
 func (r *Rows) Add(label string, lines ...string) {
 	for _, line := range lines {
 		*r = append(*r, fmt.Sprintf("  %-11s  %s", label, line))

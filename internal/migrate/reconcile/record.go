@@ -26,6 +26,7 @@ func LockKey(cluster string) string { return store.Paths(cluster).Muster("lock")
 // RunID returns the ID of a plan's run: the first 12 digits of the plan's ID.
 func RunID(f plan.File) string { return f.ID[:min(12, len(f.ID))] }
 
+// runKey returns the state store key of one part of a run's data, such as "journal" or "control".
 func runKey(cluster, id, part string) string {
 	return store.Paths(cluster).Muster("runs", id, part)
 }

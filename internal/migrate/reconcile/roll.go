@@ -31,7 +31,7 @@ type Roller interface {
 	CleanUp(ctx context.Context) (evidence string, err error)
 }
 
-// ReplacementAction describes one replacement of a roll.
+// ReplacementAction returns the action under which the replacement of one instance is journaled and displayed.
 func ReplacementAction(r roll.Replacement, canary bool) Action {
 	return Action{ID: "replace/" + r.ID, What: "replace " + r.ID + " of " + r.Group, Group: r.Group, Node: r.ID, Canary: canary, Replaces: 1}
 }
@@ -56,7 +56,7 @@ type supervisor struct {
 	checked bool
 }
 
-// newRoller prepares an action's roll, to continue from what the journal holds.
+// newRoller creates the rolling update for an action, resumed from the journal, and the supervisor that journals it.
 func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller, *supervisor, error) {
 	sup := &supervisor{d: d, step: s, output: output, replacements: map[string]Action{}}
 	for _, expected := range a.Roll.Expected {
@@ -80,7 +80,7 @@ func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller,
 // errRollPaused is returned by runRoll when the operator has requested a pause or an abort.
 var errRollPaused = errors.New("the roll was paused")
 
-// runRoll is [driver.runAction] for an action with a roll.
+// runRoll runs an action that is a rolling update of nodes, journals its outcome, and cleans up if it fails.
 func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 	if err := d.beginAction(ctx, s, a); err != nil {
 		return err
@@ -135,6 +135,7 @@ func (s *supervisor) actionFor(r roll.Replacement) Action {
 	return ReplacementAction(r, s.step.ID.IsCanary())
 }
 
+// Controls reads the operator's current --max-away, and whether a pause or an abort must halt the rolling update.
 func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	d := s.d
 	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
@@ -145,12 +146,14 @@ func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock
 
 func (s *supervisor) Log(line string) { s.output.log(line) }
 
+// Begin journals that the replacement of an instance has started.
 func (s *supervisor) Begin(r roll.Replacement) error {
 	a := s.actionFor(r)
 	s.begun = append(s.begun, a)
-	return s.d.writeIntent(s.step, a)
+	return s.d.journalActionStart(s.step, a)
 }
 
+// Terminating journals and reports that instance id is about to be terminated, and why.
 func (s *supervisor) Terminating(id, reason string) error {
 	what := "terminating " + id + ": " + reason
 	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Action: RollID, Result: resultTerminating}
@@ -161,6 +164,7 @@ func (s *supervisor) Terminating(id, reason string) error {
 	return nil
 }
 
+// Finish runs the checks after node replacements, journals them as done, and fails if others have changed the cluster.
 func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll.Progress) error {
 	d := s.d
 	validated := Gate{Name: ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}

@@ -86,7 +86,7 @@ type driver struct {
 	tolerance map[string]time.Duration // tolerated gap by probe source, from the baseline
 }
 
-// run chooses a pass and runs it. An abort requested meanwhile is a separate pass.
+// run runs or resumes the requested migration, rollback or abort, followed by an abort if one is requested meanwhile.
 func (d *driver) run(ctx context.Context) (Result, error) {
 	if err := d.openJournal(ctx); err != nil {
 		return Result{}, err
@@ -113,7 +113,7 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	if result, err := resultOf(d.measureBaseline(ctx, measuring)); result.Ended != "" || err != nil {
 		return d.endRun(ctx, result, err)
 	}
-	result, err := d.runPass(ctx)
+	result, err := d.runRemainingSteps(ctx)
 	for err == nil && result.Ended == abortRequested {
 		if begun, err = d.choosePass(ctx, journal.Abort, 0); err != nil {
 			if refused := new(RefusedError); errors.As(err, &refused) {
@@ -125,7 +125,7 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 			break
 		}
 		if err = d.beginPass(ctx, begun); err == nil {
-			result, err = d.runPass(ctx)
+			result, err = d.runRemainingSteps(ctx)
 		}
 	}
 	return d.endRun(ctx, result, err)
@@ -158,7 +158,7 @@ func (d *driver) nothingLeft() (Result, bool) {
 	return Result{}, false
 }
 
-// DescribeOver completes the sentence "the run ..." for a value of [Status.Over].
+// DescribeOver words a run's final result, [Status.Over], as "has finished", "was rolled back" or "was aborted".
 func DescribeOver(over string) string {
 	return map[string]string{EndedDone: "has finished", EndedRolledBack: "was rolled back", EndedAborted: "was aborted"}[over]
 }
@@ -215,7 +215,7 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 		return r, context.Cause(d.alive)
 	}
 	if next, ok := d.nextStep(); ok {
-		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.stepCount(), next.Title)
+		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.lastStepNumber(), next.Title)
 		r.StepNumber, r.StepID = next.Number, next.ID
 		r.CanRollBack = d.pos.pass.Direction == journal.Forward && canRollBack(d.Plan, d.pos.reached)
 		if r.Ended == EndedStopped {

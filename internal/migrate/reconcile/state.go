@@ -22,7 +22,7 @@ func (r Record) State(l lock.State, now time.Time) (journal.RunState, error) {
 	o := stateInput{Status: status, entries: r.Entries}
 	// A process that has journaled its end is only about to release the lock.
 	o.alive = l.Alive(now) && (status.Ended == "" || !o.ownerWroteLastEntry())
-	s := journal.RunState{Step: describeNext(status), Progress: describeProgress(status, len(r.Plan.Steps)), AsOf: now}
+	s := journal.RunState{Step: describeNextStep(status), Progress: describeProgress(status, len(r.Plan.Steps)), AsOf: now}
 	s.State, s.Since, s.Reason = o.state()
 	s.Reason, _, _ = strings.Cut(s.Reason, "\n") // evidence follows
 	return s, nil
@@ -42,7 +42,7 @@ func (o stateInput) state() (state journal.State, since time.Time, reason string
 	case o.Pass.Number == 0:
 		return journal.StateNotStarted, time.Time{}, ""
 	case o.Over != "":
-		return finalStates[o.Over], o.last().Time, ""
+		return finalStates[o.Over], o.lastEntry().Time, ""
 	case o.alive:
 		return o.stateWithProcess()
 	}
@@ -52,7 +52,7 @@ func (o stateInput) state() (state journal.State, since time.Time, reason string
 // stateWithProcess returns the state of a run whose process is alive. It applies the operator's requests in the same
 // order as [driver.awaitControl].
 func (o stateInput) stateWithProcess() (journal.State, time.Time, string) {
-	last, pause, abort := o.last(), o.Control.Paused, o.Control.Abort
+	last, pause, abort := o.lastEntry(), o.Control.Paused, o.Control.Abort
 	switch {
 	case abort != nil && o.Pass.Direction != journal.Abort:
 		return journal.StateAborting, abort.At, "abort requested " + abort.String()
@@ -83,7 +83,7 @@ func (o stateInput) stateWithProcess() (journal.State, time.Time, string) {
 
 func (o stateInput) stateWithoutProcess() (journal.State, time.Time, string) {
 	_, unfinished := o.Next()
-	switch ended, pause := o.last().Time, o.Control.Paused; {
+	switch ended, pause := o.lastEntry().Time, o.Control.Paused; {
 	case o.Ended == EndedStopped:
 		return journal.StateStopped, ended, o.Why
 	case pause != nil:
@@ -131,12 +131,13 @@ func (o stateInput) manualAction() (since time.Time, what string, ok bool) {
 
 // ownerWroteLastEntry reports whether the owner of the lock wrote the last entry.
 func (o stateInput) ownerWroteLastEntry() bool {
-	return o.last().Token == o.Lock.Token && o.last().By == o.Lock.Owner
+	return o.lastEntry().Token == o.Lock.Token && o.lastEntry().By == o.Lock.Owner
 }
 
-func (o stateInput) last() journal.Entry { return o.lastOf(func(journal.Entry) bool { return true }) }
+func (o stateInput) lastEntry() journal.Entry {
+	return o.lastOf(func(journal.Entry) bool { return true })
+}
 
-// lastOf returns the last entry that matches; the zero Entry if there is none.
 func (o stateInput) lastOf(matches func(journal.Entry) bool) journal.Entry {
 	for _, e := range slices.Backward(o.entries) {
 		if matches(e) {
@@ -149,7 +150,7 @@ func (o stateInput) lastOf(matches func(journal.Entry) bool) journal.Entry {
 // stepNouns tell the steps of a rollback or an abort, which are numbered from 1 again, from those of the plan.
 var stepNouns = map[journal.Direction]string{journal.Back: "rollback step", journal.Abort: "cleanup step"}
 
-func describeNext(s Status) string {
+func describeNextStep(s Status) string {
 	next, ok := s.Next()
 	if !ok {
 		return ""

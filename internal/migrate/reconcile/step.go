@@ -15,8 +15,7 @@ import (
 
 const yes = cloud.Yes
 
-// runPass runs the remaining steps of the pass.
-func (d *driver) runPass(ctx context.Context) (Result, error) {
+func (d *driver) runRemainingSteps(ctx context.Context) (Result, error) {
 	for {
 		s, ok := d.nextStep()
 		if !ok {

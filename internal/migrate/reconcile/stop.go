@@ -18,6 +18,7 @@ func (s stop) Error() string { return s.Ended + ": " + s.Why }
 // abortRequested is the result of a pass that ends so that an abort can begin.
 const abortRequested = "abort asked for"
 
+// stopf returns the error that ends a run as stopped, with a formatted reason from which secrets are removed.
 func stopf(format string, args ...any) error {
 	return stop{Ended: EndedStopped, Why: redact.Text(fmt.Sprintf(format, args...))}
 }

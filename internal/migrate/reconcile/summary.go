@@ -48,7 +48,7 @@ type summary struct {
 	unfinished map[string]bool // replacements, by the IDs of their actions
 }
 
-// summarize reads the entries of a pass. [replay] has accepted them, so an unreadable detail is skipped.
+// summarize collects the replaced nodes and passed checks of a pass. It skips bad details: [replay] has accepted them.
 func summarize(f plan.File, pass Pass, entries []journal.Entry) summary {
 	sum := summary{passed: []PassedCheck{}, unfinished: map[string]bool{}}
 	current := false
@@ -57,13 +57,13 @@ func summarize(f plan.File, pass Pass, entries []journal.Entry) summary {
 			current = b.Pass == pass.Number
 		}
 		if i := slices.IndexFunc(pass.Steps, func(s plan.Planned) bool { return journal.StepKey(s) == e.Step }); current && i >= 0 {
-			sum.add(f.Problem, pass.Steps[i], e)
+			sum.addJournalEntry(f.Problem, pass.Steps[i], e)
 		}
 	}
 	return sum
 }
 
-func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
+func (sum *summary) addJournalEntry(p plan.Problem, s plan.Planned, e journal.Entry) {
 	var (
 		intent  journal.IntentDetail
 		check   journal.GateDetail
@@ -80,18 +80,18 @@ func (sum *summary) add(p plan.Problem, s plan.Planned, e journal.Entry) {
 		}
 	case done && sum.unfinished[e.Action]:
 		delete(sum.unfinished, e.Action)
-		sum.count(s, 1)
+		sum.addReplacedNodes(s, 1)
 	case done && e.Action == "" && decodeDetail(e, &outcome) == nil:
 		// Where the operator replaces the nodes, only the end of the step tells which are gone.
 		gone := slices.DeleteFunc(outcome.Terminated, func(m journal.Machine) bool { return !hasRole(p, m.Group, s.ID.Replaces()) })
 		if sum.counted == 0 {
-			sum.count(s, len(gone))
+			sum.addReplacedNodes(s, len(gone))
 		}
 		sum.counted = 0
 	}
 }
 
-func (sum *summary) count(s plan.Planned, n int) {
+func (sum *summary) addReplacedNodes(s plan.Planned, n int) {
 	sum.counted += n
 	if s.ID.Replaces() == cluster.RoleControlPlane {
 		sum.replaced.ControlPlane += n
@@ -109,7 +109,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 		started = "is unfinished"
 	}
 	lines := []string{
-		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, humanize.Count(d.stepCount(), "step"), s.Number, started),
+		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, humanize.Count(d.lastStepNumber(), "step"), s.Number, started),
 		summarize(d.Plan, pass, d.journal.Entries()).replaced.String() + " replaced so far",
 	}
 	var nodes, temporary []string
@@ -133,8 +133,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	return lines
 }
 
-// stepCount returns the number of the last step of the pass.
-func (d *driver) stepCount() int { return d.pos.pass.Steps[len(d.pos.pass.Steps)-1].Number }
+func (d *driver) lastStepNumber() int { return d.pos.pass.Steps[len(d.pos.pass.Steps)-1].Number }
 
 // unfinishedStepWarning says why a step should not stay unfinished for long; empty if it may.
 func unfinishedStepWarning(id plan.StepID) string {

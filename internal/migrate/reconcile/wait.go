@@ -18,7 +18,7 @@ func (d *driver) checkControl(ctx context.Context, s plan.Planned) error {
 	return err
 }
 
-// awaitControl is [driver.checkControl], and reports whether it had to wait.
+// awaitControl waits while the run is paused or s lacks approval. An abort, or a wait without Config.Wait, is a [stop].
 func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool, err error) {
 	waiting := "" // the reason last reported
 	for {
@@ -52,7 +52,7 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 	}
 }
 
-// announceWait journals what the run waits for, and reports that if the process is going to wait.
+// announceWait journals why the run waits, under the result ended. With Config.Wait it also prints how to continue.
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
 	note := approvalNote{NoteDetail: journal.NoteDetail{What: why}}
 	if adviser, ok := d.Executor.(ApprovalAdviser); ok && ended == EndedWaiting {
@@ -143,15 +143,14 @@ func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action
 		if err := d.checkControl(ctx, s); err != nil {
 			return err
 		}
-		if allPass(ctx, a.Gates) {
+		if allGatesPassNow(ctx, a.Gates) {
 			return nil
 		}
 	}
 	return context.Cause(ctx)
 }
 
-// allPass checks each gate once.
-func allPass(ctx context.Context, gates []Gate) bool {
+func allGatesPassNow(ctx context.Context, gates []Gate) bool {
 	return !slices.ContainsFunc(gates, func(g Gate) bool {
 		g.Within = 0
 		return g.Await(ctx).Verdict != journal.Pass

@@ -16,7 +16,7 @@ type Watcher struct {
 	journal *journal.Journal
 }
 
-// Read returns the run as it is now. One that has not begun has no entries.
+// Read fetches the watched run's latest journal and operator requests. A run that has not begun has no entries.
 func (w *Watcher) Read(ctx context.Context) (r Record, err error) {
 	r = Record{ID: RunID(w.Plan), Plan: w.Plan}
 	cluster := w.Plan.Problem.Cluster

@@ -50,8 +50,8 @@ func Text(text string) string {
 	})
 }
 
-// replaceValues replaces what follows the first group in each match. A harmless value is searched again, since it may be the
-// name of a secret, or contain one.
+// replaceValues redacts the value in each match of re, whose first group is the label before the value. A harmless
+// value is kept and searched again, since it may be the name of a secret, or contain one.
 func replaceValues(re *regexp.Regexp, text string) string {
 	var b strings.Builder
 	for {

@@ -20,7 +20,7 @@ var (
 // secretValues returns where a text has the values of secret keys. The parser finds them in every spelling, aliases included.
 // The search by pattern finds those in text that does not parse, in comments, and in files that a manifest embeds.
 func secretValues(text string) []span {
-	spans := parsedSecretValues(text)
+	spans := secretSpansFromParser(text)
 	for _, at := range secretKeyColon.FindAllStringIndex(text, -1) {
 		before := text[strings.LastIndexByte(text[:at[0]], '\n')+1 : at[0]]
 		if !strings.HasSuffix(before, ":") { // as in the ARN of a secret
@@ -49,7 +49,7 @@ func valueAt(text string, start, indent int, inFlow bool) span {
 	return span{start, end}
 }
 
-func parsedSecretValues(text string) (spans []span) {
+func secretSpansFromParser(text string) (spans []span) {
 	lines := lineOffsets(text)
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var doc yaml.Node

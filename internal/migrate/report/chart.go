@@ -32,7 +32,7 @@ func (m Migration) availabilityCharts(p *page.Page) {
 		p.Put("<p class=\"warn\">No probes are recorded.</p>\n")
 	} else {
 		p.Put("<figure>\n")
-		m.stepBand(p)
+		m.drawStepTimeline(p)
 		for _, paths := range m.byPath() {
 			name, figures := describePath(paths)
 			p.Put("<h3>%s <span>%s</span></h3>\n", name, figures)
@@ -40,7 +40,7 @@ func (m Migration) availabilityCharts(p *page.Page) {
 				m.pathRow(p, name, a)
 			}
 		}
-		m.drawAxis(p)
+		m.drawTimeAxis(p)
 		p.Put("<figcaption><span class=\"key ok\"></span>succeeded<span class=\"key no\"></span>failed (height shows the share)<span class=\"key off\"></span>not measured</figcaption>\n</figure>\n")
 		var rows [][]any
 		for _, a := range m.Availability {
@@ -53,28 +53,27 @@ func (m Migration) availabilityCharts(p *page.Page) {
 	}
 }
 
-// stepBand draws when each step took place.
-func (m Migration) stepBand(p *page.Page) {
-	span := m.span()
+func (m Migration) drawStepTimeline(p *page.Page) {
+	span := m.chartTimeRange()
 	p.Put("<div class=\"lane\"><span class=\"soft\">steps</span><div class=\"track\">")
 	for _, s := range m.Steps {
 		if s.Began.IsZero() {
 			continue
 		}
-		from := span.fraction(s.Began)
-		share := max(span.fraction(s.Ended)-from, .002)
+		from := span.elapsedFraction(s.Began)
+		share := max(span.elapsedFraction(s.Ended)-from, .002)
 		label := ""
 		if share > minLabelShare && s.Direction == journal.Forward {
 			label = fmt.Sprint(s.Number)
 		}
-		p.Put("<span style=\"left:%s%%;width:%s%%\" title=\"%s\">%s</span>", coord(100*from), coord(100*share), "step "+s.label()+": "+s.Title, label)
+		p.Put("<span style=\"left:%s%%;width:%s%%\" title=\"%s\">%s</span>", formatSVGCoordinate(100*from), formatSVGCoordinate(100*share), "step "+s.label()+": "+s.Title, label)
 	}
 	p.Put("</div></div>\n")
 }
 
-// pathRow draws one path from one probe source.
+// pathRow draws the chart row that shows over time whether one probe source reached the API by the path called name.
 func (m Migration) pathRow(p *page.Page, name string, a probe.Availability) {
-	span := m.span()
+	span := m.chartTimeRange()
 	label := fmt.Sprintf("%s from %s: %s sent, %s failed, longest gap %s", name, a.ProbeSource, humanize.Thousands(a.Sent), humanize.Thousands(a.Failed), FormatGap(a.Longest))
 	p.Put("<div class=\"lane\"><span>%s</span><div class=\"track\"><svg role=\"img\" aria-label=\"%s\" viewBox=\"0 0 %d %d\" preserveAspectRatio=\"none\">\n", a.ProbeSource, label, rowWidth, rowHeight)
 	for _, r := range barRuns(a) {
@@ -83,8 +82,7 @@ func (m Migration) pathRow(p *page.Page, name string, a probe.Availability) {
 	p.Put("</svg></div></div>\n")
 }
 
-// drawAxis draws the times below the rows.
-func (m Migration) drawAxis(p *page.Page) {
+func (m Migration) drawTimeAxis(p *page.Page) {
 	layout := time.TimeOnly
 	if m.Ended.Sub(m.Began) > 20*time.Hour {
 		layout = "02 Jan 15:04"
@@ -102,11 +100,11 @@ type span struct {
 	took  time.Duration
 }
 
-func (m Migration) span() span {
+func (m Migration) chartTimeRange() span {
 	return span{m.Began, max(m.Ended.Sub(m.Began), time.Second)}
 }
 
-func (s span) fraction(t time.Time) float64 {
+func (s span) elapsedFraction(t time.Time) float64 {
 	return min(max(float64(t.Sub(s.began))/float64(s.took), 0), 1)
 }
 
@@ -116,7 +114,7 @@ type barRun struct {
 	sent, failed int
 }
 
-// barRuns joins adjacent cells without failures, so that a quiet hour is one bar.
+// barRuns turns a probe timeline into chart bars. Adjacent intervals without failures are joined into one bar.
 func barRuns(a probe.Availability) (all []barRun) {
 	for _, c := range a.Timeline {
 		from := time.Unix(c.At, 0)
@@ -132,14 +130,14 @@ func barRuns(a probe.Availability) (all []barRun) {
 }
 
 func (r barRun) draw(p *page.Page, s span) {
-	x := s.fraction(r.from) * rowWidth
-	width := max(s.fraction(r.until)*rowWidth-x, 2)
+	x := s.elapsedFraction(r.from) * rowWidth
+	width := max(s.elapsedFraction(r.until)*rowWidth-x, 2)
 	height, fill := float64(okHeight), "var(--ok)"
 	if r.failed > 0 {
 		height, fill = okHeight+float64(r.failed)/float64(r.sent)*(rowHeight-okHeight-baseline), "var(--no)"
 	}
 	p.Put("<rect x=\"%s\" y=\"%s\" width=\"%s\" height=\"%s\" fill=\"%s\"><title>%s: %s sent, %s failed</title></rect>\n",
-		coord(x), coord(rowHeight-height-baseline), coord(width), coord(height), fill, formatClock(r.from), humanize.Thousands(r.sent), humanize.Thousands(r.failed))
+		formatSVGCoordinate(x), formatSVGCoordinate(rowHeight-height-baseline), formatSVGCoordinate(width), formatSVGCoordinate(height), fill, formatClock(r.from), humanize.Thousands(r.sent), humanize.Thousands(r.failed))
 }
 
-func coord(f float64) string { return fmt.Sprintf("%.2f", f) }
+func formatSVGCoordinate(f float64) string { return fmt.Sprintf("%.2f", f) }

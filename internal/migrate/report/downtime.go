@@ -74,7 +74,7 @@ func (d Downtime) measuredLines() (lines []string) {
 	return lines
 }
 
-func (m Migration) downtimeText(b *strings.Builder) {
+func (m Migration) writeDowntimeSection(b *strings.Builder) {
 	if len(m.Downtime) > 0 {
 		b.WriteString("\nAPI DOWNTIME\n")
 	}
@@ -86,7 +86,7 @@ func (m Migration) downtimeText(b *strings.Builder) {
 	}
 }
 
-func (m Migration) downtimeTable(p *page.Page) {
+func (m Migration) renderDowntimeTable(p *page.Page) {
 	if len(m.Downtime) == 0 {
 		return
 	}

@@ -23,7 +23,7 @@ func (m Migration) probeTotals() (sent, failed int, longest float64) {
 	return sent, failed, longest
 }
 
-// byPath groups the measurements, which are sorted by path.
+// byPath splits the availability measurements, which are sorted by path to the API, into one slice per path.
 func (m Migration) byPath() (split [][]probe.Availability) {
 	for i, a := range m.Availability {
 		if i == 0 || a.Path != m.Availability[i-1].Path {
@@ -127,8 +127,7 @@ func (m Migration) verdictLines() []string {
 	return lines
 }
 
-// stepStatus returns the status of a step in words.
-func (m Migration) stepStatus(s MigrationStep) string {
+func (m Migration) describeStepStatus(s MigrationStep) string {
 	switch {
 	case s.Status == StepNotBegun:
 		return "not started"
@@ -136,7 +135,7 @@ func (m Migration) stepStatus(s MigrationStep) string {
 		return "rolled back"
 	case s.Status == StepDone:
 		return s.Status
-	case m.State.Active() && s.Ended.Equal(m.lastStepEntry()):
+	case m.State.Active() && s.Ended.Equal(m.lastStepEntryTime()):
 		return "in progress"
 	case s.Status == StepStopped && m.State == journal.StateStopped:
 		return s.Status
@@ -144,12 +143,10 @@ func (m Migration) stepStatus(s MigrationStep) string {
 	return "unfinished"
 }
 
-// lastStepEntry returns the time of the last entry that belongs to a step.
-func (m Migration) lastStepEntry() time.Time {
+func (m Migration) lastStepEntryTime() time.Time {
 	return slices.MaxFunc(m.Steps, func(a, b MigrationStep) int { return a.Ended.Compare(b.Ended) }).Ended
 }
 
-// countGates counts the results of all gates, and those that passed.
 func (m Migration) countGates() (passed, all int) {
 	for _, s := range m.Steps {
 		p, n := s.countGates()
@@ -205,7 +202,6 @@ func (s MigrationStep) label() string {
 // key identifies the step in a journal's entries.
 func (s MigrationStep) key() string { return journal.StepKey(plan.Planned{Number: s.Number, ID: s.ID}) }
 
-// countGates counts the results of the step's gates, and those that passed.
 func (s MigrationStep) countGates() (passed, all int) {
 	answers := slices.Clone(s.Preconditions)
 	for _, a := range s.Actions {
@@ -219,7 +215,7 @@ func (s MigrationStep) countGates() (passed, all int) {
 	return passed, len(answers)
 }
 
-func (s MigrationStep) summary() string {
+func (s MigrationStep) describeDurationAndChecks() string {
 	parts := []string{}
 	if s.Took > 0 {
 		parts = append(parts, humanize.Duration(s.Took))
@@ -233,6 +229,7 @@ func (s MigrationStep) summary() string {
 	return strings.Join(parts, ", ")
 }
 
+// nodeNote returns the action's node in parentheses; empty if it has none or its description already names it.
 func (a MigrationAction) nodeNote() string {
 	if a.Node == "" || strings.Contains(a.What, a.Node) {
 		return ""
@@ -240,7 +237,7 @@ func (a MigrationAction) nodeNote() string {
 	return "(" + a.Node + ")"
 }
 
-func (a MigrationAction) summary() string {
+func (a MigrationAction) describeOutcome() string {
 	parts := []string{"no result recorded"}
 	if a.Result != "" {
 		parts[0] = DescribeResult(a.Result)
@@ -255,7 +252,7 @@ func (a MigrationAction) summary() string {
 	return strings.Join(parts, ", ")
 }
 
-func (r Run) endText() string {
+func (r Run) describeHowEnded() string {
 	switch {
 	case r.Result == "":
 		return "not recorded: it is still running, or was killed"
@@ -266,7 +263,6 @@ func (r Run) endText() string {
 	}
 }
 
-// describe returns the rollback as text.
 func (r Rollback) describe() string {
 	switch {
 	case r.WhyImpossible != "":
@@ -292,7 +288,7 @@ func (p Permission) statusText() string {
 	}
 }
 
-func (p Permission) summary() string {
+func (p Permission) describeCounts() string {
 	switch {
 	case p.AllowedBefore == nil && p.AllowedAfter == nil:
 		return fmt.Sprintf("its permissions were not recorded (digest %s before, %s now)", p.Before, p.After)
@@ -329,7 +325,7 @@ func FormatGap(ms float64) string {
 	return humanize.Duration(time.Duration(ms * float64(time.Millisecond)))
 }
 
-func formatLongest(sent int, ms float64) string {
+func formatLongestGap(sent int, ms float64) string {
 	if sent == 0 {
 		return "not measured"
 	}

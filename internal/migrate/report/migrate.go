@@ -28,7 +28,7 @@ func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
 	b.m.Replacements.Nodes = []Node{}
 	b.appendSteps(journal.Forward, f.StepsToRun())
 	for _, e := range entries {
-		if err := b.add(e); err != nil {
+		if err := b.addJournalEntry(e); err != nil {
 			return Migration{}, fmt.Errorf("journal entry %d (%s): %w", e.Seq, e.Kind, err)
 		}
 		if n := len(b.m.Runs); n > 0 {
@@ -48,7 +48,6 @@ func FromRecord(r reconcile.Record, l lock.State, now time.Time) (Migration, err
 	return m, err
 }
 
-// appendSteps appends steps to the report.
 func (b *builder) appendSteps(d journal.Direction, steps []plan.Planned) {
 	for _, s := range steps {
 		b.m.Steps = append(b.m.Steps, MigrationStep{Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepNotBegun, NeedsApproval: s.NeedsApproval, Irreversible: s.Irreversible, Actions: []MigrationAction{}})
@@ -71,7 +70,7 @@ type pathKey struct {
 	source, path string
 }
 
-func (b *builder) add(e journal.Entry) error {
+func (b *builder) addJournalEntry(e journal.Entry) error {
 	switch e.Kind {
 	case journal.Begun:
 		return decodeDetail(e, b.addBegun)
@@ -84,7 +83,7 @@ func (b *builder) add(e journal.Entry) error {
 	case journal.Note:
 		return decodeDetail(e, b.addNote)
 	case journal.Ended:
-		return decodeDetail(e, b.addEnded)
+		return decodeDetail(e, b.recordProcessEnd)
 	default:
 		return fmt.Errorf("unknown kind %q; read this journal with the version of muster that wrote it", e.Kind)
 	}
@@ -101,6 +100,7 @@ func decodeDetail[D any](e journal.Entry, take func(journal.Entry, D) error) err
 	return take(e, detail)
 }
 
+// addBegun adds the start of a process to the report, and the steps of the rollback or abort that it begins, if any.
 func (b *builder) addBegun(e journal.Entry, d journal.BegunDetail) error {
 	if d.Plan != b.file.ID {
 		return fmt.Errorf("it belongs to plan %.12s, not to plan %.12s", d.Plan, b.file.ID)
@@ -190,6 +190,7 @@ func (b *builder) updateAction(e journal.Entry) (*MigrationAction, *MigrationSte
 	return a, s, nil
 }
 
+// addIntent records in the report that a step, or an attempt at one of its actions, has started.
 func (b *builder) addIntent(e journal.Entry, d journal.IntentDetail) error {
 	if e.Action == "" {
 		_, err := b.updateStep(e)
@@ -296,6 +297,7 @@ func (b *builder) addGateResult(e journal.Entry, d journal.GateDetail) error {
 	return err
 }
 
+// addNote adds a journal note to the report: an instance's termination to its action, any other as an operator command.
 func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	if d.Instance != "" {
 		a, _, err := b.updateAction(e)
@@ -308,7 +310,7 @@ func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
 	return nil
 }
 
-func (b *builder) addEnded(e journal.Entry, d journal.EndedDetail) error {
+func (b *builder) recordProcessEnd(e journal.Entry, d journal.EndedDetail) error {
 	b.addAvailability(d.Availability)
 	if n := len(b.m.Runs); n > 0 {
 		b.m.Runs[n-1].Result, b.m.Runs[n-1].Why = e.Result, d.Why

@@ -388,7 +388,7 @@ func TestTheHTMLPageIsClosedToWhatItShows(t *testing.T) {
 		d := &journalWriter{t: t, by: s}
 		f := planned()
 		f.Problem.Cluster, f.ID = s, s
-		d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: s, Pass: 1, Direction: journal.Forward, MusterVersion: s, Unmeasured: []journal.Unmeasured{{s, s}}})
+		d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: s, Pass: 1, Direction: journal.Forward, MusterVersion: s, Unmeasured: []journal.Unmeasured{{ProbeSource: s, Why: s}}})
 		d.write(journal.Gate, roll, "", "pass", journal.GateDetail{Name: s, Reason: s})
 		d.write(journal.Intent, roll, "i-1", "", journal.IntentDetail{What: s, Group: s, Node: s, Replaces: 1})
 		d.write(journal.Gate, roll, "i-1", "fail", journal.GateDetail{Name: s, Reason: s})

@@ -15,16 +15,16 @@ func (m Migration) HTML() string {
 	m.renderHeader(&p)
 	p.Put("<main>\n")
 	m.availabilityCharts(&p)
-	m.downtimeTable(&p)
+	m.renderDowntimeTable(&p)
 	m.renderSteps(&p)
 	m.renderNodes(&p)
 	m.renderPermissions(&p)
 	m.renderTemporaryChanges(&p)
 	m.renderRollbacks(&p)
-	m.runsTable(&p)
+	m.renderProcessesAndRequests(&p)
 	p.Put("</main>\n<footer>Made from plan <code>%s</code> and a journal of %s. The SHA-256 of the last entry is <code>%s</code>. Times are UTC. "+
 		"If this report was signed, verify it with <code>muster report verify FILE --key PUBLIC-KEY</code>.</footer>\n",
-		m.Plan, m.Journal.describeSize(), m.Journal.Head)
+		m.Plan, m.Journal.describeEntryCount(), m.Journal.Head)
 	p.End()
 	return p.String()
 }
@@ -40,15 +40,15 @@ func (m Migration) renderHeader(p *page.Page) {
 		until = ", until " + m.Ago(last)
 	}
 	p.Figure("", fmt.Sprintf("%d of %d", m.countDoneSteps(), m.countPlannedSteps()), "steps done")
-	p.Figure(badIf(passed < gates), fmt.Sprintf("%s of %s", humanize.Thousands(passed), humanize.Thousands(gates)), "checks passed")
+	p.Figure(cssClassIfBad(passed < gates), fmt.Sprintf("%s of %s", humanize.Thousands(passed), humanize.Thousands(gates)), "checks passed")
 	p.Figure("", humanize.Thousands(m.Replacements.Total), "nodes replaced, "+m.describeReplacementsPerWorker())
-	p.Figure(badIf(failed > 0), humanize.Thousands(failed), fmt.Sprintf("of %s probes failed%s", humanize.Thousands(sent), until))
-	p.Figure("", formatLongest(sent, longest), "longest gap in API responses")
+	p.Figure(cssClassIfBad(failed > 0), humanize.Thousands(failed), fmt.Sprintf("of %s probes failed%s", humanize.Thousands(sent), until))
+	p.Figure("", formatLongestGap(sent, longest), "longest gap in API responses")
 	p.Figure("", humanize.Duration(m.Took), "in total, including waits")
 	p.Put("</dl>\n</header>\n")
 }
 
-func badIf(bad bool) string {
+func cssClassIfBad(bad bool) string {
 	if bad {
 		return "bad"
 	}

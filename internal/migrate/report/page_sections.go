@@ -37,7 +37,7 @@ func (m Migration) renderPermissions(p *page.Page) {
 		if r.Changed() {
 			open, class = " open=\"open\"", "wait"
 		}
-		p.Put("<details%s><summary> %s %s <span class=\"soft\">%s</span></summary><div class=\"body\">\n", open, r.Role, page.Tag(class, r.statusText()), r.summary())
+		p.Put("<details%s><summary> %s %s <span class=\"soft\">%s</span></summary><div class=\"body\">\n", open, r.Role, page.Tag(class, r.statusText()), r.describeCounts())
 		p.Lines("Removed", "minus", r.Dropped)
 		p.Lines("Added", "plus", r.Gained)
 		p.Lines("Allowed now", "", r.AllowedAfter)
@@ -91,11 +91,11 @@ func (m Migration) renderRollbacks(p *page.Page) {
 	p.Table([]string{"=after step", "=since", "rollback"}, rows)
 }
 
-func (m Migration) runsTable(p *page.Page) {
+func (m Migration) renderProcessesAndRequests(p *page.Page) {
 	p.Put("<h2>Processes</h2>\n")
 	var rows [][]any
 	for _, r := range m.Runs {
-		rows = append(rows, []any{r.Direction.Label(), r.By, formatTime(r.Began), humanize.Duration(r.Ended.Sub(r.Began)), r.endText(), fmt.Sprint(r.Token), r.MusterVersion})
+		rows = append(rows, []any{r.Direction.Label(), r.By, formatTime(r.Began), humanize.Duration(r.Ended.Sub(r.Began)), r.describeHowEnded(), fmt.Sprint(r.Token), r.MusterVersion})
 	}
 	p.Table([]string{"=direction", "~by", "=started", ">duration", "result", ">lock token", "~muster"}, rows)
 	if len(m.Commands) > 0 {

@@ -13,12 +13,12 @@ import (
 func (m Migration) renderSteps(p *page.Page) {
 	p.Put("<h2>Steps</h2>\n<ol class=\"steps\">\n")
 	for _, s := range m.Steps {
-		open, status := page.Markup(""), m.stepStatus(s)
+		open, status := page.Markup(""), m.describeStepStatus(s)
 		if s.Status == StepStopped || s.Status == StepUnderWay {
 			open = " open=\"open\""
 		}
 		p.Put("<li><details%s><summary><span class=\"num\">%s</span><span>%s%s</span>%s<span class=\"soft\">%s</span></summary>\n<div class=\"body\">\n",
-			open, s.label(), s.Title, s.tags(), page.Tag(statusClass(status), status), s.summary())
+			open, s.label(), s.Title, s.tags(), page.Tag(statusCSSClass(status), status), s.describeDurationAndChecks())
 		if s.Why != "" {
 			p.Put("<p>%s</p>\n", s.Why)
 		}
@@ -26,7 +26,7 @@ func (m Migration) renderSteps(p *page.Page) {
 			p.Put("<p class=\"soft\">%s to %s, by %s.</p>\n", formatTime(s.Began), formatClock(s.Ended), strings.Join(s.By, ", "))
 		}
 		m.renderCommands(p, s)
-		gateTable(p, "precondition", s.Preconditions)
+		renderGateTable(p, "precondition", s.Preconditions)
 		for _, a := range s.Actions {
 			a.render(p)
 		}
@@ -35,7 +35,7 @@ func (m Migration) renderSteps(p *page.Page) {
 	p.Put("</ol>\n")
 }
 
-// tags renders the tags of a step.
+// tags renders the HTML badges that mark a step as needing approval or as having no rollback.
 func (s MigrationStep) tags() page.Markup {
 	all := page.Markup("")
 	if s.NeedsApproval {
@@ -47,7 +47,7 @@ func (s MigrationStep) tags() page.Markup {
 	return all
 }
 
-// renderCommands renders the operator's commands at a step.
+// renderCommands renders the approvals, pauses and aborts recorded at a step, each with its time and author.
 func (m Migration) renderCommands(p *page.Page, s MigrationStep) {
 	for _, r := range m.Commands {
 		if r.Direction == s.Direction && r.Step == s.key() {
@@ -57,11 +57,11 @@ func (m Migration) renderCommands(p *page.Page, s MigrationStep) {
 }
 
 func (a MigrationAction) render(p *page.Page) {
-	p.Put("<div class=\"act\"><h3>%s</h3>\n<p class=\"soft\">%s</p>\n", strings.TrimSpace(a.What+" "+a.nodeNote()), a.summary())
+	p.Put("<div class=\"act\"><h3>%s</h3>\n<p class=\"soft\">%s</p>\n", strings.TrimSpace(a.What+" "+a.nodeNote()), a.describeOutcome())
 	if a.Error != "" {
 		p.Put("<p class=\"bad\">%s</p>\n", a.Error)
 	}
-	gateTable(p, "check", a.Gates)
+	renderGateTable(p, "check", a.Gates)
 	if a.Evidence != "" {
 		p.Put("<pre>%s</pre>\n", a.Evidence)
 	}
@@ -71,8 +71,7 @@ func (a MigrationAction) render(p *page.Page) {
 	p.Put("</div>\n")
 }
 
-// gateTable renders a table of gates with their evidence.
-func gateTable(p *page.Page, head string, all []GateResult) {
+func renderGateTable(p *page.Page, head string, all []GateResult) {
 	var rows [][]any
 	for _, g := range all {
 		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, humanize.Duration(g.Took), formatClock(g.At)})
@@ -80,7 +79,7 @@ func gateTable(p *page.Page, head string, all []GateResult) {
 	p.Table([]string{"result", head, "evidence", ">took", ">at"}, rows)
 }
 
-func statusClass(status string) string {
+func statusCSSClass(status string) string {
 	switch status {
 	case StepDone:
 		return "done"

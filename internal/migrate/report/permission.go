@@ -30,7 +30,6 @@ func comparePermissions(before, after []plan.Fact) []Permission {
 	return all
 }
 
-// subtract returns lines without those among others.
 func subtract(lines, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return slices.Contains(others, l) })
 }

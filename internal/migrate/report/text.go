@@ -18,14 +18,14 @@ func (m Migration) Text() string {
 	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.describeReplacements(), m.DescribeProbes())
 	tab := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, s := range m.Steps {
-		short := s.summary()
+		short := s.describeDurationAndChecks()
 		if s.Status == StepNotBegun && s.NeedsApproval {
 			short = "needs approval"
 		}
 		if short != "" {
 			short = " (" + short + ")"
 		}
-		fmt.Fprintf(tab, "  %s\t%s\t%s%s\n", s.label(), m.stepStatus(s), s.Title, short)
+		fmt.Fprintf(tab, "  %s\t%s\t%s%s\n", s.label(), m.describeStepStatus(s), s.Title, short)
 	}
 	tab.Flush()
 	m.writeProblems(&b)
@@ -43,12 +43,12 @@ func (m Migration) Text() string {
 	for _, u := range m.Unmeasured {
 		fmt.Fprintf(&b, "  not measured from %s: %s\n", u.ProbeSource, u.Why)
 	}
-	m.downtimeText(&b)
+	m.writeDowntimeSection(&b)
 	m.writePermissionChanges(&b)
 	if n := len(m.Rollback); n > 0 {
 		fmt.Fprintf(&b, "\nROLLBACK after step %d\n  %s\n", m.Rollback[n-1].After, strings.ReplaceAll(m.Rollback[n-1].describe(), "; ", "\n  "))
 	}
-	fmt.Fprintf(&b, "\njournal: %s, last hash %.12s; plan %.12s\n", m.Journal.describeSize(), m.Journal.Head, m.Plan)
+	fmt.Fprintf(&b, "\njournal: %s, last hash %.12s; plan %.12s\n", m.Journal.describeEntryCount(), m.Journal.Head, m.Plan)
 	return strings.Map(func(r rune) rune {
 		if unicode.IsControl(r) && r != '\n' {
 			return -1
@@ -63,7 +63,7 @@ func (m Migration) writePermissionChanges(b *strings.Builder) {
 		b.WriteString("\nPERMISSIONS\n")
 	}
 	for _, p := range m.Permissions {
-		fmt.Fprintf(b, "  %s  %s: %s\n", p.Role, p.statusText(), p.summary())
+		fmt.Fprintf(b, "  %s  %s: %s\n", p.Role, p.statusText(), p.describeCounts())
 		for _, l := range p.Dropped {
 			fmt.Fprintf(b, "    - %s\n", l)
 		}
@@ -100,7 +100,7 @@ func (m Migration) writeProblems(b *strings.Builder) {
 	}
 }
 
-func (j JournalRef) describeSize() string {
+func (j JournalRef) describeEntryCount() string {
 	if j.Entries == 1 {
 		return "1 entry"
 	}

@@ -38,7 +38,7 @@ type instanceHistory struct {
 	successor bool
 }
 
-// hasBegun reports whether an action is in progress or has succeeded.
+// hasBegun reports whether the operation v, such as a drain, is in progress on the instance or has succeeded.
 func (r *instanceHistory) hasBegun(v verb) bool { return r.running == v || r.hasDone(v) }
 
 func (r *instanceHistory) hasDone(v verb) bool { return !r.done[v].IsZero() }
@@ -50,6 +50,7 @@ type replacement struct {
 	began time.Time
 }
 
+// newHistory returns a rolling update's memory between snapshots, with the replacements left by an earlier process.
 func newHistory(now time.Time, unfinished []Replacement) *history {
 	h := &history{
 		instances: map[string]*instanceHistory{}, tainting: map[string]bool{}, tainted: map[string]bool{}, outdatedInARow: map[string]int{},
@@ -61,7 +62,7 @@ func newHistory(now time.Time, unfinished []Replacement) *history {
 	return h
 }
 
-// observe adds a snapshot.
+// observe updates each instance's health record from a snapshot, and notes when the cluster last failed validation.
 func (h *history) observe(s Snapshot, o Options) {
 	if s.Unknown != "" || len(s.Failures) > 0 || s.Etcd != "" {
 		h.failed = s.Time
@@ -71,7 +72,7 @@ func (h *history) observe(s Snapshot, o Options) {
 	}
 	for _, g := range s.Groups {
 		for _, i := range g.Instances {
-			h.recordOf(g, i, s.Time, o).observe(i, s.Time, o)
+			h.recordOf(g, i, s.Time, o).updateHealthTimes(i, s.Time, o)
 		}
 	}
 	h.observed = true
@@ -98,7 +99,7 @@ func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *insta
 	return r
 }
 
-func (r *instanceHistory) observe(i Instance, now time.Time, o Options) {
+func (r *instanceHistory) updateHealthTimes(i Instance, now time.Time, o Options) {
 	r.registered = r.registered || i.Node != nil
 	switch {
 	case i.Warm:
@@ -126,7 +127,6 @@ func (r *instanceHistory) isOverdue(now time.Time, o Options) bool {
 	return r.healthySince.IsZero() && !r.failingSince.IsZero() && now.Sub(r.failingSince) >= o.JoinTimeout
 }
 
-// findReplacement returns the replacement of an instance; nil if none has begun.
 func (h *history) findReplacement(id string) *replacement {
 	if at := slices.IndexFunc(h.replacements, func(r *replacement) bool { return r.ID == id }); at >= 0 {
 		return h.replacements[at]
@@ -134,7 +134,7 @@ func (h *history) findReplacement(id string) *replacement {
 	return nil
 }
 
-// startsReplacement reports whether an action is this process's first of a replacement.
+// startsReplacement reports whether a is this process's first action on an outdated instance outside the warm pool.
 func (h *history) startsReplacement(a action) bool {
 	r := h.findReplacement(a.instance.ID)
 	return a.instance.Outdated && !a.instance.Warm && (r == nil || r.began.IsZero())

@@ -54,14 +54,14 @@ func decideNext(v *view) decision {
 	if finished := v.finishedReplacements(len(blockers) > 0); len(finished) > 0 {
 		return decision{finished: finished}
 	}
-	if actions := newScheduler(v, len(blockers) > 0).schedule(); len(actions) > 0 {
+	if actions := newScheduler(v, len(blockers) > 0).chooseNextActions(); len(actions) > 0 {
 		return decision{actions: actions}
 	}
 	pending := v.pendingFailures(blockers)
 	switch {
 	case idle && len(blockers) == 0 && !slices.ContainsFunc(v.groups, v.hasWork):
 		return decision{done: true}
-	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinishedCount() > 0 }):
+	case idle && v.Pause && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.rolled && g.unfinishedReplacementCount() > 0 }):
 		return decision{paused: true}
 	case stalled && len(pending) == 0:
 		return decision{stop: fmt.Sprintf("no replacement has advanced for %s; a new node may be alternating between Ready and NotReady", humanize.Duration(v.JoinTimeout))}
@@ -82,7 +82,7 @@ func (v *view) finishedReplacements(blocked bool) (all []*replacement) {
 			old := v.history.instances[r.ID]
 			return old != nil && old.running != ""
 		})
-		n := min(len(gone), g.unfinishedCount()-g.awayCount())
+		n := min(len(gone), g.unfinishedReplacementCount()-g.awayCount())
 		all = append(all, gone[:max(n, 0)]...)
 	}
 	return all
@@ -99,16 +99,17 @@ type scheduler struct {
 	terminating bool // a termination is in progress
 }
 
+// newScheduler prepares to choose a rolling update's next actions. blocked means that no working node may be removed.
 func newScheduler(v *view, blocked bool) *scheduler {
 	s := &scheduler{view: v, blocked: blocked, freeDrains: v.total}
 	newNodes, away := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {
-			newNodes += g.newNodeCount()
+			newNodes += g.availableNewNodeCount()
 			s.freeDrains -= g.countStatus(leaving)
 		}
 		if v.hasWork(g) {
-			away += max(g.awayCount(), g.unfinishedCount())
+			away += max(g.awayCount(), g.unfinishedReplacementCount())
 		}
 	}
 	s.free = limit.Batch(newNodes, v.total) - away
@@ -118,7 +119,7 @@ func newScheduler(v *view, blocked bool) *scheduler {
 	return s
 }
 
-func (s *scheduler) schedule() []action {
+func (s *scheduler) chooseNextActions() []action {
 	var groups []*groupScheduler
 	for _, g := range s.groups {
 		if g.rolled {

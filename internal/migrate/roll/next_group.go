@@ -21,13 +21,14 @@ type groupScheduler struct {
 	unmatched  int
 }
 
+// newGroupScheduler prepares to choose one group's next actions, by computing its free surge and spare capacity.
 func newGroupScheduler(all *scheduler, g *groupView) *groupScheduler {
 	s := &groupScheduler{groupView: g, all: all}
-	s.free = limit.Batch(g.newNodeCount(), g.budget.Total()) - max(g.awayCount(), g.unfinishedCount())
+	s.free = limit.Batch(g.availableNewNodeCount(), g.budget.Total()) - max(g.awayCount(), g.unfinishedReplacementCount())
 	s.freeSurge = g.budget.Surge - g.count(func(i *instanceView) bool { return i.inProgress() && i.isDetached() })
 	s.spare = g.countStatus(available) - g.Desired
 	// A group that can surge loses no capacity before a new node has shown that the launch template works.
-	if g.budget.Surge == 0 || g.newNodeCount() > 0 {
+	if g.budget.Surge == 0 || g.availableNewNodeCount() > 0 {
 		s.spare += g.budget.Unavailable
 	}
 	for _, i := range g.instances {
@@ -117,9 +118,9 @@ func (s *groupScheduler) continueReplacements() {
 	}
 }
 
-// blocksReplacement reports whether a replacement in progress waits for the capacity that a disposable instance without
-// a Node fails to provide. That instance is replaced regardless of the limit, since no slot would ever become free for
-// it.
+// blocksReplacement reports whether i is an outdated worker that is stopped or broken and has no Node, while a
+// replacement in progress waits for the capacity that i fails to provide. That instance is replaced regardless of the
+// limit, since no slot would ever become free for it.
 func (s *groupScheduler) blocksReplacement(i *instanceView) bool {
 	return i.status == disposable && i.Node == nil && !s.ControlPlane && s.spare <= 0 &&
 		s.count(func(o *instanceView) bool { return o.inProgress() && o.status == available }) > 0

@@ -38,12 +38,13 @@ func (p *replacementTimer) add(began, ended time.Time) {
 	}
 }
 
+// progress counts the replaced and total nodes of a rolling update, and estimates the time left from the average.
 func (p *replacementTimer) progress(v *view) Progress {
 	var progress Progress
 	left, width := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {
-			progress.Done += max(min(g.newNodeCount(), g.Desired-g.outdatedCount()), 0)
+			progress.Done += max(min(g.availableNewNodeCount(), g.Desired-g.outdatedCount()), 0)
 			progress.Total += g.Desired
 			left += g.outdatedCount()
 			width += min(g.budget.Total(), g.outdatedCount())

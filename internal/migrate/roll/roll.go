@@ -38,7 +38,7 @@ type result struct {
 	err error
 }
 
-// New returns a roll. It makes no API calls.
+// New returns a rolling update of outdated instances, which [Roll.Run] starts or resumes. It makes no API calls.
 func New(c Config) *Roll {
 	return &Roll{Config: c, history: newHistory(time.Now(), c.Journal.Unfinished), results: make(chan result)}
 }
@@ -110,7 +110,7 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 	}
 }
 
-// observe takes a snapshot and adds it to the history.
+// observe takes a snapshot of the cluster, adds it to the history, and returns it with each instance's status.
 func (r *Roll) observe(ctx context.Context) *view {
 	began := time.Now()
 	s, err := r.Cluster.Observe(ctx)
@@ -156,7 +156,7 @@ func (r *Roll) awaitNextObservation(ctx context.Context, v *view) error {
 	}
 }
 
-// startAction announces an action, and performs it in a goroutine that ends by sending to r.results.
+// startAction announces a, and runs it in a goroutine that sends to r.results. Canceling waits ends actions that wait.
 func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 	if err := r.Supervisor.CheckLock(ctx); err != nil {
 		return err
@@ -216,7 +216,6 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 	return fmt.Errorf("unknown action %q", a.verb)
 }
 
-// setTaints changes the taints of nodes, and stops at the first error.
 func (r *Roll) setTaints(ctx context.Context, nodes []string, tainted bool) error {
 	for _, node := range nodes {
 		if err := r.Cluster.Taint(ctx, node, tainted); err != nil {

@@ -60,7 +60,7 @@ func (v *view) blockers() []Failure {
 	failures := slices.Concat(v.Failures, v.etcdFailures())
 	for _, g := range v.groups {
 		// The roll is the cause of as many missing instances as it has unfinished replacements.
-		if (g.ControlPlane || v.hasWork(g)) && g.missingCount() > g.unfinishedCount() {
+		if (g.ControlPlane || v.hasWork(g)) && g.missingCount() > g.unfinishedReplacementCount() {
 			failures = append(failures, g.shortageFailure())
 		}
 		for _, i := range v.relevantInstances(g) {
@@ -114,7 +114,7 @@ func (v *view) pendingFailures(blockers []Failure) []Failure {
 		if !v.hasWork(g) && !g.ControlPlane {
 			continue
 		}
-		if g.missingCount() > 0 && g.missingCount() <= g.unfinishedCount() {
+		if g.missingCount() > 0 && g.missingCount() <= g.unfinishedReplacementCount() {
 			failures = append(failures, g.shortageFailure())
 		}
 		for _, i := range g.instances {

@@ -30,7 +30,7 @@ type instanceView struct {
 	status status
 }
 
-// isDetached is also true while the cloud does not show the detachment yet.
+// isDetached reports whether the instance is detached from its group, or this process has begun to detach it.
 func (i *instanceView) isDetached() bool { return i.Detached || i.hasBegun(detach) }
 
 // inProgress reports whether the instance's replacement has begun.
@@ -64,8 +64,7 @@ func (g *groupView) countStatus(s status) int {
 	return g.count(func(i *instanceView) bool { return i.status == s })
 }
 
-// newNodeCount counts the up-to-date nodes that are available.
-func (g *groupView) newNodeCount() int {
+func (g *groupView) availableNewNodeCount() int {
 	return g.count(func(i *instanceView) bool { return !i.Outdated && i.status == available })
 }
 
@@ -73,8 +72,8 @@ func (g *groupView) outdatedCount() int {
 	return g.count(func(i *instanceView) bool { return i.Outdated && i.status != terminated })
 }
 
-// awayCount counts the nodes that are away for any reason: those being replaced, or the slots that no available node
-// fills. A disposable instance keeps its slot until its own replacement begins.
+// awayCount counts the nodes that the group lacks for any reason: those being replaced, or the slots that no available
+// node fills. An outdated instance that is stopped or broken keeps its slot until its own replacement begins.
 func (g *groupView) awayCount() int {
 	filled := g.count(func(i *instanceView) bool {
 		return (i.status == available || i.status == disposable) && !i.inProgress()
@@ -82,8 +81,7 @@ func (g *groupView) awayCount() int {
 	return max(g.Desired-filled, g.count((*instanceView).inProgress))
 }
 
-// unfinishedCount counts the replacements that have begun.
-func (g *groupView) unfinishedCount() int {
+func (g *groupView) unfinishedReplacementCount() int {
 	return len(g.gone) + g.countStatus(terminated) + g.count((*instanceView).inProgress)
 }
 
@@ -99,6 +97,7 @@ type view struct {
 	knowsNodes bool
 }
 
+// newView combines a snapshot with the rolling update's history into each instance's status and each group's limits.
 func newView(s Snapshot, h *history, o Options) *view {
 	v := &view{Snapshot: s, Options: o, history: h}
 	byName := make(map[string]*groupView, len(s.Groups))
@@ -184,9 +183,9 @@ func (v *view) resolveLimits() {
 
 // hasWork reports whether the roll has something to begin or to finish in a group.
 func (v *view) hasWork(g *groupView) bool {
-	return g.rolled && (v.needsMoreReplacements(g) || g.unfinishedCount() > 0 || len(g.warm) > 0)
+	return g.rolled && (v.needsMoreReplacements(g) || g.unfinishedReplacementCount() > 0 || len(g.warm) > 0)
 }
 
 func (v *view) needsMoreReplacements(g *groupView) bool {
-	return g.rolled && g.outdatedCount() > 0 && (!v.Canary || g.newNodeCount() == 0)
+	return g.rolled && g.outdatedCount() > 0 && (!v.Canary || g.availableNewNodeCount() == 0)
 }

@@ -52,11 +52,11 @@ type Current struct {
 	Manifest []byte
 }
 
-// Of returns the changes of all steps of a plan.
+// Of returns the edits that a whole plan makes to the cluster spec and the instance group specs.
 func Of(pl plan.Plan, now Current) (Changes, error) { return AfterRollback(pl, len(pl.Steps), now) }
 
-// AfterRollback returns the changes of the first steps of a plan, which are kept, and the reverse of the other steps' changes.
-// No rollback removes a load balancer.
+// AfterRollback returns the spec edits that stand after a rollback: those of the plan's first kept steps, and the
+// reverse of the other steps' edits. No rollback removes a load balancer.
 func AfterRollback(pl plan.Plan, kept int, now Current) (Changes, error) {
 	c := collector{Changes: Changes{Cluster: pl.Problem.Cluster}, problem: pl.Problem, now: now}
 	for i, s := range pl.Steps {
@@ -64,7 +64,7 @@ func AfterRollback(pl plan.Plan, kept int, now Current) (Changes, error) {
 		if i >= kept && (!id.CreatesLoadBalancer() || !c.hasNewBalancer()) {
 			id = s.Undo
 		}
-		if err := c.addEdit(id.SpecEdit()); err != nil {
+		if err := c.collectChangesOfEdit(id.SpecEdit()); err != nil {
 			return Changes{}, fmt.Errorf("spec changes of step %s: %w", id, err)
 		}
 	}
@@ -97,12 +97,12 @@ type collector struct {
 	now     Current
 }
 
-func (c *collector) addEdit(edit plan.SpecEdit) error {
+func (c *collector) collectChangesOfEdit(edit plan.SpecEdit) error {
 	switch edit {
 	case plan.SpecEdit{Part: plan.SpecDNSMode}:
-		c.setField(dnsType, string(cluster.DNSNone))
+		c.setClusterField(dnsType, string(cluster.DNSNone))
 	case plan.SpecEdit{Part: plan.SpecDNSMode, Reverts: true}:
-		c.setField(dnsType, string(cluster.DNSPrivate))
+		c.setClusterField(dnsType, string(cluster.DNSPrivate))
 	case plan.SpecEdit{Part: plan.SpecLoadBalancer}:
 		c.addBalancer()
 	case plan.SpecEdit{Part: plan.SpecBoothook}:
@@ -122,7 +122,7 @@ func (c *collector) addEdit(edit plan.SpecEdit) error {
 	return nil
 }
 
-// object returns the change to an instance group, or to the cluster. The pointer is valid until the next call.
+// object finds or adds the change to an instance group, or to the cluster for "". It is valid until the next call.
 func (c *collector) object(group string) *Object {
 	i := slices.IndexFunc(c.Objects, func(o Object) bool { return o.Group == group })
 	if i < 0 {
@@ -131,7 +131,7 @@ func (c *collector) object(group string) *Object {
 	return &c.Objects[i]
 }
 
-func (c *collector) setField(path, value string) {
+func (c *collector) setClusterField(path, value string) {
 	o := c.object("")
 	o.Set = append(o.Set, Field{path, value})
 }
@@ -147,18 +147,18 @@ func (c *collector) hasNewBalancer() bool {
 	return lb != nil && (c.now.Spec.Cloud != cluster.AWS || lb.Class == cluster.LoadBalancerNetwork)
 }
 
-// addBalancer adds the edit of make-balancer, which the operator makes and may vary.
+// addBalancer adds the API load balancer fields of the step make-balancer, which the operator sets and may vary.
 func (c *collector) addBalancer() {
 	kind := cluster.LoadBalancerPublic
 	if lb := c.now.Spec.API.LoadBalancer; lb != nil && lb.Type != "" {
 		kind = lb.Type
 	}
 	if !slices.ContainsFunc(c.problem.Starts, func(s plan.Start) bool { return s.State.ClassicLBExists }) {
-		c.setField(loadBalancerType, string(kind))
+		c.setClusterField(loadBalancerType, string(kind))
 	}
 	switch c.now.Spec.Cloud {
 	case cluster.AWS:
-		c.setField(loadBalancerClass, string(cluster.LoadBalancerNetwork))
+		c.setClusterField(loadBalancerClass, string(cluster.LoadBalancerNetwork))
 	case cluster.OpenStack:
 		c.Pending = append(c.Pending, "spec.cloudConfig.openstack.loadbalancer, as you set it in step "+string(plan.StepMakeBalancer))
 	}
@@ -172,7 +172,7 @@ func (c *collector) addAgent() error {
 	}
 	found := false
 	for _, object := range objects {
-		for _, e := range slices.Concat(workerEntries(), kopshook.FloatingIPOwnerEntries()) {
+		for _, e := range slices.Concat(agentAndBoothookEntries(), kopshook.FloatingIPOwnerEntries()) {
 			if e, err = e.Find(object.data); err != nil {
 				return err
 			}
@@ -197,13 +197,13 @@ func (c *collector) removeAgent() {
 	for _, g := range c.now.Spec.Groups {
 		switch {
 		case g.Role == cluster.RoleNode:
-			c.removeEntries(g.Name, workerEntries()...)
+			c.removeEntries(g.Name, agentAndBoothookEntries()...)
 		case g.Role == cluster.RoleControlPlane && c.problem.ManagesFloatingIPs():
 			c.removeEntries(g.Name, kopshook.FloatingIPOwnerEntries()...)
 		}
 	}
 }
 
-func workerEntries() []kopshook.Entry {
+func agentAndBoothookEntries() []kopshook.Entry {
 	return append(kopshook.AgentEntries(), kopshook.BoothookEntry())
 }

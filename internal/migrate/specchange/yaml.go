@@ -45,6 +45,7 @@ func (c Changes) merged() (all []mergedObject) {
 	return all
 }
 
+// pendingComments returns a "# Not shown" comment line for each spec change whose content is not known.
 func (c Changes) pendingComments() string {
 	var b strings.Builder
 	for _, text := range c.Pending {
@@ -89,7 +90,6 @@ func (o mergedObject) yaml(clusterName string) (string, error) {
 	return b.String(), err
 }
 
-// ensureNestedMap returns the map at a path of keys, and creates it if necessary.
 func ensureNestedMap(m map[string]any, keys ...string) map[string]any {
 	for _, key := range keys {
 		child, ok := m[key].(map[string]any)

@@ -61,7 +61,7 @@ type signed struct {
 	Digest    []byte
 }
 
-func (e envelope) message(digest []byte) []byte {
+func (e envelope) dataToSign(digest []byte) []byte {
 	return append([]byte(magic), ssh.Marshal(signed{e.Namespace, e.Reserved, e.Hash, digest})...)
 }
 
@@ -77,7 +77,7 @@ func Sign(key ssh.Signer, namespace string, message []byte) ([]byte, error) {
 	}
 	e := envelope{Version: version, PublicKey: key.PublicKey().Marshal(), Namespace: namespace, Hash: "sha512"}
 	digest := sha512.Sum512(message)
-	sig, err := signer.SignWithAlgorithm(rand.Reader, e.message(digest[:]), algorithm)
+	sig, err := signer.SignWithAlgorithm(rand.Reader, e.dataToSign(digest[:]), algorithm)
 	if err != nil {
 		return nil, fmt.Errorf("sign with %s: %w", ssh.FingerprintSHA256(key.PublicKey()), err)
 	}
@@ -146,7 +146,7 @@ func Verify(namespace string, message, armored []byte) (ssh.PublicKey, error) {
 	if sig.Format != want && (key.Type() != ssh.KeyAlgoRSA || sig.Format != ssh.KeyAlgoRSASHA256) {
 		return nil, fmt.Errorf("%w: algorithm %s does not match the key type %s", ErrBad, humanize.Short(sig.Format), key.Type())
 	}
-	if err := key.Verify(e.message(digest), sig); err != nil {
+	if err := key.Verify(e.dataToSign(digest), sig); err != nil {
 		return nil, fmt.Errorf("%w: the file has changed, or the signature is of another file", ErrBad)
 	}
 	return key, nil

@@ -34,8 +34,8 @@ func expandBootConfig(script []byte) string {
 	return string(replaceGroup(script, m, []byte("\n"+boot)))
 }
 
-// Write writes changes. None is written if a file is no longer what it was when it was
-// read.
+// Write replaces files in kOps's Terraform output with their new contents. It writes none if any of them has changed
+// since it was read.
 func (d *Dir) Write(changes []Change) error {
 	for _, c := range changes {
 		path := d.FilePath(c.Name)

@@ -46,7 +46,7 @@ func (d *Dir) Check(p *SavedPlan, s Step) (Result, error) {
 	}
 	c.Problems = append(c.Problems, problems...)
 	if p.Errored {
-		c.report(problemf(Errored, "", "terraform plan failed, so the saved plan is incomplete"))
+		c.addProblemOnce(problemf(Errored, "", "terraform plan failed, so the saved plan is incomplete"))
 	}
 	for _, change := range p.ResourceChanges {
 		if change.Mode == "managed" {
@@ -69,6 +69,7 @@ type checker struct {
 	covered   map[*resource]bool // what the saved plan includes
 }
 
+// newChecker returns a checker of saved Terraform plans, which knows the resources that step s is allowed to change.
 func (d *Dir) newChecker(s Step) (*checker, error) {
 	st, err := d.assignStages()
 	if err != nil {
@@ -85,13 +86,13 @@ func (d *Dir) newChecker(s Step) (*checker, error) {
 	for _, r := range c.selected {
 		c.allowed[r] = true
 	}
-	if s.isRestore() { // the old files have other values for what later steps have changed
+	if s.restoresOldConfiguration() { // the old files have other values for what later steps have changed
 		maps.Copy(c.allowed, withDependencies(c.selected))
 	}
 	return c, nil
 }
 
-func (c *checker) report(p Problem) {
+func (c *checker) addProblemOnce(p Problem) {
 	if !slices.Contains(c.Problems, p) {
 		c.Problems = append(c.Problems, p)
 	}
@@ -148,16 +149,16 @@ func (c *checker) isExpectedDeletion(change plannedChange) bool {
 		return false
 	}
 	if argument := keyArgument(change.Type); argument != "" {
-		key, _ := change.Change.Before.text(argument)
+		key, _ := change.Change.Before.stringValue(argument)
 		_, path, _ := strings.Cut(key, c.step.Problem.Cluster+"/")
 		return c.step.ID == c.step.finalStep() && !c.isRenamed(change) && (strings.HasPrefix(path, "addons/") || strings.HasPrefix(path, "manifests/"))
 	}
 	return c.dir.ownsDeletion(c.step, change.Address, change.Type+"."+change.Name)
 }
 
-// isRenamed reports whether another resource of the files has the key of an object.
+// isRenamed reports whether a generated resource has the path of the state store object that change had before.
 func (c *checker) isRenamed(change plannedChange) bool {
-	key, _ := change.Change.Before.text(keyArgument(change.Type))
+	key, _ := change.Change.Before.stringValue(keyArgument(change.Type))
 	return key != "" && slices.ContainsFunc(c.dir.resources, func(r *resource) bool { return r.key == key })
 }
 
@@ -173,7 +174,7 @@ func (c *checker) isDrift(r *resource, action string) bool {
 func (c *checker) wrongStepReason(r *resource) (Code, string) {
 	owner := c.step.owningStep(c.stages, r)
 	switch at, now := slices.Index(c.step.Plan, owner), slices.Index(c.step.Plan, c.step.ID); {
-	case c.step.isRestore():
+	case c.step.restoresOldConfiguration():
 		return LaterStep, "is not part of step " + string(c.step.ID)
 	case owner == "":
 		return LaterStep, "is to be applied after the migration"
@@ -185,18 +186,18 @@ func (c *checker) wrongStepReason(r *resource) (Code, string) {
 
 // compareContents finds a saved plan that was made before the files were generated or patched.
 func (c *checker) compareContents(r *resource, change plannedChange) {
-	content, isObject := change.Change.After.text("content")
+	content, isObject := change.Change.After.stringValue("content")
 	if file := r.files["content"]; isObject && file != "" && norm.NFC.String(string(c.dir.files[file])) != content { // as Terraform does with all text
 		c.reportStale(change, file)
 	}
-	userData, isTemplate := change.Change.After.text("user_data")
+	userData, isTemplate := change.Change.After.stringValue("user_data")
 	file := r.files["user_data"]
 	if !isTemplate || r.typ != "aws_launch_template" || file == "" || userData == base64.StdEncoding.EncodeToString(c.dir.files[file]) {
 		return
 	}
 	if boot, err := bootconfig.Parse([]byte(userData)); err == nil && c.step.dnsMode() != cluster.Gossip {
 		if p, ok := c.dir.bootProblem(c.step, boot); ok {
-			c.report(p)
+			c.addProblemOnce(p)
 		}
 	}
 	c.reportStale(change, file)

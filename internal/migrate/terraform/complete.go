@@ -130,9 +130,9 @@ func (w *desiredAddresses) resolve(lb Balancer) error {
 	return nil
 }
 
-// completeGroup returns the group's script and node configuration as they should be.
+// completeGroup returns an instance group's user-data and nodeup configuration, patched for the API's addresses.
 func (d *Dir) completeGroup(g group, w desiredAddresses) (script, config Change, err error) {
-	name, err := d.objectFile(nodeConfig(g.Group))
+	name, err := d.objectFile(nodeupConfigResourceName(g.Group))
 	if err != nil {
 		return script, config, err
 	}
@@ -161,7 +161,7 @@ func (d *Dir) completeGroup(g group, w desiredAddresses) (script, config Change,
 				return "", err
 			}
 		}
-		return withHash(boot, configHash(config.New))
+		return withNodeupConfigHash(boot, configHash(config.New))
 	})
 	if err != nil {
 		return fail(g.script, err)

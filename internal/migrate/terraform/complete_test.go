@@ -67,7 +67,7 @@ func rehash(t *testing.T, files map[string]string) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		files[name] = strings.Replace(text, boot.ConfigHash, configHash([]byte(files["aws_s3_object_"+nodeConfig(boot.Group)+"_content"])), 1)
+		files[name] = strings.Replace(text, boot.ConfigHash, configHash([]byte(files["aws_s3_object_"+nodeupConfigResourceName(boot.Group)+"_content"])), 1)
 	}
 }
 
@@ -153,7 +153,7 @@ func TestEveryGroupOfRealTerraformGetsAddresses(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				config := after["aws_s3_object_"+nodeConfig(boot.Group)+"_content"]
+				config := after["aws_s3_object_"+nodeupConfigResourceName(boot.Group)+"_content"]
 				if boot.ConfigHash != configHash([]byte(config)) {
 					t.Errorf("%s: nodes would not accept their configuration", name)
 				}

@@ -18,10 +18,10 @@ type group struct {
 	script string // name of the file
 }
 
-// groups returns the groups in the order of their files. User-data without kOps's boot
-// configuration, such as a bastion's, is left out.
+// groups returns the boot configuration of each instance group, parsed from its user-data, in the order of the files.
+// User-data without kOps's boot configuration, such as a bastion's, is left out.
 func (d *Dir) groups() (all []group, err error) {
-	for _, name := range d.scripts() {
+	for _, name := range d.sortedUserDataFileNames() {
 		if !bytes.Contains(d.files[name], []byte("kube_env.yaml")) {
 			continue
 		}

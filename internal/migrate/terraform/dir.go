@@ -56,8 +56,7 @@ func Open(path string) (*Dir, error) {
 	return d, nil
 }
 
-// scripts returns the names of the files with user-data, sorted.
-func (d *Dir) scripts() []string {
+func (d *Dir) sortedUserDataFileNames() []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(d.files)), func(name string) bool { return !isScript(name) })
 }
 
@@ -78,7 +77,7 @@ const (
 	kopsVersion   = "kops-version.txt"
 )
 
-func nodeConfig(group string) string { return "nodeupconfig-" + group }
+func nodeupConfigResourceName(group string) string { return "nodeupconfig-" + group }
 
 // objectFile returns the file of an object in the state store.
 func (d *Dir) objectFile(resource string) (name string, err error) {

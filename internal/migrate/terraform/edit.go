@@ -101,7 +101,7 @@ func withServers(boot, cluster string, addresses []string) (string, error) {
 	return "APIServerIPs:\n" + yamlList("", addresses) + boot, nil
 }
 
-func withHash(boot, hash string) (string, error) {
+func withNodeupConfigHash(boot, hash string) (string, error) {
 	if n := len(bootHash.FindAllString(boot, -1)); n != 1 {
 		return "", fmt.Errorf("kube_env.yaml has %d hashes of the node configuration", n)
 	}

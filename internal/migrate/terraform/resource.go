@@ -57,6 +57,7 @@ func parseResources(config string) (all []*resource) {
 	return all
 }
 
+// readArgument parses a "name = value" line, and records the data file or the state store path that it names.
 func (r *resource) readArgument(line string) {
 	m := argument.FindStringSubmatch(line)
 	if m == nil {
@@ -89,7 +90,7 @@ func withDependencies(some []*resource) map[*resource]bool {
 	return all
 }
 
-// keyArgument returns the argument that has an object's path; empty if the type is not one of objects.
+// keyArgument returns the Terraform argument with a state store object's path; empty for other resource types.
 func keyArgument(typ string) string {
 	for _, o := range kops.ObjectResources() {
 		if o.Type == typ {

@@ -37,7 +37,7 @@ type plannedChange struct {
 // attributes are a resource's top-level attributes. Those that are unknown until the apply are absent.
 type attributes map[string]any
 
-func (a attributes) text(name string) (string, bool) {
+func (a attributes) stringValue(name string) (string, bool) {
 	s, ok := a[name].(string)
 	return s, ok
 }

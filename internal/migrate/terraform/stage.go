@@ -26,7 +26,8 @@ type stages struct {
 	machines map[*resource]bool
 }
 
-// assignStages classifies the resources. Only the files decide: the role in a user-data, the key of an object, and references.
+// assignStages assigns each resource to the stage in which it is applied: network, workers, control plane, add-ons or
+// permissions. Only the files decide: the role in a user-data, the path of a state store object, and references.
 func (d *Dir) assignStages() (stages, error) {
 	groups, err := d.groups()
 	if err != nil {
@@ -63,7 +64,7 @@ func (d *Dir) assignStages() (stages, error) {
 	return s, nil
 }
 
-// classify sets the stage of a resource whose key, type or user-data determines it.
+// classify sets the stage in which r is applied, if its state store path, type or user-data (byScript) determines it.
 func (s stages) classify(r *resource, byScript map[string]stage) {
 	switch {
 	case r.key != "":
@@ -82,7 +83,7 @@ func (s stages) classify(r *resource, byScript map[string]stage) {
 // addOnKey matches keys below addons/ of the cluster. A bucket may have a folder of that name, too, but only a cluster has a dot in its own.
 var addOnKey = regexp.MustCompile(`\.[^/]+/addons/`)
 
-// objectStage returns the stage of an object by its key.
+// objectStage returns whether the state store object at key is applied with the workers, add-ons or control plane.
 func objectStage(key string) stage {
 	switch {
 	case strings.Contains(key, "/igconfig/node/"):

@@ -46,10 +46,10 @@ func ChangesBoot(id plan.StepID) bool {
 	return id.Updates() != "" && !id.SkipsIAM() || id == plan.StepRemoveDNSController || id == plan.StepNarrow
 }
 
-// AnyRelease returns the one step that accepts the files of any kOps release.
+// AnyRelease returns the step make-balancer, the only one for which [Dir.Verify] accepts any kOps release's files.
 func AnyRelease(p plan.Problem) Step { return Step{ID: plan.StepMakeBalancer, Problem: p} }
 
-func (s Step) isRestore() bool { return s.ID.Restores() != "" }
+func (s Step) restoresOldConfiguration() bool { return s.ID.Restores() != "" }
 
 // exposes reports whether the step adds kops-controller's port to the load balancer, which happens before the spec is changed.
 func (s Step) exposes() bool { return s.ID == plan.StepExpose }
@@ -118,7 +118,7 @@ type Assignment struct {
 	Step plan.StepID `json:"step"`
 }
 
-// Assign returns every resource of the directory with its step of the plan. It ignores s.ID.
+// Assign returns each Terraform resource of the directory with the migration step that applies it. It ignores s.ID.
 func (d *Dir) Assign(s Step) ([]Assignment, error) {
 	st, err := d.assignStages()
 	all := make([]Assignment, 0, len(d.resources))
@@ -186,7 +186,7 @@ func (s Step) selects(st stages, r *resource) bool {
 	switch {
 	case s.ID == plan.StepMakeBalancer:
 		return st.of[r] == network
-	case !s.isRestore():
+	case !s.restoresOldConfiguration():
 		return s.owningStep(st, r) == s.ID
 	case st.machines[r] && kops.On(s.Problem.Cloud).Applied == kops.Replaced:
 		return false

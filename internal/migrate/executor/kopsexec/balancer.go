@@ -22,10 +22,10 @@ func (e *Executor) makeBalancer(_ context.Context, w snapshot, s plan.Planned) (
 	made := func(w snapshot) (bool, string) {
 		lb, ok := w.balancer()
 		if !ok {
-			return false, noBalancer + "; " + e.howToMakeBalancer()
+			return false, noBalancer + "; " + e.balancerCreationInstructions()
 		}
 		l, _ := lb.Listener(443)
-		want := w.runningCount(cluster.RoleControlPlane)
+		want := w.runningInstanceCount(cluster.RoleControlPlane)
 		return l.Healthy() >= want, fmt.Sprintf("%d of %d control-plane nodes are healthy on port 443 of %s", l.Healthy(), want, lb.Name)
 	}
 	if ok, _ := made(w); ok && !w.includeDone {
@@ -36,7 +36,7 @@ func (e *Executor) makeBalancer(_ context.Context, w snapshot, s plan.Planned) (
 	return []reconcile.Action{a}, nil
 }
 
-func (e *Executor) howToMakeBalancer() string {
+func (e *Executor) balancerCreationInstructions() string {
 	if e.Terraform != nil {
 		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + e.ClusterArgs
 	}
@@ -75,6 +75,7 @@ func (e *Executor) awaitBalancerHealthy(ctx context.Context, made func(snapshot)
 	return nil
 }
 
+// exposePorts returns the action that adds the ports that workers need, such as kops-controller's, to the API's NLB.
 func (e *Executor) exposePorts(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	lb, ok := w.balancer()
 	want, err := exposureOf(w.Manifest, lb.ID)

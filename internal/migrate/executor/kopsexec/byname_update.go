@@ -46,7 +46,7 @@ func (e *Executor) updateAll(_ context.Context, w snapshot, s plan.Planned) ([]r
 	return e.gateFullUpdate(w, s, mode, rendered, e.updateAction(s)), nil
 }
 
-// restoreAll is updateAll for a rollback. It runs the kOps version that created the cluster.
+// restoreAll returns the rollback's update of all instance groups, which runs the kOps that created the cluster.
 func (e *Executor) restoreAll(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	restored := func(s plan.State) bool {
 		return e.Problem.TemplatesRestored(s, cluster.RoleNode) && e.Problem.TemplatesRestored(s, cluster.RoleControlPlane)
@@ -64,10 +64,10 @@ func (e *Executor) restoreAll(_ context.Context, w snapshot, s plan.Planned) ([]
 	}), nil
 }
 
-// gateFullUpdate adds the checks to an update of all groups, after which rendered must be true. It returns no action if
-// the update is done. mode names the target DNS mode.
+// gateFullUpdate returns a kOps update of all instance groups with checks added, or no action if it is done. rendered
+// reports whether the groups are configured for the target DNS mode, which mode names.
 func (e *Executor) gateFullUpdate(w snapshot, s plan.Planned, mode string, rendered func(plan.State) bool, update reconcile.Action) []reconcile.Action {
-	if v, _ := e.inAllStates(w, rendered); v == journal.Pass && e.isDone(s.ID) && !w.includeDone {
+	if v, _ := e.inAllStates(w, rendered); v == journal.Pass && e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 		return nil
 	}
 	runKops := update.Do

@@ -18,8 +18,8 @@ import (
 
 var _ reconcile.ChangeLister = (*Executor)(nil)
 
-// Commands returns what a step runs for each instance that it replaces, which is nothing on AWS. [Executor.Actions] cannot tell
-// before the instances are outdated.
+// Commands returns the kOps command that a step runs for each instance that it replaces, which is none on AWS.
+// [Executor.Actions] cannot tell before the instances are outdated.
 func (e *Executor) Commands(s plan.Planned) []string {
 	if e.Machines != nil || s.ID.Replaces() == "" {
 		return nil
@@ -43,6 +43,7 @@ func (e *Executor) balancerName(w snapshot) string {
 	return "api." + e.Problem.Cluster
 }
 
+// exposeChanges lists the AWS resources that are created or updated to add the workers' ports to the API's NLB.
 func (e *Executor) exposeChanges(w snapshot) (all []reconcile.Change, err error) {
 	lb, exists := w.Cloud.APIBalancer()
 	want, err := exposureOf(w.Manifest, lb.ID)
@@ -73,14 +74,14 @@ func (e *Executor) exposeChanges(w snapshot) (all []reconcile.Change, err error)
 
 func (e *Executor) floatingIPChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
 	if s.Reverts {
-		return append(daemonSetChanges(reconcile.Delete), inlinePolicyChanges(reconcile.Delete, e.floatingIPPolicyName(), e.rolesWithFloatingIPPolicy(w.Cloud))...)
+		return append(daemonSetChanges(reconcile.Delete), inlinePolicyChangesPerRole(reconcile.Delete, e.floatingIPClaimIAMPolicyName(), e.rolesWithFloatingIPPolicy(w.Cloud))...)
 	}
 	var roles []string
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		all = append(all, newChange(reconcile.Create, "subnet CIDR reservation", "for "+g.Name, "one floating IP"))
 		roles = append(roles, g.Template.Permissions)
 	}
-	return append(all, inlinePolicyChanges(reconcile.Create, e.floatingIPPolicyName(), roles)...)
+	return append(all, inlinePolicyChangesPerRole(reconcile.Create, e.floatingIPClaimIAMPolicyName(), roles)...)
 }
 
 // daemonSetChanges returns the objects of the temporary DaemonSet that assigns the floating IPs.
@@ -101,16 +102,15 @@ func dnsControllerChanges(verb reconcile.Verb, detail string) (all []reconcile.C
 	return all
 }
 
-func (e *Executor) policyChanges(w snapshot, verb reconcile.Verb) ([]reconcile.Change, error) {
+func (e *Executor) temporaryIAMPolicyChanges(w snapshot, verb reconcile.Verb) ([]reconcile.Change, error) {
 	if verb == reconcile.Delete && w.hasTemporaryPolicy {
-		return inlinePolicyChanges(reconcile.Delete, e.temporaryPolicyName(), e.rolesWithPolicy(w.Cloud)), nil
+		return inlinePolicyChangesPerRole(reconcile.Delete, e.temporaryPolicyName(), e.roleNamesWithTemporaryPolicy(w.Cloud)), nil
 	}
 	roles, err := e.rolesNeedingPolicy(w)
-	return inlinePolicyChanges(verb, e.temporaryPolicyName(), slices.Collect(maps.Keys(roles))), err
+	return inlinePolicyChangesPerRole(verb, e.temporaryPolicyName(), slices.Collect(maps.Keys(roles))), err
 }
 
-// inlinePolicyChanges returns one change of an inline policy for each of the IAM roles.
-func inlinePolicyChanges(verb reconcile.Verb, policy string, roles []string) (all []reconcile.Change) {
+func inlinePolicyChangesPerRole(verb reconcile.Verb, policy string, roles []string) (all []reconcile.Change) {
 	for _, role := range slices.Compact(slices.Sorted(slices.Values(roles))) {
 		all = append(all, newChange(verb, "IAM policy", policy, "in role "+role))
 	}
@@ -169,7 +169,7 @@ func (w snapshot) roleChanges(detail string, roles ...cluster.Role) (all []recon
 	return all
 }
 
-func (e *Executor) portChanges(ctx context.Context) (all []reconcile.Change, err error) {
+func (e *Executor) gossipPortRuleChanges(ctx context.Context) (all []reconcile.Change, err error) {
 	if e.Infrastructure == nil {
 		return nil, nil
 	}
@@ -180,7 +180,7 @@ func (e *Executor) portChanges(ctx context.Context) (all []reconcile.Change, err
 	return all, err
 }
 
-func (w snapshot) classicChanges() (all []reconcile.Change) {
+func (w snapshot) classicLoadBalancerDeletions() (all []reconcile.Change) {
 	for _, lb := range w.Cloud.LoadBalancers {
 		if isAPIClassic(lb) {
 			all = append(all, newChange(reconcile.Delete, "Classic Load Balancer", lb.Name, ""))
@@ -189,6 +189,7 @@ func (w snapshot) classicChanges() (all []reconcile.Change) {
 	return all
 }
 
+// scrubChanges lists, for a dry run, the old launch template versions and the temporary DaemonSet to be deleted.
 func (e *Executor) scrubChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
 	if e.Problem.ManagesFloatingIPs() {
 		all = append(all, newChange(reconcile.Delete, "DaemonSet", "kube-system/"+floatingIPDaemonSetName, ""))

@@ -117,7 +117,7 @@ func (c Config) validate() error {
 	return errors.Join(errs...)
 }
 
-// CheckPodPattern checks an element of [Config.IgnorePods].
+// CheckPodPattern validates a NAMESPACE/NAME glob of [Config.IgnorePods], the pods that cluster validation ignores.
 func CheckPodPattern(pattern string) error {
 	namespace, name, _ := strings.Cut(pattern, "/")
 	if _, err := path.Match(pattern, ""); err != nil || namespace == "" || name == "" || strings.Contains(name, "/") {

@@ -42,16 +42,16 @@ type ControllerProber struct {
 // MarkAnswering marks the targets of port 3988 that respond, whatever their health check reports. It returns an error
 // only if a probe was needed and could not be made.
 func (a *ControllerProber) MarkAnswering(ctx context.Context, o *cloud.Observation) error {
-	return a.answers.markAnswering(ctx, a.Controllers, o)
+	return a.answers.markRespondingKopsControllerTargets(ctx, a.Controllers, o)
 }
 
-// probeControllers is [ControllerProber.MarkAnswering] for the executor. A target that cannot be probed keeps the load
-// balancer's health status.
+// probeControllers probes the load balancer's kops-controller targets whose health check is inconclusive, and marks in
+// o those that respond. A target that cannot be probed keeps the load balancer's health status.
 func (e *Executor) probeControllers(ctx context.Context, o *cloud.Observation) {
-	_ = e.probes.markAnswering(ctx, e.Controllers, o)
+	_ = e.probes.markRespondingKopsControllerTargets(ctx, e.Controllers, o)
 }
 
-func (m *probeCache) markAnswering(ctx context.Context, c Controllers, o *cloud.Observation) error {
+func (m *probeCache) markRespondingKopsControllerTargets(ctx context.Context, c Controllers, o *cloud.Observation) error {
 	if c == nil || o == nil {
 		return nil
 	}
@@ -63,7 +63,7 @@ func (m *probeCache) markAnswering(ctx context.Context, c Controllers, o *cloud.
 				continue
 			}
 			for n, t := range l.Targets {
-				if at := addressOf(o, t.ID); at.IsValid() && !t.Answers && o.HealthCheckInconclusive(l, t) {
+				if at := instanceAddress(o, t.ID); at.IsValid() && !t.Answers && o.HealthCheckInconclusive(l, t) {
 					visit(&l.Targets[n], at)
 				}
 			}
@@ -82,7 +82,7 @@ func (m *probeCache) markAnswering(ctx context.Context, c Controllers, o *cloud.
 	return err
 }
 
-func addressOf(o *cloud.Observation, id string) netip.Addr {
+func instanceAddress(o *cloud.Observation, id string) netip.Addr {
 	for _, g := range o.Groups {
 		for _, i := range g.Instances {
 			if i.ID == id {
@@ -104,6 +104,7 @@ type probeCache struct {
 
 const probeCacheTTL = 15 * time.Second
 
+// get returns the nodes whose kops-controller responds. It reuses a recent result only if all of them responded.
 func (m *probeCache) get(ctx context.Context, c Controllers, nodes []netip.Addr) ([]netip.Addr, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -131,7 +132,7 @@ var _ Controllers = PortForwardControllers{}
 // controllerTimeout bounds what one kops-controller may take to answer.
 const controllerTimeout = 10 * time.Second
 
-// Answering implements [Controllers].
+// Answering returns the nodes whose kops-controller responds to an HTTPS probe through a port forward.
 func (f PortForwardControllers) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
@@ -198,7 +199,7 @@ func (w snapshot) checkBalancerTargets(ports []int) (ok bool, why string) {
 	if !found {
 		return false, noBalancer
 	}
-	want := w.runningCount(cluster.RoleControlPlane)
+	want := w.runningInstanceCount(cluster.RoleControlPlane)
 	var descriptions []string
 	for _, port := range ports {
 		l, found := lb.Listener(port)

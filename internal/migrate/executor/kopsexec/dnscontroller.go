@@ -66,11 +66,11 @@ func (e *Executor) keepDNSController(ctx context.Context, w snapshot, s plan.Pla
 			}
 			return dnscontroller.Keep(ctx, e.Kube, logf)
 		},
-		Gates: []reconcile.Gate{e.dnsControllerGate()},
+		Gates: []reconcile.Gate{e.dnsControllerAvailableAndProtectedGate()},
 	}}, nil
 }
 
-func (e *Executor) dnsControllerGate() reconcile.Gate {
+func (e *Executor) dnsControllerAvailableAndProtectedGate() reconcile.Gate {
 	return reconcile.Gate{Name: "dns-controller is available and protected from pruning", Within: rescheduleWithin, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
 		status, err := e.observeDNSController(ctx)
 		switch {
@@ -123,7 +123,7 @@ func (e *Executor) guardedByDNSController(step actionsFunc) actionsFunc {
 				}
 				return do(ctx, logf)
 			}
-			a.Gates = append(a.Gates, e.dnsControllerGate())
+			a.Gates = append(a.Gates, e.dnsControllerAvailableAndProtectedGate())
 		}
 		return actions, err
 	}
@@ -207,12 +207,12 @@ func (e *Executor) releaseDNSController(ctx context.Context, w snapshot, s plan.
 // removeDNSController returns an action that deletes a protected dns-controller, or waits until kOps has pruned an
 // unprotected one.
 func (e *Executor) removeDNSController(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := e.dnsControllerGone(ctx, w); v == journal.Pass && !w.includeDone {
+	if v, _ := e.checkDNSControllerRemoved(ctx, w); v == journal.Pass && !w.includeDone {
 		return nil, nil
 	}
 	a := reconcile.Action{
 		ID: "dns-controller", What: s.Title,
-		Gates: []reconcile.Gate{e.verdictGate("dns-controller is removed", 5*time.Minute, e.dnsControllerGone)},
+		Gates: []reconcile.Gate{e.verdictGate("dns-controller is removed", 5*time.Minute, e.checkDNSControllerRemoved)},
 	}
 	if status, err := e.observeDNSController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.HasAnnotation()) {
 		a.Do = func(ctx context.Context, logf func(string)) error {
@@ -225,7 +225,7 @@ func (e *Executor) removeDNSController(ctx context.Context, w snapshot, s plan.P
 	return []reconcile.Action{a}, nil
 }
 
-func (e *Executor) dnsControllerGone(ctx context.Context, w snapshot) (journal.Verdict, string) {
+func (e *Executor) checkDNSControllerRemoved(ctx context.Context, w snapshot) (journal.Verdict, string) {
 	if v, why := e.inAllStates(w, func(s plan.State) bool { return !s.DNSControllerDeployed }); v != journal.Pass {
 		return v, cmp.Or(why, "the add-on's manifest in the state store still deploys it")
 	}

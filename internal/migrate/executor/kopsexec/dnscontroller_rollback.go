@@ -22,9 +22,10 @@ import (
 // own node, and each drain moves it to a node that has none yet. The first new node would then have no record of the API's name for its
 // host-network pods, such as Cilium's. So dns-controller is pinned to a new node until the last old one is gone.
 
-// pinsDNSController reports whether a step is such a rollback. The replacement of a single node needs no pin.
-func (e *Executor) pinsDNSController(w snapshot, s plan.Planned) bool {
-	return s.Reverts && s.ID.Replaces() == cluster.RoleControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.controlPlaneSize() > 1
+// needsDNSControllerPin reports whether a step replaces a multi-node control plane in a rollback to gossip.
+// dns-controller must then be pinned to a new node, since it publishes only through its own node's protokube.
+func (e *Executor) needsDNSControllerPin(w snapshot, s plan.Planned) bool {
+	return s.Reverts && s.ID.Replaces() == cluster.RoleControlPlane && e.Kube != nil && !w.Spec.UsesNoneDNS() && w.desiredControlPlaneNodeCount() > 1
 }
 
 // pinningCloud places dns-controller after each termination of such a rollback.
@@ -33,14 +34,15 @@ type pinningCloud struct {
 	cluster *rollCluster
 }
 
+// Terminate terminates an instance and, in a rollback to gossip, pins dns-controller to a node that gossips.
 func (p pinningCloud) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
-	if err := p.Cloud.Terminate(ctx, i, log); err != nil || !p.cluster.pinsDNSController(*p.cluster.last.Load(), p.cluster.step) {
+	if err := p.Cloud.Terminate(ctx, i, log); err != nil || !p.cluster.needsDNSControllerPin(*p.cluster.last.Load(), p.cluster.step) {
 		return err
 	}
 	return p.cluster.placeDNSController(ctx, log)
 }
 
-// resumePinning places dns-controller if an earlier process exited after a termination but before placing it.
+// resumePinning pins dns-controller to a gossip node if an earlier process exited between a termination and the pin.
 func (r *roller) resumePinning(ctx context.Context) error {
 	if !r.step.Reverts || !r.ControlPlane || len(r.Journal.Terminating) == 0 {
 		return nil
@@ -53,7 +55,7 @@ func (r *roller) resumePinning(ctx context.Context) error {
 	stillThere := func(g cloud.Group) bool {
 		return slices.ContainsFunc(r.e.outdatedInstances(g), func(i cloud.Instance) bool { return r.Journal.Terminating[i.ID] })
 	}
-	if !r.e.pinsDNSController(w, r.step) || slices.ContainsFunc(w.groups(cluster.RoleControlPlane), stillThere) {
+	if !r.e.needsDNSControllerPin(w, r.step) || slices.ContainsFunc(w.groups(cluster.RoleControlPlane), stillThere) {
 		return nil
 	}
 	return r.e.placeDNSController(ctx, r.Supervisor.Log)
@@ -63,7 +65,7 @@ func (r *roller) resumePinning(ctx context.Context) error {
 func (e *Executor) thenUnpinDNSController(replace actionsFunc) actionsFunc {
 	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := replace(ctx, w, s)
-		if err != nil || len(actions) > 0 || !e.pinsDNSController(w, s) {
+		if err != nil || len(actions) > 0 || !e.needsDNSControllerPin(w, s) {
 			return actions, err
 		}
 		if pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); err == nil && pinned != "" || w.includeDone {

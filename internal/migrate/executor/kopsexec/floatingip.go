@@ -59,21 +59,21 @@ func withTitle(title string, l actionsFunc) actionsFunc {
 // reservations maps each control-plane group's name to its floating IP.
 type reservations map[string]cloud.Reservation
 
-func (r reservations) addrs() (all []netip.Addr) {
+func (r reservations) floatingIPsInGroupOrder() (all []netip.Addr) {
 	for _, group := range slices.Sorted(maps.Keys(r)) {
 		all = append(all, r[group].Addr)
 	}
 	return all
 }
 
-func (e *Executor) reservationsKey() string {
+func (e *Executor) floatingIPReservationsStoreKey() string {
 	return store.Paths(e.Problem.Cluster).Muster("kops", "addresses.json")
 }
 
-// readReservations returns the stored reservations, or none for a plan without floating IPs.
+// readReservations returns each control-plane group's floating IP from the state store; none if the plan uses none.
 func (e *Executor) readReservations(ctx context.Context) (r reservations, err error) {
 	if e.Problem.ManagesFloatingIPs() {
-		err = e.readState(ctx, e.reservationsKey(), &r)
+		err = e.readState(ctx, e.floatingIPReservationsStoreKey(), &r)
 	}
 	return r, err
 }
@@ -84,7 +84,7 @@ func (e *Executor) endpoints(ctx context.Context, w snapshot) ([]netip.Addr, err
 		return reachableAddresses(w, lb), nil
 	}
 	r, err := e.readReservations(ctx)
-	return r.addrs(), err
+	return r.floatingIPsInGroupOrder(), err
 }
 
 // requireEndpoints is like [Executor.endpoints], but fails if there are none.
@@ -104,8 +104,9 @@ func (e *Executor) endpointsOwner() string {
 	return "the load balancer"
 }
 
-// floatingIPPolicyName returns the name of the IAM policy that lets control-plane nodes claim their floating IPs.
-func (e *Executor) floatingIPPolicyName() string { return "muster-address." + e.Problem.Cluster }
+func (e *Executor) floatingIPClaimIAMPolicyName() string {
+	return "muster-address." + e.Problem.Cluster
+}
 
 // reserveFloatingIPs returns the action that reserves a floating IP for each control-plane group and grants the
 // permission to claim it. It first checks for anything that would block a later step.
@@ -120,7 +121,7 @@ func (e *Executor) reserveFloatingIPs(ctx context.Context, w snapshot, s plan.Pl
 	if err != nil {
 		return nil, err
 	}
-	groups, policy := w.groups(cluster.RoleControlPlane), e.floatingIPPolicyName()
+	groups, policy := w.groups(cluster.RoleControlPlane), e.floatingIPClaimIAMPolicyName()
 	permitted := func(w snapshot) (bool, string) {
 		for _, g := range groups {
 			has := func(r cloud.Role) bool { return r.Name == g.Template.Permissions && r.Policies[policy] != "" }
@@ -168,7 +169,7 @@ func (e *Executor) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group
 			return err
 		}
 	}
-	return e.writeState(ctx, e.reservationsKey(), all)
+	return e.writeState(ctx, e.floatingIPReservationsStoreKey(), all)
 }
 
 // checkFloatingIPBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs

@@ -16,7 +16,7 @@ import (
 // groupEdit changes the manifest of an instance group. It is idempotent.
 type groupEdit func(manifest []byte, role cluster.Role, list []netip.Addr) ([]byte, error)
 
-// bind binds the edit to a list of addresses.
+// bind turns an instance group edit that takes a role and the API's addresses into one that always uses list.
 func (edit groupEdit) bind(list []netip.Addr) manifestEdit {
 	return func(manifest []byte, g cluster.Group) ([]byte, error) { return edit(manifest, g.Role, list) }
 }
@@ -39,7 +39,7 @@ func (e *Executor) withAgent(manifest []byte, role cluster.Role, list []netip.Ad
 	return manifest, err
 }
 
-// refuseClusterConflicts fails if the cluster's spec has user entries that those of withAgent would override.
+// refuseClusterConflicts fails if muster-agent's hooks or file assets would override a user's in the Cluster spec.
 func (e *Executor) refuseClusterConflicts(ctx context.Context) error {
 	config, err := e.Store.Get(ctx, store.Paths(e.Problem.Cluster).Config())
 	if err != nil {
@@ -59,7 +59,7 @@ func withoutAgent(manifest []byte, role cluster.Role, _ []netip.Addr) ([]byte, e
 	return kopshook.Uninstall(manifest)
 }
 
-// editGroups returns an edit of all groups for the list of addresses.
+// editGroups returns a step that applies edit, with the API's addresses, to every instance group's stored manifest.
 func (e *Executor) editGroups(checkName string, edit groupEdit) actionsFunc {
 	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		list, err := e.endpoints(ctx, w)

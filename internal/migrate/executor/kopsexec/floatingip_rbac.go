@@ -32,13 +32,13 @@ subjects: [{apiGroup: rbac.authorization.k8s.io, kind: Group, name: "system:node
 // fieldManager is the field manager of the Role and the RoleBinding.
 const fieldManager = "muster"
 
-// sliceRequest points a request at the role or the binding.
+// sliceRequest points a request at the Role or RoleBinding, by resource, that lets nodes read EndpointSlices.
 func sliceRequest(r *rest.Request, resource string) *rest.Request {
 	return r.AbsPath("/apis/rbac.authorization.k8s.io/v1").Namespace(metav1.NamespaceDefault).Resource(resource).Name(endpointSliceRoleName)
 }
 
-// applyEndpointSliceRBAC applies the Role and the RoleBinding. It fails, and changes nothing in an object, if another
-// field manager has set other values.
+// applyEndpointSliceRBAC applies the Role and the RoleBinding that let nodes read the API's EndpointSlice. It fails,
+// and changes nothing in an object, if another field manager has set other values.
 func (e *Executor) applyEndpointSliceRBAC(ctx context.Context) error {
 	for _, o := range []struct{ resource, manifest string }{{"roles", sliceRole}, {"rolebindings", sliceBinding}} {
 		err := sliceRequest(e.Kube.CoreV1().RESTClient().Patch(types.ApplyYAMLPatchType), o.resource).

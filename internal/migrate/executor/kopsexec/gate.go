@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// boolGate is a gate on an observation, which is unknown if observing fails.
+// boolGate returns a check that passes if check accepts a new snapshot of the cluster; unknown if observing fails.
 func (e *Executor) boolGate(name string, within time.Duration, check func(snapshot) (ok bool, reason string)) reconcile.Gate {
 	return e.verdictGate(name, within, func(_ context.Context, w snapshot) (journal.Verdict, string) {
 		ok, reason := check(w)
@@ -24,7 +24,7 @@ func (e *Executor) boolGate(name string, within time.Duration, check func(snapsh
 	})
 }
 
-// verdictGate is [Executor.boolGate] for a check that may itself be unknown.
+// verdictGate returns a polled check with check's verdict on a new snapshot of the cluster; unknown if observing fails.
 func (e *Executor) verdictGate(name string, within time.Duration, check func(context.Context, snapshot) (journal.Verdict, string)) reconcile.Gate {
 	return reconcile.Gate{Name: name, Within: within, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
 		seen, hasTemporaryPolicy, err := e.observe(ctx)
@@ -62,7 +62,7 @@ func (e *Executor) inAllStates(w snapshot, ask func(plan.State) bool) (journal.V
 	return journal.Unknown, unknownReason(p)
 }
 
-// stateCheck returns [Executor.inAllStates] as a check, with the reasons for a pass and for a failure.
+// stateCheck returns a check that ask holds in every possible state of the cluster. passed and failed are its reasons.
 func (e *Executor) stateCheck(ask func(plan.State) bool, passed, failed string) func(context.Context, snapshot) (journal.Verdict, string) {
 	return func(_ context.Context, w snapshot) (journal.Verdict, string) {
 		switch v, why := e.inAllStates(w, ask); v {
@@ -101,7 +101,7 @@ func (w snapshot) allReplaced(roles []cluster.Role) (ok bool, left string) {
 					return false, fmt.Sprintf("%s of %s %s", i.ID, g.Name, describeOutdated(i))
 				}
 			}
-			if warm := outdatedWarm(g); len(warm) > 0 {
+			if warm := outdatedWarmPoolInstances(g); len(warm) > 0 {
 				return false, fmt.Sprintf("%s in the warm pool of %s %s", warm[0].ID, g.Name, describeOutdated(warm[0]))
 			}
 		}

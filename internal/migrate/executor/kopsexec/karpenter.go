@@ -27,7 +27,8 @@ import (
 // karpenterTimeout bounds the attempts at one change of Karpenter's objects, and the wait for Karpenter to accept it.
 const karpenterTimeout = 5 * time.Minute
 
-// withKarpenter adds to a step what the groups that Karpenter manages need.
+// withKarpenter wraps a step with Karpenter's actions: pause disruption, update EC2NodeClasses, launch canaries for
+// empty groups, exempt kOps's Karpenter objects from pruning, and resume disruption, as far as the step needs them.
 func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
 	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
@@ -94,7 +95,7 @@ func (g karpenterGroup) isUpToDate() bool {
 	return !g.hasStaleClass() && !slices.ContainsFunc(g.Living(), isOutdated)
 }
 
-// needsCleanUp reports whether [Executor.resumeDisruption] has something to do.
+// needsCleanUp reports whether an up-to-date group has a paused NodePool, or generated objects that a rollback deletes.
 func (g karpenterGroup) needsCleanUp(rollback bool) bool {
 	pools, classes := g.unwantedGenerated(rollback)
 	return g.isUpToDate() && (slices.ContainsFunc(g.Pools, karpenter.NodePool.HasPauseAnnotation) || len(pools)+len(classes) > 0)
@@ -111,7 +112,7 @@ func (e *Executor) withNodeClasses(update reconcile.Action) reconcile.Action {
 		}
 		return errors.Join(runKops(ctx, logf), e.updateNodeClasses(ctx, logf))
 	}
-	update.Gates = append(update.Gates, e.nodeClassGate())
+	update.Gates = append(update.Gates, e.nodeClassesReadyAndCurrentGate())
 	update.Abort = func(ctx context.Context) (string, error) {
 		var done []string
 		note := func(line string) { done = append(done, line) }
@@ -139,7 +140,7 @@ func (e *Executor) updateNodeClassesAction(groups []karpenterGroup) reconcile.Ac
 	}
 	return reconcile.Action{
 		ID: "ec2nodeclasses", What: "pause Karpenter's disruption, and copy the nodeup scripts into its EC2NodeClasses", Writes: strings.Join(changes, "\n"),
-		Do: e.updateNodeClasses, Gates: []reconcile.Gate{e.nodeClassGate()},
+		Do: e.updateNodeClasses, Gates: []reconcile.Gate{e.nodeClassesReadyAndCurrentGate()},
 	}
 }
 
@@ -180,7 +181,7 @@ func (e *Executor) updateNodeClasses(ctx context.Context, logf func(string)) err
 	})
 }
 
-func (e *Executor) nodeClassGate() reconcile.Gate {
+func (e *Executor) nodeClassesReadyAndCurrentGate() reconcile.Gate {
 	return e.karpenterGate("the EC2NodeClasses in use are Ready and have the state store's nodeup script", func(g karpenterGroup) string {
 		if stale := g.staleClasses(); len(stale) > 0 {
 			return fmt.Sprintf("EC2NodeClass %s has a different script; suspend whatever reverts it, such as a GitOps sync", stale[0].Name)
@@ -240,6 +241,6 @@ func (e *Executor) resumeDisruption(ctx context.Context, rollback bool, logf fun
 			}
 			logf("resumed drift and consolidation in NodePool " + p.Name)
 		}
-		return e.deleteGenerated(ctx, g, rollback, logf)
+		return e.deleteGeneratedObjectsOnRollback(ctx, g, rollback, logf)
 	})
 }

@@ -39,7 +39,7 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 		}
 		a.Timeout += addonTimeout + karpenterTimeout
 		a.Do = func(ctx context.Context, logf func(string)) error {
-			switch err := e.protectGeneratedObjects(ctx, s, logf); {
+			switch err := e.exemptGeneratedKarpenterObjectsFromPruning(ctx, s, logf); {
 			case err != nil && !s.Reverts:
 				return err
 			case err != nil: // the control plane may be down, and this is how it comes back
@@ -56,7 +56,7 @@ func generatesKarpenterObjects(kopsVersion string) bool {
 	return err != nil || release.Has(kops.KarpenterObjects)
 }
 
-func (e *Executor) protectGeneratedObjects(ctx context.Context, s plan.Planned, logf func(string)) error {
+func (e *Executor) exemptGeneratedKarpenterObjectsFromPruning(ctx context.Context, s plan.Planned, logf func(string)) error {
 	if !s.Reverts {
 		if err := e.awaitKarpenterAddon(ctx); err != nil {
 			return err
@@ -85,8 +85,8 @@ func (e *Executor) protectGeneratedObjects(ctx context.Context, s plan.Planned, 
 	})
 }
 
-// awaitKarpenterAddon waits until the control plane has applied the add-on that the state store has. Until then it would put
-// the label back (v1.36.2:channels/pkg/channels/channel_version.go:118).
+// awaitKarpenterAddon waits until the control plane has applied the state store's Karpenter add-on. Until then it would
+// restore the label by which kOps prunes (v1.36.2:channels/pkg/channels/channel_version.go:118).
 func (e *Executor) awaitKarpenterAddon(ctx context.Context) error {
 	if e.Kube == nil {
 		return errNoKube
@@ -162,7 +162,7 @@ func (g karpenterGroup) unwantedGenerated(rollback bool) (pools, classes []strin
 	return pools, classes
 }
 
-func (e *Executor) deleteGenerated(ctx context.Context, g karpenterGroup, rollback bool, logf func(string)) error {
+func (e *Executor) deleteGeneratedObjectsOnRollback(ctx context.Context, g karpenterGroup, rollback bool, logf func(string)) error {
 	pools, classes := g.unwantedGenerated(rollback)
 	for _, name := range pools {
 		if err := e.deleteObject(ctx, karpenter.NodePoolsPath, name); err != nil {

@@ -24,7 +24,7 @@ func (e *Executor) withEmptyGroupCanaries(actions []reconcile.Action, groups []k
 		s.ID = plan.StepID("karpenter-canary/" + g.Name)
 		pool, ok := g.canaryPool()
 		_, launched := g.Claim(karpenter.CanaryName(g.Name))
-		if ok && !s.Reverts && (launched || w.includeDone || len(g.Living()) == 0 && !e.isDone(s.ID)) {
+		if ok && !s.Reverts && (launched || w.includeDone || len(g.Living()) == 0 && !e.isStepDoneInThisProcess(s.ID)) {
 			actions = slices.Insert(actions, at, e.emptyGroupCanary(g.Name, pool, s))
 		}
 	}

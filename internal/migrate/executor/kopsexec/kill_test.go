@@ -164,7 +164,7 @@ func (s *scene) migrate(f plan.File, fuse *killtest.Fuse) (reconcile.Result, *tr
 	return result, progress, err
 }
 
-// goOn lets the lock of the dead run out and goes on to the end.
+// resume lets the lock of the dead run out and goes on to the end.
 func (s *scene) resume(f plan.File) *trace {
 	s.t.Helper()
 	if _, err := lock.Break(s.t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {

@@ -51,7 +51,7 @@ var (
 	_ reconcile.PreflightChecker = (*Executor)(nil)
 )
 
-// New returns an executor. It makes no API calls.
+// New returns an executor that runs a migration plan's steps on a cluster that kOps manages. It makes no API calls.
 func New(c Config) (*Executor, error) {
 	if err := c.validate(); err != nil {
 		return nil, fmt.Errorf("cannot run this plan: %w", err)
@@ -92,10 +92,10 @@ func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, hasTempo
 		return nil, false, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)
 	}
 	e.probeControllers(ctx, seen.Cloud)
-	return seen, len(e.rolesWithPolicy(seen.Cloud)) > 0, nil
+	return seen, len(e.roleNamesWithTemporaryPolicy(seen.Cloud)) > 0, nil
 }
 
-// ObserveCluster implements [reconcile.Executor].
+// ObserveCluster returns the facts that plans rest on, the running machines, and the states that the cluster may be in.
 func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {
 	recent, err := e.observeOrReuse(ctx)
 	if err != nil {
@@ -110,7 +110,7 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
-	held, err := e.readTemporaryRecord(ctx)
+	held, err := e.readTemporaryGossipRecord(ctx)
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
@@ -125,7 +125,7 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	return w, nil
 }
 
-// Actions implements [reconcile.Executor].
+// Actions returns what is left to do of a plan step, given the cluster as it is now; none if the step is done.
 func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
 	actionsOf, ok := e.steps()[s.ID]
 	if !ok {
@@ -159,13 +159,11 @@ func (e *Executor) noKopsError() error {
 // errNoOldKops reports that [Config.OldKops] is needed.
 var errNoOldKops = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before")
 
-// group returns an observed group by name.
-func (w snapshot) group(name string) (cloud.Group, bool) {
+func (w snapshot) groupByName(name string) (cloud.Group, bool) {
 	return lists.Find(w.Cloud.Groups, func(g cloud.Group) bool { return g.Name == name })
 }
 
-// runningCount returns how many instances of a role are running.
-func (w snapshot) runningCount(role cluster.Role) (n int) {
+func (w snapshot) runningInstanceCount(role cluster.Role) (n int) {
 	for _, g := range w.groups(role) {
 		n += len(g.Living())
 	}
@@ -216,7 +214,7 @@ func (e *Executor) pollUntilDone(ctx context.Context, what string, check func(co
 	}
 }
 
-func (e *Executor) isDone(step plan.StepID) bool {
+func (e *Executor) isStepDoneInThisProcess(step plan.StepID) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.completed[step]

@@ -17,8 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// removePermissions returns the update that removes the gossip-only permissions from the workers' IAM role.
-func (e *Executor) removePermissions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) removeWorkerGossipIAMPermissionsActions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	permissionsRemoved := e.stateCheck(func(s plan.State) bool { return !s.WorkersCanListInstances },
 		"the role lacks a permission that such a worker needs", "the role still allows listing instances and reading the state store")
 	if v, _ := permissionsRemoved(ctx, w); v == journal.Pass && !w.includeDone {
@@ -105,8 +104,8 @@ func (e *Executor) checkManagedPortsClosed(ctx context.Context, w snapshot) (jou
 	return journal.Pass, why
 }
 
-func (e *Executor) closePorts(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := checkPortsClosed(w); (v == journal.Pass || e.isDone(s.ID)) && !w.includeDone {
+func (e *Executor) closeGossipPortsActions(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := checkPortsClosed(w); (v == journal.Pass || e.isStepDoneInThisProcess(s.ID)) && !w.includeDone {
 		return nil, nil
 	}
 	if e.Infrastructure == nil {
@@ -137,7 +136,7 @@ func (e *Executor) closePorts(_ context.Context, w snapshot, s plan.Planned) ([]
 
 func isAPIClassic(lb cloud.LoadBalancer) bool { return lb.Class == "classic" && !lb.Unmanaged }
 
-func (e *Executor) dropClassic(_ context.Context, w snapshot, s plan.Planned) (all []reconcile.Action, err error) {
+func (e *Executor) deleteClassicLoadBalancersActions(_ context.Context, w snapshot, s plan.Planned) (all []reconcile.Action, err error) {
 	for _, lb := range w.Cloud.LoadBalancers {
 		if !isAPIClassic(lb) {
 			continue
@@ -145,12 +144,12 @@ func (e *Executor) dropClassic(_ context.Context, w snapshot, s plan.Planned) (a
 		if e.Infrastructure == nil {
 			return nil, errors.New("only AWS has Classic Load Balancers")
 		}
-		all = append(all, e.deleteClassic(lb.Name))
+		all = append(all, e.deleteClassicLoadBalancerAction(lb.Name))
 	}
 	return all, nil
 }
 
-func (e *Executor) deleteClassic(name string) reconcile.Action {
+func (e *Executor) deleteClassicLoadBalancerAction(name string) reconcile.Action {
 	return reconcile.Action{
 		ID: "classic/" + name, What: "delete Classic Load Balancer " + name,
 		Do: func(ctx context.Context, logf func(string)) error {
@@ -208,7 +207,7 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w snapshot, _ pl
 
 func (e *Executor) noOldVersionsGate(group string, within time.Duration) reconcile.Gate {
 	return e.verdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w snapshot) (journal.Verdict, string) {
-		switch g, _ := w.group(group); {
+		switch g, _ := w.groupByName(group); {
 		case g.Template.ID == "":
 			return journal.Unknown, "the launch template could not be read"
 		case g.Template.Older > 0:

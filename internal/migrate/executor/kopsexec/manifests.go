@@ -36,7 +36,7 @@ func (e *Executor) pendingEdits(ctx context.Context, w snapshot, edit manifestEd
 	return left, nil
 }
 
-// editManifests returns an edit of all instance groups, each with compare-and-swap.
+// editManifests returns the action that applies edit to each instance group in the state store, with compare-and-swap.
 func (e *Executor) editManifests(ctx context.Context, w snapshot, s plan.Planned, checkName string, edit manifestEdit) ([]reconcile.Action, error) {
 	left, err := e.pendingEdits(ctx, w, edit)
 	if err != nil || len(left) == 0 && !w.includeDone {

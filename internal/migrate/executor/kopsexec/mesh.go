@@ -81,7 +81,7 @@ func containsAllAddrs(texts []string, addrs []netip.Addr) bool {
 	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(texts, a.String()) })
 }
 
-// Includes implements [Mesh]. It passes only if every peer answers and has the records.
+// Includes checks that each name resolves to at least addrs in gossip. It passes only if every peer confirms that.
 func (g Gossip) Includes(ctx context.Context, names []string, addrs []netip.Addr) (journal.Verdict, string) {
 	sides, err := g.meshConnections(ctx)
 	if err != nil {

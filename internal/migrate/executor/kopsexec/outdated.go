@@ -38,8 +38,7 @@ func (e *Executor) outdatedInstances(g cloud.Group) []cloud.Instance {
 	return slices.DeleteFunc(e.rollableInstances(g), func(i cloud.Instance) bool { return !e.isOutdated(g, i) })
 }
 
-// outdatedWarm returns the outdated instances of a group's warm pool.
-func outdatedWarm(g cloud.Group) []cloud.Instance {
+func outdatedWarmPoolInstances(g cloud.Group) []cloud.Instance {
 	return slices.DeleteFunc(g.Warm(), func(i cloud.Instance) bool { return !isOutdated(i) })
 }
 

@@ -22,8 +22,7 @@ import (
 
 func (e *Executor) temporaryPolicyName() string { return "muster-bridge." + e.Problem.Cluster }
 
-// rolesWithPolicy returns the names of the roles that have the temporary policy.
-func (e *Executor) rolesWithPolicy(o *cloud.Observation) (names []string) {
+func (e *Executor) roleNamesWithTemporaryPolicy(o *cloud.Observation) (names []string) {
 	for _, r := range o.Roles {
 		if _, has := r.Policies[e.temporaryPolicyName()]; has {
 			names = append(names, r.Name)
@@ -47,7 +46,7 @@ func (e *Executor) withoutPolicy(seen *observe.Cluster) *observe.Cluster {
 // whichRolesHavePolicy reports whether the workers' role, and whether a control-plane role, has the temporary policy.
 func (e *Executor) whichRolesHavePolicy(seen *observe.Cluster) (workers, controlPlane bool) {
 	workersRole, _ := seen.Cloud.WorkersRole(seen.Spec)
-	for _, name := range e.rolesWithPolicy(seen.Cloud) {
+	for _, name := range e.roleNamesWithTemporaryPolicy(seen.Cloud) {
 		workers, controlPlane = workers || name == workersRole.Name, controlPlane || name != workersRole.Name
 	}
 	return workers, controlPlane
@@ -102,8 +101,7 @@ func (e *Executor) temporaryPolicyDocument(w snapshot, role cluster.Role) (strin
 	return string(document), err
 }
 
-// addPolicy returns one action for each role that needs the temporary policy.
-func (e *Executor) addPolicy(_ context.Context, w snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
+func (e *Executor) addTemporaryIAMPolicyActions(_ context.Context, w snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
 	if e.Infrastructure == nil {
 		return nil, errors.New("only AWS has IAM roles that need a temporary policy")
 	}
@@ -113,7 +111,7 @@ func (e *Executor) addPolicy(_ context.Context, w snapshot, _ plan.Planned) (all
 	}
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
 		hasPolicy := func(w snapshot) (bool, string) {
-			if slices.Contains(e.rolesWithPolicy(w.Cloud), role) {
+			if slices.Contains(e.roleNamesWithTemporaryPolicy(w.Cloud), role) {
 				return true, "found " + e.temporaryPolicyName()
 			}
 			return false, e.temporaryPolicyName() + " was not found"
@@ -147,14 +145,14 @@ func (e *Executor) addPolicy(_ context.Context, w snapshot, _ plan.Planned) (all
 	return all, nil
 }
 
-func (e *Executor) removePolicy(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) removeTemporaryIAMPolicyActions(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	if !w.hasTemporaryPolicy && !w.includeDone {
 		return nil, nil
 	}
 	return []reconcile.Action{{
 		ID: "policy", What: s.Title,
 		Do: func(ctx context.Context, logf func(string)) error {
-			for _, role := range e.rolesWithPolicy(w.Cloud) {
+			for _, role := range e.roleNamesWithTemporaryPolicy(w.Cloud) {
 				logf("deleting the policy " + e.temporaryPolicyName() + " from IAM role " + role)
 				if err := e.Infrastructure.DeletePolicy(ctx, role, e.temporaryPolicyName()); err != nil {
 					return err
@@ -168,7 +166,7 @@ func (e *Executor) removePolicy(_ context.Context, w snapshot, s plan.Planned) (
 
 func (e *Executor) checkPolicyRemoved(_ context.Context, w snapshot) (journal.Verdict, string) {
 	if w.hasTemporaryPolicy {
-		return journal.Fail, e.temporaryPolicyName() + " is still in " + strings.Join(e.rolesWithPolicy(w.Cloud), ", ")
+		return journal.Fail, e.temporaryPolicyName() + " is still in " + strings.Join(e.roleNamesWithTemporaryPolicy(w.Cloud), ", ")
 	}
 	for _, gap := range w.Cloud.Gaps {
 		unlisted := func(r cloud.Role) bool { return r.Name == gap.Subject && r.Policies == nil }

@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// preserveHosts returns the edit that adds the boothook to the instance groups that the plan names.
+// preserveHosts returns the action that adds the boothook that preserves /etc/hosts to the groups that the plan names.
 func (e *Executor) preserveHosts(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	config, err := e.Store.Get(ctx, store.Paths(e.Problem.Cluster).Config())
 	if err != nil {
@@ -27,7 +27,7 @@ func (e *Executor) preserveHosts(ctx context.Context, w snapshot, s plan.Planned
 	return e.editManifests(ctx, w, s, "the affected instance groups' specs have the /etc/hosts boothook", e.inPreservedGroups(kopshook.PreserveHosts))
 }
 
-// unpreserveHosts returns the edit that removes the boothook again.
+// unpreserveHosts returns the action that removes the boothook that preserves /etc/hosts from the instance groups.
 func (e *Executor) unpreserveHosts(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	return e.editManifests(ctx, w, s, "the affected instance groups' specs have no /etc/hosts boothook", e.inPreservedGroups(kopshook.UnpreserveHosts))
 }

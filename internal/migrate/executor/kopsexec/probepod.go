@@ -106,7 +106,6 @@ func (e *Executor) pollProbe(ctx context.Context, p *addressProbe) (pending stri
 	return p.unanswered, nil
 }
 
-// whyNotRunning returns why some container of a pod is not running; empty if all are.
 func whyNotRunning(pod *corev1.Pod) string {
 	describe := func(reason, message string) string {
 		return humanize.Line(strings.TrimSuffix(reason+": "+message, ": "))
@@ -195,6 +194,7 @@ func (w snapshot) pauseImage(group string, node *corev1.Node) string {
 // containerPrefix and a port make the name of the container that probes the port.
 const containerPrefix = "port-"
 
+// probePod returns a host-network pod for a node, in which one readiness probe per port tests that addr is reachable.
 func probePod(name, node, image string, addr netip.Addr, ports []int) *corev1.Pod {
 	pod := &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/managed-by": "muster"}},

@@ -27,7 +27,7 @@ type probeRecord struct {
 	At    time.Time    `json:"at,omitzero"`
 }
 
-func (e *Executor) probeRecordKey() string {
+func (e *Executor) verifiedEndpointsStoreKey() string {
 	return store.Paths(e.Problem.Cluster).Muster("kops", "proof.json")
 }
 
@@ -35,7 +35,7 @@ func (e *Executor) probeRecordKey() string {
 // workers.
 func (e *Executor) endpointsVerified(ctx context.Context, seen *observe.Cluster) (bool, error) {
 	var p probeRecord
-	if err := e.readState(ctx, e.probeRecordKey(), &p); err != nil {
+	if err := e.readState(ctx, e.verifiedEndpointsStoreKey(), &p); err != nil {
 		return false, err
 	}
 	addrs, err := e.endpoints(ctx, snapshot{Cluster: seen})
@@ -129,5 +129,5 @@ func (e *Executor) probeFromEachGroup(ctx context.Context, addrs []netip.Addr, p
 		logf(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), joinAddrs(addrs)))
 		p.From = append(p.From, node.Name)
 	}
-	return e.writeState(ctx, e.probeRecordKey(), p)
+	return e.writeState(ctx, e.verifiedEndpointsStoreKey(), p)
 }

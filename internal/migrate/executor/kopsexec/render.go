@@ -81,9 +81,8 @@ func (e *Executor) updateAction(s plan.Planned, gates ...reconcile.Gate) reconci
 	return a
 }
 
-// updateWorkers returns the update that renders the workers' new templates.
-func (e *Executor) updateWorkers(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := checkWorkerTemplates(ctx, w); v == journal.Pass && e.isDone(s.ID) && !w.includeDone {
+func (e *Executor) updateWorkerTemplatesActions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if v, _ := checkWorkerTemplates(ctx, w); v == journal.Pass && e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 		return nil, nil
 	}
 	rendered := e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, checkWorkerTemplates)
@@ -120,8 +119,7 @@ func (e *Executor) newNodesJoinGate() reconcile.Gate {
 	return e.verdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w snapshot) (journal.Verdict, string) { return w.CheckNewNodesJoin(ctx) })
 }
 
-// updateControlPlane returns the update that renders the control plane's launch templates.
-func (e *Executor) updateControlPlane(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+func (e *Executor) updateControlPlaneTemplatesActions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	none, name := e.rendersNone(w, s), "the control plane's launch templates are from kOps 1.36"
 	if none {
 		name += " and do not use gossip"
@@ -129,7 +127,7 @@ func (e *Executor) updateControlPlane(ctx context.Context, w snapshot, s plan.Pl
 	rendered := func(_ context.Context, w snapshot) (journal.Verdict, string) {
 		return checkControlPlaneTemplates(w, none)
 	}
-	if v, _ := rendered(ctx, w); v == journal.Pass && e.isDone(s.ID) && !w.includeDone {
+	if v, _ := rendered(ctx, w); v == journal.Pass && e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 		return nil, nil
 	}
 	return []reconcile.Action{e.updateAction(s, e.verdictGate(name, time.Minute, rendered), e.newNodesJoinGate())}, nil
@@ -164,7 +162,7 @@ func checkControlPlaneTemplates(w snapshot, none bool) (journal.Verdict, string)
 // the original spec.
 func (e *Executor) restoreTemplates(role cluster.Role) actionsFunc {
 	return func(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-		if e.isDone(s.ID) && !w.includeDone {
+		if e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 			return nil, nil
 		}
 		args := e.Problem.KopsArgs(s.ID)

@@ -44,7 +44,7 @@ func (e *Executor) replaceInstances(ctx context.Context, w snapshot, s plan.Plan
 	var expected []reconcile.Action
 	for _, g := range w.groups(role) {
 		if e.needsRefill(w, g) {
-			actions = append(actions, e.refillAction(w, g))
+			actions = append(actions, e.createMissingInstancesAction(w, g))
 		}
 		if why := e.manualReason(g, policies[g.Name]); why != "" {
 			if len(e.outdatedInstances(g)) > 0 {
@@ -60,7 +60,7 @@ func (e *Executor) replaceInstances(ctx context.Context, w snapshot, s plan.Plan
 	if len(expected) == 0 {
 		return actions, nil
 	}
-	return append(actions, e.rollAction(s, expected)), nil
+	return append(actions, e.rollingReplacementAction(s, expected)), nil
 }
 
 // expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
@@ -78,7 +78,7 @@ func (e *Executor) expectedReplacements(w snapshot, g cloud.Group, nodes nodeInd
 		}
 		left = left[:min(len(left), 1)]
 	}
-	for _, i := range outdatedWarm(g) {
+	for _, i := range outdatedWarmPoolInstances(g) {
 		all = append(all, reconcile.Action{ID: "warm-pool/" + i.ID, Group: g.Name, What: fmt.Sprintf("terminate %s in the warm pool of %s", i.ID, g.Name)})
 	}
 	for _, i := range left {
@@ -94,7 +94,7 @@ func (e *Executor) expectedReplacements(w snapshot, g cloud.Group, nodes nodeInd
 	return all
 }
 
-func (e *Executor) rollAction(s plan.Planned, expected []reconcile.Action) reconcile.Action {
+func (e *Executor) rollingReplacementAction(s plan.Planned, expected []reconcile.Action) reconcile.Action {
 	return reconcile.Action{ID: reconcile.RollID, What: s.Title, Roll: &reconcile.Roll{
 		Expected: expected,
 		New:      func(sup roll.Supervisor, j roll.Journal) reconcile.Roller { return e.newRoller(s, sup, j) },
@@ -108,6 +108,7 @@ type roller struct {
 	step plan.Planned
 }
 
+// newRoller sets up a step's rolling replacement of nodes, by Auto Scaling and Karpenter or by kops delete instance.
 func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal) *roller {
 	observer := &rollCluster{Executor: e, step: s, log: sup.Log}
 	c := roll.Config{
@@ -128,7 +129,7 @@ func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal
 	return &roller{Roll: roll.New(c), e: e, step: s}
 }
 
-// Run implements [reconcile.Roller].
+// Run repairs what an interrupted process left (dns-controller's pin, group sizes), and replaces the outdated nodes.
 func (r *roller) Run(ctx context.Context) error {
 	if r.e.Kube == nil {
 		return errNoKube
@@ -166,14 +167,14 @@ func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
 
 func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action {
 	return e.manualAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w snapshot) (bool, string) {
-		g, _ := w.group(g.Name)
+		g, _ := w.groupByName(g.Name)
 		return len(e.outdatedInstances(g)) == 0, "it has " + humanize.Count(len(e.outdatedInstances(g)), "outdated node")
 	})
 }
 
 var _ reconcile.Validator = (*Executor)(nil)
 
-// Validate implements [reconcile.Validator].
+// Validate returns the cluster's current validation failures, as a rolling update sees them, sorted by subject.
 func (e *Executor) Validate(ctx context.Context) (failures []journal.Failure, err error) {
 	if e.Kube == nil {
 		return nil, nil // a dry run reports that as missing

@@ -27,8 +27,9 @@ func (a autoScaling) Detach(ctx context.Context, i roll.Instance) error {
 	return nil // Cluster Autoscaler or the termination handler was first
 }
 
+// Attach undoes a surge: it reattaches the detached instances, and terminates the surplus ones that confirm allows.
 func (a autoScaling) Attach(ctx context.Context, group string, detached, surplus []string, confirm func(context.Context, string) (bool, error)) error {
-	g, ok := a.cluster.last.Load().group(group)
+	g, ok := a.cluster.last.Load().groupByName(group)
 	if !ok {
 		return fmt.Errorf("instance group %s was not observed", group)
 	}
@@ -37,7 +38,7 @@ func (a autoScaling) Attach(ctx context.Context, group string, detached, surplus
 	return a.machines.UndoSurge(ctx, g.ID, detached, surplus, confirm)
 }
 
-// Deregister leaves a single control-plane node registered, since there is no other target.
+// Deregister takes an instance out of its load balancers, except a single control-plane node: there is no other target.
 func (a autoScaling) Deregister(ctx context.Context, i roll.Instance, _ func(string)) error {
 	if i.StaysRegistered {
 		return nil
@@ -47,6 +48,7 @@ func (a autoScaling) Deregister(ctx context.Context, i roll.Instance, _ func(str
 	return a.machines.Deregister(ctx, i.ID)
 }
 
+// Register puts a deregistered instance back into its load balancers.
 func (a autoScaling) Register(ctx context.Context, i roll.Instance) error {
 	return a.machines.Register(ctx, i.ID)
 }

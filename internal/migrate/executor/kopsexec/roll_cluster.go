@@ -27,7 +27,7 @@ type rollCluster struct {
 	notChecked sync.Map
 }
 
-// Observe implements [roll.Cluster].
+// Observe returns a snapshot of the instance groups, their instances and their Nodes for a rolling replacement.
 func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*observeTimeout)
 	defer cancel()
@@ -44,7 +44,7 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	return s, nil
 }
 
-// Drain implements [roll.Cluster]. Errors are retried within DrainWithin, except blocked pods, which are a definite result.
+// Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods are a definite result.
 func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
 	began := time.Now()
 	for {
@@ -62,14 +62,14 @@ func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) 
 	}
 }
 
-// Uncordon implements [roll.Cluster].
+// Uncordon makes a node schedulable again if Muster's drain has cordoned it.
 func (c *rollCluster) Uncordon(ctx context.Context, node string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return drain.Uncordon(ctx, c.Kube, node)
 }
 
-// Taint implements [roll.Cluster].
+// Taint adds or removes the taint that marks a node as scheduled for replacement.
 func (c *rollCluster) Taint(ctx context.Context, node string, tainted bool) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()

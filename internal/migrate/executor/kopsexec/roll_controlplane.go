@@ -24,14 +24,13 @@ func (c *rollCluster) addControlPlaneState(instance *roll.Instance, inv *invento
 	if n != nil {
 		instance.Node.Problem = cmp.Or(instance.Node.Problem, inv.staticPodProblem(n), targetProblem(inv.snapshot, i), healthCheckDelayProblem(inv.Spec.Cloud, n), inv.reserved.problem(g.Name, i))
 	}
-	if _, balanced := inv.Cloud.APIBalancer(); balanced && c.Machines != nil && inv.controlPlaneSize() > 1 {
+	if _, balanced := inv.Cloud.APIBalancer(); balanced && c.Machines != nil && inv.desiredControlPlaneNodeCount() > 1 {
 		// The Node need not be Ready: its CNI may be waiting for something that only the API server provides.
 		instance.Target = &roll.Target{Registered: isAPITarget(inv.snapshot, i.ID), APIServerReady: n != nil && inv.readyStaticPods["kube-apiserver-"+n.Name]}
 	}
 }
 
-// controlPlaneSize returns how many control-plane nodes the cluster should have.
-func (w snapshot) controlPlaneSize() (n int) {
+func (w snapshot) desiredControlPlaneNodeCount() (n int) {
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		n += w.desiredSize(g)
 	}

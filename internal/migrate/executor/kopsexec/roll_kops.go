@@ -24,8 +24,10 @@ type kopsDelete struct{ *rollCluster }
 
 var errNoSurge = errors.New("only Auto Scaling groups can surge")
 
+// Detach always fails: only Auto Scaling groups can surge.
 func (kopsDelete) Detach(context.Context, roll.Instance) error { return errNoSurge }
 
+// Attach always fails: only Auto Scaling groups can surge.
 func (kopsDelete) Attach(context.Context, string, []string, []string, func(context.Context, string) (bool, error)) error {
 	return errNoSurge
 }
@@ -36,7 +38,7 @@ func (k kopsDelete) Deregister(ctx context.Context, i roll.Instance, log func(st
 	return k.deleteInstance(ctx, i.ID, log)
 }
 
-// Register has nothing to revert.
+// Register does nothing, because no instance is taken out of its load balancers before kOps deletes it.
 func (kopsDelete) Register(context.Context, roll.Instance) error { return nil }
 
 func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
@@ -75,14 +77,14 @@ func (e *Executor) needsRefill(w snapshot, g cloud.Group) bool {
 	return kops.On(e.Problem.Cloud).UpdatesAfterDelete && len(g.Existing()) < w.desiredSize(g)
 }
 
-func (e *Executor) refillAction(w snapshot, g cloud.Group) reconcile.Action {
+func (e *Executor) createMissingInstancesAction(w snapshot, g cloud.Group) reconcile.Action {
 	args := kops.UpdateClusterArgs(e.Problem.Cluster, "--yes")
 	return reconcile.Action{
 		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Timeout: updateTimeout,
 		Commands: []string{e.lastKopsBinary(w).Command(args)},
 		Do:       func(ctx context.Context, logf func(string)) error { return e.runLastKops(ctx, w, logf, args...) },
 		Gates: []reconcile.Gate{e.boolGate(g.Name+" has all its instances", 5*time.Minute, func(w snapshot) (bool, string) {
-			g, _ := w.group(g.Name)
+			g, _ := w.groupByName(g.Name)
 			return !e.needsRefill(w, g), fmt.Sprintf("it has %s of %s", humanize.Thousands(len(g.Existing())), humanize.Thousands(w.desiredSize(g)))
 		})},
 	}

@@ -162,13 +162,14 @@ func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 	}
 	// The control plane is counted against the spec, not against what the cloud happens to list.
 	for _, g := range inv.Spec.GroupsOf(cluster.RoleControlPlane) {
-		if _, observed := inv.group(g.Name); !observed {
+		if _, observed := inv.groupByName(g.Name); !observed {
 			s.Groups = append(s.Groups, roll.Group{Name: g.Name, ControlPlane: true, Desired: g.MinSize})
 		}
 	}
 	return nil
 }
 
+// buildRollGroup describes a group's instances and Nodes for a rolling update. None is outdated unless rolled is set.
 func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Policy, rolled bool) roll.Group {
 	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.desiredSize(g)}
 	group.Budget = p.Budget(group.Desired, c.Machines != nil)
@@ -179,7 +180,7 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 	for _, i := range c.rollableInstances(g) {
 		instance := roll.Instance{
 			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.isOutdated(g, i), Detached: i.Detached, Stopped: !running[i.ID],
-			Karpenter: g.Karpenter, StaysRegistered: c.Machines == nil || group.ControlPlane && inv.controlPlaneSize() == 1,
+			Karpenter: g.Karpenter, StaysRegistered: c.Machines == nil || group.ControlPlane && inv.desiredControlPlaneNodeCount() == 1,
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{

@@ -86,7 +86,7 @@ func (s *scene) runPass(f plan.File, c reconcile.Config, by func(reconcile.Resul
 	}
 }
 
-// asBefore checks that a cluster is what it was before a plan was begun, nodes and
+// checkRestored checks that a cluster is what it was before a plan was begun, nodes and
 // all, but for which instances they are.
 func (s *scene) checkRestored(before remains, p kopstest.FakeAWS, what string, progress *trace) {
 	s.t.Helper()

@@ -27,21 +27,21 @@ func (e *Executor) steps() map[plan.StepID]actionsFunc {
 		plan.StepProve:                e.verifyEndpoints,
 		plan.StepKeepDNSController:    e.keepDNSController,
 		plan.StepReleaseDNSController: e.releaseDNSController,
-		plan.StepWithdraw:             e.removeTemporaryRecord,
-		plan.StepAddPolicy:            e.addPolicy,
-		plan.StepRemovePolicy:         e.removePolicy,
-		plan.StepUpdateWorkers:        e.updateWorkers,
-		plan.StepUpdateWorkersHeld:    e.updateWorkers,
-		plan.StepUpdateControlPlane:   e.updateControlPlane,
+		plan.StepWithdraw:             e.removeTemporaryGossipRecordActions,
+		plan.StepAddPolicy:            e.addTemporaryIAMPolicyActions,
+		plan.StepRemovePolicy:         e.removeTemporaryIAMPolicyActions,
+		plan.StepUpdateWorkers:        e.updateWorkerTemplatesActions,
+		plan.StepUpdateWorkersHeld:    e.updateWorkerTemplatesActions,
+		plan.StepUpdateControlPlane:   e.updateControlPlaneTemplatesActions,
 		plan.StepCanary:               e.replaceInstances,
 		plan.StepRollWorkers:          e.replaceInstances,
 		plan.StepRollControlPlane:     e.thenUnpinDNSController(e.replaceInstances),
 		plan.StepRestoreWorkers:       e.restoreTemplates(cluster.RoleNode),
 		plan.StepRestoreControlPlane:  e.restoreTemplates(cluster.RoleControlPlane),
 		plan.StepRemoveDNSController:  e.removeDNSController,
-		plan.StepNarrow:               e.removePermissions,
-		plan.StepClosePorts:           e.closePorts,
-		plan.StepDropClassic:          e.dropClassic,
+		plan.StepNarrow:               e.removeWorkerGossipIAMPermissionsActions,
+		plan.StepClosePorts:           e.closeGossipPortsActions,
+		plan.StepDropClassic:          e.deleteClassicLoadBalancersActions,
 		plan.StepScrub:                e.deleteOldTemplateVersions,
 	}
 	if e.Machines == nil {
@@ -76,10 +76,10 @@ func (e *Executor) terraformSteps() map[plan.StepID]actionsFunc {
 	return map[plan.StepID]actionsFunc{
 		plan.StepMakeBalancer:        e.withCommands(e.makeBalancer),
 		plan.StepExpose:              e.viaTerraform(e.exposePorts, e.applyAndAttach),
-		plan.StepUpdateWorkers:       e.viaTerraform(e.updateWorkers, apply),
-		plan.StepUpdateControlPlane:  e.viaTerraform(e.updateControlPlane, apply),
+		plan.StepUpdateWorkers:       e.viaTerraform(e.updateWorkerTemplatesActions, apply),
+		plan.StepUpdateControlPlane:  e.viaTerraform(e.updateControlPlaneTemplatesActions, apply),
 		plan.StepRemoveDNSController: e.viaTerraform(e.removeDNSController, apply),
-		plan.StepNarrow:              e.viaTerraform(e.removePermissions, e.applyIfWorkersReplaced),
+		plan.StepNarrow:              e.viaTerraform(e.removeWorkerGossipIAMPermissionsActions, e.applyIfWorkersReplaced),
 		plan.StepDropClassic:         e.viaTerraform(e.checkClassicDeleted, e.applyIfWorkersReplaced),
 		plan.StepRestoreWorkers:      e.viaTerraform(e.restoreTemplates(cluster.RoleNode), apply),
 		plan.StepRestoreControlPlane: e.withAttachOnAbort(e.viaTerraform(e.restoreTemplates(cluster.RoleControlPlane), e.applyAndAttach)),
@@ -92,7 +92,7 @@ func (e *Executor) withFloatingIPSteps(steps map[plan.StepID]actionsFunc) map[pl
 	if !e.Problem.ManagesFloatingIPs() {
 		return steps
 	}
-	withdraw := withTitle("remove the temporary gossip record", e.removeTemporaryRecord)
+	withdraw := withTitle("remove the temporary gossip record", e.removeTemporaryGossipRecordActions)
 	steps[plan.StepHoldAddresses] = e.reserveFloatingIPs
 	steps[plan.StepServe] = e.startFloatingIPDaemonSet
 	steps[plan.StepAddAgent] = e.editGroups("the instance groups' specs install muster-agent", e.withAgent)
@@ -102,7 +102,7 @@ func (e *Executor) withFloatingIPSteps(steps map[plan.StepID]actionsFunc) map[pl
 	return steps
 }
 
-// Changes implements [reconcile.ChangeLister].
+// Changes returns, for a dry run, the cloud and Kubernetes resources that a step will create, update or delete.
 func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Change, error) {
 	w, err := e.observeOrReuse(ctx)
 	if err != nil {
@@ -127,9 +127,9 @@ func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Cha
 	case plan.StepRemoveDNSController:
 		return dnsControllerChanges(reconcile.Delete, ""), nil
 	case plan.StepAddPolicy:
-		return e.policyChanges(w, reconcile.Create)
+		return e.temporaryIAMPolicyChanges(w, reconcile.Create)
 	case plan.StepRemovePolicy:
-		return e.policyChanges(w, reconcile.Delete)
+		return e.temporaryIAMPolicyChanges(w, reconcile.Delete)
 	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepRestoreWorkers:
 		return e.updateChanges(w, s, cluster.RoleNode), nil
 	case plan.StepUpdateControlPlane, plan.StepRestoreControlPlane:
@@ -137,16 +137,16 @@ func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Cha
 	case plan.StepNarrow:
 		return w.roleChanges("remove the permissions that only gossip needs", cluster.RoleNode), nil
 	case plan.StepClosePorts:
-		return e.portChanges(ctx)
+		return e.gossipPortRuleChanges(ctx)
 	case plan.StepDropClassic:
-		return w.classicChanges(), nil
+		return w.classicLoadBalancerDeletions(), nil
 	case plan.StepScrub:
 		return e.scrubChanges(w, s), nil
 	}
 	return nil, nil
 }
 
-// MissingInputs implements [reconcile.PreflightChecker].
+// MissingInputs describes the binaries and settings that the steps need and that the operator has not provided.
 func (e *Executor) MissingInputs(steps []plan.Planned) (what []string) {
 	uses := func(ids ...plan.StepID) bool {
 		return slices.ContainsFunc(steps, func(s plan.Planned) bool { return slices.Contains(ids, s.ID) })
@@ -181,13 +181,13 @@ func (l FloatingIPConfig) missingInputs(uses func(ids ...plan.StepID) bool) (wha
 	return what
 }
 
-// MayBePartial implements [reconcile.PartialApplier]. Terraform may have applied a node configuration, and failed at the launch
-// template that has its hash. The cluster then looks as before, but no new node would boot.
+// MayBePartial reports whether a step may be half applied unnoticed. Terraform may have applied a node configuration,
+// and failed at the launch template with its hash. The cluster then looks as before, but no new node would boot.
 func (e *Executor) MayBePartial(step plan.StepID) bool {
 	return e.Terraform != nil && slices.Contains([]plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController}, step)
 }
 
-// comesAfter reports whether the plan has a matching step before a step of the migration.
+// comesAfter reports whether matches accepts a step that precedes s in the plan. It is false for a step of a rollback.
 func (e *Executor) comesAfter(s plan.Planned, matches func(plan.StepID) bool) bool {
 	earlier := e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
 	return !s.Reverts && slices.ContainsFunc(earlier, matches)

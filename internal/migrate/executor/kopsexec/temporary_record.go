@@ -26,24 +26,24 @@ type temporaryRecord struct {
 // mayExist reports whether the record may still be in the gossip mesh.
 func (r temporaryRecord) mayExist() bool { return len(r.Names) > 0 || r.Leaving }
 
-func (e *Executor) temporaryRecordKey() string {
+func (e *Executor) temporaryGossipRecordStoreKey() string {
 	return store.Paths(e.Problem.Cluster).Muster("kops", "bridge.json")
 }
 
-func (e *Executor) readTemporaryRecord(ctx context.Context) (h temporaryRecord, err error) {
-	err = e.readState(ctx, e.temporaryRecordKey(), &h)
+func (e *Executor) readTemporaryGossipRecord(ctx context.Context) (h temporaryRecord, err error) {
+	err = e.readState(ctx, e.temporaryGossipRecordStoreKey(), &h)
 	return h, err
 }
 
-func (e *Executor) removeTemporaryRecord(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	now, err := e.readTemporaryRecord(ctx)
+func (e *Executor) removeTemporaryGossipRecordActions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	now, err := e.readTemporaryGossipRecord(ctx)
 	if err != nil || !now.mayExist() && !w.includeDone {
 		return nil, err
 	}
 	return []reconcile.Action{{
 		ID: "withdraw", What: s.Title, Do: e.overwriteTemporaryRecord,
 		Gates: []reconcile.Gate{{Name: "the state store lists no temporary gossip record", Check: func(ctx context.Context) (journal.Verdict, string) {
-			switch now, err := e.readTemporaryRecord(ctx); {
+			switch now, err := e.readTemporaryGossipRecord(ctx); {
 			case err != nil:
 				return journal.Unknown, err.Error()
 			case now.mayExist():
@@ -68,5 +68,5 @@ func (e *Executor) overwriteTemporaryRecord(ctx context.Context, logf func(strin
 	default:
 		logf("dns-controller is not deployed, so the record remains until the last node that uses gossip is replaced")
 	}
-	return e.writeState(ctx, e.temporaryRecordKey(), temporaryRecord{})
+	return e.writeState(ctx, e.temporaryGossipRecordStoreKey(), temporaryRecord{})
 }

@@ -41,6 +41,7 @@ type TargetGroups interface {
 	AttachTargetGroups(ctx context.Context, balancer string) error
 }
 
+// step returns a migration step with the settings by which its Terraform plan is targeted and checked.
 func (t *Terraform) step(p plan.Problem, id plan.StepID) terraform.Step {
 	return terraform.Step{ID: id, Problem: p, Plan: t.Plan, Module: t.Module, Allow: t.Allow}
 }

@@ -86,7 +86,7 @@ func withoutApplyHint(log func(string)) func(string) {
 	}
 }
 
-// patchTerraform does what muster patch terraform does, if workers boot with addresses.
+// patchTerraform writes the load balancer's addresses into kOps's generated files, if the DNS mode is hybrid or None.
 func (e *Executor) patchTerraform(ctx context.Context, log func(string)) error {
 	seen, _, err := e.observe(ctx)
 	if err != nil {

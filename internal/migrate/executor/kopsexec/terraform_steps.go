@@ -23,7 +23,7 @@ const waitedForOperator = "by-hand"
 // not applied the step itself plans it again.
 func (e *Executor) viaTerraform(viaKops actionsFunc, apply func(context.Context, plan.Planned, func(string)) error) actionsFunc {
 	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-		if e.isDone(s.ID) && !w.includeDone {
+		if e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 			return nil, nil
 		}
 		w.includeDone = true
@@ -65,13 +65,13 @@ func (e *Executor) withCommands(step actionsFunc) actionsFunc {
 	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
 		for i := range actions {
-			actions[i].Commands = e.Problem.Commands(s.ID, e.workspace())
+			actions[i].Commands = e.Problem.Commands(s.ID, e.terraformWorkspacePaths())
 		}
 		return actions, err
 	}
 }
 
-func (e *Executor) workspace() plan.Workspace {
+func (e *Executor) terraformWorkspacePaths() plan.Workspace {
 	t := e.Terraform
 	w := plan.Workspace{Dir: t.Dir, Root: t.Binary.Root, Module: t.Module, State: e.Store.URL()}
 	if e.OldKops != nil {

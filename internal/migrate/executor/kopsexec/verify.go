@@ -13,7 +13,7 @@ import (
 
 var _ reconcile.Verifier = (*Executor)(nil)
 
-// Verify implements [reconcile.Verifier]. The actions keep their Abort.
+// Verify rebuilds a step's actions that began but never passed their checks, to check them again. They keep Abort.
 func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile.UnverifiedAction) (all []reconcile.Action, err error) {
 	e.invalidateCache() // the actions may be cleaned up
 	seen, hasTemporaryPolicy, err := e.observe(ctx)
@@ -36,7 +36,7 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 	}
 	// A roll with nothing left to replace still waits until the last replacement works. That needs its instance first.
 	if rolling && !slices.ContainsFunc(w.groups(s.ID.Replaces()), func(g cloud.Group) bool { return e.needsRefill(w, g) }) {
-		all = append(all, e.rollAction(s, nil))
+		all = append(all, e.rollingReplacementAction(s, nil))
 	}
 	return all, nil
 }
@@ -53,15 +53,15 @@ func (e *Executor) rebuildAction(ctx context.Context, w snapshot, s plan.Planned
 		return reconcile.Action{ID: b.ID}, nil // the step's own actions follow, with their gates
 	}
 	kind, id, _ := strings.Cut(b.ID, "/")
-	g, _ := w.group(b.Group)
+	g, _ := w.groupByName(b.Group)
 	switch kind {
 	case "refill":
-		return e.refillAction(w, g), nil
+		return e.createMissingInstancesAction(w, g), nil
 	case "by-hand":
 		g.Name = id
 		return e.manualReplacement(g, ""), nil
 	case "classic":
-		return e.deleteClassic(id), nil
+		return e.deleteClassicLoadBalancerAction(id), nil
 	}
 	actions, err := e.steps()[s.ID](ctx, w, s)
 	if err != nil {

@@ -71,7 +71,7 @@ type Executor struct {
 	passed map[string]bool // steps that cannot be observed and whose gate has passed
 }
 
-// New returns an executor.
+// New returns an executor that changes nothing itself: it prints each step's commands and waits for the operator.
 func New(cfg Config) *Executor {
 	cfg.Within = cmp.Or(cfg.Within, 2*time.Hour)
 	cfg.Every = cmp.Or(cfg.Every, 30*time.Second)
@@ -84,7 +84,7 @@ func New(cfg Config) *Executor {
 // observeTimeout bounds one observation of the cluster.
 const observeTimeout = 3 * time.Minute
 
-// ObserveCluster implements [reconcile.Executor]. An observation cut off by a deadline is
+// ObserveCluster returns a snapshot of the cluster's migration state. An observation cut off by a deadline is
 // incomplete, and an error.
 func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
@@ -96,7 +96,7 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	return w, err
 }
 
-// Actions implements [reconcile.Executor]: one action per step, which waits for it.
+// Actions returns one action, which waits until the operator has applied the step; none if the step is done.
 func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
 	if !e.cfg.Problem.Observable(s.ID) || s.ID == plan.StepClosePorts && slices.Contains(e.cfg.Confirmed, s.ID) {
 		if e.passed[journal.StepKey(s)] {
@@ -118,8 +118,8 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	return []reconcile.Action{a}, nil
 }
 
-// baseAction is the action common to all steps. Its limit is a backstop: Do has a deadline
-// of its own, with a better message.
+// baseAction returns the common part of the actions that wait for the operator to apply a step. Its timeout is a
+// backstop: Do has a deadline of its own, with a better message.
 func (e *Executor) baseAction(s plan.Planned) reconcile.Action {
 	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Timeout: e.cfg.Within + time.Minute, Commands: e.Commands(s)}
 }
@@ -161,7 +161,7 @@ func (e *Executor) unobservableAction(s plan.Planned) reconcile.Action {
 // errUnresolved stops a run whose templates would start nodes that never join.
 var errUnresolved = errors.New("new workers would never join, because they request their configuration from a name that does not resolve")
 
-// unresolvedError is [errUnresolved] with what to do.
+// unresolvedError reports that new workers would never join without the load balancer's addresses, and the fix.
 func (e *Executor) unresolvedError() error {
 	return fmt.Errorf("%w: the applied files lack the load balancer's addresses; %s, and apply the result", errUnresolved, terraform.Remedy(e.cfg.Problem.Cloud, cmp.Or(e.cfg.Workspace().Dir, "DIR")))
 }
@@ -214,7 +214,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, logf func(st
 	}
 }
 
-// remainingChanges is [plan.Problem.Remaining]. Once a step seems done, it also asks whether the nodes work.
+// remainingChanges lists what the operator has yet to apply of a step. Once it seems done, the nodes must work too.
 func (e *Executor) remainingChanges(ctx context.Context, s plan.Planned, w reconcile.Snapshot) (left []string, done cloud.Answer, err error) {
 	left, done, err = e.cfg.Problem.Remaining(s.ID, w.States)
 	condition, check := e.nodeCheck(s.ID)

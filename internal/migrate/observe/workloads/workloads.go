@@ -26,20 +26,20 @@ import (
 // maxPageBytes bounds one page of a list.
 const maxPageBytes = 32 << 20
 
-// Inspect is [observe.Cluster.Inspect], and also reads the cluster's PodDisruptionBudgets, Nodes and pods.
+// Inspect reads into c what the upgrade checks need, including the cluster's PodDisruptionBudgets, Nodes and pods.
 func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	if err := c.Inspect(ctx, api); err != nil || api == nil || c.Cloud == nil || !c.Audit().NeedsMigration() {
 		return err
 	}
 	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
-	if err := readWorkloads(reading, c, api); err != nil {
+	if err := recordHealthAndBlockingBudgets(reading, c, api); err != nil {
 		c.AddInspectionGap(observe.GapWorkloads, humanize.Line(err.Error()))
 	}
 	return ctx.Err()
 }
 
-func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) error {
+func recordHealthAndBlockingBudgets(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	status := &audit.Health{}
 	groups, err := validateNodes(ctx, c, api, status)
 	if err != nil {
@@ -65,7 +65,7 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 	return err
 }
 
-// podFailure leaves out what a run ignores too: dns-controller, and the pods that a terminated instance has left behind.
+// podFailure returns why a pod fails validation. Like a run, it ignores dns-controller and terminated instances' pods.
 func podFailure(p *corev1.Pod, onInstance bool) (string, bool) {
 	f, fails := health.PodFailure(p)
 	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" || health.BelongsToNode(p) && !onInstance {

@@ -27,6 +27,7 @@ type graphNode struct {
 	notes []string
 }
 
+// graphOf returns a plan as a chain of steps and states for drawing. trace is a counterexample to show with it, or nil.
 func graphOf(f plan.File, trace []string) graph {
 	g := graph{title: f.Problem.Cluster + ": " + f.Headline().DescribeModes(), trace: trace}
 	if len(f.Problem.Starts) > 0 {

@@ -19,13 +19,13 @@ func HTML(f plan.File, trace []string) string {
 	writeVerdict(&p, f)
 	p.Put("</header>\n<main>\n")
 	if c := f.Certificate; c != nil {
-		writeList(&p, "Already broken", "warn", c.Excused)
-		writeList(&p, "Risks", "warn", c.Risks)
+		writeListSectionUnlessEmpty(&p, "Already broken", "warn", c.Excused)
+		writeListSectionUnlessEmpty(&p, "Risks", "warn", c.Risks)
 	}
-	writeList(&p, "Assumptions", "", f.Assumptions())
+	writeListSectionUnlessEmpty(&p, "Assumptions", "", f.Assumptions())
 	writeSteps(&p, f)
 	g.writeStates(&p)
-	writeObserved(&p, f)
+	writePlanObservations(&p, f)
 	p.Put("</main>\n<footer>Plan <code>%s</code>, format %s.</footer>\n", f.ID, f.Format)
 	p.End()
 	return p.String()
@@ -40,7 +40,7 @@ func writeVerdict(p *page.Page, f plan.File) {
 		if r.Invariant != "" {
 			p.Put("<p>%s An example is below.</p>\n", r.DescribeViolation())
 		}
-		writeList(p, "Options", "", r.Options())
+		writeListSectionUnlessEmpty(p, "Options", "", r.Options())
 		return
 	case len(f.Steps) == 0:
 		p.Put("<p class=\"verdict\">%s The cluster already has the DNS mode that you asked for.</p>\n", page.Tag("done", "nothing to do"))
@@ -59,8 +59,7 @@ func writeVerdict(p *page.Page, f plan.File) {
 	p.Put("<p class=\"soft\">%s</p>\n", f.DescribeProof())
 }
 
-// writeList writes a section of sentences, unless there are none.
-func writeList(p *page.Page, heading, class string, items []string) {
+func writeListSectionUnlessEmpty(p *page.Page, heading, class string, items []string) {
 	if len(items) == 0 {
 		return
 	}
@@ -135,8 +134,7 @@ func (g graph) writeStates(p *page.Page) {
 	p.Put("</ol>\n")
 }
 
-// writeObserved writes the observations that the plan rests on.
-func writeObserved(p *page.Page, f plan.File) {
+func writePlanObservations(p *page.Page, f plan.File) {
 	if len(f.Observed) == 0 {
 		return
 	}

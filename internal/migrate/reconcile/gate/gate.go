@@ -65,17 +65,17 @@ func runCommand(ctx context.Context, argv []string) (journal.Verdict, string) {
 	var exit *exec.ExitError
 	switch {
 	case ctx.Err() != nil:
-		return journal.Unknown, withOutput(fmt.Sprintf("the command did not finish within %s", humanize.Duration(checkTimeout)), out.last)
+		return journal.Unknown, appendRedactedOutput(fmt.Sprintf("the command did not finish within %s", humanize.Duration(checkTimeout)), out.last)
 	case err == nil:
-		return journal.Pass, withOutput("exit code 0", out.last)
+		return journal.Pass, appendRedactedOutput("exit code 0", out.last)
 	case errors.As(err, &exit) && exit.ExitCode() == 1:
-		return journal.Fail, withOutput("exit code 1", out.last)
+		return journal.Fail, appendRedactedOutput("exit code 1", out.last)
 	default:
-		return journal.Unknown, withOutput(err.Error(), out.last)
+		return journal.Unknown, appendRedactedOutput(err.Error(), out.last)
 	}
 }
 
-func withOutput(what string, out []byte) string {
+func appendRedactedOutput(what string, out []byte) string {
 	text := redact.Text(strings.TrimSpace(string(out)))
 	text = strings.ToValidUTF8(text[max(0, len(text)-maxOutput):], "?")
 	if text == "" {

@@ -47,10 +47,9 @@ func Prometheus(text string) (reconcile.Gate, error) {
 	if q.satisfies, q.condition, err = parseCondition(rest[cut+1:]); err != nil {
 		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
-	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: q.check}, nil
+	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: q.evaluateCondition}, nil
 }
 
-// parseCondition parses a comparison with a number.
 func parseCondition(text string) (satisfies func(float64) bool, description string, err error) {
 	text = strings.TrimSpace(text)
 	for _, op := range []struct {
@@ -83,7 +82,7 @@ type query struct {
 	satisfies func(float64) bool
 }
 
-func (q query) check(ctx context.Context) (journal.Verdict, string) {
+func (q query) evaluateCondition(ctx context.Context) (journal.Verdict, string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	values, err := q.run(ctx)
@@ -104,7 +103,6 @@ func (q query) check(ctx context.Context) (journal.Verdict, string) {
 	return journal.Pass, fmt.Sprintf("%v is %s", values[0], q.condition)
 }
 
-// run runs the query once and returns the values of its samples.
 func (q query) run(ctx context.Context) ([]float64, error) {
 	form := url.Values{"query": {q.text}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, q.url.String(), strings.NewReader(form.Encode()))
@@ -145,7 +143,7 @@ func parseSamples(status string, body []byte) ([]float64, error) {
 		return nil, fmt.Errorf("%s, and the response is not from a Prometheus server", status)
 	}
 	if answer.Status != "success" {
-		return nil, fmt.Errorf("%s: %s", status, truncate(redact.Text(answer.Error)))
+		return nil, fmt.Errorf("%s: %s", status, truncateOutput(redact.Text(answer.Error)))
 	}
 	var points [][2]json.RawMessage
 	switch answer.Data.ResultType {
@@ -165,7 +163,7 @@ func parseSamples(status string, body []byte) ([]float64, error) {
 			points = append(points, s.Value)
 		}
 	default:
-		return nil, fmt.Errorf("the query returns a %s; want a vector or a scalar", truncate(answer.Data.ResultType))
+		return nil, fmt.Errorf("the query returns a %s; want a vector or a scalar", truncateOutput(answer.Data.ResultType))
 	}
 	var values []float64
 	for _, p := range points {
@@ -183,7 +181,7 @@ func parseSamples(status string, body []byte) ([]float64, error) {
 	return values, nil
 }
 
-func truncate(s string) string {
+func truncateOutput(s string) string {
 	if len(s) > maxOutput {
 		return strings.ToValidUTF8(s[:maxOutput], "?") + "…"
 	}

@@ -10,7 +10,7 @@ import (
 func TestASecretIsRedactedEvenWhereTheOutputIsCut(t *testing.T) {
 	var out tailBuffer
 	_, _ = out.Write([]byte("password=" + strings.Repeat("sesame", maxOutput)))
-	if got, want := withOutput("exit code 1", out.last), "exit code 1: password=(secret)"; got != want {
+	if got, want := appendRedactedOutput("exit code 1", out.last), "exit code 1: password=(secret)"; got != want {
 		t.Errorf("got %q; want %q", got, want)
 	}
 }

@@ -28,7 +28,7 @@ const (
 	markLabelled = "labelled"
 )
 
-func hasMark(node *corev1.Node, mark string) bool {
+func cordonAnnotationContains(node *corev1.Node, mark string) bool {
 	return slices.Contains(strings.Split(node.Annotations[AnnotationCordoned], ","), mark)
 }
 
@@ -48,10 +48,10 @@ func Cordon(ctx context.Context, client typed.Client, name string) error {
 		}
 		meta = map[string]any{}
 		var marks []string
-		if !node.Spec.Unschedulable || hasMark(node, markCordoned) {
+		if !node.Spec.Unschedulable || cordonAnnotationContains(node, markCordoned) {
 			marks = append(marks, markCordoned)
 		}
-		if !labelled || hasMark(node, markLabelled) {
+		if !labelled || cordonAnnotationContains(node, markLabelled) {
 			meta["labels"], marks = map[string]any{labelExclude: ""}, append(marks, markLabelled)
 		}
 		meta["annotations"] = map[string]any{AnnotationCordoned: strings.Join(marks, ",")}
@@ -71,10 +71,10 @@ func Uncordon(ctx context.Context, client typed.Client, name string) error {
 			return nil, nil
 		}
 		meta, spec = map[string]any{"annotations": map[string]any{AnnotationCordoned: nil}}, map[string]any{}
-		if hasMark(node, markLabelled) {
+		if cordonAnnotationContains(node, markLabelled) {
 			meta["labels"] = map[string]any{labelExclude: nil}
 		}
-		if hasMark(node, markCordoned) {
+		if cordonAnnotationContains(node, markCordoned) {
 			spec["unschedulable"] = nil
 		}
 		return meta, spec

@@ -16,15 +16,15 @@ import (
 // and move once.
 const ScheduledTaint = "kops.k8s.io/scheduled-for-update"
 
-// IsScheduled reports whether a node has [ScheduledTaint].
+// IsScheduled reports whether a node has kOps's scheduled-for-update taint, which marks it for replacement.
 func IsScheduled(node *corev1.Node) bool {
 	return slices.ContainsFunc(node.Spec.Taints, isScheduledTaint)
 }
 
 func isScheduledTaint(t corev1.Taint) bool { return t.Key == ScheduledTaint }
 
-// MarkScheduled puts [ScheduledTaint] on a node or removes it. A node that does not exist
-// is no error.
+// MarkScheduled adds or removes kOps's scheduled-for-update taint (PreferNoSchedule), which marks a node for
+// replacement. A node that does not exist is no error.
 func MarkScheduled(ctx context.Context, client typed.Client, name string, scheduled bool) error {
 	err := patchNode(ctx, client, name, func(node *corev1.Node) (meta, spec map[string]any) {
 		if IsScheduled(node) == scheduled {

@@ -74,10 +74,10 @@ type Budget struct {
 	Unavailable int `json:"unavailable,omitempty"`
 }
 
-// Total returns how many nodes of the group may be away.
+// Total returns how many nodes of the group may be in replacement at once: surge plus unavailable.
 func (b Budget) Total() int { return b.Surge + b.Unavailable }
 
-// withTotal returns a budget of n nodes. It surges if b does, and then takes no more capacity away than b.
+// withTotal resizes the budget to n nodes at once. It surges only if b does, and then keeps Unavailable at most b's.
 func (b Budget) withTotal(n int) Budget {
 	if b.Surge == 0 {
 		return Budget{Unavailable: n}
@@ -101,10 +101,9 @@ type Limits struct {
 	Groups map[string]Budget
 }
 
-// Resolve returns the limits for a value of --max-away, whose percentage is one of all workers.
-//
-// Without a value each group keeps the budget of its spec, and the total is the largest of these: kOps replaces one group
-// at a time, so it never has more away.
+// Resolve returns how many workers may be replaced at once, in total and per group, for a value of --max-away, whose
+// percentage is one of all workers. Without a value each group keeps the budget of its spec, and the total is the
+// largest of these: kOps replaces one group at a time, so it never replaces more at once.
 func Resolve(maxAway Amount, groups []Group) Limits {
 	l := Limits{Total: 1, Groups: make(map[string]Budget, len(groups))}
 	if maxAway.IsZero() {
@@ -125,6 +124,6 @@ func Resolve(maxAway Amount, groups []Group) Limits {
 	return l
 }
 
-// Batch returns how many nodes of a group may be away, given how many of its new nodes are available: 1 for the canary,
-// then 2, 4, 8 and so on, up to the group's limit.
+// Batch returns how many nodes of a group may be replaced at once, given how many of its new nodes are available: 1 for
+// the canary, then 2, 4, 8 and so on, up to the group's limit.
 func Batch(newNodes, limit int) int { return min(newNodes+1, limit) }

@@ -15,19 +15,19 @@ type Policy struct {
 	maxSurge, maxUnavailable *Amount
 }
 
-// PolicyOf returns the policy of an instance group.
+// PolicyOf parses an instance group's rollingUpdate settings: maxSurge, maxUnavailable and drainAndTerminate.
 func PolicyOf(g cluster.Group) (p Policy, err error) {
 	p.Manual = g.RollingUpdate.Manual
-	if p.maxSurge, err = parseOptional(g.RollingUpdate.MaxSurge); err != nil {
+	if p.maxSurge, err = parseOptionalAmount(g.RollingUpdate.MaxSurge); err != nil {
 		return Policy{}, fmt.Errorf("rollingUpdate.maxSurge of %s: %w", g.Name, err)
 	}
-	if p.maxUnavailable, err = parseOptional(g.RollingUpdate.MaxUnavailable); err != nil {
+	if p.maxUnavailable, err = parseOptionalAmount(g.RollingUpdate.MaxUnavailable); err != nil {
 		return Policy{}, fmt.Errorf("rollingUpdate.maxUnavailable of %s: %w", g.Name, err)
 	}
 	return p, nil
 }
 
-// Policies returns the policies of all instance groups, by name.
+// Policies returns the parsed rollingUpdate settings of all instance groups, by name.
 func Policies(c *cluster.Cluster) (map[string]Policy, error) {
 	policies := make(map[string]Policy, len(c.Groups))
 	for _, g := range c.Groups {
@@ -40,7 +40,7 @@ func Policies(c *cluster.Cluster) (map[string]Policy, error) {
 	return policies, nil
 }
 
-func parseOptional(text string) (*Amount, error) {
+func parseOptionalAmount(text string) (*Amount, error) {
 	if text == "" {
 		return nil, nil
 	}
@@ -48,7 +48,7 @@ func parseOptional(text string) (*Amount, error) {
 	return &a, err
 }
 
-// Budget resolves the policy for a group of the given size, with kOps's defaults. Only Auto Scaling groups can surge.
+// Budget resolves maxSurge and maxUnavailable for a group's size, with kOps's defaults. Only ASGs can surge.
 func (p Policy) Budget(size int, canSurge bool) Budget {
 	var b Budget
 	if canSurge {

@@ -91,7 +91,7 @@ func (Status) KeepCommands() string {
 	return fmt.Sprintf("kubectl -n kube-system label %s %s- && kubectl -n kube-system annotate --overwrite %[1]s %[3]s=true", all, managedBy, Annotation)
 }
 
-// Observe reads the objects.
+// Observe reads whether dns-controller is available, and which of its objects are missing, prunable or protected.
 func Observe(ctx context.Context, c typed.Client) (s Status, err error) {
 	for _, o := range objects {
 		got, err := getObject(ctx, c, o)
@@ -113,7 +113,7 @@ func Observe(ctx context.Context, c typed.Client) (s Status, err error) {
 	return s, nil
 }
 
-// Keep exempts the objects from kOps's pruning.
+// Keep exempts dns-controller's objects from kOps's pruning: it removes their managed-by label, and annotates them.
 func Keep(ctx context.Context, c typed.Client, log func(string)) error {
 	patch := fmt.Sprintf(`{"metadata":{"labels":{%q:null},"annotations":{%q:"true"}}}`, managedBy, Annotation)
 	for _, o := range objects {
@@ -129,7 +129,7 @@ func Keep(ctx context.Context, c typed.Client, log func(string)) error {
 func Release(ctx context.Context, c typed.Client, log func(string)) error {
 	status, err := Observe(ctx, c)
 	if err == nil && len(status.Missing) > 0 {
-		err = forgetAppliedVersion(ctx, c)
+		err = removeAppliedAddonVersionAnnotation(ctx, c)
 	}
 	if err != nil {
 		return err
@@ -145,7 +145,7 @@ func Release(ctx context.Context, c typed.Client, log func(string)) error {
 // would not do if it had never applied the empty manifest. So kOps's record of the last applied manifest is removed
 // first.
 func Delete(ctx context.Context, c typed.Client, log func(string)) error {
-	if err := forgetAppliedVersion(ctx, c); err != nil {
+	if err := removeAppliedAddonVersionAnnotation(ctx, c); err != nil {
 		return err
 	}
 	return forEachAnnotated(ctx, c, func(o object) error {
@@ -165,7 +165,7 @@ func Restart(ctx context.Context, c typed.Client) (found bool, err error) {
 	return true, err
 }
 
-func forgetAppliedVersion(ctx context.Context, c typed.Client) error {
+func removeAppliedAddonVersionAnnotation(ctx context.Context, c typed.Client) error {
 	patch := fmt.Sprintf(`{"metadata":{"annotations":{%q:null}}}`, appliedVersion)
 	if err := mergePatch(ctx, c, "/api/v1/namespaces/kube-system", patch); err != nil {
 		return fmt.Errorf("remove the annotation %s from namespace kube-system: %w", appliedVersion, err)

@@ -52,7 +52,7 @@ type diagnosis struct {
 	last    string
 }
 
-func (d *diagnosis) parseLine(line string) {
+func (d *diagnosis) recordFailureCluesFromLine(line string) {
 	line = klogHeader.ReplaceAllString(line, "")
 	d.last = cmp.Or(line, d.last)
 	if text, ok := strings.CutPrefix(line, "panic: "); ok {

@@ -65,7 +65,7 @@ func Find(ctx context.Context, given, state string) (*Kops, error) {
 	return k, err
 }
 
-// FindRelease finds the given binary, which must be of a release.
+// FindRelease finds the kops binary named by given, and fails unless it is of release. state is the state store's URL.
 func FindRelease(ctx context.Context, given, state string, release kops.Release) (*Kops, error) {
 	found, err := exec.LookPath(given)
 	if err != nil {
@@ -123,7 +123,7 @@ func joinOr(all []kops.Release) string {
 	return strings.Join(names, " or ")
 }
 
-// openKops runs a binary to get its version.
+// openKops returns a runner for the kops binary at the path found and the state store state, and the binary's release.
 func openKops(ctx context.Context, found, state string) (*Kops, kops.Release, error) {
 	k := &Kops{Path: found, State: state}
 	k.Start = func(ctx context.Context, args []string, out io.Writer) error {
@@ -162,7 +162,7 @@ func (k *Kops) Run(ctx context.Context, args []string, logf func(string)) error 
 	defer giveUp(nil)
 	var d diagnosis
 	out := &lineWriter{logf: logf, onLine: func(line string) {
-		if d.parseLine(line); d.denial != "" {
+		if d.recordFailureCluesFromLine(line); d.denial != "" {
 			giveUp(errDenied)
 		}
 	}}

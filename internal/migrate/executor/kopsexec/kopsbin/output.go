@@ -50,7 +50,7 @@ func (l *lineWriter) Write(p []byte) (int, error) {
 		if i < 0 {
 			break
 		}
-		l.writeLine(append(l.partial, p[:i]...))
+		l.redactAndLogLine(append(l.partial, p[:i]...))
 		l.partial, p = l.partial[:0], p[i+1:]
 	}
 	if len(l.partial) < maxLine*2 {
@@ -63,7 +63,7 @@ func (l *lineWriter) flush() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if len(l.partial) > 0 {
-		l.writeLine(l.partial)
+		l.redactAndLogLine(l.partial)
 		l.partial = nil
 	}
 	if l.count > maxLines {
@@ -71,7 +71,7 @@ func (l *lineWriter) flush() {
 	}
 }
 
-func (l *lineWriter) writeLine(raw []byte) {
+func (l *lineWriter) redactAndLogLine(raw []byte) {
 	text := strings.ToValidUTF8(strings.TrimSpace(string(raw)), "")
 	switch {
 	case strings.Contains(text, "-----BEGIN "):

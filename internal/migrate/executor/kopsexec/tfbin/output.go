@@ -53,7 +53,7 @@ func (o *output) Write(p []byte) (int, error) {
 			o.partial = append(o.partial, part...)
 		}
 		if bytes.HasSuffix(part, []byte("\n")) {
-			o.endLine()
+			o.parseBufferedLine()
 		}
 	}
 	return len(p), nil
@@ -61,13 +61,13 @@ func (o *output) Write(p []byte) (int, error) {
 
 // flush reads a last line that has no end.
 func (o *output) flush() {
-	o.endLine()
+	o.parseBufferedLine()
 	if o.logged > maxLogged {
 		o.log(fmt.Sprintf("... and %s of Terraform output", humanize.Count(o.logged-maxLogged, "more line")))
 	}
 }
 
-func (o *output) endLine() {
+func (o *output) parseBufferedLine() {
 	line := o.partial
 	o.partial = nil
 	var m message
