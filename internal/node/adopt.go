@@ -101,6 +101,7 @@ type hostsFallback struct {
 	verify  verifyFunc
 }
 
+// run periodically tries new addresses from the hosts file while no known server is up, until ctx ends.
 func (h *hostsFallback) run(ctx context.Context) error {
 	tick := time.NewTicker(adoptInterval)
 	defer tick.Stop()

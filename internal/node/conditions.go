@@ -18,7 +18,7 @@ type conditions struct {
 	errors map[string]string // by component; guarded by mu
 }
 
-func newConditions(log *slog.Logger) *conditions {
+func newComponentErrorTracker(log *slog.Logger) *conditions {
 	return &conditions{log: log, errors: make(map[string]string)}
 }
 

@@ -106,8 +106,8 @@ type pinReader struct {
 	text string      // guarded by mu; "" means to use the pin that the daemon started with
 }
 
-// read returns the current pin of the node that started with the configuration was. A file that cannot be read, or is
-// another node's, changes nothing, and is read again the next time.
+// read returns the CA public key hash (caPin) now in the configuration file of the node that started with was. A file
+// that cannot be read, or is another node's, changes nothing, and is read again the next time.
 func (r *pinReader) read(was config.Config) string {
 	r.mu.Lock()
 	defer r.mu.Unlock()

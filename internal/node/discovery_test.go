@@ -21,7 +21,7 @@ func TestEnrolmentBeginsWhenTheCAsKeyCanBeRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	log := slog.New(slog.DiscardHandler)
-	n := &Node{log: log, conditions: newConditions(log), cfg: config.Config{Cluster: cluster, StateDir: dir, Discovery: &config.Discovery{CAKey: dir + "/later.key", Tokens: dir + "/tokens.json"}}}
+	n := &Node{log: log, conditions: newComponentErrorTracker(log), cfg: config.Config{Cluster: cluster, StateDir: dir, Discovery: &config.Discovery{CAKey: dir + "/later.key", Tokens: dir + "/tokens.json"}}}
 	synctest.Test(t, func(t *testing.T) {
 		mux := http.NewServeMux()
 		offered := func() bool {

@@ -62,8 +62,8 @@ func (m *endpointCache) hasEntries() bool {
 	return len(m.addrs) > 0
 }
 
-// adopt adds addresses to those that were adopted for a service, and returns them all. The latest maxCachedAddrs are
-// kept beside the last good ones: a stale address fails certificate verification and does no harm.
+// adopt saves server addresses that were found in the hosts file, and returns all such addresses of the service. The
+// latest maxCachedAddrs are kept beside the last good ones: a stale one fails certificate checks and does no harm.
 func (m *endpointCache) adopt(service string, addrs []netip.AddrPort) ([]netip.AddrPort, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -85,7 +85,7 @@ func (m *endpointCache) adopt(service string, addrs []netip.AddrPort) ([]netip.A
 // address per zone, or per control-plane node.
 const maxCachedAddrs = 64
 
-// update merges every serving set into the cache and saves it; see addrsToCache. trustworthy is [view.isTrustworthy].
+// update saves each service's current endpoints to disk. They replace the cached ones only if trustworthy says so.
 func (m *endpointCache) update(sets map[string]endpoint.Set, trustworthy func(service string, set endpoint.Set) bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -130,7 +130,7 @@ func addrsToCache(kept []netip.AddrPort, set endpoint.Set, trustworthy bool) []n
 	return all[:min(len(all), maxCachedAddrs)]
 }
 
-// save is called with mu held.
+// save writes the cached addresses to disk as JSON. The caller holds mu.
 func (m *endpointCache) save() error {
 	m.unsaved = true
 	data, err := json.MarshalIndent(m.addrs, "", "  ")

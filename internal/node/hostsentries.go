@@ -30,8 +30,8 @@ type hostsService struct {
 	adopts  bool     // whether it takes over the addresses that kOps wrote
 }
 
-// entries lists the set's addresses in order, each once: two ports of one
-// machine are one line in a hosts file.
+// entries returns a hosts file entry with the service's names for each IP address in set, in order and each once: two
+// ports of one machine are one line.
 func (s hostsService) entries(set endpoint.Set) []hosts.Entry {
 	var entries []hosts.Entry
 	seen := make(map[netip.Addr]bool)
@@ -73,8 +73,8 @@ func (b *hostsBlock) desiredEntries() ([]hosts.Entry, <-chan struct{}) {
 	return entries, changed
 }
 
-// withAdopted appends the adopted addresses that entries lacks. They stay in the file while they are down: if the daemon
-// dies, nothing would put them back, and the node would have fewer addresses than kOps gave it.
+// withAdopted appends the addresses taken over from kOps's hosts block that entries lacks, even those that are down: if
+// the daemon dies, nothing would put them back, and the node would have fewer addresses than kOps gave it.
 func (b *hostsBlock) withAdopted(s hostsService, entries []hosts.Entry) []hosts.Entry {
 	if !s.adopts {
 		return entries
@@ -105,8 +105,8 @@ func (b *hostsBlock) manualEntries(s hostsService) (entries []hosts.Entry) {
 	return entries
 }
 
-// orderedEntries returns the entries of a set. While the node only remembers its addresses and none has answered, the file's order
-// is better than the set's: the boothook or an earlier run put a working address first.
+// orderedEntries returns a service's hosts entries in the order of set. While its addresses are only remembered and
+// none has answered, the hosts file's order is kept: the boothook or an earlier run put a working address first.
 func (b *hostsBlock) orderedEntries(s hostsService, set endpoint.Set) []hosts.Entry {
 	entries, endpoints := s.entries(set), set.Endpoints()
 	if slices.ContainsFunc(endpoints, func(e endpoint.Endpoint) bool { return discovery.HasPassedCheck(e) || e.Live() || e.IsBalancer() }) {
@@ -146,7 +146,7 @@ func (n *Node) awaitInitialChecks(ctx context.Context) error {
 	defer late.Stop()
 	for {
 		_, _, changed := n.view.Snapshot()
-		if n.allChecked() {
+		if n.isHealthOfAllServersKnown() {
 			return nil
 		}
 		select {
@@ -172,7 +172,7 @@ func (n *Node) inHostsBlock() bool {
 	})
 }
 
-func (n *Node) allChecked() bool {
+func (n *Node) isHealthOfAllServersKnown() bool {
 	for _, s := range n.cfg.Services {
 		known := n.view.AllEndpoints(s.Name)
 		if len(known) == 0 || slices.ContainsFunc(known, func(e endpoint.Endpoint) bool { return e.Health == endpoint.Unknown }) {

@@ -32,7 +32,8 @@ type listeners struct {
 // discoveryCondition names the worker-facing API among the node's conditions.
 const discoveryCondition = "discovery.listen"
 
-// listen opens the sockets that it can. A failure is fatal only for a balancer of a node that maintains no hosts file.
+// listen opens the status, discovery and local balancer sockets that it can. A failure is fatal only for a balancer of
+// a node that maintains no hosts file.
 func (n *Node) listen() (l *listeners, err error) {
 	l = &listeners{balance: make(map[string]net.Listener)}
 	defer func() {
@@ -55,16 +56,16 @@ func (n *Node) listen() (l *listeners, err error) {
 		if s.Balance.IsZero() || l.balance[s.Name] != nil {
 			continue
 		}
-		ln, err := openBalancer(s)
+		ln, err := listenForLocalBalancer(s)
 		if err != nil && n.cfg.Hosts.Disabled {
 			return l, fmt.Errorf("local balancer for %s: %w", s.Name, err)
 		}
-		n.conditions.set(balancePart(s), err)
+		n.conditions.set(balancerConditionName(s), err)
 		if err == nil {
 			l.balance[s.Name] = ln
 		}
 	}
-	n.storeListeners(l)
+	n.storeListenersForRestart(l)
 	return l, nil
 }
 
@@ -72,9 +73,9 @@ func listenDiscovery(d *config.Discovery) (net.Listener, error) {
 	return net.Listen("tcp", d.Listen.String())
 }
 
-func balancePart(s config.Service) string { return "local balancer for " + s.Name }
+func balancerConditionName(s config.Service) string { return "local balancer for " + s.Name }
 
-func openBalancer(s config.Service) (net.Listener, error) {
+func listenForLocalBalancer(s config.Service) (net.Listener, error) {
 	// The balancer's clients are on this machine: keep-alive and multipath TCP would
 	// cost each connection system calls for nothing.
 	local := net.ListenConfig{KeepAlive: -1}
@@ -113,14 +114,14 @@ func withSocket(ctx context.Context, s socket, note func(part string, err error)
 // runBalancer runs the balancer of a service.
 func (n *Node) runBalancer(ctx context.Context, s *service, l *listeners) error {
 	l.mu.Lock()
-	at := socket{balancePart(s.cfg), l.balance[s.cfg.Name], func() (net.Listener, error) { return openBalancer(s.cfg) }}
+	at := socket{balancerConditionName(s.cfg), l.balance[s.cfg.Name], func() (net.Listener, error) { return listenForLocalBalancer(s.cfg) }}
 	l.mu.Unlock()
 	late := at.ln == nil
 	return withSocket(ctx, at, n.conditions.set, func(ln net.Listener) error {
 		if late {
 			l.mu.Lock()
 			l.balance[s.cfg.Name] = ln
-			n.storeListeners(l)
+			n.storeListenersForRestart(l)
 			l.mu.Unlock()
 		}
 		return s.balancer.Run(ctx, ln)
@@ -143,7 +144,7 @@ func (n *Node) claimInheritedListeners(l *listeners) {
 	}
 	if len(stray) > 0 {
 		closeAll(stray)
-		n.storeListeners(l)
+		n.storeListenersForRestart(l)
 	}
 }
 
@@ -154,7 +155,7 @@ func listensAt(ln net.Listener, addr netip.AddrPort) bool {
 	return ok && tcp.Port == int(addr.Port()) && tcp.AddrPort().Addr().Unmap() == addr.Addr().Unmap()
 }
 
-func (n *Node) storeListeners(l *listeners) {
+func (n *Node) storeListenersForRestart(l *listeners) {
 	if err := n.opts.StoreListeners(slices.Collect(maps.Values(l.balance))); err != nil {
 		n.log.Warn("client connections will be refused while the daemon restarts", "err", err)
 	}
@@ -173,7 +174,7 @@ func closeAll(all []net.Listener) {
 	}
 }
 
-// statusPlaces returns a Status for each place of s.
+// statusPlaces splits s into one Status for its TCP address and one for its Unix socket, as far as they are set.
 func statusPlaces(s config.Status) (all []config.Status) {
 	if !s.Listen.IsZero() {
 		all = append(all, config.Status{Listen: s.Listen})
@@ -184,7 +185,7 @@ func statusPlaces(s config.Status) (all []config.Status) {
 	return all
 }
 
-// statusConditionName is the status endpoint's name among the conditions.
+// statusConditionName returns the name under which a failure to listen on s's socket or TCP address is reported.
 func statusConditionName(s config.Status) string {
 	if s.Socket != "" {
 		return "status.socket"
@@ -192,7 +193,7 @@ func statusConditionName(s config.Status) string {
 	return "status.listen"
 }
 
-// openStatus takes the socket of the one place of s.
+// openStatus listens on the status endpoint's Unix socket if s has one, and otherwise on its TCP address.
 func openStatus(s config.Status) (net.Listener, error) {
 	if s.Socket != "" {
 		return listenUnix(s.Socket)
@@ -200,20 +201,20 @@ func openStatus(s config.Status) (net.Listener, error) {
 	return net.Listen("tcp", s.Listen.String())
 }
 
-func statusSocket(at config.Status, ln net.Listener) socket {
+func reopenableStatusSocket(at config.Status, ln net.Listener) socket {
 	return socket{statusConditionName(at), ln, func() (net.Listener, error) { return openStatus(at) }}
 }
 
-// ListenAndServeStatus serves a daemon's status and metrics at each place of s until ctx ends. A place that is in use is tried again
-// until it can be had: the status must not cost the node its daemon. note hears what is wrong with a part, nil for
-// nothing, and may be called by several goroutines.
+// ListenAndServeStatus serves a daemon's status and metrics on the TCP address and Unix socket of s until ctx ends. One
+// that is in use is retried until it is free: the status must not cost the node its daemon. note receives each
+// attempt's error or nil, with the name of the setting, and may be called by several goroutines.
 func ListenAndServeStatus(ctx context.Context, s config.Status, note func(part string, err error), report func() status.Report) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, at := range statusPlaces(s) {
 		ln, err := openStatus(at)
 		note(statusConditionName(at), err)
 		g.Go(func() error {
-			return withSocket(ctx, statusSocket(at, ln), note, func(ln net.Listener) error {
+			return withSocket(ctx, reopenableStatusSocket(at, ln), note, func(ln net.Listener) error {
 				return status.ServeStatus(ctx, ln, report, status.NewRegistry(report))
 			})
 		})

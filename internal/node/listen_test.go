@@ -24,7 +24,7 @@ func listenLocal(t *testing.T) *net.TCPListener {
 }
 
 func addrOf(ln net.Listener) config.AddrPort {
-	return config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}
+	return config.AddrPort{AddrPort: netip.MustParseAddrPort(ln.Addr().String())}
 }
 
 // listening creates a worker with two services, with balancers at the given addresses, and opens its sockets.
@@ -51,7 +51,7 @@ func listening(t *testing.T, status, first, second config.AddrPort, kept ...net.
 	return l, keeps
 }
 
-var anyPort = config.AddrPort{netip.MustParseAddrPort("127.0.0.1:0")}
+var anyPort = config.AddrPort{AddrPort: netip.MustParseAddrPort("127.0.0.1:0")}
 
 // A second bind of its address would fail.
 func TestAKeptSocketAtItsBalancersAddressIsUsed(t *testing.T) {
@@ -68,7 +68,7 @@ func TestAKeptSocketAtItsBalancersAddressIsUsed(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer client.Close()
-			l, keeps := listening(t, anyPort, config.AddrPort{write(addrOf(kept).AddrPort)}, anyPort, kept)
+			l, keeps := listening(t, anyPort, config.AddrPort{AddrPort: write(addrOf(kept).AddrPort)}, anyPort, kept)
 			if l.balance["api.internal"] != net.Listener(kept) {
 				t.Fatalf("the balancer listens at %v, want the socket that was kept", l.balance["api.internal"].Addr())
 			}
@@ -129,7 +129,7 @@ func TestNothingIsLeftOpenWhereABalancersAddressIsTaken(t *testing.T) {
 		Services: []config.Service{{Name: "api.internal", Balance: addrOf(kept)}, {Name: "kops-controller.internal", Balance: addrOf(taken)}},
 		Hosts:    config.Hosts{Disabled: true},
 	}
-	n := &Node{cfg: cfg, conditions: newConditions(slog.New(slog.DiscardHandler)), opts: Options{InheritedListeners: []net.Listener{kept}, StoreListeners: func([]net.Listener) error { return nil }}}
+	n := &Node{cfg: cfg, conditions: newComponentErrorTracker(slog.New(slog.DiscardHandler)), opts: Options{InheritedListeners: []net.Listener{kept}, StoreListeners: func([]net.Listener) error { return nil }}}
 	if _, err := n.listen(); err == nil {
 		t.Fatal("two programs listen at one address")
 	}

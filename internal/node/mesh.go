@@ -28,7 +28,7 @@ type restartingMesh struct {
 
 var _ GossipMesh = (*restartingMesh)(nil)
 
-// Run implements GossipMesh. It returns only when ctx ends.
+// Run runs the gossip mesh, and after each failure reports it and starts a new one. It returns only when ctx ends.
 func (r *restartingMesh) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		err := r.runOnce(ctx)
@@ -71,7 +71,7 @@ func (r *restartingMesh) Publish(s record.Signed) error {
 	return nil
 }
 
-// Records implements GossipMesh.
+// Records returns the address records that the gossip mesh has now; none while it is restarting.
 func (r *restartingMesh) Records() (none record.Set) {
 	if o := r.current.Load(); o != nil {
 		return (*o).Records()
@@ -79,7 +79,7 @@ func (r *restartingMesh) Records() (none record.Set) {
 	return none
 }
 
-// Changed implements GossipMesh. The caller calls it again after each change, and at least every second.
+// Changed returns a channel that signals new gossip records. Call it again after each change and at least every second.
 func (r *restartingMesh) Changed() <-chan struct{} {
 	if o := r.current.Load(); o != nil {
 		return (*o).Changed()
@@ -87,7 +87,7 @@ func (r *restartingMesh) Changed() <-chan struct{} {
 	return nil
 }
 
-// View implements GossipMesh.
+// View returns the gossip mesh's state for the status report, or nil while it is restarting.
 func (r *restartingMesh) View() *status.MeshView {
 	if o := r.current.Load(); o != nil {
 		return (*o).View()
@@ -119,7 +119,7 @@ func (n *Node) newMesh() (GossipMesh, error) {
 		Networks: n.cfg.Mesh.Networks,
 	}
 	for _, s := range n.cfg.Services {
-		verifier.Names = append(verifier.Names, fullNames(n.cfg, s)...)
+		verifier.Names = append(verifier.Names, qualifiedNameAndAliases(n.cfg, s)...)
 	}
 	return n.opts.NewMesh(n.cfg, verifier, n.log)
 }

@@ -117,7 +117,7 @@ type service struct {
 }
 
 // New checks the configuration against the machine and prepares a daemon. It opens no socket and starts nothing. Errors
-// are configuration errors; the caller, which knows the file, wraps them in a [ConfigError].
+// are configuration errors; the caller, which knows the file, wraps them in a [config.ConfigError].
 func New(cfg config.Config, opts Options) (*Node, error) {
 	if opts.Log == nil {
 		opts.Log = slog.New(slog.DiscardHandler)
@@ -133,7 +133,7 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	}
 	n := &Node{
 		cfg: cfg, opts: opts, log: opts.Log,
-		view: discovery.NewView(cfg, opts.Log), conditions: newConditions(opts.Log), identity: newIdentityStore(), ledger: newLedger(cfg), pins: pinReader{file: opts.ConfigFile},
+		view: discovery.NewView(cfg, opts.Log), conditions: newComponentErrorTracker(opts.Log), identity: newIdentityStore(), ledger: newLedger(cfg), pins: pinReader{file: opts.ConfigFile},
 		caReady: make(chan struct{}), adopted: make(chan struct{}), settled: make(chan struct{}),
 	}
 	if err := n.prepareFiles(); err != nil {
@@ -149,7 +149,7 @@ func New(cfg config.Config, opts Options) (*Node, error) {
 	if !cfg.Hosts.Disabled {
 		block := &hostsBlock{path: cfg.Hosts.Path, view: n.view, cache: n.cache, adopted: n.adopted, settled: n.settled, last: make(map[string][]hosts.Entry)}
 		for _, s := range cfg.Services {
-			block.services = append(block.services, hostsService{service: s.Name, names: fullNames(cfg, s), adopts: s.AdoptPort != 0})
+			block.services = append(block.services, hostsService{service: s.Name, names: qualifiedNameAndAliases(cfg, s), adopts: s.AdoptPort != 0})
 		}
 		n.hosts = hosts.NewKeeper(hosts.Config{Path: cfg.Hosts.Path, StateDir: cfg.StateDir, Watch: true, OpenFile: opts.OpenHosts, Logger: n.log}, block.desiredEntries)
 	}
@@ -180,7 +180,7 @@ func (n *Node) prepareFiles() (err error) {
 	return tolerate(n.prepareMesh())
 }
 
-func fullNames(cfg config.Config, s config.Service) []string {
+func qualifiedNameAndAliases(cfg config.Config, s config.Service) []string {
 	names := []string{cfg.FullName(s.Name)}
 	for _, a := range s.Aliases {
 		names = append(names, cfg.FullName(a))
@@ -188,7 +188,7 @@ func fullNames(cfg config.Config, s config.Service) []string {
 	return names
 }
 
-// seedView fills the view from the configuration and the endpoint cache.
+// seedView sets each service's initially known server addresses from the configuration and the endpoint cache.
 func (n *Node) seedView() {
 	learn := func(service string, src endpoint.Source, addrs []netip.AddrPort) {
 		if len(addrs) > 0 {
@@ -265,7 +265,7 @@ func (n *Node) runComponents(ctx context.Context, l *listeners) error {
 	g.Go(func() error { return n.maintainIdentity(ctx) })
 	for i, at := range statusPlaces(n.cfg.Status) {
 		g.Go(func() error {
-			return withSocket(ctx, statusSocket(at, l.status[i]), n.conditions.set, func(ln net.Listener) error { return status.ServeStatus(ctx, ln, n.Report, n.registry()) })
+			return withSocket(ctx, reopenableStatusSocket(at, l.status[i]), n.conditions.set, func(ln net.Listener) error { return status.ServeStatus(ctx, ln, n.Report, n.registry()) })
 		})
 	}
 	g.Go(func() error { return n.persistEndpoints(ctx) })

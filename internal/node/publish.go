@@ -88,6 +88,7 @@ func (p *publisher) publishAll(up bool) {
 	}
 }
 
+// publish gossips a signed record of this node for name: with its server's address if up, otherwise a withdrawal.
 func (p *publisher) publish(name string, up bool) error {
 	now := time.Now()
 	// Read each time: the certificate is renewed while the node runs.

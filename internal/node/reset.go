@@ -37,8 +37,8 @@ type resetter struct {
 	count atomic.Int64 // of established connections that were reset
 }
 
-// prepareResets creates a resetter for the services that want one. If the node does not allow resets, it only logs
-// that: clients then wait for their own timeouts, as they do without the daemon.
+// prepareResets enables aborting connections to dead servers, for the services that want it. If the node does not allow
+// that, it only logs it: clients then wait for their own timeouts, as they do without the daemon.
 func (n *Node) prepareResets() {
 	check := sync.OnceValue(sockdiag.Check)
 	for _, s := range n.services {
@@ -90,7 +90,7 @@ func deadServers(servers map[netip.AddrPort]health.Result) map[netip.AddrPort]ti
 	return dead
 }
 
-// nextSweep returns a channel that receives when the next sweep is due, or nil while no server is down.
+// nextSweep returns a channel that receives when connections to dead servers are next reset; nil if none is down.
 func nextSweep(servers map[netip.AddrPort]health.Result) (due <-chan time.Time) {
 	for _, s := range servers {
 		if s.Health != endpoint.Down {

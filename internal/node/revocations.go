@@ -15,7 +15,7 @@ import (
 // exchangeInterval is the time between two exchanges of revocations, and the deadline of one.
 const exchangeInterval = 10 * time.Second
 
-// revocations returns this control-plane node's side of the exchange.
+// revocations returns the handler and client with which this node shares revoked certificates with the control plane.
 func (n *Node) revocations(creds *enrol.Credentials) *enrol.Revocations {
 	r := &enrol.Revocations{Ledger: n.ledger, Verifier: creds.Verifier(), Log: n.log}
 	if path := n.cfg.Discovery.Tokens; path != "" {

@@ -21,7 +21,7 @@ import (
 // markCAReady lets the health checks start: the CA's certificate is on disk.
 func (n *Node) markCAReady() { n.caReadyOnce.Do(func() { close(n.caReady) }) }
 
-// followMesh feeds the mesh's records into the view, on each change and every second, since records expire.
+// followMesh updates each service's addresses from gossip records on each change, and every second since they expire.
 func (n *Node) followMesh(ctx context.Context) error {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -163,7 +163,7 @@ func (n *Node) runHealthChecks(ctx context.Context, s *service, cfg health.Confi
 		g.Go(func() error { return f.run(ctx) })
 	}
 	if n.hosts != nil {
-		h := &hostsFallback{service: s.cfg, names: fullNames(n.cfg, s.cfg), path: n.cfg.Hosts.Path, view: n.view, cache: n.cache, log: n.log, verify: verifyByHealthCheck(cfg)}
+		h := &hostsFallback{service: s.cfg, names: qualifiedNameAndAliases(n.cfg, s.cfg), path: n.cfg.Hosts.Path, view: n.view, cache: n.cache, log: n.log, verify: verifyByHealthCheck(cfg)}
 		g.Go(func() error { return h.run(ctx) })
 	}
 	if !s.cfg.Publish.IsZero() {
@@ -183,7 +183,7 @@ func (n *Node) runPublisher(ctx context.Context, s config.Service, cfg health.Co
 	}
 	p := &publisher{
 		service: s.Name,
-		names:   fullNames(n.cfg, s),
+		names:   qualifiedNameAndAliases(n.cfg, s),
 		addr:    netip.AddrPortFrom(s.Publish.Addr().Unmap(), s.Publish.Port()),
 		checker: checker,
 		view:    n.view,
@@ -248,7 +248,7 @@ func NotifyServiceManager(ctx context.Context, notify func(state string), log *s
 	}
 }
 
-// newServices makes what each service needs; nothing runs yet.
+// newServices creates the state of each configured service, with its local balancer if it has one; nothing runs yet.
 func (n *Node) newServices() {
 	for _, cfg := range n.cfg.Services {
 		s := &service{cfg: cfg}

@@ -45,6 +45,7 @@ type srvFinder struct {
 // A verifyFunc calls found for each server that passes verification, until ctx ends.
 type verifyFunc func(ctx context.Context, servers []netip.AddrPort, found func(netip.AddrPort)) error
 
+// run periodically looks up servers in DNS SRV records while no known server is up, until ctx ends.
 func (f *srvFinder) run(ctx context.Context) error {
 	tick := time.NewTicker(srvAfter)
 	defer tick.Stop()

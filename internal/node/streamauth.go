@@ -36,8 +36,8 @@ func newStreamAuthorizer(v identity.Verifier, l *enrol.Ledger) *streamAuthorizer
 	return &streamAuthorizer{verifier: v, ledger: l, open: make(map[identity.Identity]int)}
 }
 
-// newLedger returns what this control-plane node remembers of workers' certificates. It lies
-// beside the tokens, where muster token finds it.
+// newLedger returns this control-plane node's on-disk record of revoked and renewed worker certificates. It lies beside
+// the tokens, where muster token finds it.
 func newLedger(c config.Config) *enrol.Ledger {
 	dir := c.StateDir
 	if c.Discovery != nil && c.Discovery.Tokens != "" {
@@ -77,12 +77,12 @@ func (g *streamAuthorizer) authorize(w http.ResponseWriter, r *http.Request, ser
 		http.Error(w, err.Error(), status)
 		return
 	}
-	if !g.acquire(id) {
+	if !g.tryAcquireStreamSlot(id) {
 		w.Header().Set("Retry-After", "1")
 		http.Error(w, fmt.Sprintf("%s already has %d open streams", id, maxStreams), http.StatusTooManyRequests)
 		return
 	}
-	defer g.release(id)
+	defer g.releaseStreamSlot(id)
 	cert := r.TLS.PeerCertificates[0]
 	ctx, stop := context.WithDeadline(r.Context(), cert.NotAfter)
 	defer stop()
@@ -106,7 +106,7 @@ func (g *streamAuthorizer) authorize(w http.ResponseWriter, r *http.Request, ser
 	watching.Wait()
 }
 
-func (g *streamAuthorizer) acquire(id identity.Identity) bool {
+func (g *streamAuthorizer) tryAcquireStreamSlot(id identity.Identity) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.open[id] >= maxStreams {
@@ -116,7 +116,7 @@ func (g *streamAuthorizer) acquire(id identity.Identity) bool {
 	return true
 }
 
-func (g *streamAuthorizer) release(id identity.Identity) {
+func (g *streamAuthorizer) releaseStreamSlot(id identity.Identity) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if g.open[id]--; g.open[id] == 0 {

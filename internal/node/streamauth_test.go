@@ -77,7 +77,7 @@ func TestAStreamEndsWithTheRightToReadIt(t *testing.T) {
 
 func TestAnUnreadableLedgerIsReportedUntilItIsFixed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		n := &Node{ledger: newLedger(config.Config{StateDir: t.TempDir()}), conditions: newConditions(slog.New(slog.DiscardHandler))}
+		n := &Node{ledger: newLedger(config.Config{StateDir: t.TempDir()}), conditions: newComponentErrorTracker(slog.New(slog.DiscardHandler))}
 		go n.watchLedger(t.Context())
 		for _, tt := range []struct{ content, want string }{
 			{`{"version": 1, "refu`, "remove the file"},

@@ -117,12 +117,12 @@ type Owner struct {
 	state   atomic.Pointer[claim] // as of the last round
 }
 
-// New returns an Owner. It changes nothing; an error means that the configuration is invalid.
+// New returns an Owner, which claims a floating IP for this node once it is run. An error means that c is invalid.
 func New(c Config) (*Owner, error) {
 	if err := c.validate(); err != nil {
 		return nil, err
 	}
-	subnets, err := localSubnets()
+	subnets, err := localEthernetSubnets()
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +146,8 @@ func New(c Config) (*Owner, error) {
 // Run maintains the floating IP, or waits for it, until ctx ends, and then returns nil.
 func (h *Owner) Run(ctx context.Context) error {
 	if h.config.On == AWS {
-		owner := newMonitor(netip.AddrPortFrom(h.binding.addr, h.config.Port))
-		return h.runRounds(ctx, &vpc{addr: h.binding.addr, checkOwner: owner.check, ec2: newInstance(h.config, h.binding.device.HardwareAddr)})
+		owner := newReadinessMonitor(netip.AddrPortFrom(h.binding.addr, h.config.Port))
+		return h.runRounds(ctx, &vpc{addr: h.binding.addr, checkOwner: owner.check, ec2: newEC2InstanceClient(h.config, h.binding.device.HardwareAddr)})
 	}
 	w, err := openWire(h.binding)
 	if err != nil {
@@ -157,9 +157,9 @@ func (h *Owner) Run(ctx context.Context) error {
 	return h.runRounds(ctx, &link{binding: h.binding, wire: w, witnesses: h.config.Witnesses, lease: h.config.Lease})
 }
 
-// runRounds keeps the interface in line with the arbiter's decisions.
+// runRounds adds or removes the floating IP at each interval, as a decides, until ctx ends or a change fails.
 func (h *Owner) runRounds(ctx context.Context, a arbiter) error {
-	server := newMonitor(netip.AddrPortFrom(h.binding.own.Addr(), h.config.Port))
+	server := newReadinessMonitor(netip.AddrPortFrom(h.binding.own.Addr(), h.config.Port))
 	ctx, stop := context.WithCancel(ctx)
 	var checking sync.WaitGroup
 	checking.Go(func() { server.run(ctx) })
@@ -179,7 +179,7 @@ func (h *Owner) runRounds(ctx context.Context, a arbiter) error {
 	}
 }
 
-// runRound asks the arbiter once, and changes the interface accordingly.
+// runRound asks a whether this node owns the floating IP, given its server's health, and adds or removes the address.
 func (h *Owner) runRound(ctx context.Context, a arbiter, server health) error {
 	before, err := h.binding.observe()
 	if err != nil {
@@ -204,13 +204,13 @@ func (h *Owner) runRound(ctx context.Context, a arbiter, server health) error {
 		}
 	}
 	if was := h.state.Swap(&c); *was != c {
-		h.config.Log.Log(ctx, level, "this node "+c.verb()+" the floating IP", "address", h.binding.addr, "interface", h.binding.device.Name, "reason", c.why)
+		h.config.Log.Log(ctx, level, "this node "+c.ownershipPhrase()+" the floating IP", "address", h.binding.addr, "interface", h.binding.device.Name, "reason", c.why)
 	}
 	return nil
 }
 
-// apply adds, renews or removes the address. One that is ahead of the node's own is added again, which puts it last and
-// breaks no connection.
+// apply adds, renews or removes the floating IP on the interface, as c decides. If it is listed before the node's own
+// address it is added again, which puts it last and breaks no connection.
 func (h *Owner) apply(c claim, now snapshot) error {
 	if now.has && (!c.owned || now.ahead) {
 		if err := h.binding.remove(); err != nil {
@@ -223,7 +223,7 @@ func (h *Owner) apply(c claim, now snapshot) error {
 	return nil
 }
 
-func (c claim) verb() string {
+func (c claim) ownershipPhrase() string {
 	if c.owned {
 		return "owns"
 	}
@@ -237,8 +237,8 @@ func (h *Owner) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	if !c.owned {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	fmt.Fprintf(w, "%s %s: %s\n", c.verb(), h.binding.addr, c.why)
+	fmt.Fprintf(w, "%s %s: %s\n", c.ownershipPhrase(), h.binding.addr, c.why)
 }
 
-// notServing is the claim of a node whose own server is not ready.
+// notServing returns the decision not to own the floating IP because the node's own server is not ready.
 func notServing(server health) claim { return claim{why: "this node's own server " + server.why} }

@@ -187,7 +187,7 @@ func TestNodesThatCannotSeeEachOtherDoNotTakeTurns(t *testing.T) {
 func instanceAt(t *testing.T, h http.Handler) *instance {
 	server := httptest.NewServer(h)
 	t.Cleanup(server.Close)
-	return newInstance(Config{MetadataURL: server.URL, EC2URL: server.URL}, me[:])
+	return newEC2InstanceClient(Config{MetadataURL: server.URL, EC2URL: server.URL}, me[:])
 }
 
 func TestTheCallIsSignedAsTheSDKSignsIt(t *testing.T) {

@@ -28,7 +28,7 @@ type instance struct {
 // maxAnswer bounds what is read of an answer, in bytes.
 const maxAnswer = 64 << 10
 
-func newInstance(c Config, device net.HardwareAddr) *instance {
+func newEC2InstanceClient(c Config, device net.HardwareAddr) *instance {
 	stay := func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse } // requests carry secrets
 	return &instance{
 		metadataURL: strings.TrimSuffix(cmp.Or(c.MetadataURL, "http://169.254.169.254"), "/"),
@@ -40,7 +40,7 @@ func newInstance(c Config, device net.HardwareAddr) *instance {
 }
 
 func (i *instance) isAssigned(ctx context.Context, addr netip.Addr) (bool, error) {
-	m := i.metadata(ctx)
+	m := i.newMetadataSession(ctx)
 	all := strings.Fields(m.get(ctx, i.device+"/local-ipv4s"))
 	if m.err != nil {
 		return false, m.err
@@ -53,7 +53,7 @@ func (i *instance) isAssigned(ctx context.Context, addr netip.Addr) (bool, error
 
 func (i *instance) assign(ctx context.Context, addr netip.Addr, reassign bool) error {
 	const roles = "iam/security-credentials/"
-	m := i.metadata(ctx)
+	m := i.newMetadataSession(ctx)
 	region, domain, role := m.get(ctx, "placement/region"), m.get(ctx, "services/domain"), m.get(ctx, roles)
 	device, secrets := m.get(ctx, i.device+"/interface-id"), m.get(ctx, roles+role)
 	if m.err != nil {
@@ -85,7 +85,7 @@ type session struct {
 	err   error // the first
 }
 
-func (i *instance) metadata(ctx context.Context) *session {
+func (i *instance) newMetadataSession(ctx context.Context) *session {
 	s := &session{instance: i}
 	s.token = s.request(ctx, http.MethodPut, "api/token", "X-Aws-Ec2-Metadata-Token-Ttl-Seconds", "60")
 	return s

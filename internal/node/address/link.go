@@ -45,6 +45,7 @@ type roundResult struct {
 	witnesses map[netip.Addr]bool
 }
 
+// claim decides by ARP or NDP whether this node owns the floating IP. has says that the IP is on the interface now.
 func (l *link) claim(_ context.Context, has bool, server health) (claim, error) {
 	silent, last := l.silent, l.last
 	serving := server.readiness == ready || has && server.readiness != down
@@ -79,7 +80,7 @@ func (l *link) claim(_ context.Context, has bool, server health) (claim, error) 
 
 func (l *link) ownMAC() mac { return mac(l.binding.device.HardwareAddr) }
 
-// probeRound queries the witnesses and, if want is set, probes for the address, and collects packets for one round.
+// probeRound uses ARP or NDP to find which witness hosts respond and, with want, who has or wants the floating IP.
 func (l *link) probeRound(want bool) (h roundResult, err error) {
 	me, own := l.ownMAC(), l.binding.own.Addr()
 	h.witnesses = map[netip.Addr]bool{}

@@ -20,8 +20,7 @@ type binding struct {
 	addr netip.Addr
 }
 
-// localSubnets returns the subnets of the node's Ethernet interfaces.
-func localSubnets() (all []subnet, err error) {
+func localEthernetSubnets() (all []subnet, err error) {
 	devices, err := net.Interfaces()
 	if err != nil {
 		return nil, fmt.Errorf("list interfaces: %w", err)
@@ -53,7 +52,7 @@ func prefixesOf(d net.Interface) (all []netip.Prefix, err error) {
 	return all, nil
 }
 
-// chooseBinding returns the binding of the one address that is in a local subnet.
+// chooseBinding picks the one floating IP of addrs that is in a local subnet, and returns it with that interface.
 func chooseBinding(subnets []subnet, addrs []netip.Addr) (p binding, err error) {
 	for _, s := range subnets {
 		for _, a := range addrs {
@@ -84,6 +83,7 @@ type snapshot struct {
 	ahead bool
 }
 
+// observe reports whether the interface has the floating IP and the node's own address, and which comes first.
 func (p binding) observe() (snapshot, error) {
 	prefixes, err := prefixesOf(p.device)
 	floating := slices.Index(prefixes, netip.PrefixFrom(p.addr, p.addr.BitLen()))

@@ -63,7 +63,7 @@ func (p binding) sendNetlinkRequest(kind, flags uint16, attributes []byte) error
 	return nil
 }
 
-// attribute encodes a value whose length is a multiple of four.
+// attribute encodes a netlink route attribute (rtattr). The length of value must be a multiple of four.
 func attribute(kind uint16, value []byte) []byte {
 	b := binary.NativeEndian.AppendUint16(nil, uint16(unix.SizeofRtAttr+len(value)))
 	return append(binary.NativeEndian.AppendUint16(b, kind), value...)

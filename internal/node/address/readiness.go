@@ -47,7 +47,7 @@ type monitor struct {
 	verdict  atomic.Pointer[health]
 }
 
-func newMonitor(server netip.AddrPort) *monitor {
+func newReadinessMonitor(server netip.AddrPort) *monitor {
 	return &monitor{host: server.String(), dial: func(ctx context.Context) (net.Conn, error) {
 		return (&net.Dialer{Timeout: checkTimeout}).DialContext(ctx, "tcp", server.String())
 	}}
@@ -138,6 +138,7 @@ const (
 	maxRead         = 128 << 10
 )
 
+// Read reads from the connection and notes whether the first byte is a TLS handshake. It fails after maxRead bytes.
 func (s *sniffer) Read(buf []byte) (int, error) {
 	if s.read > maxRead {
 		return 0, errNoResponse

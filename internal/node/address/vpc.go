@@ -32,6 +32,7 @@ type vpc struct {
 	assignErr                error // of the last call
 }
 
+// claim reports whether EC2 assigned the floating IP to this node. A ready node requests it if no server answers there.
 func (v *vpc) claim(ctx context.Context, has bool, server health) (claim, error) {
 	ours, err := v.ec2.isAssigned(ctx, v.addr)
 	if ours || has {

@@ -26,6 +26,7 @@ var onlyICMPv6 = []unix.SockFilter{
 	{Code: unix.BPF_RET | unix.BPF_K},
 }
 
+// openWire opens a packet socket on the floating IP's interface, for ARP or IPv6 neighbor discovery.
 func openWire(p binding) (wire, error) {
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {

@@ -211,7 +211,7 @@ func (b *Balancer) dialOrder(client net.Conn, ignoreFailures bool) ([]*server, <
 	return servers, b.changed, nil
 }
 
-// candidates appends the current backends to to.
+// candidates appends each backend that may be dialed, with its load and, unless ignoreFailures, any recent failure.
 func (b *Balancer) candidates(to []candidate, now time.Time, ignoreFailures bool) []candidate {
 	for _, s := range b.backends {
 		// A balancer that dialed itself would quickly run out of file descriptors.
@@ -253,7 +253,7 @@ func (b *Balancer) replaceLink(s *server, was, is link) {
 	delete(s.links, was)
 }
 
-// addLink adds a link to its server. It returns false if the server left the set while it was being dialed.
+// addLink registers a client's connection l, accepted by f, with s. It returns false if s was removed during the dial.
 func (b *Balancer) addLink(s *server, l link, f *frontend) bool {
 	b.mu.Lock()
 	if b.servers[s.addr] != s || !s.state.inRotation() && !b.set.Isolated() {

@@ -131,7 +131,6 @@ func (s *splicer) splice(wait func(func(fd uintptr) bool) error, once func(fd in
 	return n, err
 }
 
-// ensurePipe creates the pipe if necessary, and reports whether it exists.
 func (s *splicer) ensurePipe() bool {
 	if s.writeEnd != 0 {
 		return true

@@ -4,7 +4,6 @@ package balance
 
 import "net"
 
-// newReader returns a function that reads from src.
 func newReader(src net.Conn) func() ([]byte, error) { return bufferedReader(src) }
 
 // splicer is a stub: splice(2) exists only on Linux.

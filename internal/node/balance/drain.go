@@ -184,8 +184,8 @@ const (
 	manyMissed          = 3
 )
 
-// silentSince estimates since when a server that was just removed has been silent. All times are as in stream.Traffic.
-// A request from before the server's last response does not count: that answer is only slow.
+// silentSince estimates since when a server that was removed at left, and last responded at heard, has been silent.
+// Times are as in stream.Traffic. A request from before heard does not count: that answer is only slow.
 func (s *server) silentSince(now, left, heard int64) (likely, surely int64) {
 	found := left - int64(minDetectionTime)
 	if found <= heard {
@@ -205,7 +205,7 @@ func (s *server) silentSince(now, left, heard int64) (likely, surely int64) {
 	return missed[0], surely
 }
 
-// chooseClosePolicy decides by how long a removed server has been silent, and when another server last responded.
+// chooseClosePolicy picks which connections of a removed server to close, by its silence and another's last response.
 func (s *server) chooseClosePolicy(now, otherHeard time.Time, drainTimeout time.Duration) closePolicy {
 	silent := !s.probingSince.IsZero() && s.untilProbesOverdue(now) <= 0 && now.Sub(otherHeard) < referenceMaxAge
 	some := len(s.links)/drainBatches + 1
@@ -222,7 +222,7 @@ func (s *server) chooseClosePolicy(now, otherHeard time.Time, drainTimeout time.
 		return closePolicy{all: true, reason: "server is hung"}
 	case silent && s.process.duration(now) >= unresponsiveTimeout:
 		return closePolicy{minIdle: shortIdleThreshold, limit: len(s.links), reason: "idle, and server is hung"}
-	case s.state.draining() || s.state.refusing() && now.Sub(s.removedAt) >= refusalGrace || now.Sub(s.removedAt) >= removalGrace:
+	case s.state.draining() || s.state.hasRefusedProbe() && now.Sub(s.removedAt) >= refusalGrace || now.Sub(s.removedAt) >= removalGrace:
 		return closePolicy{minIdle: quiet, limit: some, reason: "idle, and server is out of rotation"}
 	default:
 		return closePolicy{}

@@ -16,8 +16,7 @@ const firstRead = 4 << 10
 // answers are pooled: they would be most of the garbage that many short connections make.
 var answers = sync.Pool{New: func() any { return new([firstRead]byte) }}
 
-// recycleAnswer returns the buffer of a server's answer to its pool.
-func recycleAnswer(answer []byte) {
+func returnAnswerBufferToPool(answer []byte) {
 	if cap(answer) == firstRead {
 		answers.Put((*[firstRead]byte)(answer[:firstRead]))
 	}

@@ -68,7 +68,7 @@ func repliesWith(answer string) talk {
 
 const alert = "\x15\x03\x03\x00\x02\x02\x28"
 
-// table runs talks behind the addresses first, second and third.
+// talks runs talks behind the addresses first, second and third.
 func talks(talk ...talk) func(context.Context, netip.AddrPort) (net.Conn, error) {
 	of := map[netip.AddrPort]int{first: 0, second: 1, third: 2}
 	return func(_ context.Context, a netip.AddrPort) (net.Conn, error) {

@@ -48,6 +48,7 @@ type loopHandler struct {
 // Addr implements eventloop.Server.
 func (s *server) Addr() netip.AddrPort { return s.addr }
 
+// Pick returns the server to dial for a client. If there is none, true means that the client must wait out an outage.
 func (h *loopHandler) Pick(now time.Time) (eventloop.Server, bool) {
 	s, wait := h.b.pickServer(now)
 	if s == nil {
@@ -62,6 +63,7 @@ func (h *loopHandler) AbandonDial(s eventloop.Server) {
 	h.b.finishAttempt(attempt{server: s.(*server)})
 }
 
+// Join records a successful dial and registers the connection l with s. It returns false if s was removed meanwhile.
 func (h *loopHandler) Join(s eventloop.Server, l link, dialBegan time.Time) bool {
 	a := h.b.finishAttempt(attempt{server: s.(*server), began: dialBegan})
 	h.b.recordDialSuccess(a.server, a.took, true)
@@ -72,6 +74,7 @@ func (h *loopHandler) Closing() bool { return h.frontend.closing.Load() }
 
 func (h *loopHandler) Release(s eventloop.Server, l link) { h.b.removeLink(s.(*server), l) }
 
+// Search finds a server for a client and serves it, in a new goroutine. d is the event loop's dial to continue, or nil.
 func (h *loopHandler) Search(client net.Conn, opening stream.Opening, d *eventloop.Dial) {
 	c := pendingClient{frontend: h.frontend, conn: client, opening: opening}
 	if d != nil {
@@ -99,6 +102,7 @@ func finishDial(ctx context.Context, deadline time.Time, d *eventloop.Dial, hell
 	return a
 }
 
+// Relay takes the connection l over from an event loop, copies its data in goroutines, and returns l's replacement.
 func (h *loopHandler) Relay(s eventloop.Server, l link, j eventloop.Joined) link {
 	r := &relay{frontend: h.frontend, client: j.Client, server: j.Server, toServer: j.ToServer, toClient: j.ToClient, traffic: l.Traffic()}
 	h.b.replaceLink(s.(*server), l, r)
@@ -108,5 +112,5 @@ func (h *loopHandler) Relay(s eventloop.Server, l link, j eventloop.Joined) link
 
 func (h *loopHandler) CountAccepted()                        { h.b.accepted.Add(1) }
 func (h *loopHandler) CountFailed()                          { h.b.failed.Add(1) }
-func (h *loopHandler) CountIn(s eventloop.Server, n uint64)  { h.b.countIn(s.(*server), n) }
-func (h *loopHandler) CountOut(s eventloop.Server, n uint64) { h.b.countOut(s.(*server), n) }
+func (h *loopHandler) CountIn(s eventloop.Server, n uint64)  { h.b.countBytesToServer(s.(*server), n) }
+func (h *loopHandler) CountOut(s eventloop.Server, n uint64) { h.b.countBytesToClient(s.(*server), n) }

@@ -18,7 +18,7 @@ type outage struct {
 	halfOpen map[net.Conn]struct{} // clients that search
 }
 
-// tryAdmit reports whether a client may search. During an outage that takes a half-open slot.
+// tryAdmit reports whether a client may dial servers. During an outage it must get one of a few half-open dial slots.
 func (o *outage) tryAdmit(client net.Conn) bool {
 	if _, is := o.halfOpen[client]; is || !o.active {
 		return true

@@ -24,6 +24,7 @@ type serverClass struct {
 	live      bool // named by a source that follows the control plane
 }
 
+// classOf returns the properties that servers must have in common to share load, such as being in a preferred network.
 func classOf(e endpoint.Endpoint) serverClass {
 	return serverClass{balancer: e.IsBalancer(), near: e.Near, unchecked: e.Health == endpoint.Unknown, live: e.Live()}
 }
@@ -53,7 +54,7 @@ func order(candidates []candidate) []netip.AddrPort {
 	}
 	slices.SortStableFunc(ranks, func(a, b ranked) int {
 		return cmp.Or(
-			compareBool(a.suspect, b.suspect),
+			compareFalseBeforeTrue(a.suspect, b.suspect),
 			cmp.Compare(a.group, b.group),
 			cmp.Compare(a.load, b.load),
 		)
@@ -83,8 +84,7 @@ func bestCandidate(candidates []candidate) int {
 	return best
 }
 
-// compareBool orders false before true.
-func compareBool(a, b bool) int {
+func compareFalseBeforeTrue(a, b bool) int {
 	switch {
 	case a == b:
 		return 0

@@ -43,11 +43,9 @@ var (
 	errOutage = errors.New("no server was reachable before the timeout")
 )
 
-// connect finds a server for a client: all of them in the order of plan, and
-// again with a longer timeout if that failed, for what looked dead to one dial may
-// have been busy (k3s#10240). As long as connectTimeout lasts it goes on, so
-// that a client that comes a moment too early is served when the first server
-// returns.
+// connect finds a server for a client: it tries all of them in dial order, and again with a longer timeout if that
+// failed, for what looked dead to one dial may have been busy (k3s#10240). It goes on until connectTimeout, so that a
+// client that comes a moment too early is served when the first server returns.
 func (b *Balancer) connect(ctx context.Context, c pendingClient) (*server, *relay, error) {
 	defer c.opening.Recycle()
 	defer b.releaseHalfOpenSlot(c.conn)
@@ -102,7 +100,7 @@ func (a *startedDial) moveToFront(servers []*server) []*server {
 	return append([]*server{a.server}, others...)
 }
 
-// search races the servers once, and connects the client to the winner.
+// search races dials to servers, and connects the client to the winner. Each further pass doubles the dial timeout.
 func (b *Balancer) search(ctx context.Context, until time.Time, servers []*server, changed <-chan struct{}, pass int, c pendingClient) (*server, *relay, error) {
 	began := time.Now()
 	won, err := b.raceDials(ctx, until, servers, c, attemptTimeout<<min(pass, 8), changed)
@@ -163,7 +161,7 @@ func (b *Balancer) raceDials(ctx context.Context, until time.Time, servers []*se
 	done := make(chan struct{})
 	slow := time.AfterFunc(r.stagger-time.Since(r.since), func() {
 		if !r.isLastServerBusy() {
-			r.dialNext()
+			r.dialNextServer()
 		}
 		r.awaitAttempts(changed)
 		close(done)
@@ -176,7 +174,7 @@ func (b *Balancer) raceDials(ctx context.Context, until time.Time, servers []*se
 	}
 	if slow.Stop() {
 		if r.handleResult(first) {
-			r.dialNext()
+			r.dialNextServer()
 			r.awaitAttempts(changed)
 		}
 	} else {
@@ -186,8 +184,7 @@ func (b *Balancer) raceDials(ctx context.Context, until time.Time, servers []*se
 	return r.outcome(ctx, until)
 }
 
-// dialNext dials the next server, if there is one.
-func (r *race) dialNext() {
+func (r *race) dialNextServer() {
 	if len(r.remaining) == 0 || r.ctx.Err() != nil {
 		return
 	}
@@ -216,7 +213,7 @@ func (r *race) awaitAttempts(changed <-chan struct{}) {
 			more = r.handleResult(a)
 		}
 		if more {
-			r.dialNext()
+			r.dialNextServer()
 			stagger.Reset(r.stagger)
 		}
 	}

@@ -37,6 +37,7 @@ func (r *relay) run(in, out meter) {
 
 func (r *relay) End() { r.close(nil) }
 
+// EndIfIdle closes both connections, unless they have carried data since Traffic.LastActivity was spoken.
 func (r *relay) EndIfIdle(spoken int64) {
 	if r.traffic.LastActivity.Load() == spoken {
 		r.End()
@@ -103,7 +104,7 @@ func transfer(dst, src net.Conn, before []byte, m meter) (failed net.Conn) {
 			return dst
 		}
 		m.onForward(uint64(len(before)))
-		recycleAnswer(before)
+		returnAnswerBufferToPool(before)
 	}
 	read, bulk := newReader(src), newSplicer(dst, src)
 	defer bulk.close()

@@ -74,7 +74,7 @@ func (b *Balancer) runLoops(ctx context.Context, loops []*loop, start func(func(
 	}
 }
 
-// setRunning records which loops have to be woken when an outage ends.
+// setRunning adds an event loop to those that are woken when an outage ends, or removes it.
 func (b *Balancer) setRunning(l *loop, running bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -90,7 +90,7 @@ type frontend struct {
 	closing atomic.Bool // links that are made from now on end at once
 }
 
-// closeAllLinks ends the links of a frontend, and those that are about to be made.
+// closeAllLinks closes all client connections that came through one listener, including those still being set up.
 func (b *Balancer) closeAllLinks(f *frontend) {
 	f.closing.Store(true)
 	var all []link
@@ -171,7 +171,7 @@ func (b *Balancer) serve(dials context.Context, c pendingClient) {
 	b.runRelay(s, r)
 }
 
-// runRelay runs a relay that is already in server.links.
+// runRelay copies data between a client and s until both are done, and then unregisters r, which must be in s.links.
 func (b *Balancer) runRelay(s *server, r *relay) {
 	defer b.removeLink(s, r)
 	if r.frontend.closing.Load() {
@@ -185,15 +185,15 @@ func (b *Balancer) runRelay(s *server, r *relay) {
 	defer tuning.Stop()
 	t := r.traffic
 	r.run(
-		meter{func() { t.FromClient(b.clock(time.Now())) }, func(n uint64) { b.countIn(s, n) }},
+		meter{func() { t.FromClient(b.clock(time.Now())) }, func(n uint64) { b.countBytesToServer(s, n) }},
 		meter{func() {
 			t.Delivering.Store(true)
 			t.FromServer(b.clock(time.Now()))
 		}, func(n uint64) {
 			t.Delivering.Store(false)
-			b.countOut(s, n)
+			b.countBytesToClient(s, n)
 		}})
 }
 
-func (b *Balancer) countIn(s *server, n uint64)  { b.bytesIn.Add(n); s.bytesIn.Add(n) }
-func (b *Balancer) countOut(s *server, n uint64) { b.bytesOut.Add(n); s.bytesOut.Add(n) }
+func (b *Balancer) countBytesToServer(s *server, n uint64) { b.bytesIn.Add(n); s.bytesIn.Add(n) }
+func (b *Balancer) countBytesToClient(s *server, n uint64) { b.bytesOut.Add(n); s.bytesOut.Add(n) }

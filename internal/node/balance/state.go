@@ -15,9 +15,9 @@ const (
 	stateHealthy                       // in the endpoint set and passing health checks
 )
 
-func (s state) inRotation() bool { return s == stateUnverified || s == stateHealthy }
-func (s state) draining() bool   { return s == stateDraining || s == stateDrainingRefusing }
-func (s state) refusing() bool   { return s == stateRefusing || s == stateDrainingRefusing }
+func (s state) inRotation() bool      { return s == stateUnverified || s == stateHealthy }
+func (s state) draining() bool        { return s == stateDraining || s == stateDrainingRefusing }
+func (s state) hasRefusedProbe() bool { return s == stateRefusing || s == stateDrainingRefusing }
 
 // transition moves the backend to the state that an endpoint set or a probe reports. A refused probe counts only while the
 // backend is out of rotation, and then until it returns. Called with Balancer.mu held.
@@ -25,13 +25,13 @@ func (s *server) transition(to state, now time.Time) {
 	from := s.state
 	switch {
 	case to.inRotation():
-	case from.inRotation() && to.refusing():
+	case from.inRotation() && to.hasRefusedProbe():
 		to = from
 	case from.inRotation():
 		s.removedAt, s.probingSince = now, time.Time{}
-	case from.draining() && to.refusing(), from.refusing() && to.draining():
+	case from.draining() && to.hasRefusedProbe(), from.hasRefusedProbe() && to.draining():
 		to = stateDrainingRefusing
-	case from.refusing():
+	case from.hasRefusedProbe():
 		to = stateRefusing
 	}
 	s.state = to

@@ -33,7 +33,7 @@ type ServerStats struct {
 	LastErrorAt       time.Time
 }
 
-// Stats returns the current counters.
+// Stats returns the balancer's counts of connections, dial failures and bytes, in total and for each server.
 func (b *Balancer) Stats() Stats {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -64,7 +64,7 @@ func (b *Balancer) Stats() Stats {
 	slices.SortFunc(out.Servers, func(x, y ServerStats) int {
 		px, xInSet := place[x.Addr]
 		py, yInSet := place[y.Addr]
-		return cmp.Or(compareBool(!xInSet, !yInSet), cmp.Compare(px, py), x.Addr.Compare(y.Addr))
+		return cmp.Or(compareFalseBeforeTrue(!xInSet, !yInSet), cmp.Compare(px, py), x.Addr.Compare(y.Addr))
 	})
 	return out
 }

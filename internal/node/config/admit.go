@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// An addressFilter rejects addresses that cannot be those of servers, so that one node's mistake does not spread:
+// An AddressFilter rejects addresses that cannot be those of servers, so that one node's mistake does not spread:
 // 0.0.0.0 or 127.0.0.1, once published, would make every reader connect to itself.
 type AddressFilter struct {
 	balancers []netip.AddrPort // this node's own
@@ -17,6 +17,7 @@ type AddressFilter struct {
 	OneMachine bool
 }
 
+// NewAddressFilter returns a filter of addresses that cannot be a server's, such as 0.0.0.0 or the node's own balancer.
 func NewAddressFilter(c Config) AddressFilter {
 	a := AddressFilter{OneMachine: c.onOneMachine()}
 	for _, s := range c.Services {
@@ -64,13 +65,13 @@ func (a AddressFilter) rejectionReason(addr netip.AddrPort, configured bool) str
 	return ""
 }
 
-// isUnicastAddrPort reports whether addr is a unicast address with a port and without a zone.
+// IsUnicastAddrPort reports whether addr is a unicast address with a port and without a zone.
 func IsUnicastAddrPort(addr netip.AddrPort) bool {
 	ip := addr.Addr().Unmap()
 	return addr.IsValid() && addr.Port() != 0 && ip.Zone() == "" && !ip.IsUnspecified() && !ip.IsMulticast() && ip != netip.AddrFrom4([4]byte{255, 255, 255, 255})
 }
 
-// filter returns the acceptable addresses, and a description of the rejected ones.
+// Filter returns the addresses from src that can be those of servers, and a description of the rejected ones.
 func (a AddressFilter) Filter(src endpoint.Source, addrs []netip.AddrPort) (good []netip.AddrPort, rejected string) {
 	configured := src == endpoint.Boot || src == endpoint.Balancer || src == endpoint.Self
 	var bad []string
@@ -84,7 +85,7 @@ func (a AddressFilter) Filter(src endpoint.Source, addrs []netip.AddrPort) (good
 	return good, strings.Join(bad, ", ")
 }
 
-// validatePublish returns what is wrong with publishing s.
+// validatePublish checks that other nodes could reach the address that s advertises. at is the prefix of the errors.
 func (c Config) validatePublish(at string, s Service) (errs []error) {
 	p := s.Publish
 	if !p.IsValid() {

@@ -130,7 +130,7 @@ func ReadRoots(path string) (*x509.CertPool, error) {
 	return roots, nil
 }
 
-// readTrustedRoots reads a CA certificate, and the additional CAs that are trusted during a CA rotation.
+// ReadTrustedRoots reads a CA certificate, and the additional CAs that are trusted during a CA rotation.
 func (c Config) ReadTrustedRoots(path string) (*x509.CertPool, error) {
 	roots, err := ReadRoots(path)
 	if err != nil {

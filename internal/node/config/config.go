@@ -144,6 +144,7 @@ type Service struct {
 	Balance AddrPort `yaml:"balance,omitempty"`
 }
 
+// ResetsConnections reports whether the node resets other programs' connections to a server that is down.
 func (s Service) ResetsConnections() bool {
 	if s.ResetConnections != nil {
 		return *s.ResetConnections
@@ -228,14 +229,14 @@ func (c Config) Identity() identity.Identity {
 	return identity.Identity{Cluster: c.Cluster, Role: c.Role, Node: c.Node}
 }
 
-// FullName returns a service's or alias's name under the cluster's.
+// FullName returns the DNS name of a service or alias: name, followed by a dot and the cluster's name.
 func (c Config) FullName(name string) string { return name + "." + c.Cluster }
 
 // clusterNames are the only names that may be written to a hosts file, without the cluster's suffix. kOps publishes
 // these three.
 var clusterNames = []string{"api", "api.internal", "kops-controller.internal"}
 
-// Pin returns the parsed CAPin; zero if there is none.
+// Pin returns the configured hash of the CA's public key, by which an enrolling worker verifies the CA; zero if unset.
 func (c Config) Pin() (enrol.Pin, error) {
 	if c.CAPin == "" {
 		return enrol.Pin{}, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/disk/kubeconfig"
 )
 
-// readKeyPair reads a client certificate from PEM files, or from a kubeconfig given as both paths. Errors begin with a
+// ReadKeyPair reads a client certificate from PEM files, or from a kubeconfig given as both paths. Errors begin with a
 // path.
 func ReadKeyPair(certificate, key string) (*tls.Certificate, error) {
 	pair, err := tls.LoadX509KeyPair(certificate, key)

@@ -112,7 +112,6 @@ func (c Config) validateListeners() (errs []error) {
 	return errs
 }
 
-// addrsConflict reports whether two sockets cannot listen at a and b at once.
 func addrsConflict(a, b netip.AddrPort) bool {
 	if !a.IsValid() || !b.IsValid() || a.Port() == 0 || a.Port() != b.Port() {
 		return false

@@ -82,7 +82,7 @@ func siblingPaths(dir string) (paths []string, err error) {
 	return paths, nil
 }
 
-// allowWrites keeps all rights to what is at path or below it.
+// allowWrites adds a Landlock rule for path to the ruleset: it grants the rights all to a directory, otherwise file.
 func allowWrites(rules *os.File, path string, file, all uint64) error {
 	at, err := os.OpenFile(path, unix.O_PATH, 0)
 	if errors.Is(err, fs.ErrNotExist) {

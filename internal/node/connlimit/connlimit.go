@@ -45,7 +45,7 @@ type limitedConn struct {
 	node     identity.Identity // once authenticated; guarded by listener.mu
 }
 
-// Accept implements net.Listener.
+// Accept returns the next connection, and closes another one if that is needed to stay within the connection limits.
 func (g *limitListener) Accept() (net.Conn, error) {
 	conn, err := g.Listener.Accept()
 	if err != nil {
@@ -99,8 +99,7 @@ func (g *limitListener) markAuthenticated(c *limitedConn, id identity.Identity) 
 	return nil
 }
 
-// remove stops counting c.
-func (g *limitListener) remove(c *limitedConn) {
+func (g *limitListener) stopCounting(c *limitedConn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	same := func(o *limitedConn) bool { return o == c }
@@ -112,9 +111,9 @@ func (g *limitListener) remove(c *limitedConn) {
 	}
 }
 
-// Close implements net.Conn.
+// Close closes the connection, and stops counting it against the listener's limits.
 func (c *limitedConn) Close() error {
-	c.listener.remove(c)
+	c.listener.stopCounting(c)
 	return c.Conn.Close()
 }
 

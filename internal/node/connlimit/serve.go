@@ -82,7 +82,7 @@ type rateLimitedLog struct {
 	suppressed int       // guarded by mu
 }
 
-// Write implements io.Writer.
+// Write logs a line of an HTTP server's error log, at most once per errorLogInterval, and counts those that it drops.
 func (s *rateLimitedLog) Write(line []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -151,7 +151,7 @@ func (p command) run(ctx context.Context, args []string) int {
 	}
 	switch verb {
 	case "check":
-		return p.check(cfg, *path, *beforeJoin)
+		return p.runConfigCheck(cfg, *path, *beforeJoin)
 	case "cleanup":
 		return p.cleanup(ctx, cfg, *yes)
 	}
@@ -188,7 +188,7 @@ func (p command) fail(code int, err error) int {
 	return code
 }
 
-func (p command) options(log *slog.Logger) node.Options {
+func (p command) nodeOptions(log *slog.Logger) node.Options {
 	return node.Options{
 		Binary:  p.name,
 		Version: Version(),
@@ -216,7 +216,7 @@ func (p command) runDaemon(ctx context.Context, cfg config.Config, path string) 
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + 2)
 	}
 	log := newLogger(cfg.Log, p.stderr, p.toJournal)
-	options := p.options(log)
+	options := p.nodeOptions(log)
 	options.ConfigFile = path
 	hostsFile := cfg.Hosts.Path
 	if cfg.Hosts.Disabled {
@@ -237,7 +237,7 @@ func (p command) runDaemon(ctx context.Context, cfg config.Config, path string) 
 	return exitOK
 }
 
-func (p command) check(cfg config.Config, path string, beforeJoin bool) int {
+func (p command) runConfigCheck(cfg config.Config, path string, beforeJoin bool) int {
 	if cfg.Mesh != nil && p.newMesh == nil {
 		return p.fail(exitUsage, &config.ConfigError{File: path, Err: fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer", p.name)})
 	}

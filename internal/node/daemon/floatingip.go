@@ -42,8 +42,8 @@ The command runs until it is stopped. It needs CAP_NET_ADMIN, and with --on link
 also CAP_NET_RAW.
 `
 
-// runFloatingIP runs the hold command. It is a process of its own, so that the daemon needs no permission to change the
-// network.
+// runFloatingIP runs the hold command, which claims and maintains a floating IP until ctx ends, and returns the exit
+// code. It is a process of its own, so that the daemon needs no permission to change the network.
 func (p command) runFloatingIP(ctx context.Context, args []string) int {
 	c, status, err := parseFloatingIPFlags(args)
 	if errors.Is(err, flag.ErrHelp) {

@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 )
 
-// Logger returns the log that [Main] would have, for a daemon with a command line of its own: with priorities, where the journal reads it.
+// Logger returns the daemon's logger for binaries that do not call [Main]. It adds priorities if stderr is the journal.
 func Logger(cfg config.Log, stderr io.Writer) *slog.Logger {
 	toJournal, err := journal.StderrIsJournalStream()
 	return newLogger(cfg, stderr, toJournal && err == nil)

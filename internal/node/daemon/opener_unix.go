@@ -44,7 +44,6 @@ func startOpener(cmd *exec.Cmd) (*opener, error) {
 	return &opener{conn: ours}, nil
 }
 
-// socketPair returns two ends of a connection.
 func socketPair() (*net.UnixConn, *os.File, error) {
 	fds, err := syscall.Socketpair(syscall.AF_UNIX, syscall.SOCK_STREAM, 0)
 	if err != nil {
@@ -67,7 +66,7 @@ func (o *opener) open() (*os.File, error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if err := o.conn.SetDeadline(time.Now().Add(openTimeout)); err != nil {
-		return nil, helperError(err)
+		return nil, hostsHelperUnresponsiveError(err)
 	}
 	if o.pending {
 		// An answer that came too late may be a file that has been replaced since.
@@ -80,22 +79,22 @@ func (o *opener) open() (*os.File, error) {
 		}
 	}
 	if _, err := o.conn.Write([]byte{'?'}); err != nil {
-		return nil, helperError(err)
+		return nil, hostsHelperUnresponsiveError(err)
 	}
 	o.pending = true
 	return o.receive()
 }
 
-func helperError(err error) error {
+func hostsHelperUnresponsiveError(err error) error {
 	return fmt.Errorf("the helper process for the hosts file does not respond: %w; if this persists, restart the daemon", err)
 }
 
-// receive reads one answer. The caller holds mu.
+// receive reads the helper process's reply: the open hosts file, or an error. The caller holds mu.
 func (o *opener) receive() (*os.File, error) {
 	answer, rights := make([]byte, 512), make([]byte, syscall.CmsgSpace(4))
 	n, m, flags, _, err := o.conn.ReadMsgUnix(answer, rights)
 	if err != nil || n == 0 {
-		return nil, helperError(cmp.Or(err, io.EOF))
+		return nil, hostsHelperUnresponsiveError(cmp.Or(err, io.EOF))
 	}
 	o.pending = false
 	if flags&syscall.MSG_CTRUNC != 0 {
@@ -106,11 +105,11 @@ func (o *opener) receive() (*os.File, error) {
 	}
 	messages, err := syscall.ParseSocketControlMessage(rights[:m])
 	if err != nil || len(messages) != 1 {
-		return nil, helperError(errors.Join(err, errors.New("no file descriptor received")))
+		return nil, hostsHelperUnresponsiveError(errors.Join(err, errors.New("no file descriptor received")))
 	}
 	fds, err := syscall.ParseUnixRights(&messages[0])
 	if err != nil || len(fds) != 1 {
-		return nil, helperError(errors.Join(err, errors.New("no file descriptor received")))
+		return nil, hostsHelperUnresponsiveError(errors.Join(err, errors.New("no file descriptor received")))
 	}
 	syscall.CloseOnExec(fds[0])
 	return os.NewFile(uintptr(fds[0]), "hosts"), nil

@@ -21,7 +21,7 @@ const (
 	outerEtc = "/proc/self/fd/0"
 )
 
-// hasOuterEtc reports whether standard input is /etc.
+// hasOuterEtc reports whether standard input is /etc, which systemd opens there to bypass the read-only mount.
 func hasOuterEtc() bool {
 	in, err := os.Stdin.Stat()
 	if err != nil {
@@ -31,7 +31,7 @@ func hasOuterEtc() bool {
 	return err == nil && os.SameFile(in, etc)
 }
 
-// dropOuterEtc makes the null device the standard input.
+// dropOuterEtc gives up the descriptor of the writable /etc on standard input, by replacing it with the null device.
 func dropOuterEtc() error {
 	null, err := os.Open(os.DevNull)
 	if err != nil {
@@ -41,12 +41,13 @@ func dropOuterEtc() error {
 	return unix.Dup2(int(null.Fd()), 0)
 }
 
-// isSandboxedPath reports whether the unit's mounts make a path read-only that is writable through outerEtc. It goes by
-// the name alone: a link in ownDir may have been made by a compromised daemon.
+// isSandboxedPath reports whether path is in the part of /etc that the systemd unit mounts read-only, yet writable via
+// /etc on standard input. It goes by the name alone: a link in ownDir may have been made by a compromised daemon.
 func isSandboxedPath(path string) bool {
 	return isWithin(etcDir, path) && !isWithin(ownDir, path) && hasOuterEtc()
 }
 
+// outerPath maps a path in /etc to one below the /etc descriptor on standard input, which bypasses the read-only mount.
 func outerPath(path string) string {
 	return outerEtc + strings.TrimPrefix(filepath.Clean(path), etcDir)
 }

@@ -86,7 +86,7 @@ func printServers(w io.Writer, s status.ServiceView, now time.Time, width int) {
 	}
 	_ = tab.Flush() // a strings.Builder does not fail
 	rows := strings.Split(table.String(), "\n")
-	fits := width == 0 || !slices.ContainsFunc(reasons, func(reason string) bool { return columns(rows[0]+reason) > width })
+	fits := width == 0 || !slices.ContainsFunc(reasons, func(reason string) bool { return displayWidth(rows[0]+reason) > width })
 	for i, reason := range reasons {
 		switch row := strings.TrimRight(rows[i], " "); {
 		case fits:
@@ -116,7 +116,6 @@ func serverCells(s status.ServiceView, e status.Server, now time.Time) []string 
 	return []string{e.Addr.String(), use, e.Health.String(), since, latency, open, formatSources(e.Sources)}
 }
 
-// formatAge formats how long ago something happened, in whole seconds.
 func formatAge(d time.Duration) string {
 	if d < time.Second {
 		return "0 s"
@@ -133,19 +132,19 @@ func wrap(line string, width int) string {
 	var b strings.Builder
 	used := 0
 	for word := range strings.SplitAfterSeq(line, " ") {
-		if n := columns(strings.TrimSpace(word)); n > 0 && used > len(indent) && used+n > width {
+		if n := displayWidth(strings.TrimSpace(word)); n > 0 && used > len(indent) && used+n > width {
 			wrapped := strings.TrimRight(b.String(), " ")
 			b.Reset()
 			b.WriteString(wrapped + "\n" + indent)
 			used = len(indent)
 		}
 		b.WriteString(word)
-		used += columns(word)
+		used += displayWidth(word)
 	}
 	return b.String()
 }
 
-func columns(text string) int { return utf8.RuneCountInString(text) }
+func displayWidth(text string) int { return utf8.RuneCountInString(text) }
 
 func formatSources(all []endpoint.Source) string {
 	names := make([]string, len(all))

@@ -61,7 +61,6 @@ func storeListeners(listeners []net.Listener) error {
 	return nil
 }
 
-// sendWithSocket sends a message with a copy of a socket.
 func sendWithSocket(to *net.UnixConn, message string, socket syscall.Conn) error {
 	out, err := to.SyscallConn()
 	if err != nil {

@@ -31,7 +31,7 @@ var (
 	}
 )
 
-// Classify returns the class of an error of a dial or a connection.
+// Classify reports whether a network error means a reply (such as a refusal), silence, or a lack of local resources.
 func Classify(err error) Meaning {
 	var errno syscall.Errno
 	if errors.As(err, &errno) {

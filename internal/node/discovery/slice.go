@@ -20,7 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-// A sliceReader watches the EndpointSlices of the kubernetes service, in which every API server lists itself. It is how
+// A SliceReader watches the EndpointSlices of the kubernetes service, in which every API server lists itself. It is how
 // control-plane nodes find each other without gossip. It uses net/http, since a Kubernetes client would double the size
 // of the agent.
 type SliceReader struct {
@@ -143,7 +143,7 @@ func (r *SliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) err
 	for _, s := range list.Items {
 		slices[s.Metadata.Name] = s
 	}
-	r.updateView(slices)
+	r.publishReadyAddresses(slices)
 
 	query.Set("watch", "true")
 	query.Set("allowWatchBookmarks", "true")
@@ -183,7 +183,7 @@ func (r *SliceReader) watch(body io.Reader, slices map[string]endpointSlice) err
 		} else {
 			slices[s.Metadata.Name] = s
 		}
-		r.updateView(slices)
+		r.publishReadyAddresses(slices)
 	}
 }
 
@@ -203,7 +203,7 @@ func errorWithoutURL(err error) string {
 	return err.Error()
 }
 
-func (r *SliceReader) updateView(slices map[string]endpointSlice) {
+func (r *SliceReader) publishReadyAddresses(slices map[string]endpointSlice) {
 	r.lastRead = time.Now()
 	if r.Failing.Swap(nil) != nil {
 		r.Log.Info("endpoint slices can be read again", "service", r.Service)

@@ -38,6 +38,7 @@ type sourceKey struct {
 	src     endpoint.Source
 }
 
+// NewView returns the node's record of each service's servers, in which address sources and health checks are merged.
 func NewView(cfg config.Config, log *slog.Logger) *View {
 	v := &View{
 		log:          log,
@@ -64,8 +65,8 @@ func NewView(cfg config.Config, log *slog.Logger) *View {
 	return v
 }
 
-// setAddresses records a source's addresses for a service. An empty list is logged and otherwise ignored: the last good
-// one stays. Invalid addresses are left out.
+// SetAddresses records the server addresses that src reports for a service. An empty list is logged and otherwise
+// ignored: the last good one stays. Invalid addresses are left out.
 func (v *View) SetAddresses(service string, src endpoint.Source, addrs []netip.AddrPort) {
 	addrs, rejected := v.filter.Filter(src, addrs)
 	v.recordRejected(sourceKey{service, src}, rejected)
@@ -89,7 +90,7 @@ func (v *View) recordRejected(by sourceKey, rejected string) {
 	v.log.Warn("ignoring invalid server addresses", "service", by.service, "source", by.src.String(), "addresses", rejected)
 }
 
-// describeRejected returns one line for each source that currently lists invalid addresses for a service.
+// DescribeRejected returns one line for each source that currently lists invalid addresses for a service.
 func (v *View) DescribeRejected(service string) (lines []string) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -101,7 +102,7 @@ func (v *View) DescribeRejected(service string) (lines []string) {
 	return lines
 }
 
-// removeSource drops a source's addresses for a service.
+// RemoveSource drops the server addresses that src reported for a service, unless no other source has any.
 func (v *View) RemoveSource(service string, src endpoint.Source) {
 	v.update(service, fmt.Sprintf("source %s retracted", src), func(t *endpoint.Table) (bool, error) {
 		return true, t.Retract(src)
@@ -117,7 +118,7 @@ func (v *View) RecordHealth(service string, results map[netip.AddrPort]health.Re
 	})
 }
 
-// setUnverifiable records whether the servers of a service cannot be checked here, because their CA is missing.
+// SetUnverifiable records whether the servers of a service cannot be checked here, because their CA is missing.
 func (v *View) SetUnverifiable(service string, unverifiable bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -129,16 +130,16 @@ func (v *View) SetUnverifiable(service string, unverifiable bool) {
 	v.changed = make(chan struct{})
 }
 
-// isTrustworthy reports whether a serving set may replace what is on disk and what other nodes know: one of its live
-// servers has answered, or none can be checked.
+// IsTrustworthy reports whether a service's endpoints may replace those on disk and those that other nodes know: a
+// server from a live source, such as gossip, has answered, or none can be checked. An isolated set never may.
 func (v *View) IsTrustworthy(service string, set endpoint.Set) bool {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	return !set.Isolated() && (v.unverifiable[service] || HasHealthyLiveServer(set))
 }
 
-// update applies one change to one table and publishes the serving set if it
-// came out different.
+// update applies change to a service's endpoint table and, if it reports a change, recomputes the endpoints in use and
+// notifies watchers. cause is for the log.
 func (v *View) update(service, cause string, change func(*endpoint.Table) (bool, error)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -169,7 +170,7 @@ func (v *View) update(service, cause string, change func(*endpoint.Table) (bool,
 	v.log.Info("endpoints changed", "service", service, "from", was.String(), "to", set.String(), "isolated", set.Isolated(), "cause", cause)
 }
 
-// servingSet returns the endpoints that serve a service now; ok is false as long as there are none.
+// ServingSet returns the endpoints that serve a service now; ok is false as long as there are none.
 func (v *View) ServingSet(service string) (set endpoint.Set, ok bool) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -220,7 +221,7 @@ func HasPassedCheck(e endpoint.Endpoint) bool {
 	return e.Health == endpoint.Up || e.Health == endpoint.Draining
 }
 
-// hasHealthyLiveServer reports whether any live server of a set has passed a check.
+// HasHealthyLiveServer reports whether a server from a source that tracks the control plane has passed a health check.
 func HasHealthyLiveServer(set endpoint.Set) bool {
 	return slices.ContainsFunc(set.Endpoints(), func(e endpoint.Endpoint) bool { return e.Live() && HasPassedCheck(e) })
 }

@@ -67,6 +67,7 @@ const (
 	tierRemembered
 )
 
+// tier ranks an address source: live (it tracks the control plane), then load balancer, then remembered.
 func (s Source) tier() tier {
 	switch s {
 	case Balancer:
@@ -132,7 +133,7 @@ type Endpoint struct {
 	Near    bool           `json:"near,omitempty"` // see Table.Prefer
 }
 
-// tier is the best tier of any of e's sources.
+// tier returns the best rank among e's sources: live (tracks the control plane), then load balancer, then remembered.
 func (e Endpoint) tier() tier {
 	best := tierRemembered
 	for _, s := range e.Sources {
@@ -141,10 +142,10 @@ func (e Endpoint) tier() tier {
 	return best
 }
 
-// Live reports whether a live source has e.
+// Live reports whether e is listed by a source that tracks the control plane, such as gossip or the EndpointSlice.
 func (e Endpoint) Live() bool { return e.tier() == tierLive }
 
-// IsBalancer reports whether e is a load balancer's address that no live source has.
+// IsBalancer reports whether e is a load balancer's address that no source tracking the control plane also lists.
 func (e Endpoint) IsBalancer() bool { return e.tier() == tierBalancer }
 
 // String renders e for logs: address, health and sources.

@@ -22,8 +22,8 @@ type Table struct {
 	last     []netip.AddrPort // the order last served
 }
 
-// NewTable returns an empty table for the named node. If the node itself serves the endpoint's name, self is its
-// address; otherwise self is the zero Addr.
+// NewTable returns an empty table that merges one service's server addresses and orders them for the named node. If the
+// node itself runs such a server, self is its address; otherwise self is the zero Addr.
 func NewTable(node string, self netip.Addr) *Table {
 	return &Table{
 		node:     node,
@@ -143,7 +143,7 @@ func (t *Table) All() []Endpoint {
 		for _, a := range t.bySource[src] {
 			e := byAddr[a]
 			if e == nil {
-				e = &Endpoint{Addr: a, Health: t.health[a], Near: t.isNear(a)}
+				e = &Endpoint{Addr: a, Health: t.health[a], Near: t.isInPreferredNetwork(a)}
 				byAddr[a] = e
 			}
 			e.Sources = append(e.Sources, src)
@@ -157,23 +157,23 @@ func (t *Table) All() []Endpoint {
 	return all
 }
 
-func (t *Table) isNear(a netip.AddrPort) bool {
+func (t *Table) isInPreferredNetwork(a netip.AddrPort) bool {
 	return slices.ContainsFunc(t.near, func(p netip.Prefix) bool { return p.Contains(a.Addr()) })
 }
 
-// compare orders by tier, then this node's own address, then near ones, then a hash of node and address: every node
-// has its own order, so that the first server is not the same everywhere, and a server that comes or goes does not
-// move the others.
+// compare orders endpoints by source (live, load balancer, remembered), then this node's own address, then preferred
+// networks, then a hash of node and address: every node has its own order, so that the first server is not the same
+// everywhere, and a server that comes or goes does not move the others.
 func (t *Table) compare(a, b Endpoint) int {
 	return cmp.Or(
 		cmp.Compare(a.tier(), b.tier()),
 		cmp.Compare(t.distance(a), t.distance(b)),
-		cmp.Compare(t.rank(a.Addr), t.rank(b.Addr)),
+		cmp.Compare(t.hashWithNodeName(a.Addr), t.hashWithNodeName(b.Addr)),
 		a.Addr.Compare(b.Addr),
 	)
 }
 
-// distance is 0 for the node itself, 1 for what is near and 2 for all others.
+// distance returns 0 for the node's own address, 1 for one in a preferred network and 2 for all others.
 func (t *Table) distance(e Endpoint) int {
 	switch {
 	case t.self.IsValid() && e.Addr.Addr() == t.self:
@@ -184,7 +184,7 @@ func (t *Table) distance(e Endpoint) int {
 	return 2
 }
 
-func (t *Table) rank(a netip.AddrPort) uint64 {
+func (t *Table) hashWithNodeName(a netip.AddrPort) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(t.node))
 	h.Write([]byte{0})

@@ -27,6 +27,7 @@ type trust struct {
 	pin Pin
 }
 
+// newTrust returns how an enrolling client verifies servers: by the CA file, if set, or by the CA's public key hash.
 func newTrust(cfg ClientConfig) (trust, error) {
 	t := trust{pin: cfg.Pin}
 	if cfg.CAFile == "" {

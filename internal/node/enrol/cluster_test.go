@@ -61,7 +61,7 @@ func newCluster(t testing.TB, names ...string) []*testNode {
 	ca := testCA(t, time.Now().Add(-2*time.Hour), 0)
 	var out []*testNode
 	for _, n := range names {
-		o := ControlPlaneNode{Name: n, Addr: netip.MustParseAddr("127.0.0.1")}.options(testCluster, time.Now())
+		o := ControlPlaneNode{Name: n, Addr: netip.MustParseAddr("127.0.0.1")}.issueOptions(testCluster, time.Now())
 		o.Lifetime = DefaultCALifetime
 		dir := t.TempDir()
 		writeState(t, dir, ca, certFor(t, ca, controlPlane(n), o))
@@ -88,9 +88,9 @@ func writeState(t testing.TB, dir string, ca *CA, cert *tls.Certificate) {
 		t.Fatal(err)
 	}
 	state := stateDir(dir)
-	writeTestFile(t, state.key(), string(key), 0o600)
-	writeTestFile(t, state.ca(), string(ca.PEM()), 0o644)
-	writeTestFile(t, state.cert(), string(encodeCertificate(cert.Certificate[0])), 0o644)
+	writeTestFile(t, state.keyPath(), string(key), 0o600)
+	writeTestFile(t, state.caCertPath(), string(ca.PEM()), 0o644)
+	writeTestFile(t, state.certPath(), string(encodeCertificate(cert.Certificate[0])), 0o644)
 }
 
 func (n *testNode) token(t testing.TB, node string) Token {

@@ -62,7 +62,7 @@ func LoadCredentials(dir string, id identity.Identity, log *slog.Logger) (*Crede
 		log = slog.New(slog.DiscardHandler)
 	}
 	c := &Credentials{state: stateDir(dir), id: id, log: log}
-	stat, err := os.Stat(c.state.cert())
+	stat, err := os.Stat(c.state.certPath())
 	if err != nil {
 		return nil, fmt.Errorf("load node certificate: %w", err)
 	}
@@ -82,13 +82,13 @@ func LoadCredentials(dir string, id identity.Identity, log *slog.Logger) (*Crede
 // readCA reads the authority. If it is missing, the error is not fs.ErrNotExist: that would mean a node that has yet
 // to enrol.
 func (d stateDir) readCA() (*x509.Certificate, error) {
-	ca, err := readCertificate(d.ca())
+	ca, err := readCertificate(d.caCertPath())
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil, missingCAError{fmt.Errorf("%s is missing, but %s exists; remove the node certificate and enroll again", d.ca(), d.cert())}
+		return nil, missingCAError{fmt.Errorf("%s is missing, but %s exists; remove the node certificate and enroll again", d.caCertPath(), d.certPath())}
 	}
 	if err == nil {
 		if err = checkCA(ca); err != nil {
-			err = fmt.Errorf("%s: %w", d.ca(), err)
+			err = fmt.Errorf("%s: %w", d.caCertPath(), err)
 		}
 	}
 	if err != nil {
@@ -111,19 +111,19 @@ func (c *Credentials) read(now time.Time) (*tls.Certificate, error) {
 	}
 	claimed, err := identity.FromCertificate(pair.Leaf)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", c.state.cert(), err)
+		return nil, fmt.Errorf("%s: %w", c.state.certPath(), err)
 	}
 	if claimed != c.id {
-		return nil, fmt.Errorf("%s belongs to %s, but this node is %s; if the node was renamed, remove the file and enroll again", c.state.cert(), claimed, c.id)
+		return nil, fmt.Errorf("%s belongs to %s, but this node is %s; if the node was renamed, remove the file and enroll again", c.state.certPath(), claimed, c.id)
 	}
 	if err := pair.Leaf.CheckSignatureFrom(c.ca); err != nil {
-		return nil, unusableError{fmt.Errorf("%s was not issued by the CA in %s (%s)", c.state.cert(), c.state.ca(), PinOf(c.ca))}
+		return nil, unusableError{fmt.Errorf("%s was not issued by the CA in %s (%s)", c.state.certPath(), c.state.caCertPath(), PinOf(c.ca))}
 	}
 	if now.After(pair.Leaf.NotAfter) {
-		return nil, fmt.Errorf("%s: %w at %s; enroll again with a new token", c.state.cert(), ErrExpired, pair.Leaf.NotAfter.Format(time.RFC3339))
+		return nil, fmt.Errorf("%s: %w at %s; enroll again with a new token", c.state.certPath(), ErrExpired, pair.Leaf.NotAfter.Format(time.RFC3339))
 	}
 	if _, err := c.verifier.Verify(pair.Leaf, now); err != nil {
-		return nil, fmt.Errorf("%s: %w", c.state.cert(), err)
+		return nil, fmt.Errorf("%s: %w", c.state.certPath(), err)
 	}
 	return pair, nil
 }
@@ -162,17 +162,17 @@ func (c *Client) load(ctx context.Context, dir string, id identity.Identity) (*C
 		if asked != nil {
 			return nil, fmt.Errorf("%w; downloading it failed: %w", err, asked)
 		}
-		if err := writeFile(stateDir(dir).ca(), encodeCertificate(ca.Raw), 0o644); err != nil {
+		if err := writeFile(stateDir(dir).caCertPath(), encodeCertificate(ca.Raw), 0o644); err != nil {
 			return nil, fmt.Errorf("load node certificate: %w", err)
 		}
-		c.cfg.Log.Warn("restored the CA certificate", "file", stateDir(dir).ca(), "was", err)
+		c.cfg.Log.Warn("restored the CA certificate", "file", stateDir(dir).caCertPath(), "was", err)
 		creds, err = LoadCredentials(dir, id, c.cfg.Log)
 	}
 	if err != nil {
 		return nil, err
 	}
 	if err := c.trust.checkPin(creds.ca); err != nil {
-		return nil, unusableError{fmt.Errorf("load node certificate: %s: %w", creds.state.ca(), err)}
+		return nil, unusableError{fmt.Errorf("load node certificate: %s: %w", creds.state.caCertPath(), err)}
 	}
 	return creds, nil
 }
@@ -191,7 +191,7 @@ func EnrolAnew(ctx context.Context, dir string, client *Client, tokenFile string
 	}
 	state := stateDir(dir)
 	// Whoever has a copy of the old key must not be able to use what is issued now.
-	key, err := state.ensureUsableKey(state.nextKey())
+	key, err := state.ensureUsableKey(state.nextKeyPath())
 	if err != nil {
 		return nil, fmt.Errorf("enroll %s: %w", id, err)
 	}
@@ -211,7 +211,7 @@ func enrolInto(ctx context.Context, state stateDir, client *Client, tokenFile st
 	if err != nil {
 		return fmt.Errorf("enroll %s: %w", id, err)
 	}
-	key, err := state.ensureUsableKey(state.key())
+	key, err := state.ensureUsableKey(state.keyPath())
 	if err != nil {
 		return fmt.Errorf("enroll %s: %w", id, err)
 	}
@@ -262,7 +262,7 @@ func (c *Credentials) Current() tls.Certificate {
 // reload reads the files if they changed. The caller holds mu.
 func (c *Credentials) reload(now time.Time) {
 	c.checked = now
-	stat, err := os.Stat(c.state.cert())
+	stat, err := os.Stat(c.state.certPath())
 	if err == nil && sameFile(stat, c.stat) {
 		return
 	}

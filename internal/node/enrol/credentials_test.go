@@ -42,7 +42,7 @@ func TestLoadOrEnrol(t *testing.T) {
 			writeState(t, dir, foreign, certFor(t, foreign, worker("n1"), IssueOptions{Now: time.Now().Add(-time.Hour), Lifetime: time.Minute}))
 		}, fresh, 0o600, nil, false},
 		{"a new node in a directory with an authority that is gone enrols", func(t *testing.T, dir string) {
-			writeTestFile(t, stateDir(dir).ca(), string(foreign.PEM()), 0o644)
+			writeTestFile(t, stateDir(dir).caCertPath(), string(foreign.PEM()), 0o644)
 		}, fresh, 0o600, nil, false},
 		{"an expired one without a token", expired, none, 0o600, []string{"no enrollment token at "}, true},
 		{"a token file that others may read", func(*testing.T, string) {}, fresh, 0o644, []string{"chmod 600 "}, false},
@@ -62,46 +62,46 @@ func TestLoadOrEnrol(t *testing.T) {
 		}, none, 0o600, []string{"node.crt was not issued by the CA in", "no enrollment token at "}, true},
 		{"a key that others may read", func(t *testing.T, dir string) {
 			good(t, dir)
-			if err := os.Chmod(stateDir(dir).key(), 0o640); err != nil {
+			if err := os.Chmod(stateDir(dir).keyPath(), 0o640); err != nil {
 				t.Fatal(err)
 			}
 		}, fresh, 0o600, []string{"chmod 600 "}, true},
 		{"a certificate without its key", func(t *testing.T, dir string) {
 			good(t, dir)
-			if err := os.Remove(stateDir(dir).key()); err != nil {
+			if err := os.Remove(stateDir(dir).keyPath()); err != nil {
 				t.Fatal(err)
 			}
 		}, fresh, 0o600, nil, false},
 		{"a key that a power failure emptied", func(t *testing.T, dir string) {
 			good(t, dir)
-			writeTestFile(t, stateDir(dir).key(), "", 0o600)
+			writeTestFile(t, stateDir(dir).keyPath(), "", 0o600)
 		}, fresh, 0o600, nil, false},
 		{"a certificate that a power failure emptied, without a token", func(t *testing.T, dir string) {
 			good(t, dir)
-			writeTestFile(t, stateDir(dir).cert(), "", 0o644)
+			writeTestFile(t, stateDir(dir).certPath(), "", 0o644)
 		}, none, 0o600, []string{"node.crt: no PEM block", "no enrollment token at "}, true},
 		{"a certificate without its authority, which is public", func(t *testing.T, dir string) {
 			good(t, dir)
-			if err := os.Remove(stateDir(dir).ca()); err != nil {
+			if err := os.Remove(stateDir(dir).caCertPath()); err != nil {
 				t.Fatal(err)
 			}
 		}, none, 0o600, nil, true},
 		{"a certificate beside an authority that is damaged", func(t *testing.T, dir string) {
 			good(t, dir)
-			writeTestFile(t, stateDir(dir).ca(), "\x00\x00", 0o644)
+			writeTestFile(t, stateDir(dir).caCertPath(), "\x00\x00", 0o644)
 		}, none, 0o600, nil, true},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
 			tt.prepare(t, dir)
-			before, _ := os.ReadFile(stateDir(dir).cert())
+			before, _ := os.ReadFile(stateDir(dir).certPath())
 			tokenFile := filepath.Join(t.TempDir(), "token")
 			if text := tt.token(t); text != "" {
 				writeTestFile(t, tokenFile, text, tt.perm)
 			}
 			creds, err := LoadOrEnrol(within(t, 10*time.Second), dir, newTestClient(t, n.ca, addr), tokenFile, worker("n1"))
-			after, _ := os.ReadFile(stateDir(dir).cert())
+			after, _ := os.ReadFile(stateDir(dir).certPath())
 			if tt.same && string(before) != string(after) {
 				t.Error("the certificate on disk was replaced")
 			}
@@ -152,7 +152,7 @@ func TestTheKeyIsOnDiskBeforeAnybodyIsAsked(t *testing.T) {
 		Servers: []string{n.listen(t)}, ServerName: ServerName(testCluster), Pin: PinOf(n.ca.Certificate),
 		Dial: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			asked = true
-			if _, err := readKey(stateDir(dir).key()); err != nil {
+			if _, err := readKey(stateDir(dir).keyPath()); err != nil {
 				t.Errorf("asked before the key was stored: %v", err)
 			}
 			return new(net.Dialer).DialContext(ctx, network, addr)
@@ -305,7 +305,7 @@ func TestEveryCutInWritingLeavesAUsableState(t *testing.T) {
 			if err != nil || !again.Current().Leaf.Equal(after.Leaf) {
 				t.Errorf("on disk after the renewal: %v", err)
 			}
-			if _, err := os.Stat(stateDir(dir).nextKey()); !errors.Is(err, fs.ErrNotExist) {
+			if _, err := os.Stat(stateDir(dir).nextKeyPath()); !errors.Is(err, fs.ErrNotExist) {
 				t.Errorf("the next key is left over: %v", err)
 			}
 		})
@@ -336,10 +336,10 @@ func TestReplacedFilesAreTakenOver(t *testing.T) {
 		current := func() *tls.Certificate { c := creds.Current(); return &c }
 
 		broken := map[string]func(){
-			"a broken file":      func() { writeTestFile(t, stateDir(dir).cert(), "broken", 0o644) },
-			"no file":            func() { os.Remove(stateDir(dir).cert()) },
+			"a broken file":      func() { writeTestFile(t, stateDir(dir).certPath(), "broken", 0o644) },
+			"no file":            func() { os.Remove(stateDir(dir).certPath()) },
 			"another node's":     func() { writeState(t, dir, ca, certFor(t, ca, worker("n2"), IssueOptions{})) },
-			"half a replacement": func() { writeTestFile(t, stateDir(dir).cert(), string(encodeCertificate(second.Leaf.Raw)), 0o644) },
+			"half a replacement": func() { writeTestFile(t, stateDir(dir).certPath(), string(encodeCertificate(second.Leaf.Raw)), 0o644) },
 		}
 		for name, replace := range broken {
 			replace()

@@ -95,7 +95,7 @@ func validateNodes(cluster string, nodes []ControlPlaneNode) error {
 		if err := id.Validate(); err != nil {
 			errs = append(errs, err)
 		}
-		if err := n.options(cluster, time.Time{}).validate(id); err != nil {
+		if err := n.issueOptions(cluster, time.Time{}).validate(id); err != nil {
 			errs = append(errs, fmt.Errorf("node %q: %w", n.Name, err))
 		}
 		if seen[n.Name] {
@@ -106,7 +106,7 @@ func validateNodes(cluster string, nodes []ControlPlaneNode) error {
 	return errors.Join(errs...)
 }
 
-func (n ControlPlaneNode) options(cluster string, now time.Time) IssueOptions {
+func (n ControlPlaneNode) issueOptions(cluster string, now time.Time) IssueOptions {
 	o := IssueOptions{DNSNames: []string{ServerName(cluster)}, Now: now}
 	if n.Addr.IsValid() {
 		o.IPs = []netip.Addr{n.Addr}
@@ -114,20 +114,20 @@ func (n ControlPlaneNode) options(cluster string, now time.Time) IssueOptions {
 	return o
 }
 
-// writeNode creates the state directory of one node.
+// writeNode writes a control-plane node's key, its new certificate and the CA's certificate into dir.
 func (ca *CA) writeNode(dir string, n ControlPlaneNode, now time.Time) error {
 	state := stateDir(dir)
-	key, err := state.ensureKey(state.key())
+	key, err := state.ensureKey(state.keyPath())
 	if err != nil {
 		return err
 	}
 	id := identity.Identity{Cluster: ca.cluster, Role: identity.ControlPlane, Node: n.Name}
-	der, err := ca.Issue(key.Public(), id, n.options(ca.cluster, now))
+	der, err := ca.Issue(key.Public(), id, n.issueOptions(ca.cluster, now))
 	if err != nil {
 		return err
 	}
-	if err := writeFile(state.ca(), ca.PEM(), 0o644); err != nil {
+	if err := writeFile(state.caCertPath(), ca.PEM(), 0o644); err != nil {
 		return err
 	}
-	return writeFile(state.cert(), encodeCertificate(der), 0o644)
+	return writeFile(state.certPath(), encodeCertificate(der), 0o644)
 }

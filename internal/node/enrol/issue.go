@@ -75,7 +75,7 @@ func (ca *CA) Issue(pub crypto.PublicKey, id identity.Identity, o IssueOptions) 
 	if !now.Before(ca.Certificate.NotAfter) {
 		return nil, fmt.Errorf("issue certificate for %s: the CA expired at %s", id, ca.Certificate.NotAfter.Format(time.RFC3339))
 	}
-	template, err := ca.template(id, o, now)
+	template, err := ca.certificateTemplate(id, o, now)
 	if err != nil {
 		return nil, fmt.Errorf("issue certificate for %s: %w", id, err)
 	}
@@ -98,7 +98,7 @@ func (ca *CA) Issue(pub crypto.PublicKey, id identity.Identity, o IssueOptions) 
 	return der, nil
 }
 
-func (ca *CA) template(id identity.Identity, o IssueOptions, now time.Time) (*x509.Certificate, error) {
+func (ca *CA) certificateTemplate(id identity.Identity, o IssueOptions, now time.Time) (*x509.Certificate, error) {
 	lifetime := o.Lifetime
 	if lifetime == 0 {
 		lifetime = DefaultLifetime

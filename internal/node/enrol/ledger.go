@@ -61,7 +61,7 @@ type ledgerFile struct {
 // before it lives for a year.
 const revocationRetention = 2 * DefaultLifetime
 
-// Revoke records a revocation.
+// Revoke records on disk that the certificates of worker r.Node are revoked, if it enrolled no later than r.Until.
 func (l *Ledger) Revoke(r Revocation) error {
 	err := l.update(func(f *ledgerFile) { f.revoke(r) })
 	if err != nil {
@@ -70,7 +70,7 @@ func (l *Ledger) Revoke(r Revocation) error {
 	return nil
 }
 
-// Merge adds the revocations of another ledger.
+// Merge stores another control-plane node's certificate revocations, where they are later than those known here.
 func (l *Ledger) Merge(refusals []Revocation) error {
 	return l.update(func(f *ledgerFile) {
 		for _, r := range newerThan(refusals, f.Refused) {
@@ -102,10 +102,10 @@ func (l *Ledger) Check(id identity.Identity, cert *x509.Certificate) error {
 		return nil
 	}
 	f, _ := l.load()
-	return f.check(id, cert)
+	return f.checkNotRevoked(id, cert)
 }
 
-func (f *ledgerFile) check(id identity.Identity, cert *x509.Certificate) error {
+func (f *ledgerFile) checkNotRevoked(id identity.Identity, cert *x509.Certificate) error {
 	for _, r := range f.Refused {
 		if r.Node == id.Node && id.Role == identity.Worker && !enrolledAt(cert).After(r.Until) {
 			return fmt.Errorf("%w: %s; enroll %s with a new token", ErrRevoked, r.Reason, id.Node)
@@ -134,13 +134,13 @@ func (l *Ledger) recordRenewal(id identity.Identity, cert *x509.Certificate, key
 	}
 	var refused error
 	changed := l.update(func(f *ledgerFile) {
-		if refused = f.check(id, cert); refused != nil {
+		if refused = f.checkNotRevoked(id, cert); refused != nil {
 			return
 		}
 		serial, asks := cert.SerialNumber.Text(16), hex.EncodeToString(hash[:])
 		if was, ok := f.Renewed[serial]; ok && was.KeyHash != asks {
 			f.revoke(Revocation{Node: id.Node, Until: now.UTC(), Reason: "the certificate of " + id.Node + " was renewed with two different keys, so it was stolen or cloned"})
-			refused = f.check(id, cert)
+			refused = f.checkNotRevoked(id, cert)
 			return
 		}
 		if f.Renewed == nil {
@@ -221,7 +221,7 @@ const (
 	enrolledMark      = 1
 )
 
-// serialOf returns a new serial number for a node that enrolled at a time; the zero time is for nodes that do not enrol.
+// serialOf builds a certificate serial number from random and the node's enrollment time, zero if it does not enroll.
 func serialOf(random []byte, enrolled time.Time) *big.Int {
 	if enrolled.IsZero() {
 		random = random[:serialLen]

@@ -23,7 +23,7 @@ type limiter[K comparable] struct {
 	swept    time.Time
 }
 
-func newLimiter[K comparable](perSecond float64, burst int) *limiter[K] {
+func newPerSourceRateLimiter[K comparable](perSecond float64, burst int) *limiter[K] {
 	return &limiter[K]{
 		perSecond: rate.Limit(perSecond),
 		burst:     burst,

@@ -79,7 +79,7 @@ func TestOneSourceCannotStarveAnother(t *testing.T) {
 
 func TestTheLimiterCountsAHostOnceAndStaysBounded(t *testing.T) {
 	now := time.Now()
-	l := newLimiter[netip.Prefix](1, 1)
+	l := newPerSourceRateLimiter[netip.Prefix](1, 1)
 	if !l.allow(sourceOf(netip.MustParseAddr("2001:db8::1")), now) || l.allow(sourceOf(netip.MustParseAddr("2001:db8::2")), now) {
 		t.Error("two addresses of one /64 are two sources")
 	}

@@ -17,10 +17,10 @@ const pinPrefix = "sha256:"
 // key. The zero value pins nothing.
 type Pin [sha256.Size]byte
 
-// PinOf returns the pin of an authority's certificate.
+// PinOf returns the SHA-256 of a CA certificate's public key, by which a new worker recognizes the cluster's CA.
 func PinOf(ca *x509.Certificate) Pin { return sha256.Sum256(ca.RawSubjectPublicKeyInfo) }
 
-// ParsePin reads the text form. Digits of either case are understood.
+// ParsePin parses the hash of a CA's public key, "sha256:HEX". Digits of either case are accepted.
 func ParsePin(s string) (Pin, error) {
 	digits, ok := strings.CutPrefix(s, pinPrefix)
 	if !ok {
@@ -39,7 +39,7 @@ func ParsePin(s string) (Pin, error) {
 	return p, nil
 }
 
-// IsZero reports whether p pins nothing.
+// IsZero reports whether the hash of the CA's public key is unset.
 func (p Pin) IsZero() bool { return p == Pin{} }
 
 // String returns the text form.

@@ -61,7 +61,7 @@ func (c *Credentials) RunRenewal(ctx context.Context, by Renewer) error {
 			if expired != cert {
 				expired = cert
 				c.log.Error("certificate has expired and cannot be renewed; enroll this node again with a new token",
-					"identity", c.id, "notAfter", cert.NotAfter, "file", c.state.cert())
+					"identity", c.id, "notAfter", cert.NotAfter, "file", c.state.certPath())
 			}
 			wait = jitter(expiredPoll)
 		case wait <= 0:
@@ -95,7 +95,7 @@ func (c *Credentials) renew(ctx context.Context, by Renewer) error {
 	if err := c.state.promoteNextKey(); err != nil {
 		return fmt.Errorf("renew %s: %w", c.id, err)
 	}
-	key, err := c.state.ensureKey(c.state.nextKey())
+	key, err := c.state.ensureKey(c.state.nextKeyPath())
 	if err != nil {
 		return fmt.Errorf("renew %s: %w", c.id, err)
 	}

@@ -38,7 +38,7 @@ type Revocations struct {
 	Log *slog.Logger
 }
 
-// ServeHTTP answers [Revocations.Exchange], to control-plane nodes only.
+// ServeHTTP stores the certificate revocations a peer sends and returns those it lacks. For control-plane nodes only.
 func (r *Revocations) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	peer, err := RequireIdentity(req, r.Verifier, identity.ControlPlane)
 	if err != nil {
@@ -137,9 +137,9 @@ func (r *Revocations) record(received []Revocation, now time.Time) (learned []Re
 	return learned, r.Ledger.Merge(learned)
 }
 
-// newerThan returns the revocations that refuse more than those in known do.
+// newerThan returns the revocations in all whose cutoff time is later than that of any in known for the same node.
 func newerThan(all, known []Revocation) (newer []Revocation) {
-	latest := latestByNode(known)
+	latest := latestRevocationByNode(known)
 	for _, r := range all {
 		if r.Until.After(latest[r.Node]) {
 			newer = append(newer, r)
@@ -148,7 +148,7 @@ func newerThan(all, known []Revocation) (newer []Revocation) {
 	return newer
 }
 
-func latestByNode(refusals []Revocation) map[string]time.Time {
+func latestRevocationByNode(refusals []Revocation) map[string]time.Time {
 	latest := make(map[string]time.Time, len(refusals))
 	for _, r := range refusals {
 		if r.Until.After(latest[r.Node]) {

@@ -33,7 +33,7 @@ func (ca *CA) ReissueExpired(dir string, id identity.Identity) error {
 		return fmt.Errorf("readmit %s: %w", id, err)
 	}
 	if was != id {
-		return fmt.Errorf("readmit %s: %s belongs to %s", id, state.cert(), was)
+		return fmt.Errorf("readmit %s: %s belongs to %s", id, state.certPath(), was)
 	}
 	key, ok := pair.PrivateKey.(crypto.Signer)
 	if !ok {
@@ -43,7 +43,7 @@ func (ca *CA) ReissueExpired(dir string, id identity.Identity) error {
 	if err != nil {
 		return fmt.Errorf("readmit %s: %w", id, err)
 	}
-	return writeFile(state.cert(), encodeCertificate(cert.Raw), 0o644)
+	return writeFile(state.certPath(), encodeCertificate(cert.Raw), 0o644)
 }
 
 func (ca *CA) reissue(old *x509.Certificate, key crypto.Signer, id identity.Identity) (*x509.Certificate, error) {

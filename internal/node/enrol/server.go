@@ -86,20 +86,20 @@ type Server struct {
 	mux                  *http.ServeMux
 }
 
-// NewServer returns a server, or all errors in the configuration, joined.
+// NewServer returns the HTTP handler that issues and renews node certificates, or all errors in cfg, joined.
 func NewServer(cfg ServerConfig) (*Server, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, anonymousLimiter: newLimiter[netip.Prefix](cfg.Rate, cfg.Burst), authenticatedLimiter: newLimiter[string](authenticatedRate, authenticatedBurst), mux: http.NewServeMux()}
+	s := &Server{cfg: cfg, anonymousLimiter: newPerSourceRateLimiter[netip.Prefix](cfg.Rate, cfg.Burst), authenticatedLimiter: newPerSourceRateLimiter[string](authenticatedRate, authenticatedBurst), mux: http.NewServeMux()}
 	s.logLimiter = rate.NewLimiter(rate.Every(refusalLogInterval), refusalLogBurst)
 	s.mux.HandleFunc("POST "+EnrolPath, s.handle("enrol", s.decideEnrollment))
 	s.mux.HandleFunc("POST "+RenewPath, s.handle("renew", s.decideRenewal))
 	return s, nil
 }
 
-// ServeHTTP implements http.Handler.
+// ServeHTTP handles a node's request to enroll (get its first certificate) or to renew its certificate.
 func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) { s.mux.ServeHTTP(w, r) }
 
 // decision is a certificate to issue.
@@ -110,8 +110,8 @@ type decision struct {
 	token   string // the token's ID, for the log
 }
 
-// handle is what both calls share: the limits before, the certificate and the log line after. decide must not write a
-// response.
+// handle returns the handler for enrollment or renewal, named what in logs: it limits the request's size and rate, has
+// decide authorize it, issues the certificate and logs the result. decide must not write a response.
 func (s *Server) handle(what string, decide func(*http.Request, request) (decision, *apiError)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		req, refusal := readRequest(w, r)
@@ -129,7 +129,7 @@ func (s *Server) handle(what string, decide func(*http.Request, request) (decisi
 		}
 		var resp response
 		if refusal == nil {
-			resp, refusal = s.issue(g)
+			resp, refusal = s.issueCertificate(g)
 		}
 		if refusal != nil {
 			if known || s.logLimiter.Allow() {
@@ -177,7 +177,7 @@ func (s *Server) decideEnrollment(_ *http.Request, req request) (decision, *apiE
 	if token, err := ParseToken(req.Token); err == nil {
 		g.token = token.ID
 	}
-	if refusal := s.checkEnrolment(id); refusal != nil {
+	if refusal := s.checkIdentityMayEnroll(id); refusal != nil {
 		return g, refusal
 	}
 	hash, err := keyHash(csr.PublicKey)
@@ -193,7 +193,7 @@ func (s *Server) decideEnrollment(_ *http.Request, req request) (decision, *apiE
 	return g, nil
 }
 
-func (s *Server) checkEnrolment(id identity.Identity) *apiError {
+func (s *Server) checkIdentityMayEnroll(id identity.Identity) *apiError {
 	refuse := func(format string, args ...any) *apiError {
 		return &apiError{http.StatusForbidden, kindIdentity, fmt.Sprintf(format, args...)}
 	}
@@ -252,7 +252,7 @@ func serverNames(cert *x509.Certificate) IssueOptions {
 	return o
 }
 
-func (s *Server) issue(g decision) (response, *apiError) {
+func (s *Server) issueCertificate(g decision) (response, *apiError) {
 	g.options.Lifetime = s.cfg.Lifetime
 	der, err := s.cfg.CA.Issue(g.key, g.id, g.options)
 	if err != nil {

@@ -18,10 +18,10 @@ import (
 // the certificate, so it finds a matching pair at any time, also after a crash.
 type stateDir string
 
-func (d stateDir) key() string     { return filepath.Join(string(d), "node.key") }
-func (d stateDir) nextKey() string { return filepath.Join(string(d), "node.key.next") }
-func (d stateDir) cert() string    { return filepath.Join(string(d), "node.crt") }
-func (d stateDir) ca() string      { return filepath.Join(string(d), "ca.crt") }
+func (d stateDir) keyPath() string     { return filepath.Join(string(d), "node.key") }
+func (d stateDir) nextKeyPath() string { return filepath.Join(string(d), "node.key.next") }
+func (d stateDir) certPath() string    { return filepath.Join(string(d), "node.crt") }
+func (d stateDir) caCertPath() string  { return filepath.Join(string(d), "ca.crt") }
 
 // sameFile reports whether two results of Stat show the same file with the same contents, as far as inode, time and
 // size tell.
@@ -41,12 +41,12 @@ func (d stateDir) readPair() (*tls.Certificate, error) {
 }
 
 func (d stateDir) tryReadPair() (*tls.Certificate, error) {
-	leaf, err := readCertificate(d.cert())
+	leaf, err := readCertificate(d.certPath())
 	if err != nil {
 		return nil, err
 	}
 	var errs []error
-	for _, path := range []string{d.nextKey(), d.key()} {
+	for _, path := range []string{d.nextKeyPath(), d.keyPath()} {
 		key, err := readKey(path)
 		if err == nil && samePublicKey(key.Public(), leaf.PublicKey) {
 			return &tls.Certificate{Certificate: [][]byte{leaf.Raw}, PrivateKey: key, Leaf: leaf}, nil
@@ -58,26 +58,26 @@ func (d stateDir) tryReadPair() (*tls.Certificate, error) {
 	if len(errs) > 0 {
 		return nil, errors.Join(errs...)
 	}
-	return nil, unusableError{fmt.Errorf("%s: its key is not in %s; remove the certificate and enroll again", d.cert(), d.key())}
+	return nil, unusableError{fmt.Errorf("%s: its key is not in %s; remove the certificate and enroll again", d.certPath(), d.keyPath())}
 }
 
 // promoteNextKey completes a renewal that was interrupted after the certificate was replaced. Only writers may call it.
 func (d stateDir) promoteNextKey() error {
-	next, err := readKey(d.nextKey())
+	next, err := readKey(d.nextKeyPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err != nil {
 		return err
 	}
-	leaf, err := readCertificate(d.cert())
+	leaf, err := readCertificate(d.certPath())
 	if err != nil {
 		return err
 	}
 	if !samePublicKey(next.Public(), leaf.PublicKey) {
 		return nil // interrupted earlier: the key has no certificate yet
 	}
-	return renameFile(d.nextKey(), d.key())
+	return renameFile(d.nextKeyPath(), d.keyPath())
 }
 
 // ensureKey returns the key at path, creating it durably if there is none. A key that survived a crash is used again,
@@ -104,8 +104,8 @@ func (d stateDir) ensureKey(path string) (crypto.Signer, error) {
 	return key, nil
 }
 
-// ensureUsableKey is ensureKey for a node that enrols: a file that holds no key any more, as after a power failure, is
-// set aside, since no certificate will need it.
+// ensureUsableKey returns the key at path for a node that enrolls, creating it if needed. A file that holds no key any
+// more, as after a power failure, is set aside, since no certificate will need it.
 func (d stateDir) ensureUsableKey(path string) (crypto.Signer, error) {
 	key, err := d.ensureKey(path)
 	if !errors.Is(err, ErrUnusable) {
@@ -121,19 +121,19 @@ func (d stateDir) ensureUsableKey(path string) (crypto.Signer, error) {
 // An expired one is removed first: a crash must not leave it beside another authority, which only an operator could
 // resolve.
 func (d stateDir) writeIssued(cert, ca *x509.Certificate) error {
-	if err := os.Remove(d.cert()); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Remove(d.certPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := writeFile(d.ca(), encodeCertificate(ca.Raw), 0o644); err != nil {
+	if err := writeFile(d.caCertPath(), encodeCertificate(ca.Raw), 0o644); err != nil {
 		return err
 	}
-	return writeFile(d.cert(), encodeCertificate(cert.Raw), 0o644)
+	return writeFile(d.certPath(), encodeCertificate(cert.Raw), 0o644)
 }
 
-// writeRenewed replaces the certificate by one for the next key, and promotes that.
+// writeRenewed replaces the node's certificate with cert, then renames its key, node.key.next, to node.key.
 func (d stateDir) writeRenewed(cert *x509.Certificate) error {
-	if err := writeFile(d.cert(), encodeCertificate(cert.Raw), 0o644); err != nil {
+	if err := writeFile(d.certPath(), encodeCertificate(cert.Raw), 0o644); err != nil {
 		return err
 	}
-	return renameFile(d.nextKey(), d.key())
+	return renameFile(d.nextKeyPath(), d.keyPath())
 }

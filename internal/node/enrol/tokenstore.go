@@ -78,7 +78,7 @@ func (s *TokenStore) recognizes(text string) (id string, ok bool) {
 	return token.ID, err == nil && token.matches(t)
 }
 
-// matches reports whether t is stored as s. It takes as long for a token that does not exist.
+// matches reports whether t's secret has the hash stored in s. It takes just as long if s is nil, an unknown token.
 func (t Token) matches(s *storedToken) bool {
 	want := ""
 	if s != nil {
@@ -129,7 +129,7 @@ func (s *TokenStore) Create(ttl time.Duration, node string, now time.Time) (Toke
 	}
 	var created Token
 	err := s.update(func(f *storeFile) error {
-		f.prune(now)
+		f.pruneExpiredTokens(now)
 		if len(f.Tokens) >= maxTokens {
 			return fmt.Errorf("%d tokens exist already; revoke some", len(f.Tokens))
 		}
@@ -206,7 +206,7 @@ func (s *TokenStore) RevokeOf(node string) (n int, err error) {
 
 // revokeCovered deletes the tokens that revoked workers had at the time of their revocation. Later ones let them enrol again.
 func (s *TokenStore) revokeCovered(refusals []Revocation) error {
-	until := latestByNode(refusals)
+	until := latestRevocationByNode(refusals)
 	covers := func(node string, at time.Time) bool {
 		limit, revoked := until[node]
 		return revoked && !at.Truncate(time.Second).After(limit)
@@ -248,7 +248,7 @@ func (s *TokenStore) Redeem(text, node string, publicKeyHash [sha256.Size]byte, 
 			return errNoChange
 		}
 		t.Used, t.UsedBy, t.KeyHash = now.UTC(), node, key
-		f.prune(now)
+		f.pruneExpiredTokens(now)
 		return nil
 	})
 	if err != nil {
@@ -281,7 +281,7 @@ func (f *storeFile) find(id string) *storedToken {
 	return &f.Tokens[i]
 }
 
-func (f *storeFile) prune(now time.Time) {
+func (f *storeFile) pruneExpiredTokens(now time.Time) {
 	f.Tokens = slices.DeleteFunc(f.Tokens, func(t storedToken) bool { return now.Sub(t.Expires) > keepExpired })
 }
 

@@ -83,7 +83,7 @@ type errorBody struct {
 // Error implements error. The message may come from the network, so it is quoted and truncated.
 func (f *apiError) Error() string { return fmt.Sprintf("%.40s: %.200q", f.kind, f.message) }
 
-// Is maps kinds on the wire to the sentinels that callers branch on.
+// Is reports whether target is the ErrToken sentinel that corresponds to the kind of this error response.
 func (f *apiError) Is(target error) bool {
 	switch target {
 	case ErrTokenUnknown:

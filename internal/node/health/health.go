@@ -66,7 +66,7 @@ type Checker struct {
 	heard     chan struct{}                // closed when a target responds; nil while no goroutine waits
 }
 
-// New returns a Checker without targets. It fails if cfg is not usable.
+// New returns a Checker, which health-checks servers over HTTPS once SetTargets names them. It fails if cfg is invalid.
 func New(cfg Config) (*Checker, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {

@@ -152,8 +152,8 @@ func (c *Checker) probeOthers(t *target) {
 	}
 }
 
-// releaseWithheld publishes the verdicts that need not be withheld any more, and reports whether a result changed.
-// The caller holds mu.
+// releaseWithheld publishes the Down results that were delayed in case this node's own network had failed, once another
+// server has responded or all are silent. It reports whether a result changed. The caller holds mu.
 func (c *Checker) releaseWithheld() (changed bool) {
 	silent := 0
 	for _, t := range c.targets {

@@ -26,6 +26,7 @@ type target struct {
 	silentSince time.Time  // start of the first probe without any response; zero if the last had one
 }
 
+// newTarget returns the state of a server that is down after fall failed checks in a row, and up after rise passes.
 func newTarget(addr netip.AddrPort, fall, rise int) *target {
 	return &target{
 		addr:     addr,
@@ -38,7 +39,7 @@ func newTarget(addr netip.AddrPort, fall, rise int) *target {
 // run checks the server until ctx ends and publishes every verdict to c.
 func (t *target) run(ctx context.Context, c *Checker) {
 	defer t.closeKept()
-	defer t.closeOlder()
+	defer t.closeOlderConn()
 	for {
 		select {
 		case <-t.reported:
@@ -77,7 +78,7 @@ func (t *target) run(ctx context.Context, c *Checker) {
 		case stepPublish:
 			v := verdict{t.tracker.health, t.tracker.reason, rtt, t.silentSince, o.unreachable, networkVerified}
 			if v.health == endpoint.Up {
-				t.closeOlder()
+				t.closeOlderConn()
 			} else if o.timedOut && !o.unreachable && t.answersOnOldConn(ctx, c) {
 				v = verdict{health: endpoint.Draining, reason: "responds only on existing connections; " + v.reason}
 			}
@@ -89,7 +90,7 @@ func (t *target) run(ctx context.Context, c *Checker) {
 	}
 }
 
-// trackSilence updates silentSince. A refused connection is no silence: it shows that packets get there and back.
+// trackSilence records since when the server's probes time out. A refusal is a response: packets got there and back.
 func (t *target) trackSilence(o outcome, began time.Time, c *Checker) {
 	switch {
 	case !o.timedOut:
@@ -100,7 +101,7 @@ func (t *target) trackSilence(o outcome, began time.Time, c *Checker) {
 	}
 }
 
-// closeKept closes the kept connection, so that the next probe opens a new one.
+// closeKept closes the connection that is kept open between probes, so that the next probe opens a new one.
 func (t *target) closeKept() {
 	if t.keptConn != nil {
 		t.keptConn.close()
@@ -111,12 +112,12 @@ func (t *target) closeKept() {
 // retireConn makes the next probe open a new connection, and keeps the old one for answersOnOldConn.
 func (t *target) retireConn() {
 	if t.keptConn != nil {
-		t.closeOlder()
+		t.closeOlderConn()
 		t.olderConn, t.keptConn = t.keptConn, nil
 	}
 }
 
-func (t *target) closeOlder() {
+func (t *target) closeOlderConn() {
 	if t.olderConn != nil {
 		t.olderConn.close()
 		t.olderConn = nil

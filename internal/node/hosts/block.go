@@ -45,7 +45,7 @@ const (
 	endGuard
 )
 
-func guardOf(line []byte) guardKind {
+func blockMarkerKind(line []byte) guardKind {
 	switch string(bytes.TrimSpace(line)) {
 	case GuardBegin:
 		return beginGuard
@@ -65,15 +65,15 @@ func splitLines(content []byte) [][]byte {
 	return lines
 }
 
-// parseSections finds what is ours in content. owned are the names, in lower case, whose lines next to a stray guard
-// are ours.
+// parseSections locates the managed block of a hosts file, and any duplicate blocks or unpaired begin and end markers.
+// Lines next to an unpaired marker count as managed if all their names are in owned, which is in lower case.
 func parseSections(content []byte, owned map[string]bool) sections {
 	lines := splitLines(content)
 	starts := make([]int, len(lines)+1)
 	var guards []int
 	for i, line := range lines {
 		starts[i+1] = starts[i] + len(line)
-		if guardOf(line) != notGuard {
+		if blockMarkerKind(line) != notGuard {
 			guards = append(guards, i)
 		}
 	}
@@ -81,7 +81,7 @@ func parseSections(content []byte, owned map[string]bool) sections {
 	lay := sections{blockIndex: -1}
 	addOurs := func(from, to int) { // lines from..to, both included
 		for _, line := range lines[from : to+1] {
-			if guardOf(line) == notGuard {
+			if blockMarkerKind(line) == notGuard {
 				lay.lines = append(lay.lines, trimLineEnd(line))
 			}
 		}
@@ -89,8 +89,8 @@ func parseSections(content []byte, owned map[string]bool) sections {
 	}
 	for g := 0; g < len(guards); g++ {
 		at := guards[g]
-		kind := guardOf(lines[at])
-		if kind == beginGuard && g+1 < len(guards) && guardOf(lines[guards[g+1]]) == endGuard {
+		kind := blockMarkerKind(lines[at])
+		if kind == beginGuard && g+1 < len(guards) && blockMarkerKind(lines[guards[g+1]]) == endGuard {
 			addOurs(at, guards[g+1])
 			lay.blocks++
 			if lay.blocks == 1 {
@@ -121,8 +121,8 @@ func parseSections(content []byte, owned map[string]bool) sections {
 	return lay
 }
 
-// isOurLine reports whether line is byte for byte what we would write, for names that we own. No guard is, so a run
-// never crosses one.
+// isOurLine reports whether a hosts file line is byte for byte what Muster would write, with only names in owned. A
+// begin or end marker never is, so a run of such lines never crosses one.
 func isOurLine(line []byte, owned map[string]bool) bool {
 	text := strings.TrimSuffix(string(line), "\n")
 	addr, names, ok := strings.Cut(text, "\t")
@@ -140,12 +140,11 @@ func isOurLine(line []byte, owned map[string]bool) bool {
 	return true
 }
 
-// trimLineEnd returns line without its line end.
 func trimLineEnd(line []byte) string {
 	return string(bytes.TrimRight(line, "\r\n"))
 }
 
-// intactBlock returns the block of content, guards included, or nil unless there is exactly one and nothing is broken.
+// intactBlock returns the managed block of a hosts file with its markers; nil unless there is exactly one, undamaged.
 func (l sections) intactBlock(content []byte) []byte {
 	if l.blocks != 1 || len(l.problems) > 0 {
 		return nil

@@ -67,9 +67,9 @@ func (c Config) validate() error {
 	return errors.Join(errs...)
 }
 
-func (c Config) lockPath() string    { return filepath.Join(c.StateDir, "hosts.lock") }
-func (c Config) journalPath() string { return filepath.Join(c.StateDir, "hosts.journal") }
-func (c Config) recordPath() string  { return filepath.Join(c.StateDir, "hosts.last") }
+func (c Config) lockPath() string            { return filepath.Join(c.StateDir, "hosts.lock") }
+func (c Config) journalPath() string         { return filepath.Join(c.StateDir, "hosts.journal") }
+func (c Config) lastWriteRecordPath() string { return filepath.Join(c.StateDir, "hosts.last") }
 
 // File is the one writer of the block of one hosts file. Its methods may be called concurrently.
 type File struct {
@@ -97,7 +97,7 @@ type writtenBlock struct {
 	names map[string]bool // of the lines, folded
 }
 
-// blockOf returns the block of a content that this package has rendered, or nil if it has none.
+// blockOf returns the managed block of a hosts file that this package has rendered, or nil if it has none.
 func blockOf(content []byte) *writtenBlock {
 	lay := parseSections(content, nil)
 	raw := lay.intactBlock(content)
@@ -134,7 +134,7 @@ func Open(ctx context.Context, cfg Config) (*File, error) {
 	})
 }
 
-// open is Open on a given file system. acquire takes the lock; its Config has defaults and is valid.
+// open takes the lock by calling acquire with the defaulted, valid cfg, and recovers any interrupted hosts file write.
 func open(cfg Config, fsys fileSystem, acquire func(Config) (io.Closer, error)) (*File, error) {
 	if runtime.GOOS == "windows" { // whose renames and modes are not those that writes rely on
 		return nil, fmt.Errorf("manage the hosts block: %w on this platform", errors.ErrUnsupported)

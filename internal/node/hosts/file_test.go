@@ -358,7 +358,7 @@ func TestADamagedJournalIsSetAsideAndADamagedRecordIgnored(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, content := range []string{"rubbish", string(elsewhere)} {
-		for _, path := range []string{cfg.journalPath(), cfg.recordPath()} {
+		for _, path := range []string{cfg.journalPath(), cfg.lastWriteRecordPath()} {
 			if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
 				t.Fatal(err)
 			}

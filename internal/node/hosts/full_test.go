@@ -55,7 +55,7 @@ func TestTheBlockIsWrittenThoughTheStateDirectoryIsFull(t *testing.T) {
 
 func TestAnUnreadableJournalKeepsNoBlockOut(t *testing.T) {
 	cfg := newHosts(t, foreign)
-	for _, path := range []string{cfg.journalPath(), cfg.recordPath()} {
+	for _, path := range []string{cfg.journalPath(), cfg.lastWriteRecordPath()} {
 		if err := os.MkdirAll(path+"/x", 0o700); err != nil { // neither can be read, removed or replaced
 			t.Fatal(err)
 		}

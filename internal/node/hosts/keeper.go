@@ -36,8 +36,8 @@ type Keeper struct {
 	status KeeperStatus // guarded by mu
 }
 
-// NewKeeper returns a Keeper. want returns the current entries and a channel that is closed when they may have
-// changed; only Run calls it. No entries means that none are known yet, and the block stays as it is.
+// NewKeeper returns a Keeper, which keeps the managed block of the hosts file up to date. want, which only Run calls,
+// returns the entries and a channel that is closed when they may have changed. While none are known, the block stays.
 func NewKeeper(cfg Config, want func() (entries []Entry, changed <-chan struct{})) *Keeper {
 	return &Keeper{cfg: cfg.withDefaults(), desired: want, status: KeeperStatus{State: "not started"}}
 }
@@ -173,7 +173,7 @@ func (k *Keeper) setState(state string) (changed bool) {
 	return changed
 }
 
-// Status returns what the Keeper has done so far.
+// Status returns whether the hosts block is up to date, or why not, and how often it was written and repaired.
 func (k *Keeper) Status() KeeperStatus {
 	k.mu.Lock()
 	defer k.mu.Unlock()

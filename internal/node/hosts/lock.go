@@ -46,7 +46,7 @@ func tryLock(path string) (*lock, error) {
 	}
 	if err == nil {
 		// The process ID is informational; the lock depends neither on it nor on disk space for it.
-		_ = errors.Join(file.Truncate(0), writeAt(file, strconv.Itoa(os.Getpid())+"\n"))
+		_ = errors.Join(file.Truncate(0), writeAtStart(file, strconv.Itoa(os.Getpid())+"\n"))
 	}
 	if errors.Is(err, ErrLocked) {
 		err = fmt.Errorf("%w: %s is locked by %s", ErrLocked, path, describeLockHolder(file))
@@ -77,7 +77,7 @@ func checkSameFile(file *os.File, path string) error {
 	return nil
 }
 
-func writeAt(file *os.File, text string) error {
+func writeAtStart(file *os.File, text string) error {
 	_, err := file.WriteAt([]byte(text), 0)
 	return err
 }

@@ -16,8 +16,8 @@ type Override struct {
 	InBlock bool
 }
 
-// Overrides returns those that the file has now. It returns none unless the block is this Keeper's and up to date: its
-// State has the reason then.
+// Overrides returns the hosts file lines above the managed block that map one of its names, and so take precedence. It
+// returns none unless the block is this Keeper's and up to date: its State has the reason then.
 func (k *Keeper) Overrides() []Override {
 	if k.Status().State != "ok" {
 		return nil
@@ -26,10 +26,10 @@ func (k *Keeper) Overrides() []Override {
 	if err != nil {
 		return nil
 	}
-	return findOverrides(k.cfg.Path, content)
+	return findOverridingLinesAboveBlock(k.cfg.Path, content)
 }
 
-func findOverrides(path string, content []byte) (found []Override) {
+func findOverridingLinesAboveBlock(path string, content []byte) (found []Override) {
 	block := Parse(content).Entries
 	if len(block) == 0 {
 		return nil

@@ -57,8 +57,8 @@ func (f *File) resume() error {
 	}
 }
 
-// recoverJournal is resume for an open File. After a stateDirError the journal stays pending, and the block can be
-// written.
+// recoverJournal completes or abandons an interrupted write of the hosts file and reloads the record of the last write.
+// After a stateDirError the journal stays pending, and the block can still be written.
 func (f *File) recoverJournal() error {
 	err := f.resume()
 	if errors.As(err, new(stateDirError)) {
@@ -74,7 +74,7 @@ func (f *File) recoverJournal() error {
 	return f.loadRecord()
 }
 
-// finishChange completes c on a file that has content now, and commits it. If content is nil the file is left as it is.
+// finishChange completes the interrupted write c of the hosts file, which holds content; if nil, it only commits c.
 func (f *File) finishChange(c change, content []byte, reason string) error {
 	if content != nil {
 		h, err := f.fsys.OpenFile(f.cfg.Path, os.O_RDWR, 0)
@@ -123,13 +123,13 @@ func (f *File) commit(c change) error {
 	f.unrecorded = false
 	if last == nil {
 		// The record first: if we are killed in between, the journal brings resume back here.
-		if err := removeFile(f.fsys, f.cfg.recordPath()); err != nil {
+		if err := removeFile(f.fsys, f.cfg.lastWriteRecordPath()); err != nil {
 			return err
 		}
 		f.last = nil
 		return f.dropJournal()
 	}
-	if err := f.fsys.Rename(f.cfg.journalPath(), f.cfg.recordPath()); err != nil {
+	if err := f.fsys.Rename(f.cfg.journalPath(), f.cfg.lastWriteRecordPath()); err != nil {
 		return err
 	}
 	f.last = last
@@ -162,7 +162,7 @@ func (f *File) saveRecord(content []byte) error {
 		return nil
 	}
 	f.last, f.unrecorded = blockOf(content), true
-	if err := f.writeState(f.cfg.recordPath(), change{path: f.cfg.Path, old: content, next: content}); err != nil {
+	if err := f.writeChangeFile(f.cfg.lastWriteRecordPath(), change{path: f.cfg.Path, old: content, next: content}); err != nil {
 		return fmt.Errorf("the hosts block was written, but its saved copy was not: %w", err)
 	}
 	f.unrecorded = false
@@ -171,7 +171,7 @@ func (f *File) saveRecord(content []byte) error {
 
 // removeRecord removes the record of the last write.
 func (f *File) removeRecord() error {
-	if err := removeFile(f.fsys, f.cfg.recordPath()); err != nil {
+	if err := removeFile(f.fsys, f.cfg.lastWriteRecordPath()); err != nil {
 		return err
 	}
 	f.last, f.unrecorded = nil, false
@@ -181,12 +181,12 @@ func (f *File) removeRecord() error {
 // loadRecord reads the record of the last write. A damaged one counts as none: the next Write replaces it.
 func (f *File) loadRecord() error {
 	f.last = nil
-	c, err := f.readState(f.cfg.recordPath())
+	c, err := f.readState(f.cfg.lastWriteRecordPath())
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if errors.Is(err, errDamaged) {
-		f.cfg.Logger.Warn("saved copy of the hosts block is unusable", "path", f.cfg.recordPath(), "reason", err)
+		f.cfg.Logger.Warn("saved copy of the hosts block is unusable", "path", f.cfg.lastWriteRecordPath(), "reason", err)
 		return nil
 	}
 	if err != nil {
@@ -196,8 +196,8 @@ func (f *File) loadRecord() error {
 	return nil
 }
 
-// commitWithoutJournal is commit for a change of which there is no journal, for the given reason. The record is left to the
-// next Write.
+// commitWithoutJournal remembers in memory that c was written to the hosts file, and returns an error that wraps
+// reason, why its journal could not be stored. Saving the record of the last write is left to the next Write.
 func (f *File) commitWithoutJournal(c change, reason error) error {
 	f.last, f.unrecorded = blockOf(c.next), true
 	// Part of it may be there after all.
@@ -207,7 +207,7 @@ func (f *File) commitWithoutJournal(c change, reason error) error {
 	return fmt.Errorf("the hosts block was written, but its journal was not: %w", reason)
 }
 
-func (f *File) writeState(name string, c change) error {
+func (f *File) writeChangeFile(name string, c change) error {
 	data, err := c.encode()
 	if err != nil {
 		return err
@@ -234,7 +234,7 @@ func (f *File) readState(name string) (change, error) {
 	return c, nil
 }
 
-// rawBlock returns the block of content, guards included, or nil unless it has exactly one and nothing is broken.
+// rawBlock returns the managed block of a hosts file with its markers; nil unless there is exactly one, undamaged.
 func rawBlock(content []byte) []byte {
 	return parseSections(content, nil).intactBlock(content)
 }

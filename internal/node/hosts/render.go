@@ -168,7 +168,7 @@ type ForeignEdit struct {
 	Reordered bool
 }
 
-// Any reports whether there was a foreign edit.
+// Any reports whether another process added, removed or reordered lines in the managed block of the hosts file.
 func (e ForeignEdit) Any() bool {
 	return e.Reordered || len(e.Added) > 0 || len(e.Removed) > 0
 }

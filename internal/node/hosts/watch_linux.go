@@ -47,7 +47,7 @@ func watch(path string) (*watcher, error) {
 			return nil, errors.Join(fmt.Errorf("watch %s: %w", dir, err), w.events.Close())
 		}
 	}
-	w.done.Go(func() { w.read(names) })
+	w.done.Go(func() { w.notifyOnFileEvents(names) })
 	return w, nil
 }
 
@@ -59,7 +59,7 @@ func (w *watcher) Close() error {
 	return err
 }
 
-func (w *watcher) read(names map[string]bool) {
+func (w *watcher) notifyOnFileEvents(names map[string]bool) {
 	buf := make([]byte, 16<<10)
 	for {
 		n, err := w.events.Read(buf)

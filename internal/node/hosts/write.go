@@ -93,7 +93,7 @@ func (f *File) update(ctx context.Context, lines []string, entries []Entry) (Res
 	return Result{}, fmt.Errorf("%s: %w; tried %d times", f.cfg.Path, errConcurrentChange, maxAttempts)
 }
 
-// inspect compares the content of the file with the last write.
+// inspect reports damage to the hosts block, edits by others since the last write, and lines that shadow entries.
 func (f *File) inspect(content []byte, lay sections, entries []Entry) Result {
 	res := Result{Repaired: lay.describeProblems(), Shadowed: lay.shadowingLines(content, entries)}
 	if f.last == nil {
@@ -124,7 +124,7 @@ func (f *File) read() ([]byte, error) {
 	return content, err
 }
 
-// readOrCreate is read, but creates a missing file, empty, if wanted is set and Config.Create allows it.
+// readOrCreate returns the hosts file. It creates a missing one, empty, if wanted is set and Config.Create allows it.
 func (f *File) readOrCreate(wanted bool) ([]byte, error) {
 	content, err := f.read()
 	if !isFileMissing(err) || !wanted || !f.cfg.Create {
@@ -186,7 +186,7 @@ func (f *File) replace(c change) (applied bool, err error) {
 // writeJournal writes the journal of a change, and syncs it unless Config.WriteBeforeSync is set.
 func (f *File) writeJournal(c change) error {
 	if !f.cfg.WriteBeforeSync {
-		return f.writeState(f.cfg.journalPath(), c)
+		return f.writeChangeFile(f.cfg.journalPath(), c)
 	}
 	data, err := c.encode()
 	if err != nil {

@@ -15,7 +15,7 @@ type Clock int64
 
 const counterBits = 16
 
-// ClockAt returns the first reading of t's millisecond.
+// ClockAt returns the hybrid logical clock value for t's millisecond, with the counter at zero.
 func ClockAt(t time.Time) Clock { return Clock(t.UnixMilli() << counterBits) }
 
 // Next returns the reading for an event after c at wall time now: the wall time if that is later, otherwise c plus

@@ -37,7 +37,7 @@ type Verifier struct {
 	Networks []netip.Prefix
 }
 
-// Verify returns nil if s is to be accepted at time now. The error wraps one of the reasons above.
+// Verify checks a gossip record's name, time, addresses, signer and signature. The error wraps the matching sentinel.
 func (v Verifier) Verify(s Signed, now time.Time) error {
 	if !slices.Contains(v.Names, s.Name) {
 		return fmt.Errorf("record %q from %q: %w", s.Name, s.Publisher, ErrName)

@@ -7,11 +7,11 @@ import (
 	"net/netip"
 )
 
-// List needs Linux.
+// List would return the connections to an address. It needs Linux, and returns errors.ErrUnsupported here.
 func List(netip.AddrPort) ([]Conn, error) { return nil, errors.ErrUnsupported }
 
-// Abort needs Linux.
+// Abort would abort a TCP connection. It needs Linux, and returns errors.ErrUnsupported here.
 func Abort(Conn) error { return errors.ErrUnsupported }
 
-// Check needs Linux.
+// Check returns errors.ErrUnsupported: aborting the connections of other processes needs Linux.
 func Check() error { return errors.ErrUnsupported }

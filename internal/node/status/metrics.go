@@ -60,7 +60,7 @@ func (ch samples) counter(d *prometheus.Desc, v float64, labels ...string) {
 	ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, v, labels...)
 }
 
-// Collect implements prometheus.Collector.
+// Collect sends the metrics of the daemon's status report: endpoints, hosts file writes, certificate expiry and gossip.
 func (report reportCollector) Collect(out chan<- prometheus.Metric) {
 	ch, r := samples(out), report()
 	if r.Version != "" {
@@ -100,16 +100,16 @@ func (report reportCollector) Collect(out chan<- prometheus.Metric) {
 	}
 }
 
-// nodeCollector collects the metrics that are not in a node's report.
+// NodeCollector collects the metrics that are not in a node's report.
 type NodeCollector struct {
 	StreamConnected func() bool                  // nil on a node that reads no endpoint stream
 	Balancers       map[string]*balance.Balancer // by the full name of the service
 }
 
-// Describe implements prometheus.Collector; see reportCollector.
+// Describe sends nothing, so the collector is unchecked: the set of series depends on the configuration.
 func (NodeCollector) Describe(chan<- *prometheus.Desc) {}
 
-// Collect implements prometheus.Collector.
+// Collect sends whether the endpoint stream is connected, and the local balancers' connection and byte counts.
 func (u NodeCollector) Collect(out chan<- prometheus.Metric) {
 	ch := samples(out)
 	if u.StreamConnected != nil {

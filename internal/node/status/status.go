@@ -69,7 +69,7 @@ type Server struct {
 	Connections int        `json:"connections,omitempty"` // open through the local balancer
 }
 
-// Servers returns servers of which nothing is known but the endpoints.
+// Servers wraps each endpoint in a Server for the status report, without check details or connection counts.
 func Servers(endpoints []endpoint.Endpoint) []Server {
 	servers := make([]Server, len(endpoints))
 	for i, e := range endpoints {

@@ -81,7 +81,7 @@ func (l *Loop) stopListening() {
 // still creates and destroys a socket.
 const eventsPerAccept = 16
 
-// accept accepts clients, more of them the more events the turn has.
+// accept accepts pending clients: one, plus more in proportion to the number of events that epoll just returned.
 func (l *Loop) accept(events int, now time.Time) {
 	for range 1 + events/eventsPerAccept {
 		// unix.Accept4 makes another system call, for the protocol.

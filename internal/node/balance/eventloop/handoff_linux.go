@@ -13,40 +13,40 @@ import (
 
 // This file hands clients off from a loop to its handler, with the work begun for them.
 
-// handOffFailure hands the client off to a search that begins with the failure of this server.
+// handOffFailure passes the client to a goroutine that tries other servers, after the dial of this one failed.
 func (p *pair) handOffFailure(why error) {
-	p.dropServer()
+	p.closeServerSocket()
 	p.handOffSearch(p.opening, &Dial{Finish: func(context.Context, time.Time) (net.Conn, error) { return nil, why }})
 }
 
-// handOffSlowDial hands the client off to a search that goes on waiting for this server.
+// handOffSlowDial passes the client to a goroutine that keeps waiting for this server while it tries others.
 func (p *pair) handOffSlowDial() {
 	p.handOffSearch(p.opening, &Dial{HelloSent: p.helloSent, Finish: func(ctx context.Context, deadline time.Time) (net.Conn, error) {
 		return p.loop.Kernel.Connected(ctx, deadline, p.serverFD, p.server.Addr())
 	}})
 }
 
-// handOffAlert hands the client off to a search that begins with this server's TLS alert.
+// handOffAlert passes the client to a goroutine that tries other servers, after this one sent a TLS alert.
 func (p *pair) handOffAlert(alert []byte) {
 	p.handOffSearch(p.opening, &Dial{HelloSent: true, Alert: alert, Finish: func(context.Context, time.Time) (net.Conn, error) {
 		return p.loop.Kernel.NewConn(p.serverFD, p.server.Addr()), nil
 	}})
 }
 
-func (p *pair) dropServer() {
+func (p *pair) closeServerSocket() {
 	if p.serverFD != noFD {
-		p.unregister(p.serverFD)
+		p.clearDescriptorEntry(p.serverFD)
 		_ = unix.Close(p.serverFD)
 		p.serverFD = noFD
 	}
 }
 
-// handOffSearch has the handler search a server for the client. dial is nil unless the loop has dialled one.
+// handOffSearch moves the client out of the loop, to a goroutine that finds a server. dial is the loop's try, or nil.
 func (p *pair) handOffSearch(opening stream.Opening, dial *Dial) {
 	client := p.takeConn(p.clientFD, toAddrPort(p.peer))
 	if dial != nil {
 		if p.serverFD != noFD {
-			p.detach(p.serverFD)
+			p.removeFromEventLoop(p.serverFD)
 		}
 		dial.Server, dial.Began = p.server, p.since
 	}
@@ -54,8 +54,8 @@ func (p *pair) handOffSearch(opening stream.Opening, dial *Dial) {
 	p.loop.handler.Search(client, opening, dial)
 }
 
-// handOffRelay hands a joined pair off to the handler. unsent is what came from one side and has not been sent to the
-// other.
+// handOffRelay moves a connected client and server out of the event loop, to goroutines that copy their data. unsent
+// was read from the descriptor from and has not been sent to the other side.
 func (p *pair) handOffRelay(from int, unsent []byte) {
 	rest := Joined{Client: p.takeConn(p.clientFD, toAddrPort(p.peer)), Server: p.takeConn(p.serverFD, p.server.Addr())}
 	if from == p.clientFD {
@@ -69,13 +69,13 @@ func (p *pair) handOffRelay(from int, unsent []byte) {
 
 // takeConn makes a watched descriptor a connection of the runtime's poller.
 func (p *pair) takeConn(fd int, peer netip.AddrPort) net.Conn {
-	p.detach(fd)
+	p.removeFromEventLoop(fd)
 	return p.loop.Kernel.NewConn(fd, peer)
 }
 
-func (p *pair) detach(fd int) {
+func (p *pair) removeFromEventLoop(fd int) {
 	if p.loop.pairOf(fd) != nil {
 		p.loop.unwatch(fd)
-		p.unregister(fd)
+		p.clearDescriptorEntry(fd)
 	}
 }

@@ -36,6 +36,7 @@ func (linux) Connected(ctx context.Context, deadline time.Time, fd int, server n
 
 func (linux) NewConn(fd int, peer netip.AddrPort) net.Conn { return socket.NewConn(fd, peer) }
 
+// Wait calls epoll_wait until deadline, if set. With busy it waits only briefly, without yielding to Go's scheduler.
 func (linux) Wait(epollFD int, events []unix.EpollEvent, deadline time.Time, busy bool) (int, error) {
 	ms := -1
 	if !deadline.IsZero() {

@@ -100,7 +100,6 @@ func (l *Loop) watch(fd int, events uint32) error {
 
 func (l *Loop) unwatch(fd int) { _ = unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_DEL, fd, nil) }
 
-// pairOf returns the pair that a watched descriptor belongs to, or nil.
 func (l *Loop) pairOf(fd int) *pair {
 	if fd >= len(l.pairs) {
 		return nil
@@ -129,7 +128,7 @@ func (l *Loop) close() {
 // Wake makes the loop check whether an outage is over. Any goroutine may call it.
 func (l *Loop) Wake() { l.wake() }
 
-// wake ends the loop's wait, and has it end pairs. Any goroutine may call it.
+// wake interrupts the loop's epoll wait, and has it close the given connections. Any goroutine may call it.
 func (l *Loop) wake(end ...*pair) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -145,7 +144,7 @@ type idleCloseRequest struct {
 	spoken int64
 }
 
-// requestIdleClose has the loop close a pair as stream.Link.EndIfIdle describes.
+// requestIdleClose asks the loop to close p, unless p has carried data since its Traffic.LastActivity was spoken.
 func (l *Loop) requestIdleClose(p *pair, spoken int64) {
 	l.mu.Lock()
 	l.idleCloses = append(l.idleCloses, idleCloseRequest{p, spoken})
@@ -161,7 +160,7 @@ func (l *Loop) Run(ctx context.Context) error {
 	defer l.close()
 	events := make([]unix.EpollEvent, 128)
 	for l.listening || l.hasClients() {
-		n, err := l.Kernel.Wait(l.epollFD, events, l.nextTimer(), l.streak == busyAfter && l.spareP)
+		n, err := l.Kernel.Wait(l.epollFD, events, l.nextTimerDue(), l.streak == busyAfter && l.spareP)
 		if err != nil && !errors.Is(err, unix.EINTR) {
 			return os.NewSyscallError("epoll_wait", err)
 		}
@@ -196,6 +195,7 @@ const (
 	busyAfter   = 16
 )
 
+// beginTurn updates the loop's clock, and its count of iterations in quick succession, which shows that it is busy.
 func (l *Loop) beginTurn(now time.Time) {
 	clock := int64(now.Sub(l.Epoch))
 	if l.streak = min(l.streak+1, busyAfter); clock-l.clock > int64(busyTurnGap) {
@@ -222,8 +222,7 @@ func (l *Loop) runDueTimers(now time.Time) {
 	}
 }
 
-// nextTimer returns when the next timer is due; zero if there is none.
-func (l *Loop) nextTimer() time.Time {
+func (l *Loop) nextTimerDue() time.Time {
 	next := l.acceptAt
 	for i := range l.queues {
 		if due := l.queues[i].due(); !due.IsZero() && (next.IsZero() || due.Before(next)) {
@@ -233,7 +232,6 @@ func (l *Loop) nextTimer() time.Time {
 	return next
 }
 
-// closeRequestedPairs closes the pairs that were passed to wake and requestIdleClose.
 func (l *Loop) closeRequestedPairs() {
 	l.mu.Lock()
 	pairs, idleCloses := l.toEnd, l.idleCloses
@@ -296,7 +294,7 @@ func (q *queue) due() time.Time {
 		if p := q.pairs[0]; p.stage == q.stage {
 			return p.since.Add(q.after)
 		}
-		q.drop()
+		q.removeFirst()
 	}
 	return time.Time{}
 }
@@ -310,17 +308,16 @@ func (q *queue) popDue(now time.Time) *pair {
 	return q.pop()
 }
 
-// pop removes and returns the first pair, or nil.
 func (q *queue) pop() *pair {
 	if q.due().IsZero() {
 		return nil
 	}
 	p := q.pairs[0]
-	q.drop()
+	q.removeFirst()
 	return p
 }
 
-func (q *queue) drop() {
+func (q *queue) removeFirst() {
 	q.pairs[0] = nil
 	q.pairs = q.pairs[1:]
 }

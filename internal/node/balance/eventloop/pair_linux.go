@@ -49,16 +49,16 @@ type pair struct {
 	traffic    stream.Traffic
 }
 
-// End implements stream.Link.
+// End asks the event loop to close the client's and the server's connection. Any goroutine may call it.
 func (p *pair) End() { p.loop.wake(p) }
 
-// EndIfIdle implements stream.Link.
+// EndIfIdle asks the event loop to close both sides, unless they have sent data since Traffic.LastActivity was spoken.
 func (p *pair) EndIfIdle(spoken int64) { p.loop.requestIdleClose(p, spoken) }
 
-// ResetRetransmitBackoff implements stream.Link.
+// ResetRetransmitBackoff makes the kernel retransmit unacknowledged data to the server soon, where it can.
 func (p *pair) ResetRetransmitBackoff() { _ = socket.ResetRetransmitBackoffFD(p.serverFD) }
 
-// Traffic implements stream.Link.
+// Traffic returns the record of when the client and the server last sent data.
 func (p *pair) Traffic() *stream.Traffic { return &p.traffic }
 
 // admit begins to serve a client that was accepted, usually with its hello there to read.
@@ -77,7 +77,7 @@ func (p *pair) setStage(s stage, now time.Time) {
 	p.stage, p.since = s, now
 }
 
-// watchClient is watch for the client's side, unless that is watched already.
+// watchClient adds the client's socket to the epoll set if needed. On failure it resets the client and returns false.
 func (p *pair) watchClient() bool {
 	return p.loop.pairOf(p.clientFD) != nil || p.watch(p.clientFD, unix.EPOLLIN)
 }
@@ -244,7 +244,7 @@ func (p *pair) readAnswer(events uint32, now time.Time) {
 	p.traffic.FromServer(l.clock) // before others can see the link
 	if !l.handler.Join(p.server, p, p.since) {
 		// It left the set meanwhile.
-		p.dropServer()
+		p.closeServerSocket()
 		p.handOffSearch(p.opening, nil)
 		return
 	}
@@ -254,7 +254,7 @@ func (p *pair) readAnswer(events uint32, now time.Time) {
 	}
 }
 
-// join begins to forward data.
+// join sends the server's answer to the TLS hello on to the client, and begins to forward data both ways.
 func (p *pair) join(answer []byte, now time.Time) {
 	p.setStage(joined, now)
 	p.opening.Recycle()
@@ -363,7 +363,7 @@ func (p *pair) close(broken int) {
 		if broken != noFD && fd != broken {
 			resetOnClose(fd)
 		}
-		p.unregister(fd)
+		p.clearDescriptorEntry(fd)
 		_ = unix.Close(fd)
 	}
 	p.setStage(gone, p.since)
@@ -375,7 +375,7 @@ func (p *pair) reset() {
 	p.close(noFD)
 }
 
-func (p *pair) unregister(fd int) {
+func (p *pair) clearDescriptorEntry(fd int) {
 	if fd < len(p.loop.pairs) {
 		p.loop.pairs[fd] = nil
 	}

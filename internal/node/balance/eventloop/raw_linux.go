@@ -14,19 +14,21 @@ import (
 
 // Read makes one call on a socket, which does not block; n is valid only without an error. It is exported for the
 // connections that were handed off.
-func Read(fd int, buf []byte) (n int, err error) { return socketCall(unix.SYS_RECVFROM, fd, buf, 0) }
+func Read(fd int, buf []byte) (n int, err error) {
+	return nonblockingSocketSyscall(unix.SYS_RECVFROM, fd, buf, 0)
+}
 
-// write is the counterpart of Read.
+// write sends buf on a socket with one call that neither blocks nor raises SIGPIPE; n is valid only without an error.
 func write(fd int, buf []byte) (n int, err error) {
-	return socketCall(unix.SYS_SENDTO, fd, buf, unix.MSG_NOSIGNAL)
+	return nonblockingSocketSyscall(unix.SYS_SENDTO, fd, buf, unix.MSG_NOSIGNAL)
 }
 
 // peek is a read of one byte that leaves it there.
 func peek(fd int) (n int, err error) {
-	return socketCall(unix.SYS_RECVFROM, fd, make([]byte, 1), unix.MSG_PEEK)
+	return nonblockingSocketSyscall(unix.SYS_RECVFROM, fd, make([]byte, 1), unix.MSG_PEEK)
 }
 
-func socketCall(call uintptr, fd int, buf []byte, flags uintptr) (int, error) {
+func nonblockingSocketSyscall(call uintptr, fd int, buf []byte, flags uintptr) (int, error) {
 	for {
 		n, _, errno := unix.RawSyscall6(call, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(buf))), uintptr(len(buf)), flags|unix.MSG_DONTWAIT, 0, 0)
 		if errno == 0 {

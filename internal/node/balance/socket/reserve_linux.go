@@ -14,13 +14,14 @@ const (
 	minCheckedFD = 128
 )
 
-// isReserved reports whether the balancer must not keep a descriptor.
+// isReserved reports whether fd is so close to RLIMIT_NOFILE that the balancer must leave it to the rest of the daemon.
 func isReserved(fd int) bool { return isNearLimit(fd, 1) }
 
 // IsScarce reports whether a descriptor is reserved or nearly so. Such descriptors are for dials on behalf of existing
 // clients, not for new clients or pipes.
 func IsScarce(fd int) bool { return isNearLimit(fd, 2) }
 
+// isNearLimit reports whether fd is among the last descriptors below RLIMIT_NOFILE: reserves times the usual reserve.
 func isNearLimit(fd int, reserves uint64) bool {
 	var limit unix.Rlimit
 	if fd < minCheckedFD || unix.Getrlimit(unix.RLIMIT_NOFILE, &limit) != nil {

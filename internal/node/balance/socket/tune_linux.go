@@ -31,7 +31,7 @@ func control(conn net.Conn, f func(fd int) error) error {
 	return errors.Join(failed, err)
 }
 
-// TuneFD is Tune for a descriptor.
+// TuneFD sets keep-alive and TCP_USER_TIMEOUT on a socket, so that the kernel breaks it if the server goes silent.
 func TuneFD(fd int) error {
 	var errs []error
 	set := func(name string, level, option, value int) {

@@ -58,7 +58,7 @@ func (w *OpeningBuffer) Space() []byte {
 	return w.buf[w.n:]
 }
 
-// Add appends n bytes that were read into Space, and reports whether the opening is whole.
+// Add takes n bytes read into Space. whole means that a TLS ClientHello is complete, or that the data is not one.
 func (w *OpeningBuffer) Add(n int) (o Opening, whole bool) {
 	w.n += n
 	want := helloSize(w.buf[:w.n])
@@ -73,7 +73,7 @@ func (w *OpeningBuffer) Add(n int) (o Opening, whole bool) {
 	return Opening{}, false
 }
 
-// Partial returns the opening as it is, which then counts as no hello.
+// Partial returns the bytes that the client has sent so far as plain data, not to be treated as a TLS ClientHello.
 func (w *OpeningBuffer) Partial() Opening { return Opening{Rest: w.buf[:w.n]} }
 
 // helloSize returns the size of a ClientHello record that starts like this: at least a

@@ -93,7 +93,6 @@ type Config struct {
 	Transport hashicorp.Transport
 }
 
-// withDefaults returns c with defaults in place of zero values.
 func (c Config) withDefaults() Config {
 	if !c.Bind.IsValid() {
 		c.Bind = netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), DefaultPort)

@@ -138,7 +138,7 @@ func TestANodeWhoseClockWasAheadPublishesAgain(t *testing.T) {
 		r.Expires = r.Clock.Time().Add(30 * time.Second)
 		return id.Sign(t, r)
 	}
-	if err := o.addOwn(sign(time.Now().Add(time.Hour))); err != nil {
+	if err := o.storeAndQueueOwnRecord(sign(time.Now().Add(time.Hour))); err != nil {
 		t.Fatal(err)
 	}
 	o.expire(time.Now())

@@ -75,7 +75,7 @@ func (o *Mesh) receive(b []byte, now time.Time) {
 		o.drop(Malformed, err.Error())
 		return
 	}
-	if !o.isNewer(s) {
+	if !o.isNewerThanStored(s) {
 		return
 	}
 	if err := o.cfg.Verifier.Verify(s, now); err != nil {
@@ -89,7 +89,7 @@ func (o *Mesh) receive(b []byte, now time.Time) {
 	}
 }
 
-func (o *Mesh) isNewer(s record.Signed) bool {
+func (o *Mesh) isNewerThanStored(s record.Signed) bool {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	current, ok := o.records.Get(s.Key())

@@ -21,7 +21,7 @@ const (
 	WrongCluster = "meant for another cluster"
 )
 
-// verifierReasons returns the reasons of record.Verifier.
+// verifierReasons returns the sentinel errors with which record.Verifier rejects a gossip record.
 func verifierReasons() []error {
 	return []error{
 		record.ErrIdentity, record.ErrSignature, record.ErrName,
@@ -29,7 +29,7 @@ func verifierReasons() []error {
 	}
 }
 
-// reasonOf returns the reason in an error of record.Verifier.
+// reasonOf returns the text of the sentinel in err with which a gossip record was rejected, or else Malformed.
 func reasonOf(err error) string {
 	for _, reason := range verifierReasons() {
 		if errors.Is(err, reason) {
@@ -73,7 +73,7 @@ func (l *dropCounter) counts() map[string]uint64 {
 	return all
 }
 
-// drop counts a refusal, and logs each reason at most once per upstream.RepeatInterval.
+// drop counts a rejected gossip message, and logs each reason at most once per upstream.RepeatInterval.
 func (o *Mesh) drop(reason, detail string) {
 	if sum, shouldLog := o.drops.add(reason, time.Now()); shouldLog {
 		o.log.Warn("gossip message rejected", "reason", reason, "detail", detail, "so far", sum)

@@ -45,7 +45,7 @@ type Mesh struct {
 	members map[string]Member
 }
 
-// New validates cfg and reads the keyring. It opens no socket: see [Mesh.Run].
+// New returns a member of the gossip mesh. It validates cfg and reads the keyring, but opens no socket: see [Mesh.Run].
 func New(cfg Config) (*Mesh, error) {
 	cfg = cfg.withDefaults()
 	if err := cfg.validate(); err != nil {
@@ -199,7 +199,7 @@ func (o *Mesh) Publish(s record.Signed) error {
 	if err := o.cfg.Verifier.Verify(s, time.Now()); err != nil {
 		return fmt.Errorf("publish: %w", err)
 	}
-	if err := o.addOwn(s); err != nil {
+	if err := o.storeAndQueueOwnRecord(s); err != nil {
 		return fmt.Errorf("publish %q at %s: %w", s.Name, s.Clock, err)
 	}
 	if ml := o.ml.Load(); ml != nil {
@@ -208,7 +208,7 @@ func (o *Mesh) Publish(s record.Signed) error {
 	return nil
 }
 
-func (o *Mesh) addOwn(s record.Signed) error {
+func (o *Mesh) storeAndQueueOwnRecord(s record.Signed) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if current, ok := o.records.Get(s.Key()); ok && current.Compare(s) > 0 {
@@ -256,7 +256,7 @@ type Stats struct {
 	Dropped map[string]uint64
 }
 
-// Stats returns the current numbers.
+// Stats returns the numbers of alive members, stored records, queued broadcasts and rejected messages.
 func (o *Mesh) Stats() Stats {
 	s := Stats{Members: int(o.alive.Load()), Queued: o.queue.NumQueued(), Dropped: o.drops.counts()}
 	o.mu.Lock()

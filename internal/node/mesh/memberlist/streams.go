@@ -45,6 +45,7 @@ type boundedTransport struct {
 // bindAttempts is how often a port is tried that the kernel has chosen for TCP: it may be taken for UDP.
 const bindAttempts = 10
 
+// newBoundedTransport returns a memberlist transport that caps incoming TCP streams, with a lower cap for non-members.
 func newBoundedTransport(bind netip.AddrPort, logger *log.Logger, isMember func(netip.Addr) bool) (*boundedTransport, error) {
 	attempts := 1
 	if bind.Port() == 0 {
@@ -67,14 +68,14 @@ func newBoundedTransport(bind netip.AddrPort, logger *log.Logger, isMember func(
 		NetTransport: network, isMember: isMember,
 		streams: make(chan net.Conn), closing: make(chan struct{}), done: make(chan struct{}), open: make(map[netip.Addr]int),
 	}
-	t.pumped.Go(t.forwardStreams)
+	t.pumped.Go(t.forwardStreamsWithinLimits)
 	return t, nil
 }
 
-// StreamCh implements hashicorp.Transport.
+// StreamCh returns the incoming TCP connections that are within the connection limits.
 func (t *boundedTransport) StreamCh() <-chan net.Conn { return t.streams }
 
-// Shutdown implements hashicorp.Transport. The network's own waits until all that it has accepted is taken.
+// Shutdown closes the transport. It keeps draining accepted connections, since NetTransport.Shutdown waits for that.
 func (t *boundedTransport) Shutdown() error {
 	close(t.closing)
 	err := t.NetTransport.Shutdown()
@@ -83,7 +84,7 @@ func (t *boundedTransport) Shutdown() error {
 	return err
 }
 
-func (t *boundedTransport) forwardStreams() {
+func (t *boundedTransport) forwardStreamsWithinLimits() {
 	for {
 		select {
 		case <-t.done:
@@ -103,7 +104,7 @@ func (t *boundedTransport) forwardStreams() {
 	}
 }
 
-// admit returns the stream of conn, or nil if there are too many.
+// admit counts conn against the connection limits and caps its size; it returns nil if too many are open.
 func (t *boundedTransport) admit(conn net.Conn) *boundedStream {
 	at, err := netip.ParseAddrPort(conn.RemoteAddr().String())
 	if err != nil {
@@ -142,7 +143,7 @@ type boundedStream struct {
 	once      sync.Once
 }
 
-// Read implements net.Conn.
+// Read reads from the connection, and fails once the stream has reached its size limit.
 func (s *boundedStream) Read(p []byte) (int, error) {
 	if s.remaining == 0 {
 		return 0, errors.Join(errStreamTooLong, io.ErrUnexpectedEOF)
@@ -152,7 +153,7 @@ func (s *boundedStream) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// Close implements net.Conn.
+// Close closes the connection and frees its slot in the connection limits.
 func (s *boundedStream) Close() error {
 	s.once.Do(s.release)
 	return s.Conn.Close()

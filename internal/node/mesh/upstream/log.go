@@ -24,7 +24,7 @@ type LogWriter struct {
 	lastLogged map[string]time.Time
 }
 
-// Write implements io.Writer for one line.
+// Write passes one log line of the gossip library to slog, unless it is intercepted or a recently logged warning.
 func (w *LogWriter) Write(line []byte) (int, error) {
 	level, text := parseLine(string(line))
 	switch {
