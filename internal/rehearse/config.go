@@ -42,7 +42,7 @@ type Config struct {
 	Progress Progress
 }
 
-// API returns a name for what serves the lab's API.
+// API returns which API server the rehearsal lab runs: "kube-apiserver" or "built in".
 func (c Config) API() string {
 	if c.Kubernetes.IsReal() {
 		return "kube-apiserver"
@@ -77,7 +77,7 @@ type ProbeStats struct {
 	Workers      int
 }
 
-// InitialEvidence returns what is known of a rehearsal before it begins.
+// InitialEvidence returns a rehearsal's report before it begins: file, cluster, target DNS mode and assumptions.
 func (c Config) InitialEvidence() evidence.Rehearsal {
 	p := c.Plan.Problem
 	e := evidence.New(c.File, c.Cluster.Name, string(p.To))

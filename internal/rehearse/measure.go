@@ -91,6 +91,7 @@ type measurement struct {
 	stalledLosses []probe.Loss // those that the stalls explain; they are not in Losses
 }
 
+// measurementOf sums the API probe results of the original worker named place and of all its replacements.
 func (r *rehearsal) measurementOf(place string, stalls stall.History) (all measurement, err error) {
 	of := r.lab.RemovedWorkers()
 	for _, n := range r.lab.Layout().Workers() {
@@ -124,7 +125,7 @@ func (m *measurement) add(o lab.Observation, stalls stall.History) {
 	}
 }
 
-// sumFigures adds figures, path by path.
+// sumFigures adds the probe counts in more to those in all for the same path to the API, and keeps the longest outage.
 func sumFigures(all, more []probe.Figures) []probe.Figures {
 	for _, f := range more {
 		i := slices.IndexFunc(all, func(a probe.Figures) bool { return a.Path == f.Path })
@@ -139,7 +140,7 @@ func sumFigures(all, more []probe.Figures) []probe.Figures {
 	return all
 }
 
-// finishEvidence collects the figures and evaluates the rules.
+// finishEvidence completes the rehearsal's report: probe results, remaining gossip, pass criteria and verdict.
 func (r *rehearsal) finishEvidence() error {
 	var gossiping []string
 	gossip := make(map[string]evidence.Gossip) // by place
@@ -166,7 +167,7 @@ func (r *rehearsal) finishEvidence() error {
 		}
 		w.Paths, w.Losses, w.StalledLosses, w.GossipAfter = o.Figures, o.Losses, o.stalledLosses, gossip[w.Name]
 		if s, ok := r.unjoined[w.Name]; ok {
-			w.Losses = slices.Insert(w.Losses, 0, s.loss())
+			w.Losses = slices.Insert(w.Losses, 0, s.asAPIOutage())
 		}
 		failures = append(failures, o.Failures...)
 		if w.GossipAfter.Any() {

@@ -55,6 +55,7 @@ func (r *recorder) Acting(a reconcile.Action) {
 	r.onAction(a)
 }
 
+// Gate records and shows the result of a check. A first failure that a stall of this machine explains becomes unknown.
 func (r *recorder) Gate(node string, g journal.GateResult) {
 	if now := time.Now(); g.Verdict != journal.Pass && r.failure == nil {
 		r.failure = &failure{began: now.Add(-g.Took), ended: now, gate: &g}
@@ -67,6 +68,7 @@ func (r *recorder) Gate(node string, g journal.GateResult) {
 	r.cfg.Progress.Gate(node, g)
 }
 
+// Outcome records the duration of the action that has ended, and its failure if why is not empty.
 func (r *recorder) Outcome(_ reconcile.Action, why string) {
 	if why != "" && r.failure == nil {
 		r.failure = &failure{began: r.actionBegan, ended: time.Now()}

@@ -78,7 +78,7 @@ type rehearsal struct {
 	injecting sync.WaitGroup
 }
 
-// rehearseOn rehearses on a lab that is up.
+// rehearseOn runs the migration plan on a running lab, injects the configured fault, and fills in the report.
 func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Client) error {
 	r.lab, r.ready = l, time.Now()
 	if err := client.Declare(ctx, r.cfg.declareStartState); err != nil {

@@ -13,9 +13,9 @@ import (
 
 // evaluateRules evaluates the rules that apply. A rule for which nothing was measured is not met.
 func (r *rehearsal) evaluateRules(failures []probe.Sample, gossiping []string) []evidence.Rule {
-	rules := []evidence.Rule{r.gatesRule(), r.steadyRule(), r.endpointsRule(failures), r.gossipRule(gossiping)}
+	rules := []evidence.Rule{r.allChecksPassedRule(), r.apiAlwaysReachableRule(), r.apiNameAlwaysResolvedRule(failures), r.noGossipAtEndRule(gossiping)}
 	if !r.cfg.usesKopsWorkers() { // these are about muster-agent
-		rules = append(rules, r.balancerRule(failures), r.privilegeRule())
+		rules = append(rules, r.balancerRule(failures), r.agentLinksNoGossipOrCloudSDKRule())
 	}
 	if r.cfg.Audit != nil {
 		rules = append(rules, r.joinsRule())
@@ -40,7 +40,7 @@ func (r *rehearsal) isExplainedByStall(f *failure) bool {
 	return f != nil && f.isExplainedBy(r.evidence.Stalls)
 }
 
-func (r *rehearsal) gatesRule() evidence.Rule {
+func (r *rehearsal) allChecksPassedRule() evidence.Rule {
 	const name = "gates: the checks of every step passed"
 	if !r.complete {
 		// A fault that was cut short may have left a node off for good.
@@ -58,7 +58,7 @@ func (r *rehearsal) gatesRule() evidence.Rule {
 	return newRule(name, asked > 0, "%s, %s", humanize.Count(len(r.evidence.Steps), "step"), humanize.Count(asked, "check"))
 }
 
-func (r *rehearsal) steadyRule() evidence.Rule {
+func (r *rehearsal) apiAlwaysReachableRule() evidence.Rule {
 	const name = "steady: every worker could always reach the API"
 	if n := len(r.unjoined); n > 0 {
 		return newRule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.lastJoinStep())
@@ -147,7 +147,7 @@ func (r *rehearsal) balancerRule(failures []probe.Sample) evidence.Rule {
 	return newRule(name, sent > 0 && failed == 0, "%s", detail)
 }
 
-func (r *rehearsal) endpointsRule(failures []probe.Sample) evidence.Rule {
+func (r *rehearsal) apiNameAlwaysResolvedRule(failures []probe.Sample) evidence.Rule {
 	const name = "endpoints: the API's DNS name always resolved on every worker"
 	for _, s := range failures {
 		if s.Path == probe.ByName && strings.Contains(s.Err, probe.NoAddress) {
@@ -184,7 +184,7 @@ func (r *rehearsal) faultRule() evidence.Rule {
 
 const stoppedEarly = "the rehearsal stopped before the end of the migration"
 
-func (r *rehearsal) gossipRule(gossiping []string) evidence.Rule {
+func (r *rehearsal) noGossipAtEndRule(gossiping []string) evidence.Rule {
 	name := "gossip: no node runs gossip at the end"
 	if r.cfg.Plan.Problem.To == cluster.Hybrid {
 		name = "gossip: no worker runs gossip at the end"
@@ -208,7 +208,7 @@ func (r *rehearsal) gossipRule(gossiping []string) evidence.Rule {
 	return newRule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", humanize.Count(r.evidence.Nodes, "node"))
 }
 
-func (r *rehearsal) privilegeRule() evidence.Rule {
+func (r *rehearsal) agentLinksNoGossipOrCloudSDKRule() evidence.Rule {
 	const name = "privilege: the muster-agent binary contains no gossip library and no cloud SDK"
 	for _, p := range r.evidence.Binaries {
 		if p.Name != "muster-agent" {

@@ -127,7 +127,7 @@ func TestWorkersThatNeverJoinedHadNoPath(t *testing.T) {
 	for until, want := range map[int]string{0: "the end", 5: "step 5"} {
 		r := perfect()
 		r.unjoined = map[string]*unjoinedPeriod{"w": {until: until}}
-		if got := r.steadyRule(); got.Satisfied || got.Detail != "1 of 1 workers had never joined, and could not reach the API until "+want {
+		if got := r.apiAlwaysReachableRule(); got.Satisfied || got.Detail != "1 of 1 workers had never joined, and could not reach the API until "+want {
 			t.Errorf("got %+v; want it broken until %s", got, want)
 		}
 	}

@@ -80,7 +80,7 @@ func (c Config) startState() plan.State {
 func (c Config) launchedWith() map[string][]lab.Template {
 	counted := make(map[plan.Class][]string)
 	for class := range c.startState().RunningWorkers.Each {
-		counted[class] = c.groupsWith(class)
+		counted[class] = c.workerGroupsWithNodesOfClass(class)
 	}
 	launchedWith := make(map[string][]lab.Template)
 	for _, g := range c.Cluster.GroupsOf(cluster.RoleNode) {
@@ -99,7 +99,7 @@ func (c Config) launchedWith() map[string][]lab.Template {
 	return launchedWith
 }
 
-func (c Config) groupsWith(class plan.Class) (names []string) {
+func (c Config) workerGroupsWithNodesOfClass(class plan.Class) (names []string) {
 	for _, g := range c.Plan.Problem.Groups {
 		if g.Role == cluster.RoleNode && g.Live[class.String()] > 0 {
 			names = append(names, g.Name)

@@ -27,7 +27,7 @@ type stressExecutor struct {
 	err            error              // from building the actions
 }
 
-// Actions implements [reconcile.Executor].
+// Actions returns the remaining actions of step s, then extra ones such as reboots, too risky for a real cluster.
 func (t *stressExecutor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
 	if !t.begun {
 		t.begun = true

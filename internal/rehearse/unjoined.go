@@ -14,7 +14,7 @@ type unjoinedPeriod struct {
 	until        int // the step in which it ended; 0 while it lasts
 }
 
-func (s *unjoinedPeriod) loss() probe.Loss {
+func (s *unjoinedPeriod) asAPIOutage() probe.Loss {
 	lasts := time.Since(s.began)
 	if s.until > 0 {
 		lasts = s.ended.Sub(s.began)

@@ -41,7 +41,7 @@ type Rule struct {
 	Unknown bool `json:"unknown,omitempty"`
 }
 
-// Broken reports whether the rule is known not to have held.
+// Broken reports whether this pass criterion of a rehearsal was evaluated and not met.
 func (r Rule) Broken() bool { return !r.Satisfied && !r.Unknown }
 
 // ShortName returns the word before the colon in the rule's name.
@@ -135,7 +135,7 @@ func (r Rehearsal) Failed() bool {
 	return r.Verdict != journal.Pass && r.Refused == "" && r.Inconclusive == ""
 }
 
-// New returns a rehearsal without evidence. Its verdict is Fail until something else is known.
+// New returns an empty report of rehearsing the cluster in file to DNS mode to. Its verdict is Fail until it is set.
 func New(file, cluster, to string) Rehearsal {
 	return Rehearsal{
 		File: file, Cluster: cluster, To: to, Verdict: journal.Fail,

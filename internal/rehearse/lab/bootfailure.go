@@ -26,6 +26,7 @@ type userData struct {
 	api        netip.Addr     // for its hosts block
 }
 
+// userData returns the addresses and TLS name that a simulated kOps worker boots with, made wrong to cause bootFailure.
 func (l *Lab) userData(bootFailure BootFailure) userData {
 	layout := l.Layout()
 	balancer, nobody := layout.LoadBalancer, layout.referenceAddr().Next()

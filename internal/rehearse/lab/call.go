@@ -28,7 +28,7 @@ func (l *Lab) Call(ctx context.Context, from string, to netip.AddrPort, serverNa
 	return err
 }
 
-// request makes one request, with the given client certificates.
+// request makes one HTTPS request from the named node with the client certificates as, and returns the body of a 200.
 func (l *Lab) request(ctx context.Context, method, from string, to netip.AddrPort, serverName, path string, as ...tls.Certificate) ([]byte, error) {
 	m, err := l.machine(from)
 	if err != nil {

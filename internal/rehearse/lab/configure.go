@@ -27,7 +27,7 @@ func (l *Lab) nodeConfig(m *machine, p Component) config.Config {
 		CA:       l.path(filepath.Join("pki", "ca.crt")),
 		Services: layout.services(m.Node, p, m.discovery),
 		Hosts:    config.Hosts{Path: m.hostsFile()},
-		Status:   config.Status{Socket: m.socket(p)},
+		Status:   config.Status{Socket: m.statusSocketPath(p)},
 	}
 	if p == Peer {
 		cfg.Mesh = &config.Mesh{
@@ -50,7 +50,7 @@ func (l *Lab) nodeConfig(m *machine, p Component) config.Config {
 			Servers:   slices.Concat(layout.balancerAddrs(config.DiscoveryPort), layout.bootAddrs(config.DiscoveryPort)),
 			TokenFile: m.path("token"),
 		}
-		cfg.Services[0].Balance = config.AddrPort{AddrPort: m.balancerAddr(l)}
+		cfg.Services[0].Balance = config.AddrPort{AddrPort: m.localBalancerAddr(l)}
 	}
 	if m.Role == identity.ControlPlane && m.discovery {
 		// Other control-plane nodes may have left the mesh and still serve.
@@ -70,14 +70,14 @@ func (m *machine) hostsFile() string {
 	return m.path("hosts")
 }
 
-func (m *machine) balancerAddr(l *Lab) netip.AddrPort {
+func (m *machine) localBalancerAddr(l *Lab) netip.AddrPort {
 	if l.net != nil {
 		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), balancerPort)
 	}
 	return netip.AddrPortFrom(m.Addr, balancerPort)
 }
 
-func (m *machine) socket(p Component) string {
+func (m *machine) statusSocketPath(p Component) string {
 	if p == Peer {
 		return m.path("peer.sock")
 	}

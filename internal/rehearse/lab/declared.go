@@ -22,7 +22,7 @@ const (
 	TemplateList       Template = "list"
 )
 
-// components returns what a worker of the template runs.
+// components returns the Muster daemon that a worker of this launch template runs: muster-peer, muster-agent or none.
 func (t Template) components() []Component {
 	switch t {
 	case TemplateGossip:
@@ -77,7 +77,7 @@ func (d Declared) clone() Declared {
 	return d
 }
 
-// initialDeclared returns the declared state of a lab that starts in this DNS mode.
+// initialDeclared returns the simulated spec, launch templates and IAM permissions of a lab that starts in a DNS mode.
 func (l Layout) initialDeclared(start cluster.DNSMode) Declared {
 	gossips := start != cluster.None
 	d := Declared{
@@ -94,14 +94,14 @@ func (l Layout) initialDeclared(start cluster.DNSMode) Declared {
 	return d
 }
 
-// Declared returns the current declared state.
+// Declared returns a copy of the lab's simulated state store and cloud: spec, launch templates, IAM and add-ons.
 func (l *Lab) Declared() Declared {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.declared.clone()
 }
 
-// Declare changes the declared state. Running workers are not affected.
+// Declare replaces the lab's simulated spec, launch templates, IAM and add-ons. Running workers are not affected.
 func (l *Lab) Declare(ctx context.Context, d Declared) error {
 	known := l.Layout().Groups(identity.Worker)
 	for g := range d.Templates {
@@ -119,7 +119,7 @@ func (l *Lab) Declare(ctx context.Context, d Declared) error {
 	return l.restartPublishers(ctx)
 }
 
-// updateDeclared changes the declared state as an operation implies.
+// updateDeclared applies change, under the lock, to the lab's simulated spec and cloud state.
 func (l *Lab) updateDeclared(change func(*Declared)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -132,8 +132,8 @@ func (l *Lab) canWorkersListInstances() bool {
 	return d.Lookup || d.Policy
 }
 
-// restartPublishers makes the control plane's peers begin or cease to publish its names in kOps's meshes, which they do
-// in dns-controller's place. Without it the records stay, and nobody corrects them.
+// restartPublishers restarts muster-peer on the control plane, so that it starts or stops publishing to kOps's gossip
+// in dns-controller's place. Without a publisher the records stay, and nobody corrects them.
 func (l *Lab) restartPublishers(ctx context.Context) error {
 	if !l.isLegacy() {
 		return nil

@@ -70,7 +70,7 @@ func (l *Lab) StartFloatingIPs(ctx context.Context) error {
 	return nil
 }
 
-// PowerOnAsNew boots a worker that was powered off with no addresses but those of its original configuration.
+// PowerOnAsNew boots a powered-off worker with its original configuration, but no endpoint cache and no hosts entries.
 func (l *Lab) PowerOnAsNew(ctx context.Context, name string) error {
 	m, err := l.machine(name)
 	if err != nil {

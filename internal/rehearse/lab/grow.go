@@ -42,7 +42,7 @@ func (l *Lab) AddWorker(ctx context.Context, group, name string) error {
 	return nil
 }
 
-// createWorker creates a machine.
+// createWorker adds a worker's address, files and network namespace to the lab, without booting it.
 func (l *Lab) createWorker(ctx context.Context, group, name string) (*machine, error) {
 	l.mu.Lock()
 	template, known := l.declared.Templates[group]

@@ -44,6 +44,7 @@ func FindKubernetes(apiServer, etcd string) (k Kubernetes, err error) {
 	return k, nil
 }
 
+// findBinary returns the absolute path of binary name: from given (the value of flag), else from $env, else from PATH.
 func findBinary(name, flag, given, env string) (string, error) {
 	source := flag
 	if given == "" {

@@ -248,7 +248,6 @@ func (l *Lab) Layout() Layout {
 // Dir returns the directory of the lab's files.
 func (l *Lab) Dir() string { return l.cfg.Dir }
 
-// machine returns a node's machine.
 func (l *Lab) machine(name string) (*machine, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -351,5 +350,4 @@ func (l *Lab) seedsFile(m *machine) string {
 
 func (l *Lab) path(name string) string { return filepath.Join(l.cfg.Dir, name) }
 
-// isWorker reports whether the node is a worker.
 func (m *machine) isWorker() bool { return m.Role == identity.Worker }

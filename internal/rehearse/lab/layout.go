@@ -161,7 +161,7 @@ func (p Component) Display() string {
 	return string(p)
 }
 
-// services returns the services section of a node's configuration.
+// services returns the api.internal and kops-controller.internal entries in the configuration of daemon p on node n.
 func (l Layout) services(n Node, p Component, discovery bool) []config.Service {
 	api := config.Service{Name: "api.internal"}
 	// In a kOps cluster kops-controller.internal is the worker-facing service; in the lab Muster's own is behind it.

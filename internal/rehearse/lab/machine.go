@@ -158,7 +158,7 @@ func (m *machine) boot(ctx context.Context, l *Lab) error {
 	return nil
 }
 
-// startWanted starts a component of the template that is not running.
+// startWanted starts component p if the node is on and is configured to run it, unless it runs already.
 func (m *machine) startWanted(ctx context.Context, l *Lab, p Component) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -184,7 +184,7 @@ func (m *machine) awaitDaemons(ctx context.Context) error {
 			case err != nil:
 				return false, fmt.Errorf("%w: %s", err, strings.TrimSpace(process.Tail(2)))
 			}
-			report, err := status.FetchReport(ctx, config.Status{Socket: m.socket(p)})
+			report, err := status.FetchReport(ctx, config.Status{Socket: m.statusSocketPath(p)})
 			return err == nil && len(report.Services[0].Serving) > 0 && m.hostsReady(report), err
 		})
 		if err != nil {

@@ -22,7 +22,7 @@ const (
 	Both           Mesh = "both"            // a primary that is read, and a secondary that is written too
 )
 
-// ParseMesh parses the name of a mesh.
+// ParseMesh parses the name of the gossip protocol that a lab's nodes run: Muster's own, one of kOps's two, or both.
 func ParseMesh(s string) (Mesh, error) {
 	switch o := Mesh(s); o {
 	case Native, Weave, KopsMemberlist, Both:
@@ -110,7 +110,7 @@ func (l *Lab) protokubeFlags(m *machine) []string {
 		"--networks=" + l.Layout().Network.String(),
 		"--hosts-file=" + m.hostsFile(),
 		"--state-dir=" + m.stateDir(l),
-		"--status=" + m.socket(Peer),
+		"--status=" + m.statusSocketPath(Peer),
 	}
 	if secondary != "" {
 		flags = append(flags, "--gossip-listen-secondary="+m.gossipAddr(secondary).String())
@@ -161,7 +161,7 @@ func (l *Lab) writeGossipSecrets(m *machine) error {
 	return nil
 }
 
-// peerFlags returns the original command line of a legacy peer.
+// peerFlags returns the flags of muster-peer in protokube's place. They are saved on first use and then reused.
 func (l *Lab) peerFlags(m *machine) ([]string, error) {
 	return flagsFile(m.configFile(Peer), func() []string { return l.protokubeFlags(m) })
 }

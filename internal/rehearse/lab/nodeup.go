@@ -57,7 +57,7 @@ func (l *Lab) nodeup(ctx context.Context, m *machine, bootID int) error {
 	return l.nodeupAddresses(ctx, m, bootID, l.userData(bootFailure))
 }
 
-// nodeupGossip reads the state store and leaves the names to protokube.
+// nodeupGossip tries to boot a gossip worker: it checks IAM, starts protokube's fake, then kubelet once names resolve.
 func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
 	if !l.canWorkersListInstances() {
 		return errors.New("its IAM role is no longer allowed to list instances and read the state store, so it finds no gossip seed")
@@ -65,7 +65,7 @@ func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
 	if err := m.startDuring(ctx, l, bootID, Peer); err != nil {
 		return err
 	}
-	report, err := status.FetchReport(ctx, config.Status{Socket: m.socket(Peer)})
+	report, err := status.FetchReport(ctx, config.Status{Socket: m.statusSocketPath(Peer)})
 	if err != nil || len(report.Services) == 0 || len(report.Services[0].Serving) == 0 || !m.hostsReady(report) {
 		return errors.New("it has not received an API address through gossip yet")
 	}

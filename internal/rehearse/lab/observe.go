@@ -40,7 +40,7 @@ func (l *Lab) Observe(name string) (Observation, error) {
 	return m.observation(), nil
 }
 
-// observation returns what has been read of the node's samples.
+// observation returns the API probe results of the node so far: working paths, counts, outages and failures.
 func (m *machine) observation() Observation {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -59,8 +59,8 @@ func (m *machine) observation() Observation {
 	return o
 }
 
-// collectSamples keeps the tallies current, so that gates see the present state and nothing is left unread when a
-// node is powered off.
+// collectSamples reads the workers' API probe results until ctx ends, so that checks see the present state and nothing
+// is left unread when a node is powered off.
 func (l *Lab) collectSamples(ctx context.Context) error {
 	tick := time.NewTicker(200 * time.Millisecond)
 	defer tick.Stop()

@@ -41,7 +41,7 @@ func (l *Lab) PowerOff(ctx context.Context, name string) error {
 // RebootTime is how long a node that reboots is usually off.
 const RebootTime = 500 * time.Millisecond
 
-// Reboot is PowerOff and PowerOnAsBefore with a pause between them.
+// Reboot kills everything on a node, waits for away, and boots it with the configuration and files that it had.
 func (l *Lab) Reboot(ctx context.Context, name string, away time.Duration) error {
 	if err := l.PowerOff(ctx, name); err != nil {
 		return err
@@ -149,15 +149,15 @@ func (l *Lab) ServeDiscovery(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	m.setDiscovery(true)
-	if err := l.startDiscovery(ctx, m); err != nil {
-		m.setDiscovery(false) // so that the step does not look done
+	m.setServesWorkers(true)
+	if err := l.startServingWorkers(ctx, m); err != nil {
+		m.setServesWorkers(false) // so that the step does not look done
 		return err
 	}
 	return nil
 }
 
-func (l *Lab) startDiscovery(ctx context.Context, m *machine) error {
+func (l *Lab) startServingWorkers(ctx context.Context, m *machine) error {
 	if !m.legacy {
 		return l.restart(ctx, m, Peer)
 	}
@@ -167,7 +167,7 @@ func (l *Lab) startDiscovery(ctx context.Context, m *machine) error {
 	return m.awaitDaemons(ctx)
 }
 
-func (m *machine) setDiscovery(yes bool) {
+func (m *machine) setServesWorkers(yes bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.discovery = yes
@@ -200,7 +200,7 @@ func (l *Lab) LeaveGossip(ctx context.Context, name string) error {
 	return l.addAgent(ctx, m)
 }
 
-// ExposeDiscovery adds the worker-facing service to the load balancer.
+// ExposeDiscovery adds a load balancer listener for the service that enrolls workers and sends them API addresses.
 func (l *Lab) ExposeDiscovery(ctx context.Context) error {
 	l.mu.Lock()
 	l.exposed = true
@@ -341,7 +341,7 @@ func (l *Lab) SplitMesh(ctx context.Context, names ...string) (heal func(context
 	return heal, nil
 }
 
-// splitNode splits one node off.
+// splitNode partitions a node from the gossip mesh: by giving it key, or in kOps's meshes by moving it to other ports.
 func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (undoSplit func(context.Context) error, err error) {
 	if l.isLegacy() {
 		setSplit := func(ctx context.Context, split bool) error {
@@ -361,7 +361,7 @@ func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (undoSplit 
 	return undoSplit, replaceFile(path, []byte(key), 0o600)
 }
 
-// writeSplitSeeds writes the seeds of the nodes that are split off.
+// writeSplitSeeds writes the gossip seeds of a partition: the addresses of the control-plane nodes among names.
 func (l *Lab) writeSplitSeeds(names []string) error {
 	var seeds []byte
 	for _, n := range l.Layout().ControlPlane() {
@@ -387,5 +387,5 @@ func (l *Lab) Socket(name string, p Component) (config.Status, error) {
 	if err != nil {
 		return config.Status{}, err
 	}
-	return config.Status{Socket: m.socket(p)}, nil
+	return config.Status{Socket: m.statusSocketPath(p)}, nil
 }

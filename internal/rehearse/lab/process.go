@@ -86,7 +86,7 @@ func (l *Lab) apiServer() Component {
 // apiName is the name in the API servers' certificates.
 func (l *Lab) apiName() string { return kops.APIInternalPrefix + l.cfg.Cluster.Name }
 
-// writeBalancer writes the load balancer's settings, and waits until they are in effect.
+// writeBalancer writes the lab load balancer's listeners and targets, and waits until they are in effect.
 func (l *Lab) writeBalancer(ctx context.Context) error {
 	layout := l.Layout()
 	if !layout.LoadBalancer.IsValid() {
@@ -187,7 +187,7 @@ func (l *Lab) kubeletConfig(m *machine) kubelet.Config {
 		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LoadBalancer, Addr: a})
 	}
 	if m.wanted[Agent] {
-		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LocalBalancer, Addr: m.balancerAddr(l)})
+		cfg.Targets = append(cfg.Targets, probe.Target{Path: probe.LocalBalancer, Addr: m.localBalancerAddr(l)})
 	}
 	return cfg
 }

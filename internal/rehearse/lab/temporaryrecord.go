@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
-// UsesKopsGossip reports whether the lab's meshes are kOps's, into which a leaf can publish.
+// UsesKopsGossip reports whether the lab's nodes use kOps's gossip protocols, which muster gossip publish can write to.
 func (l *Lab) UsesKopsGossip() bool { return l.isLegacy() }
 
 // PublishBalancer adds the load balancer to the records of the legacy meshes, as a leaf that joins, writes and leaves.
@@ -87,7 +87,6 @@ func (l *Lab) publishRecords(ctx context.Context, members, balancer []netip.Addr
 	return nil
 }
 
-// isRunning reports whether a component runs on the node.
 func (m *machine) isRunning(p Component) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()

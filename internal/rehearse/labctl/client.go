@@ -101,7 +101,7 @@ func (c Client) Status(ctx context.Context) (st Status, err error) {
 	return st, err
 }
 
-// BriefStatus is Status without the kernel's data about processes, which is slow to read.
+// BriefStatus returns the current state of the lab without the kernel's data about processes, which is slow to read.
 func (c Client) BriefStatus(ctx context.Context) (st Status, err error) {
 	err = c.call(ctx, statusTimeout, http.MethodGet, "/status?outline", nil, &st)
 	return st, err

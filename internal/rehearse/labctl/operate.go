@@ -32,7 +32,7 @@ const (
 	Reboot           Operation = "reboot"
 )
 
-// operationFunc returns the function that performs an operation.
+// operationFunc returns the lab method for o, such as a reboot, bound to node and, for AddWorker, the instance group.
 func (s *supervisor) operationFunc(o Operation, group, node string) (func(context.Context) error, error) {
 	onNode := map[Operation]func(context.Context, string) error{
 		ServeDiscovery: s.lab.ServeDiscovery,
@@ -178,13 +178,13 @@ func (c Client) stalls(ctx context.Context) stall.History {
 	return st.Stalls
 }
 
-// Declared returns what is declared of the lab's cluster.
+// Declared returns the lab's simulated state store and cloud: spec, launch templates, IAM and add-ons.
 func (c Client) Declared(ctx context.Context) (d lab.Declared, err error) {
 	err = c.call(ctx, callTimeout, http.MethodGet, "/declared", nil, &d)
 	return d, err
 }
 
-// Declare changes what is declared of the lab's cluster.
+// Declare fetches the lab's simulated spec, launch templates, IAM and add-ons, applies change, and stores the result.
 func (c Client) Declare(ctx context.Context, change func(*lab.Declared)) error {
 	d, err := c.Declared(ctx)
 	if err != nil {

@@ -52,9 +52,9 @@ func Declare(d *lab.Declared, s plan.State) {
 	d.Cloud = lab.CloudBalancer{Made: s.NLBExists, API: s.NLBServesAPI, Config: s.NLBServesKopsController}
 }
 
-// ObserveCluster reads the lab.
+// ObserveCluster returns the lab's current state as the planner models it, and the facts of its manifest.
 func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {
-	v, err := e.observe(ctx)
+	v, err := e.fetchLabState(ctx)
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
@@ -105,7 +105,7 @@ type view struct {
 	declared lab.Declared
 }
 
-func (e *Executor) observe(ctx context.Context) (view, error) {
+func (e *Executor) fetchLabState(ctx context.Context) (view, error) {
 	status, err := e.lab.BriefStatus(ctx)
 	if err != nil {
 		return view{}, err

@@ -22,13 +22,13 @@ type Workers struct{ Lab labctl.Client }
 
 var _ probe.ProbeSource = Workers{}
 
-// Name implements [probe.ProbeSource].
+// Name returns "the lab's workers", the name of this source of API probes in messages.
 func (w Workers) Name() string { return "the lab's workers" }
 
 // pollInterval is the interval between reads of the probers' files.
 const pollInterval = 200 * time.Millisecond
 
-// Watch implements [probe.ProbeSource]. Samples from before the call are skipped. If
+// Watch passes the results of the workers' API probes to sink until ctx ends, skipping those from before the call. If
 // the lab does not answer for a while none are lost: its probers keep writing.
 func (w Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)) error {
 	all := &probe.ProbeSourceGroup{Sink: sink}

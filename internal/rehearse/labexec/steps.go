@@ -15,17 +15,17 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
 )
 
-// Actions implements [reconcile.Executor].
+// Actions observes the lab and returns the actions that remain to carry out plan step s on it.
 func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
-	v, err := e.observe(ctx)
+	v, err := e.fetchLabState(ctx)
 	if err != nil {
 		return nil, err
 	}
 	l := actionBuilder{Executor: e, view: v, rollback: s.Reverts}
 	add, ok := map[plan.StepID]func(){
-		plan.StepServe:     l.addServe,
+		plan.StepServe:     l.addServeWorkersActions,
 		plan.StepExpose:    func() { l.addExpose(); l.addCloudEffects(s) },
-		plan.StepProve:     l.addVerify,
+		plan.StepProve:     l.addWorkerEndpointChecks,
 		plan.StepPublish:   func() { l.addTemporaryRecord(true) },
 		plan.StepWithdraw:  func() { l.addTemporaryRecord(false) },
 		plan.StepAddPolicy: func() { l.addPolicy(s) },
@@ -39,10 +39,10 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		plan.StepUpdateWorkers:       func() { l.addUpdate(s) },
 		plan.StepUpdateWorkersHeld:   func() { l.addUpdate(s) },
 		plan.StepUpdateControlPlane:  func() { l.addUpdate(s) },
-		plan.StepRestoreWorkers:      func() { l.addRestore(s, restoreWorkers) },
-		plan.StepRestoreControlPlane: func() { l.addRestore(s, restoreControlPlane) },
+		plan.StepRestoreWorkers:      func() { l.addRestore(s, rollBackWorkerUpdate) },
+		plan.StepRestoreControlPlane: func() { l.addRestore(s, rollBackControlPlaneUpdate) },
 		plan.StepCanary:              l.addCanaries,
-		plan.StepRollWorkers:         l.addWorkerRoll,
+		plan.StepRollWorkers:         l.addOutdatedWorkerReplacements,
 		plan.StepRollControlPlane:    l.addControlPlaneRoll,
 		plan.StepRemoveDNSController: func() {
 			l.addDeclaration(s, func(d *lab.Declared) { d.Controller, d.Kept, d.AddonEmpty = false, false, false })
@@ -73,7 +73,7 @@ type actionBuilder struct {
 	err      error
 }
 
-// add appends an action with its gates.
+// add appends an action to the step, with the checks that must pass after it and a default timeout.
 func (l *actionBuilder) add(a reconcile.Action) {
 	var err error
 	if a.Gates, err = l.gatesFor(a.ID); err != nil {
@@ -97,8 +97,8 @@ func (l *actionBuilder) operationFunc(o labctl.Operation, group, node string) fu
 	return func(ctx context.Context, _ func(string)) error { return l.lab.Operate(ctx, o, group, node) }
 }
 
-// addDeclaration adds an action that changes what the lab declares, unless it would change
-// nothing.
+// addDeclaration adds the action for step s that applies change to the lab's simulated spec and cloud state, unless it
+// would change nothing.
 func (l *actionBuilder) addDeclaration(s plan.Planned, change func(*lab.Declared)) {
 	after := clone(l.declared)
 	change(&after)
@@ -111,7 +111,7 @@ func (l *actionBuilder) addDeclaration(s plan.Planned, change func(*lab.Declared
 	l.add(a)
 }
 
-func (l *actionBuilder) addServe() {
+func (l *actionBuilder) addServeWorkersActions() {
 	for _, n := range l.controlPlane() {
 		if n.Serves {
 			continue
@@ -123,8 +123,9 @@ func (l *actionBuilder) addServe() {
 	}
 }
 
+// addExpose adds the actions that make the control plane serve new workers and open that port on the load balancer.
 func (l *actionBuilder) addExpose() {
-	l.addServe() // a lab's control plane serves workers only on request
+	l.addServeWorkersActions() // a lab's control plane serves workers only on request
 	if l.Balancer == nil {
 		l.err = cmp.Or(l.err, fmt.Errorf("the lab of %s has no load balancer", l.Cluster))
 		return
@@ -137,7 +138,7 @@ func (l *actionBuilder) addExpose() {
 	})
 }
 
-func (l *actionBuilder) addVerify() {
+func (l *actionBuilder) addWorkerEndpointChecks() {
 	for _, n := range l.workers() {
 		l.add(reconcile.Action{
 			ID: "prove " + n.Name, What: "connect to each new endpoint", Group: n.Group, Node: n.Name,
@@ -184,7 +185,7 @@ func (l *actionBuilder) publishBalancer(ctx context.Context, _ func(string)) err
 
 func (v view) canPublishTemporaryRecord() bool { return v.KopsGossip && v.Balancer != nil }
 
-// saveBefore saves the current declaration to return to, unless one is saved already.
+// saveBefore saves a copy of the lab's simulated spec and cloud state in d.Before for a rollback, unless it has one.
 func saveBefore(d *lab.Declared) {
 	if d.Before == nil {
 		before := clone(*d)
@@ -234,7 +235,7 @@ func (l *actionBuilder) addUpdate(s plan.Planned) {
 	})
 }
 
-// addRestore adds an action that restores part of the saved declaration.
+// addRestore adds a rollback action in which change restores part of the state saved before the launch template update.
 func (l *actionBuilder) addRestore(s plan.Planned, change func(d *lab.Declared, before lab.Declared)) {
 	if l.declared.Before == nil {
 		return // nothing was updated
@@ -246,18 +247,18 @@ func (l *actionBuilder) addRestore(s plan.Planned, change func(d *lab.Declared, 
 	})
 }
 
-func restoreWorkers(d *lab.Declared, before lab.Declared) {
+func rollBackWorkerUpdate(d *lab.Declared, before lab.Declared) {
 	d.Templates, d.BoothookUnapplied = maps.Clone(before.Templates), before.BoothookUnapplied
 	d.Lookup, d.Controller, d.AddonEmpty = before.Lookup, before.Controller, false
 	d.ControlPlaneRole.Denied = d.ControlPlaneRole.OldNodeup && before.ControlPlaneRole.Denied
 }
 
-func restoreControlPlane(d *lab.Declared, before lab.Declared) {
+func rollBackControlPlaneUpdate(d *lab.Declared, before lab.Declared) {
 	d.Quiet, d.Lookup, d.Controller, d.AddonEmpty = before.Quiet, before.Lookup, before.Controller, false
 	d.ControlPlaneRole.OldNodeup, d.ControlPlaneRole.Denied = before.ControlPlaneRole.OldNodeup && !before.ControlPlaneRole.Denied, false
 }
 
-// addControlPlaneRoll exchanges node daemons, one node at a time.
+// addControlPlaneRoll adds an action per control-plane node that swaps muster-peer for muster-agent, or back.
 func (l *actionBuilder) addControlPlaneRoll() {
 	for _, n := range l.controlPlane() {
 		a := reconcile.Action{ID: "replace " + n.Name, Group: n.Group, Node: n.Name, Replaces: 1}

@@ -13,9 +13,9 @@ import (
 
 var _ reconcile.Verifier = (*Executor)(nil)
 
-// Verify implements [reconcile.Verifier].
+// Verify rebuilds the begun actions whose checks have not passed, with the checks only, so that a run can repeat them.
 func (e *Executor) Verify(ctx context.Context, _ plan.Planned, begun []reconcile.UnverifiedAction) ([]reconcile.Action, error) {
-	v, err := e.observe(ctx)
+	v, err := e.fetchLabState(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func (l *actionBuilder) gatesFor(id string) ([]reconcile.Gate, error) {
 	return gates, nil
 }
 
-// actionGates returns the gates of one kind of action.
+// actionGates returns the checks that must pass after the action with this ID, which is a verb and perhaps a node.
 func (l *actionBuilder) actionGates(id string) []gateRef {
 	verb, node, _ := strings.Cut(id, " ")
 	switch verb {
@@ -87,7 +87,7 @@ func (l *actionBuilder) actionGates(id string) []gateRef {
 	return nil
 }
 
-// replacedGates returns the gates of a control-plane node whose daemons were exchanged.
+// replacedGates returns the checks for a control-plane node that has switched between muster-peer and muster-agent.
 func (l *actionBuilder) replacedGates(node string) []gateRef {
 	gates := []gateRef{{labgate.GossipRuns, node}}
 	if l.declared.Quiet {

@@ -31,7 +31,7 @@ func (l *actionBuilder) isReplacement(name string, old []labctl.NodeStatus) bool
 	return slices.ContainsFunc(old, func(n labctl.NodeStatus) bool { return l.replacementName(n) == name })
 }
 
-func (l *actionBuilder) addWorkerRoll() {
+func (l *actionBuilder) addOutdatedWorkerReplacements() {
 	for _, group := range l.workerGroups() {
 		for _, n := range l.outdatedWorkers(group) {
 			l.addReplacement(n, false)

@@ -93,7 +93,7 @@ func handlerOf(act func(*http.Request) (any, error)) http.HandlerFunc {
 	}
 }
 
-// requireClientCert is handlerOf for clients with a verified certificate of the client CA.
+// requireClientCert returns a handler that responds with act's result, or 401 without a verified client certificate.
 func requireClientCert(act func(*http.Request) (any, error)) http.HandlerFunc {
 	return handlerOf(func(r *http.Request) (any, error) {
 		if r.TLS == nil || len(r.TLS.VerifiedChains) == 0 {
@@ -103,7 +103,6 @@ func requireClientCert(act func(*http.Request) (any, error)) http.HandlerFunc {
 	})
 }
 
-// handleVersion handles /version.
 func (s *server) handleVersion(w http.ResponseWriter, _ *http.Request) {
 	number, _, _ := strings.Cut(strings.TrimPrefix(s.cfg.Version, "v"), "-")
 	major, rest, _ := strings.Cut(number, ".")

@@ -200,7 +200,7 @@ func (s *server) patchNodeStatus(r *http.Request) (any, error) {
 	return s.updateStatus(r, posted, false)
 }
 
-// updateStatus stores a status.
+// updateStatus stores the posted status of the Node named in r: it replaces the old one if whole, or else is merged.
 func (s *server) updateStatus(r *http.Request, posted node, whole bool) (any, error) {
 	name := r.PathValue("name")
 	if err := checkNode(posted, name); err != nil {

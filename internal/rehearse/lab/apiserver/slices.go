@@ -137,7 +137,7 @@ func (s *server) watchSlices(w http.ResponseWriter, r *http.Request) {
 	s.streamChanges(r, stream, options)
 }
 
-// streamChanges sends the changes from now on.
+// streamChanges sends EndpointSlice changes and bookmarks to a watch until it times out or either side ends it.
 func (s *server) streamChanges(r *http.Request, stream *eventStream, options watchOptions) {
 	end := time.NewTimer(options.timeout)
 	defer end.Stop()

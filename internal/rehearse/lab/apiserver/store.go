@@ -106,7 +106,6 @@ func (s *store) readRevision() (uint64, error) {
 	return (&transaction{dir: s.dir}).revision()
 }
 
-// revision returns the store's revision.
 func (tx *transaction) revision() (uint64, error) {
 	text, err := os.ReadFile(filepath.Join(tx.dir, revisionFile))
 	if errors.Is(err, fs.ErrNotExist) {
@@ -172,7 +171,6 @@ func (tx *transaction) listNames(dir string) ([]string, error) {
 	return names, nil
 }
 
-// writeAtomically writes a file atomically.
 func (tx *transaction) writeAtomically(name string, text []byte) error {
 	path := filepath.Join(tx.dir, name)
 	file, err := os.CreateTemp(filepath.Dir(path), tempPrefix)

@@ -47,7 +47,7 @@ type Kind struct {
 }
 
 func firstControlPlane(layout lab.Layout, _ string) string { return layout.ControlPlane()[0].Name }
-func movingNode(_ lab.Layout, node string) string          { return node }
+func targetReplacedNode(_ lab.Layout, node string) string  { return node }
 func noTarget(lab.Layout, string) string                   { return "" }
 
 // otherWorker returns a worker that is not being replaced, if there is another.
@@ -86,7 +86,7 @@ var Kinds = []Kind{
 	{
 		Name:   "worker-rebooted",
 		What:   "a worker reboots",
-		target: movingNode,
+		target: targetReplacedNode,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return nil, s.Reboot(ctx, target, lab.RebootTime)
 		},
@@ -115,7 +115,7 @@ var Kinds = []Kind{
 	},
 }
 
-// Names returns the names of all kinds.
+// Names returns the names of all faults that can be injected into a lab.
 func Names() (names []string) {
 	for _, k := range Kinds {
 		names = append(names, k.Name)
@@ -123,7 +123,7 @@ func Names() (names []string) {
 	return names
 }
 
-// Find returns the kind of a name, or a [*lab.UsageError] that lists all.
+// Find returns the injectable fault with the given name, or a [*lab.UsageError] that lists all names.
 func Find(name string) (Kind, error) {
 	if i := slices.Index(Names(), name); i >= 0 {
 		return Kinds[i], nil
@@ -153,7 +153,7 @@ type Injection struct {
 	layout lab.Layout
 }
 
-// Prepare returns an injection for while the worker moving is being replaced; empty means the first worker.
+// Prepare picks the node that the fault will hit while worker moving is replaced; empty means the first worker.
 func (k Kind) Prepare(layout lab.Layout, moving string) *Injection {
 	return &Injection{Kind: k, Target: k.target(layout, cmp.Or(moving, layout.Workers()[0].Name)), layout: layout}
 }

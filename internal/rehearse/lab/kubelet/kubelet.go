@@ -151,9 +151,9 @@ func (c Config) heartbeat(ctx context.Context, client *http.Client) error {
 	}
 	const nodes = "/api/v1/nodes"
 	// A patch, like a kubelet's: the server refuses a whole Node without the taints that it has added.
-	err := c.send(ctx, client, http.MethodPatch, nodes+"/"+c.Node+"/status", object)
+	err := c.sendJSON(ctx, client, http.MethodPatch, nodes+"/"+c.Node+"/status", object)
 	if apiserver.IsNotFound(err) {
-		err = c.send(ctx, client, http.MethodPost, nodes, object)
+		err = c.sendJSON(ctx, client, http.MethodPost, nodes, object)
 	}
 	if err != nil || !c.Lease {
 		return err
@@ -173,14 +173,14 @@ func (c Config) renew(ctx context.Context, client *http.Client) error {
 		},
 	}
 	const leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases"
-	err := c.send(ctx, client, http.MethodPatch, leases+"/"+c.Node, lease)
+	err := c.sendJSON(ctx, client, http.MethodPatch, leases+"/"+c.Node, lease)
 	if apiserver.IsNotFound(err) {
-		err = c.send(ctx, client, http.MethodPost, leases, lease)
+		err = c.sendJSON(ctx, client, http.MethodPost, leases, lease)
 	}
 	return err
 }
 
-func (c Config) send(ctx context.Context, client *http.Client, method, path string, object any) error {
+func (c Config) sendJSON(ctx context.Context, client *http.Client, method, path string, object any) error {
 	body, err := json.Marshal(object)
 	if err != nil {
 		return err

@@ -54,7 +54,6 @@ func (l *listener) close() {
 	l.socket.Close()
 }
 
-// address returns the listener's actual address.
 func (l *listener) address() netip.AddrPort {
 	return l.socket.Addr().(*net.TCPAddr).AddrPort()
 }
@@ -113,7 +112,7 @@ func (l *listener) pickTarget() *target {
 	defer l.mu.Unlock()
 	var candidates []*target
 	for _, t := range l.targets {
-		if t.state() == Healthy {
+		if t.healthState() == Healthy {
 			candidates = append(candidates, t)
 		}
 	}

@@ -119,7 +119,6 @@ func AwaitRevision(ctx context.Context, socket, revision string) (Status, error)
 	}
 }
 
-// status returns the current status.
 func (b *balancer) status() Status {
 	b.mu.Lock()
 	defer b.mu.Unlock()

@@ -27,7 +27,7 @@ func newTarget(ctx context.Context, addr netip.AddrPort) *target {
 	return t
 }
 
-func (t *target) state() State {
+func (t *target) healthState() State {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.health.state

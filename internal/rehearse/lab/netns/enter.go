@@ -19,7 +19,7 @@ func EnterArgv(self string, pid int, hosts string, argv []string) []string {
 	return append([]string{self, EnterVerb, strconv.Itoa(pid), hosts, "--"}, argv...)
 }
 
-// EnterMain is the subcommand [EnterVerb]; args are those after it. It returns only on an error: see [Enter].
+// EnterMain runs the subcommand [EnterVerb]: it execs a program in a lab node's namespace, and returns only on error.
 func EnterMain(args []string) error {
 	pid, hosts, argv, err := parseEnter(args)
 	if err != nil {

@@ -49,13 +49,13 @@ func HoldMain(args []string) error {
 	if len(args) != 1 {
 		return fmt.Errorf("%s: usage: HOSTS-FILE", HoldVerb)
 	}
-	if err := holdNamespace(os.Stdin, args[0]); err != nil {
+	if err := mountHostsAndWaitForEOF(os.Stdin, args[0]); err != nil {
 		return fmt.Errorf("%s: %w", HoldVerb, err)
 	}
 	return nil
 }
 
-func holdNamespace(stdin io.Reader, hostsFile string) error {
+func mountHostsAndWaitForEOF(stdin io.Reader, hostsFile string) error {
 	// Run by hand it would cover the machine's own /etc/hosts.
 	parent := fmt.Sprintf("/proc/%d/ns/", os.Getppid())
 	for _, kind := range []string{"net", "mnt"} {
@@ -121,7 +121,7 @@ func Enter(pid int, hostsFile string, argv []string) error {
 	return fmt.Errorf("run %q: %w", binary, syscall.Exec(binary, argv, os.Environ()))
 }
 
-// holderNamespace opens the network namespace of a holder.
+// holderNamespace opens the network namespace of process pid, which must be one that keeps a lab's namespace alive.
 func holderNamespace(pid int) (*os.File, error) {
 	dir, err := os.Open("/proc/" + strconv.Itoa(pid))
 	if err != nil {

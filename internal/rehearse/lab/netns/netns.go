@@ -111,7 +111,7 @@ type Network struct {
 	pool6    addrPool
 }
 
-// New returns a network that does not run yet.
+// New returns a lab's virtual network: a Linux bridge, with a network namespace per node. Run creates it.
 func New(cfg Config) (*Network, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
@@ -168,7 +168,7 @@ func (n *Network) run(ctx context.Context) error {
 	}
 }
 
-// stopHolders ends the holders of the switch and of all nodes.
+// stopHolders ends the processes that keep the network namespaces of the switch and of all nodes alive.
 func (n *Network) stopHolders(ctx context.Context) error {
 	n.mu.Lock()
 	var holders []*holder
@@ -217,8 +217,8 @@ type holder struct {
 	id string
 }
 
-// startHolder starts a holder whose mount namespace shows hostsFile as
-// /etc/hosts, if that is not empty.
+// startHolder starts a process that keeps new network and mount namespaces alive. hostsFile, if not empty, is their
+// /etc/hosts; name is for logs.
 func (n *Network) startHolder(ctx context.Context, name, hostsFile string) (*holder, error) {
 	read, write, err := os.Pipe()
 	if err != nil {
@@ -244,7 +244,7 @@ func (n *Network) startHolder(ctx context.Context, name, hostsFile string) (*hol
 	return h, nil
 }
 
-// identify opens /proc/PID and reads the namespace's id.
+// identify opens the process's /proc/PID and records its network namespace's ID. It fails if that is the host's.
 func (h *holder) identify() error {
 	var err error
 	if h.dir, err = os.Open(fmt.Sprintf("/proc/%d", h.process.PID())); err != nil {
@@ -281,7 +281,7 @@ func (h *holder) openNamespace() (*os.File, error) {
 	return f, nil
 }
 
-// stop ends the holder.
+// stop ends the process that keeps the namespace alive.
 func (h *holder) stop(ctx context.Context) error {
 	h.stdin.Close()
 	err := h.process.Stop(ctx, holderGrace)

@@ -137,7 +137,6 @@ func (n *Network) register(node *Node) error {
 	return nil
 }
 
-// releaseAddrs releases a node's addresses.
 func (n *Network) releaseAddrs(node *Node) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -179,7 +178,7 @@ func (n *Network) Restore(ctx context.Context, name string) error {
 	return n.setPortState(ctx, name, "restore", "forwarding", 3)
 }
 
-// setPortState sets the state of the node's port on the switch, by the kernel's number.
+// setPortState sets a node's bridge port to the kernel's state number. verb is for the error, state for the log.
 func (n *Network) setPortState(ctx context.Context, name, verb, state string, number int) error {
 	node, err := n.node(name)
 	if err == nil {

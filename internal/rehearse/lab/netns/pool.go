@@ -20,7 +20,7 @@ func newPool(prefix netip.Prefix) addrPool {
 // allocate allocates the wanted address or, if that is invalid, the next one never allocated before.
 func (p *addrPool) allocate(wanted netip.Addr) (netip.Addr, error) {
 	if !wanted.IsValid() {
-		return p.next()
+		return p.allocateNext()
 	}
 	if !p.isUsable(wanted) {
 		return netip.Addr{}, fmt.Errorf("address %s is not a valid node address in %s", wanted, p.prefix)
@@ -32,7 +32,7 @@ func (p *addrPool) allocate(wanted netip.Addr) (netip.Addr, error) {
 	return wanted, nil
 }
 
-func (p *addrPool) next() (netip.Addr, error) {
+func (p *addrPool) allocateNext() (netip.Addr, error) {
 	for {
 		candidate := p.last.Next()
 		if !p.isUsable(candidate) {

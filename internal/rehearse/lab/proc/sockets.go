@@ -53,8 +53,8 @@ func SocketsOf(pid int, sockets []Socket) ([]Socket, error) {
 	}), nil
 }
 
-// NamespaceListeners returns every such socket in the network namespace of the process, whichever process has it,
-// sorted by network and address. It is a snapshot.
+// NamespaceListeners returns the listening TCP and unconnected UDP sockets in the network namespace of the process,
+// whichever process has them, sorted by network and address. It is a snapshot.
 func NamespaceListeners(pid int) ([]Socket, error) {
 	dir := fmt.Sprintf("/proc/%d", pid) // netlink would show no other namespace
 	if _, err := os.Stat(dir); err != nil {

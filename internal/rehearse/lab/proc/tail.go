@@ -37,7 +37,6 @@ func readEnd(path string, max int64) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(f, info.Size()-min(max, info.Size()), max))
 }
 
-// lastLines returns the last n lines of text.
 func lastLines(text []byte, n int) string {
 	text = bytes.TrimRight(text, "\r\n")
 	start := len(text)

@@ -19,7 +19,7 @@ type Usage struct {
 	Threads int
 }
 
-// Usage returns the usage of the process. If it has ended, the error is [os.ErrProcessDone].
+// Usage returns the memory, threads and CPU time of the process. If it has ended, the error is [os.ErrProcessDone].
 func (p *Process) Usage() (Usage, error) {
 	usage, err := ReadUsage(p.pid)
 	select {

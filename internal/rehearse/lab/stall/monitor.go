@@ -40,10 +40,10 @@ type Monitor struct {
 
 // Run monitors the given processes until ctx ends.
 func (m *Monitor) Run(ctx context.Context, processes func() []Process) {
-	m.run(ctx, func() reading { return readSchedStats(processes()) })
+	m.detectStalls(ctx, func() reading { return readSchedStats(processes()) })
 }
 
-func (m *Monitor) run(ctx context.Context, read func() reading) {
+func (m *Monitor) detectStalls(ctx context.Context, read func() reading) {
 	last := read()
 	m.record(last.at.Add(interval))
 	for ctx.Err() == nil {
@@ -58,6 +58,7 @@ func (m *Monitor) run(ctx context.Context, read func() reading) {
 	m.record(time.Time{})
 }
 
+// record adds stalls to the history, and sets when the next reading of scheduler statistics is due.
 func (m *Monitor) record(due time.Time, stalls ...Stall) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -92,7 +93,7 @@ type thread struct {
 	underTest   bool
 }
 
-// stallsSince returns the stall between an earlier reading and this one, if there was one.
+// stallsSince returns the period since last in which this machine delayed the lab's threads, if there was one.
 func (r reading) stallsSince(last reading, cpus int) []Stall {
 	elapsed := r.at.Sub(last.at)
 	var waited, usedUnderTest time.Duration

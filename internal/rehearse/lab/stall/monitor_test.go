@@ -44,7 +44,7 @@ func TestAStallIsKnownBeforeTheMonitorWakesUp(t *testing.T) {
 		var m Monitor
 		ctx, stop := context.WithCancel(t.Context())
 		began := time.Now()
-		go m.run(ctx, func() reading {
+		go m.detectStalls(ctx, func() reading {
 			if time.Since(began) == time.Second+interval {
 				time.Sleep(5 * time.Second)
 			}
