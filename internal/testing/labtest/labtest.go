@@ -155,7 +155,7 @@ type Follower struct {
 // The methods of reconcile.Progress.
 
 func (f *Follower) Started(l reconcile.Pass) {
-	f.T.Logf("leg %d, %s, %d steps", l.Number, l.Direction, len(l.Steps))
+	f.T.Logf("pass %d, %s, %d steps", l.Number, l.Direction, len(l.Steps))
 }
 func (f *Follower) Observed(reconcile.Snapshot)   {}
 func (f *Follower) Acting(reconcile.Action)       {}
