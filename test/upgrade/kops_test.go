@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// kops runs the real binaries against the fake.
+// kopsBinary runs the real binaries against the fake.
 type kopsBinary struct {
 	dir  string // has kops-1.35 and so on
 	env  []string
