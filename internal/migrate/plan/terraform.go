@@ -22,7 +22,7 @@ func (p *Problem) setDNSTypeCommands(w Workspace, value string) []string {
 	}
 }
 
-// applyStep returns the commands of a step that applies files in which workers have the load balancer's addresses.
+// applyStep returns the commands that generate kOps's Terraform files, patch them if needed, and apply the step's part.
 func (p *Problem) applyStep(id StepID) func(Workspace) []string {
 	return func(w Workspace) []string {
 		lines := p.applyCommands(w, id, p.needsPatch(id))

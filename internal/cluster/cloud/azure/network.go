@@ -80,12 +80,13 @@ func evaluateNetwork(nsgs []networkSecurityGroup, sets []scaleSet, balancers []c
 	return n
 }
 
-// party identifies the machines of a party.
+// A party is the machines of one role, as security rules select them: by application security group or by address.
 type party struct {
 	groups [][]string // of each scale set
 	addrs  []netip.Addr
 }
 
+// addScaleSet records the security groups and addresses by which rules can select a scale set's machines.
 func (p *party) addScaleSet(s scaleSet) {
 	p.groups = append(p.groups, s.asgs)
 	for _, a := range s.addrs {

@@ -80,6 +80,7 @@ func (w *fieldWriter) bool(v bool) {
 	}
 }
 
+// end writes the zero byte that terminates a gob struct.
 func (w *fieldWriter) end() {
 	w.b, w.skipped = append(w.b, 0), 0
 }
