@@ -44,7 +44,7 @@ func run(args []string) error {
 	is := func(command string, operands int) bool { return len(args) == 1+operands && args[0] == command }
 	switch {
 	case is("checksums", 1):
-		sums, err := b.checksums(args[1])
+		sums, err := b.agentAndPeerChecksums(args[1])
 		fmt.Println(sums)
 		return err
 	case is("finish", 2):
@@ -89,7 +89,7 @@ func (b build) imageOf(dir, binary string) image.Image {
 	return b.newImage(binary, binaries)
 }
 
-func (b build) checksums(dir string) (release.Checksums, error) {
+func (b build) agentAndPeerChecksums(dir string) (release.Checksums, error) {
 	sums := release.Checksums{}
 	for _, binary := range []string{release.Agent, release.Peer} {
 		for _, arch := range kopshook.Architectures() {
@@ -110,7 +110,7 @@ func (b build) checksums(dir string) (release.Checksums, error) {
 // verifyChecksums checks that the second build of the node binaries has the checksums that were linked into muster
 // after the first.
 func (b build) verifyChecksums(dir, linked string) error {
-	sums, err := b.checksums(dir)
+	sums, err := b.agentAndPeerChecksums(dir)
 	if err == nil && sums.String() != linked {
 		err = fmt.Errorf("muster is linked with checksums %s, but the node binaries now have %s; did a file change during the build?", linked, sums)
 	}

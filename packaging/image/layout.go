@@ -37,7 +37,7 @@ type descriptor struct {
 // A layout has the blobs of an image, by SHA-256.
 type layout map[string][]byte
 
-func (l layout) add(mediaType string, blob []byte) descriptor {
+func (l layout) addBlob(mediaType string, blob []byte) descriptor {
 	sum := fmt.Sprintf("%x", sha256.Sum256(blob))
 	l[sum] = blob
 	return descriptor{MediaType: mediaType, Digest: "sha256:" + sum, Size: len(blob)}
@@ -62,9 +62,9 @@ func (l layout) addManifest(i Image, arch string, files []file) (descriptor, err
 			},
 		},
 	})
-	manifest := l.add(manifestType, encode(object{
+	manifest := l.addBlob(manifestType, encode(object{
 		"schemaVersion": 2, "mediaType": manifestType,
-		"config": l.add(configType, config), "layers": []descriptor{l.add(layerType, layer.Bytes())},
+		"config": l.addBlob(configType, config), "layers": []descriptor{l.addBlob(layerType, layer.Bytes())},
 	}))
 	manifest.Platform = object{"os": "linux", "architecture": arch}
 	return manifest, nil
@@ -72,7 +72,7 @@ func (l layout) addManifest(i Image, arch string, files []file) (descriptor, err
 
 // write adds the index of the manifests, writes the archive, and returns the SHA-256 of that index.
 func (l layout) write(w io.Writer, i Image, manifests []descriptor) (string, error) {
-	index := l.add(indexType, encodeIndex(manifests...))
+	index := l.addBlob(indexType, encodeIndex(manifests...))
 	index.Annotations = object{"org.opencontainers.image.ref.name": i.Version, "io.containerd.image.name": i.Reference()}
 	files := []file{
 		{name: "oci-layout", mode: 0o644, data: encode(object{"imageLayoutVersion": "1.0.0"})},

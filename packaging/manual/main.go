@@ -26,13 +26,13 @@ func main() {
 		fmt.Fprintln(os.Stderr, "usage: manual DIRECTORY")
 		os.Exit(2)
 	}
-	if err := writeAll(os.Args[1]); err != nil {
+	if err := writeManPagesAndCompletions(os.Args[1]); err != nil {
 		fmt.Fprintln(os.Stderr, "manual:", err)
 		os.Exit(1)
 	}
 }
 
-func writeAll(dir string) error {
+func writeManPagesAndCompletions(dir string) error {
 	os.Clearenv() // so that flags have their built-in defaults
 	all, err := pages()
 	if err != nil {
@@ -60,27 +60,27 @@ func pages() (map[string][]byte, error) {
 	all := make(map[string][]byte)
 	root := cli.Commands()
 	root.InitDefaultCompletionCmd()
-	addCommands(all, root)
-	agent, err := helpOf(func(out, errs *bytes.Buffer) int {
+	addCommandManPages(all, root)
+	agent, err := captureHelpOutput(func(out, errs *bytes.Buffer) int {
 		return daemon.Main("muster-agent", nil, []string{"--help"}, out, errs)
 	})
 	if err != nil {
 		return nil, err
 	}
-	all["muster-agent.8"] = nodePage("muster-agent", "Muster's node daemon without gossip", agent)
-	daemonHelp, err := helpOf(func(out, errs *bytes.Buffer) int { return peer.Main([]string{"--help"}, out, errs) })
+	all["muster-agent.8"] = daemonManPage("muster-agent", "Muster's node daemon without gossip", agent)
+	daemonHelp, err := captureHelpOutput(func(out, errs *bytes.Buffer) int { return peer.Main([]string{"--help"}, out, errs) })
 	if err != nil {
 		return nil, err
 	}
-	protokube, err := helpOf(func(out, errs *bytes.Buffer) int { return peer.Main([]string{"protokube", "--help"}, out, errs) })
+	protokube, err := captureHelpOutput(func(out, errs *bytes.Buffer) int { return peer.Main([]string{"protokube", "--help"}, out, errs) })
 	if err != nil {
 		return nil, err
 	}
-	all["muster-peer.8"] = nodePage("muster-peer", "Muster's node daemon with gossip", daemonHelp, protokube)
+	all["muster-peer.8"] = daemonManPage("muster-peer", "Muster's node daemon with gossip", daemonHelp, protokube)
 	return all, nil
 }
 
-func helpOf(run func(out, errs *bytes.Buffer) int) (string, error) {
+func captureHelpOutput(run func(out, errs *bytes.Buffer) int) (string, error) {
 	var out, errs bytes.Buffer
 	if code := run(&out, &errs); code != 0 || out.Len() == 0 {
 		return "", fmt.Errorf("--help ended with code %d: %s", code, errs.String())
@@ -88,11 +88,11 @@ func helpOf(run func(out, errs *bytes.Buffer) int) (string, error) {
 	return out.String(), nil
 }
 
-func addCommands(all map[string][]byte, cmd *cobra.Command) {
+func addCommandManPages(all map[string][]byte, cmd *cobra.Command) {
 	all[pageName(cmd)+".1"] = commandPage(cmd)
 	for _, sub := range cmd.Commands() {
 		if sub.IsAvailableCommand() {
-			addCommands(all, sub)
+			addCommandManPages(all, sub)
 		}
 	}
 }
@@ -101,7 +101,7 @@ func pageName(cmd *cobra.Command) string { return strings.ReplaceAll(cmd.Command
 
 func commandPage(cmd *cobra.Command) []byte {
 	var p page
-	p.title(pageName(cmd), "1", cmd.Short)
+	p.writeHeader(pageName(cmd), "1", cmd.Short)
 	p.section("SYNOPSIS")
 	p.verbatim(cmd.UseLine())
 	p.section("DESCRIPTION")
@@ -116,8 +116,8 @@ func commandPage(cmd *cobra.Command) []byte {
 	}
 	cmd.InitDefaultHelpFlag()
 	p.section("OPTIONS")
-	cmd.Flags().VisitAll(p.option)
-	cmd.InheritedFlags().VisitAll(p.option)
+	cmd.Flags().VisitAll(p.writeFlag)
+	cmd.InheritedFlags().VisitAll(p.writeFlag)
 	var related []string
 	if cmd.HasParent() {
 		related = append(related, pageName(cmd.Parent())+"(1)")
@@ -131,13 +131,13 @@ func commandPage(cmd *cobra.Command) []byte {
 		related = append(related, "muster-agent(8)", "muster-peer(8)")
 	}
 	p.section("SEE ALSO")
-	p.text(strings.Join(related, ", "))
+	p.writeEscapedLine(strings.Join(related, ", "))
 	return p.Bytes()
 }
 
-func nodePage(name, short string, texts ...string) []byte {
+func daemonManPage(name, short string, texts ...string) []byte {
 	var p page
-	p.title(name, "8", short)
+	p.writeHeader(name, "8", short)
 	p.section("DESCRIPTION")
 	for _, text := range texts {
 		p.verbatim(text)
@@ -145,14 +145,14 @@ func nodePage(name, short string, texts ...string) []byte {
 	p.section("FILES")
 	p.verbatim("/etc/muster/node.yaml   the node's configuration\n/var/lib/muster         certificate, last good addresses, journal of the hosts block\n/etc/hosts              contains the block of entries that the daemon maintains\n/usr/share/doc/muster-agent   guide (agent.md), every field of node.yaml (node.md), examples")
 	p.section("SEE ALSO")
-	p.text("muster(1), systemd.service(5), hosts(5)")
+	p.writeEscapedLine("muster(1), systemd.service(5), hosts(5)")
 	return p.Bytes()
 }
 
 // page is a manual page in the man(7) macros.
 type page struct{ bytes.Buffer }
 
-func (p *page) title(name, section, short string) {
+func (p *page) writeHeader(name, section, short string) {
 	fmt.Fprintf(p, ".TH %q %q \"\" \"Muster\"\n.nh\n.ad l\n", strings.ToUpper(name), section)
 	p.section("NAME")
 	fmt.Fprintf(p, "%s \\- %s\n", escape(name), escape(short))
@@ -160,18 +160,18 @@ func (p *page) title(name, section, short string) {
 
 func (p *page) section(name string) { fmt.Fprintf(p, ".SH %s\n", name) }
 
-func (p *page) text(s string) { fmt.Fprintln(p, escape(s)) }
+func (p *page) writeEscapedLine(s string) { fmt.Fprintln(p, escape(s)) }
 
 // verbatim writes lines without filling them.
 func (p *page) verbatim(s string) {
 	p.WriteString(".PP\n.nf\n")
 	for line := range strings.Lines(strings.Trim(s, "\n") + "\n") {
-		p.text(strings.TrimRight(line, "\n"))
+		p.writeEscapedLine(strings.TrimRight(line, "\n"))
 	}
 	p.WriteString(".fi\n")
 }
 
-func (p *page) option(f *pflag.Flag) {
+func (p *page) writeFlag(f *pflag.Flag) {
 	if f.Hidden {
 		return
 	}

@@ -21,7 +21,7 @@ func TestEveryCommandHasAPage(t *testing.T) {
 			os.Setenv(key, value)
 		}
 	})
-	if err := writeAll(dir); err != nil {
+	if err := writeManPagesAndCompletions(dir); err != nil {
 		t.Fatal(err)
 	}
 	for name, want := range map[string][]string{
