@@ -1,4 +1,4 @@
 // Package fleetcmd has the commands about many clusters at once.
 //
-// It decides nothing: it reads flags, calls the packages of migrate/fleet and migrate/web, and prints.
+// It decides nothing: it reads flags, calls package fleet and its subpackages, and prints.
 package fleetcmd

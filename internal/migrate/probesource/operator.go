@@ -1,5 +1,5 @@
 // Package probesource implements the sources from which the API is probed continuously while a plan runs on a real
-// cluster: the operator's machine, and pods on workers. A lab has its own (package bylab).
+// cluster: the operator's machine, and pods on workers. A lab has its own (package labexec).
 //
 // It only measures. The samples of a few workers are merged into one probe source, so that measuring continues while
 // workers come and go.

@@ -26,7 +26,7 @@ import (
 // group that lost an instance has taken or started another when the call returns,
 // warm ones first, what has ended is gone, a rule goes when its ports do. Everything
 // is instant, and there is one zone. It is a [cloud.Provider], a [Site], and all that
-// package bykops changes.
+// package kopsexec changes.
 type FakeAWS struct {
 	Store store.Store
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// Detach implements bykops.Machines.
+// Detach implements kopsexec.Machines.
 func (p FakeAWS) Detach(ctx context.Context, id string) error {
 	return p.Change(ctx, func(s *FakeState) error {
 		i := s.instance(id)
@@ -23,7 +23,7 @@ func (p FakeAWS) Detach(ctx context.Context, id string) error {
 	})
 }
 
-// UndoSurge implements bykops.Machines. Like the real one it ends no more instances than come back.
+// UndoSurge implements kopsexec.Machines. Like the real one it ends no more instances than come back.
 func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error {
 	var refused, gone error
 	remove = slices.DeleteFunc(slices.Clone(remove), func(id string) bool {
@@ -65,7 +65,7 @@ func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []stri
 	return errors.Join(refused, gone, err)
 }
 
-// RestoreSize implements bykops.Machines.
+// RestoreSize implements kopsexec.Machines.
 func (p FakeAWS) RestoreSize(ctx context.Context, group string, old []string) error {
 	if s, err := p.Read(ctx); err != nil || s.Groups[s.group(group)].SavedSize == 0 {
 		return err
@@ -83,10 +83,10 @@ func (p FakeAWS) RestoreSize(ctx context.Context, group string, old []string) er
 	})
 }
 
-// Deregister implements bykops.Machines.
+// Deregister implements kopsexec.Machines.
 func (p FakeAWS) Deregister(ctx context.Context, id string) error { return p.register(ctx, id, true) }
 
-// Register implements bykops.Machines.
+// Register implements kopsexec.Machines.
 func (p FakeAWS) Register(ctx context.Context, id string) error { return p.register(ctx, id, false) }
 
 func (p FakeAWS) register(ctx context.Context, id string, out bool) error {
@@ -98,7 +98,7 @@ func (p FakeAWS) register(ctx context.Context, id string, out bool) error {
 	})
 }
 
-// Terminate implements bykops.Machines and [Site].
+// Terminate implements kopsexec.Machines and [Site].
 func (p FakeAWS) Terminate(ctx context.Context, id string) error {
 	return p.Change(ctx, func(s *FakeState) error {
 		if i := s.instance(id); i != nil {
@@ -110,10 +110,10 @@ func (p FakeAWS) Terminate(ctx context.Context, id string) error {
 	})
 }
 
-// Console implements bykops.Machines.
+// Console implements kopsexec.Machines.
 func (FakeAWS) Console(context.Context, string) (string, error) { return "", nil }
 
-// Expose implements bykops.Infrastructure and [Site].
+// Expose implements kopsexec.Infrastructure and [Site].
 func (p FakeAWS) Expose(ctx context.Context, want cloud.Exposure) error {
 	ports := []int{3988}
 	if want.CiliumEtcd {
@@ -133,12 +133,12 @@ func (p FakeAWS) Expose(ctx context.Context, want cloud.Exposure) error {
 	})
 }
 
-// PutPolicy implements bykops.Infrastructure and [Site].
+// PutPolicy implements kopsexec.Infrastructure and [Site].
 func (p FakeAWS) PutPolicy(ctx context.Context, role, name, document string) error {
 	return p.policies(ctx, role, func(all map[string]string) { all[name] = document })
 }
 
-// DeletePolicy implements bykops.Infrastructure.
+// DeletePolicy implements kopsexec.Infrastructure.
 func (p FakeAWS) DeletePolicy(ctx context.Context, role, name string) error {
 	return p.policies(ctx, role, func(all map[string]string) { delete(all, name) })
 }
@@ -158,7 +158,7 @@ func (p FakeAWS) policies(ctx context.Context, role string, change func(map[stri
 	})
 }
 
-// ClosePorts implements bykops.Infrastructure.
+// ClosePorts implements kopsexec.Infrastructure.
 func (p FakeAWS) ClosePorts(ctx context.Context, ports []int) (closed []string, err error) {
 	err = p.Change(ctx, func(s *FakeState) error {
 		s.Rules, closed = without(s.Rules, ports)
@@ -167,7 +167,7 @@ func (p FakeAWS) ClosePorts(ctx context.Context, ports []int) (closed []string, 
 	return closed, err
 }
 
-// Closable implements bykops.Infrastructure.
+// Closable implements kopsexec.Infrastructure.
 func (p FakeAWS) Closable(ctx context.Context, ports []int) ([]string, error) {
 	s, err := p.Read(ctx)
 	_, open := without(s.Rules, ports)
@@ -223,7 +223,7 @@ func same(a, b cloud.Rule) bool {
 	return a.From == b.From && a.To == b.To && a.Protocol == b.Protocol && a.Low == b.Low && a.High == b.High
 }
 
-// DropVersions implements bykops.Infrastructure.
+// DropVersions implements kopsexec.Infrastructure.
 func (p FakeAWS) DropVersions(ctx context.Context, template, keep string) (dropped int, err error) {
 	err = p.Change(ctx, func(s *FakeState) error {
 		for n := range s.Groups {
@@ -239,7 +239,7 @@ func (p FakeAWS) DropVersions(ctx context.Context, template, keep string) (dropp
 	return dropped, err
 }
 
-// DeleteClassic implements bykops.Infrastructure.
+// DeleteClassic implements kopsexec.Infrastructure.
 func (p FakeAWS) DeleteClassic(ctx context.Context, name string) error {
 	return p.Change(ctx, func(s *FakeState) error {
 		s.Balancers = slices.DeleteFunc(s.Balancers, func(b FakeBalancer) bool { return b.Name == name && b.Class == "classic" })

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// It is run as package child runs commands, and so ends with us.
+// It is run as package subprocess runs commands, and so ends with us.
 func TestKopsIsAProcessGroupOfItsOwn(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "kops")
 	text := "#!/bin/sh\nif [ \"$1\" = version ]; then echo 1.36.2; exit; fi\ncut -d' ' -f1,5 /proc/$$/stat\n"

@@ -45,7 +45,7 @@ func TestOutsideAWSAPlanViaTerraformIsFollowedManually(t *testing.T) {
 	})
 }
 
-// checkShown checks whether the cluster shows a step as done, by the question that package byhand asks.
+// checkShown checks whether the cluster shows a step as done, by the question that package manualexec asks.
 func (s *elsewhere) checkShown(p plan.Problem, step plan.StepID, want cloud.Answer) {
 	s.t.Helper()
 	now, _, err := s.see().Problem(plan.Options{Via: p.Via})
