@@ -32,7 +32,7 @@ func TestAControlPlaneNodeThatIsAddedLearnsRevocationsFromItsSeeds(t *testing.T)
 		}
 		cfg := config.Config{
 			Cluster: cluster, Node: name, Role: identity.ControlPlane, StateDir: filepath.Join(dir, "nodes", name),
-			Mesh: &config.Mesh{Seeds: seeds}, Discovery: &config.Discovery{Listen: config.AddrPort{netip.MustParseAddrPort(ln.Addr().String())}},
+			Mesh: &config.Mesh{Seeds: seeds}, Discovery: &config.Discovery{Listen: config.AddrPort{AddrPort: netip.MustParseAddrPort(ln.Addr().String())}},
 		}
 		n := &Node{cfg: cfg, log: slog.New(slog.DiscardHandler), identity: newIdentityStore(), ledger: newLedger(cfg)}
 		creds, err := enrol.LoadCredentials(cfg.StateDir, cfg.Identity(), n.log)

@@ -34,7 +34,7 @@ func planned() plan.File {
 	var back []plan.PlannedRollback
 	for i := range steps {
 		steps[i].Number = i + 1
-		back = append(back, plan.PlannedRollback{After: i + 1, Steps: []string{"unset-none", "restore-workers", "canary", "roll-workers"}[:min(max(i-1, 0), 4)]})
+		back = append(back, plan.PlannedRollback{After: i + 1, Steps: []plan.StepID{"unset-none", "restore-workers", "canary", "roll-workers"}[:min(max(i-1, 0), 4)]})
 	}
 	back[6] = plan.PlannedRollback{After: 7, WhyImpossible: "the old launch template versions are deleted"}
 	return plan.NewFile(plan.Plan{
@@ -53,14 +53,14 @@ func may(digest string, texts ...string) []plan.Fact {
 	}
 }
 
-// diary writes a journal, some seconds an entry.
-type diary struct {
+// journalWriter writes a journal, some seconds an entry.
+type journalWriter struct {
 	t       testing.TB
 	now     time.Time
 	entries []journal.Entry
 }
 
-func (d *diary) write(kind journal.Kind, step, action, result string, detail any) {
+func (d *journalWriter) write(kind journal.Kind, step, action, result string, detail any) {
 	d.t.Helper()
 	data, err := json.Marshal(detail)
 	if err != nil {
@@ -71,7 +71,7 @@ func (d *diary) write(kind journal.Kind, step, action, result string, detail any
 }
 
 // act is an action with its gates, and what was measured meanwhile.
-func (d *diary) act(step, id, what, result string, failed int) {
+func (d *journalWriter) act(step, id, what, result string, failed int) {
 	intent := journal.IntentDetail{What: what, Group: "nodes-general", Node: id}
 	if step[0] >= '3' && step[0] <= '4' {
 		intent.Replaces, intent.Canary = 1, step[0] == '3'
@@ -98,7 +98,7 @@ func (d *diary) act(step, id, what, result string, failed int) {
 	d.write(journal.Outcome, step, id, result, outcome)
 }
 
-func (d *diary) finish(step string, facts []plan.Fact) {
+func (d *journalWriter) finish(step string, facts []plan.Fact) {
 	d.write(journal.Outcome, step, "", "done", journal.OutcomeDetail{Facts: facts})
 }
 
@@ -111,7 +111,7 @@ func stopped(t *testing.T) report.Migration { return written(t, true) }
 func written(t *testing.T, stop bool) report.Migration {
 	t.Helper()
 	f := planned()
-	d := &diary{t: t, now: time.Date(2026, 11, 25, 20, 23, 46, 0, time.UTC)}
+	d := &journalWriter{t: t, now: time.Date(2026, 11, 25, 20, 23, 46, 0, time.UTC)}
 	d.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, MusterVersion: "1.0.0", Pass: 1, Direction: journal.Forward, Unmeasured: []journal.Unmeasured{{ProbeSource: "workers of nodes-memory", Why: "no --probe-image"}}})
 	before := f.Observed
 	for _, s := range f.Steps {
@@ -135,7 +135,7 @@ func written(t *testing.T, stop bool) report.Migration {
 			}
 			d.act(key, "i-0a13", "replace i-0a13", "done", 0)
 		default:
-			d.act(key, s.ID, s.Title, "done", 0)
+			d.act(key, string(s.ID), s.Title, "done", 0)
 		}
 		if s.ID == "narrow" {
 			before = may("0c55d0a1b2c3", "ec2:DescribeInstanceTypes on *")
@@ -146,7 +146,7 @@ func written(t *testing.T, stop bool) report.Migration {
 	return folded(t, f, d)
 }
 
-func folded(t *testing.T, f plan.File, d *diary) report.Migration {
+func folded(t *testing.T, f plan.File, d *journalWriter) report.Migration {
 	t.Helper()
 	m, err := report.FromRecord(reconcile.Record{Plan: f, Entries: d.entries}, lock.State{}, d.now.Add(13*time.Minute))
 	if err != nil {

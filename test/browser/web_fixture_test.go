@@ -97,7 +97,7 @@ func (e *estate) waves(paused *reconcile.Request, sizes ...int) {
 
 // mover writes a cluster's run into the store, as a process would that holds its lock.
 type mover struct {
-	diary
+	journalWriter
 	estate *estate
 	dir    string
 	ahead  []plan.Planned
@@ -109,14 +109,14 @@ func (e *estate) begin(row int) *mover {
 	p.Problem.Cluster, p.Problem.Starts = name, []plan.Start{{}}
 	p.Problem.Groups = append(p.Problem.Groups, plan.Group{Name: "nodes-memory", Role: cluster.RoleNode, Live: map[string]int{"gossip": 12}})
 	f := plan.NewFile(p, nil)
-	m := &mover{diary: diary{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Paths(name).Muster("runs", reconcile.RunID(f)), ahead: f.Steps}
+	m := &mover{journalWriter: journalWriter{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Paths(name).Muster("runs", reconcile.RunID(f)), ahead: f.Steps}
 	e.put(reconcile.LockKey(name), lock.State{Owner: owner, Since: m.now, Expires: time.Now().Add(time.Hour), Token: 1})
 	e.put(m.dir+"/plan.json", f)
 	m.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Pass: 1, Direction: journal.Forward})
 	return m.save()
 }
 
-// save stores the diary's new entries with the diary's times.
+// save stores the journalWriter's new entries with the journalWriter's times.
 func (m *mover) save() *mover {
 	for ; m.saved < len(m.entries); m.saved++ {
 		e := &m.entries[m.saved]
