@@ -168,7 +168,7 @@ func TestStandings(t *testing.T) {
 	}{
 		"gossip is what the plan is for":  {gossips, nil, planned, ReadyToMigrate},
 		"a plan adds the load balancer":   {audit.Finding{ID: audit.NoLoadBalancer, Blocks: audit.ToHybrid}, nil, planned, ReadyToMigrate},
-		"it mends no scripts":             {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid}, []string{"x"}, planned, Blocked},
+		"it fixes no scripts":             {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid}, []string{"x"}, planned, Blocked},
 		"unless they are accepted":        {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid, Accepted: &audit.Acceptance{}}, nil, planned, ReadyToMigrate},
 		"a lost node cannot be accepted":  {audit.Finding{ID: "MU501", Accepted: &audit.Acceptance{}}, nil, planned, Blocked},
 		"what is critical goes first":     {audit.Finding{Severity: audit.Critical, Blocks: audit.Nothing}, nil, planned, Blocked},

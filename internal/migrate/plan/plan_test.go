@@ -248,7 +248,7 @@ func TestEveryRollbackEndsInTheInitialState(t *testing.T) {
 	for i, b := range pl.Rollbacks {
 		last := i == len(pl.Rollbacks)-1
 		if (b.WhyImpossible != "") != last {
-			t.Errorf("after step %d (%s): none %q; want only scrub to have no way back", i+1, pl.Steps[i].ID, b.WhyImpossible)
+			t.Errorf("after step %d (%s): none %q; want only scrub to have no rollback", i+1, pl.Steps[i].ID, b.WhyImpossible)
 			continue
 		}
 		if last {

@@ -29,7 +29,7 @@ func TestFindRollbackFindsThePlannedRollback(t *testing.T) {
 				way, err := pl.FindRollback(t.Context(), []State{now}, promised.After, 0)
 				if promised.WhyImpossible != "" {
 					if err == nil {
-						t.Errorf("after step %d there is a way back, and the plan says %q", promised.After, promised.WhyImpossible)
+						t.Errorf("after step %d there is a rollback, and the plan says %q", promised.After, promised.WhyImpossible)
 					}
 					continue
 				}

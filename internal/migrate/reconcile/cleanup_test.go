@@ -40,7 +40,7 @@ func TestChangeOfDirectionCleansUpAfterKilledRun(t *testing.T) {
 		to     journal.Direction
 		ended  string
 	}{
-		"a way back": {"roll-workers", "nodes-a-1", journal.Back, EndedRolledBack},
+		"a rollback": {"roll-workers", "nodes-a-1", journal.Back, EndedRolledBack},
 		"an abort":   {"keep-dns-controller", "keep-dns-controller", journal.Abort, EndedAborted},
 	} {
 		t.Run(name, func(t *testing.T) {

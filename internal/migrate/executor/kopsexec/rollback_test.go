@@ -106,7 +106,7 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 		}
 		checkCanariesAlone(t, 1, want, shown, progress)
 		if !strings.Contains(progress.String(), "re-enabling cross-zone load balancing") {
-			t.Errorf("the canary was left with the load balancer as the kOps of before has it\n%s", progress)
+			t.Errorf("the canary was left with the load balancer as the previous kOps has it\n%s", progress)
 		}
 		s.checkRestored(before, p, "back from after the canaries", progress)
 	})

@@ -40,7 +40,7 @@ func TestAFaultHasADeadline(t *testing.T) {
 		want time.Duration
 	}{
 		{"to strike", false, timeout},
-		{"to be mended", true, repairDelay + timeout},
+		{"to be repaired", true, repairDelay + timeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
