@@ -108,6 +108,6 @@ func reportPlanEffects(in Input, r *Report) {
 	}
 	r.addExpectation("Nodes replaced", "%s, workers first", humanize.Thousands(in.Plan.Replaced))
 	if release, _ := in.AppliedRelease(); release.Has(kops.WorkersAlwaysGossip) {
-		r.addExpectation("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", kops.Release136)
+		r.addExpectation("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", kops.MigrationRelease)
 	}
 }

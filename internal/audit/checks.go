@@ -31,12 +31,11 @@ func checkGossipDeadline(in Input, r *Report) {
 	}
 	release, _ = in.AppliedRelease()
 	if in.usesGossip() {
-		d := kops.Deadline()
-		text := fmt.Sprintf("the DNS mode is %s (kOps %s), which kOps %s does not support", in.DNSMode(), in.nameRelease(release), d.Refused)
-		r.addFinding("MU101", in.Spec.Name, "%s", text)
+		r.addFinding("MU101", in.Spec.Name, "the DNS mode is %s (kOps %s), which kOps %s does not support",
+			in.DNSMode(), in.nameRelease(release), kops.FirstReleaseWithoutGossip)
 	}
-	if in.DNSMode() == cluster.Gossip && release.Has(kops.WorkersAlwaysGossip) && in.Spec.DNSMode(kops.Release136) == cluster.Hybrid {
-		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), kops.Release136)
+	if in.DNSMode() == cluster.Gossip && release.Has(kops.WorkersAlwaysGossip) && in.Spec.DNSMode(kops.MigrationRelease) == cluster.Hybrid {
+		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), kops.MigrationRelease)
 	}
 }
 
@@ -54,7 +53,7 @@ func checkMigrationBlockers(in Input, r *Report) {
 		return // Muster does not migrate from hosted DNS
 	}
 	release, _ := in.release()
-	for _, f := range spec.Refusals(cluster.None, max(kops.Release136, release)) {
+	for _, f := range spec.Refusals(cluster.None, max(kops.MigrationRelease, release)) {
 		switch f.Code {
 		case cluster.CodeNoLoadBalancer:
 			r.addFinding("MU602", spec.Name, "%s", f.Why)
@@ -81,7 +80,7 @@ func checkMigrationBlockers(in Input, r *Report) {
 	if in.Manifest.Terraform {
 		r.addFinding("MU606", spec.Name, "spec.target.terraform is set")
 	}
-	for _, f := range spec.Refusals(cluster.Gossip, kops.Release136) {
+	for _, f := range spec.Refusals(cluster.Gossip, kops.MigrationRelease) {
 		if f.Code == cluster.CodeWorkersStripped && in.usesGossip() {
 			r.addFinding("MU608", spec.Name, "%s", f.Why)
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -103,17 +103,17 @@ func (r *Report) downgradeAddressFinding(f *Finding) {
 
 // balancerSubnets returns the entries of spec.subnets in which AWS would choose the addresses of the API's NLB, as kOps selects
 // them (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:68). Without a load balancer in the spec it returns those of both types.
-func (in Input) balancerSubnets() (chosen []upgrade.Field) {
+func (in Input) balancerSubnets() (chosen []kops.Field) {
 	spec := in.Manifest.Spec.Cluster
 	subnets, balancer := spec.At("subnets").Items(), spec.At("api", "loadBalancer")
 	if named := balancer.At("subnets").Items(); len(named) > 0 {
-		return slices.DeleteFunc(subnets, func(s upgrade.Field) bool {
-			return !slices.ContainsFunc(named, func(n upgrade.Field) bool {
+		return slices.DeleteFunc(subnets, func(s kops.Field) bool {
+			return !slices.ContainsFunc(named, func(n kops.Field) bool {
 				return n.At("name").Text() == s.At("name").Text() && !n.At("privateIPv4Address").IsSet()
 			})
 		})
 	}
-	slices.SortFunc(subnets, func(a, b upgrade.Field) int {
+	slices.SortFunc(subnets, func(a, b kops.Field) int {
 		return cmp.Or(cmp.Compare(in.subnetScore(b), in.subnetScore(a)), cmp.Compare(a.At("name").Text(), b.At("name").Text()))
 	})
 	type place struct {
@@ -132,7 +132,7 @@ func (in Input) balancerSubnets() (chosen []upgrade.Field) {
 }
 
 // subnetScore ranks the subnets of a zone (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go, chooseBestSubnetForELB).
-func (in Input) subnetScore(subnet upgrade.Field) int {
+func (in Input) subnetScore(subnet kops.Field) int {
 	score := map[string]int{"DualStack": 2, "Utility": 3}[subnet.At("type").Text()]
 	if slices.ContainsFunc(in.Spec.GroupsOf(cluster.RoleControlPlane), func(g cluster.Group) bool { return slices.Contains(g.Subnets, subnet.At("name").Text()) }) {
 		score++

@@ -9,13 +9,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
 // checkImages finds the instance groups whose next instance would not boot under kOps 1.36 or 1.37. Bastions run no nodeup.
-func checkImages(in Input, r *Report) { in.checkImagesUpTo(kops.Release137, r) }
+func checkImages(in Input, r *Report) { in.checkImagesUpTo(kops.FirstReleaseWithoutGossip, r) }
 
 // checkImageReadiness adds a blocker to out for each image that out's kOps release cannot boot.
 func (in Input) checkImageReadiness(out *Readiness) {
@@ -99,7 +98,7 @@ func (c imageCheck) reportDeprecatedAMI() bool {
 
 func (c imageCheck) reportUnsupportedOS() bool {
 	switch {
-	case !c.os.SupportedBy(kops.Release136) && (!c.os.SupportedBy(c.last) || c.in.reachedDNSMode() != cluster.None):
+	case !c.os.SupportedBy(kops.MigrationRelease) && (!c.os.SupportedBy(c.last) || c.in.reachedDNSMode() != cluster.None):
 		c.addFinding(c.changeImageAdvice(), "kOps 1.36 cannot boot %s (%s)", c.os.OS, c.os.source)
 	case !c.os.SupportedBy(c.last):
 		c.addFinding(c.changeImageAdvice(), "kOps 1.37 cannot boot %s (%s)", c.os.OS, c.os.source).Blocks = ToKops137
@@ -121,10 +120,10 @@ func (c imageCheck) reportOldGlibc() bool {
 	}
 	const text = "kOps %s installs containerd 2.1 or later, which needs a newer glibc than %s has (%s)"
 	switch {
-	case c.installsContainerd21(kops.Release136):
-		c.addFinding(c.changeImageAdvice(), text, kops.Release136, c.os.OS, c.os.source)
+	case c.installsContainerd21(kops.MigrationRelease):
+		c.addFinding(c.changeImageAdvice(), text, kops.MigrationRelease, c.os.OS, c.os.source)
 	case c.last.Has(kops.RequiresContainerd21):
-		c.addFinding(c.changeImageAdvice(), text, kops.Release137, c.os.OS, c.os.source).Blocks = ToKops137
+		c.addFinding(c.changeImageAdvice(), text, kops.FirstReleaseWithoutGossip, c.os.OS, c.os.source).Blocks = ToKops137
 	default:
 		return false
 	}
@@ -136,29 +135,28 @@ func (c imageCheck) lacksGlibc() bool {
 	return !c.os.RunsContainerd(2, 1) && !c.containerdField("skipInstall").IsTrue() && !c.containerdField("packages").IsSet()
 }
 
-// installsContainerd21 reports whether a release up to 1.36 gives the group containerd 2.1 or later. That is the default from
-// kOps 1.34 and Kubernetes 1.32 on (v1.34.0:pkg/model/components/containerd.go).
+// installsContainerd21 reports whether a release up to 1.36 gives the group containerd 2.1 or later.
 func (c imageCheck) installsContainerd21(r kops.Release) bool {
 	if major, minor, pinned := majorMinor(c.containerdField("version").Text()); pinned {
 		return major > 2 || major == 2 && minor >= 1
 	}
-	return r.Has(kops.DefaultsToContainerd21) && c.in.kubernetesMinor() >= 32
+	return kops.Versions{Kops: r, Kubernetes: c.in.kubernetesMinor()}.DefaultsToContainerd21()
 }
 
 // containerdField returns a field of the group's spec.containerd, or else of the cluster's.
-func (c imageCheck) containerdField(key string) upgrade.Field {
+func (c imageCheck) containerdField(key string) kops.Field {
 	if f := c.instanceGroupSpec().At("containerd", key); f.IsSet() {
 		return f
 	}
 	return c.in.Manifest.Spec.Cluster.At("containerd", key)
 }
 
-func (c imageCheck) instanceGroupSpec() upgrade.Field {
+func (c imageCheck) instanceGroupSpec() kops.Field {
 	groups := c.in.Manifest.Spec.Groups
-	if i := slices.IndexFunc(groups, func(g upgrade.Group) bool { return g.Name == c.group.Name }); i >= 0 {
+	if i := slices.IndexFunc(groups, func(g kops.InstanceGroup) bool { return g.Name == c.group.Name }); i >= 0 {
 		return groups[i].Spec
 	}
-	return upgrade.Field{}
+	return kops.Field{}
 }
 
 // unverifiedAspect returns what could not be verified about an image that has no finding, and why; empty if nothing. A
@@ -181,24 +179,24 @@ func (c imageCheck) unverifiedAspect() (what, why string) {
 
 // changeImageAdvice returns the commands that move the group to a supported image.
 func (c imageCheck) changeImageAdvice() string {
-	image := upgrade.SupportedImage(c.in.Spec.Cloud, c.isARM())
+	image := kops.SupportedImage(string(c.in.Spec.Cloud), c.isARM())
 	_, applied, known := majorMinor(c.in.Version)
 	if !known { // the upgrade path assumes the kOps that was released for the cluster's Kubernetes
 		applied, known = c.in.Spec.KubernetesMinor()
 	}
-	if known && kops.Release(applied).Has(kops.Gossip) && !upgrade.RecommendedOS().SupportedBy(kops.Release(applied)) {
+	if known && kops.Release(applied).Has(kops.Gossip) && !kops.RecommendedOS().SupportedBy(kops.Release(applied)) {
 		return fmt.Sprintf("change spec.image during the upgrade to kOps 1.36; the upgrade path of muster audit cluster %s shows at which stage", c.in.Spec.Name)
 	}
 	if c.group.Karpenter { // up to 1.35 kOps does not choose its AMI (v1.35.2:docs/operations/karpenter.md:66)
 		return fmt.Sprintf("set spec.amiSelectorTerms of the group's EC2NodeClass and spec.image of %s to an image of %s, and wait until Karpenter has replaced its nodes",
-			c.group.Name, upgrade.RecommendedOS())
+			c.group.Name, kops.RecommendedOS())
 	}
 	if partition := c.in.Spec.AWSPartition(); image == "" || partition != "" && partition != "aws" {
-		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, upgrade.RecommendedOS(), c.describeCurrentKops())
+		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, kops.RecommendedOS(), c.describeCurrentKops())
 	}
 	return fmt.Sprintf("change the instance group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
 		"%[6]s && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
-		upgrade.RecommendedOS(), c.describeCurrentKops(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
+		kops.RecommendedOS(), c.describeCurrentKops(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
 }
 
 func (c imageCheck) describeCurrentKops() string {

@@ -8,7 +8,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -40,7 +39,7 @@ func (s imageScene) input(t *testing.T) Input {
 		in.Inspection.Images = map[string]cloud.Image{"ami-1": *s.ami}
 	}
 	var err error
-	if in.Manifest.Spec, err = upgrade.ParseSpec([]byte("kind: Cluster\nspec: {" + s.spec + "}\n")); err != nil {
+	if in.Manifest.Spec, err = cluster.ParseKopsSpec([]byte("kind: Cluster\nspec: {" + s.spec + "}\n")); err != nil {
 		t.Fatal(err)
 	}
 	return in

@@ -8,7 +8,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 func legacyKarpenterGroup(in *Input) {
@@ -23,7 +22,7 @@ func instanceWithoutGroup(in *Input) {
 func withManifest(t *testing.T, in *Input, clusterSpec, groupSpec string) {
 	t.Helper()
 	var err error
-	in.Manifest.Spec, err = upgrade.ParseSpec([]byte("apiVersion: kops.k8s.io/v1alpha2\nkind: Cluster\nspec: {" + clusterSpec +
+	in.Manifest.Spec, err = cluster.ParseKopsSpec([]byte("apiVersion: kops.k8s.io/v1alpha2\nkind: Cluster\nspec: {" + clusterSpec +
 		"}\n---\napiVersion: kops.k8s.io/v1alpha2\nkind: InstanceGroup\nmetadata: {name: burst}\nspec: {" + groupSpec + "}\n"))
 	if err != nil {
 		t.Fatal(err)

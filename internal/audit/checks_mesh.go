@@ -186,7 +186,7 @@ func checkGossipDependents(in Input, r *Report) {
 			}
 		}
 	}
-	if in.usesGossip() && in.Manifest.Cilium && !in.ciliumMountsHosts() {
+	if in.usesGossip() && in.Manifest.Cilium && !kops.CiliumMountsHosts(in.Version) {
 		r.addFinding("MU324", "Cilium", "its pods copy /etc/hosts when they start, and miss later changes of the API's addresses")
 	}
 	if in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
@@ -196,14 +196,6 @@ func checkGossipDependents(in Input, r *Report) {
 		r.addFinding("MU326", in.Spec.Name, "protokube is mentioned in %s", strings.Join(in.Manifest.ProtokubeRefs, ", "))
 	}
 	checkWorkloads(in, r)
-}
-
-// ciliumMountsHosts reports whether the cluster's kOps mounts /etc/hosts of the node
-// into Cilium's pods. Only 1.35 from 1.35.2 on does; 1.36 does not.
-func (in Input) ciliumMountsHosts() bool {
-	var patch int
-	_, err := fmt.Sscanf(strings.TrimPrefix(in.Version, "v"), "1.35.%d", &patch)
-	return err == nil && patch >= 2
 }
 
 // checkWorkloads reports pods that depend on the hosts file or on protokube.

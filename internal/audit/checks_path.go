@@ -37,7 +37,7 @@ func checkOldVersions(in Input, r *Report) {
 }
 
 // upgradePathTo returns the upgrade path to at least the given versions; nil if the cluster has them.
-func (in Input) upgradePathTo(goal upgrade.Versions) *upgrade.Path {
+func (in Input) upgradePathTo(goal kops.Versions) *upgrade.Path {
 	return upgrade.FindPath(upgrade.Start{Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Systems: in.osByGroup}, goal)
 }
 
@@ -56,8 +56,8 @@ func (in Input) appliedSpec() *cluster.Cluster {
 
 // osByGroup returns the operating system of each instance group that runs nodeup, if it is known. A group without
 // spec.image follows kOps's default, and needs no change.
-func (in Input) osByGroup() map[string]upgrade.OS {
-	systems := map[string]upgrade.OS{}
+func (in Input) osByGroup() map[string]kops.OS {
+	systems := map[string]kops.OS{}
 	for _, g := range in.Spec.Groups {
 		if os := in.osOfGroup(g); os.known && g.Image != "" && g.Role != cluster.RoleBastion {
 			systems[g.Name] = os.OS

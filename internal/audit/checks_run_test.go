@@ -9,7 +9,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 // withRun returns a gossip cluster of which that much was inspected.
@@ -97,7 +96,7 @@ spec:
 		"none in the spec":     {"{}", []int{7, 8, 8}, "warning: a new NLB"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			spec, err := upgrade.ParseSpec([]byte(subnets + tt.api))
+			spec, err := cluster.ParseKopsSpec([]byte(subnets + tt.api))
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -18,28 +18,28 @@ const (
 
 // checkSpecCompatibility reports what kOps 1.36, with which a cluster migrates, and kOps 1.37 do with the spec apart from DNS.
 func checkSpecCompatibility(in Input, r *Report) {
-	var first []upgrade.Problem
+	var first []kops.SpecProblem
 	if in.reachedDNSMode() != cluster.None {
-		first = in.specProblems(kops.Release136)
+		first = in.specProblems(kops.MigrationRelease)
 		in.reportProblems(r, first, in.nextStage(migrationStages))
-		in.describeUpgrade(r, first, kops.Release136)
+		in.describeUpgrade(r, first, kops.MigrationRelease)
 	}
-	later := slices.DeleteFunc(in.specProblems(kops.Release137), func(p upgrade.Problem) bool { return slices.ContainsFunc(first, p.Same) })
+	later := slices.DeleteFunc(in.specProblems(kops.FirstReleaseWithoutGossip), func(p kops.SpecProblem) bool { return slices.ContainsFunc(first, p.Same) })
 	in.reportProblems(r, later, ToKops137)
 }
 
 // specProblems returns the problems that the spec has under a kOps release; nil if there is no manifest.
-func (in Input) specProblems(release kops.Release) []upgrade.Problem {
+func (in Input) specProblems(release kops.Release) []kops.SpecProblem {
 	if !in.Manifest.Spec.Cluster.IsSet() {
 		return nil
 	}
-	return upgrade.Check(in.Manifest.Spec, release)
+	return kops.CheckSpec(in.Manifest.Spec, release)
 }
 
 // reportProblems adds a finding for each spec problem that kOps refuses or that breaks the cluster, blocking a stage.
-func (in Input) reportProblems(r *Report, problems []upgrade.Problem, blocks Stage) {
+func (in Input) reportProblems(r *Report, problems []kops.SpecProblem, blocks Stage) {
 	for _, p := range problems {
-		if id, ok := map[upgrade.Kind]string{upgrade.Refused: specRefused, upgrade.Breaks: specBreaks}[p.Kind]; ok {
+		if id, ok := map[kops.Impact]string{kops.Refused: specRefused, kops.Breaks: specBreaks}[p.Impact]; ok {
 			f := r.addFinding(id, cmp.Or(p.Group, in.Spec.Name), "%s", p)
 			f.Blocks, f.Next = blocks, in.fixOf(p)
 		}
@@ -47,7 +47,7 @@ func (in Input) reportProblems(r *Report, problems []upgrade.Problem, blocks Sta
 }
 
 // fixOf returns what to change, and the commands.
-func (in Input) fixOf(p upgrade.Problem) string {
+func (in Input) fixOf(p kops.SpecProblem) string {
 	if in.usesGossip() && in.upgradePathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
 		return "follow the upgrade path of " + TooOld + " first, and audit again"
 	}
@@ -55,7 +55,7 @@ func (in Input) fixOf(p upgrade.Problem) string {
 }
 
 // describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.
-func (in Input) describeUpgrade(r *Report, problems []upgrade.Problem, release kops.Release) {
+func (in Input) describeUpgrade(r *Report, problems []kops.SpecProblem, release kops.Release) {
 	current, _ := in.release()
 	if current >= release || !in.Manifest.Spec.Cluster.IsSet() {
 		return
@@ -66,9 +66,9 @@ func (in Input) describeUpgrade(r *Report, problems []upgrade.Problem, release k
 			text += "; " + p.Fix
 		}
 		switch {
-		case p.Kind == upgrade.Changes && p.Since > current:
+		case p.Impact == kops.Changes && p.Since > current:
 			r.addExpectation("kOps upgrade", "%s", text)
-		case p.Kind == upgrade.Unknown:
+		case p.Impact == kops.MayBreak:
 			r.addNotChecked("%s", text)
 		}
 	}
@@ -83,7 +83,7 @@ func (in Input) checkSpecReadiness(out *Readiness) {
 	for _, f := range r.Findings {
 		out.addBlocker("%s %s; %s", f.ID, f.Observed, f.Next)
 	}
-	if slices.ContainsFunc(in.specProblems(kops.Release136), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
+	if slices.ContainsFunc(in.specProblems(kops.MigrationRelease), func(p kops.SpecProblem) bool { return p.Impact.Blocks() }) {
 		out.Plan = "" // no plan exists until the spec is fixed
 	}
 	in.describeUpgrade(&r, problems, out.Release)

@@ -9,7 +9,6 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -17,7 +16,7 @@ import (
 func withFields(t *testing.T, fields string) change {
 	t.Helper()
 	manifest := fmt.Appendf(nil, "kind: Cluster\nspec: {cloudProvider: aws, kubernetesVersion: 1.33.5, authorization: {rbac: {}}, %s}\n", fields)
-	spec, err := upgrade.ParseSpec(manifest)
+	spec, err := cluster.ParseKopsSpec(manifest)
 	if err != nil {
 		t.Fatal(err)
 	}

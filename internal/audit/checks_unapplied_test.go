@@ -9,7 +9,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
-	upgrades "github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -39,7 +38,7 @@ func withUnappliedEdits(t *testing.T, name string, edits ...string) Input {
 func appliedKubernetes(version string) change {
 	return func(in *Input) {
 		in.Spec.KubernetesVersion = "1.35.0"
-		in.Manifest.Spec, _ = upgrades.ParseSpec([]byte("kind: Cluster\nspec: {kubernetesVersion: 1.35.0}"))
+		in.Manifest.Spec, _ = cluster.ParseKopsSpec([]byte("kind: Cluster\nspec: {kubernetesVersion: 1.35.0}"))
 		in.Inspection.LastUpdate.Completed, _ = unapplied.ParseCompleted([]byte("apiVersion: kops.k8s.io/v1alpha2\nspec: {kubernetesVersion: " + version + "}"))
 	}
 }

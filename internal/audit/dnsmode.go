@@ -72,7 +72,7 @@ func (in Input) DNSMode() cluster.DNSMode {
 // the version is unknown and 1.36 would choose another mode.
 func (in Input) DNSModeBefore136() cluster.DNSMode {
 	_, from := in.AppliedRelease()
-	if t := in.Spec.DNSMode(kops.Release135); from == "" && in.Version == "" && !in.isNoneUnapplied() && t != in.Spec.DNSMode(kops.Release136) {
+	if t := in.Spec.DNSMode(kops.LastGossipOnlyRelease); from == "" && in.Version == "" && !in.isNoneUnapplied() && t != in.Spec.DNSMode(kops.MigrationRelease) {
 		return t
 	}
 	return ""
@@ -88,7 +88,7 @@ func (in Input) describeAssumedKopsVersion() []string {
 	}
 	text := "kOps " + r.String() + " last updated the cluster"
 	if in.DNSModeBefore136() != "" {
-		text += " (with kOps " + kops.Release136.String() + " the DNS mode would be " + ModeName(in.Spec.DNSMode(kops.Release136)) + ")"
+		text += " (with kOps " + kops.MigrationRelease.String() + " the DNS mode would be " + ModeName(in.Spec.DNSMode(kops.MigrationRelease)) + ")"
 	}
 	return []string{text + "; if not, pass --kops-version"}
 }

@@ -8,14 +8,13 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
 // identifiedOS is the operating system of an image, if it could be identified.
 type identifiedOS struct {
-	upgrade.OS
+	kops.OS
 	known bool
 	// source describes the evidence, or why there is none.
 	source string
@@ -27,7 +26,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 		return in.osOfAMI(g.Image)
 	}
 	if g.Image == "" && in.usesStandardChannel() {
-		if os, ok := upgrade.DefaultOS(in.Spec.Cloud, in.kubernetesMinor()); ok {
+		if os, ok := kops.DefaultOS(string(in.Spec.Cloud), in.kubernetesMinor()); ok {
 			return identifiedOS{os, true, "spec.image is empty, and this is kOps's default for the cluster's Kubernetes version"}
 		}
 	}
@@ -35,7 +34,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 	ami, described := in.Inspection.Images[seen.Template.Image]
 	applied := described && namesAMI(g.Image, ami)
 	running := in.osOfLaunchTemplate(seen)
-	os, named := upgrade.OSOf(g.Image)
+	os, named := kops.OSOf(g.Image)
 	switch {
 	case applied && (running.known || !named):
 		return running
@@ -54,7 +53,7 @@ const (
 	uninformativeImageName = "its name does not identify the operating system"
 )
 
-func isSupportedOS(os upgrade.OS) bool { return os.SupportedBy(kops.Release136) }
+func isSupportedOS(os kops.OS) bool { return os.SupportedBy(kops.MigrationRelease) }
 
 // osOfLaunchTemplate identifies the system that an instance launched now would have.
 func (in Input) osOfLaunchTemplate(g cloud.Group) identifiedOS {
@@ -80,7 +79,7 @@ func (in Input) osOfAMI(id string) identifiedOS {
 	if ami, described := in.Inspection.Images[id]; !os.known && !described {
 		return identifiedOS{source: "the name of " + id + " was not read"}
 	} else if !os.known {
-		os.OS, os.known = upgrade.OSOf(ami.Name, ami.Description)
+		os.OS, os.known = kops.OSOf(ami.Name, ami.Description)
 		os.source = fmt.Sprintf("%s is named %q", id, humanize.Clip(ami.Name, maxImageName))
 	}
 	// The cluster runs this AMI, so an OS that nodeup never supported must be a misidentification.
@@ -98,7 +97,7 @@ func (in Input) osOfNodes(instances []cloud.Instance) identifiedOS {
 			reported = append(reported, text)
 		}
 	}
-	os, known := upgrade.OSOf(reported...)
+	os, known := kops.OSOf(reported...)
 	if !known {
 		return identifiedOS{}
 	}
@@ -128,7 +127,7 @@ func (in Input) kubernetesMinor() int {
 	if _, minor, ok := majorMinor(path.Base(in.Spec.KubernetesVersion)); ok {
 		return minor
 	}
-	return int(kops.Release136)
+	return int(kops.MigrationRelease)
 }
 
 // majorMinor reads the beginning of a version such as v1.34.2.

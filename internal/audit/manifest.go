@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/addons"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -19,7 +19,7 @@ import (
 // discovery.
 type Manifest struct {
 	// Spec has every field, for the checks of the upgrade.
-	Spec upgrade.Spec
+	Spec kops.Spec
 
 	Cilium bool
 	// CiliumEtcd: Cilium has an etcd of its own on the control plane (spec.networking.cilium.etcdManaged).
@@ -51,7 +51,7 @@ func ReadManifest(data []byte) (m Manifest, err error) {
 			return m, fmt.Errorf("read the manifest: %s", summarizeYAMLError(err))
 		}
 	}
-	m.Spec = upgrade.NewSpec(objects)
+	m.Spec = kops.NewSpec(objects)
 	slices.Sort(m.ProtokubeRefs)
 	m.Permissions, err = iam.ReadSpec(data)
 	return m, err

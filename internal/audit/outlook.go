@@ -84,7 +84,7 @@ func (in Input) resolvingMode(t cluster.DNSMode) cluster.DNSMode {
 	if slices.Index(order, in.reachedDNSMode()) >= slices.Index(order, t) {
 		return Unresolved
 	}
-	if in.Spec.UsesNoneDNS() || in.Spec.DNSMode(kops.Release136) == cluster.Gossip {
+	if in.Spec.UsesNoneDNS() || in.Spec.DNSMode(kops.MigrationRelease) == cluster.Gossip {
 		return cluster.None // it will not pass through hybrid
 	}
 	return t

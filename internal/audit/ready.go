@@ -41,7 +41,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	target := in.Spec.DNSMode(release)
 	if !release.Has(kops.Gossip) && target == cluster.Gossip {
 		target = cluster.None // so that only other refusals are added below
-		out.addBlocker("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.DNSMode()), release, kops.Release136)
+		out.addBlocker("the DNS mode is %s, which kOps %s does not support; migrate to None with kOps %s first", ModeName(in.DNSMode()), release, kops.MigrationRelease)
 		out.Plan = cluster.None
 	}
 	leaves := release.Has(kops.Hybrid) && target == cluster.Hybrid && in.DNSMode() == cluster.Gossip
@@ -64,7 +64,7 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 		out.Becomes = "unknown until the blockers are fixed"
 	}
 	if in.isNoneUnapplied() && !release.Has(kops.Gossip) {
-		out.addBlocker("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", kops.Release136)
+		out.addBlocker("the spec has DNS mode None, which was never applied; finish the migration with kOps %s first", kops.MigrationRelease)
 	}
 	if current, known := in.release(); known && current > release {
 		out.addBlocker("kOps %s has already updated the cluster", current)
@@ -113,7 +113,7 @@ func (in Input) versionBlockers(r Report, release kops.Release) (why []string, p
 		return []string{r.Findings[i].Summary(r.Cluster)}, nil // the audit prints the path
 	}
 	oldest := kops.OldestKubernetes(release)
-	if path = in.upgradePathTo(upgrade.Versions{Kubernetes: oldest}); path != nil {
+	if path = in.upgradePathTo(kops.Versions{Kubernetes: oldest}); path != nil {
 		why = []string{fmt.Sprintf("the cluster has %s, and kOps %s needs at least Kubernetes 1.%d; %s", in.describeVersions(), release, oldest, path.Summary())}
 	}
 	return why, path
@@ -179,7 +179,7 @@ func (in Input) checkCloudReadiness(out *Readiness, target cluster.DNSMode) {
 				machines = g.Existing()
 			}
 			if moved && slices.ContainsFunc(machines, func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }) {
-				out.addBlocker("%s still has outdated nodes; replace them with kOps %s first", g.Name, kops.Release136)
+				out.addBlocker("%s still has outdated nodes; replace them with kOps %s first", g.Name, kops.MigrationRelease)
 			}
 		}
 	}

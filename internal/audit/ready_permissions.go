@@ -44,12 +44,12 @@ func (in Input) describeRemovedPermissions(r *Report, release kops.Release) {
 // removedBy137 returns the permissions that kOps 1.36 grants a role for the binaries on a node, and 1.37 does not.
 // Add-ons are left out: the update replaces them together with the role.
 func (in Input) removedBy137(role cluster.Role) []iam.Need {
-	terms := iam.Terms{Role: role, DNSMode: cluster.None, Release: kops.Release137, Spec: in.Manifest.Permissions}
+	terms := iam.Terms{Role: role, DNSMode: cluster.None, Release: kops.FirstReleaseWithoutGossip, Spec: in.Manifest.Permissions}
 	var kept []string
 	for _, n := range iam.Needs(terms) {
 		kept = append(kept, n.Actions...)
 	}
-	terms.Release = kops.Release136
+	terms.Release = kops.MigrationRelease
 	return slices.DeleteFunc(iam.Needs(terms), func(n iam.Need) bool {
 		removed := slices.ContainsFunc(n.Actions, func(action string) bool { return !slices.Contains(kept, action) })
 		return !removed || n.Caller != "nodeup" && n.Caller != "etcd-manager"

@@ -7,7 +7,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -43,7 +42,7 @@ func (in Input) Successor(g cloud.Group) (s Successor) {
 	case err != nil:
 		s.NotChecked = append(s.NotChecked, "operating system: the version of nodeup is unknown")
 	case !os.SupportedBy(nodeup):
-		s.Problems = append(s.Problems, fmt.Sprintf("image: nodeup %s does not run on %s (%s); change spec.image to %s", nodeup, os.OS, os.source, upgrade.RecommendedOS()))
+		s.Problems = append(s.Problems, fmt.Sprintf("image: nodeup %s does not run on %s (%s); change spec.image to %s", nodeup, os.OS, os.source, kops.RecommendedOS()))
 	}
 	return s
 }

@@ -21,7 +21,7 @@ func isUnknownKopsRelease(version string) bool {
 }
 
 func describeUnknownKopsRelease(version string) string {
-	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", kops.Release134, kops.Release137, humanize.Short(version))
+	return fmt.Sprintf("Muster knows what nodes of kOps %s to %s need, but not those of %s", kops.OldestKnownRelease, kops.NewestKnownRelease, humanize.Short(version))
 }
 
 // markUnknownRelease makes the verdict unknown if the rules of a version are not known, because the links were evaluated by those of
@@ -75,7 +75,7 @@ func (in Input) nameRelease(applied kops.Release) string {
 	case err == nil && r.TooOld():
 		return r.String()
 	case err != nil && ok && minor < kops.OldestKubernetes(applied):
-		return "before " + kops.Release136.String()
+		return "before " + kops.MigrationRelease.String()
 	}
 	return applied.String()
 }

@@ -208,23 +208,22 @@ func TestUnknownReleasesFollowTheirNearestNeighbour(t *testing.T) {
 }
 
 func TestTheDeadlineAgreesWithTheRules(t *testing.T) {
-	d := kops.Deadline()
 	for _, r := range kops.Releases() {
-		if got, want := r.Has(kops.Hybrid), r == d.MigrateWith; got != want {
-			t.Errorf("%s knows hybrid: %v, but the migration needs %s", r, got, d.MigrateWith)
+		if got, want := r.Has(kops.Hybrid), r == kops.MigrationRelease; got != want {
+			t.Errorf("%s knows hybrid: %v, but the migration needs %s", r, got, kops.MigrationRelease)
 		}
-		if got, want := !r.Has(kops.Gossip), r >= d.Refused; got != want {
-			t.Errorf("%s refuses gossip: %v, but the first to refuse is %s", r, got, d.Refused)
+		if got, want := !r.Has(kops.Gossip), r >= kops.FirstReleaseWithoutGossip; got != want {
+			t.Errorf("%s refuses gossip: %v, but the first to refuse is %s", r, got, kops.FirstReleaseWithoutGossip)
 		}
 	}
-	if d.Refused != d.MigrateWith+1 {
-		t.Errorf("%s is not the last release before %s", d.MigrateWith, d.Refused)
+	if kops.FirstReleaseWithoutGossip != kops.MigrationRelease+1 {
+		t.Errorf("%s is not the last release before %s", kops.MigrationRelease, kops.FirstReleaseWithoutGossip)
 	}
-	text, err := d.MigrateWith.MarshalText()
+	text, err := kops.MigrationRelease.MarshalText()
 	if string(text) != "1.36" || err != nil {
-		t.Errorf("the bridge marshals as %q, %v; want 1.36", text, err)
+		t.Errorf("the migration's release marshals as %q, %v; want 1.36", text, err)
 	}
-	if d.DeprecatedSince != "1.29" {
-		t.Errorf("the deadline lacks its history: %+v", d)
+	if kops.GossipDeprecatedRelease.String() != "1.29" {
+		t.Errorf("gossip is deprecated since kOps %s, want 1.29", kops.GossipDeprecatedRelease)
 	}
 }

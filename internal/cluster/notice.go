@@ -12,16 +12,15 @@ func (c *Cluster) GossipNotice(r kops.Release) string {
 	if c.UsesNoneDNS() || !IsGossipName(c.Name) {
 		return ""
 	}
-	d := kops.Deadline()
-	common := fmt.Sprintf("%s uses gossip, which is deprecated since kOps %s and not supported by kOps %s; migrate with kOps %s", c.Name, d.DeprecatedSince, d.Refused, d.MigrateWith)
+	common := fmt.Sprintf("%s uses gossip, which is deprecated since kOps %s and not supported by kOps %s; migrate with kOps %s", c.Name, kops.GossipDeprecatedRelease, kops.FirstReleaseWithoutGossip, kops.MigrationRelease)
 	switch {
 	case r == 0:
-		return fmt.Sprintf("%s. Its kOps version is unknown or older than %s: run muster plan for the steps", common, kops.Release134)
+		return fmt.Sprintf("%s. Its kOps version is unknown or older than %s: run muster plan for the steps", common, kops.OldestKnownRelease)
 	case r.Has(kops.WorkersAlwaysGossip):
-		return fmt.Sprintf("%s. It is on kOps %s, and a plain kops update with %s can cut nodes off from the API: run muster plan for the steps", common, r, d.MigrateWith)
+		return fmt.Sprintf("%s. It is on kOps %s, and a plain kops update with %s can cut nodes off from the API: run muster plan for the steps", common, r, kops.MigrationRelease)
 	case r.Has(kops.Hybrid):
 		return fmt.Sprintf("%s. It is on kOps %s: migrate it to None before you use a newer kOps; run muster plan for the steps", common, r)
 	default:
-		return fmt.Sprintf("%s. kOps %s has already updated it: go back to kOps %s, and run muster plan for the steps", common, r, d.MigrateWith)
+		return fmt.Sprintf("%s. kOps %s has already updated it: go back to kOps %s, and run muster plan for the steps", common, r, kops.MigrationRelease)
 	}
 }

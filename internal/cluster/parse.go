@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/disk/plaintext"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // MaxSpecSize is the largest file that [Parse] reads, in bytes. A kOps spec of
@@ -103,6 +104,12 @@ func Objects(data []byte) ([]*yaml.Node, error) {
 		}
 	}
 	return all, nil
+}
+
+// ParseKopsSpec returns every field of the Cluster and InstanceGroup objects in a manifest, without validating them.
+func ParseKopsSpec(manifest []byte) (kops.Spec, error) {
+	objects, err := Objects(manifest)
+	return kops.NewSpec(objects), err
 }
 
 func (r *reader) parse() *Cluster {

@@ -101,11 +101,11 @@ func (c *Cluster) dnsModeRefusals(target DNSMode, r kops.Release) []Refusal {
 	case gossips && !r.Has(kops.Gossip):
 		f.Code = CodeReleaseWithoutGossip
 		f.Why = fmt.Sprintf("kOps %s refuses gossip clusters", r)
-		f.Next = fmt.Sprintf("migrate the cluster to None with kOps %s before you use this release", kops.Release136)
+		f.Next = fmt.Sprintf("migrate the cluster to None with kOps %s before you use this release", kops.MigrationRelease)
 	case target == Hybrid && !r.Has(kops.Hybrid):
 		f.Code = CodeReleaseWithoutHybrid
 		f.Why = fmt.Sprintf("kOps %s does not support hybrid", r)
-		f.Next = fmt.Sprintf("use kOps %s, the only release that does", kops.Release136)
+		f.Next = fmt.Sprintf("use kOps %s, the only release that does", kops.MigrationRelease)
 	case !Supports(c.Cloud, target, r):
 		f.Code = CodeCloudDNSMode
 		f.Why = fmt.Sprintf("kOps does not support the DNS mode %s on %q", target.Display(), string(c.Cloud))

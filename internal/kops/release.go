@@ -23,9 +23,29 @@ const (
 	Release137 Release = 37
 )
 
-// AssumedRelease is assumed when the release that configured a cluster is unknown. Of the releases that run gossip
-// clusters, it has the most nodes gossip, so no verdict is too optimistic.
-const AssumedRelease = Release135
+// The parts that releases have in a migration. Other packages use these names or a [Feature], never a release's number.
+const (
+	// LastGossipOnlyRelease is the last release in which all workers gossip. A migration usually starts from it.
+	LastGossipOnlyRelease = Release135
+	// MigrationRelease is the only release that runs hybrid clusters, and the last that runs gossip.
+	MigrationRelease = Release136
+	// FirstReleaseWithoutGossip refuses gossip and hybrid clusters.
+	FirstReleaseWithoutGossip = Release137
+	// GossipDeprecatedRelease is the first release that calls gossip deprecated.
+	GossipDeprecatedRelease Release = 29
+	// AssumedRelease is assumed when the release that configured a cluster is unknown. Of the releases that run gossip
+	// clusters, it has the most nodes gossip, so no verdict is too optimistic.
+	AssumedRelease = LastGossipOnlyRelease
+)
+
+// The limits of what is known about releases.
+const (
+	OldestKnownRelease = Release134 // the first of [Releases]
+	NewestKnownRelease = Release137 // the last of [Releases]
+
+	OldestReleaseWithKnownIAM    Release = 30
+	OldestReleaseWithUpgradePath Release = 18
+)
 
 // Releases returns the known release lines, oldest first.
 func Releases() []Release {
@@ -39,10 +59,10 @@ func (r Release) String() string { return "1." + strconv.Itoa(int(r)) }
 func (r Release) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
 
 // TooOld reports whether the release is older than all of [Releases].
-func (r Release) TooOld() bool { return r < Release134 }
+func (r Release) TooOld() bool { return r < OldestKnownRelease }
 
 // TooNew reports whether the release is newer than all of [Releases].
-func (r Release) TooNew() bool { return r > Release137 }
+func (r Release) TooNew() bool { return r > NewestKnownRelease }
 
 // Known reports whether the release is one of [Releases].
 func (r Release) Known() bool { return !r.TooOld() && !r.TooNew() }
@@ -58,7 +78,7 @@ func ParseRelease(version string) (Release, error) {
 	if r.TooOld() {
 		next = "muster audit cluster prints the upgrade path of a gossip cluster"
 	}
-	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", humanize.Short(version), Release134, Release137, next)
+	return 0, fmt.Errorf("kOps version %q is outside the releases that muster knows, %s to %s; %s", humanize.Short(version), OldestKnownRelease, NewestKnownRelease, next)
 }
 
 // ParseAnyRelease reads a kOps version such as "1.21", "v1.36.2" or "1.37.0-beta.1".
@@ -80,24 +100,4 @@ func ParseAnyRelease(version string) (Release, error) {
 		return Release136, nil
 	}
 	return r, nil
-}
-
-// GossipDeadline is how long kOps supports gossip.
-type GossipDeadline struct {
-	// DeprecatedSince is the version from which kOps calls gossip deprecated.
-	DeprecatedSince string
-	// MigrateWith is the only release line that runs hybrid clusters, and the last
-	// that runs gossip.
-	MigrateWith Release
-	// Refused is the first release line that refuses gossip clusters.
-	Refused Release
-}
-
-// Deadline returns the kOps releases that deprecate gossip, last support it, and first refuse it.
-func Deadline() GossipDeadline {
-	return GossipDeadline{
-		DeprecatedSince: "1.29",
-		MigrateWith:     Gossip.Last(),
-		Refused:         Gossip.Last() + 1,
-	}
 }

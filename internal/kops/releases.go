@@ -1,8 +1,5 @@
 package kops
 
-// OldestKops is the first release of kOps for which an upgrade path is known.
-const OldestKops Release = 18
-
 // releaseLine is what the latest patch of a release of kOps runs.
 type releaseLine struct {
 	patch int
@@ -12,7 +9,7 @@ type releaseLine struct {
 	cilium int
 }
 
-// releaseLines has every release from [OldestKops] on. kOps has no check against skipping its own releases, only one against
+// releaseLines has every release from [OldestReleaseWithUpgradePath] on. kOps has no check against skipping its own releases, only one against
 // going back, for which there is --allow-kops-downgrade.
 var releaseLines = map[Release]releaseLine{
 	18: {3, 9, 0},

@@ -34,8 +34,20 @@ func TestOnlyPackageKopsSpellsKopsPorts(t *testing.T) {
 	})
 }
 
+func TestOnlyPackageKopsNamesReleasesByNumber(t *testing.T) {
+	number := regexp.MustCompile(`^(kops\.Release(1\d\d|\(\d+\))|"1\.3\d(\.(\d+|%d))?")$`)
+	eachNodeOutsideKops(t, func(path string, n ast.Node) {
+		switch n.(type) {
+		case *ast.SelectorExpr, *ast.CallExpr, *ast.BasicLit:
+			if text := types.ExprString(n.(ast.Expr)); number.MatchString(text) {
+				t.Errorf("%s names the release %s; use a feature or a named release of internal/kops", path, text)
+			}
+		}
+	})
+}
+
 func TestOnlyPackageKopsComparesReleasesWithConstants(t *testing.T) {
-	constant := regexp.MustCompile(`^(int\()?kops\.(Release1\d\d|Deadline\(\)\.\w+)\)?$`)
+	constant := regexp.MustCompile(`^(int\()?kops\.(\w+Release|FirstReleaseWithoutGossip)\)?$`)
 	eachNodeOutsideKops(t, func(path string, n ast.Node) {
 		var operands []ast.Expr
 		switch n := n.(type) {

@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -59,11 +58,11 @@ func TestPrintedCommandsFixTheSpec(t *testing.T) {
 	for _, s := range generate(t) {
 		for _, release := range judged {
 			f := s.filesFor(release)
-			blockers := slices.DeleteFunc(problemsOf(t, f, release), func(p upgrade.Problem) bool { return !p.Kind.Blocks() })
+			blockers := slices.DeleteFunc(problemsOf(t, f, release), func(p kops.SpecProblem) bool { return !p.Impact.Blocks() })
 			if len(s.variants) != 1 || len(blockers) != 1 || blockers[0].Since != release || len(blockers[0].Edit) == 0 {
 				continue
 			}
-			command := blockers[0].Commands(clusterName, upgrade.Spec{})[0]
+			command := blockers[0].Commands(clusterName, kops.Spec{})[0]
 			if tried[command] {
 				continue
 			}
@@ -84,7 +83,7 @@ func (k kopsBinary) checkFix(t *testing.T, f files, release kops.Release, comman
 	if refusal, err := k.preview(t.Context(), release, edited); err != nil || refusal != "" {
 		t.Errorf("after %s: %v%s", command, err, refusal)
 	}
-	if slices.ContainsFunc(problemsOf(t, edited, release), func(p upgrade.Problem) bool { return p.Kind.Blocks() }) {
+	if slices.ContainsFunc(problemsOf(t, edited, release), func(p kops.SpecProblem) bool { return p.Impact.Blocks() }) {
 		t.Errorf("after %s Muster still finds a blocker in\n%s", command, edited.manifest())
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -57,18 +56,18 @@ func refusalsOf(t *testing.T, f files, release kops.Release) (reasons []string) 
 		}
 	}
 	for _, p := range problemsOf(t, f, release) {
-		if p.Kind == upgrade.Refused {
+		if p.Impact == kops.Refused {
 			reasons = append(reasons, p.String())
 		}
 	}
 	return reasons
 }
 
-func problemsOf(t *testing.T, f files, release kops.Release) []upgrade.Problem {
+func problemsOf(t *testing.T, f files, release kops.Release) []kops.SpecProblem {
 	t.Helper()
-	s, err := upgrade.ParseSpec(f.manifest())
+	s, err := cluster.ParseKopsSpec(f.manifest())
 	if err != nil {
 		t.Fatal(err)
 	}
-	return upgrade.Check(s, release)
+	return kops.CheckSpec(s, release)
 }

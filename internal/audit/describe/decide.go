@@ -42,7 +42,7 @@ func determineDNSMode(f Facts) modeDecision {
 	}
 	d.why = strings.Join(reasons, ", ")
 	if before := in.DNSModeBefore136(); before != "" {
-		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, kops.Release135, f.Spec.DNSMode(kops.Release136), kops.Release136)
+		d.why += fmt.Sprintf("; %s with kOps %s, %s with kOps %s", before, kops.LastGossipOnlyRelease, f.Spec.DNSMode(kops.MigrationRelease), kops.MigrationRelease)
 		d.dnsMode = unknown
 	}
 	return d
@@ -64,8 +64,7 @@ func deadlineText(spec *cluster.Cluster) string {
 	if spec.UsesNoneDNS() || !cluster.IsGossipName(spec.Name) {
 		return ""
 	}
-	d := kops.Deadline()
-	return fmt.Sprintf("kOps %s does not support gossip; only kOps %s can migrate the cluster", d.Refused, d.MigrateWith)
+	return fmt.Sprintf("kOps %s does not support gossip; only kOps %s can migrate the cluster", kops.FirstReleaseWithoutGossip, kops.MigrationRelease)
 }
 
 // Permission is the summary of a role's permissions.

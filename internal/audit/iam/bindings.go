@@ -174,7 +174,7 @@ func classifySecret(name string, t Terms) Grant {
 	case isControlPlane(t) && strings.HasPrefix(name, "OS_"), isControlPlane(t) && t.Release.Has(kops.ExportsCloudCredentials):
 		h.Necessity, h.Caller, h.Why = Needed, "cloud-controller-manager, etcd-manager", "looks up volumes, load balancers and servers"
 	case isControlPlane(t):
-		h.Why = fmt.Sprintf("kOps %s no longer exports it to control-plane nodes; add-ons have it as a Secret", kops.Release137)
+		h.Why = fmt.Sprintf("kOps %s no longer exports it to control-plane nodes; add-ons have it as a Secret", kops.ExportsCloudCredentials.Last()+1)
 	case t.DNSMode == cluster.Gossip:
 		h.Necessity, h.Caller, h.Why = Wider, "protokube", "lists servers as gossip seeds, but the token has full access to the project"
 	default:

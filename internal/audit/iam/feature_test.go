@@ -55,7 +55,7 @@ func TestAFeatureKeepsItsPermissions(t *testing.T) {
 			}
 			on, off := specOf(t, text), specOf(t, "{nodeTerminationHandler: {enabled: false}}")
 			for _, role := range tt.roles {
-				for release := OldestRelease; release <= kops.Release137; release++ {
+				for release := kops.OldestReleaseWithKnownIAM; release <= kops.Release137; release++ {
 					terms := Terms{Role: role, DNSMode: cluster.None, Release: release, Cluster: "a.k8s.local", Spec: on}
 					name := fmt.Sprintf("%s, %s, kOps %s", text, role, release)
 					if _, ok := firstMatchingNeed(tt.action, Needs(terms)); !ok && !slices.Contains([]string{"ecr:BatchImportUpstreamImage"}, tt.action) {
@@ -167,7 +167,7 @@ func TestARenderedPolicyIsOneThatAWSTakes(t *testing.T) {
 	everything := Spec{Read: true}.With(Registry, RegistryCache, AmazonVPC, IPv6, WarmPools, WarmServers, Nvidia, Encryption, Termination, Snapshots, Balancers, WAFv2, Shield, ManagedGroups)
 	for _, role := range []cluster.Role{cluster.RoleNode, cluster.RoleControlPlane, cluster.RoleAPIServer} {
 		for _, dnsMode := range []cluster.DNSMode{cluster.Gossip, cluster.None, cluster.Public} {
-			for release := OldestRelease; release <= kops.Release137; release++ {
+			for release := kops.OldestReleaseWithKnownIAM; release <= kops.Release137; release++ {
 				terms := termsOf(role, dnsMode, release)
 				if terms.Spec = everything; terms.Validate() != nil {
 					continue

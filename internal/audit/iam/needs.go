@@ -31,13 +31,10 @@ type Terms struct {
 	Spec Spec
 }
 
-// OldestRelease is the first release of kOps whose permissions are in the table.
-const OldestRelease kops.Release = 30
-
-// ParseRelease reads a kOps version like [kops.ParseRelease], back to [OldestRelease].
+// ParseRelease reads a kOps version like [kops.ParseRelease], back to [kops.OldestReleaseWithKnownIAM].
 func ParseRelease(version string) (kops.Release, error) {
 	var minor kops.Release
-	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "1.%d", &minor); err == nil && OldestRelease <= minor && minor.TooOld() {
+	if _, err := fmt.Sscanf(strings.TrimPrefix(version, "v"), "1.%d", &minor); err == nil && kops.OldestReleaseWithKnownIAM <= minor && minor.TooOld() {
 		return minor, nil
 	}
 	return kops.ParseRelease(version)
@@ -51,9 +48,9 @@ func (t Terms) Validate() error {
 	case !slices.Contains([]cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private}, t.DNSMode):
 		return fmt.Errorf("no permissions are known for DNS mode %q; use %s, %s, %s, %s or %s", t.DNSMode, cluster.Gossip, cluster.Hybrid, cluster.None, cluster.Public, cluster.Private)
 	case t.DNSMode == cluster.Hybrid && !t.Release.Has(kops.Hybrid):
-		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, kops.Release136)
+		return fmt.Errorf("kOps %s has no DNS mode hybrid; only kOps %s has it", t.Release, kops.MigrationRelease)
 	case t.DNSMode == cluster.Gossip && !t.Release.Has(kops.Gossip):
-		return fmt.Errorf("kOps %s does not support gossip; kOps %s is the last release that does", t.Release, kops.Release136)
+		return fmt.Errorf("kOps %s does not support gossip; kOps %s is the last release that does", t.Release, kops.MigrationRelease)
 	}
 	return nil
 }
@@ -128,7 +125,7 @@ func (t Terms) expandRow(r row, names placeholders) Need {
 type row struct {
 	roles    []cluster.Role
 	dnsModes []cluster.DNSMode // empty: all
-	from, to kops.Release      // both inclusive; zero: no bound
+	releases kops.Feature      // zero: all
 	with     []Feature         // one of these features must be on; empty: none is required
 	addOn    bool              // only if add-ons have no roles of their own
 	unused   bool              // kOps grants it, and nothing that it installs calls it
@@ -141,7 +138,7 @@ func (r row) isNeededBy(t Terms) truth {
 		return no
 	case len(r.with) > 0 && t.Spec.hasAny(r.with) != yes:
 		return maybe
-	case r.to != 0 && t.Release > r.to:
+	case r.releases.EndedBefore(t.Release):
 		return no
 	case r.uncertainty(t) != "":
 		return maybe
@@ -164,8 +161,8 @@ func (r row) uncertainty(t Terms) string {
 		return "kOps grants it for " + strings.Join(names, " or ") + ", which the spec does not have; it is unknown what else uses it"
 	case r.addOn && t.Spec.ServiceAccounts:
 		return r.need.Caller + " has its own IAM role according to the spec; its older pods may still use the node's role"
-	case r.from != 0 && t.Release < r.from:
-		return fmt.Sprintf("%s needs it from kOps %s on", r.need.Caller, r.from)
+	case t.Release < r.releases.First():
+		return fmt.Sprintf("%s needs it from kOps %s on", r.need.Caller, r.releases.First())
 	}
 	return ""
 }
@@ -174,8 +171,8 @@ func (r row) unneededReason(t Terms) string {
 	switch {
 	case r.unused:
 		return r.need.Why
-	case r.to != 0 && t.Release > r.to:
-		return fmt.Sprintf("only %s of kOps up to %s needs it", r.need.Caller, r.to)
+	case r.releases.EndedBefore(t.Release):
+		return fmt.Sprintf("only %s of kOps up to %s needs it", r.need.Caller, r.releases.Last())
 	case slices.Contains(r.dnsModes, cluster.Gossip):
 		return "only nodes that use gossip need it: " + r.need.Caller + " " + r.need.Why
 	}

@@ -66,24 +66,24 @@ var bootRows = []row{
 		Why: "finds the bucket's region, and tells a missing object from a forbidden one",
 	}},
 	// upup/pkg/fi/nodeup/command.go:613 of v1.35.2: a refusal ends nodeup, at each boot. 1.36 does not ask.
-	{roles: allNodes, to: kops.Release135, need: Need{
+	{roles: allNodes, releases: kops.OldNodeup, need: Need{
 		Name: "SeedRandomness", Boot: true, Caller: "nodeup", Actions: []string{"kms:GenerateRandom"}, Resources: everything,
 		Why: "seeds the random number generator; without it nodeup of kOps up to 1.35 stops and the node does not join",
 	}},
 	// util/pkg/vfs/s3context.go:292 of v1.35.2.
 	// kOps 1.36 makes no gossip clusters: those that it has come from 1.35 with their workers, which run nodeup at each boot.
-	{roles: workers, dnsModes: gossip, from: kops.Release136, need: Need{
+	{roles: workers, dnsModes: gossip, releases: kops.After(kops.OldNodeup), need: Need{
 		Name: "BootOlderWorkers", Older: true, Caller: "nodeup of kOps 1.35", Actions: []string{"ec2:DescribeRegions", "kms:GenerateRandom"}, Resources: everything,
 		Why: "seeds the random number generator and looks for the state store; without it a worker of kOps 1.35 does not boot",
 	}},
-	{roles: workers, dnsModes: gossip, to: kops.Release135, need: regionsNeed},
-	{roles: apiServers, to: kops.Release135, need: regionsNeed},
-	{roles: allNodes, to: kops.Release136, need: Need{
+	{roles: workers, dnsModes: gossip, releases: kops.OldNodeup, need: regionsNeed},
+	{roles: apiServers, releases: kops.OldNodeup, need: regionsNeed},
+	{roles: allNodes, releases: kops.NodeupPermissionsOf136, need: Need{
 		Name: "MachineType", Boot: true, Caller: "nodeup", Actions: []string{"ec2:DescribeInstanceTypes"}, Resources: everything,
 		Why: "looks up the limits of its instance type before it starts the kubelet; kOps 1.37 needs this only for some features",
 	}},
 	// nodeup/pkg/model/kubelet.go:711 and upup/pkg/fi/nodeup/command.go; line 863 of 1.37's iam_builder.go.
-	{roles: allNodes, from: kops.Release137, with: []Feature{AmazonVPC, CiliumENI, Nvidia}, need: Need{
+	{roles: allNodes, releases: kops.After(kops.NodeupPermissionsOf136), with: []Feature{AmazonVPC, CiliumENI, Nvidia}, need: Need{
 		Name: "MachineType", Boot: true, Caller: "nodeup", Actions: []string{"ec2:DescribeInstanceTypes"}, Resources: everything,
 		Why: "looks up the pod limit and the GPU of its instance type",
 	}},
@@ -111,7 +111,7 @@ var bootRows = []row{
 		Why: "verifies that a joining worker belongs to the cluster, and finds etcd's volumes and gossip seeds",
 	}},
 	// etcd-manager v3.0.20260707: vendor/k8s.io/kops/util/pkg/vfs/s3context.go:318 is its only call.
-	{roles: control, to: kops.Release136, need: Need{
+	{roles: control, releases: kops.NodeupPermissionsOf136, need: Need{
 		Name: "KnowRegion", Caller: "etcd-manager", Actions: []string{"ec2:DescribeRegions"}, Resources: everything,
 		Why: "looks for the backup bucket in each region if the bucket belongs to another account",
 	}},
@@ -158,33 +158,33 @@ var dataKeys = []string{"kms:Decrypt", "kms:Encrypt", "kms:GenerateDataKey*", "k
 
 // keyRows are the keys of encrypted volumes and buckets (lines 1240-1299; kmsAWSResourceGrant of 1.37's).
 var keyRows = []row{
-	{roles: withAPI, to: kops.Release135, need: Need{
+	{roles: withAPI, releases: kops.UnconditionalKMSUse, need: Need{
 		Name: "UseKeys", Caller: "etcd-manager, EBS CSI driver, kube-apiserver", Actions: dataKeys, Resources: everything,
 		Why: "uses encrypted volumes and buckets, and Secrets that a KMS plugin encrypts; without it etcd does not start on encrypted volumes",
 	}},
-	{roles: withAPI, from: kops.Release136, need: Need{
+	{roles: withAPI, releases: kops.After(kops.UnconditionalKMSUse), need: Need{
 		Name: "UseKeysThroughServices", Caller: "etcd-manager, EBS CSI driver", Actions: dataKeys, Resources: everything,
 		Conditions: throughServices,
 		Why:        "uses encrypted volumes and buckets through EC2 and S3; without it etcd does not start on encrypted volumes",
 	}},
-	{roles: withAPI, from: kops.Release136, with: []Feature{Encryption}, need: Need{
+	{roles: withAPI, releases: kops.After(kops.UnconditionalKMSUse), with: []Feature{Encryption}, need: Need{
 		Name: "UseKeysDirectly", Boot: true, Caller: "kube-apiserver's KMS plugin", Actions: dataKeys, Resources: everything,
 		Why: "encrypts and decrypts Secrets; without it the API server cannot read them",
 	}},
-	{roles: withAPI, to: kops.Release136, need: Need{
+	{roles: withAPI, releases: kops.UnconditionalKMSGrants, need: Need{
 		Name: "LendKeys", Caller: "etcd-manager, EBS CSI driver", Actions: []string{"kms:CreateGrant", "kms:DescribeKey"}, Resources: everything,
 		Why: "lets EC2 use the keys of encrypted volumes",
 	}},
-	{roles: withAPI, from: kops.Release137, need: Need{
+	{roles: withAPI, releases: kops.After(kops.UnconditionalKMSGrants), need: Need{
 		Name: "LendKeys", Caller: "etcd-manager, EBS CSI driver", Actions: []string{"kms:CreateGrant"}, Resources: everything,
 		Conditions: []policy.Condition{{Operator: "Bool", Key: "kms:GrantIsForAWSResource", Values: []string{"true"}}},
 		Why:        "lets EC2 use the keys of encrypted volumes",
 	}},
-	{roles: withAPI, from: kops.Release137, need: Need{
+	{roles: withAPI, releases: kops.After(kops.UnconditionalKMSGrants), need: Need{
 		Name: "KnowKeys", Caller: "etcd-manager, EBS CSI driver", Actions: []string{"kms:DescribeKey"}, Resources: everything,
 		Conditions: throughServices, Why: "lets EC2 look up the keys of encrypted volumes",
 	}},
-	{roles: withAPI, from: kops.Release137, with: []Feature{Encryption}, need: Need{
+	{roles: withAPI, releases: kops.After(kops.UnconditionalKMSGrants), with: []Feature{Encryption}, need: Need{
 		Name: "KnowKeysDirectly", Caller: "kube-apiserver's KMS plugin", Actions: []string{"kms:DescribeKey"}, Resources: everything,
 		Why: "looks up the key that Secrets are encrypted with",
 	}},

@@ -45,15 +45,15 @@ var addOnRows = slices.Concat(ccmRows, diskRows, []row{
 		Name: "LetTerminate", Caller: "node termination handler", Resources: everything, Conditions: hasClusterTag, Actions: []string{"autoscaling:CompleteLifecycleAction"},
 		Why: "completes the lifecycle hook of a drained node; without it each termination waits for a timeout",
 	}},
-	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
+	{roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
-	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
-	{roles: control, addOn: true, from: kops.Release137, dnsModes: hosted, need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
+	{roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
+	{roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted, need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
 	// Up to 1.36 the role keeps them beside roles of the add-ons' own (lines 431-432).
-	{roles: control, to: kops.Release136, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
+	{roles: control, releases: kops.ControlPlaneEditsHostedZone, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
-	{roles: control, to: kops.Release136, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
-	{roles: control, to: kops.Release136, dnsModes: hosted, need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
+	{roles: control, releases: kops.ControlPlaneEditsHostedZone, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
+	{roles: control, releases: kops.ControlPlaneEditsHostedZone, dnsModes: hosted, need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
 })
 
 func hostedZonePermission(resource, name string, actions ...string) Need {
@@ -75,7 +75,7 @@ var ccmRows = []row{
 		},
 		Why: "looks up nodes, and manages the load balancers of Services",
 	}},
-	{roles: control, addOn: true, from: kops.Release134, need: Need{
+	{roles: control, addOn: true, releases: kops.CloudControllerReadsTopology, need: Need{
 		Name: "KnowMoreOfNetwork", Caller: "cloud-controller-manager", Resources: everything,
 		Actions: []string{"ec2:DescribeInstanceTopology", "elasticloadbalancing:DescribeTargetGroupAttributes"},
 		Why:     "also needs these from kOps 1.34 on",
@@ -94,7 +94,7 @@ var ccmRows = []row{
 		},
 		Why: "changes load balancers and security groups that have the cluster's tag",
 	}},
-	{roles: control, addOn: true, from: kops.Release134, need: Need{
+	{roles: control, addOn: true, releases: kops.CloudControllerReadsTopology, need: Need{
 		Name: "ChangeOwnTargets", Caller: "cloud-controller-manager", Resources: everything, Conditions: hasClusterTag, Actions: []string{"elasticloadbalancing:ModifyTargetGroupAttributes"},
 		Why: "changes target groups that have the cluster's tag",
 	}},
@@ -127,11 +127,11 @@ var diskRows = []row{
 		Actions: []string{"ec2:DescribeInstances", "ec2:DescribeTags", "ec2:DescribeVolumes", "ec2:DescribeVolumesModifications"},
 		Why:     "looks up volumes and their attachments",
 	}},
-	{roles: control, addOn: true, to: kops.Release135, need: Need{
+	{roles: control, addOn: true, releases: kops.EBSDriverWithoutCloning, need: Need{
 		Name: "KnowAccount", Caller: "EBS CSI driver", Resources: everything, Actions: []string{"ec2:DescribeAccountAttributes"},
 		Why: "kOps up to 1.35 grants it for its driver",
 	}},
-	{roles: control, addOn: true, from: kops.Release136, need: Need{
+	{roles: control, addOn: true, releases: kops.After(kops.EBSDriverWithoutCloning), need: Need{
 		Name: "KnowVolumeStatus", Caller: "EBS CSI driver", Resources: everything,
 		Actions: []string{"ec2:DescribeAvailabilityZones", "ec2:DescribeInstanceTypes", "ec2:DescribeVolumeStatus"},
 		Why:     "needs it from kOps 1.36 on",
@@ -145,19 +145,19 @@ var diskRows = []row{
 		Name: "MakeOwnVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: requestsClusterTag, Actions: []string{"ec2:CreateVolume"},
 		Why: "creates volumes with the cluster's tag",
 	}},
-	{roles: control, addOn: true, to: kops.Release135, need: Need{
+	{roles: control, addOn: true, releases: kops.EBSDriverWithoutCloning, need: Need{
 		Name: "MakeOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: requestsClusterTag, Actions: []string{"ec2:CreateSnapshot"},
 		Why: "creates snapshots with the cluster's tag, up to kOps 1.35",
 	}},
-	{roles: control, addOn: true, from: kops.Release136, need: Need{
+	{roles: control, addOn: true, releases: kops.After(kops.EBSDriverWithoutCloning), need: Need{
 		Name: "CopyVolumes", Caller: "EBS CSI driver", Resources: everything, Conditions: requestsClusterTag, Actions: []string{"ec2:CopyVolumes"},
 		Why: "clones volumes, from kOps 1.36 on",
 	}},
-	{roles: control, addOn: true, to: kops.Release135, need: Need{
+	{roles: control, addOn: true, releases: kops.EBSDriverWithoutCloning, need: Need{
 		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: taggedOnCreate("CreateSnapshot", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
 		Why: "adds the cluster's tag to new volumes and snapshots",
 	}},
-	{roles: control, addOn: true, from: kops.Release136, need: Need{
+	{roles: control, addOn: true, releases: kops.After(kops.EBSDriverWithoutCloning), need: Need{
 		Name: "TagVolumesAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: taggedOnCreate("CopyVolumes", "CreateVolume"), Actions: []string{"ec2:CreateTags"},
 		Why: "adds the cluster's tag to new volumes",
 	}},
@@ -173,15 +173,15 @@ var diskRows = []row{
 		Name: "DeleteOwnSnapshots", Caller: "EBS CSI driver", Resources: everything, Conditions: hasClusterTag, Actions: []string{"ec2:DeleteSnapshot"},
 		Why: "deletes snapshots that have the cluster's tag",
 	}},
-	{roles: control, addOn: true, with: []Feature{Snapshots}, from: kops.Release134, need: Need{
+	{roles: control, addOn: true, with: []Feature{Snapshots}, releases: kops.EBSDriverRestoresByTag, need: Need{
 		Name: "RestoreOwnSnapshots", Caller: "EBS CSI driver", Resources: []string{"arn:{partition}:ec2:*:*:snapshot/*"}, Conditions: hasClusterTag, Actions: []string{"ec2:CreateVolume"},
 		Why: "creates volumes from snapshots that have the cluster's tag",
 	}},
-	{roles: control, addOn: true, with: []Feature{Snapshots}, from: kops.Release136, need: Need{
+	{roles: control, addOn: true, with: []Feature{Snapshots}, releases: kops.After(kops.EBSDriverWithoutCloning), need: Need{
 		Name: "RestoreFast", Caller: "EBS CSI driver", Resources: everything, Conditions: hasClusterTag, Actions: []string{"ec2:EnableFastSnapshotRestores"},
 		Why: "enables fast snapshot restore",
 	}},
-	{roles: control, addOn: true, with: []Feature{Snapshots}, from: kops.Release136, need: Need{
+	{roles: control, addOn: true, with: []Feature{Snapshots}, releases: kops.After(kops.EBSDriverWithoutCloning), need: Need{
 		Name: "TagSnapshotsAtBirth", Caller: "EBS CSI driver", Resources: disks, Conditions: taggedOnCreate("CreateSnapshot"), Actions: []string{"ec2:CreateTags"},
 		Why: "adds the cluster's tag to new snapshots",
 	}},

@@ -16,7 +16,7 @@ var balancerRows = []row{
 		"elasticloadbalancing:DescribeTargetGroupAttributes", "elasticloadbalancing:DescribeTargetGroups", "elasticloadbalancing:DescribeTargetHealth"),
 	loadBalancerControllerPermission(Balancers, "KnowMoreOfBalancers", nil,
 		"ec2:GetSecurityGroupsForVpc", "elasticloadbalancing:DescribeCapacityReservation", "elasticloadbalancing:DescribeListenerAttributes",
-		"elasticloadbalancing:DescribeTrustStores").neededSince(kops.Release134),
+		"elasticloadbalancing:DescribeTrustStores").neededIn(kops.IngressCapacityReservations),
 	loadBalancerControllerPermission(Balancers, "ChangeIngresses", hasClusterTag,
 		"ec2:AuthorizeSecurityGroupIngress", "ec2:DeleteSecurityGroup", "ec2:RevokeSecurityGroupIngress",
 		"elasticloadbalancing:AddListenerCertificates", "elasticloadbalancing:AddTags", "elasticloadbalancing:DeleteListener",
@@ -26,10 +26,10 @@ var balancerRows = []row{
 		"elasticloadbalancing:RegisterTargets", "elasticloadbalancing:RemoveListenerCertificates", "elasticloadbalancing:RemoveTags",
 		"elasticloadbalancing:SetIpAddressType", "elasticloadbalancing:SetSecurityGroups", "elasticloadbalancing:SetSubnets"),
 	loadBalancerControllerPermission(Balancers, "ChangeMoreOfIngresses", hasClusterTag,
-		"elasticloadbalancing:ModifyCapacityReservation", "elasticloadbalancing:ModifyListenerAttributes").neededSince(kops.Release134),
+		"elasticloadbalancing:ModifyCapacityReservation", "elasticloadbalancing:ModifyListenerAttributes").neededIn(kops.IngressCapacityReservations),
 	// Only with the cluster's tag in 1.34.
-	loadBalancerControllerPermission(Balancers, "OrderRules", hasClusterTag, "elasticloadbalancing:SetRulePriorities").neededOnlyIn(kops.Release134),
-	loadBalancerControllerPermission(Balancers, "OrderRules", nil, "elasticloadbalancing:SetRulePriorities").neededSince(kops.Release135),
+	loadBalancerControllerPermission(Balancers, "OrderRules", hasClusterTag, "elasticloadbalancing:SetRulePriorities").neededIn(kops.IngressRulePrioritiesByTag),
+	loadBalancerControllerPermission(Balancers, "OrderRules", nil, "elasticloadbalancing:SetRulePriorities").neededIn(kops.After(kops.IngressRulePrioritiesByTag)),
 	loadBalancerControllerPermission(Balancers, "MakeIngresses", requestsClusterTag,
 		"ec2:CreateSecurityGroup", "elasticloadbalancing:CreateListener", "elasticloadbalancing:CreateLoadBalancer", "elasticloadbalancing:CreateRule",
 		"elasticloadbalancing:CreateTargetGroup"),
@@ -49,12 +49,7 @@ func loadBalancerControllerPermission(f Feature, name string, conditions []polic
 	}}
 }
 
-func (r row) neededSince(first kops.Release) row {
-	r.from = first
-	return r
-}
-
-func (r row) neededOnlyIn(release kops.Release) row {
-	r.from, r.to = release, release
+func (r row) neededIn(releases kops.Feature) row {
+	r.releases = releases
 	return r
 }

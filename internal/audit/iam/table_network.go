@@ -16,11 +16,11 @@ var networkRows = []row{
 		},
 		Why: "assigns IP addresses to pods from the node's network interfaces; without it new pods get no address",
 	}},
-	{roles: allNodes, with: []Feature{AmazonVPC}, from: kops.Release135, need: Need{
+	{roles: allNodes, with: []Feature{AmazonVPC}, releases: kops.AmazonVPCReadsSubnets, need: Need{
 		Name: "AmazonVPCSubnets", Caller: "Amazon VPC CNI", Resources: everything, Actions: []string{"ec2:DescribeSubnets"},
 		Why: "picks the subnet of new network interfaces",
 	}},
-	{roles: allNodes, with: []Feature{AmazonVPC}, from: kops.Release137, need: Need{
+	{roles: allNodes, with: []Feature{AmazonVPC}, releases: kops.AmazonVPCReadsSecurityGroups, need: Need{
 		Name: "AmazonVPCSecurityGroups", Caller: "Amazon VPC CNI", Resources: everything, Actions: []string{"ec2:DescribeSecurityGroups"},
 		Why: "picks the security groups of new network interfaces",
 	}},
@@ -37,27 +37,27 @@ var networkRows = []row{
 		},
 		Why: "attaches the network interfaces from which pods get their IP addresses; without it new pods get no address",
 	}},
-	{roles: withAPI, with: []Feature{CiliumENI}, to: kops.Release(33), need: Need{
+	{roles: withAPI, with: []Feature{CiliumENI}, releases: kops.CiliumReadsPeerings, need: Need{
 		Name: "CiliumPeerings", Caller: "Cilium operator", Resources: everything, Actions: []string{"ec2:DescribeVpcPeeringConnections", "ec2:DetachNetworkInterface"},
 		Why: "also needs these up to kOps 1.33",
 	}},
-	{roles: withAPI, with: []Feature{CiliumENI}, from: kops.Release134, need: Need{
+	{roles: withAPI, with: []Feature{CiliumENI}, releases: kops.After(kops.CiliumReadsPeerings), need: Need{
 		Name: "CiliumRoutes", Caller: "Cilium operator", Resources: everything, Actions: []string{"ec2:DescribeInstances", "ec2:DescribeRouteTables", "ec2:DescribeTags"},
 		Why: "also needs these from kOps 1.34 on",
 	}},
 	{roles: allNodes, with: []Feature{Calico}, need: Need{
 		Name: "CalicoForwarding", Caller: "Calico", Resources: everything, Actions: []string{"ec2:DescribeInstances", "ec2:ModifyNetworkInterfaceAttribute"}, Why: whySourceDestCheck,
 	}},
-	{roles: workers, with: []Feature{KubeRouter}, to: kops.Release136, need: Need{
+	{roles: workers, with: []Feature{KubeRouter}, releases: kops.UnconditionalSourceDestCheck, need: Need{
 		Name: "KubeRouterForwarding", Caller: "kube-router", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Why: whySourceDestCheck,
 	}},
-	{roles: workers, with: []Feature{KubeRouter}, from: kops.Release137, need: Need{
+	{roles: workers, with: []Feature{KubeRouter}, releases: kops.After(kops.UnconditionalSourceDestCheck), need: Need{
 		Name: "KubeRouterForwarding", Caller: "kube-router", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Conditions: hasClusterTag, Why: whySourceDestCheck,
 	}},
-	{roles: allNodes, with: []Feature{Kindnet}, to: kops.Release136, need: Need{
+	{roles: allNodes, with: []Feature{Kindnet}, releases: kops.UnconditionalSourceDestCheck, need: Need{
 		Name: "KindnetForwarding", Caller: "kindnet", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Why: whySourceDestCheck,
 	}},
-	{roles: allNodes, with: []Feature{Kindnet}, from: kops.Release137, need: Need{
+	{roles: allNodes, with: []Feature{Kindnet}, releases: kops.After(kops.UnconditionalSourceDestCheck), need: Need{
 		Name: "KindnetForwarding", Caller: "kindnet", Resources: everything, Actions: []string{"ec2:ModifyInstanceAttribute"}, Conditions: hasClusterTag, Why: whySourceDestCheck,
 	}},
 	{roles: control, addOn: true, with: []Feature{Kubenet}, need: Need{

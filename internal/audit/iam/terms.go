@@ -42,7 +42,7 @@ func (f Facts) Terms(role cloud.Role) Terms {
 	}
 	switch {
 	case t.DNSMode == cluster.Gossip: // 1.37 has none
-		t.Release = min(t.Release, kops.Gossip.Last())
+		t.Release = min(t.Release, kops.MigrationRelease)
 	case t.DNSMode == cluster.Hybrid && !t.Release.Has(kops.Hybrid): // no worker gossips
 		t.DNSMode = cluster.None
 	}

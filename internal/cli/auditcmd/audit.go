@@ -164,13 +164,13 @@ func (o auditOptions) validate(ctx context.Context, s console.Streams) (accepted
 	}
 	switch o.readyFor {
 	case "":
-	case "1.36", "1.37":
+	case kops.MigrationRelease.String(), kops.FirstReleaseWithoutGossip.String():
 		ready, _ = kops.ParseRelease(o.readyFor)
 		if o.output != "" && o.output != "table" && o.output != "json" {
 			return nil, 0, console.Usagef("--ready-for with -o %q; want table or json", o.output)
 		}
 	default:
-		return nil, 0, console.Usagef("--ready-for %q; want 1.36 or 1.37", o.readyFor)
+		return nil, 0, console.Usagef("--ready-for %q; want %s or %s", o.readyFor, kops.MigrationRelease, kops.FirstReleaseWithoutGossip)
 	}
 	if o.version != "" {
 		if _, err := kops.ParseAnyRelease(o.version); err != nil {

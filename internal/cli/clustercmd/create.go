@@ -85,7 +85,7 @@ func (o createOptions) config(base string) (manifest.Config, error) {
 	switch dns := strings.ToLower(o.dns); {
 	case dns == "none" || dns == "":
 	case dns == "gossip" || (dns == "public" || dns == "private") && cluster.IsGossipName(o.Flags.Name):
-		return c, console.Refusef("--dns %s would make %q a gossip cluster, which kOps %s does not support; omit --dns: in DNS mode None a cluster can have any name, including one in .k8s.local", o.dns, o.Flags.Name, kops.Deadline().Refused)
+		return c, console.Refusef("--dns %s would make %q a gossip cluster, which kOps %s does not support; omit --dns: in DNS mode None a cluster can have any name, including one in .k8s.local", o.dns, o.Flags.Name, kops.FirstReleaseWithoutGossip)
 	case dns == "public" || dns == "private":
 		return c, console.Usagef("--dns %s: muster creates clusters only in DNS mode None; omit --dns, or use kops create cluster", o.dns)
 	default:
@@ -157,7 +157,7 @@ func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
 	if err != nil {
 		return err
 	}
-	for _, f := range parsed.Refusals(cluster.None, kops.Release136) {
+	for _, f := range parsed.Refusals(cluster.None, kops.MigrationRelease) {
 		fmt.Fprintf(s.Err, "note: %s\n", f)
 	}
 	if !o.yes {

@@ -95,7 +95,7 @@ func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, out
 	}
 	header := []string{"NAME", "CLOUD", "ZONES", "KOPS", "DNS MODE"}
 	if output == "wide" {
-		header = append(header, "KUBERNETES", "LOAD BALANCER", "CONTROL PLANE", "NODES", "READY FOR "+kops.Deadline().Refused.String(), "REPLACES", "TIME", "BLOCKER")
+		header = append(header, "KUBERNETES", "LOAD BALANCER", "CONTROL PLANE", "NODES", "READY FOR "+kops.FirstReleaseWithoutGossip.String(), "REPLACES", "TIME", "BLOCKER")
 		outlooks, err := readinessByCluster(ctx, st, f.Name)
 		if err != nil {
 			return err
@@ -190,7 +190,7 @@ func dnsModeOf(c *store.Cluster, parsed *cluster.Cluster) string {
 	if r, ok, err := c.Release(); ok && err == nil {
 		return string(parsed.DNSMode(r))
 	}
-	was, is := parsed.DNSMode(kops.Release135), parsed.DNSMode(kops.Release136)
+	was, is := parsed.DNSMode(kops.LastGossipOnlyRelease), parsed.DNSMode(kops.MigrationRelease)
 	if was == is {
 		return string(is)
 	}

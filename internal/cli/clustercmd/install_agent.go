@@ -60,7 +60,7 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 	if err != nil {
 		return err
 	}
-	if err := checkWorkersGetAddresses(c, cmp.Or(r, kops.Release136)); err != nil {
+	if err := checkWorkersGetAddresses(c, cmp.Or(r, kops.MigrationRelease)); err != nil {
 		return err
 	}
 	for _, g := range c.Groups {

@@ -130,7 +130,7 @@ func specFindings(c *store.Cluster, parsed *cluster.Cluster) (all []finding) {
 		})
 	}
 	if !ok {
-		r = kops.Release136
+		r = kops.MigrationRelease
 	}
 	for _, f := range parsed.Refusals(parsed.DNSMode(r), r) {
 		all = append(all, finding{Code: string(f.Code), Refused: !f.KopsAccepts, Where: f.Path, Why: f.Why, Next: f.Next})
@@ -200,7 +200,7 @@ func completedFindings(st store.Store, c *store.Cluster, parsed *cluster.Cluster
 	}
 	r, ok, _ := c.Release()
 	if !ok {
-		r = kops.Release136
+		r = kops.MigrationRelease
 	}
 	if is, was := parsed.DNSMode(r), built.DNSMode(r); is != was {
 		return []finding{{

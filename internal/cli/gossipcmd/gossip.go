@@ -48,7 +48,7 @@ func NewGossip(s console.Streams) *cobra.Command {
 member of either mesh, so no node depends on it. A migration does not require
 you to run these commands.
 
-Gossip is deprecated: kOps ` + kops.Deadline().Refused.String() + ` does not support it.
+Gossip is deprecated: kOps ` + kops.FirstReleaseWithoutGossip.String() + ` does not support it.
 
 ` + console.ExitCodes,
 	}
@@ -235,8 +235,7 @@ func printUnreachablePeers(s console.Streams, failed []gossip.Failure) {
 // printDeprecation says on standard error that gossip ends, and what to type next.
 func printDeprecation(s console.Streams, o gossipFlags) {
 	file := cmp.Or(o.file, "cluster.yaml")
-	d := kops.Deadline()
-	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", d.Refused, d.MigrateWith, console.Quote(file))
+	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", kops.FirstReleaseWithoutGossip, kops.MigrationRelease, console.Quote(file))
 }
 
 // unsafeToRefusal wraps a [gossip.UnsafeError] in a [console.Refusal], for its exit code. Other errors pass through.

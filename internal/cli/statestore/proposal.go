@@ -39,7 +39,7 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 	}
 	r, ok, unknown := p.Now.Release()
 	if !ok {
-		r = kops.Release136
+		r = kops.MigrationRelease
 	}
 	if unknown == nil { // a kOps that muster does not know may have fields that it does not know
 		if err := p.refuseUnknown(now); err != nil {
@@ -57,9 +57,9 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 			// A group may be without its list for a while: muster install and uninstall go one by one.
 			return slices.Contains(before, f) || f.Code == cluster.CodeNoLoadBalancer && was.UsesNoneDNS() && was.WorkersHaveBoothook()
 		}
-		gossiped = was.UsesLegacyGossip(kops.Release136)
+		gossiped = was.UsesLegacyGossip(kops.MigrationRelease)
 	}
-	if now.UsesLegacyGossip(kops.Release136) && !gossiped {
+	if now.UsesLegacyGossip(kops.MigrationRelease) && !gossiped {
 		return nil, errWouldUseGossip(now.Name)
 	}
 	for _, f := range now.Refusals(now.DNSMode(r), r) {
@@ -88,7 +88,7 @@ func (p Proposal) refuseUnknown(now *cluster.Cluster) error {
 }
 
 func errWouldUseGossip(name string) error {
-	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, kops.Deadline().Refused)
+	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, kops.FirstReleaseWithoutGossip)
 }
 
 func (p Proposal) writeDiff(w io.Writer) error {

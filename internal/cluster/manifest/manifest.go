@@ -113,7 +113,7 @@ func (c Config) validate() error {
 	add := func(format string, args ...any) { errs = append(errs, fmt.Errorf(format, args...)) }
 	if c.Cloud == "" {
 		add("no cloud; give one, such as aws")
-	} else if !cluster.Supports(c.Cloud, cluster.None, kops.Release136) {
+	} else if !cluster.Supports(c.Cloud, cluster.None, kops.MigrationRelease) {
 		add("cloud %q is not one that kOps knows", c.Cloud)
 	}
 	if c.KubernetesVersion == "" {

@@ -7,7 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Completed is a cluster-completed.spec: the cluster's spec as the last update applied it, with all defaults.
@@ -16,7 +16,7 @@ type Completed struct {
 	KubernetesVersion string
 
 	apiVersion string
-	spec       upgrade.Field
+	spec       kops.Field
 }
 
 // errNoSpec quotes nothing, since the file may hold secrets.
@@ -45,7 +45,7 @@ func (c *Completed) LoadBalancer() (cluster.LoadBalancerType, cluster.LoadBalanc
 
 // Compare returns the unapplied edits of a cluster's spec. If the completed spec has another API version, whose fields have other
 // names, it compares only the Kubernetes version, and returns an error as well.
-func (c *Completed) Compare(spec upgrade.Field) ([]Change, error) {
+func (c *Completed) Compare(spec kops.Field) ([]Change, error) {
 	var found comparison
 	if c.apiVersion != "kops.k8s.io/v1alpha2" && c.apiVersion != "kops/v1alpha2" {
 		found.compare("spec.kubernetesVersion", spec.At("kubernetesVersion"), c.spec.At("kubernetesVersion"))
@@ -56,10 +56,10 @@ func (c *Completed) Compare(spec upgrade.Field) ([]Change, error) {
 }
 
 // parseObject returns the root of a YAML document; it is unset if the data is not YAML.
-func parseObject(data []byte) upgrade.Field {
+func parseObject(data []byte) kops.Field {
 	var document yaml.Node
 	if yaml.Unmarshal(data, &document) != nil || len(document.Content) == 0 {
-		return upgrade.Field{}
+		return kops.Field{}
 	}
-	return upgrade.NewField(document.Content[0])
+	return kops.NewField(document.Content[0])
 }

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // comparison collects the changes of one object.
@@ -28,7 +28,7 @@ func (c *comparison) recordChange(field string, kind Kind, from, to string) {
 
 // compare adds the values of want that applied does not have. kOps lets every value of the spec override its defaults
 // (v1.36.2:upup/pkg/fi/loader/options_loader.go, iterate), so each must be in what it wrote.
-func (c *comparison) compare(field string, want, applied upgrade.Field) {
+func (c *comparison) compare(field string, want, applied kops.Field) {
 	switch {
 	case isExcludedFromComparison(field):
 	case !want.IsSet():
@@ -42,7 +42,7 @@ func (c *comparison) compare(field string, want, applied upgrade.Field) {
 	}
 }
 
-func (c *comparison) compareScalars(field string, want, applied upgrade.Field) {
+func (c *comparison) compareScalars(field string, want, applied kops.Field) {
 	switch to, from := want.Text(), applied.Text(); {
 	case from == "" && (want.IsFalse() || to == "0"): // kOps omits most zero values
 	case from == "":
@@ -53,7 +53,7 @@ func (c *comparison) compareScalars(field string, want, applied upgrade.Field) {
 	}
 }
 
-func (c *comparison) compareObjects(field string, want, applied upgrade.Field) {
+func (c *comparison) compareObjects(field string, want, applied kops.Field) {
 	if !applied.IsSet() && isChoice(field) {
 		c.recordChange(field, Added, "", "")
 		return
@@ -72,7 +72,7 @@ func (c *comparison) compareObjects(field string, want, applied upgrade.Field) {
 }
 
 // findRemoved adds the parts of an applied value that cannot be defaults.
-func (c *comparison) findRemoved(field string, applied upgrade.Field) {
+func (c *comparison) findRemoved(field string, applied kops.Field) {
 	switch {
 	case isExcludedFromComparison(field):
 	case hasNoDefault(field) && len(applied.Items()) > 0:
@@ -87,7 +87,7 @@ func (c *comparison) findRemoved(field string, applied upgrade.Field) {
 }
 
 // compareLists matches items by name if all have one, and otherwise by position.
-func (c *comparison) compareLists(field string, want, applied []upgrade.Field) {
+func (c *comparison) compareLists(field string, want, applied []kops.Field) {
 	want, applied = slices.DeleteFunc(want, isAddedByMuster), slices.DeleteFunc(applied, isAddedByMuster)
 	if hasUniqueNames(want) && hasUniqueNames(applied) {
 		c.compareNamed(field, want, applied)
@@ -107,7 +107,7 @@ func (c *comparison) compareLists(field string, want, applied []upgrade.Field) {
 	}
 }
 
-func (c *comparison) compareNamed(field string, want, applied []upgrade.Field) {
+func (c *comparison) compareNamed(field string, want, applied []kops.Field) {
 	for _, item := range want {
 		at := field + "[" + nameOf(item) + "]"
 		if i := indexOfName(applied, nameOf(item)); i >= 0 {
@@ -123,13 +123,13 @@ func (c *comparison) compareNamed(field string, want, applied []upgrade.Field) {
 	}
 }
 
-func nameOf(item upgrade.Field) string { return item.At("name").Text() }
+func nameOf(item kops.Field) string { return item.At("name").Text() }
 
-func indexOfName(items []upgrade.Field, name string) int {
-	return slices.IndexFunc(items, func(item upgrade.Field) bool { return nameOf(item) == name })
+func indexOfName(items []kops.Field, name string) int {
+	return slices.IndexFunc(items, func(item kops.Field) bool { return nameOf(item) == name })
 }
 
-func hasUniqueNames(items []upgrade.Field) bool {
+func hasUniqueNames(items []kops.Field) bool {
 	for i, item := range items {
 		if nameOf(item) == "" || indexOfName(items, nameOf(item)) != i {
 			return false
@@ -139,7 +139,7 @@ func hasUniqueNames(items []upgrade.Field) bool {
 }
 
 // isAddedByMuster reports whether a hook or file asset is one that Muster adds.
-func isAddedByMuster(item upgrade.Field) bool { return strings.HasPrefix(nameOf(item), "muster-") }
+func isAddedByMuster(item kops.Field) bool { return strings.HasPrefix(nameOf(item), "muster-") }
 
 // isSameValue compares scalars. kOps rewrites versions, durations and quantities in their canonical form.
 func isSameValue(field, a, b string) bool {

@@ -7,12 +7,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // CompareGroups returns the unapplied edits of instance groups. nodeConfigs are their nodeupconfig.yaml by name. seen is nil if the
 // cloud was not observed.
-func CompareGroups(groups []upgrade.Group, nodeConfigs map[string][]byte, seen *cloud.Observation) (changes []Change) {
+func CompareGroups(groups []kops.InstanceGroup, nodeConfigs map[string][]byte, seen *cloud.Observation) (changes []Change) {
 	built := map[string]cloud.Group{}
 	if seen != nil {
 		for _, g := range seen.Groups {
@@ -53,7 +53,7 @@ func hasAllGroups(seen *cloud.Observation) bool {
 
 // compareScalingGroup compares an instance group with its Auto Scaling group and launch template
 // (v1.36.2:pkg/model/awsmodel/autoscalinggroup.go). An image name is not compared, since the launch template has an AMI ID.
-func (c *comparison) compareScalingGroup(spec upgrade.Field, built cloud.Group) {
+func (c *comparison) compareScalingGroup(spec kops.Field, built cloud.Group) {
 	machineType, _, _ := strings.Cut(spec.At("machineType").Text(), ",")
 	image := spec.At("image").Text()
 	if !strings.HasPrefix(image, "ami-") {
@@ -73,7 +73,7 @@ func (c *comparison) compareScalingGroup(spec upgrade.Field, built cloud.Group) 
 
 // compareNodeConfig compares the fields of an instance group that kOps merges into its node configuration
 // (v1.36.2:upup/pkg/fi/cloudup/populate_instancegroup_spec.go, PopulateInstanceGroupSpec).
-func (c *comparison) compareNodeConfig(spec upgrade.Field, nodeConfig []byte) {
+func (c *comparison) compareNodeConfig(spec kops.Field, nodeConfig []byte) {
 	if !spec.At("kubelet").IsSet() && !spec.At("nodeLabels").IsSet() && !spec.At("taints").IsSet() {
 		return
 	}
@@ -91,7 +91,7 @@ func (c *comparison) compareNodeConfig(spec upgrade.Field, nodeConfig []byte) {
 	}
 	applied := kubelet.At("taints").Items()
 	for _, taint := range spec.At("taints").Items() {
-		if !slices.ContainsFunc(applied, func(a upgrade.Field) bool { return a.Text() == taint.Text() }) {
+		if !slices.ContainsFunc(applied, func(a kops.Field) bool { return a.Text() == taint.Text() }) {
 			c.recordChange("spec.taints", Changed, "", "")
 			return
 		}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func texts(changes []Change) (all []string) {
@@ -65,14 +65,14 @@ func TestAnotherAPIVersionIsComparedByKubernetesVersionOnly(t *testing.T) {
 }
 
 func TestGroupsAreComparedWithWhatWasBuilt(t *testing.T) {
-	group := func(name, spec string) upgrade.Group {
-		return upgrade.Group{Name: name, Spec: parseObject([]byte(spec))}
+	group := func(name, spec string) kops.InstanceGroup {
+		return kops.InstanceGroup{Name: name, Spec: parseObject([]byte(spec))}
 	}
 	built := func(name string) cloud.Group {
 		return cloud.Group{Name: name, ID: name, Min: 3, Max: 3, Template: cloud.Template{MachineType: "m5.large", Image: "ami-1"}}
 	}
 	config := []byte("KubeletConfig: {maxPods: 50, nodeLabels: {team: a}, taints: [a=b:NoSchedule]}")
-	got := texts(CompareGroups([]upgrade.Group{
+	got := texts(CompareGroups([]kops.InstanceGroup{
 		group("same", `{machineType: "m5.large,m5.xlarge", image: owner/name, minSize: 3, kubelet: {maxPods: 50}, nodeLabels: {team: a}, taints: [a=b:NoSchedule]}`),
 		group("edited", `{machineType: m5.4xlarge, image: ami-2, minSize: 3, maxSize: 5, nodeLabels: {team: b}, taints: [c=d:NoSchedule]}`),
 		group("karpenter", `{manager: Karpenter, maxSize: 9}`),

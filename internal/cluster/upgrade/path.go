@@ -12,22 +12,16 @@ import (
 // Start is where an upgrade path begins.
 type Start struct {
 	Cluster *cluster.Cluster
-	Spec    Spec
+	Spec    kops.Spec
 	// KopsVersion is the kOps that last updated the cluster; empty if unknown.
 	KopsVersion string
 	// Systems returns the operating system of each instance group for which it is known. It is called only if there is a path.
-	Systems func() map[string]OS
-}
-
-// Versions are a release of kOps and a minor version of Kubernetes.
-type Versions struct {
-	Kops       kops.Release
-	Kubernetes int
+	Systems func() map[string]kops.OS
 }
 
 // MigrationMinimum returns the oldest versions from which a migration can start.
-func MigrationMinimum() Versions {
-	return Versions{Kops: kops.Release134, Kubernetes: kops.OldestKubernetes(kops.Release136)}
+func MigrationMinimum() kops.Versions {
+	return kops.Versions{Kops: kops.OldestKnownRelease, Kubernetes: kops.OldestKubernetes(kops.MigrationRelease)}
 }
 
 // Path is the sequence of upgrades that takes a cluster to newer versions.
@@ -59,7 +53,7 @@ func (s Stage) String() string {
 func (p *Path) Summary() string {
 	switch len(p.Stages) {
 	case 0:
-		return fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", kops.OldestKubernetes(kops.OldestKops))
+		return fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", kops.OldestKubernetes(kops.OldestReleaseWithUpgradePath))
 	case 1:
 		return fmt.Sprintf("upgrade first to %s", p.Stages[0])
 	}
@@ -70,13 +64,13 @@ func (p *Path) Summary() string {
 //
 // Kubernetes goes one minor version a stage (v1.36.2:docs/operations/updates_and_upgrades.md:87), and kOps is upgraded along
 // the way, so a stage for kOps alone is needed only if Kubernetes is new enough already.
-func FindPath(start Start, goal Versions) *Path {
+func FindPath(start Start, goal kops.Versions) *Path {
 	minor, ok := start.Cluster.KubernetesMinor()
 	release, err := kops.ParseAnyRelease(start.KopsVersion)
 	if (!ok || minor >= goal.Kubernetes) && (err != nil || release >= goal.Kops) {
 		return nil
 	}
-	if !ok || minor < kops.OldestKubernetes(kops.OldestKops) {
+	if !ok || minor < kops.OldestKubernetes(kops.OldestReleaseWithUpgradePath) {
 		return &Path{Stages: []Stage{}}
 	}
 	from, assumed := startingVersions(release, minor)
@@ -91,45 +85,45 @@ func FindPath(start Start, goal Versions) *Path {
 }
 
 // startingVersions returns the versions that a path starts from, and what that assumes. release is 0 if it is not known.
-func startingVersions(release kops.Release, minor int) (_ Versions, assumed []string) {
-	matching := Versions{Kops: max(kops.Release(minor), kops.OldestKops), Kubernetes: minor}
+func startingVersions(release kops.Release, minor int) (_ kops.Versions, assumed []string) {
+	matching := kops.Versions{Kops: max(kops.Release(minor), kops.OldestReleaseWithUpgradePath), Kubernetes: minor}
 	switch {
 	case release == 0:
 		return matching, []string{fmt.Sprintf("kOps %s last updated the cluster. If it was a newer kOps, do not downgrade; pass --kops-version to get the upgrade path from there", matching.Kops)}
-	case minor+1 < kops.OldestKubernetes(min(release, kops.Release137)):
+	case minor+1 < kops.OldestKubernetes(min(release, kops.NewestKnownRelease)):
 		return matching, []string{fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec. kOps %s does not run that, so the path starts from kOps %s, and its first update needs --allow-kops-downgrade", minor, release, matching.Kops)}
 	case minor > int(release):
 		assumed = append(assumed, fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec, although kOps %s refuses that. If kubectl version shows an older one, put that into the spec and audit again", minor, release))
 	}
-	if release < kops.OldestKops {
-		assumed = append(assumed, fmt.Sprintf("nothing has to change between kOps %s and %s; check that in kOps's release notes", release, kops.OldestKops))
+	if release < kops.OldestReleaseWithUpgradePath {
+		assumed = append(assumed, fmt.Sprintf("nothing has to change between kOps %s and %s; check that in kOps's release notes", release, kops.OldestReleaseWithUpgradePath))
 	}
-	return Versions{Kops: release, Kubernetes: minor}, assumed
+	return kops.Versions{Kops: release, Kubernetes: minor}, assumed
 }
 
 // nextVersions returns the versions of the stage after from.
 //
 // Up to 1.29 a stage has the kOps that was released for its Kubernetes, so that none is skipped. From there kOps has to gain
 // five releases or more in two stages, and takes them in equal steps.
-func (s Start) nextVersions(from, goal Versions) Versions {
+func (s Start) nextVersions(from, goal kops.Versions) kops.Versions {
 	minor := from.Kubernetes
 	if minor < goal.Kubernetes {
 		minor++
 	}
-	release := max(kops.Release(minor), kops.OldestKops)
+	release := max(kops.Release(minor), kops.OldestReleaseWithUpgradePath)
 	switch {
 	case minor >= MigrationMinimum().Kubernetes && from.Kops.TooOld():
-		release = max(release, kops.Release135)
-	case minor == 30, minor >= 28 && s.Spec.Cluster.At("networking", "flannel").IsSet():
-		// kOps 1.28 to 1.31 refuse Flannel with Kubernetes 1.28 and later (v1.31.0:pkg/apis/kops/validation/validation.go:1146),
-		// and 1.32 accepts it again.
-		release = max(release, 32)
+		release = max(release, kops.LastGossipOnlyRelease)
+	case minor == 30:
+		release += 2 // halfway
+	case release.Has(kops.RefusesFlannel) && s.Spec.Cluster.At("networking", "flannel").IsSet():
+		release = kops.RefusesFlannel.Last() + 1
 	}
-	return Versions{Kops: max(release, from.Kops), Kubernetes: minor}
+	return kops.Versions{Kops: max(release, from.Kops), Kubernetes: minor}
 }
 
 // buildStage returns one stage of an upgrade path, with its kOps commands. first is what to do before the stage.
-func (s Start) buildStage(from, to Versions, first []Prerequisite) Stage {
+func (s Start) buildStage(from, to kops.Versions, first []Prerequisite) Stage {
 	stage := Stage{
 		KopsVersion: s.kopsPatch(to.Kops), KubernetesVersion: humanize.Short(s.Cluster.KubernetesVersion), First: first,
 		// A kubelet of 1.31 crashes if its API server is older (v1.36.2:docs/tutorial/upgrading-kubernetes.md:7).

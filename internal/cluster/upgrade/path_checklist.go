@@ -19,35 +19,36 @@ type Prerequisite struct {
 // checklist has the changes that a path has not reached yet, so that each is listed once, at the last possible stage.
 type checklist struct {
 	start   Start
-	changes []pathChange
-	systems map[string]OS // by instance group, after the stages so far
+	changes []kops.Change
+	systems map[string]kops.OS // by instance group, after the stages so far
 }
 
 // newChecklist returns the changes in kOps to prepare for, which takeDue hands out to the stages of an upgrade path.
 func newChecklist(start Start) *checklist {
-	return &checklist{start: start, changes: slices.Concat(requiredChanges, changedBehavior), systems: start.Systems()}
+	return &checklist{start: start, changes: kops.History(), systems: start.Systems()}
 }
 
 // takeDue returns what to do before an upgrade stage, and removes it from the checklist. last marks the final stage.
-func (c *checklist) takeDue(from, to Versions, last bool) []Prerequisite {
+func (c *checklist) takeDue(from, to kops.Versions, last bool) []Prerequisite {
 	due := c.replaceImages(from.Kops, to, last)
-	c.changes = slices.DeleteFunc(c.changes, func(change pathChange) bool {
-		if !change.inEffect(to) || change.once && change.inEffect(from) {
+	minor, _ := c.start.Cluster.KubernetesMinor()
+	cluster := kops.Cluster{Name: c.start.Cluster.Name, Cloud: string(c.start.Cluster.Cloud), Kubernetes: minor, Spec: c.start.Spec}
+	c.changes = slices.DeleteFunc(c.changes, func(change kops.Change) bool {
+		if !change.IsDue(from, to) {
 			return false
 		}
-		if fields := change.when(c.start); len(fields) > 0 {
-			text := strings.ReplaceAll(change.text, "FIELD", strings.Join(fields, ", "))
-			due = append(due, Prerequisite{Text: strings.ReplaceAll(text, "CLUSTER", c.start.Cluster.Name), Source: change.source})
+		if text, source := change.Advice(cluster); text != "" {
+			due = append(due, Prerequisite{Text: text, Source: source})
 		}
 		return true
 	})
 	return slices.Concat(due, c.recentDifferences(from.Kops, to.Kops), c.skippedCilium(from.Kops, to.Kops))
 }
 
-// recentDifferences returns the spec's problems that [Check] says block an upgrade from one kOps release to the other.
+// recentDifferences returns the spec's problems that [CheckSpec] says block an upgrade from one kOps release to the other.
 func (c *checklist) recentDifferences(from, to kops.Release) (due []Prerequisite) {
-	for _, p := range Check(c.start.Spec, to) {
-		if p.Kind.Blocks() && p.Since > from {
+	for _, p := range kops.CheckSpec(c.start.Spec, to) {
+		if p.Impact.Blocks() && p.Since > from {
 			due = append(due, Prerequisite{Text: fmt.Sprintf("%s; %s.", p, p.Fix), Source: p.Source})
 		}
 	}
@@ -56,17 +57,17 @@ func (c *checklist) recentDifferences(from, to kops.Release) (due []Prerequisite
 
 // replaceImages returns the images to replace while still on kOps from, because the stage's kOps cannot boot them. The
 // last stage also replaces the systems that the migration's kOps cannot boot, which saves one more rolling update.
-func (c *checklist) replaceImages(from kops.Release, stage Versions, last bool) (due []Prerequisite) {
+func (c *checklist) replaceImages(from kops.Release, stage kops.Versions, last bool) (due []Prerequisite) {
 	to := stage.Kops
 	if last {
-		to = max(to, kops.Release136)
+		to = max(to, kops.MigrationRelease)
 	}
-	boots := func(os OS) bool {
+	boots := func(os kops.OS) bool {
 		_, until, known := os.Releases()
 		return known && until >= to
 	}
-	var dropped []OS
-	groups := map[OS][]string{}
+	var dropped []kops.OS
+	groups := map[kops.OS][]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.systems)) {
 		os := c.systems[name]
 		if boots(os) && (os.RunsContainerd(2, 1) || !c.installsContainerd21(stage)) {
@@ -78,7 +79,7 @@ func (c *checklist) replaceImages(from kops.Release, stage Versions, last bool) 
 		groups[os] = append(groups[os], name)
 	}
 	for _, os := range dropped {
-		successor := c.successor(os, max(from, kops.OldestKops))
+		successor := c.successor(os, max(from, kops.OldestReleaseWithUpgradePath))
 		for _, name := range groups[os] {
 			c.systems[name] = successor
 		}
@@ -96,23 +97,22 @@ func (c *checklist) replaceImages(from kops.Release, stage Versions, last bool) 
 }
 
 // installsContainerd21 reports whether nodes get containerd 2.1 or later by default, and the spec leaves it at that.
-func (c *checklist) installsContainerd21(v Versions) bool {
+func (c *checklist) installsContainerd21(v kops.Versions) bool {
 	containerd := c.start.Spec.Cluster.At("containerd")
 	chosen := containerd.At("version").IsSet() || containerd.At("packages").IsSet() || containerd.At("skipInstall").IsTrue()
-	return !chosen && v.Kops.Has(kops.DefaultsToContainerd21) && v.Kubernetes >= 32
+	return !chosen && v.DefaultsToContainerd21()
 }
 
 // successor returns the newest system that a release can boot in place of another: of the same distribution if there is one
 // that the migration's kOps supports too, else Ubuntu, which is kOps's default.
-func (c *checklist) successor(old OS, r kops.Release) OS {
-	for _, os := range []OS{{AmazonLinux, "2023"}, {Debian, "12"}, {RHEL, "9"}, {Ubuntu, "24.04"}, {Ubuntu, "22.04"}} {
-		// v1.36.2:docs/releases/1.28-NOTES.md:37, fixed in 1.29
-		breaksCNI := os == OS{Ubuntu, "22.04"} && r < 29 && c.start.Spec.Cluster.At("networking", "amazonvpc").IsSet()
-		if os.SupportedBy(r) && !breaksCNI && (os.Distribution == old.Distribution || os.Distribution == Ubuntu) {
+func (c *checklist) successor(old kops.OS, r kops.Release) kops.OS {
+	for _, os := range []kops.OS{{kops.AmazonLinux, "2023"}, {kops.Debian, "12"}, {kops.RHEL, "9"}, {kops.Ubuntu, "24.04"}, {kops.Ubuntu, "22.04"}} {
+		breaksCNI := os == kops.OS{Distribution: kops.Ubuntu, Version: "22.04"} && !r.Has(kops.AmazonVPCOnUbuntu2204) && c.start.Spec.Cluster.At("networking", "amazonvpc").IsSet()
+		if os.SupportedBy(r) && !breaksCNI && (os.Distribution == old.Distribution || os.Distribution == kops.Ubuntu) {
 			return os
 		}
 	}
-	return OS{Ubuntu, "20.04"}
+	return kops.OS{Distribution: kops.Ubuntu, Version: "20.04"}
 }
 
 func describeGroups(names []string, all int) string {

@@ -6,10 +6,9 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// editCommand returns the command that sets the Kubernetes version. Before kOps 1.27, --set is missing or behind a feature flag
-// (v1.26.6:cmd/kops/edit_cluster.go).
+// editCommand returns the command that sets the Kubernetes version.
 func (s Start) editCommand(r kops.Release, version string) string {
-	if r < 27 {
+	if !r.Has(kops.EditSetFlag) {
 		return fmt.Sprintf("kops edit cluster --name %s   # set kubernetesVersion: %s", s.Cluster.Name, version)
 	}
 	return fmt.Sprintf("kops edit cluster --name %s --set spec.kubernetesVersion=%s", s.Cluster.Name, version)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // tagBounds is a line of testdata/kops-bounds.txt.
@@ -73,15 +74,15 @@ func (b boundsTable) fewestStages(kops, kubernetes int) int {
 }
 
 // startAt returns a cluster on AWS with the given fields, in YAML's flow style, in its spec.
-func startAt(t *testing.T, kops, kubernetes, fields string) Start {
+func startAt(t *testing.T, version, kubernetes, fields string) Start {
 	t.Helper()
-	spec, err := ParseSpec([]byte("apiVersion: kops/v1alpha2\nkind: Cluster\nspec: {" + fields + "}\n"))
+	spec, err := cluster.ParseKopsSpec([]byte("apiVersion: kops/v1alpha2\nkind: Cluster\nspec: {" + fields + "}\n"))
 	if err != nil {
 		t.Fatal(err)
 	}
 	return Start{
 		Cluster: &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, KubernetesVersion: kubernetes},
-		Spec:    spec, KopsVersion: kops, Systems: func() map[string]OS { return nil },
+		Spec:    spec, KopsVersion: version, Systems: func() map[string]kops.OS { return nil },
 	}
 }
 
@@ -215,18 +216,18 @@ func TestFlannelSkipsTheReleasesThatRefuseIt(t *testing.T) {
 
 func TestAnImageIsReplacedByOneThatBothReleasesBoot(t *testing.T) {
 	for _, tt := range []struct {
-		os     OS
+		os     kops.OS
 		fields string
 		want   []string
 	}{
-		{OS{Debian, "9"}, "", []string{"1.23.4 Ubuntu 20.04", "1.35.2 Ubuntu 24.04"}},
-		{OS{Debian, "10"}, "", []string{"1.35.2 Debian 12"}},
-		{OS{Ubuntu, "18.04"}, "", []string{"1.28.7 Ubuntu 22.04"}},
-		{OS{Ubuntu, "18.04"}, "networking: {amazonvpc: {}}", []string{"1.28.7 Ubuntu 20.04", "1.35.2 Ubuntu 24.04"}},
-		{OS{Flatcar, ""}, "", nil},
+		{kops.OS{Distribution: kops.Debian, Version: "9"}, "", []string{"1.23.4 Ubuntu 20.04", "1.35.2 Ubuntu 24.04"}},
+		{kops.OS{Distribution: kops.Debian, Version: "10"}, "", []string{"1.35.2 Debian 12"}},
+		{kops.OS{Distribution: kops.Ubuntu, Version: "18.04"}, "", []string{"1.28.7 Ubuntu 22.04"}},
+		{kops.OS{Distribution: kops.Ubuntu, Version: "18.04"}, "networking: {amazonvpc: {}}", []string{"1.28.7 Ubuntu 20.04", "1.35.2 Ubuntu 24.04"}},
+		{kops.OS{Distribution: kops.Flatcar, Version: ""}, "", nil},
 	} {
 		start := startAt(t, "1.18.2", "1.18.9", tt.fields)
-		start.Systems = func() map[string]OS { return map[string]OS{"nodes": tt.os} }
+		start.Systems = func() map[string]kops.OS { return map[string]kops.OS{"nodes": tt.os} }
 		var got []string
 		for _, s := range stagesOf(start) {
 			for _, p := range s.First {

@@ -202,5 +202,5 @@ func (t *collector) auditCluster(ctx context.Context, in audit.Input, row *Row) 
 	if r.UpgradePath != nil {
 		row.UpgradeStages = len(r.UpgradePath.Stages)
 	}
-	row.Readiness = new(audit.ReadyFor(in, r, kops.Deadline().Refused))
+	row.Readiness = new(audit.ReadyFor(in, r, kops.FirstReleaseWithoutGossip))
 }

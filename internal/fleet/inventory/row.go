@@ -33,7 +33,7 @@ func (s Status) String() string {
 	case ReadyToMigrate:
 		return "ready to migrate"
 	case Ready:
-		return "ready for kOps " + kops.Deadline().Refused.String()
+		return "ready for kOps " + kops.FirstReleaseWithoutGossip.String()
 	case Unreadable:
 		return "unreadable"
 	}

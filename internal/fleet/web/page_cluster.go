@@ -64,7 +64,7 @@ func prefixIfNotEmpty(prefix, text string) string {
 
 // putCurrentStatus shows the cluster's status, what comes next, and the command to run.
 func (it item) putCurrentStatus(p *page.Page, args string) {
-	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.Deadline().Refused)}[it.kind]
+	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)}[it.kind]
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.badge(), cmp.Or(it.detail, fine))
 	lines := [][2]string{{"Migration", costText(it.Cost)}}
 	if r := it.run; it.isInProgress() {

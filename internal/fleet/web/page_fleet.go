@@ -31,7 +31,7 @@ func (v view) fleetPage() string {
 	if len(stores) == 1 {
 		where = v.items[0].Store
 	}
-	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], humanize.Count(len(v.items), "cluster"), kops.Deadline().Refused)
+	verdict := fmt.Sprintf("%d of %s ready for kOps %s", counts[ready], humanize.Count(len(v.items), "cluster"), kops.FirstReleaseWithoutGossip)
 	if !slices.ContainsFunc(v.items, func(it item) bool { return !it.lab }) {
 		verdict = fmt.Sprintf("%d of %s migrated", counts[migrated], humanize.Count(len(v.items), "lab"))
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 const (
@@ -57,7 +57,7 @@ func (c *Cluster) Backups(ctx context.Context, st store.Store) (backups []audit.
 }
 
 // backupPrefix returns the key of an etcd cluster's backupStore (v1.36.2:pkg/model/components/etcdmanager/options.go:62).
-func (c *Cluster) backupPrefix(st store.Store, etcd upgrade.Field) (string, error) {
+func (c *Cluster) backupPrefix(st store.Store, etcd kops.Field) (string, error) {
 	root := store.Where(st, "")
 	base := strings.TrimRight(cmp.Or(c.Features.Spec.Cluster.At("configBase").Text(), root+c.Spec.Name), "/")
 	url := strings.TrimRight(etcd.At("backups", "backupStore").Text(), "/")

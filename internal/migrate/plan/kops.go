@@ -103,7 +103,7 @@ func (p *Problem) terraformFirstPass() Step {
 
 // updateHazards returns the risks of updating the unchanged spec with kOps 1.36 that the model's states do not show.
 func updateHazards(c *cluster.Cluster, from cluster.DNSMode) (all []string) {
-	for _, f := range c.Refusals(c.DNSMode(kops.Release136), kops.Release136) {
+	for _, f := range c.Refusals(c.DNSMode(kops.MigrationRelease), kops.MigrationRelease) {
 		if f.KopsAccepts {
 			all = append(all, f.String())
 		}

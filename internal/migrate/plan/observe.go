@@ -85,12 +85,12 @@ func (a Options) baseProblem(c *cluster.Cluster, r kops.Release) Problem {
 // have produced the cluster.
 func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	gossips := func(t cluster.DNSMode) bool { return t == cluster.Gossip || t == cluster.Hybrid }
-	switch migrationRelease := kops.Deadline().MigrateWith; {
+	switch {
 	case r.Has(kops.Gossip):
 	case gossips(p.From):
-		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, migrationRelease)}
+		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, kops.MigrationRelease)}
 	case gossips(p.To):
-		return []string{fmt.Sprintf("kOps %s refuses gossip and hybrid clusters; you need kOps %s to change the DNS mode to %s", r, migrationRelease, p.To)}
+		return []string{fmt.Sprintf("kOps %s refuses gossip and hybrid clusters; you need kOps %s to change the DNS mode to %s", r, kops.MigrationRelease, p.To)}
 	}
 	if p.From == cluster.Public || p.From == cluster.Private {
 		return []string{fmt.Sprintf("the cluster uses a %s DNS zone, not gossip, and Muster does not migrate such clusters", p.From)}
@@ -99,11 +99,11 @@ func (p *Problem) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	if why := p.cloudBlocker(c); why != "" {
 		all = append(all, why)
 	}
-	oldest := kops.OldestKubernetes(kops.Release136)
+	oldest := kops.OldestKubernetes(kops.MigrationRelease)
 	if minor, ok := c.KubernetesMinor(); ok && minor < oldest && p.From != p.To && p.Via != Lab && !p.Options().LeavesGossip(p.From) {
-		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; muster audit cluster --ready-for %[1]s prints the upgrade path", kops.Release136, oldest))
+		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; muster audit cluster --ready-for %[1]s prints the upgrade path", kops.MigrationRelease, oldest))
 	}
-	for _, f := range c.Refusals(p.To, kops.Release136) {
+	for _, f := range c.Refusals(p.To, kops.MigrationRelease) {
 		switch f.Code {
 		case cluster.CodeNoLoadBalancer, cluster.CodeLoadBalancerClass, cluster.CodeBecomesHybrid, cluster.CodeWorkersStripped:
 			continue // the search decides these more precisely

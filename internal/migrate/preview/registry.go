@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
@@ -82,7 +81,7 @@ func writeRegistry(ctx context.Context, dir string, r Request, state string) err
 
 // applyTo returns the edited spec, with a configBase: kOps would default it to the copy.
 func (e Edits) applyTo(config []byte, configBase string) ([]byte, error) {
-	parsed, err := upgrade.ParseSpec(config)
+	parsed, err := cluster.ParseKopsSpec(config)
 	if err != nil {
 		return nil, err
 	}

@@ -11,7 +11,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 // File is a file of manifests, byte for byte.
@@ -110,7 +109,7 @@ func (f Field) applyTo(manifest []byte) ([]byte, error) {
 	}
 	if f.Path == dnsType && f.Value != string(cluster.DNSNone) {
 		// Every type but None means gossip.
-		parsed, err := upgrade.ParseSpec(manifest)
+		parsed, err := cluster.ParseKopsSpec(manifest)
 		if err != nil || parsed.Cluster.At("topology", "dns", "type").Text() != string(cluster.DNSNone) {
 			return manifest, err
 		}

@@ -58,7 +58,7 @@ func (d *Dir) Cluster() (*cluster.Cluster, error) {
 	if spec.Cloud != cluster.AWS {
 		return nil, fmt.Errorf("%s is on %s; the patch is needed only on AWS", spec.Name, spec.Cloud)
 	}
-	if t := spec.DNSMode(kops.Release136); t != cluster.None && t != cluster.Hybrid {
+	if t := spec.DNSMode(kops.MigrationRelease); t != cluster.None && t != cluster.Hybrid {
 		return nil, fmt.Errorf("the DNS mode of %s is %s, so its workers do not need the load balancer's addresses", spec.Name, t)
 	}
 	return spec, nil

@@ -9,7 +9,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
-	"github.com/muster-dev/muster/internal/cluster/upgrade"
 )
 
 // preview is `kops update cluster` without --yes, of the spec in the given state store or else in k.Store. The text is that of
@@ -45,7 +44,7 @@ func (k Kops) preview(ctx context.Context, state, name string, out io.Writer) (e
 
 // validate has one refusal of kOps 1.36.2: encryption without its secret, which the fake never has.
 func validate(manifest []byte) error {
-	spec, err := upgrade.ParseSpec(manifest)
+	spec, err := cluster.ParseKopsSpec(manifest)
 	if err == nil && spec.Cluster.At("encryptionConfig").IsTrue() {
 		return errors.New("could not find encryptionconfig secret")
 	}

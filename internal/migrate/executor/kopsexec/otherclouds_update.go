@@ -97,7 +97,7 @@ func (e *Executor) runLastKops(ctx context.Context, w snapshot, logf func(string
 		return e.storeFailureOutput(ctx, k.Run(ctx, args, logf))
 	}
 	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
-		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, kops.Deadline().MigrateWith)
+		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, kops.MigrationRelease)
 }
 
 // lastKopsBinary returns the kOps that last updated the cluster, or nil if it is not available.

@@ -90,9 +90,9 @@ func (e *Executor) temporaryPolicyDocument(w snapshot, role cluster.Role) (strin
 		return "", errors.New("no launch template contains the location of the state store")
 	}
 	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
-	before := iam.Terms{Role: role, DNSMode: cluster.Gossip, Release: kops.Release135, Cluster: e.Problem.Cluster, Partition: partition, State: state}
+	before := iam.Terms{Role: role, DNSMode: cluster.Gossip, Release: kops.LastGossipOnlyRelease, Cluster: e.Problem.Cluster, Partition: partition, State: state}
 	after := before
-	after.DNSMode, after.Release = cluster.None, kops.Release136
+	after.DNSMode, after.Release = cluster.None, kops.MigrationRelease
 	kept := iam.Needs(after)
 	needs := slices.DeleteFunc(iam.Needs(before), func(n iam.Need) bool {
 		return n.Caller != "nodeup" && !n.Boot || slices.ContainsFunc(kept, func(k iam.Need) bool { return k.Name == n.Name })

@@ -92,7 +92,7 @@ func (e *Executor) patchTerraform(ctx context.Context, log func(string)) error {
 	if err != nil {
 		return err
 	}
-	if t := seen.Spec.DNSMode(kops.Release136); t != cluster.None && t != cluster.Hybrid {
+	if t := seen.Spec.DNSMode(kops.MigrationRelease); t != cluster.None && t != cluster.Hybrid {
 		return nil
 	}
 	lb, err := terraform.BalancerOf(seen.Cloud)

@@ -43,7 +43,7 @@ type Kops struct {
 // Find finds the binary: the given path, then $KOPS, then kops in PATH. Its
 // version must be of the release that plans are made for. Errors say what to do.
 func Find(ctx context.Context, given, state string) (*Kops, error) {
-	release := kops.Deadline().MigrateWith
+	release := kops.MigrationRelease
 	path, from := given, "--kops"
 	if path == "" {
 		path, from = os.Getenv("KOPS"), "$KOPS"
@@ -101,7 +101,7 @@ func FindForRollback(ctx context.Context, given, state string, p plan.Problem, s
 // hybrid would start by removing the workers' IAM permissions.
 func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]kops.Release, error) {
 	if p.To != cluster.Gossip {
-		r, err := kops.ParseRelease(cmp.Or(version, kops.Release135.String()))
+		r, err := kops.ParseRelease(cmp.Or(version, kops.LastGossipOnlyRelease.String()))
 		return []kops.Release{r}, err
 	}
 	gossiping := *spec

@@ -1,36 +1,33 @@
-package upgrade
+package kops
 
 import (
 	"net/url"
 	"slices"
 	"strings"
-
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 func groupWithoutZones(s subject) (all []match) {
 	for _, g := range s.Groups {
 		zones := g.field("zones")
-		all = append(all, zones.when(s.isOnCloud(cluster.GCE) && len(zones.Items()) == 0)...)
+		all = append(all, zones.when(s.isOnCloud(gce) && len(zones.Items()) == 0)...)
 	}
 	return all
 }
 
 func calicoWithoutVXLANOnAzure(s subject) []match {
 	mode := s.field("networking", "calico", "encapsulationMode")
-	return mode.withUnset().when(s.isOnCloud(cluster.Azure) && mode.Text() != "" && mode.Text() != "vxlan")
+	return mode.withUnset().when(s.isOnCloud(azure) && mode.Text() != "" && mode.Text() != "vxlan")
 }
 
 // azureURLWithoutAccount finds azureblob://CONTAINER/CLUSTER. With a folder between the two, the old form looks like the new one.
 func azureURLWithoutAccount(s subject) []match {
 	base := s.field("configBase")
-	rest, azure := strings.CutPrefix(base.Text(), "azureblob://")
-	return base.when(azure && strings.Count(strings.Trim(rest, "/"), "/") < 2)
+	rest, isAzure := strings.CutPrefix(base.Text(), "azureblob://")
+	return base.when(isAzure && strings.Count(strings.Trim(rest, "/"), "/") < 2)
 }
 
 // everyClusterOn returns an upgrade check that matches every cluster on cloud c, whatever else its spec has.
-func everyClusterOn(c cluster.Cloud) func(subject) []match {
+func everyClusterOn(c string) func(subject) []match {
 	return func(s subject) []match { return match{}.when(s.isOnCloud(c)) }
 }
 
@@ -57,8 +54,8 @@ func unsupportedFileRepository(s subject) []match {
 	if err != nil || u.Host == "" {
 		return m.when(m.IsSet())
 	}
-	cloud, objectStore := map[string]cluster.Cloud{"s3": cluster.AWS, "gs": cluster.GCE, "azureblob": cluster.Azure}[u.Scheme]
-	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.isOnCloud(cloud) && s.release.Has(kops.ObjectStoreRepository)
+	cloud, objectStore := map[string]string{"s3": aws, "gs": gce, "azureblob": azure}[u.Scheme]
+	supported := u.Scheme == "http" || u.Scheme == "https" || objectStore && s.isOnCloud(cloud) && s.release.Has(ObjectStoreRepository)
 	return m.when(!supported)
 }
 
@@ -73,14 +70,14 @@ func authorizationOmitted(s subject) []match {
 }
 
 // pinnedAddons finds the pins of those add-ons whose manifests changed with their default version.
-var pinnedAddons = findAny(
-	isSet("awsLoadBalancerController", "version"),
-	isSet("cloudConfig", "awsEBSCSIDriver", "version"),
-	isSet("karpenter", "image"),
-)
+func pinnedAddons(s subject) []match {
+	return findAny(isSet("awsLoadBalancerController", "version"), isSet("cloudConfig", "awsEBSCSIDriver", "version"), isSet("karpenter", "image"))(s)
+}
 
 // pinnedNetworking is [pinnedAddons] for kOps 1.37.
-var pinnedNetworking = findAny(isSet("networking", "calico", "version"), isSet("networking", "amazonvpc", "imageName"))
+func pinnedNetworking(s subject) []match {
+	return findAny(isSet("networking", "calico", "version"), isSet("networking", "amazonvpc", "imageName"))(s)
+}
 
 const channelsBinary = "/opt/kops/bin/channels"
 

@@ -1,18 +1,15 @@
-package upgrade
+package kops
 
 import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // subject is a spec, and the release that is to update it.
 type subject struct {
 	Spec
-	release kops.Release
+	release Release
 }
 
 // match is a field to which a difference applies.
@@ -27,7 +24,9 @@ type match struct {
 func (s subject) field(keys ...string) match { return match{Field: s.Cluster.At(keys...)} }
 
 // field returns a field of the instance group.
-func (g Group) field(keys ...string) match { return match{Field: g.Spec.At(keys...), group: g.Name} }
+func (g InstanceGroup) field(keys ...string) match {
+	return match{Field: g.Spec.At(keys...), group: g.Name}
+}
 
 // at returns a field below m.
 func (m match) at(keys ...string) match { return match{Field: m.At(keys...), group: m.group} }
@@ -83,10 +82,10 @@ func findAny(conditions ...func(subject) []match) func(subject) []match {
 
 // inEachGroup applies find to each instance group that runs nodeup, which a bastion does not. For a manifest without
 // instance groups it uses a group that overrides nothing.
-func inEachGroup(find func(subject, Group) []match) func(subject) []match {
+func inEachGroup(find func(subject, InstanceGroup) []match) func(subject) []match {
 	return func(s subject) (all []match) {
 		if len(s.Groups) == 0 {
-			return find(s, Group{Spec: Field{Path: "spec"}})
+			return find(s, InstanceGroup{Spec: Field{Path: "spec"}})
 		}
 		for _, g := range s.Groups {
 			if g.role() != "Bastion" {
@@ -117,18 +116,20 @@ func (s subject) clusterAndGroupFields(keys ...string) []match {
 }
 
 // effectiveField returns an instance group's field, or the cluster's if the group does not override it.
-func (s subject) effectiveField(g Group, keys ...string) match {
+func (s subject) effectiveField(g InstanceGroup, keys ...string) match {
 	if own := g.field(keys...); own.IsSet() {
 		return own
 	}
 	return s.field(keys...)
 }
 
-func (s subject) isOnCloud(c cluster.Cloud) bool { return s.field("cloudProvider").Text() == string(c) }
+func (s subject) isOnCloud(c string) bool { return s.field("cloudProvider").Text() == c }
 
-func (g Group) role() string { return g.Spec.At("role").Text() }
+func (g InstanceGroup) role() string { return g.Spec.At("role").Text() }
 
-func (g Group) isControlPlane() bool { return g.role() == "Master" || g.role() == "ControlPlane" }
+func (g InstanceGroup) isControlPlane() bool {
+	return g.role() == "Master" || g.role() == "ControlPlane"
+}
 
 // semver is the major, minor and patch number of a version. It is nil for a text that is no version.
 type semver []int

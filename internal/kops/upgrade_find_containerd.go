@@ -1,4 +1,4 @@
-package upgrade
+package kops
 
 import (
 	"encoding/csv"
@@ -7,15 +7,13 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // usesContainerd2 reports whether a value of containerd.version, which may be absent, means containerd 2. The default depends
 // on Kubernetes (v1.36.2:pkg/model/components/containerd.go:49), and kOps 1.37 runs nothing older, whatever is pinned today.
 func (s subject) usesContainerd2(version match) bool {
 	switch {
-	case s.release.Has(kops.RequiresContainerd21):
+	case s.release.Has(RequiresContainerd21):
 		return true
 	case version.Text() != "":
 		return parseSemver(version.Text()).atLeast(2, 0)
@@ -25,7 +23,7 @@ func (s subject) usesContainerd2(version match) bool {
 }
 
 // generatesConfig reports whether nodeup writes containerd's configuration for a group, and whether for containerd 2.
-func (s subject) generatesConfig(g Group) (generates, forContainerd2 bool) {
+func (s subject) generatesConfig(g InstanceGroup) (generates, forContainerd2 bool) {
 	return !s.effectiveField(g, "containerd", "configOverride").IsSet(), s.usesContainerd2(s.effectiveField(g, "containerd", "version"))
 }
 
@@ -55,22 +53,22 @@ func containerdBefore21(s subject) (all []match) {
 
 // groupAheadOfContainerd finds a group that is configured for containerd 2 but gets containerd 1, since kOps chooses
 // the binary by the cluster's version alone (v1.36.2:pkg/nodemodel/wellknownassets/containerd.go:38).
-func groupAheadOfContainerd(s subject, g Group) []match {
+func groupAheadOfContainerd(s subject, g InstanceGroup) []match {
 	generates, forContainerd2 := s.generatesConfig(g)
 	installs1 := !s.usesImageContainerd(g) && !s.usesContainerd2(s.field("containerd", "version")) && !s.field("containerd", "packages").IsSet()
 	return g.field("containerd", "version").withUnset().when(generates && forContainerd2 && installs1)
 }
 
 // usesImageContainerd reports whether a group's nodes run the containerd of their image.
-func (s subject) usesImageContainerd(g Group) bool {
+func (s subject) usesImageContainerd(g InstanceGroup) bool {
 	os, _ := OSOf(g.Spec.At("image").Text())
 	return os.Distribution == Flatcar || os.Distribution == ContainerOS || s.effectiveField(g, "containerd", "skipInstall").IsTrue()
 }
 
 // containerdOfImage matches a group that runs its image's own containerd, if kOps relies on a recent containerd there.
-func containerdOfImage(s subject, g Group) []match {
+func containerdOfImage(s subject, g InstanceGroup) []match {
 	generates, forContainerd2 := s.generatesConfig(g)
-	needsImageVolumes := s.release.Has(kops.ImageVolumes) && g.isControlPlane()
+	needsImageVolumes := s.release.Has(ImageVolumes) && g.isControlPlane()
 	return g.field("image").when(s.usesImageContainerd(g) && (generates && forContainerd2 || needsImageVolumes))
 }
 
@@ -162,12 +160,12 @@ func (k tomlKey) inVersion3() tomlKey {
 }
 
 // configAdditions returns the two places from which a group's nodes get configAdditions.
-func (s subject) configAdditions(g Group) []match {
+func (s subject) configAdditions(g InstanceGroup) []match {
 	return []match{s.field("containerd", "configAdditions"), g.field("containerd", "configAdditions")}
 }
 
 // additionsOfVersion2 finds the keys that have moved, unless the spec has the new key too.
-func additionsOfVersion2(s subject, g Group) (all []match) {
+func additionsOfVersion2(s subject, g InstanceGroup) (all []match) {
 	if generates, forContainerd2 := s.generatesConfig(g); !generates || !forContainerd2 {
 		return nil
 	}
@@ -187,7 +185,7 @@ func additionsOfVersion2(s subject, g Group) (all []match) {
 }
 
 // registryTLSWithMirrors finds configAdditions that set a registry's TLS next to registryMirrors, for containerd 1.
-func registryTLSWithMirrors(s subject, g Group) (all []match) {
+func registryTLSWithMirrors(s subject, g InstanceGroup) (all []match) {
 	generates, forContainerd2 := s.generatesConfig(g)
 	if !generates || forContainerd2 || !s.effectiveField(g, "containerd", "registryMirrors").IsSet() {
 		return nil

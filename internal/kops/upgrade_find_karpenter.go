@@ -1,16 +1,15 @@
-package upgrade
+package kops
 
 import (
 	"math"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/muster-dev/muster/internal/cluster"
 )
 
 // inEachKarpenterGroup applies find to each instance group that Karpenter manages.
-func inEachKarpenterGroup(find func(subject, Group) []match) func(subject) []match {
+func inEachKarpenterGroup(find func(subject, InstanceGroup) []match) func(subject) []match {
 	return func(s subject) (all []match) {
 		for _, g := range s.Groups {
 			if g.Spec.At("manager").Text() == "Karpenter" {
@@ -21,7 +20,7 @@ func inEachKarpenterGroup(find func(subject, Group) []match) func(subject) []mat
 	}
 }
 
-func nonPositiveMinOrMaxSize(_ subject, g Group) (all []match) {
+func nonPositiveMinOrMaxSize(_ subject, g InstanceGroup) (all []match) {
 	for _, size := range []match{g.field("minSize"), g.field("maxSize")} {
 		n, err := strconv.Atoi(size.Text())
 		all = append(all, size.withUnset().when(err == nil && n <= 0)...)
@@ -29,7 +28,7 @@ func nonPositiveMinOrMaxSize(_ subject, g Group) (all []match) {
 	return all
 }
 
-func minSizeWithoutStaticCapacityGate(s subject, g Group) []match {
+func minSizeWithoutStaticCapacityGate(s subject, g InstanceGroup) []match {
 	gates := s.field("karpenter", "featureGates").Text()
 	enabled := gates == ""
 	for gate := range strings.SplitSeq(gates, ",") {
@@ -41,16 +40,16 @@ func minSizeWithoutStaticCapacityGate(s subject, g Group) []match {
 	return g.field("minSize").withUnset().when(err == nil && size > 0 && !enabled)
 }
 
-func karpenterGroupNotAWSWorkers(s subject, g Group) []match {
-	return g.field("manager").withUnset().when(!s.isOnCloud(cluster.AWS) || g.role() != "Node")
+func karpenterGroupNotAWSWorkers(s subject, g InstanceGroup) []match {
+	return g.field("manager").withUnset().when(!s.isOnCloud(aws) || g.role() != "Node")
 }
 
-func karpenterDisabled(s subject, g Group) []match {
+func karpenterDisabled(s subject, g InstanceGroup) []match {
 	return g.field("manager").when(!s.field("karpenter", "enabled").IsTrue())
 }
 
 // invalidRanges judges instanceRequirements in the units of a NodePool: CPUs, and MiB rounded towards the inside of the range.
-func invalidRanges(_ subject, g Group) (all []match) {
+func invalidRanges(_ subject, g InstanceGroup) (all []match) {
 	const mebibyte = 1 << 20
 	cpu, memory := g.field("mixedInstancesPolicy", "instanceRequirements", "cpu"), g.field("mixedInstancesPolicy", "instanceRequirements", "memory")
 	least, most := rangeBounds(cpu.Field)
@@ -85,9 +84,10 @@ func parseQuantity(text string) (float64, bool) {
 }
 
 // exclusionPattern matches a family of instance types, or a label value.
-var exclusionPattern = lazyRegexp(`^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.\*|[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?)$`)
+const exclusionPattern = `^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.\*|[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?)$`
 
-func invalidExcludedInstanceTypes(_ subject, g Group) []match {
+func invalidExcludedInstanceTypes(_ subject, g InstanceGroup) []match {
 	m := g.field("mixedInstancesPolicy", "instanceRequirements", "excludedInstanceTypes")
-	return m.when(slices.ContainsFunc(m.Items(), func(f Field) bool { return !exclusionPattern().MatchString(strings.TrimSpace(f.Text())) }))
+	valid := regexp.MustCompile(exclusionPattern)
+	return m.when(slices.ContainsFunc(m.Items(), func(f Field) bool { return !valid.MatchString(strings.TrimSpace(f.Text())) }))
 }

@@ -1,46 +1,38 @@
-package upgrade
+package kops
 
 import (
 	"fmt"
 	"iter"
 
 	"go.yaml.in/yaml/v3"
-
-	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// Spec is a whole v1alpha2 manifest. Unlike [cluster.Cluster] it has every field, by its name in YAML.
+// Spec is a whole v1alpha2 manifest. It has every field, by its name in YAML.
 type Spec struct {
 	// Cluster is the spec of the Cluster object.
 	Cluster Field
 	// Groups are the instance groups, in the order of the manifest.
-	Groups []Group
+	Groups []InstanceGroup
 }
 
-// Group is an InstanceGroup object.
-type Group struct {
+// InstanceGroup is an InstanceGroup object.
+type InstanceGroup struct {
 	Name string
 	Spec Field
 }
 
-// NewSpec returns the spec of the objects that [cluster.Objects] found.
+// NewSpec returns the spec of a manifest's objects.
 func NewSpec(objects []*yaml.Node) Spec {
 	var s Spec
 	for _, n := range objects {
 		switch object := (Field{node: n}); object.At("kind").Text() {
-		case cluster.KindCluster:
+		case "Cluster":
 			s.Cluster = object.At("spec")
-		case cluster.KindGroup:
-			s.Groups = append(s.Groups, Group{Name: object.At("metadata", "name").Text(), Spec: object.At("spec")})
+		case "InstanceGroup":
+			s.Groups = append(s.Groups, InstanceGroup{Name: object.At("metadata", "name").Text(), Spec: object.At("spec")})
 		}
 	}
 	return s
-}
-
-// ParseSpec returns the specs of the Cluster and InstanceGroup objects in a kOps manifest.
-func ParseSpec(manifest []byte) (Spec, error) {
-	objects, err := cluster.Objects(manifest)
-	return NewSpec(objects), err
 }
 
 // Field is a place in a manifest, which may be absent. A value of another type than a method expects reads as absent.

@@ -1,12 +1,28 @@
-package upgrade
+package kops
 
 import (
+	"bytes"
 	"fmt"
 	"testing"
+
+	"go.yaml.in/yaml/v3"
 )
 
+func parseSpec(t *testing.T, manifest []byte) Spec {
+	t.Helper()
+	var objects []*yaml.Node
+	for text := range bytes.SplitSeq(manifest, []byte("\n---\n")) {
+		var document yaml.Node
+		if err := yaml.Unmarshal(text, &document); err != nil {
+			t.Fatal(err)
+		}
+		objects = append(objects, document.Content...)
+	}
+	return NewSpec(objects)
+}
+
 func TestFieldsAreReadAsKopsReadsThem(t *testing.T) {
-	s, err := ParseSpec([]byte(`kind: Cluster
+	s := parseSpec(t, []byte(`kind: Cluster
 spec:
   kubelet: &kubelet {anonymousAuth: no, maxPods: 50}
   masterKubelet: {<<: *kubelet, maxPods: 20}
@@ -18,9 +34,6 @@ kind: InstanceGroup
 metadata: {name: nodes}
 spec: {image: debian}
 `))
-	if err != nil {
-		t.Fatal(err)
-	}
 	c, version := s.Cluster, s.Cluster.At("etcdClusters").Items()[0].At("version")
 	var merged string
 	for key, value := range c.At("masterKubelet").Entries() {

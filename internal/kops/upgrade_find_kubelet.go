@@ -1,4 +1,4 @@
-package upgrade
+package kops
 
 import (
 	"slices"
@@ -14,7 +14,7 @@ func findPodInfraContainerImage(s subject) (all []match) {
 	return all
 }
 
-func findGroupPodInfraContainerImage(_ subject, g Group) []match {
+func findGroupPodInfraContainerImage(_ subject, g InstanceGroup) []match {
 	m := g.field("kubelet", "podInfraContainerImage")
 	return m.when(m.Text() != "")
 }

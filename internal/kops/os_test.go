@@ -1,10 +1,6 @@
-package upgrade
+package kops
 
-import (
-	"testing"
-
-	"github.com/muster-dev/muster/internal/kops"
-)
+import "testing"
 
 func TestOSOfRecognisesImagesOfEveryCloud(t *testing.T) {
 	for want, names := range map[string][]string{
@@ -69,12 +65,12 @@ func TestOSOfDoesNotGuess(t *testing.T) {
 func TestSupportEndsWhereNodeupRefuses(t *testing.T) {
 	for _, tc := range []struct {
 		os          OS
-		first, last kops.Release
+		first, last Release
 	}{
 		{OS{Ubuntu, "18.04"}, 18, 27}, {OS{Ubuntu, "20.04"}, 18, 35}, {OS{Ubuntu, "24.04"}, 29, 37}, {OS{Debian, "10"}, 18, 35},
 		{OS{AmazonLinux, "2"}, 18, 35}, {OS{AmazonLinux, "2027"}, 37, 37}, {OS{Flatcar, ""}, 18, 37}, {OS{Ubuntu, "25.04"}, 0, 0},
 	} {
-		for r := kops.Release(18); r <= kops.Release137; r++ {
+		for r := Release(18); r <= Release137; r++ {
 			if got, want := tc.os.SupportedBy(r), tc.first <= r && r <= tc.last; got != want {
 				t.Errorf("%s supported by kOps %s: %v, want %v", tc.os, r, got, want)
 			}

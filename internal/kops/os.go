@@ -1,11 +1,8 @@
-package upgrade
+package kops
 
 import (
 	"slices"
 	"strings"
-
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // OS is an operating system, as precise as nodeup tells them apart.
@@ -34,9 +31,9 @@ const (
 // osSupport is what is known about one operating system.
 type osSupport struct {
 	os          OS
-	first, last kops.Release // of the releases whose nodeup runs on it; last is 0 if 1.37 still does
-	oldGlibc    bool         // its glibc is older than 2.34
-	cgroupV1    bool         // it boots with cgroup v1 unless the image was changed
+	first, last Release // of the releases whose nodeup runs on it; last is 0 if 1.37 still does
+	oldGlibc    bool    // its glibc is older than 2.34
+	cgroupV1    bool    // it boots with cgroup v1 unless the image was changed
 }
 
 // operatingSystems has every system that nodeup of kOps 1.18 to 1.37 accepts. On any other, nodeup exits with "unsupported
@@ -91,16 +88,16 @@ func (os OS) support() osSupport {
 }
 
 // Releases returns the first and the last of kOps 1.18 to 1.37 whose nodeup runs on the system; ok is false if none does.
-func (os OS) Releases() (first, last kops.Release, ok bool) {
+func (os OS) Releases() (first, last Release, ok bool) {
 	s := os.support()
 	if s.first != 0 && s.last == 0 {
-		s.last = kops.Release137
+		s.last = NewestKnownRelease
 	}
 	return s.first, s.last, s.first != 0
 }
 
 // SupportedBy reports whether nodeup of the latest patch of a release, from 1.18 to 1.37, runs on the system.
-func (os OS) SupportedBy(r kops.Release) bool {
+func (os OS) SupportedBy(r Release) bool {
 	first, last, ok := os.Releases()
 	return ok && first <= r && r <= last
 }
@@ -119,9 +116,9 @@ func (os OS) RunsKubelet(minor int) bool { return !os.support().cgroupV1 || mino
 // DefaultOS returns the system of an instance group without spec.image, for Kubernetes 1.minor and kOps's stable or alpha channel.
 // The channels list images for AWS, GCE and Azure (v1.37.0:channels/stable), kOps has the same systems built in for DigitalOcean,
 // Hetzner and Scaleway (v1.35.1:upup/pkg/fi/cloudup/populate_instancegroup_spec.go:56), and OpenStack has no default.
-func DefaultOS(cloud cluster.Cloud, minor int) (OS, bool) {
+func DefaultOS(cloud string, minor int) (OS, bool) {
 	switch {
-	case cloud == cluster.OpenStack || minor < 18:
+	case cloud == openStack || minor < 18:
 		return OS{}, false
 	case minor < 27:
 		return OS{Ubuntu, "20.04"}, true
@@ -136,17 +133,17 @@ func RecommendedOS() OS { return OS{Ubuntu, "24.04"} }
 
 // SupportedImage returns a spec.image of [RecommendedOS] on a cloud; empty where each installation has its own names. They are
 // those of v1.37.0:docs/operations/images.md, channels/stable and upup/pkg/fi/cloudup/populate_instancegroup_spec.go:59.
-func SupportedImage(cloud cluster.Cloud, arm bool) string {
+func SupportedImage(cloud string, arm bool) string {
 	arch, sku := "amd64", "server"
 	if arm {
 		arch, sku = "arm64", "server-arm64"
 	}
-	return map[cluster.Cloud]string{
-		cluster.AWS:          "ssm:/aws/service/canonical/ubuntu/server/24.04/stable/current/" + arch + "/hvm/ebs-gp3/ami-id",
-		cluster.Azure:        "Canonical:ubuntu-24_04-lts:" + sku + ":24.04.202606060",
-		cluster.DigitalOcean: "ubuntu-24-04-x64",
-		cluster.GCE:          "ubuntu-os-cloud/ubuntu-2404-noble-" + arch + "-v20260615",
-		cluster.Hetzner:      "ubuntu-24.04",
-		cluster.Scaleway:     "ubuntu_noble",
+	return map[string]string{
+		aws:          "ssm:/aws/service/canonical/ubuntu/server/24.04/stable/current/" + arch + "/hvm/ebs-gp3/ami-id",
+		azure:        "Canonical:ubuntu-24_04-lts:" + sku + ":24.04.202606060",
+		digitalOcean: "ubuntu-24-04-x64",
+		gce:          "ubuntu-os-cloud/ubuntu-2404-noble-" + arch + "-v20260615",
+		hetzner:      "ubuntu-24.04",
+		scaleway:     "ubuntu_noble",
 	}[cloud]
 }

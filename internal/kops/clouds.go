@@ -1,12 +1,9 @@
-// Package kops describes what kOps does: its ports and DNS names, its releases and their features, and how it creates and
-// replaces machines on each cloud. A fact cites the place in kOps's source, or in a Terraform provider's, that it was read from.
-//
-// It is pure, and knows nothing about a cluster, so every package may import it.
 package kops
 
-import (
-	"time"
-)
+import "time"
+
+// The values of spec.cloudProvider.
+const aws, azure, digitalOcean, gce, hetzner, openStack, scaleway = "aws", "azure", "digitalocean", "gce", "hetzner", "openstack", "scaleway"
 
 // Facts are how kOps works on one cloud.
 type Facts struct {
@@ -77,13 +74,13 @@ const (
 //     nodes need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates
 //     3 clusters.
 var factsByCloud = map[string]Facts{
-	"aws":          {HasTemplates: true, KeepsOldTemplates: true, NoHairpin: true, TerraformResource: "aws_autoscaling_group", Applied: Kept},
-	"gce":          {HasTemplates: true, KeepsOldTemplates: true, UpdatesAllRoles: true, ReusesNames: true, TerraformResource: "google_compute_instance_group_manager", Applied: Kept},
-	"azure":        {HasTemplates: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersGetPublicIPs: true, HealthCheckDelay: time.Minute, TerraformResource: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
-	"digitalocean": {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, HealthCheckDelay: 6 * time.Minute, TerraformResource: "digitalocean_droplet", Applied: Replaced},
-	"hetzner":      {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, AlwaysLoadBalancer: true, TerraformResource: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
-	"openstack":    {UpdatesAllRoles: true, UpdatesAfterDelete: true, DirectConfigServer: true},
-	"scaleway":     {UpdatesAllRoles: true, UpdatesAfterDelete: true, ReusesNames: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, TerraformResource: "scaleway_instance_server", Applied: MayLoseVolumes},
+	aws:          {HasTemplates: true, KeepsOldTemplates: true, NoHairpin: true, TerraformResource: "aws_autoscaling_group", Applied: Kept},
+	gce:          {HasTemplates: true, KeepsOldTemplates: true, UpdatesAllRoles: true, ReusesNames: true, TerraformResource: "google_compute_instance_group_manager", Applied: Kept},
+	azure:        {HasTemplates: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersGetPublicIPs: true, HealthCheckDelay: time.Minute, TerraformResource: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
+	digitalOcean: {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, HealthCheckDelay: 6 * time.Minute, TerraformResource: "digitalocean_droplet", Applied: Replaced},
+	hetzner:      {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, AlwaysLoadBalancer: true, TerraformResource: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
+	openStack:    {UpdatesAllRoles: true, UpdatesAfterDelete: true, DirectConfigServer: true},
+	scaleway:     {UpdatesAllRoles: true, UpdatesAfterDelete: true, ReusesNames: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, TerraformResource: "scaleway_instance_server", Applied: MayLoseVolumes},
 }
 
 // On returns how kOps behaves on a cloud. A cluster without a cloud, as in a lab, is treated as one on AWS.
@@ -91,5 +88,5 @@ func On[Cloud ~string](c Cloud) Facts {
 	if f, ok := factsByCloud[string(c)]; ok || c != "" {
 		return f
 	}
-	return factsByCloud["aws"]
+	return factsByCloud[aws]
 }

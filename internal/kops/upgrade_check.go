@@ -1,38 +1,37 @@
-package upgrade
+package kops
 
 import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// Kind is what a release of kOps does with a spec that has a [Problem].
-type Kind int
+// Impact is what a release of kOps does with a spec that has a [SpecProblem].
+type Impact int
 
 // The kinds of problems.
 const (
 	// Refused means that kops update cluster fails.
-	Refused Kind = iota + 1
+	Refused Impact = iota + 1
 	// Breaks means that kOps accepts the spec, but new nodes or add-ons do not work as before.
 	Breaks
-	// Unknown means that they may break, and the spec does not tell.
-	Unknown
+	// MayBreak means that they may break, and the spec does not tell.
+	MayBreak
 	// Changes means that the cluster works, but behaves differently.
 	Changes
 )
 
 // Blocks reports whether a problem of this kind has to be fixed before the upgrade.
-func (k Kind) Blocks() bool { return k == Refused || k == Breaks }
+func (k Impact) Blocks() bool { return k == Refused || k == Breaks }
 
-// Problem is a difference between releases of kOps that affects a spec.
-type Problem struct {
+// SpecProblem is a difference between releases of kOps that affects a spec.
+type SpecProblem struct {
 	// ID names the difference, such as file-addon.
 	ID string
 	// Since is the release that introduced the difference.
-	Since kops.Release
-	Kind  Kind
+	Since  Release
+	Impact Impact
 	// Group is the instance group that has the fields; empty for the Cluster object.
 	Group string
 	// Fields are paths in the v1alpha2 manifest. A difference that affects every cluster has none.
@@ -48,7 +47,7 @@ type Problem struct {
 }
 
 // Where names the object and its fields.
-func (p Problem) Where() string {
+func (p SpecProblem) Where() string {
 	fields := strings.Join(p.Fields, ", ")
 	if p.Group == "" {
 		return fields
@@ -57,7 +56,7 @@ func (p Problem) Where() string {
 }
 
 // String returns where the problem is, and what happens.
-func (p Problem) String() string {
+func (p SpecProblem) String() string {
 	if len(p.Fields) == 0 {
 		return p.Why
 	}
@@ -65,10 +64,10 @@ func (p Problem) String() string {
 }
 
 // Same reports whether p and q are the same upgrade problem in the same object, perhaps found for another kOps release.
-func (p Problem) Same(q Problem) bool { return p.ID == q.ID && p.Group == q.Group }
+func (p SpecProblem) Same(q SpecProblem) bool { return p.ID == q.ID && p.Group == q.Group }
 
 // Commands returns the commands that fix the problem in the named cluster, for the kOps that the cluster has.
-func (p Problem) Commands(name string, s Spec) []string {
+func (p SpecProblem) Commands(name string, s Spec) []string {
 	object := "cluster"
 	if p.Group != "" {
 		object = "instancegroup " + p.Group
@@ -97,14 +96,14 @@ func (s Spec) UpdateCommands(name string) []string {
 	return []string{"kops update cluster --name " + name + " --yes"}
 }
 
-// Check returns the problems of a spec if the given release updates it: the differences introduced from kOps 1.35 up to
+// CheckSpec returns the problems of a spec if the given release updates it: the differences introduced from kOps 1.35 up to
 // that release, one problem for each difference and object.
 //
-// It does not check the DNS mode ([cluster.Cluster.Refusals]), the Kubernetes version ([kops.Runs]) or operating systems
+// It does not check the DNS mode, the Kubernetes version ([Runs]) or operating systems
 // ([OS.SupportedBy]).
-func Check(s Spec, release kops.Release) []Problem {
-	var all []Problem
-	for _, d := range differences {
+func CheckSpec(s Spec, release Release) []SpecProblem {
+	var all []SpecProblem
+	for _, d := range differences() {
 		if release < d.since || d.last != 0 && release > d.last {
 			continue
 		}
@@ -122,21 +121,21 @@ func Check(s Spec, release kops.Release) []Problem {
 
 // difference is one change between kOps releases, with the function that finds the fields it affects.
 type difference struct {
-	id    string
-	since kops.Release
-	last  kops.Release // the last release that has it; 0 if all later ones do
-	kind  Kind
-	find  func(subject) []match
-	why   string // continues "kOps 1.36 "
-	fix   string
-	roll  bool
+	id     string
+	since  Release
+	last   Release // the last release that has it; 0 if all later ones do
+	impact Impact
+	find   func(subject) []match
+	why    string // continues "kOps 1.36 "
+	fix    string
+	roll   bool
 	// source is a tag of kOps, a file and a line.
 	source string
 }
 
-func (d difference) toUpgradeProblem(m match, release kops.Release) Problem {
-	p := Problem{
-		ID: d.id, Since: d.since, Kind: d.kind, Group: m.group, Why: "kOps " + release.String() + " " + d.why, Fix: d.fix + m.detail,
+func (d difference) toUpgradeProblem(m match, release Release) SpecProblem {
+	p := SpecProblem{
+		ID: d.id, Since: d.since, Impact: d.impact, Group: m.group, Why: "kOps " + release.String() + " " + d.why, Fix: d.fix + m.detail,
 		Edit: m.edit, Roll: d.roll, Source: d.source,
 	}
 	if m.Path != "" {

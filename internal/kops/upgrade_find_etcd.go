@@ -1,11 +1,9 @@
-package upgrade
+package kops
 
 import (
 	"fmt"
 	"slices"
 	"strings"
-
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // commonEtcd35 is a version of etcd 3.5 that every kOps from 1.34.0 on has.
@@ -13,7 +11,7 @@ const commonEtcd35 = "3.5.21"
 
 // usesCustomEtcdImage reports whether an etcd cluster runs from the user's own image, and so may have any version.
 func (s subject) usesCustomEtcdImage(etcd match) bool {
-	return s.release.Has(kops.CustomEtcdImage) && etcd.At("image").Text() != ""
+	return s.release.Has(CustomEtcdImage) && etcd.At("image").Text() != ""
 }
 
 func etcdBefore35(s subject, etcd match) []match {
@@ -23,7 +21,7 @@ func etcdBefore35(s subject, etcd match) []match {
 
 func etcdNotBundled(s subject, etcd match) []match {
 	m := etcd.at("version")
-	v, bundled := parseSemver(m.Text()), kops.BundledEtcd(s.release)
+	v, bundled := parseSemver(m.Text()), BundledEtcd(s.release)
 	has := func(newest [3]int) bool { return v[0] == newest[0] && v[1] == newest[1] && v[2] <= newest[2] }
 	if !v.atLeast(3, 5) || s.usesCustomEtcdImage(etcd) || slices.ContainsFunc(bundled, has) {
 		return nil

@@ -1,28 +1,22 @@
-package upgrade
+package kops
 
 import (
 	"fmt"
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // specWith returns a spec of one instance group, with the given fields before the defaults.
 func specWith(t *testing.T, clusterFields, groupFields string) Spec {
 	t.Helper()
-	s, err := ParseSpec(fmt.Appendf(nil, `kind: Cluster
+	return parseSpec(t, fmt.Appendf(nil, `kind: Cluster
 spec: {<<: {cloudProvider: aws, kubernetesVersion: 1.33.5, authorization: {rbac: {}}}, %s}
 ---
 kind: InstanceGroup
 metadata: {name: nodes}
 spec: {<<: {role: Node}, %s}
 `, clusterFields, groupFields))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return s
 }
 
 const (
@@ -92,9 +86,9 @@ func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
 	general := []string{"packages", "inotify", "components-1.37", "azure-addons", "gce-ssh-user"}
 	found := map[string]bool{}
 	for _, c := range checkCases {
-		for release, want := range map[kops.Release]string{kops.Release134: "", kops.Release136: c.under136, kops.Release137: c.under137} {
+		for release, want := range map[Release]string{Release134: "", Release136: c.under136, Release137: c.under137} {
 			var ids []string
-			for _, p := range Check(specWith(t, c.cluster, c.group), release) {
+			for _, p := range CheckSpec(specWith(t, c.cluster, c.group), release) {
 				found[p.ID] = true
 				if !slices.Contains(general, p.ID) {
 					ids = append(ids, p.ID)
@@ -105,20 +99,20 @@ func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {
 			}
 		}
 	}
-	for _, d := range differences {
+	for _, d := range differences() {
 		if !found[d.id] {
 			t.Errorf("no case has %s", d.id)
 		}
-		if !strings.HasPrefix(d.source, "v"+d.since.String()+".") || d.kind != Changes && d.fix == "" {
+		if !strings.HasPrefix(d.source, "v"+d.since.String()+".") || d.impact != Changes && d.fix == "" {
 			t.Errorf("%s needs a fix, and a source in kOps %s", d.id, d.since)
 		}
 	}
 }
 
-func firstBlocker(t *testing.T, clusterFields, groupFields string) Problem {
+func firstBlocker(t *testing.T, clusterFields, groupFields string) SpecProblem {
 	t.Helper()
-	problems := Check(specWith(t, clusterFields, groupFields), kops.Release136)
-	at := slices.IndexFunc(problems, func(p Problem) bool { return p.Kind.Blocks() })
+	problems := CheckSpec(specWith(t, clusterFields, groupFields), Release136)
+	at := slices.IndexFunc(problems, func(p SpecProblem) bool { return p.Impact.Blocks() })
 	if at < 0 {
 		t.Fatalf("cluster {%s}, group {%s}: no blocker", clusterFields, groupFields)
 	}

@@ -1,0 +1,298 @@
+package kops
+
+import "slices"
+
+// differences is what kOps changed, release by release, that can stop a cluster or surprise its operator. It was compiled from
+// the release notes, the API and its validation, the model, the add-ons and nodeup of 1.34.3, 1.35.1, 1.36.2 and 1.37.0.
+// test/upgrade compares the rows of kind Refused with the real binaries.
+//
+// The tables of this package are functions, so that the node binaries do not build them at startup.
+func differences() []difference { return slices.Concat(since135(), since136(), since137()) }
+
+func since135() []difference {
+	return []difference{
+		{
+			id: "pod-infra-image", since: Release135, impact: Refused, find: findPodInfraContainerImage,
+			why:    "refuses this field",
+			fix:    "remove it; to keep a pause image of your own, then set spec.containerd.sandboxImage with kOps 1.35 or newer",
+			source: "v1.35.1:pkg/apis/kops/validation/validation.go:920",
+		},
+		{
+			id: "gce-zones", since: Release135, impact: Refused, find: groupWithoutZones,
+			why:    "refuses an instance group without zones on GCE",
+			fix:    "list the zones in which its instances run",
+			source: "v1.35.1:pkg/apis/kops/validation/gce.go:48",
+		},
+		{
+			id: "azure-calico", since: Release135, impact: Refused, find: calicoWithoutVXLANOnAzure,
+			why:    "refuses any encapsulation but vxlan on Azure",
+			fix:    "remove the field: kOps 1.35 and newer then use vxlan",
+			source: "v1.35.1:pkg/apis/kops/validation/validation.go:1628",
+		},
+		{
+			id: "azure-store-url", since: Release135, impact: Refused, find: azureURLWithoutAccount,
+			why:    "reads the first part of an azureblob:// URL as the storage account",
+			fix:    "write it, and KOPS_STATE_STORE, as azureblob://ACCOUNT/CONTAINER/..., and unset AZURE_STORAGE_ACCOUNT; only kOps 1.35.1 and newer read that form",
+			source: "v1.35.1:util/pkg/vfs/context.go:493",
+		},
+		{
+			id: "group-pod-infra-image", since: Release135, impact: Changes, find: inEachGroup(findGroupPodInfraContainerImage),
+			why:    "ignores this field",
+			fix:    "set spec.containerd.sandboxImage if nodes cannot pull the default pause image",
+			source: "v1.35.1:pkg/model/components/containerd.go:71",
+		},
+		{
+			id: "packages", since: Release135, impact: Changes, find: everyCluster,
+			why:    "does not install bridge-utils, conntrack, libltdl or pigz on nodes",
+			fix:    "add those that you use to spec.packages",
+			source: "v1.35.1:nodeup/pkg/model/packages.go",
+		},
+	}
+}
+
+func since136() []difference {
+	return []difference{
+		{
+			id: "kubernetes-too-new", since: Release136, impact: Refused, find: kubernetesNewerThanKops,
+			why:    "refuses a Kubernetes version that is newer than itself",
+			fix:    "set it to the version that the control plane runs",
+			source: "v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:989",
+		},
+		{
+			id: "file-addon", since: Release136, impact: Refused, find: inEachItem("addons", findAddonWithFileURL),
+			why:    "refuses file:// add-on manifests",
+			fix:    "remove the entry, which leaves the add-on running; to have kOps keep updating it, copy its files to the state store and list that URL instead",
+			source: "v1.36.2:pkg/apis/kops/validation/validation.go:184",
+		},
+		{
+			id: "file-repository", since: Release136, impact: Refused, find: unsupportedFileRepository,
+			why:    "refuses this URL of a file repository",
+			fix:    "set it to the repository's https:// URL",
+			source: "v1.36.2:pkg/apis/kops/validation/validation.go:791",
+		},
+		{
+			id: "calico-bpf", since: Release136, impact: Refused, find: calicoBPFWithKubeProxy,
+			why: "refuses kube-proxy together with Calico's eBPF mode (spec.networking.calico.bpfEnabled)",
+			fix: "set it to false, so that Calico alone implements Services", roll: true,
+			source: "v1.36.2:pkg/apis/kops/validation/validation.go:1704",
+		},
+		{
+			id: "etcd-3.4", since: Release136, impact: Refused, find: inEachItem("etcdClusters", etcdBefore35),
+			why: "no longer has etcd 3.4",
+			fix: "upgrade etcd to " + commonEtcd35 + "; do not remove the field instead, since the default can be 3.6 and etcd cannot skip a minor version", roll: true,
+			source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
+		},
+		{
+			id: "etcd-version", since: Release136, impact: Refused, find: inEachItem("etcdClusters", etcdNotBundled),
+			why:    "does not have this version of etcd",
+			fix:    "set a version that it has: ",
+			source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
+		},
+		{
+			id: "runc", since: Release136, impact: Refused, find: containerdWithoutRunc,
+			why: "needs spec.containerd.runc with every version of containerd, and no longer takes runc from one before 1.6",
+			fix: "remove the version, so that kOps chooses containerd and runc", roll: true,
+			source: "v1.36.2:pkg/nodemodel/wellknownassets/runc.go:41",
+		},
+		{
+			id: "karpenter-size", since: Release136, impact: Refused, find: inEachKarpenterGroup(nonPositiveMinOrMaxSize),
+			why:    "refuses a size of 0 for a Karpenter group",
+			fix:    "remove it: without minSize and maxSize, Karpenter scales the group from zero",
+			source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:332",
+		},
+		{
+			id: "karpenter-static-gate", since: Release136, impact: Refused, find: inEachKarpenterGroup(minSizeWithoutStaticCapacityGate),
+			why:    "refuses minSize for a Karpenter group unless spec.karpenter.featureGates has StaticCapacity=true",
+			fix:    "remove it, so that Karpenter keeps scaling the group",
+			source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:349",
+		},
+		{
+			id: "karpenter-role", since: Release136, impact: Refused, find: inEachKarpenterGroup(karpenterGroupNotAWSWorkers),
+			why:    "accepts Karpenter only for instance groups of role Node on AWS",
+			fix:    "remove it, so that kOps creates the group's instances",
+			source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:326",
+		},
+		{
+			id: "containerd-additions", since: Release136, impact: Breaks, find: inEachGroup(additionsOfVersion2),
+			why:    "writes containerd 2's configuration in a newer format, in which containerd ignores these settings of " + criPlugin,
+			fix:    "keep the old keys until the upgrade is over, and add these with the same values: ",
+			source: "v1.36.2:nodeup/pkg/model/containerd.go:499",
+		},
+		{
+			id: "containerd-registry-tls", since: Release136, impact: Breaks, find: inEachGroup(registryTLSWithMirrors),
+			why:    "writes registryMirrors to /etc/containerd/certs.d, and containerd 1 then rejects TLS settings of registries: no pod starts",
+			fix:    "remove the registry.configs.*.tls keys, and put their settings into /etc/containerd/certs.d/REGISTRY/hosts.toml with spec.fileAssets",
+			source: "v1.36.2:nodeup/pkg/model/containerd.go:554",
+		},
+		{
+			id: "containerd-group-version", since: Release136, last: Release136, impact: Breaks, find: inEachGroup(groupAheadOfContainerd),
+			why:    "writes a configuration for this version but installs the cluster's containerd 1, which cannot read it",
+			fix:    "remove it: this field never determined which version is installed",
+			source: "v1.36.2:nodeup/pkg/model/containerd.go:501",
+		},
+		{
+			id: "eviction-list", since: Release136, impact: Breaks, find: malformedEvictionLists,
+			why:    "has a nodeup that fails on an empty or incomplete entry in this list, so that no new node boots",
+			fix:    "remove the entry, or the extra comma",
+			source: "v1.36.2:nodeup/pkg/model/kubelet.go:519",
+		},
+		{
+			id: "etcd-manager-image", since: Release136, impact: Breaks, find: inEachItem("etcdClusters", etcdManagerImageBeforeGoRunner),
+			why:    "starts etcd-manager with /go-runner, which images before v3.0." + firstGoRunnerImage + " do not have: etcd does not start on a new control-plane node",
+			fix:    "remove it, so that kOps chooses the image",
+			source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
+		},
+		{
+			id: "etcd-manager-custom-image", since: Release136, impact: MayBreak, find: inEachItem("etcdClusters", undatedEtcdManagerImage),
+			why:    "needs /go-runner in this image, or etcd does not start",
+			fix:    "build it from etcd-manager v3.0." + firstGoRunnerImage + " or newer",
+			source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
+		},
+		{
+			id: "containerd-of-image", since: Release136, last: Release136, impact: MayBreak, find: inEachGroup(containerdOfImage),
+			why:    "needs containerd 2.0 or newer in the image",
+			fix:    "if the image has containerd 1, set spec.containerd.version to that version, and spec.containerd.runc.version",
+			source: "v1.36.2:nodeup/pkg/model/containerd.go:499",
+		},
+		{
+			id: "asset-mirror", since: Release136, impact: MayBreak, find: findAny(isSet("assets", "fileRepository"), isSet("assets", "containerRegistry")),
+			why:    "needs its own files and images in your mirror",
+			fix:    "copy them with its kops get assets --copy",
+			source: "v1.36.2:docs/operations/asset-repository.md",
+		},
+		{
+			id: "pinned-addon", since: Release136, impact: MayBreak, find: pinnedAddons,
+			why:    "writes this add-on's manifest for a newer version, whose flags a pinned image may not know",
+			fix:    "remove the pin, or compare it with the release notes",
+			source: "v1.36.2:upup/models/cloudup/resources/addons",
+		},
+		{
+			id: "inotify", since: Release136, impact: Changes, find: everyCluster,
+			why:    "no longer sets fs.inotify.max_user_watches to 524288",
+			fix:    "add it to spec.sysctlParameters if pods watch many files",
+			source: "v1.36.2:nodeup/pkg/model/sysctls.go",
+		},
+		{
+			id: "authorization", since: Release136, impact: Changes, find: authorizationOmitted,
+			why:    "defaults to RBAC where older releases defaulted to AlwaysAllow",
+			fix:    "set rbac: {} or alwaysAllow: {}, whichever the cluster has",
+			source: "v1.36.2:pkg/apis/kops/v1alpha2/defaults.go:57",
+		},
+		{
+			id: "mirror-path", since: Release136, last: Release136, impact: Changes, find: mirrorsWithPath,
+			why:    "makes containerd append /v2 to a mirror's path, so that pulls miss the mirror and go to the registry itself",
+			fix:    "if nodes cannot reach the registry, write its hosts.toml with override_path through spec.fileAssets instead",
+			source: "v1.36.2:nodeup/pkg/model/containerd.go:758",
+		},
+		{
+			id: "channels-binary", since: Release136, impact: Changes, find: hooksThatRunChannels,
+			why:    "no longer installs " + channelsBinary + " on nodes",
+			fix:    "list the add-on in spec.addons instead",
+			source: "v1.36.2:docs/releases/1.36-NOTES.md",
+		},
+		{
+			id: "load-balancer-controller", since: Release136, impact: Changes, find: isTrue("awsLoadBalancerController", "enabled"),
+			why:    "upgrades the AWS Load Balancer Controller from version 2 to version 3",
+			source: "v1.36.2:docs/releases/1.36-NOTES.md",
+		},
+		{
+			id: "azure-addons", since: Release136, impact: Changes, find: everyClusterOn(azure),
+			why:    "installs Azure's cloud controller manager and disk CSI driver, and no longer writes a cloud configuration on nodes",
+			fix:    "remove those that you installed yourself",
+			source: "v1.36.2:docs/releases/1.36-NOTES.md",
+		},
+		{
+			id: "hetzner-min-size", since: Release136, impact: Changes, find: everyClusterOn(hetzner),
+			why:    "no longer deletes servers on Hetzner when minSize is lowered",
+			fix:    "use kops delete instance",
+			source: "v1.36.2:docs/releases/1.36-NOTES.md",
+		},
+	}
+}
+
+func since137() []difference {
+	return []difference{
+		{
+			id: "containerd-version", since: Release137, impact: Refused, find: containerdBefore21,
+			why:    "needs containerd 2.1.0 or newer",
+			fix:    "remove the version, so that kOps chooses containerd and runc",
+			source: "v1.37.0:pkg/apis/kops/validation/validation.go:1978",
+		},
+		{
+			id: "nri-timeout", since: Release137, impact: Refused, find: nriTimeoutNotPositive,
+			why:    "refuses a timeout that is not positive",
+			fix:    "remove it, so that containerd uses its default",
+			source: "v1.37.0:pkg/apis/kops/validation/validation.go:2049",
+		},
+		{
+			id: "kopeio", since: Release137, impact: Refused, find: isSet("networking", "kopeio"),
+			why: "no longer has Kopeio networking",
+			fix: "replace it with cni: {} and run the network add-on yourself, or move the workloads to a cluster with another CNI", roll: true,
+			source: "v1.37.0:pkg/apis/kops/validation/validation.go:1264",
+		},
+		{
+			id: "etcd-image-without-version", since: Release137, impact: Refused, find: inEachItem("etcdClusters", etcdImageWithoutVersion),
+			why:    "refuses an etcd image without a version",
+			fix:    "remove it with kOps 1.36, which ignores it; kOps 1.37 does not let you",
+			source: "v1.37.0:pkg/apis/kops/validation/validation.go:1623",
+		},
+		{
+			id: "karpenter-disabled", since: Release137, impact: Refused, find: inEachKarpenterGroup(karpenterDisabled),
+			why:    "refuses a Karpenter group unless spec.karpenter.enabled is true",
+			fix:    "let kOps install Karpenter with spec.karpenter.enabled, which needs IAM roles for service accounts and no node termination handler; or delete the group",
+			source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:358",
+		},
+		{
+			id: "karpenter-range", since: Release137, impact: Refused, find: inEachKarpenterGroup(invalidRanges),
+			why:    "refuses this range for a Karpenter group",
+			fix:    "use whole CPUs, nothing negative, and a max that is positive and not below min",
+			source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",
+		},
+		{
+			id: "karpenter-excluded-types", since: Release137, impact: Refused, find: inEachKarpenterGroup(invalidExcludedInstanceTypes),
+			why:    "refuses this pattern for a Karpenter group",
+			fix:    "name instance types such as m5.large, or families such as m5.*",
+			source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",
+		},
+		{
+			id: "image-volume", since: Release137, impact: Breaks, find: imageVolumesDisabled,
+			why:    "mounts etcd's binaries as image volumes, so that etcd does not start without this feature gate",
+			fix:    "remove the entry",
+			source: "v1.37.0:pkg/model/components/etcdmanager/model.go:283",
+		},
+		{
+			id: "containerd-2.1-of-image", since: Release137, impact: MayBreak, find: inEachGroup(containerdOfImage),
+			why:    "needs containerd 2.1 or newer in the image",
+			fix:    "check the nodes' CONTAINER-RUNTIME in kubectl get nodes -o wide",
+			source: "v1.37.0:pkg/apis/kops/cluster.go:992",
+		},
+		{
+			id: "karpenter-tags", since: Release137, impact: MayBreak, find: isTrue("karpenter", "enabled"),
+			why:    "lets Karpenter launch and terminate only instances with the tag KubernetesCluster",
+			fix:    "add that tag, with the cluster's name, to each EC2NodeClass that you wrote yourself",
+			source: "v1.37.0:pkg/model/iam/iam_builder.go:1190",
+		},
+		{
+			id: "pinned-networking", since: Release137, impact: MayBreak, find: pinnedNetworking,
+			why:    "writes this CNI's manifest for a newer version, which a pinned image may not work with",
+			fix:    "remove the pin, or compare it with the release notes",
+			source: "v1.37.0:upup/models/cloudup/resources/addons",
+		},
+		{
+			id: "gce-ssh-user", since: Release137, impact: Changes, find: everyClusterOn(gce),
+			why:    "gives the SSH key to the user ubuntu instead of admin on GCE's Ubuntu images",
+			source: "v1.37.0:pkg/model/gcemodel/autoscalinggroup.go:201",
+		},
+		{
+			id: "components-1.37", since: Release137, impact: Changes, find: everyCluster,
+			why:    "upgrades containerd to 2.3 and most add-ons unless they are pinned, and needs curl and xz in every image to download nodeup",
+			source: "v1.37.0:pkg/model/resources/nodeup.go:160",
+		},
+		{
+			id: "etcd-image", since: Release137, impact: Changes, find: inEachItem("etcdClusters", etcdImageWithVersion),
+			why:    "runs etcd from this image, which older releases ignored, and lets you change neither it nor the version",
+			fix:    "unless you want that, remove it with kOps 1.36",
+			source: "v1.37.0:pkg/model/components/etcdmanager/model.go:271",
+		},
+	}
+}

@@ -1,0 +1,177 @@
+package kops
+
+import (
+	"slices"
+	"strings"
+)
+
+// Versions are a release of kOps and a minor version of Kubernetes.
+type Versions struct {
+	Kops       Release
+	Kubernetes int
+}
+
+// Change is a change in kOps 1.19 to 1.35, or in their Kubernetes versions, that some clusters have to prepare for.
+type Change struct {
+	// kops and kubernetes are the versions from which the change is in effect; it needs both. 0 is any version.
+	kops       Release
+	kubernetes int
+	// once: the change matters only in the stage that brings it. Otherwise it matters for as long as the condition holds.
+	once bool
+	when condition
+	// text has FIELD for the fields that the condition found, and CLUSTER for the cluster's name.
+	text   string
+	source string
+}
+
+// History returns what clusters have to prepare for on their way to the releases that [CheckSpec] knows.
+func History() []Change { return slices.Concat(requiredChanges(), changedBehavior()) }
+
+// IsDue reports whether the change matters for an upgrade between the given versions.
+func (c Change) IsDue(from, to Versions) bool {
+	return c.inEffect(to) && (!c.once || !c.inEffect(from))
+}
+
+// Advice returns what to do about the change in a cluster, and its source. The text is empty if the cluster is not affected.
+func (c Change) Advice(cluster Cluster) (text, source string) {
+	if fields := c.when(cluster); len(fields) > 0 {
+		text = strings.ReplaceAll(strings.ReplaceAll(c.text, "FIELD", strings.Join(fields, ", ")), "CLUSTER", cluster.Name)
+	}
+	return text, c.source
+}
+
+func (c Change) inEffect(v Versions) bool {
+	return v.Kops >= c.kops && v.Kubernetes >= c.kubernetes
+}
+
+const (
+	validationGo = ":pkg/apis/kops/validation/validation.go:"
+	notesOf      = "v1.36.2:docs/releases/"
+	replaceCNI   = " Replace FIELD with another CNI, such as Calico or Cilium; that interrupts the pod network."
+	raiseEtcd    = " Raise FIELD by one minor version at a time (3.2.24, 3.3.17, 3.4.13) and roll the control plane each time; then remove the field."
+)
+
+// requiredChanges are the settings that kOps refuses, or with which a component does not start.
+func requiredChanges() []Change {
+	return []Change{
+		// etcd
+		{kubernetes: 13, when: etcdFields(isEtcd2, "version"), source: "v1.19.3:pkg/model/components/etcd.go:69",
+			text: "Move to etcd 3 by removing FIELD. The API is down meanwhile; see https://kops.sigs.k8s.io/etcd3-migration/."},
+		{kops: 23, when: etcdFields(equalTo("Legacy"), "provider"), source: "v1.23.4" + validationGo + "1064",
+			text: "Move to etcd-manager by removing FIELD. The API is down meanwhile; see https://kops.sigs.k8s.io/etcd3-migration/."},
+		{kops: 27, when: etcdFields(equalTo("3.1.12", "3.2.18", "3.3.13"), "version"), source: "v1.27.3:pkg/model/components/etcdmanager/options.go:79",
+			text: "kOps 1.27 no longer has this etcd version." + raiseEtcd},
+		{kops: 28, when: etcdFields(equalTo("3.2.24", "3.3.10", "3.3.17"), "version"), source: "v1.28.7:pkg/model/components/etcdmanager/options.go:79",
+			text: "kOps 1.28 needs etcd 3.4 or later." + raiseEtcd},
+		{when: etcdFields(Field.IsSet, "manager", "image"), source: "v1.35.2:pkg/model/components/etcdmanager/model.go:382",
+			text: "Remove FIELD: kOps would keep that etcd-manager and ask it for newer etcd versions."},
+
+		// Networking
+		{kops: 19, when: isPresent("networking.romana"), source: "v1.19.3" + validationGo + "646", text: "kOps 1.19 removes Romana." + replaceCNI},
+		{kops: 23, when: isPresent("networking.lyftvpc"), source: "v1.23.4" + validationGo + "813", text: "kOps 1.23 removes the Lyft CNI." + replaceCNI},
+		{kubernetes: 23, when: isPresent("networking.weave"), source: "v1.23.4" + validationGo + "738", text: "kOps refuses Weave from Kubernetes 1.23 on." + replaceCNI},
+		{kubernetes: 26, when: isPresent("networking.external"), source: "v1.26.6" + validationGo + "814",
+			text: "Replace FIELD with spec.networking.cni: kOps refuses it from Kubernetes 1.26 on."},
+		{kubernetes: 28, when: isPresent("networking.canal"), source: "v1.28.7" + validationGo + "1134", text: "kOps refuses Canal from Kubernetes 1.28 on." + replaceCNI},
+		{when: isPresent("networking.cilium.version"), source: "v1.26.6" + validationGo + "995",
+			text: "Remove FIELD, so that Cilium is upgraded with kOps: each release accepts only its own versions."},
+		{kops: 20, when: withoutCertManager(isEnabled("networking.cilium.hubble.enabled")), source: "v1.20.3" + validationGo + "740",
+			text: "Set spec.certManager.enabled to true in this stage: Hubble needs it."},
+		{kops: 28, once: true, when: derivedServiceRange, source: notesOf + "1.28-NOTES.md:33",
+			text: "Set spec.serviceClusterIPRange to the range in use (kops get cluster CLUSTER --full -o yaml): kOps 1.28 no longer derives it from FIELD."},
+
+		// The API load balancer
+		{kubernetes: 19, when: sslCertificateOnClassicELB, source: "v1.19.3" + validationGo + "228",
+			text: "Set spec.api.loadBalancer.class to Network in this stage, which replaces the load balancer: FIELD needs an NLB from Kubernetes 1.19 on."},
+		{kops: 27, once: true, when: securityGroupOverrideOnNLB, source: "v1.27.3:pkg/apis/kops/validation/aws.go:173",
+			text: "Remove FIELD: kOps 1.27 to 1.31 refuse it for an NLB."},
+
+		// IAM, authentication and authorization
+		{kops: 19, when: legacyIAM, source: "v1.19.3" + validationGo + "210",
+			text: "Set spec.iam.legacy to false, and put what workloads need of the nodes' roles into spec.additionalPolicies: kOps 1.19 removes legacy IAM permissions."},
+		{kubernetes: 19, when: withoutNodeAuthorizer, source: "v1.19.3" + validationGo + "465", text: "Add Node and RBAC to FIELD."},
+		{kubernetes: 19, when: anyOf(isPresent("kubeAPIServer.basicAuthFile"), isDisabled("kubeAPIServer.disableBasicAuth")),
+			source: "v1.19.3:nodeup/pkg/model/kube_apiserver.go:305", text: "Remove FIELD: Kubernetes 1.19 removes basic authentication."},
+		{kops: 20, when: isPresent("nodeAuthorization"), source: "v1.20.3" + validationGo + "151", text: "Remove FIELD: kops-controller authorizes nodes now."},
+		{kops: 28, when: anyOf(isEnabled("kubeAPIServer.enableBootstrapTokenAuth"), kubeletHas("bootstrapKubeconfig")), source: "v1.28.7" + validationGo + "732",
+			text: "Remove FIELD: kOps 1.28 refuses bootstrap tokens."},
+
+		// The container runtime and the kubelet
+		{kubernetes: 24, when: usesDocker, source: "v1.24.5" + validationGo + "1368",
+			text: "Move from Docker to containerd: remove FIELD, and change pods that mount /var/run/docker.sock. Kubernetes 1.24 removes dockershim."},
+		{kops: 23, kubernetes: 20, when: kubeletHas("cpuCFSQuotaPeriod"), source: "v1.23.4" + validationGo + "676", text: "Remove FIELD: kOps refuses it."},
+		{kubernetes: 24, when: kubeletHas("networkPluginName", "networkPluginMTU", "nonMasqueradeCIDR"), source: "v1.24.5" + validationGo + "724",
+			text: "Remove FIELD in this stage: the kubelet of Kubernetes 1.24 has no such flag."},
+
+		// The control plane
+		{kops: 22, once: true, when: filesInSrvKubernetes, source: notesOf + "1.22-NOTES.md:64",
+			text: "Move the file of FIELD to /srv/kubernetes/kube-apiserver/ in this stage, with a path in spec.fileAssets: kube-apiserver no longer mounts /srv/kubernetes."},
+		{kubernetes: 24, when: isPresent("kubeAPIServer.insecurePort"), source: "v1.24.5" + validationGo + "633", text: "Remove FIELD: Kubernetes 1.24 has no insecure port."},
+		{kubernetes: 25, when: listsItem("PodSecurityPolicy", "kubeAPIServer.enableAdmissionPlugins", "kubeAPIServer.admissionControl"), source: "v1.25.4" + validationGo + "605",
+			text: "Move to Pod Security Admission, and remove PodSecurityPolicy from FIELD: Kubernetes 1.25 removes it."},
+		{kubernetes: 25, when: isPresent("kubeControllerManager.experimentalClusterSigningDuration"), source: "v1.29.2" + validationGo + "842",
+			text: "Replace FIELD with clusterSigningDuration in this stage: Kubernetes 1.25 removes the flag."},
+		{kubernetes: 26, when: isPresent("kubeAPIServer.admissionControl"), source: "v1.26.6" + validationGo + "601", text: "Replace FIELD with enableAdmissionPlugins."},
+		{kubernetes: 23, when: isEnabled("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855",
+			text: "Replace FIELD with a KubeSchedulerConfiguration: Kubernetes 1.23 removes scheduler policies."},
+		{kops: 29, when: isDisabled("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855", text: "Remove FIELD: kOps refuses it."},
+
+		// Add-ons
+		{kops: 20, when: withoutCertManager(metricsServerWithTLSVerification), source: "v1.20.3" + validationGo + "1322",
+			text: "Set spec.certManager.enabled or spec.metricsServer.insecure to true in this stage."},
+		{kops: 29, when: isDisabled("cloudConfig.awsEBSCSIDriver.enabled"), source: "v1.29.2:pkg/apis/kops/validation/aws.go:71",
+			text: "Remove FIELD: kOps 1.29 requires the EBS CSI driver. If you install it yourself, set managed to false."},
+		{kops: 34, once: true, when: isEnabled("karpenter.enabled"), source: notesOf + "1.34-NOTES.md:58",
+			text: "Uninstall Karpenter, and disable the node termination handler: kOps 1.34 installs Karpenter 1.x. See https://kops.sigs.k8s.io/operations/karpenter/."},
+
+		// kOps itself
+		{kops: 27, once: true, when: onClouds(openStack), source: notesOf + "1.27-NOTES.md:38",
+			text: "If the state store is in S3, give workers the S3_* variables through cloud-init: kOps no longer does, and gossip workers do not join without them."},
+		{kubernetes: 10, once: true, when: onClouds(), source: "v1.36.2:channels/stable:199",
+			text: "Export KOPS_RUN_OBSOLETE_VERSION=1 for this stage only: kOps's stable channel requires Kubernetes 1.11."},
+	}
+}
+
+// changedBehavior is what kOps accepts, and what can still break workloads or clients.
+func changedBehavior() []Change {
+	changes := []Change{
+		{kubernetes: 12, when: etcdFields(isAbsent, "provider"), source: "v1.36.2:docs/etcd3-migration.md:31",
+			text: "Back up etcd and plan API downtime: this stage moves to etcd-manager, etcd 3 and TLS. See https://kops.sigs.k8s.io/etcd3-migration/."},
+		{kops: 19, when: onClouds(), source: notesOf + "1.19-NOTES.md:11",
+			text: "From this stage on, run kops export kubecfg --name CLUSTER --admin before each rolling update: admin credentials now last 18 hours."},
+		{kops: 19, when: onClouds(aws), source: notesOf + "1.19-NOTES.md:93",
+			text: "Launch templates replace launch configurations. With Terraform, follow https://kops.sigs.k8s.io/releases/1.19-notes/ first, or it may delete etcd's volumes."},
+		{kops: 19, when: onClouds(openStack), source: notesOf + "1.19-NOTES.md:26", text: "Remove a Cinder CSI plugin that you installed: kOps now installs one."},
+		{kubernetes: 20, when: containerRuntimeUnset, source: "v1.20.3:pkg/model/components/defaults.go:40",
+			text: "Change pods that mount /var/run/docker.sock: containerd replaces Docker in this stage."},
+		{kops: 20, when: isEnabled("networking.calico.crossSubnet"), source: notesOf + "1.20-NOTES.md:33",
+			text: "Delete the Deployment kube-system/k8s-ec2-srcdst after this stage: Calico takes over its job."},
+		{kops: 22, when: nodeLocalDNSForwardingUnset, source: notesOf + "1.22-NOTES.md:39",
+			text: "Set spec.kubeDNS.nodeLocalDNS.forwardToKubeDNS to true to keep today's behaviour: the default becomes false."},
+		{kops: 22, when: isPresent("target.terraform"), source: notesOf + "1.22-NOTES.md:99", text: "Upgrade to Terraform 0.15 or later."},
+		{kubernetes: 23, when: isPresent("addons"), source: notesOf + "1.22-NOTES.md:85",
+			text: "Replace entries of FIELD that are kOps's legacy add-ons with managed add-ons."},
+		{kubernetes: 24, when: onClouds(), source: notesOf + "1.24-NOTES.md:40",
+			text: "Change selectors and tolerations from node-role.kubernetes.io/master to node-role.kubernetes.io/control-plane; the label kubernetes.io/role is removed too."},
+		{kubernetes: 24, when: inTreeCloudProvider, source: "v1.24.5:pkg/model/components/awscloudcontrollermanager.go:42",
+			text: "Check load balancers and volumes after this stage: the external cloud controller manager replaces the in-tree cloud provider."},
+		{kops: 24, when: isEnabled("certManager.enabled"), source: notesOf + "1.24-NOTES.md:70",
+			text: "Convert cert-manager's resources to cert-manager.io/v1: this stage removes the older API versions."},
+		{kops: 24, when: withoutNFSPackage, source: notesOf + "1.24-NOTES.md:36",
+			text: "If pods mount NFS volumes, add nfs-common or nfs-utils to spec.packages of their instance groups: kOps no longer installs it."},
+		{kops: 26, when: terminationHandlerModeUnset, source: notesOf + "1.26-NOTES.md:36",
+			text: "Set FIELD to false to keep the node termination handler's mode: the default becomes the mode with an SQS queue."},
+		{kubernetes: 27, when: metadataHTTPTokensUnset, source: notesOf + "1.27-NOTES.md:16",
+			text: "If pods use the node's IAM role, set spec.instanceMetadata of the instance groups: the default becomes IMDSv2 with a hop limit of 1."},
+		{kops: 29, when: networkLoadBalancer, source: notesOf + "1.29-NOTES.md:12",
+			text: "kOps creates a second API NLB, with a security group. After this stage, give clients its name and run kops update cluster --name CLUSTER --prune --yes."},
+		{kops: 29, when: onClouds(gce), source: notesOf + "1.29-NOTES.md:58",
+			text: "The default StorageClass becomes balanced-csi. After this stage, run kops update cluster --name CLUSTER --prune --yes."},
+		{kops: 34, when: isPresent("hooks"), source: notesOf + "1.34-NOTES.md:60",
+			text: "Check that FIELD does not need crictl, nerdctl, ebtables, ethtool, socat or conntrack: kOps 1.34 and 1.35 stop installing them."},
+	}
+	for i := range changes {
+		changes[i].once = true
+	}
+	return changes
+}
