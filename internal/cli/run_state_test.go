@@ -25,6 +25,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -147,7 +148,7 @@ func examplePlan(t *testing.T) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found, err := plan.Find(t.Context(), plan.FromSpec(spec, kops.Release135, plan.Options{}))
+	found, err := plan.Find(t.Context(), problem.FromSpec(spec, kops.Release135, plan.Options{}))
 	if err != nil {
 		t.Fatal(err)
 	}

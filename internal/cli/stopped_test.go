@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -54,7 +55,7 @@ func begun(ts *testscript.TestScript, manifest, state, by string, ask plan.Optio
 	ctx := context.Background()
 	c, err := cluster.Parse(manifest, []byte(ts.ReadFile(manifest)))
 	ts.Check(err)
-	found, err := plan.Find(ctx, plan.FromSpec(c, kops.Release135, ask))
+	found, err := plan.Find(ctx, problem.FromSpec(c, kops.Release135, ask))
 	ts.Check(err)
 	file := plan.NewFile(found, nil)
 	data, err := file.JSON()

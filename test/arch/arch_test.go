@@ -197,7 +197,7 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	pure := []string{
 		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "disk/plaintext", "kops",
 		"node/record", "node/endpoint", "node/identity", "humanize", "lists",
-		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/draw", "migrate/roll/limit", "migrate/page", "migrate/kopshook",
+		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/problem", "migrate/plan/explain", "migrate/roll/limit", "migrate/page", "migrate/kopshook",
 		"migrate/specchange",
 	}
 	never := []string{"os", "net/http", "os/exec", "io/fs", "syscall"}

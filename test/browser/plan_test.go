@@ -11,7 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/draw"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 )
 
 // found is the plan for the example cluster.
@@ -26,7 +27,7 @@ func found(t *testing.T) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := plan.Find(t.Context(), plan.FromSpec(spec, kops.Release135, plan.Options{To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer}))
+	f, err := plan.Find(t.Context(), problem.FromSpec(spec, kops.Release135, plan.Options{To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -40,7 +41,7 @@ func TestAPlanIsReadableEverywhereAndFetchesNothing(t *testing.T) {
 	for _, width := range []int64{1200, 400} {
 		for _, scheme := range []string{"light", "dark"} {
 			t.Run(fmt.Sprintf("%d wide, %s", width, scheme), func(t *testing.T) {
-				s := open(t, b, draw.HTML(f, trace))
+				s := open(t, b, explain.HTML(f, trace))
 				s.setScreen(width, scheme, "screen")
 				requests, complaints := s.overheard(func() { s.do(chromedp.Navigate(s.url)) })
 				if len(requests) != 1 || len(complaints) > 0 {

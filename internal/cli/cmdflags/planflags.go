@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -64,7 +65,7 @@ func (r Release) Problem(m console.Manifest, ask plan.Options) (_ plan.Problem, 
 		}
 	}
 	ask.Assumed = r == "" && ask.Via != plan.Lab
-	return plan.FromSpec(m.Spec, release, ask), plan.ManifestFacts(m.Spec.Name, m.Data, release.String()), nil
+	return problem.FromSpec(m.Spec, release, ask), plan.ManifestFacts(m.Spec.Name, m.Data, release.String()), nil
 }
 
 // parse parses --kops-version. It accepts a release that is too old for a plan, so that the refusal can name the

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
@@ -127,7 +128,7 @@ func planLab(ctx context.Context, s console.Streams, dir string, ask plan.Option
 		return m, err
 	}
 	ask.Via = plan.Lab
-	found, err := plan.Find(ctx, plan.FromSpec(manifest.Spec, kops.AssumedRelease, ask))
+	found, err := plan.Find(ctx, problem.FromSpec(manifest.Spec, kops.AssumedRelease, ask))
 	if err != nil {
 		return m, err
 	}

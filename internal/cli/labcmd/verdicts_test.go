@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -79,6 +80,6 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	}
 	aboutOrder := slices.DeleteFunc(ready.Blockers, func(line string) bool { return strings.Contains(line, "MU707") || isTooOld(line) })
 	if plain.Safe() != (len(aboutOrder) == 0) {
-		t.Errorf("in the way of 1.36: %q; of a plain update plan says: %s", aboutOrder, plain.Text())
+		t.Errorf("in the way of 1.36: %q; of a plain update plan says: %s", aboutOrder, explain.Proposal(plain))
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -46,7 +47,7 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Ve
 	case seen.Cloud == nil:
 		return journal.Unknown, seen.CloudError
 	}
-	switch unprotected, unknown := r.problem.CheckHosts(seen.Spec, seen.Nodes); {
+	switch unprotected, unknown := problem.CheckHosts(r.problem, seen.Spec, seen.Nodes); {
 	case len(unprotected) > 0:
 		leave := "rollback"
 		if s.Number == 1 {

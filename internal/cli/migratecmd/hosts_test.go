@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 )
 
 // withWorkerLog returns a cluster with an unrecognized image, planned without its API, whose one worker has a cloud-init log.
@@ -55,7 +56,7 @@ func withWorkerLog(t *testing.T, log string) liveCluster {
 	return liveCluster{
 		flags: executorFlags{kubeconfig: kubeconfig}, clusterArgs: name, store: st, spec: seen.Spec,
 		provider: &exposed{seen: cloud.Observation{Cluster: name, Cloud: cluster.AWS, Groups: []cloud.Group{workers}}},
-		problem:  plan.FromSpec(seen.Spec, kops.Release135, plan.Options{}),
+		problem:  problem.FromSpec(seen.Spec, kops.Release135, plan.Options{}),
 	}
 }
 

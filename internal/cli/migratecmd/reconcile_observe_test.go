@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 )
 
 // exposed is a cluster of kOps 1.35 after port 3988 was exposed: its kops-controller has
@@ -72,7 +73,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 		}}
 	}
 	observeOnce := func(w *exposed) (done cloud.Answer, err error) {
-		problem := plan.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
+		problem := problem.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
 		r := manualObserver{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.ControllerProber{Controllers: w}}
 		seen, err := r.observe(t.Context())
 		if err != nil {

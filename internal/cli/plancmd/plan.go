@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/plan/draw"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
@@ -208,7 +208,7 @@ func (o *planOptions) findAndPrint(ctx context.Context, s console.Streams, p pla
 		if err != nil {
 			return console.Usagef("--explain: %w", err)
 		}
-		_, err = fmt.Fprint(s.Out, file.Explain(step))
+		_, err = fmt.Fprint(s.Out, explain.Step(file, step))
 		return err
 	}
 	if err := o.write(s, file, nil); err != nil {
@@ -267,11 +267,11 @@ func (o *planOptions) render(s console.Streams, f plan.File, format string, trac
 	case "yaml":
 		return f.YAML()
 	case "html":
-		return []byte(draw.HTML(f, trace)), nil
+		return []byte(explain.HTML(f, trace)), nil
 	case "mermaid":
-		return []byte(draw.Mermaid(f, trace)), nil
+		return []byte(explain.Mermaid(f, trace)), nil
 	case "dot":
-		return []byte(draw.Dot(f, trace)), nil
+		return []byte(explain.Dot(f, trace)), nil
 	default:
 		return []byte(o.renderText(s, f)), nil
 	}
@@ -281,13 +281,13 @@ func (o *planOptions) render(s console.Streams, f plan.File, format string, trac
 func (o *planOptions) renderText(s console.Streams, f plan.File) string {
 	var b strings.Builder
 	if len(f.Problem.Blocked) > 0 {
-		b.WriteString(f.Problem.NoPlanHeading() + "BLOCKERS\n")
+		b.WriteString(explain.NoPlanHeading(f.Problem) + "BLOCKERS\n")
 		for _, why := range f.Problem.Blocked {
 			console.PrintAdvice(&b, s.Width(), "-", why)
 		}
 		return b.String()
 	}
-	b.WriteString(console.FoldText(s.Fit(f.Text())))
+	b.WriteString(console.FoldText(s.Fit(explain.Plan(f))))
 	if f.Refused == nil {
 		statestore.PrintUpgrade(&b, s.Width(), o.upgrade)
 	}
@@ -307,7 +307,7 @@ func (o *planOptions) printWhyNot(ctx context.Context, s console.Streams, f plan
 	case format == "json":
 		err = console.WriteJSON(s.Out, idea)
 	case format == "text" || format == "yaml" || idea.Safe():
-		_, err = fmt.Fprint(s.Out, idea.Text())
+		_, err = fmt.Fprint(s.Out, explain.Proposal(idea))
 	default:
 		err = o.write(s, f, idea.Violations[0].Trace)
 	}

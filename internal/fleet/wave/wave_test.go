@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -184,7 +185,7 @@ func TestClusterWithOneControlPlaneNodeIsNotTheCanary(t *testing.T) {
 			{Name: "nodes", Role: cluster.RoleNode, MinSize: 2, MaxSize: 2},
 		}}
 		c.API.LoadBalancer = &cluster.LoadBalancer{Class: cluster.LoadBalancerNetwork}
-		p, err := plan.Find(t.Context(), plan.FromSpec(c, kops.Release135, plan.Options{}))
+		p, err := plan.Find(t.Context(), problem.FromSpec(c, kops.Release135, plan.Options{}))
 		if err != nil || p.Refused != nil {
 			t.Fatal(err, p.Refused)
 		}
@@ -205,7 +206,7 @@ func TestAClusterCountsWithTheLimitOfItsRun(t *testing.T) {
 		{Name: "b", Role: cluster.RoleNode, MinSize: 20},
 	}}
 	for want, o := range map[int]plan.Options{10: {}, 6: {MaxAway: limit.Amount{N: 10, Percent: true}}, 1: {Via: plan.Lab}} {
-		m := Cluster{Plan: plan.NewFile(plan.Plan{Problem: plan.FromSpec(c, kops.Release135, o)}, nil)}
+		m := Cluster{Plan: plan.NewFile(plan.Plan{Problem: problem.FromSpec(c, kops.Release135, o)}, nil)}
 		if got := m.maxNodesAway(); got != want {
 			t.Errorf("%+v: counts with %d, want %d", o, got, want)
 		}

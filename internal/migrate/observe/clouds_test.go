@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
@@ -72,7 +73,7 @@ func TestPlansForWhatKopsMakesElsewhere(t *testing.T) {
 				if found.Replaced.Workers == 0 {
 					t.Errorf("no worker is replaced: %+v", found.Steps)
 				}
-				text := plan.NewFile(found, facts).Text()
+				text := explain.Plan(plan.NewFile(found, facts))
 				if first, _, _ := strings.Cut(text, "  1  "); (via == plan.Terraform) != strings.Contains(first, "muster reconcile cannot run this plan on "+string(c.Spec.Cloud)) {
 					t.Errorf("via Terraform, and only so, a person has to go through it:\n%s", text)
 				}

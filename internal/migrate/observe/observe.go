@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 )
 
 // Cluster is a cluster as its state store and its cloud show it.
@@ -240,7 +241,7 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 	for group, config := range c.Configs {
 		stored.Rendered[group] = !config.Gossip
 	}
-	problem, err := plan.FromObservation(c.Spec, release, stored, c.Cloud, opts)
+	problem, err := problem.FromObservation(c.Spec, release, stored, c.Cloud, opts)
 	if err != nil {
 		return problem, nil, err
 	}

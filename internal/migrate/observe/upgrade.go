@@ -5,6 +5,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 )
 
 // The audit and the planner do not import each other. These functions tell each what the other has found, so that both give
@@ -53,5 +54,5 @@ func Outline(p plan.Problem) (o audit.PlanOutline) {
 // ProblemOfSpec returns the problem of a cluster that is assumed to be as its spec says.
 func ProblemOfSpec(in audit.Input, opts plan.Options) plan.Problem {
 	release, _ := in.AppliedRelease()
-	return plan.FromSpec(in.Spec, release, opts)
+	return problem.FromSpec(in.Spec, release, opts)
 }

@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"fmt"
-	"net/netip"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -15,23 +14,6 @@ import (
 func (p Problem) ManagesFloatingIPs() bool {
 	balanced := func(s Start) bool { return s.State.NLBExists || s.State.ClassicLBExists }
 	return p.Endpoints == Addresses && p.Via == Kops && p.Cloud == cluster.AWS && !slices.ContainsFunc(p.Starts, balanced)
-}
-
-// observeAddressList records whether the worker groups have an address list, and whether every address in their launch
-// templates is assigned to a control-plane node.
-func (w *observer) observeAddressList(c *cluster.Cluster) {
-	w.state.SpecHasAgent = c.WorkersHaveBoothook()
-	listed, assigned := false, true
-	for _, g := range w.o.Groups {
-		if b := g.Template.Boot; b != nil && b.Listed {
-			for _, text := range b.APIServerIPs {
-				addr, _ := netip.ParseAddr(text) // no instance has the zero address
-				_, has := w.o.FloatingIPOwner(addr)
-				listed, assigned = true, assigned && has
-			}
-		}
-	}
-	w.state.StableControlPlaneIPs, w.state.ControlPlaneServesAgent = listed && assigned, listed && assigned
 }
 
 // describeAlternatives returns one line for each plan that a cluster without a load balancer can choose, with its cost.
@@ -49,7 +31,7 @@ func (p *Problem) describeAlternatives(ctx context.Context) (lines []string, err
 		{&list, "--endpoints list", "no load balancer to pay for; nodes run muster-agent, and " + floatingIPCost},
 		{&balancer, "--create-balancer", "you pay for a load balancer, which can be internal; no binary is installed on nodes"},
 	} {
-		if way.ManagesFloatingIPs() && len(p.floatingIPBlockers) > 0 {
+		if way.ManagesFloatingIPs() && len(p.FloatingIPBlockers) > 0 {
 			continue
 		}
 		n, _, err := way.solve(ctx)

@@ -10,13 +10,13 @@ import (
 // fleet is a cluster of many groups in different states of a migration that
 // stopped half-way.
 func fleet(groups, size int) *Problem {
-	p := gossiping(3, 1)
+	p := Gossiping(3, 1)
 	p.Groups = p.Groups[:3]
 	for i := range groups {
 		live := []map[string]int{{"gossip": size}, {"gossip": size / 2, "hybrid": size - size/2}, {"hybrid": size}}[i%3]
 		p.Groups = append(p.Groups, Group{Name: fmt.Sprintf("nodes-%d", i), Role: cluster.RoleNode, Live: live})
 	}
-	return p.starting(func(s *State) {
+	return p.Starting(func(s *State) {
 		s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Gossip, Hybrid), ClassSet(Gossip, Hybrid), true, true
 	})
 }
@@ -25,11 +25,11 @@ func fleet(groups, size int) *Problem {
 // than a second, the large ones less than ten seconds and a GiB.
 func BenchmarkFind(b *testing.B) {
 	for name, p := range map[string]*Problem{
-		"3+20":                   gossiping(3, 20),
-		"5+20":                   gossiping(5, 20),
-		"3+20 without bridges":   with(gossiping(3, 20), func(p *Problem) { p.NoTemporaryChanges = true }),
+		"3+20":                   Gossiping(3, 20),
+		"5+20":                   Gossiping(5, 20),
+		"3+20 without bridges":   With(Gossiping(3, 20), func(p *Problem) { p.NoTemporaryChanges = true }),
 		"3+50 groups of 100":     fleet(50, 100),
-		"5+50 groups, refused":   withoutBalancer(5, 5000),
+		"5+50 groups, refused":   WithoutBalancer(5, 5000),
 		"3+20 everything unseen": unseen(),
 	} {
 		b.Run(name, func(b *testing.B) {
@@ -49,7 +49,7 @@ func BenchmarkFind(b *testing.B) {
 
 // unseen is a cluster of which much could not be observed: 32 states.
 func unseen() *Problem {
-	p := gossiping(3, 20)
+	p := Gossiping(3, 20)
 	all := p.Starts
 	for _, fork := range []func(s *State){
 		func(s *State) { s.NLBServesAPI = false }, func(s *State) { s.NLBServesKopsController = true }, func(s *State) { s.WorkersCanListInstances = false },

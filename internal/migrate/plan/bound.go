@@ -38,10 +38,10 @@ func (p *Problem) remainingCost(s State) (c Cost) {
 	add(s.ClassicLBExists && p.To != cluster.Gossip && !p.keepsClassic(s), 2, 1)
 	if p.To == cluster.None {
 		add(!s.SpecDNSNone, 1, 1)
-		add(!s.ControlPlaneTemplateNoGossip && !p.updatesAllRoles(), 3, 3)
+		add(!s.ControlPlaneTemplateNoGossip && !p.UpdatesAllRoles(), 3, 3)
 		add(s.GossipPortsOpen, 1, 1)
 		add(p.keepsVersions() && (s.OldTemplateVersionsExist || s.WorkerTemplates != want || !s.ControlPlaneTemplateNoGossip), 2, 2)
-		if n := int(s.ControlPlane.withGossip()); n > 0 {
+		if n := int(s.ControlPlane.WithGossip()); n > 0 {
 			c.Replaced += n
 			add(true, 2, minutesPerControlPlaneNode*n)
 		}

@@ -5,9 +5,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/lists"
 )
 
 // WhyManual returns why muster reconcile cannot run plans for the problem on its cloud, and what to do instead. It
@@ -17,7 +15,7 @@ func (p Problem) WhyManual() string {
 	switch {
 	case p.ReadOnly:
 		why = "Muster only reads a state store in Swift, and a run has to write a lock and a journal"
-	case p.updatesAllRoles() && p.Endpoints == Addresses:
+	case p.UpdatesAllRoles() && p.Endpoints == Addresses:
 		why = "Muster cannot set up floating IPs on this cloud, or read which addresses a worker has"
 	case p.Cloud == cluster.AWS && p.Via == Kops && p.Endpoints == Addresses && !p.ManagesFloatingIPs():
 		why = "Muster sets up floating IPs only for a cluster without a load balancer (leave out --endpoints list to use the load balancer)"
@@ -30,36 +28,8 @@ func (p Problem) WhyManual() string {
 	return fmt.Sprintf("muster reconcile cannot run this plan on %s: %s; run the steps yourself, in order: muster plan --explain STEP shows the commands, and muster describe cluster %s shows the result", p.Cloud, why, p.Cluster)
 }
 
-// cloudBlocker returns why the problem's cloud rules out a plan, or "".
-func (p *Problem) cloudBlocker(c *cluster.Cluster) string {
-	on := kops.On(p.Cloud)
-	switch {
-	case p.Via == Lab || p.To == cluster.Gossip:
-	case p.Via == Terraform && on.TerraformResource == "":
-		return fmt.Sprintf("kOps writes no Terraform for %s; leave out --via terraform", p.Cloud)
-	case p.Via == Terraform && p.Cloud == cluster.Azure && p.From == cluster.Gossip && c.API.LoadBalancer != nil: // 1.36 would have made it hybrid
-		return "kOps writes Terraform for azure only since 1.36, and an older one configured this cluster; leave out --via terraform (plan -f: or name the release with --kops-version)"
-	case p.Via == Terraform && on.Applied == kops.MayLoseVolumes:
-		return fmt.Sprintf("on %s Terraform may delete etcd's volumes when it replaces a machine, whereas kOps detaches them first; leave out --via terraform", p.Cloud)
-	case p.Endpoints == Balancer && on.DirectConfigServer && !p.CreateBalancer && !c.UsesNoneDNS():
-		return fmt.Sprintf("on %s the update to None closes the gossip ports at once, so workers have to be migrated first, which kOps does only if the spec has a load balancer; set %s, or plan with --create-balancer", p.Cloud, p.balancerField())
-	}
-	return ""
-}
-
-// healthzBlockers returns why there is no plan until a kops-controller of kOps 1.36 runs. Unlike AWS's, Azure's load
-// balancer sends no new connection to a target that fails its check, even if all do ("Azure Load Balancer health
-// probes").
-func (p *Problem) healthzBlockers() []string {
-	if p.Cloud != cluster.Azure || p.To == cluster.Gossip {
-		return nil
-	}
-	return []string{fmt.Sprintf("on azure, kOps 1.36 makes the load balancer check kops-controller's /healthz, which older versions lack, so no new worker could join; "+
-		"with kOps 1.36 and the DNS mode unchanged, run: kops update cluster --name %s --yes && kops rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes; then plan again", p.Cluster)}
-}
-
-// balancerField returns the spec setting that creates a load balancer that workers can use.
-func (p *Problem) balancerField() string {
+// BalancerField returns the spec setting that creates a load balancer that workers can use.
+func (p *Problem) BalancerField() string {
 	if p.Cloud == cluster.AWS || p.Cloud == "" {
 		return "spec.api.loadBalancer.class: Network"
 	}
@@ -69,8 +39,8 @@ func (p *Problem) balancerField() string {
 	return "spec.api.loadBalancer.type: Public"
 }
 
-// updatesAllRoles reports whether each update renders the groups of every role.
-func (p *Problem) updatesAllRoles() bool { return p.Via == Kops && kops.On(p.Cloud).UpdatesAllRoles }
+// UpdatesAllRoles reports whether each update renders the groups of every role.
+func (p *Problem) UpdatesAllRoles() bool { return p.Via == Kops && kops.On(p.Cloud).UpdatesAllRoles }
 
 // keepsVersions reports whether an update keeps the previous launch template versions.
 func (p *Problem) keepsVersions() bool {
@@ -86,8 +56,13 @@ var specApplied = condition{"kOps has applied the current spec", func(_ *Problem
 // noGossipWorkersAtNone applies even if the cluster is already broken: the update to None removes what gossip needs
 // from all workers at once.
 var noGossipWorkersAtNone = condition{"no worker needs gossip when None is applied", func(_ *Problem, s State) bool {
-	return !s.SpecDNSNone || s.ControlPlaneTemplateNoGossip || !s.hasGossipWorkers()
+	return !s.NoneWouldCutOffWorkers()
 }}
+
+// NoneWouldCutOffWorkers reports whether the next update applies DNS mode None while a worker needs gossip.
+func (s State) NoneWouldCutOffWorkers() bool {
+	return s.SpecDNSNone && !s.ControlPlaneTemplateNoGossip && s.hasGossipWorkers()
+}
 
 // assumeOutdatedNeedGossip is the first phase of an update on OpenStack, which hides user data. An outdated worker may
 // be hybrid already, but no observation after the update can tell, so it cannot count as a canary.
@@ -129,21 +104,11 @@ func (p *Problem) withAllRoleUpdates(steps []Step) []Step {
 	return steps
 }
 
-// roleOf returns a group's role. It falls back to the spec, since not every cloud records roles.
-func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
-	if g.Role != "" {
-		return g.Role
+// withKnownWorkers adds to an observed state what the plan knows about outdated workers on OpenStack. Their user data
+// is hidden, so they are assumed to need gossip, unless no worker did when the plan was made.
+func (p *Problem) withKnownWorkers(s State) State {
+	if p.Cloud == cluster.OpenStack && p.UpdatesAllRoles() && !p.restoreTarget().hasGossipWorkers() && s.RunningWorkers.Has(Gossip) && !s.WorkerTemplates.Has(Gossip) {
+		s.RunningWorkers, s.WorkersCanListInstances = s.RunningWorkers&^ClassSet(Gossip)|p.firstStartState().RunningWorkers, false
 	}
-	for _, s := range c.Groups {
-		if s.Name == g.Name {
-			return s.Role
-		}
-	}
-	return ""
-}
-
-func findUnreadableInstancesOrGroupsGap(o *cloud.Observation) (cloud.Gap, bool) {
-	return lists.Find(o.Gaps, func(g cloud.Gap) bool {
-		return g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups
-	})
+	return s
 }

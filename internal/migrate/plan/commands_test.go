@@ -117,14 +117,14 @@ func TestPortsAreClosedWithoutAGap(t *testing.T) {
 }
 
 func TestPortsAreClosedAfterTheLastApply(t *testing.T) {
-	if got := strings.Join(ids(mustPlan(t, withClassic(Terraform))), " "); !strings.Contains(got, "narrow drop-classic close-ports") {
+	if got := strings.Join(StepNames(MustPlan(t, WithClassic(Terraform))), " "); !strings.Contains(got, "narrow drop-classic close-ports") {
 		t.Errorf("steps: %s", got)
 	}
 }
 
 // Earlier releases planned in that order.
 func TestAPlanThatReplacesTheControlPlaneBeforeItsAddOnsIsRefused(t *testing.T) {
-	f := NewFile(mustPlan(t, with(gossiping(3, 3), func(p *Problem) { p.Via = Terraform })), nil)
+	f := NewFile(MustPlan(t, With(Gossiping(3, 3), func(p *Problem) { p.Via = Terraform })), nil)
 	at := slices.IndexFunc(f.Steps, func(s Planned) bool { return s.ID == StepRemoveDNSController })
 	f.Steps[at], f.Steps[at+1] = f.Steps[at+1], f.Steps[at]
 	if err := f.Recheck(t.Context(), "plan.yaml"); err == nil || !strings.Contains(err.Error(), "this check would fail: the add-ons are those of kOps 1.36") {

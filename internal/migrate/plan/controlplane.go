@@ -2,7 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
@@ -14,9 +13,9 @@ import (
 // controlPlane takes the place of a worker class in a [breach] of the control plane.
 const controlPlane = classCount
 
-// rewritesRoles reports whether kOps 1.36 rewrites the IAM role of the control plane: with every update, whichever groups that is
+// RewritesRoles reports whether kOps 1.36 rewrites the IAM role of the control plane: with every update, whichever groups that is
 // limited to, or in the Terraform that it generates.
-func (p *Problem) rewritesRoles() bool { return p.Via != Lab && p.Cloud.RemovesPermissionsAtOnce() }
+func (p *Problem) RewritesRoles() bool { return p.Via != Lab && p.Cloud.RemovesPermissionsAtOnce() }
 
 // controlPlaneCanLaunch reports whether a new control-plane node gets past the start of nodeup.
 func (s State) controlPlaneCanLaunch() bool {
@@ -31,7 +30,7 @@ func (p *Problem) controlPlaneViolations(s State) (all breaches) {
 	if !s.controlPlaneCanLaunch() {
 		all |= breach{Boot, controlPlane}.bit()
 	}
-	if s.TemporaryRecord && kops.On(p.Cloud).NoHairpin && s.effective().ControlPlane.withGossip() > 0 {
+	if s.TemporaryRecord && kops.On(p.Cloud).NoHairpin && s.effective().ControlPlane.WithGossip() > 0 {
 		all |= breach{Steady, controlPlane}.bit()
 	}
 	if !s.ControlPlaneTemplateNoGossip && !s.DNSControllerDeployed && !s.TemporaryRecord {
@@ -94,12 +93,4 @@ func (p Problem) ControlPlaneRoles() string {
 		return "control-plane,apiserver"
 	}
 	return "control-plane"
-}
-
-func isControlPlaneOrAPIServerRole(role cluster.Role) bool {
-	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
-}
-
-func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
-	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return isControlPlaneOrAPIServerRole(g.Role) && g.Profile == "" })
 }

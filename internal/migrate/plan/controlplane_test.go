@@ -6,7 +6,6 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // An earlier release ended a plan to hybrid with launch templates of kOps 1.35 under a role of kOps 1.36.
@@ -15,11 +14,11 @@ func TestAControlPlaneThatCannotLaunchIsRepairedBeforeAnyWorkerIsReplaced(t *tes
 		cluster.Hybrid: "prove update-control-plane",
 		cluster.None:   "prove set-none update-control-plane update-workers canary",
 	} {
-		p := with(gossiping(3, 3), func(p *Problem) { p.From, p.To = cluster.Hybrid, to }).starting(func(s *State) {
+		p := With(Gossiping(3, 3), func(p *Problem) { p.From, p.To = cluster.Hybrid, to }).Starting(func(s *State) {
 			s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController, s.ControlPlaneRoleLacksRandom = ClassSet(Hybrid), ClassSet(Hybrid), false, true, true
 		})
-		pl := mustPlan(t, p)
-		if got := strings.Join(ids(pl), " "); !strings.HasPrefix(got, want) {
+		pl := MustPlan(t, p)
+		if got := strings.Join(StepNames(pl), " "); !strings.HasPrefix(got, want) {
 			t.Errorf("to %s: %s, want %s ...", to, got, want)
 		}
 		if excused := strings.Join(pl.Certificate.Excused, "\n"); !strings.Contains(excused, "kms:GenerateRandom") {
@@ -33,28 +32,22 @@ func TestAControlPlaneThatCannotLaunchIsRepairedBeforeAnyWorkerIsReplaced(t *tes
 	}
 }
 
-func TestAPIServerGroupsAreUpdatedWithTheControlPlane(t *testing.T) {
-	c := lyraSpec(t, "metadata: {name: nodes}", `metadata: {name: api}
-spec: {role: APIServer, minSize: 1, maxSize: 1, subnets: [a]}
----
-apiVersion: kops.k8s.io/v1alpha2
-kind: InstanceGroup
-metadata: {name: nodes}`)
-	p := FromSpec(c, kops.Release135, Options{})
-	for _, id := range []StepID{StepUpdateControlPlane, StepRestoreControlPlane} {
-		if how := p.commands(id); !strings.Contains(how[0], "--instance-group-roles=control-plane,apiserver ") {
-			t.Errorf("%s: %q", id, how)
-		}
-	}
-}
-
 func TestATemporaryGossipRecordCanBeLost(t *testing.T) {
-	p := gossiping(3, 3)
+	p := Gossiping(3, 3)
 	steps := p.stepsOf(t, []StepID{StepExpose, StepProve, StepPublish, StepAddPolicy, StepSetNone, StepUpdateWorkers})
 	lost := func(v Violation) bool {
 		return v.Class == Gossip.String() && slices.ContainsFunc(v.Trace, func(line string) bool { return strings.Contains(line, "overwrites the temporary gossip record") })
 	}
 	if all := mustCheck(t, p, steps); !slices.ContainsFunc(all, lost) {
 		t.Errorf("no worker is lost with the record: %+v", all)
+	}
+}
+
+func TestAPIServerGroupsAreUpdatedWithTheControlPlane(t *testing.T) {
+	p := With(Gossiping(3, 4), func(p *Problem) { p.APIServers = true })
+	for _, id := range []StepID{StepUpdateControlPlane, StepRestoreControlPlane} {
+		if how := p.commands(id); !strings.Contains(how[0], "--instance-group-roles=control-plane,apiserver ") {
+			t.Errorf("%s: %q", id, how)
+		}
 	}
 }

@@ -1,4 +1,4 @@
-package plan
+package plan_test
 
 import (
 	"strconv"
@@ -6,27 +6,29 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 )
 
 func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 	for name, tt := range map[string]struct {
-		problem      *Problem
-		step         StepID
-		cause        DowntimeCause
+		problem      *plan.Problem
+		step         plan.StepID
+		cause        plan.DowntimeCause
 		externalOnly bool
 	}{
-		"three control-plane nodes behind an NLB": {problem: gossiping(3, 4)},
-		"one control-plane node":                  {gossiping(1, 4), StepRollControlPlane, SingleControlPlaneNode, false},
-		"a Classic Load Balancer":                 {classicByKops(), StepMakeBalancer, ClassicLoadBalancer, true},
-		"no load balancer":                        {with(withoutBalancer(3, 4), func(p *Problem) { p.Endpoints = Addresses }), StepRollControlPlane, NoLoadBalancer, true},
-		"a cloud without deregistration":          {with(gossiping(3, 4), func(p *Problem) { p.Cloud = cluster.DigitalOcean }), StepRollControlPlane, NoDeregistration, false},
+		"three control-plane nodes behind an NLB": {problem: plan.Gossiping(3, 4)},
+		"one control-plane node":                  {plan.Gossiping(1, 4), plan.StepRollControlPlane, plan.SingleControlPlaneNode, false},
+		"a Classic Load Balancer":                 {plan.ClassicByKops(), plan.StepMakeBalancer, plan.ClassicLoadBalancer, true},
+		"no load balancer":                        {plan.With(plan.WithoutBalancer(3, 4), func(p *plan.Problem) { p.Endpoints = plan.Addresses }), plan.StepRollControlPlane, plan.NoLoadBalancer, true},
+		"a cloud without deregistration":          {plan.With(plan.Gossiping(3, 4), func(p *plan.Problem) { p.Cloud = cluster.DigitalOcean }), plan.StepRollControlPlane, plan.NoDeregistration, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			data, err := NewFile(mustPlan(t, tt.problem), nil).YAML()
+			data, err := plan.NewFile(plan.MustPlan(t, tt.problem), nil).YAML()
 			if err != nil {
 				t.Fatal(err)
 			}
-			f, err := Read(t.Context(), "plan.yaml", data, "")
+			f, err := plan.Read(t.Context(), "plan.yaml", data, "")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -41,10 +43,10 @@ func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 				case s.ID != tt.step:
 				case d.Cause != tt.cause || d.ExternalOnly != tt.externalOnly || !s.NeedsApproval:
 					t.Errorf("step %s has downtime %+v and needs approval: %v", s.ID, d, s.NeedsApproval)
-				case !strings.Contains(f.Text(), "\nAPI downtime in step "+strconv.Itoa(s.Number)+": "+d.Description+".\n"):
-					t.Errorf("the plan does not announce it:\n%s", f.Text())
-				case !strings.Contains(f.Explain(s), d.Description):
-					t.Errorf("--explain does not announce it:\n%s", f.Explain(s))
+				case !strings.Contains(explain.Plan(f), "\nAPI downtime in step "+strconv.Itoa(s.Number)+": "+d.Description+".\n"):
+					t.Errorf("the plan does not announce it:\n%s", explain.Plan(f))
+				case !strings.Contains(explain.Step(f, s), d.Description):
+					t.Errorf("--explain does not announce it:\n%s", explain.Step(f, s))
 				}
 			}
 		})

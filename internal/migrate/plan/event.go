@@ -29,7 +29,7 @@ func events() []transition {
 				s.ControlPlane.eachWithOneRemoved(func(m ControlPlaneNodes) {
 					t := s
 					t.ControlPlane, t.ControlPlaneDown = m, 1
-					out = append(out, t.withRecordsUpdated())
+					out = append(out, t.WithRecordsUpdated())
 				})
 				return out
 			},
@@ -50,7 +50,7 @@ func events() []transition {
 		},
 		{
 			text: func(_ *Problem, from, to State) string {
-				return "the autoscaler adds a worker with " + (to.RunningWorkers &^ from.RunningWorkers).describe()
+				return "the autoscaler adds a worker with " + (to.RunningWorkers &^ from.RunningWorkers).Describe()
 			},
 			next: func(p *Problem, s State, out []State) []State {
 				for c := range (s.WorkerTemplates &^ s.RunningWorkers).Each {
@@ -66,7 +66,7 @@ func events() []transition {
 		},
 		{
 			text: func(_ *Problem, from, to State) string {
-				return "the autoscaler removes the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).describe()
+				return "the autoscaler removes the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).Describe()
 			},
 			next: func(_ *Problem, s State, out []State) []State {
 				if s.RunningWorkers.Len() < 2 {

@@ -53,6 +53,6 @@ func (p *Problem) describeExcused(b breach, s State) string {
 	case Steady:
 		return b.class.describeWorker() + " cannot reach the API"
 	default:
-		return describeViolation(b.invariant.String())
+		return DescribeViolation(b.invariant.String())
 	}
 }

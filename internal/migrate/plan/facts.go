@@ -64,6 +64,20 @@ func SpecFacts(name string, manifest []byte, kopsVersion string) []Fact {
 	}
 }
 
+// Stored is what the state store holds apart from the spec.
+type Stored struct {
+	// Rendered holds, by group, whether the node configuration that kOps last wrote
+	// is for DNS type None. A missing group is not known.
+	Rendered map[string]bool
+	// Served holds, by group, whether that configuration is one that kops-controller serves.
+	Served map[string]bool
+	// Controller says whether the dns-controller add-on has any content; empty is
+	// unknown.
+	Controller cloud.Answer
+	// CiliumEtcd says that workers' Cilium needs the etcd on the control plane, which they reach by the load balancer, too.
+	CiliumEtcd bool
+}
+
 // Facts returns what a plan made from an observation rests on: everything that may
 // change its result, and nothing that autoscaling changes every day.
 func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *cloud.Observation) []Fact {

@@ -16,7 +16,7 @@ import (
 
 func testPlanFile(t testing.TB) File {
 	t.Helper()
-	return NewFile(mustPlan(t, gossiping(3, 20)), []Fact{newFact("nodes-a", "launch template", "version 4")})
+	return NewFile(MustPlan(t, Gossiping(3, 20)), []Fact{newFact("nodes-a", "launch template", "version 4")})
 }
 
 func TestAPlanSurvivesItsFile(t *testing.T) {
@@ -48,7 +48,7 @@ func TestUnusablePlanFileReportsWhatDiffers(t *testing.T) {
 		}
 		return strings.Replace(text, old, new, 1)
 	}
-	start := gossiping(3, 20).firstStartState()
+	start := Gossiping(3, 20).firstStartState()
 	crowded := start
 	crowded.ControlPlane = ControlPlaneNodes{GossipKnown: 15, NoGossipKnown: 10}
 	from, to := strings.Index(text, "  - number: 9\n"), strings.Index(text, "  - number: 10\n")
@@ -87,7 +87,7 @@ func TestUnusablePlanFileReportsWhatDiffers(t *testing.T) {
 }
 
 func TestAPlanKnowsTheKopsThatMadeItsCluster(t *testing.T) {
-	pl := mustPlan(t, gossiping(3, 2))
+	pl := MustPlan(t, Gossiping(3, 2))
 	if got := NewFile(pl, SpecFacts("atlas.k8s.local", []byte("spec"), "1.35.2")).KopsVersion(); got != "1.35.2" {
 		t.Errorf("KopsVersion() = %q, want 1.35.2", got)
 	}
@@ -156,58 +156,8 @@ func TestPermissionsFactListsThePermissions(t *testing.T) {
 	}
 }
 
-func TestWhyNot(t *testing.T) {
-	pl := mustPlan(t, gossiping(3, 20))
-	for idea, want := range map[string]string{
-		"roll control plane first":                    "boot",
-		"Roll  Workers first":                         "boot",
-		"reconcile twice":                             "boot",
-		"none directly":                               "boot",
-		"without keep-dns-controller":                 "publisher",
-		"without add-policy":                          "boot",
-		"remove-policy before update-control-plane":   "boot",
-		"update-control-plane before update-workers":  "boot",
-		"remove-policy before roll-workers":           "boot",
-		"without remove-policy":                       "privilege",
-		"prove last":                                  "", // not a precondition in the model, only in a real cluster
-		"set-none first":                              "",
-		"remove-dns-controller before update-workers": "publisher",
-	} {
-		t.Run(idea, func(t *testing.T) {
-			got, err := WhyNot(t.Context(), pl, idea)
-			if err != nil {
-				t.Fatal(err)
-			}
-			switch {
-			case want == "" && !got.Safe():
-				t.Errorf("violates %+v, want it safe", got.Violations[0])
-			case want != "" && got.Safe():
-				t.Errorf("safe, want a violation of %s", want)
-			case want != "" && !strings.Contains(violated(got), want):
-				t.Errorf("violates %s, want %s", violated(got), want)
-			}
-			if text := got.Text(); !strings.HasPrefix(text, "That order ") || got.Safe() == strings.Contains(text, "A safe order: expose, prove, keep-dns-controller, ") {
-				t.Errorf("text %q", text)
-			}
-		})
-	}
-	for _, idea := range []string{"", "make coffee", "without coffee", "coffee first", "expose before coffee"} {
-		if _, err := WhyNot(t.Context(), pl, idea); err == nil {
-			t.Errorf("%q was taken for an idea", idea)
-		}
-	}
-}
-
-func violated(i Proposal) string {
-	var names []string
-	for _, v := range i.Violations {
-		names = append(names, v.Invariant)
-	}
-	return strings.Join(names, " ")
-}
-
 func TestDiff(t *testing.T) {
-	with, without := mustPlan(t, gossiping(3, 20)), mustPlan(t, func() *Problem { p := gossiping(3, 20); p.NoTemporaryChanges = true; return p }())
+	with, without := MustPlan(t, Gossiping(3, 20)), MustPlan(t, func() *Problem { p := Gossiping(3, 20); p.NoTemporaryChanges = true; return p }())
 	got := strings.Join(Diff(with, without), "\n")
 	for _, want := range []string{"temporary changes   true -> false", "replacements per worker   1 -> 2", "- 3  keep dns-controller running", "+ 5  replace the other workers, 1 at a time"} {
 		if !strings.Contains(got, want) {

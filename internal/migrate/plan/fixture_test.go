@@ -7,9 +7,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// gossiping returns a cluster on AWS with an NLB that serves only external clients. Every node gossips, and workers
+// Gossiping returns a cluster on AWS with an NLB that serves only external clients. Every node gossips, and workers
 // have the gossip permissions.
-func gossiping(members, workers int) *Problem {
+func Gossiping(members, workers int) *Problem {
 	p := &Problem{
 		Cluster: "atlas.k8s.local", Cloud: cluster.AWS, From: cluster.Gossip, To: cluster.None, Via: Kops, Endpoints: Balancer,
 		BalancerAddresses: 3,
@@ -25,29 +25,29 @@ func gossiping(members, workers int) *Problem {
 	return p
 }
 
-// withoutBalancer is the same with nothing in front of the API.
-func withoutBalancer(members, workers int) *Problem {
-	p := gossiping(members, workers)
+// WithoutBalancer is the same with nothing in front of the API.
+func WithoutBalancer(members, workers int) *Problem {
+	p := Gossiping(members, workers)
 	p.BalancerAddresses = 0
 	p.Starts[0].State.NLBExists, p.Starts[0].State.NLBServesAPI = false, false
 	return p
 }
 
-// withClassic returns a cluster that external clients reach through a Classic Load Balancer, and whose workers will get
+// WithClassic returns a cluster that external clients reach through a Classic Load Balancer, and whose workers will get
 // an address list.
-func withClassic(via Executor) *Problem {
-	p := withoutBalancer(3, 20).starting(func(s *State) { s.ClassicLBExists = true })
+func WithClassic(via Executor) *Problem {
+	p := WithoutBalancer(3, 20).Starting(func(s *State) { s.ClassicLBExists = true })
 	p.Via, p.Endpoints, p.CreateBalancer = via, Addresses, true
 	return p
 }
 
-// starting returns p with its first start changed.
-func (p *Problem) starting(change func(s *State)) *Problem {
+// Starting returns p with its first start changed.
+func (p *Problem) Starting(change func(s *State)) *Problem {
 	change(&p.Starts[0].State)
 	return p
 }
 
-func mustFind(t testing.TB, p *Problem) Plan {
+func MustFind(t testing.TB, p *Problem) Plan {
 	t.Helper()
 	pl, err := Find(t.Context(), *p)
 	if err != nil {
@@ -56,16 +56,16 @@ func mustFind(t testing.TB, p *Problem) Plan {
 	return pl
 }
 
-func mustPlan(t testing.TB, p *Problem) Plan {
+func MustPlan(t testing.TB, p *Problem) Plan {
 	t.Helper()
-	pl := mustFind(t, p)
+	pl := MustFind(t, p)
 	if pl.Refused != nil {
 		t.Fatalf("refused: %s\n%s %q", pl.Refused.Why, pl.Refused.Invariant, pl.Refused.Trace)
 	}
 	return pl
 }
 
-func ids(pl Plan) (all []string) {
+func StepNames(pl Plan) (all []string) {
 	for _, s := range pl.Steps {
 		all = append(all, string(s.ID))
 	}
@@ -97,3 +97,15 @@ func mustCheck(t testing.TB, p *Problem, steps []Step) []Violation {
 	}
 	return all
 }
+
+func ClassicByKops() *Problem {
+	return With(WithClassic(Kops), func(p *Problem) { p.Endpoints = Balancer })
+}
+
+func With(p *Problem, change func(p *Problem)) *Problem {
+	change(p)
+	return p
+}
+
+// ServesExternalClients is exported, like the functions above, for the tests that need packages problem or explain.
+var ServesExternalClients = State.servesExternalClients

@@ -96,5 +96,5 @@ func (s State) withKnown(known State) State {
 	s.TemporaryRecord = s.TemporaryRecord || known.TemporaryRecord
 	s.WorkersTemporaryPolicy = s.WorkersTemporaryPolicy || known.WorkersTemporaryPolicy
 	s.WorkersCanListInstances = s.WorkersCanListInstances && (known.WorkersCanListInstances || !known.WorkersTemporaryPolicy)
-	return s.withRecordsUpdated()
+	return s.WithRecordsUpdated()
 }

@@ -10,7 +10,7 @@ import (
 
 // The known hazards of kOps's documented procedure, each as its shortest trace.
 func TestHazardsOfTheDocumentedWay(t *testing.T) {
-	gossip, bare := gossiping(3, 20), withoutBalancer(3, 20)
+	gossip, bare := Gossiping(3, 20), WithoutBalancer(3, 20)
 	for name, test := range map[string]struct {
 		problem *Problem
 		steps   []Step
@@ -51,9 +51,9 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			}},
 		},
 		"the control plane first, when the way changes": {
-			problem: with(gossiping(3, 20), func(p *Problem) { p.Via = Lab }),
+			problem: With(Gossiping(3, 20), func(p *Problem) { p.Via = Lab }),
 			steps: func() []Step {
-				p := with(gossiping(3, 20), func(p *Problem) { p.Via = Lab })
+				p := With(Gossiping(3, 20), func(p *Problem) { p.Via = Lab })
 				return []Step{p.setDNSTypeNoneStep(), p.updateControlPlaneTemplatesStep(), p.rollControlPlaneStep()}
 			}(),
 			want: Violation{Invariant: "publisher", Class: "gossip", Step: 2, Trace: []string{
@@ -65,7 +65,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 			}},
 		},
 		"Terraform's first pass has no address to write": {
-			problem: with(withoutBalancer(3, 20), func(p *Problem) { p.Via = Terraform }),
+			problem: With(WithoutBalancer(3, 20), func(p *Problem) { p.Via = Terraform }),
 			steps:   []Step{bare.setDNSTypeNoneStep(), bare.terraformFirstPass()},
 			want: Violation{Invariant: "boot", Class: "unresolved", Step: 2, Trace: []string{
 				"step 1 is done: set spec.topology.dns.type to None",
@@ -90,7 +90,7 @@ func TestHazardsOfTheDocumentedWay(t *testing.T) {
 }
 
 func TestTheControlPlaneFirstLosesWorkersInTheEnd(t *testing.T) {
-	p := with(gossiping(3, 20), func(p *Problem) { p.Via = Lab })
+	p := With(Gossiping(3, 20), func(p *Problem) { p.Via = Lab })
 	all := mustCheck(t, p, []Step{p.setDNSTypeNoneStep(), p.updateControlPlaneTemplatesStep(), p.rollControlPlaneStep()})
 	i := slices.IndexFunc(all, func(v Violation) bool { return v.Invariant == "steady" })
 	if i < 0 {
@@ -106,14 +106,14 @@ func TestTheControlPlaneFirstLosesWorkersInTheEnd(t *testing.T) {
 // executor; without a load balancer, if one may be created.
 func TestTheRepairedOrder(t *testing.T) {
 	for name, make := range map[string]func() *Problem{
-		"a load balancer":    func() *Problem { return gossiping(3, 20) },
-		"no load balancer":   func() *Problem { return with(withoutBalancer(3, 20), func(p *Problem) { p.CreateBalancer = true }) },
-		"no bridge, replace": func() *Problem { return with(gossiping(3, 20), func(p *Problem) { p.NoTemporaryChanges = true }) },
+		"a load balancer":    func() *Problem { return Gossiping(3, 20) },
+		"no load balancer":   func() *Problem { return With(WithoutBalancer(3, 20), func(p *Problem) { p.CreateBalancer = true }) },
+		"no bridge, replace": func() *Problem { return With(Gossiping(3, 20), func(p *Problem) { p.NoTemporaryChanges = true }) },
 	} {
 		for _, via := range Executors() {
 			t.Run(name+" via "+string(via), func(t *testing.T) {
-				p := with(make(), func(p *Problem) { p.Via = via })
-				if all := mustCheck(t, p, p.stepsOf(t, IDs(mustPlan(t, p).Steps))); len(all) > 0 {
+				p := With(make(), func(p *Problem) { p.Via = via })
+				if all := mustCheck(t, p, p.stepsOf(t, IDs(MustPlan(t, p).Steps))); len(all) > 0 {
 					t.Errorf("the plan violates %+v", all)
 				}
 			})
@@ -123,7 +123,7 @@ func TestTheRepairedOrder(t *testing.T) {
 
 // kops reconcile ends with an update that prunes (v1.36.2:cmd/kops/reconcile_cluster.go).
 func TestKopsReconcileDeletesAClassicLoadBalancerThatItHasEmptied(t *testing.T) {
-	p := classicByKops()
+	p := ClassicByKops()
 	steps := p.kopsReconcile()
 	for _, emptied := range []bool{true, false} {
 		s := p.Starts[0].State

@@ -46,7 +46,7 @@ func (f File) Headline() Headline {
 		if s.ID.Replaces() == cluster.RoleControlPlane {
 			h.Replaced.ControlPlane += s.Cost.Replaced
 		}
-		if d := f.downtimeOf(s); !d.IsZero() {
+		if d := f.DowntimeOf(s); !d.IsZero() {
 			h.Downtime = append(h.Downtime, StepDowntime{s.Number, d})
 		}
 		if s.NeedsApproval {
@@ -63,8 +63,8 @@ func (f File) Headline() Headline {
 	return h
 }
 
-// downtimeOf returns a step's downtime. Plans of earlier releases do not store it.
-func (f File) downtimeOf(s Planned) Downtime { return cmp.Or(s.Downtime, f.Problem.Downtime(s.ID)) }
+// DowntimeOf returns a step's downtime. Plans of earlier releases do not store it.
+func (f File) DowntimeOf(s Planned) Downtime { return cmp.Or(s.Downtime, f.Problem.Downtime(s.ID)) }
 
 func (f File) installedOnNodes() (all []string) {
 	if f.Problem.Endpoints == Addresses && f.Problem.To != cluster.Gossip && len(f.Steps) > 0 {
@@ -157,7 +157,7 @@ func (f File) Labels(s Planned) (marks []string) {
 	if s.NeedsApproval {
 		marks = append(marks, "needs approval")
 	}
-	if !f.downtimeOf(s).IsZero() {
+	if !f.DowntimeOf(s).IsZero() {
 		marks = append(marks, "API downtime")
 	}
 	if s.Irreversible {

@@ -1,4 +1,4 @@
-package plan
+package plan_test
 
 import (
 	"fmt"
@@ -11,6 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -19,12 +22,12 @@ var listedStep = regexp.MustCompile(`(?m)^ *(\d+)  \S.* \(([a-z-]+)\)(?:  \[(.*)
 
 // checkHeadline compares the first two lines of a plan's text with the list of steps below them, and with what the
 // search has stored: the rollbacks, the totals and the announced downtime. It does not call [File.Headline].
-func checkHeadline(t *testing.T, f File) {
+func checkHeadline(t *testing.T, f plan.File) {
 	t.Helper()
 	if len(f.Steps) == 0 {
 		return
 	}
-	text := f.Text()
+	text := explain.Plan(f)
 	headline, _, _ := strings.Cut(text, "\n\n")
 	description := func(want string) {
 		t.Helper()
@@ -38,7 +41,7 @@ func checkHeadline(t *testing.T, f File) {
 	if len(listed) != len(f.Steps) || len(f.Rollbacks) != len(f.Steps) {
 		t.Fatalf("%d steps, %d of them listed in the same layout, %d rollbacks:\n%s", len(f.Steps), len(listed), len(f.Rollbacks), text)
 	}
-	limit := slices.IndexFunc(f.Rollbacks, func(w PlannedRollback) bool { return w.WhyImpossible != "" })
+	limit := slices.IndexFunc(f.Rollbacks, func(w plan.PlannedRollback) bool { return w.WhyImpossible != "" })
 	var approvals []string
 	for i, s := range f.Steps {
 		number, id, marks := listed[i][1], listed[i][2], listed[i][3]
@@ -73,9 +76,11 @@ func checkHeadline(t *testing.T, f File) {
 	if none := len(f.Certificate.Outages) == 0; none != strings.Contains(headline, ", no API downtime.") || none == strings.Contains(headline, " min of API downtime.") {
 		t.Errorf("the downtime is %q, and the headline says:\n%s", f.Certificate.Outages, headline)
 	}
-	installs := slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID == StepAddAgent || s.ID == StepServe || s.ID == StepPreserveHosts })
-	if nothing := strings.Contains(headline, "installs nothing on nodes"); nothing != (!installs && f.Problem.Via != Lab) {
-		t.Errorf("the steps are %v, and the headline says:\n%s", ids(f.Plan), headline)
+	installs := slices.ContainsFunc(f.Steps, func(s plan.Planned) bool {
+		return s.ID == plan.StepAddAgent || s.ID == plan.StepServe || s.ID == plan.StepPreserveHosts
+	})
+	if nothing := strings.Contains(headline, "installs nothing on nodes"); nothing != (!installs && f.Problem.Via != plan.Lab) {
+		t.Errorf("the steps are %v, and the headline says:\n%s", plan.StepNames(f.Plan), headline)
 	}
 }
 
@@ -90,29 +95,29 @@ func TestTheHeadlineOfEachManifestAgreesWithItsSteps(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		checkHeadline(t, NewFile(mustFind(t, new(FromSpec(c, kops.Release135, Options{CreateBalancer: true}))), nil))
+		checkHeadline(t, plan.NewFile(plan.MustFind(t, new(problem.FromSpec(c, kops.Release135, plan.Options{CreateBalancer: true}))), nil))
 	}
 }
 
 func TestTheHeadlineAgreesWithTheStepsOfUnusualPlans(t *testing.T) {
-	on := func(cloud cluster.Cloud) *Problem {
-		return with(gossiping(3, 4), func(p *Problem) { p.Cloud, p.Starts[0].State.ControlPlaneOldNodeup = cloud, false })
+	on := func(cloud cluster.Cloud) *plan.Problem {
+		return plan.With(plan.Gossiping(3, 4), func(p *plan.Problem) { p.Cloud, p.Starts[0].State.ControlPlaneOldNodeup = cloud, false })
 	}
 	for name, tt := range map[string]struct {
-		problem *Problem
+		problem *plan.Problem
 		want    string
 	}{
-		"one control-plane node":       {gossiping(1, 1), "2 nodes replaced, about 5 min of API downtime."},
+		"one control-plane node":       {plan.Gossiping(1, 1), "2 nodes replaced, about 5 min of API downtime."},
 		"downtime for each of three":   {on(cluster.DigitalOcean), "about 9 min of API downtime."},
 		"OpenStack":                    {on(cluster.OpenStack), "Rollback is possible until step"},
-		"to hybrid":                    {with(gossiping(3, 4), func(p *Problem) { p.To = cluster.Hybrid }), "possible after every step. No step needs approval."},
-		"floating IPs that you set up": {withClassic(Terraform), "installs muster-agent and muster-peer on nodes."},
-		"a boothook":                   {with(gossiping(3, 4), func(p *Problem) { p.PreserveHosts = []string{"nodes-a"} }).starting(func(s *State) { s.BoothookMissing, s.BoothookUnapplied = true, true }), "installs a boothook on nodes."},
+		"to hybrid":                    {plan.With(plan.Gossiping(3, 4), func(p *plan.Problem) { p.To = cluster.Hybrid }), "possible after every step. No step needs approval."},
+		"floating IPs that you set up": {plan.WithClassic(plan.Terraform), "installs muster-agent and muster-peer on nodes."},
+		"a boothook":                   {plan.With(plan.Gossiping(3, 4), func(p *plan.Problem) { p.PreserveHosts = []string{"nodes-a"} }).Starting(func(s *plan.State) { s.BoothookMissing, s.BoothookUnapplied = true, true }), "installs a boothook on nodes."},
 	} {
 		t.Run(name, func(t *testing.T) {
-			f := NewFile(mustPlan(t, tt.problem), nil)
+			f := plan.NewFile(plan.MustPlan(t, tt.problem), nil)
 			checkHeadline(t, f)
-			if headline, _, _ := strings.Cut(f.Text(), "\n\n"); !strings.Contains(headline, tt.want) {
+			if headline, _, _ := strings.Cut(explain.Plan(f), "\n\n"); !strings.Contains(headline, tt.want) {
 				t.Errorf("no %q in:\n%s", tt.want, headline)
 			}
 		})
@@ -122,11 +127,11 @@ func TestTheHeadlineAgreesWithTheStepsOfUnusualPlans(t *testing.T) {
 func TestLastRollbackPointWaitsForApprovalWithReason(t *testing.T) {
 	s := readSample(t, "hybrid-1.36-empty-endpoints")
 	c, r := s.spec(t)
-	p, err := FromObservation(c, r, s.stored(), s.observation(t), Options{})
+	p, err := problem.FromObservation(c, r, s.stored(), s.observation(t), plan.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := NewFile(mustPlan(t, &p), nil)
+	f := plan.NewFile(plan.MustPlan(t, &p), nil)
 	h := f.Headline()
 	if h.NoRollback == 0 || h.NoRollback == len(f.Steps) || h.RollbackUntil != h.NoRollback-1 {
 		t.Fatalf("%+v; want rollback to end before the last step", h)
@@ -150,7 +155,7 @@ func TestLastRollbackPointWaitsForApprovalWithReason(t *testing.T) {
 }
 
 func TestAnInterruptedSearchPromisesNoRollback(t *testing.T) {
-	f := File{Plan: mustPlan(t, gossiping(3, 4))}
+	f := plan.File{Plan: plan.MustPlan(t, plan.Gossiping(3, 4))}
 	for found, want := range map[int]string{4: "possible until step 4, and unknown for later steps", 0: "unknown, because the search for it was interrupted"} {
 		short := f
 		short.Rollbacks = f.Rollbacks[:found]
@@ -161,17 +166,17 @@ func TestAnInterruptedSearchPromisesNoRollback(t *testing.T) {
 }
 
 func TestEachStepClaimsOnlyWhatItDoes(t *testing.T) {
-	p := gossiping(3, 4)
-	p.Groups = append(p.Groups, Group{Name: "nodes-b", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}}, Group{Name: "empty", Role: cluster.RoleNode})
-	f := File{Plan: mustPlan(t, p)}
-	for id, want := range map[StepID]string{
-		StepCanary:           "2 nodes replaced",
-		StepRollWorkers:      "5 nodes replaced",
-		StepRollControlPlane: "   replace 3 control-plane nodes, one at a time\n  a control-plane node keeps using gossip until it is replaced\n",
-		StepScrub:            "   delete old launch template versions\n",
+	p := plan.Gossiping(3, 4)
+	p.Groups = append(p.Groups, plan.Group{Name: "nodes-b", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}}, plan.Group{Name: "empty", Role: cluster.RoleNode})
+	f := plan.File{Plan: plan.MustPlan(t, p)}
+	for id, want := range map[plan.StepID]string{
+		plan.StepCanary:           "2 nodes replaced",
+		plan.StepRollWorkers:      "5 nodes replaced",
+		plan.StepRollControlPlane: "   replace 3 control-plane nodes, one at a time\n  a control-plane node keeps using gossip until it is replaced\n",
+		plan.StepScrub:            "   delete old launch template versions\n",
 	} {
 		step, err := f.FindStep(string(id))
-		if got := f.Explain(step); err != nil || !strings.Contains(got, want) {
+		if got := explain.Step(f, step); err != nil || !strings.Contains(got, want) {
 			t.Errorf("no %q in step %s (%v):\n%s", want, id, err, got)
 		}
 	}
@@ -179,22 +184,22 @@ func TestEachStepClaimsOnlyWhatItDoes(t *testing.T) {
 
 // Steps are identified by their IDs, so a release may change their words.
 func TestAPlanWithOtherWordsIsStillAccepted(t *testing.T) {
-	now := mustPlan(t, gossiping(3, 4))
+	now := plan.MustPlan(t, plan.Gossiping(3, 4))
 	earlier := now
 	earlier.Steps = nil
 	for _, s := range now.Steps {
 		s.Title, s.Why, s.Gates, s.After = "another title", "another reason", []string{"another check"}, "another state"
 		earlier.Steps = append(earlier.Steps, s)
 	}
-	data, err := NewFile(earlier, nil).YAML()
+	data, err := plan.NewFile(earlier, nil).YAML()
 	if err != nil {
 		t.Fatal(err)
 	}
-	f, err := Read(t.Context(), "plan.yaml", data, "")
+	f, err := plan.Read(t.Context(), "plan.yaml", data, "")
 	if err == nil {
 		err = f.Recheck(t.Context(), "plan.yaml")
 	}
-	if differences := Diff(f.Plan, now); err != nil || len(differences) > 0 {
+	if differences := plan.Diff(f.Plan, now); err != nil || len(differences) > 0 {
 		t.Errorf("error %v, differences %q", err, differences)
 	}
 }

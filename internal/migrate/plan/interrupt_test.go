@@ -38,8 +38,8 @@ func interruptions(t *testing.T, run func(ctx context.Context) error) (n int) {
 }
 
 func TestAnInterruptedSearchProvesNothing(t *testing.T) {
-	p := gossiping(3, 6)
-	pl := mustPlan(t, p)
+	p := Gossiping(3, 6)
+	pl := MustPlan(t, p)
 	n := interruptions(t, func(ctx context.Context) error {
 		got, err := Find(ctx, *p)
 		if err == nil && len(got.Steps) != len(pl.Steps) {
@@ -54,7 +54,7 @@ func TestAnInterruptedSearchProvesNothing(t *testing.T) {
 }
 
 func TestACheckThatIsCutShortGivesNoVerdict(t *testing.T) {
-	pl := mustPlan(t, gossiping(3, 6))
+	pl := MustPlan(t, Gossiping(3, 6))
 	pl.Problem.visitLimit = 10
 	if got, err := WhyNot(t.Context(), pl, "reconcile"); !errors.Is(err, errTooManyStates) {
 		t.Errorf("got %+v, %v; want error %v", got, err, errTooManyStates)
@@ -62,12 +62,12 @@ func TestACheckThatIsCutShortGivesNoVerdict(t *testing.T) {
 }
 
 func TestTheFirstStatesAreExploredInFull(t *testing.T) {
-	p := gossiping(3, 6)
+	p := Gossiping(3, 6)
 	p.visitLimit = 2
 	if _, err := p.rollbackRoot(t.Context(), []State{p.firstStartState()}); !errors.Is(err, errTooManyStates) {
 		t.Errorf("after 2 states: got %v; want %v", err, errTooManyStates)
 	}
-	done := gossiping(3, 6).starting(func(s *State) {
+	done := Gossiping(3, 6).Starting(func(s *State) {
 		*s = State{SpecDNSNone: true, ControlPlaneTemplateNoGossip: true, ControlPlane: ControlPlaneNodes{NoGossipKnown: 3}, WorkerTemplates: ClassSet(None), RunningWorkers: ClassSet(None), NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true}
 	})
 	done.visitLimit = 2

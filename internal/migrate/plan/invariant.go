@@ -47,8 +47,8 @@ var consequences = map[string]string{
 	ExternalClients.String(): "kubectl and CI lose the API",
 }
 
-// describeViolation returns what a violation means, and the invariant's name to look it up by.
-func describeViolation(invariant string) string {
+// DescribeViolation returns what a violation means, and the invariant's name to look it up by.
+func DescribeViolation(invariant string) string {
 	return fmt.Sprintf("%s (invariant %q)", consequences[invariant], invariant)
 }
 

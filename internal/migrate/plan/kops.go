@@ -1,10 +1,5 @@
 package plan
 
-import (
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kops"
-)
-
 // sideEffects returns what every update by kOps 1.36 does, whichever groups it is limited to: its filter applies only
 // to launch templates.
 func (p *Problem) sideEffects() []transition {
@@ -99,17 +94,4 @@ func (p *Problem) terraformFirstPass() Step {
 		},
 		Cost: Cost{Risk: 8, Minutes: 6},
 	}
-}
-
-// updateHazards returns the risks of updating the unchanged spec with kOps 1.36 that the model's states do not show.
-func updateHazards(c *cluster.Cluster, from cluster.DNSMode) (all []string) {
-	for _, f := range c.Refusals(c.DNSMode(kops.MigrationRelease), kops.MigrationRelease) {
-		if f.KopsAccepts {
-			all = append(all, f.String())
-		}
-	}
-	if why := c.CutOffByUpdate(from); why != "" {
-		all = append(all, why)
-	}
-	return all
 }

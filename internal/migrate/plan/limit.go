@@ -25,8 +25,8 @@ func (p Problem) Limit() limit.Amount {
 	return limit.Amount{N: p.MaxAway}
 }
 
-// setLimit records --max-away and the rollingUpdate of the problem's worker groups.
-func (p *Problem) setLimit(c *cluster.Cluster, maxAway limit.Amount) {
+// SetLimit records --max-away and the rollingUpdate of the problem's worker groups.
+func (p *Problem) SetLimit(c *cluster.Cluster, maxAway limit.Amount) {
 	policies := make(map[string]limit.Policy, len(c.Groups))
 	for _, g := range c.GroupsOf(cluster.RoleNode) {
 		var err error
@@ -46,7 +46,7 @@ func (p *Problem) setLimit(c *cluster.Cluster, maxAway limit.Amount) {
 }
 
 func (p *Problem) workerGroups() (groups []limit.Group) {
-	for _, g := range p.groupsWithRole(cluster.RoleNode) {
+	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		groups = append(groups, limit.Group{Name: g.Name, Size: g.Size(), Spec: g.RollingUpdate})
 	}
 	return groups
@@ -74,6 +74,9 @@ func (p *Problem) whoReplacesWorkers() roller {
 	return byMuster
 }
 
+// MusterReplacesWorkers reports whether Muster itself replaces the workers, and so checks each new one.
+func (p *Problem) MusterReplacesWorkers() bool { return p.whoReplacesWorkers() == byMuster }
+
 // limits returns the limits that apply when the plan runs, if the groups keep their sizes.
 func (p *Problem) limits() limit.Limits {
 	maxAway := limit.Amount{N: 1}
@@ -98,8 +101,8 @@ func (p *Problem) describePace() string {
 	return "1 at a time"
 }
 
-// describeLimit says how many workers are replaced at once, and where that number comes from.
-func (p *Problem) describeLimit() string {
+// DescribeLimit says how many workers are replaced at once, and where that number comes from.
+func (p *Problem) DescribeLimit() string {
 	maxAway, most := p.Limit(), humanize.Count(p.MaxWorkersAway(), "worker")+" at a time"
 	var text string
 	switch p.whoReplacesWorkers() {
@@ -139,7 +142,7 @@ const minutesPerControlPlaneNode = 10
 // rollMinutes estimates the time to replace the workers of some classes: the canaries, and the rest.
 func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {
 	var groups []limit.Progress
-	for _, g := range p.groupsWithRole(cluster.RoleNode) {
+	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		n := 0
 		for c := range old.Each {
 			n += g.Live[c.String()]

@@ -17,13 +17,13 @@ const behaviour = "ebef5c1a6492"
 // [Model] tells one from the other.
 func TestAModelThatBehavesOtherwiseHasAnotherName(t *testing.T) {
 	var b strings.Builder
-	for _, p := range []*Problem{gossiping(3, 20), gossiping(1, 1), withoutBalancer(3, 20), withClassic(Kops), withClassic(Terraform)} {
+	for _, p := range []*Problem{Gossiping(3, 20), Gossiping(1, 1), WithoutBalancer(3, 20), WithClassic(Kops), WithClassic(Terraform)} {
 		for _, via := range Executors() {
 			for _, to := range []cluster.DNSMode{cluster.Hybrid, cluster.None} {
 				for _, without := range []bool{false, true} {
 					p.Via, p.To, p.NoTemporaryChanges = via, to, without
-					pl := mustFind(t, p)
-					fmt.Fprintln(&b, via, to, without, ids(pl), pl.Cost.Replaced, pl.Cost.Risk, pl.Refused != nil)
+					pl := MustFind(t, p)
+					fmt.Fprintln(&b, via, to, without, StepNames(pl), pl.Cost.Replaced, pl.Cost.Risk, pl.Refused != nil)
 					if c := pl.Certificate; c != nil {
 						fmt.Fprintln(&b, c.States, c.WorstMargin, len(c.Excused))
 					}

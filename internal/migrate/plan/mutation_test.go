@@ -103,20 +103,20 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 		}},
 	} {
 		t.Run(fmt.Sprintf("%s: %s", test.invariant, test.bug), func(t *testing.T) {
-			p := gossiping(3, 20)
+			p := Gossiping(3, 20)
 			p.Via = test.via
 			if test.invariant == ExternalClients {
-				p = withClassic(test.via)
+				p = WithClassic(test.via)
 			}
 			if test.invariant == Privilege {
-				p.starting(func(s *State) { s.WorkersCanListInstances = test.bug == "the bridge policy stays" })
+				p.Starting(func(s *State) { s.WorkersCanListInstances = test.bug == "the bridge policy stays" })
 				if !p.firstStartState().WorkersCanListInstances {
-					p.starting(func(s *State) {
+					p.Starting(func(s *State) {
 						s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController = ClassSet(Hybrid), ClassSet(Hybrid), true
 					})
 				}
 			}
-			steps := p.stepsOf(t, IDs(mustPlan(t, p).Steps))
+			steps := p.stepsOf(t, IDs(MustPlan(t, p).Steps))
 			if v := mustCheck(t, p, slices.Clone(steps)); len(v) > 0 {
 				t.Fatalf("the plan without the bug violates %+v", v[0])
 			}
@@ -159,9 +159,9 @@ func ungate(steps []Step) []Step {
 // Without the preconditions the planner must still never return a plan that violates
 // an invariant: preconditions only save work; the invariants make it safe.
 func TestWithoutPreconditionsThePlannerIsStillSafe(t *testing.T) {
-	p := gossiping(3, 20)
+	p := Gossiping(3, 20)
 	s := &searcher{p: p, steps: ungate(p.forwardSteps()), explorer: newExplorer(t.Context(), p)}
-	n, err := s.search(s.root(p.Starts), p.isGoal)
+	n, err := s.search(s.root(p.Starts), p.IsGoal)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -352,7 +352,7 @@ func TestTheNaiveExplorerAgrees(t *testing.T) {
 		}
 		steps = steps[:min(len(steps), 10)]
 
-		p := gossiping(members, workers[0]+workers[1])
+		p := Gossiping(members, workers[0]+workers[1])
 		p.BalancerAddresses = 1 // the naive load balancer keeps its address
 		real := pickByID(p, steps)
 		if !gated {

@@ -11,7 +11,7 @@ func (p *Problem) Migrates() bool {
 	if p.Via == Lab || p.To == cluster.Gossip || p.From == cluster.Public || p.From == cluster.Private {
 		return false
 	}
-	return slices.ContainsFunc(p.Starts, func(s Start) bool { return !p.isGoal(s.State) })
+	return slices.ContainsFunc(p.Starts, func(s Start) bool { return !p.IsGoal(s.State) })
 }
 
 // UnavoidableDowntime returns the API downtime that any migration to None has.

@@ -13,7 +13,7 @@ const (
 // effective returns the state in which to evaluate paths. While the only control-plane node is down there is no API to
 // reach; whether a path is lost shows once it is replaced.
 func (s State) effective() State {
-	if s.ControlPlane.total() == 0 && s.ControlPlaneDown > 0 {
+	if s.ControlPlane.Total() == 0 && s.ControlPlaneDown > 0 {
 		return s.withControlPlaneNodeReplaced()
 	}
 	return s
@@ -49,7 +49,7 @@ func (p *Problem) paths(s State, c Class) (w path) {
 			w |= byList // what runs on the lab's workers is muster-agent anyway
 		}
 	case List:
-		if s.ControlPlaneServesAgent && (s.StableControlPlaneIPs || s.ControlPlane.total() > 1) {
+		if s.ControlPlaneServesAgent && (s.StableControlPlaneIPs || s.ControlPlane.Total() > 1) {
 			w |= byList
 		}
 	}
@@ -68,7 +68,7 @@ func (p *Problem) whyCannotJoin(s State, c Class) string {
 		switch {
 		case !s.WorkersCanListInstances && !s.WorkersTemporaryPolicy:
 			return "its IAM role lacks permissions that gossip needs at boot (to list instances, read the state store and call kms:GenerateRandom)"
-		case s.ControlPlane.withGossip() == 0:
+		case s.ControlPlane.WithGossip() == 0:
 			return noSeed
 		case p.paths(s, Gossip) == 0:
 			return "the gossip records have no working address of the API"

@@ -11,13 +11,13 @@ import (
 
 func (p *Problem) firstStartState() State { return p.Starts[0].State }
 
-func (p *Problem) groupsWithRole(role cluster.Role) []Group {
+func (p *Problem) GroupsWithRole(role cluster.Role) []Group {
 	return slices.DeleteFunc(slices.Clone(p.Groups), func(g Group) bool { return g.Role != role })
 }
 
 // describeNode returns a phrase for a node of a role, for traces.
 func (p *Problem) describeNode(role cluster.Role) string {
-	if all := p.groupsWithRole(role); len(all) > 0 {
+	if all := p.GroupsWithRole(role); len(all) > 0 {
 		return "a node of " + all[0].Name
 	}
 	return fmt.Sprintf("a %s node", role)
@@ -25,7 +25,7 @@ func (p *Problem) describeNode(role cluster.Role) string {
 
 // describeWorker returns the phrase for a running worker of a class, with its instance group if the plan knows one.
 func (p *Problem) describeWorker(c Class) string {
-	for _, g := range p.groupsWithRole(cluster.RoleNode) {
+	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		if g.Live[c.String()] > 0 {
 			return fmt.Sprintf("%s in %s", c.describeWorker(), g.Name)
 		}
@@ -34,14 +34,14 @@ func (p *Problem) describeWorker(c Class) string {
 }
 
 // describeWorker returns the phrase for any worker of the class.
-func (c Class) describeWorker() string { return "a worker with " + ClassSet(c).describe() }
+func (c Class) describeWorker() string { return "a worker with " + ClassSet(c).Describe() }
 
 var classPhrases = [classCount]string{
 	Gossip: "gossip", Unresolved: "no API address", Hybrid: "DNS mode hybrid", None: "DNS mode None", List: "a list of API addresses",
 }
 
-// describe returns a phrase for how workers or launch templates of the classes find the API, joined by "or".
-func (s Classes) describe() string {
+// Describe returns a phrase for how workers or launch templates of the classes find the API, joined by "or".
+func (s Classes) Describe() string {
 	var phrases []string
 	for c := range s.Each {
 		phrases = append(phrases, classPhrases[c])
@@ -82,9 +82,9 @@ func (s State) String() string {
 			parts = append(parts, fmt.Sprintf(format, args...))
 		}
 	}
-	add(s.RunningWorkers != 0, "workers with %s", s.RunningWorkers.describe())
-	add(s.WorkerTemplates != 0, "worker launch templates with %s", s.WorkerTemplates.describe())
-	gossiping, quiet := s.ControlPlane.withGossip(), s.ControlPlane.withoutGossip()
+	add(s.RunningWorkers != 0, "workers with %s", s.RunningWorkers.Describe())
+	add(s.WorkerTemplates != 0, "worker launch templates with %s", s.WorkerTemplates.Describe())
+	gossiping, quiet := s.ControlPlane.WithGossip(), s.ControlPlane.WithoutGossip()
 	nodes := func(n uint8) string { return humanize.Count(int(n), "control-plane node") }
 	add(gossiping > 0, "%s with gossip", nodes(gossiping))
 	add(quiet > 0, "%s without gossip", nodes(quiet))

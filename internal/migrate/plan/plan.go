@@ -107,7 +107,7 @@ func Find(ctx context.Context, p Problem) (Plan, error) {
 // solve searches for the cheapest safe steps that complete the migration. It returns their last search node, or nil.
 func (p *Problem) solve(ctx context.Context) (*searchNode, *searcher, error) {
 	s := &searcher{p: p, steps: p.forwardSteps(), explorer: newExplorer(ctx, p)}
-	n, err := s.search(s.root(p.Starts), p.isGoal)
+	n, err := s.search(s.root(p.Starts), p.IsGoal)
 	return n, s, err
 }
 
@@ -124,7 +124,7 @@ func (p *Problem) buildPlan(ctx context.Context, steps []Step) (Plan, error) {
 	if w.err != nil {
 		return Plan{}, w.err
 	}
-	if len(w.found) > 0 || w.blockedAt >= 0 || !w.end.allStatesSatisfy(p.isGoal) {
+	if len(w.found) > 0 || w.blockedAt >= 0 || !w.end.allStatesSatisfy(p.IsGoal) {
 		return Plan{}, errors.New("the plan that was found failed its final check; this is a bug in Muster")
 	}
 	pl := Plan{Problem: *p, Steps: []Planned{}, Cost: w.end.cost}
@@ -180,7 +180,7 @@ func (p *Problem) describeStep(ctx context.Context, i int, t Step, w walkResult)
 
 // countCanaries moves the canaries from the cost of roll-workers, where the search counts them, to the step that replaces them.
 func (p *Problem) countCanaries(steps []Planned) {
-	groups := len(slices.DeleteFunc(p.groupsWithRole(cluster.RoleNode), func(g Group) bool { return g.Size() == 0 }))
+	groups := len(slices.DeleteFunc(p.GroupsWithRole(cluster.RoleNode), func(g Group) bool { return g.Size() == 0 }))
 	var canary *Cost
 	for i := range steps {
 		switch cost := &steps[i].Cost; {
@@ -342,10 +342,10 @@ func (e *SizeError) Error() string {
 func (p *Problem) CheckSize() error {
 	members := p.controlPlaneCount()
 	for _, s := range p.Starts {
-		members = max(members, int(s.State.ControlPlane.total())+int(s.State.ControlPlaneDown))
+		members = max(members, int(s.State.ControlPlane.Total())+int(s.State.ControlPlaneDown))
 	}
-	if members > maxControlPlaneNodes {
-		return &SizeError{fmt.Sprintf("cluster %s has %d control-plane nodes", p.Cluster, members), maxControlPlaneNodes}
+	if members > MaxControlPlaneNodes {
+		return &SizeError{fmt.Sprintf("cluster %s has %d control-plane nodes", p.Cluster, members), MaxControlPlaneNodes}
 	}
 	for _, g := range p.Groups {
 		for _, n := range g.Live {
@@ -359,8 +359,8 @@ func (p *Problem) CheckSize() error {
 
 func (p *Problem) validate() error {
 	errs := []error{p.CheckSize()}
-	if n := len(p.Starts); n == 0 || n > maxStarts {
-		errs = append(errs, fmt.Errorf("plan: %d states to start from; want 1 to %d", n, maxStarts))
+	if n := len(p.Starts); n == 0 || n > MaxStarts {
+		errs = append(errs, fmt.Errorf("plan: %d states to start from; want 1 to %d", n, MaxStarts))
 	}
 	if !slices.Contains([]cluster.DNSMode{cluster.Gossip, cluster.Hybrid, cluster.None}, p.To) {
 		errs = append(errs, fmt.Errorf("plan: --to %q; want hybrid, none or gossip", p.To))

@@ -11,12 +11,12 @@ import (
 )
 
 func TestWithTemporaryChangesEachWorkerIsReplacedOnce(t *testing.T) {
-	pl := mustPlan(t, gossiping(3, 20))
+	pl := MustPlan(t, Gossiping(3, 20))
 	want := []string{
 		"expose", "prove", "keep-dns-controller", "add-policy", "set-none", "update-workers", "canary", "roll-workers",
 		"update-control-plane", "remove-policy", "remove-dns-controller", "roll-control-plane", "close-ports", "scrub",
 	}
-	if diff := cmp.Diff(want, ids(pl)); diff != "" {
+	if diff := cmp.Diff(want, StepNames(pl)); diff != "" {
 		t.Errorf("steps differ (-want +got):\n%s", diff)
 	}
 	if want := (Replacements{MaxPerWorker: 1, Workers: 20, ControlPlane: 3, Total: 23}); pl.Replaced != want {
@@ -34,14 +34,14 @@ func TestWithTemporaryChangesEachWorkerIsReplacedOnce(t *testing.T) {
 }
 
 func TestWithoutTemporaryChangesWorkersAreReplacedTwice(t *testing.T) {
-	p := gossiping(3, 20)
+	p := Gossiping(3, 20)
 	p.NoTemporaryChanges = true
-	pl := mustPlan(t, p)
+	pl := MustPlan(t, p)
 	want := []string{
 		"expose", "prove", "update-workers-held", "canary", "roll-workers", "set-none", "update-control-plane",
 		"update-workers", "canary", "roll-workers", "roll-control-plane", "remove-dns-controller", "close-ports", "scrub",
 	}
-	if diff := cmp.Diff(want, ids(pl)); diff != "" {
+	if diff := cmp.Diff(want, StepNames(pl)); diff != "" {
 		t.Errorf("steps differ (-want +got):\n%s", diff)
 	}
 	if pl.Replaced.MaxPerWorker != 2 || pl.Replaced.Workers != 40 {
@@ -55,84 +55,84 @@ func TestPlans(t *testing.T) {
 		want    string // steps, or "refused: " and the beginning of the reason
 	}{
 		"hybrid needs a worker replaced once and updates the control plane's launch templates": {
-			problem: with(gossiping(3, 3), func(p *Problem) { p.To = cluster.Hybrid }),
+			problem: With(Gossiping(3, 3), func(p *Problem) { p.To = cluster.Hybrid }),
 			want:    "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy",
 		},
 		"from hybrid to none no bridge is needed": {
-			problem: with(gossiping(3, 3), func(p *Problem) { p.From = cluster.Hybrid }).starting(func(s *State) {
+			problem: With(Gossiping(3, 3), func(p *Problem) { p.From = cluster.Hybrid }).Starting(func(s *State) {
 				s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Hybrid), ClassSet(Hybrid), false, true
 			}),
 			want: "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub",
 		},
 		"a cluster that is where it should be needs nothing": {
-			problem: gossiping(3, 3).starting(func(s *State) {
+			problem: Gossiping(3, 3).Starting(func(s *State) {
 				*s = State{SpecDNSNone: true, ControlPlaneTemplateNoGossip: true, ControlPlane: ControlPlaneNodes{NoGossipKnown: 3}, WorkerTemplates: ClassSet(None), RunningWorkers: ClassSet(None), NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true}
 			}),
 			want: "",
 		},
 		"templates without any address are repaired before anything else": {
-			problem: gossiping(3, 3).starting(func(s *State) {
+			problem: Gossiping(3, 3).Starting(func(s *State) {
 				s.WorkerTemplates, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Unresolved), false, true
 			}),
 			want: "prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
 		},
 		"a classic load balancer gets a network one beside it": {
-			problem: with(withoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }).starting(func(s *State) { s.ClassicLBExists = true }),
+			problem: With(WithoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }).Starting(func(s *State) { s.ClassicLBExists = true }),
 			want:    "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub",
 		},
 		"no load balancer and none to be made is refused": {
-			problem: withoutBalancer(3, 2),
+			problem: WithoutBalancer(3, 2),
 			want:    "refused: the cluster has no load balancer that workers could use",
 		},
 		"no load balancer and a list of addresses is a plan, even with one control-plane node": {
-			problem: with(withoutBalancer(1, 2), func(p *Problem) { p.Endpoints = Addresses }),
+			problem: With(WithoutBalancer(1, 2), func(p *Problem) { p.Endpoints = Addresses }),
 			want:    "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
 		},
 		"a list beside a classic load balancer gives people another before the classic one goes": {
-			problem: withClassic(Kops),
+			problem: WithClassic(Kops),
 			want:    "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub",
 		},
 		"a list beside a classic load balancer is refused where no other may be made": {
-			problem: with(withClassic(Kops), func(p *Problem) { p.CreateBalancer = false }),
+			problem: With(WithClassic(Kops), func(p *Problem) { p.CreateBalancer = false }),
 			want:    "refused: kOps refuses None with a Classic Load Balancer; add an NLB",
 		},
 		"a list in a lab leaves people the classic load balancer": {
-			problem: withClassic(Lab),
+			problem: WithClassic(Lab),
 			want:    "hold-addresses serve prove set-none add-agent update-workers canary roll-workers update-control-plane roll-control-plane remove-dns-controller narrow close-ports scrub",
 		},
 		"one control-plane node and a load balancer is a plan": {
-			problem: gossiping(1, 2),
+			problem: Gossiping(1, 2),
 			want:    "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
 		},
 		"Terraform applies target by target and needs no bridge": {
-			problem: with(gossiping(3, 3), func(p *Problem) { p.Via = Terraform }),
+			problem: With(Gossiping(3, 3), func(p *Problem) { p.Via = Terraform }),
 			want:    "expose prove set-none update-workers canary roll-workers update-control-plane remove-dns-controller roll-control-plane narrow close-ports scrub",
 		},
 		"the lab does what it is told and needs no bridge": {
-			problem: with(gossiping(3, 3), func(p *Problem) { p.Via = Lab }),
+			problem: With(Gossiping(3, 3), func(p *Problem) { p.Via = Lab }),
 			want:    "expose prove set-none update-workers canary roll-workers update-control-plane roll-control-plane remove-dns-controller narrow close-ports scrub",
 		},
 		"hybrid with a list is for the lab": {
-			problem: with(withoutBalancer(3, 3), func(p *Problem) { p.To, p.Endpoints, p.Via = cluster.Hybrid, Addresses, Lab }).
-				starting(func(s *State) { s.ControlPlaneOldNodeup = false }),
+			problem: With(WithoutBalancer(3, 3), func(p *Problem) { p.To, p.Endpoints, p.Via = cluster.Hybrid, Addresses, Lab }).
+				Starting(func(s *State) { s.ControlPlaneOldNodeup = false }),
 			want: "hold-addresses serve prove add-agent update-workers canary roll-workers narrow",
 		},
 		"back from hybrid to gossip": {
-			problem: with(gossiping(3, 3), func(p *Problem) { p.From, p.To, p.Endpoints = cluster.Hybrid, cluster.Gossip, Balancer }).starting(func(s *State) {
+			problem: With(Gossiping(3, 3), func(p *Problem) { p.From, p.To, p.Endpoints = cluster.Hybrid, cluster.Gossip, Balancer }).Starting(func(s *State) {
 				s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Hybrid), false, true, true
 			}),
 			want: "refused: gossip needs cloud permissions that the workers do not have",
 		},
 		"half-way to hybrid the way back to gossip is open": {
-			problem: with(gossiping(3, 3), func(p *Problem) { p.To = cluster.Gossip }).starting(func(s *State) {
+			problem: With(Gossiping(3, 3), func(p *Problem) { p.To = cluster.Gossip }).Starting(func(s *State) {
 				s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true, true
 			}),
 			want: "restore-workers roll-workers",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			pl := mustFind(t, test.problem)
-			got := strings.Join(ids(pl), " ")
+			pl := MustFind(t, test.problem)
+			got := strings.Join(StepNames(pl), " ")
 			if pl.Refused != nil {
 				got = "refused: " + pl.Refused.Why
 			}
@@ -143,26 +143,11 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-func with(p *Problem, change func(p *Problem)) *Problem {
-	change(p)
-	return p
-}
-
-func TestPlanNotesThatClassicLoadBalancerStays(t *testing.T) {
-	const stays = "\n- the Classic Load Balancer stays, because kubectl and CI have no other address of the API\n"
-	for via, want := range map[Executor]bool{Kops: false, Terraform: false, Lab: true} {
-		text := NewFile(mustPlan(t, withClassic(via)), nil).Text()
-		if got := strings.Contains(text, stays); got != want {
-			t.Errorf("via %s it is said: %v, want %v:\n%s", via, got, want, text)
-		}
-	}
-}
-
 // External clients losing the API during a run does not block a rollback of the nodes.
 func TestLostLoadBalancerStillAllowsRollback(t *testing.T) {
-	pl := mustPlan(t, withClassic(Kops))
-	n := slices.Index(ids(pl), "add-policy") + 1
-	now, _ := carriedOut(t, pl, n)
+	pl := MustPlan(t, WithClassic(Kops))
+	n := slices.Index(StepNames(pl), "add-policy") + 1
+	now, _ := CarriedOut(t, pl, n)
 	now.ClassicLBExists, now.NLBServesAPI = false, false
 	way, err := pl.FindRollback(t.Context(), []State{now}, n, 0)
 	if err != nil {
@@ -174,7 +159,7 @@ func TestLostLoadBalancerStillAllowsRollback(t *testing.T) {
 }
 
 func TestExcusedViolationsAreDescribed(t *testing.T) {
-	pl := mustPlan(t, gossiping(3, 3).starting(func(s *State) {
+	pl := MustPlan(t, Gossiping(3, 3).Starting(func(s *State) {
 		s.WorkerTemplates, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Unresolved), false, true
 	}))
 	want := "a worker with no API address cannot join: it requests its configuration from a name that does not resolve"
@@ -188,9 +173,9 @@ func TestAgainReturnsTheCommandForTheSamePlan(t *testing.T) {
 		problem *Problem
 		want    string
 	}{
-		"as it is by default":        {gossiping(3, 3), "muster plan cluster atlas --state s3://x --to none -o plan.yaml"},
+		"as it is by default":        {Gossiping(3, 3), "muster plan cluster atlas --state s3://x --to none -o plan.yaml"},
 		"with all that was asked":    {&Problem{To: cluster.Hybrid, Via: Terraform, Endpoints: Addresses, NoTemporaryChanges: true, MaxAway: 3}, "muster plan cluster atlas --state s3://x --to hybrid --via terraform --endpoints list --no-bridge --max-away 3 -o plan.yaml"},
-		"of a lab from its manifest": {withVia(gossiping(3, 3), Lab), "muster plan -f MANIFEST --to none --via lab -o plan.yaml"},
+		"of a lab from its manifest": {withVia(Gossiping(3, 3), Lab), "muster plan -f MANIFEST --to none --via lab -o plan.yaml"},
 	} {
 		if got := test.problem.ReplanCommand("atlas --state s3://x"); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
@@ -199,7 +184,7 @@ func TestAgainReturnsTheCommandForTheSamePlan(t *testing.T) {
 }
 
 func TestARefusalTellsWhereTheDirectWayLosesANode(t *testing.T) {
-	r := mustFind(t, withoutBalancer(3, 2)).Refused
+	r := MustFind(t, WithoutBalancer(3, 2)).Refused
 	if r == nil {
 		t.Fatal("not refused")
 	}
@@ -213,35 +198,35 @@ func TestARefusalTellsWhereTheDirectWayLosesANode(t *testing.T) {
 }
 
 func TestWhatWasNotObservedIsExploredBothWays(t *testing.T) {
-	p := gossiping(3, 3)
+	p := Gossiping(3, 3)
 	healthy, dead := p.Starts[0].State, p.Starts[0].State
 	dead.NLBServesAPI = false
 	p.Starts = []Start{
 		{State: healthy, Assumes: []string{"the API answers through the load balancer"}},
 		{State: dead, Assumes: []string{"the API does not answer through the load balancer"}},
 	}
-	pl := mustPlan(t, p)
-	if ids(pl)[0] != "expose" {
-		t.Errorf("steps %q; want the plan to begin with the gate that settles it", ids(pl))
+	pl := MustPlan(t, p)
+	if StepNames(pl)[0] != "expose" {
+		t.Errorf("steps %q; want the plan to begin with the gate that settles it", StepNames(pl))
 	}
 
 	// Where no gate stands before the difference, it decides.
-	p = gossiping(3, 3)
+	p = Gossiping(3, 3)
 	seen, gone := p.Starts[0].State, p.Starts[0].State
 	gone.DNSControllerDeployed = false
 	seen.WorkersCanListInstances, gone.WorkersCanListInstances = true, true
 	seen.NLBExists, seen.NLBServesAPI = true, true
 	gone.NLBExists, gone.NLBServesAPI = false, false
 	p.Starts = []Start{{State: seen, Assumes: []string{"there is a network load balancer"}}, {State: gone, Assumes: []string{"there is none"}}}
-	pl = mustFind(t, p)
+	pl = MustFind(t, p)
 	if pl.Refused != nil && !slices.Contains(pl.Refused.Settle, "there is a network load balancer") {
 		t.Errorf("refused without naming what would settle it: %+v", pl.Refused)
 	}
 }
 
 func TestEveryRollbackEndsInTheInitialState(t *testing.T) {
-	p := gossiping(3, 20)
-	pl := mustPlan(t, p)
+	p := Gossiping(3, 20)
+	pl := MustPlan(t, p)
 	if len(pl.Rollbacks) != len(pl.Steps) {
 		t.Fatalf("%d ways back for %d steps", len(pl.Rollbacks), len(pl.Steps))
 	}
@@ -267,11 +252,11 @@ func TestEveryRollbackEndsInTheInitialState(t *testing.T) {
 }
 
 func TestMoreWorkersMakeNoMoreStates(t *testing.T) {
-	few, many := mustPlan(t, gossiping(3, 2)), mustPlan(t, gossiping(3, 5000))
+	few, many := MustPlan(t, Gossiping(3, 2)), MustPlan(t, Gossiping(3, 5000))
 	if few.Certificate.States != many.Certificate.States {
 		t.Errorf("%d states with 2 workers, %d with 5000", few.Certificate.States, many.Certificate.States)
 	}
-	if diff := cmp.Diff(ids(few), ids(many)); diff != "" {
+	if diff := cmp.Diff(StepNames(few), StepNames(many)); diff != "" {
 		t.Errorf("other steps:\n%s", diff)
 	}
 }

@@ -91,16 +91,19 @@ type Problem struct {
 	// that matters could not be observed.
 	Starts []Start `json:"starts"`
 
-	hazards            []string // of a plain update; see [updateHazards]
-	floatingIPBlockers []string // see [FloatingIPBlockers]
-	visitLimit         int      // most visits of an explorer; 0 means maxVisits
+	// UpdateHazards are the risks of a plain update by kOps 1.36 that the states do not show.
+	UpdateHazards []string `json:"-"`
+	// FloatingIPBlockers lists why the control plane cannot have floating IPs.
+	FloatingIPBlockers []string `json:"-"`
+
+	visitLimit int // most visits of an explorer; 0 means maxVisits
 }
 
 // Options returns the options that the plan was made with, so that a later observation is modeled the same way.
 func (p Problem) Options() Options {
 	return Options{
 		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoTemporaryChanges: p.NoTemporaryChanges, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
-		planned: true, preserveHosts: p.PreserveHosts,
+		Planned: true, PreserveHosts: p.PreserveHosts,
 	}
 }
 
@@ -147,6 +150,9 @@ func (g Group) Size() (n int) {
 	}
 	return n
 }
+
+// MaxStarts bounds the number of states in which a cluster may be.
+const MaxStarts = 64
 
 // Start is one state that the cluster may be in.
 type Start struct {

@@ -6,9 +6,6 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloudinit"
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // The model of reboots. A reboot is not a first boot: the kubelet is enabled and its certificates are on disk, so the node
@@ -40,7 +37,7 @@ func (s State) whyGossipRebootFails() string {
 	switch {
 	case !s.WorkersCanListInstances && !s.WorkersTemporaryPolicy:
 		return "its IAM role no longer allows listing instances, so protokube does not start"
-	case s.effective().ControlPlane.withGossip() == 0:
+	case s.effective().ControlPlane.WithGossip() == 0:
 		return noSeed
 	}
 	return ""
@@ -57,9 +54,9 @@ func (p *Problem) describeBootBreach(s State, c Class) string {
 	return fmt.Sprintf("%s reboots: cloud-init rewrites /etc/hosts, and nothing writes api.internal again -> it stays NotReady", c.describeWorker())
 }
 
-// leavesGossip reports whether the plan renders new launch templates without gossip for a role, and replaces its nodes. Workers
+// MovesOffGossip reports whether the plan renders new launch templates without gossip for a role, and replaces its nodes. Workers
 // with a list of addresses do not count: their own boothook survives a rewrite.
-func (p *Problem) leavesGossip(role cluster.Role) bool {
+func (p *Problem) MovesOffGossip(role cluster.Role) bool {
 	return p.Via != Lab && slices.ContainsFunc(p.Starts, func(start Start) bool {
 		s := start.State
 		if role == cluster.RoleNode {
@@ -67,65 +64,6 @@ func (p *Problem) leavesGossip(role cluster.Role) bool {
 		}
 		return role == cluster.RoleControlPlane && p.To == cluster.None && !s.ControlPlaneTemplateNoGossip
 	})
-}
-
-// observeHosts chooses the instance groups that need the boothook that preserves /etc/hosts, and records in the start
-// states whether they have it. o is nil for a problem that is made from a spec alone.
-func (p *Problem) observeHosts(c *cluster.Cluster, o *cloud.Observation, a Options) {
-	var missing, unapplied bool
-	for _, g := range c.Groups {
-		applied := p.templatePreservesHosts(o, g)
-		needed := slices.Contains(a.preserveHosts, g.Name)
-		if !a.planned && p.leavesGossip(g.Role) && !(g.PreservesHosts && applied) {
-			hosts := c.HostsAtBoot(g, a.Nodes[g.Name])
-			if g.Karpenter && hosts.Hosts == cloudinit.Rewritten {
-				p.Blocked = append(p.Blocked, karpenterHostsBlocker(g.Name, hosts.Source))
-			}
-			if needed = hosts.NeedsBoothook() && !g.Karpenter; !needed && hosts.Hosts == cloudinit.Unknown && !g.PreservesHosts {
-				p.HostsUnknown = append(p.HostsUnknown, g.Name)
-			}
-		}
-		if needed {
-			p.PreserveHosts = append(p.PreserveHosts, g.Name)
-			missing = missing || !g.PreservesHosts
-			unapplied = unapplied || g.Role == cluster.RoleNode && !applied
-		}
-	}
-	for i := range p.Starts {
-		p.Starts[i].State.BoothookMissing, p.Starts[i].State.BoothookUnapplied = missing, unapplied
-	}
-}
-
-// templatePreservesHosts reports whether a group's next instance has the boothook. Without a launch template to read, the
-// spec decides.
-func (p *Problem) templatePreservesHosts(o *cloud.Observation, g cluster.Group) bool {
-	if o != nil && kops.On(p.Cloud).HasTemplates {
-		for _, seen := range o.Groups {
-			if seen.Name == g.Name && seen.Template.Boot != nil {
-				return seen.Template.Boot.PreservesHosts
-			}
-		}
-	}
-	return g.PreservesHosts
-}
-
-// CheckHosts compares the plan with what running nodes show, by instance group. It returns the groups that need the
-// boothook and do not get it from the plan, and those of which that is still unknown, each with the evidence.
-func (p Problem) CheckHosts(c *cluster.Cluster, nodes map[string]cloudinit.Evidence) (unprotected, unknown []string) {
-	for _, g := range c.Groups {
-		if !p.leavesGossip(g.Role) || g.PreservesHosts || slices.Contains(p.PreserveHosts, g.Name) {
-			continue
-		}
-		// Where the plan had evidence, a log that is unreadable now does not refute it.
-		assumed := slices.Contains(p.HostsUnknown, g.Name)
-		switch hosts := c.HostsAtBoot(g, nodes[g.Name]); {
-		case hosts.Hosts == cloudinit.Rewritten, assumed && hosts.NeedsBoothook() && !g.Karpenter:
-			unprotected = append(unprotected, fmt.Sprintf("%s (%s)", g.Name, hosts.Source))
-		case assumed && hosts.Hosts == cloudinit.Unknown:
-			unknown = append(unknown, fmt.Sprintf("%s (%s)", g.Name, hosts.Source))
-		}
-	}
-	return unprotected, unknown
 }
 
 // risks returns the assumptions that nothing confirms.
@@ -154,7 +92,7 @@ func (p *Problem) withHostsSteps(steps []Step) []Step {
 			// With the boothook the restored launch templates would differ from the original ones, and every node would be replaced.
 			t.preconditions = append(slices.Clip(t.preconditions), condition{"the instance groups have their original user data",
 				func(p *Problem, s State) bool { return s.BoothookMissing == p.restoreTarget().BoothookMissing }})
-			if t.ID.Restores() == cluster.RoleNode || p.updatesAllRoles() {
+			if t.ID.Restores() == cluster.RoleNode || p.UpdatesAllRoles() {
 				t.phases = append(slices.Clip(t.phases), newPhase("the workers' launch templates have their original user data",
 					func(p *Problem, s *State) { s.BoothookUnapplied = p.restoreTarget().BoothookUnapplied }))
 			}

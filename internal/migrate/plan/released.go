@@ -16,7 +16,7 @@ const releasedModel = "bfd0e6dac3f1"
 func (f *File) completeReleasedStarts() {
 	r, err := kops.ParseRelease(f.KopsVersion())
 	for i := range f.Problem.Starts {
-		f.Problem.Starts[i].State.ControlPlaneOldNodeup = f.Problem.Via == Kops && f.Problem.rewritesRoles() && (err != nil || r.Has(kops.OldNodeup))
+		f.Problem.Starts[i].State.ControlPlaneOldNodeup = f.Problem.Via == Kops && f.Problem.RewritesRoles() && (err != nil || r.Has(kops.OldNodeup))
 	}
 }
 

@@ -3,7 +3,6 @@ package plan
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 )
@@ -101,20 +100,12 @@ func (p *Problem) rollbackSteps() []Step {
 	return all
 }
 
-// describeKeptNodes describes the nodes that a rollback does not replace.
-func (p *Problem) describeKeptNodes() string {
+// DescribeKeptNodes describes the nodes that a rollback does not replace.
+func (p *Problem) DescribeKeptNodes() string {
 	if p.Via == Lab || p.Cloud != cluster.AWS {
 		return "nodes that already match the restored launch templates are kept"
 	}
 	return "nodes that already match the restored launch templates are kept, although kops rolling-update lists them as NeedsUpdate"
-}
-
-// keptNodesNote describes the nodes that a rollback keeps, if it replaces any.
-func (p *Problem) keptNodesNote(w PlannedRollback) []string {
-	if !slices.ContainsFunc(w.Steps, func(id StepID) bool { return id.Replaces() != "" && !id.IsCanary() }) {
-		return nil
-	}
-	return []string{p.describeKeptNodes()}
 }
 
 // forRollback rewords a roll for a rollback, where many nodes may never have been replaced.
@@ -122,10 +113,10 @@ func (p *Problem) forRollback(t Step) Step {
 	switch {
 	case t.ID.ReplacesAll(cluster.RoleNode):
 		t.Title = "replace the migrated workers, " + p.describePace()
-		t.Why = p.describeKeptNodes()
+		t.Why = p.DescribeKeptNodes()
 	case t.ID.ReplacesAll(cluster.RoleControlPlane):
 		t.Title = "replace the migrated control-plane nodes, one at a time"
-		t.Why = p.describeKeptNodes()
+		t.Why = p.DescribeKeptNodes()
 	}
 	return t
 }
@@ -145,7 +136,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 		t.WorkerTemplates = origin.WorkerTemplates
 		c.Replaced, c.Risk = p.outdatedWorkers(t), 1
 	}
-	if n := int(s.ControlPlane.withoutGossip()); n > 0 && origin.ControlPlane.withoutGossip() == 0 {
+	if n := int(s.ControlPlane.WithoutGossip()); n > 0 && origin.ControlPlane.WithoutGossip() == 0 {
 		c = c.plus(Cost{n, 2, minutesPerControlPlaneNode * n})
 	}
 	for _, differs := range []bool{s.WorkerTemplates != origin.WorkerTemplates, !controlPlaneRestored(origin, s)} {
@@ -165,7 +156,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 // port that is still exposed, or a floating IP that is still assigned, is harmless.
 func isRestored(origin, s State) bool {
 	return s.SpecDNSNone == origin.SpecDNSNone && s.WorkerTemplates == origin.WorkerTemplates && s.RunningWorkers == origin.RunningWorkers &&
-		controlPlaneRestored(origin, s) && (s.ControlPlane.withoutGossip() == 0) == (origin.ControlPlane.withoutGossip() == 0) &&
+		controlPlaneRestored(origin, s) && (s.ControlPlane.WithoutGossip() == 0) == (origin.ControlPlane.WithoutGossip() == 0) &&
 		s.TemporaryRecord == origin.TemporaryRecord && s.anyRoleHasTemporaryIAMPolicy() == origin.anyRoleHasTemporaryIAMPolicy() && s.WorkersCanListInstances == origin.WorkersCanListInstances &&
 		s.DNSControllerDeployed == origin.DNSControllerDeployed && s.SpecHasAgent == origin.SpecHasAgent && s.BoothookMissing == origin.BoothookMissing &&
 		s.DNSControllerProtected == origin.DNSControllerProtected && s.DNSControllerPruning == (origin.DNSControllerPruning && origin.DNSControllerProtected)

@@ -36,8 +36,8 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 			return Rollback{}, fmt.Errorf("%s: step %d (%s) deletes %s, which a rollback needs", cannotRollBackMessage(to), s.Number, s.ID, what)
 		}
 	}
-	if n := len(now); n == 0 || n > maxStarts {
-		return Rollback{}, fmt.Errorf("%s: too much is unknown about the cluster (%d possible states; want 1 to %d)", cannotRollBackMessage(to), n, maxStarts)
+	if n := len(now); n == 0 || n > MaxStarts {
+		return Rollback{}, fmt.Errorf("%s: too much is unknown about the cluster (%d possible states; want 1 to %d)", cannotRollBackMessage(to), n, MaxStarts)
 	}
 	target, err := p.stateAfter(pl.Steps[:to])
 	if err != nil {

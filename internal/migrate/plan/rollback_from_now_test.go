@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// carriedOut returns the state after the first n steps of a plan, and their IDs.
-func carriedOut(t *testing.T, pl Plan, n int) (State, []StepID) {
+// CarriedOut returns the state after the first n steps of a plan, and their IDs.
+func CarriedOut(t *testing.T, pl Plan, n int) (State, []StepID) {
 	t.Helper()
 	s, err := pl.Problem.stateAfter(pl.Steps[:n])
 	if err != nil {
@@ -21,11 +21,11 @@ func carriedOut(t *testing.T, pl Plan, n int) (State, []StepID) {
 }
 
 func TestFindRollbackFindsThePlannedRollback(t *testing.T) {
-	for name, p := range map[string]*Problem{"kops": gossiping(3, 6), "lab": withVia(gossiping(3, 6), Lab)} {
+	for name, p := range map[string]*Problem{"kops": Gossiping(3, 6), "lab": withVia(Gossiping(3, 6), Lab)} {
 		t.Run(name, func(t *testing.T) {
-			pl := mustPlan(t, p)
+			pl := MustPlan(t, p)
 			for _, promised := range pl.Rollbacks {
-				now, _ := carriedOut(t, pl, promised.After)
+				now, _ := CarriedOut(t, pl, promised.After)
 				way, err := pl.FindRollback(t.Context(), []State{now}, promised.After, 0)
 				if promised.WhyImpossible != "" {
 					if err == nil {
@@ -58,15 +58,15 @@ func withVia(p *Problem, via Executor) *Problem {
 }
 
 func TestAPartialRollbackReachesItsStep(t *testing.T) {
-	p := gossiping(3, 6)
-	pl := mustPlan(t, p)
+	p := Gossiping(3, 6)
+	pl := MustPlan(t, p)
 	found := 0
 	for _, from := range []int{2, 5, 8, 11} {
 		for _, to := range []int{1, 4, 5, 9} {
 			if to > from {
 				continue
 			}
-			now, _ := carriedOut(t, pl, from)
+			now, _ := CarriedOut(t, pl, from)
 			way, err := pl.FindRollback(t.Context(), []State{now}, from, to)
 			if err != nil {
 				if strings.Contains(err.Error(), "\n") {
@@ -79,7 +79,7 @@ func TestAPartialRollbackReachesItsStep(t *testing.T) {
 			for _, s := range way.Steps {
 				now = e.runNominal(now, p.stepsOf(t, []StepID{s.ID})[0])
 			}
-			if want, _ := carriedOut(t, pl, to); !isRestored(want, now) {
+			if want, _ := CarriedOut(t, pl, to); !isRestored(want, now) {
 				t.Errorf("from %d to %d by %v: %v; want %v", from, to, way.Steps, now, want)
 			}
 		}
@@ -91,16 +91,16 @@ func TestAPartialRollbackReachesItsStep(t *testing.T) {
 }
 
 func TestNoRollbackAfterDeletion(t *testing.T) {
-	pl := mustPlan(t, gossiping(3, 6))
+	pl := MustPlan(t, Gossiping(3, 6))
 	last := len(pl.Steps)
-	now, _ := carriedOut(t, pl, last)
+	now, _ := CarriedOut(t, pl, last)
 	if _, err := pl.FindRollback(t.Context(), []State{now}, last, 0); err == nil || !strings.Contains(err.Error(), "(scrub) deletes the old launch template versions") {
 		t.Errorf("Return after scrub: %v; want that something was deleted", err)
 	}
 }
 
 func TestPreconditionIsMetUnmetOrUnknown(t *testing.T) {
-	p := gossiping(3, 6)
+	p := Gossiping(3, 6)
 	proven, not := p.firstStartState(), p.firstStartState()
 	proven.EndpointsVerified = true
 	for name, tt := range map[string]struct {
@@ -129,7 +129,7 @@ func TestPreconditionIsMetUnmetOrUnknown(t *testing.T) {
 }
 
 func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
-	p := gossiping(3, 6)
+	p := Gossiping(3, 6)
 	seen := p.firstStartState()
 	recall := func(completed []StepID, begun StepID) []State {
 		t.Helper()
@@ -159,7 +159,7 @@ func TestRecallRestoresWhatObservationCannotShow(t *testing.T) {
 // kOps removes the role's permissions while the temporary policy grants them. That workers can still list instances
 // must not lead to the policy being removed.
 func TestTemporaryPolicyDoesNotHideRemovedPermissions(t *testing.T) {
-	p := gossiping(3, 6)
+	p := Gossiping(3, 6)
 	seen := p.firstStartState() // Lookup, by the policy
 	states, err := p.CompleteStates([]StepID{"expose", "prove", "publish", "add-policy", "set-none", "update-workers"}, "", []State{seen})
 	if err != nil {
@@ -171,5 +171,26 @@ func TestTemporaryPolicyDoesNotHideRemovedPermissions(t *testing.T) {
 	}
 	if needs[0].Met != cloud.No {
 		t.Errorf("needs of remove-policy: %+v; want one that does not hold", needs)
+	}
+}
+
+// The run was killed between two instance groups, so the cluster still shows the boothook as missing.
+func TestARollbackRemovesABoothookThatOnlySomeGroupsGot(t *testing.T) {
+	pl := MustPlan(t, With(Gossiping(3, 4), func(p *Problem) {
+		p.PreserveHosts = []string{"control-plane-a", "nodes-a"}
+		p.Starts[0].State.BoothookMissing, p.Starts[0].State.BoothookUnapplied = true, true
+	}))
+	at := slices.Index(IDs(pl.Steps), StepPreserveHosts)
+	seen, err := pl.Problem.stateAfter(pl.Steps[:at])
+	if err != nil {
+		t.Fatal(err)
+	}
+	now, err := pl.Problem.CompleteStates(IDs(pl.Steps)[:at], StepPreserveHosts, []State{seen})
+	if err != nil {
+		t.Fatal(err)
+	}
+	back, err := pl.FindRollback(t.Context(), now, at+1, 0)
+	if err != nil || !slices.ContainsFunc(back.Steps, func(s Planned) bool { return s.ID == StepUnpreserveHosts }) {
+		t.Errorf("%v: %v", StepNames(Plan{Steps: back.Steps}), err)
 	}
 }

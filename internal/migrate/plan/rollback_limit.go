@@ -45,7 +45,7 @@ func (p *Problem) whyNoRollback(stepID StepID) string {
 		return "the workers' previous launch templates have no API address, so workers launched from them would never join"
 	case p.firstStartState().RunningWorkers&^p.firstStartState().WorkerTemplates != 0 && stepID.Replaces() == cluster.RoleNode:
 		return "some workers were already outdated when the plan was made, and a rollback cannot launch such workers again"
-	case p.updatesAllRoles() && p.firstStartState().WorkerTemplates.Has(Gossip) && stepID.Updates() != "":
+	case p.UpdatesAllRoles() && p.firstStartState().WorkerTemplates.Has(Gossip) && stepID.Updates() != "":
 		return "kOps would restore all instance groups at once, so new workers would need gossip while the control plane may no longer run it"
 	}
 	return errNoRollback.Error()

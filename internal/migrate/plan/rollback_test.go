@@ -5,23 +5,21 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/muster-dev/muster/internal/cluster"
 )
 
 // Only a deletion has no rollback, whatever the endpoints and the executor, with or without temporary changes.
 func TestEveryStepBeforeADeletionHasARollback(t *testing.T) {
 	shapes := map[string]func() *Problem{
-		"a network load balancer":          func() *Problem { return gossiping(3, 6) },
-		"no load balancer, and one may be": func() *Problem { return with(withoutBalancer(3, 6), func(p *Problem) { p.CreateBalancer = true }) },
-		"no load balancer, and a list":     func() *Problem { return with(withoutBalancer(3, 6), func(p *Problem) { p.Endpoints = Addresses }) },
-		"a classic one, and a list":        func() *Problem { return withClassic(Kops) },
+		"a network load balancer":          func() *Problem { return Gossiping(3, 6) },
+		"no load balancer, and one may be": func() *Problem { return With(WithoutBalancer(3, 6), func(p *Problem) { p.CreateBalancer = true }) },
+		"no load balancer, and a list":     func() *Problem { return With(WithoutBalancer(3, 6), func(p *Problem) { p.Endpoints = Addresses }) },
+		"a classic one, and a list":        func() *Problem { return WithClassic(Kops) },
 	}
 	for name, make := range shapes {
 		for _, via := range Executors() {
 			for _, bare := range []bool{false, true} {
 				t.Run(fmt.Sprintf("%s via %s, bridges %v", name, via, !bare), func(t *testing.T) {
-					pl := mustFind(t, with(make(), func(p *Problem) { p.Via, p.NoTemporaryChanges = via, bare }))
+					pl := MustFind(t, With(make(), func(p *Problem) { p.Via, p.NoTemporaryChanges = via, bare }))
 					if pl.Refused != nil {
 						return // without a plan there is nothing to roll back
 					}
@@ -41,14 +39,14 @@ func TestEveryStepBeforeADeletionHasARollback(t *testing.T) {
 // A rollback from an address list removes muster-agent from the spec before the prior templates are rendered, and the
 // control plane gossips before workers do.
 func TestRollbackFromAddressListRemovesAgent(t *testing.T) {
-	p := with(withoutBalancer(3, 6), func(p *Problem) { p.Endpoints = Addresses })
-	pl := mustPlan(t, p)
+	p := With(WithoutBalancer(3, 6), func(p *Problem) { p.Endpoints = Addresses })
+	pl := MustPlan(t, p)
 	for id, want := range map[string]string{
 		"add-agent":          "remove-policy remove-agent unset-none release-dns-controller",
 		"canary":             "remove-agent unset-none restore-workers roll-workers remove-policy release-dns-controller",
 		"roll-control-plane": "remove-agent unset-none restore-control-plane roll-control-plane restore-workers canary roll-workers",
 	} {
-		n := slices.Index(ids(pl), id)
+		n := slices.Index(StepNames(pl), id)
 		if got := strings.ReplaceAll(JoinIDs(pl.Rollbacks[n].Steps), ",", ""); got != want {
 			t.Errorf("after %s back by %s, want %s", id, got, want)
 		}
@@ -57,33 +55,5 @@ func TestRollbackFromAddressListRemovesAgent(t *testing.T) {
 	completed.SpecHasAgent, completed.OldTemplateVersionsExist = true, true
 	if missing := p.stepsOf(t, []StepID{"restore-workers"})[0].unmetPrecondition(p, completed); missing != "the spec has its previous DNS mode and hooks" {
 		t.Errorf("with muster-agent in the spec templates are restored; missing is %q", missing)
-	}
-}
-
-func TestPlanViaKopsWithAddressListStatesWhoRunsIt(t *testing.T) {
-	for via, want := range map[Executor]bool{Kops: true, Terraform: false, Lab: false} {
-		pl := mustPlan(t, withClassic(via))
-		if got := strings.Contains(NewFile(pl, nil).Text(), "\n- you run the steps yourself: "); got != want {
-			t.Errorf("via %s it is said: %v, want %v", via, got, want)
-		}
-	}
-}
-
-func TestPlanExplainsMissingRollbackInOneLine(t *testing.T) {
-	pl := mustPlan(t, with(gossiping(3, 3), func(p *Problem) { p.From, p.To = cluster.Hybrid, cluster.Gossip }).starting(func(s *State) {
-		s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true, true
-	}))
-	text := NewFile(pl, nil).Text()
-	for _, want := range []string{
-		"\nRollback is not possible. Step",
-		"; there is no rollback afterwards, because this plan is itself a return to gossip; to go to hybrid again, make a new plan\n",
-		"\n- your previous kOps (--kops-before) configures gossip; ",
-	} {
-		if !strings.Contains(text, want) {
-			t.Errorf("no %q in\n%s", want, text)
-		}
-	}
-	if how := strings.Join(pl.Steps[0].How, "\n"); !strings.Contains(how, "(--kops-before): kops update cluster --name atlas.k8s.local") {
-		t.Errorf("%s is carried out by %q", pl.Steps[0].ID, how)
 	}
 }

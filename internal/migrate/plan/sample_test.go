@@ -1,4 +1,4 @@
-package plan
+package plan_test
 
 import (
 	"fmt"
@@ -11,6 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -36,8 +38,8 @@ func (s sample) spec(t *testing.T) (*cluster.Cluster, kops.Release) {
 	return c, r
 }
 
-func (s sample) stored() Stored {
-	st := Stored{Rendered: map[string]bool{}, Controller: cloud.No}
+func (s sample) stored() plan.Stored {
+	st := plan.Stored{Rendered: map[string]bool{}, Controller: cloud.No}
 	none := regexp.MustCompile(`(?m)^usesNoneDNS: true$`)
 	for key, text := range s.Store.Objects {
 		if strings.HasSuffix(key, "/nodeupconfig.yaml") {
@@ -108,37 +110,37 @@ func (s sample) observation(t *testing.T) *cloud.Observation {
 func TestEachSampleHasAPlanOrTheRightRefusal(t *testing.T) {
 	for _, test := range []struct {
 		sample string
-		ask    Options
+		ask    plan.Options
 		want   string // steps, or "refused: " and how the reason begins
 		max    int    // replacements per worker
 	}{
-		{"gossip-1.35", Options{}, "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
-		{"gossip-1.35", Options{NoTemporaryChanges: true}, "expose prove update-workers-held canary roll-workers set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 2},
-		{"gossip-1.35", Options{To: cluster.Hybrid}, "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy", 1},
-		{"gossip-1.35-classic-lb", Options{}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
-		{"gossip-1.35-classic-lb", Options{Endpoints: Addresses}, "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
-		{"gossip-1.35-no-lb", Options{}, "refused: the cluster has no load balancer that workers could use", 0},
-		{"gossip-1.35-no-lb", Options{Endpoints: Addresses}, "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
-		{"gossip-1.35-no-lb", Options{CreateBalancer: true}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
-		{"hybrid-1.36", Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
-		{"hybrid-1.36", Options{To: cluster.Hybrid}, "", 0},
-		{"hybrid-1.36", Options{To: cluster.Gossip}, "refused: gossip needs cloud permissions that the workers do not have", 0},
-		{"hybrid-1.36-empty-endpoints", Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
-		{"none-1.36", Options{}, "", 0},
+		{"gossip-1.35", plan.Options{}, "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
+		{"gossip-1.35", plan.Options{NoTemporaryChanges: true}, "expose prove update-workers-held canary roll-workers set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 2},
+		{"gossip-1.35", plan.Options{To: cluster.Hybrid}, "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy", 1},
+		{"gossip-1.35-classic-lb", plan.Options{}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
+		{"gossip-1.35-classic-lb", plan.Options{Endpoints: plan.Addresses}, "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
+		{"gossip-1.35-no-lb", plan.Options{}, "refused: the cluster has no load balancer that workers could use", 0},
+		{"gossip-1.35-no-lb", plan.Options{Endpoints: plan.Addresses}, "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
+		{"gossip-1.35-no-lb", plan.Options{CreateBalancer: true}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
+		{"hybrid-1.36", plan.Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
+		{"hybrid-1.36", plan.Options{To: cluster.Hybrid}, "", 0},
+		{"hybrid-1.36", plan.Options{To: cluster.Gossip}, "refused: gossip needs cloud permissions that the workers do not have", 0},
+		{"hybrid-1.36-empty-endpoints", plan.Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
+		{"none-1.36", plan.Options{}, "", 0},
 	} {
 		t.Run(test.sample+" "+string(test.ask.To)+string(test.ask.Endpoints), func(t *testing.T) {
 			s := readSample(t, test.sample)
 			c, r := s.spec(t)
-			p, err := FromObservation(c, r, s.stored(), s.observation(t), test.ask)
+			p, err := problem.FromObservation(c, r, s.stored(), s.observation(t), test.ask)
 			if err != nil {
 				t.Fatal(err)
 			}
 			if len(p.Starts) != 1 {
 				t.Errorf("%d starts; the sample leaves nothing open: %+v", len(p.Starts), p.Starts)
 			}
-			pl := mustFind(t, &p)
-			checkHeadline(t, NewFile(pl, nil))
-			got := strings.Join(ids(pl), " ")
+			pl := plan.MustFind(t, &p)
+			checkHeadline(t, plan.NewFile(pl, nil))
+			got := strings.Join(plan.StepNames(pl), " ")
 			if pl.Refused != nil {
 				got = "refused: " + pl.Refused.Why
 			}
@@ -158,18 +160,18 @@ func TestNoPlanTakesThePeoplesLastAddress(t *testing.T) {
 	for _, name := range []string{"gossip-1.35", "gossip-1.35-classic-lb", "gossip-1.35-no-lb", "hybrid-1.36", "hybrid-1.36-empty-endpoints", "none-1.36"} {
 		s := readSample(t, name)
 		c, r := s.spec(t)
-		for _, endpoints := range []Endpoints{Balancer, Addresses} {
-			for _, via := range Executors() {
+		for _, endpoints := range []plan.Endpoints{plan.Balancer, plan.Addresses} {
+			for _, via := range plan.Executors() {
 				t.Run(fmt.Sprintf("%s %s via %s", name, endpoints, via), func(t *testing.T) {
-					p, err := FromObservation(c, r, s.stored(), s.observation(t), Options{Endpoints: endpoints, Via: via})
+					p, err := problem.FromObservation(c, r, s.stored(), s.observation(t), plan.Options{Endpoints: endpoints, Via: via})
 					if err != nil {
 						t.Fatal(err)
 					}
-					pl := mustFind(t, &p)
-					checkHeadline(t, NewFile(pl, nil))
+					pl := plan.MustFind(t, &p)
+					checkHeadline(t, plan.NewFile(pl, nil))
 					for i, step := range pl.Steps {
-						was, _ := carriedOut(t, pl, i)
-						is, _ := carriedOut(t, pl, i+1)
+						was, _ := plan.CarriedOut(t, pl, i)
+						is, _ := plan.CarriedOut(t, pl, i+1)
 						if (was.ClassicLBExists || was.NLBExists && was.NLBServesAPI) && !is.ClassicLBExists && !(is.NLBExists && is.NLBServesAPI) {
 							t.Errorf("step %d (%s) leaves people without an address: %s", step.Number, step.ID, is)
 						}
@@ -177,5 +179,33 @@ func TestNoPlanTakesThePeoplesLastAddress(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+func TestAClassicLoadBalancerWithoutTargetsServesNobody(t *testing.T) {
+	for name, tt := range map[string]struct {
+		targets []cloud.Target
+		want    bool
+	}{
+		"with one that answers":             {[]cloud.Target{{ID: "i-1", Health: cloud.TargetHealthy}}, true},
+		"with one that does not answer now": {[]cloud.Target{{ID: "i-1", Health: cloud.TargetUnhealthy}}, true},
+		"with none":                         {[]cloud.Target{}, false},
+		"where nobody could look":           {nil, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := readSample(t, "gossip-1.35-classic-lb")
+			c, r := s.spec(t)
+			o := s.observation(t)
+			for i := range o.LoadBalancers {
+				o.LoadBalancers[i].Listeners = []cloud.Listener{{Port: 443, Targets: tt.targets}}
+			}
+			p, err := problem.FromObservation(c, r, s.stored(), o, plan.Options{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if got := p.Starts[0].State; !got.ClassicLBExists || plan.ServesExternalClients(got) != tt.want {
+				t.Errorf("people are served: %v, want %v, by %s", plan.ServesExternalClients(got), tt.want, got)
+			}
+		})
 	}
 }

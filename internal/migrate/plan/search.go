@@ -11,21 +11,21 @@ import (
 // goal reports whether a state satisfies what is searched for.
 type goal func(s State) bool
 
-// isGoal reports whether the migration is complete in s.
-func (p *Problem) isGoal(s State) bool {
+// IsGoal reports whether the migration is complete in s.
+func (p *Problem) IsGoal(s State) bool {
 	want := ClassSet(p.targetClass())
 	if s.WorkerTemplates != want || s.RunningWorkers != want || s.TemporaryRecord || s.anyRoleHasTemporaryIAMPolicy() || s.DNSControllerProtected {
 		return false
 	}
 	classic := s.ClassicLBExists && !p.keepsClassic(s)
-	s.WorkersCanListInstances = s.WorkersCanListInstances && !p.updatesAllRoles() && !p.OwnRoles // in those cases the permission ends with the machines, or kOps never revokes it
+	s.WorkersCanListInstances = s.WorkersCanListInstances && !p.UpdatesAllRoles() && !p.OwnRoles // in those cases the permission ends with the machines, or kOps never revokes it
 	switch p.To {
 	case cluster.Gossip:
-		return !s.SpecDNSNone && !s.ControlPlaneTemplateNoGossip && s.ControlPlane.withoutGossip() == 0 && s.DNSControllerDeployed && !s.DNSControllerPruning
+		return !s.SpecDNSNone && !s.ControlPlaneTemplateNoGossip && s.ControlPlane.WithoutGossip() == 0 && s.DNSControllerDeployed && !s.DNSControllerPruning
 	case cluster.Hybrid:
 		return !s.SpecDNSNone && !s.ControlPlaneTemplateNoGossip && !s.WorkersCanListInstances && !classic && !s.ControlPlaneOldNodeup
 	default:
-		return s.SpecDNSNone && s.ControlPlaneTemplateNoGossip && s.ControlPlane.withGossip() == 0 && !s.DNSControllerDeployed && !s.DNSControllerPruning &&
+		return s.SpecDNSNone && s.ControlPlaneTemplateNoGossip && s.ControlPlane.WithGossip() == 0 && !s.DNSControllerDeployed && !s.DNSControllerPruning &&
 			!s.WorkersCanListInstances && !classic && !s.GossipPortsOpen && !s.OldTemplateVersionsExist
 	}
 }
@@ -253,9 +253,9 @@ func (p *Problem) stepCost(t Step, from State) Cost {
 			c.Minutes = canaries + rest
 		}
 	case t.ID.ReplacesAll(cluster.RoleControlPlane):
-		old := from.ControlPlane.withGossip()
+		old := from.ControlPlane.WithGossip()
 		if !from.ControlPlaneTemplateNoGossip {
-			old = from.ControlPlane.withoutGossip()
+			old = from.ControlPlane.WithoutGossip()
 		}
 		c.Replaced, c.Minutes = int(old), minutesPerControlPlaneNode*int(old)
 	}
@@ -279,7 +279,7 @@ func (p *Problem) outdatedWorkers(s State) (n int) {
 
 // workersByClass returns the number of workers of each class, as observed.
 func (p *Problem) workersByClass() (n [classCount]int) {
-	for _, g := range p.groupsWithRole(cluster.RoleNode) {
+	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		for c := range classCount {
 			n[c] += g.Live[c.String()]
 		}

@@ -139,13 +139,13 @@ type ControlPlaneNodes struct {
 	GossipKnown, GossipStale, NoGossipKnown, NoGossipStale uint8
 }
 
-// maxControlPlaneNodes bounds each counter, so that a state packs into a number.
-const maxControlPlaneNodes = 15
+// MaxControlPlaneNodes bounds each counter, so that a state packs into a number.
+const MaxControlPlaneNodes = 15
 
-func (m ControlPlaneNodes) withGossip() uint8           { return m.GossipKnown + m.GossipStale }
-func (m ControlPlaneNodes) withoutGossip() uint8        { return m.NoGossipKnown + m.NoGossipStale }
+func (m ControlPlaneNodes) WithGossip() uint8           { return m.GossipKnown + m.GossipStale }
+func (m ControlPlaneNodes) WithoutGossip() uint8        { return m.NoGossipKnown + m.NoGossipStale }
 func (m ControlPlaneNodes) countInGossipRecords() uint8 { return m.GossipKnown + m.NoGossipKnown }
-func (m ControlPlaneNodes) total() uint8                { return m.withGossip() + m.withoutGossip() }
+func (m ControlPlaneNodes) Total() uint8                { return m.WithGossip() + m.WithoutGossip() }
 
 // eachWithOneRemoved calls visit with every result of removing one node.
 func (m ControlPlaneNodes) eachWithOneRemoved(visit func(ControlPlaneNodes)) {
@@ -173,13 +173,13 @@ func (m ControlPlaneNodes) plusOne(gossips, known bool) ControlPlaneNodes {
 	return m
 }
 
-// withRecordsUpdated returns the state with no stale gossip records if a working dns-controller corrects them, or if
+// WithRecordsUpdated returns the state with no stale gossip records if a working dns-controller corrects them, or if
 // the control plane's addresses are stable.
-func (s State) withRecordsUpdated() State {
+func (s State) WithRecordsUpdated() State {
 	if s.isPublishing() || s.StableControlPlaneIPs {
 		m := &s.ControlPlane
-		m.GossipKnown, m.GossipStale = m.withGossip(), 0
-		m.NoGossipKnown, m.NoGossipStale = m.withoutGossip(), 0
+		m.GossipKnown, m.GossipStale = m.WithGossip(), 0
+		m.NoGossipKnown, m.NoGossipStale = m.WithoutGossip(), 0
 	}
 	return s
 }
@@ -189,13 +189,13 @@ func (s State) withRecordsUpdated() State {
 func (s State) withControlPlaneNodeReplaced() State {
 	s.ControlPlaneDown--
 	s.ControlPlane = s.ControlPlane.plusOne(!s.ControlPlaneTemplateNoGossip, s.StableControlPlaneIPs)
-	return s.withRecordsUpdated()
+	return s.WithRecordsUpdated()
 }
 
 // isPublishing reports whether dns-controller is certain to work. It talks to the gossip peer on its own node and may
 // be scheduled on any control-plane node, so all of them must gossip.
 func (s State) isPublishing() bool {
-	return s.DNSControllerDeployed && s.ControlPlane.withGossip() > 0 && s.ControlPlane.withoutGossip() == 0
+	return s.DNSControllerDeployed && s.ControlPlane.WithGossip() > 0 && s.ControlPlane.WithoutGossip() == 0
 }
 
 // hasGossipWorkers reports whether any running worker, or any worker launch template, uses gossip.

@@ -11,10 +11,10 @@ import (
 func anyState(t *rapid.T) State {
 	s := State{
 		ControlPlane: ControlPlaneNodes{
-			GossipKnown:   uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "gossip known")),
-			GossipStale:   uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "gossip stale")),
-			NoGossipKnown: uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "quiet known")),
-			NoGossipStale: uint8(rapid.IntRange(0, maxControlPlaneNodes).Draw(t, "quiet stale")),
+			GossipKnown:   uint8(rapid.IntRange(0, MaxControlPlaneNodes).Draw(t, "gossip known")),
+			GossipStale:   uint8(rapid.IntRange(0, MaxControlPlaneNodes).Draw(t, "gossip stale")),
+			NoGossipKnown: uint8(rapid.IntRange(0, MaxControlPlaneNodes).Draw(t, "quiet known")),
+			NoGossipStale: uint8(rapid.IntRange(0, MaxControlPlaneNodes).Draw(t, "quiet stale")),
 		},
 		ControlPlaneDown: uint8(rapid.IntRange(0, 3).Draw(t, "away")),
 		WorkerTemplates:  Classes(rapid.IntRange(0, 1<<classCount-1).Draw(t, "templates")),
@@ -66,7 +66,7 @@ func TestFlagsCoverEveryBooleanField(t *testing.T) {
 func TestChangesConserveControlPlaneNodes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		members := rapid.IntRange(1, 5).Draw(t, "members")
-		p := gossiping(members, 3)
+		p := Gossiping(members, 3)
 		p.Via = rapid.SampledFrom(Executors()).Draw(t, "via")
 		p.Endpoints = rapid.SampledFrom([]Endpoints{Balancer, Addresses}).Draw(t, "endpoints")
 		all := events()
@@ -80,10 +80,10 @@ func TestChangesConserveControlPlaneNodes(t *testing.T) {
 				continue
 			}
 			s = next[rapid.IntRange(0, len(next)-1).Draw(t, "branch")]
-			if got := int(s.ControlPlane.total()) + int(s.ControlPlaneDown); got != members {
+			if got := int(s.ControlPlane.Total()) + int(s.ControlPlaneDown); got != members {
 				t.Fatalf("%d control-plane nodes of %d in %+v", got, members, s)
 			}
-			if stateOf(s.key()) != s || s.withRecordsUpdated() != s {
+			if stateOf(s.key()) != s || s.WithRecordsUpdated() != s {
 				t.Fatalf("%+v does not pack or is not settled", s)
 			}
 		}
@@ -93,7 +93,7 @@ func TestChangesConserveControlPlaneNodes(t *testing.T) {
 func TestEveryStepHasARankInReadingOrder(t *testing.T) {
 	for _, via := range Executors() {
 		for _, e := range []Endpoints{Balancer, Addresses} {
-			p := gossiping(3, 3)
+			p := Gossiping(3, 3)
 			p.Via, p.Endpoints = via, e
 			for _, s := range p.steps() {
 				if !slices.Contains(StepIDs(), s.ID) {

@@ -110,7 +110,7 @@ func newPhase(text string, f func(p *Problem, s *State)) transition {
 		next: func(p *Problem, s State, out []State) []State {
 			t := s
 			f(p, &t)
-			if t = t.withRecordsUpdated(); t != s {
+			if t = t.WithRecordsUpdated(); t != s {
 				out = append(out, t)
 			}
 			return out
@@ -144,7 +144,7 @@ var (
 
 	noGossipWorkers = condition{"no worker and no worker launch template uses gossip", func(_ *Problem, s State) bool { return !s.hasGossipWorkers() }}
 	gossipGone      = condition{"no node and no launch template uses gossip", func(_ *Problem, s State) bool {
-		return !s.hasGossipWorkers() && s.ControlPlane.withGossip() == 0 && s.ControlPlaneDown == 0 && s.ControlPlaneTemplateNoGossip
+		return !s.hasGossipWorkers() && s.ControlPlane.WithGossip() == 0 && s.ControlPlaneDown == 0 && s.ControlPlaneTemplateNoGossip
 	}}
 )
 
@@ -175,12 +175,12 @@ func renderWorkerTemplates(to func(p *Problem, s State) Class) transition {
 	return transition{
 		text: func(_ *Problem, from, to State) string {
 			if added := to.WorkerTemplates &^ from.WorkerTemplates; added != 0 {
-				return "the launch template of the first worker instance group now has " + added.describe()
+				return "the launch template of the first worker instance group now has " + added.Describe()
 			}
 			if to.WorkerTemplates == from.WorkerTemplates {
 				return "every worker launch template now has the boothook"
 			}
-			return "every worker launch template now has " + to.WorkerTemplates.describe()
+			return "every worker launch template now has " + to.WorkerTemplates.Describe()
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			c := to(p, s)
@@ -205,9 +205,9 @@ func replaceWorkers() transition {
 	return transition{
 		text: func(p *Problem, from, to State) string {
 			if added := to.RunningWorkers &^ from.RunningWorkers; added != 0 {
-				return "a worker is replaced by one with " + added.describe()
+				return "a worker is replaced by one with " + added.Describe()
 			}
-			return "the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).describe() + " is replaced"
+			return "the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).Describe() + " is replaced"
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			for c := range (s.WorkerTemplates &^ s.RunningWorkers).Each {
@@ -250,10 +250,10 @@ func replaceControlPlaneNodes(atOnce uint8) transition {
 				return out
 			}
 			s.ControlPlane.eachWithOneRemoved(func(m ControlPlaneNodes) {
-				if old := m.withGossip() < s.ControlPlane.withGossip(); old == s.ControlPlaneTemplateNoGossip {
+				if old := m.WithGossip() < s.ControlPlane.WithGossip(); old == s.ControlPlaneTemplateNoGossip {
 					t := s
 					t.ControlPlane, t.ControlPlaneDown = m, s.ControlPlaneDown+1
-					out = append(out, t.withRecordsUpdated())
+					out = append(out, t.WithRecordsUpdated())
 				}
 			})
 			return out

@@ -23,10 +23,10 @@ func (p *Problem) steps() []Step {
 		p.updateWorkerTemplatesStep(), p.replaceCanaryWorkersStep(), p.rollWorkersStep(),
 		p.updateControlPlaneTemplatesStep(), p.rollControlPlaneStep(),
 		p.restoreWorkerTemplatesStep(), p.restoreControlPlaneTemplatesStep())
-	if p.Via == Kops && !p.updatesAllRoles() {
+	if p.Via == Kops && !p.UpdatesAllRoles() {
 		all = append(all, p.updateWorkersSkipIAMStep())
 	}
-	if p.updatesAllRoles() {
+	if p.UpdatesAllRoles() {
 		all = p.withAllRoleUpdates(all)
 	}
 	all = p.withHostsSteps(all)

@@ -104,7 +104,7 @@ func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 		Irreversible:  true,
 		Cost:          Cost{Risk: 2, Minutes: 2},
 		preconditions: []condition{workersCurrent, controlPlaneUp, {"every control-plane node matches its current launch template", func(_ *Problem, s State) bool {
-			return s.ControlPlaneTemplateNoGossip && s.ControlPlane.withGossip() == 0 || !s.ControlPlaneTemplateNoGossip && s.ControlPlane.withoutGossip() == 0
+			return s.ControlPlaneTemplateNoGossip && s.ControlPlane.WithGossip() == 0 || !s.ControlPlaneTemplateNoGossip && s.ControlPlane.WithoutGossip() == 0
 		}}},
 		phases: []transition{newPhase("the old launch template versions are deleted", func(_ *Problem, s *State) { s.OldTemplateVersionsExist = false })},
 

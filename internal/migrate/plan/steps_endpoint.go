@@ -24,9 +24,9 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 			newPhase("the API answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesAPI = true }),
 		},
 
-		how: []string{"you: set " + p.balancerField() + ", then run with your current kOps, not 1.36: " + p.kopsUpdateLine("--yes")},
+		how: []string{"you: set " + p.BalancerField() + ", then run with your current kOps, not 1.36: " + p.kopsUpdateLine("--yes")},
 		terraform: func(w Workspace) []string {
-			edit := "# First set " + p.balancerField() + " with kops edit cluster or kops replace."
+			edit := "# First set " + p.BalancerField() + " with kops edit cluster or kops replace."
 			return slices.Concat([]string{edit}, p.applyCommands(w, StepMakeBalancer, false), p.attachCommands(w))
 		},
 	}
@@ -111,7 +111,7 @@ func (p *Problem) verifyEndpointsStep() Step {
 		t.Title, t.Why = "test the control plane's addresses from workers", "confirms that workers can reach the API at each of these addresses"
 		t.preconditions = []condition{{"the control plane answers at its floating IPs", func(_ *Problem, s State) bool { return s.ControlPlaneServesAgent && s.StableControlPlaneIPs }}}
 	}
-	if p.updatesAllRoles() && kops.On(p.Cloud).DirectConfigServer {
+	if p.UpdatesAllRoles() && kops.On(p.Cloud).DirectConfigServer {
 		t.Title = "test the control plane's addresses from workers"
 		t.Why = "on this cloud, workers use these addresses, which stay the same when control-plane nodes are replaced"
 	}

@@ -29,7 +29,7 @@ func (p *Problem) attachCommands(w Workspace) []string {
 		"# Attach the target groups here: Terraform would apply the launch templates of the control plane with them.",
 		fmt.Sprintf("NLB=$(%s elbv2 describe-load-balancers --names %s --query 'LoadBalancers[0].LoadBalancerArn' --output text)", w.awsCommand(), kops.AWSName("api", p.Cluster)),
 	}
-	for _, g := range p.groupsWithRole(cluster.RoleControlPlane) {
+	for _, g := range p.GroupsWithRole(cluster.RoleControlPlane) {
 		lines = append(lines, fmt.Sprintf("%[1]s autoscaling attach-load-balancer-target-groups --auto-scaling-group-name %[2]s --target-group-arns "+
 			"$(%[1]s elbv2 describe-target-groups --load-balancer-arn $NLB --query 'TargetGroups[].TargetGroupArn' --output text)", w.awsCommand(), p.awsName(g)))
 	}

@@ -45,7 +45,7 @@ func (p *Problem) replaceMachineCommands(role cluster.Role) []string {
 	address, names := "'hcloud_server.GROUP[N]'", "GROUP and N as in the name of NODE, with dashes for dots"
 	if p.Cloud == cluster.DigitalOcean { // where a node is named by its address (v1.36.2:upup/pkg/fi/nodeup/command.go, evaluateHostnameOverride)
 		var droplets []string
-		for _, g := range p.groupsWithRole(role) {
+		for _, g := range p.GroupsWithRole(role) {
 			droplets = append(droplets, p.machineAddress(g))
 		}
 		address, names = "DROPLET", "DROPLET: one of "+strings.Join(droplets, " ")+", for NODE's instance group; "+p.findGroupHint()
@@ -71,7 +71,7 @@ func (p *Problem) machineAddress(g Group) string {
 // canaryHint tells the operator which nodes to choose as canaries.
 func (p *Problem) canaryHint() string {
 	var names []string
-	for _, g := range p.groupsWithRole(cluster.RoleNode) {
+	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		names = append(names, g.Name)
 	}
 	return "NODE: one worker from each of " + strings.Join(names, " ") + "; " + p.findGroupHint()

@@ -1,23 +1,27 @@
-package plan
+package plan_test
 
 import (
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
 // traits are the options that a transcript's "cluster" command may apply to a gossip cluster.
-var traits = map[string]func(*Problem){
-	"no-balancer": func(p *Problem) { *p = *withoutBalancer(3, 20) },
-	"classic":     func(p *Problem) { *p = *withoutBalancer(3, 20).starting(func(s *State) { s.ClassicLBExists = true }) },
-	"crossed": func(p *Problem) {
-		p.Starts[0].State = State{SpecDNSNone: true, ControlPlaneTemplateNoGossip: true, ControlPlane: ControlPlaneNodes{NoGossipKnown: 3}, WorkerTemplates: ClassSet(None), RunningWorkers: ClassSet(None), NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true}
+var traits = map[string]func(*plan.Problem){
+	"no-balancer": func(p *plan.Problem) { *p = *plan.WithoutBalancer(3, 20) },
+	"classic": func(p *plan.Problem) {
+		*p = *plan.WithoutBalancer(3, 20).Starting(func(s *plan.State) { s.ClassicLBExists = true })
 	},
-	"--create-balancer": func(p *Problem) { p.CreateBalancer = true },
-	"--no-bridge":       func(p *Problem) { p.NoTemporaryChanges = true },
-	"--endpoints=list":  func(p *Problem) { p.Endpoints = Addresses },
+	"crossed": func(p *plan.Problem) {
+		p.Starts[0].State = plan.State{SpecDNSNone: true, ControlPlaneTemplateNoGossip: true, ControlPlane: plan.ControlPlaneNodes{NoGossipKnown: 3}, WorkerTemplates: plan.ClassSet(plan.None), RunningWorkers: plan.ClassSet(plan.None), NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true}
+	},
+	"--create-balancer": func(p *plan.Problem) { p.CreateBalancer = true },
+	"--no-bridge":       func(p *plan.Problem) { p.NoTemporaryChanges = true },
+	"--endpoints=list":  func(p *plan.Problem) { p.Endpoints = plan.Addresses },
 }
 
 // The transcripts in testdata have these commands:
@@ -28,30 +32,36 @@ var traits = map[string]func(*Problem){
 //	why-not ORDER      what becomes of another order
 func TestTranscripts(t *testing.T) {
 	transcript.Each(t, func(t *testing.T, trace transcript.Path) {
-		var f File
+		var f plan.File
 		trace.Play(t, map[string]transcript.Command{
 			"cluster": func(args string) (string, error) {
-				p := gossiping(3, 20)
+				p := plan.Gossiping(3, 20)
 				for name := range strings.FieldsSeq(args) {
 					if traits[name] == nil {
 						return "", fmt.Errorf("no trait %q", name)
 					}
 					traits[name](p)
 				}
-				if f = NewFile(mustFind(t, p), nil); f.Refused != nil {
-					return f.Text(), nil
+				if f = plan.NewFile(plan.MustFind(t, p), nil); f.Refused != nil {
+					return explain.Plan(f), nil
 				}
 				checkHeadline(t, f)
-				return numberLines(ids(f.Plan)) + f.DescribeWorkerReplacements(), nil
+				var steps strings.Builder
+				for _, s := range f.Steps {
+					fmt.Fprintf(&steps, "%3d. %s\n", s.Number, s.ID)
+				}
+				return steps.String() + f.DescribeWorkerReplacements(), nil
 			},
-			"show": func(string) (string, error) { return strings.Replace(f.Text(), "Plan "+f.ShortID(), "Plan ID", 1), nil },
+			"show": func(string) (string, error) {
+				return strings.Replace(explain.Plan(f), "Plan "+f.ShortID(), "Plan ID", 1), nil
+			},
 			"explain": func(id string) (string, error) {
 				step, err := f.FindStep(id)
-				return f.Explain(step), err
+				return explain.Step(f, step), err
 			},
 			"why-not": func(order string) (string, error) {
-				proposal, err := WhyNot(t.Context(), f.Plan, order)
-				return proposal.Text(), err
+				proposal, err := plan.WhyNot(t.Context(), f.Plan, order)
+				return explain.Proposal(proposal), err
 			},
 		})
 	})

@@ -74,14 +74,14 @@ func WhyNot(ctx context.Context, pl Plan, text string) (Proposal, error) {
 		return Proposal{}, fmt.Errorf("check %q: %w", humanize.Short(text), err)
 	}
 	proposal.Violations = append(proposal.Violations, violations...)
-	if plain := len(steps) > 0 && steps[0].ID == p.kopsReconcile()[0].ID; plain && proposal.Safe() && len(p.hazards) > 0 {
-		proposal.Violations = []Violation{{Invariant: Boot.String(), Step: 1, Trace: p.hazards}}
+	if plain := len(steps) > 0 && steps[0].ID == p.kopsReconcile()[0].ID; plain && proposal.Safe() && len(p.UpdateHazards) > 0 {
+		proposal.Violations = []Violation{{Invariant: Boot.String(), Step: 1, Trace: p.UpdateHazards}}
 	}
 	w := p.walkSteps(ctx, steps, true)
 	if w.err != nil {
 		return Proposal{}, fmt.Errorf("check %q: %w", humanize.Short(text), w.err)
 	}
-	proposal.Cost, proposal.ReachesGoal = w.end.cost, w.blockedAt < 0 && w.end.allStatesSatisfy(p.isGoal)
+	proposal.Cost, proposal.ReachesGoal = w.end.cost, w.blockedAt < 0 && w.end.allStatesSatisfy(p.IsGoal)
 	return proposal, nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -33,8 +34,8 @@ func (f *fakeLab) replace(workers int) {
 	}
 }
 
-func problem(on cluster.Cloud, lb *cluster.LoadBalancer, ask plan.Options) plan.Problem {
-	return plan.FromSpec(&cluster.Cluster{Name: "a.k8s.local", Cloud: on, API: cluster.API{LoadBalancer: lb}, Groups: []cluster.Group{
+func newProblem(on cluster.Cloud, lb *cluster.LoadBalancer, ask plan.Options) plan.Problem {
+	return problem.FromSpec(&cluster.Cluster{Name: "a.k8s.local", Cloud: on, API: cluster.API{LoadBalancer: lb}, Groups: []cluster.Group{
 		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2},
 	}}, kops.Release135, ask)
 }
@@ -53,7 +54,7 @@ func TestAnUpdateHasKopssSideEffects(t *testing.T) {
 		{plan.Kops, "set-none update-control-plane", false, false, lab.TemplateGossip},
 		{plan.Terraform, "set-none update-workers", true, true, lab.TemplateNone},
 	} {
-		f, e := newSimulated(t, problem(cluster.AWS, network, plan.Options{Via: tt.via}))
+		f, e := newSimulated(t, newProblem(cluster.AWS, network, plan.Options{Via: tt.via}))
 		for step := range strings.FieldsSeq(tt.steps) {
 			carry(t, e, plan.StepID(step))
 		}
@@ -72,7 +73,7 @@ func TestASimulatedClusterMeetsThePreconditionsOfEveryPlan(t *testing.T) {
 	for _, on := range []cluster.Cloud{cluster.AWS, cluster.OpenStack} {
 		for _, lb := range []*cluster.LoadBalancer{nil, network, {Class: cluster.LoadBalancerClassic}} {
 			for _, ask := range asks {
-				t.Run(fmt.Sprint(on, lb, ask), func(t *testing.T) { steps += follow(t, problem(on, lb, ask)) })
+				t.Run(fmt.Sprint(on, lb, ask), func(t *testing.T) { steps += follow(t, newProblem(on, lb, ask)) })
 			}
 		}
 	}
@@ -85,7 +86,7 @@ func TestASimulatedClusterFollowsAPlanThatPreservesTheHostsBlock(t *testing.T) {
 	spec := &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, API: cluster.API{LoadBalancer: network}, Groups: []cluster.Group{
 		{Name: "cp", Role: cluster.RoleControlPlane, MinSize: 1}, {Name: "blue", Role: cluster.RoleNode, MinSize: 2, Image: "debian-11-amd64-1"},
 	}}
-	with, without := plan.FromSpec(spec, kops.Release135, plan.Options{}), problem(cluster.AWS, network, plan.Options{})
+	with, without := problem.FromSpec(spec, kops.Release135, plan.Options{}), newProblem(cluster.AWS, network, plan.Options{})
 	if got, want := follow(t, with), follow(t, without)+1; got != want {
 		t.Errorf("%d steps; want %d", got, want)
 	}
@@ -126,7 +127,7 @@ func TestActionsNameMustersBinariesOnlyInAPlanForALab(t *testing.T) {
 		plan.Terraform: "replace it with a node without gossip",
 		plan.Lab:       "replace muster-peer with muster-agent",
 	} {
-		f, e := newSimulated(t, problem(cluster.AWS, network, plan.Options{Via: via}))
+		f, e := newSimulated(t, newProblem(cluster.AWS, network, plan.Options{Via: via}))
 		f.mu.Lock()
 		f.declared.Quiet = true
 		f.mu.Unlock()

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
@@ -59,7 +60,7 @@ func Plan(t *testing.T, manifest string) plan.File {
 	if err != nil {
 		t.Fatal(err)
 	}
-	result, err := plan.Find(t.Context(), plan.FromSpec(spec, kops.Release135, plan.Options{Via: plan.Lab}))
+	result, err := plan.Find(t.Context(), problem.FromSpec(spec, kops.Release135, plan.Options{Via: plan.Lab}))
 	if err != nil || result.Refused != nil {
 		t.Fatalf("no plan: %v, %v", err, result.Refused)
 	}

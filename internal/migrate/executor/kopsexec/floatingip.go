@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -175,8 +176,8 @@ func (e *Executor) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group
 // checkFloatingIPBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs
 // the edit of the instance groups.
 func (e *Executor) checkFloatingIPBlockers(ctx context.Context, w snapshot) error {
-	if blockers := plan.FloatingIPBlockers(w.Spec, w.Cloud); len(blockers) > 0 {
-		return errors.New(strings.Join(append(blockers, plan.FloatingIPAdvice), "; "))
+	if blockers := problem.FloatingIPBlockers(w.Spec, w.Cloud); len(blockers) > 0 {
+		return errors.New(strings.Join(append(blockers, problem.FloatingIPAdvice), "; "))
 	}
 	if err := e.refuseClusterConflicts(ctx); err != nil {
 		return err

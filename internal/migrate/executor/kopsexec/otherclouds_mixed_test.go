@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/describe"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -53,7 +54,7 @@ func TestElsewhereAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 				f := s.plan(cluster.None)
 				if first := slices.IndexFunc(f.Steps, func(p plan.Planned) bool { return p.ID == plan.StepRollWorkers }); strings.HasSuffix(history, "update") &&
 					(first < 1 || f.Steps[first-1].ID != plan.StepCanary) {
-					t.Errorf("no worker has booted with the update, and there is no canary:\n%s", f.Text())
+					t.Errorf("no worker has booted with the update, and there is no canary:\n%s", explain.Plan(f))
 				}
 				s.runPlan(f, reconcile.Config{}, reconcile.EndedDone)
 				s.checkArrived(f.Replaced.Workers + f.Replaced.ControlPlane)

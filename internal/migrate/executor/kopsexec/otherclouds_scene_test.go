@@ -32,6 +32,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -129,7 +130,7 @@ func (s *elsewhere) runPlan(f plan.File, c reconcile.Config, want string) reconc
 				s.t.Fatal(err)
 			}
 		default:
-			s.t.Fatalf("%+v, %v; want %s\n%s\n%s", r, err, want, f.Text(), progress)
+			s.t.Fatalf("%+v, %v; want %s\n%s\n%s", r, err, want, explain.Plan(f), progress)
 		}
 	}
 }
@@ -245,7 +246,7 @@ func (s *elsewhere) checkArrived(deleted int) {
 		}
 	}
 	if f := s.plan(cluster.None); len(f.Steps) > 0 {
-		s.t.Errorf("there is more to do:\n%s", f.Text())
+		s.t.Errorf("there is more to do:\n%s", explain.Plan(f))
 	}
 	if in := s.blockersFor137(); len(in) > 0 {
 		s.t.Errorf("in the way of kOps 1.37: %q", in)

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 )
 
 // With a plan via Terraform, each step is shown as done as soon as it is done and no sooner, whether or not muster
@@ -40,7 +41,7 @@ func TestOutsideAWSAPlanViaTerraformIsFollowedManually(t *testing.T) {
 		}
 		s.checkArrived(5)
 		if left := s.planFor(via); len(left.Steps) > 0 {
-			t.Errorf("there is more to do:\n%s", left.Text())
+			t.Errorf("there is more to do:\n%s", explain.Plan(left))
 		}
 	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -72,7 +73,7 @@ func (e *Executor) gateFullUpdate(w snapshot, s plan.Planned, mode string, rende
 	}
 	runKops := update.Do
 	update.Do = func(ctx context.Context, logf func(string)) error {
-		if why := plan.SurplusBlocker(w.Spec, w.Cloud); why != "" {
+		if why := problem.SurplusBlocker(w.Spec, w.Cloud); why != "" {
 			return errors.New(why)
 		}
 		return runKops(ctx, logf)
@@ -90,7 +91,7 @@ func (e *Executor) gateFullUpdate(w snapshot, s plan.Planned, mode string, rende
 // runLastKops runs the kOps version that last updated the cluster. Creating a machine renders every group again, so any
 // other version would undo that update.
 func (e *Executor) runLastKops(ctx context.Context, w snapshot, logf func(string), args ...string) error {
-	if why := plan.SurplusBlocker(w.Spec, w.Cloud); why != "" {
+	if why := problem.SurplusBlocker(w.Spec, w.Cloud); why != "" {
 		return errors.New(why)
 	}
 	if k := e.lastKopsBinary(w); k != nil {

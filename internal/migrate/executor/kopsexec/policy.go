@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -63,7 +64,7 @@ func (e *Executor) rolesNeedingPolicy(w snapshot) (map[string]cluster.Role, erro
 		}
 		roles[r.Name] = cluster.RoleNode
 	}
-	for _, g := range plan.OldNodeupGroups(w.Spec, w.Cloud) {
+	for _, g := range problem.OldNodeupGroups(w.Spec, w.Cloud) {
 		r, seen := w.Cloud.RoleOf(g)
 		if !seen {
 			return nil, fmt.Errorf("the IAM role of %s could not be read", g.Name)

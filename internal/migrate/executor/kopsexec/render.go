@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -136,7 +137,7 @@ func (e *Executor) updateControlPlaneTemplatesActions(ctx context.Context, w sna
 // checkControlPlaneTemplates checks that kOps 1.36 has rendered the control plane's launch templates and, if none is
 // set, that they do not use gossip.
 func checkControlPlaneTemplates(w snapshot, none bool) (journal.Verdict, string) {
-	groups, old := w.groups(cluster.RoleControlPlane), plan.OldNodeupGroups(w.Spec, w.Cloud)
+	groups, old := w.groups(cluster.RoleControlPlane), problem.OldNodeupGroups(w.Spec, w.Cloud)
 	for _, g := range groups {
 		config, known := w.Configs[g.Name]
 		switch {

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -30,7 +31,7 @@ func found(t *testing.T) plan.Plan {
 	if err != nil {
 		t.Fatal(err)
 	}
-	pl, err := plan.Find(t.Context(), plan.FromSpec(c, kops.Release135, plan.Options{Via: plan.Terraform}))
+	pl, err := plan.Find(t.Context(), problem.FromSpec(c, kops.Release135, plan.Options{Via: plan.Terraform}))
 	if err != nil || pl.Refused != nil || len(pl.Steps) == 0 {
 		t.Fatalf("no plan: %v, %v", err, pl.Refused)
 	}

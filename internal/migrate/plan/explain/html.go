@@ -1,4 +1,4 @@
-package draw
+package explain
 
 import (
 	"slices"
@@ -22,7 +22,7 @@ func HTML(f plan.File, trace []string) string {
 		writeListSectionUnlessEmpty(&p, "Already broken", "warn", c.Excused)
 		writeListSectionUnlessEmpty(&p, "Risks", "warn", c.Risks)
 	}
-	writeListSectionUnlessEmpty(&p, "Assumptions", "", f.Assumptions())
+	writeListSectionUnlessEmpty(&p, "Assumptions", "", assumptions(f))
 	writeSteps(&p, f)
 	g.writeStates(&p)
 	writePlanObservations(&p, f)
@@ -38,15 +38,15 @@ func writeVerdict(p *page.Page, f plan.File) {
 	case r != nil:
 		p.Put("<p class=\"verdict\">%s %s: %s.</p>\n", page.Tag("fail", "no plan"), h.DescribeModes(), r.Why)
 		if r.Invariant != "" {
-			p.Put("<p>%s An example is below.</p>\n", r.DescribeViolation())
+			p.Put("<p>%s An example is below.</p>\n", describeViolation(*r))
 		}
-		writeListSectionUnlessEmpty(p, "Options", "", r.Options())
+		writeListSectionUnlessEmpty(p, "Options", "", options(*r))
 		return
 	case len(f.Steps) == 0:
 		p.Put("<p class=\"verdict\">%s The cluster already has the DNS mode that you asked for.</p>\n", page.Tag("done", "nothing to do"))
 		return
 	}
-	p.Put("<p class=\"verdict\"><strong>%s.</strong><br/>%s</p>\n", h.String(), f.DescribeTerms())
+	p.Put("<p class=\"verdict\"><strong>%s.</strong><br/>%s</p>\n", h.String(), describeTerms(f))
 	if why := f.Problem.WhyManual(); why != "" {
 		p.Put("<p class=\"warn\">Manual plan: %s.</p>\n", why)
 	}
@@ -56,7 +56,7 @@ func writeVerdict(p *page.Page, f plan.File) {
 	if h.NoRollback > 0 {
 		p.Put("<p>No rollback after step %d: %s.</p>\n", h.NoRollback, h.NoRollbackWhy)
 	}
-	p.Put("<p class=\"soft\">%s</p>\n", f.DescribeProof())
+	p.Put("<p class=\"soft\">%s</p>\n", describeProof(f))
 }
 
 func writeListSectionUnlessEmpty(p *page.Page, heading, class string, items []string) {
@@ -91,7 +91,7 @@ func writeSteps(p *page.Page, f plan.File) {
 		p.Put("<li><details id=\"step-%d\"><summary><span class=\"num\">%d</span><span>%s%s<br/><span class=\"soft\">%s</span></span><span class=\"soft\">%s</span></summary>\n<div class=\"body\">\n",
 			s.Number, s.Number, s.Title, marks, s.Why, cost)
 		p.Lines("ID", "", []string{string(s.ID)})
-		for _, d := range f.Details(s) {
+		for _, d := range details(f, s) {
 			p.Lines(d.Label, "", d.Lines)
 		}
 		p.Put("</div></details></li>\n")

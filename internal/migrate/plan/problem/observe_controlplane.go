@@ -1,4 +1,4 @@
-package plan
+package problem
 
 import (
 	"slices"
@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // OldNodeupGroups returns the control-plane and API-server groups that an update by kOps 1.36 can leave unable to launch a node: kOps
@@ -33,7 +34,7 @@ func mayRunOldNodeup(b *cloud.BootConfig) bool {
 
 // observeControlPlanePermissions records whether the control plane's IAM roles allow what its launch templates need.
 func (w *observer) observeControlPlanePermissions() {
-	if !w.p.rewritesRoles() {
+	if !w.p.RewritesRoles() {
 		return
 	}
 	unknown := false
@@ -47,8 +48,8 @@ func (w *observer) observeControlPlanePermissions() {
 		}
 	}
 	if unknown && !w.state.ControlPlaneRoleLacksRandom {
-		w.addFork(branch{"the control plane's IAM role allows kms:GenerateRandom", func(*State) {}},
-			branch{"the control plane's IAM role does not allow kms:GenerateRandom", func(s *State) { s.ControlPlaneRoleLacksRandom = true }})
+		w.addFork(branch{"the control plane's IAM role allows kms:GenerateRandom", func(*plan.State) {}},
+			branch{"the control plane's IAM role does not allow kms:GenerateRandom", func(s *plan.State) { s.ControlPlaneRoleLacksRandom = true }})
 	}
 }
 
@@ -66,4 +67,12 @@ func allowsRandom(o *cloud.Observation, g cloud.Group) cloud.Answer {
 		return cloud.Unknown
 	}
 	return cloud.No
+}
+
+func isControlPlaneOrAPIServerRole(role cluster.Role) bool {
+	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
+}
+
+func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
+	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return isControlPlaneOrAPIServerRole(g.Role) && g.Profile == "" })
 }

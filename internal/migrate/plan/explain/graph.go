@@ -1,7 +1,7 @@
-// Package draw renders a plan as an HTML page, or as a graph for Mermaid or Graphviz.
+// Package explain renders a plan for people: as text for a terminal, as an HTML page, or as a graph for Mermaid or Graphviz.
 //
 // It is pure, and shows only what is in the plan's file. Names from a cluster are untrusted, and are escaped.
-package draw
+package explain
 
 import (
 	"fmt"

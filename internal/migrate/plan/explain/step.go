@@ -1,4 +1,4 @@
-package plan
+package explain
 
 import (
 	"fmt"
@@ -7,19 +7,20 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Detail is one aspect of a step.
-type Detail struct {
+// detail is one aspect of a step.
+type detail struct {
 	Label string
 	Lines []string
 }
 
-// Explain renders one step in full.
-func (f File) Explain(s Planned) string {
+// Step renders one step in full.
+func Step(f plan.File, s plan.Planned) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "step %d of %d   %s\n  %s\n", s.Number, len(f.Steps), s.Title, s.Why)
-	for _, d := range f.Details(s) {
+	for _, d := range details(f, s) {
 		for _, line := range d.Lines {
 			fmt.Fprintf(&b, "  %-13s  %s\n", d.Label, line)
 			d.Label = ""
@@ -28,23 +29,23 @@ func (f File) Explain(s Planned) string {
 	return b.String()
 }
 
-// Details returns a step's description apart from its title and its reason.
-func (f File) Details(s Planned) (all []Detail) {
+// details returns a step's description apart from its title and its reason.
+func details(f plan.File, s plan.Planned) (all []detail) {
 	add := func(label string, lines ...string) {
 		if len(lines) > 0 {
-			all = append(all, Detail{label, lines})
+			all = append(all, detail{label, lines})
 		}
 	}
 	replaces := s.ID.Replaces() != ""
 	add("how", s.How...)
 	if replaces {
-		add("applies to", f.describeReplacedGroups(s)...)
+		add("applies to", describeReplacedGroups(f, s)...)
 	}
 	if s.ID.ReplacesAll(cluster.RoleNode) {
-		add("limit", f.Problem.describeLimit())
+		add("limit", f.Problem.DescribeLimit())
 	}
 	add("checks before", s.Gates...)
-	if replaces && f.Problem.whoReplacesWorkers() == byMuster {
+	if replaces && f.Problem.MusterReplacesWorkers() {
 		add("checks during", "each new node and its critical pods become Ready")
 	}
 	add("what happens", s.Effects...)
@@ -52,18 +53,18 @@ func (f File) Details(s Planned) (all []Detail) {
 	add("afterwards", strings.Split(s.After, "; ")...)
 	add("checked", humanize.Count(s.States, "state"))
 	add("takes", fmt.Sprintf("about %s, %s replaced", humanize.Minutes(s.Cost.Minutes), humanize.Count(s.Cost.Replaced, "node")))
-	if d := f.downtimeOf(s); !d.IsZero() {
+	if d := f.DowntimeOf(s); !d.IsZero() {
 		add("API downtime", d.Description)
 	}
 	if s.NeedsApproval {
 		add("approval", "waits for approval before it starts")
 	}
-	add("rollback", f.describeRollbackAfter(s)...)
+	add("rollback", describeRollbackAfter(f, s)...)
 	return all
 }
 
-func (f File) describeRollbackAfter(s Planned) []string {
-	i := slices.IndexFunc(f.Rollbacks, func(w PlannedRollback) bool { return w.After == s.Number })
+func describeRollbackAfter(f plan.File, s plan.Planned) []string {
+	i := slices.IndexFunc(f.Rollbacks, func(w plan.PlannedRollback) bool { return w.After == s.Number })
 	if i < 0 {
 		return []string{"unknown, because the search for it was interrupted"}
 	}
@@ -73,12 +74,16 @@ func (f File) describeRollbackAfter(s Planned) []string {
 	case len(w.Steps) == 0:
 		return []string{"nothing to undo"}
 	default:
-		return append([]string{fmt.Sprintf("%s (checked in %s)", JoinIDs(w.Steps), humanize.Count(w.States, "state"))}, f.Problem.keptNodesNote(w)...)
+		lines := []string{fmt.Sprintf("%s (checked in %s)", plan.JoinIDs(w.Steps), humanize.Count(w.States, "state"))}
+		if slices.ContainsFunc(w.Steps, func(id plan.StepID) bool { return id.Replaces() != "" && !id.IsCanary() }) {
+			lines = append(lines, f.Problem.DescribeKeptNodes())
+		}
+		return lines
 	}
 }
 
-func (f File) describeReplacedGroups(s Planned) (lines []string) {
-	for _, g := range f.Problem.groupsWithRole(s.ID.Replaces()) {
+func describeReplacedGroups(f plan.File, s plan.Planned) (lines []string) {
+	for _, g := range f.Problem.GroupsWithRole(s.ID.Replaces()) {
 		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, humanize.Count(g.Size(), "node")))
 	}
 	return lines

@@ -1,4 +1,4 @@
-package plan
+package problem
 
 import (
 	"fmt"
@@ -8,23 +8,24 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // storedClass returns the class of a group's next worker on a cloud without templates, by the node configuration that kOps last
 // wrote for it.
-func (w *observer) storedClass(group string) (c Class, known bool) {
+func (w *observer) storedClass(group string) (c plan.Class, known bool) {
 	served, known := w.stored.Served[group]
 	switch {
 	case !known || kops.On(w.p.Cloud).HasTemplates:
 		return 0, false
 	case w.stored.Rendered[group] && w.spec.AddressesForWorkers():
-		return None, true
+		return plan.None, true
 	case w.stored.Rendered[group]:
-		return Unresolved, true
+		return plan.Unresolved, true
 	case served && w.spec.API.LoadBalancer != nil:
-		return Hybrid, true
+		return plan.Hybrid, true
 	}
-	return Gossip, true
+	return plan.Gossip, true
 }
 
 // alwaysLaunchedWithAddresses reports whether every worker has the load balancer's addresses, whichever kOps version
@@ -35,19 +36,10 @@ func alwaysLaunchedWithAddresses(c *cluster.Cluster) bool {
 
 // withControlPlaneAddresses models the control plane's addresses as a load balancer, on clouds where kOps gives workers
 // those. It does so once the spec has a load balancer or DNS mode None.
-func (p *Problem) withControlPlaneAddresses(c *cluster.Cluster, s State) State {
-	if p.updatesAllRoles() && kops.On(p.Cloud).DirectConfigServer && p.Endpoints == Balancer {
+func (p builder) withControlPlaneAddresses(c *cluster.Cluster, s plan.State) plan.State {
+	if p.UpdatesAllRoles() && kops.On(p.Cloud).DirectConfigServer && p.Endpoints == plan.Balancer {
 		given := c.API.LoadBalancer != nil || s.SpecDNSNone
 		s.StableControlPlaneIPs, s.NLBExists, s.NLBServesAPI, s.NLBServesKopsController = true, given, given, given
-	}
-	return s
-}
-
-// withKnownWorkers adds to an observed state what the plan knows about outdated workers on OpenStack. Their user data
-// is hidden, so they are assumed to need gossip, unless no worker did when the plan was made.
-func (p *Problem) withKnownWorkers(s State) State {
-	if p.Cloud == cluster.OpenStack && p.updatesAllRoles() && !p.restoreTarget().hasGossipWorkers() && s.RunningWorkers.Has(Gossip) && !s.WorkerTemplates.Has(Gossip) {
-		s.RunningWorkers, s.WorkersCanListInstances = s.RunningWorkers&^ClassSet(Gossip)|p.firstStartState().RunningWorkers, false
 	}
 	return s
 }
@@ -55,13 +47,13 @@ func (p *Problem) withKnownWorkers(s State) State {
 // machineBlockers returns what about the machines makes a plan unsafe or incomplete.
 func (w *observer) machineBlockers() (all []string) {
 	all = slices.Concat(w.stoppedBlockers(), w.suspendedBlockers())
-	if !w.p.updatesAllRoles() || w.p.isGoal(w.state) {
+	if !w.p.UpdatesAllRoles() || w.p.IsGoal(w.state) {
 		return all
 	}
 	if why := SurplusBlocker(w.spec, w.o); why != "" {
 		all = append(all, why)
 	}
-	if w.p.To == cluster.None && !noGossipWorkersAtNone.isMet(w.p, w.state) {
+	if w.p.To == cluster.None && w.state.NoneWouldCutOffWorkers() {
 		all = append(all, fmt.Sprintf("the spec has DNS mode None while workers may need gossip, and on %s the next update would cut them off; set spec.topology.dns.type back to Private (kops edit cluster --name %s), and plan again", w.p.Cloud, w.p.Cluster))
 	}
 	if !slices.ContainsFunc(w.o.Groups, cloud.Group.ServesHealthz) {
@@ -106,4 +98,18 @@ func SurplusBlocker(c *cluster.Cluster, o *cloud.Observation) string {
 		}
 	}
 	return ""
+}
+
+// suspendedBlockers names the instance groups that would not replace an instance, in a cluster whose launch templates are all
+// migrated already. Before that they are a blocker of the audit, MU713. An empty group has nothing to replace.
+func (w *observer) suspendedBlockers() (all []string) {
+	if s := w.state; !s.SpecDNSNone || !s.ControlPlaneTemplateNoGossip || (s.RunningWorkers | s.WorkerTemplates).Has(plan.Gossip) || w.p.IsGoal(s) {
+		return nil
+	}
+	for _, g := range w.o.Groups {
+		if err := g.CheckReplaces(); err != nil && roleOf(w.spec, g) != cluster.RoleBastion && g.Desired+len(g.Living()) > 0 {
+			all = append(all, err.Error())
+		}
+	}
+	return all
 }

@@ -1,4 +1,4 @@
-package plan
+package problem
 
 import (
 	"slices"
@@ -7,11 +7,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 const lyraBalancer = "api: {loadBalancer: {class: Network, type: Public}}"
 
-func wantBlocked(t *testing.T, p Problem, want string) {
+func wantBlocked(t *testing.T, p plan.Problem, want string) {
 	t.Helper()
 	if got := strings.Join(p.Blocked, "; "); !strings.Contains(got, want) || (got == "") != (want == "") {
 		t.Errorf("blocked by %q, want %q", got, want)
@@ -34,15 +35,15 @@ func TestThePlanRefusesAListThatItsFirstStepWouldRefuse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := lyraSpec(t, append(tt.edit, lyraBalancer, tt.cluster)...)
-			wantBlocked(t, FromSpec(c, kops.Release135, Options{Endpoints: Addresses}), tt.want)
-			wantBlocked(t, FromSpec(c, kops.Release135, Options{CreateBalancer: true}), "")
+			wantBlocked(t, FromSpec(c, kops.Release135, plan.Options{Endpoints: plan.Addresses}), tt.want)
+			wantBlocked(t, FromSpec(c, kops.Release135, plan.Options{CreateBalancer: true}), "")
 		})
 	}
 }
 
 func TestAListThatWouldBeRefusedIsNotOffered(t *testing.T) {
 	c := lyraSpec(t, lyraBalancer, "networking: {amazonvpc: {}}")
-	found, err := Find(t.Context(), FromSpec(c, kops.Release135, Options{}))
+	found, err := plan.Find(t.Context(), FromSpec(c, kops.Release135, plan.Options{}))
 	if err != nil || found.Refused == nil {
 		t.Fatalf("got %+v, %v; want a refusal", found.Refused, err)
 	}
@@ -57,7 +58,7 @@ func TestAListNeedsTagsOnTheControlPlanesInterfaces(t *testing.T) {
 		o.LoadBalancers = nil
 		i := &o.Groups[0].Instances[0]
 		i.Generation, i.Boot = cloud.GenerationOld, &cloud.BootConfig{ConfigBase: bootGossip.ConfigBase, KopsVersion: version}
-		p, err := FromObservation(lyraSpec(t, lyraBalancer, ""), kops.Release135, stored, o, Options{Endpoints: Addresses})
+		p, err := FromObservation(lyraSpec(t, lyraBalancer, ""), kops.Release135, stored, o, plan.Options{Endpoints: plan.Addresses})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -66,7 +67,7 @@ func TestAListNeedsTagsOnTheControlPlanesInterfaces(t *testing.T) {
 }
 
 func TestAddressListWithLoadBalancerIsManual(t *testing.T) {
-	if why := FromSpec(lyraSpec(t), kops.Release135, Options{Endpoints: Addresses}).WhyManual(); !strings.Contains(why, "leave out --endpoints list") {
+	if why := FromSpec(lyraSpec(t), kops.Release135, plan.Options{Endpoints: plan.Addresses}).WhyManual(); !strings.Contains(why, "leave out --endpoints list") {
 		t.Errorf("the plan does not say that a run refuses it: %q", why)
 	}
 }
@@ -75,7 +76,7 @@ func TestBoothookIsNotPlannedWithStartupScript(t *testing.T) {
 	for setting, want := range map[string]bool{"true": true, "false": false} {
 		c := lyraSpec(t, "cloudProvider: aws", "cloudProvider: gce\n  cloudConfig: {gceUseStartupScript: "+setting+"}", "role: Node,",
 			"role: Node, additionalUserData: [{name: a, type: text/cloud-config, content: 'manage_etc_hosts: true'}],")
-		blocked := FromSpec(c, kops.Release135, Options{}).Blocked
+		blocked := FromSpec(c, kops.Release135, plan.Options{}).Blocked
 		if got := slices.ContainsFunc(blocked, func(why string) bool { return strings.Contains(why, "gceUseStartupScript") }); got != want {
 			t.Errorf("with %s: blocked by %q", setting, blocked)
 		}

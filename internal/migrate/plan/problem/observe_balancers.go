@@ -1,4 +1,4 @@
-package plan
+package problem
 
 import (
 	"cmp"
@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // observeBalancers records which load balancers exist, and which ports answer through the one that nodes use.
@@ -31,18 +32,18 @@ func (w *observer) observeBalancers(c *cluster.Cluster) {
 			continue // kOps sends no worker there before the spec names it
 		}
 		w.state.NLBExists = true
-		w.observePorts(lb, []int{443}, func(s *State, yes bool) { s.NLBServesAPI = yes })
+		w.observePorts(lb, []int{443}, func(s *plan.State, yes bool) { s.NLBServesAPI = yes })
 		ports := []int{kops.ControllerPort}
 		if w.stored.CiliumEtcd && c.Cloud == cluster.AWS {
 			// One step exposes both, as kOps does (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:191).
 			ports = append(ports, kops.CiliumEtcdPort)
 		}
-		w.observePorts(lb, ports, func(s *State, yes bool) { s.NLBServesKopsController = yes })
+		w.observePorts(lb, ports, func(s *plan.State, yes bool) { s.NLBServesKopsController = yes })
 	}
 	for _, g := range w.o.Gaps {
 		if g.What == cloud.GapLoadBalancers && !w.state.NLBExists {
-			w.addFork(branch{"there is no load balancer that workers can use", func(*State) {}},
-				branch{"there is a load balancer that workers can use", func(s *State) { s.NLBExists, s.NLBServesAPI = true, true }})
+			w.addFork(branch{"there is no load balancer that workers can use", func(*plan.State) {}},
+				branch{"there is a load balancer that workers can use", func(s *plan.State) { s.NLBExists, s.NLBServesAPI = true, true }})
 		}
 	}
 }
@@ -59,7 +60,7 @@ func inClusterNetwork(c *cluster.Cluster, a netip.Addr) bool {
 }
 
 // observePorts records whether all the ports answer through a load balancer, and forks if that is unknown.
-func (w *observer) observePorts(lb cloud.LoadBalancer, ports []int, set func(s *State, yes bool)) {
+func (w *observer) observePorts(lb cloud.LoadBalancer, ports []int, set func(s *plan.State, yes bool)) {
 	unclear := 0
 	for _, port := range ports {
 		switch w.portAnswers(lb, port) {
@@ -74,8 +75,8 @@ func (w *observer) observePorts(lb cloud.LoadBalancer, ports []int, set func(s *
 		set(&w.state, true)
 		return
 	}
-	w.addFork(branch{fmt.Sprintf("port %d answers through %s", unclear, lb.Name), func(s *State) { set(s, true) }},
-		branch{fmt.Sprintf("port %d does not answer through %s", unclear, lb.Name), func(s *State) { set(s, false) }})
+	w.addFork(branch{fmt.Sprintf("port %d answers through %s", unclear, lb.Name), func(s *plan.State) { set(s, true) }},
+		branch{fmt.Sprintf("port %d does not answer through %s", unclear, lb.Name), func(s *plan.State) { set(s, false) }})
 }
 
 func (w *observer) portAnswers(lb cloud.LoadBalancer, port int) cloud.Answer {

@@ -1,4 +1,4 @@
-package plan_test
+package problem
 
 import (
 	"slices"
@@ -40,19 +40,15 @@ func vegaOn(t *testing.T, c cluster.Cloud, edit ...string) *cluster.Cluster {
 	return spec
 }
 
+// On Azure the provider of Terraform would reimage every live machine.
 func find(t *testing.T, c *cluster.Cluster, o plan.Options) plan.Plan {
 	t.Helper()
-	found, err := plan.Find(t.Context(), plan.FromSpec(c, kops.Release135, o))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return found
+	return mustFind(t, new(FromSpec(c, kops.Release135, o)))
 }
 
-// On Azure the provider of Terraform would reimage every live machine.
 func TestTerraformOnAzureLeavesLiveMachinesAlone(t *testing.T) {
 	c := vegaOn(t, cluster.Azure, "  api:", "  cloudConfig: {azure: {resourceGroupName: shared}}\n  api:")
-	found, err := plan.Find(t.Context(), plan.FromSpec(c, kops.Release136, plan.Options{Via: plan.Terraform}))
+	found, err := plan.Find(t.Context(), FromSpec(c, kops.Release136, plan.Options{Via: plan.Terraform}))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -127,7 +123,7 @@ func TestWhatWasNotSeenStopsAPlan(t *testing.T) {
 		}}
 	}
 	c := vegaOn(t, cluster.Scaleway)
-	p, err := plan.FromObservation(c, kops.Release135, plan.Stored{}, observed(), plan.Options{})
+	p, err := FromObservation(c, kops.Release135, plan.Stored{}, observed(), plan.Options{})
 	if err != nil || len(p.Groups) != 2 || p.Groups[1].Role != cluster.RoleNode {
 		t.Errorf("a group whose role the spec has: %+v, %v", p.Groups, err)
 	}
@@ -141,7 +137,7 @@ func TestWhatWasNotSeenStopsAPlan(t *testing.T) {
 	} {
 		o := observed()
 		change(o)
-		if _, err := plan.FromObservation(c, kops.Release135, plan.Stored{}, o, plan.Options{}); err == nil || !strings.Contains(err.Error(), description) {
+		if _, err := FromObservation(c, kops.Release135, plan.Stored{}, o, plan.Options{}); err == nil || !strings.Contains(err.Error(), description) {
 			t.Errorf("got %v, want an error that says %q", err, description)
 		}
 	}

@@ -1,4 +1,4 @@
-package plan
+package explain
 
 import (
 	"fmt"
@@ -7,23 +7,24 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// Text renders a plan for a terminal, the verdict first. It does not fold lines.
-func (f File) Text() string {
+// Plan renders a plan for a terminal, the verdict first. It does not fold lines.
+func Plan(f plan.File) string {
 	p := f.Problem
 	if f.Refused != nil {
-		return p.NoPlanHeading() + f.Refused.Text()
+		return NoPlanHeading(p) + refusalText(*f.Refused)
 	}
 	var b strings.Builder
 	if len(f.Steps) == 0 {
-		fmt.Fprintf(&b, "Nothing to do: %s is already in DNS mode %s.\n", p.Cluster, DNSMode(p.To))
+		fmt.Fprintf(&b, "Nothing to do: %s is already in DNS mode %s.\n", p.Cluster, plan.DNSMode(p.To))
 		writeSection(&b, "ALREADY BROKEN", f.Certificate.Excused)
 		writeSection(&b, "RISKS", f.Certificate.Risks)
 		return b.String()
 	}
 	h := f.Headline()
-	fmt.Fprintf(&b, "Plan %s for %s: %s.\n%s\n", f.ShortID(), p.Cluster, h, f.DescribeTerms())
+	fmt.Fprintf(&b, "Plan %s for %s: %s.\n%s\n", f.ShortID(), p.Cluster, h, describeTerms(f))
 	if why := p.WhyManual(); why != "" {
 		writeSection(&b, "MANUAL PLAN", []string{why})
 	}
@@ -36,15 +37,15 @@ func (f File) Text() string {
 		}
 		fmt.Fprintf(&b, "\n       %s\n", s.Why)
 	}
-	fmt.Fprintf(&b, "\n%s\n", f.DescribeProof())
-	if slices.ContainsFunc(f.Steps, func(s Planned) bool { return s.ID.ReplacesAll(cluster.RoleNode) }) {
-		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.DescribeWorkerReplacements(), p.describeLimit())
+	fmt.Fprintf(&b, "\n%s\n", describeProof(f))
+	if slices.ContainsFunc(f.Steps, func(s plan.Planned) bool { return s.ID.ReplacesAll(cluster.RoleNode) }) {
+		fmt.Fprintf(&b, "Replacements: %s; %s.\n", f.DescribeWorkerReplacements(), p.DescribeLimit())
 	}
 	for _, d := range h.Downtime {
 		fmt.Fprintf(&b, "API downtime in step %d: %s.\n", d.Step, d.Description)
 	}
 	writeSection(&b, "RISKS", f.Certificate.Risks)
-	writeSection(&b, "ASSUMPTIONS", f.Assumptions())
+	writeSection(&b, "ASSUMPTIONS", assumptions(f))
 	return b.String()
 }
 
@@ -54,18 +55,18 @@ func writeSection(b *strings.Builder, heading string, items []string) {
 	}
 }
 
-// DescribeTerms returns the sentences that follow the figures of the headline: rollback, approvals, and what stays on nodes.
-func (f File) DescribeTerms() string {
+// describeTerms returns the sentences that follow the figures of the headline: rollback, approvals, and what stays on nodes.
+func describeTerms(f plan.File) string {
 	h := f.Headline()
 	text := "Rollback is " + h.DescribeRollback() + ". " + h.DescribeApprovals()
-	if f.Problem.Via == Lab { // its nodes are simulated with Muster's own binaries
+	if f.Problem.Via == plan.Lab { // its nodes are simulated with Muster's own binaries
 		return text
 	}
 	return text + " The plan " + h.DescribeInstalls() + "."
 }
 
-// DescribeProof returns a sentence that says what the search has proven of a plan with steps.
-func (f File) DescribeProof() string {
+// describeProof returns a sentence that says what the search has proven of a plan with steps.
+func describeProof(f plan.File) string {
 	result := "every node can always reach the API"
 	if len(f.Certificate.Excused) > 0 {
 		result = "the steps break nothing that works now"
@@ -79,8 +80,8 @@ func (f File) DescribeProof() string {
 	return fmt.Sprintf("Checked %s of reboots, scaling and control-plane failure: %s.", humanize.Count(f.Certificate.States, "state"), result)
 }
 
-// Assumptions returns what the proof assumes of this cluster, and then the limits of the model; nil for a refusal.
-func (f File) Assumptions() (all []string) {
+// assumptions returns what the proof assumes of this cluster, and then the limits of the model; nil for a refusal.
+func assumptions(f plan.File) (all []string) {
 	if f.Certificate == nil {
 		return nil
 	}
@@ -98,28 +99,28 @@ func (f File) Assumptions() (all []string) {
 }
 
 // NoPlanHeading returns the first lines of a refusal.
-func (p Problem) NoPlanHeading() string {
-	return fmt.Sprintf("No plan for %s: %s -> %s, via %s.\n\n", p.Cluster, DNSMode(p.From), DNSMode(p.To), p.Via)
+func NoPlanHeading(p plan.Problem) string {
+	return fmt.Sprintf("No plan for %s: %s -> %s, via %s.\n\n", p.Cluster, plan.DNSMode(p.From), plan.DNSMode(p.To), p.Via)
 }
 
-// Text renders a refusal.
-func (r Refusal) Text() string {
+// refusalText renders a refusal.
+func refusalText(r plan.Refusal) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Reason: %s.\n", r.Why)
 	if r.Invariant != "" {
-		fmt.Fprintf(&b, "\n%s For example:\n%s", r.DescribeViolation(), numberLines(r.Trace))
+		fmt.Fprintf(&b, "\n%s For example:\n%s", describeViolation(r), numberLines(r.Trace))
 	}
-	writeSection(&b, "OPTIONS", r.Options())
+	writeSection(&b, "OPTIONS", options(r))
 	return b.String()
 }
 
-// DescribeViolation returns a sentence that says what would go wrong without a plan.
-func (r Refusal) DescribeViolation() string {
-	return "If you use kOps's commands alone, " + describeViolation(r.Invariant) + "."
+// describeViolation returns a sentence that says what would go wrong without a plan.
+func describeViolation(r plan.Refusal) string {
+	return "If you use kOps's commands alone, " + plan.DescribeViolation(r.Invariant) + "."
 }
 
-// Options returns what would make a plan possible.
-func (r Refusal) Options() (all []string) {
+// options returns what would make a plan possible.
+func options(r plan.Refusal) (all []string) {
 	for _, w := range r.Alternatives {
 		all = append(all, "plan with "+w)
 	}
@@ -129,17 +130,17 @@ func (r Refusal) Options() (all []string) {
 	return all
 }
 
-// Text renders whether a proposed order of migration steps is safe, with its cost or a counterexample.
-func (p Proposal) Text() string {
+// Proposal renders whether a proposed order of migration steps is safe, with its cost or a counterexample.
+func Proposal(p plan.Proposal) string {
 	var b strings.Builder
 	if !p.Safe() {
 		v := p.Violations[0]
-		fmt.Fprintf(&b, "That order is unsafe: at step %d, %s. For example:\n%s", v.Step, describeViolation(v.Invariant), numberLines(v.Trace))
+		fmt.Fprintf(&b, "That order is unsafe: at step %d, %s. For example:\n%s", v.Step, plan.DescribeViolation(v.Invariant), numberLines(v.Trace))
 		for _, v := range p.Violations[1:] {
 			fmt.Fprintf(&b, "It also violates %q, at step %d: %s\n", v.Invariant, v.Step, v.Trace[len(v.Trace)-1])
 		}
 		if len(p.SafeOrder) > 0 {
-			fmt.Fprintf(&b, "A safe order: %s.\n", JoinIDs(p.SafeOrder))
+			fmt.Fprintf(&b, "A safe order: %s.\n", plan.JoinIDs(p.SafeOrder))
 		}
 		return b.String()
 	}

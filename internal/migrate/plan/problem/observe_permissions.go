@@ -1,4 +1,4 @@
-package plan
+package problem
 
 import (
 	"slices"
@@ -9,13 +9,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // observeWorkerPermissions records whether workers are allowed to discover gossip seeds.
 func (w *observer) observeWorkerPermissions() {
 	if w.o.Cloud != cluster.AWS {
 		// Elsewhere the permission comes with the node; every one that gossips has it.
-		w.state.WorkersCanListInstances = w.state.RunningWorkers.Has(Gossip)
+		w.state.WorkersCanListInstances = w.state.RunningWorkers.Has(plan.Gossip)
 		return
 	}
 	if w.p.OwnRoles {
@@ -27,8 +28,8 @@ func (w *observer) observeWorkerPermissions() {
 		may = allowsGossipBoot(role, w.stateStore(), w.needsGenerateRandom())
 	}
 	if may == cloud.Unknown {
-		w.addFork(branch{"the workers' IAM role has the permissions that gossip needs", func(s *State) { s.WorkersCanListInstances = true }},
-			branch{"the workers' IAM role lacks a permission that gossip needs", func(s *State) { s.WorkersCanListInstances = false }})
+		w.addFork(branch{"the workers' IAM role has the permissions that gossip needs", func(s *plan.State) { s.WorkersCanListInstances = true }},
+			branch{"the workers' IAM role lacks a permission that gossip needs", func(s *plan.State) { s.WorkersCanListInstances = false }})
 		return
 	}
 	w.state.WorkersCanListInstances = may == cloud.Yes

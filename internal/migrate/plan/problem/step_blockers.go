@@ -1,4 +1,4 @@
-package plan
+package problem
 
 import (
 	"fmt"
@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // FloatingIPBlockers returns why the control plane cannot have floating IPs, or its workers a list of them. o is nil for a problem that
@@ -62,16 +63,16 @@ func untaggedInterfaces(c *cluster.Cluster, o *cloud.Observation) (all []string)
 const FloatingIPAdvice = "plan with --create-balancer instead of --endpoints list"
 
 // addStepBlockers adds the blockers that a step of the plan would otherwise be the first to report.
-func (p *Problem) addStepBlockers(c *cluster.Cluster, o *cloud.Observation) {
+func (p builder) addStepBlockers(c *cluster.Cluster, o *cloud.Observation) {
 	if c.Cloud == cluster.GCE && c.StartupScript && len(p.PreserveHosts) > 0 {
 		p.Blocked = append(p.Blocked, fmt.Sprintf("%s needs a boothook to keep its hosts file, and with spec.cloudConfig.gceUseStartupScript nodes do not boot "+
 			"once they have one; unset that field, or use an image without manage_etc_hosts", p.PreserveHosts[0]))
 	}
-	if p.Cloud != cluster.AWS || p.Via != Kops || p.To == cluster.Gossip || c.WorkersHaveBoothook() {
+	if p.Cloud != cluster.AWS || p.Via != plan.Kops || p.To == cluster.Gossip || c.WorkersHaveBoothook() {
 		return
 	}
-	p.floatingIPBlockers = FloatingIPBlockers(c, o)
-	if p.ManagesFloatingIPs() && len(p.floatingIPBlockers) > 0 {
-		p.Blocked = append(append(p.Blocked, p.floatingIPBlockers...), FloatingIPAdvice)
+	p.FloatingIPBlockers = FloatingIPBlockers(c, o)
+	if p.ManagesFloatingIPs() && len(p.FloatingIPBlockers) > 0 {
+		p.Blocked = append(append(p.Blocked, p.FloatingIPBlockers...), FloatingIPAdvice)
 	}
 }

@@ -1,0 +1,32 @@
+package plan
+
+import (
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// Options are what a plan is made for. The zero value of a field is its default.
+type Options struct {
+	To                 cluster.DNSMode // default: None
+	Via                Executor        // default: Kops
+	Endpoints          Endpoints       // default: Balancer
+	NoTemporaryChanges bool
+	CreateBalancer     bool // implied where the spec has a load balancer
+	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.
+	MaxAway limit.Amount
+	// Assumed: nothing says which release configured the cluster, so that it is [kops.AssumedRelease].
+	Assumed bool
+	// Nodes holds what a running node shows of cloud-init, by instance group.
+	Nodes map[string]cloudinit.Evidence
+
+	// Planned says that a plan has chosen the groups that get the boothook: those in PreserveHosts.
+	Planned       bool
+	PreserveHosts []string
+}
+
+// LeavesGossip reports whether the options ask for a migration of a real cluster that gossips. The audit checks the versions of
+// such a cluster, and knows its upgrade path.
+func (a Options) LeavesGossip(from cluster.DNSMode) bool {
+	return (from == cluster.Gossip || from == cluster.Hybrid) && a.To != cluster.Gossip && a.Via != Lab
+}

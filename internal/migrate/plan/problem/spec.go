@@ -1,0 +1,99 @@
+package problem
+
+import (
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// builder is a problem that is being derived.
+type builder struct{ *plan.Problem }
+
+// newBuilder returns the part of the problem that follows from spec and options alone.
+func newBuilder(c *cluster.Cluster, r kops.Release, a plan.Options) builder {
+	p := builder{&plan.Problem{
+		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
+		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoTemporaryChanges: a.NoTemporaryChanges,
+		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).AlwaysLoadBalancer,
+		OwnRoles:       c.WorkersUseOwnProfiles(),
+		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
+	}}
+	if p.To == "" {
+		p.To = cluster.None
+	}
+	if p.Via == "" {
+		p.Via = plan.Kops
+	}
+	if p.Endpoints == "" {
+		p.Endpoints = plan.Balancer
+	}
+	if c.WorkersHaveBoothook() && !p.CreateBalancer {
+		p.Endpoints = plan.Addresses // the cluster already uses an address list
+	}
+	if a.Assumed {
+		p.Assumed = r.String()
+	}
+	p.Blocked = p.blockers(c, r)
+	p.UpdateHazards = updateHazards(c, p.From)
+	return p
+}
+
+// FromSpec returns the problem of a cluster that is assumed to be as its spec says:
+// for the lab, and for a first estimate.
+func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
+	p := newBuilder(c, r, a)
+	lb := c.API.LoadBalancer
+	s := plan.State{
+		SpecDNSNone:             c.UsesNoneDNS(),
+		NLBExists:               lb != nil && (c.Cloud != cluster.AWS || lb.Class == cluster.LoadBalancerNetwork) || lb == nil && c.UsesNoneDNS() && c.AddressesForWorkers(),
+		ClassicLBExists:         lb != nil && c.Cloud == cluster.AWS && lb.Class != cluster.LoadBalancerNetwork,
+		WorkersCanListInstances: p.From == cluster.Gossip, DNSControllerDeployed: !c.UsesNoneDNS(), ControlPlaneTemplateNoGossip: c.UsesNoneDNS(), GossipPortsOpen: !c.UsesNoneDNS(),
+	}
+	s.NLBServesAPI, s.NLBServesKopsController = s.NLBExists, s.NLBExists && p.From != cluster.Gossip
+	s.ControlPlaneOldNodeup = p.RewritesRoles() && r.Has(kops.OldNodeup) && kopsManagesControlPlaneRole(c)
+	class := map[cluster.DNSMode]plan.Class{cluster.Hybrid: plan.Hybrid, cluster.None: plan.None}[p.From]
+	if p.UpdatesAllRoles() {
+		s.NLBServesKopsController, s.GossipPortsOpen = s.NLBExists, false
+		s = p.withControlPlaneAddresses(c, s)
+		if class == plan.Gossip && lb != nil && c.UseKopsControllerForNodeConfig(r) {
+			class, s.WorkersCanListInstances = plan.Hybrid, false
+		}
+		if p.From == cluster.Gossip && !r.Has(kops.ControllerHealthz) {
+			p.Blocked = append(p.Blocked, p.healthzBlockers()...)
+		}
+	}
+	if s.SpecDNSNone && c.WorkersHaveBoothook() {
+		class, s.SpecHasAgent, s.StableControlPlaneIPs, s.ControlPlaneServesAgent = plan.List, true, true, true
+	}
+	s.WorkerTemplates, s.RunningWorkers = plan.ClassSet(class), plan.ClassSet(class)
+	s.ControlPlane = plan.ControlPlaneNodes{GossipKnown: uint8(min(c.Size(cluster.RoleControlPlane), plan.MaxControlPlaneNodes))}
+	if s.SpecDNSNone {
+		s.ControlPlane = plan.ControlPlaneNodes{NoGossipKnown: s.ControlPlane.GossipKnown}
+	}
+	for _, g := range c.Groups {
+		if g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane {
+			p.Groups = append(p.Groups, plan.Group{Name: g.Name, Role: g.Role, Live: map[string]int{class.String(): g.Size()}})
+		}
+	}
+	if p.Via == plan.Lab {
+		s.StableControlPlaneIPs = true // the lab's nodes keep their addresses
+	}
+	p.Starts = []plan.Start{{State: s, Assumes: []string{"the cluster matches its spec"}}}
+	p.observeHosts(c, nil, a)
+	p.addStepBlockers(c, nil)
+	p.SetLimit(c, a.MaxAway)
+	return *p.Problem
+}
+
+// updateHazards returns the risks of updating the unchanged spec with kOps 1.36 that the model's states do not show.
+func updateHazards(c *cluster.Cluster, from cluster.DNSMode) (all []string) {
+	for _, f := range c.Refusals(c.DNSMode(kops.MigrationRelease), kops.MigrationRelease) {
+		if f.KopsAccepts {
+			all = append(all, f.String())
+		}
+	}
+	if why := c.CutOffByUpdate(from); why != "" {
+		all = append(all, why)
+	}
+	return all
+}
