@@ -26,14 +26,6 @@ var (
 	ErrCollision = mesh.ErrCollision // has the node name we gave
 )
 
-// Stats counts what has happened since the start.
-type Stats struct {
-	mesh.Stats
-	Links               int    // connections now
-	FramesIn, FramesOut uint64 // including heartbeats
-	BytesIn, BytesOut   uint64 // in: contents of frames; out: as written to the sockets
-}
-
 // Publish writes value at key, with a version that exceeds the current one. It returns before the value is sent: see
 // Flush. An equal value changes nothing, unless peers are known to have another. A value written before the mesh's
 // state was received, and overridden by that state, is written again. Publish fails if the record exceeds the bounds of
@@ -153,20 +145,6 @@ func (n *Node) Reaches(match func(netip.Addr) bool) bool {
 
 // Reseed makes the peer query its seeds now.
 func (n *Node) Reseed() { notify.Send(n.reseed) }
-
-// Stats returns what has happened since the start.
-func (n *Node) Stats() Stats {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	return Stats{
-		Stats:     n.mesh.Stats(),
-		Links:     len(n.links),
-		FramesIn:  n.traffic.framesIn.Load(),
-		FramesOut: n.traffic.framesOut.Load(),
-		BytesIn:   n.traffic.bytesIn.Load(),
-		BytesOut:  n.traffic.bytesOut.Load(),
-	}
-}
 
 // Addr waits until Run listens and returns the address. A leaf's is not valid.
 func (n *Node) Addr(ctx context.Context) (netip.AddrPort, error) {

@@ -84,7 +84,7 @@ func usage(b *testing.B) time.Duration {
 
 func sentBytes(nodes []*Node) (sum uint64) {
 	for _, n := range nodes {
-		sum += n.Stats().BytesOut
+		sum += n.bytesSent.Load()
 	}
 	return sum
 }

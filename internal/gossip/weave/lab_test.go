@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/gossip/weave/mesh"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -155,4 +156,15 @@ func links(nodes []*Node) (sum int) {
 		sum += n.Stats().Links
 	}
 	return sum
+}
+
+type stats struct {
+	mesh.Stats
+	Links int // open connections
+}
+
+func (n *Node) Stats() stats {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return stats{n.mesh.Stats(), len(n.links)}
 }

@@ -172,8 +172,6 @@ func (n *Node) readLoop(l *link) error {
 		if err != nil {
 			return err
 		}
-		n.traffic.framesIn.Add(1)
-		n.traffic.bytesIn.Add(uint64(len(frame)))
 		if len(frame) <= 1 {
 			continue // a tag at most: a heartbeat
 		}
@@ -237,8 +235,7 @@ func (n *Node) sendFrame(l *link, frame []byte) error {
 		l.conn.Close() // the reader ends the link
 		return err
 	}
-	n.traffic.framesOut.Add(1)
-	n.traffic.bytesOut.Add(uint64(size))
+	n.bytesSent.Add(uint64(size))
 	return nil
 }
 

@@ -43,7 +43,7 @@ type Node struct {
 	lastLinkLost chan struct{}   // signals that the last connection has ended
 	reseed       chan struct{}   // signals that the seeds have changed
 
-	traffic struct{ framesIn, framesOut, bytesIn, bytesOut atomic.Uint64 }
+	bytesSent atomic.Uint64 // to all sockets
 
 	mu       sync.Mutex // guards the fields below
 	mesh     *mesh.Mesh

@@ -16,6 +16,7 @@ import (
 	"go.uber.org/goleak"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/gossip/weave/mesh"
 	"github.com/muster-dev/muster/internal/gossip/weave/wire"
 )
 
@@ -167,7 +168,7 @@ func joinAsLeaf(t *testing.T, size int) {
 }
 
 // sum adds up what matters of all nodes' numbers.
-func sum(nodes []*Node) (total Stats) {
+func sum(nodes []*Node) (total mesh.Stats) {
 	for _, n := range nodes {
 		s := n.Stats()
 		total.Updates += s.Updates
