@@ -3,6 +3,7 @@ version: "2"
 run:
   build-tags: # of all tiers, so that their tests are linted
     - address
+    - addons
     - aws
     - aws_migrations
     - bench
@@ -13,7 +14,6 @@ run:
     - cluster_labs
     - cluster_reconcile
     - dist
-    - duties
     - e2e
     - elsewhere
     - failover

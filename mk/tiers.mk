@@ -104,8 +104,8 @@ test-systemd: build #> the units and their sandbox on a real systemd (root)
 test-protokube: build samples kops-sources #> muster-peer in place of protokube, on every cloud (root)
 	$(TIER) -tag protokube -- -parallel 8 -timeout 20m
 
-test-duties: build kubernetes bin/e2e/kops-1.35/stable #> the same on a control-plane node of kOps 1.35 (root)
-	$(APISERVER) CHANNELS=$(CURDIR)/bin/e2e/kops-1.35/channels $(TIER) -tag duties -- -timeout 20m
+test-addons: build kubernetes bin/e2e/kops-1.35/stable #> the same on a control-plane node of kOps 1.35 (root)
+	$(APISERVER) CHANNELS=$(CURDIR)/bin/e2e/kops-1.35/channels $(TIER) -tag addons -- -timeout 20m
 
 test-peers: build kubernetes bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable #> muster-peer among the real protokube and dns-controller (root)
 	$(TIER) -v -tag peers -- -parallel 32 -timeout 15m | $(FIGURES)

@@ -29,7 +29,7 @@ jobs:
           - test-cluster-labs
           - test-cluster-reconcile
           - test-dist
-          - test-duties
+          - test-addons
           - test-e2e E2E=^none-
           - test-e2e E2E=^hybrid-
           - test-e2e E2E=^rollback-

@@ -88,14 +88,14 @@ func TestAControlPlaneNodeGossipsAsItsUnitSpecifiesEvenIfAddonsFail(t *testing.T
 			return strings.Contains(r.AddonsAndLabels, "/var/lib/kops/kubeconfig: no such file") && slices.Contains(r.Problems, r.AddonsAndLabels)
 		}
 		kill := m.start(flags)
-		m.awaitStatus("it says what its duties lack", undone)
+		m.awaitStatus("it reports what the add-ons lack", undone)
 		if conn, err := dial(n.Context(), meshAt(m.addr)); err == nil || m.resolve(name) != "" {
 			n.Errorf("it gossips: connection %v, and the API is %q", conn, m.resolve(name))
 		}
 		kill()
 		m.start(flags + " --gossip=true --seeds=" + one)
 		m.awaitHosts(name, one)
-		m.awaitStatus("it says what its duties lack", undone)
+		m.awaitStatus("it reports what the add-ons lack", undone)
 	})
 }
 

@@ -45,7 +45,7 @@ func (c *checklist) takeDue(from, to kops.Versions, last bool) []Prerequisite {
 	return slices.Concat(due, c.recentDifferences(from.Kops, to.Kops), c.skippedCilium(from.Kops, to.Kops))
 }
 
-// recentDifferences returns the spec's problems that [CheckSpec] says block an upgrade from one kOps release to the other.
+// recentDifferences returns the spec's problems that [kops.CheckSpec] says block an upgrade from one kOps release to the other.
 func (c *checklist) recentDifferences(from, to kops.Release) (due []Prerequisite) {
 	for _, p := range kops.CheckSpec(c.start.Spec, to) {
 		if p.Impact.Blocks() && p.Since > from {

@@ -15,7 +15,7 @@ import (
 // runAddonsOnly maintains add-ons and node labels on a control-plane node that does not gossip, until ctx ends. It
 // opens no gossip port, calls no cloud API, and leaves the hosts file alone.
 func runAddonsOnly(ctx context.Context, cfg Config, notify func(string), log *slog.Logger) error {
-	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "duties", cfg.Addons.String())
+	log.Info("replacing protokube, without gossip", "cluster", cfg.Cluster, "addons", cfg.Addons.String())
 	keeper, started := controlplane.NewKeeper(*cfg.Addons, log), time.Now()
 	report := func() status.Report {
 		r := status.Report{Binary: binaryName, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}

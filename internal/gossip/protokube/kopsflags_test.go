@@ -69,7 +69,7 @@ func TestWhichNodesApplyAddonsAndWhichGossip(t *testing.T) {
 			wantAddons = cfg.Addons.String()
 		}
 		if err != nil || wantAddons != tt.wantAddons || cfg.AddonsOnly == tt.gossips || wantAddons != "" && cfg.Addons.Kubeconfig != "/var/lib/kops/kubeconfig" {
-			t.Errorf("%s: duties %q, gossip %v, error %v; want %q, %v", tt.name, wantAddons, !cfg.AddonsOnly, err, tt.wantAddons, tt.gossips)
+			t.Errorf("%s: add-ons %q, gossip %v, error %v; want %q, %v", tt.name, wantAddons, !cfg.AddonsOnly, err, tt.wantAddons, tt.gossips)
 		}
 	}
 	if _, err := parseArgs(t.Context(), []string{"--master", "--bootstrap-master-node-labels"}, nil); err == nil || !strings.Contains(err.Error(), "needs --node-name") {

@@ -21,7 +21,7 @@ import (
 var listedStep = regexp.MustCompile(`(?m)^ *(\d+)  \S.* \(([a-z-]+)\)(?:  \[(.*)\])?\n {7}\S.*$`)
 
 // checkHeadline compares the first two lines of a plan's text with the list of steps below them, and with what the
-// search has stored: the rollbacks, the totals and the announced downtime. It does not call [File.Headline].
+// search has stored: the rollbacks, the totals and the announced downtime. It does not call [plan.File.Headline].
 func checkHeadline(t *testing.T, f plan.File) {
 	t.Helper()
 	if len(f.Steps) == 0 {

@@ -87,7 +87,7 @@ func (s *rateLimitedLog) Write(line []byte) (int, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if now := time.Now(); now.Sub(s.last) >= errorLogInterval {
-		s.log.Info("connections failed before sending a request", "last", string(line[:max(0, len(line)-1)]), "unsaid", s.suppressed)
+		s.log.Info("connections failed before sending a request", "last", string(line[:max(0, len(line)-1)]), "suppressed", s.suppressed)
 		s.last, s.suppressed = now, 0
 		return len(line), nil
 	}

@@ -1,4 +1,4 @@
-//go:build duties
+//go:build addons
 
 package takeover
 
@@ -50,7 +50,7 @@ func TestAddonsOnARealControlPlane(t *testing.T) {
 
 	m.writeAddon(t, "second")
 	m.kube(t, "PATCH", "nodes/"+goldenNode, `{"metadata": {"labels": {"kops.k8s.io/kops-controller-pki": null}}}`)
-	m.await(t, "the next minute's duties are done in the sandbox", func() bool {
+	m.await(t, "the next minute's add-ons and labels are applied in the sandbox", func() bool {
 		return strings.Contains(m.kube(t, "GET", addonObject, ""), "second") && strings.Contains(m.kube(t, "GET", "nodes/"+goldenNode, ""), "controller-pki")
 	})
 	m.expectLabels(t)
@@ -151,13 +151,13 @@ func (m *machine) expectLabels(t *testing.T) {
 func (m *machine) awaitAddons(t *testing.T, when, want string) {
 	t.Helper()
 	var reported string
-	m.await(t, when+" the duties are "+want, func() bool {
+	m.await(t, when+" add-ons and labels are "+want, func() bool {
 		status, _ := m.Run("muster-peer", "status") // fails with a problem
 		_, reported, _ = strings.Cut(status, "\ntasks ")
 		reported, _, _ = strings.Cut(strings.TrimSpace(reported), "\n")
 		return strings.HasSuffix(reported, want)
 	})
-	t.Logf("%s: duties %s", when, reported)
+	t.Logf("%s: add-ons and labels: %s", when, reported)
 }
 
 // refuses checks that a take-over ends with a code and a reason, and that protokube stays.

@@ -60,7 +60,7 @@ func TestWhatIsNotTakenOver(t *testing.T) {
 		code   int
 		want   string
 	}{
-		{"a control-plane node whose duties cannot be done", []string{"--master=true", "--bootstrap-master-node-labels"}, func(*Installer, *fakeSystemd) {}, 4, "node labels: open /no/kubeconfig"},
+		{"a control-plane node whose add-ons cannot be applied", []string{"--master=true", "--bootstrap-master-node-labels"}, func(*Installer, *fakeSystemd) {}, 4, "node labels: open /no/kubeconfig"},
 		{"a control-plane node that does not gossip", []string{"--master=true", "--gossip=false"}, func(*Installer, *fakeSystemd) {}, 2, "has no benefit"},
 		{"a node that would resolve other addresses", nil, func(p *Installer, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
