@@ -131,6 +131,11 @@ func DefaultOS(cloud string, minor int) (OS, bool) {
 // RecommendedOS returns the system to move to from one that is no longer supported: kOps's default since Kubernetes 1.32.
 func RecommendedOS() OS { return OS{Ubuntu, "24.04"} }
 
+// SuccessorSystems returns the systems to move to from an unsupported one, the preferred ones first.
+func SuccessorSystems() []OS {
+	return []OS{{AmazonLinux, "2023"}, {Debian, "12"}, {RHEL, "9"}, {Ubuntu, "24.04"}, {Ubuntu, "22.04"}}
+}
+
 // SupportedImage returns a spec.image of [RecommendedOS] on a cloud; empty where each installation has its own names. They are
 // those of v1.37.0:docs/operations/images.md, channels/stable and upup/pkg/fi/cloudup/populate_instancegroup_spec.go:59.
 func SupportedImage(cloud string, arm bool) string {

@@ -106,7 +106,7 @@ func (c *checklist) installsContainerd21(v kops.Versions) bool {
 // successor returns the newest system that a release can boot in place of another: of the same distribution if there is one
 // that the migration's kOps supports too, else Ubuntu, which is kOps's default.
 func (c *checklist) successor(old kops.OS, r kops.Release) kops.OS {
-	for _, os := range []kops.OS{{kops.AmazonLinux, "2023"}, {kops.Debian, "12"}, {kops.RHEL, "9"}, {kops.Ubuntu, "24.04"}, {kops.Ubuntu, "22.04"}} {
+	for _, os := range kops.SuccessorSystems() {
 		breaksCNI := os == kops.OS{Distribution: kops.Ubuntu, Version: "22.04"} && !r.Has(kops.AmazonVPCOnUbuntu2204) && c.start.Spec.Cluster.At("networking", "amazonvpc").IsSet()
 		if os.SupportedBy(r) && !breaksCNI && (os.Distribution == old.Distribution || os.Distribution == kops.Ubuntu) {
 			return os
