@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // checkGossipDeadline reports what the next kOps releases do to the cluster.
@@ -49,7 +50,7 @@ func (in Input) workersHaveNone() bool {
 
 func checkMigrationBlockers(in Input, r *Report) {
 	spec := in.Spec
-	if in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
+	if in.usesHostedDNS() {
 		return // Muster does not migrate from hosted DNS
 	}
 	release, _ := in.release()
@@ -244,12 +245,8 @@ func checkExcessReadAccess(in Input, r *Report, role cloud.Role, terms iam.Terms
 // empty if there is none.
 func instanceLister(t iam.Terms) string {
 	t.DNSMode = cluster.None
-	for _, n := range iam.Needs(t) {
-		if slices.Contains(n.Actions, describeInstances) {
-			return n.Caller
-		}
-	}
-	return ""
+	need, _ := lists.Find(iam.Needs(t), func(n iam.Need) bool { return slices.Contains(n.Actions, describeInstances) })
+	return need.Caller
 }
 
 // unneededReadableObject returns the URL of an object in the state store that a role may read and

@@ -65,10 +65,7 @@ func checkSurgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 // addressesPerNode returns the median number of IP addresses of a group's instances. With Amazon VPC CNI or Cilium ENI
 // it includes their pods' addresses.
 func addressesPerNode(g cloud.Group) int {
-	var counts []int
-	for _, i := range g.Living() {
-		counts = append(counts, i.AddressCount)
-	}
+	counts := lists.Map(g.Living(), func(i cloud.Instance) int { return i.AddressCount })
 	slices.Sort(counts)
 	return max(1, counts[len(counts)/2])
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	kopscloud "github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 const (
@@ -51,11 +52,7 @@ func (in Input) RestoreObjectsAdvice(group string) string {
 		return "restore " + joinFirstFew(secrets, ", ") + " from an earlier object version or a backup before any kops update cluster, " +
 			"which would replace a missing keyset with a new one"
 	}
-	var names []string
-	for _, p := range missing {
-		names = append(names, in.taskName(p))
-	}
-	return in.regenerateObjectsAdvice(names)
+	return in.regenerateObjectsAdvice(lists.Map(missing, in.taskName))
 }
 
 // taskName returns the name that kOps gives a generated object, and its Terraform resource.

@@ -4,13 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"regexp"
-	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // checkImages finds the instance groups whose next instance would not boot under kOps 1.36 or 1.37. Bastions run no nodeup.
@@ -152,11 +152,8 @@ func (c imageCheck) containerdField(key string) kops.Field {
 }
 
 func (c imageCheck) instanceGroupSpec() kops.Field {
-	groups := c.in.Manifest.Spec.Groups
-	if i := slices.IndexFunc(groups, func(g kops.InstanceGroup) bool { return g.Name == c.group.Name }); i >= 0 {
-		return groups[i].Spec
-	}
-	return kops.Field{}
+	group, _ := lists.Find(c.in.Manifest.Spec.Groups, func(g kops.InstanceGroup) bool { return g.Name == c.group.Name })
+	return group.Spec
 }
 
 // unverifiedAspect returns what could not be verified about an image that has no finding, and why; empty if nothing. A

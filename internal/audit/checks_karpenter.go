@@ -105,7 +105,7 @@ func (c karpenterCheck) checkInstances() {
 		return
 	}
 	why, unreadable := c.in.gapReason(cloud.GapUserData, g.Name)
-	_, rolesUnreadable := c.in.gapOfKind(cloud.GapPermissions)
+	rolesUnreadable := slices.ContainsFunc(c.in.Cloud.Gaps, func(gap cloud.Gap) bool { return gap.What == cloud.GapPermissions })
 	switch {
 	case g.ID != "":
 		c.addBlocker(fmt.Sprintf("drain its nodes, then: aws autoscaling delete-auto-scaling-group --auto-scaling-group-name %s --force-delete", g.ID),
@@ -117,15 +117,6 @@ func (c karpenterCheck) checkInstances() {
 		c.addBlocker("have Karpenter launch a node of the group, and keep it during the migration",
 			"%s has no instance, and no other instance group shows the IAM role that its nodes get", g.Name)
 	}
-}
-
-// gapOfKind returns the first failed cloud read of the kind what, such as permissions, whichever resource it was for.
-func (in Input) gapOfKind(what string) (cloud.Gap, bool) {
-	at := slices.IndexFunc(in.Cloud.Gaps, func(g cloud.Gap) bool { return g.What == what })
-	if at < 0 {
-		return cloud.Gap{}, false
-	}
-	return in.Cloud.Gaps[at], true
 }
 
 // checkObjects checks the group's EC2NodeClasses and NodePools.

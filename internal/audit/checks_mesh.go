@@ -40,7 +40,7 @@ func checkMesh(in Input, r *Report) {
 
 // checkHostsAPIEntry reports nodes whose hosts file has no working API address. With hosted DNS the file needs none.
 func checkHostsAPIEntry(in Input, r *Report) {
-	if in.Cloud == nil || in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
+	if in.Cloud == nil || in.usesHostedDNS() {
 		return
 	}
 	for _, node := range slices.Sorted(maps.Keys(in.Hosts)) {
@@ -116,17 +116,10 @@ func checkKopsControllerOpenToInternet(in Input, r *Report) {
 
 // anyWorkerGossips reports whether any living worker gossips, or the next one would.
 func (in Input) anyWorkerGossips() bool {
-	for _, g := range in.Cloud.Groups {
-		if g.Role != cluster.RoleNode {
-			continue
-		}
-		for _, b := range bootConfigsOf(g) {
-			if bootconfig.Path(b) == cloud.BootGossip {
-				return true
-			}
-		}
-	}
-	return false
+	gossips := func(b *cloud.BootConfig) bool { return bootconfig.Path(b) == cloud.BootGossip }
+	return slices.ContainsFunc(in.Cloud.Groups, func(g cloud.Group) bool {
+		return g.Role == cluster.RoleNode && slices.ContainsFunc(bootConfigsOf(g), gossips)
+	})
 }
 
 // openPorts returns the control-plane TCP ports that the firewall opens to from, such as workers or the internet.
@@ -189,7 +182,7 @@ func checkGossipDependents(in Input, r *Report) {
 	if in.usesGossip() && in.Manifest.Cilium && !kops.CiliumMountsHosts(in.Version) {
 		r.addFinding("MU324", "Cilium", "its pods copy /etc/hosts when they start, and miss later changes of the API's addresses")
 	}
-	if in.DNSMode() == cluster.Public || in.DNSMode() == cluster.Private {
+	if in.usesHostedDNS() {
 		return
 	}
 	if len(in.Manifest.ProtokubeRefs) > 0 {

@@ -127,6 +127,11 @@ func (in Input) usesGossip() bool {
 	return t == cluster.Gossip || t == cluster.Hybrid
 }
 
+func (in Input) usesHostedDNS() bool {
+	t := in.DNSMode()
+	return t == cluster.Public || t == cluster.Private
+}
+
 // ModeName returns a DNS mode for display, with None written as in a kOps spec.
 func ModeName(t cluster.DNSMode) string {
 	if t == cluster.None {

@@ -156,13 +156,9 @@ func (c *bootCheck) evaluateServer(text string, only bool) (s serverResult) {
 
 // evaluateServerNames evaluates servers that are all names, by the first one.
 func (c *bootCheck) evaluateServerNames() {
-	c.direct = c.usesHostedDNS() // the records are those of the control-plane nodes
+	c.direct = c.in.usesHostedDNS() // the records are those of the control-plane nodes
 	state, detail := c.evaluateServerName(c.boot.Servers[0])
 	c.addLink(LinkEndpoints, state, "%s", detail)
-}
-
-func (c *bootCheck) usesHostedDNS() bool {
-	return c.in.DNSMode() == cluster.Public || c.in.DNSMode() == cluster.Private
 }
 
 // evaluateServerName evaluates a server that is a name. A new node can resolve only names
@@ -173,7 +169,7 @@ func (c *bootCheck) evaluateServerName(server string) (State, string) {
 		return Broken, fmt.Sprintf("%q is not a valid server URL", server)
 	}
 	host := u.Hostname()
-	if cluster.OwnsName(c.in.Spec.Name, host) && !c.usesHostedDNS() {
+	if cluster.OwnsName(c.in.Spec.Name, host) && !c.in.usesHostedDNS() {
 		return Broken, fmt.Sprintf("the user data has no API address, only the name %s, which a new node cannot resolve", host)
 	}
 	switch addrs, ok := c.resolvedAddrs(host); {
@@ -197,7 +193,7 @@ func (c *bootCheck) resolvedAddrs(host string) (addrs []netip.Addr, ok bool) {
 // evaluateAPIAddresses evaluates where api.internal leads on a node that boots by addresses: nodeup
 // writes those of the boot configuration into the hosts file, and nothing corrects them.
 func (c *bootCheck) evaluateAPIAddresses() {
-	if c.path != cloud.BootAddresses || c.runsAPIServer() || c.usesHostedDNS() {
+	if c.path != cloud.BootAddresses || c.runsAPIServer() || c.in.usesHostedDNS() {
 		return
 	}
 	mayAnswer := func(text string) bool {

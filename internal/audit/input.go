@@ -152,34 +152,22 @@ func (in Input) gapReason(what, subject string) (why string, missing bool) {
 	if in.Cloud == nil {
 		return "the cloud was not read", true
 	}
-	for _, g := range in.Cloud.Gaps {
-		if g.What == what && (g.Subject == subject || g.Subject == "") {
-			return g.Why, true
-		}
-	}
-	return "", false
+	gap, missing := lists.Find(in.Cloud.Gaps, func(g cloud.Gap) bool { return g.What == what && (g.Subject == subject || g.Subject == "") })
+	return gap.Why, missing
 }
 
 // absenceReason returns the reason if the cloud answered that a part of the observation
 // does not exist.
 func (in Input) absenceReason(what, subject string) (why string, absent bool) {
-	for _, g := range in.Cloud.Gaps {
-		if g.What == what && g.Subject == subject && g.Absent {
-			return g.Why, true
-		}
-	}
-	return "", false
+	gap, absent := lists.Find(in.Cloud.Gaps, func(g cloud.Gap) bool { return g.What == what && g.Subject == subject && g.Absent })
+	return gap.Why, absent
 }
 
 // instancesUnreadable returns the reason if the observation may lack instances. An
 // address that no observed instance has may then still be in use.
 func (in Input) instancesUnreadable() (why string, missing bool) {
-	for _, g := range in.Cloud.Gaps {
-		if g.What == cloud.GapInstances || g.What == cloud.GapGroups {
-			return g.Why, true
-		}
-	}
-	return "", false
+	gap, missing := lists.Find(in.Cloud.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapInstances || g.What == cloud.GapGroups })
+	return gap.Why, missing
 }
 
 func (in Input) findRole(name string) (cloud.Role, bool) {

@@ -214,22 +214,14 @@ func verdictFromLinks(path cloud.BootPath, links []Link, strict bool) Verdict {
 
 // Link returns the result of the named precondition for joining the cluster; zero if it was not evaluated.
 func (v Verdict) Link(name string) Link {
-	for _, l := range v.Evidence {
-		if l.Name == name {
-			return l
-		}
-	}
-	return Link{}
+	link, _ := lists.Find(v.Evidence, func(l Link) bool { return l.Name == name })
+	return link
 }
 
 // firstLink returns the first precondition for joining the cluster that is in state s; zero if there is none.
 func (v Verdict) firstLink(s State) Link {
-	for _, l := range v.Evidence {
-		if l.State == s {
-			return l
-		}
-	}
-	return Link{}
+	link, _ := lists.Find(v.Evidence, func(l Link) bool { return l.State == s })
+	return link
 }
 
 // undecidedLink returns the precondition that makes it unknown whether a node would join the cluster.

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // A reboot is not a first boot. The kubelet is enabled and its certificates are on disk, so the node needs neither nodeup
@@ -109,12 +110,8 @@ func groupByTemplateVersion(g cloud.Group) []Reboot {
 
 // firstBootConfigOf returns the boot configuration of the first of the instances with the given IDs; nil if it is not known.
 func firstBootConfigOf(g cloud.Group, ids []string) *cloud.BootConfig {
-	for _, i := range g.Instances {
-		if i.ID == ids[0] {
-			return i.Boot
-		}
-	}
-	return nil
+	first, _ := lists.Find(g.Instances, func(i cloud.Instance) bool { return i.ID == ids[0] })
+	return first.Boot
 }
 
 func (c *bootCheck) evaluateAPIAccessAfterReboot(r *Reboot) {
@@ -127,7 +124,7 @@ func (c *bootCheck) evaluateAPIAccessAfterReboot(r *Reboot) {
 		c.evaluateNames()
 		c.evaluateNetwork()
 		r.Frozen = c.evaluateProtokube(hosts)
-	case c.usesHostedDNS():
+	case c.in.usesHostedDNS():
 		c.addLink(LinkHostsFile, Satisfied, "api.internal is in a hosted zone")
 	case c.runsAPIServer():
 		c.evaluatePermissions()
@@ -216,7 +213,7 @@ func (in Input) hostsAtBoot(g cloud.Group, userData cloudinit.Hosts) cloudinit.E
 // unprotectedGroups yields the instance groups whose spec does not preserve the hosts block, with what cloud-init does on
 // their next nodes.
 func (in Input) unprotectedGroups(yield func(cluster.Group, cloudinit.Evidence) bool) {
-	if t := in.DNSMode(); t == cluster.Public || t == cluster.Private {
+	if in.usesHostedDNS() {
 		return
 	}
 	for _, g := range in.Spec.Groups {

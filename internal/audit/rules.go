@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Severity is how bad a finding is.
@@ -89,11 +90,7 @@ func Rules() []Rule { return slices.Clone(rules) }
 
 // RuleOf returns the rule with an ID.
 func RuleOf(id string) (Rule, bool) {
-	i := slices.IndexFunc(rules, func(r Rule) bool { return r.ID == id })
-	if i < 0 {
-		return Rule{}, false
-	}
-	return rules[i], true
+	return lists.Find(rules, func(r Rule) bool { return r.ID == id })
 }
 
 var rules = []Rule{

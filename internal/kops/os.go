@@ -1,8 +1,9 @@
 package kops
 
 import (
-	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // OS is an operating system, as precise as nodeup tells them apart.
@@ -81,10 +82,8 @@ var operatingSystems = []osSupport{
 }
 
 func (os OS) support() osSupport {
-	if i := slices.IndexFunc(operatingSystems, func(s osSupport) bool { return s.os == os }); i >= 0 {
-		return operatingSystems[i]
-	}
-	return osSupport{}
+	found, _ := lists.Find(operatingSystems, func(s osSupport) bool { return s.os == os })
+	return found
 }
 
 // Releases returns the first and the last of kOps 1.18 to 1.37 whose nodeup runs on the system; ok is false if none does.

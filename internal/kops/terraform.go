@@ -3,6 +3,8 @@ package kops
 import (
 	"cmp"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // TerraformAddress returns the address of the resource that kOps generates for a task
@@ -38,10 +40,6 @@ func ObjectResources() []ObjectResource {
 
 // ObjectType returns the resource type for the objects of a state store. Stores of other schemes are compatible with S3.
 func ObjectType(scheme string) (resourceType string) {
-	for _, o := range ObjectResources() {
-		if o.Scheme == scheme {
-			resourceType = o.Type
-		}
-	}
-	return cmp.Or(resourceType, "aws_s3_object")
+	found, _ := lists.Find(ObjectResources(), func(o ObjectResource) bool { return o.Scheme == scheme })
+	return cmp.Or(found.Type, "aws_s3_object")
 }

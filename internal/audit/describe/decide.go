@@ -109,10 +109,8 @@ func summarizeRole(r cloud.Role, f Facts, d modeDecision) Permission {
 		out.Breadth = "broad"
 		slices.Sort(out.Excess)
 	}
-	if unclear > 0 && out.Breadth == "narrow" {
-		out.Breadth = unknown
-	}
-	if slices.ContainsFunc(f.Seen.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapPermissions && g.Subject == r.Name }) && out.Breadth == "narrow" {
+	unreadable := slices.ContainsFunc(f.Seen.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapPermissions && g.Subject == r.Name })
+	if out.Breadth == "narrow" && (unclear > 0 || unreadable) {
 		out.Breadth = unknown
 	}
 	out.Line = grantCountText(r) + excessText(idle, wider, unclear)

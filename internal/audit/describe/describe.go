@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Facts are the input of [Describe]. Only Spec is required.
@@ -344,10 +345,7 @@ func serviceNameAtListenerPort(port int) string {
 }
 
 func summarizeBalancer(on cluster.Cloud, lb cloud.LoadBalancer) LoadBalancer {
-	out := LoadBalancer{Name: lb.Name, Class: lb.Class, Scheme: lb.Scheme, Addresses: []string{}, Listeners: []Listener{}, Aside: lb.Unmanaged}
-	for _, a := range lb.Addresses {
-		out.Addresses = append(out.Addresses, a.String())
-	}
+	out := LoadBalancer{Name: lb.Name, Class: lb.Class, Scheme: lb.Scheme, Addresses: lists.Map(lb.Addresses, netip.Addr.String), Listeners: []Listener{}, Aside: lb.Unmanaged}
 	for _, l := range lb.Listeners {
 		one := Listener{Port: l.Port, What: serviceNameAtListenerPort(l.Port), TerminatesTLS: audit.TerminatesTLS(on, l), Check: l.Check, Healthy: l.Healthy(), Targets: len(l.Targets)}
 		if l.Targets == nil || one.Healthy == 0 && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health == cloud.TargetUnknown || t.Health == "" }) {
@@ -387,7 +385,7 @@ func (d *Description) setAttention(f Facts) {
 			}
 		}
 	}
-	if f.Spec.API.LoadBalancer == nil && len(ofAPI) == 0 && !slices.ContainsFunc(d.Unknown, func(g cloud.Gap) bool { return g.What == cloud.GapLoadBalancers }) {
+	if f.Spec.API.LoadBalancer == nil && len(ofAPI) == 0 && !hasGapOfKind(d.Unknown, cloud.GapLoadBalancers) {
 		add("no load balancer: to migrate, plan with --create-balancer or --endpoints list")
 	}
 }

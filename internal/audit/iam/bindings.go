@@ -60,9 +60,8 @@ func isKopsPolicy(role cloud.Role, policy string) bool {
 
 // PoliciesOf parses the documents of an AWS role, sorted by name.
 func PoliciesOf(role cloud.Role) ([]policy.Policy, error) {
-	names := slices.Sorted(maps.Keys(role.Policies))
 	var all []policy.Policy
-	for _, name := range names {
+	for _, name := range slices.Sorted(maps.Keys(role.Policies)) {
 		p, err := policy.Parse("role "+role.Name+", policy "+name, []byte(role.Policies[name]))
 		if err != nil {
 			return nil, err

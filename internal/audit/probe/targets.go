@@ -73,10 +73,7 @@ func probeTargets(in audit.Input) (names []string, servers []server) {
 	slices.Sort(names)
 	// Of two with the same address, keep the one with a name.
 	slices.SortFunc(servers, func(a, b server) int {
-		if c := strings.Compare(a.addr, b.addr); c != 0 {
-			return c
-		}
-		return strings.Compare(b.name, a.name)
+		return cmp.Or(strings.Compare(a.addr, b.addr), strings.Compare(b.name, a.name))
 	})
 	return slices.Compact(names), slices.CompactFunc(servers, func(a, b server) bool { return a.addr == b.addr })
 }

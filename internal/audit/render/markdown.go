@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Markdown returns the report as a page: blockers, what to expect, verdicts, findings, what was not checked.
@@ -17,13 +18,8 @@ func Markdown(r audit.Report) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", escapeTableCell(r.Cluster), audit.ModeName(r.DNSMode), escapeTableCell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
 	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
-	var blockers, expect []string
-	for _, f := range r.Blockers() {
-		blockers = append(blockers, f.Summary(r.Cluster))
-	}
-	for _, e := range r.Expect {
-		expect = append(expect, e.Topic+": "+e.Text)
-	}
+	blockers := lists.Map(r.Blockers(), func(f audit.Finding) string { return f.Summary(r.Cluster) })
+	expect := lists.Map(r.Expect, func(e audit.Expectation) string { return e.Topic + ": " + e.Text })
 	writeSectionUnlessEmpty(&b, "Blockers", blockers)
 	writeUpgradePath(&b, r.UpgradePath)
 	writeSectionUnlessEmpty(&b, "What to expect", expect)

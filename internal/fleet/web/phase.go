@@ -5,7 +5,9 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
@@ -110,10 +112,6 @@ func (r *run) latestGates(n int) (all []report.GateResult) {
 
 // fact returns the value that the run last observed for the property what of a subject; empty if there is none.
 func (r *run) fact(subject, what string) string {
-	for _, f := range r.facts {
-		if f.Subject == subject && f.What == what {
-			return f.Value
-		}
-	}
-	return ""
+	found, _ := lists.Find(r.facts, func(f plan.Fact) bool { return f.Subject == subject && f.What == what })
+	return found.Value
 }

@@ -75,11 +75,7 @@ type Request struct {
 func (r Request) String() string {
 	var b strings.Builder
 	b.WriteString(r.Action + " on " + r.Resource)
-	if len(r.Context) == 0 {
-		return b.String()
-	}
-	keys := slices.Sorted(maps.Keys(r.Context))
-	for i, k := range keys {
+	for i, k := range slices.Sorted(maps.Keys(r.Context)) {
 		sep := ", "
 		if i == 0 {
 			sep = " with "

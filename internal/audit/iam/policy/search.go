@@ -28,7 +28,7 @@ func (p *prover) search() (*Request, error) {
 			}
 			p.solved[key] = true
 			rest.request = Request{Action: a.example, Resource: r.example}
-			if counter, err := rest.solve(); counter != nil || err != nil {
+			if counter, err := rest.choose(0); counter != nil || err != nil {
 				return counter, err
 			}
 		}
@@ -110,10 +110,8 @@ func (r *residual) hasNewAllow() bool {
 	return slices.ContainsFunc(r.live, func(l liveStatement) bool { return l.newer && l.allow })
 }
 
-// solve tries all context key values for a request that only the newer policies allow, pruning hopeless branches.
-func (r *residual) solve() (*Request, error) { return r.choose(0) }
-
 // choose backtracks over the context keys from index depth on, to find a request that only the newer policies allow.
+// It prunes hopeless branches.
 func (r *residual) choose(depth int) (*Request, error) {
 	if r.p.visits++; r.p.visits > maxTries {
 		return nil, errTooMany
