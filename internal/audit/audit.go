@@ -148,6 +148,7 @@ func (in Input) certificates() []Certificate {
 	return list
 }
 
+// describeUnobservedInputs returns a line for each part of the audit's input that was not or could not be read.
 func (in Input) describeUnobservedInputs() []string {
 	list := []string{}
 	if in.Version == "" {
@@ -156,15 +157,15 @@ func (in Input) describeUnobservedInputs() []string {
 	if in.Cloud == nil {
 		list = append(list, "the cloud: instances, launch templates, load balancers, network rules and permissions")
 	} else {
-		list = append(list, gapLines(in.Cloud.Gaps)...)
+		list = append(list, describeFailedReads(in.Cloud.Gaps)...)
 	}
 	if in.Store == nil {
 		list = append(list, "the state store: node configurations and add-ons")
 	} else {
-		list = append(list, gapLines(in.Store.Gaps)...)
+		list = append(list, describeFailedReads(in.Store.Gaps)...)
 	}
 	if in.Probes != nil {
-		list = append(list, gapLines(in.Probes.Gaps)...)
+		list = append(list, describeFailedReads(in.Probes.Gaps)...)
 	}
 	if in.Probes == nil || in.Probes.TLSNames == nil && len(in.Probes.Gaps) == 0 {
 		list = append(list, "serving certificates: they can be read only from inside the cluster's network")
@@ -174,7 +175,7 @@ func (in Input) describeUnobservedInputs() []string {
 	}
 	switch {
 	case in.Workloads != nil:
-		list = append(list, gapLines(in.Workloads.Gaps)...)
+		list = append(list, describeFailedReads(in.Workloads.Gaps)...)
 	case in.usesGossip():
 		list = append(list, "pods that depend on /etc/hosts or protokube, and Services with DNS annotations: pass --kubeconfig or --context")
 	}
@@ -210,8 +211,8 @@ func (in Input) describeUnreadHosts() string {
 	return fmt.Sprintf("/etc/hosts of %s of %s", humanize.Thousands(unread), humanize.Count(all, "node"))
 }
 
-// gapLines formats the failed reads, merging those of the same kind and reason into one line.
-func gapLines(gaps []cloud.Gap) (list []string) {
+// describeFailedReads formats the failed reads, merging those of the same kind and reason into one line.
+func describeFailedReads(gaps []cloud.Gap) (list []string) {
 	type cause struct{ what, why string }
 	at := map[cause]int{}
 	var merged []cloud.Gap

@@ -289,7 +289,7 @@ func TestWhatThePodsDependOn(t *testing.T) {
 }
 
 func TestGapsWithOneReasonAreOneLine(t *testing.T) {
-	got := gapLines([]cloud.Gap{
+	got := describeFailedReads([]cloud.Gap{
 		{What: "certificate", Subject: "a:443", Why: "timeout"}, {What: "addresses", Subject: "a", Why: "timeout"},
 		{What: "certificate", Subject: "b:443", Why: "timeout"}, {What: "certificate", Subject: "c:443", Why: "refused"},
 	})

@@ -74,6 +74,7 @@ const (
 	NoLoadBalancer = "MU602"
 )
 
+// putsNodesAtRisk reports whether f says that a node lacks the API, or may lack it when new or after a reboot.
 func (f Finding) putsNodesAtRisk() bool {
 	return slices.Contains([]string{"MU327", "MU501", joinUnknown, "MU503", objectMissing}, f.ID)
 }

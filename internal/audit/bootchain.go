@@ -51,12 +51,14 @@ func isControlPlaneKeyset(path string) bool {
 	return strings.HasPrefix(path, "pki/") && !strings.HasPrefix(path, "pki/private/kubernetes-ca/")
 }
 
-func isManifest(path string) bool { return strings.HasPrefix(path, "manifests/") }
+func isUnderManifestsDir(path string) bool { return strings.HasPrefix(path, "manifests/") }
 
 // isSecret reports whether an object is one that kOps cannot generate again without breaking the cluster.
-func isSecret(path string) bool { return !isManifest(path) && !strings.HasPrefix(path, "addons/") }
+func isSecret(path string) bool {
+	return !isUnderManifestsDir(path) && !strings.HasPrefix(path, "addons/")
+}
 
-func isManifestMissing(m addons.Mismatch) bool { return m.Missing }
+func isAddonManifestMissing(m addons.Mismatch) bool { return m.Missing }
 
 // lacksAll reports whether node configurations name objects of a kind, and none of them exists.
 func (b BootChain) lacksAll(kind func(path string) bool) bool {
@@ -73,7 +75,7 @@ func (b BootChain) lacksAll(kind func(path string) bool) bool {
 // isPartialCopy reports whether the state store is a copy that was made without keys, as for a review or an emulator. What such a copy
 // lacks says nothing about the cluster. A bucket that has every add-on and no key has lost its keys.
 func (b BootChain) isPartialCopy() bool {
-	return b.lacksAll(isControlPlaneKeyset) && (b.IsLocalCopy || slices.ContainsFunc(b.Mismatches, isManifestMissing))
+	return b.lacksAll(isControlPlaneKeyset) && (b.IsLocalCopy || slices.ContainsFunc(b.Mismatches, isAddonManifestMissing))
 }
 
 // missingObjects returns the objects that a group's nodes would not find at boot.
@@ -82,7 +84,7 @@ func (b BootChain) missingObjects(group string) []string {
 	if !b.isPartialCopy() {
 		return missing
 	}
-	return slices.DeleteFunc(slices.Clone(missing), func(path string) bool { return !isManifest(path) || b.lacksAll(isManifest) })
+	return slices.DeleteFunc(slices.Clone(missing), func(path string) bool { return !isUnderManifestsDir(path) || b.lacksAll(isUnderManifestsDir) })
 }
 
 // addonMismatches returns the add-ons that the control plane cannot apply as the bootstrap channel describes them.
@@ -90,7 +92,7 @@ func (b BootChain) addonMismatches() []addons.Mismatch {
 	if !b.isPartialCopy() {
 		return b.Mismatches
 	}
-	return slices.DeleteFunc(slices.Clone(b.Mismatches), isManifestMissing)
+	return slices.DeleteFunc(slices.Clone(b.Mismatches), isAddonManifestMissing)
 }
 
 const partialCopy = "the state store has none of the control plane's keysets, so it is assumed to be a partial copy"
@@ -102,7 +104,7 @@ func (c *bootCheck) evaluateObjects() {
 	switch missing := b.missingObjects(c.group.Name); {
 	case !read:
 	case len(missing) > 0:
-		c.addLink(LinkObjects, Broken, "%s", describeMissing(missing))
+		c.addLink(LinkObjects, Broken, "%s", describeMissingBootObjects(missing))
 	case g.ReadError != "":
 		c.addLink(LinkObjects, Undecided, "%s", g.ReadError)
 	case len(g.Missing) > 0:

@@ -33,10 +33,10 @@ func checkGossipDeadline(in Input, r *Report) {
 	release, _ = in.AppliedRelease()
 	if in.usesGossip() {
 		r.addFinding("MU101", in.Spec.Name, "the DNS mode is %s (kOps %s), which kOps %s does not support",
-			in.DNSMode(), in.nameRelease(release), kops.FirstReleaseWithoutGossip)
+			in.DNSMode(), in.releaseNameForMessage(release), kops.FirstReleaseWithoutGossip)
 	}
 	if in.DNSMode() == cluster.Gossip && release.Has(kops.WorkersAlwaysGossip) && in.Spec.DNSMode(kops.MigrationRelease) == cluster.Hybrid {
-		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.nameRelease(release), kops.MigrationRelease)
+		r.addFinding("MU102", in.Spec.Name, "the DNS mode is gossip with kOps %s, and an update with kOps %s would change it to hybrid", in.releaseNameForMessage(release), kops.MigrationRelease)
 	}
 }
 
@@ -171,7 +171,7 @@ func checkRolePolicy(in Input, r *Report, role cloud.Role, terms iam.Terms, held
 	if len(unclear) > 0 {
 		r.addFinding("MU204", role.Name, "unknown whether needed: %s", strings.Join(unclear, ", "))
 	}
-	why, unread := in.gapReason(cloud.GapPermissions, role.Name)
+	why, unread := in.readFailureReason(cloud.GapPermissions, role.Name)
 	if unread {
 		r.addFinding("MU204", role.Name, "%s", why)
 	}
@@ -218,6 +218,7 @@ func classifyExcess(role cloud.Role, held iam.Comparison) (excess, wider, unclea
 	return excess, wider, unclear, unrevoked
 }
 
+// isNeededWithoutGossip reports whether the nodes that t describes still need the IAM permission n in DNS mode None.
 func isNeededWithoutGossip(t iam.Terms, n iam.Need) bool {
 	t.DNSMode = cluster.None
 	return slices.ContainsFunc(iam.Needs(t), func(later iam.Need) bool { return later.Name == n.Name })

@@ -34,7 +34,7 @@ func checkFreeSubnetAddresses(in Input, r *Report) {
 		}
 	}
 	if _, exists := in.Cloud.APIBalancer(); !exists {
-		if _, unknown := in.gapReason(cloud.GapLoadBalancers, ""); !unknown {
+		if _, unknown := in.readFailureReason(cloud.GapLoadBalancers, ""); !unknown {
 			checkNewBalancerAddresses(in, r)
 		}
 	}
@@ -54,7 +54,7 @@ func checkSurgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 	if fit >= surge {
 		return
 	}
-	f := r.addFinding("MU711", g.Name, "%s has too few free IP addresses to surge by %d, at %d per node: %s", g.Name, surge, perNode, describeSubnets(subnets))
+	f := r.addFinding("MU711", g.Name, "%s has too few free IP addresses to surge by %d, at %d per node: %s", g.Name, surge, perNode, describeFreeAddressesBySubnet(subnets))
 	f.Next = fmt.Sprintf("free up addresses, add a subnet to the instance group, or replace its nodes without a surge by setting spec.rollingUpdate.maxSurge to 0: "+
 		"kops edit instancegroup %s --name %s", g.Name, in.Spec.Name)
 	if free > 0 {
@@ -85,7 +85,7 @@ func checkNewBalancerAddresses(in Input, r *Report) {
 	if len(full) == 0 {
 		return
 	}
-	f := r.addFinding("MU711", "spec.api.loadBalancer", "a new NLB needs %d free IP addresses in each of its subnets: %s", minFreeAddressesForNLB, describeSubnets(full))
+	f := r.addFinding("MU711", "spec.api.loadBalancer", "a new NLB needs %d free IP addresses in each of its subnets: %s", minFreeAddressesForNLB, describeFreeAddressesBySubnet(full))
 	f.Next = "free up addresses, or choose other subnets in spec.api.loadBalancer.subnets: kops edit cluster --name " + in.Spec.Name
 	if in.Spec.API.LoadBalancer == nil {
 		r.downgradeAddressFinding(f)
@@ -137,6 +137,6 @@ func (in Input) subnetScore(subnet kops.Field) int {
 	return score
 }
 
-func describeSubnets(subnets []cloud.Subnet) string {
+func describeFreeAddressesBySubnet(subnets []cloud.Subnet) string {
 	return lists.Join(subnets, func(s cloud.Subnet) string { return fmt.Sprintf("%s (%s) has %d", s.ID, s.CIDR, s.Free) })
 }

@@ -29,7 +29,7 @@ func (b Backup) describeMissingOrOld() string {
 	if !b.Found {
 		return fmt.Sprintf("etcd cluster %s has no backup in %s", b.Etcd, b.Store)
 	}
-	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old, although the backup interval is %s", b.Etcd, roughDuration(b.Age), roughDuration(b.Interval))
+	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old, although the backup interval is %s", b.Etcd, formatRoughDuration(b.Age), formatRoughDuration(b.Interval))
 }
 
 // DescribeBackups says how old the backups are from which the cluster could be restored, and whether all are recent. The text is
@@ -39,14 +39,14 @@ func DescribeBackups(backups []Backup) (text string, recent bool) {
 	if len(backups) == 0 {
 		return "", true
 	}
-	if problems := backupProblems(backups); problems != "" {
+	if problems := describeMissingOrOldBackups(backups); problems != "" {
 		return problems, false
 	}
 	oldest := slices.MaxFunc(backups, func(a, b Backup) int { return cmp.Compare(a.Age, b.Age) })
-	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old", oldest.Etcd, roughDuration(oldest.Age)), true
+	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old", oldest.Etcd, formatRoughDuration(oldest.Age)), true
 }
 
-func backupProblems(backups []Backup) string {
+func describeMissingOrOldBackups(backups []Backup) string {
 	var problems []string
 	for _, b := range backups {
 		if !b.isRecent() {
@@ -67,14 +67,14 @@ func checkEtcdBackups(in Input, r *Report) {
 	case text != "":
 		r.addExpectation("etcd backup", "%s", text)
 	}
-	if problems := backupProblems(backups); problems != "" {
+	if problems := describeMissingOrOldBackups(backups); problems != "" {
 		if f := r.addFinding("MU712", in.Spec.Name, "%s", problems); recent {
 			f.Severity = Low
 		}
 	}
 }
 
-func roughDuration(d time.Duration) string {
+func formatRoughDuration(d time.Duration) string {
 	if days := int(d.Hours() / 24); days > 1 {
 		return humanize.Count(days, "day")
 	}

@@ -23,7 +23,7 @@ func checkBootObjects(in Input, r *Report) {
 	var elsewhere, unread []string
 	for _, group := range slices.Sorted(maps.Keys(b.Groups)) {
 		if missing := b.missingObjects(group); len(missing) > 0 {
-			r.addFinding(objectMissing, group, "%s", describeMissing(missing)).Next = in.RestoreObjectsAdvice(group)
+			r.addFinding(objectMissing, group, "%s", describeMissingBootObjects(missing)).Next = in.RestoreObjectsAdvice(group)
 		}
 		elsewhere = append(elsewhere, b.Groups[group].Elsewhere...)
 		if why := b.Groups[group].ReadError; why != "" {
@@ -41,7 +41,7 @@ func checkBootObjects(in Input, r *Report) {
 	}
 }
 
-func describeMissing(paths []string) string {
+func describeMissingBootObjects(paths []string) string {
 	return "the state store lacks " + strings.Join(paths, ", ") + ", which a new node reads at boot"
 }
 

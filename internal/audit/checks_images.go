@@ -28,25 +28,25 @@ func (in Input) checkImageReadiness(out *Readiness) {
 
 // checkImagesUpTo reports instance groups whose image is unusable, or would not boot under kOps releases up to last.
 func (in Input) checkImagesUpTo(last kops.Release, r *Report) {
-	var doubts []cloud.Gap // which gapLines merges by image
+	var doubts []cloud.Gap // which describeFailedReads merges by image
 	for _, g := range in.Spec.Groups {
 		if g.Role == cluster.RoleBastion {
 			continue
 		}
 		c := imageCheck{in: in, report: r, last: last, group: g, os: in.osOfGroup(g)}
-		if c.reportUnusableAMI() || c.os.known && (c.reportUnsupportedOS() || c.reportOldGlibc()) || c.reportDeprecatedAMI() {
+		if c.addFindingIfAMIUnusable() || c.os.known && (c.addFindingIfOSUnsupported() || c.addFindingIfGlibcTooOld()) || c.addFindingIfAMIDeprecated() {
 			continue
 		}
 		if what, why := c.unverifiedAspect(); why != "" {
 			doubts = append(doubts, cloud.Gap{What: what, Subject: g.Name, Why: why})
 		}
 	}
-	for _, line := range gapLines(doubts) {
+	for _, line := range describeFailedReads(doubts) {
 		r.addNotChecked("%s", line)
 	}
 }
 
-// imageCheck is the check of one instance group's image. Its report methods return whether they added a finding.
+// imageCheck is the check of one instance group's image.
 type imageCheck struct {
 	in     Input
 	report *Report
@@ -68,7 +68,7 @@ func (c imageCheck) templateAMI() (id string, ami cloud.Image) {
 	return seen.Template.Image, c.in.Inspection.Images[seen.Template.Image]
 }
 
-func (c imageCheck) reportUnusableAMI() bool {
+func (c imageCheck) addFindingIfAMIUnusable() (added bool) {
 	id, ami := c.templateAMI()
 	wanted := c.in.Inspection.Images[c.group.Image]
 	switch {
@@ -76,8 +76,8 @@ func (c imageCheck) reportUnusableAMI() bool {
 		c.addFinding(c.changeImageAdvice(), "no instance can be launched: spec.image %s %s", c.group.Image, wanted.Unusable)
 	case ami.Unusable == "":
 		return false
-	case isDynamicImage(c.group.Image) || isAMI(c.group.Image):
-		next := fmt.Sprintf("update the launch template with %s: %s", c.describeCurrentKops(), c.in.updateCommands())
+	case isDynamicImage(c.group.Image) || isAMIID(c.group.Image):
+		next := fmt.Sprintf("update the launch template with %s: %s", c.describeCurrentKopsVersion(), c.in.updateCommands())
 		c.addFinding(next, "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
 	default:
 		c.addFinding(c.changeImageAdvice(), "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
@@ -85,8 +85,9 @@ func (c imageCheck) reportUnusableAMI() bool {
 	return true
 }
 
-// reportDeprecatedAMI reports a name that kOps can no longer resolve, since it does not ask for deprecated AMIs (kops#14027).
-func (c imageCheck) reportDeprecatedAMI() bool {
+// addFindingIfAMIDeprecated reports an image name that kOps can no longer resolve, since it does not ask for
+// deprecated AMIs (kops#14027).
+func (c imageCheck) addFindingIfAMIDeprecated() (added bool) {
 	id, ami := c.templateAMI()
 	if !ami.Unlisted || !strings.Contains(c.group.Image, "/") || !namesAMI(c.group.Image, ami) {
 		return false
@@ -96,7 +97,7 @@ func (c imageCheck) reportDeprecatedAMI() bool {
 	return true
 }
 
-func (c imageCheck) reportUnsupportedOS() bool {
+func (c imageCheck) addFindingIfOSUnsupported() (added bool) {
 	switch {
 	case !c.os.SupportedBy(kops.MigrationRelease) && (!c.os.SupportedBy(c.last) || c.in.reachedDNSMode() != cluster.None):
 		c.addFinding(c.changeImageAdvice(), "kOps 1.36 cannot boot %s (%s)", c.os.OS, c.os.source)
@@ -108,9 +109,9 @@ func (c imageCheck) reportUnsupportedOS() bool {
 	return true
 }
 
-// reportOldGlibc reports a system on which the containerd that comes with the upgrade does not start. kOps 1.37 requires 2.1
-// (v1.37.0:pkg/apis/kops/validation/validation.go:1980).
-func (c imageCheck) reportOldGlibc() bool {
+// addFindingIfGlibcTooOld reports a system on which the containerd that comes with the upgrade does not start. kOps
+// 1.37 requires 2.1 (v1.37.0:pkg/apis/kops/validation/validation.go:1980).
+func (c imageCheck) addFindingIfGlibcTooOld() (added bool) {
 	_, applied, known := majorMinor(c.in.Version)
 	if !known {
 		applied = int(kops.AssumedRelease)
@@ -189,14 +190,14 @@ func (c imageCheck) changeImageAdvice() string {
 			c.group.Name, kops.RecommendedOS())
 	}
 	if partition := c.in.Spec.AWSPartition(); image == "" || partition != "" && partition != "aws" {
-		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, kops.RecommendedOS(), c.describeCurrentKops())
+		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, kops.RecommendedOS(), c.describeCurrentKopsVersion())
 	}
 	return fmt.Sprintf("change the instance group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
 		"%[6]s && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
-		kops.RecommendedOS(), c.describeCurrentKops(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
+		kops.RecommendedOS(), c.describeCurrentKopsVersion(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
 }
 
-func (c imageCheck) describeCurrentKops() string {
+func (c imageCheck) describeCurrentKopsVersion() string {
 	if _, minor, known := majorMinor(c.in.Version); known {
 		return "kOps " + kops.Release(minor).String()
 	}

@@ -104,7 +104,7 @@ func (c karpenterCheck) checkInstances() {
 	if !ok {
 		return
 	}
-	why, unreadable := c.in.gapReason(cloud.GapUserData, g.Name)
+	why, unreadable := c.in.readFailureReason(cloud.GapUserData, g.Name)
 	rolesUnreadable := slices.ContainsFunc(c.in.Cloud.Gaps, func(gap cloud.Gap) bool { return gap.What == cloud.GapPermissions })
 	switch {
 	case g.ID != "":

@@ -20,7 +20,7 @@ func (l Leftover) RemovalAdvice(kubectl string) string {
 	return kubectl + " " + l.KubectlArgs
 }
 
-func checkGossipLeftovers(in Input, r *Report) {
+func checkLeftoverGossipObjects(in Input, r *Report) {
 	if in.DNSMode() != cluster.None {
 		return
 	}

@@ -98,10 +98,10 @@ func checkGossipPorts(in Input, r *Report) {
 	}
 	// Gossiping workers write to the mesh by design: closing dns-controller's ports to them would not keep them out.
 	if open := openPorts(in, partyWorkers, kops.GossipPorts()); len(open) > 0 && in.DNSMode() == cluster.Hybrid && !in.anyWorkerGossips() {
-		r.addFinding("MU313", in.Spec.Name, "the control plane's gossip ports %s are open to workers", portList(open))
+		r.addFinding("MU313", in.Spec.Name, "the control plane's gossip ports %s are open to workers", joinPortNumbers(open))
 	}
 	if open := openPorts(in, cloud.PartyAnyone, kops.GossipPorts()); len(open) > 0 {
-		f := r.addFinding("MU314", in.Spec.Name, "the control plane's ports %s are open to every address", portList(open))
+		f := r.addFinding("MU314", in.Spec.Name, "the control plane's ports %s are open to every address", joinPortNumbers(open))
 		if !in.usesGossip() {
 			f.Severity = Medium
 		}
@@ -132,7 +132,7 @@ func openPorts(in Input, from string, ports []int) (open []int) {
 	return open
 }
 
-func portList(ports []int) string {
+func joinPortNumbers(ports []int) string {
 	return lists.Join(ports, strconv.Itoa)
 }
 
@@ -196,7 +196,7 @@ func checkWorkloads(in Input, r *Report) {
 	if in.Workloads == nil {
 		return
 	}
-	checkGossipLeftovers(in, r)
+	checkLeftoverGossipObjects(in, r)
 	for _, w := range in.Workloads.Pods {
 		subject := w.Namespace + "/" + w.Owner
 		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.usesGossip() {

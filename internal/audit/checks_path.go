@@ -30,7 +30,7 @@ func checkOldVersions(in Input, r *Report) {
 		r.addNotChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
 	}
 	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
-	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.describeVersions(), goal.Kops, goal.Kubernetes)
+	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.describeKopsAndKubernetesVersions(), goal.Kops, goal.Kubernetes)
 	if f.Next = r.UpgradePath.Summary(); len(r.UpgradePath.Stages) > 0 {
 		f.Next += " (muster audit cluster prints the upgrade path)"
 	}
@@ -66,7 +66,7 @@ func (in Input) osByGroup() map[string]kops.OS {
 	return systems
 }
 
-func (in Input) describeVersions() string {
+func (in Input) describeKopsAndKubernetesVersions() string {
 	var known []string
 	if r, err := kops.ParseAnyRelease(in.Version); err == nil {
 		known = append(known, "kOps "+r.String())

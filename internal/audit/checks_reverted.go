@@ -31,7 +31,7 @@ type LastRun struct {
 // NeedsLastRun reports whether the last migration's journal can change a finding. It is too long to read every time.
 func (in Input) NeedsLastRun() bool {
 	outdated := func(i cloud.Instance) bool { return i.Generation != cloud.GenerationNew }
-	return len(in.findReverts()) > 0 || in.specGossips() && slices.ContainsFunc(in.livingControlPlaneInstances(), outdated)
+	return len(in.findReverts()) > 0 || in.specUsesGossipDNS() && slices.ContainsFunc(in.livingControlPlaneInstances(), outdated)
 }
 
 // revert is a change of a migration that the cluster has and its spec lacks.
@@ -69,7 +69,7 @@ func (in Input) isReverted(group string) bool {
 	return slices.ContainsFunc(in.findReverts(), func(v revert) bool { return v.group == group })
 }
 
-func (in Input) specGossips() bool {
+func (in Input) specUsesGossipDNS() bool {
 	return !in.Spec.UsesNoneDNS() && cluster.IsGossipName(in.Spec.Name)
 }
 
@@ -81,7 +81,7 @@ func (in Input) isConfiguredForNone(g cluster.Group) bool {
 // isNoneReverted reports whether the spec says gossip again, and the control plane is still configured for None. It is the
 // opposite of [Input.isNoneUnapplied].
 func (in Input) isNoneReverted() bool {
-	if !in.specGossips() || in.Inspection.LastRun.Reverting || in.Inspection.LastUpdate.NodeConfigs == nil {
+	if !in.specUsesGossipDNS() || in.Inspection.LastRun.Reverting || in.Inspection.LastUpdate.NodeConfigs == nil {
 		return false
 	}
 	groups := in.Spec.GroupsOf(cluster.RoleControlPlane)
@@ -91,7 +91,7 @@ func (in Input) isNoneReverted() bool {
 // evidenceOfNone describes what shows that the cluster reached DNS mode None although its spec says gossip; empty if
 // nothing does. updated is true if an update has already applied the reverted spec.
 func (in Input) evidenceOfNone() (evidence string, updated bool) {
-	if !in.specGossips() {
+	if !in.specUsesGossipDNS() {
 		return "", false
 	}
 	completed, run := in.Inspection.LastUpdate.Completed, in.Inspection.LastRun
@@ -125,6 +125,7 @@ func (in Input) loadBalancerRestoreArgs() (assignments []string) {
 	return assignments
 }
 
+// workersBootByLoadBalancer reports whether a worker launch template has API addresses that kOps wrote into it.
 func (in Input) workersBootByLoadBalancer() bool {
 	return in.Cloud != nil && slices.ContainsFunc(in.Cloud.Groups, func(g cloud.Group) bool {
 		return g.Role == cluster.RoleNode && bootconfig.Path(g.Template.Boot) == cloud.BootAddresses && !g.Template.Boot.Listed
@@ -144,7 +145,7 @@ func (in Input) revertOfCluster() (v revert, ok bool) {
 		}
 		assignments = append(assignments, "spec.topology.dns.type=None")
 		v.observed = fmt.Sprintf("spec.topology.dns.type is %s, but %s: %s, and kOps 1.37 refuses the spec", cmp.Or(string(in.Spec.DNSType), "unset"), evidence, effect)
-	case len(assignments) > 0 && in.specGossips() && in.workersBootByLoadBalancer():
+	case len(assignments) > 0 && in.specUsesGossipDNS() && in.workersBootByLoadBalancer():
 		v.observed = "spec.api.loadBalancer no longer has the load balancer through which workers reach the API: " +
 			"the next update with kOps 1.36 would turn gossip on again for them, and kOps 1.37 refuses the spec"
 	default:

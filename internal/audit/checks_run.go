@@ -126,6 +126,7 @@ func checkCordonedGroups(in Input, r *Report) {
 	}
 }
 
+// reportManuallyReplacedGroups notes in r the instance groups whose nodes the operator has to replace.
 func reportManuallyReplacedGroups(in Input, r *Report) {
 	var names []string
 	for _, g := range in.Spec.Groups {

@@ -46,8 +46,8 @@ func (in Input) reportProblems(r *Report, problems []kops.SpecProblem, blocks St
 	}
 }
 
-// fixOf returns what to change, and the commands.
-func (in Input) fixOf(p kops.SpecProblem) string {
+// fixOf tells the operator what to change in the spec to fix p, and with which commands.
+func (in Input) fixOf(p kops.SpecProblem) (advice string) {
 	if in.usesGossip() && in.upgradePathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
 		return "follow the upgrade path of " + TooOld + " first, and audit again"
 	}

@@ -162,7 +162,7 @@ func versionNumbers(version string) []int {
 	return n
 }
 
-func isOlderVersion(a, b string) bool {
-	x := versionNumbers(a)
-	return x[0] > 0 && slices.Compare(x, versionNumbers(b)) < 0
+func isOlderVersion(version, than string) bool {
+	x := versionNumbers(version)
+	return x[0] > 0 && slices.Compare(x, versionNumbers(than)) < 0
 }

@@ -78,6 +78,7 @@ func (in Input) DNSModeBefore136() cluster.DNSMode {
 	return ""
 }
 
+// describeAssumedKopsVersion returns the report's line on which kOps it assumes; nil if it needs none.
 func (in Input) describeAssumedKopsVersion() []string {
 	r, from := in.AppliedRelease()
 	if from != "" || in.Version != "" {

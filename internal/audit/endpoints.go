@@ -225,7 +225,7 @@ func (in Input) mayServeAPI(addr netip.Addr) bool {
 	return false
 }
 
-func (c *bootCheck) configServerPort() int {
+func (c *bootCheck) kopsControllerPort() int {
 	for _, server := range c.boot.Servers {
 		if u, err := url.Parse(server); err == nil {
 			if port, err := strconv.Atoi(u.Port()); err == nil {

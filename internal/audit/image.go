@@ -22,10 +22,10 @@ type identifiedOS struct {
 
 // osOfGroup identifies the system that an instance group's instances get from the next kops update.
 func (in Input) osOfGroup(g cluster.Group) identifiedOS {
-	if isAMI(g.Image) {
+	if isAMIID(g.Image) {
 		return in.osOfAMI(g.Image)
 	}
-	if g.Image == "" && in.usesStandardChannel() {
+	if g.Image == "" && in.usesStandardKopsChannel() {
 		if os, ok := kops.DefaultOS(string(in.Spec.Cloud), in.kubernetesMinor()); ok {
 			return identifiedOS{os, true, "spec.image is empty, and this is kOps's default for the cluster's Kubernetes version"}
 		}
@@ -38,7 +38,7 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 	switch {
 	case applied && (running.known || !named):
 		return running
-	case named && !described && !isDynamicImage(g.Image) && running.known && isSupportedOS(running.OS) && !isSupportedOS(os):
+	case named && !described && !isDynamicImage(g.Image) && running.known && isOSSupportedByMigrationRelease(running.OS) && !isOSSupportedByMigrationRelease(os):
 		return identifiedOS{source: fmt.Sprintf("its name indicates %s, but %s; the edit may not have been applied", os, running.source)}
 	case named:
 		return identifiedOS{os, true, "spec.image is " + humanize.Clip(g.Image, maxImageName)}
@@ -53,7 +53,7 @@ const (
 	uninformativeImageName = "its name does not identify the operating system"
 )
 
-func isSupportedOS(os kops.OS) bool { return os.SupportedBy(kops.MigrationRelease) }
+func isOSSupportedByMigrationRelease(os kops.OS) bool { return os.SupportedBy(kops.MigrationRelease) }
 
 // osOfLaunchTemplate identifies the system that an instance launched now would have.
 func (in Input) osOfLaunchTemplate(g cloud.Group) identifiedOS {
@@ -104,7 +104,7 @@ func (in Input) osOfNodes(instances []cloud.Instance) identifiedOS {
 	return identifiedOS{os, true, fmt.Sprintf("Nodes with that image report %q", humanize.Short(reported[0]))}
 }
 
-func isAMI(image string) bool { return strings.HasPrefix(image, "ami-") }
+func isAMIID(image string) bool { return strings.HasPrefix(image, "ami-") }
 
 // isDynamicImage reports whether each kops update may find another image for a spec.image.
 func isDynamicImage(image string) bool {
@@ -117,7 +117,7 @@ func namesAMI(image string, ami cloud.Image) bool {
 	return ami.Name != "" && (hasOwner && name == ami.Name || !hasOwner && image == ami.Name)
 }
 
-func (in Input) usesStandardChannel() bool {
+func (in Input) usesStandardKopsChannel() bool {
 	return slices.Contains([]string{"", "stable", "alpha"}, in.Manifest.Spec.Cluster.At("channel").Text())
 }
 

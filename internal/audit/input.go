@@ -147,8 +147,8 @@ func (in Input) primaryGossipPort() int {
 	return kops.ProtokubeWeavePort
 }
 
-// gapReason returns the reason if a part of the observation is missing.
-func (in Input) gapReason(what, subject string) (why string, missing bool) {
+// readFailureReason says why the cloud read of the kind what, for the resource subject, failed, if it did.
+func (in Input) readFailureReason(what, subject string) (why string, missing bool) {
 	if in.Cloud == nil {
 		return "the cloud was not read", true
 	}
@@ -170,7 +170,7 @@ func (in Input) instancesUnreadable() (why string, missing bool) {
 	return gap.Why, missing
 }
 
-func (in Input) findRole(name string) (cloud.Role, bool) {
+func (in Input) findIAMRole(name string) (cloud.Role, bool) {
 	if in.Cloud == nil {
 		return cloud.Role{}, false
 	}
@@ -214,7 +214,7 @@ func (in Input) balancerAddrs() (addrs []netip.Addr, known bool) {
 	if in.Cloud == nil {
 		return nil, false
 	}
-	_, missing := in.gapReason(cloud.GapLoadBalancers, "")
+	_, missing := in.readFailureReason(cloud.GapLoadBalancers, "")
 	known = !missing
 	for _, lb := range in.Cloud.LoadBalancers {
 		addrs = append(addrs, lb.Addresses...)

@@ -98,13 +98,14 @@ func (in Input) Verdicts() []Group {
 	return all
 }
 
+// evaluateJoinAndReboots tells whether a new node of a group would join, and its live nodes survive a reboot.
 func (in Input) evaluateJoinAndReboots(name string, role cluster.Role) Group {
 	out := Group{Name: name, Role: role}
 	seen, ok := in.findCloudGroup(name)
 	if !ok {
-		why, missing := in.gapReason(cloud.GapScalingGroups, name)
+		why, missing := in.readFailureReason(cloud.GapScalingGroups, name)
 		if !missing {
-			why, missing = in.gapReason(cloud.GapGroups, name)
+			why, missing = in.readFailureReason(cloud.GapGroups, name)
 		}
 		if !missing {
 			why = "the instance group does not exist in the cloud"
@@ -112,7 +113,7 @@ func (in Input) evaluateJoinAndReboots(name string, role cluster.Role) Group {
 		out.Verdict = verdictFromLinks(cloud.BootUnknown, []Link{{LinkTemplate, Undecided, why}}, in.Strict)
 		return out
 	}
-	foreign, isForeign := in.gapReason(cloud.GapForeignBoot, name)
+	foreign, isForeign := in.readFailureReason(cloud.GapForeignBoot, name)
 	absent, isAbsent := in.absenceReason("boot configuration", name)
 	switch {
 	case isForeign && isUnknownKopsRelease(in.Version): // its user-data may have another form
@@ -140,7 +141,7 @@ func (in Input) findCloudGroup(name string) (cloud.Group, bool) {
 // evaluateTemplate evaluates whether a group has a launch template for its next instance.
 func (in Input) evaluateTemplate(g cloud.Group) Link {
 	if g.Template.ID == "" {
-		why, missing := in.gapReason("template", g.Name)
+		why, missing := in.readFailureReason("template", g.Name)
 		if !missing {
 			why = "the instance group has no launch template"
 		}
@@ -180,7 +181,7 @@ func (in Input) evaluateFirstBoot(g cloud.Group) Verdict {
 func (c *bootCheck) loadBootConfig(boot *cloud.BootConfig) bool {
 	c.path = bootconfig.Path(boot)
 	if boot == nil {
-		why, missing := c.in.gapReason(cloud.GapBoot, c.group.Name)
+		why, missing := c.in.readFailureReason(cloud.GapBoot, c.group.Name)
 		if !missing {
 			why = "the user data was not read"
 		}

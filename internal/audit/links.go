@@ -171,7 +171,7 @@ func (c *bootCheck) evaluateTargets() {
 	}
 	balancers := c.balancers()
 	if len(balancers) == 0 {
-		if why, missing := c.in.gapReason(cloud.GapLoadBalancers, ""); missing {
+		if why, missing := c.in.readFailureReason(cloud.GapLoadBalancers, ""); missing {
 			c.addLink(LinkAPI, Undecided, "%s", why)
 		} else {
 			c.addLink(LinkAPI, Broken, "the API has no load balancer")
@@ -180,7 +180,7 @@ func (c *bootCheck) evaluateTargets() {
 	}
 	c.evaluatePort(LinkAPI, kops.APIPort, balancers)
 	if !c.live {
-		c.evaluatePort(LinkController, c.configServerPort(), balancers)
+		c.evaluatePort(LinkController, c.kopsControllerPort(), balancers)
 	}
 }
 
@@ -257,7 +257,7 @@ func (c *bootCheck) evaluatePort(link string, port int, balancers []cloud.LoadBa
 	}
 	if best == nil {
 		for _, lb := range balancers {
-			if why, missing := c.in.gapReason(cloud.GapListeners, lb.Name); missing {
+			if why, missing := c.in.readFailureReason(cloud.GapListeners, lb.Name); missing {
 				c.addLink(link, Undecided, "%s", why)
 				return
 			}
@@ -271,7 +271,7 @@ func (c *bootCheck) evaluatePort(link string, port int, balancers []cloud.LoadBa
 			undecided++
 		}
 	}
-	switch why, missing := c.in.gapReason(cloud.GapHealth, name); {
+	switch why, missing := c.in.readFailureReason(cloud.GapHealth, name); {
 	case best.Healthy() > 0:
 		c.addLink(link, Satisfied, "%d of %d targets healthy on port %d (%s)", serving, len(best.Targets), port, best.Check)
 	case serving > 0:

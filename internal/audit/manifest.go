@@ -89,6 +89,7 @@ type document struct {
 	} `yaml:"spec"`
 }
 
+// recordFeaturesOfDocument notes in m whether d uses Cilium, Terraform, muster-agent or protokube.
 func (m *Manifest) recordFeaturesOfDocument(d document) {
 	network, cilium := d.Spec.Networking["cilium"]
 	var own struct {

@@ -114,7 +114,7 @@ func (in Input) versionBlockers(r Report, release kops.Release) (why []string, p
 	}
 	oldest := kops.OldestKubernetes(release)
 	if path = in.upgradePathTo(kops.Versions{Kubernetes: oldest}); path != nil {
-		why = []string{fmt.Sprintf("the cluster has %s, and kOps %s needs at least Kubernetes 1.%d; %s", in.describeVersions(), release, oldest, path.Summary())}
+		why = []string{fmt.Sprintf("the cluster has %s, and kOps %s needs at least Kubernetes 1.%d; %s", in.describeKopsAndKubernetesVersions(), release, oldest, path.Summary())}
 	}
 	return why, path
 }
@@ -158,7 +158,7 @@ func (in Input) checkCloudReadiness(out *Readiness, target cluster.DNSMode) {
 		addrs, known := api.balancerAddrs()
 		switch {
 		case len(seen.LoadBalancers) == 0:
-			if why, missing := in.gapReason(cloud.GapLoadBalancers, ""); missing {
+			if why, missing := in.readFailureReason(cloud.GapLoadBalancers, ""); missing {
 				out.Unknown = append(out.Unknown, "load balancers: "+why)
 			} else if in.Spec.API.LoadBalancer != nil {
 				out.addBlocker("the spec has a load balancer that does not exist in the cloud, so workers would get no API address")

@@ -131,7 +131,7 @@ func (c *bootCheck) evaluateAddressCertificate(want string) {
 // evaluatePermissions evaluates whether the node has the permissions that its boot path needs.
 func (c *bootCheck) evaluatePermissions() {
 	name := c.group.Template.Permissions
-	role, ok := c.in.findRole(name)
+	role, ok := c.in.findIAMRole(name)
 	switch {
 	case c.group.Role == cluster.RoleAPIServer:
 		c.addLink(LinkPermissions, Unobservable, "Muster does not know which permissions a node of role %s needs", cluster.RoleAPIServer)
@@ -147,7 +147,7 @@ func (c *bootCheck) evaluatePermissions() {
 		c.recordMissingOrUnreadIAMRole(name)
 		return
 	}
-	why, missing := c.in.gapReason(cloud.GapPermissions, name)
+	why, missing := c.in.readFailureReason(cloud.GapPermissions, name)
 	if missing && len(role.Policies) == 0 {
 		c.addLink(LinkPermissions, Undecided, "%s: %s", name, why)
 		return
@@ -190,7 +190,7 @@ func (c *bootCheck) recordMissingOrUnreadIAMRole(name string) {
 		c.addLink(LinkPermissions, Broken, "instance profile %s: %s", name, why)
 		return
 	}
-	why, missing := c.in.gapReason(cloud.GapPermissions, name)
+	why, missing := c.in.readFailureReason(cloud.GapPermissions, name)
 	if !missing {
 		why = "the launch template's role was not read"
 	}

@@ -60,6 +60,7 @@ func checkRoleOfUnknownRelease(in Input, r *Report, role cloud.Role, terms iam.T
 	}
 }
 
+// unknownReleaseAdvice tells the operator what to do if the cluster's kOps is too old or too new for Muster.
 func (in Input) unknownReleaseAdvice() string {
 	if nearest, _ := in.release(); nearest == kops.Releases()[0] {
 		return "audit the cluster again when kOps " + nearest.String() + " or later has updated it"
@@ -67,8 +68,8 @@ func (in Input) unknownReleaseAdvice() string {
 	return "use a newer version of Muster"
 }
 
-// nameRelease returns the release to name in a message when the rules of applied substitute for those of an older kOps.
-func (in Input) nameRelease(applied kops.Release) string {
+// releaseNameForMessage names the cluster's kOps release: applied, or the older one that its rules substitute for.
+func (in Input) releaseNameForMessage(applied kops.Release) string {
 	r, err := kops.ParseAnyRelease(in.Version)
 	minor, ok := in.Spec.KubernetesMinor()
 	switch {

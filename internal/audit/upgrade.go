@@ -16,7 +16,7 @@ var upgradeChecks = []func(Input, *Report){
 	checkSpecCompatibility,
 	checkKarpenterGroups,
 	checkOtherManagers,
-	reportInspectionGaps,
+	reportFailedInspectionReads,
 	checkOldVersions,
 	checkPendingKubernetesVersion,
 	checkUnappliedChanges,
@@ -86,8 +86,8 @@ func (in Input) updateCommands() string {
 	return strings.Join(in.Manifest.Spec.UpdateCommands(in.Spec.Name), " && ")
 }
 
-func reportInspectionGaps(in Input, r *Report) {
-	for _, line := range gapLines(in.Inspection.Gaps) {
+func reportFailedInspectionReads(in Input, r *Report) {
+	for _, line := range describeFailedReads(in.Inspection.Gaps) {
 		r.addNotChecked("%s", line)
 	}
 }

@@ -69,11 +69,13 @@ func Controls(ctx context.Context, s store.Store) ([]Control, error) {
 	return all, nil
 }
 
+// loadControl reads the fleet's record of passed waves, pause and failed clusters from the state store.
 func (f Fleet) loadControl(ctx context.Context) (Control, error) {
 	s, key := f.controlLocation()
 	return readControl(ctx, s, key)
 }
 
+// readControl reads a fleet's progress record. If there is none, it returns an empty one.
 func readControl(ctx context.Context, s store.Store, key string) (Control, error) {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
@@ -84,6 +86,7 @@ func readControl(ctx context.Context, s store.Store, key string) (Control, error
 	return parseControl(store.Where(s, key), object.Data)
 }
 
+// parseControl decodes a fleet's progress record from JSON; where names the object in errors.
 func parseControl(where string, data []byte) (Control, error) {
 	c := Control{Failed: map[string]string{}, Retried: map[string]int{}}
 	if len(data) > 0 && (json.Unmarshal(data, &c) != nil || c.Passed < 0 || c.Failed == nil || c.Retried == nil) {

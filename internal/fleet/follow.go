@@ -43,6 +43,7 @@ func (f *Follower) Observe(ctx context.Context) error {
 	return nil
 }
 
+// observeWave reads and reports the statuses of a wave's clusters, and returns them with those that are due.
 func (f *Follower) observeWave(ctx context.Context, c Control, index int) ([]ClusterStatus, wave.Turn) {
 	if f.current == nil || f.current.index != index {
 		f.current = f.fleet.newWaveWatcher(index)

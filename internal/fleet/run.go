@@ -85,7 +85,7 @@ func (f Fleet) Run(ctx context.Context, cfg Config) error {
 		}
 		select {
 		case e := <-r.results:
-			r.handleResult(e)
+			r.handleMigrationResult(e)
 		case <-time.After(r.Poll):
 		case <-ctx.Done():
 			return ctx.Err()
@@ -119,7 +119,7 @@ type migrationResult struct {
 	err     error
 }
 
-func (r *runner) handleResult(e migrationResult) {
+func (r *runner) handleMigrationResult(e migrationResult) {
 	t := r.attempts[e.cluster]
 	r.running--
 	t.running = false
@@ -137,7 +137,7 @@ func (r *runner) handleResult(e migrationResult) {
 // runRound observes the fleet once and starts the clusters that are due. over means that nothing more will become due
 // for this process.
 func (r *runner) runRound(ctx context.Context) (over bool, err error) {
-	if err := r.recordFailures(ctx); err != nil {
+	if err := r.storeClusterFailures(ctx); err != nil {
 		return false, err
 	}
 	for {
@@ -167,7 +167,7 @@ func (r *runner) runRound(ctx context.Context) (over bool, err error) {
 	}
 }
 
-func (r *runner) recordFailures(ctx context.Context) error {
+func (r *runner) storeClusterFailures(ctx context.Context) error {
 	for name, t := range r.attempts {
 		if t.failure == "" {
 			continue
@@ -209,13 +209,13 @@ func (r *runner) startOrPauseClusters(ctx context.Context, c Control, all []Clus
 		case t.running, due && s.InUse:
 			errs = append(errs, r.propagatePause(ctx, s, pauseReason))
 		case due && free && !t.waitsForOperator:
-			errs = append(errs, r.startCluster(ctx, s))
+			errs = append(errs, r.startClusterMigration(ctx, s))
 		}
 	}
 	return errors.Join(errs...)
 }
 
-func (r *runner) startCluster(ctx context.Context, s ClusterStatus) error {
+func (r *runner) startClusterMigration(ctx context.Context, s ClusterStatus) error {
 	if err := r.propagatePause(ctx, s, ""); err != nil {
 		return err
 	}

@@ -180,6 +180,7 @@ func (f Fleet) newWaveWatcher(index int) *waveWatcher {
 // parallel bounds the clusters that are read at once.
 const parallel = 8
 
+// readStatusesAndSchedule reads the status of each of the wave's clusters, and decides which are due.
 func (w *waveWatcher) readStatusesAndSchedule(ctx context.Context, c Control) ([]ClusterStatus, wave.Turn) {
 	current := w.fleet.Waves[w.index]
 	all, at := make([]ClusterStatus, len(w.runs)), make([]wave.Position, len(w.runs))

@@ -52,6 +52,7 @@ func (f Fleet) recordShare(ctx context.Context, s ClusterStatus) error {
 	return f.updateRunControl(ctx, s, func(c *reconcile.Control) { c.Fleet = &share })
 }
 
+// updateRunControl changes the stored pause, approvals and other operator requests of one cluster's migration.
 func (f Fleet) updateRunControl(ctx context.Context, s ClusterStatus, change func(*reconcile.Control)) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()

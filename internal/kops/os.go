@@ -81,14 +81,14 @@ var operatingSystems = []osSupport{
 	{os: OS{Ubuntu, "26.04"}, first: 35}, // from 1.35.1
 }
 
-func (os OS) support() osSupport {
+func (os OS) lookUpKopsSupport() osSupport {
 	found, _ := lists.Find(operatingSystems, func(s osSupport) bool { return s.os == os })
 	return found
 }
 
 // Releases returns the first and the last of kOps 1.18 to 1.37 whose nodeup runs on the system; ok is false if none does.
 func (os OS) Releases() (first, last Release, ok bool) {
-	s := os.support()
+	s := os.lookUpKopsSupport()
 	if s.first != 0 && s.last == 0 {
 		s.last = NewestKnownRelease
 	}
@@ -105,12 +105,12 @@ func (os OS) SupportedBy(r Release) bool {
 // linked one (v1.36.2:pkg/nodemodel/wellknownassets/containerd.go:34), which from 2.1 on needs glibc 2.34
 // (aws/amazon-vpc-cni-k8s#3789, kubesphere/kubekey#3244).
 func (os OS) RunsContainerd(major, minor int) bool {
-	return !os.support().oldGlibc || major < 2 || major == 2 && minor < 1
+	return !os.lookUpKopsSupport().oldGlibc || major < 2 || major == 2 && minor < 1
 }
 
 // RunsKubelet reports whether the kubelet of Kubernetes 1.minor starts on an unchanged image of the system. From 1.35 on the
 // kubelet refuses cgroup v1 unless failCgroupV1 is false (KEP-5573), for which kOps up to 1.37 has no field.
-func (os OS) RunsKubelet(minor int) bool { return !os.support().cgroupV1 || minor < 35 }
+func (os OS) RunsKubelet(minor int) bool { return !os.lookUpKopsSupport().cgroupV1 || minor < 35 }
 
 // DefaultOS returns the system of an instance group without spec.image, for Kubernetes 1.minor and kOps's stable or alpha channel.
 // The channels list images for AWS, GCE and Azure (v1.37.0:channels/stable), kOps has the same systems built in for DigitalOcean,

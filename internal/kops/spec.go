@@ -48,7 +48,7 @@ func NewField(root *yaml.Node) Field { return Field{node: root} }
 // At returns the field below f.
 func (f Field) At(keys ...string) Field {
 	for _, key := range keys {
-		f = f.child(key, lookup(f.node, key))
+		f = f.child(key, lookUpMappingValue(f.node, key))
 	}
 	return f
 }
@@ -105,7 +105,7 @@ func (f Field) child(key string, value *yaml.Node) Field {
 	return Field{Path: key, node: value}
 }
 
-func lookup(object *yaml.Node, key string) (found *yaml.Node) {
+func lookUpMappingValue(object *yaml.Node, key string) (found *yaml.Node) {
 	walkEntries(object, func(k string, value *yaml.Node) bool {
 		if k == key {
 			found = value

@@ -7,9 +7,11 @@ import "slices"
 // test/upgrade compares the rows of kind Refused with the real binaries.
 //
 // The tables of this package are functions, so that the node binaries do not build them at startup.
-func differences() []difference { return slices.Concat(since135(), since136(), since137()) }
+func differences() []difference {
+	return slices.Concat(differencesIntroducedIn135(), differencesIntroducedIn136(), differencesIntroducedIn137())
+}
 
-func since135() []difference {
+func differencesIntroducedIn135() []difference {
 	return []difference{
 		{
 			id: "pod-infra-image", since: Release135, impact: Refused, find: findPodInfraContainerImage,
@@ -18,13 +20,13 @@ func since135() []difference {
 			source: "v1.35.1:pkg/apis/kops/validation/validation.go:920",
 		},
 		{
-			id: "gce-zones", since: Release135, impact: Refused, find: groupWithoutZones,
+			id: "gce-zones", since: Release135, impact: Refused, find: findGCEGroupsWithoutZones,
 			why:    "refuses an instance group without zones on GCE",
 			fix:    "list the zones in which its instances run",
 			source: "v1.35.1:pkg/apis/kops/validation/gce.go:48",
 		},
 		{
-			id: "azure-calico", since: Release135, impact: Refused, find: calicoWithoutVXLANOnAzure,
+			id: "azure-calico", since: Release135, impact: Refused, find: findCalicoWithoutVXLANOnAzure,
 			why:    "refuses any encapsulation but vxlan on Azure",
 			fix:    "remove the field: kOps 1.35 and newer then use vxlan",
 			source: "v1.35.1:pkg/apis/kops/validation/validation.go:1628",
@@ -50,10 +52,10 @@ func since135() []difference {
 	}
 }
 
-func since136() []difference {
+func differencesIntroducedIn136() []difference {
 	return []difference{
 		{
-			id: "kubernetes-too-new", since: Release136, impact: Refused, find: kubernetesNewerThanKops,
+			id: "kubernetes-too-new", since: Release136, impact: Refused, find: findKubernetesNewerThanKops,
 			why:    "refuses a Kubernetes version that is newer than itself",
 			fix:    "set it to the version that the control plane runs",
 			source: "v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:989",
@@ -71,43 +73,43 @@ func since136() []difference {
 			source: "v1.36.2:pkg/apis/kops/validation/validation.go:791",
 		},
 		{
-			id: "calico-bpf", since: Release136, impact: Refused, find: calicoBPFWithKubeProxy,
+			id: "calico-bpf", since: Release136, impact: Refused, find: findKubeProxyWithCalicoBPF,
 			why: "refuses kube-proxy together with Calico's eBPF mode (spec.networking.calico.bpfEnabled)",
 			fix: "set it to false, so that Calico alone implements Services", roll: true,
 			source: "v1.36.2:pkg/apis/kops/validation/validation.go:1704",
 		},
 		{
-			id: "etcd-3.4", since: Release136, impact: Refused, find: inEachItem("etcdClusters", etcdBefore35),
+			id: "etcd-3.4", since: Release136, impact: Refused, find: inEachItem("etcdClusters", findEtcdOlderThan35),
 			why: "no longer has etcd 3.4",
 			fix: "upgrade etcd to " + commonEtcd35 + "; do not remove the field instead, since the default can be 3.6 and etcd cannot skip a minor version", roll: true,
 			source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
 		},
 		{
-			id: "etcd-version", since: Release136, impact: Refused, find: inEachItem("etcdClusters", etcdNotBundled),
+			id: "etcd-version", since: Release136, impact: Refused, find: inEachItem("etcdClusters", findEtcdVersionNotBundled),
 			why:    "does not have this version of etcd",
 			fix:    "set a version that it has: ",
 			source: "v1.36.2:pkg/model/components/etcdmanager/options.go:78",
 		},
 		{
-			id: "runc", since: Release136, impact: Refused, find: containerdWithoutRunc,
+			id: "runc", since: Release136, impact: Refused, find: findOldContainerdWithoutRunc,
 			why: "needs spec.containerd.runc with every version of containerd, and no longer takes runc from one before 1.6",
 			fix: "remove the version, so that kOps chooses containerd and runc", roll: true,
 			source: "v1.36.2:pkg/nodemodel/wellknownassets/runc.go:41",
 		},
 		{
-			id: "karpenter-size", since: Release136, impact: Refused, find: inEachKarpenterGroup(nonPositiveMinOrMaxSize),
+			id: "karpenter-size", since: Release136, impact: Refused, find: inEachKarpenterGroup(findNonPositiveMinOrMaxSize),
 			why:    "refuses a size of 0 for a Karpenter group",
 			fix:    "remove it: without minSize and maxSize, Karpenter scales the group from zero",
 			source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:332",
 		},
 		{
-			id: "karpenter-static-gate", since: Release136, impact: Refused, find: inEachKarpenterGroup(minSizeWithoutStaticCapacityGate),
+			id: "karpenter-static-gate", since: Release136, impact: Refused, find: inEachKarpenterGroup(findMinSizeWithoutStaticCapacityGate),
 			why:    "refuses minSize for a Karpenter group unless spec.karpenter.featureGates has StaticCapacity=true",
 			fix:    "remove it, so that Karpenter keeps scaling the group",
 			source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:349",
 		},
 		{
-			id: "karpenter-role", since: Release136, impact: Refused, find: inEachKarpenterGroup(karpenterGroupNotAWSWorkers),
+			id: "karpenter-role", since: Release136, impact: Refused, find: inEachKarpenterGroup(findKarpenterGroupNotAWSWorkers),
 			why:    "accepts Karpenter only for instance groups of role Node on AWS",
 			fix:    "remove it, so that kOps creates the group's instances",
 			source: "v1.36.2:pkg/apis/kops/validation/instancegroup.go:326",
@@ -131,19 +133,19 @@ func since136() []difference {
 			source: "v1.36.2:nodeup/pkg/model/containerd.go:501",
 		},
 		{
-			id: "eviction-list", since: Release136, impact: Breaks, find: malformedEvictionLists,
+			id: "eviction-list", since: Release136, impact: Breaks, find: findMalformedEvictionLists,
 			why:    "has a nodeup that fails on an empty or incomplete entry in this list, so that no new node boots",
 			fix:    "remove the entry, or the extra comma",
 			source: "v1.36.2:nodeup/pkg/model/kubelet.go:519",
 		},
 		{
-			id: "etcd-manager-image", since: Release136, impact: Breaks, find: inEachItem("etcdClusters", etcdManagerImageBeforeGoRunner),
+			id: "etcd-manager-image", since: Release136, impact: Breaks, find: inEachItem("etcdClusters", findEtcdManagerImageWithoutGoRunner),
 			why:    "starts etcd-manager with /go-runner, which images before v3.0." + firstGoRunnerImage + " do not have: etcd does not start on a new control-plane node",
 			fix:    "remove it, so that kOps chooses the image",
 			source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
 		},
 		{
-			id: "etcd-manager-custom-image", since: Release136, impact: MayBreak, find: inEachItem("etcdClusters", undatedEtcdManagerImage),
+			id: "etcd-manager-custom-image", since: Release136, impact: MayBreak, find: inEachItem("etcdClusters", findEtcdManagerImageWithoutDateTag),
 			why:    "needs /go-runner in this image, or etcd does not start",
 			fix:    "build it from etcd-manager v3.0." + firstGoRunnerImage + " or newer",
 			source: "v1.36.2:pkg/model/components/etcdmanager/model.go:640",
@@ -173,7 +175,7 @@ func since136() []difference {
 			source: "v1.36.2:nodeup/pkg/model/sysctls.go",
 		},
 		{
-			id: "authorization", since: Release136, impact: Changes, find: authorizationOmitted,
+			id: "authorization", since: Release136, impact: Changes, find: findOmittedAuthorization,
 			why:    "defaults to RBAC where older releases defaulted to AlwaysAllow",
 			fix:    "set rbac: {} or alwaysAllow: {}, whichever the cluster has",
 			source: "v1.36.2:pkg/apis/kops/v1alpha2/defaults.go:57",
@@ -185,7 +187,7 @@ func since136() []difference {
 			source: "v1.36.2:nodeup/pkg/model/containerd.go:758",
 		},
 		{
-			id: "channels-binary", since: Release136, impact: Changes, find: hooksThatRunChannels,
+			id: "channels-binary", since: Release136, impact: Changes, find: findHooksUsingChannelsBinary,
 			why:    "no longer installs " + channelsBinary + " on nodes",
 			fix:    "list the add-on in spec.addons instead",
 			source: "v1.36.2:docs/releases/1.36-NOTES.md",
@@ -210,16 +212,16 @@ func since136() []difference {
 	}
 }
 
-func since137() []difference {
+func differencesIntroducedIn137() []difference {
 	return []difference{
 		{
-			id: "containerd-version", since: Release137, impact: Refused, find: containerdBefore21,
+			id: "containerd-version", since: Release137, impact: Refused, find: findContainerdOlderThan21,
 			why:    "needs containerd 2.1.0 or newer",
 			fix:    "remove the version, so that kOps chooses containerd and runc",
 			source: "v1.37.0:pkg/apis/kops/validation/validation.go:1978",
 		},
 		{
-			id: "nri-timeout", since: Release137, impact: Refused, find: nriTimeoutNotPositive,
+			id: "nri-timeout", since: Release137, impact: Refused, find: findNonPositiveNRITimeouts,
 			why:    "refuses a timeout that is not positive",
 			fix:    "remove it, so that containerd uses its default",
 			source: "v1.37.0:pkg/apis/kops/validation/validation.go:2049",
@@ -231,13 +233,13 @@ func since137() []difference {
 			source: "v1.37.0:pkg/apis/kops/validation/validation.go:1264",
 		},
 		{
-			id: "etcd-image-without-version", since: Release137, impact: Refused, find: inEachItem("etcdClusters", etcdImageWithoutVersion),
+			id: "etcd-image-without-version", since: Release137, impact: Refused, find: inEachItem("etcdClusters", findEtcdImageWithoutVersion),
 			why:    "refuses an etcd image without a version",
 			fix:    "remove it with kOps 1.36, which ignores it; kOps 1.37 does not let you",
 			source: "v1.37.0:pkg/apis/kops/validation/validation.go:1623",
 		},
 		{
-			id: "karpenter-disabled", since: Release137, impact: Refused, find: inEachKarpenterGroup(karpenterDisabled),
+			id: "karpenter-disabled", since: Release137, impact: Refused, find: inEachKarpenterGroup(findKarpenterGroupWithoutAddon),
 			why:    "refuses a Karpenter group unless spec.karpenter.enabled is true",
 			fix:    "let kOps install Karpenter with spec.karpenter.enabled, which needs IAM roles for service accounts and no node termination handler; or delete the group",
 			source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:358",
@@ -249,7 +251,7 @@ func since137() []difference {
 			source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",
 		},
 		{
-			id: "karpenter-excluded-types", since: Release137, impact: Refused, find: inEachKarpenterGroup(invalidExcludedInstanceTypes),
+			id: "karpenter-excluded-types", since: Release137, impact: Refused, find: inEachKarpenterGroup(findInvalidExcludedInstanceTypes),
 			why:    "refuses this pattern for a Karpenter group",
 			fix:    "name instance types such as m5.large, or families such as m5.*",
 			source: "v1.37.0:pkg/apis/kops/validation/instancegroup.go:372",
@@ -289,7 +291,7 @@ func since137() []difference {
 			source: "v1.37.0:pkg/model/resources/nodeup.go:160",
 		},
 		{
-			id: "etcd-image", since: Release137, impact: Changes, find: inEachItem("etcdClusters", etcdImageWithVersion),
+			id: "etcd-image", since: Release137, impact: Changes, find: inEachItem("etcdClusters", findEtcdImageWithVersion),
 			why:    "runs etcd from this image, which older releases ignored, and lets you change neither it nor the version",
 			fix:    "unless you want that, remove it with kOps 1.36",
 			source: "v1.37.0:pkg/model/components/etcdmanager/model.go:271",

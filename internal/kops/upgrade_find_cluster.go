@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-func groupWithoutZones(s subject) (all []match) {
+func findGCEGroupsWithoutZones(s subject) (specFields []match) {
 	for _, g := range s.Groups {
 		zones := g.field("zones")
-		all = append(all, zones.when(s.isOnCloud(gce) && len(zones.Items()) == 0)...)
+		specFields = append(specFields, zones.when(s.isOnCloud(gce) && len(zones.Items()) == 0)...)
 	}
-	return all
+	return specFields
 }
 
-func calicoWithoutVXLANOnAzure(s subject) []match {
+func findCalicoWithoutVXLANOnAzure(s subject) (specFields []match) {
 	mode := s.field("networking", "calico", "encapsulationMode")
 	return mode.withUnset().when(s.isOnCloud(azure) && mode.Text() != "" && mode.Text() != "vxlan")
 }
@@ -31,12 +31,12 @@ func everyClusterOn(c string) func(subject) []match {
 	return func(s subject) []match { return match{}.when(s.isOnCloud(c)) }
 }
 
-func kubernetesNewerThanKops(s subject) []match {
+func findKubernetesNewerThanKops(s subject) (specFields []match) {
 	version := s.field("kubernetesVersion")
 	return version.when(parseSemver(version.Text()).atLeast(1, int(s.release)+1))
 }
 
-func findAddonWithFileURL(s subject, addon match) []match {
+func findAddonWithFileURL(s subject, addon match) (specFields []match) {
 	isFile := func(addon Field) bool { return strings.HasPrefix(addon.At("manifest").Text(), "file://") }
 	m := addon.at("manifest")
 	// kops edit cannot remove one element of a list.
@@ -59,12 +59,12 @@ func unsupportedFileRepository(s subject) []match {
 	return m.when(!supported)
 }
 
-func calicoBPFWithKubeProxy(s subject) []match {
+func findKubeProxyWithCalicoBPF(s subject) (specFields []match) {
 	proxy := s.field("kubeProxy", "enabled")
 	return proxy.withSet("false").when(s.field("networking", "calico", "bpfEnabled").IsTrue() && !proxy.IsFalse())
 }
 
-func authorizationOmitted(s subject) []match {
+func findOmittedAuthorization(s subject) (specFields []match) {
 	m := s.field("authorization")
 	return m.when(!m.At("rbac").IsSet() && !m.At("alwaysAllow").IsSet())
 }
@@ -81,12 +81,12 @@ func pinnedNetworking(s subject) []match {
 
 const channelsBinary = "/opt/kops/bin/channels"
 
-func hooksThatRunChannels(s subject) (all []match) {
+func findHooksUsingChannelsBinary(s subject) (specFields []match) {
 	for _, hooks := range s.clusterAndGroupFields("hooks") {
 		for _, hook := range hooks.Items() {
 			unit := match{Field: hook.At("manifest"), group: hooks.group}
-			all = append(all, unit.when(strings.Contains(unit.Text(), channelsBinary))...)
+			specFields = append(specFields, unit.when(strings.Contains(unit.Text(), channelsBinary))...)
 		}
 	}
-	return all
+	return specFields
 }

@@ -38,17 +38,17 @@ func withVersionUnset(containerd match) match {
 	return m
 }
 
-func containerdWithoutRunc(s subject) []match {
+func findOldContainerdWithoutRunc(s subject) (specFields []match) {
 	c := s.field("containerd")
 	hasRunc := parseSemver(c.At("runc", "version").Text()).atLeast(1, 1) || c.At("runc", "packages").IsSet()
 	return withVersionUnset(c).when(parseSemver(c.At("version").Text()).before(1, 6) && !hasRunc && !c.At("skipInstall").IsTrue())
 }
 
-func containerdBefore21(s subject) (all []match) {
+func findContainerdOlderThan21(s subject) (specFields []match) {
 	for _, c := range s.clusterAndGroupFields("containerd") {
-		all = append(all, withVersionUnset(c).when(parseSemver(c.At("version").Text()).before(2, 1))...)
+		specFields = append(specFields, withVersionUnset(c).when(parseSemver(c.At("version").Text()).before(2, 1))...)
 	}
-	return all
+	return specFields
 }
 
 // groupAheadOfContainerd finds a group that is configured for containerd 2 but gets containerd 1, since kOps chooses
@@ -72,14 +72,14 @@ func containerdOfImage(s subject, g InstanceGroup) []match {
 	return g.field("image").when(s.usesImageContainerd(g) && (generates && forContainerd2 || needsImageVolumes))
 }
 
-func nriTimeoutNotPositive(s subject) (all []match) {
+func findNonPositiveNRITimeouts(s subject) (specFields []match) {
 	for _, nri := range s.clusterAndGroupFields("containerd", "nri") {
 		for _, key := range []string{"pluginRequestTimeout", "pluginRegistrationTimeout"} {
 			timeout, err := time.ParseDuration(nri.At(key).Text())
-			all = append(all, nri.at(key).withUnset().when(nri.At("enabled").IsTrue() && err == nil && timeout <= 0)...)
+			specFields = append(specFields, nri.at(key).withUnset().when(nri.At("enabled").IsTrue() && err == nil && timeout <= 0)...)
 		}
 	}
-	return all
+	return specFields
 }
 
 // mirrorsWithPath finds mirrors that need override_path, which only kOps 1.37 writes.

@@ -14,12 +14,12 @@ func (s subject) usesCustomEtcdImage(etcd match) bool {
 	return s.release.Has(CustomEtcdImage) && etcd.At("image").Text() != ""
 }
 
-func etcdBefore35(s subject, etcd match) []match {
+func findEtcdOlderThan35(s subject, etcd match) (specFields []match) {
 	m := etcd.at("version")
 	return m.withSet(commonEtcd35).when(parseSemver(m.Text()).before(3, 5) && !s.usesCustomEtcdImage(etcd))
 }
 
-func etcdNotBundled(s subject, etcd match) []match {
+func findEtcdVersionNotBundled(s subject, etcd match) (specFields []match) {
 	m := etcd.at("version")
 	v, bundled := parseSemver(m.Text()), BundledEtcd(s.release)
 	has := func(newest [3]int) bool { return v[0] == newest[0] && v[1] == newest[1] && v[2] <= newest[2] }
@@ -34,12 +34,12 @@ func etcdNotBundled(s subject, etcd match) []match {
 	return []match{m}
 }
 
-func etcdImageWithoutVersion(_ subject, etcd match) []match {
+func findEtcdImageWithoutVersion(_ subject, etcd match) (specFields []match) {
 	image := etcd.at("image")
 	return image.withUnset().when(image.Text() != "" && etcd.At("version").Text() == "")
 }
 
-func etcdImageWithVersion(_ subject, etcd match) []match {
+func findEtcdImageWithVersion(_ subject, etcd match) (specFields []match) {
 	image := etcd.at("image")
 	return image.when(image.Text() != "" && etcd.At("version").Text() != "")
 }
@@ -58,13 +58,13 @@ func etcdManagerImageDate(image string) string {
 	return date
 }
 
-func etcdManagerImageBeforeGoRunner(_ subject, etcd match) []match {
+func findEtcdManagerImageWithoutGoRunner(_ subject, etcd match) (specFields []match) {
 	image := etcd.at("manager", "image")
 	date := etcdManagerImageDate(image.Text())
 	return image.withUnset().when(date != "" && date < firstGoRunnerImage)
 }
 
-func undatedEtcdManagerImage(_ subject, etcd match) []match {
+func findEtcdManagerImageWithoutDateTag(_ subject, etcd match) (specFields []match) {
 	image := etcd.at("manager", "image")
 	return image.when(image.Text() != "" && etcdManagerImageDate(image.Text()) == "")
 }

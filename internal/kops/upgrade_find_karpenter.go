@@ -20,15 +20,15 @@ func inEachKarpenterGroup(find func(subject, InstanceGroup) []match) func(subjec
 	}
 }
 
-func nonPositiveMinOrMaxSize(_ subject, g InstanceGroup) (all []match) {
+func findNonPositiveMinOrMaxSize(_ subject, g InstanceGroup) (specFields []match) {
 	for _, size := range []match{g.field("minSize"), g.field("maxSize")} {
 		n, err := strconv.Atoi(size.Text())
-		all = append(all, size.withUnset().when(err == nil && n <= 0)...)
+		specFields = append(specFields, size.withUnset().when(err == nil && n <= 0)...)
 	}
-	return all
+	return specFields
 }
 
-func minSizeWithoutStaticCapacityGate(s subject, g InstanceGroup) []match {
+func findMinSizeWithoutStaticCapacityGate(s subject, g InstanceGroup) (specFields []match) {
 	gates := s.field("karpenter", "featureGates").Text()
 	enabled := gates == ""
 	for gate := range strings.SplitSeq(gates, ",") {
@@ -40,11 +40,11 @@ func minSizeWithoutStaticCapacityGate(s subject, g InstanceGroup) []match {
 	return g.field("minSize").withUnset().when(err == nil && size > 0 && !enabled)
 }
 
-func karpenterGroupNotAWSWorkers(s subject, g InstanceGroup) []match {
+func findKarpenterGroupNotAWSWorkers(s subject, g InstanceGroup) (specFields []match) {
 	return g.field("manager").withUnset().when(!s.isOnCloud(aws) || g.role() != "Node")
 }
 
-func karpenterDisabled(s subject, g InstanceGroup) []match {
+func findKarpenterGroupWithoutAddon(s subject, g InstanceGroup) (specFields []match) {
 	return g.field("manager").when(!s.field("karpenter", "enabled").IsTrue())
 }
 
@@ -58,6 +58,7 @@ func invalidRanges(_ subject, g InstanceGroup) (all []match) {
 	return append(all, memory.when(least < 0 || !isValidRange(math.Ceil(least/mebibyte), math.Floor(most/mebibyte)))...)
 }
 
+// isValidRange reports whether kOps accepts the min and max of a Karpenter instance requirement; max may be +Inf.
 func isValidRange(least, most float64) bool {
 	return 0 <= least && least <= min(most, math.MaxInt32) && most > 0 && (most <= math.MaxInt32 || math.IsInf(most, 1))
 }
@@ -86,7 +87,7 @@ func parseQuantity(text string) (float64, bool) {
 // exclusionPattern matches a family of instance types, or a label value.
 const exclusionPattern = `^(?:[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?\.\*|[A-Za-z\d](?:[\w.-]{0,61}[A-Za-z\d])?)$`
 
-func invalidExcludedInstanceTypes(_ subject, g InstanceGroup) []match {
+func findInvalidExcludedInstanceTypes(_ subject, g InstanceGroup) (specFields []match) {
 	m := g.field("mixedInstancesPolicy", "instanceRequirements", "excludedInstanceTypes")
 	valid := regexp.MustCompile(exclusionPattern)
 	return m.when(slices.ContainsFunc(m.Items(), func(f Field) bool { return !valid.MatchString(strings.TrimSpace(f.Text())) }))

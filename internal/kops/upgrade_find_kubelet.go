@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-func findPodInfraContainerImage(s subject) (all []match) {
+func findPodInfraContainerImage(s subject) (specFields []match) {
 	for _, kubelet := range []string{"kubelet", "masterKubelet"} {
 		m := s.field(kubelet, "podInfraContainerImage")
-		all = append(all, m.withUnset().when(m.Text() != "")...)
+		specFields = append(specFields, m.withUnset().when(m.Text() != "")...)
 	}
-	return all
+	return specFields
 }
 
-func findGroupPodInfraContainerImage(_ subject, g InstanceGroup) []match {
+func findGroupPodInfraContainerImage(_ subject, g InstanceGroup) (specFields []match) {
 	m := g.field("kubelet", "podInfraContainerImage")
 	return m.when(m.Text() != "")
 }
@@ -25,15 +25,15 @@ var evictionLists = []struct{ field, separator string }{
 	{"evictionHard", "<"}, {"evictionSoft", "<"}, {"evictionSoftGracePeriod", "="}, {"evictionMinimumReclaim", "="},
 }
 
-func malformedEvictionLists(s subject) (all []match) {
+func findMalformedEvictionLists(s subject) (specFields []match) {
 	for _, kubelet := range append(s.clusterAndGroupFields("kubelet"), s.field("masterKubelet")) {
 		for _, list := range evictionLists {
 			m := kubelet.at(list.field)
 			malformed := func(entry string) bool { return !strings.Contains(entry, list.separator) }
-			all = append(all, m.when(m.Text() != "" && slices.ContainsFunc(strings.Split(m.Text(), ","), malformed))...)
+			specFields = append(specFields, m.when(m.Text() != "" && slices.ContainsFunc(strings.Split(m.Text(), ","), malformed))...)
 		}
 	}
-	return all
+	return specFields
 }
 
 // imageVolumesDisabled finds control-plane ImageVolume gates set to false. kOps overrides spec.kubelet's gate there.

@@ -40,6 +40,7 @@ func (c Change) Advice(cluster Cluster) (text, source string) {
 	return text, c.source
 }
 
+// inEffect reports whether the versions of kOps and Kubernetes in v are new enough to have the change.
 func (c Change) inEffect(v Versions) bool {
 	return v.Kops >= c.kops && v.Kubernetes >= c.kubernetes
 }
@@ -67,15 +68,15 @@ func requiredChanges() []Change {
 			text: "Remove FIELD: kOps would keep that etcd-manager and ask it for newer etcd versions."},
 
 		// Networking
-		{kops: 19, when: isPresent("networking.romana"), source: "v1.19.3" + validationGo + "646", text: "kOps 1.19 removes Romana." + replaceCNI},
-		{kops: 23, when: isPresent("networking.lyftvpc"), source: "v1.23.4" + validationGo + "813", text: "kOps 1.23 removes the Lyft CNI." + replaceCNI},
-		{kubernetes: 23, when: isPresent("networking.weave"), source: "v1.23.4" + validationGo + "738", text: "kOps refuses Weave from Kubernetes 1.23 on." + replaceCNI},
-		{kubernetes: 26, when: isPresent("networking.external"), source: "v1.26.6" + validationGo + "814",
+		{kops: 19, when: whenFieldSet("networking.romana"), source: "v1.19.3" + validationGo + "646", text: "kOps 1.19 removes Romana." + replaceCNI},
+		{kops: 23, when: whenFieldSet("networking.lyftvpc"), source: "v1.23.4" + validationGo + "813", text: "kOps 1.23 removes the Lyft CNI." + replaceCNI},
+		{kubernetes: 23, when: whenFieldSet("networking.weave"), source: "v1.23.4" + validationGo + "738", text: "kOps refuses Weave from Kubernetes 1.23 on." + replaceCNI},
+		{kubernetes: 26, when: whenFieldSet("networking.external"), source: "v1.26.6" + validationGo + "814",
 			text: "Replace FIELD with spec.networking.cni: kOps refuses it from Kubernetes 1.26 on."},
-		{kubernetes: 28, when: isPresent("networking.canal"), source: "v1.28.7" + validationGo + "1134", text: "kOps refuses Canal from Kubernetes 1.28 on." + replaceCNI},
-		{when: isPresent("networking.cilium.version"), source: "v1.26.6" + validationGo + "995",
+		{kubernetes: 28, when: whenFieldSet("networking.canal"), source: "v1.28.7" + validationGo + "1134", text: "kOps refuses Canal from Kubernetes 1.28 on." + replaceCNI},
+		{when: whenFieldSet("networking.cilium.version"), source: "v1.26.6" + validationGo + "995",
 			text: "Remove FIELD, so that Cilium is upgraded with kOps: each release accepts only its own versions."},
-		{kops: 20, when: withoutCertManager(isEnabled("networking.cilium.hubble.enabled")), source: "v1.20.3" + validationGo + "740",
+		{kops: 20, when: unlessCertManagerEnabled(whenFieldTrue("networking.cilium.hubble.enabled")), source: "v1.20.3" + validationGo + "740",
 			text: "Set spec.certManager.enabled to true in this stage: Hubble needs it."},
 		{kops: 28, once: true, when: derivedServiceRange, source: notesOf + "1.28-NOTES.md:33",
 			text: "Set spec.serviceClusterIPRange to the range in use (kops get cluster CLUSTER --full -o yaml): kOps 1.28 no longer derives it from FIELD."},
@@ -90,10 +91,10 @@ func requiredChanges() []Change {
 		{kops: 19, when: legacyIAM, source: "v1.19.3" + validationGo + "210",
 			text: "Set spec.iam.legacy to false, and put what workloads need of the nodes' roles into spec.additionalPolicies: kOps 1.19 removes legacy IAM permissions."},
 		{kubernetes: 19, when: withoutNodeAuthorizer, source: "v1.19.3" + validationGo + "465", text: "Add Node and RBAC to FIELD."},
-		{kubernetes: 19, when: anyOf(isPresent("kubeAPIServer.basicAuthFile"), isDisabled("kubeAPIServer.disableBasicAuth")),
+		{kubernetes: 19, when: anyOf(whenFieldSet("kubeAPIServer.basicAuthFile"), whenFieldFalse("kubeAPIServer.disableBasicAuth")),
 			source: "v1.19.3:nodeup/pkg/model/kube_apiserver.go:305", text: "Remove FIELD: Kubernetes 1.19 removes basic authentication."},
-		{kops: 20, when: isPresent("nodeAuthorization"), source: "v1.20.3" + validationGo + "151", text: "Remove FIELD: kops-controller authorizes nodes now."},
-		{kops: 28, when: anyOf(isEnabled("kubeAPIServer.enableBootstrapTokenAuth"), kubeletHas("bootstrapKubeconfig")), source: "v1.28.7" + validationGo + "732",
+		{kops: 20, when: whenFieldSet("nodeAuthorization"), source: "v1.20.3" + validationGo + "151", text: "Remove FIELD: kops-controller authorizes nodes now."},
+		{kops: 28, when: anyOf(whenFieldTrue("kubeAPIServer.enableBootstrapTokenAuth"), kubeletHas("bootstrapKubeconfig")), source: "v1.28.7" + validationGo + "732",
 			text: "Remove FIELD: kOps 1.28 refuses bootstrap tokens."},
 
 		// The container runtime and the kubelet
@@ -106,22 +107,22 @@ func requiredChanges() []Change {
 		// The control plane
 		{kops: 22, once: true, when: filesInSrvKubernetes, source: notesOf + "1.22-NOTES.md:64",
 			text: "Move the file of FIELD to /srv/kubernetes/kube-apiserver/ in this stage, with a path in spec.fileAssets: kube-apiserver no longer mounts /srv/kubernetes."},
-		{kubernetes: 24, when: isPresent("kubeAPIServer.insecurePort"), source: "v1.24.5" + validationGo + "633", text: "Remove FIELD: Kubernetes 1.24 has no insecure port."},
-		{kubernetes: 25, when: listsItem("PodSecurityPolicy", "kubeAPIServer.enableAdmissionPlugins", "kubeAPIServer.admissionControl"), source: "v1.25.4" + validationGo + "605",
+		{kubernetes: 24, when: whenFieldSet("kubeAPIServer.insecurePort"), source: "v1.24.5" + validationGo + "633", text: "Remove FIELD: Kubernetes 1.24 has no insecure port."},
+		{kubernetes: 25, when: whenListContains("PodSecurityPolicy", "kubeAPIServer.enableAdmissionPlugins", "kubeAPIServer.admissionControl"), source: "v1.25.4" + validationGo + "605",
 			text: "Move to Pod Security Admission, and remove PodSecurityPolicy from FIELD: Kubernetes 1.25 removes it."},
-		{kubernetes: 25, when: isPresent("kubeControllerManager.experimentalClusterSigningDuration"), source: "v1.29.2" + validationGo + "842",
+		{kubernetes: 25, when: whenFieldSet("kubeControllerManager.experimentalClusterSigningDuration"), source: "v1.29.2" + validationGo + "842",
 			text: "Replace FIELD with clusterSigningDuration in this stage: Kubernetes 1.25 removes the flag."},
-		{kubernetes: 26, when: isPresent("kubeAPIServer.admissionControl"), source: "v1.26.6" + validationGo + "601", text: "Replace FIELD with enableAdmissionPlugins."},
-		{kubernetes: 23, when: isEnabled("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855",
+		{kubernetes: 26, when: whenFieldSet("kubeAPIServer.admissionControl"), source: "v1.26.6" + validationGo + "601", text: "Replace FIELD with enableAdmissionPlugins."},
+		{kubernetes: 23, when: whenFieldTrue("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855",
 			text: "Replace FIELD with a KubeSchedulerConfiguration: Kubernetes 1.23 removes scheduler policies."},
-		{kops: 29, when: isDisabled("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855", text: "Remove FIELD: kOps refuses it."},
+		{kops: 29, when: whenFieldFalse("kubeScheduler.usePolicyConfigMap"), source: "v1.29.2" + validationGo + "855", text: "Remove FIELD: kOps refuses it."},
 
 		// Add-ons
-		{kops: 20, when: withoutCertManager(metricsServerWithTLSVerification), source: "v1.20.3" + validationGo + "1322",
+		{kops: 20, when: unlessCertManagerEnabled(metricsServerWithTLSVerification), source: "v1.20.3" + validationGo + "1322",
 			text: "Set spec.certManager.enabled or spec.metricsServer.insecure to true in this stage."},
-		{kops: 29, when: isDisabled("cloudConfig.awsEBSCSIDriver.enabled"), source: "v1.29.2:pkg/apis/kops/validation/aws.go:71",
+		{kops: 29, when: whenFieldFalse("cloudConfig.awsEBSCSIDriver.enabled"), source: "v1.29.2:pkg/apis/kops/validation/aws.go:71",
 			text: "Remove FIELD: kOps 1.29 requires the EBS CSI driver. If you install it yourself, set managed to false."},
-		{kops: 34, once: true, when: isEnabled("karpenter.enabled"), source: notesOf + "1.34-NOTES.md:58",
+		{kops: 34, once: true, when: whenFieldTrue("karpenter.enabled"), source: notesOf + "1.34-NOTES.md:58",
 			text: "Uninstall Karpenter, and disable the node termination handler: kOps 1.34 installs Karpenter 1.x. See https://kops.sigs.k8s.io/operations/karpenter/."},
 
 		// kOps itself
@@ -144,18 +145,18 @@ func changedBehavior() []Change {
 		{kops: 19, when: onClouds(openStack), source: notesOf + "1.19-NOTES.md:26", text: "Remove a Cinder CSI plugin that you installed: kOps now installs one."},
 		{kubernetes: 20, when: containerRuntimeUnset, source: "v1.20.3:pkg/model/components/defaults.go:40",
 			text: "Change pods that mount /var/run/docker.sock: containerd replaces Docker in this stage."},
-		{kops: 20, when: isEnabled("networking.calico.crossSubnet"), source: notesOf + "1.20-NOTES.md:33",
+		{kops: 20, when: whenFieldTrue("networking.calico.crossSubnet"), source: notesOf + "1.20-NOTES.md:33",
 			text: "Delete the Deployment kube-system/k8s-ec2-srcdst after this stage: Calico takes over its job."},
 		{kops: 22, when: nodeLocalDNSForwardingUnset, source: notesOf + "1.22-NOTES.md:39",
 			text: "Set spec.kubeDNS.nodeLocalDNS.forwardToKubeDNS to true to keep today's behaviour: the default becomes false."},
-		{kops: 22, when: isPresent("target.terraform"), source: notesOf + "1.22-NOTES.md:99", text: "Upgrade to Terraform 0.15 or later."},
-		{kubernetes: 23, when: isPresent("addons"), source: notesOf + "1.22-NOTES.md:85",
+		{kops: 22, when: whenFieldSet("target.terraform"), source: notesOf + "1.22-NOTES.md:99", text: "Upgrade to Terraform 0.15 or later."},
+		{kubernetes: 23, when: whenFieldSet("addons"), source: notesOf + "1.22-NOTES.md:85",
 			text: "Replace entries of FIELD that are kOps's legacy add-ons with managed add-ons."},
 		{kubernetes: 24, when: onClouds(), source: notesOf + "1.24-NOTES.md:40",
 			text: "Change selectors and tolerations from node-role.kubernetes.io/master to node-role.kubernetes.io/control-plane; the label kubernetes.io/role is removed too."},
 		{kubernetes: 24, when: inTreeCloudProvider, source: "v1.24.5:pkg/model/components/awscloudcontrollermanager.go:42",
 			text: "Check load balancers and volumes after this stage: the external cloud controller manager replaces the in-tree cloud provider."},
-		{kops: 24, when: isEnabled("certManager.enabled"), source: notesOf + "1.24-NOTES.md:70",
+		{kops: 24, when: whenFieldTrue("certManager.enabled"), source: notesOf + "1.24-NOTES.md:70",
 			text: "Convert cert-manager's resources to cert-manager.io/v1: this stage removes the older API versions."},
 		{kops: 24, when: withoutNFSPackage, source: notesOf + "1.24-NOTES.md:36",
 			text: "If pods mount NFS volumes, add nfs-common or nfs-utils to spec.packages of their instance groups: kOps no longer installs it."},
@@ -167,7 +168,7 @@ func changedBehavior() []Change {
 			text: "kOps creates a second API NLB, with a security group. After this stage, give clients its name and run kops update cluster --name CLUSTER --prune --yes."},
 		{kops: 29, when: onClouds(gce), source: notesOf + "1.29-NOTES.md:58",
 			text: "The default StorageClass becomes balanced-csi. After this stage, run kops update cluster --name CLUSTER --prune --yes."},
-		{kops: 34, when: isPresent("hooks"), source: notesOf + "1.34-NOTES.md:60",
+		{kops: 34, when: whenFieldSet("hooks"), source: notesOf + "1.34-NOTES.md:60",
 			text: "Check that FIELD does not need crictl, nerdctl, ebtables, ethtool, socat or conntrack: kOps 1.34 and 1.35 stop installing them."},
 	}
 	for i := range changes {

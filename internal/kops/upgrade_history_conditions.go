@@ -28,6 +28,7 @@ func fieldIf(applies bool, dotted string) []string {
 	return []string{"spec." + dotted}
 }
 
+// fieldsWhere returns a condition that finds those of the dotted cluster spec paths whose field passes test.
 func fieldsWhere(test func(Field) bool, paths ...string) condition {
 	return func(c Cluster) (found []string) {
 		for _, dotted := range paths {
@@ -37,9 +38,9 @@ func fieldsWhere(test func(Field) bool, paths ...string) condition {
 	}
 }
 
-func isPresent(dotted string) condition  { return fieldsWhere(Field.IsSet, dotted) }
-func isEnabled(dotted string) condition  { return fieldsWhere(Field.IsTrue, dotted) }
-func isDisabled(dotted string) condition { return fieldsWhere(Field.IsFalse, dotted) }
+func whenFieldSet(dotted string) condition   { return fieldsWhere(Field.IsSet, dotted) }
+func whenFieldTrue(dotted string) condition  { return fieldsWhere(Field.IsTrue, dotted) }
+func whenFieldFalse(dotted string) condition { return fieldsWhere(Field.IsFalse, dotted) }
 
 func isAbsent(f Field) bool { return !f.IsSet() }
 
@@ -47,7 +48,7 @@ func equalTo(values ...string) func(Field) bool {
 	return func(f Field) bool { return slices.Contains(values, strings.TrimPrefix(f.Text(), "v")) }
 }
 
-func listsItem(item string, paths ...string) condition {
+func whenListContains(item string, paths ...string) condition {
 	return fieldsWhere(func(f Field) bool { return slices.ContainsFunc(f.Items(), equalTo(item)) }, paths...)
 }
 
@@ -82,6 +83,7 @@ func kubeletHas(keys ...string) condition {
 	}
 }
 
+// etcdFields returns a condition that finds the field at keys in each spec.etcdClusters entry where it passes test.
 func etcdFields(test func(Field) bool, keys ...string) condition {
 	return func(c Cluster) (found []string) {
 		for _, etcd := range c.field("etcdClusters").Items() {
@@ -95,7 +97,7 @@ func etcdFields(test func(Field) bool, keys ...string) condition {
 
 func isEtcd2(f Field) bool { return strings.HasPrefix(strings.TrimPrefix(f.Text(), "v"), "2.") }
 
-func withoutCertManager(find condition) condition {
+func unlessCertManagerEnabled(find condition) condition {
 	return func(c Cluster) []string {
 		if c.field("certManager.enabled").IsTrue() {
 			return nil
@@ -104,33 +106,34 @@ func withoutCertManager(find condition) condition {
 	}
 }
 
-func metricsServerWithTLSVerification(c Cluster) []string {
+func metricsServerWithTLSVerification(c Cluster) (fieldPaths []string) {
 	return fieldIf(c.field("metricsServer.enabled").IsTrue() && !c.field("metricsServer.insecure").IsTrue(), "metricsServer")
 }
 
 // legacyIAM returns spec.iam if the cluster uses legacy IAM permissions. A spec without spec.iam counts too, unless its
 // Kubernetes version shows that a kOps that refuses legacy IAM has updated it.
-func legacyIAM(c Cluster) []string {
+func legacyIAM(c Cluster) (fieldPaths []string) {
 	return fieldIf(c.field("iam.legacy").IsTrue() || !c.field("iam").IsSet() && c.Kubernetes < 20, "iam")
 }
 
-func sslCertificateOnClassicELB(c Cluster) []string {
+func sslCertificateOnClassicELB(c Cluster) (fieldPaths []string) {
 	lb := c.field("api.loadBalancer")
 	return fieldIf(lb.At("sslCertificate").Text() != "" && lb.At("class").Text() != "Network", "api.loadBalancer.sslCertificate")
 }
 
 // networkLoadBalancer matches an API behind an NLB, or a Classic ELB with a certificate: an earlier stage replaces it.
-func networkLoadBalancer(c Cluster) []string {
+func networkLoadBalancer(c Cluster) (fieldPaths []string) {
 	network := c.field("api.loadBalancer.class").Text() == "Network" || len(sslCertificateOnClassicELB(c)) > 0
 	return fieldIf(c.Cloud == aws && network, "api.loadBalancer")
 }
 
-func securityGroupOverrideOnNLB(c Cluster) []string {
+func securityGroupOverrideOnNLB(c Cluster) (fieldPaths []string) {
 	const dotted = "api.loadBalancer.securityGroupOverride"
 	return fieldIf(c.field(dotted).IsSet() && len(networkLoadBalancer(c)) > 0, dotted)
 }
 
-func withoutNodeAuthorizer(c Cluster) []string {
+// withoutNodeAuthorizer returns the path of authorizationMode if, on AWS with RBAC, it is set and lacks Node or RBAC.
+func withoutNodeAuthorizer(c Cluster) (fieldPaths []string) {
 	const dotted = "kubeAPIServer.authorizationMode"
 	modes := strings.Split(c.field(dotted).Text(), ",")
 	checked := c.Cloud == aws && c.field("authorization.rbac").IsSet() && c.field(dotted).IsSet()
@@ -139,16 +142,16 @@ func withoutNodeAuthorizer(c Cluster) []string {
 
 // usesDocker holds for spec.docker too: it selects Docker if spec.containerRuntime is empty, and kOps 1.29 refuses it in any case
 // (v1.29.2:pkg/apis/kops/validation/validation.go:208).
-func usesDocker(c Cluster) []string {
-	return anyOf(fieldsWhere(equalTo("docker"), "containerRuntime"), isPresent("docker"))(c)
+func usesDocker(c Cluster) (fieldPaths []string) {
+	return anyOf(fieldsWhere(equalTo("docker"), "containerRuntime"), whenFieldSet("docker"))(c)
 }
 
-func containerRuntimeUnset(c Cluster) []string {
+func containerRuntimeUnset(c Cluster) (fieldPaths []string) {
 	return fieldIf(!c.field("containerRuntime").IsSet() && !c.field("docker").IsSet(), "containerRuntime")
 }
 
 // derivedServiceRange matches a custom IPv4 nonMasqueradeCIDR from which kOps before 1.28 derives the service range.
-func derivedServiceRange(c Cluster) []string {
+func derivedServiceRange(c Cluster) (fieldPaths []string) {
 	cidr := c.field("nonMasqueradeCIDR").Text()
 	custom := cidr != "" && cidr != "100.64.0.0/10" && !strings.Contains(cidr, ":")
 	return fieldIf(custom && !c.field("serviceClusterIPRange").IsSet(), "nonMasqueradeCIDR")
@@ -164,29 +167,31 @@ func filesInSrvKubernetes(c Cluster) (found []string) {
 	return found
 }
 
-func nodeLocalDNSForwardingUnset(c Cluster) []string {
+func nodeLocalDNSForwardingUnset(c Cluster) (fieldPaths []string) {
 	dns := c.field("kubeDNS.nodeLocalDNS")
 	return fieldIf(dns.At("enabled").IsTrue() && !dns.At("forwardToKubeDNS").IsSet(), "kubeDNS.nodeLocalDNS")
 }
 
-func inTreeCloudProvider(c Cluster) []string {
+// inTreeCloudProvider returns the path of spec.cloudControllerManager if that is unset on AWS or GCE.
+func inTreeCloudProvider(c Cluster) (fieldPaths []string) {
 	switches := c.Cloud == aws || c.Cloud == gce
 	return fieldIf(switches && !c.field("cloudControllerManager").IsSet(), "cloudControllerManager")
 }
 
-func metadataHTTPTokensUnset(c Cluster) []string {
+func metadataHTTPTokensUnset(c Cluster) (fieldPaths []string) {
 	unset := slices.ContainsFunc(c.Spec.Groups, func(g InstanceGroup) bool { return !g.Spec.At("instanceMetadata", "httpTokens").IsSet() })
 	return fieldIf(c.Cloud == aws && unset, "instanceMetadata")
 }
 
-func withoutNFSPackage(c Cluster) []string {
+// withoutNFSPackage returns the path spec.packages unless an instance group lists nfs-common or nfs-utils there.
+func withoutNFSPackage(c Cluster) (fieldPaths []string) {
 	listed := slices.ContainsFunc(c.Spec.Groups, func(g InstanceGroup) bool {
 		return slices.ContainsFunc(g.Spec.At("packages").Items(), equalTo("nfs-common", "nfs-utils"))
 	})
 	return fieldIf(!listed, "packages")
 }
 
-func terminationHandlerModeUnset(c Cluster) []string {
+func terminationHandlerModeUnset(c Cluster) (fieldPaths []string) {
 	const dotted = "nodeTerminationHandler.enableSQSTerminationDraining"
 	return fieldIf(c.field("nodeTerminationHandler.enabled").IsTrue() && !c.field(dotted).IsSet(), dotted)
 }

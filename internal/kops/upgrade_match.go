@@ -39,6 +39,7 @@ func (m match) withSet(value string) match {
 // withUnset returns the matched spec field with a suggested fix: the kops edit flag that removes it.
 func (m match) withUnset() match { return m.withKopsEditFlags("--unset=" + editPath(m.Path)) }
 
+// withKopsEditFlags returns the matched spec field with more kops edit flags in its suggested fix.
 func (m match) withKopsEditFlags(flags ...string) match {
 	m.edit = slices.Concat(m.edit, flags)
 	return m

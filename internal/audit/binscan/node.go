@@ -66,7 +66,7 @@ var unmaintained = []struct {
 		"maintained, but this version lacks the limits on message sizes of July 2026"},
 }
 
-func findUnmaintained(modules []Module) (dead []UnmaintainedModule) {
+func findUnmaintainedModules(modules []Module) (dead []UnmaintainedModule) {
 	for _, m := range modules {
 		for _, u := range unmaintained {
 			old := len(u.versions) == 0 || slices.ContainsFunc(u.versions, func(p string) bool { return strings.HasPrefix(m.Version, p) })
@@ -104,7 +104,7 @@ func newBinary(path string, info *buildinfo.BuildInfo) Binary {
 		p.Modules = append(p.Modules, m)
 	}
 	// The main module itself may be unmaintained.
-	p.Unmaintained = findUnmaintained(append([]Module{p.Module}, p.Modules...))
+	p.Unmaintained = findUnmaintainedModules(append([]Module{p.Module}, p.Modules...))
 	return p
 }
 

@@ -29,7 +29,7 @@ func determineDNSMode(f Facts) modeDecision {
 		reasons = append([]string{"name ends in .k8s.local"}, reasons...)
 	}
 	if !f.Spec.UsesNoneDNS() && cluster.IsGossipName(f.Spec.Name) {
-		reasons = append(reasons, balancerText(f.Spec))
+		reasons = append(reasons, describeAPILoadBalancer(f.Spec))
 	}
 	in := audit.Input{Spec: f.Spec, Version: f.KopsVersion, Cloud: f.Seen, Store: &audit.Store{NodeConfigs: map[string]audit.NodeConfig{}}}
 	for group, c := range f.NodeConfigs {
@@ -48,7 +48,7 @@ func determineDNSMode(f Facts) modeDecision {
 	return d
 }
 
-func balancerText(spec *cluster.Cluster) string {
+func describeAPILoadBalancer(spec *cluster.Cluster) string {
 	lb := spec.API.LoadBalancer
 	switch {
 	case lb == nil:
@@ -84,7 +84,7 @@ func summarizeRole(r cloud.Role, f Facts, d modeDecision) Permission {
 	out := Permission{Role: r.Name, Roles: r.Roles, Breadth: unknown, Excess: []string{}}
 	terms := iam.Facts{Cluster: f.Spec.Name, DNSMode: cluster.DNSMode(d.dnsMode), Release: d.release, Spec: f.Permissions, Seen: f.Seen}.Terms(r)
 	if !d.known || terms.Validate() != nil {
-		out.Line = grantCountText(r) + "; it is unknown which permissions the nodes need in this DNS mode"
+		out.Line = formatPolicyOrBindingCount(r) + "; it is unknown which permissions the nodes need in this DNS mode"
 		return out
 	}
 	c, err := iam.CompareRole(f.Spec.Cloud, r, terms)
@@ -113,17 +113,17 @@ func summarizeRole(r cloud.Role, f Facts, d modeDecision) Permission {
 	if out.Breadth == "narrow" && (unclear > 0 || unreadable) {
 		out.Breadth = unknown
 	}
-	out.Line = grantCountText(r) + excessText(idle, wider, unclear)
+	out.Line = formatPolicyOrBindingCount(r) + describeExcessPermissions(idle, wider, unclear)
 	return out
 }
 
-func grantCountText(r cloud.Role) string {
+func formatPolicyOrBindingCount(r cloud.Role) string {
 	n := len(r.Policies) + len(r.Managed) + len(r.Bindings)
 	what := map[string]string{cloud.KindPolicy: "policy", cloud.KindBinding: "binding", cloud.KindToken: "token"}[r.Kind]
-	return fmt.Sprintf("%d %s", n, plural(n, what))
+	return fmt.Sprintf("%d %s", n, pluralizeUnlessOne(n, what))
 }
 
-func plural(n int, word string) string {
+func pluralizeUnlessOne(n int, word string) string {
 	if n == 1 {
 		return word
 	}
@@ -133,7 +133,8 @@ func plural(n int, word string) string {
 	return word + "s"
 }
 
-func excessText(idle, wider []string, unclear int) string {
+// describeExcessPermissions returns ", 2 not needed: ..." and the like, to append to a line about a role.
+func describeExcessPermissions(idle, wider []string, unclear int) string {
 	var b strings.Builder
 	for _, part := range []struct {
 		text string
@@ -157,6 +158,6 @@ func excessText(idle, wider []string, unclear int) string {
 	return b.String()
 }
 
-func hasGapOfKind(gaps []cloud.Gap, what string) bool {
+func hasFailedReadOfKind(gaps []cloud.Gap, what string) bool {
 	return slices.ContainsFunc(gaps, func(g cloud.Gap) bool { return g.What == what })
 }

@@ -250,7 +250,7 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision modeDecis
 		switch owner, stale := ownerOf(serverIPAddresses(b), f); {
 		case len(stale) == 0:
 			r.leads += " (" + owner + ")"
-		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasGapOfKind(f.Seen.Gaps, what) }):
+		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasFailedReadOfKind(f.Seen.Gaps, what) }):
 			r.leads += " (owner unknown)"
 		case owner != "":
 			r.leads += " (" + owner + "; stale: " + strings.Join(stale, " ") + ")"
@@ -365,7 +365,7 @@ func (d *Description) setAttention(f Facts) {
 		}
 		for _, r := range g.Reboots {
 			if r.Joinable == audit.DoesNotJoin {
-				add("%s: %d %s %s would lose the API at a reboot: %s", g.Name, len(r.Instances), r.Age(), plural(len(r.Instances), "node"), r.DecidingReason())
+				add("%s: %d %s %s would lose the API at a reboot: %s", g.Name, len(r.Instances), r.Age(), pluralizeUnlessOne(len(r.Instances), "node"), r.DecidingReason())
 			}
 		}
 	}
@@ -385,7 +385,7 @@ func (d *Description) setAttention(f Facts) {
 			}
 		}
 	}
-	if f.Spec.API.LoadBalancer == nil && len(ofAPI) == 0 && !hasGapOfKind(d.Unknown, cloud.GapLoadBalancers) {
+	if f.Spec.API.LoadBalancer == nil && len(ofAPI) == 0 && !hasFailedReadOfKind(d.Unknown, cloud.GapLoadBalancers) {
 		add("no load balancer: to migrate, plan with --create-balancer or --endpoints list")
 	}
 }

@@ -28,6 +28,7 @@ func FloatingIPNeed(t Terms) Need {
 // FloatingIPHook names the hook of an instance group that runs muster-agent hold.
 const FloatingIPHook = "muster-address"
 
+// hasFloatingIPHook reports whether an instance group's spec has the hook with which a node claims a floating IP.
 func hasFloatingIPHook(group field) bool {
 	return slices.ContainsFunc(group.at("hooks").list(), func(h field) bool { return h.at("name").text() == FloatingIPHook })
 }

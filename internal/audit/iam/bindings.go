@@ -73,21 +73,21 @@ func PoliciesOf(role cloud.Role) ([]policy.Policy, error) {
 
 // PartitionOf returns the partition of the first ARN among the policies'
 // resources, or aws.
-func PartitionOf(policies []policy.Policy) string { return cmp.Or(namedPartition(policies), "aws") }
+func PartitionOf(policies []policy.Policy) string { return cmp.Or(firstARNPartition(policies), "aws") }
 
 // PartitionOfCluster returns the partition that a new policy of the cluster has to name; IAM refuses any other. One role
 // does not tell: that of workers without gossip has no ARN.
 func PartitionOfCluster(spec *cluster.Cluster, roles []cloud.Role) string {
 	for _, r := range roles {
 		granted, _ := PoliciesOf(r) // an unreadable policy names none
-		if partition := namedPartition(granted); partition != "" {
+		if partition := firstARNPartition(granted); partition != "" {
 			return partition
 		}
 	}
 	return cmp.Or(spec.AWSPartition(), "aws")
 }
 
-func namedPartition(policies []policy.Policy) string {
+func firstARNPartition(policies []policy.Policy) string {
 	for _, p := range policies {
 		for _, s := range p.Statements {
 			for _, r := range s.Resource.Patterns {
@@ -138,6 +138,7 @@ var cloudRoles = map[cluster.Cloud][]cloudRole{
 	},
 }
 
+// classifyBinding tells whether the nodes that t describes need a GCE or Azure role binding, "ROLE on RESOURCE".
 func classifyBinding(provider cluster.Cloud, text string, t Terms) Grant {
 	h := Grant{What: text, Necessity: Excess, Why: "no kOps component needs it"}
 	name, _, _ := strings.Cut(policy.Fold(text), " on ")

@@ -132,6 +132,7 @@ type row struct {
 	need     Need
 }
 
+// isNeededBy reports whether t's nodes need the IAM permission in this row of the table: yes, maybe or no.
 func (r row) isNeededBy(t Terms) truth {
 	switch {
 	case r.unused, len(r.dnsModes) > 0 && !slices.Contains(r.dnsModes, t.DNSMode):
@@ -167,6 +168,7 @@ func (r row) uncertainty(t Terms) string {
 	return ""
 }
 
+// unneededReason explains why t's nodes do not need the IAM permission in this row of the table.
 func (r row) unneededReason(t Terms) string {
 	switch {
 	case r.unused:

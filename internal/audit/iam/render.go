@@ -86,11 +86,11 @@ func Terraform(name string, needs []Need) []byte {
 		}
 		fmt.Fprintf(&b, "  statement {\n    sid       = %s\n", quoteHCLString(g[0].Name))
 		fmt.Fprintf(&b, "    effect    = \"Allow\"\n")
-		writeList(&b, "actions  ", g.actions())
-		writeList(&b, "resources", g[0].Resources)
+		writeHCLListAttribute(&b, "actions  ", g.actions())
+		writeHCLListAttribute(&b, "resources", g[0].Resources)
 		for _, c := range g[0].Conditions {
 			fmt.Fprintf(&b, "\n    condition {\n      test     = %s\n      variable = %s\n      values   = [%s]\n    }\n",
-				quoteHCLString(c.Operator), quoteHCLString(c.Key), quoteAll(c.Values))
+				quoteHCLString(c.Operator), quoteHCLString(c.Key), joinQuotedHCLStrings(c.Values))
 		}
 		b.WriteString("  }\n")
 	}
@@ -99,9 +99,9 @@ func Terraform(name string, needs []Need) []byte {
 	return b.Bytes()
 }
 
-func writeList(b *bytes.Buffer, name string, values []string) {
+func writeHCLListAttribute(b *bytes.Buffer, name string, values []string) {
 	if len(values) == 1 {
-		fmt.Fprintf(b, "    %s = [%s]\n", name, quoteAll(values))
+		fmt.Fprintf(b, "    %s = [%s]\n", name, joinQuotedHCLStrings(values))
 		return
 	}
 	fmt.Fprintf(b, "    %s = [\n", name)
@@ -111,7 +111,7 @@ func writeList(b *bytes.Buffer, name string, values []string) {
 	b.WriteString("    ]\n")
 }
 
-func quoteAll(values []string) string {
+func joinQuotedHCLStrings(values []string) string {
 	return lists.Join(values, quoteHCLString)
 }
 

@@ -74,7 +74,7 @@ func (f field) list() (items []field) {
 	return items
 }
 
-func (f field) text() string {
+func (f field) text() (scalar string) {
 	if n := f.node(); n != nil && n.Kind == yaml.ScalarNode && n.Tag != "!!null" {
 		return n.Value
 	}
@@ -140,6 +140,7 @@ func (r *specReader) readNetworking(spec field) {
 	r.enableFeatureIf(Kubenet, network.at("kubenet").isPresent())
 }
 
+// readAddons records which add-ons and options that need IAM permissions a cluster spec enables.
 func (r *specReader) readAddons(spec field) {
 	aws := spec.at("cloudProvider", "aws")
 	r.spec.ServiceAccounts = spec.at("iam", "useServiceAccountExternalPermissions").isTrue()

@@ -32,8 +32,8 @@ const (
 	stateBucket = "arn:{partition}:s3:::{state-bucket}"
 )
 
-func equals(key string, values ...string) policy.Condition {
-	return policy.Condition{Operator: "StringEquals", Key: key, Values: values}
+func equals(conditionKey string, values ...string) policy.Condition {
+	return policy.Condition{Operator: "StringEquals", Key: conditionKey, Values: values}
 }
 
 // hasClusterTag matches resources with the cluster's tag, and requestsClusterTag those that are created with it.

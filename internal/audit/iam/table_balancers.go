@@ -16,7 +16,7 @@ var balancerRows = []row{
 		"elasticloadbalancing:DescribeTargetGroupAttributes", "elasticloadbalancing:DescribeTargetGroups", "elasticloadbalancing:DescribeTargetHealth"),
 	loadBalancerControllerPermission(Balancers, "KnowMoreOfBalancers", nil,
 		"ec2:GetSecurityGroupsForVpc", "elasticloadbalancing:DescribeCapacityReservation", "elasticloadbalancing:DescribeListenerAttributes",
-		"elasticloadbalancing:DescribeTrustStores").neededIn(kops.IngressCapacityReservations),
+		"elasticloadbalancing:DescribeTrustStores").limitedToReleases(kops.IngressCapacityReservations),
 	loadBalancerControllerPermission(Balancers, "ChangeIngresses", hasClusterTag,
 		"ec2:AuthorizeSecurityGroupIngress", "ec2:DeleteSecurityGroup", "ec2:RevokeSecurityGroupIngress",
 		"elasticloadbalancing:AddListenerCertificates", "elasticloadbalancing:AddTags", "elasticloadbalancing:DeleteListener",
@@ -26,10 +26,10 @@ var balancerRows = []row{
 		"elasticloadbalancing:RegisterTargets", "elasticloadbalancing:RemoveListenerCertificates", "elasticloadbalancing:RemoveTags",
 		"elasticloadbalancing:SetIpAddressType", "elasticloadbalancing:SetSecurityGroups", "elasticloadbalancing:SetSubnets"),
 	loadBalancerControllerPermission(Balancers, "ChangeMoreOfIngresses", hasClusterTag,
-		"elasticloadbalancing:ModifyCapacityReservation", "elasticloadbalancing:ModifyListenerAttributes").neededIn(kops.IngressCapacityReservations),
+		"elasticloadbalancing:ModifyCapacityReservation", "elasticloadbalancing:ModifyListenerAttributes").limitedToReleases(kops.IngressCapacityReservations),
 	// Only with the cluster's tag in 1.34.
-	loadBalancerControllerPermission(Balancers, "OrderRules", hasClusterTag, "elasticloadbalancing:SetRulePriorities").neededIn(kops.IngressRulePrioritiesByTag),
-	loadBalancerControllerPermission(Balancers, "OrderRules", nil, "elasticloadbalancing:SetRulePriorities").neededIn(kops.After(kops.IngressRulePrioritiesByTag)),
+	loadBalancerControllerPermission(Balancers, "OrderRules", hasClusterTag, "elasticloadbalancing:SetRulePriorities").limitedToReleases(kops.IngressRulePrioritiesByTag),
+	loadBalancerControllerPermission(Balancers, "OrderRules", nil, "elasticloadbalancing:SetRulePriorities").limitedToReleases(kops.After(kops.IngressRulePrioritiesByTag)),
 	loadBalancerControllerPermission(Balancers, "MakeIngresses", requestsClusterTag,
 		"ec2:CreateSecurityGroup", "elasticloadbalancing:CreateListener", "elasticloadbalancing:CreateLoadBalancer", "elasticloadbalancing:CreateRule",
 		"elasticloadbalancing:CreateTargetGroup"),
@@ -42,6 +42,7 @@ var balancerRows = []row{
 		"shield:CreateProtection", "shield:DeleteProtection", "shield:DescribeProtection", "shield:GetSubscriptionState"),
 }
 
+// loadBalancerControllerPermission returns the permission table's entry for actions that the spec option f needs.
 func loadBalancerControllerPermission(f Feature, name string, conditions []policy.Condition, actions ...string) row {
 	return row{roles: control, addOn: true, with: []Feature{f}, need: Need{
 		Name: name, Caller: "AWS load balancer controller", Resources: everything, Conditions: conditions, Actions: actions,
@@ -49,7 +50,7 @@ func loadBalancerControllerPermission(f Feature, name string, conditions []polic
 	}}
 }
 
-func (r row) neededIn(releases kops.Feature) row {
+func (r row) limitedToReleases(releases kops.Feature) row {
 	r.releases = releases
 	return r
 }

@@ -74,7 +74,7 @@ type prober struct {
 	out audit.Probes
 }
 
-func (p *prober) addGap(what, subject, why string) {
+func (p *prober) recordFailedProbe(what, subject, why string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.out.Gaps = append(p.out.Gaps, cloud.Gap{What: what, Subject: subject, Why: why})
@@ -92,7 +92,7 @@ func (p *prober) resolveName(ctx context.Context, host string) {
 	case errors.As(err, &dns) && dns.IsNotFound && p.in.DNSMode() != cluster.Private:
 		addrs = nil
 	default:
-		p.addGap("name", host, "does not resolve from this machine: "+err.Error())
+		p.recordFailedProbe("name", host, "does not resolve from this machine: "+err.Error())
 		return
 	}
 	for i, a := range addrs {
@@ -120,13 +120,13 @@ func (p *prober) readCertificate(ctx context.Context, s server) {
 		if op, ok := errors.AsType[*net.OpError](err); ok {
 			err = op.Err // the address is the subject
 		}
-		p.addGap("serving certificate", s.addr, err.Error())
+		p.recordFailedProbe("serving certificate", s.addr, err.Error())
 		return
 	}
 	names := dnsNamesAndIPsOf(leaf)
 	ours := slices.ContainsFunc(names, func(n string) bool { return isSubdomain(p.in.Spec.Name, n) })
 	if !ours && !isPublic(s.addr) {
-		p.addGap("serving certificate", s.addr, fmt.Sprintf("the server that this machine reaches has a certificate for %s, and for none of the cluster's names", summarizeNames(names)))
+		p.recordFailedProbe("serving certificate", s.addr, fmt.Sprintf("the server that this machine reaches has a certificate for %s, and for none of the cluster's names", summarizeNames(names)))
 		return
 	}
 	p.mu.Lock()

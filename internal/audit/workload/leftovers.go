@@ -25,12 +25,12 @@ const (
 // Leftovers returns what kOps creates in the API only for gossip. It goes by kOps's labels and field manager, never by name
 // alone. With an error it returns what it has found nevertheless.
 func Leftovers(ctx context.Context, api API) ([]audit.Leftover, error) {
-	services, errServices := gossipServices(ctx, api)
+	services, errServices := findLeftoverGossipServices(ctx, api)
 	hosts, errHosts := findLeftoverCoreDNSHosts(ctx, api)
 	return append(services, hosts...), errors.Join(errServices, errHosts)
 }
 
-func gossipServices(ctx context.Context, api API) (found []audit.Leftover, err error) {
+func findLeftoverGossipServices(ctx context.Context, api API) (found []audit.Leftover, err error) {
 	var list struct {
 		Items []struct {
 			Metadata struct {

@@ -120,7 +120,7 @@ func (c Config) list(ctx context.Context) (folders []folder, unreadable []Row, e
 			first, unreadable = cmp.Or(first, err), append(unreadable, folder{store: st}.unreadableRow(err))
 		}
 		for _, name := range names {
-			if store.CheckKey(name) == nil && c.Select.hasName(name) {
+			if store.CheckKey(name) == nil && c.Select.matchesClusterName(name) {
 				folders = append(folders, folder{st, name})
 			}
 		}
@@ -165,7 +165,7 @@ func (t *collector) readCluster(ctx context.Context, f folder) *result {
 	if err != nil {
 		return &result{row: f.unreadableRow(err)}
 	}
-	if !isEmptyOrContains(t.Select.clouds, seen.Spec.Cloud) || !t.Select.hasLabels(labels) {
+	if !isEmptyOrContains(t.Select.clouds, seen.Spec.Cloud) || !t.Select.matchesLabels(labels) {
 		return nil
 	}
 	row := Row{Name: f.name, Store: f.store.URL(), Labels: labels}

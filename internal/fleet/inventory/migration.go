@@ -47,12 +47,12 @@ func (t *collector) planMigration(ctx context.Context, seen *observe.Cluster, in
 	return m
 }
 
-func (w migration) cost() *Cost {
-	if len(w.plan.Steps) == 0 {
+func (m migration) cost() *Cost {
+	if len(m.plan.Steps) == 0 {
 		return nil
 	}
-	c := &Cost{Steps: len(w.plan.Steps), Replaced: w.plan.Replaced.Total, Minutes: w.plan.Cost.Minutes, FromSpec: w.facts == nil}
-	for _, s := range w.plan.Steps {
+	c := &Cost{Steps: len(m.plan.Steps), Replaced: m.plan.Replaced.Total, Minutes: m.plan.Cost.Minutes, FromSpec: m.facts == nil}
+	for _, s := range m.plan.Steps {
 		c.DowntimeMinutes += s.Downtime.Minutes
 	}
 	return c

@@ -36,7 +36,7 @@ func ParseSelector(patterns, labels, clouds, dnsModes []string) (s Selector, err
 	}
 	s.patterns = patterns
 	for _, text := range labels {
-		r, ok := parseRequirement(text)
+		r, ok := parseLabelRequirement(text)
 		if !ok {
 			return s, fmt.Errorf("label selector %q; want KEY=VALUE, KEY!=VALUE, KEY or !KEY", text)
 		}
@@ -53,7 +53,7 @@ func ParseSelector(patterns, labels, clouds, dnsModes []string) (s Selector, err
 // Named selects clusters by their names alone.
 func Named(names ...string) Selector { return Selector{patterns: names} }
 
-func parseRequirement(text string) (r requirement, ok bool) {
+func parseLabelRequirement(text string) (r requirement, ok bool) {
 	r.key, r.value, r.valued = strings.Cut(strings.TrimSpace(text), "=")
 	if r.valued {
 		r.key, r.negated = strings.CutSuffix(r.key, "!")
@@ -64,6 +64,7 @@ func parseRequirement(text string) (r requirement, ok bool) {
 	return r, r.key != "" && !strings.ContainsAny(r.key, "!()<>")
 }
 
+// parseNames converts the values given for the flag what to known ones, ignoring case; any other is an error.
 func parseNames[T ~string](what string, given []string, known []T) (all []T, err error) {
 	names := lists.Strings(known)
 	for _, name := range given {
@@ -76,14 +77,14 @@ func parseNames[T ~string](what string, given []string, known []T) (all []T, err
 	return all, nil
 }
 
-func (s Selector) hasName(name string) bool {
+func (s Selector) matchesClusterName(name string) bool {
 	return len(s.patterns) == 0 || slices.ContainsFunc(s.patterns, func(pattern string) bool {
 		matches, _ := path.Match(pattern, name) // a bad pattern matches nothing
 		return matches
 	})
 }
 
-func (s Selector) hasLabels(labels map[string]string) bool {
+func (s Selector) matchesLabels(labels map[string]string) bool {
 	for _, r := range s.labels {
 		value, has := labels[r.key]
 		if matches := has && (!r.valued || value == r.value); matches == r.negated {

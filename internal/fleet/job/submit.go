@@ -87,20 +87,20 @@ func (c *Client) Submit(ctx context.Context) error {
 		return fmt.Errorf("create %s: %w; create the service account, and bind it to your cloud role", c, err)
 	}
 	// The name contains the digest of the content, so an existing ConfigMap is identical.
-	if err := create(ctx, c.coreRequest(http.MethodPost, "configmaps"), c.manifest.Waves); err != nil && !apierrors.IsAlreadyExists(err) {
+	if err := sendAsJSON(ctx, c.coreRequest(http.MethodPost, "configmaps"), c.manifest.Waves); err != nil && !apierrors.IsAlreadyExists(err) {
 		return fmt.Errorf("create the ConfigMap of %s: %w", c, err)
 	}
 	err := c.jobsRequest(http.MethodDelete).Name(c.manifest.Job.Name).Param("propagationPolicy", string(metav1.DeletePropagationBackground)).Do(ctx).Error()
 	if err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete the earlier %s: %w", c, err)
 	}
-	if err := create(ctx, c.jobsRequest(http.MethodPost), c.manifest.Job); err != nil {
+	if err := sendAsJSON(ctx, c.jobsRequest(http.MethodPost), c.manifest.Job); err != nil {
 		return fmt.Errorf("create %s: %w", c, err)
 	}
 	return nil
 }
 
-func create(ctx context.Context, r *rest.Request, object any) error {
+func sendAsJSON(ctx context.Context, r *rest.Request, object any) error {
 	data, err := json.Marshal(object)
 	if err != nil {
 		return err

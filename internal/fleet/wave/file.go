@@ -46,7 +46,7 @@ func (f File) WaveOf(name string) int {
 	})
 }
 
-func (f File) digest() string {
+func (f File) digest() (sha256Hex string) {
 	h := sha256.New()
 	fmt.Fprintf(h, "%q %d %d %q\n", f.Format, f.Budget.Clusters, f.Budget.NodesAway, f.Budget.Hours)
 	for _, w := range f.Waves {

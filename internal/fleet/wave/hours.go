@@ -50,7 +50,7 @@ func (h Hours) parse() (w window, err error) {
 		return w, nil
 	}
 	if len(words) > 1 && !strings.Contains(words[0], ":") {
-		if w.days, err = parseDays(words[0]); err != nil {
+		if w.days, err = parseWeekdayRanges(words[0]); err != nil {
 			return w, err
 		}
 		words = words[1:]
@@ -79,7 +79,7 @@ func minuteOf(text string) int {
 	return t.Hour()*60 + t.Minute()
 }
 
-func parseDays(text string) (days [7]bool, err error) {
+func parseWeekdayRanges(text string) (days [7]bool, err error) {
 	names := []string{"sun", "mon", "tue", "wed", "thu", "fri", "sat"}
 	for span := range strings.SplitSeq(strings.ToLower(text), ",") {
 		first, last, several := strings.Cut(span, "-")

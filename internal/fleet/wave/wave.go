@@ -73,7 +73,7 @@ func Arrange(members []Cluster, o Options) (File, error) {
 		}
 	}
 	var canaries, plain, hard []Cluster
-	for _, m := range slices.SortedFunc(slices.Values(members), byCost) {
+	for _, m := range slices.SortedFunc(slices.Values(members), compareByMigrationCost) {
 		m.PlanID, m.Hard = m.Plan.ID, hardCaseReason(m.Plan)
 		if slices.Contains(o.Last, m.Name) {
 			m.Hard = cmp.Or(m.Hard, "named by --last")
@@ -108,7 +108,7 @@ func (o Options) splitIntoWaves(members []Cluster, size int) (waves []Wave) {
 	return waves
 }
 
-func byCost(a, b Cluster) int {
+func compareByMigrationCost(a, b Cluster) int {
 	x, y := a.Plan.Cost, b.Plan.Cost
 	return cmp.Or(cmp.Compare(x.Replaced, y.Replaced), cmp.Compare(x.Risk, y.Risk), cmp.Compare(a.Name, b.Name))
 }

@@ -31,7 +31,7 @@ func describeYAMLError(err error, doc string) string {
 	n, _ := strconv.Atoi(at[1]) // 0 if it is too large
 	lines := strings.Split(doc, "\n")
 	if m := wrongType.FindStringSubmatch(at[2]); m != nil && n >= 1 && n <= len(lines) {
-		return fmt.Sprintf("line %d: `%s`: want %s", n, humanize.Short(strings.TrimSpace(lines[n-1])), describeType(m[1]))
+		return fmt.Sprintf("line %d: `%s`: want %s", n, humanize.Short(strings.TrimSpace(lines[n-1])), describeGoTypeInYAMLTerms(m[1]))
 	}
 	if m := unknownField.FindStringSubmatch(at[2]); m != nil {
 		return fmt.Sprintf("line %d: unknown field %q", n, humanize.Short(m[1]))
@@ -39,7 +39,7 @@ func describeYAMLError(err error, doc string) string {
 	return fmt.Sprintf("line %d: invalid YAML: %s", n, humanize.Line(at[2]))
 }
 
-func describeType(goType string) string {
+func describeGoTypeInYAMLTerms(goType string) string {
 	if strings.HasPrefix(goType, "[]") {
 		return "a list"
 	}

@@ -94,7 +94,7 @@ func New(cfg Config) *Board {
 
 // Run refreshes the dashboard until ctx ends. It fails only if the first audit does; later errors show on the pages.
 func (b *Board) Run(ctx context.Context) error {
-	if err := b.auditAll(ctx); err != nil {
+	if err := b.auditAllClusters(ctx); err != nil {
 		return err
 	}
 	var g errgroup.Group
@@ -106,10 +106,10 @@ func (b *Board) Run(ctx context.Context) error {
 	g.Go(func() error {
 		return b.whileWatched(ctx, func(ctx context.Context) {
 			if time.Now().After(due) {
-				b.setWarning("The last audit failed", b.auditAll(ctx))
+				b.setWarning("The last audit failed", b.auditAllClusters(ctx))
 				due = time.Now().Add(auditEvery)
 			}
-			b.auditOutdated(ctx)
+			b.reauditClustersWhoseRunEnded(ctx)
 		})
 	})
 	return g.Wait()
@@ -132,7 +132,7 @@ func (b *Board) whileWatched(ctx context.Context, do func(context.Context)) erro
 	}
 }
 
-func (b *Board) auditAll(ctx context.Context) error {
+func (b *Board) auditAllClusters(ctx context.Context) error {
 	began := time.Now()
 	rows, err := b.cfg.Take(ctx, b.cfg.Inventory)
 	if err != nil {
@@ -151,7 +151,7 @@ func (b *Board) auditAll(ctx context.Context) error {
 	return nil
 }
 
-func (b *Board) auditOutdated(ctx context.Context) {
+func (b *Board) reauditClustersWhoseRunEnded(ctx context.Context) {
 	for _, st := range b.cfg.Inventory.Stores {
 		for _, m := range b.clustersOf(st) {
 			if !m.isAuditOutdated() {

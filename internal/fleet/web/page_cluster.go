@@ -24,7 +24,7 @@ const (
 )
 
 // clusterPage shows one cluster. args name it in commands.
-func (v view) clusterPage(it item, args string) string {
+func (v view) clusterPage(it item, args string) (html string) {
 	return v.renderPage(it.title()+": "+it.word, it.word+" "+it.detail, func(p *page.Page) {
 		p.Put(`%s<h1>%s</h1><ul class="facts">`, backLink, it.title())
 		for _, fact := range slices.Concat([]string{it.dnsModeText(), string(it.Cloud), prefixIfNotEmpty("kOps ", it.KopsVersion), it.Store}, it.labels()) {
@@ -37,17 +37,18 @@ func (v view) clusterPage(it item, args string) string {
 		if r := it.run; r != nil {
 			p.Put(`<div id="panels" class="panels">`)
 			r.putGroups(p)
-			r.putGates(p)
+			r.writeLatestChecksHTML(p)
 			p.Put(`</div><div id="course">`)
 			r.migration.PutProgress(p)
 			p.Put(`</div>`)
 		}
 		if it.Readiness != nil {
-			it.putAudit(p)
+			it.writeAuditSectionHTML(p)
 		}
 	})
 }
 
+// dnsModeText returns the cluster's DNS mode for display; during a migration, the modes before and after.
 func (it item) dnsModeText() string {
 	if it.isInProgress() {
 		return it.run.migration.FormatTransition("→")
@@ -65,8 +66,8 @@ func prefixIfNotEmpty(prefix, text string) string {
 // putCurrentStatus shows the cluster's status, what comes next, and the command to run.
 func (it item) putCurrentStatus(p *page.Page, args string) {
 	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)}[it.kind]
-	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.badge(), cmp.Or(it.detail, fine))
-	lines := [][2]string{{"Migration", costText(it.Cost)}}
+	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.statusBadge(), cmp.Or(it.detail, fine))
+	lines := [][2]string{{"Migration", describeMigrationCost(it.Cost)}}
 	if r := it.run; it.isInProgress() {
 		r.putSteps(p)
 		lines = r.statusRows()
@@ -163,7 +164,7 @@ func (r *run) putGroups(p *page.Page) {
 	p.Put(`</ul><p class="nodes keys" aria-hidden="true"><i class="behind"></i>replaced<i class="now"></i>being replaced<i class="ahead"></i>not replaced</p></section>`)
 }
 
-func (r *run) putGates(p *page.Page) {
+func (r *run) writeLatestChecksHTML(p *page.Page) {
 	p.Put(`<section class="card"><h2>Latest checks</h2><ul class="rows">`)
 	gates := r.latestGates(maxGates)
 	for _, g := range gates {
@@ -175,7 +176,7 @@ func (r *run) putGates(p *page.Page) {
 	p.Put(`</ul></section>`)
 }
 
-func (it item) putAudit(p *page.Page) {
+func (it item) writeAuditSectionHTML(p *page.Page) {
 	p.Put(`<section id="audit"><h2>Audit <span>%s</span></h2><p>Ready for kOps %s: <b>%s</b></p>`, formatTime(it.audited), it.Readiness.Release, it.ReadyWord())
 	putList(p, slices.Concat(it.Readiness.Blockers, it.Readiness.Unknown, []string{it.Error}))
 	p.Put(`<ul class="rows card">`)

@@ -17,7 +17,7 @@ import (
 // maxBlockers is how many of the most common blockers are shown.
 const maxBlockers = 4
 
-func (v view) fleetPage() string {
+func (v view) fleetPage() (html string) {
 	slices.SortFunc(v.items, func(a, b item) int {
 		return cmp.Or(cmp.Compare(a.kind, b.kind), cmp.Compare(a.Name, b.Name), cmp.Compare(a.Store, b.Store))
 	})
@@ -49,7 +49,7 @@ func (v view) fleetPage() string {
 		v.putMap(p, counts)
 		p.Put(`<div id="panels" class="panels">`)
 		for _, c := range v.waves {
-			v.putWaves(p, c)
+			v.writeWaveProgressHTML(p, c)
 		}
 		v.putBlockers(p)
 		p.Put(`</div>`)
@@ -93,7 +93,7 @@ func (v view) putSquare(p *page.Page, it item) {
 	p.Put(`></a>`)
 }
 
-func (v view) putWaves(p *page.Page, c fleet.Control) {
+func (v view) writeWaveProgressHTML(p *page.Page, c fleet.Control) {
 	byName := make(map[string]item, len(v.items))
 	for _, it := range v.items {
 		byName[it.Name] = it
@@ -171,11 +171,11 @@ func (v view) putTable(p *page.Page, severalStores bool) {
 			p.Put(` <small>%s</small>`, it.Store)
 		}
 		p.Put(`</th> <td role="cell">%s</td> <td role="cell">%s <span class="soft">%s</span></td> <td role="cell">%s</td> <td role="cell">`,
-			it.badge(), plan.DNSMode(it.DNSMode), it.KopsVersion, it.detail)
+			it.statusBadge(), plan.DNSMode(it.DNSMode), it.KopsVersion, it.detail)
 		if it.isInProgress() {
 			it.run.putSteps(p)
 		} else if it.kind < migrated {
-			p.Put(`%s`, costText(it.Cost))
+			p.Put(`%s`, describeMigrationCost(it.Cost))
 		}
 		p.Put("</td></tr>")
 	}

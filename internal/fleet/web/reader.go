@@ -126,6 +126,7 @@ type follower struct {
 	run     *run // the last that could be read
 }
 
+// refresh reads the journal of the cluster's current migration run into f.run, unless it cannot have changed.
 func (f *follower) refresh(ctx context.Context) error {
 	defer func() { f.tried = time.Now() }()
 	ids, err := reconcile.Runs(ctx, f.store, f.cluster)
@@ -164,6 +165,7 @@ func (f *follower) refresh(ctx context.Context) error {
 	return f.setCurrentRun(record, l, ids)
 }
 
+// setCurrentRun builds f.run from a migration's journal and lock. ids are those of all the cluster's runs.
 func (f *follower) setCurrentRun(record reconcile.Record, l lock.State, ids []string) (err error) {
 	now := &run{alive: l.Alive(time.Now()), problem: record.Plan.Problem, noticed: time.Now()}
 	if now.Status, err = record.Status(l); err != nil {

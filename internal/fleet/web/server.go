@@ -48,7 +48,7 @@ func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case r.URL.Path != "/":
 		http.NotFound(w, r)
 	default:
-		html := b.render(r.URL.Query())
+		html := b.renderRequestedPage(r.URL.Query())
 		h.Set("ETag", fmt.Sprintf(`"%x"`, sha256.Sum256([]byte(html))))
 		h.Set("Content-Type", "text/html; charset=utf-8")
 		http.ServeContent(w, r, "", time.Time{}, strings.NewReader(html))
@@ -58,7 +58,7 @@ func (b *Board) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // href returns the address of a cluster's page.
 func (i id) href() string { return "?" + url.Values{"cluster": {i.name}, "state": {i.store}}.Encode() }
 
-func (b *Board) render(query url.Values) string {
+func (b *Board) renderRequestedPage(query url.Values) (html string) {
 	v, wanted := b.currentView(), id{query.Get("state"), query.Get("cluster")}
 	at := slices.IndexFunc(v.items, func(it item) bool { return it.id() == wanted })
 	switch {

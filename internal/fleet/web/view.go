@@ -48,7 +48,7 @@ func (v *view) addCluster(m clusterState) {
 // title names a cluster, or the store that could not be listed.
 func (it item) title() string { return cmp.Or(it.Name, it.Store) }
 
-func (it item) badge() page.Markup {
+func (it item) statusBadge() page.Markup {
 	return page.Fragment(func(p *page.Page) { p.Put(`<span class="state" data-word="%s">%[1]s</span>`, it.word) })
 }
 
@@ -89,7 +89,7 @@ func (v view) renderPage(title, news string, content func(*page.Page)) string {
 	return p.String()
 }
 
-func (v view) auditProgressPage() string {
+func (v view) auditProgressPage() (html string) {
 	const title = "Auditing the clusters"
 	return v.renderPage(title, title, func(p *page.Page) {
 		p.Put(`<h1>%s</h1><p><progress aria-label="clusters read" value="%d" max="%d"></progress> %[2]d of %[4]d</p>`, title, v.done, max(v.of, 1), v.of)
@@ -98,7 +98,7 @@ func (v view) auditProgressPage() string {
 
 const backLink page.Markup = `<nav id="back"><a href="./">All clusters</a></nav>`
 
-func (v view) clusterNotFoundPage(wanted id) string {
+func (v view) clusterNotFoundPage(wanted id) (html string) {
 	const title = "No such cluster"
 	return v.renderPage(title, title, func(p *page.Page) {
 		p.Put(`%s<h1>%s</h1><p><bdi>%s</bdi> in <bdi>%s</bdi> is not among the selected clusters.</p>`, backLink, title, wanted.name, wanted.store)
@@ -119,7 +119,7 @@ func progressClass(i, done int) string {
 	return []string{"behind", "now", "ahead"}[cmp.Compare(i, done)+1]
 }
 
-func costText(c *inventory.Cost) string {
+func describeMigrationCost(c *inventory.Cost) string {
 	if c == nil {
 		return ""
 	}

@@ -100,7 +100,7 @@ func (a *automaton) closure(at []int32) []int32 {
 	return kept
 }
 
-func (a *automaton) findOrAddState(set []int32) int {
+func (a *automaton) findOrAddState(set []int32) (state int) {
 	name := make([]byte, 0, 4*len(set))
 	for _, p := range set {
 		name = append(name, byte(p), byte(p>>8), byte(p>>16), byte(p>>24))

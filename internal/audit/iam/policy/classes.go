@@ -145,6 +145,7 @@ func (w *walk) insertLiteralIntoTrie(text string, pattern int) {
 	w.trie[at].ends = append(w.trie[at].ends, pattern)
 }
 
+// findAllPatternClasses fills w.classes with an example text for each set of patterns that can match together.
 func (w *walk) findAllPatternClasses() error {
 	w.places = append(w.places, place{from: -1})
 	for at := 0; at < len(w.places); at++ {
@@ -218,6 +219,7 @@ func (w *walk) recordClass(at int) {
 	w.classes = append(w.classes, class{example: w.textLeadingTo(at), hits: hits})
 }
 
+// textLeadingTo returns the characters that the search consumed to reach position at of w.places.
 func (w *walk) textLeadingTo(at int) string {
 	var rs []rune
 	for ; w.places[at].from >= 0; at = w.places[at].from {

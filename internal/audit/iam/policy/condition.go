@@ -212,6 +212,7 @@ func (a atom) evalAbsent() truth {
 	}
 }
 
+// holdsForValue reports whether the IAM condition holds for one value of its key; maybe if that is unknown.
 func (a atom) holdsForValue(value string, ctx map[string][]string) truth {
 	if a.kind == opaqueValue {
 		return maybe

@@ -25,6 +25,7 @@ func (s statement) covers(other statement) bool {
 	return s.action.covers(other.action) && s.resource.covers(other.resource)
 }
 
+// covers reports whether m matches every action or resource that other matches; false proves nothing.
 func (m matcher) covers(other matcher) bool {
 	if m.not != other.not {
 		return false

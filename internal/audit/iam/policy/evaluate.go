@@ -14,10 +14,10 @@ const (
 
 // Evaluate decides a request by all policies of a role.
 func Evaluate(policies []Policy, r Request) Decision {
-	return decideRequest(compilePolicies(policies, documented), r)
+	return evaluateRequest(compilePolicies(policies, documented), r)
 }
 
-func decideRequest(statements []statement, r Request) Decision {
+func evaluateRequest(statements []statement, r Request) Decision {
 	ctx := make(map[string][]string, len(r.Context))
 	for k, v := range r.Context {
 		ctx[Fold(k)] = append(ctx[Fold(k)], v...)
@@ -60,6 +60,7 @@ type matcher struct {
 	globs []glob
 }
 
+// compilePolicies parses the patterns and conditions of all effective statements; r says how to read ARN wildcards.
 func compilePolicies(policies []Policy, r interpretation) []statement {
 	var all []statement
 	for _, p := range policies {
@@ -72,6 +73,7 @@ func compilePolicies(policies []Policy, r interpretation) []statement {
 	return all
 }
 
+// compile parses the patterns and conditions. variables enables ${...}; r says how to read ARN wildcards.
 func (s Statement) compile(variables bool, r interpretation) statement {
 	c := statement{allow: s.Effect == Allow, action: matcher{not: s.Action.Not}, resource: matcher{not: s.Resource.Not}}
 	for _, p := range s.Action.Patterns {
@@ -94,6 +96,7 @@ func (s Statement) compile(variables bool, r interpretation) statement {
 	return c
 }
 
+// matchesText reports whether an action or ARN matches, with variables taken from ctx; maybe if one is unknown.
 func (m matcher) matchesText(text string, ctx map[string][]string) truth {
 	t := no
 	for _, g := range m.globs {

@@ -82,7 +82,7 @@ func (r *reader) errorAt(offset int, format string, args ...any) *SyntaxError {
 	return &SyntaxError{File: r.file, Line: line, Column: column, Msg: fmt.Sprintf(format, args...)}
 }
 
-func (r *reader) token() (json.Token, error) {
+func (r *reader) readJSONToken() (json.Token, error) {
 	t, err := r.dec.Token()
 	var syntax *json.SyntaxError
 	switch {
@@ -98,7 +98,7 @@ func (r *reader) token() (json.Token, error) {
 // that letter case does not distinguish them.
 func (r *reader) object(what string, fold bool, member func(name string, at int) error) error {
 	start := r.offsetOfNextToken()
-	t, err := r.token()
+	t, err := r.readJSONToken()
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 	seen := map[string]bool{}
 	for r.dec.More() {
 		at := r.offsetOfNextToken()
-		t, err := r.token()
+		t, err := r.readJSONToken()
 		if err != nil {
 			return err
 		}
@@ -125,7 +125,7 @@ func (r *reader) object(what string, fold bool, member func(name string, at int)
 			return err
 		}
 	}
-	_, err = r.token()
+	_, err = r.readJSONToken()
 	return err
 }
 
@@ -197,10 +197,10 @@ func (r *reader) policyVersion() (p Policy, err error) {
 func (r *reader) parseStatementOrList() ([]Statement, error) {
 	at := r.offsetOfNextToken()
 	if at < len(r.data) && r.data[at] == '{' {
-		s, err := r.statement()
+		s, err := r.parseStatement()
 		return []Statement{s}, err
 	}
-	t, err := r.token()
+	t, err := r.readJSONToken()
 	if err != nil {
 		return nil, err
 	}
@@ -209,17 +209,17 @@ func (r *reader) parseStatementOrList() ([]Statement, error) {
 	}
 	var all []Statement
 	for r.dec.More() {
-		s, err := r.statement()
+		s, err := r.parseStatement()
 		if err != nil {
 			return nil, err
 		}
 		all = append(all, s)
 	}
-	_, err = r.token()
+	_, err = r.readJSONToken()
 	return all, err
 }
 
-func (r *reader) statement() (s Statement, err error) {
+func (r *reader) parseStatement() (s Statement, err error) {
 	start := r.offsetOfNextToken()
 	err = r.object("statement", false, func(name string, at int) error {
 		switch name {
@@ -236,7 +236,7 @@ func (r *reader) statement() (s Statement, err error) {
 		case "Resource", "NotResource":
 			err = r.parseActionOrResource(&s.Resource, name, at)
 		case "Condition":
-			s.Conditions, err = r.conditions()
+			s.Conditions, err = r.parseConditionBlock()
 		case "Principal", "NotPrincipal":
 			err = r.errorAt(at, "statement has %q: this is a resource or trust policy; give the policy that is attached to the role", name)
 		default:
@@ -265,7 +265,7 @@ func (r *reader) parseActionOrResource(s *Selector, name string, at int) (err er
 	return err
 }
 
-func (r *reader) conditions() (all []Condition, err error) {
+func (r *reader) parseConditionBlock() (all []Condition, err error) {
 	err = r.object("Condition", false, func(operator string, _ int) error {
 		return r.object(operator, true, func(key string, _ int) error {
 			values, err := r.values(operator+" of "+key, true)
@@ -278,7 +278,7 @@ func (r *reader) conditions() (all []Condition, err error) {
 
 func (r *reader) readJSONString(what string) (string, error) {
 	at := r.offsetOfNextToken()
-	t, err := r.token()
+	t, err := r.readJSONToken()
 	if err != nil {
 		return "", err
 	}
@@ -292,7 +292,7 @@ func (r *reader) readJSONString(what string) (string, error) {
 // values reads one value or a list. Scalars that are not text are accepted only where AWS accepts them.
 func (r *reader) values(what string, scalars bool) ([]string, error) {
 	at := r.offsetOfNextToken()
-	t, err := r.token()
+	t, err := r.readJSONToken()
 	if err != nil {
 		return nil, err
 	}
@@ -303,7 +303,7 @@ func (r *reader) values(what string, scalars bool) ([]string, error) {
 	all := []string{}
 	for r.dec.More() {
 		at := r.offsetOfNextToken()
-		t, err := r.token()
+		t, err := r.readJSONToken()
 		if err != nil {
 			return nil, err
 		}
@@ -313,7 +313,7 @@ func (r *reader) values(what string, scalars bool) ([]string, error) {
 		}
 		all = append(all, s)
 	}
-	_, err = r.token()
+	_, err = r.readJSONToken()
 	return all, err
 }
 

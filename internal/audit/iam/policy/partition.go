@@ -23,7 +23,7 @@ type patternSet struct {
 	index map[string]int
 }
 
-func (p *patternSet) indexOrAdd(g glob) int {
+func (p *patternSet) indexOrAdd(g glob) (index int) {
 	if p.index == nil {
 		p.index = map[string]int{}
 	}
@@ -127,6 +127,7 @@ func taggedGlob(g glob) glob {
 	return g
 }
 
+// untaggedPatternText returns a pattern as written, without the prefix that marks one with variables.
 func (p *prover) untaggedPatternText(g glob) string { return strings.TrimPrefix(g.text, "\x00") }
 
 // maxSets bounds the sets of values of one key that are tried.

@@ -75,25 +75,25 @@ func (d dialect) compile(text string) glob {
 		switch {
 		case d.wild && r == '*':
 			if n := len(g.tokens); n == 0 || g.tokens[n-1].kind != many {
-				g.add(token{kind: many})
+				g.appendToken(token{kind: many})
 			}
 		case d.wild && r == '?':
-			g.add(token{kind: one})
+			g.appendToken(token{kind: one})
 		default:
-			g.add(d.literal(r))
+			g.appendToken(d.literalToken(r))
 		}
 		rest = rest[size:]
 	}
 	return g
 }
 
-func (g *glob) add(t token) {
+func (g *glob) appendToken(t token) {
 	g.variable = g.variable || t.kind == variable
 	g.segments = g.segments || t.kind == manySeg
 	g.tokens = append(g.tokens, t)
 }
 
-func (d dialect) literal(r rune) token {
+func (d dialect) literalToken(r rune) token {
 	if l := lowerRune(r); d.fold && ('a' <= l && l <= 'z') {
 		return token{kind: fold, r: l}
 	}
@@ -104,11 +104,11 @@ func (d dialect) literal(r rune) token {
 func (g *glob) addVariable(name string) {
 	switch name {
 	case "*", "?", "$":
-		g.add(token{kind: char, r: rune(name[0])})
+		g.appendToken(token{kind: char, r: rune(name[0])})
 		return
 	}
 	key, or, has := strings.Cut(name, ",")
-	g.add(token{kind: variable, r: rune(len(g.refs))})
+	g.appendToken(token{kind: variable, r: rune(len(g.refs))})
 	g.refs = append(g.refs, reference{key: Fold(strings.TrimSpace(key)), fallback: strings.Trim(strings.TrimSpace(or), "'"), hasFallback: has})
 }
 
@@ -128,10 +128,10 @@ func (d dialect) compileARN(text string) (g glob, ok bool) {
 			if i < 5 && t.kind == many {
 				t.kind = manySeg
 			}
-			g.add(t)
+			g.appendToken(t)
 		}
 		if i < 5 {
-			g.add(token{kind: char, r: ':'})
+			g.appendToken(token{kind: char, r: ':'})
 		}
 	}
 	return g, true
@@ -150,7 +150,7 @@ func (g glob) resolve(ctx map[string][]string) (resolved glob, known truth) {
 	resolved, known = glob{text: g.text}, yes
 	for _, t := range g.tokens {
 		if t.kind != variable {
-			resolved.add(t)
+			resolved.appendToken(t)
 			continue
 		}
 		ref := g.refs[t.r]
@@ -164,7 +164,7 @@ func (g glob) resolve(ctx map[string][]string) (resolved glob, known truth) {
 			known = no
 		}
 		for _, r := range value {
-			resolved.add(token{kind: char, r: r})
+			resolved.appendToken(token{kind: char, r: r})
 		}
 	}
 	return resolved, known
@@ -180,7 +180,7 @@ func (g glob) withWildcardVariables() glob {
 		if t.kind == variable {
 			t = token{kind: many}
 		}
-		w.add(t)
+		w.appendToken(t)
 	}
 	return w
 }

@@ -118,11 +118,11 @@ func (s Statement) toJSONObject() object {
 	return append(o, member{"Condition", operators})
 }
 
-func (s Selector) jsonElementName(what string) string {
+func (s Selector) jsonElementName(element string) string {
 	if s.Not {
-		return "Not" + what
+		return "Not" + element
 	}
-	return what
+	return element
 }
 
 func (s Selector) jsonValue() any {

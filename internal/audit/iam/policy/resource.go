@@ -52,8 +52,8 @@ func (d dialect) compileResource(text string, r interpretation) glob {
 		}
 	}
 	for ; colons < 5; colons++ {
-		g.add(token{kind: char, r: ':'})
-		g.add(token{kind: many})
+		g.appendToken(token{kind: char, r: ':'})
+		g.appendToken(token{kind: many})
 	}
 	tokens := g.tokens
 	g.tokens, colons = nil, 0
@@ -68,7 +68,7 @@ func (d dialect) compileResource(text string, r interpretation) glob {
 		case t.kind == one && (r == documented || colons < 5):
 			t.kind = oneSeg
 		}
-		g.add(t)
+		g.appendToken(t)
 	}
 	return g
 }

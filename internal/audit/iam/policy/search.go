@@ -28,7 +28,7 @@ func (p *prover) search() (*Request, error) {
 			}
 			p.solved[key] = true
 			rest.request = Request{Action: a.example, Resource: r.example}
-			if counter, err := rest.choose(0); counter != nil || err != nil {
+			if counter, err := rest.findCounterExample(0); counter != nil || err != nil {
 				return counter, err
 			}
 		}
@@ -91,14 +91,14 @@ func (r *residual) key() string {
 		}
 	}
 	for _, l := range r.live {
-		b = append(b, boolByte(l.newer), boolByte(l.allow), boolByte(l.resource.fixed), boolByte(l.resource.not))
+		b = append(b, boolToDigit(l.newer), boolToDigit(l.allow), boolToDigit(l.resource.fixed), boolToDigit(l.resource.not))
 		add(l.resource.anyOf)
 		add(l.conds)
 	}
 	return string(b)
 }
 
-func boolByte(b bool) byte {
+func boolToDigit(b bool) byte {
 	if b {
 		return '1'
 	}
@@ -110,9 +110,9 @@ func (r *residual) hasNewAllow() bool {
 	return slices.ContainsFunc(r.live, func(l liveStatement) bool { return l.newer && l.allow })
 }
 
-// choose backtracks over the context keys from index depth on, to find a request that only the newer policies allow.
-// It prunes hopeless branches.
-func (r *residual) choose(depth int) (*Request, error) {
+// findCounterExample backtracks over the context keys from index depth on, to find a request that only the newer
+// policies allow. It prunes hopeless branches.
+func (r *residual) findCounterExample(depth int) (*Request, error) {
 	if r.p.visits++; r.p.visits > maxTries {
 		return nil, errTooMany
 	}
@@ -127,7 +127,7 @@ func (r *residual) choose(depth int) (*Request, error) {
 	defer func() { r.chosen[k] = -1 }()
 	for i := range r.p.keys[k].points {
 		r.chosen[k] = i
-		if counter, err := r.choose(depth + 1); counter != nil || err != nil {
+		if counter, err := r.findCounterExample(depth + 1); counter != nil || err != nil {
 			return counter, err
 		}
 	}
@@ -144,7 +144,7 @@ func (r *residual) checkCandidate() (*Request, error) {
 			request.Context[r.p.keys[k].name] = r.p.keys[k].points[i].values
 		}
 	}
-	nowAllowed, wasAllowed := decideRequest(r.p.newer, request), decideRequest(r.p.older, request)
+	nowAllowed, wasAllowed := evaluateRequest(r.p.newer, request), evaluateRequest(r.p.older, request)
 	if nowAllowed == Allowed && (wasAllowed == Denied || wasAllowed == ExplicitlyDenied) {
 		return &request, nil
 	}
@@ -163,6 +163,7 @@ func (r *residual) checkCandidate() (*Request, error) {
 
 const maxUndecided = 3
 
+// recordUndecided records a condition or request that the proof could not decide, up to maxUndecided of them.
 func (r *residual) recordUndecided(what string) {
 	if len(r.p.undecided) < maxUndecided && !slices.Contains(r.p.undecided, what) {
 		r.p.undecided = append(r.p.undecided, what)
