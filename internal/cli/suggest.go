@@ -227,7 +227,7 @@ func placeOperands(c *cobra.Command, words, flags []string) (all []string, cost,
 	if slices.Contains(behind, "--plan") && c.Flags().ShorthandLookup("f") != nil && !slices.Contains(flags, "-f") {
 		given = append(given, "-f", "MANIFEST")
 	}
-	return quoteForShell(slices.Concat(given, behind, flags)), cost, missing, true
+	return lists.Map(slices.Concat(given, behind, flags), console.Quote), cost, missing, true
 }
 
 // fileFlag returns the flag of a command that takes a file; empty if none does.
@@ -279,8 +279,4 @@ func isSimilar(a, b string) bool {
 		most = 1
 	}
 	return humanize.Distance(a, b) <= most
-}
-
-func quoteForShell(words []string) []string {
-	return lists.Map(words, console.Quote)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
@@ -235,10 +236,7 @@ func explainExitCode(failing []audit.Finding, failOn string) string {
 	if len(failing) == 0 || slices.ContainsFunc(failing, audit.Finding.IsBlocker) {
 		return ""
 	}
-	var ids []string
-	for _, f := range failing {
-		ids = append(ids, f.ID)
-	}
+	ids := lists.Map(failing, func(f audit.Finding) string { return f.ID })
 	slices.Sort(ids)
 	ids = slices.Compact(ids)
 	outlook := "These are not blockers, and the migration removes them."

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // printDescription prints a description as text. Only the table of counts has column headings: sentences go into the last
@@ -34,11 +35,7 @@ func printDescription(s console.Streams, d *describe.Description) error {
 	addLoadBalancers(page, d)
 	page.section("PERMISSIONS", permissionRows(d.Permissions))
 	page.section("ATTENTION", bulletRows(d.Attention))
-	var unknown []string
-	for _, gap := range d.Unknown {
-		unknown = append(unknown, gap.String())
-	}
-	page.section("UNKNOWN", bulletRows(unknown))
+	page.section("UNKNOWN", bulletRows(lists.Map(d.Unknown, cloud.Gap.String)))
 	page.section("API CALLS   "+humanize.Thousands(len(d.Calls)), callRows(d.Calls))
 	return page.print()
 }
@@ -106,11 +103,7 @@ var breadthText = map[string]string{"narrow": "least privilege", "broad": "more 
 
 func permissionRows(all []describe.Permission) (rows [][]string) {
 	for _, p := range all {
-		var roles []string
-		for _, r := range p.Roles {
-			roles = append(roles, roleText(r))
-		}
-		rows = append(rows, []string{p.Role, strings.Join(roles, ", "), breadthText[p.Breadth] + ": " + p.Line})
+		rows = append(rows, []string{p.Role, lists.Join(p.Roles, roleText), breadthText[p.Breadth] + ": " + p.Line})
 	}
 	return rows
 }

@@ -9,14 +9,12 @@ import (
 	pages "github.com/muster-dev/muster/docs/findings"
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // NewExplain returns the command muster explain, which explains an audit finding and its fix, or lists all findings.
 func NewExplain(s console.Streams) *cobra.Command {
-	var ids []string
-	for _, r := range audit.Rules() {
-		ids = append(ids, r.ID)
-	}
+	ids := lists.Map(audit.Rules(), func(r audit.Rule) string { return r.ID })
 	return &cobra.Command{
 		Use:   "explain [ID]",
 		Short: "Explain a finding and how to fix it, or list all findings",

@@ -3,6 +3,8 @@ package auditcmd
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -113,7 +115,7 @@ func reportProof(s console.Streams, newer, older string, proof policy.Proof, out
 // printRequest prints a counterexample, a line for each fact.
 func printRequest(s console.Streams, r policy.Request) {
 	fmt.Fprintf(s.Out, "  action    %s\n  resource  %s\n", r.Action, r.Resource)
-	for _, key := range sortedKeys(r.Context) {
+	for _, key := range slices.Sorted(maps.Keys(r.Context)) {
 		for _, v := range r.Context[key] {
 			fmt.Fprintf(s.Out, "  context   %s = %s\n", key, v)
 		}

@@ -41,8 +41,10 @@ func printReadiness(s console.Streams, r readiness, o auditOptions) {
 		list("expect", e.Text)
 	}
 	list("unchecked", r.NotChecked...)
-	for _, row := range r.previewRows() {
-		list(row[0], row[1])
+	if r.KopsPreview != nil {
+		for _, e := range r.KopsPreview.Expectations() {
+			list("preview", e.Topic+": "+e.Text)
+		}
 	}
 	printUpgradePath(s.Out, s.Width(), r.UpgradePath)
 	if r.Plan != "" {

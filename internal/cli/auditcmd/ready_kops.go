@@ -66,13 +66,3 @@ func (r *readiness) planDespiteRefusal() cluster.DNSMode {
 	}
 	return r.Plan
 }
-
-// previewRows returns the summary of kOps's preview as rows of the answer.
-func (r *readiness) previewRows() (rows [][]string) {
-	if r.KopsPreview != nil {
-		for _, e := range r.KopsPreview.Expectations() {
-			rows = append(rows, []string{"preview", e.Topic + ": " + e.Text})
-		}
-	}
-	return rows
-}

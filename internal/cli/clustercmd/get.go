@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // NewGet returns the command muster get, which shows the clusters and instance groups of a state store.
@@ -81,10 +82,7 @@ func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, out
 		fmt.Fprintf(s.Err, "muster: no clusters in %s\n", st.URL())
 		return nil
 	}
-	var objects []store.Object
-	for _, c := range read {
-		objects = append(objects, c.Spec)
-	}
+	objects := lists.Map(read, func(c *store.Cluster) store.Object { return c.Spec })
 	rows, bad := clusterRows(s, read)
 	switch output {
 	case "yaml":
@@ -146,9 +144,7 @@ func clusterRows(s console.Streams, read []*store.Cluster) (rows [][]string, bad
 	for _, c := range read {
 		parsed, err := c.Parse()
 		if err != nil {
-			if bad == nil {
-				bad = console.FirstError(err)
-			}
+			bad = cmp.Or(bad, console.FirstError(err))
 			rows = append(rows, []string{c.Name, "unknown", "", console.OrNotSet(c.KopsVersion), "unknown", "", "", "", ""})
 			continue
 		}
@@ -293,10 +289,7 @@ func getGroups(ctx context.Context, s console.Streams, f statestore.Flags, args 
 }
 
 func unknownGroupError(c *store.Cluster, name string) error {
-	var names []string
-	for _, o := range c.Groups {
-		names = append(names, o.Key[strings.LastIndex(o.Key, "/")+1:])
-	}
+	names := lists.Map(c.Groups, func(o store.Object) string { return o.Key[strings.LastIndex(o.Key, "/")+1:] })
 	return console.Usagef("cluster %s has no instance group %q; it has %s", c.Name, name, console.OrNone(names))
 }
 

@@ -117,8 +117,7 @@ func tokenCreate(s console.Streams, dir string, o tokenOptions) error {
 // writeWorker writes a worker's directory. An existing configuration is never
 // overwritten: the worker may be running from it.
 func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, balance config.AddrPort) error {
-	out := cmp.Or(o.out, o.node)
-	out, err := filepath.Abs(out)
+	out, err := filepath.Abs(cmp.Or(o.out, o.node))
 	if err != nil {
 		return err
 	}
@@ -170,7 +169,7 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 			}
 			var rows [][]string
 			for _, t := range tokens {
-				rows = append(rows, []string{t.ID, nodeOrAnyWorker(t.Node), tokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime + " MST")})
+				rows = append(rows, []string{t.ID, cmp.Or(t.Node, "any worker"), tokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime + " MST")})
 			}
 			s.Table([]string{"TOKEN", "WORKER", "STATE", "EXPIRES"}, rows)
 			return nil
@@ -178,10 +177,6 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "output `format`: json")
 	return cmd
-}
-
-func nodeOrAnyWorker(node string) string {
-	return cmp.Or(node, "any worker")
 }
 
 func tokenState(t enrol.TokenInfo, now time.Time) string {

@@ -3,18 +3,14 @@ package console
 import (
 	"encoding/json"
 	"io"
+	"slices"
 	"strings"
 )
 
 // CheckOutput rejects values of --output that are not among formats. The empty value, for plain text, is always valid.
 func CheckOutput(output string, formats ...string) error {
-	if output == "" {
+	if output == "" || slices.Contains(formats, output) {
 		return nil
-	}
-	for _, f := range formats {
-		if f == output {
-			return nil
-		}
 	}
 	return Usagef("-o %q; want %s", output, strings.Join(formats, ", "))
 }

@@ -54,16 +54,12 @@ func printStatus(s console.Streams, output string, f fleet.Fleet, at fleet.Statu
 	for _, c := range at.Clusters {
 		state := c.String()
 		if len(c.Approved) > 0 {
-			state += "; approved: " + stepList(c.Approved)
+			state += "; approved: " + lists.Join(c.Approved, func(n int) string { return fmt.Sprint("step ", n) })
 		}
 		rows = append(rows, []string{fmt.Sprint(c.Wave), console.Cell(c.Name), fmt.Sprintf("%d/%d", c.Done, c.Steps), console.Cell(state)})
 	}
 	console.FoldRowsTo(s.Out, rows, s.Width())
 	return nil
-}
-
-func stepList(numbers []int) string {
-	return lists.Join(numbers, func(n int) string { return fmt.Sprint("step ", n) })
 }
 
 // advice describes what a fleet waits for and which command to run; empty if no action is needed.

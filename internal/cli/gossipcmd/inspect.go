@@ -1,6 +1,7 @@
 package gossipcmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,10 +68,7 @@ func runInspect(ctx context.Context, s console.Streams, o inspectOptions, args [
 		return err
 	}
 	if len(views) == 0 {
-		var lines []string
-		for _, f := range failed {
-			lines = append(lines, f.Err.Error())
-		}
+		lines := lists.Map(failed, func(f gossip.Failure) string { return f.Err.Error() })
 		return errors.New(strings.Join(lines, "; "))
 	}
 	r := gossip.Inspect(sc.expect, views, failed, time.Now())
@@ -133,10 +131,7 @@ func printInspection(s console.Streams, r gossip.Report) {
 }
 
 func recordName(rec gossip.Record, r gossip.Report) string {
-	name := rec.Name
-	if name == "" {
-		name = fmt.Sprintf("%q", rec.Key)
-	}
+	name := cmp.Or(rec.Name, fmt.Sprintf("%q", rec.Key))
 	if len(r.Meshes) > 1 {
 		name += " (" + string(rec.Mesh) + ")"
 	}

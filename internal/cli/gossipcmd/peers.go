@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/visit"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // resolvePeer resolves a peer, and adds its address to found for each mesh that runs there.
@@ -79,11 +80,7 @@ func meshesAt(which, text string, port uint16, spec *cluster.Cluster) ([]gossip.
 		}
 		return []gossip.Mesh{anyMesh}, nil
 	case spec != nil:
-		var all []gossip.Mesh
-		for _, g := range gossip.ConfiguredMeshes(spec) {
-			all = append(all, g.Mesh)
-		}
-		return all, nil
+		return lists.Map(gossip.ConfiguredMeshes(spec), func(g gossip.MeshConfig) gossip.Mesh { return g.Mesh }), nil
 	}
 	return []gossip.Mesh{gossip.Weave}, nil
 }

@@ -1,6 +1,7 @@
 package gossipcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -137,10 +138,7 @@ func runPublish(ctx context.Context, s console.Streams, o publishOptions, args [
 	}
 	var check func(context.Context) error
 	if o.noCheck == "" {
-		port := o.checkPort
-		if port == 0 {
-			port = gossip.CheckPort(p.Name)
-		}
+		port := cmp.Or(o.checkPort, gossip.CheckPort(p.Name))
 		check = func(ctx context.Context) error { return gossip.CheckAnswers(ctx, p, port) }
 		if err := check(ctx); err != nil {
 			return unsafeToRefusal(err)
@@ -224,22 +222,15 @@ func (sc session) printDryRun(s console.Streams, o publishOptions, r publishResu
 		peers := make(map[string]bool)
 		for _, v := range views {
 			for _, p := range v.Peers {
-				peers[p.ID] = peers[p.ID] || !p.State.Gone() && p.State != gossip.Left
+				if !p.State.Gone() && p.State != gossip.Left {
+					peers[p.ID] = true
+				}
 			}
 		}
-		fmt.Fprintf(s.Out, "to %s\nnothing was changed; add --yes\n", humanize.Count(countTrue(peers), "peer"))
+		fmt.Fprintf(s.Out, "to %s\nnothing was changed; add --yes\n", humanize.Count(len(peers), "peer"))
 	}
 	printDeprecation(s, o.gossipFlags)
 	return nil
-}
-
-func countTrue(m map[string]bool) (n int) {
-	for _, is := range m {
-		if is {
-			n++
-		}
-	}
-	return n
 }
 
 func (sc session) writeRecordsAndPrintResult(ctx context.Context, s console.Streams, o publishOptions, r publishResult) error {

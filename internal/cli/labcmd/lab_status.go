@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
@@ -51,11 +52,7 @@ func workingPaths(n labctl.NodeStatus) string {
 	if n.Role != string(identity.Worker) {
 		return ""
 	}
-	var paths []string
-	for _, path := range n.Working {
-		paths = append(paths, string(path))
-	}
-	return console.OrNone(paths)
+	return console.OrNone(lists.Strings(n.Working))
 }
 
 func describeProcesses(n labctl.NodeStatus) string {

@@ -35,9 +35,7 @@ func (at runState) updateControl(ctx context.Context, change func(*reconcile.Con
 }
 
 // readRunState reads the run under way, or else the last one.
-func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (runState, error) {
-	var out runState
-	var err error
+func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out runState, err error) {
 	if out.store, err = f.Open(ctx, s); err != nil {
 		return out, err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
@@ -49,9 +50,6 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 
 // describeBlockers returns the message that the migration cannot start, with a line for each blocker of the upgrade.
 func (o *reconcileOptions) describeBlockers() string {
-	lines := make([]string, len(o.upgrade.Blockers))
-	for i, f := range o.upgrade.Blockers {
-		lines[i] = f.Summary(o.Name)
-	}
+	lines := lists.Map(o.upgrade.Blockers, func(f audit.Finding) string { return f.Summary(o.Name) })
 	return "the migration cannot start, and nothing was changed: " + strings.Join(lines, "\n  ")
 }

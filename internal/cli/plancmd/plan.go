@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/explain"
@@ -115,10 +116,7 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 func helpForWhyNotFlag() string {
 	var b strings.Builder
 	b.WriteString("\n--why-not takes 'without STEP', 'STEP first', 'STEP last', 'STEP before STEP',\nwhere STEP is a step's ID, or one of these orders:\n")
-	var rows [][]string
-	for _, i := range plan.ProposalNames() {
-		rows = append(rows, []string{"'" + i[0] + "'", i[1]})
-	}
+	rows := lists.Map(plan.ProposalNames(), func(p [2]string) []string { return []string{"'" + p[0] + "'", p[1]} })
 	console.FoldRowsTo(&b, rows, console.HelpWidth)
 	return b.String()
 }

@@ -60,7 +60,7 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 		gossiped = was.UsesLegacyGossip(kops.MigrationRelease)
 	}
 	if now.UsesLegacyGossip(kops.MigrationRelease) && !gossiped {
-		return nil, errWouldUseGossip(now.Name)
+		return nil, console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", now.Name, kops.FirstReleaseWithoutGossip)
 	}
 	for _, f := range now.Refusals(now.DNSMode(r), r) {
 		if !accepted(f) && (p.Was != nil || !f.KopsAccepts) {
@@ -85,10 +85,6 @@ func (p Proposal) refuseUnknown(now *cluster.Cluster) error {
 		}
 	}
 	return nil
-}
-
-func errWouldUseGossip(name string) error {
-	return console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", name, kops.FirstReleaseWithoutGossip)
 }
 
 func (p Proposal) writeDiff(w io.Writer) error {
