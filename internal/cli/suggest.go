@@ -138,7 +138,7 @@ func findNearestWord(name string, others, words []string, used []int) (at, cost 
 	return at, cost
 }
 
-// splitLine separates words from flags with their values, as c reads them.
+// splitLine separates words from flags with their values, as c reads them. cost is the penalty for misspelled flags.
 func splitLine(c *cobra.Command, line []string) (words, flags []string, cost int, ok bool) {
 	for i := 0; i < len(line); i++ {
 		token := line[i]
@@ -167,7 +167,7 @@ func splitLine(c *cobra.Command, line []string) (words, flags []string, cost int
 	return words, flags, cost, true
 }
 
-// flagOf returns the flag of a command that a token names, or one with a name like it.
+// flagOf returns the command's flag that a token names, or else a similar one, with a misspelling penalty as cost.
 func flagOf(c *cobra.Command, token string) (f *pflag.Flag, cost int) {
 	switch {
 	case token == "-":

@@ -65,7 +65,7 @@ it writes a software bill of materials.
 			case chosen != 1:
 				return console.CommandLinef(cmd, "want one of --node, --root DIR and --binary FILE")
 			}
-			return auditNode(cmd.Context(), s, o)
+			return auditBinariesForUnmaintainedModules(cmd.Context(), s, o)
 		},
 	}
 	f := cmd.Flags()
@@ -190,6 +190,7 @@ func (o auditOptions) validate(ctx context.Context, s console.Streams) (accepted
 	return accepted, ready, nil
 }
 
+// auditCluster runs muster audit cluster: it prints the report, and returns the error that sets the exit code.
 func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error {
 	accepted, ready, err := o.validate(ctx, s)
 	if err != nil {

@@ -30,17 +30,17 @@ func printDescription(s console.Streams, d *describe.Description) error {
 	if err := page.print(); err != nil {
 		return err
 	}
-	s.Table([]string{"INSTANCE GROUP", "ROLE", "NODES", "UP TO DATE", "OUTDATED", "UNKNOWN"}, countRows(d.Groups))
-	page.section("HOW A NEW NODE FINDS THE API", bootRows(d.Groups))
-	addLoadBalancers(page, d)
-	page.section("PERMISSIONS", permissionRows(d.Permissions))
+	s.Table([]string{"INSTANCE GROUP", "ROLE", "NODES", "UP TO DATE", "OUTDATED", "UNKNOWN"}, instanceCountRows(d.Groups))
+	page.section("HOW A NEW NODE FINDS THE API", apiDiscoveryRows(d.Groups))
+	addLoadBalancerSections(page, d)
+	page.section("PERMISSIONS", iamPermissionRows(d.Permissions))
 	page.section("ATTENTION", bulletRows(d.Attention))
 	page.section("UNKNOWN", bulletRows(lists.Map(d.Unknown, cloud.Gap.String)))
-	page.section("API CALLS   "+humanize.Thousands(len(d.Calls)), callRows(d.Calls))
+	page.section("API CALLS   "+humanize.Thousands(len(d.Calls)), cloudAPICallRows(d.Calls))
 	return page.print()
 }
 
-func countRows(groups []describe.Group) (rows [][]string) {
+func instanceCountRows(groups []describe.Group) (rows [][]string) {
 	for _, g := range groups {
 		nodes := humanize.Thousands(g.Instances) + "/" + humanize.Thousands(g.Desired)
 		if g.Detached > 0 {
@@ -50,19 +50,19 @@ func countRows(groups []describe.Group) (rows [][]string) {
 		if len(g.OldPaths) > 0 {
 			outdated += " (" + strings.Join(g.OldPaths, ", ") + ")"
 		}
-		rows = append(rows, []string{g.Name, roleText(g.Role), nodes, humanize.Thousands(g.Generations.New), outdated, humanize.Thousands(g.Generations.Unknown)})
+		rows = append(rows, []string{g.Name, roleOrUnknown(g.Role), nodes, humanize.Thousands(g.Generations.New), outdated, humanize.Thousands(g.Generations.Unknown)})
 	}
 	return rows
 }
 
-func bootRows(groups []describe.Group) (rows [][]string) {
+func apiDiscoveryRows(groups []describe.Group) (rows [][]string) {
 	for _, g := range groups {
 		rows = append(rows, []string{g.Name, string(g.BootPath), g.Leads})
 	}
 	return rows
 }
 
-func addLoadBalancers(page *page, d *describe.Description) {
+func addLoadBalancerSections(page *page, d *describe.Description) {
 	unreadable := slices.ContainsFunc(d.Unknown, func(g cloud.Gap) bool { return g.What == cloud.GapLoadBalancers || g.What == "cloud" })
 	switch {
 	case len(d.LoadBalancers) > 0:
@@ -101,14 +101,14 @@ func listenerRows(lb describe.LoadBalancer) (rows [][]string) {
 
 var breadthText = map[string]string{"narrow": "least privilege", "broad": "more than needed", "unknown": "unknown"}
 
-func permissionRows(all []describe.Permission) (rows [][]string) {
+func iamPermissionRows(all []describe.Permission) (rows [][]string) {
 	for _, p := range all {
-		rows = append(rows, []string{p.Role, lists.Join(p.Roles, roleText), breadthText[p.Breadth] + ": " + p.Line})
+		rows = append(rows, []string{p.Role, lists.Join(p.Roles, roleOrUnknown), breadthText[p.Breadth] + ": " + p.Line})
 	}
 	return rows
 }
 
-func callRows(calls []cloud.Call) (rows [][]string) {
+func cloudAPICallRows(calls []cloud.Call) (rows [][]string) {
 	for _, c := range calls {
 		text := fmt.Sprintf("%s, %s; needs %s", c.Resource, humanize.Duration(c.Took), c.Permission)
 		if c.Err != "" {
@@ -119,4 +119,4 @@ func callRows(calls []cloud.Call) (rows [][]string) {
 	return rows
 }
 
-func roleText(r cluster.Role) string { return cmp.Or(string(r), "unknown") }
+func roleOrUnknown(r cluster.Role) string { return cmp.Or(string(r), "unknown") }

@@ -50,6 +50,6 @@ func listFindings(s console.Streams) error {
 		rows = append(rows, []string{r.ID, string(r.Severity), title})
 	}
 	page := newPage(s)
-	page.rows(rows)
+	page.addTableRows(rows)
 	return page.print()
 }

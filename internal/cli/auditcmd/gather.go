@@ -93,7 +93,7 @@ func auditInputFromManifest(ctx context.Context, s console.Streams, o auditOptio
 // apiTimeout bounds an audit's requests to the cluster's API.
 const apiTimeout = time.Minute
 
-// gatherWorkloads reads the pods. If that fails, found has a gap and readErr has the reason.
+// gatherWorkloads reads the pods. If that fails, found lists them as unreadable, and readErr has the reason.
 func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, spec *cluster.Cluster) (found *audit.Workloads, readErr, err error) {
 	if console.IsTerminal(s.Err) {
 		fmt.Fprintf(s.Err, "muster: reading pods from %s ...\n", api.Base.Host)

@@ -92,6 +92,7 @@ var verdictFormats = map[policy.Verdict]string{
 	policy.CannotDecide: "cannot decide whether %s allows nothing that %s does not",
 }
 
+// reportProof prints whether the policy in file newer is a subset of older, and returns an error unless it is.
 func reportProof(s console.Streams, newer, older string, proof policy.Proof, output string) error {
 	if output == "json" {
 		if err := console.WriteJSONUnescaped(s.Out, proof); err != nil {
@@ -112,7 +113,7 @@ func reportProof(s console.Streams, newer, older string, proof policy.Proof, out
 	return nil
 }
 
-// printRequest prints a counterexample, a line for each fact.
+// printRequest prints an AWS request that only one of two policies allows: its action, resource and context keys.
 func printRequest(s console.Streams, r policy.Request) {
 	fmt.Fprintf(s.Out, "  action    %s\n  resource  %s\n", r.Action, r.Resource)
 	for _, key := range slices.Sorted(maps.Keys(r.Context)) {
@@ -150,13 +151,14 @@ Exit codes:
 	return cmd
 }
 
+// reportDiff prints how the policies in two files differ, and returns an error unless they allow the same.
 func reportDiff(s console.Streams, d iam.Difference, files []string, output string) error {
 	if output == "json" {
 		if err := console.WriteJSONUnescaped(s.Out, d); err != nil {
 			return err
 		}
 	} else {
-		fmt.Fprintln(s.Out, diffVerdict(d, files))
+		fmt.Fprintln(s.Out, describePolicyDifference(d, files))
 		var rows [][]string
 		for _, h := range d.Lost {
 			rows = append(rows, []string{"- " + h.What, h.Why})
@@ -177,7 +179,7 @@ func reportDiff(s console.Streams, d iam.Difference, files []string, output stri
 	return nil
 }
 
-func diffVerdict(d iam.Difference, files []string) string {
+func describePolicyDifference(d iam.Difference, files []string) string {
 	a, b := files[0], files[1]
 	switch narrower, wider := d.Narrower.Verdict, d.Wider.Verdict; {
 	case narrower == policy.CannotDecide || wider == policy.CannotDecide:

@@ -27,7 +27,7 @@ type termsOptions struct {
 	specPartition           string   // of the zones in those files
 }
 
-func (o *termsOptions) addFlags(cmd *cobra.Command, formats string) {
+func (o *termsOptions) addFlags(cmd *cobra.Command, outputFormatsHelp string) {
 	f := cmd.Flags()
 	f.StringVar(&o.role, "role", "node", "the node role: `node`, control-plane or apiserver")
 	f.StringVar(&o.dnsMode, "topology", "", "the cluster's DNS `mode`: gossip, hybrid, none, public or private")
@@ -40,7 +40,7 @@ func (o *termsOptions) addFlags(cmd *cobra.Command, formats string) {
 	f.StringVar(&o.region, "region", "", "AWS `region`")
 	f.BoolVar(&o.registry, "registry", false, "nodes pull images from ECR (spec.iam.allowContainerRegistry)")
 	f.BoolVar(&o.accounts, "service-accounts", false, "add-ons have their own IAM roles (spec.iam.useServiceAccountExternalPermissions)")
-	f.StringVarP(&o.output, "output", "o", "", formats)
+	f.StringVarP(&o.output, "output", "o", "", outputFormatsHelp)
 }
 
 // fromEnvironment takes the cluster from the environment, for commands that need one. A
@@ -101,7 +101,7 @@ func (o *termsOptions) applyFeatureFlags(spec *iam.Spec) {
 	spec.ServiceAccounts = spec.ServiceAccounts || o.accounts
 }
 
-// storePath returns bucket and path of a cluster in an S3 store; empty stands for any.
+// storePath returns BUCKET/PATH/NAME for the named cluster in the S3 store at url; empty, meaning any, if url is.
 func storePath(flag, url, name string) (string, error) {
 	if url == "" {
 		return "", nil
@@ -169,12 +169,13 @@ Exit codes:
 	return cmd
 }
 
-func reportComparison(s console.Streams, of string, c iam.Comparison, output string) error {
+// reportComparison prints how a role's permissions differ from its needs, and returns an error if they do.
+func reportComparison(s console.Streams, roleOrFile string, c iam.Comparison, output string) error {
 	err := error(nil)
 	if output == "json" {
 		err = console.WriteJSONUnescaped(s.Out, c)
 	} else {
-		err = printComparison(s, of, c)
+		err = printComparison(s, roleOrFile, c)
 	}
 	if err == nil && !c.IsMinimal() {
 		err = console.ErrFound
@@ -187,7 +188,7 @@ const missing iam.Necessity = "missing"
 
 // printComparison prints how many actions are needed, missing and so on, then the actions, problems first. Actions with
 // the same reason share a row.
-func printComparison(s console.Streams, of string, c iam.Comparison) error {
+func printComparison(s console.Streams, roleOrFile string, c iam.Comparison) error {
 	type reason struct {
 		necessity   iam.Necessity
 		caller, why string
@@ -225,7 +226,7 @@ func printComparison(s console.Streams, of string, c iam.Comparison) error {
 		}
 	}
 	var page bytes.Buffer
-	fmt.Fprintf(&page, "%s   %s\n", of, console.OrNone(total))
+	fmt.Fprintf(&page, "%s   %s\n", roleOrFile, console.OrNone(total))
 	console.FoldRowsTo(&page, rows, s.Width())
 	_, err := page.WriteTo(s.Out)
 	return err

@@ -69,7 +69,7 @@ covers every kOps cluster in the account, as a fleet needs.
 	return cmd
 }
 
-// policy returns the policy that the flags ask for.
+// policy returns the IAM policy that muster itself needs: read-only, unless the flags ask for more.
 func (o operatorOptions) policy() (policy.Policy, error) {
 	p := policy.Policy{Version: policy.Version2012, Statements: []policy.Statement{allowStatement("SeeTheCluster", aws.Permissions(), "*")}}
 	if strings.ContainsAny(o.name, "*?$/ ") {

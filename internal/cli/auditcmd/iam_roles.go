@@ -50,7 +50,7 @@ func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
 		}
 		all, dirty = append(all, roleComparison{role.Name, role.Roles, c}), dirty || !c.IsMinimal()
 	}
-	if err := printRoles(s, all, in.Cloud.Gaps, o.output); err != nil {
+	if err := printRoleComparisons(s, all, in.Cloud.Gaps, o.output); err != nil {
 		return err
 	}
 	if dirty {
@@ -76,7 +76,7 @@ func (o termsOptions) facts(in *audit.Input) (f iam.Facts, err error) {
 	return f, nil
 }
 
-func printRoles(s console.Streams, all []roleComparison, gaps []cloud.Gap, output string) error {
+func printRoleComparisons(s console.Streams, all []roleComparison, gaps []cloud.Gap, output string) error {
 	if output == "json" {
 		return console.WriteJSONUnescaped(s.Out, all)
 	}

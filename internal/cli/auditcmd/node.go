@@ -22,11 +22,11 @@ type auditNodeOptions struct {
 	output string
 }
 
-func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error {
+func auditBinariesForUnmaintainedModules(ctx context.Context, s console.Streams, o auditNodeOptions) error {
 	if err := console.CheckOutput(o.output, "table", "json", "cyclonedx"); err != nil {
 		return err
 	}
-	r, err := readBinaries(ctx, s, o)
+	r, err := scanGoBinaries(ctx, s, o)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 			return err
 		}
 	default:
-		if err := printBinaries(s, r); err != nil {
+		if err := printUnmaintainedModules(s, r); err != nil {
 			return err
 		}
 	}
@@ -53,7 +53,7 @@ func auditNode(ctx context.Context, s console.Streams, o auditNodeOptions) error
 	return nil
 }
 
-func readBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) (binscan.Report, error) {
+func scanGoBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) (binscan.Report, error) {
 	if o.binary != "" {
 		p, err := binscan.ReadFile(o.binary)
 		switch {
@@ -83,7 +83,7 @@ func readBinaries(ctx context.Context, s console.Streams, o auditNodeOptions) (b
 	})
 }
 
-func printBinaries(s console.Streams, r binscan.Report) error {
+func printUnmaintainedModules(s console.Streams, r binscan.Report) error {
 	var rows [][]string
 	for _, p := range r.Binaries {
 		path := p.Path
@@ -100,6 +100,6 @@ func printBinaries(s console.Streams, r binscan.Report) error {
 	}
 	page := newPage(s)
 	page.linef("%s in %s; %s scanned, %s unreadable", humanize.Count(len(rows), "unmaintained module"), binaries, humanize.Count(r.Scanned, "file"), humanize.Thousands(len(r.Unreadable)))
-	page.rows(rows)
+	page.addTableRows(rows)
 	return page.print()
 }

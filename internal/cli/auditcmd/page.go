@@ -21,11 +21,11 @@ func (p *page) linef(format string, args ...any) { fmt.Fprintf(p, format+"\n", a
 func (p *page) section(heading string, rows [][]string) {
 	if len(rows) > 0 {
 		p.linef("\n%s", heading)
-		p.rows(rows)
+		p.addTableRows(rows)
 	}
 }
 
-func (p *page) rows(rows [][]string) { console.FoldRowsTo(p, rows, p.streams.Width()) }
+func (p *page) addTableRows(rows [][]string) { console.FoldRowsTo(p, rows, p.streams.Width()) }
 
 // print writes what was collected to standard output, and empties the page.
 func (p *page) print() error {

@@ -10,7 +10,7 @@ import (
 // reportReady prints the answer to --ready-for, and returns the error of its exit code.
 func reportReady(s console.Streams, r readiness, o auditOptions) error {
 	if o.output != "json" {
-		printReadiness(s, r, o)
+		printKopsUpgradeReadiness(s, r, o)
 	} else if err := console.WriteJSONUnescaped(s.Out, r); err != nil {
 		return err
 	}
@@ -20,7 +20,7 @@ func reportReady(s console.Streams, r readiness, o auditOptions) error {
 	return nil
 }
 
-func printReadiness(s console.Streams, r readiness, o auditOptions) {
+func printKopsUpgradeReadiness(s console.Streams, r readiness, o auditOptions) {
 	switch {
 	case r.Ready:
 		fmt.Fprintf(s.Out, "Ready for kOps %s.\n", r.Release)

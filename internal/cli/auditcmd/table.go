@@ -31,8 +31,8 @@ func printAuditTable(s console.Streams, r audit.Report, o auditOptions, exitNote
 	page.linef("%s", r.Verdict())
 	printBlockers(page, s.Width(), r)
 	printUpgradePath(page, s.Width(), r.UpgradePath)
-	page.section("WHAT TO EXPECT", expectationRows(r.Expect))
-	page.section("WOULD A NEW NODE JOIN?   "+joinSummary(r), verdictRows(r.Groups))
+	page.section("WHAT TO EXPECT", whatToExpectRows(r.Expect))
+	page.section("WOULD A NEW NODE JOIN?   "+joinSummary(r), nodeJoinRows(r.Groups))
 	printWarnings(page, s.Width(), groupSimilar(r.Cluster, remaining))
 	page.section("FINDINGS THAT THE MIGRATION REMOVES", findingRows(groupSimilar(r.Cluster, removed)))
 	page.section("ASSUMPTIONS", bulletRows(r.Assumed))
@@ -56,9 +56,9 @@ func bulletRows(texts []string) (rows [][]string) {
 
 var joinWords = map[audit.Joinable]string{audit.Joins: "yes", audit.DoesNotJoin: "no", audit.Unknown: "unknown"}
 
-// verdictRows returns a row for each group and for each verdict on a reboot, or one
+// nodeJoinRows returns rows that say whether each instance group's new and rebooted nodes would join, or one
 // for all groups if they are alike.
-func verdictRows(groups []audit.Group) (rows [][]string) {
+func nodeJoinRows(groups []audit.Group) (rows [][]string) {
 	alike := len(groups) > 1
 	for _, g := range groups {
 		alike = alike && len(g.Reboots) == 0 && g.Joinable == groups[0].Joinable && g.DecidingReason() == groups[0].DecidingReason()
@@ -111,7 +111,7 @@ func (f similarFindings) String() string {
 	return strings.Join(f.subjects, ", ") + ": " + f.Observed
 }
 
-// describe adds the title to what was seen, unless that is a sentence already, as with the findings of the upgrade.
+// describe returns the findings' title and observation; for upgrade findings only the latter, a full sentence.
 func (f similarFindings) describe() string {
 	if f.IsAboutUpgrade() {
 		return f.String()
@@ -157,7 +157,7 @@ func printBlockers(w io.Writer, width int, r audit.Report) {
 	}
 }
 
-func expectationRows(all []audit.Expectation) (rows [][]string) {
+func whatToExpectRows(all []audit.Expectation) (rows [][]string) {
 	for _, e := range all {
 		rows = append(rows, []string{e.Topic, e.Text})
 	}
@@ -207,7 +207,7 @@ func summarizeNames(names []string, all int) string {
 }
 
 // countSeverities counts the findings by severity, and the accepted ones apart.
-func countSeverities(r audit.Report) string {
+func countSeverities(r audit.Report) (summaryLine string) {
 	counts := map[audit.Severity]int{}
 	for _, f := range r.Findings {
 		if f.Accepted != nil {

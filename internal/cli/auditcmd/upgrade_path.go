@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// printUpgradePath prints the stages with what each needs first, and then the commands once for all stages that share them.
+// printUpgradePath prints the kOps and Kubernetes upgrade stages, their prerequisites, and their shared commands.
 func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
 	if path == nil || len(path.Stages) == 0 {
 		return
@@ -19,7 +19,7 @@ func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
 	fmt.Fprintf(w, "\nUPGRADE PATH   %s\n", humanize.Count(len(path.Stages), "stage"))
 	console.FoldRowsTo(w, [][]string{{audit.PathInstructions}}, width)
 	fmt.Fprintln(w)
-	console.FoldRowsTo(w, stageRows(path.Stages), width)
+	console.FoldRowsTo(w, upgradeStageRows(path.Stages), width)
 	for heading, commands := range path.CommandPatterns {
 		fmt.Fprintf(w, "\n  %s\n", heading)
 		for _, command := range commands {
@@ -28,7 +28,7 @@ func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
 	}
 }
 
-func stageRows(stages []upgrade.Stage) [][]string {
+func upgradeStageRows(stages []upgrade.Stage) [][]string {
 	rows := [][]string{{"STAGE", "KOPS", "KUBERNETES", "", "FIRST"}}
 	for i, s := range stages {
 		number, kubernetes := strconv.Itoa(i+1), console.Cell(s.KubernetesVersion)

@@ -54,7 +54,7 @@ have no flag. To build the cluster afterwards, run kops update cluster --yes.
 			if err := o.ParseName(cmd, args); err != nil {
 				return err
 			}
-			return runCreate(cmd.Context(), s, o)
+			return createClusterSpec(cmd.Context(), s, o)
 		},
 	}
 	o.AddTo(sub)
@@ -116,8 +116,8 @@ func (o createOptions) config(base string) (manifest.Config, error) {
 	return c, nil
 }
 
-func runCreate(ctx context.Context, s console.Streams, o createOptions) error {
-	changes, err := parseChanges(o.set)
+func createClusterSpec(ctx context.Context, s console.Streams, o createOptions) error {
+	changes, err := parseSetFlags(o.set)
 	if err != nil {
 		return err
 	}

@@ -101,9 +101,9 @@ func newEditGroup(s console.Streams) *cobra.Command {
 	return cmd
 }
 
-// runEdit edits the object that pick returns.
+// runEdit edits the stored spec or instance group that pick returns, and writes it after confirmation.
 func runEdit(ctx context.Context, s console.Streams, o editOptions, pick func(*store.Cluster) (store.Object, error)) error {
-	changes, err := parseChanges(o.set)
+	changes, err := parseSetFlags(o.set)
 	if err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func runEdit(ctx context.Context, s console.Streams, o editOptions, pick func(*s
 // secretField matches a password: the last field of a path, or a key in a mapping.
 var secretField = regexp.MustCompile(`(^|[.{, ])secret["']?\s*[=:]`)
 
-func parseChanges(set []string) ([]spec.Change, error) {
+func parseSetFlags(set []string) ([]spec.Change, error) {
 	var changes []spec.Change
 	for _, text := range set {
 		c, err := spec.ParseChange(text)

@@ -53,7 +53,7 @@ func newGetClusters(s console.Streams) *cobra.Command {
 			} else {
 				f.Name = ""
 			}
-			return getClusters(cmd.Context(), s, f, output)
+			return printClusters(cmd.Context(), s, f, output)
 		},
 	}
 	f.AddTo(cmd)
@@ -67,7 +67,7 @@ func addOutputFlag(cmd *cobra.Command, output *string) {
 	cmd.Flags().StringVarP(output, "output", "o", "table", "output `format`: table, wide, yaml (exactly as stored) or json")
 }
 
-func getClusters(ctx context.Context, s console.Streams, f statestore.Flags, output string) error {
+func printClusters(ctx context.Context, s console.Streams, f statestore.Flags, output string) error {
 	reading, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
 	st, err := f.Open(reading, s)
@@ -117,6 +117,7 @@ func readinessByCluster(ctx context.Context, st store.Store, name string) (map[s
 	return byName, err
 }
 
+// readinessCells returns a cluster's -o wide cells: ready for kOps 1.37, nodes to replace, time and blocker.
 func readinessCells(r inventory.Row) []string {
 	if r.Status == inventory.Unknown {
 		r.Blocker = "none in the spec"
@@ -149,12 +150,12 @@ func clusterRows(s console.Streams, read []*store.Cluster) (rows [][]string, bad
 			continue
 		}
 		statestore.Warn(s, c, parsed)
-		rows = append(rows, clusterRow(c, parsed))
+		rows = append(rows, clusterTableRow(c, parsed))
 	}
 	return rows, bad
 }
 
-func clusterRow(c *store.Cluster, parsed *cluster.Cluster) []string {
+func clusterTableRow(c *store.Cluster, parsed *cluster.Cluster) []string {
 	var zones []string
 	for _, sub := range parsed.Subnets {
 		if z := sub.Zone; z != "" && !slices.Contains(zones, z) {
@@ -215,7 +216,7 @@ func newGetGroups(s console.Streams) *cobra.Command {
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
 			defer cancel()
-			return getGroups(ctx, s, f, args, output)
+			return printInstanceGroups(ctx, s, f, args, output)
 		},
 	}
 	f.AddTo(cmd)
@@ -239,7 +240,7 @@ type groupDoc struct {
 	} `yaml:"spec"`
 }
 
-func getGroups(ctx context.Context, s console.Streams, f statestore.Flags, args []string, output string) error {
+func printInstanceGroups(ctx context.Context, s console.Streams, f statestore.Flags, args []string, output string) error {
 	st, c, err := f.Read(ctx, s)
 	if err != nil {
 		return err
@@ -280,7 +281,7 @@ func getGroups(ctx context.Context, s console.Streams, f statestore.Flags, args 
 			role = string(cluster.RoleControlPlane)
 		}
 		rows = append(rows, []string{
-			doc.Metadata.Name, role, doc.Spec.MachineType, orBlank(doc.Spec.MinSize), orBlank(doc.Spec.MaxSize),
+			doc.Metadata.Name, role, doc.Spec.MachineType, formatIntOrEmpty(doc.Spec.MinSize), formatIntOrEmpty(doc.Spec.MaxSize),
 			strings.Join(append(doc.Spec.Subnets, doc.Spec.Zones...), ","), doc.Spec.Image,
 		})
 	}
@@ -293,7 +294,7 @@ func unknownGroupError(c *store.Cluster, name string) error {
 	return console.Usagef("cluster %s has no instance group %q; it has %s", c.Name, name, console.OrNone(names))
 }
 
-func orBlank(n *int) string {
+func formatIntOrEmpty(n *int) string {
 	if n == nil {
 		return ""
 	}
@@ -311,14 +312,14 @@ func writeYAMLObjects(w io.Writer, objects []store.Object) {
 }
 
 // writeJSONObjects writes one object, or a list of them.
-func writeJSONObjects(w io.Writer, st store.Store, objects []store.Object, one bool) error {
+func writeJSONObjects(w io.Writer, st store.Store, objects []store.Object, unwrapSingle bool) error {
 	docs := make([]map[string]any, len(objects))
 	for i, o := range objects {
 		if err := spec.Decode(o.Data, &docs[i]); err != nil {
 			return console.Usagef("%s: not YAML: %w", store.Where(st, o.Key), err)
 		}
 	}
-	if one && len(docs) == 1 {
+	if unwrapSingle && len(docs) == 1 {
 		return console.WriteJSON(w, docs[0])
 	}
 	return console.WriteJSON(w, docs)

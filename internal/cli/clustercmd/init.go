@@ -62,7 +62,7 @@ node.
 		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if len(o.add) == 0 {
-				return runInit(s, o)
+				return writeCAAndNodeConfigs(s, o)
 			}
 			if len(o.controlPlane) > 0 {
 				return console.Usagef("--control-plane creates a cluster, and --add extends one; pass only one of them")
@@ -70,7 +70,7 @@ node.
 			if !cmd.Flags().Changed("name") {
 				o.name = "" // the directory has it
 			}
-			return runAdd(s, o)
+			return addControlPlaneNodes(s, o)
 		},
 	}
 	f := cmd.Flags()
@@ -107,6 +107,7 @@ func (c clusterFile) controlPlaneAddrs(port uint16) (addrs []netip.AddrPort) {
 	return addrs
 }
 
+// toClusterFile validates the flags of muster init, and returns the contents of its cluster.yaml.
 func (o initOptions) toClusterFile() (clusterFile, error) {
 	c := clusterFile{Cluster: o.name, APIPort: o.apiPort, APICA: o.apiCA, APIName: o.apiName, Hosts: o.hosts}
 	if o.name == "" {
@@ -146,7 +147,7 @@ func parseNodes(flag string, values []string) (nodes []controlPlaneRow, err erro
 	return nodes, nil
 }
 
-func runInit(s console.Streams, o initOptions) error {
+func writeCAAndNodeConfigs(s console.Streams, o initOptions) error {
 	c, err := o.toClusterFile()
 	if err != nil {
 		return err
@@ -201,6 +202,7 @@ func (c clusterFile) writeNode(out string, n controlPlaneRow, keyring []byte) er
 	return writeYAML(filepath.Join(dir, "cluster.yaml"), clusterHeader, c)
 }
 
+// apiServiceConfig returns the part of a node daemon's api.internal service that is the same on every node.
 func (c clusterFile) apiServiceConfig() config.Service {
 	return config.Service{Name: "api.internal", CA: c.APICA, ServerName: c.APIName}
 }
@@ -236,7 +238,7 @@ func (c clusterFile) controlPlaneConfig(n controlPlaneRow) config.Config {
 }
 
 // workerConfig is the configuration of muster-agent on a worker.
-func (c clusterFile) workerConfig(name, pin string, balance config.AddrPort) config.Config {
+func (c clusterFile) workerConfig(name, caPin string, balance config.AddrPort) config.Config {
 	api := c.apiServiceConfig()
 	api.Addresses = c.controlPlaneAddrs(c.APIPort)
 	api.Balance = balance
@@ -245,7 +247,7 @@ func (c clusterFile) workerConfig(name, pin string, balance config.AddrPort) con
 		Node:      name,
 		Role:      identity.Worker,
 		StateDir:  "state",
-		CAPin:     pin,
+		CAPin:     caPin,
 		Services:  []config.Service{api},
 		Hosts:     config.Hosts{Path: c.Hosts},
 		Discovery: &config.Discovery{Servers: c.controlPlaneAddrs(config.DiscoveryPort), TokenFile: "token"},

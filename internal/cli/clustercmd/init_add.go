@@ -13,9 +13,9 @@ import (
 	"github.com/muster-dev/muster/internal/node/enrol"
 )
 
-// runAdd gives further control-plane nodes an identity, from the directory that has the
+// addControlPlaneNodes gives further control-plane nodes an identity, from the directory that has the
 // CA's key: the one that init made, or a control-plane node's own.
-func runAdd(s console.Streams, o initOptions) error {
+func addControlPlaneNodes(s console.Streams, o initOptions) error {
 	out, err := filepath.Abs(o.out)
 	if err != nil {
 		return err
@@ -24,7 +24,7 @@ func runAdd(s console.Streams, o initOptions) error {
 	if err != nil {
 		return err
 	}
-	c, err := loadCluster(from)
+	c, err := readClusterFile(from)
 	if err != nil {
 		return err
 	}
@@ -87,8 +87,8 @@ func runAdd(s console.Streams, o initOptions) error {
 	return err
 }
 
-// revocationsIn returns the revocations of control-plane nodes' directories. A node that starts with them does not have to reach
-// another before it refuses those workers.
+// revocationsIn returns the worker revocations in control-plane nodes' directories. A node that starts with them does
+// not have to reach another before it refuses those workers.
 func revocationsIn(dirs []string) (all []enrol.Revocation, err error) {
 	for _, dir := range dirs {
 		refusals, err := enrollmentLedgerIn(dir).Revocations()

@@ -92,7 +92,7 @@ func checkWorkersGetAddresses(c *cluster.Cluster, r kops.Release) error {
 	}
 }
 
-// agentTargets returns the manifests that get the agent's entries, instance groups first.
+// agentTargets returns the manifests that get muster-agent's hook and file assets, instance groups first.
 func (o *installOptions) agentTargets(s console.Streams, p statestore.Proposal, parsed *cluster.Cluster, config kopshook.Config) ([]store.Object, error) {
 	if len(o.groups) > 0 {
 		groups, err := o.instanceGroupsNamedByFlag(p.Was)

@@ -43,7 +43,7 @@ state store meanwhile.
 		Example: "  muster replace -f atlas.yaml --state s3://kops-state --yes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.files = append(o.files, args...) // a shell turns -f *.yaml into one flag and the rest
-			return runReplace(cmd.Context(), s, o)
+			return replaceStoredObjects(cmd.Context(), s, o)
 		},
 	}
 	o.AddTo(cmd)
@@ -68,7 +68,7 @@ type manifestDoc struct {
 	} `yaml:"metadata"`
 }
 
-func (d manifestDoc) position() string { return fmt.Sprintf("%s:%d", d.file, d.line) }
+func (d manifestDoc) fileAndLine() string { return fmt.Sprintf("%s:%d", d.file, d.line) }
 
 // clusterName returns the name of the cluster that the document belongs to; empty if it does
 // not say.
@@ -79,8 +79,8 @@ func (d manifestDoc) clusterName() string {
 	return d.Meta.Labels["kops.k8s.io/cluster"]
 }
 
-func runReplace(ctx context.Context, s console.Streams, o replaceOptions) error {
-	docs, err := readDocuments(ctx, s, o.files)
+func replaceStoredObjects(ctx context.Context, s console.Streams, o replaceOptions) error {
+	docs, err := readClusterAndGroupDocuments(ctx, s, o.files)
 	if err != nil {
 		return err
 	}
@@ -132,7 +132,7 @@ func relocateError(err error, st store.Store, docs []manifestDoc) error {
 	return err
 }
 
-func readDocuments(ctx context.Context, s console.Streams, files []string) ([]manifestDoc, error) {
+func readClusterAndGroupDocuments(ctx context.Context, s console.Streams, files []string) ([]manifestDoc, error) {
 	if len(files) == 0 {
 		return nil, console.Usagef("no manifest; pass one with -f")
 	}
@@ -152,11 +152,11 @@ func readDocuments(ctx context.Context, s console.Streams, files []string) ([]ma
 		}
 		for _, d := range objects {
 			doc := manifestDoc{file: name, line: d.Line, data: d.Data}
-			if err := decodeDocument(&doc); err != nil {
+			if err := decodeAndValidateDocument(&doc); err != nil {
 				return nil, err
 			}
 			if doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup {
-				fmt.Fprintf(s.Err, "%s: skipping %s %q; the state store's copy is not changed\n", doc.position(), doc.Kind, doc.Meta.Name)
+				fmt.Fprintf(s.Err, "%s: skipping %s %q; the state store's copy is not changed\n", doc.fileAndLine(), doc.Kind, doc.Meta.Name)
 				continue
 			}
 			docs = append(docs, doc)
@@ -168,29 +168,29 @@ func readDocuments(ctx context.Context, s console.Streams, files []string) ([]ma
 	return docs, nil
 }
 
-func decodeDocument(doc *manifestDoc) error {
+func decodeAndValidateDocument(doc *manifestDoc) error {
 	if err := spec.Decode(doc.data, doc); err != nil {
 		var specErr *cluster.SpecError // says which line of the file it is
 		if _, parseErr := cluster.Parse(doc.file, doc.data); errors.As(parseErr, &specErr) && (strings.HasPrefix(specErr.Msg, "not YAML") || strings.HasPrefix(specErr.Msg, "another document")) {
 			return &cluster.SpecError{File: doc.file, Line: doc.line + specErr.Line - 1, Msg: specErr.Msg}
 		}
-		return console.Usagef("%s: not YAML: %w; check the indentation and quotes near this line", doc.position(), err)
+		return console.Usagef("%s: not YAML: %w; check the indentation and quotes near this line", doc.fileAndLine(), err)
 	}
 	switch {
 	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup && doc.Kind != "" && cluster.IsIgnoredKind(doc.APIVersion, doc.Kind):
 		return nil
 	case doc.Kind != cluster.KindCluster && doc.Kind != cluster.KindGroup:
-		return console.Usagef("%s: kind is %q; keep only Cluster and InstanceGroup documents, with --- between them", doc.position(), doc.Kind)
+		return console.Usagef("%s: kind is %q; keep only Cluster and InstanceGroup documents, with --- between them", doc.fileAndLine(), doc.Kind)
 	case doc.Meta.Name == "":
-		return console.Usagef("%s: %s has no metadata.name; add one", doc.position(), doc.Kind)
+		return console.Usagef("%s: %s has no metadata.name; add one", doc.fileAndLine(), doc.Kind)
 	case store.CheckKey(doc.Meta.Name) != nil || path.Base(doc.Meta.Name) != doc.Meta.Name:
-		return console.Usagef("%s: metadata.name %q is invalid; use lower-case letters, digits, hyphens and dots", doc.position(), doc.Meta.Name)
+		return console.Usagef("%s: metadata.name %q is invalid; use lower-case letters, digits, hyphens and dots", doc.fileAndLine(), doc.Meta.Name)
 	}
 	return nil
 }
 
 // clusterOf returns the cluster that all documents belong to.
-func clusterOf(docs []manifestDoc, flag string) (string, error) {
+func clusterOf(docs []manifestDoc, nameFlag string) (string, error) {
 	name, from := "", ""
 	for _, d := range docs {
 		c := d.clusterName()
@@ -198,13 +198,13 @@ func clusterOf(docs []manifestDoc, flag string) (string, error) {
 			continue
 		}
 		if name != "" {
-			return "", console.Usagef("%s: belongs to cluster %q, but %s to %q; replace one cluster at a time", d.position(), c, from, name)
+			return "", console.Usagef("%s: belongs to cluster %q, but %s to %q; replace one cluster at a time", d.fileAndLine(), c, from, name)
 		}
-		name, from = c, d.position()
+		name, from = c, d.fileAndLine()
 	}
-	name = cmp.Or(name, flag)
+	name = cmp.Or(name, nameFlag)
 	if name == "" {
-		return "", console.Usagef("%s: no document names its cluster; pass --name, or add the label kops.k8s.io/cluster", docs[0].position())
+		return "", console.Usagef("%s: no document names its cluster; pass --name, or add the label kops.k8s.io/cluster", docs[0].fileAndLine())
 	}
 	return name, nil
 }
@@ -222,16 +222,16 @@ func proposeDocuments(st store.Store, name string, was *store.Cluster, left []st
 	for _, d := range docs {
 		old := store.Object{Key: d.key}
 		if first, ok := seen[old.Key]; ok {
-			return p, console.Usagef("%s: %s %q is defined twice, first at %s; keep one", d.position(), d.Kind, d.Meta.Name, first)
+			return p, console.Usagef("%s: %s %q is defined twice, first at %s; keep one", d.fileAndLine(), d.Kind, d.Meta.Name, first)
 		}
-		seen[old.Key] = d.position()
+		seen[old.Key] = d.fileAndLine()
 		if d.Kind == "Cluster" {
 			old = there.Spec
 		} else if g, ok := there.Group(d.Meta.Name); ok {
 			old = g
 		}
 		if old.Version == store.Absent && !force {
-			return p, console.Usagef("%s: %s %q is not in the state store; to create it, add --force", d.position(), d.Kind, d.Meta.Name)
+			return p, console.Usagef("%s: %s %q is not in the state store; to create it, add --force", d.fileAndLine(), d.Kind, d.Meta.Name)
 		}
 		p.Now = p.Now.With(store.Object{Key: old.Key, Data: d.data})
 		if d.Kind == "Cluster" {

@@ -51,7 +51,7 @@ only for that worker, and is written to a directory together with the worker's
 node.yaml. Without --node, the token is printed, and cannot be shown again.`,
 		Example: "  muster token create --node worker-1 --out worker-1\n  muster token create --ttl 1h",
 		Args:    console.NoArgs,
-		RunE:    func(_ *cobra.Command, _ []string) error { return tokenCreate(s, *dir, o) },
+		RunE:    func(_ *cobra.Command, _ []string) error { return createEnrollmentToken(s, *dir, o) },
 	}
 	f := cmd.Flags()
 	f.StringVar(&o.node, "node", "", "bind the token to this `worker`, and write its configuration")
@@ -61,8 +61,8 @@ node.yaml. Without --node, the token is printed, and cannot be shown again.`,
 	return cmd
 }
 
-// loadCluster reads the cluster.yaml of a directory that init made.
-func loadCluster(dir string) (clusterFile, error) {
+// readClusterFile reads the cluster.yaml of a directory that init made.
+func readClusterFile(dir string) (clusterFile, error) {
 	var c clusterFile
 	path := filepath.Join(dir, "cluster.yaml")
 	data, err := os.ReadFile(path)
@@ -78,16 +78,17 @@ func loadCluster(dir string) (clusterFile, error) {
 	return c, nil
 }
 
-func tokensIn(dir string) *enrol.TokenStore {
+func tokenStoreIn(dir string) *enrol.TokenStore {
 	return &enrol.TokenStore{Path: filepath.Join(dir, "tokens.json")}
 }
 
+// enrollmentLedgerIn returns the record of revoked and renewed worker certificates in a control-plane node's dir.
 func enrollmentLedgerIn(dir string) *enrol.Ledger {
 	return &enrol.Ledger{Path: filepath.Join(dir, enrol.LedgerFile)}
 }
 
-func tokenCreate(s console.Streams, dir string, o tokenOptions) error {
-	c, err := loadCluster(dir)
+func createEnrollmentToken(s console.Streams, dir string, o tokenOptions) error {
+	c, err := readClusterFile(dir)
 	if err != nil {
 		return err
 	}
@@ -95,7 +96,7 @@ func tokenCreate(s console.Streams, dir string, o tokenOptions) error {
 		return console.Usagef("--ttl %v; want more than 0 and at most 720h", o.ttl)
 	}
 	if o.node == "" {
-		token, err := tokensIn(dir).Create(o.ttl, "", time.Now())
+		token, err := tokenStoreIn(dir).Create(o.ttl, "", time.Now())
 		if err != nil {
 			return err
 		}
@@ -129,7 +130,7 @@ func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, 
 	if err != nil {
 		return err
 	}
-	token, err := tokensIn(dir).Create(o.ttl, o.node, time.Now())
+	token, err := tokenStoreIn(dir).Create(o.ttl, o.node, time.Now())
 	if err != nil {
 		return err
 	}
@@ -154,10 +155,10 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 		Short: "List tokens, without their secrets",
 		Args:  console.NoArgs,
 		RunE: func(_ *cobra.Command, _ []string) error {
-			if _, err := loadCluster(*dir); err != nil {
+			if _, err := readClusterFile(*dir); err != nil {
 				return err
 			}
-			tokens, err := tokensIn(*dir).List()
+			tokens, err := tokenStoreIn(*dir).List()
 			if err != nil {
 				return err
 			}
@@ -169,7 +170,7 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 			}
 			var rows [][]string
 			for _, t := range tokens {
-				rows = append(rows, []string{t.ID, cmp.Or(t.Node, "any worker"), tokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime + " MST")})
+				rows = append(rows, []string{t.ID, cmp.Or(t.Node, "any worker"), describeTokenState(t, time.Now()), t.Expires.Local().Format(time.DateTime + " MST")})
 			}
 			s.Table([]string{"TOKEN", "WORKER", "STATE", "EXPIRES"}, rows)
 			return nil
@@ -179,7 +180,7 @@ func newTokenList(s console.Streams, dir *string) *cobra.Command {
 	return cmd
 }
 
-func tokenState(t enrol.TokenInfo, now time.Time) string {
+func describeTokenState(t enrol.TokenInfo, now time.Time) string {
 	switch {
 	case !t.Used.IsZero():
 		return fmt.Sprintf("used by %s at %s", t.UsedBy, t.Used.Local().Format(time.DateTime+" MST"))
@@ -222,13 +223,13 @@ Nodes with an earlier Muster release do not: run the printed command on them.`,
 			return nil
 		},
 		RunE: func(_ *cobra.Command, args []string) error {
-			if _, err := loadCluster(*dir); err != nil {
+			if _, err := readClusterFile(*dir); err != nil {
 				return err
 			}
 			if o.worker != "" {
-				return revokeWorker(s, *dir, o)
+				return revokeWorkerCertificatesAndTokens(s, *dir, o)
 			}
-			if err := tokensIn(*dir).Revoke(args[0]); err != nil {
+			if err := tokenStoreIn(*dir).Revoke(args[0]); err != nil {
 				if errors.Is(err, enrol.ErrTokenUnknown) {
 					return console.Usagef("no token %q; to see the IDs, run muster token list", args[0])
 				}
@@ -244,7 +245,7 @@ Nodes with an earlier Muster release do not: run the printed command on them.`,
 	return cmd
 }
 
-func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
+func revokeWorkerCertificatesAndTokens(s console.Streams, dir string, o revokeOptions) error {
 	if err := enrol.CheckNodeName(o.worker); err != nil {
 		return console.Usagef("--worker: %w", err)
 	}
@@ -260,8 +261,8 @@ func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
 		return err
 	}
 	tokens := 0
-	if _, err := os.Stat(tokensIn(dir).Path); err == nil {
-		if tokens, err = tokensIn(dir).RevokeOf(o.worker); err != nil {
+	if _, err := os.Stat(tokenStoreIn(dir).Path); err == nil {
+		if tokens, err = tokenStoreIn(dir).RevokeOf(o.worker); err != nil {
 			return err
 		}
 	}
@@ -278,7 +279,7 @@ func revokeWorker(s console.Streams, dir string, o revokeOptions) error {
 // warnUnknownWorker warns of a name that may be mistyped. It cannot be refused: the worker may have enrolled elsewhere, or long ago.
 func warnUnknownWorker(s console.Streams, dir, worker string) {
 	advice := "check the name"
-	tokens, _ := tokensIn(dir).List() // only for the suggestion
+	tokens, _ := tokenStoreIn(dir).List() // only for the suggestion
 	for _, t := range tokens {
 		if name := cmp.Or(t.UsedBy, t.Node); name != "" && humanize.Distance(name, worker) == 1 {
 			advice = "did you mean " + name + "?"

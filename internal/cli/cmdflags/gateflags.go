@@ -72,7 +72,7 @@ func (o *Gates) Args() (args []string) {
 // userInfo matches a URL with a user name, which may be a token.
 var userInfo = regexp.MustCompile(`://[^/\s|]*@`)
 
-// WithSecret returns the name of a gate whose command or URL contains a secret; false if there is none.
+// WithSecret returns the name of a custom check whose command or URL contains a secret; false if there is none.
 func (o *Gates) WithSecret() (string, bool) {
 	texts := slices.Clone(o.execs)
 	for _, text := range o.prometheus {

@@ -35,7 +35,7 @@ func isEntry(fields []string) bool {
 // An empty file, or the message of a command that failed, proves nothing of a node.
 func isHostsFile(text []byte) bool { return slices.ContainsFunc(hostsLines(text), isEntry) }
 
-// readHosts returns what an audit needs of a hosts file.
+// readHosts parses a node's /etc/hosts for an audit; api is the cluster's api.internal hostname.
 func readHosts(text []byte, api string) audit.HostsFile {
 	f := audit.HostsFile{Block: make(map[string][]netip.Addr), API: hosts.Lookup(text, api), AtBoot: cloudinit.FromHostsFile(text)}
 	for _, e := range hosts.Parse(text).Entries {

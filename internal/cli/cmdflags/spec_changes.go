@@ -61,7 +61,7 @@ func (o SpecChanges) Print(ctx context.Context, s console.Streams, changes specc
 	case AsYAML:
 		text, err = changes.YAML()
 	default:
-		text, err = o.diff(ctx, s, changes)
+		text, err = o.diffAgainstManifestFiles(ctx, s, changes)
 	}
 	switch {
 	case err != nil:
@@ -75,7 +75,7 @@ func (o SpecChanges) Print(ctx context.Context, s console.Streams, changes specc
 	return text != "", err
 }
 
-func (o SpecChanges) diff(ctx context.Context, s console.Streams, changes specchange.Changes) (string, error) {
+func (o SpecChanges) diffAgainstManifestFiles(ctx context.Context, s console.Streams, changes specchange.Changes) (string, error) {
 	dir, paths, err := relativePaths(o.Files)
 	if err != nil {
 		return "", err

@@ -23,6 +23,7 @@ func PrintAdvice(w io.Writer, width int, label string, paragraphs ...string) {
 	}
 }
 
+// foldAdvice wraps prose to width, and puts each shell command that follows a colon on its own, unwrapped line.
 func foldAdvice(text string, width int) (lines []string) {
 	for text != "" {
 		at := commandsInAdvice.FindStringSubmatchIndex(text)

@@ -35,7 +35,7 @@ const lineContinuation = ` \`
 // commandNames are the binaries whose command lines are printed for the user to copy.
 var commandNames = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo"}
 
-func startsCommand(word string) bool { return slices.Contains(commandNames, word) }
+func isCommandName(word string) bool { return slices.Contains(commandNames, word) }
 
 // fitToWidth folds lines between columns, and between words where one column is too long. The rest
 // of a line hangs below the last column that begins in its first third.
@@ -91,7 +91,7 @@ type lineWrapper struct {
 	at    int // columns in use of the last line
 }
 
-// writeText adds words after a gap. A command among them stays in one line if any has room for it.
+// writeText adds words after gap spaces. A command among them stays in one line if any has room for it.
 func (f *lineWrapper) writeText(gap int, text string) {
 	for words := shellWord.FindAllString(text, -1); len(words) > 0; gap = 1 {
 		n := max(1, commandLength(words))
@@ -105,7 +105,8 @@ func (f *lineWrapper) writeText(gap int, text string) {
 	}
 }
 
-// writeCommand adds a command after a gap, and ends each of its lines but the last with a backslash. A flag stays with its value.
+// writeCommand adds a command after gap spaces, and ends each line but the last with a backslash. A flag
+// stays with its value.
 func (f *lineWrapper) writeCommand(gap int, words []string) {
 	limit := f.width - len(lineContinuation)
 	f.writeWord(gap, words[0], limit, "")
@@ -136,7 +137,7 @@ func (f *lineWrapper) writeWord(gap int, word string, limit int, end string) {
 // commandLength returns how many of the first words are a command; 0 if they are prose. A command
 // lasts from a program's name to the end of the clause, and has a flag or few words.
 func commandLength(words []string) int {
-	if !startsCommand(strings.TrimLeft(words[0], "(`\"")) {
+	if !isCommandName(strings.TrimLeft(words[0], "(`\"")) {
 		return 0
 	}
 	const few = 5

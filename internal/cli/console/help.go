@@ -48,7 +48,7 @@ func wrapFlagHelpLine(line string) string {
 	return head + strings.Join(fillParagraph(m[2], HelpWidth-flagColumn), below)
 }
 
-func wrapExamplesSection(usage, examples string) string {
+func wrapExamplesSection(usage, examples string) (wrappedUsage string) {
 	return strings.Replace(usage, examples, indentedLine.ReplaceAllStringFunc(examples, wrapExample), 1)
 }
 
@@ -63,7 +63,7 @@ func wrapExample(lines string) string {
 	comment := trailingComment.FindString(command)
 	command = strings.TrimSuffix(command, comment)
 	words := shellWord.FindAllString(command, -1)
-	if strings.Contains(command, "  ") || !slices.ContainsFunc(words, startsCommand) || !startsCommand(words[0]) && !strings.Contains(words[0], "=") {
+	if strings.Contains(command, "  ") || !slices.ContainsFunc(words, isCommandName) || !isCommandName(words[0]) && !strings.Contains(words[0], "=") {
 		return lines
 	}
 	f := lineWrapper{width: HelpWidth, hang: len(indent) + 2}

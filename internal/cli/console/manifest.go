@@ -34,7 +34,7 @@ func (s Streams) ReadManifests(ctx context.Context, files ...string) ([]Manifest
 		}
 		sources = append(sources, cluster.Source{Name: InputName(name), Data: data})
 	}
-	sets, err := groupByCluster(sources)
+	sets, err := groupFilesByCluster(sources)
 	if err != nil {
 		return nil, err
 	}
@@ -68,7 +68,7 @@ func (s Streams) ReadManifest(ctx context.Context, files ...string) (Manifest, e
 	return all[0], nil
 }
 
-func groupByCluster(sources []cluster.Source) (sets [][]cluster.Source, err error) {
+func groupFilesByCluster(sources []cluster.Source) (sets [][]cluster.Source, err error) {
 	var names []string // the cluster of each set
 	var groups []cluster.Source
 	for _, source := range sources {

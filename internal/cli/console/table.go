@@ -67,7 +67,7 @@ func writeTable(w io.Writer, indent string, rows [][]string, width int) {
 func FoldRowsTo(out io.Writer, rows [][]string, width int) {
 	const indent = "  "
 	rows = sanitizeCells(rows, foldedCell)
-	if hasHeader(rows) {
+	if startsWithHeaderRow(rows) {
 		writeTable(out, indent, rows, width)
 		return
 	}
@@ -87,7 +87,7 @@ func FoldRowsTo(out io.Writer, rows [][]string, width int) {
 // heading matches the cells of a header. Without digits, it does not match IDs such as MU501.
 var heading = regexp.MustCompile(`^[^a-z0-9]*$`)
 
-func hasHeader(rows [][]string) bool {
+func startsWithHeaderRow(rows [][]string) bool {
 	return len(rows) > 1 && len(rows[0]) > 1 && rows[0][len(rows[0])-1] != "" && heading.MatchString(strings.Join(rows[0], "")) &&
 		!slices.ContainsFunc(rows, func(row []string) bool { return len(row) != len(rows[0]) })
 }

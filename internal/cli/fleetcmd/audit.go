@@ -68,7 +68,7 @@ func auditFleet(ctx context.Context, s console.Streams, cfg inventory.Config, ou
 	case "json":
 		err = console.WriteJSONUnescaped(s.Out, map[string]any{"clusters": rows})
 	case "csv":
-		err = auditCSV(s.Out, rows)
+		err = writeAuditCSV(s.Out, rows)
 	case "html":
 		_, err = fmt.Fprint(s.Out, web.Snapshot(rows, time.Now()))
 	default:

@@ -27,7 +27,7 @@ func printAuditTable(s console.Streams, rows []inventory.Row) {
 	var counts []string
 	for _, standing := range inventory.Statuses() {
 		for _, r := range byStanding[standing] {
-			byStore[r.Store] = append(byStore[r.Store], auditCells(r))
+			byStore[r.Store] = append(byStore[r.Store], auditTableCells(r))
 		}
 		if n := len(byStanding[standing]); n > 0 {
 			counts = append(counts, fmt.Sprintf("%d %s", n, standing))
@@ -56,7 +56,7 @@ func printAuditTable(s console.Streams, rows []inventory.Row) {
 // argsOf returns the arguments that name a row's cluster in another command.
 func argsOf(r inventory.Row) string { return (&statestore.Flags{Name: r.Name, State: r.Store}).Args() }
 
-func auditCells(r inventory.Row) []string {
+func auditTableCells(r inventory.Row) []string {
 	why := r.Remark()
 	if r.Error != "" && r.Error != why {
 		why += "; " + r.Error
@@ -69,7 +69,7 @@ func auditCells(r inventory.Row) []string {
 	return cells
 }
 
-func auditCSV(w io.Writer, rows []inventory.Row) error {
+func writeAuditCSV(w io.Writer, rows []inventory.Row) error {
 	records := [][]string{{"name", "store", "cloud", "topology", "kopsVersion", "ready", "standing", "replaced", "minutes", "fromSpec", "inTheWay", "error"}}
 	for _, r := range rows {
 		var replaced, minutes, fromSpec string

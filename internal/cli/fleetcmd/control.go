@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
+// newOperatorRequest records who asks for a pause or an approval, when and why.
 func newOperatorRequest(why string) reconcile.Request {
 	return reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 }

@@ -83,6 +83,7 @@ func (o *planOptions) validate() error {
 	return nil
 }
 
+// planAndWriteWaves plans the selected clusters' migrations, batches them into waves, and prints or saves those.
 func (o *planOptions) planAndWriteWaves(ctx context.Context, s console.Streams, patterns []string) error {
 	if err := o.validate(); err != nil {
 		return err
@@ -115,6 +116,7 @@ func (o *planOptions) planAndWriteWaves(ctx context.Context, s console.Streams, 
 	return console.Findings{Err: fmt.Errorf("%s left out", console.Count(len(found.leftOut), "cluster is", "clusters are"))}
 }
 
+// printOrSaveWaves writes the migration batches as -o asks: as YAML, as a table, or to a file and as a table.
 func (o *planOptions) printOrSaveWaves(s console.Streams, f wave.File) error {
 	data, err := f.YAML()
 	if err != nil {
@@ -136,6 +138,7 @@ func (o *planOptions) printOrSaveWaves(s console.Streams, f wave.File) error {
 	return err
 }
 
+// printWaves prints a table of a fleet's migration batches, with each cluster's steps, nodes and time.
 func printWaves(s console.Streams, f wave.File) {
 	rows, minutes := [][]string{{"WAVE", "CLUSTER", "STEPS", "NODES", "TIME"}}, 0
 	for i, w := range f.Waves {
@@ -149,11 +152,11 @@ func printWaves(s console.Streams, f wave.File) {
 		}
 	}
 	fmt.Fprintf(s.Out, "fleet %s   %s in %s   about %s without waits\n%s\n\n", f.Short(),
-		console.Count(len(rows)-1, "cluster", "clusters"), console.Count(len(f.Waves), "wave", "waves"), humanize.Minutes(minutes), budgetLine(f.Budget))
+		console.Count(len(rows)-1, "cluster", "clusters"), console.Count(len(f.Waves), "wave", "waves"), humanize.Minutes(minutes), describeFleetLimits(f.Budget))
 	console.FoldRowsTo(s.Out, rows, s.Width())
 }
 
-func budgetLine(b wave.Budget) string {
+func describeFleetLimits(b wave.Budget) string {
 	line := "limits: " + console.Count(b.Clusters, "cluster", "clusters") + " at once"
 	if b.NodesAway > 0 {
 		line += ", " + console.Count(b.NodesAway, "node", "nodes") + " replaced at once"

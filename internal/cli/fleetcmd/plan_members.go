@@ -29,20 +29,21 @@ type candidates struct {
 	leftOut []string // the clusters that cannot be migrated and why, one line each
 }
 
-func (c *candidates) leaveOut(name, why string) { c.leftOut = append(c.leftOut, name+": "+why) }
+func (c *candidates) excludeCluster(name, why string) { c.leftOut = append(c.leftOut, name+": "+why) }
 
 // add includes a cluster if a fleet can run its plan, and otherwise records why not.
 func (c *candidates) add(m wave.Cluster) {
 	switch {
 	case m.Plan.Refused != nil:
-		c.leaveOut(m.Name, m.Plan.Refused.Why)
+		c.excludeCluster(m.Name, m.Plan.Refused.Why)
 	case m.Plan.Problem.WhyManual() != "":
-		c.leaveOut(m.Name, m.Plan.Problem.WhyManual())
+		c.excludeCluster(m.Name, m.Plan.Problem.WhyManual())
 	case len(m.Plan.Steps) > 0:
 		c.members = append(c.members, m)
 	}
 }
 
+// newPlanFile returns a migration plan as it is saved, with muster's version and the observations it relies on.
 func newPlanFile(p plan.Plan, facts []plan.Fact) plan.File {
 	p.BinaryVersion = daemon.Version()
 	return plan.NewFile(p, facts)
@@ -83,12 +84,12 @@ func (o *planOptions) planClustersInStateStores(ctx context.Context, s console.S
 		case inventory.Ready:
 		case inventory.ReadyToMigrate:
 			if err := checkIdle(ctx, st, r.Name); err != nil {
-				found.leaveOut(r.Name, err.Error())
+				found.excludeCluster(r.Name, err.Error())
 			} else {
 				found.add(wave.Cluster{Name: r.Name, State: r.Store, Plan: plans[place{r.Store, r.Name}]})
 			}
 		default:
-			found.leaveOut(cmp.Or(r.Name, r.Store), r.Blocker)
+			found.excludeCluster(cmp.Or(r.Name, r.Store), r.Blocker)
 		}
 	}
 	return found, ctx.Err()

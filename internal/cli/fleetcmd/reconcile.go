@@ -57,7 +57,7 @@ wait for approval, for the end of a pause, or for the maintenance window.
 			inJob := cmd.Flags().Changed("index")
 			o.each.wait = inJob || o.each.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err)
 			if o.output == "yaml" {
-				return o.printManifest(cmd.Context(), s)
+				return o.printJobManifest(cmd.Context(), s)
 			}
 			f, err := o.file.open(cmd.Context(), s, slices.AppendSeq(slices.Clone(o.skip), maps.Keys(o.each.contexts))...)
 			switch {
@@ -168,7 +168,7 @@ func (o *reconcileOptions) fleetRunConfig(s console.Streams) fleet.Config {
 	}
 }
 
-func (o *reconcileOptions) printDryRun(s console.Streams, f fleet.Fleet, at fleet.Status, missing []error) error {
+func (o *reconcileOptions) printDryRun(s console.Streams, f fleet.Fleet, at fleet.Status, missingPrerequisites []error) error {
 	if err := printStatus(s, o.output, f, at); err != nil {
 		return err
 	}
@@ -177,7 +177,7 @@ func (o *reconcileOptions) printDryRun(s console.Streams, f fleet.Fleet, at flee
 		out = s.Err
 	}
 	fmt.Fprintln(out)
-	for _, what := range missing {
+	for _, what := range missingPrerequisites {
 		fmt.Fprintf(out, "missing   %v\n", what)
 	}
 	_, err := fmt.Fprintln(out, "Nothing was changed. To start, add --yes.")
@@ -213,6 +213,7 @@ func newProgressLogger(s console.Streams) progressLogger {
 	return progressLogger{log.New(s.Err, "", log.Ltime)}
 }
 
+// Note logs a progress message as one sanitized, timestamped line.
 func (t progressLogger) Note(text string) { t.log.Print(console.Cell(text)) }
 
 // Changed logs a cluster's new migration status, with the command to approve it if it waits for approval.

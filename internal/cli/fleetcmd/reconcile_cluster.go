@@ -71,6 +71,7 @@ func (o *clusterFlags) validate() (err error) {
 	return err
 }
 
+// forwardedFlagArgs returns the flags that were set and are passed unchanged to each cluster's muster reconcile.
 func (o *clusterFlags) forwardedFlagArgs() (args []string) {
 	o.passed.VisitAll(func(f *pflag.Flag) {
 		value := f.Value.String()

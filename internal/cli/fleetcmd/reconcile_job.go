@@ -77,7 +77,7 @@ func (o *reconcileOptions) kubernetesJobManifest(s console.Streams, f wave.File)
 	return m, nil
 }
 
-func (o *reconcileOptions) printManifest(ctx context.Context, s console.Streams) error {
+func (o *reconcileOptions) printJobManifest(ctx context.Context, s console.Streams) error {
 	f, err := o.file.read(ctx, s)
 	if err != nil {
 		return err
@@ -94,7 +94,7 @@ func (o *reconcileOptions) printManifest(ctx context.Context, s console.Streams)
 	return err
 }
 
-func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Client, error) {
+func (o *reconcileOptions) newKubernetesJobClient(s console.Streams, f wave.File) (*job.Client, error) {
 	m, err := o.kubernetesJobManifest(s, f)
 	if err != nil {
 		return nil, err
@@ -120,7 +120,7 @@ func (o *reconcileOptions) jobClient(s console.Streams, f wave.File) (*job.Clien
 
 // runJob creates the fleet's Job unless it is already running.
 func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f fleet.Fleet) error {
-	client, err := o.jobClient(s, f.File)
+	client, err := o.newKubernetesJobClient(s, f.File)
 	if err != nil {
 		return err
 	}

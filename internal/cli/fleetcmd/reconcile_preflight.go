@@ -39,7 +39,8 @@ func (o *clusterFlags) checkContexts(ctx context.Context, stores map[string]stor
 	return slices.DeleteFunc(errs, func(err error) bool { return err == nil })
 }
 
-// checkContext asks the cloud and the API server only if the context does not have the CA in the state store.
+// checkContext fails if m's kubeconfig context has expired or leads to another cluster. It asks the cloud and the API
+// server only if the context does not have the CA in the state store.
 func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.Cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout+statestore.CloudTimeout)
 	defer cancel()

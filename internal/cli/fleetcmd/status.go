@@ -49,7 +49,7 @@ func printStatus(s console.Streams, output string, f fleet.Fleet, at fleet.Statu
 		return console.WriteJSON(s.Out, at)
 	}
 	fmt.Fprintf(s.Out, "fleet %s   %s   %d of %d waves done   %d of %d clusters done\n%s\n\n",
-		at.Fleet, at.State.Label(), at.Passed, at.Waves, len(at.In(wave.Done)), len(at.Clusters), budgetLine(f.Budget))
+		at.Fleet, at.State.Label(), at.Passed, at.Waves, len(at.In(wave.Done)), len(at.Clusters), describeFleetLimits(f.Budget))
 	rows := [][]string{{"WAVE", "CLUSTER", "STEPS", "STATE"}}
 	for _, c := range at.Clusters {
 		state := c.String()

@@ -92,7 +92,7 @@ func (o *gossipFlags) newSession(ctx context.Context, s console.Streams, at []st
 	if o.timeout <= 0 || o.timeout > time.Hour {
 		return sc, console.Usagef("--timeout %v; want more than 0 and at most 1h", o.timeout)
 	}
-	spec, err := o.readSpec(ctx, s)
+	spec, err := o.readSpecIfGiven(ctx, s)
 	if err != nil {
 		return sc, err
 	}
@@ -161,7 +161,7 @@ func (o *gossipFlags) newPersistentSession(ctx context.Context, s console.Stream
 	return sc, err
 }
 
-func (o *gossipFlags) readSpec(ctx context.Context, s console.Streams) (*cluster.Cluster, error) {
+func (o *gossipFlags) readSpecIfGiven(ctx context.Context, s console.Streams) (*cluster.Cluster, error) {
 	if o.file == "" {
 		return nil, nil
 	}

@@ -106,14 +106,14 @@ func (o inspectOptions) failOnFindings(r gossip.Report) error {
 func printInspection(s console.Streams, r gossip.Report) {
 	meshes := lists.Strings(r.Meshes)
 	fmt.Fprintf(s.Out, "%s\n%s   %s   %s, %s   %s\n", r.Verdict, r.Cluster, strings.Join(meshes, " and "),
-		humanize.Count(len(r.Records), "record"), humanize.Count(len(r.Peers), "peer"), countFindings(r))
+		humanize.Count(len(r.Records), "record"), humanize.Count(len(r.Peers), "peer"), summarizeFindingCounts(r))
 	if r.NetworksAssumed {
 		fmt.Fprintln(s.Out, "Assuming that the cluster uses private networks (RFC 1918, 100.64.0.0/10, fc00::/7). To override that, pass --network.")
 	}
 	var records, peers, findings [][]string
 	now := time.Now()
 	for _, rec := range r.Records {
-		records = append(records, []string{recordName(rec, r), rec.Type, recordValue(rec), describeAge(rec.Written, now), strconv.FormatUint(rec.Version, 10), describeAcceptance(rec)})
+		records = append(records, []string{recordDisplayName(rec, r), rec.Type, describeRecordValue(rec), describeAge(rec.Written, now), strconv.FormatUint(rec.Version, 10), describeAcceptance(rec)})
 	}
 	for _, p := range r.Peers {
 		peers = append(peers, []string{p.Label(), p.Address, string(p.State), strings.Join(p.ConnectedTo, " ")})
@@ -130,7 +130,7 @@ func printInspection(s console.Streams, r gossip.Report) {
 	s.OptionalTable([]string{"SEVERITY", "CODE", "FINDING"}, findings)
 }
 
-func recordName(rec gossip.Record, r gossip.Report) string {
+func recordDisplayName(rec gossip.Record, r gossip.Report) string {
 	name := cmp.Or(rec.Name, fmt.Sprintf("%q", rec.Key))
 	if len(r.Meshes) > 1 {
 		name += " (" + string(rec.Mesh) + ")"
@@ -138,7 +138,7 @@ func recordName(rec gossip.Record, r gossip.Report) string {
 	return name
 }
 
-func recordValue(rec gossip.Record) string {
+func describeRecordValue(rec gossip.Record) string {
 	switch {
 	case rec.Tombstone:
 		return "withdrawn"
@@ -176,7 +176,7 @@ func describeAge(at *time.Time, now time.Time) string {
 	return "just now"
 }
 
-func countFindings(r gossip.Report) string {
+func summarizeFindingCounts(r gossip.Report) string {
 	count := make(map[gossip.Severity]int)
 	for _, f := range r.Findings {
 		count[f.Severity]++

@@ -105,10 +105,10 @@ type publishResult struct {
 	Arrivals []gossip.Arrival `json:"arrivals"`
 }
 
-func (o publishOptions) parseNameAndAddresses(cmd string, args []string) (gossip.Publication, error) {
+func (o publishOptions) parseNameAndAddresses(subcommand string, args []string) (gossip.Publication, error) {
 	var p gossip.Publication
 	if len(args) == 0 {
-		return p, console.Usagef("no name; see muster gossip %s --help", cmd)
+		return p, console.Usagef("no name; see muster gossip %s --help", subcommand)
 	}
 	p.Name = strings.TrimSuffix(args[0], ".")
 	for _, text := range args[1:] {
@@ -218,7 +218,7 @@ func (sc session) printDryRun(s console.Streams, o publishOptions, r publishResu
 			return err
 		}
 	} else {
-		printChanges(s.Out, "would write", r)
+		printRecordChanges(s.Out, "would write", r)
 		peers := make(map[string]bool)
 		for _, v := range views {
 			for _, p := range v.Peers {
@@ -248,23 +248,23 @@ func (sc session) writeRecordsAndPrintResult(ctx context.Context, s console.Stre
 			return err
 		}
 	} else {
-		printChanges(s.Out, "wrote", r)
+		printRecordChanges(s.Out, "wrote", r)
 		for _, a := range r.Arrivals {
-			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Mesh, humanize.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), humanize.Thousands(a.Known), describeUnreachable(a))
+			fmt.Fprintf(s.Out, "%s: confirmed by %s (%s), of %s known%s\n", a.Mesh, humanize.Count(len(a.Have), "peer"), strings.Join(a.Have, " "), humanize.Thousands(a.Known), describeUnreachablePeers(a))
 		}
 	}
 	printDeprecation(s, o.gossipFlags)
 	return err
 }
 
-func describeUnreachable(a gossip.Arrival) string {
+func describeUnreachablePeers(a gossip.Arrival) string {
 	if len(a.Silent) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("; %d could not be queried from this machine (%s)", len(a.Silent), strings.Join(a.Silent, " "))
 }
 
-func printChanges(w io.Writer, verb string, r publishResult) {
+func printRecordChanges(w io.Writer, verb string, r publishResult) {
 	if len(r.Changes) == 0 {
 		fmt.Fprintln(w, "nothing to do: the name has no addresses")
 	}

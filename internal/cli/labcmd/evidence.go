@@ -25,7 +25,7 @@ func printRehearsal(s console.Streams, r evidence.Rehearsal, of rehearsalTarget)
 		fmt.Fprint(s.Out, s.Fit(describeInconclusive(r)))
 		return
 	}
-	printSteps(s, r.Steps)
+	printRehearsedSteps(s, r.Steps)
 	printWorkers(s, r.PerNode)
 	printBinaries(s, r.Binaries)
 	var page strings.Builder
@@ -43,7 +43,7 @@ func printRehearsal(s console.Streams, r evidence.Rehearsal, of rehearsalTarget)
 	}
 }
 
-func printSteps(s console.Streams, steps []evidence.Step) {
+func printRehearsedSteps(s console.Streams, steps []evidence.Step) {
 	var rows [][]string
 	for i, step := range steps {
 		checks := 0
@@ -55,7 +55,7 @@ func printSteps(s console.Streams, steps []evidence.Step) {
 	s.OptionalTable([]string{"STEP", "TIME", "CHECKS", "TITLE"}, rows)
 }
 
-// printWorkers prints what was measured on each worker and path.
+// printWorkers prints each simulated worker's API probe results, by path to the API, and whether it still gossips.
 func printWorkers(s console.Streams, workers []evidence.Worker) {
 	var rows [][]string
 	for _, w := range workers {
@@ -93,6 +93,7 @@ func printBinaries(s console.Streams, binaries []evidence.Binary) {
 	s.OptionalTable([]string{"BINARY", "SIZE", "GO MODULES", "GOSSIP LIBRARIES", "CLOUD SDKS", "RUNS ON"}, rows)
 }
 
+// writePassCriteria writes each rule that a simulated migration must meet to pass, and whether it was met.
 func writePassCriteria(w io.Writer, r evidence.Rehearsal) {
 	fmt.Fprintln(w, "\nRULES")
 	for _, rule := range r.Rules {

@@ -52,7 +52,7 @@ instance group gets minSize nodes. Unlike a rehearsal, a lab is not scaled down.
 workers.`,
 		Example: "  muster lab up -f examples/atlas.k8s.local.yaml\n  muster lab status\n  muster lab down",
 		Args:    console.NoArgs,
-		RunE:    func(cmd *cobra.Command, _ []string) error { return labUp(cmd.Context(), s, *dir, o) },
+		RunE:    func(cmd *cobra.Command, _ []string) error { return startLabInBackground(cmd.Context(), s, *dir, o) },
 	}
 	f := cmd.Flags()
 	console.AddFileFlag(cmd, &o.file, "kOps `manifest`")
@@ -87,7 +87,7 @@ func (o labUpOptions) validate() error {
 	return nil
 }
 
-func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) error {
+func startLabInBackground(ctx context.Context, s console.Streams, dir string, o labUpOptions) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
@@ -145,7 +145,7 @@ func labUp(ctx context.Context, s console.Streams, dir string, o labUpOptions) e
 	if err := awaitLab(ctx, base, supervisor); err != nil {
 		return fmt.Errorf("%w: %s; see %s", err, lastLine(log.Name()), log.Name())
 	}
-	if err := labStatus(ctx, s, base, ""); err != nil {
+	if err := printLabStatus(ctx, s, base, ""); err != nil {
 		return err
 	}
 	_, err = fmt.Fprintf(s.Out, "\n%s", console.Next(labCommand(base, "status"), labCommand(base, "fault KIND"), labCommand(base, "down")))
@@ -215,7 +215,7 @@ func lastLine(file string) string {
 	return lines[len(lines)-1]
 }
 
-// awaitLab waits until the lab answers or its supervisor gives up.
+// awaitLab waits until the simulated cluster in dir answers, or its supervisor process gives up.
 func awaitLab(ctx context.Context, dir string, supervisor *exec.Cmd) error {
 	ctx, cancel := context.WithTimeout(ctx, upTimeout)
 	defer cancel()

@@ -21,13 +21,13 @@ func newLabStatus(s console.Streams, dir *string) *cobra.Command {
 		Use:   "status",
 		Short: "Show the lab's nodes, their processes, and how they reach the API",
 		Args:  console.NoArgs,
-		RunE:  func(cmd *cobra.Command, _ []string) error { return labStatus(cmd.Context(), s, *dir, output) },
+		RunE:  func(cmd *cobra.Command, _ []string) error { return printLabStatus(cmd.Context(), s, *dir, output) },
 	}
 	cmd.Flags().StringVarP(&output, "output", "o", "", "json prints the status as JSON")
 	return cmd
 }
 
-func labStatus(ctx context.Context, s console.Streams, dir, output string) error {
+func printLabStatus(ctx context.Context, s console.Streams, dir, output string) error {
 	if err := console.CheckOutput(output, "json"); err != nil {
 		return err
 	}

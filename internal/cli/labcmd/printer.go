@@ -96,10 +96,10 @@ func (p *progressPrinter) printIntro(cfg rehearse.Config) {
 	p.printLine("  Nodes       %s, %s in %s", humanize.Count(c.Size(cluster.RoleControlPlane), "control-plane node"),
 		humanize.Count(c.Size(cluster.RoleNode), "worker"), humanize.Count(len(c.GroupsOf(cluster.RoleNode)), "instance group"))
 	if _, scale := cfg.ScaleDown(); scale != nil {
-		p.printLine("              scaled down to %s", describeSimulatedShare(scale))
+		p.printLine("              scaled down to %s", describeScaleDown(scale))
 	}
 	if start != cluster.None {
-		p.printLine("  Gossip      %s", describeProtocol(cfg.Mesh))
+		p.printLine("  Gossip      %s", describeGossipProtocol(cfg.Mesh))
 	}
 }
 
@@ -113,7 +113,7 @@ func describeLoadBalancer(lb *cluster.LoadBalancer) string {
 	return fmt.Sprintf("with a %s Load Balancer", lb.Class)
 }
 
-func describeProtocol(o lab.Mesh) string {
+func describeGossipProtocol(o lab.Mesh) string {
 	if o == lab.Both {
 		return fmt.Sprintf("%s and %s protocols", lab.Weave, lab.KopsMemberlist)
 	}

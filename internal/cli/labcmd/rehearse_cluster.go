@@ -58,6 +58,7 @@ all kept.
 	return cmd
 }
 
+// rehearseCluster reads and audits a real cluster, and simulates its migration on this machine.
 func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, flags statestore.Flags, more cmdflags.Audit) error {
 	ask, err := o.planOptions()
 	if err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
+// rehearseManifests simulates, on this machine, the migration of each cluster in the manifests of -f.
 func rehearseManifests(ctx context.Context, s console.Streams, o rehearseOptions) error {
 	if len(o.files) == 0 {
 		return console.Usagef("no manifest; give one with -f (try examples/atlas.k8s.local.yaml), or run muster rehearse cluster NAME")

@@ -12,7 +12,7 @@ import (
 // maxNamed is how many of the instance groups that were left out are named; -o json names all.
 const maxNamed = 5
 
-func describeSimulatedShare(s *evidence.Scale) string {
+func describeScaleDown(s *evidence.Scale) string {
 	return fmt.Sprintf("%d of %s, in %d of %s", s.Simulated(), humanize.Count(s.Workers, "worker"), len(s.Groups),
 		humanize.Count(len(s.Groups)+len(s.LeftOut), "instance group"))
 }
@@ -22,7 +22,7 @@ func writeScale(w io.Writer, s *evidence.Scale) {
 	if s == nil {
 		return
 	}
-	fmt.Fprintf(w, "\nSCALED DOWN to %s\n", describeSimulatedShare(s))
+	fmt.Fprintf(w, "\nSCALED DOWN to %s\n", describeScaleDown(s))
 	for _, g := range s.Groups {
 		fmt.Fprintf(w, "  %s: %d of %s\n", g.Name, g.Simulated, humanize.Count(g.Workers, "worker"))
 	}

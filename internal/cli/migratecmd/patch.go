@@ -58,13 +58,15 @@ kops update cluster --target=terraform, before terraform apply.
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			return nil, cobra.ShellCompDirectiveFilterDirs
 		},
-		RunE: func(cmd *cobra.Command, args []string) error { return patchTerraform(cmd.Context(), s, args[0], yes) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return addLoadBalancerAddressesToTerraform(cmd.Context(), s, args[0], yes)
+		},
 	}
 	cmd.Flags().BoolVar(&yes, "yes", false, "write the changes without asking")
 	return cmd
 }
 
-func patchTerraform(ctx context.Context, s console.Streams, path string, yes bool) error {
+func addLoadBalancerAddressesToTerraform(ctx context.Context, s console.Streams, path string, yes bool) error {
 	dir, err := terraform.Open(path)
 	if err != nil {
 		return console.UsageError{Err: err}

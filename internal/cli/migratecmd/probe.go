@@ -84,7 +84,7 @@ func (o *probeOptions) config(ctx context.Context, s console.Streams) (probe.Con
 		return cfg, console.Usagef("--ca %s: the file has no certificate", o.ca)
 	}
 	for _, text := range o.targets {
-		t, err := parseTarget(text)
+		t, err := parseProbeTarget(text)
 		if err != nil {
 			return cfg, err
 		}
@@ -93,7 +93,7 @@ func (o *probeOptions) config(ctx context.Context, s console.Streams) (probe.Con
 	return cfg, nil
 }
 
-func parseTarget(text string) (probe.Target, error) {
+func parseProbeTarget(text string) (probe.Target, error) {
 	path, at, ok := strings.Cut(text, "=")
 	host, port, err := net.SplitHostPort(at)
 	if !ok || path == "" || err != nil {

@@ -53,6 +53,7 @@ muster reconcile status lists the approvals of steps that have not started.
 	return cmd
 }
 
+// newReconcileRelease returns muster reconcile release, the earlier form of approve, kept for existing scripts.
 func newReconcileRelease(s console.Streams) *cobra.Command {
 	cmd := newControlCommand(s, "release NAME", "The earlier form of approve, for existing scripts",
 		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
@@ -80,7 +81,7 @@ func (at runState) isRunning() bool {
 
 // approveCurrent approves the step that the run waits at. If the run has passed an approval and does not wait for another,
 // the command is taken for a repetition: it succeeds and changes nothing.
-func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (string, error) {
+func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (message string, err error) {
 	st := at.status
 	if next, _ := st.Next(); st.IsAwaitingApproval() {
 		return at.approve(ctx, next, w)
@@ -102,7 +103,8 @@ func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (str
 	return fmt.Sprintf("nothing changed: step %d is already approved, and the run is not waiting for approval%s", last.Number, advice), nil
 }
 
-func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.Request) (string, error) {
+// approve records the operator's approval of a plan step, unless it is already approved or has started.
+func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.Request) (message string, err error) {
 	st := at.status
 	if a, ok := st.Control.Approval(st.Pass.Number, step); ok {
 		return fmt.Sprintf("nothing changed: step %d is already approved %s", step.Number, a.Request), nil
@@ -114,17 +116,17 @@ func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.R
 	if next, _ := st.Next(); next.Number == step.Number {
 		when = ""
 	}
-	err := at.updateControl(ctx, func(c *reconcile.Control) { c.Approve(st.Pass.Number, step, w) })
+	err = at.updateControl(ctx, func(c *reconcile.Control) { c.Approve(st.Pass.Number, step, w) })
 	return fmt.Sprintf("approved step %d%s: %s%s%s", step.Number, when, step.Title, irreversibleNotice(step.Irreversible),
 		reconcile.DowntimeNotice(at.record.Plan.Problem, step.ID)), err
 }
 
 // withdraw withdraws the approvals of those steps that have one.
-func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (string, error) {
+func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (message string, err error) {
 	st := at.status
 	var withdrawn []string
 	var caveat string
-	err := at.updateControl(ctx, func(c *reconcile.Control) {
+	err = at.updateControl(ctx, func(c *reconcile.Control) {
 		withdrawn, caveat = nil, ""
 		for _, step := range steps {
 			if _, ok := c.Approval(st.Pass.Number, step); !ok {
@@ -144,7 +146,7 @@ func (at runState) hasStarted(step plan.Planned) bool {
 	return !slices.ContainsFunc(at.status.NotStarted(), func(s plan.Planned) bool { return s.Number == step.Number })
 }
 
-func irreversibleNotice(irreversible bool) string {
+func irreversibleNotice(irreversible bool) (clauseOrEmpty string) {
 	if irreversible {
 		return ", which cannot be undone"
 	}

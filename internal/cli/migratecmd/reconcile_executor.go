@@ -103,7 +103,7 @@ func (x *executorFlags) validate() error {
 // calls o.removeAlias.
 func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reconcile.Config) error {
 	via, st := cfg.Plan.Problem.Via, cfg.Store
-	if err := cmp.Or(o.checkTerraform(cfg.Plan.Problem), o.checkHandover(via)); err != nil {
+	if err := cmp.Or(o.checkTerraformFlags(cfg.Plan.Problem), o.checkHandover(via)); err != nil {
 		return err
 	}
 	if (via == plan.Lab) != (o.Dir != "") {

@@ -72,12 +72,12 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 		values := from.Flags[i].Values
 		if f.Name == commandFlag {
 			f.localKey = from.Flags[i].Local
-			values = readLocal(f.localKey)
+			values = readLocalFlagValues(f.localKey)
 		}
 		switch {
 		case len(values) == 0:
 			f.lost = from.Direction == d
-		case f.isPath() && f.valueNameInUsage() != "directory" && isMissing(values[0]): // a directory may be written later
+		case f.isPath() && f.usagePlaceholder() != "directory" && isMissingAbsolutePath(values[0]): // a directory may be written later
 			console.Warnf(w, "the run had --%s %s, which does not exist on this machine; using the default", f.Name, console.Cell(values[0]))
 		default:
 			if err := f.set(values); err != nil {
@@ -99,7 +99,7 @@ func (m *flagMemory) checkComplete() error {
 	return nil
 }
 
-func (m *flagMemory) isRestored(name string) bool {
+func (m *flagMemory) wasRestoredFromJournal(name string) bool {
 	return slices.ContainsFunc(m.flags, func(f *rememberedFlag) bool { return f.Name == name && f.restored })
 }
 
@@ -109,13 +109,13 @@ func (m *flagMemory) save() (all []journal.Flag) {
 		values := f.values()
 		switch {
 		case len(values) == 0:
-		case !f.isPath() && slices.ContainsFunc(values, func(v string) bool { return redact.FlagMayHaveSecret(f.valueNameInUsage(), v) }):
+		case !f.isPath() && slices.ContainsFunc(values, func(v string) bool { return redact.FlagMayHaveSecret(f.usagePlaceholder(), v) }):
 			f.lost = true
 			all = append(all, journal.Flag{Name: f.Name})
 		case f.Name == commandFlag:
 			if !f.restored {
 				f.localKey = rand.Text()
-				f.lost = writeLocal(f.localKey, values) != nil // then it has to be passed again
+				f.lost = writeLocalFlagValues(f.localKey, values) != nil // then it has to be passed again
 			}
 			all = append(all, journal.Flag{Name: f.Name, Local: f.localKey})
 		default:
@@ -132,7 +132,7 @@ func (m *flagMemory) args() string {
 	for _, f := range m.flags {
 		switch {
 		case f.lost:
-			fmt.Fprintf(&b, " --%s %s", f.Name, console.Quote(strings.ToUpper(f.valueNameInUsage())))
+			fmt.Fprintf(&b, " --%s %s", f.Name, console.Quote(strings.ToUpper(f.usagePlaceholder())))
 		case f.Name == commandFlag: // it is restored
 		default:
 			separator := " "
@@ -147,17 +147,17 @@ func (m *flagMemory) args() string {
 	return b.String()
 }
 
-func (f *rememberedFlag) valueNameInUsage() string {
+func (f *rememberedFlag) usagePlaceholder() string {
 	name, _ := pflag.UnquoteUsage(f.Flag)
 	return name
 }
 
 func (f *rememberedFlag) isPath() bool {
-	kind := f.valueNameInUsage()
+	kind := f.usagePlaceholder()
 	return kind == "file" || kind == "directory" || kind == "binary"
 }
 
-// values returns none for a flag with its default. Paths are absolute, except for a binary that is looked up in PATH.
+// values returns the flag's values, or none for its default. Paths are absolute, except a binary looked up in PATH.
 func (f *rememberedFlag) values() []string {
 	if f.Value.String() == f.DefValue {
 		return nil
@@ -167,7 +167,7 @@ func (f *rememberedFlag) values() []string {
 		values = slices.DeleteFunc(slices.Clone(list.GetSlice()), func(v string) bool { return v == "" })
 	}
 	for i, v := range values {
-		if !f.isPath() || f.valueNameInUsage() == "binary" && filepath.Base(v) == v {
+		if !f.isPath() || f.usagePlaceholder() == "binary" && filepath.Base(v) == v {
 			continue
 		}
 		if abs, err := filepath.Abs(v); err == nil {
@@ -184,20 +184,20 @@ func (f *rememberedFlag) set(values []string) error {
 	return f.Value.Set(values[0])
 }
 
-func isMissing(path string) bool {
+func isMissingAbsolutePath(path string) bool {
 	_, err := os.Stat(path)
 	return filepath.IsAbs(path) && errors.Is(err, fs.ErrNotExist)
 }
 
-// localPath returns the file for values that stay on this machine.
-func localPath(key string) (string, error) {
+// localFlagValuesPath returns the file in the user's cache for flag values that must not be saved in the state store.
+func localFlagValuesPath(key string) (string, error) {
 	cache, err := os.UserCacheDir()
 	return filepath.Join(cache, "muster", "flags", filepath.Base(key)+".json"), err
 }
 
-// readLocal returns nothing if this machine and user did not write the key.
-func readLocal(key string) (values []string) {
-	path, err := localPath(key)
+// readLocalFlagValues returns the flag values saved under key; none if this machine and user did not save them.
+func readLocalFlagValues(key string) (values []string) {
+	path, err := localFlagValuesPath(key)
 	if err != nil {
 		return nil
 	}
@@ -207,8 +207,8 @@ func readLocal(key string) (values []string) {
 	return values
 }
 
-func writeLocal(key string, values []string) error {
-	path, err := localPath(key)
+func writeLocalFlagValues(key string, values []string) error {
+	path, err := localFlagValuesPath(key)
 	if err != nil {
 		return err
 	}

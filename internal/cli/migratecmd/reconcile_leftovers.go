@@ -26,8 +26,8 @@ type leftovers struct {
 // leftoversTimeout bounds the search for leftovers.
 const leftoversTimeout = 30 * time.Second
 
-// findLeftovers looks for leftovers if a run has completed the migration of a real cluster to DNS mode None.
-func (o *reconcileOptions) findLeftovers(ctx context.Context, r reconcile.Result, p plan.Problem) (l leftovers) {
+// findGossipLeftovers looks for leftovers if a run has completed the migration of a real cluster to DNS mode None.
+func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.Result, p plan.Problem) (l leftovers) {
 	if r.Ended != reconcile.EndedDone || p.To != cluster.None || p.Via == plan.Lab {
 		return l
 	}
@@ -44,8 +44,8 @@ func (o *reconcileOptions) findLeftovers(ctx context.Context, r reconcile.Result
 	return l
 }
 
-// printLeftovers prints each leftover with the command that removes it.
-func (o *reconcileOptions) printLeftovers(w io.Writer, l leftovers) {
+// printGossipLeftovers prints each leftover with the command that removes it.
+func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 	if len(l.Found) > 0 {
 		fmt.Fprintln(w, "left over from gossip; kOps no longer uses these, so remove them unless your own workloads do:")
 	}

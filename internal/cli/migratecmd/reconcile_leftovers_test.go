@@ -52,7 +52,7 @@ func TestCompletedMigrationNamesLeftoversOfGossip(t *testing.T) {
 	}
 	output := func(to cluster.DNSMode) string {
 		var out strings.Builder
-		o.printLeftovers(&out, o.findLeftovers(t.Context(), reconcile.Result{Ended: reconcile.EndedDone}, plan.Problem{To: to, Via: plan.Kops}))
+		o.printGossipLeftovers(&out, o.findGossipLeftovers(t.Context(), reconcile.Result{Ended: reconcile.EndedDone}, plan.Problem{To: to, Via: plan.Kops}))
 		return out.String()
 	}
 

@@ -48,7 +48,7 @@ func (o *limitOptions) parseMaxAway() (err error) {
 	return nil
 }
 
-func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runState, w reconcile.Request) (message string, err error) {
 	starts, err := at.record.Starts()
 	if err != nil {
 		return "", err

@@ -37,7 +37,7 @@ func (l *listFlags) resolve(r release.Release) (list kopsexec.FloatingIPConfig, 
 		return list, console.Usagef("--agent-mirror is for this release's binaries; pass either it, or --agent-url and --agent-sha256")
 	case ownBinary:
 		list.Agent.SHA256 = strings.ToLower(l.Agent.SHA256)
-		return list, validateAgent(list, "--agent-url and --agent-sha256")
+		return list, validateAgentDownload(list, "--agent-url and --agent-sha256")
 	}
 	list.Agent.Binaries, err = r.Binaries(release.Agent, l.mirror)
 	switch {
@@ -46,12 +46,12 @@ func (l *listFlags) resolve(r release.Release) (list kopsexec.FloatingIPConfig, 
 	case err != nil:
 		return list, console.Usagef("--agent-mirror: %w; pass --agent-url and --agent-sha256, or use a muster from %s/releases", err, release.Repository)
 	}
-	return list, validateAgent(list, "--agent-mirror")
+	return list, validateAgentDownload(list, "--agent-mirror")
 }
 
-func validateAgent(list kopsexec.FloatingIPConfig, flags string) error {
+func validateAgentDownload(list kopsexec.FloatingIPConfig, flagNamesForError string) error {
 	if err := list.Agent.Validate(); err != nil {
-		return console.Usagef("%s: %w", flags, console.FirstError(err))
+		return console.Usagef("%s: %w", flagNamesForError, console.FirstError(err))
 	}
 	return nil
 }

@@ -54,8 +54,8 @@ func (f *runFlags) resumeCommand(d journal.Direction) string {
 	}
 }
 
-// replacedBefore counts the nodes that were replaced in the pass that is being resumed. It is for display only: what
-// cannot be read counts as zero, and the run itself reports the error.
+// replacedBefore counts, by instance group, the nodes that the resumed migration or rollback has replaced. It is for
+// display only: what cannot be read counts as zero, and the run itself reports the error.
 func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()

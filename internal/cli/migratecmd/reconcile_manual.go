@@ -100,7 +100,7 @@ func (w *manualObserver) readinessProblem(ctx context.Context) (whyNot string) {
 	return describeUnreadyUpdatedInstance(w.last.Cloud.Groups, nodes.Items)
 }
 
-func describeUnreadyUpdatedInstance(groups []cloud.Group, nodes []corev1.Node) string {
+func describeUnreadyUpdatedInstance(groups []cloud.Group, nodes []corev1.Node) (problemOrEmpty string) {
 	byName := map[string]*corev1.Node{}
 	for at, n := range nodes {
 		byName[n.Name], byName[path.Base(n.Spec.ProviderID)] = &nodes[at], &nodes[at]

@@ -40,6 +40,7 @@ type reconcileOptions struct {
 
 func (o *reconcileOptions) isDryRun() bool { return !o.yes || o.shadow }
 
+// addExecutorFlags adds the flags for running kops, Terraform and API probes, which a resumed run remembers.
 func (o *reconcileOptions) addExecutorFlags(cmd *cobra.Command) {
 	o.flags.add(cmd, o.executorFlags.addTo, false)
 }
@@ -59,7 +60,7 @@ func (o *reconcileOptions) addPlanFlags(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&o.shadow, "shadow", false, "do a dry run that also evaluates each check once")
 }
 
-// checkFlags validates the flags, and returns the operator's custom gates.
+// checkFlags validates the flags, and returns the operator's custom checks.
 func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
 	if err := o.validate(); err != nil && o.Dir == "" { // a lab has timeouts of its own
 		return nil, err

@@ -25,7 +25,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 		return console.UsageError{Err: err}
 	}
 	given, before := kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, ""
-	if o.flags.isRestored("context") {
+	if o.flags.wasRestoredFromJournal("context") {
 		given.Context, before = "", o.context
 	}
 	api, err := c.SelectContext(ctx, given, before)
@@ -53,7 +53,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 	}
 	if api.Err == nil && expiresWithin(api.Expires, left) {
 		console.Warnf(w, "the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. "+
-			"Renew them first: %s=%dh", o.context, roundMinutes(time.Until(api.Expires)), roundMinutes(left), c.ExportCommand, adminHours(left))
+			"Renew them first: %s=%dh", o.context, formatWholeMinutes(time.Until(api.Expires)), formatWholeMinutes(left), c.ExportCommand, adminHours(left))
 	}
 	warnIfAWSCredentialsMayExpire(ctx, w, provider, left)
 	return nil
@@ -68,7 +68,7 @@ func describeVerifiedCluster(api preflight.API, id journal.Identity) string {
 		line += ", AWS account " + id.Account
 	}
 	if left := time.Until(api.Expires); left > 0 {
-		line += ". Its credentials expire in " + roundMinutes(left)
+		line += ". Its credentials expire in " + formatWholeMinutes(left)
 	}
 	return line + "."
 }
@@ -89,9 +89,9 @@ func warnIfAWSCredentialsMayExpire(ctx context.Context, w io.Writer, provider cl
 	const advice = "They are read only once. Use credentials that renew themselves: AWS_PROFILE with SSO, role_arn or credential_process."
 	switch expires, temporary := session.Session(ctx); {
 	case expiresWithin(expires, left):
-		console.Warnf(w, "the AWS credentials expire in %s, and the remaining steps take about %s. %s", roundMinutes(time.Until(expires)), roundMinutes(left), advice)
+		console.Warnf(w, "the AWS credentials expire in %s, and the remaining steps take about %s. %s", formatWholeMinutes(time.Until(expires)), formatWholeMinutes(left), advice)
 	case temporary && expires.IsZero() && left > shortestSession/2:
-		console.Warnf(w, "the AWS credentials are temporary and do not say when they expire, and the remaining steps take about %s. %s", roundMinutes(left), advice)
+		console.Warnf(w, "the AWS credentials are temporary and do not say when they expire, and the remaining steps take about %s. %s", formatWholeMinutes(left), advice)
 	}
 }
 
@@ -100,7 +100,7 @@ func expiresWithin(expires time.Time, left time.Duration) bool {
 	return !expires.IsZero() && time.Until(expires) < left+left/4
 }
 
-func roundMinutes(d time.Duration) string {
+func formatWholeMinutes(d time.Duration) string {
 	if d < time.Minute {
 		return humanize.Minutes(0)
 	}

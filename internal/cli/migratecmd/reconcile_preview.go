@@ -84,10 +84,10 @@ func (d dryRun) print(w io.Writer, width int) {
 		fmt.Fprintf(w, "nothing to do: %s\n", d.Over)
 		return
 	case d.Refused != "": // which is the command's error
-		d.printChangedClusterFacts(w)
+		d.printUnexpectedClusterChanges(w)
 		return
 	}
-	d.printHeadline(w)
+	d.printOpeningSummary(w)
 	for i, s := range d.Steps {
 		fmt.Fprintln(w)
 		d.printStep(w, s, i == 0)
@@ -99,7 +99,7 @@ func (d dryRun) print(w io.Writer, width int) {
 	fmt.Fprintln(w, verdict)
 }
 
-func (d dryRun) printHeadline(w io.Writer) {
+func (d dryRun) printOpeningSummary(w io.Writer) {
 	h := d.Headline(d.cfg.Plan)
 	totals := fmt.Sprintf("%s, about %s, %s replaced, %s",
 		humanize.Count(h.Steps, "step"), humanize.Minutes(max(h.Minutes, 1)), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
@@ -121,10 +121,10 @@ func (d dryRun) printHeadline(w io.Writer) {
 func (d dryRun) printReadiness(w io.Writer) {
 	for _, c := range d.Checks {
 		if d.shadow || c.Verdict != journal.Pass {
-			fmt.Fprintln(w, describeCheck(reconcile.PreviewGate{GateResult: c}))
+			fmt.Fprintln(w, formatCheckResultLine(reconcile.PreviewGate{GateResult: c}))
 		}
 	}
-	d.printChangedClusterFacts(w)
+	d.printUnexpectedClusterChanges(w)
 	for _, f := range d.Failing {
 		fmt.Fprintf(w, "failing   %s\n", f)
 	}
@@ -142,7 +142,7 @@ func (d dryRun) printReadiness(w io.Writer) {
 	}
 }
 
-func (d dryRun) printChangedClusterFacts(w io.Writer) {
+func (d dryRun) printUnexpectedClusterChanges(w io.Writer) {
 	for _, line := range d.Changed {
 		fmt.Fprintf(w, "changed   %s\n", line)
 	}

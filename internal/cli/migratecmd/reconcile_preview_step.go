@@ -27,7 +27,7 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 	if next && len(s.Actions) == 0 && s.Unknown == "" {
 		lines = []string{"nothing is left to change in this step"}
 	} else {
-		lines = slices.Concat(d.truncateLines(d.actionLines(s)), s.Commands, d.truncateLines(changeLines(s.Changes)), s.SpecDiff, documentLines(s), d.instanceLines(s))
+		lines = slices.Concat(d.truncateUnlessVerbose(d.actionLines(s)), s.Commands, d.truncateUnlessVerbose(resourceChangeLines(s.Changes)), s.SpecDiff, documentLines(s), d.instanceLines(s))
 	}
 	if !s.Downtime.IsZero() {
 		lines = append(lines, "API downtime: "+s.Downtime.Description)
@@ -39,7 +39,7 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 		lines = append(lines, "the details depend on earlier steps: "+s.Unknown)
 	}
 	for _, g := range stepChecks(s) {
-		lines = append(lines, describeCheck(g))
+		lines = append(lines, formatCheckResultLine(g))
 	}
 	for _, line := range lines {
 		fmt.Fprintln(w, "       "+line)
@@ -82,7 +82,7 @@ func (d dryRun) actionLines(s reconcile.PreviewStep) (lines []string) {
 	return lines
 }
 
-func changeLines(changes []reconcile.Change) (lines []string) {
+func resourceChangeLines(changes []reconcile.Change) (lines []string) {
 	for _, c := range changes {
 		line := fmt.Sprintf("%s %s %s", changeSigns[c.Verb], c.Kind, c.Name)
 		if c.Detail != "" {
@@ -123,14 +123,14 @@ func (d dryRun) instanceLines(s reconcile.PreviewStep) (lines []string) {
 		}
 		lines = append(lines, fmt.Sprintf("-/+ %s of %s: %s", humanize.Count(len(ids[group]), "instance"), group, list))
 	}
-	lines = d.truncateLines(lines)
+	lines = d.truncateUnlessVerbose(lines)
 	if unnamed := s.Replaces - len(s.Instances); unnamed > 0 {
 		lines = append(lines, fmt.Sprintf("-/+ about %s, chosen when the step starts", humanize.Count(unnamed, "instance")))
 	}
 	return lines
 }
 
-func (d dryRun) truncateLines(lines []string) []string {
+func (d dryRun) truncateUnlessVerbose(lines []string) []string {
 	if d.verbose || len(lines) <= maxListed+1 {
 		return lines
 	}
@@ -149,7 +149,7 @@ func stepChecks(s reconcile.PreviewStep) (checks []reconcile.PreviewGate) {
 	return checks
 }
 
-func describeCheck(g reconcile.PreviewGate) string {
+func formatCheckResultLine(g reconcile.PreviewGate) string {
 	result := string(g.Verdict)
 	switch {
 	case g.NotYet:

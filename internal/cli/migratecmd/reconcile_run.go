@@ -70,7 +70,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	cfg.Flags = o.flags.save()
 	o.resumeArgs = o.flags.args()
 	result, err := o.runLive(ctx, s, cfg)
-	left := o.findLeftovers(ctx, result, file.Problem)
+	left := o.findGossipLeftovers(ctx, result, file.Problem)
 	if o.output == "json" && result.Ended != "" {
 		err = errors.Join(err, console.WriteJSON(s.Out, struct {
 			reconcile.Result
@@ -82,7 +82,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	}
 	err = o.reportEnd(s, result, cfg)
 	if o.output != "json" {
-		o.printLeftovers(s.Out, left)
+		o.printGossipLeftovers(s.Out, left)
 		o.remindOfSpecChanges(s.Out, result, cfg)
 	}
 	return err

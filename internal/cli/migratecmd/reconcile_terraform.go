@@ -43,8 +43,8 @@ func (t *terraformFlags) addTo(cmd *cobra.Command) {
 // moduleAddress matches module.kops, module.a.module.b and module.kops["prod"].
 var moduleAddress = regexp.MustCompile(`^(module\.[\pL_][\pL\pN_-]*(\[(\d+|"[^"]*")\])?(\.|$))+$`)
 
-// checkTerraform refuses flags that do not fit the plan, or each other.
-func (x *executorFlags) checkTerraform(p plan.Problem) error {
+// checkTerraformFlags refuses flags that do not fit the plan, or each other.
+func (x *executorFlags) checkTerraformFlags(p plan.Problem) error {
 	t, via := x.terraform, p.Via
 	if err := checkModuleAddress(t.module); err != nil {
 		return err

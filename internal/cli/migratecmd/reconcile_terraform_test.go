@@ -42,7 +42,7 @@ func TestTerraformFlagsThatDoNotFitAreRefused(t *testing.T) {
 		{onAWS, "--allow-change=aws_vpc.a", "needs --terraform"},
 	} {
 		_, o := startedWith(t, strings.Fields(c.args)...)
-		checkUsageError(t, c.args, o.checkTerraform(c.problem), c.want)
+		checkUsageError(t, c.args, o.checkTerraformFlags(c.problem), c.want)
 	}
 }
 

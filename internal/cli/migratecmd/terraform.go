@@ -55,7 +55,7 @@ type stepInput struct {
 	run *reconcile.Status
 }
 
-// load opens the directory and the plan. args may have the cluster's name.
+// load opens kOps's Terraform directory and the migration plan. args may have the cluster's name.
 func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (in stepInput, err error) {
 	if err := console.CheckOutput(f.output, "text", "json"); err != nil {
 		return in, err
@@ -85,6 +85,7 @@ func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (
 	return in, checkStep(in.step)
 }
 
+// readPlan returns the plan of --plan and a nil status, or else the plan and status of the cluster's run.
 func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File, *reconcile.Status, error) {
 	if f.plan == "" {
 		at, err := f.readRunState(ctx, s)

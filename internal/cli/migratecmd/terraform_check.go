@@ -124,7 +124,7 @@ func printCheck(s console.Streams, r terraform.Result, output string) error {
 			return err
 		}
 	} else {
-		printCheckText(s.Out, r)
+		printTerraformCheckText(s.Out, r)
 	}
 	if !safe {
 		return console.Refusef("do not apply this plan for step %s: %s", r.Step, humanize.Count(len(r.Problems), "problem"))
@@ -132,7 +132,7 @@ func printCheck(s console.Streams, r terraform.Result, output string) error {
 	return nil
 }
 
-func printCheckText(w io.Writer, r terraform.Result) {
+func printTerraformCheckText(w io.Writer, r terraform.Result) {
 	for _, c := range r.Changes {
 		fmt.Fprintf(w, "%-8s %s\n", c.Action, console.Cell(c.Address))
 	}

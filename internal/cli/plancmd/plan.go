@@ -258,6 +258,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, trace []string) erro
 	return nil
 }
 
+// render returns a plan in format. HTML, Mermaid and DOT also show trace, a counterexample of --why-not, if any.
 func (o *planOptions) render(s console.Streams, f plan.File, format string, trace []string) ([]byte, error) {
 	switch format {
 	case "json":

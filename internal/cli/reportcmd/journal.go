@@ -112,11 +112,11 @@ func entryText(e journal.Entry) string {
 			return d.Direction.Label()
 		}
 	case journal.Intent:
-		return joinNonEmpty(e.Action, d.What)
+		return joinNonEmptyWithColons(e.Action, d.What)
 	case journal.Gate:
-		return fmt.Sprintf("%-8s", e.Result) + joinNonEmpty(d.Name, d.Reason)
+		return fmt.Sprintf("%-8s", e.Result) + joinNonEmptyWithColons(d.Name, d.Reason)
 	case journal.Outcome:
-		message := joinNonEmpty(strings.TrimSpace(e.Action+" "+report.DescribeResult(e.Result)), d.Error)
+		message := joinNonEmptyWithColons(strings.TrimSpace(e.Action+" "+report.DescribeResult(e.Result)), d.Error)
 		if d.Evidence != "" {
 			message += fmt.Sprintf("; muster report cluster has %s of evidence", console.Count(strings.Count(strings.TrimSpace(d.Evidence), "\n")+1, "line", "lines"))
 		}
@@ -125,12 +125,12 @@ func entryText(e journal.Entry) string {
 		if d.Why == e.Result {
 			d.Why = ""
 		}
-		return joinNonEmpty(report.DescribeResult(e.Result), d.Why)
+		return joinNonEmptyWithColons(report.DescribeResult(e.Result), d.Why)
 	default:
-		return joinNonEmpty(d.What)
+		return joinNonEmptyWithColons(d.What)
 	}
 }
 
-func joinNonEmpty(parts ...string) string {
+func joinNonEmptyWithColons(parts ...string) string {
 	return strings.Join(slices.DeleteFunc(parts, func(p string) bool { return p == "" }), ": ")
 }

@@ -239,6 +239,7 @@ Exit codes: 0 the signature is valid, 1 it is invalid or its key is not trusted,
 	return cmd
 }
 
+// verifyReport checks a report file's signature against the key file or allowed-signers file, and prints the signer.
 func verifyReport(ctx context.Context, s console.Streams, file, signature, key, signers string) error {
 	signature = cmp.Or(signature, file+".sig")
 	data, err := s.ReadFile(ctx, file)
