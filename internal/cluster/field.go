@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -261,17 +262,10 @@ func (f field) addrPort(portOptional bool) netip.AddrPort {
 // oneOf returns the text if it is among the values. The comparison is exact, as in kOps.
 func oneOf[T ~string](f field, values ...T) T {
 	s := f.text()
-	if s == "" {
-		return ""
+	if s == "" || slices.Contains(values, T(s)) {
+		return T(s)
 	}
-	names := make([]string, len(values))
-	for i, v := range values {
-		if s == string(v) {
-			return v
-		}
-		names[i] = string(v)
-	}
-	f.errorf("is %q; kOps knows %s", humanize.Short(s), strings.Join(names, ", "))
+	f.errorf("is %q; kOps knows %s", humanize.Short(s), join(values))
 	return ""
 }
 

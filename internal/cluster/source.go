@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"fmt"
 	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Source is one of the texts that make up a manifest: a file, or an object of a state store.
@@ -73,11 +74,7 @@ func (r *reader) describeOtherLine(line, from int) string {
 }
 
 func (r *reader) sourceNames() string {
-	names := make([]string, len(r.sources))
-	for i, p := range r.sources {
-		names[i] = p.Name
-	}
-	return strings.Join(names, ", ")
+	return lists.Join(r.sources, func(p placedSource) string { return p.Name })
 }
 
 // shiftLines adds lines to the line number of every node below n. Aliases refer to nodes of the same document, so they

@@ -7,18 +7,12 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// problem is one thing that is wrong with a cluster, and the line that it came from.
-type problem struct {
-	line int
-	msg  string
-}
-
 // validate returns the problems of the cluster as a whole, most basic first. Single fields are checked where they are
 // read. where formats line for a message about the line from.
-func (c *Cluster) validate(where func(line, from int) string) []problem {
-	var problems []problem
+func (c *Cluster) validate(where func(line, from int) string) []lineError {
+	var problems []lineError
 	add := func(line int, format string, args ...any) {
-		problems = append(problems, problem{line: line, msg: fmt.Sprintf(format, args...)})
+		problems = append(problems, lineError{line: line, msg: fmt.Sprintf(format, args...)})
 	}
 	switch {
 	case len(c.Groups) == 0:

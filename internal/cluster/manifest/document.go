@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 const apiVersion = "kops.k8s.io/v1alpha2"
@@ -120,10 +121,10 @@ func (c Config) buildClusterDoc(controlPlane []groupDoc) clusterDoc {
 		CloudProvider:       c.Cloud,
 		ConfigBase:          strings.TrimSuffix(c.StateStore, "/") + "/" + c.Name,
 		IAM:                 iam{AllowContainerRegistry: true},
-		KubernetesAPIAccess: prefixStrings(c.Access),
+		KubernetesAPIAccess: lists.Map(c.Access, netip.Prefix.String),
 		KubernetesVersion:   c.KubernetesVersion,
 		NonMasqueradeCIDR:   "100.64.0.0/10",
-		SSHAccess:           prefixStrings(c.Access),
+		SSHAccess:           lists.Map(c.Access, netip.Prefix.String),
 		Subnets:             c.subnets(),
 		Topology:            topology{dns{cluster.DNSNone}},
 	}
@@ -149,13 +150,6 @@ func (c Config) buildClusterDoc(controlPlane []groupDoc) clusterDoc {
 		spec.EtcdClusters = append(spec.EtcdClusters, e)
 	}
 	return clusterDoc{apiVersion, "Cluster", metadata{Name: c.Name}, spec}
-}
-
-func prefixStrings(prefixes []netip.Prefix) (list []string) {
-	for _, p := range prefixes {
-		list = append(list, p.String())
-	}
-	return list
 }
 
 // subnets returns the nodes' subnets, followed by the utility subnets.

@@ -198,11 +198,7 @@ func encode(v any) (string, error) {
 
 // renderEntry returns the indented lines of an entry of a mapping or a list.
 func (s *source) renderEntry(step Step, value any, indent int) (string, error) {
-	var entry any = map[string]any{step.Key: value}
-	if step.List {
-		entry = []any{value}
-	}
-	text, err := encode(entry)
+	text, err := encode(nest(Path{step}, value))
 	if err != nil {
 		return "", err
 	}
@@ -251,11 +247,7 @@ func (s *source) insertEntry(parent *yaml.Node, step Step, value any, path Path)
 }
 
 func (s *source) insertFlowEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
-	var entry any = map[string]any{step.Key: value}
-	if step.List {
-		entry = []any{value}
-	}
-	text, ok := encodeFlowStyle(entry)
+	text, ok := encodeFlowStyle(nest(Path{step}, value))
 	if !ok {
 		return replacement{}, s.errUnsupported(path, parent)
 	}

@@ -44,8 +44,7 @@ func parse(data []byte) (any, *yaml.Node, error) {
 	if doc.Kind != yaml.DocumentNode || len(doc.Content) != 1 || doc.Content[0].Kind != yaml.MappingNode {
 		return nil, nil, &Error{Msg: "document is not a mapping"}
 	}
-	left := maxNodes
-	tree, err := buildTree(doc.Content[0], &left, nil)
+	tree, err := buildTree(doc.Content[0], new(maxNodes), nil)
 	return tree, doc.Content[0], err
 }
 
@@ -142,8 +141,7 @@ func toTree(v any) (any, error) {
 	if err := catchPanic(func() error { return n.Encode(v) }); err != nil {
 		return nil, err
 	}
-	left := maxNodes
-	return buildTree(&n, &left, nil)
+	return buildTree(&n, new(maxNodes), nil)
 }
 
 func equal(a, b any) bool { return reflect.DeepEqual(a, b) }

@@ -189,10 +189,8 @@ func (c Config) load(ctx context.Context) (aws.Config, error) {
 // on a throttled account, while the bound here is the deadline.
 func (c Config) retryer() aws.Retryer {
 	return retry.NewStandard(func(o *retry.StandardOptions) {
-		o.MaxAttempts = c.Attempts
-		o.MaxAttempts = cmp.Or(o.MaxAttempts, math.MaxInt32) // the SDK takes 0 for 3
-		o.MaxBackoff = c.Backoff
-		o.MaxBackoff = cmp.Or(o.MaxBackoff, defaultBackoff)
+		o.MaxAttempts = cmp.Or(c.Attempts, math.MaxInt32) // the SDK takes 0 for 3
+		o.MaxBackoff = cmp.Or(c.Backoff, defaultBackoff)
 		o.Backoff = retry.NewExponentialJitterBackoff(o.MaxBackoff)
 		o.RateLimiter = ratelimit.None
 		o.Retryables = slices.Insert(o.Retryables, 0, retry.IsErrorRetryable(retry.IsErrorRetryableFunc(noRetryIfUntrusted)))

@@ -175,8 +175,7 @@ func refOf(spec *asgtypes.LaunchTemplateSpecification) (ref templateRef, version
 	if spec == nil {
 		return templateRef{}, ""
 	}
-	version = aws.ToString(spec.Version)
-	version = cmp.Or(version, "$Default")
+	version = cmp.Or(aws.ToString(spec.Version), "$Default")
 	return templateRef{id: aws.ToString(spec.LaunchTemplateId), name: aws.ToString(spec.LaunchTemplateName)}, version
 }
 
@@ -306,7 +305,7 @@ func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 	if err != nil {
 		l.addGap(cloud.GapBoot, g.Name, err)
 	} else {
-		l.setLaunchTemplateFields(g, next, templates)
+		l.setLaunchTemplateFields(g, next)
 	}
 	for n := range g.machines {
 		m := &g.machines[n]
@@ -326,7 +325,7 @@ func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 	}
 }
 
-func (l *lookup) setLaunchTemplateFields(g *group, next *version, templates *templateSet) {
+func (l *lookup) setLaunchTemplateFields(g *group, next *version) {
 	g.Template = cloud.Template{
 		ID:      next.template.id,
 		Version: next.numberText(),

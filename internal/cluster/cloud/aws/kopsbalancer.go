@@ -9,6 +9,8 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // This file alone decides which load balancer kOps treats as the API's. In kOps v1.36.2 that is
@@ -60,10 +62,7 @@ type describeTags func(context.Context, *elbv2.DescribeTagsInput, ...func(*elbv2
 func withTags(ctx context.Context, r *recorder, ask describeTags, balancers []types.LoadBalancer) ([]taggedBalancer, error) {
 	all := make([]taggedBalancer, 0, len(balancers))
 	for some := range slices.Chunk(balancers, 20) {
-		arns := make([]string, len(some))
-		for i, lb := range some {
-			arns[i] = aws.ToString(lb.LoadBalancerArn)
-		}
+		arns := lists.Map(some, func(lb types.LoadBalancer) string { return aws.ToString(lb.LoadBalancerArn) })
 		tags, err := tagsByARN(ctx, r, ask, fmt.Sprintf("%d load balancers", len(arns)), arns)
 		if err != nil {
 			return nil, err

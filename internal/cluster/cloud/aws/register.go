@@ -1,9 +1,11 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing"
@@ -82,9 +84,7 @@ func (o *Operator) registrations(ctx context.Context, id string) (targets, class
 		return nil, nil, err
 	}
 	in, err := o.groupMembership(ctx, id)
-	if in.group == "" {
-		in.group = tagsOf(i.Tags)[tagDetached]
-	}
+	in.group = cmp.Or(in.group, tagsOf(i.Tags)[tagDetached])
 	if err != nil || in.group == "" {
 		return nil, nil, err
 	}
@@ -120,10 +120,5 @@ func (o *Operator) isRegisteredWithClassic(ctx context.Context, name, id string)
 	if err != nil {
 		return true, err
 	}
-	for _, s := range out.InstanceStates {
-		if aws.ToString(s.InstanceId) == id {
-			return true, nil
-		}
-	}
-	return false, nil
+	return slices.ContainsFunc(out.InstanceStates, func(s elbtypes.InstanceState) bool { return aws.ToString(s.InstanceId) == id }), nil
 }

@@ -154,9 +154,7 @@ func (s *templateSet) add(in types.LaunchTemplateVersion, hasLatest bool) {
 	v.content = contentHash(d)
 	v.machineType, v.image = string(d.InstanceType), aws.ToString(d.ImageId)
 	if p := d.IamInstanceProfile; p != nil {
-		if v.profile = aws.ToString(p.Name); v.profile == "" {
-			v.profile = profileName(aws.ToString(p.Arn))
-		}
+		v.profile = cmp.Or(aws.ToString(p.Name), profileName(aws.ToString(p.Arn)))
 	}
 	v.sgs = d.SecurityGroupIds
 	if len(d.NetworkInterfaces) > 0 {

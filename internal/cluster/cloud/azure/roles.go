@@ -1,6 +1,7 @@
 package azure
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -36,10 +37,7 @@ func (p *Provider) roles(ctx context.Context, s *survey.Survey, sets []scaleSet)
 		for _, a := range list {
 			id := a.Properties.RoleDefinitionID
 			id = strings.ToLower(id[strings.LastIndexByte(id, '/')+1:])
-			name, ok := builtIn[id]
-			if !ok {
-				name = "role " + id
-			}
+			name := cmp.Or(builtIn[id], "role "+id)
 			r.Bindings = append(r.Bindings, name+" on "+a.Properties.Scope)
 		}
 		slices.Sort(r.Bindings)

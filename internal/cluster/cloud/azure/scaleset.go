@@ -181,10 +181,7 @@ func (p *Provider) bootOf(ctx context.Context, set, id string) *cloud.BootConfig
 	if err != nil {
 		return nil
 	}
-	b, err := bootconfig.Parse(decodeUserData(got.Properties.UserData))
-	if err != nil {
-		return nil
-	}
+	b, _ := bootconfig.Parse(decodeUserData(got.Properties.UserData)) // nil if it cannot be read
 	return b
 }
 

@@ -14,6 +14,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -70,10 +71,7 @@ func Parse(userData []byte) (*cloud.BootConfig, error) {
 	}
 	addBoothookAddresses(b, f.boothook)
 	b.Hosts, b.PreservesHosts = f.hosts, f.preserves || f.boothook != ""
-	for name := range f.credentials {
-		b.Credentials = append(b.Credentials, name)
-	}
-	slices.Sort(b.Credentials)
+	b.Credentials = slices.Sorted(maps.Keys(f.credentials))
 	if len(f.releases) == 1 {
 		for r := range f.releases {
 			b.KopsVersion = r

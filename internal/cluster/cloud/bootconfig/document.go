@@ -1,8 +1,6 @@
 package bootconfig
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"net/url"
@@ -68,8 +66,7 @@ func decode(data []byte) (*cloud.BootConfig, error) {
 		return nil, fmt.Errorf("%s has no ClusterName or no InstanceGroupName", fileName)
 	}
 	if b.CA != "" {
-		sum := sha256.Sum256([]byte(b.CA))
-		b.CAHash = hex.EncodeToString(sum[:])
+		b.CAHash = Hash([]byte(b.CA))
 	}
 	texts := append([]string{b.Cluster, b.Group, b.Cloud, b.ConfigBase, b.TLSServerName, b.ConfigHash}, b.Servers...)
 	for _, s := range append(texts, b.APIServerIPs...) {

@@ -177,10 +177,6 @@ func isSecret(name string) bool {
 		"AZURE_STORAGE_KEY", "AZURE_CLIENT_ID":
 		return true
 	}
-	for _, suffix := range []string{"_TOKEN", "_SECRET", "_PASSWORD", "_SECRET_KEY", "_SECRET_ACCESS_KEY", "_ACCESS_TOKEN"} {
-		if strings.HasSuffix(name, suffix) {
-			return true
-		}
-	}
-	return false
+	suffixes := []string{"_TOKEN", "_SECRET", "_PASSWORD", "_SECRET_KEY", "_SECRET_ACCESS_KEY", "_ACCESS_TOKEN"}
+	return slices.ContainsFunc(suffixes, func(suffix string) bool { return strings.HasSuffix(name, suffix) })
 }

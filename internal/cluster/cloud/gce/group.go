@@ -6,7 +6,6 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
@@ -56,13 +55,4 @@ func (g *group) finish(s *survey.Survey, byName map[string]template, all []templ
 		s.Gap(cloud.GapBoot, g.Name, fmt.Sprintf("its managed instance groups use different instance templates: %s", strings.Join(g.templates, ", ")))
 	}
 	return g.Group
-}
-
-// bootConfigOf returns a template's boot configuration, or nil.
-func bootConfigOf(t template) *cloud.BootConfig {
-	b, err := bootconfig.Parse(t.userData())
-	if err != nil {
-		return nil
-	}
-	return b
 }

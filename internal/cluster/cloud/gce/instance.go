@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
@@ -191,7 +192,7 @@ func assembleGroups(s *survey.Survey, name string, list []instance, managers []m
 			}
 		}
 		if t, ok := byTemplate[in.Version]; ok && in.Generation != cloud.GenerationNew {
-			in.Boot = bootConfigOf(t)
+			in.Boot, _ = bootconfig.Parse(t.userData()) // nil if it cannot be read
 		}
 		g.Instances = append(g.Instances, in)
 	}

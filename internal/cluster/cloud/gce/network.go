@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 type firewall struct {
@@ -86,11 +87,7 @@ func evaluateNetwork(name string, instances []instance, rules []firewall, missin
 // partiesOf returns which of the workers and the control plane have one of the network tags; parties is keyed by tag.
 func partiesOf(parties map[string][]string, tags []string) (out []string) {
 	for _, t := range tags {
-		for _, p := range parties[t] {
-			if !slices.Contains(out, p) {
-				out = append(out, p)
-			}
-		}
+		out = lists.Union(out, parties[t])
 	}
 	return out
 }

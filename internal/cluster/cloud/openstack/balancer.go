@@ -14,7 +14,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/layer3/floatingips"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
@@ -26,13 +25,9 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey, in *sess
 		return nil, in.explainEndpoint(attempt, err)
 	}
 	name := cmp.Or(p.config.Balancer, "api."+p.config.Cluster)
-	page, err := loadbalancers.List(client, loadbalancers.ListOpts{Name: name}).AllPages(ctx)
+	all, err := listAll(ctx, attempt, loadbalancers.List(client, loadbalancers.ListOpts{Name: name}), loadbalancers.ExtractLoadBalancers)
 	if err != nil {
-		return nil, rest.Classify(attempt, err)
-	}
-	all, err := loadbalancers.ExtractLoadBalancers(page)
-	if err != nil {
-		return nil, rest.Classify(attempt, err)
+		return nil, err
 	}
 	var out []cloud.LoadBalancer
 	for _, lb := range all {
@@ -68,23 +63,14 @@ func (p *Provider) floatingIPs(ctx context.Context, in *session, port string) ([
 	if err != nil {
 		return nil, in.explainEndpoint(attempt, err)
 	}
-	page, err := floatingips.List(client, floatingips.ListOpts{PortID: port}).AllPages(ctx)
-	if err != nil {
-		return nil, rest.Classify(attempt, err)
-	}
-	list, err := floatingips.ExtractFloatingIPs(page)
-	return list, rest.Classify(attempt, err)
+	return listAll(ctx, attempt, floatingips.List(client, floatingips.ListOpts{PortID: port}), floatingips.ExtractFloatingIPs)
 }
 
 func readListeners(ctx context.Context, s *survey.Survey, client *gophercloud.ServiceClient, lb loadbalancers.LoadBalancer) ([]cloud.Listener, error) {
 	attempt := "list listeners of " + lb.Name
-	page, err := listeners.List(client, listeners.ListOpts{LoadbalancerID: lb.ID}).AllPages(ctx)
+	list, err := listAll(ctx, attempt, listeners.List(client, listeners.ListOpts{LoadbalancerID: lb.ID}), listeners.ExtractListeners)
 	if err != nil {
-		return nil, rest.Classify(attempt, err)
-	}
-	list, err := listeners.ExtractListeners(page)
-	if err != nil {
-		return nil, rest.Classify(attempt, err)
+		return nil, err
 	}
 	var out []cloud.Listener
 	for _, l := range list {
@@ -105,13 +91,9 @@ func poolTargets(ctx context.Context, client *gophercloud.ServiceClient, pool st
 	if pool == "" {
 		return []cloud.Target{}, nil
 	}
-	page, err := pools.ListMembers(client, pool, pools.ListMembersOpts{}).AllPages(ctx)
+	list, err := listAll(ctx, attempt, pools.ListMembers(client, pool, pools.ListMembersOpts{}), pools.ExtractMembers)
 	if err != nil {
-		return nil, rest.Classify(attempt, err)
-	}
-	list, err := pools.ExtractMembers(page)
-	if err != nil {
-		return nil, rest.Classify(attempt, err)
+		return nil, err
 	}
 	out := make([]cloud.Target, 0, len(list))
 	for _, m := range list {
@@ -142,13 +124,9 @@ func describeHealthCheck(ctx context.Context, client *gophercloud.ServiceClient,
 	if pool == "" {
 		return "", nil
 	}
-	page, err := monitors.List(client, monitors.ListOpts{PoolID: pool}).AllPages(ctx)
-	if err != nil {
-		return "", rest.Classify(attempt, err)
-	}
-	list, err := monitors.ExtractMonitors(page)
+	list, err := listAll(ctx, attempt, monitors.List(client, monitors.ListOpts{PoolID: pool}), monitors.ExtractMonitors)
 	if err != nil || len(list) == 0 {
-		return "", rest.Classify(attempt, err)
+		return "", err
 	}
 	if m := list[0]; m.URLPath != "" {
 		return m.Type + " " + m.URLPath, nil

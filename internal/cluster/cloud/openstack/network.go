@@ -1,6 +1,7 @@
 package openstack
 
 import (
+	"cmp"
 	"context"
 	"slices"
 
@@ -10,7 +11,6 @@ import (
 	"github.com/gophercloud/gophercloud/v2/openstack/networking/v2/extensions/security/rules"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/rest"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
@@ -22,12 +22,7 @@ func (p *Provider) securityGroups(ctx context.Context, in *session) ([]securityG
 	if err != nil {
 		return nil, in.explainEndpoint(attempt, err)
 	}
-	page, err := groups.List(client, groups.ListOpts{}).AllPages(ctx)
-	if err != nil {
-		return nil, rest.Classify(attempt, err)
-	}
-	all, err := groups.ExtractGroups(page)
-	return all, rest.Classify(attempt, err)
+	return listAll(ctx, attempt, groups.List(client, groups.ListOpts{}), groups.ExtractGroups)
 }
 
 // evaluateNetwork returns what the servers' security groups allow. Nova identifies groups by name, Neutron by ID; a name of two
@@ -85,10 +80,7 @@ func partyHasSecurityGroup(parties map[string][]string, party string) bool {
 
 // groupRules converts a rule of the named security group into rules for traffic to to; ok is false if it cannot.
 func groupRules(name, to string, r rules.SecGroupRule, parties map[string][]string) (out []cloud.Rule, ok bool) {
-	rule := cloud.Rule{To: to, Protocol: r.Protocol, Low: r.PortRangeMin, High: r.PortRangeMax, Name: name}
-	if r.Protocol == "" {
-		rule.Protocol = "all"
-	}
+	rule := cloud.Rule{To: to, Protocol: cmp.Or(r.Protocol, "all"), Low: r.PortRangeMin, High: r.PortRangeMax, Name: name}
 	if r.PortRangeMin == 0 && r.PortRangeMax == 0 {
 		rule.High = 65535
 	}

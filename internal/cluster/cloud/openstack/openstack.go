@@ -23,6 +23,7 @@ import (
 	"github.com/gophercloud/gophercloud/v2"
 	"github.com/gophercloud/gophercloud/v2/openstack"
 	"github.com/gophercloud/gophercloud/v2/openstack/compute/v2/servers"
+	"github.com/gophercloud/gophercloud/v2/pagination"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -254,15 +255,21 @@ func (p *Provider) servers(ctx context.Context, s *session) ([]servers.Server, e
 		return nil, s.explainEndpoint(attempt, err)
 	}
 	client.Microversion = microversion
-	page, err := servers.List(client, servers.ListOpts{}).AllPages(ctx)
-	if err != nil {
-		return nil, rest.Classify(attempt, err)
-	}
-	all, err := servers.ExtractServers(page)
+	all, err := listAll(ctx, attempt, servers.List(client, servers.ListOpts{}), servers.ExtractServers)
 	foreign := func(s servers.Server) bool {
 		return cmp.Or(s.Metadata[metaCluster], s.Metadata[metaOwner]) != p.config.Cluster
 	}
-	return slices.DeleteFunc(all, foreign), rest.Classify(attempt, err)
+	return slices.DeleteFunc(all, foreign), err
+}
+
+// listAll reads all pages of an OpenStack list and decodes them with extract. attempt describes the call in errors.
+func listAll[T any](ctx context.Context, attempt string, pager pagination.Pager, extract func(pagination.Page) ([]T, error)) ([]T, error) {
+	page, err := pager.AllPages(ctx)
+	if err != nil {
+		return nil, rest.Classify(attempt, err)
+	}
+	all, err := extract(page)
+	return all, rest.Classify(attempt, err)
 }
 
 // explainEndpoint explains that the catalogue does not have a service.

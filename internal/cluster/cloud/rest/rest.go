@@ -60,7 +60,9 @@ type Transport struct {
 func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	route, known := t.matchRoute(req)
 	if !known && req.Method != http.MethodGet && req.Method != http.MethodHead {
-		closeBody(req)
+		if req.Body != nil {
+			req.Body.Close()
+		}
 		return nil, &Error{Action: route.Action, Kind: cloud.ErrUsage, Message: "refused: not a read"}
 	}
 	start := time.Now()
@@ -70,10 +72,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 		call.Err = err.Error()
 	}
 	recordCall(req.Context(), call)
-	if err != nil {
-		return nil, err
-	}
-	return resp, nil
+	return resp, err
 }
 
 // retry makes attempts until one succeeds or fails permanently, or the context ends.
@@ -175,12 +174,6 @@ func rewind(req *http.Request, n int) (*http.Request, error) {
 	r := req.Clone(req.Context())
 	r.Body = body
 	return r, nil
-}
-
-func closeBody(req *http.Request) {
-	if req.Body != nil {
-		req.Body.Close()
-	}
 }
 
 // retryAfter returns the header in seconds, one hour at most. A date is ignored, since clocks may differ.

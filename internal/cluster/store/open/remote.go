@@ -41,18 +41,10 @@ func remote(ctx context.Context, scheme, rest string, c Config) (store.Store, er
 		}
 		return azureblob.Open(ctx, azureblob.Config{Account: bucket, Container: container, Prefix: prefix})
 	case "swift":
-		return asStore(swift.Open(ctx, swift.Config{Container: bucket, Prefix: prefix, Login: openstack.FromEnv("", c.Getenv)}))
+		return swift.Open(ctx, swift.Config{Container: bucket, Prefix: prefix, Login: openstack.FromEnv("", c.Getenv)})
 	default:
 		return nil, &store.Error{Where: where, What: fmt.Sprintf("scheme %q is not one that muster knows", scheme), Next: "use one of " + knownSchemes}
 	}
-}
-
-// asStore converts a driver to the interface; a nil pointer becomes a nil interface.
-func asStore[S store.Store](s S, err error) (store.Store, error) {
-	if err != nil {
-		return nil, err
-	}
-	return s, nil
 }
 
 // splitBucket splits what follows the scheme into bucket and prefix.
