@@ -29,7 +29,7 @@ func ParseDNSMode(s string) (DNSMode, error) {
 	if t := DNSMode(s); slices.Contains(DNSModes(), t) {
 		return t, nil
 	}
-	return "", fmt.Errorf("unknown DNS mode %q; use one of %s", humanize.Short(s), join(DNSModes()))
+	return "", fmt.Errorf("unknown DNS mode %q; use one of %s", humanize.Short(s), joinWithCommas(DNSModes()))
 }
 
 // Display returns the DNS mode as messages write it. [None] is capitalized, as in a kOps spec.

@@ -82,7 +82,7 @@ func (r *reader) index(f field) map[string]*yaml.Node {
 	fields := map[string]*yaml.Node{}
 	r.indexed[f.node] = fields
 	if !isMapping(f.node) {
-		r.errorf(f.node.Line, "%s%s is %s; expected a mapping", f.owner, nameOf(f.path), kindOf(f.node))
+		r.errorf(f.node.Line, "%s%s is %s; expected a mapping", f.owner, pathOrDocument(f.path), describeNodeKind(f.node))
 		return fields
 	}
 	var merges []field
@@ -101,7 +101,7 @@ func (r *reader) index(f field) map[string]*yaml.Node {
 				return fields
 			}
 			r.errorf(key.Line, "%s%s has %q twice, first with the value %s; keep one",
-				f.owner, nameOf(f.path), humanize.Short(key.Value), r.describeOtherLine(first.Line, key.Line))
+				f.owner, pathOrDocument(f.path), humanize.Short(key.Value), r.describeOtherLine(first.Line, key.Line))
 			continue
 		}
 		fields[key.Value] = value
@@ -134,14 +134,14 @@ func (r *reader) mergedMappings(f field, value *yaml.Node) []field {
 	return all
 }
 
-// nameOf names a place in messages; a document has no path of its own.
-func nameOf(path string) string {
+// pathOrDocument returns a field's path as messages write it: "document" for the root, which has no path of its own.
+func pathOrDocument(path string) string {
 	return cmp.Or(path, "document")
 }
 
 func isMapping(n *yaml.Node) bool { return n.Kind == yaml.MappingNode }
 
-func kindOf(n *yaml.Node) string {
+func describeNodeKind(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:
 		return "a mapping"
@@ -158,7 +158,7 @@ func (f field) list() []field {
 		return nil
 	}
 	if f.node.Kind != yaml.SequenceNode {
-		f.errorf("is %s; expected a list", kindOf(f.node))
+		f.errorf("is %s; expected a list", describeNodeKind(f.node))
 		return nil
 	}
 	elements := make([]field, len(f.node.Content))
@@ -174,7 +174,7 @@ func (f field) text() string {
 		return ""
 	}
 	if f.node.Kind != yaml.ScalarNode {
-		f.errorf("is %s; expected a single value", kindOf(f.node))
+		f.errorf("is %s; expected a single value", describeNodeKind(f.node))
 		return ""
 	}
 	return f.node.Value
@@ -265,7 +265,7 @@ func oneOf[T ~string](f field, values ...T) T {
 	if s == "" || slices.Contains(values, T(s)) {
 		return T(s)
 	}
-	f.errorf("is %q; kOps knows %s", humanize.Short(s), join(values))
+	f.errorf("is %q; kOps knows %s", humanize.Short(s), joinWithCommas(values))
 	return ""
 }
 

@@ -79,6 +79,7 @@ func (r *reader) refusePlaceholders(n *yaml.Node) bool {
 	return false
 }
 
+// refuseTemplate replaces all errors so far by one: that the input is an unrendered template with placeholder found.
 func (r *reader) refuseTemplate(line int, found string) {
 	r.errs, r.dropped = nil, 0
 	r.errorf(line, "this is a template that has not been rendered (%s); render it first, for example with kops toolbox template, or %s",

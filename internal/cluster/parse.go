@@ -70,7 +70,7 @@ func ParseAll(sources ...Source) (*Cluster, error) {
 	if len(r.errs) > 0 {
 		r.explainNonManifest()
 	}
-	if err := r.err(); err != nil {
+	if err := r.joinErrors(); err != nil {
 		return nil, err
 	}
 	return c, nil
@@ -84,7 +84,7 @@ func Objects(data []byte) ([]*yaml.Node, error) {
 	}
 	r := &reader{sources: placeSources([]Source{{Name: "manifest", Data: data}}), indexed: map[*yaml.Node]map[string]*yaml.Node{}}
 	roots := r.documents()
-	if err := r.err(); err != nil {
+	if err := r.joinErrors(); err != nil {
 		return nil, err
 	}
 	var all []*yaml.Node
@@ -194,14 +194,14 @@ type lineError struct {
 	msg  string
 }
 
-func (r *reader) err() error {
+func (r *reader) joinErrors() error {
 	slices.SortStableFunc(r.errs, func(a, b lineError) int { return cmp.Compare(a.line, b.line) })
 	if r.dropped > 0 {
 		r.errs = append(r.errs, lineError{0, fmt.Sprintf("%d more errors; fix the ones above first", r.dropped)})
 	}
 	var errs []error
 	for _, f := range r.errs {
-		e := &SpecError{File: r.sourceNames(), Msg: f.msg}
+		e := &SpecError{File: r.joinSourceNames(), Msg: f.msg}
 		if f.line > 0 {
 			p, line := r.locateLine(f.line)
 			e.File, e.Line = p.Name, line

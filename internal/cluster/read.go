@@ -30,7 +30,7 @@ func (r *reader) addDocument(root field, m *manifest, item bool) {
 		return
 	}
 	if !isMapping(root.node) {
-		r.errorf(root.line(), "document is %s; a kOps document is a mapping that begins with apiVersion and kind", kindOf(root.node))
+		r.errorf(root.line(), "document is %s; a kOps document is a mapping that begins with apiVersion and kind", describeNodeKind(root.node))
 		return
 	}
 	kind := root.at("kind")
@@ -191,7 +191,7 @@ func (r *reader) readCluster(root field) *Cluster {
 	return c
 }
 
-func cniWithVPCPodAddresses(networking field) string {
+func cniWithVPCPodAddresses(networking field) (cniName string) {
 	switch {
 	case eitherSpelling(networking.at("amazonvpc"), networking.at("amazonVPC")).present():
 		return "Amazon VPC CNI"
@@ -211,7 +211,7 @@ func Clouds() []Cloud {
 func (r *reader) readCloud(root, f field) Cloud {
 	known := Clouds()
 	if !f.present() {
-		r.errorf(root.line(), "Cluster has no spec.cloudProvider; kOps knows %s", join(known))
+		r.errorf(root.line(), "Cluster has no spec.cloudProvider; kOps knows %s", joinWithCommas(known))
 		return ""
 	}
 	if !isMapping(f.node) {
@@ -219,18 +219,18 @@ func (r *reader) readCloud(root, f field) Cloud {
 	}
 	keys := slices.Sorted(maps.Keys(r.index(f)))
 	if len(keys) != 1 {
-		f.errorf("names %d clouds; name one of %s", len(keys), join(known))
+		f.errorf("names %d clouds; name one of %s", len(keys), joinWithCommas(known))
 		return ""
 	}
 	cloud := Cloud(keys[0])
 	if !slices.Contains(known, cloud) {
-		f.errorf("is %q; kOps knows %s", humanize.Short(keys[0]), join(known))
+		f.errorf("is %q; kOps knows %s", humanize.Short(keys[0]), joinWithCommas(known))
 		return ""
 	}
 	return cloud
 }
 
-func join[T ~string](values []T) string {
+func joinWithCommas[T ~string](values []T) string {
 	return strings.Join(lists.Strings(values), ", ")
 }
 
@@ -252,7 +252,7 @@ func readAPI(spec field) API {
 	f := spec.at("api")
 	a := API{DNS: f.at("dns").present()}
 	public := eitherSpelling(spec.at("masterPublicName"), f.at("publicName"))
-	if a.PublicName = public.text(); a.PublicName != "" && !isHost(a.PublicName) {
+	if a.PublicName = public.text(); a.PublicName != "" && !isIPOrDNSName(a.PublicName) {
 		public.errorf("is %q, neither a DNS name nor an address; write one, such as api.atlas.k8s.local", humanize.Short(a.PublicName))
 	}
 	if lb := f.at("loadBalancer"); lb.present() {
@@ -273,7 +273,7 @@ func readAPI(spec field) API {
 	return a
 }
 
-func isHost(s string) bool {
+func isIPOrDNSName(s string) bool {
 	if _, err := netip.ParseAddr(s); err == nil {
 		return true
 	}
@@ -298,7 +298,7 @@ func readGossipConfig(f field, secondary bool) *GossipConfig {
 	return g
 }
 
-func (r *reader) readGroup(root field, cluster string, byDefault RollingUpdate) Group {
+func (r *reader) readGroup(root field, clusterName string, byDefault RollingUpdate) Group {
 	g := Group{Generation: root.at("metadata").at("generation").text()}
 	g.Name, g.Line = r.readName(root, "InstanceGroup")
 	root.owner = "instance group: "
@@ -311,8 +311,8 @@ func (r *reader) readGroup(root field, cluster string, byDefault RollingUpdate) 
 		p, _ := r.locateLine(label.line())
 		stored = p.Stored
 	}
-	if s := label.text(); s != "" && cluster != "" && s != cluster && !stored {
-		label.errorf("is %q, but the Cluster document is %q; keep only one cluster's instance groups in the file", humanize.Short(s), humanize.Short(cluster))
+	if s := label.text(); s != "" && clusterName != "" && s != clusterName && !stored {
+		label.errorf("is %q, but the Cluster document is %q; keep only one cluster's instance groups in the file", humanize.Short(s), humanize.Short(clusterName))
 	}
 	spec := root.at("spec")
 	g.Role = r.readRole(root, spec.at("role"), g.Name)

@@ -97,7 +97,7 @@ func (c *Cluster) dnsModeRefusals(target DNSMode, r kops.Release) []Refusal {
 	case !slices.Contains(DNSModes(), target):
 		f.Code = CodeCloudDNSMode
 		f.Why = fmt.Sprintf("DNS mode %q is unknown", string(target))
-		f.Next = "choose one of " + join(DNSModes())
+		f.Next = "choose one of " + joinWithCommas(DNSModes())
 	case gossips && !r.Has(kops.Gossip):
 		f.Code = CodeReleaseWithoutGossip
 		f.Why = fmt.Sprintf("kOps %s refuses gossip clusters", r)
@@ -109,7 +109,7 @@ func (c *Cluster) dnsModeRefusals(target DNSMode, r kops.Release) []Refusal {
 	case !Supports(c.Cloud, target, r):
 		f.Code = CodeCloudDNSMode
 		f.Why = fmt.Sprintf("kOps does not support the DNS mode %s on %q", target.Display(), string(c.Cloud))
-		f.Next = "choose one of " + join(c.supportedDNSModes(r))
+		f.Next = "choose one of " + joinWithCommas(c.supportedDNSModes(r))
 	case target == Gossip && r.Has(kops.Hybrid) && c.hasBalancerForNodes():
 		f.Code, f.KopsAccepts, f.Path = CodeBecomesHybrid, true, "spec.api.loadBalancer"
 		f.Why = fmt.Sprintf("kOps %s switches a gossip cluster with this load balancer to hybrid", r)
@@ -236,6 +236,7 @@ func (c *Cluster) loadBalancerRefusals(target DNSMode, r kops.Release) []Refusal
 	return all
 }
 
+// dnsProviderRefusals returns why spec.externalDns.provider rules out the target DNS mode; nil if it does not.
 func (c *Cluster) dnsProviderRefusals(target DNSMode) []Refusal {
 	if c.ExternalDNSProvider != "external-dns" || target == Public || target == Private {
 		return nil
@@ -248,6 +249,7 @@ func (c *Cluster) dnsProviderRefusals(target DNSMode) []Refusal {
 	}}
 }
 
+// groupRefusals returns why instance groups with the role APIServer rule out the target DNS mode, if any do.
 func (c *Cluster) groupRefusals(target DNSMode) []Refusal {
 	var all []Refusal
 	for _, g := range c.GroupsOf(RoleAPIServer) {

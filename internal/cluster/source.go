@@ -73,7 +73,7 @@ func (r *reader) describeOtherLine(line, from int) string {
 	return fmt.Sprintf("at %s:%d", p.Name, n)
 }
 
-func (r *reader) sourceNames() string {
+func (r *reader) joinSourceNames() string {
 	return lists.Join(r.sources, func(p placedSource) string { return p.Name })
 }
 

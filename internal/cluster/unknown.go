@@ -64,7 +64,7 @@ func (r *reader) checkShape(c *Cluster, n *yaml.Node, want *shape, at UnknownFie
 		if at.Wants = string(want.form); want.form == formText && n.Kind == yaml.ScalarNode {
 			at.Wants += " in quotes"
 		}
-		r.addUnknown(c, at, n.Line)
+		r.addUnknownField(c, at, n.Line)
 	case is == formList:
 		for i, item := range n.Content {
 			below := at
@@ -76,6 +76,7 @@ func (r *reader) checkShape(c *Cluster, n *yaml.Node, want *shape, at UnknownFie
 	}
 }
 
+// checkFieldShapes adds to c.Unknown the fields of mapping n that do not fit the schema want; at has the path of n.
 func (r *reader) checkFieldShapes(c *Cluster, n *yaml.Node, want *shape, at UnknownField) {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		key, value := resolve(n.Content[i]), n.Content[i+1]
@@ -99,12 +100,12 @@ func (r *reader) checkFieldShapes(c *Cluster, n *yaml.Node, want *shape, at Unkn
 			if want.fields["spec"].has(key.Value) {
 				below.Nearest = "spec." + key.Value
 			}
-			r.addUnknown(c, below, key.Line)
+			r.addUnknownField(c, below, key.Line)
 		}
 	}
 }
 
-func (r *reader) addUnknown(c *Cluster, u UnknownField, line int) {
+func (r *reader) addUnknownField(c *Cluster, u UnknownField, line int) {
 	p, line := r.locateLine(line)
 	u.File, u.Line = p.Name, line
 	c.Unknown = append(c.Unknown, u)

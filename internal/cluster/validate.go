@@ -37,7 +37,7 @@ func (c *Cluster) validate(where func(line, from int) string) []lineError {
 		}
 		subnets[s.Name] = s.Line
 	}
-	has := c.subnetNames()
+	has := c.describeSubnetNames()
 	groups := map[string]int{}
 	for _, g := range c.Groups {
 		if first, ok := groups[g.Name]; ok {
@@ -55,7 +55,7 @@ func (c *Cluster) validate(where func(line, from int) string) []lineError {
 	return problems
 }
 
-func (c *Cluster) subnetNames() string {
+func (c *Cluster) describeSubnetNames() string {
 	if len(c.Subnets) == 0 {
 		return "none"
 	}

@@ -81,7 +81,7 @@ type Gap struct {
 	Absent bool `json:"absent,omitempty"`
 }
 
-// String returns the gap on one line.
+// String describes on one line what could not be observed, and why.
 func (g Gap) String() string {
 	if g.Subject == "" {
 		return fmt.Sprintf("%s: %s", g.What, g.Why)

@@ -17,8 +17,8 @@ const (
 	GapPermissions   = "permissions"
 )
 
-// Incomplete returns a gap that leaves it unknown which instances, groups or load balancers exist; false if there is none.
-// What such an observation does not list may be there all the same.
+// Incomplete returns a failed read that leaves it unknown which instances, groups or load balancers exist; false if
+// there is none. What such an observation does not list may be there all the same.
 func (o *Observation) Incomplete() (Gap, bool) {
 	for _, g := range o.Gaps {
 		switch g.What {

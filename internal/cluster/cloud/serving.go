@@ -38,7 +38,7 @@ func (o *Observation) HealthCheckInconclusive(l Listener, t Target) bool {
 		for _, i := range g.Living() {
 			if i.ID == t.ID {
 				launchedWith := i.LaunchedWith(g)
-				return launchedWith == "" || isBefore136(launchedWith)
+				return launchedWith == "" || isKopsBefore136OrUnknown(launchedWith)
 			}
 		}
 	}
@@ -53,7 +53,7 @@ func (o *Observation) AnyHealthCheckInconclusive(l Listener) bool {
 
 // ServesHealthz reports whether a group is known to have a kops-controller that answers /healthz.
 func (g Group) ServesHealthz() bool {
-	return g.Role == cluster.RoleControlPlane && slices.ContainsFunc(g.Living(), func(i Instance) bool { return !isBefore136(i.LaunchedWith(g)) })
+	return g.Role == cluster.RoleControlPlane && slices.ContainsFunc(g.Living(), func(i Instance) bool { return !isKopsBefore136OrUnknown(i.LaunchedWith(g)) })
 }
 
 // LaunchedWith returns the version of kOps whose nodeup an instance booted with; empty if unknown.
@@ -68,7 +68,7 @@ func (i Instance) LaunchedWith(g Group) string {
 	return boot.KopsVersion
 }
 
-func isBefore136(version string) bool {
+func isKopsBefore136OrUnknown(version string) bool {
 	release, err := kops.ParseRelease(version)
 	return err != nil || !release.Has(kops.ControllerHealthz)
 }

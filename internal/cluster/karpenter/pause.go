@@ -47,9 +47,9 @@ func (p NodePool) ResumePatch() map[string]any {
 
 // budgetPatch changes the annotation and the budgets in one write, which fails if the NodePool has changed since it was
 // read.
-func (p NodePool) budgetPatch(mark any, budgets []map[string]any) map[string]any {
+func (p NodePool) budgetPatch(pausedAnnotationValue any, budgets []map[string]any) map[string]any {
 	return map[string]any{
-		"metadata": map[string]any{"resourceVersion": p.ResourceVersion, "annotations": map[string]any{PausedAnnotation: mark}},
+		"metadata": map[string]any{"resourceVersion": p.ResourceVersion, "annotations": map[string]any{PausedAnnotation: pausedAnnotationValue}},
 		"spec":     map[string]any{"disruption": map[string]any{"budgets": budgets}},
 	}
 }

@@ -226,9 +226,9 @@ func (c Config) workerGroups() []groupDoc {
 	return groups
 }
 
-func (c Config) buildGroupDoc(name, role, size, zone string, n int) groupDoc {
+func (c Config) buildGroupDoc(name, role, machineType, zone string, nodeCount int) groupDoc {
 	g := groupDoc{APIVersion: apiVersion, Kind: "InstanceGroup", Metadata: metadata{Labels: map[string]string{"kops.k8s.io/cluster": c.Name}, Name: name}}
-	g.Spec = groupSpec{Image: c.Image, MachineType: size, MaxSize: n, MinSize: n, Role: role, Subnets: []string{c.subnetOf(zone)}}
+	g.Spec = groupSpec{Image: c.Image, MachineType: machineType, MaxSize: nodeCount, MinSize: nodeCount, Role: role, Subnets: []string{c.subnetOf(zone)}}
 	if c.spansZones() {
 		g.Spec.Zones = []string{zone}
 	}

@@ -75,13 +75,13 @@ func New(c Config) (*Manifest, error) {
 	}
 	controlPlane, nodes := c.controlPlaneGroups(), c.workerGroups()
 	m := &Manifest{}
-	data, err := encode(c.buildClusterDoc(controlPlane))
+	data, err := encodeYAML(c.buildClusterDoc(controlPlane))
 	if err != nil {
 		return nil, err
 	}
 	m.Cluster = Document{c.Name, data}
 	for _, g := range append(controlPlane, nodes...) {
-		data, err := encode(g)
+		data, err := encodeYAML(g)
 		if err != nil {
 			return nil, err
 		}
@@ -211,7 +211,7 @@ func nthSubnet(n netip.Prefix, i int) netip.Prefix {
 	return netip.PrefixFrom(netip.AddrFrom4(base), length)
 }
 
-func encode(v any) ([]byte, error) {
+func encodeYAML(v any) ([]byte, error) {
 	var b bytes.Buffer
 	enc := yaml.NewEncoder(&b)
 	enc.SetIndent(2)

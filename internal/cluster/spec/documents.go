@@ -25,7 +25,7 @@ func Documents(data []byte) []Document {
 	current := Document{Line: 1}
 	line := 0
 	flush := func() {
-		if !isBlank(current.Data) {
+		if !hasOnlyCommentsAndBlanks(current.Data) {
 			docs = append(docs, current)
 		}
 	}
@@ -48,7 +48,7 @@ func isSeparatorRest(rest []byte) bool {
 	return text == "" || strings.HasPrefix(strings.TrimLeft(text, " \t"), "#") && text[0] != '#'
 }
 
-func isBlank(data []byte) bool {
+func hasOnlyCommentsAndBlanks(data []byte) bool {
 	for text := range bytes.Lines(data) {
 		text = bytes.TrimSpace(text)
 		if len(text) > 0 && text[0] != '#' {
@@ -74,7 +74,7 @@ func Objects(data []byte) ([]Document, error) {
 		}
 		root := doc.Content[0]
 		items := itemsOf(root)
-		if items == nil && isFlow(root) {
+		if items == nil && isFlowStyle(root) {
 			items = []*yaml.Node{root}
 		}
 		if items == nil {
@@ -131,7 +131,7 @@ func encodeBlockStyle(n *yaml.Node) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !equal(before, after) {
+	if !equalTrees(before, after) {
 		return nil, errors.New("cannot be written as YAML without changing it; write the document as YAML")
 	}
 	return out.Bytes(), nil

@@ -21,7 +21,7 @@ func (s *source) extent(n *yaml.Node, indent int) (from, to int, err error) {
 		return from, from + 1 + len(n.Value), nil
 	case n.Kind == yaml.ScalarNode:
 		to, err = s.scalarEnd(n, from, indent)
-	case isFlow(n):
+	case isFlowStyle(n):
 		to, err = s.flowEnd(n, from)
 	case len(n.Content) == 0:
 		err = errMultiline
@@ -51,6 +51,7 @@ func (s *source) emptyEnd(n *yaml.Node, from int) (int, int, error) {
 	return from, end + colon + 1, nil
 }
 
+// scalarEnd returns the offset after the YAML scalar n, which begins at from. indent is its parent's indentation.
 func (s *source) scalarEnd(n *yaml.Node, from, indent int) (int, error) {
 	rest := s.data[from:]
 	switch {

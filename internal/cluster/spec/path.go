@@ -45,7 +45,7 @@ func ParsePath(s string) (Path, error) {
 		if m := quotedKey.FindStringSubmatch(rest); m != nil {
 			key, err := strconv.Unquote(`"` + m[1] + `"`)
 			if err != nil {
-				return nil, badPath(s)
+				return nil, errBadPath(s)
 			}
 			p = append(p, Step{Key: key})
 			rest = rest[len(m[0]):]
@@ -54,24 +54,24 @@ func ParsePath(s string) (Path, error) {
 		if len(p) > 0 {
 			after, ok := strings.CutPrefix(rest, ".")
 			if !ok {
-				return nil, badPath(s)
+				return nil, errBadPath(s)
 			}
 			rest = after
 		}
 		key := plainKey.FindString(rest)
 		if key == "" {
-			return nil, badPath(s)
+			return nil, errBadPath(s)
 		}
 		p = append(p, Step{Key: key})
 		rest = rest[len(key):]
 	}
 	if len(p) == 0 {
-		return nil, badPath(s)
+		return nil, errBadPath(s)
 	}
 	return p, nil
 }
 
-func badPath(s string) error {
+func errBadPath(s string) error {
 	return fmt.Errorf(`%q is not a field path; write it as spec.topology.dns.type, spec.subnets[0].cidr or metadata.labels["kops.k8s.io/cluster"]`, humanize.Short(s))
 }
 

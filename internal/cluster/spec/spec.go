@@ -123,7 +123,7 @@ func applyChangeToText(data []byte, c Change) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if !c.remove && equal(before, want) {
+	if !c.remove && equalTrees(before, want) {
 		return data, nil
 	}
 	cut, err := source.replacementFor(root, c)
@@ -132,7 +132,7 @@ func applyChangeToText(data []byte, c Change) ([]byte, error) {
 	}
 	edited := bytes.Join([][]byte{data[:cut.from], []byte(cut.text), data[cut.to:]}, nil)
 	after, _, err := parse(edited)
-	if err != nil || !equal(after, want) {
+	if err != nil || !equalTrees(after, want) {
 		return nil, &Error{Path: c.path.String(), Line: source.lineOf(cut.from), Msg: "muster cannot change this field without changing others; change it in an editor"}
 	}
 	return edited, nil

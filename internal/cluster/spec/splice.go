@@ -95,6 +95,7 @@ func childOf(n *yaml.Node, step Step) *yaml.Node {
 	return nil
 }
 
+// keyIndex returns the index of key in the Content of the mapping n, or -1.
 func keyIndex(n *yaml.Node, key string) int {
 	for i := 0; i+1 < len(n.Content); i += 2 {
 		if n.Content[i].Value == key {
@@ -122,7 +123,7 @@ func (s *source) replacementFor(root *yaml.Node, c Change) (replacement, error) 
 	}
 	done := c.path[:len(c.path)-len(rest)]
 	if len(done) == 0 {
-		return replacement{}, s.errUnsupported(c.path, at)
+		return replacement{}, s.errUnsupportedSyntax(c.path, at)
 	}
 	parent, _ := descend(root, done[:len(done)-1])
 	return s.rewriteEntry(parent, done[len(done)-1], value, c.path)
@@ -142,15 +143,15 @@ func nest(path Path, value any) any {
 
 func isNull(n *yaml.Node) bool { return n.Kind == yaml.ScalarNode && n.ShortTag() == "!!null" }
 
-func isFlow(n *yaml.Node) bool { return n.Style&yaml.FlowStyle != 0 }
+func isFlowStyle(n *yaml.Node) bool { return n.Style&yaml.FlowStyle != 0 }
 
 // isEmptyFlow reports {} or [], which becomes block style with its first entry, as kOps writes it.
-func isEmptyFlow(n *yaml.Node) bool { return isFlow(n) && len(n.Content) == 0 }
+func isEmptyFlow(n *yaml.Node) bool { return isFlowStyle(n) && len(n.Content) == 0 }
 
 // inlineText returns the text of a value that can replace a token on its line.
 func (s *source) inlineText(old *yaml.Node, value any) (string, bool) {
 	if old.Kind == yaml.MappingNode || old.Kind == yaml.SequenceNode {
-		if !isFlow(old) || isEmptyFlow(old) { // flow style stays flow style
+		if !isFlowStyle(old) || isEmptyFlow(old) { // flow style stays flow style
 			return "", false
 		}
 		return encodeFlowStyle(value)
@@ -168,7 +169,7 @@ func (s *source) inlineText(old *yaml.Node, value any) (string, bool) {
 	return encodeOneLine(&n)
 }
 
-func encodeFlowStyle(value any) (string, bool) {
+func encodeFlowStyle(value any) (yamlLine string, ok bool) {
 	var n yaml.Node
 	if catchPanic(func() error { return n.Encode(value) }) != nil {
 		return "", false
@@ -177,13 +178,13 @@ func encodeFlowStyle(value any) (string, bool) {
 	return encodeOneLine(&n)
 }
 
-func encodeOneLine(n *yaml.Node) (string, bool) {
-	text, err := encode(n)
+func encodeOneLine(n *yaml.Node) (yamlLine string, ok bool) {
+	text, err := encodeYAML(n)
 	text = strings.TrimSuffix(text, "\n")
 	return text, err == nil && !strings.Contains(text, "\n")
 }
 
-func encode(v any) (string, error) {
+func encodeYAML(v any) (string, error) {
 	var b strings.Builder
 	err := catchPanic(func() error {
 		enc := yaml.NewEncoder(&b)
@@ -198,7 +199,7 @@ func encode(v any) (string, error) {
 
 // renderEntry returns the indented lines of an entry of a mapping or a list.
 func (s *source) renderEntry(step Step, value any, indent int) (string, error) {
-	text, err := encode(nest(Path{step}, value))
+	text, err := encodeYAML(nest(Path{step}, value))
 	if err != nil {
 		return "", err
 	}
@@ -213,11 +214,12 @@ func (s *source) renderEntry(step Step, value any, indent int) (string, error) {
 	return b.String(), nil
 }
 
+// insertEntry returns the text edit that adds value to parent, at the key or index in step. path is for errors.
 func (s *source) insertEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
 	if parent.Kind == yaml.AliasNode || len(parent.Content) == 0 {
-		return replacement{}, s.errUnsupported(path, parent)
+		return replacement{}, s.errUnsupportedSyntax(path, parent)
 	}
-	if isFlow(parent) {
+	if isFlowStyle(parent) {
 		return s.insertFlowEntry(parent, step, value, path)
 	}
 	// After the last entry that sorts before the new one, since kOps sorts, and after all of that entry's lines, so that
@@ -246,10 +248,11 @@ func (s *source) insertEntry(parent *yaml.Node, step Step, value any, path Path)
 	return replacement{at, at, text}, nil
 }
 
+// insertFlowEntry returns the text edit that appends value to parent, a mapping in braces or a list in brackets.
 func (s *source) insertFlowEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
 	text, ok := encodeFlowStyle(nest(Path{step}, value))
 	if !ok {
-		return replacement{}, s.errUnsupported(path, parent)
+		return replacement{}, s.errUnsupportedSyntax(path, parent)
 	}
 	_, end, err := s.extent(parent.Content[len(parent.Content)-1], 0)
 	if err != nil {
@@ -289,8 +292,8 @@ func (s *source) entryExtent(parent *yaml.Node, step Step) (from, to int, err er
 
 // rewriteEntry replaces one entry, its lines and no others.
 func (s *source) rewriteEntry(parent *yaml.Node, step Step, value any, path Path) (replacement, error) {
-	if parent.Kind == yaml.AliasNode || isFlow(parent) || step.List && step.Index == Append {
-		return replacement{}, s.errUnsupported(path, parent)
+	if parent.Kind == yaml.AliasNode || isFlowStyle(parent) || step.List && step.Index == Append {
+		return replacement{}, s.errUnsupportedSyntax(path, parent)
 	}
 	from, to, err := s.entryExtent(parent, step)
 	if err != nil {
@@ -306,8 +309,8 @@ func (s *source) rewriteEntry(parent *yaml.Node, step Step, value any, path Path
 // removeEntry deletes an entry's lines.
 func (s *source) removeEntry(root, parent *yaml.Node, path Path) (replacement, error) {
 	step := path[len(path)-1]
-	if parent.Kind == yaml.AliasNode || isFlow(parent) {
-		return replacement{}, s.errUnsupported(path, parent)
+	if parent.Kind == yaml.AliasNode || isFlowStyle(parent) {
+		return replacement{}, s.errUnsupportedSyntax(path, parent)
 	}
 	only := len(parent.Content) == 1 || parent.Kind == yaml.MappingNode && len(parent.Content) == 2
 	if only {
@@ -327,14 +330,14 @@ func (s *source) removeEntry(root, parent *yaml.Node, path Path) (replacement, e
 		at += len(s.data[at:]) - len(bytes.TrimLeft(s.data[at:], " \r\n"))
 		return replacement{from, at, ""}, nil
 	}
-	return replacement{}, s.errUnsupported(path, parent)
+	return replacement{}, s.errUnsupportedSyntax(path, parent)
 }
 
 // removeOnlyEntry removes the only entry of a mapping or a list, which becomes {} or []. Comments between its key and the entry
 // stay.
 func (s *source) removeOnlyEntry(root, parent *yaml.Node, path Path) (replacement, error) {
 	if len(path) == 1 {
-		return replacement{}, s.errUnsupported(path, parent)
+		return replacement{}, s.errUnsupportedSyntax(path, parent)
 	}
 	step, field := path[len(path)-1], path[len(path)-2]
 	above, _ := descend(root, path[:len(path)-2])
@@ -346,7 +349,7 @@ func (s *source) removeOnlyEntry(root, parent *yaml.Node, path Path) (replacemen
 	if err != nil {
 		return replacement{}, s.wrapAsManualEditError(err, path)
 	}
-	if field.List || isFlow(above) || above.Kind != yaml.MappingNode || !s.indentOnly(from) {
+	if field.List || isFlowStyle(above) || above.Kind != yaml.MappingNode || !s.indentOnly(from) {
 		return s.rewriteEntry(above, field, empty, path)
 	}
 	_, key, err := s.extent(above.Content[keyIndex(above, field.Key)], 0)
@@ -358,7 +361,7 @@ func (s *source) removeOnlyEntry(root, parent *yaml.Node, path Path) (replacemen
 	return replacement{colon, to, text + string(bytes.TrimRight(between, "\r\n"))}, nil
 }
 
-func (s *source) errUnsupported(path Path, n *yaml.Node) error {
+func (s *source) errUnsupportedSyntax(path Path, n *yaml.Node) error {
 	return &Error{Path: path.String(), Line: n.Line, Msg: "uses YAML syntax that muster cannot edit; change it in an editor"}
 }
 

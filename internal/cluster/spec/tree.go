@@ -36,7 +36,7 @@ func parse(data []byte) (any, *yaml.Node, error) {
 		if errors.Is(err, io.EOF) {
 			return nil, nil, &Error{Msg: "document is empty"}
 		}
-		return nil, nil, notYAML(err)
+		return nil, nil, errNotYAML(err)
 	}
 	if err := catchPanic(func() error { return dec.Decode(&second) }); !errors.Is(err, io.EOF) {
 		return nil, nil, &Error{Msg: "more than one document; edit them one at a time"}
@@ -76,7 +76,7 @@ func Decode(data []byte, v any) error {
 	return err
 }
 
-func notYAML(err error) error {
+func errNotYAML(err error) error {
 	line, msg := 0, strings.TrimPrefix(err.Error(), "yaml: ")
 	if rest, ok := strings.CutPrefix(msg, "line "); ok {
 		if number, text, ok := strings.Cut(rest, ": "); ok {
@@ -135,7 +135,7 @@ func buildTree(n *yaml.Node, left *int, open []*yaml.Node) (any, error) {
 	}
 }
 
-// toTree turns a value that a caller sets into such a tree.
+// toTree turns a value that a caller sets into a tree of map[string]any, []any and scalar.
 func toTree(v any) (any, error) {
 	var n yaml.Node
 	if err := catchPanic(func() error { return n.Encode(v) }); err != nil {
@@ -144,9 +144,9 @@ func toTree(v any) (any, error) {
 	return buildTree(&n, new(maxNodes), nil)
 }
 
-func equal(a, b any) bool { return reflect.DeepEqual(a, b) }
+func equalTrees(a, b any) bool { return reflect.DeepEqual(a, b) }
 
-// apply makes the change on the tree.
+// apply returns a copy of a parsed document with change c made: a field set or removed.
 func apply(tree any, c Change) (any, error) {
 	value, err := toTree(c.value)
 	if err != nil {
@@ -155,6 +155,7 @@ func apply(tree any, c Change) (any, error) {
 	return applyAt(tree, c.path, c, value)
 }
 
+// applyAt returns a copy of tree with the field at rest, the remainder of c's path, set to value or removed.
 func applyAt(tree any, rest Path, c Change, value any) (any, error) {
 	if len(rest) == 0 {
 		return value, nil
@@ -187,6 +188,7 @@ func applyAt(tree any, rest Path, c Change, value any) (any, error) {
 	}
 }
 
+// applyToMap returns a copy of t with the field at rest, the remainder of c's path, set to value or removed.
 func applyToMap(t map[string]any, rest Path, c Change, value any) (any, error) {
 	t = maps.Clone(t)
 	key := rest[0].Key
@@ -206,6 +208,7 @@ func applyToMap(t map[string]any, rest Path, c Change, value any) (any, error) {
 	return t, nil
 }
 
+// applyToList returns a copy of t with the field at rest, the remainder of c's path, set to value or removed.
 func applyToList(t []any, rest Path, c Change, value any) (any, error) {
 	t = slices.Clone(t)
 	i := rest[0].Index

@@ -148,6 +148,7 @@ func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next
 	return e
 }
 
+// rollBackWrite undoes w if the object still has version v, which w created, and returns the object's state after.
 func rollBackWrite(ctx context.Context, s Store, w Write, v Version) writeOutcome {
 	var err error
 	if w.Old.Version == Absent {

@@ -58,7 +58,7 @@ func (c *comparison) compareObjects(field string, want, applied kops.Field) {
 		c.recordChange(field, Added, "", "")
 		return
 	}
-	if hasNoDefault(field) && len(applied.Items()) > 0 { // want is an empty list
+	if hasNoKopsDefault(field) && len(applied.Items()) > 0 { // want is an empty list
 		c.compareLists(field, nil, applied.Items())
 	}
 	for key, value := range want.Entries() {
@@ -75,9 +75,9 @@ func (c *comparison) compareObjects(field string, want, applied kops.Field) {
 func (c *comparison) findRemoved(field string, applied kops.Field) {
 	switch {
 	case isExcludedFromComparison(field):
-	case hasNoDefault(field) && len(applied.Items()) > 0:
+	case hasNoKopsDefault(field) && len(applied.Items()) > 0:
 		c.compareLists(field, nil, applied.Items())
-	case hasNoDefault(field) && applied.IsSet():
+	case hasNoKopsDefault(field) && applied.IsSet():
 		c.recordChange(field, Removed, "", "")
 	default:
 		for key, value := range applied.Entries() {
@@ -90,7 +90,7 @@ func (c *comparison) findRemoved(field string, applied kops.Field) {
 func (c *comparison) compareLists(field string, want, applied []kops.Field) {
 	want, applied = slices.DeleteFunc(want, isAddedByMuster), slices.DeleteFunc(applied, isAddedByMuster)
 	if hasUniqueNames(want) && hasUniqueNames(applied) {
-		c.compareNamed(field, want, applied)
+		c.compareListsByName(field, want, applied)
 		return
 	}
 	var inner comparison
@@ -107,7 +107,7 @@ func (c *comparison) compareLists(field string, want, applied []kops.Field) {
 	}
 }
 
-func (c *comparison) compareNamed(field string, want, applied []kops.Field) {
+func (c *comparison) compareListsByName(field string, want, applied []kops.Field) {
 	for _, item := range want {
 		at := field + "[" + nameOf(item) + "]"
 		if i := indexOfName(applied, nameOf(item)); i >= 0 {

@@ -51,7 +51,7 @@ func isExcludedFromComparison(field string) bool {
 	return ignored[field]
 }
 
-func hasNoDefault(field string) bool {
+func hasNoKopsDefault(field string) bool {
 	return withoutDefault[field] || slices.ContainsFunc(freeMaps, func(prefix string) bool { return strings.HasPrefix(field, prefix) })
 }
 
@@ -74,8 +74,8 @@ func isValueSafeToShow(field, value string) bool {
 		publicField.MatchString(field) && !userDefinedKeys.MatchString(field) && plainValue.MatchString(value)
 }
 
-func withPrefix(prefix, names string) (fields []string) {
-	for name := range strings.FieldsSeq(names) {
+func withPrefix(prefix, spaceSeparatedNames string) (fields []string) {
+	for name := range strings.FieldsSeq(spaceSeparatedNames) {
 		fields = append(fields, prefix+name)
 	}
 	return fields

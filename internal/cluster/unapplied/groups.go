@@ -25,7 +25,7 @@ func CompareGroups(groups []kops.InstanceGroup, nodeConfigs map[string][]byte, s
 		inCloud, exists := built[g.Name]
 		delete(built, g.Name)
 		// Older releases write no node configurations, and none writes one for a bastion.
-		if !configured && !exists && len(nodeConfigs) > 0 && (g.Spec.At("role").Text() != "Bastion" || hasAllGroups(seen)) {
+		if !configured && !exists && len(nodeConfigs) > 0 && (g.Spec.At("role").Text() != "Bastion" || couldListAllGroups(seen)) {
 			found.recordChange("", Added, "", "")
 		}
 		if exists && seen.Cloud == cluster.AWS && inCloud.ID != "" {
@@ -47,7 +47,7 @@ func CompareGroups(groups []kops.InstanceGroup, nodeConfigs map[string][]byte, s
 	return changes
 }
 
-func hasAllGroups(seen *cloud.Observation) bool {
+func couldListAllGroups(seen *cloud.Observation) bool {
 	return seen != nil && !slices.ContainsFunc(seen.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups })
 }
 

@@ -115,11 +115,11 @@ func (c *checklist) successor(old kops.OS, r kops.Release) kops.OS {
 	return kops.OS{Distribution: kops.Ubuntu, Version: "20.04"}
 }
 
-func describeGroups(names []string, all int) string {
+func describeGroups(names []string, groupsInCluster int) string {
 	switch len(names) {
 	case 1:
 		return "instance group " + names[0]
-	case all:
+	case groupsInCluster:
 		return "every instance group"
 	}
 	return "instance groups " + strings.Join(names, ", ")

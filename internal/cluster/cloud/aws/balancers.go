@@ -31,7 +31,7 @@ func (l *lookup) findLoadBalancers(ctx context.Context, groups []*group) []cloud
 			classics = append(classics, g.classics...)
 		}
 	}
-	targets, classics = unique(targets), unique(classics)
+	targets, classics = sortedUnique(targets), sortedUnique(classics)
 	var network, classic []cloud.LoadBalancer
 	inParallel(
 		func() { network = l.balancersOfTargetGroups(ctx, targets) },
@@ -45,13 +45,13 @@ func (l *lookup) findLoadBalancers(ctx context.Context, groups []*group) []cloud
 	return all
 }
 
-func unique(s []string) []string { return slices.Compact(slices.Sorted(slices.Values(s))) }
+func sortedUnique(s []string) []string { return slices.Compact(slices.Sorted(slices.Values(s))) }
 
-func (l *lookup) balancersOfTargetGroups(ctx context.Context, targets []string) []cloud.LoadBalancer {
-	if len(targets) == 0 {
+func (l *lookup) balancersOfTargetGroups(ctx context.Context, targetGroupARNs []string) []cloud.LoadBalancer {
+	if len(targetGroupARNs) == 0 {
 		return nil
 	}
-	groups, err := l.targetGroups(ctx, &elbv2.DescribeTargetGroupsInput{TargetGroupArns: targets})
+	groups, err := l.targetGroups(ctx, &elbv2.DescribeTargetGroupsInput{TargetGroupArns: targetGroupARNs})
 	if err != nil {
 		l.addGap(cloud.GapLoadBalancers, "", err)
 		return nil
@@ -60,10 +60,10 @@ func (l *lookup) balancersOfTargetGroups(ctx context.Context, targets []string) 
 	for _, g := range groups {
 		arns = append(arns, g.LoadBalancerArns...)
 	}
-	if arns = unique(arns); len(arns) == 0 {
+	if arns = sortedUnique(arns); len(arns) == 0 {
 		return nil // target groups without a listener
 	}
-	balancers, err := l.networkBalancers(ctx, &elbv2.DescribeLoadBalancersInput{LoadBalancerArns: arns})
+	balancers, err := l.listELBv2Balancers(ctx, &elbv2.DescribeLoadBalancersInput{LoadBalancerArns: arns})
 	if err != nil {
 		l.addGap(cloud.GapLoadBalancers, "", err)
 		return nil
@@ -85,7 +85,7 @@ func (l *lookup) balancersOfTargetGroups(ctx context.Context, targets []string) 
 
 // balancersByTags returns the account's load balancers that are tagged as the cluster's API load balancer.
 func (l *lookup) balancersByTags(ctx context.Context) []taggedBalancer {
-	balancers, err := l.networkBalancers(ctx, &elbv2.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
+	balancers, err := l.listELBv2Balancers(ctx, &elbv2.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
 	var all []taggedBalancer
 	if err == nil {
 		all, err = withTags(ctx, &l.recorder, l.elbv2.DescribeTags, balancers)
@@ -99,7 +99,7 @@ func (l *lookup) balancersByTags(ctx context.Context) []taggedBalancer {
 	})
 }
 
-func (l *lookup) networkBalancers(ctx context.Context, in *elbv2.DescribeLoadBalancersInput) ([]types.LoadBalancer, error) {
+func (l *lookup) listELBv2Balancers(ctx context.Context, in *elbv2.DescribeLoadBalancersInput) ([]types.LoadBalancer, error) {
 	var all []types.LoadBalancer
 	for {
 		out, err := call(ctx, &l.recorder, describeLoadBalancers, "network and application", l.elbv2.DescribeLoadBalancers, in)
@@ -127,7 +127,7 @@ func (l *lookup) targetGroups(ctx context.Context, in *elbv2.DescribeTargetGroup
 	}
 }
 
-// describeBalancers adds listeners, target health and addresses.
+// describeBalancers converts load balancers, and reads their listeners, target health and addresses.
 func (l *lookup) describeBalancers(ctx context.Context, balancers []taggedBalancer) []cloud.LoadBalancer {
 	all := make([]cloud.LoadBalancer, len(balancers))
 	ofAPI := apiBalancerIndex(balancers, l.cluster)
@@ -138,7 +138,7 @@ func (l *lookup) describeBalancers(ctx context.Context, balancers []taggedBalanc
 			ID:             aws.ToString(lb.LoadBalancerArn),
 			Name:           aws.ToString(lb.LoadBalancerName),
 			Class:          string(lb.Type),
-			Scheme:         schemeOf(string(lb.Scheme)),
+			Scheme:         schemeAsPublicOrInternal(string(lb.Scheme)),
 			DNSName:        aws.ToString(lb.DNSName),
 			SecurityGroups: lb.SecurityGroups,
 			Unmanaged:      lb.tags != nil && i != ofAPI,
@@ -151,11 +151,11 @@ func (l *lookup) describeBalancers(ctx context.Context, balancers []taggedBalanc
 	return all
 }
 
-func schemeOf(s string) string {
-	if s == "internet-facing" {
+func schemeAsPublicOrInternal(awsScheme string) string {
+	if awsScheme == "internet-facing" {
 		return "public"
 	}
-	return s
+	return awsScheme
 }
 
 // balancerAddresses returns the addresses of a network load balancer from its network interfaces, since the ELB API
@@ -197,13 +197,13 @@ func (l *lookup) balancerAddresses(ctx context.Context, name string) []netip.Add
 	return slices.Compact(all)
 }
 
-func (l *lookup) listeners(ctx context.Context, arn, name string) []cloud.Listener {
-	in := &elbv2.DescribeListenersInput{LoadBalancerArn: aws.String(arn)}
+func (l *lookup) listeners(ctx context.Context, lbARN, lbName string) []cloud.Listener {
+	in := &elbv2.DescribeListenersInput{LoadBalancerArn: aws.String(lbARN)}
 	var found []types.Listener
 	for {
-		out, err := call(ctx, &l.recorder, describeListeners, name, l.elbv2.DescribeListeners, in)
+		out, err := call(ctx, &l.recorder, describeListeners, lbName, l.elbv2.DescribeListeners, in)
 		if err != nil {
-			l.addGap(cloud.GapListeners, name, err)
+			l.addGap(cloud.GapListeners, lbName, err)
 			return nil
 		}
 		found = append(found, out.Listeners...)
@@ -211,7 +211,7 @@ func (l *lookup) listeners(ctx context.Context, arn, name string) []cloud.Listen
 			break
 		}
 	}
-	checks, targets := l.healthChecksAndTargets(ctx, arn, name)
+	checks, targets := l.healthChecksAndTargets(ctx, lbARN, lbName)
 	var all []cloud.Listener
 	for _, f := range found {
 		one := cloud.Listener{Port: int(aws.ToInt32(f.Port)), Protocol: string(f.Protocol)}
@@ -293,16 +293,16 @@ func healthOf(s types.TargetHealthStateEnum) cloud.TargetHealth {
 	return cloud.TargetUnknown
 }
 
-func listenerTargetGroups(f types.Listener) (groups []string) {
+func listenerTargetGroups(f types.Listener) (arns []string) {
 	for _, a := range f.DefaultActions {
 		if a.TargetGroupArn != nil {
-			groups = append(groups, *a.TargetGroupArn)
+			arns = append(arns, *a.TargetGroupArn)
 		}
 		if a.ForwardConfig != nil {
 			for _, g := range a.ForwardConfig.TargetGroups {
-				groups = append(groups, aws.ToString(g.TargetGroupArn))
+				arns = append(arns, aws.ToString(g.TargetGroupArn))
 			}
 		}
 	}
-	return unique(groups)
+	return sortedUnique(arns)
 }

@@ -81,7 +81,7 @@ type timedCall struct {
 	began time.Time
 }
 
-// sortedCalls returns the calls by when they began.
+// sortedCalls returns the recorded AWS API calls in the order in which they began.
 func (r *recorder) sortedCalls() []cloud.Call {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -16,7 +16,7 @@ import (
 
 // findClassicBalancers returns the classic load balancers that are tagged as the API's, and those attached to the
 // control plane. An account may have hundreds, so it reads tags only of those attached or with kOps's name prefix.
-func (l *lookup) findClassicBalancers(ctx context.Context, joined []string) []cloud.LoadBalancer {
+func (l *lookup) findClassicBalancers(ctx context.Context, attachedNames []string) []cloud.LoadBalancer {
 	found, err := l.classicBalancers(ctx, &elb.DescribeLoadBalancersInput{PageSize: aws.Int32(400)})
 	if err != nil {
 		l.addGap(cloud.GapLoadBalancers, "", err)
@@ -24,19 +24,19 @@ func (l *lookup) findClassicBalancers(ctx context.Context, joined []string) []cl
 	}
 	var candidates []string
 	for _, lb := range found {
-		if name := aws.ToString(lb.LoadBalancerName); strings.HasPrefix(name, "api-") || slices.Contains(joined, name) {
+		if name := aws.ToString(lb.LoadBalancerName); strings.HasPrefix(name, "api-") || slices.Contains(attachedNames, name) {
 			candidates = append(candidates, name)
 		}
 	}
 	own, err := l.filterAPIClassics(ctx, candidates)
 	if err != nil {
-		if own = joined; len(joined) != 1 { // then it is not known which is the API's
+		if own = attachedNames; len(attachedNames) != 1 { // then it is not known which is the API's
 			l.addGap(cloud.GapLoadBalancers, "", err)
 		}
 	}
-	all := l.describeClassics(ctx, slices.DeleteFunc(found, func(lb types.LoadBalancerDescription) bool {
+	all := l.describeClassicBalancers(ctx, slices.DeleteFunc(found, func(lb types.LoadBalancerDescription) bool {
 		name := aws.ToString(lb.LoadBalancerName)
-		return !slices.Contains(own, name) && !slices.Contains(joined, name)
+		return !slices.Contains(own, name) && !slices.Contains(attachedNames, name)
 	}))
 	for i, lb := range all {
 		all[i].Unmanaged = !slices.Contains(own, lb.Name)
@@ -81,7 +81,7 @@ func (l *lookup) classicBalancers(ctx context.Context, in *elb.DescribeLoadBalan
 	}
 }
 
-func (l *lookup) describeClassics(ctx context.Context, found []types.LoadBalancerDescription) []cloud.LoadBalancer {
+func (l *lookup) describeClassicBalancers(ctx context.Context, found []types.LoadBalancerDescription) []cloud.LoadBalancer {
 	all := make([]cloud.LoadBalancer, len(found))
 	work := make([]func(), len(found))
 	for i, lb := range found {
@@ -95,7 +95,7 @@ func (l *lookup) describeClassics(ctx context.Context, found []types.LoadBalance
 func (l *lookup) describeClassic(ctx context.Context, lb types.LoadBalancerDescription) cloud.LoadBalancer {
 	name := aws.ToString(lb.LoadBalancerName)
 	l.addGap(cloud.GapAddresses, name, errors.New("a Classic Load Balancer has no fixed IP addresses"))
-	targets, err := l.classicHealth(ctx, name)
+	targets, err := l.classicTargetHealth(ctx, name)
 	if err != nil {
 		l.addGap(cloud.GapHealth, name, err)
 	}
@@ -103,7 +103,7 @@ func (l *lookup) describeClassic(ctx context.Context, lb types.LoadBalancerDescr
 		ID:             name,
 		Name:           name,
 		Class:          "classic",
-		Scheme:         schemeOf(aws.ToString(lb.Scheme)),
+		Scheme:         schemeAsPublicOrInternal(aws.ToString(lb.Scheme)),
 		DNSName:        aws.ToString(lb.DNSName),
 		SecurityGroups: lb.SecurityGroups,
 	}
@@ -125,8 +125,8 @@ func (l *lookup) describeClassic(ctx context.Context, lb types.LoadBalancerDescr
 	return out
 }
 
-func (l *lookup) classicHealth(ctx context.Context, name string) ([]cloud.Target, error) {
-	out, err := call(ctx, &l.recorder, describeInstanceHealth, name, l.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: aws.String(name)})
+func (l *lookup) classicTargetHealth(ctx context.Context, lbName string) ([]cloud.Target, error) {
+	out, err := call(ctx, &l.recorder, describeInstanceHealth, lbName, l.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: aws.String(lbName)})
 	if err != nil {
 		return nil, err
 	}

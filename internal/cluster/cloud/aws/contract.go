@@ -24,7 +24,7 @@ import (
 func (o *Operator) PutPolicy(ctx context.Context, role, name, document string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	if err := o.checkRoleOwnership(ctx, role); err != nil {
+	if err := o.checkRoleHasClusterTag(ctx, role); err != nil {
 		return fmt.Errorf("add policy %s to role %s: %w", name, role, err)
 	}
 	_, err := callUnrecorded(ctx, putRolePolicy, role, o.iam.PutRolePolicy, &iam.PutRolePolicyInput{RoleName: &role, PolicyName: &name, PolicyDocument: &document})
@@ -35,7 +35,7 @@ func (o *Operator) PutPolicy(ctx context.Context, role, name, document string) e
 func (o *Operator) DeletePolicy(ctx context.Context, role, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
-	err := o.checkRoleOwnership(ctx, role)
+	err := o.checkRoleHasClusterTag(ctx, role)
 	if err == nil {
 		_, err = callUnrecorded(ctx, deleteRolePolicy, role, o.iam.DeleteRolePolicy, &iam.DeleteRolePolicyInput{RoleName: &role, PolicyName: &name})
 	}
@@ -45,7 +45,7 @@ func (o *Operator) DeletePolicy(ctx context.Context, role, name string) error {
 	return wrap(err, "remove policy %s from role %s", name, role)
 }
 
-func (o *Operator) checkRoleOwnership(ctx context.Context, role string) error {
+func (o *Operator) checkRoleHasClusterTag(ctx context.Context, role string) error {
 	out, err := callUnrecorded(ctx, getRole, role, o.iam.GetRole, &iam.GetRoleInput{RoleName: &role})
 	if err != nil {
 		return err
@@ -127,7 +127,7 @@ func (o *Operator) DeleteClassic(ctx context.Context, name string) error {
 	return wrap(err, "delete classic load balancer %s", name)
 }
 
-func (o *Operator) ownSecurityGroups(ctx context.Context) ([]ec2types.SecurityGroup, error) {
+func (o *Operator) clusterSecurityGroups(ctx context.Context) ([]ec2types.SecurityGroup, error) {
 	in := &ec2.DescribeSecurityGroupsInput{Filters: []ec2types.Filter{filter("tag:"+tagCluster, o.cluster)}}
 	var all []ec2types.SecurityGroup
 	for {
@@ -193,7 +193,7 @@ func (o ruleToClose) String() string {
 
 // rulesToClose returns the rules that allow traffic between the cluster's own security groups on any of the ports.
 func (o *Operator) rulesToClose(ctx context.Context, ports []int) (all []ruleToClose, err error) {
-	sgs, err := o.ownSecurityGroups(ctx)
+	sgs, err := o.clusterSecurityGroups(ctx)
 	if err != nil {
 		return nil, err
 	}

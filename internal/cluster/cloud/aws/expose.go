@@ -89,6 +89,7 @@ func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalanc
 	return all[0], nil
 }
 
+// ensureListenerAndTargetGroup makes lb forward the port of s to the control plane, creating what is missing.
 func (o *Operator) ensureListenerAndTargetGroup(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener) error {
 	at := slices.IndexFunc(listeners, func(l types.Listener) bool { return aws.ToInt32(l.Port) == s.port })
 	var group string

@@ -124,7 +124,7 @@ func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 		Group: cloud.Group{
 			Name:    tags[tagGroup],
 			ID:      id,
-			Role:    roleOf(tags),
+			Role:    roleFromTags(tags),
 			Min:     int(aws.ToInt32(g.MinSize)),
 			Max:     int(aws.ToInt32(g.MaxSize)),
 			Desired: int(aws.ToInt32(g.DesiredCapacity)),
@@ -179,7 +179,7 @@ func refOf(spec *asgtypes.LaunchTemplateSpecification) (ref templateRef, version
 	return templateRef{id: aws.ToString(spec.LaunchTemplateId), name: aws.ToString(spec.LaunchTemplateName)}, version
 }
 
-func roleOf(tags map[string]string) cluster.Role {
+func roleFromTags(tags map[string]string) cluster.Role {
 	for _, t := range []struct {
 		tag  string
 		role cluster.Role
@@ -204,24 +204,24 @@ func (l *lookup) liveMachines(ctx context.Context) ([]machine, error) {
 	if err != nil {
 		return nil, err
 	}
-	return lists.Map(instances, machineOf), nil
+	return lists.Map(instances, machineFromEC2Instance), nil
 }
 
-func machineOf(i ec2types.Instance) machine {
+func machineFromEC2Instance(i ec2types.Instance) machine {
 	tags := tagsOf(i.Tags)
 	m := machine{
 		Instance: cloud.Instance{
 			ID:          aws.ToString(i.InstanceId),
 			Name:        aws.ToString(i.InstanceId),
 			Addr:        privateAddr(i),
-			FloatingIPs: floatingIPs(i, roleOf(tags)),
+			FloatingIPs: floatingIPs(i, roleFromTags(tags)),
 			Version:     tags[tagTemplateVersion],
 			Manager:     managerOf(tags),
 			Image:       aws.ToString(i.ImageId),
 		},
 		from:  templateRef{id: tags[tagTemplateID]},
 		group: tags[tagGroup],
-		role:  roleOf(tags),
+		role:  roleFromTags(tags),
 		asg:   tags[tagScalingGroup],
 	}
 	m.AddressCount = countAddresses(i)
@@ -325,6 +325,7 @@ func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 	}
 }
 
+// setLaunchTemplateFields fills in g from next, the launch template version that its new instances get.
 func (l *lookup) setLaunchTemplateFields(g *group, next *version) {
 	g.Template = cloud.Template{
 		ID:      next.template.id,

@@ -54,7 +54,7 @@ func (l *lookup) readKarpenterBoots(ctx context.Context, groups []*group) {
 	forEach(all, func(m *machine) {
 		var err error
 		if m.Boot == nil {
-			m.Boot, err = l.instanceBoot(ctx, m.ID)
+			m.Boot, err = l.readInstanceBootConfig(ctx, m.ID)
 		}
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) { // it has just been launched or terminated
 			l.addGap(cloud.GapUserData, m.group, err)
@@ -70,7 +70,7 @@ func (l *lookup) readKarpenterBoots(ctx context.Context, groups []*group) {
 	l.boots.byID = current
 }
 
-func (l *lookup) instanceBoot(ctx context.Context, id string) (*cloud.BootConfig, error) {
+func (l *lookup) readInstanceBootConfig(ctx context.Context, id string) (*cloud.BootConfig, error) {
 	in := &ec2.DescribeInstanceAttributeInput{InstanceId: &id, Attribute: ec2types.InstanceAttributeNameUserData}
 	out, err := call(ctx, &l.recorder, describeInstanceAttribute, id, l.ec2.DescribeInstanceAttribute, in)
 	if err != nil {

@@ -58,7 +58,7 @@ func (l *lookup) network(ctx context.Context, groups []*group, balancers []cloud
 			ids = append(ids, sgs...)
 		}
 	}
-	if ids = unique(ids); len(ids) == 0 {
+	if ids = sortedUnique(ids); len(ids) == 0 {
 		l.addGap(cloud.GapNetwork, "", errors.New("no security group of an instance or load balancer could be read"))
 		return cloud.Network{Partial: true}
 	}
@@ -202,7 +202,7 @@ func (b *networkBuilder) addPermission(to *party, name string, p types.IpPermiss
 			}
 		}
 	}
-	for _, text := range rangesOf(p) {
+	for _, text := range cidrsOf(p) {
 		prefix, err := netip.ParsePrefix(text)
 		if err != nil {
 			b.markRulesIncompleteIf(true)
@@ -285,7 +285,7 @@ func (b *networkBuilder) allowFrom(rule cloud.Rule, from *party) {
 	b.network.Rules = append(b.network.Rules, rule)
 }
 
-func rangesOf(p types.IpPermission) (ranges []string) {
+func cidrsOf(p types.IpPermission) (ranges []string) {
 	for _, r := range p.IpRanges {
 		ranges = append(ranges, aws.ToString(r.CidrIp))
 	}

@@ -33,7 +33,7 @@ func (l *lookup) addGap(what, subject string, why error) {
 	l.gaps = append(l.gaps, cloud.Gap{What: what, Subject: subject, Why: why.Error(), Absent: absent})
 }
 
-// sortedGaps returns the gaps, sorted and without duplicates.
+// sortedGaps returns the records of what could not be read from AWS, sorted and without duplicates.
 func (l *lookup) sortedGaps() []cloud.Gap {
 	slices.SortFunc(l.gaps, func(a, b cloud.Gap) int {
 		return cmp.Or(strings.Compare(a.What, b.What), strings.Compare(a.Subject, b.Subject), strings.Compare(a.Why, b.Why))

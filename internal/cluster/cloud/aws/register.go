@@ -24,7 +24,7 @@ func (o *Operator) Deregister(ctx context.Context, id string) error {
 		return fmt.Errorf("deregister instance %s: %w", id, err)
 	}
 	for _, arn := range targets {
-		if err := o.deregister(ctx, arn, id); err != nil {
+		if err := o.deregisterTarget(ctx, arn, id); err != nil {
 			return fmt.Errorf("deregister instance %s: %w", id, err)
 		}
 	}
@@ -106,19 +106,19 @@ func (o *Operator) targetState(ctx context.Context, arn, id string) (types.Targe
 	return "", nil
 }
 
-func (o *Operator) deregister(ctx context.Context, arn, id string) error {
-	state, err := o.targetState(ctx, arn, id)
+func (o *Operator) deregisterTarget(ctx context.Context, targetGroupARN, instanceID string) error {
+	state, err := o.targetState(ctx, targetGroupARN, instanceID)
 	if err != nil || state == "" || state == types.TargetHealthStateEnumDraining {
 		return err
 	}
-	_, err = callUnrecorded(ctx, deregisterTargets, arn, o.elbv2.DeregisterTargets, &elbv2.DeregisterTargetsInput{TargetGroupArn: &arn, Targets: []types.TargetDescription{{Id: &id}}})
+	_, err = callUnrecorded(ctx, deregisterTargets, targetGroupARN, o.elbv2.DeregisterTargets, &elbv2.DeregisterTargetsInput{TargetGroupArn: &targetGroupARN, Targets: []types.TargetDescription{{Id: &instanceID}}})
 	return err
 }
 
-func (o *Operator) isRegisteredWithClassic(ctx context.Context, name, id string) (bool, error) {
-	out, err := callUnrecorded(ctx, describeInstanceHealth, name, o.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: &name})
+func (o *Operator) isRegisteredWithClassic(ctx context.Context, lbName, instanceID string) (bool, error) {
+	out, err := callUnrecorded(ctx, describeInstanceHealth, lbName, o.elb.DescribeInstanceHealth, &elb.DescribeInstanceHealthInput{LoadBalancerName: &lbName})
 	if err != nil {
 		return true, err
 	}
-	return slices.ContainsFunc(out.InstanceStates, func(s elbtypes.InstanceState) bool { return aws.ToString(s.InstanceId) == id }), nil
+	return slices.ContainsFunc(out.InstanceStates, func(s elbtypes.InstanceState) bool { return aws.ToString(s.InstanceId) == instanceID }), nil
 }

@@ -38,7 +38,7 @@ func (o *Operator) Reserve(ctx context.Context, group, instance string) (r cloud
 	if err != nil {
 		return r, err
 	}
-	reserved, err := o.reservations(ctx, r.Subnet)
+	reserved, err := o.subnetCIDRReservations(ctx, r.Subnet)
 	if err != nil {
 		return r, err
 	}
@@ -89,7 +89,7 @@ func (o *Operator) subnetOf(ctx context.Context, instance string) (r cloud.Reser
 	return r, network, fmt.Errorf("subnet %s has no IPv4 CIDR", r.Subnet)
 }
 
-func (o *Operator) reservations(ctx context.Context, subnet string) (all []ec2types.SubnetCidrReservation, err error) {
+func (o *Operator) subnetCIDRReservations(ctx context.Context, subnet string) (all []ec2types.SubnetCidrReservation, err error) {
 	for in := (ec2.GetSubnetCidrReservationsInput{SubnetId: &subnet}); ; {
 		out, err := callUnrecorded(ctx, getReservations, subnet, o.ec2.GetSubnetCidrReservations, &in)
 		if err != nil {

@@ -20,7 +20,7 @@ func (o *Operator) openSecurityGroups(ctx context.Context, lb types.LoadBalancer
 	if len(lb.SecurityGroups) == 0 {
 		return nil
 	}
-	sgs, err := o.ownSecurityGroups(ctx)
+	sgs, err := o.clusterSecurityGroups(ctx)
 	if err != nil {
 		return err
 	}
@@ -43,7 +43,7 @@ func (o *Operator) openSecurityGroups(ctx context.Context, lb types.LoadBalancer
 		return fmt.Errorf("the load balancer has the security groups %v, but neither api-elb.%s nor the spec's securityGroupOverride; run kops update cluster to correct them: %w",
 			lb.SecurityGroups, o.cluster, cloud.ErrUsage)
 	}
-	for _, member := range unique(append(named("masters", "control-plane"), want.ControlPlaneGroups...)) {
+	for _, member := range sortedUnique(append(named("masters", "control-plane"), want.ControlPlaneGroups...)) {
 		for _, s := range services {
 			if err := o.authorizeRule(ctx, member, ec2types.IpPermission{
 				IpProtocol: aws.String("tcp"), FromPort: &s.port, ToPort: &s.port,
@@ -53,7 +53,7 @@ func (o *Operator) openSecurityGroups(ctx context.Context, lb types.LoadBalancer
 			}
 		}
 	}
-	for _, workers := range unique(append(named("nodes"), want.WorkerGroups...)) {
+	for _, workers := range sortedUnique(append(named("nodes"), want.WorkerGroups...)) {
 		if err := o.authorizeRule(ctx, balancerGroups[at], ec2types.IpPermission{
 			IpProtocol: aws.String("-1"), UserIdGroupPairs: []ec2types.UserIdGroupPair{{GroupId: &workers}},
 		}); err != nil {

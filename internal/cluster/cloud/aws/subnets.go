@@ -37,8 +37,8 @@ func (p *Provider) Subnets(ctx context.Context, subnetID string) ([]cloud.Subnet
 	return all, nil
 }
 
-func (p *Provider) findSubnets(ctx context.Context, key, value string) (all []ec2types.Subnet, err error) {
-	for in := (ec2.DescribeSubnetsInput{Filters: []ec2types.Filter{filter(key, value)}}); ; {
+func (p *Provider) findSubnets(ctx context.Context, filterName, value string) (all []ec2types.Subnet, err error) {
+	for in := (ec2.DescribeSubnetsInput{Filters: []ec2types.Filter{filter(filterName, value)}}); ; {
 		out, err := call(ctx, &recorder{}, describeSubnets, value, p.ec2.DescribeSubnets, &in)
 		if err != nil {
 			return nil, err

@@ -66,13 +66,13 @@ func (o *Operator) UndoSurge(ctx context.Context, group string, old, remove []st
 	if err != nil {
 		return err
 	}
-	was, begun := savedSizes(g)
+	was, begun := sizesSavedInTag(g)
 	if len(back) == 0 && !begun {
 		return errors.Join(gone, o.restoreMin(ctx, g))
 	}
 	if !begun {
 		was = sizes{aws.ToInt32(g.MinSize), aws.ToInt32(g.DesiredCapacity), aws.ToInt32(g.MaxSize)}
-		if err := o.saveSizes(ctx, group, was); err != nil {
+		if err := o.saveSizesInTag(ctx, group, was); err != nil {
 			return err
 		}
 	}
@@ -127,7 +127,7 @@ func (o *Operator) RestoreSize(ctx context.Context, group string, old []string) 
 	if err != nil {
 		return err
 	}
-	was, begun := savedSizes(g)
+	was, begun := sizesSavedInTag(g)
 	if !begun {
 		return o.restoreMin(ctx, g)
 	}
@@ -205,9 +205,9 @@ func (o *Operator) resize(ctx context.Context, group string, to sizes) error {
 	return err
 }
 
-func (o *Operator) saveSizes(ctx context.Context, group string, s sizes) error {
+func (o *Operator) saveSizesInTag(ctx context.Context, group string, s sizes) error {
 	_, err := callUnrecorded(ctx, createTags, group, o.autoscaling.CreateOrUpdateTags,
-		&autoscaling.CreateOrUpdateTagsInput{Tags: []types.Tag{sizeTag(group, tagSizes, fmt.Sprintf("%d %d %d", s.min, s.desired, s.max))}})
+		&autoscaling.CreateOrUpdateTagsInput{Tags: []types.Tag{newScalingGroupTag(group, tagSizes, fmt.Sprintf("%d %d %d", s.min, s.desired, s.max))}})
 	return err
 }
 
@@ -218,7 +218,7 @@ func (o *Operator) restoreSizes(ctx context.Context, group string, to sizes) err
 	if err := o.resize(ctx, group, to); err != nil {
 		return err
 	}
-	_, err := callUnrecorded(ctx, deleteTags, group, o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{sizeTag(group, tagSizes, "")}})
+	_, err := callUnrecorded(ctx, deleteTags, group, o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{newScalingGroupTag(group, tagSizes, "")}})
 	return err
 }
 
@@ -233,11 +233,11 @@ func (o *Operator) restoreMin(ctx context.Context, g types.AutoScalingGroup) err
 	if _, err := callUnrecorded(ctx, updateGroup, aws.ToString(g.AutoScalingGroupName), o.autoscaling.UpdateAutoScalingGroup, &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: g.AutoScalingGroupName, MinSize: &least}); err != nil {
 		return err
 	}
-	_, err = callUnrecorded(ctx, deleteTags, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{sizeTag(aws.ToString(g.AutoScalingGroupName), tagMin, value)}})
+	_, err = callUnrecorded(ctx, deleteTags, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{newScalingGroupTag(aws.ToString(g.AutoScalingGroupName), tagMin, value)}})
 	return err
 }
 
-func sizeTag(group, key, value string) types.Tag {
+func newScalingGroupTag(group, key, value string) types.Tag {
 	t := types.Tag{Key: &key, ResourceId: &group, ResourceType: aws.String("auto-scaling-group"), PropagateAtLaunch: aws.Bool(false)}
 	if value != "" {
 		t.Value = &value
@@ -245,7 +245,7 @@ func sizeTag(group, key, value string) types.Tag {
 	return t
 }
 
-func savedSizes(g types.AutoScalingGroup) (s sizes, saved bool) {
+func sizesSavedInTag(g types.AutoScalingGroup) (s sizes, saved bool) {
 	value, ok := groupTag(g, tagSizes)
 	if !ok {
 		return s, false

@@ -123,7 +123,7 @@ func (s *templateSet) find(ref templateRef, want string) (*version, error) {
 	return v, nil
 }
 
-// add adds a version. hasLatest is true if the list that it is from includes the
+// add adds a launch template version to the set. hasLatest is true if the list that it is from includes the
 // template's latest version.
 func (s *templateSet) add(in types.LaunchTemplateVersion, hasLatest bool) {
 	s.mu.Lock()
@@ -192,7 +192,7 @@ func sortedBy[T any](all []T, key func(T) string) []T {
 	return slices.SortedStableFunc(slices.Values(all), func(a, b T) int { return strings.Compare(key(a), key(b)) })
 }
 
-// readUserData decodes what EC2 returns as base64.
+// readUserData decodes EC2's base64 user-data, and returns its SHA-256 and the kOps boot configuration in it.
 func readUserData(encoded string) (hash string, boot *cloud.BootConfig, readErr error) {
 	data, err := base64.StdEncoding.DecodeString(encoded)
 	if err != nil {
@@ -210,7 +210,7 @@ func (l *lookup) readTemplates(ctx context.Context, groups []*group) *templateSe
 	set := &templateSet{byKey: map[string]*template{}, errs: map[string]error{}}
 	wanted := wantedTemplates(groups)
 	if len(wanted) <= maxSingleReads {
-		forEach(wanted, func(w templateRequest) { l.readAllVersions(ctx, set, w.ref) })
+		forEach(wanted, func(w templateRequest) { l.readAllTemplateVersions(ctx, set, w.ref) })
 		return set
 	}
 	if err := l.readLatestAndDefault(ctx, set, wanted); err != nil {
@@ -276,10 +276,10 @@ func (s *templateSet) missingVersions(w templateRequest) (missing []string) {
 	return missing
 }
 
-func (l *lookup) readAllVersions(ctx context.Context, set *templateSet, ref templateRef) {
+func (l *lookup) readAllTemplateVersions(ctx context.Context, set *templateSet, ref templateRef) {
 	in := &ec2.DescribeLaunchTemplateVersionsInput{MaxResults: aws.Int32(200)}
 	in.LaunchTemplateId, in.LaunchTemplateName = ref.idOrName()
-	err := l.eachVersion(ctx, in, ref.String(), func(v types.LaunchTemplateVersion) { set.add(v, true) })
+	err := l.forEachTemplateVersion(ctx, in, ref.String(), func(v types.LaunchTemplateVersion) { set.add(v, true) })
 	set.mu.Lock()
 	defer set.mu.Unlock()
 	if err != nil {
@@ -299,7 +299,7 @@ func (l *lookup) readLatestAndDefault(ctx context.Context, set *templateSet, wan
 	}
 	delete(keep, "")
 	in := &ec2.DescribeLaunchTemplateVersionsInput{MaxResults: aws.Int32(200), Versions: []string{"$Latest", "$Default"}}
-	return l.eachVersion(ctx, in, "newest and default versions of all launch templates", func(v types.LaunchTemplateVersion) {
+	return l.forEachTemplateVersion(ctx, in, "newest and default versions of all launch templates", func(v types.LaunchTemplateVersion) {
 		if keep[aws.ToString(v.LaunchTemplateId)] || keep[aws.ToString(v.LaunchTemplateName)] {
 			set.add(v, true)
 		}
@@ -310,11 +310,11 @@ func (l *lookup) readLatestAndDefault(ctx context.Context, set *templateSet, wan
 func (l *lookup) readVersions(ctx context.Context, set *templateSet, w templateRequest) {
 	in := &ec2.DescribeLaunchTemplateVersionsInput{Versions: w.versions}
 	in.LaunchTemplateId, in.LaunchTemplateName = w.ref.idOrName()
-	err := l.eachVersion(ctx, in, w.ref.String(), func(v types.LaunchTemplateVersion) { set.add(v, false) })
+	err := l.forEachTemplateVersion(ctx, in, w.ref.String(), func(v types.LaunchTemplateVersion) { set.add(v, false) })
 	switch {
 	case errors.Is(err, cloud.ErrNotFound):
 		// One deleted version fails the call for the others, too.
-		l.readAllVersions(ctx, set, w.ref)
+		l.readAllTemplateVersions(ctx, set, w.ref)
 	case err != nil:
 		set.mu.Lock()
 		defer set.mu.Unlock()
@@ -330,9 +330,9 @@ func (r templateRef) idOrName() (id, name *string) {
 	return nil, aws.String(r.name)
 }
 
-func (l *lookup) eachVersion(ctx context.Context, in *ec2.DescribeLaunchTemplateVersionsInput, what string, f func(types.LaunchTemplateVersion)) error {
+func (l *lookup) forEachTemplateVersion(ctx context.Context, in *ec2.DescribeLaunchTemplateVersionsInput, callLabel string, f func(types.LaunchTemplateVersion)) error {
 	for {
-		out, err := call(ctx, &l.recorder, describeTemplateVersions, what, l.ec2.DescribeLaunchTemplateVersions, in)
+		out, err := call(ctx, &l.recorder, describeTemplateVersions, callLabel, l.ec2.DescribeLaunchTemplateVersions, in)
 		if err != nil {
 			return err
 		}

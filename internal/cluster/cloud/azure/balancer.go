@@ -85,9 +85,9 @@ func listeners(lb loadBalancer) (out []cloud.Listener) {
 
 var scaleSetVMPattern = regexp.MustCompile(`(?i)/virtualMachineScaleSets/([^/]+)/virtualMachines/([^/]+)/`)
 
-// machineOf returns the machine of an address configuration, with the ID that [toMachine] gives it.
-func machineOf(id string) string {
-	m := scaleSetVMPattern.FindStringSubmatch(id)
+// machineOf returns the ID that [toMachine] gives the VM of an IP configuration; empty if it is in no scale set.
+func machineOf(ipConfigID string) string {
+	m := scaleSetVMPattern.FindStringSubmatch(ipConfigID)
 	if m == nil {
 		return ""
 	}

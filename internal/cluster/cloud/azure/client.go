@@ -24,7 +24,7 @@ func (p *Provider) scaleSetURL(name, path string) string {
 	return p.resourceGroupURL("Microsoft.Compute/virtualMachineScaleSets/" + url.PathEscape(name) + path)
 }
 
-// get reads one document.
+// get reads and decodes the JSON document at the Azure Resource Manager URL at.
 func get[T any](ctx context.Context, p *Provider, at string) (document T, err error) {
 	at, err = runtime.EncodeQueryParams(at)
 	if err != nil {
@@ -52,7 +52,7 @@ type page[T any] struct {
 	NextLink string
 }
 
-// list reads all pages of a list.
+// list reads all pages of the Azure Resource Manager list at the URL at. attempt describes the call in errors.
 func list[T any](ctx context.Context, p *Provider, attempt, at string) (all []T, err error) {
 	for at != "" {
 		next, err := get[page[T]](ctx, p, at)

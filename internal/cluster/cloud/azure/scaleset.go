@@ -41,9 +41,9 @@ func (p *Provider) scaleSets(ctx context.Context) ([]scaleSet, error) {
 	return out, err
 }
 
-func toScaleSet(v virtualMachineScaleSet, name string) scaleSet {
+func toScaleSet(v virtualMachineScaleSet, clusterName string) scaleSet {
 	s := scaleSet{name: v.Name, group: v.Tags[tagGroup], capacity: v.SKU.Capacity, principal: v.Identity.PrincipalID}
-	s.group = cmp.Or(s.group, strings.TrimSuffix(s.name, "."+name))
+	s.group = cmp.Or(s.group, strings.TrimSuffix(s.name, "."+clusterName))
 	for tag := range v.Tags {
 		if role, ok := strings.CutPrefix(tag, tagRole); ok {
 			s.role = cmp.Or(survey.Role(role), s.role)
@@ -142,6 +142,7 @@ func (p *Provider) observeGroups(ctx context.Context, s *survey.Survey, sets []s
 	return groups
 }
 
+// observeGroup reads a scale set as an instance group, fills in set.addrs, and records failed reads in s.
 func (p *Provider) observeGroup(ctx context.Context, s *survey.Survey, set *scaleSet) cloud.Group {
 	g := cloud.Group{
 		Name: set.group, ID: set.name, Role: set.role, Min: set.capacity, Max: set.capacity, Desired: set.capacity,

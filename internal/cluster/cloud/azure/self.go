@@ -32,7 +32,7 @@ type instance struct {
 	}
 }
 
-func readMetadata(ctx context.Context, c Config) (doc instance, err error) {
+func readInstanceMetadata(ctx context.Context, c Config) (doc instance, err error) {
 	m := rest.Metadata{Base: cmp.Or(c.Metadata, metadataURL), HTTP: c.HTTP, Header: http.Header{"Metadata": {"true"}}}
 	got, err := m.All(ctx, "instance?api-version=2020-06-01")
 	if err != nil {
@@ -43,7 +43,7 @@ func readMetadata(ctx context.Context, c Config) (doc instance, err error) {
 
 // Self identifies this machine from its metadata, without a login.
 func Self(ctx context.Context, c Config) (cloud.Self, error) {
-	doc, err := readMetadata(ctx, c)
+	doc, err := readInstanceMetadata(ctx, c)
 	if err != nil {
 		return cloud.Self{}, err
 	}
@@ -70,7 +70,7 @@ func Self(ctx context.Context, c Config) (cloud.Self, error) {
 // the subscription and resource group from the metadata, since a node's environment lacks them. It logs in with the
 // machine's identity.
 func OnNode(ctx context.Context, c Config) (*Provider, error) {
-	doc, err := readMetadata(ctx, c)
+	doc, err := readInstanceMetadata(ctx, c)
 	if err != nil {
 		return nil, err
 	}

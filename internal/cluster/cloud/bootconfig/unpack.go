@@ -96,7 +96,9 @@ func (f *unpacker) unpack(data []byte, depth int) error {
 	return nil
 }
 
-func (f *unpacker) recordEncodingLayer(what string) { f.wrappings = append(f.wrappings, what) }
+func (f *unpacker) recordEncodingLayer(formatName string) {
+	f.wrappings = append(f.wrappings, formatName)
+}
 
 // isBootYAML recognises a bare boot YAML by fields that it always has; up to kOps 1.26 it has no ClusterName.
 func isBootYAML(text []byte) bool {

@@ -10,9 +10,9 @@ import (
 )
 
 // evaluateNetwork returns what the firewalls allow, which is cumulative. A droplet without one is open to all.
-func evaluateNetwork(droplets []godo.Droplet, balancers []cloud.LoadBalancer, firewalls []godo.Firewall, missing bool) cloud.Network {
-	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
-	if missing {
+func evaluateNetwork(droplets []godo.Droplet, balancers []cloud.LoadBalancer, firewalls []godo.Firewall, inputIncomplete bool) cloud.Network {
+	n := cloud.Network{Rules: []cloud.Rule{}, Partial: inputIncomplete}
+	if inputIncomplete {
 		return n
 	}
 	parties := map[string][]godo.Droplet{}
@@ -57,7 +57,8 @@ func matchDroplets(droplets []godo.Droplet, tags []string, ids []int) (all, some
 	return all, some
 }
 
-// convertInboundRule converts a rule; complete is false if part of it cannot be represented.
+// convertInboundRule converts a rule of the named firewall, which protects to: the workers or the control plane.
+// complete is false if part of it cannot be represented.
 func convertInboundRule(name, to string, r godo.InboundRule, parties map[string][]godo.Droplet, balancers []cloud.LoadBalancer) (rules []cloud.Rule, complete bool) {
 	rule := cloud.Rule{To: to, Protocol: r.Protocol, High: 65535, Name: name}
 	if r.PortRange != "" && r.PortRange != "0" && r.PortRange != "all" {

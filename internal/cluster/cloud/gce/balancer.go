@@ -32,8 +32,8 @@ type forwardingRule struct {
 
 // isOwnedBy reports whether kOps created the rule for the cluster, by its label or, without one as from older releases, by its
 // name.
-func (f forwardingRule) isOwnedBy(name string) bool {
-	dashed := strings.ReplaceAll(name, ".", "-")
+func (f forwardingRule) isOwnedBy(clusterName string) bool {
+	dashed := strings.ReplaceAll(clusterName, ".", "-")
 	if v, ok := f.Labels[labelCluster]; ok {
 		return v == dashed || isTruncationOf(dashed, v, maxLabel)
 	}
@@ -81,7 +81,7 @@ func (s *session) loadBalancers(ctx context.Context, sv *survey.Survey) ([]cloud
 	return out, partialErr
 }
 
-// readListener reads the backend of a rule; what cannot be read is a gap.
+// readListener returns a forwarding rule as a listener with its backends, and records a failed read in sv.
 func (s *session) readListener(ctx context.Context, sv *survey.Survey, f forwardingRule, port int) cloud.Listener {
 	l := cloud.Listener{Port: port, Protocol: strings.ToLower(f.IPProtocol)}
 	if err := s.readBackend(ctx, cmp.Or(f.BackendService, f.Target), &l); err != nil {
@@ -100,7 +100,7 @@ type health struct {
 
 func (h health) targets(port int) (out []cloud.Target) {
 	for _, st := range h.HealthStatus {
-		t := cloud.Target{ID: lastSegment(st.Instance), Port: port, Health: cloud.TargetUnknown}
+		t := cloud.Target{ID: lastURLSegment(st.Instance), Port: port, Health: cloud.TargetUnknown}
 		switch st.HealthState {
 		case "HEALTHY":
 			t.Health = cloud.TargetHealthy
@@ -117,7 +117,7 @@ func (h health) targets(port int) (out []cloud.Target) {
 // readBackend reads a backend service or, for a public load balancer, a target pool: its health check, and the health of each
 // member, which is an instance group or an instance.
 func (s *session) readBackend(ctx context.Context, link string, l *cloud.Listener) error {
-	attempt := "read the backends of the load balancer at " + lastSegment(link)
+	attempt := "read the backends of the load balancer at " + lastURLSegment(link)
 	var doc struct {
 		HealthChecks []string
 		Backends     []struct{ Group string } // of a backend service
@@ -156,7 +156,7 @@ type probe struct {
 	RequestPath string
 }
 
-func (s *session) describeHealthCheck(ctx context.Context, link string) (string, error) {
+func (s *session) describeHealthCheck(ctx context.Context, selfLink string) (string, error) {
 	var c struct {
 		Type             string
 		Port             int    // of legacy checks
@@ -166,7 +166,7 @@ func (s *session) describeHealthCheck(ctx context.Context, link string) (string,
 		HTTPHealthCheck  *probe
 		HTTPSHealthCheck *probe
 	}
-	if err := s.get(ctx, "read health check "+lastSegment(link), s.resolveLink(link), nil, &c); err != nil {
+	if err := s.get(ctx, "read health check "+lastURLSegment(selfLink), s.resolveLink(selfLink), nil, &c); err != nil {
 		return "", err
 	}
 	for _, p := range []*probe{c.TCPHealthCheck, c.SSLHealthCheck, c.HTTPHealthCheck, c.HTTPSHealthCheck} {

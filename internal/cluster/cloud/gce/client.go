@@ -26,7 +26,8 @@ type session struct {
 // perPage is the API's maximum page size.
 const perPage = "500"
 
-// get reads one document into out. With a body it is a POST, as for some of Google's reads.
+// get reads the JSON at the URL at into out. With a body it is a POST, as for some of Google's reads. attempt
+// describes the call in errors.
 func (s *session) get(ctx context.Context, attempt, at string, body, out any) error {
 	method, payload := http.MethodGet, io.Reader(http.NoBody)
 	if body != nil {
@@ -132,4 +133,4 @@ func (s *session) resolveLink(link string) string {
 	return link
 }
 
-func lastSegment(link string) string { return link[strings.LastIndexByte(link, '/')+1:] }
+func lastURLSegment(link string) string { return link[strings.LastIndexByte(link, '/')+1:] }

@@ -165,7 +165,7 @@ func (p *Provider) listMachines(ctx context.Context) ([]survey.Machine, error) {
 	list, err := s.instances(ctx)
 	machines := make([]survey.Machine, 0, len(list))
 	for _, in := range list {
-		machines = append(machines, survey.Machine{Instance: in.toInstance(), Role: in.role(p.config.Cluster), Alive: in.isAlive()})
+		machines = append(machines, survey.Machine{Instance: in.toInstance(), Role: in.role(p.config.Cluster), Alive: in.isRunningOrStarting()})
 	}
 	return machines, err
 }
@@ -188,7 +188,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	)
 	err = s.Observe(ctx,
 		survey.Into(&list, cloud.GapInstances, in.instances),
-		survey.Into(&managers, cloud.GapGroups, in.managers),
+		survey.Into(&managers, cloud.GapGroups, in.listMIGs),
 		survey.Into(&templates, cloud.GapBoot, in.templates),
 		survey.Part{What: cloud.GapLoadBalancers, Observe: func(ctx context.Context) (err error) {
 			balancers, err = in.loadBalancers(ctx, s)

@@ -16,12 +16,12 @@ type group struct {
 	templates []string // current ones of its managers, without duplicates
 }
 
-func (g *group) addManager(m manager, template string) {
+func (g *group) addMIG(m manager, template string) {
 	g.ids = append(g.ids, m.Name)
 	g.Min += m.TargetSize // without an autoscaler all three are the target
 	g.Max += m.TargetSize
 	g.Desired += m.TargetSize
-	if zone := lastSegment(m.Zone); zone != "" && !slices.Contains(g.Zones, zone) {
+	if zone := lastURLSegment(m.Zone); zone != "" && !slices.Contains(g.Zones, zone) {
 		g.Zones = append(g.Zones, zone)
 	}
 	if !slices.Contains(g.templates, template) {

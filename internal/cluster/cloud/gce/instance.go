@@ -42,8 +42,8 @@ func (m metadata) firstValueOf(keys ...string) string {
 type tags struct{ Items []string }
 
 // role returns the role in network tags, which are the cluster's name with hyphens, truncated if too long, and the role.
-func (t tags) role(name string) cluster.Role {
-	dashed := strings.ReplaceAll(name, ".", "-")
+func (t tags) role(clusterName string) cluster.Role {
+	dashed := strings.ReplaceAll(clusterName, ".", "-")
 	for suffix, role := range map[string]cluster.Role{
 		"-k8s-io-role-control-plane": cluster.RoleControlPlane,
 		"-k8s-io-role-master":        cluster.RoleControlPlane,
@@ -91,16 +91,16 @@ type instance struct {
 	NetworkInterfaces []networkInterface
 }
 
-func (i instance) role(name string) cluster.Role { return i.Tags.role(name) }
+func (i instance) role(clusterName string) cluster.Role { return i.Tags.role(clusterName) }
 
-func (i instance) isAlive() bool {
+func (i instance) isRunningOrStarting() bool {
 	return slices.Contains([]string{"PROVISIONING", "STAGING", "RUNNING", "REPAIRING"}, i.Status)
 }
 
 func (i instance) toInstance() cloud.Instance {
 	out := cloud.Instance{
-		ID: i.ID, Name: i.Name, Zone: lastSegment(i.Zone), State: strings.ToLower(i.Status), Launched: i.CreationTimestamp,
-		Version: lastSegment(i.Metadata.firstValueOf(metaTemplate)), Generation: cloud.GenerationUnknown, Link: i.SelfLink,
+		ID: i.ID, Name: i.Name, Zone: lastURLSegment(i.Zone), State: strings.ToLower(i.Status), Launched: i.CreationTimestamp,
+		Version: lastURLSegment(i.Metadata.firstValueOf(metaTemplate)), Generation: cloud.GenerationUnknown, Link: i.SelfLink,
 	}
 	if len(i.NetworkInterfaces) > 0 {
 		out.Addr = survey.Addr(i.NetworkInterfaces[0].NetworkIP)
@@ -123,7 +123,7 @@ type manager struct {
 	TargetSize       int
 }
 
-func (s *session) managers(ctx context.Context) ([]manager, error) {
+func (s *session) listMIGs(ctx context.Context) ([]manager, error) {
 	return list[manager](ctx, s, "list managed instance groups", "aggregated/instanceGroupManagers", "instanceGroupManagers")
 }
 
@@ -154,7 +154,7 @@ func (s *session) templates(ctx context.Context) ([]template, error) {
 
 // assembleGroups returns kOps's groups. A group has one manager per zone; templates tell which. Without managers or templates the
 // groups are those of the instances' metadata.
-func assembleGroups(s *survey.Survey, name string, list []instance, managers []manager, templates []template) []cloud.Group {
+func assembleGroups(s *survey.Survey, clusterName string, list []instance, managers []manager, templates []template) []cloud.Group {
 	byTemplate := map[string]template{}
 	for _, t := range templates {
 		byTemplate[t.Name] = t
@@ -169,19 +169,19 @@ func assembleGroups(s *survey.Survey, name string, list []instance, managers []m
 	}
 	current := map[string]string{} // template names by managerKey
 	for _, m := range managers {
-		t, ok := byTemplate[lastSegment(m.InstanceTemplate)]
+		t, ok := byTemplate[lastURLSegment(m.InstanceTemplate)]
 		if !ok || t.instanceGroupName() == "" {
 			continue // another cluster's
 		}
 		current[managerKey(m.SelfLink)] = t.Name
-		of(t.instanceGroupName(), t.Properties.Tags.role(name)).addManager(m, t.Name)
+		of(t.instanceGroupName(), t.Properties.Tags.role(clusterName)).addMIG(m, t.Name)
 	}
 	for _, i := range list {
 		if i.Metadata.firstValueOf(metaGroup) == "" {
 			s.Gap(cloud.GapGroups, i.Name, "the instance's metadata names the cluster but no instance group")
 			continue
 		}
-		g := of(i.Metadata.firstValueOf(metaGroup), i.role(name))
+		g := of(i.Metadata.firstValueOf(metaGroup), i.role(clusterName))
 		in := i.toInstance()
 		createdBy := i.Metadata.firstValueOf(metaManager)
 		in.Detached = createdBy == ""

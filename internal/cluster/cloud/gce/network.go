@@ -36,23 +36,23 @@ func (s *session) firewalls(ctx context.Context) ([]firewall, error) {
 
 // evaluateNetwork returns what the firewall rules of the cluster's networks allow. A load balancer passes packets through, so what
 // may reach the control plane may reach the load balancer.
-func evaluateNetwork(name string, instances []instance, rules []firewall, missing bool) cloud.Network {
-	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
+func evaluateNetwork(clusterName string, instances []instance, rules []firewall, inputIncomplete bool) cloud.Network {
+	n := cloud.Network{Rules: []cloud.Rule{}, Partial: inputIncomplete}
 	parties := map[string][]string{} // by network tag
 	var networks []string
 	for _, i := range instances {
-		party := survey.Party(i.role(name))
+		party := survey.Party(i.role(clusterName))
 		for _, tag := range i.Tags.Items {
-			if party != "" && (tags{[]string{tag}}).role(name) != "" && !slices.Contains(parties[tag], party) {
+			if party != "" && (tags{[]string{tag}}).role(clusterName) != "" && !slices.Contains(parties[tag], party) {
 				parties[tag] = append(parties[tag], party)
 			}
 		}
 		for _, ni := range i.NetworkInterfaces {
-			networks = append(networks, lastSegment(ni.Network))
+			networks = append(networks, lastURLSegment(ni.Network))
 		}
 	}
 	for _, f := range rules {
-		if f.Disabled || f.Direction == "EGRESS" || !slices.Contains(networks, lastSegment(f.Network)) {
+		if f.Disabled || f.Direction == "EGRESS" || !slices.Contains(networks, lastURLSegment(f.Network)) {
 			continue
 		}
 		targets := partiesOf(parties, f.TargetTags)
@@ -92,7 +92,8 @@ func partiesOf(parties map[string][]string, tags []string) (out []string) {
 	return out
 }
 
-// toRules converts a firewall rule; ok is false if part of it cannot be represented.
+// toRules converts a firewall rule, given who has its target and source tags: the workers or the control plane. ok is
+// false if part of it cannot be represented.
 func (f firewall) toRules(to string, from []string) (out []cloud.Rule, ok bool) {
 	var sources []netip.Prefix
 	ok = true

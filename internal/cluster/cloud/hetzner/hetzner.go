@@ -150,8 +150,8 @@ func (p *Provider) machines(ctx context.Context, selector string) ([]survey.Mach
 	return lists.Map(servers, toMachine), nil
 }
 
-func (p *Provider) listOptions(selector string) hcloud.ListOpts {
-	return hcloud.ListOpts{PerPage: perPage, LabelSelector: labelCluster + "=" + p.config.Cluster + selector}
+func (p *Provider) listOptions(labelSelectorSuffix string) hcloud.ListOpts {
+	return hcloud.ListOpts{PerPage: perPage, LabelSelector: labelCluster + "=" + p.config.Cluster + labelSelectorSuffix}
 }
 
 func toMachine(s *hcloud.Server) survey.Machine {

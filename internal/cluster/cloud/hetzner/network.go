@@ -19,8 +19,8 @@ func (p *Provider) firewalls(ctx context.Context) ([]*hcloud.Firewall, error) {
 }
 
 // evaluateNetwork returns what the firewalls allow from outside; between machines of a private network everything is allowed.
-func evaluateNetwork(machines []survey.Machine, balancers []cloud.LoadBalancer, firewalls []*hcloud.Firewall, missing bool) cloud.Network {
-	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
+func evaluateNetwork(machines []survey.Machine, balancers []cloud.LoadBalancer, firewalls []*hcloud.Firewall, inputIncomplete bool) cloud.Network {
+	n := cloud.Network{Rules: []cloud.Rule{}, Partial: inputIncomplete}
 	hasFirewall := map[string]bool{}
 	for _, f := range firewalls {
 		// kOps writes control-plane and nodes here (pkg/model/hetznermodel/firewall.go)
@@ -67,6 +67,7 @@ func evaluateNetwork(machines []survey.Machine, balancers []cloud.LoadBalancer, 
 	return n
 }
 
+// firewallRule converts a rule of the named firewall of party, the workers or the control plane; false if it cannot.
 func firewallRule(name, party string, r hcloud.FirewallRule) (cloud.Rule, bool) {
 	rule := cloud.Rule{To: party, Protocol: string(r.Protocol), High: 65535, Name: name}
 	for _, source := range r.SourceIPs {

@@ -57,13 +57,13 @@ func (p *Provider) loadBalancers(ctx context.Context, s *survey.Survey, in *sess
 	return out, nil
 }
 
-func (p *Provider) floatingIPs(ctx context.Context, in *session, port string) ([]floatingips.FloatingIP, error) {
+func (p *Provider) floatingIPs(ctx context.Context, in *session, portID string) ([]floatingips.FloatingIP, error) {
 	const attempt = "list floating addresses"
 	client, err := openstack.NewNetworkV2(in.provider, in.region)
 	if err != nil {
 		return nil, in.explainEndpoint(attempt, err)
 	}
-	return listAll(ctx, attempt, floatingips.List(client, floatingips.ListOpts{PortID: port}), floatingips.ExtractFloatingIPs)
+	return listAll(ctx, attempt, floatingips.List(client, floatingips.ListOpts{PortID: portID}), floatingips.ExtractFloatingIPs)
 }
 
 func readListeners(ctx context.Context, s *survey.Survey, client *gophercloud.ServiceClient, lb loadbalancers.LoadBalancer) ([]cloud.Listener, error) {

@@ -27,8 +27,8 @@ func (p *Provider) securityGroups(ctx context.Context, in *session) ([]securityG
 
 // evaluateNetwork returns what the servers' security groups allow. Nova identifies groups by name, Neutron by ID; a name of two
 // groups makes the network partial.
-func (p *Provider) evaluateNetwork(list []servers.Server, all []securityGroup, missing bool) cloud.Network {
-	n := cloud.Network{Rules: []cloud.Rule{}, Partial: missing}
+func (p *Provider) evaluateNetwork(list []servers.Server, all []securityGroup, inputIncomplete bool) cloud.Network {
+	n := cloud.Network{Rules: []cloud.Rule{}, Partial: inputIncomplete}
 	byName := map[string][]string{"api." + p.config.Cluster: {cloud.PartyLoadBalancer}}
 	for _, s := range list {
 		party := survey.Party(survey.Role(s.Metadata[metaRole]))
@@ -69,6 +69,7 @@ func (p *Provider) evaluateNetwork(list []servers.Server, all []securityGroup, m
 	return n
 }
 
+// partyHasSecurityGroup reports whether parties, keyed by security group ID, lists party, such as the workers.
 func partyHasSecurityGroup(parties map[string][]string, party string) bool {
 	for _, ps := range parties {
 		if slices.Contains(ps, party) {

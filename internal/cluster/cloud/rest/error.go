@@ -60,6 +60,7 @@ func (e *Error) Unwrap() (errs []error) {
 	return errs
 }
 
+// errorKindOfStatus returns [cloud.ErrDenied] or the like for an HTTP status. login is true for a token request.
 func errorKindOfStatus(status int, login bool) error {
 	switch {
 	case status == http.StatusTooManyRequests, status == http.StatusRequestTimeout, status == http.StatusTooEarly,
@@ -133,6 +134,7 @@ func vendorMessage(body []byte) string {
 	return ""
 }
 
+// findText returns the first string under key in the decoded JSON v, at most depth objects deep; empty if none.
 func findText(v any, key string, depth int) string {
 	m, ok := v.(map[string]any)
 	if !ok || depth == 0 {

@@ -101,7 +101,7 @@ func (t *Transport) retry(req *http.Request, route Route) (*http.Response, error
 	}
 }
 
-// attempt makes one attempt. The last result is the Retry-After of a failure.
+// attempt sends req once and reads the response's body. The last result is the Retry-After of a failure.
 func (t *Transport) attempt(req *http.Request, route Route) (*http.Response, *Error, time.Duration) {
 	timeout := t.Attempt
 	if timeout <= 0 {

@@ -21,6 +21,7 @@ type Route struct {
 	Login bool
 }
 
+// matchRoute returns the entry of t.Routes for req, or else false and one named after the method and path.
 func (t *Transport) matchRoute(req *http.Request) (Route, bool) {
 	for _, r := range t.Routes {
 		if r.Method == req.Method && pathEndsWithPattern(r.Path, req.URL.Path) {

@@ -58,7 +58,7 @@ func toLoadBalancer(b *lb.LB, listeners []cloud.Listener) cloud.LoadBalancer {
 	return out
 }
 
-// listeners returns the frontends with the health of their servers; if that cannot be read it is a gap.
+// listeners returns the frontends with the health of their servers, and records a failed read of that in s.
 func (p *Provider) listeners(ctx context.Context, s *survey.Survey, b *lb.LB, fronts []*lb.Frontend) []cloud.Listener {
 	health := map[[2]string]*lb.BackendServerStats{}
 	stats, err := p.balancers.ListBackendStats(&lb.ZonedAPIListBackendStatsRequest{Zone: b.Zone, LBID: b.ID},
@@ -104,7 +104,7 @@ func (p *Provider) openFrontendRules(ctx context.Context, s *survey.Survey, b *l
 	return rules
 }
 
-func targetHealth(st *lb.BackendServerStats) (cloud.TargetHealth, string) {
+func targetHealth(st *lb.BackendServerStats) (health cloud.TargetHealth, reason string) {
 	switch {
 	case st.ServerState == lb.BackendServerStatsServerStateStopping:
 		return cloud.TargetDraining, ""

@@ -50,7 +50,8 @@ func (p *Provider) evaluateNetwork(ctx context.Context, servers []*instance.Serv
 	return n, nil
 }
 
-// groupRules returns the rules that accept. A group that accepts by default can be represented only if no rule drops.
+// groupRules returns the inbound traffic that a security group accepts for party, the workers or the control plane. A
+// group that accepts by default can be represented only if no rule drops.
 func groupRules(g *instance.SecurityGroup, rules []*instance.SecurityGroupRule, party string) (out []cloud.Rule) {
 	drops := false
 	for _, r := range rules {
@@ -68,7 +69,7 @@ func groupRules(g *instance.SecurityGroup, rules []*instance.SecurityGroupRule, 
 		}
 		rule := cloud.Rule{
 			To: party, Sources: []netip.Prefix{netip.PrefixFrom(source.Unmap(), ones).Masked()},
-			Protocol: protocol(r.Protocol), High: 65535, Name: g.Name,
+			Protocol: ruleProtocolName(r.Protocol), High: 65535, Name: g.Name,
 		}
 		if r.DestPortFrom != nil {
 			rule.Low, rule.High = int(*r.DestPortFrom), int(*r.DestPortFrom)
@@ -87,7 +88,7 @@ func groupRules(g *instance.SecurityGroup, rules []*instance.SecurityGroupRule, 
 	return out
 }
 
-func protocol(p instance.SecurityGroupRuleProtocol) string {
+func ruleProtocolName(p instance.SecurityGroupRuleProtocol) string {
 	if p == instance.SecurityGroupRuleProtocolANY {
 		return "all"
 	}

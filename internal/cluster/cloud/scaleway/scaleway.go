@@ -235,7 +235,7 @@ func (p *Provider) Observe(ctx context.Context) (*cloud.Observation, error) {
 	}), nil
 }
 
-// projectFilter is the filter for a list call.
+// projectFilter returns the project ID to which list calls are limited; nil means all projects.
 func (p *Provider) projectFilter() *string {
 	if p.config.Project == "" {
 		return nil

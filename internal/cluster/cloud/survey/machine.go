@@ -82,13 +82,13 @@ func (s *Survey) Groups(machines []Machine, unreadable string) []cloud.Group {
 	return groups
 }
 
-func (s *Survey) buildGroup(name string, machines []Machine, unreadable string) cloud.Group {
+func (s *Survey) buildGroup(name string, machines []Machine, noUserDataReason string) cloud.Group {
 	slices.SortStableFunc(machines, func(a, b Machine) int {
 		return cmp.Or(b.Launched.Compare(a.Launched), strings.Compare(a.ID, b.ID))
 	})
 	newest := machines[0]
 	g := cloud.Group{Name: name, ID: name, Role: newest.Role}
-	g.Template = s.Template(name, newest.ID, newest.UserData, unreadable)
+	g.Template = s.Template(name, newest.ID, newest.UserData, noUserDataReason)
 	g.Template.Version = newest.Fingerprint
 	for _, m := range machines {
 		m.Generation, m.Version = generationOf(m, newest), m.Fingerprint

@@ -19,7 +19,7 @@ type NodeConfig struct {
 
 // ApplySpec corrects an observation with the state store, on clouds where kOps creates each machine itself. Such a
 // cloud knows neither how many machines a group should have nor what the next one would boot with: the newest may be as
-// outdated as the others. On those clouds, Azure and GCE, machines of a group that the spec lacks are a gap.
+// outdated as the others. On those clouds, Azure and GCE, it adds to o.Gaps each group that the spec lacks.
 func ApplySpec(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observation) {
 	on := kops.On(o.Cloud)
 	if on.UpdatesAllRoles {
@@ -62,9 +62,9 @@ func ApplySpec(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Ob
 	}
 }
 
-// addOrphanedGroupGaps adds a gap for each group that has machines but is not in the spec. kOps renders nothing for
-// such a group, so its machines are never updated, and kops delete instance does not find them (GetCloudGroups of each
-// cloud).
+// addOrphanedGroupGaps lists in o.Gaps, the observation's problems, each group that has machines but is not in the
+// spec. kOps renders nothing for such a group, so its machines are never updated, and kops delete instance does not
+// find them (GetCloudGroups of each cloud).
 func addOrphanedGroupGaps(spec *cluster.Cluster, o *cloud.Observation) {
 	for _, g := range o.Groups {
 		if len(g.Existing()) > 0 && !slices.ContainsFunc(spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name }) {

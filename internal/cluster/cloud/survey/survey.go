@@ -94,6 +94,7 @@ func (s *Survey) Gap(what, subject, why string) {
 	s.addGap(cloud.Gap{What: what, Subject: subject, Why: why})
 }
 
+// addGap records a part of the cluster that could not be observed.
 func (s *Survey) addGap(g cloud.Gap) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -269,6 +269,7 @@ func (s *Store) Names(ctx context.Context, prefix string) ([]string, error) {
 	return slices.Compact(names), nil
 }
 
+// fullPrefix returns the blob name prefix, within the container, of the keys below prefix.
 func (s *Store) fullPrefix(prefix string) (string, error) {
 	if prefix == "" {
 		return s.prefix, nil

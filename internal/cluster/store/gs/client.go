@@ -56,7 +56,7 @@ func (e *statusError) isTransient() bool {
 func (c *client) do(ctx context.Context, r request) ([]byte, http.Header, error) {
 	backoff := cmp.Or(c.backoff, minBackoff)
 	for attempt := 1; ; attempt++ {
-		body, header, err := c.attempt(ctx, r)
+		body, header, err := c.sendOnce(ctx, r)
 		if err == nil || attempt == maxAttempts || ctx.Err() != nil || !isRetryable(err) {
 			return body, header, err
 		}
@@ -77,7 +77,7 @@ func isRetryable(err error) bool {
 	return !errors.As(err, &token)
 }
 
-func (c *client) attempt(ctx context.Context, r request) ([]byte, http.Header, error) {
+func (c *client) sendOnce(ctx context.Context, r request) (responseBody []byte, header http.Header, err error) {
 	req, err := http.NewRequestWithContext(ctx, r.method, r.url, bytes.NewReader(r.body))
 	if err != nil {
 		return nil, nil, err

@@ -120,7 +120,7 @@ func (w *waiter) writeTicket(ctx context.Context) error {
 	return err
 }
 
-// otherTickets returns the valid tickets of other writers, and removes expired ones.
+// otherTickets returns the other writers' places in the queue for the write lock, by ID, and removes expired ones.
 func (w *waiter) otherTickets(ctx context.Context) (map[string]ticket, error) {
 	keys, err := w.List(ctx, w.prefix)
 	if err != nil {
@@ -156,7 +156,7 @@ func (w *waiter) otherTickets(ctx context.Context) (map[string]ticket, error) {
 	return others, nil
 }
 
-// deleteTicket deletes the ticket, also when the caller's context has ended.
+// deleteTicket releases the write lock, or leaves the queue for it, also when the caller's context has ended.
 func (w *waiter) deleteTicket(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), w.config.Expiry)
 	defer cancel()

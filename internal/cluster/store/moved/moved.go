@@ -111,14 +111,15 @@ func (s *Store) Delete(ctx context.Context, key string, was store.Version) error
 	return s.Store.Delete(ctx, key, was)
 }
 
+// hasMovedLegacyObjects reports whether s has moved a cluster's objects from the keys of earlier Muster releases.
 func (s *Store) hasMovedLegacyObjects(cluster string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.migrated[cluster]
 }
 
-// prepareWrite moves the cluster's legacy objects if it can, and returns the key to write and the version to expect
-// there.
+// prepareWrite moves the cluster's objects from the keys of earlier Muster releases if it can, and returns the key to
+// write and the version to expect there.
 func (s *Store) prepareWrite(ctx context.Context, key string, was store.Version) (string, store.Version, error) {
 	before, cluster, own := legacyKey(key)
 	if !own {

@@ -25,7 +25,7 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	if errors.As(err, &api) {
 		code, message = api.ErrorCode(), api.ErrorMessage()
 	}
-	status := statusOf(err)
+	status := httpStatusOf(err)
 	switch code {
 	case "NoSuchBucket":
 		return s.errNoBucket(err)
@@ -44,7 +44,7 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()): // a request's own timeout is transient
 		return fmt.Errorf("%s %s: %w", verb, where, err)
 	case code == "AccessDenied" || status == http.StatusForbidden:
-		return &store.Error{Where: where, What: verb + " is denied", Next: "allow " + permissionFor(verb) + " on the bucket to these credentials" + s.partitionHint(), Err: store.ErrDenied}
+		return &store.Error{Where: where, What: verb + " is denied", Next: "allow " + iamActionsFor(verb) + " on the bucket to these credentials" + s.partitionHint(), Err: store.ErrDenied}
 	case code == "NoSuchKey" || status == http.StatusNotFound:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrNotFound)
 	case status == http.StatusPreconditionFailed, status == http.StatusConflict:
@@ -68,7 +68,7 @@ func regionHint(message string) string {
 	return ""
 }
 
-func permissionFor(verb string) string {
+func iamActionsFor(verb string) string {
 	switch verb {
 	case "write":
 		return "s3:PutObject"
@@ -119,7 +119,7 @@ func unwrapSDK(err error) error {
 	return err
 }
 
-func statusOf(err error) int {
+func httpStatusOf(err error) int {
 	if response, ok := errors.AsType[*awshttp.ResponseError](err); ok {
 		return response.HTTPStatusCode()
 	}

@@ -157,7 +157,7 @@ func (s *Store) findRegion(ctx context.Context, cfg aws.Config) error {
 	switch {
 	case err == nil:
 		region = aws.ToString(head.BucketRegion)
-	case statusOf(err) == http.StatusNotFound:
+	case httpStatusOf(err) == http.StatusNotFound:
 		return s.errNoBucket(err)
 	default:
 		var response *awshttp.ResponseError
