@@ -82,7 +82,7 @@ func addFindingsForRecord(e Expectations, rec Record, now time.Time, add func(st
 		add(CodeWithdrawn, Medium, rec.Mesh, "%s (%s) was withdrawn: running nodes keep its addresses, but a node that boots finds none", rec.Name, rec.Type)
 	case rec.Tombstone || !address:
 		// A tombstone of another name is how this protocol deletes.
-	case !ours && isSubdomain(e.Cluster, rec.Name):
+	case !ours && strings.HasSuffix(rec.Name, "."+e.Cluster):
 		add(CodeExtraName, Info, rec.Mesh, "%s is an additional name of the cluster, such as an annotated Service's; nodes have it in their hosts files", rec.Name)
 	case !ours && !strings.HasSuffix(rec.Name, "."+legacy.Zone):
 		add(CodeForeignName, Info, rec.Mesh, "%s does not belong to %s or any other gossip cluster: nodes ignore it", rec.Name, e.Cluster)
@@ -95,8 +95,6 @@ func addFindingsForRecord(e Expectations, rec Record, now time.Time, add func(st
 		}
 	}
 }
-
-func isSubdomain(cluster, name string) bool { return strings.HasSuffix(name, "."+cluster) }
 
 // outsideNetworks returns the addresses outside the cluster's networks.
 func outsideNetworks(e Expectations, addrs []string) (out []string) {

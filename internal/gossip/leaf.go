@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Leaf is a long-lived connection to a mesh: it receives changes, and reconnects when it is cut off. It is safe for
@@ -44,11 +45,7 @@ type Connector struct {
 }
 
 func (s Connector) targets() []Target {
-	var out []Target
-	for _, a := range s.Seeds {
-		out = append(out, Target{s.Mesh, a, s.Reader})
-	}
-	return out
+	return lists.Map(s.Seeds, func(a netip.AddrPort) Target { return Target{s.Mesh, a, s.Reader} })
 }
 
 // Observe reads the seeds of all connectors, each for at most the given time, and returns their views and the peers
@@ -115,12 +112,6 @@ func awaitSync(ctx context.Context, connectors []Connector, leaves []Leaf, withi
 	return nil
 }
 
-func joinAddrs(addrs []netip.AddrPort) (text string) {
-	for i, a := range addrs {
-		if i > 0 {
-			text += ", "
-		}
-		text += a.String()
-	}
-	return text
+func joinAddrs(addrs []netip.AddrPort) string {
+	return lists.Join(addrs, netip.AddrPort.String)
 }

@@ -166,13 +166,7 @@ func (k *maintainer) write(ctx context.Context, g *maintainedRecord) error {
 	// Another writer may replace the record before the next read of the state.
 	g.wasInPlace, g.replaced = true, false
 	k.noteWrite()
-	var version uint64
-	for _, e := range k.leaf.State() {
-		if e.Key == g.change.Key {
-			version = e.Version
-		}
-	}
-	return k.emitEvent(ctx, g, Event{Kind: Republished, To: g.change.To, Version: version})
+	return k.emitEvent(ctx, g, Event{Kind: Republished, To: g.change.To, Version: versionOf(k.leaf.State(), g.change.Key)})
 }
 
 // maintainedRecord is the state machine of one record: when to republish it, and what to report. It does no I/O; the

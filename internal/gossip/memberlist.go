@@ -255,10 +255,8 @@ func (l *MemberlistLeaf) pushToMembers(ctx context.Context, members []netip.Addr
 		})
 	}
 	group.Wait()
-	for _, err := range errs {
-		if err == nil {
-			return nil
-		}
+	if slices.Contains(errs, nil) {
+		return nil
 	}
 	return fmt.Errorf("cannot send the write to any member: %w", errs[0])
 }

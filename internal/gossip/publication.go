@@ -36,7 +36,7 @@ func (p Publication) Check(e Expectations) error {
 			return unsafef("publish %s: %s is not a valid server address", p.Name, a)
 		}
 		if !networksContain(e.networks(), a) {
-			return unsafef("publish %s: %s is outside the cluster's networks (%s); if the address is right, add its network with --network", p.Name, a, joinPrefixes(e.networks()))
+			return unsafef("publish %s: %s is outside the cluster's networks (%s); if the address is right, add its network with --network", p.Name, a, lists.Join(e.networks(), netip.Prefix.String))
 		}
 	}
 	return nil
@@ -52,10 +52,6 @@ func (e Expectations) CheckName(name string) error {
 		hint = "; did you mean " + full + "?"
 	}
 	return unsafef("%s is not a name of %s (%s)%s", name, e.Cluster, strings.Join(e.names(), ", "), hint)
-}
-
-func joinPrefixes(networks []netip.Prefix) string {
-	return lists.Join(networks, netip.Prefix.String)
 }
 
 // Change is one record before and after.

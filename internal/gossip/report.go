@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"net/netip"
 	"time"
 )
@@ -77,13 +78,7 @@ type SeenPeer struct {
 
 // Label returns the peer's display name.
 func (p SeenPeer) Label() string {
-	switch {
-	case p.NickName != "":
-		return p.NickName
-	case p.Address != "":
-		return p.Address
-	}
-	return p.ID
+	return cmp.Or(p.NickName, p.Address, p.ID)
 }
 
 // Tie is several values of one version: none replaces the others until the key is written again.

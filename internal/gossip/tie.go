@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/notify"
 )
 
@@ -116,10 +117,6 @@ func (k *maintainer) findTiesAt(ctx context.Context, addr netip.AddrPort, curren
 }
 
 func versionOf(entries []legacy.Entry, key string) uint64 {
-	for _, e := range entries {
-		if e.Key == key {
-			return e.Version
-		}
-	}
-	return 0
+	entry, _ := lists.Find(entries, func(e legacy.Entry) bool { return e.Key == key })
+	return entry.Version
 }

@@ -54,11 +54,9 @@ func watchLeaf(ctx context.Context, o Mesh, leaf Leaf, events chan<- Event) erro
 		changed := leaf.Changed()
 		now, after, then := time.Now(), leaf.State(), leaf.Peers()
 		found := recordEvents(state, after, first)
-		for i, e := range found {
-			found[i].Source = leaf.Source(e.key)
-		}
 		out := make([]Event, 0, len(found))
 		for _, e := range found {
+			e.Source = leaf.Source(e.key)
 			out = append(out, e.Event)
 		}
 		if is := hasConnectedPeer(then); is != connected {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // maxPolled bounds the peers that are polled for whether a write has arrived: each returns its whole state, and
@@ -107,10 +109,7 @@ func awaitArrival(ctx context.Context, s Connector, changes []Change, within tim
 	defer cancel()
 	a := Arrival{Mesh: s.Mesh, Have: []string{}, Lack: []string{}, Silent: []string{}}
 	seeds, failed := ReadAll(ctx, s.targets(), within)
-	var unreadable []string
-	for _, f := range failed {
-		unreadable = append(unreadable, f.Addr.String())
-	}
+	unreadable := lists.Map(failed, func(f Failure) string { return f.Addr.String() })
 	polled := make(map[string]netip.AddrPort)
 	known := make(map[string]bool)
 	for _, v := range seeds {
@@ -122,7 +121,7 @@ func awaitArrival(ctx context.Context, s Connector, changes []Change, within tim
 				continue
 			}
 			known[p.ID] = true
-			if p.Addr.IsValid() && len(polled) < maxPolled && !hasAddr(polled, p.Addr) {
+			if p.Addr.IsValid() && len(polled) < maxPolled && !slices.Contains(slices.Collect(maps.Values(polled)), p.Addr) {
 				polled[p.Label()] = p.Addr
 			}
 		}
@@ -149,15 +148,6 @@ func awaitArrival(ctx context.Context, s Connector, changes []Change, within tim
 			return a, ctx.Err()
 		}
 	}
-}
-
-func hasAddr(polled map[string]netip.AddrPort, addr netip.AddrPort) bool {
-	for _, a := range polled {
-		if a == addr {
-			return true
-		}
-	}
-	return false
 }
 
 // visitTimeout bounds a visit to one peer. One that we cannot reach must not hold up the others.

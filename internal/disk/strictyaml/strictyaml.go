@@ -17,6 +17,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // ErrEmpty says that there is no document.
@@ -75,10 +76,7 @@ func explainTypeError(data []byte, t reflect.Type, what string, types *yaml.Type
 	if root.Kind != yaml.MappingNode {
 		return fmt.Errorf("line %d: %s is not %s; write lines of FIELD: VALUE, with %s", root.Line, describeNode(root), what, strings.Join(fieldsOf(t).names, ", "))
 	}
-	var errs []error
-	for _, problem := range checkNode(root, t, "") {
-		errs = append(errs, errors.New(problem))
-	}
+	errs := lists.Map(checkNode(root, t, ""), errors.New)
 	if len(errs) == 0 {
 		return errors.New(strings.ReplaceAll(strings.Join(types.Errors, "; "), "\n", " "))
 	}

@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net/netip"
-	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/gossip/dual"
@@ -14,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/gossip/weave"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // NewLegacyMesh creates the legacy mesh, or the pair of them, that a node joins in protokube's place. It is a
@@ -32,11 +32,7 @@ func NewLegacyMesh(cfg protokube.MeshConfig) (protokube.Mesh, error) {
 func withoutPorts(seeds func(context.Context) ([]netip.AddrPort, error)) func(context.Context) ([]netip.AddrPort, error) {
 	return func(ctx context.Context) ([]netip.AddrPort, error) {
 		all, err := seeds(ctx)
-		all = slices.Clone(all)
-		for i, a := range all {
-			all[i] = netip.AddrPortFrom(a.Addr(), 0)
-		}
-		return all, err
+		return lists.Map(all, func(a netip.AddrPort) netip.AddrPort { return netip.AddrPortFrom(a.Addr(), 0) }), err
 	}
 }
 

@@ -72,7 +72,7 @@ func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 	for name, addrs := range remembered.Hosts() {
 		if len(t.table(name).All()) == 0 {
 			t.setFallbackAddrs(name, addrs)
-			log.Warn("the name is missing from the hosts file; starting with its saved addresses", "name", name, "addresses", formatAddrs(addrs), "at", saved.at)
+			log.Warn("the name is missing from the hosts file; starting with its saved addresses", "name", name, "addresses", legacy.FormatAddrs(addrs), "at", saved.at)
 		}
 	}
 	return t
@@ -184,11 +184,8 @@ func (t *addressTable) update(entries []legacy.Entry, now time.Time) (omitted []
 		}
 		changed = true
 		delete(t.dropped, name)
-		var from []netip.Addr
-		for _, e := range t.table(name).All() {
-			from = append(from, e.Addr.Addr())
-		}
-		if from, to := formatAddrs(from), formatAddrs(is[name]); from != to {
+		from := lists.Map(t.table(name).All(), func(e endpoint.Endpoint) netip.Addr { return e.Addr.Addr() })
+		if from, to := legacy.FormatAddrs(from), legacy.FormatAddrs(is[name]); from != to {
 			t.log.Info("addresses changed", "name", name, "from", from, "to", to)
 		}
 		omitted = append(omitted, t.retainOmitted(name, is[name])...)
@@ -215,7 +212,7 @@ func (t *addressTable) acceptedRecords() (map[string]string, <-chan struct{}) {
 	defer t.mu.Unlock()
 	records := make(map[string]string, len(t.accepted))
 	for key, good := range t.accepted {
-		records[key.String()] = formatAddrs(good.Addrs)
+		records[key.String()] = legacy.FormatAddrs(good.Addrs)
 	}
 	return records, t.changed
 }
@@ -355,5 +352,3 @@ func (t *addressTable) addToReport(r *status.Report) {
 		r.Problems = append(r.Problems, fmt.Sprintf("%s was accepted because no other address is known, although its %s; this node's clock may be behind", key, why))
 	}
 }
-
-func formatAddrs(addrs []netip.Addr) string { return legacy.FormatAddrs(addrs) }

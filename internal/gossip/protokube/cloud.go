@@ -13,6 +13,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Cloud provides what the flags leave open, as it does for protokube.
@@ -34,7 +35,7 @@ func (all Clouds) check(name cluster.Cloud) error {
 	if _, ok := all[name]; ok || name == "" || name == cluster.Metal {
 		return nil
 	}
-	return fmt.Errorf("--cloud %q: kOps supports gossip on %s; elsewhere, pass metal, which calls no cloud API", name, join(slices.Sorted(maps.Keys(all))))
+	return fmt.Errorf("--cloud %q: kOps supports gossip on %s; elsewhere, pass metal, which calls no cloud API", name, strings.Join(lists.Strings(slices.Sorted(maps.Keys(all))), ", "))
 }
 
 // How long to wait for Cloud.Self.

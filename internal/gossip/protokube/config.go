@@ -14,7 +14,6 @@ import (
 	"github.com/muster-dev/muster/internal/gossip/netaddr"
 	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
 )
 
@@ -167,8 +166,4 @@ func (c Config) checkFiles() error {
 		errs = append(errs, fmt.Errorf("--state-dir: %w", err))
 	}
 	return errors.Join(errs...)
-}
-
-func join[T ~string](all []T) string {
-	return strings.Join(lists.Strings(all), ", ")
 }

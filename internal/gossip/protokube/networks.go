@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // defaultNetworks returns the networks whose addresses are accepted without --networks: the private ones, and those of
@@ -31,10 +32,7 @@ const seedsTimeout = 10 * time.Second
 // be accepted. The machine's address alone is not enough: on Hetzner its default route has a public address, and the
 // cluster's network is on another interface.
 func (c Config) checkNetworks(ctx context.Context, own []netip.Prefix) error {
-	var here []netip.Addr
-	for _, p := range own {
-		here = append(here, p.Addr())
-	}
+	here := lists.Map(own, netip.Prefix.Addr)
 	if a := c.Primary.Listen.Addr(); a.IsGlobalUnicast() {
 		here = append(here, a)
 	}

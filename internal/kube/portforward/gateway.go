@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net/netip"
 	"net/url"
 	"slices"
@@ -114,11 +115,7 @@ func onePodPerNode(list podList) []Pod {
 			best[pod.Addr], ranks[pod.Addr] = pod, rank
 		}
 	}
-	pods := make([]Pod, 0, len(best))
-	for _, p := range best {
-		pods = append(pods, p)
-	}
-	slices.SortFunc(pods, func(a, b Pod) int {
+	return slices.SortedFunc(maps.Values(best), func(a, b Pod) int {
 		if a.ControlPlane != b.ControlPlane {
 			if a.ControlPlane {
 				return -1
@@ -127,5 +124,4 @@ func onePodPerNode(list podList) []Pod {
 		}
 		return cmp.Or(strings.Compare(a.Node, b.Node), a.Addr.Compare(b.Addr))
 	})
-	return pods
 }

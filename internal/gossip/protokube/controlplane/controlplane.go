@@ -7,6 +7,7 @@
 package controlplane
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,10 +46,7 @@ func (c Config) String() string {
 	for _, channel := range c.Channels {
 		all = append(all, "the add-ons of "+redactURLSecrets(channel, channel))
 	}
-	if len(all) == 0 {
-		return "nothing"
-	}
-	return strings.Join(all, ", ")
+	return cmp.Or(strings.Join(all, ", "), "nothing")
 }
 
 // A task is a periodic job. Unless write is set, do is a dry run.
@@ -181,8 +179,5 @@ func (k *Keeper) State() string {
 			open = append(open, d.name+": "+errText)
 		}
 	}
-	if len(open) == 0 {
-		return Done
-	}
-	return strings.Join(open, "; ")
+	return cmp.Or(strings.Join(open, "; "), Done)
 }

@@ -61,17 +61,12 @@ func Main(name string, read Reader, clouds protokube.Clouds, args []string, stdo
 }
 
 func exitCode(err error) int {
-	var (
-		usage  usageError
-		unsafe unsafeError
-		wrong  previewError
-	)
 	switch {
-	case errors.As(err, &usage):
+	case errors.As(err, new(usageError)):
 		return 2
-	case errors.As(err, &unsafe):
+	case errors.As(err, new(unsafeError)):
 		return 4
-	case errors.As(err, &wrong):
+	case errors.As(err, new(previewError)):
 		return protokube.ExitCode(err)
 	}
 	return 1

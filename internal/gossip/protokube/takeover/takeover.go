@@ -9,6 +9,7 @@
 package takeover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -85,10 +86,7 @@ func (p Installer) pathUnderRoot(name string) string { return filepath.Join(p.Ro
 func (p Installer) logf(format string, args ...any) { fmt.Fprintf(p.Out, format+"\n", args...) }
 
 func (p Installer) timeout() time.Duration {
-	if p.Timeout == 0 {
-		return time.Minute
-	}
-	return p.Timeout
+	return cmp.Or(p.Timeout, time.Minute)
 }
 
 // hasDropIn reports whether the drop-in is there.
