@@ -35,7 +35,7 @@ func CheckAnswers(ctx context.Context, p Publication, port uint16) error {
 	errs := make([]error, len(p.Addrs))
 	var group sync.WaitGroup
 	for i, a := range p.Addrs {
-		group.Go(func() { errs[i] = checkAnswer(ctx, netip.AddrPortFrom(a, port), p.Name) })
+		group.Go(func() { errs[i] = checkTLSHandshake(ctx, netip.AddrPortFrom(a, port), p.Name) })
 	}
 	group.Wait()
 	if ctx.Err() != nil {
@@ -48,7 +48,7 @@ func CheckAnswers(ctx context.Context, p Publication, port uint16) error {
 	return nil
 }
 
-func checkAnswer(ctx context.Context, addr netip.AddrPort, name string) error {
+func checkTLSHandshake(ctx context.Context, addr netip.AddrPort, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
 	defer cancel()
 	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr.String())
@@ -63,7 +63,7 @@ func checkAnswer(ctx context.Context, addr netip.AddrPort, name string) error {
 		InsecureSkipVerify: true,
 		VerifyConnection: func(s tls.ConnectionState) error {
 			if err := s.PeerCertificates[0].VerifyHostname(name); err != nil {
-				return fmt.Errorf("its certificate is for %s", certificateNames(s.PeerCertificates[0]))
+				return fmt.Errorf("its certificate is for %s", describeCertificateSANs(s.PeerCertificates[0]))
 			}
 			return nil
 		},
@@ -74,7 +74,7 @@ func checkAnswer(ctx context.Context, addr netip.AddrPort, name string) error {
 	return nil
 }
 
-func certificateNames(c *x509.Certificate) string {
+func describeCertificateSANs(c *x509.Certificate) string {
 	names := c.DNSNames
 	for _, ip := range c.IPAddresses {
 		names = append(names, ip.String())

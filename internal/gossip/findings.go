@@ -14,7 +14,7 @@ import (
 // NodePrefix begins the node names that Muster uses to read a mesh.
 const NodePrefix = "muster-gossip-"
 
-// findings returns the findings about a report, worst first.
+// findings returns the problems in a report's gossip records and peers, worst first.
 func findings(e Expectations, r Report, now time.Time) []Finding {
 	out := []Finding{}
 	add := func(code string, s Severity, o Mesh, format string, args ...any) {
@@ -30,7 +30,7 @@ func findings(e Expectations, r Report, now time.Time) []Finding {
 		case !e.Secret:
 			add(CodeNoPassword, High, o, "no gossip secret: anyone who can reach port %d can change %s", o.Port(), e.apiName())
 		}
-		if apiValue(e, r, o) == "" {
+		if acceptedAPIAddrs(e, r, o) == "" {
 			add(CodeNoAPI, High, o, "%s has no acceptable address: a node that boots now finds no API server in this mesh", e.apiName())
 		}
 		if !slices.ContainsFunc(r.Records, func(rec Record) bool {
@@ -57,14 +57,17 @@ func findings(e Expectations, r Report, now time.Time) []Finding {
 	return out
 }
 
+// severityRank returns a sort key, which is lowest for the worst severity.
 func severityRank(s Severity) int { return slices.Index([]Severity{High, Medium, Info}, s) }
 
+// textOrNothing returns s, or the word "nothing" if s is empty.
 func textOrNothing(s string) string {
 	return cmp.Or(s, "nothing")
 }
 
+// addFindingsForRecord calls add with the code, severity, mesh and message of each problem of one gossip record.
 func addFindingsForRecord(e Expectations, rec Record, now time.Time, add func(string, Severity, Mesh, string, ...any)) {
-	ours := slices.Contains(e.names(), rec.Name)
+	ours := slices.Contains(e.clusterDNSNames(), rec.Name)
 	address := rec.Type == legacy.TypeA || rec.Type == legacy.TypeAAAA
 	switch {
 	case isUnbeatableVersion(rec.Version, now):

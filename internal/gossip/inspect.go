@@ -26,6 +26,7 @@ type Expectations struct {
 	Secret bool
 }
 
+// networks returns the cluster's networks, by default the private address ranges.
 func (e Expectations) networks() []netip.Prefix {
 	if len(e.Networks) == 0 {
 		return legacy.PrivateNetworks()
@@ -33,10 +34,11 @@ func (e Expectations) networks() []netip.Prefix {
 	return e.Networks
 }
 
-func (e Expectations) names() []string { return (&cluster.Cluster{Name: e.Cluster}).Names() }
+func (e Expectations) clusterDNSNames() []string { return (&cluster.Cluster{Name: e.Cluster}).Names() }
 
+// policy returns the rules for accepting gossip records: the cluster's DNS names and networks.
 func (e Expectations) policy() legacy.Policy {
-	return legacy.Policy{Names: e.names(), Domain: e.Cluster, Networks: e.networks()}
+	return legacy.Policy{Names: e.clusterDNSNames(), Domain: e.Cluster, Networks: e.networks()}
 }
 
 // Inspect reports the records, peers and problems in the peers' states (views); "unknown" without any. It is pure.
@@ -78,7 +80,7 @@ func Newest(views []View, o Mesh) []legacy.Entry {
 	return mergeViews(slices.DeleteFunc(slices.Clone(views), func(v View) bool { return v.Mesh != o }))
 }
 
-// mergeViews merges views as a peer would: the greatest version of each key.
+// mergeViews merges the gossip records read from several peers as a peer would: the greatest version of each key.
 func mergeViews(views []View) []legacy.Entry {
 	current := make(map[string]legacy.Entry)
 	for _, v := range views {
@@ -95,6 +97,7 @@ func mergeViews(views []View) []legacy.Entry {
 	return entries
 }
 
+// reportRecords returns a report row for each gossip record: whether it is accepted, and which peers (views) have it.
 func reportRecords(e Expectations, o Mesh, entries []legacy.Entry, views []View, now time.Time) []Record {
 	verdicts, _ := e.policy().Evaluate(nil, entries, now)
 	out := make([]Record, len(entries))
@@ -143,6 +146,7 @@ func isUnbeatableVersion(version uint64, now time.Time) bool {
 	return version > uint64(max(now.Unix(), 0))+100*365*24*3600
 }
 
+// versionTime reads a gossip record's version as Unix seconds; nil if it cannot be a clock reading.
 func versionTime(version uint64, now time.Time) *time.Time {
 	if version == 0 || version > math.MaxInt64 || isUnbeatableVersion(version, now) {
 		return nil
@@ -197,7 +201,7 @@ func seenPeers(o Mesh, peers map[string]Peer, label map[string]string) []SeenPee
 	return out
 }
 
-// findTies returns versions with several values, within one view or between views.
+// findTies returns the gossip records that have several values with one version, on one peer (view) or between peers.
 func findTies(o Mesh, views []View) []Tie {
 	type at struct {
 		key     string
@@ -232,6 +236,7 @@ func findTies(o Mesh, views []View) []Tie {
 	return out
 }
 
+// valueText returns a gossip record's value for display: the sanitized value, "withdrawn" or "empty".
 func valueText(r legacy.Record) string {
 	switch {
 	case r.Tombstone:
@@ -242,6 +247,7 @@ func valueText(r legacy.Record) string {
 	return sanitize(r.Value, maxName)
 }
 
+// compareMeshes returns the gossip records whose values differ between the two meshes.
 func compareMeshes(weave, memberlist []legacy.Entry) []Difference {
 	live := func(r *legacy.Record) string {
 		if r == nil || r.Tombstone {
@@ -257,15 +263,16 @@ func compareMeshes(weave, memberlist []legacy.Entry) []Difference {
 }
 
 // apiName is the name that kubelets connect to.
-func (e Expectations) apiName() string { return e.names()[1] }
+func (e Expectations) apiName() string { return e.clusterDNSNames()[1] }
 
+// summarizeAPIAddresses returns the report's one-line verdict: the API server addresses that the meshes give to nodes.
 func summarizeAPIAddresses(e Expectations, r Report) string {
 	if len(r.Meshes) == 0 {
 		return "unknown: no peer could be read"
 	}
 	byValue := make(map[string][]Mesh)
 	for _, o := range r.Meshes {
-		byValue[apiValue(e, r, o)] = append(byValue[apiValue(e, r, o)], o)
+		byValue[acceptedAPIAddrs(e, r, o)] = append(byValue[acceptedAPIAddrs(e, r, o)], o)
 	}
 	var parts []string
 	for _, value := range slices.Sorted(maps.Keys(byValue)) {
@@ -282,13 +289,13 @@ func summarizeAPIAddresses(e Expectations, r Report) string {
 	return strings.Join(parts, "; ")
 }
 
-// apiValue returns the accepted addresses of the API's name, joined.
-func apiValue(e Expectations, r Report, o Mesh) string {
+// acceptedAPIAddrs returns the accepted addresses of the API server's DNS name in mesh o, separated by commas.
+func acceptedAPIAddrs(e Expectations, r Report, o Mesh) string {
 	var addrs []string
 	for _, rec := range r.Records {
 		if rec.Mesh == o && rec.Accepted && rec.Name == e.apiName() {
 			for _, a := range rec.Addresses {
-				if isAcceptedAddr(e, a) {
+				if isInClusterNetworks(e, a) {
 					addrs = append(addrs, a)
 				}
 			}
@@ -297,7 +304,7 @@ func apiValue(e Expectations, r Report, o Mesh) string {
 	return strings.Join(addrs, ",")
 }
 
-func isAcceptedAddr(e Expectations, text string) bool {
+func isInClusterNetworks(e Expectations, text string) bool {
 	a, err := netip.ParseAddr(text)
 	return err == nil && networksContain(e.networks(), a)
 }

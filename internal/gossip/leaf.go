@@ -44,6 +44,7 @@ type Connector struct {
 	NewLeaf func(at []netip.AddrPort) (Leaf, error)
 }
 
+// targets returns the seed peers, each with its mesh and reader, for ReadAll.
 func (s Connector) targets() []Target {
 	return lists.Map(s.Seeds, func(a netip.AddrPort) Target { return Target{s.Mesh, a, s.Reader} })
 }
@@ -97,6 +98,7 @@ func withLeaves(ctx context.Context, connectors []Connector, within time.Duratio
 	return ctx.Err()
 }
 
+// awaitSync waits until each mesh connection (leaf) has received a peer's full state, and fails after within.
 func awaitSync(ctx context.Context, connectors []Connector, leaves []Leaf, within time.Duration) error {
 	timer := time.NewTimer(within)
 	defer timer.Stop()
@@ -112,6 +114,6 @@ func awaitSync(ctx context.Context, connectors []Connector, leaves []Leaf, withi
 	return nil
 }
 
-func joinAddrs(addrs []netip.AddrPort) string {
+func joinAddrs(addrs []netip.AddrPort) (commaSeparated string) {
 	return lists.Join(addrs, netip.AddrPort.String)
 }

@@ -16,18 +16,21 @@ type liveness struct {
 // newLiveness returns a tracker of whether the published addresses respond. They count as up at first.
 func newLiveness() *liveness { return &liveness{changes: make(chan struct{})} }
 
+// isUp reports whether the published addresses answered the last check; true before the first.
 func (g *liveness) isUp() bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return !g.down
 }
 
+// changed returns a channel that is closed when the published addresses next go down or come back.
 func (g *liveness) changed() <-chan struct{} {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	return g.changes
 }
 
+// setDown records whether the published addresses are down, and wakes the waiters if that is a change.
 func (g *liveness) setDown(down bool) (flipped bool) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -98,6 +98,7 @@ func (k *maintainer) maintain(ctx context.Context, changes []Change) error {
 	return group.Wait()
 }
 
+// republishLoop rewrites each maintained gossip record that another writer replaces, with backoff, until ctx ends.
 func (k *maintainer) republishLoop(ctx context.Context) error {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -122,7 +123,7 @@ func (k *maintainer) republishLoop(ctx context.Context) error {
 				}
 			}
 			if actions.write {
-				if err := k.write(ctx, g); err != nil {
+				if err := k.republishRecord(ctx, g); err != nil {
 					return err
 				}
 			}
@@ -152,7 +153,7 @@ func (k *maintainer) emitEvent(ctx context.Context, g *maintainedRecord, e Event
 	}
 }
 
-func (k *maintainer) write(ctx context.Context, g *maintainedRecord) error {
+func (k *maintainer) republishRecord(ctx context.Context, g *maintainedRecord) error {
 	if err := writeChanges(ctx, k.leaf, []Change{g.change}, k.timeout); err != nil {
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -215,6 +216,7 @@ func (g *maintainedRecord) nextActions(now time.Time, r legacy.Record, known, al
 	return a
 }
 
+// noteReplaced notes that r (nothing, unless known) replaced our value, schedules the rewrite, and adds events to a.
 func (g *maintainedRecord) noteReplaced(now time.Time, r legacy.Record, known bool, a *actions) {
 	if now.Sub(g.last) > resetAfter {
 		g.replacements = 0

@@ -34,7 +34,7 @@ func (r MemberlistReader) Read(ctx context.Context, addr netip.AddrPort) (View, 
 func memberlistView(addr netip.AddrPort, got visit.Reading) View {
 	v := View{Mesh: Memberlist, Addr: addr, Node: addr.String(), State: got.State, Ties: got.Ties}
 	for _, m := range got.Members {
-		p := Peer{ID: sanitize(m.Name, maxName), Addr: m.Addr, State: stateOf(m.Status)}
+		p := Peer{ID: sanitize(m.Name, maxName), Addr: m.Addr, State: peerStateFromMemberlist(m.Status)}
 		if m.Addr == addr {
 			v.NodeID = p.ID
 		}
@@ -46,7 +46,7 @@ func memberlistView(addr netip.AddrPort, got visit.Reading) View {
 	return v
 }
 
-func stateOf(s wire.Status) PeerState {
+func peerStateFromMemberlist(s wire.Status) PeerState {
 	switch s {
 	case wire.Alive:
 		return Alive
@@ -165,6 +165,7 @@ func (l *MemberlistLeaf) merge(entries []legacy.Entry, by string) {
 	}
 }
 
+// notify wakes the callers that wait on the channel from Changed. The caller holds mu.
 func (l *MemberlistLeaf) notify() {
 	close(l.changed)
 	l.changed = make(chan struct{})
@@ -216,6 +217,7 @@ func (l *MemberlistLeaf) Renew(ctx context.Context, key string) error {
 	return l.write(ctx, key, func(now time.Time) (bool, error) { return l.state.Renew(key, now) })
 }
 
+// write calls put to change the local record at key and, if put reports a change, sends the record to every member.
 func (l *MemberlistLeaf) write(ctx context.Context, key string, put func(time.Time) (bool, error)) error {
 	l.mu.Lock()
 	changed, err := put(time.Now())

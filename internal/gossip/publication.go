@@ -51,7 +51,7 @@ func (e Expectations) CheckName(name string) error {
 	if full := name + "." + e.Cluster; cluster.OwnsName(e.Cluster, full) {
 		hint = "; did you mean " + full + "?"
 	}
-	return unsafef("%s is not a name of %s (%s)%s", name, e.Cluster, strings.Join(e.names(), ", "), hint)
+	return unsafef("%s is not a name of %s (%s)%s", name, e.Cluster, strings.Join(e.clusterDNSNames(), ", "), hint)
 }
 
 // Change is one record before and after.
@@ -71,6 +71,7 @@ type Change struct {
 	tombstone bool
 }
 
+// isAppliedIn reports whether gossip record r has the value or the tombstone that c writes.
 func (c Change) isAppliedIn(r legacy.Record) bool {
 	return r.Value == c.value && r.Tombstone == c.tombstone
 }

@@ -96,6 +96,7 @@ func (k *maintainer) findTies(ctx context.Context, current []legacy.Entry) map[s
 	return found
 }
 
+// findTiesAt returns the maintained keys for which the peer at addr has another value with the same version as ours.
 func (k *maintainer) findTiesAt(ctx context.Context, addr netip.AddrPort, current []legacy.Entry) (keys []string) {
 	ctx, cancel := context.WithTimeout(ctx, visitTimeout)
 	defer cancel()
@@ -116,6 +117,7 @@ func (k *maintainer) findTiesAt(ctx context.Context, addr netip.AddrPort, curren
 	return keys
 }
 
+// versionOf returns the version of the gossip record at key, or 0 if there is none.
 func versionOf(entries []legacy.Entry, key string) uint64 {
 	entry, _ := lists.Find(entries, func(e legacy.Entry) bool { return e.Key == key })
 	return entry.Version

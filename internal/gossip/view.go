@@ -167,6 +167,7 @@ type UnsafeError struct{ Reason string }
 // Error implements error.
 func (e *UnsafeError) Error() string { return e.Reason }
 
+// unsafef returns an *UnsafeError with a formatted reason.
 func unsafef(format string, args ...any) error {
 	return &UnsafeError{fmt.Sprintf(format, args...)}
 }

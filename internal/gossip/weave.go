@@ -93,7 +93,7 @@ func weavePeers(all []weave.Peer, asked wire.Name, addr netip.AddrPort) []Peer {
 			peer.State = Connected // it answered
 		case !p.Reachable:
 			peer.State = Unreachable
-		case slices.ContainsFunc(all, func(q weave.Peer) bool { return q.Name == asked && hasLink(q, p.Name) }):
+		case slices.ContainsFunc(all, func(q weave.Peer) bool { return q.Name == asked && hasConnectionTo(q, p.Name) }):
 			peer.State = Connected
 		}
 		for _, l := range p.Links {
@@ -107,7 +107,7 @@ func weavePeers(all []weave.Peer, asked wire.Name, addr netip.AddrPort) []Peer {
 	return peers
 }
 
-func hasLink(p weave.Peer, name wire.Name) bool {
+func hasConnectionTo(p weave.Peer, name wire.Name) bool {
 	return slices.ContainsFunc(p.Links, func(l wire.Link) bool { return l.Name == name })
 }
 

@@ -171,7 +171,7 @@ func pollPeers(ctx context.Context, s Connector, polled map[string]netip.AddrPor
 			switch {
 			case err != nil:
 				silent = append(silent, label)
-			case hasAll(v.State, changes):
+			case hasAllChanges(v.State, changes):
 				have = append(have, label)
 			default:
 				lack = append(lack, label)
@@ -185,7 +185,7 @@ func pollPeers(ctx context.Context, s Connector, polled map[string]netip.AddrPor
 	return have, lack, silent
 }
 
-func hasAll(state []legacy.Entry, changes []Change) bool {
+func hasAllChanges(state []legacy.Entry, changes []Change) bool {
 	for _, c := range changes {
 		if !slices.ContainsFunc(state, func(e legacy.Entry) bool { return e.Key == c.Key && c.isAppliedIn(e.Record) }) {
 			return false

@@ -23,7 +23,7 @@ type Contexts struct {
 func ReadContexts(kubeconfig string) (Contexts, error) {
 	config, err := loadingRules(kubeconfig).Load()
 	if err != nil {
-		return Contexts{}, &ConfigError{oneLine(err)}
+		return Contexts{}, &ConfigError{errorOnOneLine(err)}
 	}
 	all := Contexts{Current: config.CurrentContext, Servers: make(map[string]string)}
 	for name, c := range config.Contexts {
@@ -51,7 +51,7 @@ func (cfg Config) Alias(name string) (kubeconfig string, remove func(), err erro
 	}
 	config, err := rules.Load()
 	if err != nil {
-		return "", nil, &ConfigError{oneLine(err)}
+		return "", nil, &ConfigError{errorOnOneLine(err)}
 	}
 	selected := config.Contexts[cfg.Context]
 	if selected == nil {

@@ -83,7 +83,7 @@ func Open(cfg Config) (*Client, error) {
 	case clientcmd.IsEmptyConfig(err): // its message recommends $KUBERNETES_MASTER, which kubectl no longer reads
 		return nil, &ConfigError{errors.New("none found (tried $KUBECONFIG and ~/.kube/config)")}
 	case err != nil:
-		return nil, &ConfigError{oneLine(err)}
+		return nil, &ConfigError{errorOnOneLine(err)}
 	}
 	return newClient(config)
 }
@@ -91,16 +91,16 @@ func Open(cfg Config) (*Client, error) {
 func newClient(config *rest.Config) (*Client, error) {
 	base, _, err := rest.DefaultServerUrlFor(config)
 	if err != nil {
-		return nil, &ConfigError{oneLine(err)}
+		return nil, &ConfigError{errorOnOneLine(err)}
 	}
 	client, err := rest.HTTPClientFor(config)
 	if err != nil {
-		return nil, &ConfigError{oneLine(err)}
+		return nil, &ConfigError{errorOnOneLine(err)}
 	}
 	return &Client{Rest: config, Base: base, http: client}, nil
 }
 
-func oneLine(err error) error {
+func errorOnOneLine(err error) error {
 	return errors.New(strings.Join(strings.Fields(err.Error()), " "))
 }
 

@@ -9,13 +9,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func tryLockFile(f *os.File, exclusive bool) (bool, error) {
+func tryLockFile(f *os.File, exclusive bool) (locked bool, err error) {
 	how := unix.LOCK_SH | unix.LOCK_NB
 	if exclusive {
 		how = unix.LOCK_EX | unix.LOCK_NB
 	}
 	for {
-		err := unix.Flock(int(f.Fd()), how)
+		err = unix.Flock(int(f.Fd()), how)
 		switch {
 		case err == nil:
 			return true, nil

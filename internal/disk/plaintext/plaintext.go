@@ -48,7 +48,7 @@ func Decode(data []byte) ([]byte, error) {
 	}
 }
 
-func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
+func fromUTF16(data []byte, order binary.ByteOrder) (utf8Text []byte, err error) {
 	if len(data)%2 != 0 {
 		return nil, fmt.Errorf("is truncated in the middle of a UTF-16 character; copy it again, or save it as UTF-8")
 	}

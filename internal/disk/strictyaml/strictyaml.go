@@ -113,6 +113,7 @@ func checkNode(n *yaml.Node, t reflect.Type, at string) (problems []string) {
 	return problems
 }
 
+// checkFields returns the problems of decoding mapping n, at path at, into struct t, such as unknown fields.
 func checkFields(n *yaml.Node, t reflect.Type, at string) (problems []string) {
 	fields := fieldsOf(t)
 	first := make(map[string]int)
@@ -151,6 +152,7 @@ type fields struct {
 	types map[string]reflect.Type
 }
 
+// fieldsOf returns the YAML names and the types of the exported fields of struct t.
 func fieldsOf(t reflect.Type) fields {
 	all := fields{types: make(map[string]reflect.Type)}
 	for i := range t.NumField() {
@@ -190,6 +192,7 @@ func describeScalarType(t reflect.Type) string {
 	}
 }
 
+// describeNode names a YAML value for an error message: "a mapping", "a list", or the quoted scalar.
 func describeNode(n *yaml.Node) string {
 	switch n.Kind {
 	case yaml.MappingNode:

@@ -219,6 +219,7 @@ func (p *Pair) runOnce(ctx context.Context, s *meshRunner, mesh Mesh, recreated 
 	return err
 }
 
+// notify wakes the callers that wait on the channel from Changed.
 func (p *Pair) notify() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -226,6 +227,7 @@ func (p *Pair) notify() {
 	p.changed = make(chan struct{})
 }
 
+// recordFailure stores err in the mesh's status, and logs that the mesh is restarted after wait.
 func (p *Pair) recordFailure(s *meshRunner, err error, wait time.Duration) {
 	p.mu.Lock()
 	level := slog.LevelWarn

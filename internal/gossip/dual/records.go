@@ -62,8 +62,8 @@ func isClosed(ch <-chan struct{}) bool {
 
 // Put sets the record at key in both meshes, with the current time as its version. It skips a mesh that has the value
 // already, and the secondary while its version is more than maxWriteDelay ahead of the clock, where no writer that uses
-// the plain time can win. If the write has to wait for the clock, Put writes nothing and returns legacy.ErrEarly. A
-// mesh that is not running gets the record when it restarts.
+// the plain time can win. If the write has to wait for the clock, Put writes nothing and returns
+// legacy.ErrAheadOfClock. A mesh that is not running gets the record when it restarts.
 func (p *Pair) Put(key, value string) error {
 	if _, err := legacy.ParseKey(key); err != nil {
 		return fmt.Errorf("publish: %w", err)

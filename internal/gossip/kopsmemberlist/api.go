@@ -48,7 +48,7 @@ type Stats struct {
 // Publish writes value at key, with a version that exceeds the current one. It returns before the value is sent: see
 // Flush. An equal value changes nothing, unless members are known to have another. A value written before the mesh's
 // state was received, and overridden by that state, is written again. Publish fails if the record exceeds the bounds of
-// package legacy, or with legacy.ErrOutbid.
+// package legacy, or with legacy.ErrMaxVersion.
 func (n *Node) Publish(key, value string) error {
 	if err := n.write(key, legacy.Record{Value: value}); err != nil {
 		return fmt.Errorf("publish to the memberlist mesh: %w", err)
@@ -104,7 +104,7 @@ func (n *Node) Get(key string) (legacy.Record, bool) {
 func (n *Node) Ties() []legacy.Tie {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.shared.tieList()
+	return n.shared.tiesSortedByKey()
 }
 
 // Changed returns a channel that is closed at the next change of the state. Get the channel before the state, and no

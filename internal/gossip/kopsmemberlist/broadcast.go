@@ -43,7 +43,7 @@ func (n *Node) sendLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 		} else {
 			n.queue.QueueBroadcast(broadcast(message))
 			for _, m := range to {
-				n.countSend(m, ml.SendBestEffort(&m.node, message))
+				n.countSendResult(m, ml.SendBestEffort(&m.node, message))
 			}
 		}
 		n.mu.Lock()
@@ -100,7 +100,7 @@ func (n *Node) sendUntilCurrent(ctx context.Context, ml *hashicorp.Memberlist, m
 		n.mu.Unlock()
 		err := ml.SendReliable(&m.node, message)
 		<-n.slots
-		n.countSend(m, err)
+		n.countSendResult(m, err)
 		if n.finishSend(m, revision, ctx.Err() != nil) {
 			return
 		}
@@ -119,7 +119,7 @@ func (n *Node) finishSend(m member, revision uint64, giveUp bool) bool {
 	return true
 }
 
-func (n *Node) countSend(m member, err error) {
+func (n *Node) countSendResult(m member, err error) {
 	n.mu.Lock()
 	if err == nil {
 		n.shared.stats.Sent++
@@ -140,6 +140,7 @@ func (n *Node) wakeFlushers() {
 	}
 }
 
+// isFlushed reports whether there are other members and no write waits to be sent to them. The caller holds mu.
 func (n *Node) isFlushed() bool {
 	return len(n.otherMembersLocked()) > 0 && !n.unsent && !n.dispatching && len(n.sending) == 0
 }

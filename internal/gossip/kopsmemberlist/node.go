@@ -178,6 +178,7 @@ func (n *Node) handleMessage(f func(now time.Time) outcome) {
 	}
 }
 
+// write sets or deletes the gossip record at key, and queues the change for broadcast.
 func (n *Node) write(key string, r legacy.Record) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -150,13 +150,13 @@ func TestReadReportsTiesWithinOneState(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if diff := cmp.Diff([]legacy.Tie{{Local: one, Remote: other}}, b.tieList()); diff != "" {
+	if diff := cmp.Diff([]legacy.Tie{{Local: one, Remote: other}}, b.tiesSortedByKey()); diff != "" {
 		t.Errorf("ties (-want +got):\n%s", diff)
 	}
 	if _, err := b.merge(legacy.Append(nil, legacy.Entry{Key: apiKey, Record: legacy.Record{Value: "10.0.0.2", Version: 6}})); err != nil {
 		t.Fatal(err)
 	}
-	if ties := b.tieList(); len(ties) != 0 {
+	if ties := b.tiesSortedByKey(); len(ties) != 0 {
 		t.Errorf("ties %v after somebody wrote again", ties)
 	}
 }

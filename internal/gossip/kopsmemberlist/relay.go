@@ -44,13 +44,13 @@ func (n *Node) relayLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 		}
 		for _, m := range relayTargets(n.cfg.NodeName, others) {
 			if len(message) <= maxPacket {
-				n.countSend(m, ml.SendBestEffort(&m.node, message))
+				n.countSendResult(m, ml.SendBestEffort(&m.node, message))
 				continue
 			}
 			sends.Go(func() {
 				select {
 				case n.slots <- struct{}{}:
-					n.countSend(m, ml.SendReliable(&m.node, message))
+					n.countSendResult(m, ml.SendReliable(&m.node, message))
 					<-n.slots
 				case <-ctx.Done():
 				}

@@ -106,11 +106,13 @@ func (b *sharedState) receiveState(now time.Time, message []byte, alone bool) ou
 	return out
 }
 
+// countMalformed counts a malformed message in the statistics, and returns an outcome with only err.
 func (b *sharedState) countMalformed(err error) outcome {
 	b.stats.Malformed++
 	return outcome{errs: []error{err}}
 }
 
+// merge merges a member's encoded records into the state, and notes ties: different values with the same version.
 func (b *sharedState) merge(data []byte) (outcome, error) {
 	merged, err := b.state.Merge(data)
 	if err != nil {
@@ -159,6 +161,6 @@ func (b *sharedState) fullState() []byte {
 	return wire.AppendFullState(nil, wire.Part{Key: legacy.Channel, Data: b.state.Append(nil)})
 }
 
-func (b *sharedState) tieList() []legacy.Tie {
+func (b *sharedState) tiesSortedByKey() []legacy.Tie {
 	return lists.Map(slices.Sorted(maps.Keys(b.ties)), func(key string) legacy.Tie { return b.ties[key] })
 }

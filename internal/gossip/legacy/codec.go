@@ -44,7 +44,7 @@ func scan(message []byte, visit func(rawEntry)) error {
 		if f.Num != fieldRecords || f.Type != protowire.BytesType {
 			return nil
 		}
-		e, err := scanEntry(f.Data)
+		e, err := decodeRawEntry(f.Data)
 		if err != nil {
 			return err
 		}
@@ -53,7 +53,7 @@ func scan(message []byte, visit func(rawEntry)) error {
 	})
 }
 
-func scanEntry(message []byte) (e rawEntry, err error) {
+func decodeRawEntry(message []byte) (e rawEntry, err error) {
 	err = protobuf.Scan(message, func(f protobuf.Field) error {
 		switch {
 		case f.Num == fieldEntryKey && f.Type == protowire.BytesType:
@@ -64,14 +64,14 @@ func scanEntry(message []byte) (e rawEntry, err error) {
 			}
 			e.key = f.Data
 		case f.Num == fieldEntryValue && f.Type == protowire.BytesType:
-			return scanRecord(f.Data, &e)
+			return decodeRecordInto(f.Data, &e)
 		}
 		return nil
 	})
 	return e, err
 }
 
-func scanRecord(message []byte, e *rawEntry) error {
+func decodeRecordInto(message []byte, e *rawEntry) error {
 	return protobuf.Scan(message, func(f protobuf.Field) error {
 		switch {
 		case f.Num == fieldData && f.Type == protowire.BytesType:

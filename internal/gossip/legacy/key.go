@@ -38,7 +38,7 @@ type Key struct {
 // AddressKey returns the key under which addresses of addr's family are published for name. name is converted to
 // lower case without trailing dot.
 func AddressKey(name string, addr netip.Addr) Key {
-	k := Key{Zone: Zone, Type: TypeA, Name: normalizeName(name)}
+	k := Key{Zone: Zone, Type: TypeA, Name: normalizeDNSName(name)}
 	if addr.Is6() && !addr.Is4In6() {
 		k.Type = TypeAAAA
 	}
@@ -70,4 +70,4 @@ func FormatAddrs(addrs []netip.Addr) string {
 	return strings.Join(slices.Compact(texts), ",")
 }
 
-func normalizeName(s string) string { return strings.ToLower(strings.TrimSuffix(s, ".")) }
+func normalizeDNSName(s string) string { return strings.ToLower(strings.TrimSuffix(s, ".")) }

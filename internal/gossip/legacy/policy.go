@@ -94,7 +94,7 @@ type Verdict struct {
 func (p Policy) Evaluate(previous LastGood, entries []Entry, now time.Time) ([]Verdict, LastGood) {
 	allowed := make(map[string]bool, len(p.Names))
 	for _, n := range p.Names {
-		allowed[normalizeName(n)] = true
+		allowed[normalizeDNSName(n)] = true
 	}
 	current := maps.Clone(previous)
 	if current == nil {
@@ -145,6 +145,7 @@ func evictWithdrawnNames(current LastGood, others map[string]bool, entries []Ent
 	return len(dropped) > 0
 }
 
+// evaluate decides whether one gossip record is accepted. allowed is the set of p.Names, normalized.
 func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdict {
 	v := Verdict{Key: e.Key, Version: e.Version}
 	k, err := ParseKey(e.Key)
@@ -182,7 +183,7 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 // isInDomain reports whether name is a valid lower-case host name below p.Domain. A single invalid name would make
 // writing the hosts file fail.
 func (p Policy) isInDomain(name string) bool {
-	rest, below := strings.CutSuffix(name, "."+normalizeName(p.Domain))
+	rest, below := strings.CutSuffix(name, "."+normalizeDNSName(p.Domain))
 	if p.Domain == "" || !below || len(name) > 253 {
 		return false
 	}
@@ -195,6 +196,7 @@ func (p Policy) isInDomain(name string) bool {
 	return true
 }
 
+// describeFutureVersion returns the reason for rejecting a record whose version is more than bound ahead of now.
 func describeFutureVersion(version uint64, now time.Time, bound time.Duration) string {
 	// Beyond a century it is no clock reading, but meant to win for ever.
 	if version > uint64(now.Unix())+100*365*24*3600 {

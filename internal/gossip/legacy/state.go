@@ -118,7 +118,8 @@ func (s *State) Renew(key string, now time.Time) (bool, error) {
 	return s.replace(key, current, now)
 }
 
-func (s *State) write(key string, r Record, now time.Time) (bool, error) {
+// write stores r at key with a new version, unless the record there has the same content.
+func (s *State) write(key string, r Record, now time.Time) (changed bool, err error) {
 	if !utf8.ValidString(key) {
 		return false, fmt.Errorf("write %q: %w", key, errKeyText)
 	}
@@ -130,7 +131,7 @@ func (s *State) write(key string, r Record, now time.Time) (bool, error) {
 }
 
 // replace writes r with the clock's version, or the next one.
-func (s *State) replace(key string, r Record, now time.Time) (bool, error) {
+func (s *State) replace(key string, r Record, now time.Time) (changed bool, err error) {
 	current, known := s.records[key]
 	r.Version = uint64(max(now.Unix(), 0))
 	if known {
@@ -145,6 +146,7 @@ func (s *State) replace(key string, r Record, now time.Time) (bool, error) {
 	return true, nil
 }
 
+// storeIfFits stores e unless that would exceed MaxRecordBytes or MaxStateBytes, and reports whether it did.
 func (s *State) storeIfFits(e Entry) bool {
 	n := e.encodedSize()
 	var old int

@@ -54,8 +54,8 @@ func (o nativeMesh) View() *status.MeshView {
 	return v
 }
 
-// seedsFunc returns the configured seeds and those of the seeds file, which is read each time because it may have been
-// updated.
+// seedsFunc returns a function that lists the configured seeds and those of the seeds file, which is read each time
+// because it may have been updated.
 func seedsFunc(cfg config.Mesh) func(context.Context) ([]netip.AddrPort, error) {
 	return func(context.Context) ([]netip.AddrPort, error) {
 		all := slices.Clone(cfg.Seeds)

@@ -19,7 +19,7 @@ func runAddonsOnly(ctx context.Context, cfg Config, notify func(string), log *sl
 	keeper, started := controlplane.NewKeeper(*cfg.Addons, log), time.Now()
 	report := func() status.Report {
 		r := status.Report{Binary: binaryName, Cluster: cfg.Cluster, Node: cfg.Node, Role: "control-plane", Uptime: time.Since(started).Seconds(), Hosts: "disabled"}
-		reportAddons(&r, keeper)
+		addAddonsStateToReport(&r, keeper)
 		return r
 	}
 	var status lastError

@@ -62,7 +62,7 @@ func newAddressTable(cfg Config, log *slog.Logger) *addressTable {
 		changed:            make(chan struct{}),
 	}
 	t.loadHostsBlock()
-	saved, err := readSaved(cfg.savedPath())
+	saved, err := readSaved(cfg.savedAddressesPath())
 	if err != nil {
 		log.Error("starting without the saved addresses", "err", err)
 	}
@@ -134,6 +134,7 @@ func (t *addressTable) setAddrs(name string, src endpoint.Source, addrs []netip.
 	_, _ = t.table(name).Replace(src, ports)
 }
 
+// setFallbackAddrs sets the addresses that a DNS name has until a gossip record for it is accepted.
 func (t *addressTable) setFallbackAddrs(name string, addrs []netip.Addr) {
 	t.setAddrs(name, endpoint.Disk, addrs)
 }
@@ -251,7 +252,7 @@ const (
 	refusedOutside = "outside the networks"
 )
 
-// refusalReason classifies a refusal, for metrics.
+// refusalReason returns a short category of why a gossip record was rejected, for metrics.
 func refusalReason(v legacy.Verdict) string {
 	switch {
 	case v.Why == "withdrawn" || v.Why == "empty":
@@ -315,7 +316,7 @@ func (t *addressTable) names() []string {
 	return slices.Concat(t.policy.Names, others)
 }
 
-// addrsOf returns the addresses of a key, as far as they are known.
+// addrsOf returns the known addresses of a gossip record's DNS name and address family.
 func (t *addressTable) addrsOf(k legacy.Key) (addrs []netip.Addr) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -327,8 +328,8 @@ func (t *addressTable) addrsOf(k legacy.Key) (addrs []netip.Addr) {
 	return addrs
 }
 
-// ready reports whether an address of the first name is known, and returns a channel that is closed when that may
-// change.
+// ready reports whether the first configured DNS name, by default api.internal, has an address, and returns a channel
+// that is closed when that may change.
 func (t *addressTable) ready() (bool, <-chan struct{}) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -264,10 +264,11 @@ func (p *commandLine) addonsOnlyConfig() (Config, error) {
 	}
 	cfg := Config{Cluster: p.cfg.Cluster, Node: p.cfg.Node, StateDir: p.cfg.StateDir, Verbosity: p.cfg.Verbosity, Addons: p.kops.addonsConfig(p.cfg.Node), AddonsOnly: true}
 	var err error
-	cfg.Status, err = parseStatus(p.status)
+	cfg.Status, err = parseStatusFlag(p.status)
 	return cfg, err
 }
 
+// config converts the flags to the Config of a node that gossips, with defaults and secrets. It queries no cloud API.
 func (p *commandLine) config() (Config, error) {
 	cfg := p.cfg
 	cfg.Addons = p.kops.addonsConfig(cfg.Node)
@@ -312,7 +313,7 @@ func (p *commandLine) config() (Config, error) {
 		note(err)
 		cfg.Publish = append(cfg.Publish, publication)
 	}
-	cfg.Status, err = parseStatus(p.status)
+	cfg.Status, err = parseStatusFlag(p.status)
 	note(err)
 	cfg.ConnLimit, err = parseConnLimit(os.Getenv(connLimitEnv))
 	note(err)
@@ -385,7 +386,7 @@ func defaultPort(name string) (port uint16, path string) {
 	return 443, "/readyz"
 }
 
-func parseStatus(text string) (config.Status, error) {
+func parseStatusFlag(text string) (config.Status, error) {
 	switch {
 	case text == "off":
 		return config.Status{}, nil

@@ -40,14 +40,14 @@ const (
 // kopsCA returns the file in which nodeup has put the cluster's CA, or "" (PathSrvKubernetes in nodeup/pkg/model/context.go of kOps).
 func kopsCA() string {
 	for _, path := range []string{"/etc/srv/kubernetes/ca.crt", "/srv/kubernetes/ca.crt"} {
-		if _, err := readRoots(path); err == nil {
+		if _, err := readCACertPool(path); err == nil {
 			return path
 		}
 	}
 	return ""
 }
 
-func readRoots(path string) (*x509.CertPool, error) {
+func readCACertPool(path string) (*x509.CertPool, error) {
 	pem, err := os.ReadFile(path)
 	if err != nil {
 		return nil, fmt.Errorf("--ca: %w", err)

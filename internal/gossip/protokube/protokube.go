@@ -133,7 +133,7 @@ func newDaemon(cfg Config, open OpenFunc, notify func(string), log *slog.Logger)
 	if cfg.CA == "" {
 		return d, nil
 	}
-	roots, err := readRoots(cfg.CA)
+	roots, err := readCACertPool(cfg.CA)
 	if err != nil {
 		if len(cfg.Publish) > 0 {
 			return nil, err
@@ -311,7 +311,7 @@ func statusErrorHandler(status *lastError, log *slog.Logger) func(part string, e
 	}
 }
 
-func reportAddons(r *status.Report, k *controlplane.Keeper) {
+func addAddonsStateToReport(r *status.Report, k *controlplane.Keeper) {
 	if r.AddonsAndLabels = k.State(); r.AddonsAndLabels != controlplane.Done {
 		r.Problems = append(r.Problems, r.AddonsAndLabels)
 	}
@@ -357,7 +357,7 @@ func (d *daemon) report() status.Report {
 	r.SetHostsStatus(d.keeper.Status())
 	r.AddHostsOverrides(d.keeper.Overrides())
 	if d.addons != nil {
-		reportAddons(&r, d.addons)
+		addAddonsStateToReport(&r, d.addons)
 	}
 	return r
 }

@@ -68,14 +68,14 @@ func (d *daemon) followControlPlane(ctx context.Context) {
 		case d.reachesControlPlane(own) && d.cfg.instances.problems() == nil:
 			lost, wait = time.Time{}, reachInterval
 			if now.Sub(counted) >= countInterval {
-				nodes, counted = d.countNodes(), now
+				nodes, counted = d.countReachableNodes(), now
 			}
 		case lost.IsZero():
 			// All workers notice at the same time.
 			lost, next = now, now.Add(rand.N(lookupDelay(nodes, 0)))
 		case !now.Before(next):
 			seeds, own = d.lookUpSeeds(ctx, seeds), d.cfg.ownAddrs()
-			delay := lookupDelay(max(nodes, d.countNodes()), now.Sub(lost))
+			delay := lookupDelay(max(nodes, d.countReachableNodes()), now.Sub(lost))
 			next = time.Now().Add(delay/2 + rand.N(delay))
 		}
 		select {
@@ -86,7 +86,7 @@ func (d *daemon) followControlPlane(ctx context.Context) {
 	}
 }
 
-func (d *daemon) countNodes() int { return len(d.mesh.View().Members) + 1 }
+func (d *daemon) countReachableNodes() int { return len(d.mesh.View().Members) + 1 }
 
 // lookupDelay returns the average time between the lookups of one of this many nodes, which has not reached the control plane for
 // this long. The first worker that finds the control plane connects all, so together they make one lookup every two seconds, whatever their

@@ -25,7 +25,7 @@ func configureStart(ctx context.Context, args []string, clouds Clouds, stderr io
 	if err != nil {
 		return Config{}, err
 	}
-	saved, _ := readSaved(p.cfg.savedPath()) // the daemon logs the error
+	saved, _ := readSaved(p.cfg.savedAddressesPath()) // the daemon logs the error
 	p.cfg.savedSelf = cloud.Self{Name: saved.node, Cluster: saved.cluster}
 	if cfg, ok := p.offlineConfig(); ok && len(saved.entries) > 0 {
 		log := cfg.newLogger(stderr)

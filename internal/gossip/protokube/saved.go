@@ -33,7 +33,7 @@ type savedState struct {
 	at            time.Time
 }
 
-func (c Config) savedPath() string { return filepath.Join(c.StateDir, "legacy-belief.json") }
+func (c Config) savedAddressesPath() string { return filepath.Join(c.StateDir, "legacy-belief.json") }
 
 // saveLoop saves the accepted addresses whenever they change, until ctx ends. It holds no lock while it syncs, so the hosts block does
 // not wait for the disk.
@@ -66,7 +66,7 @@ func (d *daemon) save(records map[string]string) bool {
 	maps.Copy(content, records)
 	data, err := json.MarshalIndent(content, "", "  ")
 	if err == nil {
-		err = d.writeFile(d.cfg.savedPath(), append(data, '\n'), 0o644)
+		err = d.writeFile(d.cfg.savedAddressesPath(), append(data, '\n'), 0o644)
 	}
 	if d.saveErr.set(err) && err != nil {
 		d.log.Error("cannot save the addresses for the next start", "err", err)

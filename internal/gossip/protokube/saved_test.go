@@ -44,7 +44,7 @@ func TestTheHostsBlockDoesNotWaitForTheSavedAddresses(t *testing.T) {
 		stop()
 		close(diskIdle)
 		running.Wait()
-		if saved, err := readSaved(d.cfg.savedPath()); err != nil || len(saved.entries) != 1 || saved.entries[0].Value != "10.0.0.2" {
+		if saved, err := readSaved(d.cfg.savedAddressesPath()); err != nil || len(saved.entries) != 1 || saved.entries[0].Value != "10.0.0.2" {
 			t.Errorf("saved %+v, %v; want the last address", saved, err)
 		}
 	})

@@ -46,7 +46,7 @@ func (c Config) querySeeds(ctx context.Context) ([]netip.AddrPort, error) {
 	if len(workers) == 0 {
 		return all, err
 	}
-	return append(all, withoutPort(workers)...), nil
+	return append(all, withZeroPort(workers)...), nil
 }
 
 // seedsFromWorkers reports whether workers are among the seeds from the cloud.
@@ -60,13 +60,13 @@ func (c Config) controlPlaneSeeds(ctx context.Context) ([]netip.AddrPort, error)
 	if c.instances != nil {
 		found, err := c.instances.controlPlane.get(ctx)
 		if err == nil {
-			return withoutPort(found), nil
+			return withZeroPort(found), nil
 		}
 		if inFile := c.hostsFileSeeds(); len(inFile) > 0 {
 			last, _ := c.instances.controlPlane.last()
 			all := slices.Concat(inFile, last)
 			slices.SortFunc(all, netip.Addr.Compare)
-			return withoutPort(slices.Compact(all)), nil
+			return withZeroPort(slices.Compact(all)), nil
 		}
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (c Config) controlPlaneSeeds(ctx context.Context) ([]netip.AddrPort, error)
 	return slices.Concat(c.Seeds, found), err
 }
 
-func withoutPort(addrs []netip.Addr) []netip.AddrPort {
+func withZeroPort(addrs []netip.Addr) []netip.AddrPort {
 	return lists.Map(addrs, func(a netip.Addr) netip.AddrPort { return netip.AddrPortFrom(a, 0) })
 }
 
@@ -110,6 +110,7 @@ type addrSet map[netip.Addr]bool
 func (s addrSet) has(a netip.Addr) bool   { return s[a.Unmap().WithZone("")] }
 func (s addrSet) lacks(a netip.Addr) bool { return !s.has(a) }
 
+// ownAddrs returns this node's IP addresses: loopback, the listen address, published ones and those of its interfaces.
 func (c Config) ownAddrs() addrSet {
 	own := addrSet{c.Primary.Listen.Addr(): true, netip.AddrFrom4([4]byte{127, 0, 0, 1}): true, netip.IPv6Loopback(): true}
 	for _, p := range c.Publish {

@@ -42,7 +42,7 @@ func newLab(t testing.TB) *meshLab {
 	if err != nil {
 		fixture.Missing(t, "needs Linux, where all of 127.0.0.0/8 is local: %v", err)
 	}
-	lab.port = addrPort(l.Addr()).Port()
+	lab.port = toAddrPort(l.Addr()).Port()
 	if err := l.Close(); err != nil {
 		t.Fatal(err)
 	}

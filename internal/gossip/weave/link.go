@@ -59,6 +59,7 @@ func (n *Node) serve(ctx context.Context, conn net.Conn, target netip.AddrPort) 
 	return err
 }
 
+// runLink handshakes, then exchanges frames until the connection ends. It fails only if l never joined the mesh.
 func (n *Node) runLink(ctx context.Context, l *link, target netip.AddrPort) error {
 	hello, err := n.handshake(l, target)
 	if err != nil {
@@ -90,13 +91,14 @@ func (n *Node) runLink(ctx context.Context, l *link, target netip.AddrPort) erro
 	return nil
 }
 
+// handshake sets up the encrypted session of l. target is the address dialed, or zero for an accepted connection.
 func (n *Node) handshake(l *link, target netip.AddrPort) (mesh.HandshakeResult, error) {
 	if err := l.conn.SetDeadline(time.Now().Add(handshakeTimeout)); err != nil {
 		return mesh.HandshakeResult{}, err
 	}
 	hello := mesh.HandshakeResult{ConnID: randomUint64(), Outbound: target.IsValid(), Target: target, Addr: target.String()}
 	if !hello.Outbound {
-		hello.Addr = addrPort(l.conn.RemoteAddr()).String()
+		hello.Addr = toAddrPort(l.conn.RemoteAddr()).String()
 	}
 	n.mu.Lock()
 	own := n.mesh.Features(hello.ConnID)
@@ -150,6 +152,7 @@ func (n *Node) register(l *link, hello mesh.HandshakeResult) error {
 	return nil
 }
 
+// unregister removes a connection that has ended from the mesh.
 func (n *Node) unregister(l *link) {
 	var last bool
 	n.withMesh(func(now time.Time) {

@@ -57,6 +57,7 @@ func (n *Node) acceptLoop(ctx context.Context, listener net.Listener) error {
 	}
 }
 
+// dial connects to the peer at addr and serves the connection until it ends. It reports a failure to the mesh.
 func (n *Node) dial(ctx context.Context, addr netip.AddrPort) {
 	dialCtx, cancel := context.WithTimeout(ctx, dialTimeout)
 	conn, err := n.cfg.Dial(dialCtx, addr)
@@ -79,7 +80,7 @@ func (n *Node) dialTCP(ctx context.Context, to netip.AddrPort) (net.Conn, error)
 	return d.DialContext(ctx, "tcp", to.String())
 }
 
-func addrPort(a net.Addr) netip.AddrPort {
+func toAddrPort(a net.Addr) netip.AddrPort {
 	p, err := netip.ParseAddrPort(a.String())
 	if err != nil {
 		return netip.AddrPort{}

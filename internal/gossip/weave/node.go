@@ -114,7 +114,7 @@ func (n *Node) Run(ctx context.Context) error {
 		if listener, err = n.listen(ctx, n.cfg.Listen); err != nil {
 			return fmt.Errorf("run mesh peer: %w", err)
 		}
-		addr = addrPort(listener.Addr())
+		addr = toAddrPort(listener.Addr())
 	}
 	n.group, ctx = errgroup.WithContext(ctx)
 	n.withMesh(func(time.Time) { n.mesh.SetListen(addr) })
@@ -182,6 +182,7 @@ func (n *Node) wakeFlushers() {
 	}
 }
 
+// isFlushed reports whether there are connections and no write waits to be sent over them. The caller holds mu.
 func (n *Node) isFlushed() bool {
 	for _, l := range n.links {
 		if l.writing {
@@ -259,6 +260,7 @@ func (n *Node) sleepUnlessDisconnected(ctx context.Context, wait time.Duration) 
 	}
 }
 
+// querySeeds looks up the addresses of possible peers, and gives them to the mesh to dial.
 func (n *Node) querySeeds(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, seedsTimeout)
 	defer cancel()

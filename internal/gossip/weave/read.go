@@ -32,6 +32,7 @@ func Read(ctx context.Context, cfg Config, addr netip.AddrPort) (Reading, error)
 	return r, nil
 }
 
+// read is Read without the prefix on errors.
 func read(ctx context.Context, cfg Config, addr netip.AddrPort) (Reading, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*dialTimeout)
 	defer cancel()

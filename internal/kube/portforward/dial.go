@@ -140,20 +140,20 @@ type conn struct {
 func newConn(tunnel httpstream.Connection, data, errs httpstream.Stream, addr netip.AddrPort) *conn {
 	local, remote := net.Pipe()
 	c := &conn{Conn: local, tunnel: tunnel, addr: addr, sent: make(chan struct{}), received: make(chan struct{}), reported: make(chan struct{})}
-	go c.send(data, remote)
-	go c.receive(data, remote)
+	go c.copyToStream(data, remote)
+	go c.copyFromStream(data, remote)
 	go c.readErrorStream(errs)
 	return c
 }
 
-func (c *conn) send(data httpstream.Stream, remote net.Conn) {
+func (c *conn) copyToStream(data httpstream.Stream, remote net.Conn) {
 	defer close(c.sent)
 	// The pipe ends when it is closed, whatever the error.
 	_, _ = io.Copy(data, remote)
 	data.Close() // half-close: the remote end may still send
 }
 
-func (c *conn) receive(data httpstream.Stream, remote net.Conn) {
+func (c *conn) copyFromStream(data httpstream.Stream, remote net.Conn) {
 	defer close(c.received)
 	_, c.readErr = io.Copy(remote, data)
 	// The error may arrive after the end of the data.

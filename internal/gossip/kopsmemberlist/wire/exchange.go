@@ -201,6 +201,7 @@ func (d decoder) readMember() (m Member, err error) {
 	return m, err
 }
 
+// readPeerError reads the peer's error message and returns it as an error, which is never nil.
 func (d decoder) readPeerError() error {
 	var text []byte
 	err := d.readMap(func(key string) (err error) {
@@ -216,6 +217,7 @@ func (d decoder) readPeerError() error {
 	return fmt.Errorf("peer refused: %q", text)
 }
 
+// fieldError prefixes err with the name of the field; nil stays nil.
 func fieldError(key string, err error) error {
 	if err != nil {
 		return fmt.Errorf("field %q: %w", key, err)

@@ -35,6 +35,7 @@ func ParsePart(message []byte) (Part, error) {
 	return p, nil
 }
 
+// scanPart is ParsePart without the prefix on errors.
 func scanPart(message []byte) (p Part, err error) {
 	var key []byte
 	err = protobuf.Scan(message, func(f protobuf.Field) error {

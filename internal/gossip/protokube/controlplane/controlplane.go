@@ -55,6 +55,7 @@ type task struct {
 	do   func(ctx context.Context, api *apiClient, write bool) (changes []string, err error)
 }
 
+// tasks returns the periodic jobs that are configured: labeling the node, and applying add-ons.
 func (c Config) tasks() (all []task) {
 	if c.Node != "" {
 		all = append(all, task{"node labels", c.ensureNodeLabels})
@@ -125,6 +126,7 @@ func (k *Keeper) Run(ctx context.Context) {
 	all.Wait()
 }
 
+// runPeriodically calls do, the task called name, and logs its changes and errors, again and again until ctx ends.
 func (k *Keeper) runPeriodically(ctx context.Context, name string, do func() (changes []string, err error)) {
 	for {
 		changes, err := do()

@@ -60,7 +60,7 @@ func (s Systemctl) check(ctx context.Context) error {
 	return nil
 }
 
-func (s Systemctl) run(ctx context.Context, args ...string) (string, error) {
+func (s Systemctl) run(ctx context.Context, args ...string) (output string, err error) {
 	out, err := exec.CommandContext(ctx, "systemctl", args...).CombinedOutput()
 	if err != nil {
 		return "", fmt.Errorf("systemctl %s: %w: %s", strings.Join(args, " "), err, strings.TrimSpace(string(out)))

@@ -85,7 +85,7 @@ func (p Installer) pathUnderRoot(name string) string { return filepath.Join(p.Ro
 
 func (p Installer) logf(format string, args ...any) { fmt.Fprintf(p.Out, format+"\n", args...) }
 
-func (p Installer) timeout() time.Duration {
+func (p Installer) timeoutOrDefault() time.Duration {
 	return cmp.Or(p.Timeout, time.Minute)
 }
 
@@ -143,7 +143,7 @@ func (p Installer) TakeOver(ctx context.Context, yes bool) error {
 		return nil
 	}
 	// Roll back even after an interrupt.
-	back, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.timeout())
+	back, cancel := context.WithTimeout(context.WithoutCancel(ctx), p.timeoutOrDefault())
 	defer cancel()
 	if backErr := p.restoreProtokube(back); backErr != nil {
 		return fmt.Errorf("%w; restoring protokube also failed: %w", err, backErr)
@@ -225,7 +225,7 @@ func (p Installer) awaitHealthy(ctx context.Context, cfg protokube.Config) error
 // pollUntilSuccess calls ask every second until it succeeds. At the timeout it returns the last error, prefixed with
 // what.
 func (p Installer) pollUntilSuccess(ctx context.Context, what string, ask func(context.Context) error) error {
-	ctx, cancel := context.WithTimeout(ctx, p.timeout())
+	ctx, cancel := context.WithTimeout(ctx, p.timeoutOrDefault())
 	defer cancel()
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()

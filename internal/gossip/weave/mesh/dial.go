@@ -95,7 +95,7 @@ func (m *Mesh) ensureDialTarget(addr netip.AddrPort) *target {
 	return t
 }
 
-// isDiscovered reports whether addr is known from the mesh only.
+// isDiscovered reports whether addr is known only from other peers, and is not a configured seed.
 func (m *Mesh) isDiscovered(addr netip.AddrPort) bool {
 	t := m.targets[addr]
 	return t == nil || !t.seed
@@ -109,7 +109,7 @@ func (m *Mesh) DialFailed(now time.Time, addr netip.AddrPort, err error) {
 		return
 	}
 	t.dialing = false
-	m.scheduleRetry(now, t)
+	m.scheduleRedial(now, t)
 	setIfEarlier(&m.planDue, now) // another target may wait for its turn
 	switch {
 	case errors.Is(err, ErrSelf):
@@ -126,7 +126,7 @@ func (m *Mesh) DialFailed(now time.Time, addr netip.AddrPort, err error) {
 	}
 }
 
-func (m *Mesh) scheduleRetry(now time.Time, t *target) {
+func (m *Mesh) scheduleRedial(now time.Time, t *target) {
 	delay := t.interval/2 + time.Duration(m.cfg.Rand.Int64N(int64(t.interval)))
 	if len(m.links) == 0 {
 		delay = min(delay, maxRetryAlone)
@@ -166,7 +166,7 @@ func (m *Mesh) linkClosed(now time.Time, l *link) {
 		t.interval, t.due = minRetry, now
 		return
 	}
-	m.scheduleRetry(now, t)
+	m.scheduleRedial(now, t)
 }
 
 // planDials decides what to dial now, and when to plan again.
@@ -255,7 +255,7 @@ func (m *Mesh) coveredSeeds() map[*target]bool {
 			continue
 		}
 		seeds[t.addr.String()] = t
-		if t.named && (t.name == m.table.self.name || m.isConnected(t.name)) {
+		if t.named && (t.name == m.table.self.name || m.hasLinkToPeer(t.name)) {
 			existing[t] = true
 		}
 	}
@@ -286,7 +286,7 @@ func (m *Mesh) coveredSeeds() map[*target]bool {
 	return existing
 }
 
-func (m *Mesh) isConnected(n wire.Name) bool {
+func (m *Mesh) hasLinkToPeer(n wire.Name) bool {
 	p := m.table.peers[n]
 	return p != nil && p.link != nil
 }

@@ -30,6 +30,7 @@ func (m *Mesh) Register(now time.Time, h HandshakeResult) (LinkID, error) {
 	return l.id, nil
 }
 
+// register adds a connection after its handshake, or returns why it is refused, such as ErrDuplicate or ErrLimit.
 func (m *Mesh) register(now time.Time, h HandshakeResult) (*link, error) {
 	self := m.table.self
 	if h.Remote.Name == self.name {

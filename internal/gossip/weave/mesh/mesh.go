@@ -184,7 +184,7 @@ func New(cfg Config, now time.Time) *Mesh {
 	}
 	m := &Mesh{
 		cfg:               cfg,
-		table:             newTable(self),
+		table:             newPeerTable(self),
 		sources:           make(map[string]RecordSource),
 		ties:              make(map[string]legacy.Tie),
 		updated:           make(map[wire.Name]struct{}),

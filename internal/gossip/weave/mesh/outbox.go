@@ -38,6 +38,7 @@ type queuedBroadcast struct {
 	state    map[string]struct{}
 }
 
+// queueRecordKey queues the DNS record at key to be gossiped over this connection.
 func (o *outbox) queueRecordKey(key string) {
 	if o.state == nil {
 		o.state = make(map[string]struct{})
@@ -52,6 +53,7 @@ func (o *outbox) queuePeerTopology(n wire.Name) {
 	o.topology[n] = struct{}{}
 }
 
+// ensureQueuedBroadcast returns the queued broadcast that started at peer origin, adding an empty one if there is none.
 func (o *outbox) ensureQueuedBroadcast(origin wire.Name) *queuedBroadcast {
 	for _, c := range o.broadcasts {
 		if c.origin == origin {
@@ -113,6 +115,7 @@ func (m *Mesh) NextFrame(now time.Time, id LinkID) []byte {
 	return nil
 }
 
+// nextBroadcast removes the next part of the oldest broadcast queued in o, and returns it as an encoded frame.
 func (m *Mesh) nextBroadcast(o *outbox) []byte {
 	c := o.broadcasts[0]
 	message := wire.Message{Tag: wire.Broadcast, From: c.origin}
@@ -134,7 +137,7 @@ func (m *Mesh) nextBroadcast(o *outbox) []byte {
 	return message.Append(nil)
 }
 
-func (m *Mesh) encodeGossip(channel string, data []byte) []byte {
+func (m *Mesh) encodeGossip(channel string, data []byte) (frame []byte) {
 	return wire.Message{Tag: wire.Gossip, Channel: channel, From: m.table.self.name, Data: data}.Append(nil)
 }
 

@@ -28,6 +28,7 @@ func (m *Mesh) Renew(now time.Time, key string) error {
 	return err
 }
 
+// write sets or deletes the DNS record at key and, if that is a change, queues it for the connected peers.
 func (m *Mesh) write(now time.Time, key string, r legacy.Record) error {
 	put := m.state.Put
 	if r.Tombstone {

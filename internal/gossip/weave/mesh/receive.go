@@ -139,6 +139,7 @@ func peerNames(peers []*peer) []wire.Name {
 	return lists.Map(peers, func(p *peer) wire.Name { return p.name })
 }
 
+// receiveState merges the DNS records that arrived over connection l, and relays those that changed.
 func (m *Mesh) receiveState(now time.Time, l *link, msg wire.Message) error {
 	merged, err := m.state.Merge(msg.Data)
 	if err != nil {
@@ -203,7 +204,7 @@ func (m *Mesh) recordSources(now time.Time, l *link, msg wire.Message, merged le
 	}
 }
 
-// recordChanged records that the record at key has changed.
+// recordChanged notes that the DNS record at key has changed and where it came from, and sets Effects.Changed.
 func (m *Mesh) recordChanged(key string, source RecordSource) {
 	m.stateGen++
 	m.sources[key] = source

@@ -101,6 +101,7 @@ func (r *routes) walk(start, stop int32, step func(from, to int32)) bool {
 	return false
 }
 
+// wasReached reports whether the last call of walk reached the peer with index p.
 func (r *routes) wasReached(p int32) bool { return r.mark[p] == r.walks }
 
 // nextHop returns our neighbour on the path to the named peer, or nil.
@@ -124,6 +125,7 @@ func (r *routes) broadcastPeers(origin wire.Name) []*peer {
 	return lists.Map(hops, func(h int32) *peer { return r.peers[h] })
 }
 
+// broadcastHops returns the indices of the neighbours to which we must relay a broadcast that started at origin.
 func (r *routes) broadcastHops(origin wire.Name) (hops []int32) {
 	start, known := r.index[r.table.peers[origin]]
 	self := r.index[r.table.self]
@@ -178,6 +180,7 @@ func (r *routes) isRouted(p *peer) bool {
 	return r.symmetric[p]
 }
 
+// symmetricallyReachable returns the peers that we reach over connections that both ends claim as established.
 func (r *routes) symmetricallyReachable() map[*peer]bool {
 	type pair struct{ from, to *peer }
 	established := make(map[pair]bool, len(r.to))

@@ -18,7 +18,7 @@ import (
 // and self has a connection for each of its own.
 func graph(self int, edges map[int][]int) (*peerTable, []*peer) {
 	name := func(i int) wire.Name { return wire.Name{byte(i + 1)} } // ordered as the numbers
-	t := newTable(&peer{name: name(self), nick: string(rune('a' + self)), uid: 1, version: 1})
+	t := newPeerTable(&peer{name: name(self), nick: string(rune('a' + self)), uid: 1, version: 1})
 	peers := make([]*peer, len(edges))
 	for i := range edges {
 		peers[i] = t.ensurePeer(name(i))

@@ -53,7 +53,7 @@ type peerTable struct {
 	refused uint64 // peers and records refused because of the bounds
 }
 
-func newTable(self *peer) *peerTable {
+func newPeerTable(self *peer) *peerTable {
 	return &peerTable{self: self, peers: map[wire.Name]*peer{self.name: self}}
 }
 
@@ -65,7 +65,7 @@ type applyResult struct {
 	stale bool        // a record of a former instance of us was received, and superseded
 }
 
-// apply applies an update. If a record that would be stored is malformed, nothing is changed.
+// apply stores the newer peer records of a topology update. If one of those is malformed, nothing is changed.
 func (t *peerTable) apply(u *wire.Update) (applyResult, error) {
 	wanted := make(map[int]wire.Record)
 	for i, h := range u.Heads {
@@ -100,7 +100,7 @@ func (t *peerTable) apply(u *wire.Update) (applyResult, error) {
 	return a, nil
 }
 
-// isNewer reports whether a record would replace the one we have.
+// isNewer reports whether a peer's received topology record, with head h, would replace the one we have.
 func (t *peerTable) isNewer(h wire.Head) bool {
 	p := t.peers[h.Name]
 	if p == nil {
@@ -248,6 +248,7 @@ func (p *peer) encode() wire.EncodedRecord {
 	return p.encoded
 }
 
+// record returns the peer's topology record: its identity, its version and the connections that it claims.
 func (p *peer) record() wire.Record {
 	r := wire.Record{Name: p.name, NickName: p.nick, UID: p.uid, Version: p.version, ShortID: p.shortID, HasShortID: p.hasShortID}
 	for _, e := range p.edges {

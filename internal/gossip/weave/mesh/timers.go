@@ -29,7 +29,7 @@ func (m *Mesh) Tick(now time.Time) {
 		return true
 	}
 	if fire(&m.collectDue) {
-		m.dropUnreachable(now)
+		m.dropUnreachablePeers(now)
 	}
 	if fire(&m.updateDue) {
 		m.sendUpdate(now)
@@ -59,7 +59,7 @@ func (m *Mesh) Tick(now time.Time) {
 	}
 }
 
-func (m *Mesh) dropUnreachable(now time.Time) {
+func (m *Mesh) dropUnreachablePeers(now time.Time) {
 	dropped, changed, again := m.table.dropUnreachable(now)
 	if !again.IsZero() {
 		setIfEarlier(&m.collectDue, again)
@@ -128,6 +128,7 @@ func (m *Mesh) sendMissedRecords(now time.Time) {
 	}
 }
 
+// markTopologyRecordMissed notes that peer n's changed topology record was not sent over l, so that it is sent later.
 func (l *link) markTopologyRecordMissed(n wire.Name) {
 	if l.missed == nil {
 		l.missed = make(map[wire.Name]struct{})
@@ -135,6 +136,7 @@ func (l *link) markTopologyRecordMissed(n wire.Name) {
 	l.missed[n] = struct{}{}
 }
 
+// flushTopology marks the queued topology updates of all connections as ready to be sent.
 func (m *Mesh) flushTopology() {
 	for _, l := range m.links {
 		if len(l.out.topology) > 0 {

@@ -47,7 +47,7 @@ func (f Features) Append(dst []byte) []byte {
 // ParseFeatures parses the first frame of a connection.
 func ParseFeatures(frame []byte) (Features, error) {
 	var f Features
-	values, err := parseStringMap(frame)
+	values, err := parseGobStringMap(frame)
 	if err != nil {
 		return f, fmt.Errorf("features: %w", err)
 	}
@@ -88,7 +88,7 @@ func ParseFeatures(frame []byte) (Features, error) {
 	return f, err
 }
 
-func parseStringMap(b []byte) (map[string]string, error) {
+func parseGobStringMap(b []byte) (map[string]string, error) {
 	r := gobReader{rest: b}
 	id, c, err := r.next()
 	if err != nil {

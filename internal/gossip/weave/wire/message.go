@@ -73,11 +73,11 @@ func ParseMessage(frame []byte) (Message, error) {
 	default:
 		m.Channel = string(channel)
 	}
-	if m.From, err = readNameValue(&r); err != nil {
+	if m.From, err = readHexPeerName(&r); err != nil {
 		return m, fmt.Errorf("message source: %w", err)
 	}
 	if m.Tag == Unicast {
-		if m.To, err = readNameValue(&r); err != nil {
+		if m.To, err = readHexPeerName(&r); err != nil {
 			return m, fmt.Errorf("message destination: %w", err)
 		}
 	}
@@ -87,7 +87,7 @@ func ParseMessage(frame []byte) (Message, error) {
 	return m, nil
 }
 
-func readNameValue(r *gobReader) (Name, error) {
+func readHexPeerName(r *gobReader) (Name, error) {
 	text, err := r.readScalar(gobString)
 	if err != nil {
 		return Name{}, err

@@ -28,7 +28,7 @@ func ParseName[T string | []byte](text T) (Name, error) {
 		return Name{}, fmt.Errorf("peer name %.40q: want 32 hexadecimal characters", text)
 	}
 	for i := range n {
-		hi, lo := hexDigit(text[2*i]), hexDigit(text[2*i+1])
+		hi, lo := hexDigitValue(text[2*i]), hexDigitValue(text[2*i+1])
 		if hi > 15 || lo > 15 {
 			return Name{}, fmt.Errorf("peer name %.40q: want lower-case hexadecimal characters", text)
 		}
@@ -37,7 +37,7 @@ func ParseName[T string | []byte](text T) (Name, error) {
 	return n, nil
 }
 
-func hexDigit(c byte) byte {
+func hexDigitValue(c byte) byte {
 	switch {
 	case '0' <= c && c <= '9':
 		return c - '0'

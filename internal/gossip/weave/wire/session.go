@@ -69,7 +69,7 @@ func Handshake(conn io.ReadWriter, dialer bool, secret []byte, own *ecdh.Private
 	}
 	var public []byte
 	err := s.writeWhileReading(append([]byte{1}, own.PublicKey().Bytes()...), func() (err error) {
-		public, err = s.readKey()
+		public, err = s.readRemotePublicKey()
 		return err
 	})
 	if err != nil {
@@ -79,6 +79,7 @@ func Handshake(conn io.ReadWriter, dialer bool, secret []byte, own *ecdh.Private
 	return s, err
 }
 
+// checkPreamble returns an error unless a peer's first bytes have weave's magic word and offer protocol version 2.
 func checkPreamble(b []byte) error {
 	if string(b[:5]) != preamble[:5] {
 		return fmt.Errorf("%q is not the handshake of a mesh peer", b[:5])
@@ -106,7 +107,7 @@ func (s *Session) readFull(b []byte) error {
 	return err
 }
 
-func (s *Session) readKey() ([]byte, error) {
+func (s *Session) readRemotePublicKey() ([]byte, error) {
 	flag, err := s.in.ReadByte()
 	if err != nil {
 		return nil, err
@@ -166,6 +167,7 @@ func (s *Session) ExchangeFeatures(own Features) (Features, error) {
 // Read returns the content of the next frame, which may be empty. It is valid until the next call.
 func (s *Session) Read() ([]byte, error) { return s.read(MaxFrame) }
 
+// read receives one frame of at most limit bytes, and returns its decrypted content.
 func (s *Session) read(limit int) ([]byte, error) {
 	s.plain = resetBuffer(s.plain) // the read may block for long
 	var head [4]byte
@@ -232,7 +234,7 @@ func (s *Session) Write(plain []byte) (int, error) {
 	return n, err
 }
 
-// seal returns the next frame. It is valid until the next call.
+// seal encrypts plain and returns it as the next frame. It is valid until the next call.
 func (s *Session) seal(plain []byte) []byte {
 	size := len(plain) + secretbox.Overhead
 	out := s.out[:0]

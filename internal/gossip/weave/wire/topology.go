@@ -62,6 +62,7 @@ func (w *fieldWriter) field(present bool) bool {
 	return present
 }
 
+// text writes s as the next field of a gob struct, or skips the field if s is empty.
 func (w *fieldWriter) text(s string) {
 	if w.field(s != "") {
 		w.b = appendGobText(w.b, s)
@@ -247,6 +248,7 @@ func ParseUpdate(data []byte) (*Update, error) {
 	}
 }
 
+// readHead decodes a peer's identity and version, without its connections, from a gob struct of type id.
 func (u *Update) readHead(id int64, c gobCursor) (h Head, err error) {
 	plan, err := u.fieldMapping(id, peerFields)
 	if err != nil {
@@ -260,7 +262,7 @@ func (u *Update) readHead(id int64, c gobCursor) (h Head, err error) {
 		}
 		switch plan[number-1] {
 		case nameField:
-			h.Name, named = readName(&c), true
+			h.Name, named = readBinaryPeerName(&c), true
 		case nickField:
 			h.nick = c.bytes()
 		case uidField:
@@ -286,7 +288,7 @@ func (u *Update) readHead(id int64, c gobCursor) (h Head, err error) {
 	return h, nil
 }
 
-func readName(c *gobCursor) (n Name) {
+func readBinaryPeerName(c *gobCursor) (n Name) {
 	b := c.bytes()
 	if c.err == nil && len(b) != len(n) {
 		c.fail(fmt.Errorf("name of %d bytes; want %d", len(b), len(n)))
@@ -340,6 +342,7 @@ func (u *Update) Record(i int) (Record, error) {
 	return r, nil
 }
 
+// readLink decodes one connection of a peer, with its address as a separate result. plan identifies the fields of t.
 func (u *Update) readLink(c *gobCursor, plan []recordField, t *gobType) (l Link, addr []byte) {
 	named := false
 	readStructFields(c, func(number uint64) {
@@ -349,7 +352,7 @@ func (u *Update) readLink(c *gobCursor, plan []recordField, t *gobType) (l Link,
 		}
 		switch plan[number-1] {
 		case nameField:
-			l.Name, named = readName(c), true
+			l.Name, named = readBinaryPeerName(c), true
 		case addrField:
 			addr = c.bytes()
 			if len(addr) > maxLinkAddr {

@@ -293,7 +293,7 @@ func TestStringMapsMatchTheReference(t *testing.T) {
 		if err := gob.NewEncoder(&b).Encode(want); err != nil {
 			t.Fatal(err)
 		}
-		got, err := parseStringMap(b.Bytes())
+		got, err := parseGobStringMap(b.Bytes())
 		if err != nil || !maps.Equal(got, want) {
 			t.Fatalf("read %v, %v; want %v", got, err, want)
 		}
