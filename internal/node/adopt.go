@@ -26,7 +26,7 @@ const adoptInterval = time.Second
 func (n *Node) adopt(ctx context.Context) error {
 	tick := time.NewTicker(adoptInterval)
 	defer tick.Stop()
-	for !n.adoptAll() {
+	for !n.adoptFromHostsFile() {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -37,9 +37,9 @@ func (n *Node) adopt(ctx context.Context) error {
 	return nil
 }
 
-// adoptAll reads the hosts file once and reports whether every adopting service has addresses, from the file or from
-// saved state.
-func (n *Node) adoptAll() bool {
+// adoptFromHostsFile reads the hosts file once and reports whether every service with an AdoptPort has addresses, from
+// the file or from saved state.
+func (n *Node) adoptFromHostsFile() bool {
 	var content []byte
 	done := true
 	for _, s := range n.cfg.Services {
@@ -52,7 +52,7 @@ func (n *Node) adoptAll() bool {
 				n.log.Warn("cannot read addresses to adopt from the hosts file", "err", err)
 			}
 		}
-		all, err := n.cache.adopt(s.Name, adoptable(content, n.cfg.FullName(s.Name), s.AdoptPort))
+		all, err := n.cache.adopt(s.Name, adoptableAddrs(content, n.cfg.FullName(s.Name), s.AdoptPort))
 		if err != nil {
 			n.log.Error("cannot save adopted addresses", "service", s.Name, "err", err)
 		}
@@ -65,9 +65,9 @@ func (n *Node) adoptAll() bool {
 	return done
 }
 
-// adoptable returns the addresses of a name in the block of a hosts file, without
+// adoptableAddrs returns the addresses of a name in the block of a hosts file, without
 // those of the machine itself.
-func adoptable(content []byte, name string, port uint16) (addrs []netip.AddrPort) {
+func adoptableAddrs(content []byte, name string, port uint16) (addrs []netip.AddrPort) {
 	for _, addr := range addrsInHostsBlock(content, name) {
 		addrs = append(addrs, netip.AddrPortFrom(addr, port))
 	}

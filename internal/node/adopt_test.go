@@ -32,12 +32,12 @@ const kopsBlock = `127.0.0.1	localhost
 `
 
 func TestOnlyTheBlockIsAdoptedAndNothingOfTheMachineItself(t *testing.T) {
-	got := adoptable([]byte(kopsBlock), "API.internal.home.example", 443)
+	got := adoptableAddrs([]byte(kopsBlock), "API.internal.home.example", 443)
 	want := []netip.AddrPort{netip.MustParseAddrPort("192.0.2.7:443"), netip.MustParseAddrPort("192.0.2.8:443")}
 	if diff := cmp.Diff(want, got, cmp.Comparer(func(a, b netip.AddrPort) bool { return a == b })); diff != "" {
 		t.Errorf("(-want +got):\n%s", diff)
 	}
-	if half := adoptable([]byte(strings.Split(kopsBlock, "# End")[0]), "api.internal.home.example", 443); half != nil {
+	if half := adoptableAddrs([]byte(strings.Split(kopsBlock, "# End")[0]), "api.internal.home.example", 443); half != nil {
 		t.Errorf("half a block gave %v; want nothing: its writer is at it", half)
 	}
 }

@@ -52,7 +52,7 @@ func (n *Node) awaitRoots(ctx context.Context, s *service) (cfg health.Config, o
 	tick := time.NewTicker(caPollInterval)
 	defer tick.Stop()
 	for {
-		cfg, err := n.healthCheckConfig(s.cfg)
+		cfg, err := n.loadHealthCheckConfig(s.cfg)
 		n.view.SetUnverifiable(s.cfg.Name, err != nil)
 		if err == nil {
 			if s.unchecked.Swap(nil) != nil {
@@ -114,13 +114,13 @@ func (n *Node) awaitRootsChange(ctx context.Context, s *service, roots *x509.Cer
 			return
 		case <-tick.C:
 		}
-		if now, err := n.healthCheckConfig(s.cfg); err == nil && !now.Roots.Equal(roots) {
+		if now, err := n.loadHealthCheckConfig(s.cfg); err == nil && !now.Roots.Equal(roots) {
 			return
 		}
 	}
 }
 
-func (n *Node) healthCheckConfig(s config.Service) (health.Config, error) {
+func (n *Node) loadHealthCheckConfig(s config.Service) (health.Config, error) {
 	path, read := s.CA, config.ReadRoots
 	if path == "" {
 		path, read = n.cfg.CAFile(), n.cfg.ReadTrustedRoots

@@ -22,7 +22,7 @@ import (
 // listeners are the sockets that a node opened at startup; nil where an address is in use. withSocket opens those
 // later.
 type listeners struct {
-	status    []net.Listener // in the order of statusPlaces
+	status    []net.Listener // in the order of splitStatusByListener
 	discovery net.Listener
 
 	mu      sync.Mutex
@@ -43,7 +43,7 @@ func (n *Node) listen() (l *listeners, err error) {
 	}()
 	// First, because the rest may need an address that a balancer had before.
 	n.claimInheritedListeners(l)
-	for _, at := range statusPlaces(n.cfg.Status) {
+	for _, at := range splitStatusByListener(n.cfg.Status) {
 		ln, err := openStatus(at)
 		n.conditions.set(statusConditionName(at), err)
 		l.status = append(l.status, ln)
@@ -73,6 +73,7 @@ func listenDiscovery(d *config.Discovery) (net.Listener, error) {
 	return net.Listen("tcp", d.Listen.String())
 }
 
+// balancerConditionName returns the name under which the status report lists a failure of the service's balancer.
 func balancerConditionName(s config.Service) string { return "local balancer for " + s.Name }
 
 func listenForLocalBalancer(s config.Service) (net.Listener, error) {
@@ -174,8 +175,8 @@ func closeAll(all []net.Listener) {
 	}
 }
 
-// statusPlaces splits s into one Status for its TCP address and one for its Unix socket, as far as they are set.
-func statusPlaces(s config.Status) (all []config.Status) {
+// splitStatusByListener returns one Status for the TCP address of s and one for its Unix socket, each only if set.
+func splitStatusByListener(s config.Status) (all []config.Status) {
 	if !s.Listen.IsZero() {
 		all = append(all, config.Status{Listen: s.Listen})
 	}
@@ -201,6 +202,7 @@ func openStatus(s config.Status) (net.Listener, error) {
 	return net.Listen("tcp", s.Listen.String())
 }
 
+// reopenableStatusSocket pairs the status listener ln, nil if it could not be opened, with a function to retry.
 func reopenableStatusSocket(at config.Status, ln net.Listener) socket {
 	return socket{statusConditionName(at), ln, func() (net.Listener, error) { return openStatus(at) }}
 }
@@ -210,7 +212,7 @@ func reopenableStatusSocket(at config.Status, ln net.Listener) socket {
 // attempt's error or nil, with the name of the setting, and may be called by several goroutines.
 func ListenAndServeStatus(ctx context.Context, s config.Status, note func(part string, err error), report func() status.Report) error {
 	g, ctx := errgroup.WithContext(ctx)
-	for _, at := range statusPlaces(s) {
+	for _, at := range splitStatusByListener(s) {
 		ln, err := openStatus(at)
 		note(statusConditionName(at), err)
 		g.Go(func() error {

@@ -31,7 +31,7 @@ var _ GossipMesh = (*restartingMesh)(nil)
 // Run runs the gossip mesh, and after each failure reports it and starts a new one. It returns only when ctx ends.
 func (r *restartingMesh) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
-		err := r.runOnce(ctx)
+		err := r.runUntilFailure(ctx)
 		if ctx.Err() != nil {
 			return err
 		}
@@ -46,7 +46,7 @@ func (r *restartingMesh) Run(ctx context.Context) error {
 
 var errNoMesh = errors.New("this node sends and receives no gossip until the mesh restarts")
 
-func (r *restartingMesh) runOnce(ctx context.Context) error {
+func (r *restartingMesh) runUntilFailure(ctx context.Context) error {
 	o := r.current.Load()
 	if o == nil {
 		made, err := r.create()

@@ -2,7 +2,7 @@
 // the answer in the hosts block and behind the local balancer, and on
 // control-plane nodes publishes the node itself and serves the workers.
 //
-// muster-agent and muster-peer are this package. The peer hands in a gossip
+// muster-agent and muster-peer are this package. The peer hands in a
 // gossip mesh through [Options.NewMesh]; this package imports none, nor any cloud
 // SDK, and a test reads the agent's dependencies to keep it so.
 //
@@ -263,7 +263,7 @@ func (n *Node) runComponents(ctx context.Context, l *listeners) error {
 		g.Go(func() error { return n.followMesh(ctx) })
 	}
 	g.Go(func() error { return n.maintainIdentity(ctx) })
-	for i, at := range statusPlaces(n.cfg.Status) {
+	for i, at := range splitStatusByListener(n.cfg.Status) {
 		g.Go(func() error {
 			return withSocket(ctx, reopenableStatusSocket(at, l.status[i]), n.conditions.set, func(ln net.Listener) error { return status.ServeStatus(ctx, ln, n.Report, n.registry()) })
 		})

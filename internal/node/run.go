@@ -198,7 +198,7 @@ func (n *Node) runPublisher(ctx context.Context, s config.Service, cfg health.Co
 	return g.Wait()
 }
 
-// isReady reports whether the first service has endpoints.
+// isReady reports whether the first service has endpoints, and returns a channel that is closed when that may change.
 func (n *Node) isReady() (bool, <-chan struct{}) {
 	sets, _, changed := n.view.Snapshot()
 	_, ok := sets[n.cfg.Services[0].Name]

@@ -46,8 +46,8 @@ func newLedger(c config.Config) *enrol.Ledger {
 	return &enrol.Ledger{Path: filepath.Join(dir, enrol.LedgerFile)}
 }
 
-// watchLedger reports a ledger that cannot be read, until ctx ends: revoked workers may be
-// served meanwhile, and no worker's certificate is renewed here.
+// watchLedger reports in the status if the file of revoked certificates cannot be read, until ctx ends: revoked workers
+// may be served meanwhile, and no worker's certificate is renewed here.
 func (n *Node) watchLedger(ctx context.Context) error {
 	tick := time.NewTicker(revocationCheckInterval)
 	defer tick.Stop()

@@ -204,7 +204,7 @@ func (h *Owner) runRound(ctx context.Context, a arbiter, server health) error {
 		}
 	}
 	if was := h.state.Swap(&c); *was != c {
-		h.config.Log.Log(ctx, level, "this node "+c.ownershipPhrase()+" the floating IP", "address", h.binding.addr, "interface", h.binding.device.Name, "reason", c.why)
+		h.config.Log.Log(ctx, level, "this node "+c.ownsOrDoesNotOwn()+" the floating IP", "address", h.binding.addr, "interface", h.binding.device.Name, "reason", c.why)
 	}
 	return nil
 }
@@ -223,7 +223,7 @@ func (h *Owner) apply(c claim, now snapshot) error {
 	return nil
 }
 
-func (c claim) ownershipPhrase() string {
+func (c claim) ownsOrDoesNotOwn() string {
 	if c.owned {
 		return "owns"
 	}
@@ -237,7 +237,7 @@ func (h *Owner) ServeHTTP(w http.ResponseWriter, _ *http.Request) {
 	if !c.owned {
 		w.WriteHeader(http.StatusServiceUnavailable)
 	}
-	fmt.Fprintf(w, "%s %s: %s\n", c.ownershipPhrase(), h.binding.addr, c.why)
+	fmt.Fprintf(w, "%s %s: %s\n", c.ownsOrDoesNotOwn(), h.binding.addr, c.why)
 }
 
 // notServing returns the decision not to own the floating IP because the node's own server is not ready.

@@ -39,7 +39,7 @@ func newEC2InstanceClient(c Config, device net.HardwareAddr) *instance {
 	}
 }
 
-func (i *instance) isAssigned(ctx context.Context, addr netip.Addr) (bool, error) {
+func (i *instance) isAssigned(ctx context.Context, addr netip.Addr) (toOwnInterface bool, _ error) {
 	m := i.newMetadataSession(ctx)
 	all := strings.Fields(m.get(ctx, i.device+"/local-ipv4s"))
 	if m.err != nil {
@@ -51,6 +51,7 @@ func (i *instance) isAssigned(ctx context.Context, addr netip.Addr) (bool, error
 	return slices.Contains(all, addr.String()), nil
 }
 
+// assign calls ec2:AssignPrivateIpAddresses for this node's interface; reassign takes addr from another interface.
 func (i *instance) assign(ctx context.Context, addr netip.Addr, reassign bool) error {
 	const roles = "iam/security-credentials/"
 	m := i.newMetadataSession(ctx)
@@ -91,11 +92,12 @@ func (i *instance) newMetadataSession(ctx context.Context) *session {
 	return s
 }
 
-// get returns a value, which is empty only after a failure.
+// get returns the instance metadata at path, which is empty only after a failure.
 func (s *session) get(ctx context.Context, path string) string {
 	return s.request(ctx, http.MethodGet, "meta-data/"+path, "X-Aws-Ec2-Metadata-Token", s.token)
 }
 
+// request returns the body of an IMDS response. A failure is stored in s.err, and later calls then do nothing.
 func (s *session) request(ctx context.Context, method, path, header, value string) (text string) {
 	if s.err != nil {
 		return ""

@@ -73,8 +73,8 @@ func solicitedNodeAddr(addr netip.Addr) netip.Addr {
 	return netip.AddrFrom16([16]byte{0xff, 2, 11: 1, 0xff, a[13], a[14], a[15]})
 }
 
-func neighborDiscoveryPacket(from, group netip.Addr, kind, flags byte, target netip.Addr, option []byte) packet {
-	body := slices.Concat([]byte{kind, 0, 0, 0, flags, 0, 0, 0}, target.AsSlice(), option)
+func neighborDiscoveryPacket(from, group netip.Addr, icmpType, flags byte, target netip.Addr, option []byte) packet {
+	body := slices.Concat([]byte{icmpType, 0, 0, 0, flags, 0, 0, 0}, target.AsSlice(), option)
 	data := slices.Concat([]byte{6 << 4, 0, 0, 0, 0, byte(len(body)), icmpv6, onLink}, from.AsSlice(), group.AsSlice(), body)
 	sum := uint32(len(body) + icmpv6)
 	for word := range slices.Chunk(data[8:], 2) {

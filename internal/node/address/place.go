@@ -26,7 +26,7 @@ func localEthernetSubnets() (all []subnet, err error) {
 		return nil, fmt.Errorf("list interfaces: %w", err)
 	}
 	for _, d := range devices {
-		prefixes, err := prefixesOf(d)
+		prefixes, err := interfacePrefixes(d)
 		if err != nil {
 			return nil, err
 		}
@@ -39,7 +39,7 @@ func localEthernetSubnets() (all []subnet, err error) {
 	return all, nil
 }
 
-func prefixesOf(d net.Interface) (all []netip.Prefix, err error) {
+func interfacePrefixes(d net.Interface) (all []netip.Prefix, err error) {
 	addrs, err := d.Addrs()
 	if err != nil {
 		return nil, fmt.Errorf("list addresses of %s: %w", d.Name, err)
@@ -85,7 +85,7 @@ type snapshot struct {
 
 // observe reports whether the interface has the floating IP and the node's own address, and which comes first.
 func (p binding) observe() (snapshot, error) {
-	prefixes, err := prefixesOf(p.device)
+	prefixes, err := interfacePrefixes(p.device)
 	floating := slices.Index(prefixes, netip.PrefixFrom(p.addr, p.addr.BitLen()))
 	own := slices.IndexFunc(prefixes, func(o netip.Prefix) bool { return !o.IsSingleIP() && o.Contains(p.addr) })
 	return snapshot{has: floating >= 0, hasOwn: own >= 0, ahead: p.addr.Is4() && floating >= 0 && floating < own}, err

@@ -71,7 +71,7 @@ func (m *monitor) run(ctx context.Context) {
 	}
 }
 
-// check checks the server once, and returns the verdict.
+// check requests the server's /readyz once, and returns its readiness, which also depends on earlier checks.
 func (m *monitor) check(ctx context.Context) health {
 	conn, err := m.dial(ctx)
 	if err != nil {

@@ -119,6 +119,7 @@ func newBalancer(cfg settings) *Balancer {
 // clock converts t to the time base of stream.Traffic: the time since the balancer was created.
 func (b *Balancer) clock(t time.Time) int64 { return int64(t.Sub(b.epoch)) }
 
+// clockToTime converts nanoseconds since the balancer was created to a time.
 func (b *Balancer) clockToTime(clock int64) time.Time { return b.epoch.Add(time.Duration(clock)) }
 
 // Update replaces the servers. Removed servers get no new connections and are drained as the package comment describes.
@@ -246,15 +247,15 @@ func (b *Balancer) pickServer(now time.Time) (s *server, wait bool) {
 	return s, false
 }
 
-func (b *Balancer) replaceLink(s *server, was, is link) {
+func (b *Balancer) replaceConnection(s *server, old, replacement link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	s.links[is] = s.links[was]
-	delete(s.links, was)
+	s.links[replacement] = s.links[old]
+	delete(s.links, old)
 }
 
-// addLink registers a client's connection l, accepted by f, with s. It returns false if s was removed during the dial.
-func (b *Balancer) addLink(s *server, l link, f *frontend) bool {
+// addConnection registers a client's connection l, accepted by f, with s; false if s was removed during the dial.
+func (b *Balancer) addConnection(s *server, l link, f *frontend) bool {
 	b.mu.Lock()
 	if b.servers[s.addr] != s || !s.state.inRotation() && !b.set.Isolated() {
 		b.mu.Unlock()
@@ -271,7 +272,7 @@ func (b *Balancer) addLink(s *server, l link, f *frontend) bool {
 	return true
 }
 
-func (b *Balancer) removeLink(s *server, l link) {
+func (b *Balancer) removeConnection(s *server, l link) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	delete(s.links, l)

@@ -59,7 +59,7 @@ type splicer struct {
 	readEnd, writeEnd int // of the pipe; 0 before there is one
 }
 
-// newSplicer returns nil for connections without a file descriptor.
+// newSplicer returns a splice(2) copier from src to dst, or nil for connections without a file descriptor.
 func newSplicer(dst, src net.Conn) *splicer {
 	d, ok := dst.(syscall.Conn)
 	s, also := src.(syscall.Conn)
@@ -116,7 +116,7 @@ func (s *splicer) copyBulk(m meter) (failed net.Conn) {
 	}
 }
 
-// splice calls once until it would not block.
+// splice runs the splice(2) call once, and uses wait, a RawConn's Read or Write, to repeat it while it would block.
 func (s *splicer) splice(wait func(func(fd uintptr) bool) error, once func(fd int) (int64, error)) (n int64, err error) {
 	waited := wait(func(fd uintptr) bool {
 		n, err = once(int(fd))
@@ -131,7 +131,7 @@ func (s *splicer) splice(wait func(func(fd uintptr) bool) error, once func(fd in
 	return n, err
 }
 
-func (s *splicer) ensurePipe() bool {
+func (s *splicer) ensurePipe() (hasPipe bool) {
 	if s.writeEnd != 0 {
 		return true
 	}

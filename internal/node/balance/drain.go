@@ -99,9 +99,9 @@ func (b *Balancer) drainOnce(now time.Time, startProbe func(s *server)) (next ti
 			s.removedAt, s.machine, s.process = now, silence{}, silence{}
 			continue
 		}
-		b.recordLinkActivity(s)
+		b.recordTrafficAsResponse(s)
 		if s.lastProbe.Before(s.removedAt) {
-			likely, surely := s.silentSince(clock, b.clock(s.removedAt), b.clock(s.lastHeard()))
+			likely, surely := s.silentSince(clock, b.clock(s.removedAt), b.clock(s.lastResponseTime()))
 			s.machine.recordRequest(b.clockToTime(likely)) // after a short outage the server answers the first probe
 			s.process.recordRequest(b.clockToTime(surely))
 		}
@@ -109,7 +109,7 @@ func (b *Balancer) drainOnce(now time.Time, startProbe func(s *server)) (next ti
 			s.machine.recordResponse(now) // it answers the health checks
 			s.process.recordResponse(now)
 		}
-		d := s.chooseClosePolicy(now, reference.lastHeard(), b.cfg.serverDrainTimeout)
+		d := s.chooseClosePolicy(now, reference.lastResponseTime(), b.cfg.serverDrainTimeout)
 		closing := make(map[link]int64)
 		for l := range s.links {
 			spoken := l.Traffic().LastActivity.Load()
@@ -128,7 +128,7 @@ func (b *Balancer) drainOnce(now time.Time, startProbe func(s *server)) (next ti
 	}
 	b.mu.Unlock()
 	for _, p := range batches {
-		b.closeLinks(p)
+		b.closeConnections(p)
 	}
 	if more {
 		next = now.Add(wait)
@@ -159,7 +159,7 @@ type closeBatch struct {
 	links  map[link]int64
 }
 
-func (b *Balancer) closeLinks(p closeBatch) {
+func (b *Balancer) closeConnections(p closeBatch) {
 	level := slog.LevelDebug
 	if p.all {
 		level = slog.LevelInfo
@@ -257,8 +257,8 @@ func (b *Balancer) referenceServer() (best *server) {
 		if b.set.Isolated() || !s.isKnownToWork() || b.listenAddrs[s.addr] {
 			continue
 		}
-		b.recordLinkActivity(s)
-		if best == nil || s.lastHeard().After(best.lastHeard()) {
+		b.recordTrafficAsResponse(s)
+		if best == nil || s.lastResponseTime().After(best.lastResponseTime()) {
 			best = s
 		}
 	}
@@ -270,15 +270,15 @@ func (s *server) isKnownToWork() bool {
 	return s.state == stateHealthy || s.kind.unchecked && !s.process.heard.IsZero() && !s.failing
 }
 
-func (s *server) lastHeard() time.Time {
+func (s *server) lastResponseTime() time.Time {
 	if s.process.heard.After(s.machine.heard) {
 		return s.process.heard
 	}
 	return s.machine.heard
 }
 
-// recordLinkActivity counts the latest data on the server's links as a response. Called with mu held.
-func (b *Balancer) recordLinkActivity(s *server) {
+// recordTrafficAsResponse counts the latest data on the server's connections as a response. Called with mu held.
+func (b *Balancer) recordTrafficAsResponse(s *server) {
 	latest := int64(0)
 	for l := range s.links {
 		latest = max(latest, l.Traffic().LastFromServer.Load())
@@ -294,7 +294,7 @@ func (b *Balancer) recordLinkActivity(s *server) {
 func (s *server) probeIfDue(now time.Time, startProbe func(s *server)) {
 	patience, heard := probeAfterSilence, s.process.heard
 	if s.state.inRotation() {
-		patience, heard = referenceMaxAge/2, s.lastHeard()
+		patience, heard = referenceMaxAge/2, s.lastResponseTime()
 	}
 	asked := s.state.inRotation() || !s.lastProbe.Before(s.removedAt)
 	switch {

@@ -16,7 +16,7 @@ const firstRead = 4 << 10
 // answers are pooled: they would be most of the garbage that many short connections make.
 var answers = sync.Pool{New: func() any { return new([firstRead]byte) }}
 
-func returnAnswerBufferToPool(answer []byte) {
+func recycleHelloResponseBuffer(answer []byte) {
 	if cap(answer) == firstRead {
 		answers.Put((*[firstRead]byte)(answer[:firstRead]))
 	}

@@ -57,6 +57,7 @@ func (h *loopHandler) Pick(now time.Time) (eventloop.Server, bool) {
 	return s, false
 }
 
+// InOutage reports whether no server is reachable, so that new clients have to wait.
 func (h *loopHandler) InOutage() bool { return h.b.inOutage() }
 
 func (h *loopHandler) AbandonDial(s eventloop.Server) {
@@ -67,12 +68,14 @@ func (h *loopHandler) AbandonDial(s eventloop.Server) {
 func (h *loopHandler) Join(s eventloop.Server, l link, dialBegan time.Time) bool {
 	a := h.b.finishAttempt(attempt{server: s.(*server), began: dialBegan})
 	h.b.recordDialSuccess(a.server, a.took, true)
-	return h.b.addLink(a.server, l, h.frontend)
+	return h.b.addConnection(a.server, l, h.frontend)
 }
 
+// Closing reports whether the listener is shutting down, so that new connections must be closed at once.
 func (h *loopHandler) Closing() bool { return h.frontend.closing.Load() }
 
-func (h *loopHandler) Release(s eventloop.Server, l link) { h.b.removeLink(s.(*server), l) }
+// Release unregisters a client's connection l from s, just before the event loop closes it.
+func (h *loopHandler) Release(s eventloop.Server, l link) { h.b.removeConnection(s.(*server), l) }
 
 // Search finds a server for a client and serves it, in a new goroutine. d is the event loop's dial to continue, or nil.
 func (h *loopHandler) Search(client net.Conn, opening stream.Opening, d *eventloop.Dial) {
@@ -105,7 +108,7 @@ func finishDial(ctx context.Context, deadline time.Time, d *eventloop.Dial, hell
 // Relay takes the connection l over from an event loop, copies its data in goroutines, and returns l's replacement.
 func (h *loopHandler) Relay(s eventloop.Server, l link, j eventloop.Joined) link {
 	r := &relay{frontend: h.frontend, client: j.Client, server: j.Server, toServer: j.ToServer, toClient: j.ToClient, traffic: l.Traffic()}
-	h.b.replaceLink(s.(*server), l, r)
+	h.b.replaceConnection(s.(*server), l, r)
 	h.spawn(func() { h.b.runRelay(s.(*server), r) })
 	return r
 }

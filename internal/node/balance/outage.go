@@ -46,7 +46,7 @@ func (b *Balancer) recordFailedSearch(began time.Time, reason error) {
 	}
 }
 
-// endOutage wakes up every client that waits, and reports whether there was an outage.
+// endOutage wakes up every client that waits for a server, and reports whether none had been reachable.
 // Called with mu held.
 func (b *Balancer) endOutage() (was bool) {
 	was = b.outage.active
@@ -67,6 +67,7 @@ func (b *Balancer) inOutage() bool {
 
 func (b *Balancer) logOutageOver() { b.cfg.Logger.Info("a server is reachable again") }
 
+// releaseHalfOpenSlot frees the client's place, if it has one, among the few that may dial while no server answers.
 func (b *Balancer) releaseHalfOpenSlot(client net.Conn) {
 	b.mu.Lock()
 	defer b.mu.Unlock()

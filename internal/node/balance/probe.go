@@ -21,6 +21,7 @@ type silence struct {
 // staleAfter is when an unanswered request is forgotten unless another follows: it may have been a single lost packet.
 const staleAfter = 5 * time.Second
 
+// recordRequest notes a dial or TLS hello to the server; the first unanswered one starts the period of silence.
 func (s *silence) recordRequest(at time.Time) {
 	if at.Before(s.heard) {
 		return
@@ -77,7 +78,7 @@ func (b *Balancer) probe(ctx context.Context, s *server) {
 	if err != nil {
 		b.recordResult(s, began, false, dialerr.Classify(err))
 		if dialerr.Classify(err) == dialerr.Answer {
-			b.recordRefusal(s)
+			b.recordRefusedProbe(s)
 		}
 		return
 	}
@@ -90,7 +91,7 @@ func (b *Balancer) probe(ctx context.Context, s *server) {
 	if !sendHello {
 		return
 	}
-	defer b.endTLSProbe(s)
+	defer b.clearPendingTLSProbe(s)
 	if b.cfg.helloTimeout < 0 {
 		b.recordResult(s, began, true, dialerr.Answer) // the server is not expected to speak TLS
 		return
@@ -102,7 +103,7 @@ func (b *Balancer) probe(ctx context.Context, s *server) {
 	defer func() { _ = tlsConn.Close() }() // an orderly close, so that the server logs no error
 	if err := tlsConn.HandshakeContext(ctx); err != nil && ctx.Err() == nil && dialerr.Classify(err) == dialerr.Answer {
 		b.recordResult(s, began, true, dialerr.Answer) // it hung up
-		b.recordRefusal(s)
+		b.recordRefusedProbe(s)
 	}
 }
 
@@ -120,13 +121,13 @@ func (h readNotifier) Read(b []byte) (int, error) {
 	return n, err
 }
 
-func (b *Balancer) endTLSProbe(s *server) {
+func (b *Balancer) clearPendingTLSProbe(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.tlsProbePending = false
 }
 
-func (b *Balancer) recordRefusal(s *server) {
+func (b *Balancer) recordRefusedProbe(s *server) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	s.transition(stateRefusing, time.Now())

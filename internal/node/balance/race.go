@@ -112,7 +112,7 @@ func (b *Balancer) search(ctx context.Context, until time.Time, servers []*serve
 	}
 	r := &relay{frontend: c.frontend, client: c.conn, server: won.conn, toServer: c.opening.Rest, toClient: won.answer, traffic: new(stream.Traffic)}
 	r.traffic.FromServer(b.clock(time.Now()))
-	if !b.addLink(won.server, r, c.frontend) {
+	if !b.addConnection(won.server, r, c.frontend) {
 		won.conn.Close()
 		return nil, nil, fmt.Errorf("server %s is out of rotation: %w", won.server.addr, errChanged)
 	}

@@ -35,6 +35,7 @@ func (r *relay) run(in, out meter) {
 	r.End()
 }
 
+// End closes the client's and the server's connection.
 func (r *relay) End() { r.close(nil) }
 
 // EndIfIdle closes both connections, unless they have carried data since Traffic.LastActivity was spoken.
@@ -46,6 +47,7 @@ func (r *relay) EndIfIdle(spoken int64) {
 
 func (r *relay) ResetRetransmitBackoff() { _ = socket.ResetRetransmitBackoff(r.server) }
 
+// Traffic returns the record of when the client and the server last sent data.
 func (r *relay) Traffic() *stream.Traffic { return r.traffic }
 
 // meter has the callbacks for one direction: when data arrives, and how much was forwarded.
@@ -54,8 +56,8 @@ type meter struct {
 	onForward func(uint64)
 }
 
-// copyToServer and copyToClient exist by name so that a dump of goroutines says
-// which direction each is stuck in.
+// copyToServer forwards the client's data until it ends. It and copyToClient exist by name so that a dump of goroutines
+// shows which direction each is blocked in.
 func (r *relay) copyToServer(m meter) {
 	r.propagateClose(r.server, transfer(r.server, r.client, r.toServer, m))
 }
@@ -104,7 +106,7 @@ func transfer(dst, src net.Conn, before []byte, m meter) (failed net.Conn) {
 			return dst
 		}
 		m.onForward(uint64(len(before)))
-		returnAnswerBufferToPool(before)
+		recycleHelloResponseBuffer(before)
 	}
 	read, bulk := newReader(src), newSplicer(dst, src)
 	defer bulk.close()

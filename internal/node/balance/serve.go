@@ -22,8 +22,8 @@ import (
 func (b *Balancer) Run(ctx context.Context, ln net.Listener) error {
 	if tcp, ok := ln.Addr().(*net.TCPAddr); ok {
 		addr := netip.AddrPortFrom(tcp.AddrPort().Addr().Unmap(), tcp.AddrPort().Port())
-		b.setListening(addr, true)
-		defer b.setListening(addr, false)
+		b.trackListenAddr(addr, true)
+		defer b.trackListenAddr(addr, false)
 	}
 	stopClosing := context.AfterFunc(ctx, func() { ln.Close() })
 	defer stopClosing()
@@ -46,7 +46,7 @@ func (b *Balancer) Run(ctx context.Context, ln net.Listener) error {
 	}
 	ln.Close()
 	giveUp()
-	grace := time.AfterFunc(b.cfg.shutdownTimeout, func() { b.closeAllLinks(f) })
+	grace := time.AfterFunc(b.cfg.shutdownTimeout, func() { b.closeAllConnections(f) })
 	defer grace.Stop()
 	clients.Wait()
 	return err
@@ -90,8 +90,8 @@ type frontend struct {
 	closing atomic.Bool // links that are made from now on end at once
 }
 
-// closeAllLinks closes all client connections that came through one listener, including those still being set up.
-func (b *Balancer) closeAllLinks(f *frontend) {
+// closeAllConnections closes the client connections of one listener, including those still being set up.
+func (b *Balancer) closeAllConnections(f *frontend) {
 	f.closing.Store(true)
 	var all []link
 	b.mu.Lock()
@@ -108,7 +108,7 @@ func (b *Balancer) closeAllLinks(f *frontend) {
 	}
 }
 
-func (b *Balancer) setListening(addr netip.AddrPort, listening bool) {
+func (b *Balancer) trackListenAddr(addr netip.AddrPort, listening bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if listening {
@@ -145,7 +145,7 @@ func (b *Balancer) accept(ctx context.Context, ln net.Listener, handle func(net.
 	}
 }
 
-// handle reads what a client sends first, and serves it.
+// handle reads a new client's first bytes, normally a TLS ClientHello, and proxies it to a server.
 func (b *Balancer) handle(dials context.Context, f *frontend, client net.Conn) {
 	b.accepted.Add(1)
 	o, err := readOpening(client, b.cfg.helloTimeout)
@@ -173,7 +173,7 @@ func (b *Balancer) serve(dials context.Context, c pendingClient) {
 
 // runRelay copies data between a client and s until both are done, and then unregisters r, which must be in s.links.
 func (b *Balancer) runRelay(s *server, r *relay) {
-	defer b.removeLink(s, r)
+	defer b.removeConnection(s, r)
 	if r.frontend.closing.Load() {
 		r.End()
 	}

@@ -150,7 +150,7 @@ func (c *Config) setDefaults() {
 	}
 }
 
-// secretFiles returns the files with keys that the node cannot do without.
+// secretFiles returns the paths of the key files that the node needs, by the name of their configuration field.
 func (c Config) secretFiles() map[string]string {
 	files := make(map[string]string)
 	if c.Mesh != nil {
@@ -169,7 +169,7 @@ func (c Config) secretFiles() map[string]string {
 // instead of running degraded, or stopping after it has joined the gossip mesh.
 func (c Config) CheckFiles() error {
 	var errs []error
-	for what, path := range map[string]string{"ca": c.CA, "hosts.path": c.hostsPath()} {
+	for what, path := range map[string]string{"ca": c.CA, "hosts.path": c.hostsPathIfEnabled()} {
 		if path == "" {
 			continue
 		}
@@ -218,7 +218,7 @@ func (c Config) checkIdentity() error {
 	return nil
 }
 
-func (c Config) hostsPath() string {
+func (c Config) hostsPathIfEnabled() string {
 	if c.Hosts.Disabled {
 		return ""
 	}

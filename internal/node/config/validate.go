@@ -112,6 +112,7 @@ func (c Config) validateListeners() (errs []error) {
 	return errs
 }
 
+// addrsConflict reports whether a and b have the same nonzero port, and the same IP address or a wildcard one.
 func addrsConflict(a, b netip.AddrPort) bool {
 	if !a.IsValid() || !b.IsValid() || a.Port() == 0 || a.Port() != b.Port() {
 		return false
@@ -148,6 +149,7 @@ var (
 	serverName = regexp.MustCompile(`^[A-Za-z0-9_-]+(\.[A-Za-z0-9_-]+)*$`)
 )
 
+// validateService returns the errors in one service's settings. at is the prefix of the errors.
 func (c Config) validateService(at string, s Service) (errs []error) {
 	if !strings.HasPrefix(s.Check, "/") {
 		errs = append(errs, fmt.Errorf("%s: check %q; want a path such as /readyz", at, s.Check))

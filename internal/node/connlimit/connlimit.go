@@ -99,6 +99,7 @@ func (g *limitListener) markAuthenticated(c *limitedConn, id identity.Identity) 
 	return nil
 }
 
+// stopCounting frees the slot of c in the connection limits.
 func (g *limitListener) stopCounting(c *limitedConn) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

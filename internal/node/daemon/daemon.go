@@ -96,7 +96,7 @@ type command struct {
 	width          int       // of the terminal at stdout, in columns; 0 for a file or a pipe
 }
 
-func (p command) run(ctx context.Context, args []string) int {
+func (p command) run(ctx context.Context, args []string) (exitCode int) {
 	verb := "run"
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
 		verb, args = args[0], args[1:]
@@ -175,10 +175,11 @@ func validateFlags(flags *flag.FlagSet, verb, output string, yes, beforeJoin boo
 	return ""
 }
 
-func (p command) badUsage(format string, args ...any) int {
+func (p command) badUsage(format string, args ...any) (exitCode int) {
 	return p.fail(exitUsage, fmt.Errorf(format+"; see "+p.name+" --help", args...))
 }
 
+// fail prints err to stderr and returns the exit code that it was given.
 func (p command) fail(code int, err error) int {
 	prefix := ""
 	if p.toJournal {
@@ -203,7 +204,7 @@ func (p command) nodeOptions(log *slog.Logger) node.Options {
 	}
 }
 
-func (p command) runDaemon(ctx context.Context, cfg config.Config, path string) int {
+func (p command) runDaemon(ctx context.Context, cfg config.Config, path string) (exitCode int) {
 	// A node daemon is idle most of the time: its memory matters more than the cost of
 	// collecting garbage.
 	if os.Getenv("GOGC") == "" {
@@ -237,7 +238,8 @@ func (p command) runDaemon(ctx context.Context, cfg config.Config, path string) 
 	return exitOK
 }
 
-func (p command) runConfigCheck(cfg config.Config, path string, beforeJoin bool) int {
+// runConfigCheck checks the files that cfg names. beforeJoin tolerates those missing until the node joins its cluster.
+func (p command) runConfigCheck(cfg config.Config, path string, beforeJoin bool) (exitCode int) {
 	if cfg.Mesh != nil && p.newMesh == nil {
 		return p.fail(exitUsage, &config.ConfigError{File: path, Err: fmt.Errorf("overlay.listen is set, but %s does not support gossip; run muster-peer", p.name)})
 	}
@@ -255,9 +257,9 @@ func (p command) runConfigCheck(cfg config.Config, path string, beforeJoin bool)
 	return exitOK
 }
 
-// cleanup removes the block that a daemon with this configuration has written, and no other: kOps writes its own
-// between the same guards, and its nodes depend on it.
-func (p command) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
+// cleanup removes the hosts file block that a daemon with this configuration has written, and no other: kOps writes its
+// own between the same guards, and its nodes depend on it.
+func (p command) cleanup(ctx context.Context, cfg config.Config, yes bool) (exitCode int) {
 	path := cfg.Hosts.Path
 	if cfg.Hosts.Disabled {
 		fmt.Fprintf(p.stdout, "nothing to remove from %s, because hosts.disabled is set", path)
@@ -291,7 +293,7 @@ func (p command) cleanup(ctx context.Context, cfg config.Config, yes bool) int {
 }
 
 // status prints the report of the running daemon.
-func (p command) status(ctx context.Context, path, output string) int {
+func (p command) status(ctx context.Context, path, output string) (exitCode int) {
 	cfg, configErr := config.LoadConfig(path)
 	if configErr != nil {
 		if !p.mayRunAsProtokube(path) {

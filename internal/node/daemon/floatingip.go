@@ -75,7 +75,7 @@ func (p command) runFloatingIP(ctx context.Context, args []string) int {
 	return exitOK
 }
 
-func parseFloatingIPFlags(args []string) (c address.Config, status string, err error) {
+func parseFloatingIPFlags(args []string) (c address.Config, statusAddr string, err error) {
 	// The variables are those of AWS's own tools.
 	c = address.Config{Port: 443, MetadataURL: os.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"), EC2URL: os.Getenv("AWS_ENDPOINT_URL_EC2")}
 	flags := flag.NewFlagSet("hold", flag.ContinueOnError)
@@ -84,7 +84,7 @@ func parseFloatingIPFlags(args []string) (c address.Config, status string, err e
 	flags.Func("address", "", appendAddrs(&c.Addresses))
 	flags.Func("witness", "", appendAddrs(&c.Witnesses))
 	flags.DurationVar(&c.Lease, "lease", 0, "")
-	flags.StringVar(&status, "status", "", "")
+	flags.StringVar(&statusAddr, "status", "", "")
 	flags.Func("port", "", func(text string) error {
 		port, err := strconv.ParseUint(text, 10, 16)
 		if c.Port = uint16(port); err != nil {
@@ -95,10 +95,10 @@ func parseFloatingIPFlags(args []string) (c address.Config, status string, err e
 	if err = flags.Parse(args); err == nil && flags.NArg() > 0 {
 		err = fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	return c, status, err
+	return c, statusAddr, err
 }
 
-// appendAddrs reads a flag that may be repeated, or have commas.
+// appendAddrs returns a flag parser that appends comma-separated IP addresses to a list; the flag may be repeated.
 func appendAddrs(to *[]netip.Addr) func(string) error {
 	return func(list string) error {
 		for text := range strings.SplitSeq(list, ",") {

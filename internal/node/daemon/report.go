@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/node/status"
 )
 
-// printReport prints the verdict, then the servers, then the daemon's other state. width is the terminal's. At 0, for a file
-// or a pipe, no line is wrapped, so that each can be searched for.
+// printReport prints the daemon's problems, then its servers, then its other state. width is the terminal's. At 0, for
+// a file or a pipe, no line is wrapped, so that each can be searched for.
 func printReport(to io.Writer, r status.Report, now time.Time, width int) {
 	var w strings.Builder
 	writeReport(&w, r, now, width)
@@ -26,6 +26,7 @@ func printReport(to io.Writer, r status.Report, now time.Time, width int) {
 	}
 }
 
+// writeReport writes the text of the status command, unescaped and unwrapped. width only decides the tables' layout.
 func writeReport(w io.Writer, r status.Report, now time.Time, width int) {
 	verdict := "ok"
 	if n := len(r.Problems); n > 0 {
@@ -81,7 +82,7 @@ func printServers(w io.Writer, s status.ServiceView, now time.Time, width int) {
 	fmt.Fprintln(tab, "  SERVER\tUSE\tHEALTH\tSINCE\tLATENCY\tOPEN\tSOURCE\t")
 	reasons := []string{"REASON"}
 	for _, e := range s.Known {
-		fmt.Fprintf(tab, "  %s\t\n", strings.Join(serverCells(s, e, now), "\t"))
+		fmt.Fprintf(tab, "  %s\t\n", strings.Join(serverTableRow(s, e, now), "\t"))
 		reasons = append(reasons, cmp.Or(e.Reason, "-"))
 	}
 	_ = tab.Flush() // a strings.Builder does not fail
@@ -99,7 +100,7 @@ func printServers(w io.Writer, s status.ServiceView, now time.Time, width int) {
 	}
 }
 
-func serverCells(s status.ServiceView, e status.Server, now time.Time) []string {
+func serverTableRow(s status.ServiceView, e status.Server, now time.Time) []string {
 	use, since, latency, open := "standby", "-", "-", "-"
 	if slices.ContainsFunc(s.Serving, func(o endpoint.Endpoint) bool { return o.Addr == e.Addr }) {
 		use = "serving"
@@ -113,7 +114,7 @@ func serverCells(s status.ServiceView, e status.Server, now time.Time) []string 
 	if s.Balancer != "" {
 		open = humanize.Thousands(e.Connections)
 	}
-	return []string{e.Addr.String(), use, e.Health.String(), since, latency, open, formatSources(e.Sources)}
+	return []string{e.Addr.String(), use, e.Health.String(), since, latency, open, joinSourceNames(e.Sources)}
 }
 
 func formatAge(d time.Duration) string {
@@ -146,7 +147,7 @@ func wrap(line string, width int) string {
 
 func displayWidth(text string) int { return utf8.RuneCountInString(text) }
 
-func formatSources(all []endpoint.Source) string {
+func joinSourceNames(all []endpoint.Source) string {
 	names := make([]string, len(all))
 	for i, s := range all {
 		names[i] = s.String()

@@ -54,14 +54,14 @@ func storeListeners(listeners []net.Listener) error {
 		if !ok {
 			continue
 		}
-		if err := sendWithSocket(conn, "FDSTORE=1\nFDNAME="+fdStoreName, socket); err != nil {
+		if err := sendMessageWithFD(conn, "FDSTORE=1\nFDNAME="+fdStoreName, socket); err != nil {
 			return fmt.Errorf("store the socket at %s in systemd: %w", ln.Addr(), err)
 		}
 	}
 	return nil
 }
 
-func sendWithSocket(to *net.UnixConn, message string, socket syscall.Conn) error {
+func sendMessageWithFD(to *net.UnixConn, message string, socket syscall.Conn) error {
 	out, err := to.SyscallConn()
 	if err != nil {
 		return err

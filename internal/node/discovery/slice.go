@@ -130,7 +130,7 @@ func (r *SliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) err
 	query := url.Values{"labelSelector": {"kubernetes.io/service-name=kubernetes"}}
 	listCtx, cancel := context.WithTimeout(ctx, streamSilence)
 	defer cancel()
-	body, err := r.get(listCtx, addr, query)
+	body, err := r.requestSlices(listCtx, addr, query)
 	if err != nil {
 		return err
 	}
@@ -143,7 +143,7 @@ func (r *SliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) err
 	for _, s := range list.Items {
 		slices[s.Metadata.Name] = s
 	}
-	r.publishReadyAddresses(slices)
+	r.storeReadyAddressesInView(slices)
 
 	query.Set("watch", "true")
 	query.Set("allowWatchBookmarks", "true")
@@ -151,15 +151,15 @@ func (r *SliceReader) listAndWatch(ctx context.Context, addr netip.AddrPort) err
 	query.Set("timeoutSeconds", fmt.Sprint(int(watchTime.Seconds())))
 	watchCtx, cancel := context.WithTimeout(ctx, watchTime+streamSilence)
 	defer cancel()
-	body, err = r.get(watchCtx, addr, query)
+	body, err = r.requestSlices(watchCtx, addr, query)
 	if err != nil {
 		return err
 	}
 	defer body.Close()
-	return r.watch(body, slices)
+	return r.applyWatchEvents(body, slices)
 }
 
-func (r *SliceReader) watch(body io.Reader, slices map[string]endpointSlice) error {
+func (r *SliceReader) applyWatchEvents(body io.Reader, slices map[string]endpointSlice) error {
 	bounded := &io.LimitedReader{R: body}
 	events := json.NewDecoder(bounded)
 	for {
@@ -183,7 +183,7 @@ func (r *SliceReader) watch(body io.Reader, slices map[string]endpointSlice) err
 		} else {
 			slices[s.Metadata.Name] = s
 		}
-		r.publishReadyAddresses(slices)
+		r.storeReadyAddressesInView(slices)
 	}
 }
 
@@ -195,7 +195,7 @@ func (r *SliceReader) recordFailure(err error) {
 	}
 }
 
-func errorWithoutURL(err error) string {
+func errorWithoutURL(err error) (message string) {
 	var failed *url.Error
 	if errors.As(err, &failed) {
 		return failed.Err.Error()
@@ -203,7 +203,7 @@ func errorWithoutURL(err error) string {
 	return err.Error()
 }
 
-func (r *SliceReader) publishReadyAddresses(slices map[string]endpointSlice) {
+func (r *SliceReader) storeReadyAddressesInView(slices map[string]endpointSlice) {
 	r.lastRead = time.Now()
 	if r.Failing.Swap(nil) != nil {
 		r.Log.Info("endpoint slices can be read again", "service", r.Service)
@@ -227,7 +227,7 @@ func apiErrorMessage(body []byte) string {
 	return text[:min(len(text), 300)]
 }
 
-func (r *SliceReader) get(ctx context.Context, addr netip.AddrPort, query url.Values) (io.ReadCloser, error) {
+func (r *SliceReader) requestSlices(ctx context.Context, addr netip.AddrPort, query url.Values) (io.ReadCloser, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+addr.String()+slicePath+"?"+query.Encode(), nil)
 	if err != nil {
 		return nil, err

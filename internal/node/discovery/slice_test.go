@@ -20,7 +20,7 @@ func (e *endless) Read(p []byte) (int, error) {
 func TestAWatchReadsNoEventWithoutEnd(t *testing.T) {
 	r := &SliceReader{}
 	body := &endless{}
-	err := r.watch(io.MultiReader(strings.NewReader(`{"type": "BOOKMARK"}{`), body), nil)
+	err := r.applyWatchEvents(io.MultiReader(strings.NewReader(`{"type": "BOOKMARK"}{`), body), nil)
 	if err == nil || body.read > 2*maxSlice {
 		t.Errorf("got %v after %d bytes", err, body.read)
 	}

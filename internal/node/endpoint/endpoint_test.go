@@ -77,10 +77,10 @@ func TestAddressesThatCannotServeOthersAreDroppedOneByOne(t *testing.T) {
 	for _, useless := range []string{"0.0.0.0:443", "[::]:443", "127.0.0.1:443", "127.0.1.1:443", "[::1]:443", "[::ffff:127.0.0.1]:443", "224.0.0.1:443", "[ff02::1]:443", "255.255.255.255:443"} {
 		for _, src := range []Source{Mesh, Stream, Slice, DNS, Disk} {
 			table := tableOf(t, named{Boot: {c}})
-			if _, err := table.Replace(src, addrs(useless, a)); err != nil || !table.isKnown(addrs(a)[0]) || len(table.All()) != 2 {
+			if _, err := table.Replace(src, addrs(useless, a)); err != nil || !table.isListedByAnySource(addrs(a)[0]) || len(table.All()) != 2 {
 				t.Errorf("%s beside another from source %s: error %v, knows %v", useless, src, err, table.All())
 			}
-			if _, err := table.Replace(src, addrs(useless)); !errors.Is(err, ErrEmpty) || !table.isKnown(addrs(a)[0]) {
+			if _, err := table.Replace(src, addrs(useless)); !errors.Is(err, ErrEmpty) || !table.isListedByAnySource(addrs(a)[0]) {
 				t.Errorf("%s alone from source %s: error %v, knows %v; want %v and the list before", useless, src, err, table.All(), ErrEmpty)
 			}
 		}
@@ -109,7 +109,7 @@ func TestReplaceCopiesItsArgument(t *testing.T) {
 		t.Error("sorted the caller's slice")
 	}
 	list[0] = netip.MustParseAddrPort(c)
-	if table.isKnown(list[0]) {
+	if table.isListedByAnySource(list[0]) {
 		t.Error("the caller's later change reached the table")
 	}
 }

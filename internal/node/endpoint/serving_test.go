@@ -269,7 +269,7 @@ func TestServingIsNeverEmptyAgain(t *testing.T) {
 				}
 				seen, before := map[netip.AddrPort]bool{}, Up
 				for _, e := range s.Endpoints() {
-					if seen[e.Addr] || !table.isKnown(e.Addr) || len(e.Sources) == 0 {
+					if seen[e.Addr] || !table.isListedByAnySource(e.Addr) || len(e.Sources) == 0 {
 						t.Fatalf("serves %s twice, unnamed or without provenance", e)
 					}
 					if e.Health == Down && !s.Isolated() {

@@ -112,13 +112,13 @@ func (t *Table) Retract(src Source) error {
 // pruneHealth drops the health of addresses that no source has any more, so that one that returns starts as Unknown.
 func (t *Table) pruneHealth() {
 	for a := range t.health {
-		if !t.isKnown(a) {
+		if !t.isListedByAnySource(a) {
 			delete(t.health, a)
 		}
 	}
 }
 
-func (t *Table) isKnown(a netip.AddrPort) bool {
+func (t *Table) isListedByAnySource(a netip.AddrPort) bool {
 	for _, addrs := range t.bySource {
 		if slices.Contains(addrs, a) {
 			return true
@@ -129,7 +129,7 @@ func (t *Table) isKnown(a netip.AddrPort) bool {
 
 // Observe sets the health of an address and reports whether it changed. Addresses that no source has are ignored.
 func (t *Table) Observe(a netip.AddrPort, h Health) (changed bool) {
-	if a = unmap(a); !t.isKnown(a) || t.health[a] == h {
+	if a = unmap(a); !t.isListedByAnySource(a) || t.health[a] == h {
 		return false
 	}
 	t.health[a] = h

@@ -128,7 +128,7 @@ func (ca *CA) Save(certFile, keyFile string) error {
 	if err := refuseExisting(certFile, keyFile); err != nil {
 		return fmt.Errorf("save CA: %w", err)
 	}
-	key, err := encodeKey(ca.key)
+	key, err := encodeKeyPEM(ca.key)
 	if err != nil {
 		return fmt.Errorf("save CA: %w", err)
 	}
@@ -143,7 +143,7 @@ func (ca *CA) Save(certFile, keyFile string) error {
 }
 
 // PEM returns the authority's certificate, never its key.
-func (ca *CA) PEM() []byte { return encodeCertificate(ca.Certificate.Raw) }
+func (ca *CA) PEM() []byte { return encodeCertificatePEM(ca.Certificate.Raw) }
 
 // Verifier returns a verifier of this authority's certificates for this cluster.
 func (ca *CA) Verifier() identity.Verifier { return verifierOf(ca.Certificate, ca.cluster) }
@@ -154,6 +154,6 @@ func verifierOf(ca *x509.Certificate, cluster string) identity.Verifier {
 	return identity.Verifier{Roots: pool, Cluster: cluster}
 }
 
-func caPaths(dir string) (cert, key string) {
+func caPaths(dir string) (certFile, keyFile string) {
 	return filepath.Join(dir, "ca.crt"), filepath.Join(dir, "ca.key")
 }

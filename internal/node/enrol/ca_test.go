@@ -265,7 +265,7 @@ func TestLoadCARefuses(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	leafFile := writeTestFile(t, filepath.Join(dir, "leaf.crt"), string(encodeCertificate(leaf)), 0o644)
+	leafFile := writeTestFile(t, filepath.Join(dir, "leaf.crt"), string(encodeCertificatePEM(leaf)), 0o644)
 	two := writeTestFile(t, filepath.Join(dir, "two.crt"), string(ours.PEM())+string(theirs.PEM()), 0o644)
 	key, err := os.ReadFile(keyFile)
 	if err != nil {

@@ -176,7 +176,7 @@ type certRequest struct {
 	tls     *tls.Config
 }
 
-// requestAll tries the servers in rounds until one issues, all refuse, or ctx ends.
+// requestAll requests a certificate from the servers in rounds until one issues it, all refuse, or ctx ends.
 func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error) {
 	lastLogged := ""
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
@@ -202,6 +202,7 @@ func (c *Client) requestAll(ctx context.Context, cr certRequest) (*Issued, error
 	}
 }
 
+// tryEachServer requests a certificate from each server in turn, and returns the first one issued, or all errors.
 func (c *Client) tryEachServer(ctx context.Context, cr certRequest) (*Issued, roundError) {
 	servers := c.servers()
 	var failed roundError
@@ -274,7 +275,7 @@ func (r roundError) Unwrap() []error {
 	return errs
 }
 
-// isDefinitive reports whether another round would end the same.
+// isDefinitive reports whether asking all servers for a certificate again would fail in the same way.
 func (r roundError) isDefinitive() bool {
 	refused := 0
 	for _, s := range r {

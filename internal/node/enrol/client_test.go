@@ -170,7 +170,7 @@ func TestInvalidResponsesAreRejected(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			return success(response{APIVersion: APIVersion, Certificate: string(encodeCertificate(der)), CA: string(ca.PEM())})
+			return success(response{APIVersion: APIVersion, Certificate: string(encodeCertificatePEM(der)), CA: string(ca.PEM())})
 		}
 	}
 	always := func(h http.HandlerFunc) func(certRequest) http.HandlerFunc {
@@ -236,7 +236,7 @@ func TestClientConfigReportsEveryError(t *testing.T) {
 	ca, other := testCA(t, time.Now(), 0), testCA(t, time.Now(), 0)
 	dir := t.TempDir()
 	caFile := writeTestFile(t, filepath.Join(dir, "ca.crt"), string(ca.PEM()), 0o644)
-	leafFile := writeTestFile(t, filepath.Join(dir, "leaf.crt"), string(encodeCertificate(certFor(t, ca, worker("n"), IssueOptions{}).Leaf.Raw)), 0o644)
+	leafFile := writeTestFile(t, filepath.Join(dir, "leaf.crt"), string(encodeCertificatePEM(certFor(t, ca, worker("n"), IssueOptions{}).Leaf.Raw)), 0o644)
 	good := ClientConfig{Servers: []string{"[::1]:3990"}, ServerName: ServerName(testCluster), CAFile: caFile}
 	tests := []struct {
 		name   string
@@ -273,7 +273,7 @@ func FuzzAnswer(f *testing.F) {
 	if err != nil {
 		f.Fatal(err)
 	}
-	good, err := json.Marshal(response{APIVersion: APIVersion, Certificate: string(encodeCertificate(der))})
+	good, err := json.Marshal(response{APIVersion: APIVersion, Certificate: string(encodeCertificatePEM(der))})
 	if err != nil {
 		f.Fatal(err)
 	}

@@ -83,14 +83,14 @@ func newCluster(t testing.TB, names ...string) []*testNode {
 // durably.
 func writeState(t testing.TB, dir string, ca *CA, cert *tls.Certificate) {
 	t.Helper()
-	key, err := encodeKey(cert.PrivateKey.(crypto.Signer))
+	key, err := encodeKeyPEM(cert.PrivateKey.(crypto.Signer))
 	if err != nil {
 		t.Fatal(err)
 	}
 	state := stateDir(dir)
 	writeTestFile(t, state.keyPath(), string(key), 0o600)
 	writeTestFile(t, state.caCertPath(), string(ca.PEM()), 0o644)
-	writeTestFile(t, state.certPath(), string(encodeCertificate(cert.Certificate[0])), 0o644)
+	writeTestFile(t, state.certPath(), string(encodeCertificatePEM(cert.Certificate[0])), 0o644)
 }
 
 func (n *testNode) token(t testing.TB, node string) Token {

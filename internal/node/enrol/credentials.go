@@ -79,8 +79,8 @@ func LoadCredentials(dir string, id identity.Identity, log *slog.Logger) (*Crede
 	return c, nil
 }
 
-// readCA reads the authority. If it is missing, the error is not fs.ErrNotExist: that would mean a node that has yet
-// to enrol.
+// readCA reads the CA certificate. If it is missing, the error is not fs.ErrNotExist: that would mean a node that has
+// yet to enrol.
 func (d stateDir) readCA() (*x509.Certificate, error) {
 	ca, err := readCertificate(d.caCertPath())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -103,9 +103,9 @@ type missingCAError struct{ error }
 
 func (missingCAError) Is(target error) bool { return target == errMissingCA || target == ErrUnusable }
 
-// read returns the pair on disk if it is this node's and valid at time now.
+// read returns the certificate and key on disk if they are this node's and valid at time now.
 func (c *Credentials) read(now time.Time) (*tls.Certificate, error) {
-	pair, err := c.state.readPair()
+	pair, err := c.state.readKeyPair()
 	if err != nil {
 		return nil, err
 	}
@@ -144,7 +144,7 @@ func LoadOrEnrol(ctx context.Context, dir string, client *Client, tokenFile stri
 	case !errors.Is(err, fs.ErrNotExist):
 		return nil, err
 	}
-	if failed := enrolInto(ctx, stateDir(dir), client, tokenFile, id); failed != nil {
+	if failed := enrolAndSaveCredentials(ctx, stateDir(dir), client, tokenFile, id); failed != nil {
 		if errors.Is(err, fs.ErrNotExist) {
 			return nil, failed
 		}
@@ -162,7 +162,7 @@ func (c *Client) load(ctx context.Context, dir string, id identity.Identity) (*C
 		if asked != nil {
 			return nil, fmt.Errorf("%w; downloading it failed: %w", err, asked)
 		}
-		if err := writeFile(stateDir(dir).caCertPath(), encodeCertificate(ca.Raw), 0o644); err != nil {
+		if err := writeFile(stateDir(dir).caCertPath(), encodeCertificatePEM(ca.Raw), 0o644); err != nil {
 			return nil, fmt.Errorf("load node certificate: %w", err)
 		}
 		c.cfg.Log.Warn("restored the CA certificate", "file", stateDir(dir).caCertPath(), "was", err)
@@ -206,7 +206,7 @@ func EnrolAnew(ctx context.Context, dir string, client *Client, tokenFile string
 	return LoadCredentials(dir, id, client.cfg.Log)
 }
 
-func enrolInto(ctx context.Context, state stateDir, client *Client, tokenFile string, id identity.Identity) error {
+func enrolAndSaveCredentials(ctx context.Context, state stateDir, client *Client, tokenFile string, id identity.Identity) error {
 	token, err := readTokenFile(tokenFile)
 	if err != nil {
 		return fmt.Errorf("enroll %s: %w", id, err)
@@ -259,7 +259,7 @@ func (c *Credentials) Current() tls.Certificate {
 	return c.current
 }
 
-// reload reads the files if they changed. The caller holds mu.
+// reload reads the node's certificate and key again if the certificate's file changed. The caller holds mu.
 func (c *Credentials) reload(now time.Time) {
 	c.checked = now
 	stat, err := os.Stat(c.state.certPath())
@@ -297,7 +297,7 @@ func (c *Credentials) setRenewalError(err error) {
 	}
 }
 
-// reloadNow reads files that this process has just written.
+// reloadNow reads the certificate and key that this process has just written.
 func (c *Credentials) reloadNow() {
 	c.mu.Lock()
 	defer c.mu.Unlock()

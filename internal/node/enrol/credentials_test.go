@@ -246,13 +246,13 @@ func TestEveryCutInWritingLeavesAUsableState(t *testing.T) {
 	addr := n.listen(t)
 	old, next := certFor(t, n.ca, worker("n1"), IssueOptions{}), certFor(t, n.ca, worker("n1"), IssueOptions{})
 	keyPEM := func(c *tls.Certificate) string {
-		data, err := encodeKey(c.PrivateKey.(crypto.Signer))
+		data, err := encodeKeyPEM(c.PrivateKey.(crypto.Signer))
 		if err != nil {
 			t.Fatal(err)
 		}
 		return string(data)
 	}
-	certPEM := func(c *tls.Certificate) string { return string(encodeCertificate(c.Certificate[0])) }
+	certPEM := func(c *tls.Certificate) string { return string(encodeCertificatePEM(c.Certificate[0])) }
 	ca := string(n.ca.PEM())
 	tests := []struct {
 		name  string
@@ -336,10 +336,12 @@ func TestReplacedFilesAreTakenOver(t *testing.T) {
 		current := func() *tls.Certificate { c := creds.Current(); return &c }
 
 		broken := map[string]func(){
-			"a broken file":      func() { writeTestFile(t, stateDir(dir).certPath(), "broken", 0o644) },
-			"no file":            func() { os.Remove(stateDir(dir).certPath()) },
-			"another node's":     func() { writeState(t, dir, ca, certFor(t, ca, worker("n2"), IssueOptions{})) },
-			"half a replacement": func() { writeTestFile(t, stateDir(dir).certPath(), string(encodeCertificate(second.Leaf.Raw)), 0o644) },
+			"a broken file":  func() { writeTestFile(t, stateDir(dir).certPath(), "broken", 0o644) },
+			"no file":        func() { os.Remove(stateDir(dir).certPath()) },
+			"another node's": func() { writeState(t, dir, ca, certFor(t, ca, worker("n2"), IssueOptions{})) },
+			"half a replacement": func() {
+				writeTestFile(t, stateDir(dir).certPath(), string(encodeCertificatePEM(second.Leaf.Raw)), 0o644)
+			},
 		}
 		for name, replace := range broken {
 			replace()

@@ -15,7 +15,7 @@ const maxSecretFile = 8 << 20
 // writeFile replaces path atomically and durably: a crash leaves the old contents, or after it has returned the new
 // ones.
 func writeFile(path string, data []byte, perm fs.FileMode) error {
-	if err := replaceFile(path, data, perm); err != nil {
+	if err := replaceFileAtomically(path, data, perm); err != nil {
 		return fmt.Errorf("write %s: %w", path, err)
 	}
 	return syncDir(filepath.Dir(path))

@@ -13,7 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func replaceFile(path string, data []byte, perm fs.FileMode) error {
+func replaceFileAtomically(path string, data []byte, perm fs.FileMode) error {
 	// By default renameio may stage the file in $TMPDIR, which is no place for a key, and keep the mode of the
 	// replaced file, which may be wrong.
 	f, err := renameio.NewPendingFile(path,

@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 )
 
-func replaceFile(path string, data []byte, _ fs.FileMode) error {
+func replaceFileAtomically(path string, data []byte, _ fs.FileMode) error {
 	f, err := os.CreateTemp(filepath.Dir(path), "."+filepath.Base(path))
 	if err != nil {
 		return err

@@ -36,7 +36,7 @@ func InitControlPlane(dir, cluster string, nodes []ControlPlaneNode, now time.Ti
 }
 
 func initControlPlane(dir, cluster string, nodes []ControlPlaneNode, now time.Time) (*CA, error) {
-	if err := validateNodes(cluster, nodes); err != nil {
+	if err := validateControlPlaneNodes(cluster, nodes); err != nil {
 		return nil, err
 	}
 	ca, err := NewCA(cluster, now, 0)
@@ -68,7 +68,7 @@ func initControlPlane(dir, cluster string, nodes []ControlPlaneNode, now time.Ti
 
 // AddControlPlane creates the state directory of one more control-plane node, which must not exist.
 func (ca *CA) AddControlPlane(dir string, n ControlPlaneNode, now time.Time) error {
-	err := validateNodes(ca.cluster, []ControlPlaneNode{n})
+	err := validateControlPlaneNodes(ca.cluster, []ControlPlaneNode{n})
 	if err == nil {
 		err = os.MkdirAll(filepath.Dir(dir), 0o700)
 	}
@@ -84,7 +84,7 @@ func (ca *CA) AddControlPlane(dir string, n ControlPlaneNode, now time.Time) err
 	return nil
 }
 
-func validateNodes(cluster string, nodes []ControlPlaneNode) error {
+func validateControlPlaneNodes(cluster string, nodes []ControlPlaneNode) error {
 	var errs []error
 	if len(nodes) == 0 {
 		errs = append(errs, errors.New("no control-plane node given"))
@@ -129,5 +129,5 @@ func (ca *CA) writeNode(dir string, n ControlPlaneNode, now time.Time) error {
 	if err := writeFile(state.caCertPath(), ca.PEM(), 0o644); err != nil {
 		return err
 	}
-	return writeFile(state.certPath(), encodeCertificate(der), 0o644)
+	return writeFile(state.certPath(), encodeCertificatePEM(der), 0o644)
 }

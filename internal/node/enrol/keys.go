@@ -58,7 +58,7 @@ func samePublicKey(a, b crypto.PublicKey) bool {
 	return ok && k.Equal(b)
 }
 
-func encodeKey(key crypto.Signer) ([]byte, error) {
+func encodeKeyPEM(key crypto.Signer) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {
 		return nil, err
@@ -90,7 +90,7 @@ func readKey(path string) (crypto.Signer, error) {
 	return key, nil
 }
 
-func encodeCertificate(der []byte) []byte {
+func encodeCertificatePEM(der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: pemCertificate, Bytes: der})
 }
 

@@ -63,7 +63,7 @@ const revocationRetention = 2 * DefaultLifetime
 
 // Revoke records on disk that the certificates of worker r.Node are revoked, if it enrolled no later than r.Until.
 func (l *Ledger) Revoke(r Revocation) error {
-	err := l.update(func(f *ledgerFile) { f.revoke(r) })
+	err := l.update(func(f *ledgerFile) { f.addRevocation(r) })
 	if err != nil {
 		return fmt.Errorf("revoke the certificates of %s: %w", r.Node, err)
 	}
@@ -74,12 +74,12 @@ func (l *Ledger) Revoke(r Revocation) error {
 func (l *Ledger) Merge(refusals []Revocation) error {
 	return l.update(func(f *ledgerFile) {
 		for _, r := range newerThan(refusals, f.Refused) {
-			f.revoke(r)
+			f.addRevocation(r)
 		}
 	})
 }
 
-func (f *ledgerFile) revoke(r Revocation) {
+func (f *ledgerFile) addRevocation(r Revocation) {
 	f.Refused = slices.DeleteFunc(f.Refused, func(o Revocation) bool { return o.Node == r.Node && !o.Until.After(r.Until) })
 	f.Refused = append(f.Refused, r)
 }
@@ -139,7 +139,7 @@ func (l *Ledger) recordRenewal(id identity.Identity, cert *x509.Certificate, key
 		}
 		serial, asks := cert.SerialNumber.Text(16), hex.EncodeToString(hash[:])
 		if was, ok := f.Renewed[serial]; ok && was.KeyHash != asks {
-			f.revoke(Revocation{Node: id.Node, Until: now.UTC(), Reason: "the certificate of " + id.Node + " was renewed with two different keys, so it was stolen or cloned"})
+			f.addRevocation(Revocation{Node: id.Node, Until: now.UTC(), Reason: "the certificate of " + id.Node + " was renewed with two different keys, so it was stolen or cloned"})
 			refused = f.checkNotRevoked(id, cert)
 			return
 		}
@@ -157,7 +157,7 @@ func (l *Ledger) recordRenewal(id identity.Identity, cert *x509.Certificate, key
 	return errors.Join(refused, changed)
 }
 
-// load returns the file's contents, which the caller must not change; with an error, those that were read last.
+// load returns the revocations and renewals on disk, which the caller must not change; with an error, those read last.
 func (l *Ledger) load() (ledgerFile, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -176,6 +176,7 @@ func (l *Ledger) load() (ledgerFile, error) {
 	return l.cached, err
 }
 
+// readLedger reads the file of revoked and renewed worker certificates. A missing file counts as empty.
 func readLedger(path string) (*ledgerFile, error) {
 	data, err := secretfile.Read(path, maxSecretFile)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -194,7 +195,7 @@ func readLedger(path string) (*ledgerFile, error) {
 	return &f, nil
 }
 
-// update applies fn to the contents under the lock and writes them back.
+// update applies fn to the revocations and renewals on disk, under the file's lock, and writes them back.
 func (l *Ledger) update(fn func(*ledgerFile)) error {
 	unlock, err := lockFile(l.Path)
 	if err != nil {

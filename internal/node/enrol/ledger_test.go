@@ -35,7 +35,7 @@ func certDirOf(t *testing.T, ca *CA, o IssueOptions) string {
 // copyOf returns credentials that are read from a copy of dir, as a thief has them.
 func copyOf(t *testing.T, ca *CA, dir string) *Credentials {
 	t.Helper()
-	pair, err := stateDir(dir).readPair()
+	pair, err := stateDir(dir).readKeyPair()
 	if err != nil {
 		t.Fatal(err)
 	}

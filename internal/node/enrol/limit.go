@@ -34,10 +34,10 @@ func newPerSourceRateLimiter[K comparable](perSecond float64, burst int) *limite
 
 // allow reports whether a request from source may proceed now.
 func (l *limiter[K]) allow(source K, now time.Time) bool {
-	return l.bucket(source, now).AllowN(now, 1)
+	return l.tokenBucketFor(source, now).AllowN(now, 1)
 }
 
-func (l *limiter[K]) bucket(source K, now time.Time) *rate.Limiter {
+func (l *limiter[K]) tokenBucketFor(source K, now time.Time) *rate.Limiter {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if b, ok := l.sources[source]; ok {

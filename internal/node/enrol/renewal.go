@@ -84,6 +84,7 @@ func (c *Credentials) RunRenewal(ctx context.Context, by Renewer) error {
 	}
 }
 
+// jitter returns a random duration from half of d to d.
 func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2+1) }
 
 // renew gets one new certificate. Wherever it is interrupted, the files hold a usable pair, and the next attempt uses

@@ -105,7 +105,7 @@ func readRevocations(body io.Reader) ([]Revocation, error) {
 
 // recordAndLog records the revocations that are new to this node. What cannot be recorded is offered again at the next exchange.
 func (r *Revocations) recordAndLog(received []Revocation, from string) {
-	learned, err := r.record(received, time.Now())
+	learned, err := r.storeNewRevocations(received, time.Now())
 	if err != nil {
 		r.Log.Error("cannot record revocations", "from", from, "err", err)
 		return
@@ -115,7 +115,7 @@ func (r *Revocations) recordAndLog(received []Revocation, from string) {
 	}
 }
 
-func (r *Revocations) record(received []Revocation, now time.Time) (learned []Revocation, err error) {
+func (r *Revocations) storeNewRevocations(received []Revocation, now time.Time) (learned []Revocation, err error) {
 	known, err := r.Ledger.Revocations()
 	if err != nil {
 		return nil, err

@@ -12,7 +12,7 @@ import (
 
 // Renew issues the next certificate of the node that holds the authority's key. It implements [Renewer].
 func (ca *CA) Renew(_ context.Context, c *Credentials, key crypto.Signer) (*Issued, error) {
-	cert, err := ca.reissue(c.Current().Leaf, key, c.id)
+	cert, err := ca.reissueCertificate(c.Current().Leaf, key, c.id)
 	if err != nil {
 		return nil, fmt.Errorf("renew %s: %w", c.id, err)
 	}
@@ -23,7 +23,7 @@ func (ca *CA) Renew(_ context.Context, c *Credentials, key crypto.Signer) (*Issu
 // control-plane node that was off for a year comes back by itself that way, if it holds the authority's key.
 func (ca *CA) ReissueExpired(dir string, id identity.Identity) error {
 	state := stateDir(dir)
-	pair, err := state.readPair()
+	pair, err := state.readKeyPair()
 	if err != nil {
 		return fmt.Errorf("readmit %s: %w", id, err)
 	}
@@ -39,14 +39,15 @@ func (ca *CA) ReissueExpired(dir string, id identity.Identity) error {
 	if !ok {
 		return fmt.Errorf("readmit %s: its key cannot sign", id)
 	}
-	cert, err := ca.reissue(pair.Leaf, key, id)
+	cert, err := ca.reissueCertificate(pair.Leaf, key, id)
 	if err != nil {
 		return fmt.Errorf("readmit %s: %w", id, err)
 	}
-	return writeFile(state.certPath(), encodeCertificate(cert.Raw), 0o644)
+	return writeFile(state.certPath(), encodeCertificatePEM(cert.Raw), 0o644)
 }
 
-func (ca *CA) reissue(old *x509.Certificate, key crypto.Signer, id identity.Identity) (*x509.Certificate, error) {
+// reissueCertificate issues a certificate for key and id; a control-plane node's keeps the server names of old.
+func (ca *CA) reissueCertificate(old *x509.Certificate, key crypto.Signer, id identity.Identity) (*x509.Certificate, error) {
 	var o IssueOptions
 	if id.Role == identity.ControlPlane {
 		o = serverNames(old)

@@ -115,7 +115,7 @@ type decision struct {
 func (s *Server) handle(what string, decide func(*http.Request, request) (decision, *apiError)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		req, refusal := readRequest(w, r)
-		allowed, known := s.allow(r, req, time.Now())
+		allowed, authenticated := s.allow(r, req, time.Now())
 		if !allowed {
 			// Not logged, or a flood would fill the disk.
 			w.Header().Set("Retry-After", "1")
@@ -132,7 +132,7 @@ func (s *Server) handle(what string, decide func(*http.Request, request) (decisi
 			resp, refusal = s.issueCertificate(g)
 		}
 		if refusal != nil {
-			if known || s.logLimiter.Allow() {
+			if authenticated || s.logLimiter.Allow() {
 				log.Warn("certificate refused", "kind", refusal.kind, "reason", refusal.message, "node", g.id.Node, "token", g.token)
 			}
 			writeAPIError(w, refusal)
@@ -157,7 +157,7 @@ const (
 
 // allow applies the rate limit, before any costly work. A client with a certificate or a token is limited separately
 // from unauthenticated clients, which may share its address behind a load balancer.
-func (s *Server) allow(r *http.Request, req request, now time.Time) (allowed, known bool) {
+func (s *Server) allow(r *http.Request, req request, now time.Time) (allowed, authenticated bool) {
 	if id, err := RequireIdentity(r, s.cfg.CA.Verifier()); err == nil {
 		return s.authenticatedLimiter.allow(id.String(), now), true
 	}
@@ -264,7 +264,7 @@ func (s *Server) issueCertificate(g decision) (response, *apiError) {
 	}
 	return response{
 		APIVersion:  APIVersion,
-		Certificate: string(encodeCertificate(der)),
+		Certificate: string(encodeCertificatePEM(der)),
 		CA:          string(s.cfg.CA.PEM()),
 		NotAfter:    cert.NotAfter,
 	}, nil

@@ -29,18 +29,18 @@ func sameFile(a, b fs.FileInfo) bool {
 	return os.SameFile(a, b) && a.ModTime().Equal(b.ModTime()) && a.Size() == b.Size()
 }
 
-// readPair returns the certificate and the key that belongs to it. Without
+// readKeyPair returns the certificate and the key that belongs to it. Without
 // a certificate the error is fs.ErrNotExist; without its key it is not.
-func (d stateDir) readPair() (*tls.Certificate, error) {
-	pair, err := d.tryReadPair()
+func (d stateDir) readKeyPair() (*tls.Certificate, error) {
+	pair, err := d.readKeyPairOnce()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		// Retry: a renewal in another process may have replaced one file between the reads.
-		pair, err = d.tryReadPair()
+		pair, err = d.readKeyPairOnce()
 	}
 	return pair, err
 }
 
-func (d stateDir) tryReadPair() (*tls.Certificate, error) {
+func (d stateDir) readKeyPairOnce() (*tls.Certificate, error) {
 	leaf, err := readCertificate(d.certPath())
 	if err != nil {
 		return nil, err
@@ -91,7 +91,7 @@ func (d stateDir) ensureKey(path string) (crypto.Signer, error) {
 	if err != nil {
 		return nil, err
 	}
-	data, err := encodeKey(key)
+	data, err := encodeKeyPEM(key)
 	if err != nil {
 		return nil, err
 	}
@@ -124,15 +124,15 @@ func (d stateDir) writeIssued(cert, ca *x509.Certificate) error {
 	if err := os.Remove(d.certPath()); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
-	if err := writeFile(d.caCertPath(), encodeCertificate(ca.Raw), 0o644); err != nil {
+	if err := writeFile(d.caCertPath(), encodeCertificatePEM(ca.Raw), 0o644); err != nil {
 		return err
 	}
-	return writeFile(d.certPath(), encodeCertificate(cert.Raw), 0o644)
+	return writeFile(d.certPath(), encodeCertificatePEM(cert.Raw), 0o644)
 }
 
 // writeRenewed replaces the node's certificate with cert, then renames its key, node.key.next, to node.key.
 func (d stateDir) writeRenewed(cert *x509.Certificate) error {
-	if err := writeFile(d.certPath(), encodeCertificate(cert.Raw), 0o644); err != nil {
+	if err := writeFile(d.certPath(), encodeCertificatePEM(cert.Raw), 0o644); err != nil {
 		return err
 	}
 	return renameFile(d.nextKeyPath(), d.keyPath())

@@ -186,7 +186,7 @@ func parseCSR(text string) (*x509.CertificateRequest, identity.Identity, *apiErr
 	return csr, id, nil
 }
 
-func decodeCSR(text string) ([]byte, error) {
+func decodeCSR(text string) (der []byte, _ error) {
 	text = strings.TrimSpace(text)
 	if !strings.HasPrefix(text, "-----BEGIN") {
 		der, err := base64.StdEncoding.DecodeString(text)

@@ -20,7 +20,7 @@ type verdict struct {
 	networkVerified bool      // when the last probe began, another server had responded since silentSince
 }
 
-// publishVerdict makes a verdict on t its result, unless t is no longer a target.
+// publishVerdict makes the outcome of t's health checks visible in Results, unless t is no longer checked.
 //
 // The verdict that a server has fallen silent is withheld until another server has responded since, or all have fallen
 // silent: then the cause is more likely on this node, and all must become Down at once. Otherwise a node whose network
@@ -176,7 +176,7 @@ func (c *Checker) releaseWithheld() (changed bool) {
 	return changed
 }
 
-// setResult makes a verdict the result of t, logs a change, and reports whether there was one. The caller holds mu.
+// setResult stores v as the health of server t, logs a change, and reports whether there was one. The caller holds mu.
 func (c *Checker) setResult(t *target, v verdict) (changed bool) {
 	// Whether the kernel or a timeout reports an unreachable server changes from probe to probe, and means the same.
 	same := t.unreachable && v.unreachable

@@ -39,7 +39,7 @@ func newTarget(addr netip.AddrPort, fall, rise int) *target {
 // run checks the server until ctx ends and publishes every verdict to c.
 func (t *target) run(ctx context.Context, c *Checker) {
 	defer t.closeKept()
-	defer t.closeOlderConn()
+	defer t.closeRetiredConn()
 	for {
 		select {
 		case <-t.reported:
@@ -78,7 +78,7 @@ func (t *target) run(ctx context.Context, c *Checker) {
 		case stepPublish:
 			v := verdict{t.tracker.health, t.tracker.reason, rtt, t.silentSince, o.unreachable, networkVerified}
 			if v.health == endpoint.Up {
-				t.closeOlderConn()
+				t.closeRetiredConn()
 			} else if o.timedOut && !o.unreachable && t.answersOnOldConn(ctx, c) {
 				v = verdict{health: endpoint.Draining, reason: "responds only on existing connections; " + v.reason}
 			}
@@ -112,12 +112,13 @@ func (t *target) closeKept() {
 // retireConn makes the next probe open a new connection, and keeps the old one for answersOnOldConn.
 func (t *target) retireConn() {
 	if t.keptConn != nil {
-		t.closeOlderConn()
+		t.closeRetiredConn()
 		t.olderConn, t.keptConn = t.keptConn, nil
 	}
 }
 
-func (t *target) closeOlderConn() {
+// closeRetiredConn closes the earlier probe connection that retireConn has kept open, if there is one.
+func (t *target) closeRetiredConn() {
 	if t.olderConn != nil {
 		t.olderConn.close()
 		t.olderConn = nil

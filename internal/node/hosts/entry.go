@@ -69,7 +69,7 @@ func validateName(name string) error {
 			return fmt.Errorf("host name %q has a part that begins or ends with a hyphen", name)
 		}
 		for _, c := range []byte(label) {
-			if !isNameByte(c) {
+			if !isHostnameLabelByte(c) {
 				return fmt.Errorf("host name %q has the character %q; letters, digits, '-', '_' and '.' are allowed", name, c)
 			}
 		}
@@ -77,7 +77,7 @@ func validateName(name string) error {
 	return nil
 }
 
-func isNameByte(c byte) bool {
+func isHostnameLabelByte(c byte) bool {
 	return 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z' || '0' <= c && c <= '9' || c == '-' || c == '_'
 }
 

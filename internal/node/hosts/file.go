@@ -104,7 +104,7 @@ func blockOf(content []byte) *writtenBlock {
 	if raw == nil {
 		return nil
 	}
-	return &writtenBlock{raw: slices.Clone(raw), lines: lay.lines, names: namesOf(Parse(raw).Entries)}
+	return &writtenBlock{raw: slices.Clone(raw), lines: lay.lines, names: lowercaseNameSet(Parse(raw).Entries)}
 }
 
 // Result says what a Write found and did.
@@ -200,7 +200,7 @@ func (f *File) Remove(ctx context.Context) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	_, err := f.update(ctx, nil, nil)
-	if isFileMissing(err) {
+	if isHostsFileMissing(err) {
 		err = f.removeRecord()
 	}
 	if err != nil {
@@ -221,7 +221,7 @@ func (f *File) HasForeignBlock() (bool, error) {
 		return false, nil
 	}
 	content, err := f.read()
-	if isFileMissing(err) {
+	if isHostsFileMissing(err) {
 		return false, nil
 	}
 	if err != nil {
@@ -250,7 +250,7 @@ func (f *File) Check() (drifted bool, err error) {
 	}
 	began := time.Now()
 	content, err := f.read()
-	if isFileMissing(err) {
+	if isHostsFileMissing(err) {
 		return true, nil
 	}
 	if err != nil {

@@ -93,8 +93,8 @@ const (
 // sector is the smallest unit that a disk writes whole.
 const sector = 512
 
-// classify returns the state of content. Only mixes that an interrupted overwrite can leave count as torn, so that
-// nobody's edit is mistaken for one and undone:
+// classify returns whether a hosts file has the old or new content of c, a torn mix, or something else. Only mixes that
+// an interrupted overwrite can leave count as torn, so that nobody's edit is mistaken for one and undone:
 //
 //   - a killed process leaves a head of the new content on the tail of the old one, or the new content with
 //     padding that was not cut off yet;

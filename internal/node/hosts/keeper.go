@@ -158,9 +158,9 @@ func (k *Keeper) write(ctx context.Context, file *File, entries []Entry) bool {
 	return err == nil
 }
 
-func (k *Keeper) recordError(what string, err error) {
-	if k.setState(fmt.Sprintf("%s: %v", what, err)) {
-		k.cfg.Logger.Error(what, slog.String("file", k.cfg.Path), slog.Any("err", err))
+func (k *Keeper) recordError(operation string, err error) {
+	if k.setState(fmt.Sprintf("%s: %v", operation, err)) {
+		k.cfg.Logger.Error(operation, slog.String("file", k.cfg.Path), slog.Any("err", err))
 	}
 }
 

@@ -38,7 +38,7 @@ func findOverridingLinesAboveBlock(path string, content []byte) (found []Overrid
 	if !containsAnyName(above, block) {
 		return nil
 	}
-	names := namesOf(block)
+	names := lowercaseNameSet(block)
 	for i, line := range splitLines(above) {
 		e, _ := parseLine(string(line)) // one that resolvers skip has no names
 		for _, name := range e.Names {

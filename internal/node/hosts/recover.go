@@ -13,6 +13,7 @@ type stateDirError struct{ error }
 
 func (s stateDirError) Unwrap() error { return s.error }
 
+// asStateDirError marks err, unless nil, as one of the state directory alone: the hosts file can still be written.
 func asStateDirError(err error) error {
 	if err == nil {
 		return nil
@@ -34,7 +35,7 @@ func (f *File) resume() error {
 		return asStateDirError(err)
 	}
 	content, err := f.read()
-	if isFileMissing(err) || errors.Is(err, errTooLarge) {
+	if isHostsFileMissing(err) || errors.Is(err, errTooLarge) {
 		return f.abandonChange(c, err.Error())
 	}
 	if err != nil {
@@ -99,10 +100,10 @@ func (f *File) finishChange(c change, content []byte, reason string) error {
 	return asStateDirError(f.commit(c))
 }
 
-// abandonChange drops the journal and leaves the file as it is; the next Write starts from there.
+// abandonChange drops the journal of an interrupted write and leaves the hosts file as it is, for the next Write.
 func (f *File) abandonChange(c change, reason string) error {
 	f.cfg.Logger.Info("interrupted write of the hosts block discarded", "path", c.path, "reason", reason)
-	return asStateDirError(f.dropJournal())
+	return asStateDirError(f.removeJournal())
 }
 
 // quarantineJournal renames a damaged journal, so that it can be examined later. It is no reason to fail: the next Write
@@ -127,7 +128,7 @@ func (f *File) commit(c change) error {
 			return err
 		}
 		f.last = nil
-		return f.dropJournal()
+		return f.removeJournal()
 	}
 	if err := f.fsys.Rename(f.cfg.journalPath(), f.cfg.lastWriteRecordPath()); err != nil {
 		return err
@@ -140,7 +141,7 @@ func (f *File) commit(c change) error {
 	return nil
 }
 
-func (f *File) dropJournal() error {
+func (f *File) removeJournal() error {
 	if err := removeFile(f.fsys, f.cfg.journalPath()); err != nil {
 		return err
 	}
@@ -151,8 +152,8 @@ func (f *File) dropJournal() error {
 	return nil
 }
 
-// saveRecord updates the record for a file that needed no write: the state directory may be new, or somebody else
-// wrote the very block that we would have. Without a block the record is removed.
+// saveRecord updates the saved copy of a hosts file that needed no write: the state directory may be new, or somebody
+// else wrote the very block that we would have. Without a block the copy is removed.
 func (f *File) saveRecord(content []byte) error {
 	raw := rawBlock(content)
 	if raw == nil {
@@ -169,7 +170,7 @@ func (f *File) saveRecord(content []byte) error {
 	return nil
 }
 
-// removeRecord removes the record of the last write.
+// removeRecord removes the state directory's copy of what was last written to the hosts file.
 func (f *File) removeRecord() error {
 	if err := removeFile(f.fsys, f.cfg.lastWriteRecordPath()); err != nil {
 		return err
@@ -178,7 +179,7 @@ func (f *File) removeRecord() error {
 	return f.fsys.SyncDir(f.cfg.StateDir)
 }
 
-// loadRecord reads the record of the last write. A damaged one counts as none: the next Write replaces it.
+// loadRecord reads the saved copy of the last hosts file write. A damaged one counts as none: Write replaces it.
 func (f *File) loadRecord() error {
 	f.last = nil
 	c, err := f.readState(f.cfg.lastWriteRecordPath())
@@ -201,12 +202,13 @@ func (f *File) loadRecord() error {
 func (f *File) commitWithoutJournal(c change, reason error) error {
 	f.last, f.unrecorded = blockOf(c.next), true
 	// Part of it may be there after all.
-	if err := f.dropJournal(); err != nil {
+	if err := f.removeJournal(); err != nil {
 		reason = errors.Join(reason, err)
 	}
 	return fmt.Errorf("the hosts block was written, but its journal was not: %w", reason)
 }
 
+// writeChangeFile atomically stores the hosts file's old and new content in name: the journal or last-write record.
 func (f *File) writeChangeFile(name string, c change) error {
 	data, err := c.encode()
 	if err != nil {

@@ -17,7 +17,7 @@ func Render(content []byte, entries []Entry) (out []byte, repaired string, err e
 	if err != nil {
 		return nil, "", err
 	}
-	lay := parseSections(content, namesOf(entries))
+	lay := parseSections(content, lowercaseNameSet(entries))
 	return lay.rewrite(content, lines), lay.describeProblems(), nil
 }
 
@@ -142,7 +142,7 @@ func (l sections) shadowingLines(content []byte, entries []Entry) []string {
 // containsAnyName reports whether one of the names of entries is anywhere in content.
 func containsAnyName(content []byte, entries []Entry) bool {
 	folded := bytes.ToLower(content)
-	for name := range namesOf(entries) {
+	for name := range lowercaseNameSet(entries) {
 		if bytes.Contains(folded, []byte(name)) {
 			return true
 		}
@@ -150,7 +150,7 @@ func containsAnyName(content []byte, entries []Entry) bool {
 	return false
 }
 
-func namesOf(entries []Entry) map[string]bool {
+func lowercaseNameSet(entries []Entry) map[string]bool {
 	names := map[string]bool{}
 	for _, e := range entries {
 		for _, name := range e.Names {

@@ -29,7 +29,7 @@ func (e missingError) Error() string {
 
 func (e missingError) Is(target error) bool { return target == fs.ErrNotExist }
 
-func isFileMissing(err error) bool {
+func isHostsFileMissing(err error) bool {
 	var missing missingError
 	return errors.As(err, &missing)
 }
@@ -59,7 +59,7 @@ func (f *File) update(ctx context.Context, lines []string, entries []Entry) (Res
 			return Result{}, pending
 		}
 	}
-	owned := namesOf(entries)
+	owned := lowercaseNameSet(entries)
 	if f.last != nil {
 		maps.Copy(owned, f.last.names)
 	}
@@ -127,7 +127,7 @@ func (f *File) read() ([]byte, error) {
 // readOrCreate returns the hosts file. It creates a missing one, empty, if wanted is set and Config.Create allows it.
 func (f *File) readOrCreate(wanted bool) ([]byte, error) {
 	content, err := f.read()
-	if !isFileMissing(err) || !wanted || !f.cfg.Create {
+	if !isHostsFileMissing(err) || !wanted || !f.cfg.Create {
 		return content, err
 	}
 	h, err := f.fsys.OpenFile(f.cfg.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
@@ -143,9 +143,9 @@ func (f *File) readOrCreate(wanted bool) ([]byte, error) {
 	return nil, f.fsys.SyncDir(filepath.Dir(f.cfg.Path))
 }
 
-// replace carries out a change. applied says that the hosts file has the new content, even if updating the journal
-// failed afterwards. errConcurrentChange means that the change was abandoned because the file is not, or no longer,
-// what it was prepared for.
+// replace journals c and overwrites the hosts file. applied says that it has the new content, even if updating the
+// journal failed afterwards. errConcurrentChange means that the change was abandoned because the file is not, or no
+// longer, what it was prepared for.
 func (f *File) replace(c change) (applied bool, err error) {
 	h, err := f.fsys.OpenFile(f.cfg.Path, os.O_RDWR, 0)
 	if err != nil {
@@ -163,7 +163,7 @@ func (f *File) replace(c change) (applied bool, err error) {
 	now, err := readAll(h, MaxSize)
 	switch {
 	case errors.Is(err, errTooLarge), err == nil && !bytes.Equal(now, c.old):
-		return false, errors.Join(errConcurrentChange, f.dropJournal())
+		return false, errors.Join(errConcurrentChange, f.removeJournal())
 	case err != nil:
 		return false, err
 	}
@@ -172,7 +172,7 @@ func (f *File) replace(c change) (applied bool, err error) {
 	}
 	err = f.checkNotReplaced(h)
 	if errors.Is(err, errConcurrentChange) {
-		return false, errors.Join(err, f.dropJournal())
+		return false, errors.Join(err, f.removeJournal())
 	}
 	if err != nil {
 		return true, err
@@ -210,7 +210,7 @@ func (f *File) apply(h handle, c change, now []byte) error {
 	if backErr := overwrite(h, c.old, info.Size()); backErr != nil {
 		return fmt.Errorf("%w; %s could not be restored and may be damaged: %w", err, f.cfg.Path, backErr)
 	}
-	if dropErr := f.dropJournal(); dropErr != nil {
+	if dropErr := f.removeJournal(); dropErr != nil {
 		return errors.Join(err, dropErr)
 	}
 	return fmt.Errorf("%w; %w", err, errRolledBack)

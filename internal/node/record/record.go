@@ -223,7 +223,7 @@ func (s Signed) Compare(o Signed) int {
 	return bytes.Compare(s.signature, o.signature)
 }
 
-func sign(key crypto.Signer, payload []byte) ([]byte, error) {
+func sign(key crypto.Signer, payload []byte) (signature []byte, _ error) {
 	msg := append([]byte(signContext), payload...)
 	return crypto.SignMessage(key, rand.Reader, msg, hashFor(key.Public()))
 }

@@ -49,7 +49,7 @@ func (v Verifier) Verify(s Signed, now time.Time) error {
 		return fmt.Errorf("record %q from %q: %w", s.Name, s.Publisher, ErrExpired)
 	}
 	for _, a := range s.Addrs {
-		if !v.isInNetworks(a.Addr()) {
+		if !v.isInAllowedNetworks(a.Addr()) {
 			return fmt.Errorf("record %q from %q: %s: %w", s.Name, s.Publisher, a, ErrNetwork)
 		}
 	}
@@ -70,7 +70,7 @@ func (v Verifier) Verify(s Signed, now time.Time) error {
 	return nil
 }
 
-func (v Verifier) isInNetworks(ip netip.Addr) bool {
+func (v Verifier) isInAllowedNetworks(ip netip.Addr) bool {
 	return len(v.Networks) == 0 || slices.ContainsFunc(v.Networks, func(p netip.Prefix) bool { return p.Contains(ip) })
 }
 

@@ -63,7 +63,7 @@ func (s *listenSocket) release() {
 // listen adds the listening socket to the loop's epoll set. One of the loops that share
 // it wakes up for each client.
 func (l *Loop) listen() error {
-	return l.watch(l.listener.fd, unix.EPOLLIN|unix.EPOLLEXCLUSIVE)
+	return l.addToEpoll(l.listener.fd, unix.EPOLLIN|unix.EPOLLEXCLUSIVE)
 }
 
 // stopListening removes the listening socket for good; only the first call counts.
@@ -72,7 +72,7 @@ func (l *Loop) stopListening() {
 		return
 	}
 	l.listening, l.acceptAt = false, time.Time{}
-	l.unwatch(l.listener.fd)
+	l.removeFromEpoll(l.listener.fd)
 	l.listener.release()
 }
 
@@ -114,7 +114,7 @@ func (l *Loop) backOff(now time.Time, err error) {
 	}
 	l.backoff = socket.AcceptBackoff(l.backoff)
 	l.acceptAt = now.Add(l.backoff)
-	l.unwatch(l.listener.fd)
+	l.removeFromEpoll(l.listener.fd)
 }
 
 // resetOnClose makes the other side see a reset when the descriptor is closed.

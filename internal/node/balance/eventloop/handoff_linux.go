@@ -35,7 +35,7 @@ func (p *pair) handOffAlert(alert []byte) {
 
 func (p *pair) closeServerSocket() {
 	if p.serverFD != noFD {
-		p.clearDescriptorEntry(p.serverFD)
+		p.forgetFD(p.serverFD)
 		_ = unix.Close(p.serverFD)
 		p.serverFD = noFD
 	}
@@ -75,7 +75,7 @@ func (p *pair) takeConn(fd int, peer netip.AddrPort) net.Conn {
 
 func (p *pair) removeFromEventLoop(fd int) {
 	if p.loop.pairOf(fd) != nil {
-		p.loop.unwatch(fd)
-		p.clearDescriptorEntry(fd)
+		p.loop.removeFromEpoll(fd)
+		p.forgetFD(fd)
 	}
 }

@@ -86,20 +86,21 @@ func newLoop(listener *listenSocket, handler Handler, cfg Config) (*Loop, error)
 		l.close()
 		return nil, os.NewSyscallError("eventfd", err)
 	}
-	if err = errors.Join(l.watch(l.wakeFD, unix.EPOLLIN|unix.EPOLLET), l.listen()); err != nil {
+	if err = errors.Join(l.addToEpoll(l.wakeFD, unix.EPOLLIN|unix.EPOLLET), l.listen()); err != nil {
 		l.close()
 		return nil, err
 	}
 	return l, nil
 }
 
-func (l *Loop) watch(fd int, events uint32) error {
+func (l *Loop) addToEpoll(fd int, events uint32) error {
 	e := unix.EpollEvent{Events: events, Fd: int32(fd)}
 	return os.NewSyscallError("epoll_ctl", unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_ADD, fd, &e))
 }
 
-func (l *Loop) unwatch(fd int) { _ = unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_DEL, fd, nil) }
+func (l *Loop) removeFromEpoll(fd int) { _ = unix.EpollCtl(l.epollFD, unix.EPOLL_CTL_DEL, fd, nil) }
 
+// pairOf returns the client-server pair that the descriptor belongs to, or nil if the loop does not watch it.
 func (l *Loop) pairOf(fd int) *pair {
 	if fd >= len(l.pairs) {
 		return nil
@@ -177,7 +178,7 @@ func (l *Loop) Run(ctx context.Context) error {
 				}
 			}
 		}
-		l.closeRequestedPairs()
+		l.handleCloseRequests()
 		l.runDueTimers(now)
 		l.resumeWaiting(now)
 		if l.listening && ctx.Err() != nil {
@@ -232,7 +233,7 @@ func (l *Loop) nextTimerDue() time.Time {
 	return next
 }
 
-func (l *Loop) closeRequestedPairs() {
+func (l *Loop) handleCloseRequests() {
 	l.mu.Lock()
 	pairs, idleCloses := l.toEnd, l.idleCloses
 	l.toEnd, l.idleCloses = nil, nil
@@ -308,6 +309,7 @@ func (q *queue) popDue(now time.Time) *pair {
 	return q.pop()
 }
 
+// pop removes and returns the oldest client that is still in the queue's stage, due or not; nil if there is none.
 func (q *queue) pop() *pair {
 	if q.due().IsZero() {
 		return nil

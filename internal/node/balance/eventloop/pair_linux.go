@@ -71,6 +71,7 @@ func (l *Loop) admit(client int, peer syscall.Sockaddr, now time.Time) {
 	}
 }
 
+// setStage moves a client's connection to another state, such as dialing, and updates the loop's count of each.
 func (p *pair) setStage(s stage, now time.Time) {
 	p.loop.counts[p.stage]--
 	p.loop.counts[s]++
@@ -86,7 +87,7 @@ func (p *pair) watchClient() bool {
 // false if that failed, and has then reset the client.
 func (p *pair) watch(fd int, events uint32) bool {
 	l := p.loop
-	if err := l.watch(fd, events|unix.EPOLLRDHUP|unix.EPOLLET); err != nil {
+	if err := l.addToEpoll(fd, events|unix.EPOLLRDHUP|unix.EPOLLET); err != nil {
 		l.Logger.Debug("client reset", "client", toAddrPort(p.peer), "reason", err)
 		p.reset()
 		return false
@@ -123,7 +124,7 @@ func (p *pair) onEvent(fd int, events uint32, now time.Time) {
 // hangUp are the events of a side from which nothing more will come.
 const hangUp = unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
 
-// onTimeout takes the next step after a stage's timeout.
+// onTimeout retries, resets, hands off or tunes a connection that has been in one state for that state's timeout.
 func (p *pair) onTimeout(now time.Time) {
 	switch p.stage {
 	case waiting:
@@ -276,7 +277,7 @@ func (p *pair) join(answer []byte, now time.Time) {
 	}
 }
 
-// forward passes on what has come from one side.
+// forward copies the available data from the socket from to the socket to, after the given epoll events.
 func (p *pair) forward(from, to int, events uint32) {
 	buf := p.loop.buf[:]
 	for {
@@ -363,7 +364,7 @@ func (p *pair) close(broken int) {
 		if broken != noFD && fd != broken {
 			resetOnClose(fd)
 		}
-		p.clearDescriptorEntry(fd)
+		p.forgetFD(fd)
 		_ = unix.Close(fd)
 	}
 	p.setStage(gone, p.since)
@@ -375,7 +376,7 @@ func (p *pair) reset() {
 	p.close(noFD)
 }
 
-func (p *pair) clearDescriptorEntry(fd int) {
+func (p *pair) forgetFD(fd int) {
 	if fd < len(p.loop.pairs) {
 		p.loop.pairs[fd] = nil
 	}

@@ -90,7 +90,7 @@ func Connected(ctx context.Context, until time.Time, fd int, addr netip.AddrPort
 	return s, s.SetWriteDeadline(time.Time{})
 }
 
-func sockaddr(addr netip.AddrPort) (unix.Sockaddr, int) {
+func sockaddr(addr netip.AddrPort) (_ unix.Sockaddr, family int) {
 	ip := addr.Addr().Unmap()
 	if ip.Is4() {
 		return &unix.SockaddrInet4{Port: int(addr.Port()), Addr: ip.As4()}, unix.AF_INET

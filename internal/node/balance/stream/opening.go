@@ -76,7 +76,7 @@ func (w *OpeningBuffer) Add(n int) (o Opening, whole bool) {
 // Partial returns the bytes that the client has sent so far as plain data, not to be treated as a TLS ClientHello.
 func (w *OpeningBuffer) Partial() Opening { return Opening{Rest: w.buf[:w.n]} }
 
-// helloSize returns the size of a ClientHello record that starts like this: at least a
+// helloSize returns the size of a ClientHello record that starts with b: at least a
 // record header. 0 means that it is no ClientHello.
 func helloSize(b []byte) int {
 	if len(b) > 0 && b[0] != recordHandshake || len(b) > 1 && b[1] != 3 {

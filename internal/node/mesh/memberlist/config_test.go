@@ -141,7 +141,7 @@ func TestANodeWhoseClockWasAheadPublishesAgain(t *testing.T) {
 	if err := o.storeAndQueueOwnRecord(sign(time.Now().Add(time.Hour))); err != nil {
 		t.Fatal(err)
 	}
-	o.expire(time.Now())
+	o.expireRecordsAndGoneMembers(time.Now())
 	if err := o.Publish(sign(time.Now())); err != nil {
 		t.Errorf("after the correction: %v", err)
 	}

@@ -168,12 +168,12 @@ func (o *Mesh) maintain(ctx context.Context) {
 			return
 		case <-tick.C:
 			o.keys.reload(o.log)
-			o.expire(time.Now())
+			o.expireRecordsAndGoneMembers(time.Now())
 		}
 	}
 }
 
-func (o *Mesh) expire(now time.Time) {
+func (o *Mesh) expireRecordsAndGoneMembers(now time.Time) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
 	if o.records.Expire(now) {
@@ -219,7 +219,7 @@ func (o *Mesh) storeAndQueueOwnRecord(s record.Signed) error {
 	return nil
 }
 
-// add adds s and reports whether it was newer. The caller holds mu.
+// add stores a gossip record if it is newer than the stored one, and reports whether it was. The caller holds mu.
 func (o *Mesh) add(s record.Signed) bool {
 	if !o.records.Add(s) {
 		return false
