@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -235,10 +236,7 @@ func (n *Node) reportIdentity(r *status.Report) {
 		r.Problems = append(r.Problems, "the node certificate cannot be replaced"+why)
 	case left < leaf.NotAfter.Sub(leaf.NotBefore)/4:
 		// Renewal is due at a third.
-		overdue := creds.RenewalError()
-		if overdue == "" {
-			overdue = "it has not been renewed"
-		}
+		overdue := cmp.Or(creds.RenewalError(), "it has not been renewed")
 		r.Problems = append(r.Problems, fmt.Sprintf("the node certificate expires at %s: %s", leaf.NotAfter.Format(time.RFC3339), config.OneLineOf(overdue)))
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"sync/atomic"
 	"time"
 
@@ -21,7 +20,6 @@ const meshRestartInterval = 5 * time.Second
 type restartingMesh struct {
 	create     func() (GossipMesh, error)
 	conditions *conditions
-	log        *slog.Logger
 
 	current atomic.Pointer[GossipMesh] // nil while there is none
 }
@@ -100,7 +98,7 @@ func (n *Node) prepareMesh() error {
 	if n.cfg.Mesh == nil {
 		return nil
 	}
-	r := &restartingMesh{create: n.newMesh, conditions: n.conditions, log: n.log}
+	r := &restartingMesh{create: n.newMesh, conditions: n.conditions}
 	n.mesh = r
 	first, err := r.create()
 	if err == nil {

@@ -11,6 +11,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -119,9 +120,7 @@ type service struct {
 // New checks the configuration against the machine and prepares a daemon. It opens no socket and starts nothing. Errors
 // are configuration errors; the caller, which knows the file, wraps them in a [config.ConfigError].
 func New(cfg config.Config, opts Options) (*Node, error) {
-	if opts.Log == nil {
-		opts.Log = slog.New(slog.DiscardHandler)
-	}
+	opts.Log = cmp.Or(opts.Log, slog.New(slog.DiscardHandler))
 	if opts.Notify == nil {
 		opts.Notify = func(string) {}
 	}
@@ -181,11 +180,7 @@ func (n *Node) prepareFiles() (err error) {
 }
 
 func qualifiedNameAndAliases(cfg config.Config, s config.Service) []string {
-	names := []string{cfg.FullName(s.Name)}
-	for _, a := range s.Aliases {
-		names = append(names, cfg.FullName(a))
-	}
-	return names
+	return lists.Map(append([]string{s.Name}, s.Aliases...), cfg.FullName)
 }
 
 // seedView sets each service's initially known server addresses from the configuration and the endpoint cache.

@@ -55,7 +55,7 @@ func (f *srvFinder) run(ctx context.Context) error {
 			return nil
 		case <-tick.C:
 		}
-		if f.anyServerUp() {
+		if f.view.AnyUp(f.service.Name) {
 			continue
 		}
 		if err := f.find(ctx); err != nil {
@@ -63,8 +63,6 @@ func (f *srvFinder) run(ctx context.Context) error {
 		}
 	}
 }
-
-func (f *srvFinder) anyServerUp() bool { return f.view.AnyUp(f.service.Name) }
 
 // find queries DNS once and adds the servers that pass verification to the view.
 func (f *srvFinder) find(ctx context.Context) error {

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -195,11 +196,7 @@ func (v *View) AnyUp(service string) bool {
 func (v *View) Snapshot() (map[string]endpoint.Set, uint64, <-chan struct{}) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	sets := make(map[string]endpoint.Set, len(v.serving))
-	for name, s := range v.serving {
-		sets[name] = s
-	}
-	return sets, v.revision, v.changed
+	return maps.Clone(v.serving), v.revision, v.changed
 }
 
 // Watch calls do with every state of the view, starting with the present one,

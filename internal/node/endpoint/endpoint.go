@@ -14,6 +14,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // ErrEmpty is returned where no address would be left.
@@ -150,9 +152,6 @@ func (e Endpoint) IsBalancer() bool { return e.tier() == tierBalancer }
 
 // String renders e for logs: address, health and sources.
 func (e Endpoint) String() string {
-	names := make([]string, len(e.Sources))
-	for i, s := range e.Sources {
-		names[i] = s.String()
-	}
+	names := lists.Map(e.Sources, Source.String)
 	return fmt.Sprintf("%s (%s, %s)", e.Addr, e.Health, strings.Join(names, "+"))
 }

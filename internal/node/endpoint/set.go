@@ -4,6 +4,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Set is the endpoints that serve a name now, in the order in which to try them. It is immutable and has at least one
@@ -19,11 +21,7 @@ func (s Set) Endpoints() []Endpoint { return slices.Clone(s.endpoints) }
 
 // Addrs returns the addresses in order.
 func (s Set) Addrs() []netip.AddrPort {
-	addrs := make([]netip.AddrPort, len(s.endpoints))
-	for i, e := range s.endpoints {
-		addrs[i] = e.Addr
-	}
-	return addrs
+	return lists.Map(s.endpoints, func(e Endpoint) netip.AddrPort { return e.Addr })
 }
 
 // Len returns the number of endpoints: zero only for the zero value.
@@ -42,9 +40,5 @@ func (s Set) SameAddrs(o Set) bool { return slices.Equal(s.Addrs(), o.Addrs()) }
 
 // String renders the addresses for logs.
 func (s Set) String() string {
-	parts := make([]string, len(s.endpoints))
-	for i, e := range s.endpoints {
-		parts[i] = e.Addr.String()
-	}
-	return strings.Join(parts, " ")
+	return strings.Join(lists.Map(s.Addrs(), netip.AddrPort.String), " ")
 }

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -43,9 +44,7 @@ type CA struct {
 // NewCA creates an authority for a cluster with a new ECDSA P-256 key. A lifetime of zero means [DefaultCALifetime].
 // Nothing is written; see [CA.Save].
 func NewCA(cluster string, now time.Time, lifetime time.Duration) (*CA, error) {
-	if lifetime == 0 {
-		lifetime = DefaultCALifetime
-	}
+	lifetime = cmp.Or(lifetime, DefaultCALifetime)
 	if lifetime < 0 {
 		return nil, fmt.Errorf("CA for cluster %q: lifetime %s is negative", cluster, lifetime)
 	}

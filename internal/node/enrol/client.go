@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"context"
 	"crypto"
 	"crypto/tls"
@@ -15,6 +16,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
 
@@ -57,15 +59,11 @@ type ClientConfig struct {
 }
 
 func (c ClientConfig) withDefaults() ClientConfig {
-	if c.PerServer == 0 {
-		c.PerServer = DefaultPerServer
-	}
+	c.PerServer = cmp.Or(c.PerServer, DefaultPerServer)
 	if c.Dial == nil {
 		c.Dial = new(net.Dialer).DialContext
 	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 	return c
 }
 
@@ -268,11 +266,7 @@ func (r roundError) Error() string {
 }
 
 func (r roundError) Unwrap() []error {
-	errs := make([]error, len(r))
-	for i, s := range r {
-		errs[i] = s.err
-	}
-	return errs
+	return lists.Map(r, func(s serverError) error { return s.err })
 }
 
 // isDefinitive reports whether asking all servers for a certificate again would fail in the same way.

@@ -1,6 +1,7 @@
 package enrol
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -58,9 +59,7 @@ type Credentials struct {
 // ca.crt. If there is no certificate the error is fs.ErrNotExist; if it has expired, ErrExpired; a certificate of
 // another node, cluster or authority is refused. Log gets one line whenever the certificate changes; nil means none.
 func LoadCredentials(dir string, id identity.Identity, log *slog.Logger) (*Credentials, error) {
-	if log == nil {
-		log = slog.New(slog.DiscardHandler)
-	}
+	log = cmp.Or(log, slog.New(slog.DiscardHandler))
 	c := &Credentials{state: stateDir(dir), id: id, log: log}
 	stat, err := os.Stat(c.state.certPath())
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/netip"
 	"net/url"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -99,11 +100,7 @@ func (ca *CA) Issue(pub crypto.PublicKey, id identity.Identity, o IssueOptions) 
 }
 
 func (ca *CA) certificateTemplate(id identity.Identity, o IssueOptions, now time.Time) (*x509.Certificate, error) {
-	lifetime := o.Lifetime
-	if lifetime == 0 {
-		lifetime = DefaultLifetime
-	}
-	notAfter := now.Add(lifetime)
+	notAfter := now.Add(cmp.Or(o.Lifetime, DefaultLifetime))
 	if notAfter.After(ca.Certificate.NotAfter) {
 		notAfter = ca.Certificate.NotAfter
 	}
@@ -151,20 +148,13 @@ func isDNSName(s string) bool {
 	if s == "" || len(s) > 253 {
 		return false
 	}
-	start := 0
-	for i := 0; i <= len(s); i++ {
-		if i < len(s) && s[i] != '.' {
-			c := s[i]
-			if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' {
-				return false
-			}
-			continue
+	for label := range strings.SplitSeq(s, ".") {
+		if strings.Trim(label, "abcdefghijklmnopqrstuvwxyz0123456789-") != "" {
+			return false
 		}
-		label := s[start:i]
 		if label == "" || len(label) > 63 || label[0] == '-' || label[len(label)-1] == '-' {
 			return false
 		}
-		start = i + 1
 	}
 	return true
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/disk/flock"
 	"github.com/muster-dev/muster/internal/disk/secretfile"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 const (
@@ -163,10 +164,7 @@ func (s *TokenStore) List() ([]TokenInfo, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list tokens: %w", err)
 	}
-	infos := make([]TokenInfo, 0, len(f.Tokens))
-	for _, t := range f.Tokens {
-		infos = append(infos, t.TokenInfo)
-	}
+	infos := lists.Map(f.Tokens, func(t storedToken) TokenInfo { return t.TokenInfo })
 	slices.SortStableFunc(infos, func(a, b TokenInfo) int { return a.Created.Compare(b.Created) })
 	return infos, nil
 }

@@ -6,6 +6,8 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Entry says that every one of Names is served at Addr.
@@ -95,12 +97,8 @@ func blockLines(entries []Entry) ([]string, error) {
 	if err := errors.Join(errs...); err != nil {
 		return nil, err
 	}
-	merged := mergeByAddress(entries)
-	lines := make([]string, len(merged))
-	for i, e := range merged {
-		lines[i] = e.Addr.String() + "\t" + strings.Join(e.Names, " ")
-	}
-	return lines, nil
+	line := func(e Entry) string { return e.Addr.String() + "\t" + strings.Join(e.Names, " ") }
+	return lists.Map(mergeByAddress(entries), line), nil
 }
 
 // mergeByAddress puts the names of one address on one line. A name joins an earlier line of its address only if the name is on

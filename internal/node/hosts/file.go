@@ -2,6 +2,7 @@ package hosts
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -43,15 +44,9 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	if c.Path == "" {
-		c.Path = "/etc/hosts"
-	}
-	if c.StateDir == "" {
-		c.StateDir = "/var/lib/muster"
-	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Path = cmp.Or(c.Path, "/etc/hosts")
+	c.StateDir = cmp.Or(c.StateDir, "/var/lib/muster")
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 

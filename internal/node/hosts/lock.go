@@ -46,7 +46,8 @@ func tryLock(path string) (*lock, error) {
 	}
 	if err == nil {
 		// The process ID is informational; the lock depends neither on it nor on disk space for it.
-		_ = errors.Join(file.Truncate(0), writeAtStart(file, strconv.Itoa(os.Getpid())+"\n"))
+		_ = file.Truncate(0)
+		_, _ = file.WriteAt([]byte(strconv.Itoa(os.Getpid())+"\n"), 0)
 	}
 	if errors.Is(err, ErrLocked) {
 		err = fmt.Errorf("%w: %s is locked by %s", ErrLocked, path, describeLockHolder(file))
@@ -75,11 +76,6 @@ func checkSameFile(file *os.File, path string) error {
 		return ErrLocked
 	}
 	return nil
-}
-
-func writeAtStart(file *os.File, text string) error {
-	_, err := file.WriteAt([]byte(text), 0)
-	return err
 }
 
 // describeLockHolder names the process that wrote its id to the lock file.

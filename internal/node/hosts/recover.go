@@ -163,7 +163,7 @@ func (f *File) saveRecord(content []byte) error {
 		return nil
 	}
 	f.last, f.unrecorded = blockOf(content), true
-	if err := f.writeChangeFile(f.cfg.lastWriteRecordPath(), change{path: f.cfg.Path, old: content, next: content}); err != nil {
+	if err := writeChangeFile(f.fsys, f.cfg.lastWriteRecordPath(), change{path: f.cfg.Path, old: content, next: content}); err != nil {
 		return fmt.Errorf("the hosts block was written, but its saved copy was not: %w", err)
 	}
 	f.unrecorded = false
@@ -209,12 +209,12 @@ func (f *File) commitWithoutJournal(c change, reason error) error {
 }
 
 // writeChangeFile atomically stores the hosts file's old and new content in name: the journal or last-write record.
-func (f *File) writeChangeFile(name string, c change) error {
+func writeChangeFile(fsys fileSystem, name string, c change) error {
 	data, err := c.encode()
 	if err != nil {
 		return err
 	}
-	return replaceFile(f.fsys, name, data)
+	return replaceFile(fsys, name, data)
 }
 
 // readState reads a journal or record. One that is about another hosts file counts as damaged.

@@ -185,14 +185,10 @@ func (f *File) replace(c change) (applied bool, err error) {
 
 // writeJournal writes the journal of a change, and syncs it unless Config.WriteBeforeSync is set.
 func (f *File) writeJournal(c change) error {
-	if !f.cfg.WriteBeforeSync {
-		return f.writeChangeFile(f.cfg.journalPath(), c)
+	if f.cfg.WriteBeforeSync {
+		return writeChangeFile(unsyncedFS{f.fsys}, f.cfg.journalPath(), c)
 	}
-	data, err := c.encode()
-	if err != nil {
-		return err
-	}
-	return replaceFile(unsyncedFS{f.fsys}, f.cfg.journalPath(), data)
+	return writeChangeFile(f.fsys, f.cfg.journalPath(), c)
 }
 
 // apply overwrites the open hosts file, which holds now, with the new content of c. If that fails (usually on a full

@@ -2,6 +2,7 @@ package record
 
 import (
 	"cmp"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -44,16 +45,7 @@ func (t *Set) Merge(o Set) {
 
 // Equal reports whether both sets hold the same records.
 func (t Set) Equal(o Set) bool {
-	if len(t.records) != len(o.records) {
-		return false
-	}
-	for k, s := range t.records {
-		other, ok := o.records[k]
-		if !ok || s.Compare(other) != 0 {
-			return false
-		}
-	}
-	return true
+	return maps.EqualFunc(t.records, o.records, func(a, b Signed) bool { return a.Compare(b) == 0 })
 }
 
 // Expire drops the records that have expired at time now, and reports whether one of them had addresses. Withdrawals
@@ -82,14 +74,9 @@ func (t Set) Len() int { return len(t.records) }
 
 // All returns the records ordered by name and publisher.
 func (t Set) All() []Signed {
-	all := make([]Signed, 0, len(t.records))
-	for _, s := range t.records {
-		all = append(all, s)
-	}
-	slices.SortFunc(all, func(a, b Signed) int {
+	return slices.SortedFunc(maps.Values(t.records), func(a, b Signed) int {
 		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Publisher, b.Publisher))
 	})
-	return all
 }
 
 // Resolve returns the addresses of the live records of name at time now, sorted, without duplicates. The result may

@@ -17,6 +17,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/connlimit"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 	"github.com/muster-dev/muster/internal/node/hosts"
@@ -71,11 +72,7 @@ type Server struct {
 
 // Servers wraps each endpoint in a Server for the status report, without check details or connection counts.
 func Servers(endpoints []endpoint.Endpoint) []Server {
-	servers := make([]Server, len(endpoints))
-	for i, e := range endpoints {
-		servers[i].Endpoint = e
-	}
-	return servers
+	return lists.Map(endpoints, func(e endpoint.Endpoint) Server { return Server{Endpoint: e} })
 }
 
 // MeshView is the gossip mesh as the node sees it.

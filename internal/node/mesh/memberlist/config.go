@@ -1,6 +1,7 @@
 package memberlist
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,9 +103,7 @@ func (c Config) withDefaults() Config {
 	} else if c.Advertise.Port() == 0 {
 		c.Advertise = netip.AddrPortFrom(c.Advertise.Addr(), c.Bind.Port())
 	}
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	return c
 }
 

@@ -3,6 +3,7 @@ package memberlist
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"net/netip"
 	"slices"
 	"time"
@@ -48,12 +49,7 @@ type Member struct {
 func (o *Mesh) Members() []Member {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	all := make([]Member, 0, len(o.members))
-	for _, m := range o.members {
-		all = append(all, m)
-	}
-	slices.SortFunc(all, func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
-	return all
+	return slices.SortedFunc(maps.Values(o.members), func(a, b Member) int { return cmp.Compare(a.Name, b.Name) })
 }
 
 func (o *Mesh) otherAliveMembers() []Member {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -179,11 +180,7 @@ func (o *Mesh) expireRecordsAndGoneMembers(now time.Time) {
 	if o.records.Expire(now) {
 		notify.Send(o.changed)
 	}
-	for name, m := range o.members {
-		if m.State == Gone && now.Sub(m.Since) > record.MaxLifetime {
-			delete(o.members, name)
-		}
-	}
+	maps.DeleteFunc(o.members, func(_ string, m Member) bool { return m.State == Gone && now.Sub(m.Since) > record.MaxLifetime })
 }
 
 // Publish publishes a record of this node. It fails if other nodes would not accept s, and with [ErrStale] if s is
