@@ -30,7 +30,7 @@ type opener struct {
 	pending bool // the last request has no response yet; guarded by mu
 }
 
-// startOpener starts the process that opens the hosts file. It gets the socket as descriptor 3 and exits when it is closed.
+// startOpener starts the process that opens the hosts file. It gets a socket as descriptor 3 and exits when it closes.
 func startOpener(cmd *exec.Cmd) (*opener, error) {
 	ours, theirs, err := socketPair()
 	if err != nil {
