@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -87,12 +88,7 @@ func (s Status) Approvals() []Approval {
 
 // NextUnapproved returns the next step at which the run will wait for approval; false if there is none.
 func (s Status) NextUnapproved() (plan.Planned, bool) {
-	for _, step := range s.NotStarted() {
-		if step.NeedsApproval && !s.isApproved(step) {
-			return step, true
-		}
-	}
-	return plan.Planned{}, false
+	return lists.Find(s.NotStarted(), func(step plan.Planned) bool { return step.NeedsApproval && !s.isApproved(step) })
 }
 
 // LastApproved returns the most recently approved step of the current pass, started or not; false if there is none.

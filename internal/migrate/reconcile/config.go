@@ -1,6 +1,7 @@
 package reconcile
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -165,9 +166,7 @@ func (c *Config) validate() error {
 	need(c.Store == nil, "state store")
 	need(c.Executor == nil, "executor")
 	need(c.Owner == "", "owner")
-	if c.Direction == "" {
-		c.Direction = journal.Forward
-	}
+	c.Direction = cmp.Or(c.Direction, journal.Forward)
 	if c.Plan.ID != "" {
 		if err := c.Plan.Usable("plan " + RunID(c.Plan)); err != nil {
 			errs = append(errs, err)
@@ -179,9 +178,7 @@ func (c *Config) validate() error {
 	if c.Direction == journal.Back && (c.To < 0 || c.To > len(c.Plan.Steps)) {
 		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
-	if c.ClusterArgs == "" {
-		c.ClusterArgs = c.Plan.Problem.Cluster
-	}
+	c.ClusterArgs = cmp.Or(c.ClusterArgs, c.Plan.Problem.Cluster)
 	if c.Poll <= 0 {
 		c.Poll = defaultPoll
 	}

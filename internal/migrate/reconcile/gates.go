@@ -3,6 +3,7 @@ package reconcile
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -11,8 +12,7 @@ import (
 
 // gatesOf returns the checks to run after an action: its own, then API availability, then the operator's custom ones.
 func (d *driver) gatesOf(s plan.Planned, a Action) []Gate {
-	gates := append(a.Gates[:len(a.Gates):len(a.Gates)], d.availabilityGates(s)...)
-	return append(gates, d.Gates...)
+	return slices.Concat(a.Gates, d.availabilityGates(s), d.Gates)
 }
 
 // checkGates checks gates in order until one does not pass, and journals each

@@ -157,7 +157,7 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 			return nil, err
 		}
 		for _, n := range needs {
-			if n.Met != yes {
+			if n.Met != cloud.Yes {
 				return nil, &RefusedError{
 					Why:  fmt.Sprintf("the temporary change of step %d (%s) cannot be removed yet: precondition %q %s", b.Number, b.ID, n.Description, unmet[n.Met]),
 					Next: fmt.Sprintf("resume the migration, or roll it back: muster reconcile rollback %s", d.ClusterArgs),

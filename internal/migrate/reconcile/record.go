@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -141,12 +142,9 @@ func (r Record) Status(l lock.State) (Status, error) {
 	if err != nil {
 		return Status{}, fmt.Errorf("journal of run %s: %w", r.ID, err)
 	}
-	s := Status{
+	return Status{
 		Cluster: r.Plan.Problem.Cluster, Run: r.ID, Plan: r.Plan.ID, Pass: p.pass, Over: p.finalResult(), Ended: p.ended, Why: p.why,
-		Begun: p.begun, Reached: p.reached, Temporary: []plan.StepID{}, Lock: l, Control: r.Control,
-	}
-	for _, b := range p.temporary {
-		s.Temporary = append(s.Temporary, b.ID)
-	}
-	return s, nil
+		Begun: p.begun, Reached: p.reached, Lock: l, Control: r.Control,
+		Temporary: lists.Map(p.temporary, func(s plan.Planned) plan.StepID { return s.ID }),
+	}, nil
 }

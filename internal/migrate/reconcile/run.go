@@ -29,7 +29,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	cfg.Progress = redactedProgress{cfg.Progress}
 	name := cfg.Plan.Problem.Cluster
-	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), describeModes(cfg.Plan.Problem), directionNames[cfg.Direction])
+	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), describeModes(cfg.Plan.Problem), cfg.Direction.Label())
 	if last, err := lock.Inspect(ctx, cfg.Store, LockKey(name)); err == nil && last.Abandoned(time.Now()) {
 		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, humanize.Duration(lock.WatchTime)))
 	}
@@ -162,9 +162,6 @@ func (d *driver) nothingLeft() (Result, bool) {
 func DescribeOver(over string) string {
 	return map[string]string{EndedDone: "has finished", EndedRolledBack: "was rolled back", EndedAborted: "was aborted"}[over]
 }
-
-// directionNames name the directions of a run.
-var directionNames = map[journal.Direction]string{journal.Forward: "migration", journal.Back: "rollback", journal.Abort: "abort"}
 
 // describeModes returns "gossip -> None".
 func describeModes(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }

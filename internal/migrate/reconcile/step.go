@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
-
-const yes = cloud.Yes
 
 func (d *driver) runRemainingSteps(ctx context.Context) (Result, error) {
 	for {
@@ -116,12 +115,8 @@ func (d *driver) nextAction(ctx context.Context, s plan.Planned, checked map[str
 	if err != nil {
 		return Action{}, false, fmt.Errorf("determine the actions of step %d (%s): %w", s.Number, s.ID, err)
 	}
-	for _, a := range left {
-		if !a.isCheckOnly() || !checked[a.ID] {
-			return a, true, nil
-		}
-	}
-	return Action{}, false, nil
+	a, ok := lists.Find(left, func(a Action) bool { return !a.isCheckOnly() || !checked[a.ID] })
+	return a, ok, nil
 }
 
 // pendingActions returns a step's unverified actions, followed by those that remain to be done.
@@ -228,11 +223,7 @@ func (d *driver) checkPrecondition(s plan.Planned, i int) (journal.Verdict, stri
 	if err != nil || i >= len(needs) {
 		return journal.Unknown, fmt.Sprint(err)
 	}
-	seen := make([]string, len(states))
-	for i, s := range states {
-		seen[i] = s.String()
-	}
-	return verdicts[needs[i].Met], strings.Join(seen, ", or ")
+	return verdicts[needs[i].Met], strings.Join(lists.Map(states, plan.State.String), ", or ")
 }
 
 var verdicts = map[cloud.Answer]journal.Verdict{cloud.Yes: journal.Pass, cloud.No: journal.Fail, cloud.Unknown: journal.Unknown}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -112,7 +113,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, humanize.Count(d.lastStepNumber(), "step"), s.Number, started),
 		summarize(d.Plan, pass, d.journal.Entries()).replaced.String() + " replaced so far",
 	}
-	var nodes, temporary []string
+	var nodes []string
 	for _, e := range d.pos.open {
 		if i := (journal.IntentDetail{}); decodeDetail(e, &i) == nil && i.Replaces > 0 && i.Node != "" {
 			nodes = append(nodes, i.Node)
@@ -121,10 +122,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	if len(nodes) > 0 {
 		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", "))
 	}
-	for _, b := range d.pos.temporary {
-		temporary = append(temporary, string(b.ID))
-	}
-	if len(temporary) > 0 {
+	if temporary := lists.Strings(plan.IDs(d.pos.temporary)); len(temporary) > 0 {
 		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
 	}
 	if risk := unfinishedStepWarning(s.ID); risk != "" && len(d.pos.open) > 0 {

@@ -54,11 +54,10 @@ func (e *Executor) awaitBalancerHealthy(ctx context.Context, made func(snapshot)
 	defer cancel()
 	reported := ""
 	err := e.pollUntilDone(waiting, "wait for the load balancer", func(ctx context.Context) (string, error) {
-		seen, _, err := e.observe(ctx)
+		w, err := e.observe(ctx)
 		if err != nil {
 			return "", err
 		}
-		w := snapshot{Cluster: seen}
 		ok, pending := made(w)
 		if _, there := w.balancer(); ok || !there {
 			return "", nil

@@ -45,12 +45,7 @@ func (a *ControllerProber) MarkAnswering(ctx context.Context, o *cloud.Observati
 	return a.answers.markRespondingKopsControllerTargets(ctx, a.Controllers, o)
 }
 
-// probeControllers probes the load balancer's kops-controller targets whose health check is inconclusive, and marks in
-// o those that respond. A target that cannot be probed keeps the load balancer's health status.
-func (e *Executor) probeControllers(ctx context.Context, o *cloud.Observation) {
-	_ = e.probes.markRespondingKopsControllerTargets(ctx, e.Controllers, o)
-}
-
+// markRespondingKopsControllerTargets probes the NLB targets whose health check is inconclusive, and updates o.
 func (m *probeCache) markRespondingKopsControllerTargets(ctx context.Context, c Controllers, o *cloud.Observation) error {
 	if c == nil || o == nil {
 		return nil

@@ -20,7 +20,7 @@ const maxConsoles = 2
 func (e *Executor) diagnose(ctx context.Context, role cluster.Role) string {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	seen, _, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return ""
 	}
@@ -28,7 +28,6 @@ func (e *Executor) diagnose(ctx context.Context, role cluster.Role) string {
 	if err != nil {
 		return ""
 	}
-	w := snapshot{Cluster: seen}
 	var b strings.Builder
 	for _, g := range w.groups(role) {
 		var unregistered []string

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -29,6 +30,16 @@ func (e *Executor) observeDNSController(ctx context.Context) (dnscontroller.Stat
 		return dnscontroller.Status{}, errNoKube
 	}
 	return dnscontroller.Observe(ctx, e.Kube)
+}
+
+// withKubeClient returns an action's Do that calls change with the cluster's API client, and fails if there is none.
+func (e *Executor) withKubeClient(change func(context.Context, typed.Client, func(string)) error) func(context.Context, func(string)) error {
+	return func(ctx context.Context, logf func(string)) error {
+		if e.Kube == nil {
+			return errNoKube
+		}
+		return change(ctx, e.Kube, logf)
+	}
 }
 
 // withKeptDNSController adds to states whether dns-controller is protected from pruning, which only the cluster's API
@@ -60,12 +71,7 @@ func (e *Executor) keepDNSController(ctx context.Context, w snapshot, s plan.Pla
 	}
 	return []reconcile.Action{{
 		ID: "dns-controller", What: s.Title,
-		Do: func(ctx context.Context, logf func(string)) error {
-			if e.Kube == nil {
-				return errNoKube
-			}
-			return dnscontroller.Keep(ctx, e.Kube, logf)
-		},
+		Do:    e.withKubeClient(dnscontroller.Keep),
 		Gates: []reconcile.Gate{e.dnsControllerAvailableAndProtectedGate()},
 	}}, nil
 }
@@ -194,12 +200,7 @@ func (e *Executor) releaseDNSController(ctx context.Context, w snapshot, s plan.
 	}
 	return []reconcile.Action{{
 		ID: "dns-controller", What: s.Title,
-		Do: func(ctx context.Context, logf func(string)) error {
-			if e.Kube == nil {
-				return errNoKube
-			}
-			return dnscontroller.Release(ctx, e.Kube, logf)
-		},
+		Do:    e.withKubeClient(dnscontroller.Release),
 		Gates: []reconcile.Gate{{Name: "dns-controller is not protected from pruning", Within: time.Minute, Every: e.Poll, Check: released}},
 	}}, nil
 }
@@ -215,12 +216,7 @@ func (e *Executor) removeDNSController(ctx context.Context, w snapshot, s plan.P
 		Gates: []reconcile.Gate{e.verdictGate("dns-controller is removed", 5*time.Minute, e.checkDNSControllerRemoved)},
 	}
 	if status, err := e.observeDNSController(ctx); e.Problem.CanKeepDNSController() && (err != nil || status.HasAnnotation()) {
-		a.Do = func(ctx context.Context, logf func(string)) error {
-			if e.Kube == nil {
-				return errNoKube
-			}
-			return dnscontroller.Delete(ctx, e.Kube, logf)
-		}
+		a.Do = e.withKubeClient(dnscontroller.Delete)
 	}
 	return []reconcile.Action{a}, nil
 }

@@ -47,11 +47,10 @@ func (r *roller) resumePinning(ctx context.Context) error {
 	if !r.step.Reverts || !r.ControlPlane || len(r.Journal.Terminating) == 0 {
 		return nil
 	}
-	seen, _, err := r.e.observe(ctx)
+	w, err := r.e.observe(ctx)
 	if err != nil {
 		return err
 	}
-	w := snapshot{Cluster: seen}
 	stillThere := func(g cloud.Group) bool {
 		return slices.ContainsFunc(r.e.outdatedInstances(g), func(i cloud.Instance) bool { return r.Journal.Terminating[i.ID] })
 	}
@@ -114,7 +113,7 @@ func (e *Executor) placeDNSController(ctx context.Context, logf func(string)) er
 
 // restoredControlPlaneNodes returns the hostname labels of the control-plane nodes that are up to date, and whether others are left.
 func (e *Executor) restoredControlPlaneNodes(ctx context.Context) (hostnames []string, oldLeft bool, err error) {
-	seen, _, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return nil, false, err
 	}
@@ -122,7 +121,7 @@ func (e *Executor) restoredControlPlaneNodes(ctx context.Context) (hostnames []s
 	if err != nil {
 		return nil, false, err
 	}
-	for _, g := range (snapshot{Cluster: seen}).groups(cluster.RoleControlPlane) {
+	for _, g := range w.groups(cluster.RoleControlPlane) {
 		for _, i := range g.Living() {
 			switch n := nodes.forInstance(i); {
 			case isOutdated(i):

@@ -40,11 +40,10 @@ func (e *Executor) rollBackFloatingIPs(ctx context.Context, w snapshot, s plan.P
 
 // whyFloatingIPsNeeded describes what may still depend on the floating IPs alone, or returns "" if nothing does.
 func (e *Executor) whyFloatingIPsNeeded(ctx context.Context) (string, error) {
-	seen, _, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return "", err
 	}
-	w := snapshot{Cluster: seen}
 	if at := slices.IndexFunc(w.Spec.Groups, func(g cluster.Group) bool { return g.Listed }); at >= 0 {
 		return "the spec of " + w.Spec.Groups[at].Name + " still lists the floating IPs", nil
 	}

@@ -27,11 +27,11 @@ func (e *Executor) boolGate(name string, within time.Duration, check func(snapsh
 // verdictGate returns a polled check with check's verdict on a new snapshot of the cluster; unknown if observing fails.
 func (e *Executor) verdictGate(name string, within time.Duration, check func(context.Context, snapshot) (journal.Verdict, string)) reconcile.Gate {
 	return reconcile.Gate{Name: name, Within: within, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
-		seen, hasTemporaryPolicy, err := e.observe(ctx)
+		w, err := e.observe(ctx)
 		if err != nil {
 			return journal.Unknown, err.Error()
 		}
-		return check(ctx, snapshot{Cluster: seen, hasTemporaryPolicy: hasTemporaryPolicy})
+		return check(ctx, w)
 	}}
 }
 
@@ -86,27 +86,27 @@ func unknownReason(p plan.Problem) string {
 	return "part of the cluster could not be observed"
 }
 
-// allReplaced reports whether the roles have no outdated instance left, which must be true before anything that those
-// need is removed. Warm pool instances count, since they will become nodes.
-func (w snapshot) allReplaced(roles []cluster.Role) (ok bool, left string) {
+// describeOutdatedInstanceLeft names an outdated instance of the roles; empty if none is left, which must be so before
+// anything that those need is removed. Warm pool instances count, since they will become nodes.
+func (w snapshot) describeOutdatedInstanceLeft(roles []cluster.Role) string {
 	for _, gap := range w.Cloud.Gaps {
 		if gap.What == cloud.GapWarmPool {
-			return false, "the instances of a warm pool are unknown: " + gap.String()
+			return "the instances of a warm pool are unknown: " + gap.String()
 		}
 	}
 	for _, role := range roles {
 		for _, g := range w.groups(role) {
 			for _, i := range g.Living() {
 				if isOutdated(i) {
-					return false, fmt.Sprintf("%s of %s %s", i.ID, g.Name, describeOutdated(i))
+					return fmt.Sprintf("%s of %s %s", i.ID, g.Name, describeOutdated(i))
 				}
 			}
 			if warm := outdatedWarmPoolInstances(g); len(warm) > 0 {
-				return false, fmt.Sprintf("%s in the warm pool of %s %s", warm[0].ID, g.Name, describeOutdated(warm[0]))
+				return fmt.Sprintf("%s in the warm pool of %s %s", warm[0].ID, g.Name, describeOutdated(warm[0]))
 			}
 		}
 	}
-	return true, ""
+	return ""
 }
 
 // describeTerminating names an outdated instance that is still terminating, as when a lifecycle hook gives its node

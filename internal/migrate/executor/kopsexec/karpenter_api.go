@@ -57,11 +57,11 @@ func (e *Executor) eachKarpenterGroup(ctx context.Context, what string, change f
 	ctx, cancel := context.WithTimeout(ctx, karpenterTimeout)
 	defer cancel()
 	return e.pollUntilDone(ctx, what, func(ctx context.Context) (string, error) {
-		seen, _, err := e.observe(ctx)
+		w, err := e.observe(ctx)
 		if err != nil {
 			return "", err
 		}
-		groups, err := e.karpenterGroups(ctx, snapshot{Cluster: seen})
+		groups, err := e.karpenterGroups(ctx, w)
 		for _, g := range groups {
 			if err := change(ctx, g); err != nil {
 				return "", err

@@ -55,11 +55,7 @@ func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canar
 			if err := e.awaitCanary(ctx, name, logf); err != nil {
 				return err
 			}
-			if err := e.deleteObject(ctx, karpenter.NodeClaimsPath, name); err != nil {
-				return err
-			}
-			e.markDone(canary)
-			return nil
+			return e.markDoneOnSuccess(canary, e.deleteObject(ctx, karpenter.NodeClaimsPath, name))
 		},
 		Abort: func(ctx context.Context) (string, error) {
 			return "deleted NodeClaim " + name, e.deleteObject(ctx, karpenter.NodeClaimsPath, name)

@@ -66,33 +66,34 @@ func New(c Config) (*Executor, error) {
 // observeTimeout bounds one observation of the cluster.
 const observeTimeout = 3 * time.Minute
 
-// observe observes the cluster, and reports whether any role has the temporary IAM policy.
-func (e *Executor) observe(ctx context.Context) (seen *observe.Cluster, hasTemporaryPolicy bool, err error) {
+// observe reads the state store and the cloud. An incomplete observation is an error.
+func (e *Executor) observe(ctx context.Context) (snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, observeTimeout)
 	defer cancel()
-	seen, err = observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
+	seen, err := observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
 	if err == nil && len(seen.Gaps) > 0 {
 		// A read that failed once would be journaled as a fact, and the next step would find the cluster changed.
 		seen, err = observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
 	}
 	if err != nil {
-		return nil, false, err
+		return snapshot{}, err
 	}
 	if err = seen.Observe(ctx, e.Provider); err != nil {
-		return nil, false, err
+		return snapshot{}, err
 	}
 	if ctx.Err() != nil {
 		// An observation cut off by a deadline is incomplete.
-		return nil, false, fmt.Errorf("observe %s: %w", e.Problem.Cluster, ctx.Err())
+		return snapshot{}, fmt.Errorf("observe %s: %w", e.Problem.Cluster, ctx.Err())
 	}
 	if seen.Cloud == nil {
-		return nil, false, fmt.Errorf("list the instances of %s: %s", e.Problem.Cluster, seen.CloudError)
+		return snapshot{}, fmt.Errorf("list the instances of %s: %s", e.Problem.Cluster, seen.CloudError)
 	}
 	if gap, incomplete := seen.Cloud.Incomplete(); incomplete {
-		return nil, false, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)
+		return snapshot{}, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)
 	}
-	e.probeControllers(ctx, seen.Cloud)
-	return seen, len(e.roleNamesWithTemporaryPolicy(seen.Cloud)) > 0, nil
+	// A target that cannot be probed keeps the load balancer's health status.
+	_ = e.probes.markRespondingKopsControllerTargets(ctx, e.Controllers, seen.Cloud)
+	return snapshot{Cluster: seen, hasTemporaryPolicy: len(e.roleNamesWithTemporaryPolicy(seen.Cloud)) > 0}, nil
 }
 
 // ObserveCluster returns the facts that plans rest on, the running machines, and the states that the cluster may be in.
@@ -229,4 +230,12 @@ func (e *Executor) markDone(s plan.Planned) {
 		clear(e.completed)
 	}
 	e.completed[s.ID], e.inRollback = true, s.Reverts
+}
+
+// markDoneOnSuccess records the step as done in this process if err is nil, and returns err.
+func (e *Executor) markDoneOnSuccess(s plan.Planned, err error) error {
+	if err == nil {
+		e.markDone(s)
+	}
+	return err
 }

@@ -43,12 +43,11 @@ const terminationTimeout = 6 * time.Minute
 func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) error {
 	left := ""
 	check := func(ctx context.Context) (pending string, err error) {
-		seen, _, err := e.observe(ctx)
+		w, err := e.observe(ctx)
 		if err != nil {
 			return "", err
 		}
-		w := snapshot{Cluster: seen}
-		if _, left = w.allReplaced(roles); left != "" {
+		if left = w.describeOutdatedInstanceLeft(roles); left != "" {
 			return "", nil
 		}
 		return w.describeTerminating(), nil
@@ -173,34 +172,32 @@ func (e *Executor) deleteClassicLoadBalancerAction(name string) reconcile.Action
 // deleteOldTemplateVersions returns the actions that delete old launch template versions, after which there is no
 // rollback. They log the names of credentials in the user data, because only the issuer can rotate them.
 func (e *Executor) deleteOldTemplateVersions(_ context.Context, w snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
-	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
-		for _, g := range w.groups(role) {
-			if g.Template.Older == 0 && !w.includeDone || g.Template.ID == "" || g.Karpenter {
-				continue
-			}
-			if e.Infrastructure == nil {
-				all = append(all, reconcile.Action{
-					ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Manual: true,
-					Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, 0)},
-				})
-				continue
-			}
-			all = append(all, reconcile.Action{
-				ID: "templates/" + g.Name, Group: g.Name, What: "delete the old launch template versions of " + g.Name,
-				Do: func(ctx context.Context, logf func(string)) error {
-					if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
-						return err
-					}
-					n, err := e.Infrastructure.DropVersions(ctx, g.Template.ID, g.Template.Version)
-					logf(fmt.Sprintf("deleted %s of launch template %s; version %s remains", humanize.Count(n, "old version"), g.Template.ID, g.Template.Version))
-					if boot := g.Template.Boot; err == nil && boot != nil && len(boot.Credentials) > 0 {
-						logf("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
-					}
-					return err
-				},
-				Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, time.Minute)},
-			})
+	for _, g := range slices.Concat(w.groups(cluster.RoleControlPlane), w.groups(cluster.RoleNode)) {
+		if g.Template.Older == 0 && !w.includeDone || g.Template.ID == "" || g.Karpenter {
+			continue
 		}
+		if e.Infrastructure == nil {
+			all = append(all, reconcile.Action{
+				ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Manual: true,
+				Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, 0)},
+			})
+			continue
+		}
+		all = append(all, reconcile.Action{
+			ID: "templates/" + g.Name, Group: g.Name, What: "delete the old launch template versions of " + g.Name,
+			Do: func(ctx context.Context, logf func(string)) error {
+				if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
+					return err
+				}
+				n, err := e.Infrastructure.DropVersions(ctx, g.Template.ID, g.Template.Version)
+				logf(fmt.Sprintf("deleted %s of launch template %s; version %s remains", humanize.Count(n, "old version"), g.Template.ID, g.Template.Version))
+				if boot := g.Template.Boot; err == nil && boot != nil && len(boot.Credentials) > 0 {
+					logf("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
+				}
+				return err
+			},
+			Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, time.Minute)},
+		})
 	}
 	return all, nil
 }

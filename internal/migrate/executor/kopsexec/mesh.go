@@ -1,6 +1,7 @@
 package kopsexec
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
@@ -64,14 +66,8 @@ func (g Gossip) meshConnections(ctx context.Context) ([]gossip.Connector, error)
 	}
 	var sides []gossip.Connector
 	for _, c := range gossip.ConfiguredMeshes(g.Spec) {
-		port := c.Mesh.Port()
-		if own := c.Config.Listen.Port(); own != 0 {
-			port = own
-		}
-		var at []netip.AddrPort
-		for _, n := range nodes {
-			at = append(at, netip.AddrPortFrom(n, port))
-		}
+		port := cmp.Or(c.Config.Listen.Port(), c.Mesh.Port())
+		at := lists.Map(nodes, func(n netip.Addr) netip.AddrPort { return netip.AddrPortFrom(n, port) })
 		sides = append(sides, gossip.NewConnector(c.Mesh, at, []byte(c.Config.Secret.Reveal()), gateway.Dial))
 	}
 	return sides, nil

@@ -56,11 +56,7 @@ func (e *Executor) restoreAll(_ context.Context, w snapshot, s plan.Planned) ([]
 	return e.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
 		ID: "update", What: s.Title, Timeout: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
 		Do: func(ctx context.Context, logf func(string)) error {
-			if err := e.runOldKops(ctx, args, logf); err != nil {
-				return err
-			}
-			e.markDone(s)
-			return nil
+			return e.markDoneOnSuccess(s, e.runOldKops(ctx, args, logf))
 		},
 	}), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -73,7 +74,7 @@ func (e *Executor) verifyEndpoints(ctx context.Context, w snapshot, s plan.Plann
 			case !ok:
 				return journal.Fail, "no successful probe of the current addresses is recorded"
 			}
-			return journal.Pass, fmt.Sprintf("%s at %s", portList(ports), joinAddrs(addrs))
+			return journal.Pass, fmt.Sprintf("%s at %s", portList(ports), lists.Join(addrs, netip.Addr.String))
 		})},
 	}}, nil
 }
@@ -83,29 +84,17 @@ func portList(ports []int) string {
 	if len(ports) == 1 {
 		return "port " + strconv.Itoa(ports[0])
 	}
-	texts := make([]string, len(ports))
-	for i, p := range ports {
-		texts[i] = strconv.Itoa(p)
-	}
+	texts := lists.Map(ports, strconv.Itoa)
 	return "ports " + strings.Join(texts[:len(texts)-1], ", ") + " and " + texts[len(texts)-1]
-}
-
-func joinAddrs(addrs []netip.Addr) string {
-	texts := make([]string, len(addrs))
-	for i, a := range addrs {
-		texts[i] = a.String()
-	}
-	return strings.Join(texts, ", ")
 }
 
 // probeFromEachGroup probes the ports of the addresses from one worker of each group, and stores the result.
 func (e *Executor) probeFromEachGroup(ctx context.Context, addrs []netip.Addr, ports []int, logf func(string)) error {
-	seen, _, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return err
 	}
 	p := probeRecord{Addrs: addrs, At: time.Now().UTC().Truncate(time.Second)}
-	w := snapshot{Cluster: seen}
 	nodes, err := e.listNodes(ctx)
 	if err != nil {
 		return err
@@ -126,7 +115,7 @@ func (e *Executor) probeFromEachGroup(ctx context.Context, addrs []netip.Addr, p
 		if err := e.probeFrom(ctx, node.Name, w.pauseImage(g.Name, node), addrs, ports); err != nil {
 			return fmt.Errorf("from %s of %s: %w", node.Name, g.Name, err)
 		}
-		logf(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), joinAddrs(addrs)))
+		logf(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), lists.Join(addrs, netip.Addr.String)))
 		p.From = append(p.From, node.Name)
 	}
 	return e.writeState(ctx, e.verifiedEndpointsStoreKey(), p)

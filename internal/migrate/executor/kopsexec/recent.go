@@ -19,11 +19,10 @@ type cachedSnapshot struct {
 func (e *Executor) observeAndCache(ctx context.Context) (snapshot, error) {
 	e.invalidateCache()
 	began := time.Now()
-	seen, hasTemporaryPolicy, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return snapshot{}, err
 	}
-	w := snapshot{Cluster: seen, hasTemporaryPolicy: hasTemporaryPolicy}
 	e.cached.Store(&cachedSnapshot{w, time.Now().Add(time.Since(began))})
 	return w, nil
 }

@@ -73,11 +73,7 @@ func (e *Executor) updateAction(s plan.Planned, gates ...reconcile.Gate) reconci
 	args := e.Problem.KopsArgs(s.ID)
 	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{e.Kops.Command(args)}, Timeout: updateTimeout, Gates: gates}
 	a.Do = func(ctx context.Context, logf func(string)) error {
-		if err := e.runKops(ctx, args, logf); err != nil {
-			return err
-		}
-		e.markDone(s)
-		return nil
+		return e.markDoneOnSuccess(s, e.runKops(ctx, args, logf))
 	}
 	return a
 }
@@ -177,11 +173,7 @@ func (e *Executor) restoreTemplates(role cluster.Role) actionsFunc {
 				if err := e.runOldKops(ctx, args, logf); err != nil {
 					return err
 				}
-				if err := e.restoreCrossZone(ctx, w, logf); err != nil {
-					return err
-				}
-				e.markDone(s)
-				return nil
+				return e.markDoneOnSuccess(s, e.restoreCrossZone(ctx, w, logf))
 			},
 			Gates: []reconcile.Gate{
 				e.verdictGate(check, time.Minute, func(_ context.Context, w snapshot) (journal.Verdict, string) { return e.checkRestored(w, role) }),

@@ -70,7 +70,7 @@ func (r *roller) restoreGroupSizes(ctx context.Context) error {
 	observing, cancel := context.WithTimeout(ctx, r.JoinTimeout)
 	defer cancel()
 	if err := r.e.pollUntilDone(observing, "observe the instance groups", func(ctx context.Context) (_ string, err error) {
-		w.Cluster, _, err = r.e.observe(ctx)
+		w, err = r.e.observe(ctx)
 		return "", err
 	}); err != nil {
 		return err

@@ -88,14 +88,14 @@ func withoutApplyHint(log func(string)) func(string) {
 
 // patchTerraform writes the load balancer's addresses into kOps's generated files, if the DNS mode is hybrid or None.
 func (e *Executor) patchTerraform(ctx context.Context, log func(string)) error {
-	seen, _, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return err
 	}
-	if t := seen.Spec.DNSMode(kops.MigrationRelease); t != cluster.None && t != cluster.Hybrid {
+	if t := w.Spec.DNSMode(kops.MigrationRelease); t != cluster.None && t != cluster.Hybrid {
 		return nil
 	}
-	lb, err := terraform.BalancerOf(seen.Cloud)
+	lb, err := terraform.BalancerOf(w.Cloud)
 	if err != nil {
 		return err
 	}

@@ -34,11 +34,7 @@ func (e *Executor) viaTerraform(viaKops actionsFunc, apply func(context.Context,
 		return []reconcile.Action{{
 			ID: "terraform", What: s.Title, Commands: e.terraformCommands(s), Timeout: applyTimeout, Gates: checked[0].Gates,
 			Do: func(ctx context.Context, log func(string)) error {
-				if err := apply(ctx, s, log); err != nil {
-					return err
-				}
-				e.markDone(s)
-				return nil
+				return e.markDoneOnSuccess(s, apply(ctx, s, log))
 			},
 		}}, nil
 	}
@@ -109,11 +105,11 @@ func (e *Executor) withAttachOnAbort(step actionsFunc) actionsFunc {
 }
 
 func (e *Executor) attachTargetGroups(ctx context.Context) error {
-	seen, _, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return err
 	}
-	lb, ok := seen.Cloud.APIBalancer()
+	lb, ok := w.Cloud.APIBalancer()
 	if !ok {
 		return nil
 	}

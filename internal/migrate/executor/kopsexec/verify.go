@@ -16,11 +16,11 @@ var _ reconcile.Verifier = (*Executor)(nil)
 // Verify rebuilds a step's actions that began but never passed their checks, to check them again. They keep Abort.
 func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile.UnverifiedAction) (all []reconcile.Action, err error) {
 	e.invalidateCache() // the actions may be cleaned up
-	seen, hasTemporaryPolicy, err := e.observe(ctx)
+	w, err := e.observe(ctx)
 	if err != nil {
 		return nil, err
 	}
-	w := snapshot{Cluster: seen, hasTemporaryPolicy: hasTemporaryPolicy, includeDone: true}
+	w.includeDone = true
 	rolling := false
 	for _, b := range begun {
 		if isRollAction(s, b) {

@@ -36,6 +36,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Config configures a drain.
@@ -90,10 +91,7 @@ func (h BlockedPod) String() string {
 // Error names the first three pods and what blocks them.
 func (b *BlockedError) Error() string {
 	const most = 3
-	var names []string
-	for _, h := range b.Pods[:min(most, len(b.Pods))] {
-		names = append(names, h.String())
-	}
+	names := lists.Map(b.Pods[:min(most, len(b.Pods))], BlockedPod.String)
 	if more := len(b.Pods) - most; more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
 	}

@@ -22,6 +22,7 @@ import (
 	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 const (
@@ -54,10 +55,7 @@ var objects = []object{
 
 // Objects returns the add-on's objects as kubectl names them, such as deployment/dns-controller.
 func Objects() (names []string) {
-	for _, o := range objects {
-		names = append(names, o.name)
-	}
-	return names
+	return lists.Map(objects, func(o object) string { return o.name })
 }
 
 // Status is the state of the add-on's objects. Its lists have their names.

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
@@ -116,11 +117,7 @@ func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]k
 }
 
 func joinOr(all []kops.Release) string {
-	names := make([]string, len(all))
-	for i, r := range all {
-		names[i] = r.String()
-	}
-	return strings.Join(names, " or ")
+	return strings.Join(lists.Map(all, kops.Release.String), " or ")
 }
 
 // openKops returns a runner for the kops binary at the path found and the state store state, and the binary's release.
