@@ -114,7 +114,7 @@ func Open(ctx context.Context, s store.Store, dir string) (*Journal, error) {
 		if err != nil {
 			return nil, err
 		}
-		j.entries, j.last = append(j.entries, e), hash(objects[i].Data)
+		j.entries, j.last = append(j.entries, e), sha256Hex(objects[i].Data)
 	}
 	return j, nil
 }
@@ -154,10 +154,10 @@ func (e Entry) Hash() string {
 	if err != nil {
 		return "" // unreachable: an entry that was read or written is JSON
 	}
-	return hash(append(data, '\n'))
+	return sha256Hex(append(data, '\n'))
 }
 
-func hash(data []byte) string {
+func sha256Hex(data []byte) string {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])
 }
@@ -194,7 +194,7 @@ func (j *Journal) Append(ctx context.Context, w Writer, e Entry) (Entry, error) 
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		err = j.put(ctx, e.Seq, data)
 		if err == nil {
-			j.entries, j.last = append(j.entries, e), hash(data)
+			j.entries, j.last = append(j.entries, e), sha256Hex(data)
 			return e, nil
 		}
 		if !errors.Is(err, store.ErrTransient) {

@@ -19,12 +19,12 @@ var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
 func redactDetail(detail json.RawMessage) (json.RawMessage, error) {
 	var fields map[string]json.RawMessage
 	if json.Unmarshal(detail, &fields) != nil { // not an object
-		return redactStrings(detail), nil
+		return redactSecretsInJSONStrings(detail), nil
 	}
 	changed := false
 	for name, value := range fields {
 		if !unredactedFields[name] {
-			fields[name] = redactStrings(value)
+			fields[name] = redactSecretsInJSONStrings(value)
 			changed = changed || !bytes.Equal(fields[name], value)
 		}
 	}
@@ -34,7 +34,7 @@ func redactDetail(detail json.RawMessage) (json.RawMessage, error) {
 	return json.Marshal(fields)
 }
 
-func redactStrings(value json.RawMessage) json.RawMessage {
+func redactSecretsInJSONStrings(value json.RawMessage) json.RawMessage {
 	return jsonString.ReplaceAllFunc(value, func(quoted []byte) []byte {
 		var text string
 		if json.Unmarshal(quoted, &text) != nil {

@@ -26,6 +26,6 @@ func (j *Journal) Refresh(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		j.entries, j.last = append(j.entries, e), hash(object.Data)
+		j.entries, j.last = append(j.entries, e), sha256Hex(object.Data)
 	}
 }

@@ -88,7 +88,7 @@ func (s State) Abandoned(now time.Time) bool { return s.Token > 0 && !s.Released
 // Acquire takes the lock at key, or returns a [*HeldError]. It waits only if the lock has expired without being
 // released, and then for [WatchTime].
 func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lock, error) {
-	state, version, err := read(ctx, s, key)
+	state, version, err := readLockState(ctx, s, key)
 	if err != nil {
 		return nil, err
 	}
@@ -109,7 +109,7 @@ func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lo
 	if err := l.write(ctx); err != nil {
 		if errors.Is(err, store.ErrConflict) {
 			// Another owner was faster; name it.
-			if state, _, readErr := read(ctx, s, key); readErr == nil && state.Held(now) {
+			if state, _, readErr := readLockState(ctx, s, key); readErr == nil && state.Held(now) {
 				return nil, &HeldError{State: state}
 			}
 		}
@@ -127,7 +127,7 @@ func confirmAbandoned(ctx context.Context, s store.Store, key string, was State,
 		case <-ctx.Done():
 			return was, at, ctx.Err()
 		}
-		is, version, err := read(ctx, s, key)
+		is, version, err := readLockState(ctx, s, key)
 		switch {
 		case err != nil:
 			return was, at, err
@@ -142,7 +142,7 @@ func confirmAbandoned(ctx context.Context, s store.Store, key string, was State,
 
 // Inspect returns the state of the lock at key; the zero State if there is none.
 func Inspect(ctx context.Context, s store.Store, key string) (State, error) {
-	state, _, err := read(ctx, s, key)
+	state, _, err := readLockState(ctx, s, key)
 	return state, err
 }
 
@@ -150,11 +150,11 @@ func Inspect(ctx context.Context, s store.Store, key string) (State, error) {
 // next [Lock.Check] or renewal.
 func Break(ctx context.Context, s store.Store, key string) (State, error) {
 	now := time.Now()
-	return breakIf(ctx, s, key, func(state State) bool { return state.Held(now) || state.Abandoned(now) })
+	return forceReleaseIf(ctx, s, key, func(state State) bool { return state.Held(now) || state.Abandoned(now) })
 }
 
-func breakIf(ctx context.Context, s store.Store, key string, should func(State) bool) (State, error) {
-	state, version, err := read(ctx, s, key)
+func forceReleaseIf(ctx context.Context, s store.Store, key string, should func(State) bool) (State, error) {
+	state, version, err := readLockState(ctx, s, key)
 	if err != nil || !should(state) {
 		return state, err
 	}
@@ -169,7 +169,7 @@ func breakIf(ctx context.Context, s store.Store, key string, should func(State) 
 	return previous, nil
 }
 
-func read(ctx context.Context, s store.Store, key string) (State, store.Version, error) {
+func readLockState(ctx context.Context, s store.Store, key string) (State, store.Version, error) {
 	object, err := s.Get(ctx, key)
 	if errors.Is(err, store.ErrNotFound) {
 		return State{}, store.Absent, nil
@@ -196,7 +196,7 @@ func (l *Lock) Owner() string { return l.state.Owner }
 // Check reads the lock, and returns [ErrLost] if it was broken, was taken, or has expired. Expiry is judged by the wall
 // clock, which also runs while the machine is suspended.
 func (l *Lock) Check(ctx context.Context) error {
-	switch state, _, err := read(ctx, l.store, l.key); {
+	switch state, _, err := readLockState(ctx, l.store, l.key); {
 	case err != nil:
 		return err
 	case !l.holder.sameHolder(state):
@@ -262,7 +262,7 @@ func (l *Lock) write(ctx context.Context) error {
 	data = append(data, '\n')
 	version, err := l.store.Put(ctx, l.key, data, l.version)
 	if errors.Is(err, store.ErrConflict) {
-		current, currentVersion, readErr := read(ctx, l.store, l.key)
+		current, currentVersion, readErr := readLockState(ctx, l.store, l.key)
 		switch {
 		case errors.Is(readErr, store.ErrTransient):
 			return readErr // whose the lock is remains unknown

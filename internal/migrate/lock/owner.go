@@ -74,6 +74,6 @@ func pidSpace() string {
 
 // BreakOrphaned releases the lock at key if its owner process is certain to have died. It leaves any other alone.
 func BreakOrphaned(ctx context.Context, s store.Store, key string) error {
-	_, err := breakIf(ctx, s, key, State.Orphaned)
+	_, err := forceReleaseIf(ctx, s, key, State.Orphaned)
 	return err
 }

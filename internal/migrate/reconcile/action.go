@@ -103,7 +103,7 @@ func withEvidence(a Action, failure string, out journal.OutcomeDetail) string {
 	return appendEvidence(failure, out.Evidence)
 }
 
-func appendEvidence(failure, evidence string) string {
+func appendEvidence(failure, evidence string) (message string) {
 	switch {
 	case strings.Contains(evidence, "\n"):
 		return failure + "\n" + evidence

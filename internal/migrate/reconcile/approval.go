@@ -51,6 +51,7 @@ func (c *Control) Withdraw(pass int, s plan.Planned) {
 	c.Approvals = slices.DeleteFunc(c.Approvals, matchesStep(pass, s))
 }
 
+// matchesStep returns a test for the approval of step s in the migration, rollback or abort numbered pass.
 func matchesStep(pass int, s plan.Planned) func(StoredApproval) bool {
 	return func(r StoredApproval) bool { return r.Pass == pass && r.Step == journal.StepKey(s) }
 }

@@ -100,7 +100,7 @@ func (d *driver) measureBaseline(ctx context.Context, w *measurement) error {
 		case best.Failed == best.Sent:
 			return stopf("cannot reach the API from %s: %s", v.Name(), best.LastErr)
 		}
-		d.tolerance[v.Name()] = max(2*longestGap(best), minTolerance)
+		d.tolerance[v.Name()] = max(2*longestAPIOutage(best), minTolerance)
 	}
 	return nil
 }
@@ -119,7 +119,7 @@ func (d *driver) baselineComplete(w *measurement) bool {
 	return true
 }
 
-func longestGap(a probe.Availability) time.Duration {
+func longestAPIOutage(a probe.Availability) time.Duration {
 	return time.Duration(a.Longest * float64(time.Millisecond))
 }
 
@@ -167,9 +167,9 @@ func checkAvailability(source string, recent, failing []probe.Availability, tole
 		return journal.Unknown, "no probe was sent"
 	case !ok:
 		return journal.Fail, "the API is unreachable now"
-	case longestGap(best) > tolerance:
-		return journal.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, humanize.Duration(longestGap(best)), humanize.Duration(tolerance))
+	case longestAPIOutage(best) > tolerance:
+		return journal.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, humanize.Duration(longestAPIOutage(best)), humanize.Duration(tolerance))
 	}
 	return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, longest gap %s (limit %s)",
-		best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)), humanize.Duration(tolerance))
+		best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestAPIOutage(best)), humanize.Duration(tolerance))
 }

@@ -59,7 +59,7 @@ func (d *driver) recoveryGate(source string) Gate {
 			d.meter.EndDowntime(source)
 			best, _ := probe.BestPath(d.meter.SinceTake(), source)
 			return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, announced downtime lasted %s",
-				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestGap(best)))
+				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestAPIOutage(best)))
 		},
 	}
 }

@@ -29,13 +29,13 @@ func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates
 			return "", err
 		}
 		if answer.Verdict != journal.Pass {
-			return describeFailure(answer), nil
+			return describeFailedCheck(answer), nil
 		}
 	}
 	return "", nil
 }
 
-func describeFailure(g journal.GateResult) string {
+func describeFailedCheck(g journal.GateResult) string {
 	if g.Verdict == journal.Fail {
 		return fmt.Sprintf("check %q failed: %s", g.Name, g.Reason)
 	}

@@ -198,6 +198,7 @@ func (p *position) updateReached() {
 	}
 }
 
+// isPassDone reports whether all steps of the current migration, rollback or abort are done.
 func (p *position) isPassDone() bool { return p.pass.Number > 0 && p.pass.Done == len(p.pass.Steps) }
 
 // finalResult returns how the run as a whole ended; empty while something is left to do.

@@ -128,7 +128,7 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 	return err
 }
 
-func (s *supervisor) actionFor(r roll.Replacement) Action {
+func (s *supervisor) replacementActionFor(r roll.Replacement) Action {
 	if a, ok := s.replacements[r.ID]; ok {
 		return a
 	}
@@ -148,7 +148,7 @@ func (s *supervisor) Log(line string) { s.output.log(line) }
 
 // Begin journals that the replacement of an instance has started.
 func (s *supervisor) Begin(r roll.Replacement) error {
-	a := s.actionFor(r)
+	a := s.replacementActionFor(r)
 	s.begun = append(s.begun, a)
 	return s.d.journalActionStart(s.step, a)
 }
@@ -168,13 +168,13 @@ func (s *supervisor) Terminating(id, reason string) error {
 func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll.Progress) error {
 	d := s.d
 	validated := Gate{Name: ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}
-	first := s.actionFor(done[0])
+	first := s.replacementActionFor(done[0])
 	first.Gates = []Gate{validated}
 	if err := s.checkGates(ctx, first); err != nil {
 		return err
 	}
 	for _, r := range done {
-		a := s.actionFor(r)
+		a := s.replacementActionFor(r)
 		e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s.step), Action: a.ID, Result: resultDone}
 		if err := d.appendEntry(e, journal.OutcomeDetail{Availability: d.meter.Take()}); err != nil {
 			return err

@@ -23,7 +23,7 @@ func (r Record) State(l lock.State, now time.Time) (journal.RunState, error) {
 	// A process that has journaled its end is only about to release the lock.
 	o.alive = l.Alive(now) && (status.Ended == "" || !o.ownerWroteLastEntry())
 	s := journal.RunState{Step: describeNextStep(status), Progress: describeProgress(status, len(r.Plan.Steps)), AsOf: now}
-	s.State, s.Since, s.Reason = o.state()
+	s.State, s.Since, s.Reason = o.deriveRunState()
 	s.Reason, _, _ = strings.Cut(s.Reason, "\n") // evidence follows
 	return s, nil
 }
@@ -37,7 +37,7 @@ type stateInput struct {
 
 var finalStates = map[string]journal.State{EndedDone: journal.StateDone, EndedRolledBack: journal.StateRolledBack, EndedAborted: journal.StateAborted}
 
-func (o stateInput) state() (state journal.State, since time.Time, reason string) {
+func (o stateInput) deriveRunState() (state journal.State, since time.Time, reason string) {
 	switch {
 	case o.Pass.Number == 0:
 		return journal.StateNotStarted, time.Time{}, ""
@@ -66,7 +66,7 @@ func (o stateInput) stateWithProcess() (journal.State, time.Time, string) {
 	if since, what, ok := o.manualAction(); ok {
 		return journal.StateAwaitingManual, since, what
 	}
-	since := o.lastOf(func(e journal.Entry) bool {
+	since := o.lastEntryMatching(func(e journal.Entry) bool {
 		return e.Kind == journal.Begun || e.Kind == journal.Note && e.Result == "on"
 	}).Time
 	if !o.ownerWroteLastEntry() { // the process has not written to the journal yet
@@ -81,6 +81,7 @@ func (o stateInput) stateWithProcess() (journal.State, time.Time, string) {
 	return journal.StateRunning, since, ""
 }
 
+// stateWithoutProcess returns the state of an unfinished run whose process has exited, since when, and why.
 func (o stateInput) stateWithoutProcess() (journal.State, time.Time, string) {
 	_, unfinished := o.Next()
 	switch ended, pause := o.lastEntry().Time, o.Control.Paused; {
@@ -106,7 +107,7 @@ func (o stateInput) stateWithoutProcess() (journal.State, time.Time, string) {
 // stepReachedAt returns when the next step became the next one. Restarting the process does not change that.
 func (o stateInput) stepReachedAt() time.Time {
 	if o.Pass.Done > 0 {
-		return o.lastOf(func(e journal.Entry) bool { return e.Kind == journal.Outcome && e.Action == "" }).Time
+		return o.lastEntryMatching(func(e journal.Entry) bool { return e.Kind == journal.Outcome && e.Action == "" }).Time
 	}
 	for _, e := range o.entries {
 		var b journal.BegunDetail
@@ -120,12 +121,12 @@ func (o stateInput) stepReachedAt() time.Time {
 // manualAction returns the action that the process waits for the operator to do: the last thing that it journaled, apart from
 // pauses, is a check of that action that did not pass.
 func (o stateInput) manualAction() (since time.Time, what string, ok bool) {
-	check := o.lastOf(func(e journal.Entry) bool { return e.Kind != journal.Note })
+	check := o.lastEntryMatching(func(e journal.Entry) bool { return e.Kind != journal.Note })
 	if check.Kind != journal.Gate || check.Result == string(journal.Pass) || check.Action == "" || !o.ownerWroteLastEntry() {
 		return since, "", false
 	}
 	var action journal.IntentDetail
-	err := decodeDetail(o.lastOf(func(e journal.Entry) bool { return e.Kind == journal.Intent && e.Action == check.Action }), &action)
+	err := decodeDetail(o.lastEntryMatching(func(e journal.Entry) bool { return e.Kind == journal.Intent && e.Action == check.Action }), &action)
 	return check.Time, action.What, err == nil && action.Manual
 }
 
@@ -135,10 +136,10 @@ func (o stateInput) ownerWroteLastEntry() bool {
 }
 
 func (o stateInput) lastEntry() journal.Entry {
-	return o.lastOf(func(journal.Entry) bool { return true })
+	return o.lastEntryMatching(func(journal.Entry) bool { return true })
 }
 
-func (o stateInput) lastOf(matches func(journal.Entry) bool) journal.Entry {
+func (o stateInput) lastEntryMatching(matches func(journal.Entry) bool) journal.Entry {
 	for _, e := range slices.Backward(o.entries) {
 		if matches(e) {
 			return e
@@ -158,15 +159,15 @@ func describeNextStep(s Status) string {
 	return fmt.Sprintf("%s %d (%s), %s", cmp.Or(stepNouns[s.Pass.Direction], "step"), next.Number, next.ID, next.Title)
 }
 
-func describeProgress(s Status, planned int) string {
+func describeProgress(s Status, totalPlanSteps int) string {
 	_, unfinished := s.Next()
 	switch noun := stepNouns[s.Pass.Direction]; {
 	case noun == "":
-		return fmt.Sprintf("%d of %s done", s.Pass.After+s.Pass.Done, humanize.Count(planned, "step"))
+		return fmt.Sprintf("%d of %s done", s.Pass.After+s.Pass.Done, humanize.Count(totalPlanSteps, "step"))
 	case unfinished:
 		return fmt.Sprintf("%d of %s done", s.Pass.Done, humanize.Count(len(s.Pass.Steps), noun))
 	case s.Over == EndedAborted:
-		return fmt.Sprintf("%d of %s started, and not undone", s.Reached, humanize.Count(planned, "step"))
+		return fmt.Sprintf("%d of %s started, and not undone", s.Reached, humanize.Count(totalPlanSteps, "step"))
 	}
-	return fmt.Sprintf("%d of %s still applied", s.Reached, humanize.Count(planned, "step"))
+	return fmt.Sprintf("%d of %s still applied", s.Reached, humanize.Count(totalPlanSteps, "step"))
 }

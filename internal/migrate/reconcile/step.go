@@ -80,6 +80,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 // errWaited reports that an action was not begun, since the cluster may have changed while the run waited.
 var errWaited = errors.New("the run was paused before the action")
 
+// runUnlessPaused runs an action. If it first has to wait for the operator, it returns errWaited instead.
 func (d *driver) runUnlessPaused(ctx context.Context, s plan.Planned, a Action) error {
 	switch waited, err := d.awaitControl(ctx, s); {
 	case err != nil:

@@ -127,7 +127,7 @@ func (d *driver) writeNote(s plan.Planned, result, what string) error {
 // awaitManualAction reports that the operator must perform an action. With [Config.Wait] it waits until the action's
 // gates pass, if they can in this process.
 func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action, missing string) error {
-	verdict := `" failed: ` // see describeFailure
+	verdict := `" failed: ` // see describeFailedCheck
 	if a.Confirm != "" {
 		verdict = `" could not be evaluated: `
 	}

@@ -41,6 +41,7 @@ type instanceHistory struct {
 // hasBegun reports whether the operation v, such as a drain, is in progress on the instance or has succeeded.
 func (r *instanceHistory) hasBegun(v verb) bool { return r.running == v || r.hasDone(v) }
 
+// hasDone reports whether the operation v, such as a drain, has succeeded on the instance.
 func (r *instanceHistory) hasDone(v verb) bool { return !r.done[v].IsZero() }
 
 // replacement is a [Replacement] in progress.
@@ -140,6 +141,7 @@ func (h *history) startsReplacement(a action) bool {
 	return a.instance.Outdated && !a.instance.Warm && (r == nil || r.began.IsZero())
 }
 
+// beginAction records that an operation, such as a drain, has started, and with it perhaps a node's replacement.
 func (h *history) beginAction(a action, now time.Time) {
 	h.running++
 	if a.verb == taint {

@@ -74,7 +74,7 @@ func decideNext(v *view) decision {
 // finishedReplacements returns the replacements that are complete: the old instance is gone, another is available in its place, and
 // the cluster passes validation. Validation is not waited for while disposable instances are left, which may be its cause.
 func (v *view) finishedReplacements(blocked bool) (all []*replacement) {
-	if blocked && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.countStatus(disposable) > 0 }) {
+	if blocked && !slices.ContainsFunc(v.groups, func(g *groupView) bool { return g.countInstancesWithStatus(disposable) > 0 }) {
 		return nil
 	}
 	for _, g := range v.groups {
@@ -106,7 +106,7 @@ func newScheduler(v *view, blocked bool) *scheduler {
 	for _, g := range v.groups {
 		if g.rolled {
 			newNodes += g.availableNewNodeCount()
-			s.freeDrains -= g.countStatus(leaving)
+			s.freeDrains -= g.countInstancesWithStatus(leaving)
 		}
 		if v.hasWork(g) {
 			away += max(g.awayCount(), g.unfinishedReplacementCount())

@@ -26,7 +26,7 @@ func newGroupScheduler(all *scheduler, g *groupView) *groupScheduler {
 	s := &groupScheduler{groupView: g, all: all}
 	s.free = limit.Batch(g.availableNewNodeCount(), g.budget.Total()) - max(g.awayCount(), g.unfinishedReplacementCount())
 	s.freeSurge = g.budget.Surge - g.count(func(i *instanceView) bool { return i.inProgress() && i.isDetached() })
-	s.spare = g.countStatus(available) - g.Desired
+	s.spare = g.countInstancesWithStatus(available) - g.Desired
 	// A group that can surge loses no capacity before a new node has shown that the launch template works.
 	if g.budget.Surge == 0 || g.availableNewNodeCount() > 0 {
 		s.spare += g.budget.Unavailable
@@ -131,8 +131,8 @@ func (s *groupScheduler) blocksReplacement(i *instanceView) bool {
 // time.
 func (s *groupScheduler) isDeadlocked() bool {
 	isBusy := func(i *instanceView) bool { return i.running != "" || i.hasDone(drain) }
-	leavingNodes := s.countStatus(leaving)
-	return leavingNodes > 1 && s.countStatus(available)+leavingNodes == len(s.instances) && s.missingCount() == 0 && s.count(isBusy) == 0 &&
+	leavingNodes := s.countInstancesWithStatus(leaving)
+	return leavingNodes > 1 && s.countInstancesWithStatus(available)+leavingNodes == len(s.instances) && s.missingCount() == 0 && s.count(isBusy) == 0 &&
 		!slices.ContainsFunc(s.all.actions, func(a action) bool { return a.group == s.Name })
 }
 

@@ -44,10 +44,10 @@ func (p *replacementTimer) progress(v *view) Progress {
 	left, width := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {
-			progress.Done += max(min(g.availableNewNodeCount(), g.Desired-g.outdatedCount()), 0)
+			progress.Done += max(min(g.availableNewNodeCount(), g.Desired-g.outdatedInstanceCount()), 0)
 			progress.Total += g.Desired
-			left += g.outdatedCount()
-			width += min(g.budget.Total(), g.outdatedCount())
+			left += g.outdatedInstanceCount()
+			width += min(g.budget.Total(), g.outdatedInstanceCount())
 		}
 	}
 	if p.n == 0 {

@@ -13,7 +13,7 @@ func (s Snapshot) Validate() []Failure {
 	failures := slices.Concat(s.Failures, s.etcdFailures())
 	for _, g := range s.Groups {
 		if g.missingCount() > 0 {
-			failures = append(failures, g.shortageFailure())
+			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range g.Instances {
 			if f, fails := i.failure(); fails && !i.Warm {
@@ -31,7 +31,7 @@ func (s Snapshot) etcdFailures() []Failure {
 	return []Failure{{"etcd", "is not ready: " + s.Etcd}}
 }
 
-func (g Group) shortageFailure() Failure {
+func (g Group) tooFewInstancesFailure() Failure {
 	return Failure{"instance group " + g.Name, fmt.Sprintf("has %s of %s", humanize.Thousands(g.Desired-g.missingCount()), humanize.Count(g.Desired, "instance"))}
 }
 
@@ -61,7 +61,7 @@ func (v *view) blockers() []Failure {
 	for _, g := range v.groups {
 		// The roll is the cause of as many missing instances as it has unfinished replacements.
 		if (g.ControlPlane || v.hasWork(g)) && g.missingCount() > g.unfinishedReplacementCount() {
-			failures = append(failures, g.shortageFailure())
+			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range v.relevantInstances(g) {
 			if i.status == failing || i.status == joining && !g.rolled {
@@ -96,7 +96,7 @@ func (v *view) controlPlaneFailures(without string) []Failure {
 			continue
 		}
 		if g.missingCount() > 0 {
-			failures = append(failures, g.shortageFailure())
+			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range g.instances {
 			if i.ID != without && i.status != available {
@@ -115,7 +115,7 @@ func (v *view) pendingFailures(blockers []Failure) []Failure {
 			continue
 		}
 		if g.missingCount() > 0 && g.missingCount() <= g.unfinishedReplacementCount() {
-			failures = append(failures, g.shortageFailure())
+			failures = append(failures, g.tooFewInstancesFailure())
 		}
 		for _, i := range g.instances {
 			booting, lingering := i.status == joining && !i.isHealthy(), i.status == terminated && i.running == ""

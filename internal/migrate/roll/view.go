@@ -60,7 +60,7 @@ func (g *groupView) count(match func(*instanceView) bool) (n int) {
 	return n
 }
 
-func (g *groupView) countStatus(s status) int {
+func (g *groupView) countInstancesWithStatus(s status) int {
 	return g.count(func(i *instanceView) bool { return i.status == s })
 }
 
@@ -68,7 +68,7 @@ func (g *groupView) availableNewNodeCount() int {
 	return g.count(func(i *instanceView) bool { return !i.Outdated && i.status == available })
 }
 
-func (g *groupView) outdatedCount() int {
+func (g *groupView) outdatedInstanceCount() int {
 	return g.count(func(i *instanceView) bool { return i.Outdated && i.status != terminated })
 }
 
@@ -82,7 +82,7 @@ func (g *groupView) awayCount() int {
 }
 
 func (g *groupView) unfinishedReplacementCount() int {
-	return len(g.gone) + g.countStatus(terminated) + g.count((*instanceView).inProgress)
+	return len(g.gone) + g.countInstancesWithStatus(terminated) + g.count((*instanceView).inProgress)
 }
 
 // view is a snapshot, interpreted with the roll's history.
@@ -152,6 +152,7 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 	return failing
 }
 
+// mayBeBooting reports whether a recently launched instance has never been available, and still has time to join.
 func (v *view) mayBeBooting(i *instanceView) bool {
 	return i.fresh && !i.wasAvailable && (!i.Outdated || v.launchedByRun(i.ID)) && !i.isOverdue(v.Time, v.Options)
 }
@@ -186,6 +187,7 @@ func (v *view) hasWork(g *groupView) bool {
 	return g.rolled && (v.needsMoreReplacements(g) || g.unfinishedReplacementCount() > 0 || len(g.warm) > 0)
 }
 
+// needsMoreReplacements reports whether a group has outdated nodes to replace. A canary needs only one new node.
 func (v *view) needsMoreReplacements(g *groupView) bool {
-	return g.rolled && g.outdatedCount() > 0 && (!v.Canary || g.availableNewNodeCount() == 0)
+	return g.rolled && g.outdatedInstanceCount() > 0 && (!v.Canary || g.availableNewNodeCount() == 0)
 }

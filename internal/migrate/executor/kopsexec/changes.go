@@ -24,7 +24,7 @@ func (e *Executor) Commands(s plan.Planned) []string {
 	if e.Machines != nil || s.ID.Replaces() == "" {
 		return nil
 	}
-	args := append(e.deleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
+	args := append(e.kopsDeleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
 	if s.Reverts {
 		return []string{e.oldKopsCommand(args)}
 	}
@@ -72,16 +72,17 @@ func (e *Executor) exposeChanges(w snapshot) (all []reconcile.Change, err error)
 	return append(all, newChange(reconcile.Update, "load balancer", name, "enable cross-zone load balancing")), nil
 }
 
+// floatingIPChanges lists, for a dry run, what reserving the floating IPs creates, or what a rollback deletes.
 func (e *Executor) floatingIPChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
 	if s.Reverts {
-		return append(daemonSetChanges(reconcile.Delete), inlinePolicyChangesPerRole(reconcile.Delete, e.floatingIPClaimIAMPolicyName(), e.rolesWithFloatingIPPolicy(w.Cloud))...)
+		return append(daemonSetChanges(reconcile.Delete), inlinePolicyChangesPerRole(reconcile.Delete, e.floatingIPIAMPolicyName(), e.rolesWithFloatingIPPolicy(w.Cloud))...)
 	}
 	var roles []string
 	for _, g := range w.groups(cluster.RoleControlPlane) {
 		all = append(all, newChange(reconcile.Create, "subnet CIDR reservation", "for "+g.Name, "one floating IP"))
 		roles = append(roles, g.Template.Permissions)
 	}
-	return append(all, inlinePolicyChangesPerRole(reconcile.Create, e.floatingIPClaimIAMPolicyName(), roles)...)
+	return append(all, inlinePolicyChangesPerRole(reconcile.Create, e.floatingIPIAMPolicyName(), roles)...)
 }
 
 // daemonSetChanges returns the objects of the temporary DaemonSet that assigns the floating IPs.
@@ -93,6 +94,7 @@ func daemonSetChanges(verb reconcile.Verb) []reconcile.Change {
 	}
 }
 
+// dnsControllerChanges lists, for a dry run, the same change to each of dns-controller's Kubernetes objects.
 func dnsControllerChanges(verb reconcile.Verb, detail string) (all []reconcile.Change) {
 	kinds := map[string]string{"deployment": "Deployment", "serviceaccount": "ServiceAccount", "clusterrole": "ClusterRole", "clusterrolebinding": "ClusterRoleBinding"}
 	for _, object := range dnscontroller.Objects() {
@@ -104,10 +106,10 @@ func dnsControllerChanges(verb reconcile.Verb, detail string) (all []reconcile.C
 
 func (e *Executor) temporaryIAMPolicyChanges(w snapshot, verb reconcile.Verb) ([]reconcile.Change, error) {
 	if verb == reconcile.Delete && w.hasTemporaryPolicy {
-		return inlinePolicyChangesPerRole(reconcile.Delete, e.temporaryPolicyName(), e.roleNamesWithTemporaryPolicy(w.Cloud)), nil
+		return inlinePolicyChangesPerRole(reconcile.Delete, e.temporaryIAMPolicyName(), e.roleNamesWithTemporaryPolicy(w.Cloud)), nil
 	}
 	roles, err := e.rolesNeedingPolicy(w)
-	return inlinePolicyChangesPerRole(verb, e.temporaryPolicyName(), slices.Collect(maps.Keys(roles))), err
+	return inlinePolicyChangesPerRole(verb, e.temporaryIAMPolicyName(), slices.Collect(maps.Keys(roles))), err
 }
 
 func inlinePolicyChangesPerRole(verb reconcile.Verb, policy string, roles []string) (all []reconcile.Change) {
@@ -169,6 +171,7 @@ func (w snapshot) roleChanges(detail string, roles ...cluster.Role) (all []recon
 	return all
 }
 
+// gossipPortRuleChanges lists, for a dry run, the security group rules from which the gossip ports will be removed.
 func (e *Executor) gossipPortRuleChanges(ctx context.Context) (all []reconcile.Change, err error) {
 	if e.Infrastructure == nil {
 		return nil, nil
@@ -182,7 +185,7 @@ func (e *Executor) gossipPortRuleChanges(ctx context.Context) (all []reconcile.C
 
 func (w snapshot) classicLoadBalancerDeletions() (all []reconcile.Change) {
 	for _, lb := range w.Cloud.LoadBalancers {
-		if isAPIClassic(lb) {
+		if isManagedClassicLoadBalancer(lb) {
 			all = append(all, newChange(reconcile.Delete, "Classic Load Balancer", lb.Name, ""))
 		}
 	}

@@ -68,13 +68,13 @@ func (e *Executor) thenUnpinDNSController(replace actionsFunc) actionsFunc {
 			return actions, err
 		}
 		if pinned, err := dnscontroller.PinnedTo(ctx, e.Kube); err == nil && pinned != "" || w.includeDone {
-			return []reconcile.Action{e.unpinDNSController()}, nil
+			return []reconcile.Action{e.unpinDNSControllerAction()}, nil
 		}
 		return nil, nil
 	}
 }
 
-func (e *Executor) unpinDNSController() reconcile.Action {
+func (e *Executor) unpinDNSControllerAction() reconcile.Action {
 	return reconcile.Action{
 		ID: "dns-controller", What: "let dns-controller run on any control-plane node", Do: e.placeDNSController,
 		Gates: []reconcile.Gate{{Name: "dns-controller is not pinned to a node", Within: time.Minute, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {

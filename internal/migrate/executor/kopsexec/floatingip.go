@@ -74,7 +74,7 @@ func (e *Executor) floatingIPReservationsStoreKey() string {
 // readReservations returns each control-plane group's floating IP from the state store; none if the plan uses none.
 func (e *Executor) readReservations(ctx context.Context) (r reservations, err error) {
 	if e.Problem.ManagesFloatingIPs() {
-		err = e.readState(ctx, e.floatingIPReservationsStoreKey(), &r)
+		err = e.readJSONFromStateStore(ctx, e.floatingIPReservationsStoreKey(), &r)
 	}
 	return r, err
 }
@@ -105,7 +105,7 @@ func (e *Executor) endpointsOwner() string {
 	return "the load balancer"
 }
 
-func (e *Executor) floatingIPClaimIAMPolicyName() string {
+func (e *Executor) floatingIPIAMPolicyName() string {
 	return "muster-address." + e.Problem.Cluster
 }
 
@@ -122,7 +122,7 @@ func (e *Executor) reserveFloatingIPs(ctx context.Context, w snapshot, s plan.Pl
 	if err != nil {
 		return nil, err
 	}
-	groups, policy := w.groups(cluster.RoleControlPlane), e.floatingIPClaimIAMPolicyName()
+	groups, policy := w.groups(cluster.RoleControlPlane), e.floatingIPIAMPolicyName()
 	permitted := func(w snapshot) (bool, string) {
 		for _, g := range groups {
 			has := func(r cloud.Role) bool { return r.Name == g.Template.Permissions && r.Policies[policy] != "" }
@@ -138,13 +138,13 @@ func (e *Executor) reserveFloatingIPs(ctx context.Context, w snapshot, s plan.Pl
 	return []reconcile.Action{{
 		ID: "reserve", What: s.Title,
 		Do: func(ctx context.Context, logf func(string)) error {
-			return e.reserveAndAddPolicy(ctx, groups, policy, logf)
+			return e.reserveIPsAndAddIAMPolicy(ctx, groups, policy, logf)
 		},
 		Gates: []reconcile.Gate{e.boolGate("the control plane's IAM role has the policy for floating IPs", time.Minute, permitted)},
 	}}, nil
 }
 
-func (e *Executor) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group, policy string, logf func(string)) error {
+func (e *Executor) reserveIPsAndAddIAMPolicy(ctx context.Context, groups []cloud.Group, policy string, logf func(string)) error {
 	all, terms := reservations{}, iam.Terms{Cluster: e.Problem.Cluster}
 	roles := map[string]bool{}
 	for _, g := range groups {
@@ -170,7 +170,7 @@ func (e *Executor) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group
 			return err
 		}
 	}
-	return e.writeState(ctx, e.floatingIPReservationsStoreKey(), all)
+	return e.writeJSONToStateStore(ctx, e.floatingIPReservationsStoreKey(), all)
 }
 
 // checkFloatingIPBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs

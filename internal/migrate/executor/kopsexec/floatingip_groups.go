@@ -52,7 +52,7 @@ func (e *Executor) refuseClusterConflicts(ctx context.Context) error {
 	return nil
 }
 
-func withoutAgent(manifest []byte, role cluster.Role, _ []netip.Addr) ([]byte, error) {
+func removeMusterAgentFromGroupManifest(manifest []byte, role cluster.Role, _ []netip.Addr) ([]byte, error) {
 	if role == cluster.RoleControlPlane {
 		return kopshook.UninstallFloatingIPOwner(manifest)
 	}

@@ -25,7 +25,7 @@ func (e *Executor) rollBackFloatingIPs(ctx context.Context, w snapshot, s plan.P
 		return nil, err
 	}
 	return []reconcile.Action{{
-		ID: "unhold", What: fmt.Sprintf("delete DaemonSet %s, Role and RoleBinding %s, and IAM policy %s", floatingIPDaemonSetName, endpointSliceRoleName, e.floatingIPClaimIAMPolicyName()),
+		ID: "unhold", What: fmt.Sprintf("delete DaemonSet %s, Role and RoleBinding %s, and IAM policy %s", floatingIPDaemonSetName, endpointSliceRoleName, e.floatingIPIAMPolicyName()),
 		Do: func(ctx context.Context, logf func(string)) error {
 			waiting, cancel := context.WithTimeout(ctx, 5*time.Minute)
 			defer cancel()
@@ -84,12 +84,12 @@ func (e *Executor) deleteFloatingIPResources(ctx context.Context, w snapshot, lo
 	if err := e.deleteEndpointSliceRBAC(ctx, logf); err != nil {
 		return err
 	}
-	if err := e.writeState(ctx, e.verifiedEndpointsStoreKey(), probeRecord{}); err != nil { // another plan must probe its own floating IPs
+	if err := e.writeJSONToStateStore(ctx, e.verifiedEndpointsStoreKey(), probeRecord{}); err != nil { // another plan must probe its own floating IPs
 		return err
 	}
 	for _, role := range e.rolesWithFloatingIPPolicy(w.Cloud) {
-		logf("deleting the policy " + e.floatingIPClaimIAMPolicyName() + " from IAM role " + role)
-		if err := e.Infrastructure.DeletePolicy(ctx, role, e.floatingIPClaimIAMPolicyName()); err != nil {
+		logf("deleting the policy " + e.floatingIPIAMPolicyName() + " from IAM role " + role)
+		if err := e.Infrastructure.DeletePolicy(ctx, role, e.floatingIPIAMPolicyName()); err != nil {
 			return err
 		}
 	}
@@ -98,7 +98,7 @@ func (e *Executor) deleteFloatingIPResources(ctx context.Context, w snapshot, lo
 
 func (e *Executor) rolesWithFloatingIPPolicy(o *cloud.Observation) (names []string) {
 	for _, r := range o.Roles {
-		if r.Policies[e.floatingIPClaimIAMPolicyName()] != "" {
+		if r.Policies[e.floatingIPIAMPolicyName()] != "" {
 			names = append(names, r.Name)
 		}
 	}
@@ -108,7 +108,7 @@ func (e *Executor) rolesWithFloatingIPPolicy(o *cloud.Observation) (names []stri
 // describeFloatingIPLeftover names the IAM policy or the DaemonSet if it still exists, or returns "".
 func (e *Executor) describeFloatingIPLeftover(ctx context.Context, w snapshot) (string, error) {
 	if roles := e.rolesWithFloatingIPPolicy(w.Cloud); len(roles) > 0 {
-		return "IAM role " + roles[0] + " still has the policy " + e.floatingIPClaimIAMPolicyName(), nil
+		return "IAM role " + roles[0] + " still has the policy " + e.floatingIPIAMPolicyName(), nil
 	}
 	if there, err := e.hasFloatingIPDaemonSet(ctx); err != nil || !there {
 		return "", err
@@ -123,5 +123,5 @@ func (e *Executor) checkFloatingIPResourcesDeleted(ctx context.Context, w snapsh
 	case left != "":
 		return journal.Fail, left
 	}
-	return journal.Pass, "found neither DaemonSet " + floatingIPDaemonSetName + " nor the policy " + e.floatingIPClaimIAMPolicyName()
+	return journal.Pass, "found neither DaemonSet " + floatingIPDaemonSetName + " nor the policy " + e.floatingIPIAMPolicyName()
 }

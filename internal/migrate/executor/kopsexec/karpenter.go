@@ -32,7 +32,7 @@ const karpenterTimeout = 5 * time.Minute
 func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
 	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 		actions, err := step(ctx, w, s)
-		if err != nil || !w.hasKarpenter() {
+		if err != nil || !w.hasKarpenterGroup() {
 			return actions, err
 		}
 		updates := s.ID.ChangesTemplates() == cluster.RoleNode
@@ -46,7 +46,7 @@ func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
 		case updates && len(actions) > 0:
 			// The update includes the second action, which is listed for a dry run.
 			actions = []reconcile.Action{e.withNodeClasses(actions[0]), e.updateNodeClassesAction(groups)}
-		case w.includeDone, ofWorkers && slices.ContainsFunc(groups, karpenterGroup.needsUpdate), s.Reverts && slices.ContainsFunc(groups, karpenterGroup.hasStaleClass):
+		case w.includeDone, ofWorkers && slices.ContainsFunc(groups, karpenterGroup.needsUpdate), s.Reverts && slices.ContainsFunc(groups, karpenterGroup.hasStaleEC2NodeClass):
 			actions = slices.Insert(actions, 0, e.updateNodeClassesAction(groups))
 		}
 		switch {
@@ -71,7 +71,8 @@ func (g karpenterGroup) staleClasses() []karpenter.NodeClass {
 	})
 }
 
-func (g karpenterGroup) hasStaleClass() bool { return len(g.staleClasses()) > 0 }
+// hasStaleEC2NodeClass reports whether an EC2NodeClass has another nodeup script than the state store.
+func (g karpenterGroup) hasStaleEC2NodeClass() bool { return len(g.staleClasses()) > 0 }
 
 // unpausedPool returns a NodePool in which Karpenter is free to replace an outdated node.
 func (g karpenterGroup) unpausedPool() (karpenter.NodePool, bool) {
@@ -87,12 +88,12 @@ func (g karpenterGroup) unpausedPool() (karpenter.NodePool, bool) {
 // needsUpdate reports whether the group has a stale EC2NodeClass, or an outdated node in a NodePool that is not paused.
 func (g karpenterGroup) needsUpdate() bool {
 	_, unpaused := g.unpausedPool()
-	return unpaused || g.hasStaleClass()
+	return unpaused || g.hasStaleEC2NodeClass()
 }
 
 // isUpToDate reports whether Karpenter would find nothing drifted.
 func (g karpenterGroup) isUpToDate() bool {
-	return !g.hasStaleClass() && !slices.ContainsFunc(g.Living(), isOutdated)
+	return !g.hasStaleEC2NodeClass() && !slices.ContainsFunc(g.Living(), isOutdated)
 }
 
 // needsCleanUp reports whether an up-to-date group has a paused NodePool, or generated objects that a rollback deletes.
@@ -128,6 +129,7 @@ func (e *Executor) withNodeClasses(update reconcile.Action) reconcile.Action {
 	return update
 }
 
+// updateNodeClassesAction returns the action that pauses disruption and copies nodeup scripts into EC2NodeClasses.
 func (e *Executor) updateNodeClassesAction(groups []karpenterGroup) reconcile.Action {
 	var changes []string
 	for _, g := range groups {
@@ -149,7 +151,7 @@ func (e *Executor) pauseDisruption(ctx context.Context, g karpenterGroup, logf f
 		if p.Paused() {
 			continue
 		}
-		if err := e.patchObject(ctx, karpenter.NodePoolsPath, p.Name, p.PausePatch()); err != nil {
+		if err := e.patchKubeObject(ctx, karpenter.NodePoolsPath, p.Name, p.PausePatch()); err != nil {
 			return err
 		}
 		logf("paused drift and consolidation in NodePool " + p.Name)
@@ -172,7 +174,7 @@ func (e *Executor) updateNodeClasses(ctx context.Context, logf func(string)) err
 				return fmt.Errorf("spec.userData of EC2NodeClass %s has no nodeup script that could be replaced; see muster explain MU720", c.Name)
 			}
 			patch := map[string]any{"metadata": map[string]any{"resourceVersion": c.ResourceVersion}, "spec": map[string]any{"userData": userData}}
-			if err := e.patchObject(ctx, karpenter.NodeClassesPath, c.Name, patch); err != nil {
+			if err := e.patchKubeObject(ctx, karpenter.NodeClassesPath, c.Name, patch); err != nil {
 				return err
 			}
 			logf(fmt.Sprintf("copied the nodeup script of %s into EC2NodeClass %s", g.Name, c.Name))
@@ -212,6 +214,7 @@ func (e *Executor) karpenterGate(name string, problem func(karpenterGroup) strin
 	})
 }
 
+// resumeDisruptionAction returns the action that unpauses NodePools. A rollback also deletes kOps's generated objects.
 func (e *Executor) resumeDisruptionAction(rollback bool) reconcile.Action {
 	return reconcile.Action{
 		ID: "nodepools", What: "let Karpenter disrupt nodes again",
@@ -236,11 +239,11 @@ func (e *Executor) resumeDisruption(ctx context.Context, rollback bool, logf fun
 			if !p.HasPauseAnnotation() {
 				continue
 			}
-			if err := e.patchObject(ctx, karpenter.NodePoolsPath, p.Name, p.ResumePatch()); err != nil {
+			if err := e.patchKubeObject(ctx, karpenter.NodePoolsPath, p.Name, p.ResumePatch()); err != nil {
 				return err
 			}
 			logf("resumed drift and consolidation in NodePool " + p.Name)
 		}
-		return e.deleteGeneratedObjectsOnRollback(ctx, g, rollback, logf)
+		return e.deleteKopsKarpenterObjectsOnRollback(ctx, g, rollback, logf)
 	})
 }

@@ -51,6 +51,7 @@ func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.P
 	return actions
 }
 
+// generatesKarpenterObjects reports whether a kOps version creates NodePools and EC2NodeClasses; true if unparsable.
 func generatesKarpenterObjects(kopsVersion string) bool {
 	release, err := kops.ParseRelease(kopsVersion)
 	return err != nil || release.Has(kops.KarpenterObjects)
@@ -69,7 +70,7 @@ func (e *Executor) exemptGeneratedKarpenterObjectsFromPruning(ctx context.Contex
 				return nil
 			}
 			logf(fmt.Sprintf("removing the label %s from %s %s, which kOps would prune", managedByLabel, kind, m.Name))
-			return e.patchObject(ctx, collection, m.Name, unlabel)
+			return e.patchKubeObject(ctx, collection, m.Name, unlabel)
 		}
 		for _, p := range g.Pools {
 			if err := keep(karpenter.NodePoolsPath, "NodePool", p.Metadata); err != nil {
@@ -99,7 +100,7 @@ func (e *Executor) awaitKarpenterAddon(ctx context.Context) error {
 			return "", err
 		}
 		var namespace struct{ Metadata karpenter.Metadata }
-		if err := e.getObject(ctx, "/api/v1/namespaces/kube-system", &namespace); err != nil {
+		if err := e.getKubeObject(ctx, "/api/v1/namespaces/kube-system", &namespace); err != nil {
 			return "", err
 		}
 		var applied struct{ ManifestHash string }
@@ -162,16 +163,16 @@ func (g karpenterGroup) unwantedGenerated(rollback bool) (pools, classes []strin
 	return pools, classes
 }
 
-func (e *Executor) deleteGeneratedObjectsOnRollback(ctx context.Context, g karpenterGroup, rollback bool, logf func(string)) error {
+func (e *Executor) deleteKopsKarpenterObjectsOnRollback(ctx context.Context, g karpenterGroup, rollback bool, logf func(string)) error {
 	pools, classes := g.unwantedGenerated(rollback)
 	for _, name := range pools {
-		if err := e.deleteObject(ctx, karpenter.NodePoolsPath, name); err != nil {
+		if err := e.deleteKubeObject(ctx, karpenter.NodePoolsPath, name); err != nil {
 			return err
 		}
 		logf("deleted NodePool " + name + ", which kOps 1.36 had generated")
 	}
 	for _, name := range classes {
-		if err := e.deleteObject(ctx, karpenter.NodeClassesPath, name); err != nil {
+		if err := e.deleteKubeObject(ctx, karpenter.NodeClassesPath, name); err != nil {
 			return err
 		}
 		logf("deleted EC2NodeClass " + name + ", which kOps 1.36 had generated")

@@ -22,7 +22,7 @@ type karpenterGroup struct {
 	script string // the nodeup script in the state store
 }
 
-func (w snapshot) hasKarpenter() bool {
+func (w snapshot) hasKarpenterGroup() bool {
 	return slices.ContainsFunc(w.Cloud.Groups, func(g cloud.Group) bool { return g.Karpenter })
 }
 
@@ -31,7 +31,7 @@ func (e *Executor) karpenterGroups(ctx context.Context, w snapshot) (groups []ka
 	if e.Kube == nil {
 		return nil, errNoKube
 	}
-	objects, err := karpenter.ReadWithClaims(ctx, e.getObject)
+	objects, err := karpenter.ReadWithClaims(ctx, e.getKubeObject)
 	if err != nil {
 		return nil, err
 	}
@@ -71,23 +71,23 @@ func (e *Executor) eachKarpenterGroup(ctx context.Context, what string, change f
 	})
 }
 
-func (e *Executor) getObject(ctx context.Context, at string, into any) error {
-	data, err := sendJSON(ctx, e.Kube.CoreV1().RESTClient().Get().AbsPath(at), nil)
+func (e *Executor) getKubeObject(ctx context.Context, apiPath string, into any) error {
+	data, err := sendJSON(ctx, e.Kube.CoreV1().RESTClient().Get().AbsPath(apiPath), nil)
 	if err != nil {
 		return err
 	}
 	return json.Unmarshal(data, into)
 }
 
-func (e *Executor) patchObject(ctx context.Context, collection, name string, patch map[string]any) error {
+func (e *Executor) patchKubeObject(ctx context.Context, collection, name string, patch map[string]any) error {
 	if _, err := sendJSON(ctx, e.Kube.CoreV1().RESTClient().Patch(types.MergePatchType).AbsPath(collection, name), patch); err != nil {
 		return fmt.Errorf("patch %s/%s: %w", path.Base(collection), name, err)
 	}
 	return nil
 }
 
-// deleteObject deletes an object. One that does not exist is not an error.
-func (e *Executor) deleteObject(ctx context.Context, collection, name string) error {
+// deleteKubeObject deletes an object. One that does not exist is not an error.
+func (e *Executor) deleteKubeObject(ctx context.Context, collection, name string) error {
 	if _, err := sendJSON(ctx, e.Kube.CoreV1().RESTClient().Delete().AbsPath(collection, name), nil); err != nil && !apierrors.IsNotFound(err) {
 		return fmt.Errorf("delete %s/%s: %w", path.Base(collection), name, err)
 	}

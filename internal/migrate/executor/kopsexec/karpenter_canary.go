@@ -55,10 +55,10 @@ func (e *Executor) emptyGroupCanary(group string, pool karpenter.NodePool, canar
 			if err := e.awaitCanary(ctx, name, logf); err != nil {
 				return err
 			}
-			return e.markDoneOnSuccess(canary, e.deleteObject(ctx, karpenter.NodeClaimsPath, name))
+			return e.markDoneOnSuccess(canary, e.deleteKubeObject(ctx, karpenter.NodeClaimsPath, name))
 		},
 		Abort: func(ctx context.Context) (string, error) {
-			return "deleted NodeClaim " + name, e.deleteObject(ctx, karpenter.NodeClaimsPath, name)
+			return "deleted NodeClaim " + name, e.deleteKubeObject(ctx, karpenter.NodeClaimsPath, name)
 		},
 	}
 }
@@ -88,7 +88,7 @@ func (e *Executor) awaitCanary(ctx context.Context, name string, logf func(strin
 // canaryNode returns the Node of a NodeClaim, or why it does not pass validation.
 func (e *Executor) canaryNode(ctx context.Context, name string) (node, problem string, err error) {
 	var claim karpenter.NodeClaim
-	if err := e.getObject(ctx, karpenter.NodeClaimsPath+"/"+name, &claim); err != nil {
+	if err := e.getKubeObject(ctx, karpenter.NodeClaimsPath+"/"+name, &claim); err != nil {
 		return "", "", fmt.Errorf("%w; see kubectl -n kube-system logs deployment/karpenter", err)
 	}
 	snapshot, err := (&rollCluster{Executor: e}).Observe(ctx)

@@ -138,7 +138,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 	}
 	actions, err := actionsOf(ctx, w, s)
 	if len(actions) > 0 {
-		e.invalidateCache() // they are about to change the cluster
+		e.invalidateCachedSnapshot() // they are about to change the cluster
 	}
 	if err != nil {
 		return actions, fmt.Errorf("step %s: %w", s.ID, err)

@@ -133,11 +133,13 @@ func (e *Executor) closeGossipPortsActions(_ context.Context, w snapshot, s plan
 	}}, nil
 }
 
-func isAPIClassic(lb cloud.LoadBalancer) bool { return lb.Class == "classic" && !lb.Unmanaged }
+func isManagedClassicLoadBalancer(lb cloud.LoadBalancer) bool {
+	return lb.Class == "classic" && !lb.Unmanaged
+}
 
 func (e *Executor) deleteClassicLoadBalancersActions(_ context.Context, w snapshot, s plan.Planned) (all []reconcile.Action, err error) {
 	for _, lb := range w.Cloud.LoadBalancers {
-		if !isAPIClassic(lb) {
+		if !isManagedClassicLoadBalancer(lb) {
 			continue
 		}
 		if e.Infrastructure == nil {
@@ -179,7 +181,7 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w snapshot, _ pl
 		if e.Infrastructure == nil {
 			all = append(all, reconcile.Action{
 				ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Manual: true,
-				Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, 0)},
+				Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name, 0)},
 			})
 			continue
 		}
@@ -196,13 +198,13 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w snapshot, _ pl
 				}
 				return err
 			},
-			Gates: []reconcile.Gate{e.noOldVersionsGate(g.Name, time.Minute)},
+			Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name, time.Minute)},
 		})
 	}
 	return all, nil
 }
 
-func (e *Executor) noOldVersionsGate(group string, within time.Duration) reconcile.Gate {
+func (e *Executor) noOldLaunchTemplateVersionsGate(group string, within time.Duration) reconcile.Gate {
 	return e.verdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w snapshot) (journal.Verdict, string) {
 		switch g, _ := w.groupByName(group); {
 		case g.Template.ID == "":

@@ -73,8 +73,8 @@ func (g Gossip) meshConnections(ctx context.Context) ([]gossip.Connector, error)
 	return sides, nil
 }
 
-func containsAllAddrs(texts []string, addrs []netip.Addr) bool {
-	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(texts, a.String()) })
+func containsAllAddrs(addrStrings []string, addrs []netip.Addr) bool {
+	return !slices.ContainsFunc(addrs, func(a netip.Addr) bool { return !slices.Contains(addrStrings, a.String()) })
 }
 
 // Includes checks that each name resolves to at least addrs in gossip. It passes only if every peer confirms that.

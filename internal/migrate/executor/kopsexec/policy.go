@@ -21,11 +21,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func (e *Executor) temporaryPolicyName() string { return "muster-bridge." + e.Problem.Cluster }
+func (e *Executor) temporaryIAMPolicyName() string { return "muster-bridge." + e.Problem.Cluster }
 
 func (e *Executor) roleNamesWithTemporaryPolicy(o *cloud.Observation) (names []string) {
 	for _, r := range o.Roles {
-		if _, has := r.Policies[e.temporaryPolicyName()]; has {
+		if _, has := r.Policies[e.temporaryIAMPolicyName()]; has {
 			names = append(names, r.Name)
 		}
 	}
@@ -39,7 +39,7 @@ func (e *Executor) withoutPolicy(seen *observe.Cluster) *observe.Cluster {
 	c.Cloud, o.Roles = &o, slices.Clone(o.Roles)
 	for i := range o.Roles {
 		o.Roles[i].Policies = maps.Clone(o.Roles[i].Policies)
-		delete(o.Roles[i].Policies, e.temporaryPolicyName())
+		delete(o.Roles[i].Policies, e.temporaryIAMPolicyName())
 	}
 	return &c
 }
@@ -113,9 +113,9 @@ func (e *Executor) addTemporaryIAMPolicyActions(_ context.Context, w snapshot, _
 	for _, role := range slices.Sorted(maps.Keys(roles)) {
 		hasPolicy := func(w snapshot) (bool, string) {
 			if slices.Contains(e.roleNamesWithTemporaryPolicy(w.Cloud), role) {
-				return true, "found " + e.temporaryPolicyName()
+				return true, "found " + e.temporaryIAMPolicyName()
 			}
-			return false, e.temporaryPolicyName() + " was not found"
+			return false, e.temporaryIAMPolicyName() + " was not found"
 		}
 		if has, _ := hasPolicy(w); has && !w.includeDone {
 			continue
@@ -131,15 +131,15 @@ func (e *Executor) addTemporaryIAMPolicyActions(_ context.Context, w snapshot, _
 		all = append(all, reconcile.Action{
 			ID: id, What: "add a temporary IAM policy to " + role, Writes: document,
 			Do: func(ctx context.Context, logf func(string)) error {
-				logf("adding the policy " + e.temporaryPolicyName() + " to IAM role " + role + ", which allows:")
-				for _, line := range iam.DescribeRole(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.temporaryPolicyName(): document}}) {
+				logf("adding the policy " + e.temporaryIAMPolicyName() + " to IAM role " + role + ", which allows:")
+				for _, line := range iam.DescribeRole(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{e.temporaryIAMPolicyName(): document}}) {
 					logf("  " + line)
 				}
-				return e.Infrastructure.PutPolicy(ctx, role, e.temporaryPolicyName(), document)
+				return e.Infrastructure.PutPolicy(ctx, role, e.temporaryIAMPolicyName(), document)
 			},
 			Gates: []reconcile.Gate{e.boolGate("IAM role "+role+" has the temporary policy", time.Minute, hasPolicy)},
 			Abort: func(ctx context.Context) (string, error) {
-				return "", e.Infrastructure.DeletePolicy(ctx, role, e.temporaryPolicyName())
+				return "", e.Infrastructure.DeletePolicy(ctx, role, e.temporaryIAMPolicyName())
 			},
 		})
 	}
@@ -154,20 +154,20 @@ func (e *Executor) removeTemporaryIAMPolicyActions(_ context.Context, w snapshot
 		ID: "policy", What: s.Title,
 		Do: func(ctx context.Context, logf func(string)) error {
 			for _, role := range e.roleNamesWithTemporaryPolicy(w.Cloud) {
-				logf("deleting the policy " + e.temporaryPolicyName() + " from IAM role " + role)
-				if err := e.Infrastructure.DeletePolicy(ctx, role, e.temporaryPolicyName()); err != nil {
+				logf("deleting the policy " + e.temporaryIAMPolicyName() + " from IAM role " + role)
+				if err := e.Infrastructure.DeletePolicy(ctx, role, e.temporaryIAMPolicyName()); err != nil {
 					return err
 				}
 			}
 			return nil
 		},
-		Gates: []reconcile.Gate{e.verdictGate("no IAM role of the cluster has the temporary policy", time.Minute, e.checkPolicyRemoved)},
+		Gates: []reconcile.Gate{e.verdictGate("no IAM role of the cluster has the temporary policy", time.Minute, e.checkTemporaryIAMPolicyRemoved)},
 	}}, nil
 }
 
-func (e *Executor) checkPolicyRemoved(_ context.Context, w snapshot) (journal.Verdict, string) {
+func (e *Executor) checkTemporaryIAMPolicyRemoved(_ context.Context, w snapshot) (journal.Verdict, string) {
 	if w.hasTemporaryPolicy {
-		return journal.Fail, e.temporaryPolicyName() + " is still in " + strings.Join(e.roleNamesWithTemporaryPolicy(w.Cloud), ", ")
+		return journal.Fail, e.temporaryIAMPolicyName() + " is still in " + strings.Join(e.roleNamesWithTemporaryPolicy(w.Cloud), ", ")
 	}
 	for _, gap := range w.Cloud.Gaps {
 		unlisted := func(r cloud.Role) bool { return r.Name == gap.Subject && r.Policies == nil }
@@ -175,5 +175,5 @@ func (e *Executor) checkPolicyRemoved(_ context.Context, w snapshot) (journal.Ve
 			return journal.Unknown, gap.String()
 		}
 	}
-	return journal.Pass, e.temporaryPolicyName() + " was not found"
+	return journal.Pass, e.temporaryIAMPolicyName() + " was not found"
 }

@@ -106,7 +106,7 @@ func (e *Executor) pollProbe(ctx context.Context, p *addressProbe) (pending stri
 	return p.unanswered, nil
 }
 
-func whyNotRunning(pod *corev1.Pod) string {
+func whyNotRunning(pod *corev1.Pod) (reasonOrEmpty string) {
 	describe := func(reason, message string) string {
 		return humanize.Line(strings.TrimSuffix(reason+": "+message, ": "))
 	}

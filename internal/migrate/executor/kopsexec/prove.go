@@ -28,6 +28,7 @@ type probeRecord struct {
 	At    time.Time    `json:"at,omitzero"`
 }
 
+// verifiedEndpointsStoreKey returns the state store key that records which API addresses workers have reached.
 func (e *Executor) verifiedEndpointsStoreKey() string {
 	return store.Paths(e.Problem.Cluster).Muster("kops", "proof.json")
 }
@@ -36,7 +37,7 @@ func (e *Executor) verifiedEndpointsStoreKey() string {
 // workers.
 func (e *Executor) endpointsVerified(ctx context.Context, seen *observe.Cluster) (bool, error) {
 	var p probeRecord
-	if err := e.readState(ctx, e.verifiedEndpointsStoreKey(), &p); err != nil {
+	if err := e.readJSONFromStateStore(ctx, e.verifiedEndpointsStoreKey(), &p); err != nil {
 		return false, err
 	}
 	addrs, err := e.endpoints(ctx, snapshot{Cluster: seen})
@@ -118,5 +119,5 @@ func (e *Executor) probeFromEachGroup(ctx context.Context, addrs []netip.Addr, p
 		logf(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, portList(ports), lists.Join(addrs, netip.Addr.String)))
 		p.From = append(p.From, node.Name)
 	}
-	return e.writeState(ctx, e.verifiedEndpointsStoreKey(), p)
+	return e.writeJSONToStateStore(ctx, e.verifiedEndpointsStoreKey(), p)
 }

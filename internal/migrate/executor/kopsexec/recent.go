@@ -15,9 +15,9 @@ type cachedSnapshot struct {
 }
 
 // observeAndCache observes the cluster, and caches the result for [Executor.observeOrReuse]. Code that then changes the
-// cluster must call [Executor.invalidateCache] or observe again.
+// cluster must call [Executor.invalidateCachedSnapshot] or observe again.
 func (e *Executor) observeAndCache(ctx context.Context) (snapshot, error) {
-	e.invalidateCache()
+	e.invalidateCachedSnapshot()
 	began := time.Now()
 	w, err := e.observe(ctx)
 	if err != nil {
@@ -35,4 +35,4 @@ func (e *Executor) observeOrReuse(ctx context.Context) (snapshot, error) {
 	return e.observeAndCache(ctx)
 }
 
-func (e *Executor) invalidateCache() { e.cached.Store(nil) }
+func (e *Executor) invalidateCachedSnapshot() { e.cached.Store(nil) }

@@ -48,7 +48,7 @@ func (e *Executor) replaceInstances(ctx context.Context, w snapshot, s plan.Plan
 		}
 		if why := e.manualReason(g, policies[g.Name]); why != "" {
 			if len(e.outdatedInstances(g)) > 0 {
-				actions = append(actions, e.manualReplacement(g, why))
+				actions = append(actions, e.manualNodeReplacementAction(g, why))
 			}
 			continue
 		}
@@ -87,13 +87,14 @@ func (e *Executor) expectedReplacements(w snapshot, g cloud.Group, nodes nodeInd
 			a.What += rollbackReason(g, i)
 		}
 		if e.Machines == nil {
-			a.Commands = []string{e.lastKopsBinary(w).Command(append(e.deleteInstanceArgs(i), "--yes"))}
+			a.Commands = []string{e.lastKopsBinary(w).Command(append(e.kopsDeleteInstanceArgs(i), "--yes"))}
 		}
 		all = append(all, a)
 	}
 	return all
 }
 
+// rollingReplacementAction returns the action that replaces a step's outdated nodes. expected is what a dry run lists.
 func (e *Executor) rollingReplacementAction(s plan.Planned, expected []reconcile.Action) reconcile.Action {
 	return reconcile.Action{ID: reconcile.RollID, What: s.Title, Roll: &reconcile.Roll{
 		Expected: expected,
@@ -148,7 +149,7 @@ func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
 	if r.e.Kube == nil {
 		return "", errNoKube
 	}
-	defer r.e.invalidateCache()
+	defer r.e.invalidateCachedSnapshot()
 	evidence = r.e.diagnose(ctx, r.step.ID.Replaces())
 	note, err := r.Roll.CleanUp(ctx)
 	return evidence + note, err
@@ -165,7 +166,7 @@ func (e *Executor) manualReason(g cloud.Group, p limit.Policy) string {
 	return ""
 }
 
-func (e *Executor) manualReplacement(g cloud.Group, why string) reconcile.Action {
+func (e *Executor) manualNodeReplacementAction(g cloud.Group, why string) reconcile.Action {
 	return e.manualAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w snapshot) (bool, string) {
 		g, _ := w.groupByName(g.Name)
 		return len(e.outdatedInstances(g)) == 0, "it has " + humanize.Count(len(e.outdatedInstances(g)), "outdated node")

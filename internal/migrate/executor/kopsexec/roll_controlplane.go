@@ -37,6 +37,7 @@ func (w snapshot) desiredControlPlaneNodeCount() (n int) {
 	return n
 }
 
+// staticPodProblem names a control-plane static pod that is not ready on the node; empty if all are.
 func (inv *inventory) staticPodProblem(n *corev1.Node) string {
 	for _, name := range inv.staticPods() {
 		if !inv.readyStaticPods[name+"-"+n.Name] {
@@ -46,7 +47,7 @@ func (inv *inventory) staticPodProblem(n *corev1.Node) string {
 	return ""
 }
 
-func isNamedAfterNode(p *corev1.Pod) bool { return strings.HasSuffix(p.Name, "-"+p.Spec.NodeName) }
+func hasNodeNameSuffix(p *corev1.Pod) bool { return strings.HasSuffix(p.Name, "-"+p.Spec.NodeName) }
 
 func isPodReady(p *corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {

@@ -19,7 +19,7 @@ import (
 
 // readKarpenter adds Karpenter's objects to the inventory of a roll of workers, and stops the roll if somebody has reverted them.
 func (c *rollCluster) readKarpenter(ctx context.Context, s *roll.Snapshot, inv *inventory) (err error) {
-	if c.step.ID.Replaces() != cluster.RoleNode || !inv.hasKarpenter() {
+	if c.step.ID.Replaces() != cluster.RoleNode || !inv.hasKarpenterGroup() {
 		return nil
 	}
 	if inv.karpenter, err = c.karpenterGroups(ctx, inv.snapshot); err != nil {
@@ -86,7 +86,7 @@ func (k karpenterCloud) manages(id string) bool {
 }
 
 func (k karpenterCloud) readObjects(ctx context.Context) (karpenter.Objects, error) {
-	return karpenter.ReadWithClaims(ctx, k.cluster.getObject)
+	return karpenter.ReadWithClaims(ctx, k.cluster.getKubeObject)
 }
 
 // Detach has Karpenter launch a replacement.
@@ -127,7 +127,7 @@ func (k karpenterCloud) Attach(ctx context.Context, group string, detached, surp
 			}
 		}
 		if err == nil && unwanted {
-			err = k.cluster.deleteObject(ctx, karpenter.NodeClaimsPath, replacement.Name)
+			err = k.cluster.deleteKubeObject(ctx, karpenter.NodeClaimsPath, replacement.Name)
 		}
 		if err != nil {
 			return err
@@ -145,7 +145,7 @@ func (k karpenterCloud) Terminate(ctx context.Context, i roll.Instance, log func
 			return err
 		}
 		if claim, ok := objects.ClaimOf(i.ID); ok {
-			return k.cluster.deleteObject(ctx, karpenter.NodeClaimsPath, claim.Name)
+			return k.cluster.deleteKubeObject(ctx, karpenter.NodeClaimsPath, claim.Name)
 		}
 	}
 	return k.Cloud.Terminate(ctx, i, log)

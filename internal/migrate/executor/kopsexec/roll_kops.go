@@ -61,13 +61,13 @@ func (k kopsDelete) deleteInstance(ctx context.Context, id string, log func(stri
 	w := *k.last.Load()
 	for _, g := range w.Cloud.Groups {
 		if at := slices.IndexFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id }); at >= 0 {
-			return k.runLastKops(ctx, w, log, append(k.deleteInstanceArgs(g.Instances[at]), flags...)...)
+			return k.runLastKops(ctx, w, log, append(k.kopsDeleteInstanceArgs(g.Instances[at]), flags...)...)
 		}
 	}
 	return nil
 }
 
-func (e *Executor) deleteInstanceArgs(i cloud.Instance) []string {
+func (e *Executor) kopsDeleteInstanceArgs(i cloud.Instance) []string {
 	return []string{"delete", "instance", cmp.Or(i.Link, i.ID), "--name", e.Problem.Cluster, "--cloudonly", "--surge=false"}
 }
 

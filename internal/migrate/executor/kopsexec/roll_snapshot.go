@@ -109,7 +109,7 @@ func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index no
 	}
 	err = c.eachPod(ctx, func(p *corev1.Pod) {
 		node := p.Spec.NodeName
-		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && isNamedAfterNode(p) {
+		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && hasNodeNameSuffix(p) {
 			inv.readyStaticPods[p.Name] = true
 		}
 		f, fails := health.PodFailure(p)

@@ -9,8 +9,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// readState reads what an earlier run stored; a missing key is no error.
-func (e *Executor) readState(ctx context.Context, key string, into any) error {
+// readJSONFromStateStore reads what an earlier run stored; a missing key is no error.
+func (e *Executor) readJSONFromStateStore(ctx context.Context, key string, into any) error {
 	o, err := e.Store.Get(ctx, key)
 	if errors.Is(err, store.ErrNotFound) {
 		return nil
@@ -24,7 +24,7 @@ func (e *Executor) readState(ctx context.Context, key string, into any) error {
 	return nil
 }
 
-func (e *Executor) writeState(ctx context.Context, key string, what any) error {
+func (e *Executor) writeJSONToStateStore(ctx context.Context, key string, what any) error {
 	data, err := json.Marshal(what)
 	if err != nil {
 		return err

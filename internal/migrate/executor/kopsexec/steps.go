@@ -79,8 +79,8 @@ func (e *Executor) terraformSteps() map[plan.StepID]actionsFunc {
 		plan.StepUpdateWorkers:       e.viaTerraform(e.updateWorkerTemplatesActions, apply),
 		plan.StepUpdateControlPlane:  e.viaTerraform(e.updateControlPlaneTemplatesActions, apply),
 		plan.StepRemoveDNSController: e.viaTerraform(e.removeDNSController, apply),
-		plan.StepNarrow:              e.viaTerraform(e.removeWorkerGossipIAMPermissionsActions, e.applyIfWorkersReplaced),
-		plan.StepDropClassic:         e.viaTerraform(e.checkClassicDeleted, e.applyIfWorkersReplaced),
+		plan.StepNarrow:              e.viaTerraform(e.removeWorkerGossipIAMPermissionsActions, e.applyTerraformIfWorkersReplaced),
+		plan.StepDropClassic:         e.viaTerraform(e.checkClassicDeleted, e.applyTerraformIfWorkersReplaced),
 		plan.StepRestoreWorkers:      e.viaTerraform(e.restoreTemplates(cluster.RoleNode), apply),
 		plan.StepRestoreControlPlane: e.withAttachOnAbort(e.viaTerraform(e.restoreTemplates(cluster.RoleControlPlane), e.applyAndAttach)),
 	}
@@ -96,7 +96,7 @@ func (e *Executor) withFloatingIPSteps(steps map[plan.StepID]actionsFunc) map[pl
 	steps[plan.StepHoldAddresses] = e.reserveFloatingIPs
 	steps[plan.StepServe] = e.startFloatingIPDaemonSet
 	steps[plan.StepAddAgent] = e.editGroups("the instance groups' specs install muster-agent", e.withAgent)
-	steps[plan.StepRemoveAgent] = concatActions(e.editGroups("no instance group's spec installs muster-agent", withoutAgent), withdraw)
+	steps[plan.StepRemoveAgent] = concatActions(e.editGroups("no instance group's spec installs muster-agent", removeMusterAgentFromGroupManifest), withdraw)
 	steps[plan.StepUpdateControlPlane] = concatActions(withdraw, steps[plan.StepUpdateControlPlane])
 	steps[plan.StepScrub] = concatActions(e.handOverFloatingIPs, steps[plan.StepScrub])
 	return steps

@@ -26,15 +26,18 @@ type temporaryRecord struct {
 // mayExist reports whether the record may still be in the gossip mesh.
 func (r temporaryRecord) mayExist() bool { return len(r.Names) > 0 || r.Leaving }
 
+// temporaryGossipRecordStoreKey is where an older Muster noted the API addresses that it published in gossip.
 func (e *Executor) temporaryGossipRecordStoreKey() string {
 	return store.Paths(e.Problem.Cluster).Muster("kops", "bridge.json")
 }
 
+// readTemporaryGossipRecord reads from the state store which API addresses an older Muster published in gossip.
 func (e *Executor) readTemporaryGossipRecord(ctx context.Context) (h temporaryRecord, err error) {
-	err = e.readState(ctx, e.temporaryGossipRecordStoreKey(), &h)
+	err = e.readJSONFromStateStore(ctx, e.temporaryGossipRecordStoreKey(), &h)
 	return h, err
 }
 
+// removeTemporaryGossipRecordActions has dns-controller overwrite the API addresses that an older Muster gossiped.
 func (e *Executor) removeTemporaryGossipRecordActions(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	now, err := e.readTemporaryGossipRecord(ctx)
 	if err != nil || !now.mayExist() && !w.includeDone {
@@ -68,5 +71,5 @@ func (e *Executor) overwriteTemporaryRecord(ctx context.Context, logf func(strin
 	default:
 		logf("dns-controller is not deployed, so the record remains until the last node that uses gossip is replaced")
 	}
-	return e.writeState(ctx, e.temporaryGossipRecordStoreKey(), temporaryRecord{})
+	return e.writeJSONToStateStore(ctx, e.temporaryGossipRecordStoreKey(), temporaryRecord{})
 }

@@ -76,7 +76,7 @@ func (e *Executor) terraformWorkspacePaths() plan.Workspace {
 	return w
 }
 
-func (e *Executor) applyIfWorkersReplaced(ctx context.Context, s plan.Planned, log func(string)) error {
+func (e *Executor) applyTerraformIfWorkersReplaced(ctx context.Context, s plan.Planned, log func(string)) error {
 	if err := e.requireReplaced(ctx, cluster.RoleNode); err != nil {
 		return err
 	}
@@ -104,6 +104,7 @@ func (e *Executor) withAttachOnAbort(step actionsFunc) actionsFunc {
 	}
 }
 
+// attachTargetGroups attaches the control plane's Auto Scaling groups to the NLB's target groups that workers use.
 func (e *Executor) attachTargetGroups(ctx context.Context) error {
 	w, err := e.observe(ctx)
 	if err != nil {
@@ -119,7 +120,7 @@ func (e *Executor) attachTargetGroups(ctx context.Context) error {
 // checkClassicDeleted returns the check that the API has no Classic Load Balancer.
 func (e *Executor) checkClassicDeleted(context.Context, snapshot, plan.Planned) ([]reconcile.Action, error) {
 	gone := e.boolGate("the API has no Classic Load Balancer", 2*time.Minute, func(w snapshot) (bool, string) {
-		at := slices.IndexFunc(w.Cloud.LoadBalancers, isAPIClassic)
+		at := slices.IndexFunc(w.Cloud.LoadBalancers, isManagedClassicLoadBalancer)
 		if at >= 0 {
 			return false, w.Cloud.LoadBalancers[at].Name + " still exists; if it is not in the Terraform state, delete it yourself"
 		}

@@ -15,7 +15,7 @@ var _ reconcile.Verifier = (*Executor)(nil)
 
 // Verify rebuilds a step's actions that began but never passed their checks, to check them again. They keep Abort.
 func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile.UnverifiedAction) (all []reconcile.Action, err error) {
-	e.invalidateCache() // the actions may be cleaned up
+	e.invalidateCachedSnapshot() // the actions may be cleaned up
 	w, err := e.observe(ctx)
 	if err != nil {
 		return nil, err
@@ -59,7 +59,7 @@ func (e *Executor) rebuildAction(ctx context.Context, w snapshot, s plan.Planned
 		return e.createMissingInstancesAction(w, g), nil
 	case "by-hand":
 		g.Name = id
-		return e.manualReplacement(g, ""), nil
+		return e.manualNodeReplacementAction(g, ""), nil
 	case "classic":
 		return e.deleteClassicLoadBalancerAction(id), nil
 	}

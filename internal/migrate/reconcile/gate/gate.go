@@ -55,6 +55,7 @@ func Exec(text string) (reconcile.Gate, error) {
 	}}, nil
 }
 
+// runCommand runs an operator's check: exit code 0 passes, 1 fails, anything else is unknown. The text is why.
 func runCommand(ctx context.Context, argv []string) (journal.Verdict, string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
@@ -75,6 +76,7 @@ func runCommand(ctx context.Context, argv []string) (journal.Verdict, string) {
 	}
 }
 
+// appendRedactedOutput returns what, followed by the end of a command's output on one line, without secrets.
 func appendRedactedOutput(what string, out []byte) string {
 	text := redact.Text(strings.TrimSpace(string(out)))
 	text = strings.ToValidUTF8(text[max(0, len(text)-maxOutput):], "?")

@@ -82,10 +82,10 @@ type query struct {
 	satisfies func(float64) bool
 }
 
-func (q query) evaluateCondition(ctx context.Context) (journal.Verdict, string) {
+func (q query) evaluateCondition(ctx context.Context) (verdict journal.Verdict, reason string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	values, err := q.run(ctx)
+	values, err := q.fetchSampleValues(ctx)
 	if err != nil {
 		return journal.Unknown, err.Error()
 	}
@@ -103,7 +103,7 @@ func (q query) evaluateCondition(ctx context.Context) (journal.Verdict, string) 
 	return journal.Pass, fmt.Sprintf("%v is %s", values[0], q.condition)
 }
 
-func (q query) run(ctx context.Context) ([]float64, error) {
+func (q query) fetchSampleValues(ctx context.Context) ([]float64, error) {
 	form := url.Values{"query": {q.text}}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, q.url.String(), strings.NewReader(form.Encode()))
 	if err != nil {

@@ -28,6 +28,7 @@ const (
 	markLabelled = "labelled"
 )
 
+// cordonAnnotationContains reports whether mark is among the comma-separated values of [AnnotationCordoned].
 func cordonAnnotationContains(node *corev1.Node, mark string) bool {
 	return slices.Contains(strings.Split(node.Annotations[AnnotationCordoned], ","), mark)
 }

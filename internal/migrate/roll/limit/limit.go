@@ -23,14 +23,14 @@ const maxNodes = 1_000_000
 
 // ParseMaxAway parses a value of --max-away, such as "3" or "10%".
 func ParseMaxAway(text string) (Amount, error) {
-	a, err := parse(strings.TrimSpace(text))
+	a, err := parseNumberOrPercent(strings.TrimSpace(text))
 	if err != nil || a.N < 1 || a.Percent && a.N > 100 {
 		return Amount{}, errors.New("want a number of 1 or more, or a percentage from 1% to 100%")
 	}
 	return a, nil
 }
 
-func parse(text string) (Amount, error) {
+func parseNumberOrPercent(text string) (Amount, error) {
 	number, percent := strings.CutSuffix(text, "%")
 	n, err := strconv.Atoi(number)
 	if err != nil || n < 0 || n > maxNodes {
@@ -50,20 +50,21 @@ func (a Amount) String() string {
 	return strconv.Itoa(a.N)
 }
 
-// roundUp and roundDown resolve an amount as kOps resolves maxSurge and maxUnavailable
+// roundUp resolves an amount, which may be a percentage of total, as kOps resolves maxSurge
 // (v1.36.2:pkg/instancegroups/settings.go).
-func (a Amount) roundUp(of int) int {
+func (a Amount) roundUp(total int) int {
 	if !a.Percent {
 		return a.N
 	}
-	return (a.N*of + 99) / 100
+	return (a.N*total + 99) / 100
 }
 
-func (a Amount) roundDown(of int) int {
+// roundDown resolves an amount as kOps resolves maxUnavailable: a percentage of total is rounded down, to at least 1.
+func (a Amount) roundDown(total int) int {
 	if !a.Percent {
 		return a.N
 	}
-	return max(a.N*of/100, 1)
+	return max(a.N*total/100, 1)
 }
 
 // Budget is how many nodes of one instance group may be away, and in which way.

@@ -44,7 +44,7 @@ func parseOptionalAmount(text string) (*Amount, error) {
 	if text == "" {
 		return nil, nil
 	}
-	a, err := parse(text)
+	a, err := parseNumberOrPercent(text)
 	return &a, err
 }
 

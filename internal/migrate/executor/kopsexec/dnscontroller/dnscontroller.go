@@ -103,7 +103,7 @@ func Observe(ctx context.Context, c typed.Client) (s Status, err error) {
 		if got.Labels[managedBy] == "kops" {
 			s.Prunable = append(s.Prunable, o.name)
 		}
-		if got.hasAnnotation() {
+		if got.hasKeptAnnotation() {
 			s.Annotated = append(s.Annotated, o.name)
 		}
 		s.Available = s.Available || got.Status.AvailableReplicas > 0
@@ -175,7 +175,7 @@ func removeAppliedAddonVersionAnnotation(ctx context.Context, c typed.Client) er
 func forEachAnnotated(ctx context.Context, c typed.Client, change func(object) error) error {
 	for _, o := range objects {
 		got, err := getObject(ctx, c, o)
-		if err == nil && got.hasAnnotation() {
+		if err == nil && got.hasKeptAnnotation() {
 			err = change(o)
 		}
 		if err != nil && !apierrors.IsNotFound(err) {
@@ -191,7 +191,7 @@ type partialObject struct {
 	Status            appsv1.DeploymentStatus `json:"status"`
 }
 
-func (o partialObject) hasAnnotation() bool { return o.Annotations[Annotation] != "" }
+func (o partialObject) hasKeptAnnotation() bool { return o.Annotations[Annotation] != "" }
 
 func getObject(ctx context.Context, c typed.Client, o object) (got partialObject, err error) {
 	data, err := sendRequest(ctx, c.CoreV1().RESTClient().Get(), o.path)

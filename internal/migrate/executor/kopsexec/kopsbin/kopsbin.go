@@ -88,11 +88,11 @@ func FindForRollback(ctx context.Context, given, state string, p plan.Problem, s
 	}
 	found, err := exec.LookPath(given)
 	if err != nil {
-		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, joinOr(accepted))
+		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, joinReleasesWithOr(accepted))
 	}
 	k, is, err := openKops(ctx, found, state)
 	if err == nil && !slices.Contains(accepted, is) {
-		return nil, fmt.Errorf("%s is kOps %s, but restoring the original configuration needs kOps %s; pass that binary instead", found, k.Version, joinOr(accepted))
+		return nil, fmt.Errorf("%s is kOps %s, but restoring the original configuration needs kOps %s; pass that binary instead", found, k.Version, joinReleasesWithOr(accepted))
 	}
 	return k, err
 }
@@ -116,7 +116,7 @@ func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]k
 	return accepted, nil
 }
 
-func joinOr(all []kops.Release) string {
+func joinReleasesWithOr(all []kops.Release) string {
 	return strings.Join(lists.Map(all, kops.Release.String), " or ")
 }
 

@@ -93,9 +93,9 @@ func (o *output) readText(line string) {
 	}
 }
 
-func (o *output) appendBounded(in *[]string, text string) {
+func (o *output) appendBounded(keptLines *[]string, text string) {
 	if text != "" && o.kept < maxKept {
-		*in, o.kept = append(*in, text), o.kept+len(text)
+		*keptLines, o.kept = append(*keptLines, text), o.kept+len(text)
 	}
 }
 

@@ -128,7 +128,7 @@ func (b *Binary) Plan(ctx context.Context, targets []string, log func(string)) (
 	return p, nil
 }
 
-func (p *SavedPlan) file() string { return filepath.Join(p.dir, "step.tfplan") }
+func (p *SavedPlan) file() (path string) { return filepath.Join(p.dir, "step.tfplan") }
 
 // Apply applies exactly this plan. Terraform refuses it if the state has changed since.
 func (p *SavedPlan) Apply(ctx context.Context, log func(string)) error {
