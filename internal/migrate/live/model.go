@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
@@ -61,10 +62,7 @@ func newModel(cfg Config) model {
 }
 
 func (m *model) setSnapshot(w reconcile.Snapshot) {
-	m.states = nil
-	for _, s := range w.States {
-		m.states = append(m.states, s.String())
-	}
+	m.states = lists.Map(w.States, plan.State.String)
 	for _, f := range w.Facts {
 		for i := range m.groups {
 			if m.groups[i].name == f.Subject {
@@ -153,9 +151,5 @@ func (m *model) isAwaitingApproval() bool {
 
 // nextStep returns the step after the current one; false after the last.
 func (m *model) nextStep() (plan.Planned, bool) {
-	i := slices.IndexFunc(m.pass.Steps, func(s plan.Planned) bool { return s.Number > m.step.Number })
-	if i < 0 {
-		return plan.Planned{}, false
-	}
-	return m.pass.Steps[i], true
+	return lists.Find(m.pass.Steps, func(s plan.Planned) bool { return s.Number > m.step.Number })
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Successor is what is known about the next instance of a control-plane group.
@@ -22,10 +23,7 @@ type Successor struct {
 // the Nodes report as their operating system, by instance ID. A read that fails is an error, since a retry may succeed,
 // unless it is denied. The AMI then counts as not checked: the IAM policy of earlier releases lacks ec2:DescribeImages.
 func (c *Cluster) Successors(ctx context.Context, groups []cloud.Group, osImages map[string]string) (map[string]Successor, error) {
-	var ids []string
-	for _, g := range groups {
-		ids = append(ids, g.Template.Image)
-	}
+	ids := lists.Map(groups, func(g cloud.Group) string { return g.Template.Image })
 	images, denied := readImages(ctx, c.provider, ids)
 	if denied != nil && !errors.Is(denied, cloud.ErrDenied) {
 		return nil, denied

@@ -83,7 +83,7 @@ func (p *Problem) withAllRoleUpdates(steps []Step) []Step {
 			t.updateFlags = []string{"--yes"}
 			t.Title, t.Why = "update the configuration of all instance groups", "on this cloud, kOps cannot update only the workers or the control plane; no node is replaced"
 			t.preconditions = append(p.updateWorkerTemplatesStep().preconditions, noGossipWorkersAtNone)
-			t.phases = append(p.updateControlPlaneTemplatesStep().phases, renderWorkerTemplates((*Problem).renderedClass))
+			t.phases = append(p.updateControlPlaneTemplatesStep().phases, renderWorkerTemplates((*Problem).RenderedClass))
 			if p.Cloud == cluster.OpenStack {
 				t.phases = slices.Insert(t.phases, 0, assumeOutdatedNeedGossip)
 			}

@@ -71,11 +71,7 @@ const maxVisits = 20_000_000
 
 // newExplorer returns a model checker that visits every cluster state that steps and outside events can lead to.
 func newExplorer(ctx context.Context, p *Problem) *explorer {
-	limit := p.visitLimit
-	if limit == 0 {
-		limit = maxVisits
-	}
-	return &explorer{ctx: ctx, p: p, events: events(), limit: limit, index: make(map[point]int32)}
+	return &explorer{ctx: ctx, p: p, events: events(), limit: cmp.Or(p.visitLimit, maxVisits), index: make(map[point]int32)}
 }
 
 // err returns why explorations were cut short, or nil if none was. An

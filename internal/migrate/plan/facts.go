@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Fact is one observation that a plan depends on. Value is for display, Digest for comparison.
@@ -94,10 +95,7 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 		}
 	}
 	for _, lb := range o.LoadBalancers {
-		var ports []string
-		for _, l := range lb.Listeners {
-			ports = append(ports, fmt.Sprint(l.Port))
-		}
+		ports := lists.Map(lb.Listeners, func(l cloud.Listener) string { return fmt.Sprint(l.Port) })
 		all = append(all,
 			newFact(lb.Name, loadBalancerFact, lb.Class+" "+lb.Scheme, lb.ID, lb.Class, lb.Scheme),
 			newFact(lb.Name, "addresses", fmt.Sprint(lb.Addresses)),

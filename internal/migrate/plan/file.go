@@ -12,6 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Format is the format of plan files that this package writes, and the only one
@@ -56,11 +57,8 @@ func (f File) ShortID() string { return f.ID[:min(4, len(f.ID))] }
 // KopsVersion returns the kOps version that had last updated the cluster when the plan was made, which a rollback
 // needs; empty if unknown.
 func (f File) KopsVersion() string {
-	i := slices.IndexFunc(f.Observed, func(fact Fact) bool { return fact.What == versionFact })
-	if i < 0 {
-		return ""
-	}
-	return f.Observed[i].Value
+	version, _ := lists.Find(f.Observed, func(fact Fact) bool { return fact.What == versionFact })
+	return version.Value
 }
 
 func (f File) digest() string {

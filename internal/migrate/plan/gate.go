@@ -31,16 +31,20 @@ func (p Problem) Preconditions(id StepID, seen []State) ([]Precondition, error) 
 				yes++
 			}
 		}
-		need := Precondition{Description: n.text, Met: cloud.Unknown}
-		switch {
-		case len(seen) > 0 && yes == len(seen):
-			need.Met = cloud.Yes
-		case len(seen) > 0 && yes == 0:
-			need.Met = cloud.No
-		}
-		needs = append(needs, need)
+		needs = append(needs, Precondition{Description: n.text, Met: answerForAllStates(yes, len(seen))})
 	}
 	return needs, nil
+}
+
+// answerForAllStates returns Yes if something is true in all states, No if in none; else, or without states, Unknown.
+func answerForAllStates(trueIn, states int) cloud.Answer {
+	switch {
+	case states > 0 && trueIn == states:
+		return cloud.Yes
+	case states > 0 && trueIn == 0:
+		return cloud.No
+	}
+	return cloud.Unknown
 }
 
 func (p *Problem) stepByID(id StepID) (Step, error) {
@@ -59,21 +63,17 @@ func (p *Problem) stepByID(id StepID) (Step, error) {
 // The temporary IAM policy hides what the workers' role itself allows. While it is attached, the role is assumed to
 // allow no more than the steps have left it.
 func (p Problem) CompleteStates(completed []StepID, begun StepID, seen []State) ([]State, error) {
-	known := []State{p.firstStartState()}
-	e := &explorer{p: &p}
-	for _, id := range completed {
-		t, err := p.stepByID(id)
-		if err != nil {
-			return nil, err
-		}
-		known[0] = e.runNominal(known[0], t)
+	afterCompleted, err := p.stateAfter(completed)
+	if err != nil {
+		return nil, err
 	}
+	known := []State{afterCompleted}
 	if begun != "" {
-		t, err := p.stepByID(begun)
+		afterBegun, err := p.After(begun, afterCompleted)
 		if err != nil {
 			return nil, err
 		}
-		known = append(known, e.runNominal(known[0], t))
+		known = append(known, afterBegun)
 	}
 	var out []State
 	for _, s := range seen {

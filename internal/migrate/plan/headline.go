@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Headline is what a plan does to a cluster, as it would go into a change ticket. Every view of a plan takes its summary from here.
@@ -123,10 +124,7 @@ func (h Headline) DescribeRollback() string {
 
 // DescribeApprovals returns a sentence that names the steps that wait for approval.
 func (h Headline) DescribeApprovals() string {
-	var numbers []string
-	for _, n := range h.Approvals {
-		numbers = append(numbers, strconv.Itoa(n))
-	}
+	numbers := lists.Map(h.Approvals, strconv.Itoa)
 	switch len(numbers) {
 	case 0:
 		return "No step needs approval."

@@ -11,7 +11,7 @@ func (p *Problem) sideEffects() []transition {
 			return "kOps removes the gossip permissions from IAM role " + p.workerRoleName()
 		},
 		next: func(p *Problem, s State, out []State) []State {
-			if !s.WorkersCanListInstances || !p.permissionRemovalIsImmediate() || p.renderedClass(s) == Gossip {
+			if !s.WorkersCanListInstances || !p.permissionRemovalIsImmediate() || p.RenderedClass(s) == Gossip {
 				return out
 			}
 			s.WorkersCanListInstances = false
@@ -44,7 +44,7 @@ func (p *Problem) kopsUpdate(all bool) Step {
 	t := Step{ID: "kops-update-control-plane", Title: "kops update cluster --instance-group-roles=control-plane,apiserver --yes", phases: control.phases, Cost: control.Cost}
 	if all {
 		t.ID, t.Title = "kops-update", "kops update cluster --yes"
-		t.phases = append(t.phases[:len(t.phases):len(t.phases)], renderWorkerTemplates((*Problem).renderedClass))
+		t.phases = append(t.phases[:len(t.phases):len(t.phases)], renderWorkerTemplates((*Problem).RenderedClass))
 	}
 	return t
 }

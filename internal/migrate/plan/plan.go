@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Plan is the result of a search: steps and their proof, or why there are none.
@@ -111,11 +112,8 @@ func (p *Problem) solve(ctx context.Context) (*searchNode, *searcher, error) {
 	return n, s, err
 }
 
-func (s *searcher) pickSteps(indices []int) (steps []Step) {
-	for _, i := range indices {
-		steps = append(steps, s.steps[i])
-	}
-	return steps
+func (s *searcher) pickSteps(indices []int) []Step {
+	return lists.Map(indices, func(i int) Step { return s.steps[i] })
 }
 
 // buildPlan proves a sequence of steps once more, as a whole, and describes it.
@@ -131,7 +129,7 @@ func (p *Problem) buildPlan(ctx context.Context, steps []Step) (Plan, error) {
 	pl.Certificate = p.certify(w, steps)
 	pl.Replaced = p.countReplacements(steps, w.nominal)
 	for i, t := range steps {
-		pl.Steps = append(pl.Steps, p.describeStep(ctx, i, t, w))
+		pl.Steps = append(pl.Steps, p.describeStep(i, t, w))
 	}
 	p.countCanaries(pl.Steps)
 	pl.Rollbacks = p.findRollbacks(ctx, steps, w)
@@ -158,22 +156,20 @@ func (p *Problem) certify(w walkResult, steps []Step) *Certificate {
 	return c
 }
 
-func (p *Problem) describeStep(ctx context.Context, i int, t Step, w walkResult) Planned {
+func (p *Problem) describeStep(i int, t Step, w walkResult) Planned {
 	from := w.nominal[i]
 	d := Planned{
 		Number: i + 1, ID: t.ID, Title: t.Title, Why: t.Why,
 		Temporary: t.Temporary, NeedsApproval: t.NeedsApproval, Irreversible: t.Irreversible, Undo: t.Undo, Reverts: p.To == cluster.Gossip,
-		Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: p.commands(t.ID),
+		Effects: []string{}, Meanwhile: []string{}, How: p.commands(t.ID),
 		Cost: w.costs[i], States: w.perStep[i], After: w.nominal[i+1].String(),
 	}
 	d.Downtime = p.Downtime(t.ID)
 	if t.Title == p.replaceControlPlaneNodesStepTitle(p.controlPlaneCount()) { // some may be up to date already
 		d.Title = p.replaceControlPlaneNodesStepTitle(d.Cost.Replaced)
 	}
-	for _, n := range t.preconditions {
-		d.Gates = append(d.Gates, n.text)
-	}
-	d.Effects = append(d.Effects, newExplorer(ctx, p).describeEffects(from, t)...)
+	d.Gates = lists.Map(t.preconditions, func(c condition) string { return c.text })
+	d.Effects = lists.Union(d.Effects, p.describeChanges(t, from))
 	d.Meanwhile = p.describePossibleEvents(from)
 	return d
 }
@@ -192,23 +188,6 @@ func (p *Problem) countCanaries(steps []Planned) {
 			canary = nil
 		}
 	}
-}
-
-// describeEffects describes what a step does if no event occurs.
-func (e *explorer) describeEffects(s State, t Step) (lines []string) {
-	for _, phase := range t.phases {
-		for {
-			e.buf = phase.next(e.p, s, e.buf[:0])
-			if len(e.buf) == 0 {
-				break
-			}
-			if line := phase.text(e.p, s, e.buf[0]); !slices.Contains(lines, line) {
-				lines = append(lines, line)
-			}
-			s = e.buf[0]
-		}
-	}
-	return lines
 }
 
 func (p *Problem) describePossibleEvents(s State) (names []string) {

@@ -31,7 +31,7 @@ func (f File) Resumable(ctx context.Context, where, called string, done int) err
 		return refusal
 	}
 	// The unsafe part of the plan may already be done.
-	at, err := f.Problem.stateAfter(f.Steps[:done])
+	at, err := f.Problem.stateAfter(IDs(f.Steps[:done]))
 	if err != nil {
 		return err
 	}

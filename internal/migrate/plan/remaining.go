@@ -5,6 +5,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Remaining describes what of a step is still to be done in the states that a cluster
@@ -22,24 +23,9 @@ func (p Problem) Remaining(id StepID, seen []State) (left []string, done cloud.A
 		if len(changes) == 0 {
 			finished++
 		}
-		for _, c := range changes {
-			if !slices.Contains(left, c) {
-				left = append(left, c)
-			}
-		}
+		left = lists.Union(left, changes)
 	}
-	switch finished {
-	case len(seen):
-		done = cloud.Yes
-	case 0:
-		done = cloud.No
-	default:
-		done = cloud.Unknown
-	}
-	if len(seen) == 0 {
-		done = cloud.Unknown
-	}
-	return left, done, nil
+	return left, answerForAllStates(finished, len(seen)), nil
 }
 
 // describeChanges describes what a step changes from a state on, if no event occurs.

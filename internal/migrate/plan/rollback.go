@@ -5,6 +5,7 @@ import (
 	"errors"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // PlannedRollback is how to return to the initial state after a step of a plan.
@@ -48,9 +49,7 @@ func (p *Problem) findRollbacks(ctx context.Context, steps []Step, w walkResult)
 		if err != nil {
 			back.WhyImpossible = p.whyNoRollback(t.ID)
 		}
-		for _, t := range way {
-			back.Steps = append(back.Steps, t.ID)
-		}
+		back.Steps = lists.Map(way, func(t Step) StepID { return t.ID })
 		back.States = states
 		all = append(all, back)
 	}
@@ -93,11 +92,7 @@ func (p *Problem) restoreTarget() State {
 // rollbackSteps returns the steps that a rollback may use: those that restore, and the temporary changes that they
 // need.
 func (p *Problem) rollbackSteps() []Step {
-	all := p.stepsUsedIn(inRollback)
-	for i := range all {
-		all[i] = p.forRollback(all[i])
-	}
-	return all
+	return lists.Map(p.stepsUsedIn(inRollback), p.forRollback)
 }
 
 // DescribeKeptNodes describes the nodes that a rollback does not replace.

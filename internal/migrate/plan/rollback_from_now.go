@@ -3,6 +3,8 @@ package plan
 import (
 	"context"
 	"fmt"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Rollback is a safe order of steps from the cluster's current state back to an earlier one.
@@ -39,7 +41,7 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 	if n := len(now); n == 0 || n > MaxStarts {
 		return Rollback{}, fmt.Errorf("%s: too much is unknown about the cluster (%d possible states; want 1 to %d)", cannotRollBackMessage(to), n, MaxStarts)
 	}
-	target, err := p.stateAfter(pl.Steps[:to])
+	target, err := p.stateAfter(IDs(pl.Steps[:to]))
 	if err != nil {
 		return Rollback{}, err
 	}
@@ -66,11 +68,11 @@ func cannotRollBackMessage(to int) string {
 }
 
 // stateAfter returns where steps lead from the first start if no event occurs.
-func (p *Problem) stateAfter(steps []Planned) (State, error) {
+func (p *Problem) stateAfter(steps []StepID) (State, error) {
 	s := p.firstStartState()
 	e := &explorer{p: p}
-	for _, d := range steps {
-		t, err := p.stepByID(d.ID)
+	for _, id := range steps {
+		t, err := p.stepByID(id)
 		if err != nil {
 			return s, err
 		}
@@ -82,10 +84,7 @@ func (p *Problem) stateAfter(steps []Planned) (State, error) {
 // rollbackRoot returns the root of a search that starts in any of the given states. [Privilege] and [ExternalClients]
 // still compare with the state in which the plan began.
 func (p *Problem) rollbackRoot(ctx context.Context, now []State) (*searchNode, error) {
-	var starts []Start
-	for _, s := range now {
-		starts = append(starts, Start{State: s})
-	}
+	starts := lists.Map(now, func(s State) Start { return Start{State: s} })
 	e := newExplorer(ctx, p)
 	n := (&searcher{p: p, explorer: e}).root(starts)
 	for i := range n.runs {
@@ -113,7 +112,7 @@ func (p *Problem) describeRollbackSteps(ctx context.Context, steps []Step, begin
 			break // out of time
 		}
 		t.NeedsApproval = false
-		d := p.describeStep(ctx, i, t, w)
+		d := p.describeStep(i, t, w)
 		d.Reverts = true
 		all = append(all, d)
 	}

@@ -13,7 +13,7 @@ import (
 // CarriedOut returns the state after the first n steps of a plan, and their IDs.
 func CarriedOut(t *testing.T, pl Plan, n int) (State, []StepID) {
 	t.Helper()
-	s, err := pl.Problem.stateAfter(pl.Steps[:n])
+	s, err := pl.Problem.stateAfter(IDs(pl.Steps[:n]))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -181,7 +181,7 @@ func TestARollbackRemovesABoothookThatOnlySomeGroupsGot(t *testing.T) {
 		p.Starts[0].State.BoothookMissing, p.Starts[0].State.BoothookUnapplied = true, true
 	}))
 	at := slices.Index(IDs(pl.Steps), StepPreserveHosts)
-	seen, err := pl.Problem.stateAfter(pl.Steps[:at])
+	seen, err := pl.Problem.stateAfter(IDs(pl.Steps[:at]))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 )
@@ -57,9 +58,7 @@ func (n *searchNode) path() (steps []int) {
 	for ; n.parent != nil; n = n.parent {
 		steps = append(steps, n.step)
 	}
-	for i, j := 0, len(steps)-1; i < j; i, j = i+1, j-1 {
-		steps[i], steps[j] = steps[j], steps[i]
-	}
+	slices.Reverse(steps)
 	return steps
 }
 

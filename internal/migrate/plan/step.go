@@ -123,7 +123,7 @@ var (
 	specUnchanged     = condition{"the spec has no changes other than the plan's", func(_ *Problem, s State) bool { return !s.SpecEditedByOthers }}
 	controlPlaneUp    = condition{"every control-plane node is up", func(_ *Problem, s State) bool { return s.ControlPlaneDown == 0 }}
 	endpointsVerified = condition{"workers have reached every new API address", func(_ *Problem, s State) bool { return s.EndpointsVerified }}
-	hasAPIAddress     = condition{"kOps has an API address to give to new workers", func(p *Problem, s State) bool { return p.renderedClass(s) != Unresolved }}
+	hasAPIAddress     = condition{"kOps has an API address to give to new workers", func(p *Problem, s State) bool { return p.RenderedClass(s) != Unresolved }}
 	canariesJoined    = condition{"a worker launched from the current launch templates is running", func(_ *Problem, s State) bool { return s.WorkerTemplates&^s.RunningWorkers == 0 }}
 	workersCurrent    = condition{"every worker matches its current launch template", func(_ *Problem, s State) bool { return s.RunningWorkers == s.WorkerTemplates }}
 	// kOps 1.36 refuses None beside a classic load balancer, whatever workers use.
@@ -148,9 +148,9 @@ var (
 	}}
 )
 
-// renderedClass returns the class that kOps 1.36 renders into the workers' templates from
+// RenderedClass returns the class that kOps 1.36 renders into the workers' templates from
 // the spec and what it finds in the cloud.
-func (p *Problem) renderedClass(s State) Class {
+func (p *Problem) RenderedClass(s State) Class {
 	switch {
 	case s.SpecHasAgent && (s.SpecDNSNone || p.Via == Lab): // with kOps's gossip the agent would not be the only writer of the hosts block
 		return List
@@ -164,10 +164,6 @@ func (p *Problem) renderedClass(s State) Class {
 		return Gossip
 	}
 }
-
-// RenderedClass returns the class that new workers have once their templates have been
-// updated for the spec in s.
-func (p *Problem) RenderedClass(s State) Class { return p.renderedClass(s) }
 
 // renderWorkerTemplates is the phase in which an update changes the workers' templates,
 // group by group.

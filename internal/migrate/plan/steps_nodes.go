@@ -18,7 +18,7 @@ func (p *Problem) updateWorkerTemplatesStep() Step {
 		Why:           why,
 		Cost:          Cost{Risk: 3, Minutes: 3},
 		preconditions: []condition{specUnchanged, endpointsVerified, hasAPIAddress, controlPlaneLaunches},
-		phases:        append(p.sideEffects(), renderWorkerTemplates((*Problem).renderedClass)),
+		phases:        append(p.sideEffects(), renderWorkerTemplates((*Problem).RenderedClass)),
 
 		updateFlags: []string{p.rolesFlag(cluster.RoleNode), "--yes"},
 		terraform:   p.applyStep(StepUpdateWorkers),
@@ -34,7 +34,7 @@ func (p *Problem) updateWorkersSkipIAMStep() Step {
 	t.Why = "old workers keep the IAM permissions that gossip needs, unless someone runs a plain kops update cluster"
 	t.Cost.Risk += 3
 	t.updateFlags = []string{p.rolesFlag(cluster.RoleNode), "--lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges", "--yes"}
-	t.phases = append(p.addOnEffects(), renderWorkerTemplates((*Problem).renderedClass))
+	t.phases = append(p.addOnEffects(), renderWorkerTemplates((*Problem).RenderedClass))
 	return t
 }
 

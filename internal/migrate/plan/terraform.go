@@ -2,11 +2,13 @@ package plan
 
 import (
 	"fmt"
+	"net/netip"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // The commands of a plan via Terraform. On AWS those of a step are a shell script once the workspace is known. Comments have no
@@ -95,10 +97,7 @@ func (p *Problem) proveCommands(w Workspace) []string {
 	addresses := []string{"ADDRESS"}
 	lines := []string{"# Run this for one NODE of each worker instance group, and for each private ADDRESS at which workers will reach the API."}
 	if len(w.Addresses) > 0 && len(w.Workers) > 0 {
-		addresses, lines = nil, nil
-		for _, a := range w.Addresses {
-			addresses = append(addresses, a.String())
-		}
+		addresses, lines = lists.Map(w.Addresses, netip.Addr.String), nil
 	} else {
 		w.Workers = []Worker{{Node: "NODE"}}
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // drainNode is the command that drains a node before its machine is deleted.
@@ -44,10 +45,7 @@ func (p *Problem) replaceMachineCommands(role cluster.Role) []string {
 	}
 	address, names := "'hcloud_server.GROUP[N]'", "GROUP and N as in the name of NODE, with dashes for dots"
 	if p.Cloud == cluster.DigitalOcean { // where a node is named by its address (v1.36.2:upup/pkg/fi/nodeup/command.go, evaluateHostnameOverride)
-		var droplets []string
-		for _, g := range p.GroupsWithRole(role) {
-			droplets = append(droplets, p.machineAddress(g))
-		}
+		droplets := lists.Map(p.GroupsWithRole(role), p.machineAddress)
 		address, names = "DROPLET", "DROPLET: one of "+strings.Join(droplets, " ")+", for NODE's instance group; "+p.findGroupHint()
 	}
 	return []string{
@@ -70,10 +68,7 @@ func (p *Problem) machineAddress(g Group) string {
 
 // canaryHint tells the operator which nodes to choose as canaries.
 func (p *Problem) canaryHint() string {
-	var names []string
-	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
-		names = append(names, g.Name)
-	}
+	names := lists.Map(p.GroupsWithRole(cluster.RoleNode), func(g Group) string { return g.Name })
 	return "NODE: one worker from each of " + strings.Join(names, " ") + "; " + p.findGroupHint()
 }
 

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Proposal is a proposed order of steps, and the verdict on it.
@@ -103,10 +104,7 @@ func (p *Problem) parseOrder(pl Plan, text string) ([]Step, error) {
 		}
 		steps = append(steps, p.steps()[i])
 	}
-	var parts []StepID
-	for word := range strings.FieldsSeq(text) {
-		parts = append(parts, StepID(word))
-	}
+	parts := lists.Map(strings.Fields(text), func(word string) StepID { return StepID(word) })
 	switch {
 	case len(parts) == 2 && parts[0] == "without":
 		return removeStep(steps, parts[1])

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // maxListed bounds the versions and the unapplied changes in a line.
@@ -34,10 +35,7 @@ func (s Summary) Expectations() (lines []audit.Expectation) {
 			lines = append(lines, audit.Expectation{Topic: topic, Text: text})
 		}
 	}
-	versions := make([]string, len(s.Versions))
-	for i, v := range s.Versions {
-		versions[i] = v.Name + " " + v.From + " -> " + v.To
-	}
+	versions := lists.Map(s.Versions, func(v Version) string { return v.Name + " " + v.From + " -> " + v.To })
 	edits := make([]string, len(s.Unapplied))
 	for i, c := range s.Unapplied {
 		if edits[i] = fmt.Sprintf("%s %s/%s", c.Action, c.Type, c.Name); len(c.Fields) > 0 && c.Type != "ManagedFile" {

@@ -1,6 +1,7 @@
 package probe
 
 import (
+	"slices"
 	"time"
 )
 
@@ -76,8 +77,5 @@ func withCell(timeline []Cell, c Cell) []Cell {
 		timeline[i-1].Failed += c.Failed
 		return timeline
 	}
-	timeline = append(timeline, Cell{})
-	copy(timeline[i+1:], timeline[i:])
-	timeline[i] = c
-	return timeline
+	return slices.Insert(timeline, i, c)
 }

@@ -124,9 +124,7 @@ func Run(ctx context.Context, cfg Config, out io.Writer) error {
 // Watch probes until ctx ends and calls sink with every sample, from several goroutines. It ends with sink's first
 // error.
 func Watch(ctx context.Context, cfg Config, sink func(Sample) error) error {
-	if cfg.HostsFile == "" {
-		cfg.HostsFile = "/etc/hosts"
-	}
+	cfg.HostsFile = cmp.Or(cfg.HostsFile, "/etc/hosts")
 	if cfg.Interval <= 0 {
 		cfg.Interval = 100 * time.Millisecond
 	}

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -45,10 +46,7 @@ func (b *builder) downtimes() (all []Downtime) {
 			continue
 		}
 		d := Downtime{Downtime: announced, Direction: s.Direction, Step: s.Number, Measured: []probe.Availability{}}
-		var sources []string
-		for _, a := range b.duringDowntime[i] {
-			sources = append(sources, a.ProbeSource)
-		}
+		sources := lists.Map(b.duringDowntime[i], func(a probe.Availability) string { return a.ProbeSource })
 		slices.Sort(sources)
 		for _, v := range slices.Compact(sources) {
 			best, _ := probe.BestPath(b.duringDowntime[i], v)

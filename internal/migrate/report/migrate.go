@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -369,10 +370,7 @@ func (b *builder) finish(entries []journal.Entry) {
 		if w.After > done {
 			continue
 		}
-		r := Rollback{PlannedRollback: w, Titles: []string{}}
-		for _, id := range w.Steps {
-			r.Titles = append(r.Titles, b.file.Problem.RollbackTitle(id))
-		}
+		r := Rollback{PlannedRollback: w, Titles: lists.Map(w.Steps, b.file.Problem.RollbackTitle)}
 		if i := slices.IndexFunc(m.Steps, func(s MigrationStep) bool { return s.Direction == journal.Forward && s.Number == w.After }); i >= 0 {
 			r.At = m.Steps[i].Ended
 		}

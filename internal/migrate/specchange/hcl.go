@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // The schema of terraform-provider-kops is generated from kOps's internal API types, so names are in snake case and the topology
@@ -92,11 +94,7 @@ func hclExpression(value any, indent string) string {
 	case string:
 		return stringExpression(templateEscapes.Replace(v), indent)
 	case []any:
-		items := make([]string, len(v))
-		for i, item := range v {
-			items[i] = hclExpression(item, indent)
-		}
-		return "[" + strings.Join(items, ", ") + "]"
+		return "[" + lists.Join(v, func(item any) string { return hclExpression(item, indent) }) + "]"
 	}
 	return fmt.Sprint(value)
 }

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Problem is a reason not to apply.
@@ -58,10 +60,7 @@ func summarizeProblems(problems []Problem) error {
 		return nil
 	}
 	const most = 3
-	var texts []string
-	for _, p := range problems[:min(most, len(problems))] {
-		texts = append(texts, p.String())
-	}
+	texts := lists.Map(problems[:min(most, len(problems))], Problem.String)
 	if more := len(problems) - most; more > 0 {
 		texts = append(texts, fmt.Sprintf("and %d more", more))
 	}

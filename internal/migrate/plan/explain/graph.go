@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -48,11 +49,7 @@ func graphOf(f plan.File, trace []string) graph {
 func Mermaid(f plan.File, trace []string) string {
 	g := graphOf(f, trace)
 	quote := func(lines ...string) string {
-		var safe []string
-		for _, l := range lines {
-			safe = append(safe, html.EscapeString(l))
-		}
-		return `"` + strings.Join(safe, "<br/>") + `"`
+		return `"` + strings.Join(lists.Map(lines, html.EscapeString), "<br/>") + `"`
 	}
 	var b strings.Builder
 	b.WriteString("flowchart TD\n")

@@ -71,11 +71,8 @@ func describeProof(f plan.File) string {
 	if len(f.Certificate.Excused) > 0 {
 		result = "the steps break nothing that works now"
 	}
-	for _, d := range f.Headline().Downtime {
-		if !d.ExternalOnly {
-			result += ", apart from the API downtime"
-			break
-		}
+	if slices.ContainsFunc(f.Headline().Downtime, func(d plan.StepDowntime) bool { return !d.ExternalOnly }) {
+		result += ", apart from the API downtime"
 	}
 	return fmt.Sprintf("Checked %s of reboots, scaling and control-plane failure: %s.", humanize.Count(f.Certificate.States, "state"), result)
 }

@@ -1,6 +1,7 @@
 package problem
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -245,11 +246,7 @@ func (w *observer) starts() []plan.Start {
 }
 
 func (w *observer) describeUnreadableResources() string {
-	var names []string
-	for _, g := range w.o.Gaps {
-		names = append(names, g.String())
-	}
-	return strings.Join(names, "; ")
+	return strings.Join(lists.Map(w.o.Gaps, cloud.Gap.String), "; ")
 }
 
 // observeAddressList records whether the worker groups have an address list, and whether every address in their launch
@@ -271,15 +268,8 @@ func (w *observer) observeAddressList(c *cluster.Cluster) {
 
 // roleOf returns a group's role. It falls back to the spec, since not every cloud records roles.
 func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
-	if g.Role != "" {
-		return g.Role
-	}
-	for _, s := range c.Groups {
-		if s.Name == g.Name {
-			return s.Role
-		}
-	}
-	return ""
+	inSpec, _ := lists.Find(c.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
+	return cmp.Or(g.Role, inSpec.Role)
 }
 
 // hidesNodes reports whether an observation with this gap may lack some nodes.

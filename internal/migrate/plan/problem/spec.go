@@ -1,6 +1,8 @@
 package problem
 
 import (
+	"cmp"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -13,20 +15,11 @@ type builder struct{ *plan.Problem }
 func newBuilder(c *cluster.Cluster, r kops.Release, a plan.Options) builder {
 	p := builder{&plan.Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
-		To: a.To, Via: a.Via, Endpoints: a.Endpoints, NoTemporaryChanges: a.NoTemporaryChanges,
+		To: cmp.Or(a.To, cluster.None), Via: cmp.Or(a.Via, plan.Kops), Endpoints: cmp.Or(a.Endpoints, plan.Balancer), NoTemporaryChanges: a.NoTemporaryChanges,
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).AlwaysLoadBalancer,
 		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
 	}}
-	if p.To == "" {
-		p.To = cluster.None
-	}
-	if p.Via == "" {
-		p.Via = plan.Kops
-	}
-	if p.Endpoints == "" {
-		p.Endpoints = plan.Balancer
-	}
 	if c.WorkersHaveBoothook() && !p.CreateBalancer {
 		p.Endpoints = plan.Addresses // the cluster already uses an address list
 	}
