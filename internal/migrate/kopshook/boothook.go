@@ -44,7 +44,7 @@ type groupManifest struct {
 	} `yaml:"spec"`
 }
 
-func decodeGroup(manifest []byte) (g groupManifest, err error) {
+func decodeInstanceGroup(manifest []byte) (g groupManifest, err error) {
 	if err := spec.Decode(manifest, &g); err != nil {
 		return g, fmt.Errorf("not a kOps manifest: %w", err)
 	}
@@ -68,7 +68,7 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 	if err := c.Validate(); err != nil {
 		return nil, "", err
 	}
-	group, err := decodeGroup(manifest)
+	group, err := decodeInstanceGroup(manifest)
 	if err != nil {
 		return nil, "", err
 	}
@@ -139,7 +139,7 @@ func UsesStartupScript(manifest []byte) (bool, error) {
 var clusterName = regexp.MustCompile(`^[a-z0-9][a-z0-9.-]*$`)
 
 func removeBoothook(manifest []byte) ([]byte, error) {
-	group, err := decodeGroup(manifest)
+	group, err := decodeInstanceGroup(manifest)
 	if err != nil {
 		return nil, err
 	}

@@ -239,7 +239,7 @@ func TestTheBoothookIsOneForCloudInit(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	group, err := decodeGroup(with)
+	group, err := decodeInstanceGroup(with)
 	if err != nil || len(group.Spec.UserData) != 1 {
 		t.Fatalf("%d entries, %v", len(group.Spec.UserData), err)
 	}

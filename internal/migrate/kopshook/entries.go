@@ -79,6 +79,7 @@ func (e Entry) RemoveFrom(manifest []byte) ([]byte, error) {
 	return spec.Edit(manifest, removeChanges(e.List, list, e.matches)...)
 }
 
+// specListIn returns the elements of the list in a manifest's spec that the entry belongs in, such as spec.hooks.
 func (e Entry) specListIn(manifest []byte) ([]any, error) {
 	var doc struct {
 		Spec map[string]any `yaml:"spec"`

@@ -60,7 +60,7 @@ func UsesFloatingIPs(manifest []byte) bool {
 	return strings.Contains(content, "\nendpointSlice:\n  standby: true\n") || FloatingIPOwnerEntries().In(manifest)
 }
 
-func formatAddrPortArray(addrs []netip.Addr, port uint16) string {
+func formatAddrPortArray(addrs []netip.Addr, port uint16) (yamlArray string) {
 	return "[" + lists.Join(addrs, func(a netip.Addr) string { return strconv.Quote(netip.AddrPortFrom(a, port).String()) }) + "]"
 }
 

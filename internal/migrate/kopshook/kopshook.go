@@ -83,9 +83,9 @@ func Install(manifest []byte, c Config) ([]byte, error) {
 		return nil, err
 	}
 	return reinstall(manifest, AgentEntries(), Uninstall,
-		spec.Set(appendPath(fileAssets), c.limitToWorkersIfConfigured(map[string]any{"name": configName, "path": configPath, "content": c.nodeConfig()})),
-		spec.Set(appendPath(fileAssets), c.limitToWorkersIfConfigured(map[string]any{"name": startName, "path": startPath, "content": c.startScript()})),
-		spec.Set(appendPath(hooks), c.limitToWorkersIfConfigured(map[string]any{"name": hookName, "useRawManifest": true, "manifest": agentUnit()})),
+		spec.Set(appendPath(fileAssets), c.setNodeRoleIfWorkersOnly(map[string]any{"name": configName, "path": configPath, "content": c.nodeConfig()})),
+		spec.Set(appendPath(fileAssets), c.setNodeRoleIfWorkersOnly(map[string]any{"name": startName, "path": startPath, "content": c.startScript()})),
+		spec.Set(appendPath(hooks), c.setNodeRoleIfWorkersOnly(map[string]any{"name": hookName, "useRawManifest": true, "manifest": agentUnit()})),
 	)
 }
 
@@ -113,14 +113,14 @@ func reinstall(manifest []byte, entries Entries, uninstall func([]byte) ([]byte,
 	return with, nil
 }
 
-func (c Config) limitToWorkersIfConfigured(fields map[string]any) map[string]any {
+func (c Config) setNodeRoleIfWorkersOnly(fields map[string]any) map[string]any {
 	if c.Workers {
 		fields["roles"] = []any{"Node"}
 	}
 	return fields
 }
 
-// appendPath returns the path of a list's next element.
+// appendPath returns the path at which an element is appended to a list in a kOps spec, such as spec.hooks.
 func appendPath(list string) spec.Path {
 	return spec.Path{{Key: "spec"}, {Key: list}, {List: true, Index: spec.Append}}
 }

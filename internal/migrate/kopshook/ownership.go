@@ -85,6 +85,7 @@ func (entries Entries) ConflictOnNodes(manifest []byte, role cluster.Role) error
 	})
 }
 
+// firstConflict returns a [ConflictError] for the first of the user's spec entries that clashes with these and applies.
 func (entries Entries) firstConflict(manifest []byte, applies func(fields map[string]any) bool) error {
 	for _, e := range entries {
 		list, err := e.specListIn(manifest)

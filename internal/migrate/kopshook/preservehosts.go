@@ -29,18 +29,18 @@ for template in /etc/cloud/templates/hosts*.tmpl; do
 done
 `
 
-func (e userDataEntry) preservesHosts() bool { return e.Name == cluster.HostsBoothook }
+func (e userDataEntry) isPreserveHostsBoothook() bool { return e.Name == cluster.HostsBoothook }
 
 // PreserveHosts returns the manifest of an InstanceGroup with a boothook that preserves kOps's block in /etc/hosts across
 // reboots. A manifest that has an entry of its name is returned as it is.
 func PreserveHosts(manifest []byte) ([]byte, error) {
-	group, err := decodeGroup(manifest)
+	group, err := decodeInstanceGroup(manifest)
 	switch {
 	case err != nil:
 		return nil, err
 	case group.Kind != "InstanceGroup":
 		return nil, fmt.Errorf("a boothook needs an InstanceGroup manifest, not %q", group.Kind)
-	case slices.ContainsFunc(group.Spec.UserData, userDataEntry.preservesHosts):
+	case slices.ContainsFunc(group.Spec.UserData, userDataEntry.isPreserveHostsBoothook):
 		return manifest, nil
 	}
 	with, err := spec.Edit(manifest, spec.Set(appendPath(userData), HostsEntry().Fields))

@@ -56,7 +56,7 @@ func TestPreserveHostsIsIdempotentAndReversible(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		g, err := decodeGroup(with)
+		g, err := decodeInstanceGroup(with)
 		if err != nil || len(g.Spec.UserData) == 0 || g.Spec.UserData[len(g.Spec.UserData)-1] != (userDataEntry{"muster-preserve-hosts", "text/cloud-boothook", preserveScript}) {
 			t.Fatalf("%v:\n%s", err, with)
 		}

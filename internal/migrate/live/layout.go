@@ -31,8 +31,8 @@ func formatDNSModeChange(p plan.Problem) string {
 	return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To)
 }
 
-// lines returns at most height lines of at most width characters. Without room for all groups, those where nothing
-// happens are summarized.
+// lines renders the live view in at most height lines of at most width characters. Without room for all instance
+// groups, those where nothing happens are summarized.
 func (m *model) lines(width, height int, now time.Time) []string {
 	if len(m.pass.Steps) == 0 {
 		return nil
@@ -82,6 +82,7 @@ func (m *model) groupLines(width, height int) []string {
 	return m.renderGroups(nil, ranked, width)
 }
 
+// renderGroups renders the replacement progress of each instance group in shown, and one total for the others.
 func (m *model) renderGroups(shown, others []group, width int) (lines []string) {
 	nameWidth := 0
 	for _, g := range shown {
@@ -205,22 +206,22 @@ func (m *model) probeRows(width int) []string {
 	for _, a := range m.paths {
 		byPath[a.Path], nameWidth = append(byPath[a.Path], a), max(nameWidth, len(a.Path))
 	}
-	var wide, removesPermissions []string
+	var wide, narrow []string
 	for _, path := range slices.Sorted(maps.Keys(byPath)) {
 		sent, failed, longest := sumProbeResults(byPath[path])
 		figures := []string{humanize.Thousands(sent) + " sent", humanize.Thousands(failed) + " failed", "longest gap " + report.FormatGap(longest)}
 		wide = append(wide, fmt.Sprintf("%-*s  %s", nameWidth, path, strings.Join(figures, "  ")))
-		removesPermissions = append(append(removesPermissions, string(path)), indent(packLines(width-2, "  ", figures...))...)
+		narrow = append(append(narrow, string(path)), indent(packLines(width-2, "  ", figures...))...)
 	}
 	if maxWidth(wide) > width {
-		wide = removesPermissions
+		wide = narrow
 	}
 	recent := m.failures[max(len(m.failures)-max(width, 0), 0):]
 	return append(withHeading("probes", wide...), withHeading("failed", Sparkline(recent))...)
 }
 
 func (m *model) describeNextStep() string {
-	s, ok := m.nextStep()
+	s, ok := m.nextPlanStep()
 	switch {
 	case !ok:
 		return "nothing: this is the last step"

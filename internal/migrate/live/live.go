@@ -74,7 +74,7 @@ var _ reconcile.Progress = (*View)(nil)
 
 // New returns a terminal view of a migration's progress. It shows nothing before [View.Run].
 func New(cfg Config) *View {
-	v := &View{cfg: cfg, model: newModel(cfg)}
+	v := &View{cfg: cfg, model: newViewModel(cfg)}
 	v.screen.Out, v.interactive = cfg.Out, CanRedraw(cfg.Out)
 	return v
 }
@@ -193,7 +193,7 @@ func (v *View) Started(l reconcile.Pass) {
 
 // Observed updates the view with a new snapshot of the cluster's state and its instance groups.
 func (v *View) Observed(w reconcile.Snapshot) {
-	v.updateModelAndRedraw(func(m *model) { m.setSnapshot(w) })
+	v.updateModelAndRedraw(func(m *model) { m.setObservedClusterState(w) })
 }
 
 // Step shows that a plan step begins, and prints its number and title.
@@ -259,7 +259,7 @@ const plainInterval = time.Minute
 
 // Measured shows the API availability that probes have measured. In non-interactive mode it prints totals periodically.
 func (v *View) Measured(all []probe.Availability) {
-	v.updateModelAndRedraw(func(m *model) { m.setPaths(all) })
+	v.updateModelAndRedraw(func(m *model) { m.setAPIAvailability(all) })
 	if v.interactive {
 		return
 	}

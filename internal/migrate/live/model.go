@@ -53,7 +53,7 @@ const (
 	historyLen     = 40 // seconds
 )
 
-func newModel(cfg Config) model {
+func newViewModel(cfg Config) model {
 	m := model{plan: cfg.Plan, keys: cfg.Keys}
 	for _, g := range cfg.Plan.Problem.Groups {
 		m.groups = append(m.groups, group{name: g.Name, size: g.Size(), replaced: cfg.Replaced[g.Name], facts: map[string]string{}})
@@ -61,7 +61,7 @@ func newModel(cfg Config) model {
 	return m
 }
 
-func (m *model) setSnapshot(w reconcile.Snapshot) {
+func (m *model) setObservedClusterState(w reconcile.Snapshot) {
 	m.states = lists.Map(w.States, plan.State.String)
 	for _, f := range w.Facts {
 		for i := range m.groups {
@@ -72,7 +72,8 @@ func (m *model) setSnapshot(w reconcile.Snapshot) {
 	}
 }
 
-// startPass begins after the last completed step: a resumed run may wait for approval before it starts a step.
+// startPass shows a migration, rollback or abort at its last completed step: a resumed run may wait for approval before
+// it starts a step.
 func (m *model) startPass(l reconcile.Pass, now time.Time) {
 	if m.pass, m.began = l, now; l.Done > 0 {
 		m.startStep(plan.Planned{Number: l.Steps[l.Done-1].Number})
@@ -104,9 +105,9 @@ func (m *model) recordCheckResult(g journal.GateResult) {
 	}
 }
 
-func (m *model) endAction(a reconcile.Action, problem string) {
+func (m *model) endAction(a reconcile.Action, errorTextIfFailed string) {
 	for i := range m.groups {
-		if problem == "" && m.groups[i].name == a.Group {
+		if errorTextIfFailed == "" && m.groups[i].name == a.Group {
 			m.groups[i].replaced += a.Replaces
 		}
 	}
@@ -125,8 +126,8 @@ func (m *model) countNodesBeingReplaced(g group) (n int) {
 	return n
 }
 
-// setPaths sets what probes have measured so far. It is called once a second.
-func (m *model) setPaths(all []probe.Availability) {
+// setAPIAvailability sets what probes have measured so far. It is called once a second.
+func (m *model) setAPIAvailability(all []probe.Availability) {
 	_, before, _ := sumProbeResults(m.paths)
 	_, now, _ := sumProbeResults(all)
 	m.paths = all
@@ -135,21 +136,21 @@ func (m *model) setPaths(all []probe.Availability) {
 	}
 }
 
-func sumProbeResults(all []probe.Availability) (sent, failed int, longest float64) {
+func sumProbeResults(all []probe.Availability) (sent, failed int, longestOutageMs float64) {
 	for _, a := range all {
 		sent += a.Sent
 		failed += a.Failed
-		longest = max(longest, a.Longest)
+		longestOutageMs = max(longestOutageMs, a.Longest)
 	}
-	return sent, failed, longest
+	return sent, failed, longestOutageMs
 }
 
 func (m *model) isAwaitingApproval() bool {
-	next, ok := m.nextStep()
+	next, ok := m.nextPlanStep()
 	return m.waiting != "" && ok && next.NeedsApproval
 }
 
-// nextStep returns the step after the current one; false after the last.
-func (m *model) nextStep() (plan.Planned, bool) {
+// nextPlanStep returns the step after the current one; false after the last.
+func (m *model) nextPlanStep() (plan.Planned, bool) {
 	return lists.Find(m.pass.Steps, func(s plan.Planned) bool { return s.Number > m.step.Number })
 }

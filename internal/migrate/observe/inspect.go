@@ -55,6 +55,7 @@ func (c *Cluster) AddInspectionGap(what, why string) {
 // GapWorkloads is the What of a gap about what package workloads reads.
 const GapWorkloads = "PodDisruptionBudgets and cluster validation"
 
+// noteUnreadableWorkloads records that PodDisruptionBudgets and validation go unchecked without the API or the cloud.
 func (c *Cluster) noteUnreadableWorkloads(_ context.Context, from Sources) {
 	switch {
 	case !c.Audit().NeedsMigration():

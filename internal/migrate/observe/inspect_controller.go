@@ -28,7 +28,7 @@ type daemonSet struct {
 	}
 }
 
-func (d daemonSet) controllerImage() string {
+func (d daemonSet) kopsControllerImage() string {
 	for _, c := range d.Spec.Template.Spec.Containers {
 		if c.Name == kopsController {
 			return c.Image
@@ -47,7 +47,7 @@ func controllerImages(ctx context.Context, api API, all []addons.Addon, manifest
 		return none, nil
 	}
 	addon := all[at]
-	stored := storedControllerImage(manifests[addon.Manifest])
+	stored := kopsControllerImageInManifest(manifests[addon.Manifest])
 	if stored == "" {
 		return none, nil
 	}
@@ -64,10 +64,10 @@ func controllerImages(ctx context.Context, api API, all []addons.Addon, manifest
 	}
 	var running daemonSet
 	err := getIfExists(ctx, api, "/apis/apps/v1/namespaces/kube-system/daemonsets/"+kopsController, &running)
-	return audit.ControllerImages{Stored: stored, Running: running.controllerImage()}, err
+	return audit.ControllerImages{Stored: stored, Running: running.kopsControllerImage()}, err
 }
 
-func storedControllerImage(manifest []byte) string {
+func kopsControllerImageInManifest(manifest []byte) string {
 	decoder := yaml.NewDecoder(bytes.NewReader(manifest))
 	for {
 		var d daemonSet
@@ -75,7 +75,7 @@ func storedControllerImage(manifest []byte) string {
 			return ""
 		}
 		if d.Kind == "DaemonSet" {
-			return d.controllerImage()
+			return d.kopsControllerImage()
 		}
 	}
 }

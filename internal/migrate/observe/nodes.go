@@ -111,7 +111,7 @@ func nodesOf(g cloud.Group, nodes []node) []node {
 	return append(current, older...)
 }
 
-// inspectGroup returns the first conclusive evidence from a group's nodes.
+// inspectGroup returns the first conclusive evidence from a group's nodes on whether cloud-init rewrites /etc/hosts.
 func (c *Cluster) inspectGroup(ctx context.Context, api API, nodes []node) cloudinit.Evidence {
 	e := cloudinit.Evidence{Source: "the cluster's API has no node of the instance group"}
 	for _, n := range nodes[:min(len(nodes), nodesPerGroup)] {

@@ -75,7 +75,8 @@ func (p *Page) Table(heads []string, rows [][]any) {
 	p.Put("</tbody>\n</table>\n")
 }
 
-func splitHeadingClassPrefix(head string) (class Markup, name string) {
+// splitHeadingClassPrefix turns the prefix >, = or ~ of a table heading into an HTML class attribute; see [Page.Table].
+func splitHeadingClassPrefix(head string) (classAttribute Markup, name string) {
 	if name, ok := strings.CutPrefix(head, ">"); ok {
 		return " class=\"n\"", name
 	}

@@ -120,7 +120,7 @@ func (p *Problem) walkSteps(ctx context.Context, steps []Step, all bool) walkRes
 				w.found = append(w.found, finding{b, i, r.start})
 			}
 			seen |= s.explorer.found
-			cost = maxCost(cost, p.stepCost(t, r.nominal))
+			cost = fieldwiseMaxCost(cost, p.stepCost(t, r.nominal))
 			next.runs = append(next.runs, run{r.start, s.explorer.runNominal(r.nominal, t), ends, p.stillExcused(r, ends)})
 		}
 		w.states += states

@@ -39,7 +39,7 @@ func (p *Problem) controlPlaneViolations(s State) (all breaches) {
 	return all
 }
 
-// describeControlPlaneBreach returns the last line of a counterexample.
+// describeControlPlaneBreach says how a control-plane node violates an invariant, as a counterexample's last line.
 func (p *Problem) describeControlPlaneBreach(i Invariant) string {
 	node := p.describeNode(cluster.RoleControlPlane)
 	switch i {

@@ -46,7 +46,7 @@ func (p Problem) Downtime(stepID StepID) Downtime {
 	case stepID.CreatesLoadBalancer():
 		return p.classicToNLBSwitchDowntime()
 	case stepID.Replaces() == cluster.RoleControlPlane:
-		return p.controlPlaneDowntime()
+		return p.controlPlaneReplacementDowntime()
 	}
 	return Downtime{}
 }
@@ -61,10 +61,10 @@ func (p *Problem) classicToNLBSwitchDowntime() Downtime {
 			"afterwards each client needs a new kubeconfig (kops export kubeconfig --name %s); nodes are not affected", minutes, p.Cluster)}
 }
 
-func (p *Problem) controlPlaneDowntime() Downtime {
+func (p *Problem) controlPlaneReplacementDowntime() Downtime {
 	hasLoadBalancer := func(s Start) bool { return s.State.NLBExists || s.State.ClassicLBExists }
 	switch {
-	case p.controlPlaneCount() == 1:
+	case p.controlPlaneNodeCount() == 1:
 		return Downtime{Cause: SingleControlPlaneNode, Minutes: controlPlaneBootMinutes, Description: fmt.Sprintf(
 			"about %d min, while the only control-plane node is replaced; pods on workers keep running", controlPlaneBootMinutes)}
 	case p.Via == Lab:

@@ -27,7 +27,7 @@ func (p *Problem) existingViolations(root *searchNode) (broken, unknown []string
 	return broken, unknown
 }
 
-// commonAssumptions returns the assumptions that all starts share or, if there are none, those of the first.
+// commonAssumptions returns the assumptions that all start states share or, if there are none, those of the first.
 func commonAssumptions(starts []Start) []string {
 	common := slices.DeleteFunc(slices.Clone(starts[0].Assumes), func(a string) bool {
 		return slices.ContainsFunc(starts, func(s Start) bool { return !slices.Contains(s.Assumes, a) })

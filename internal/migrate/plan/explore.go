@@ -159,7 +159,7 @@ func (e *explorer) apply(i int32, v visit, c transition, cause int16, s State) b
 	return len(e.scratch) > 0
 }
 
-// enqueue records a visit, unless its point was reached at no greater distance.
+// enqueue queues a state for the search, unless it was reached at the same step and phase with no more outside events.
 func (e *explorer) enqueue(v visit) {
 	i, known := e.index[v.point]
 	switch {

@@ -40,7 +40,7 @@ func newFact(subject, what, value string, of ...any) Fact {
 	return Fact{Subject: subject, What: what, Value: value, Digest: digest(data)}
 }
 
-func digest(data []byte) string {
+func digest(data []byte) (sha256Hex string) {
 	sum := sha256.Sum256(data)
 	return hex.EncodeToString(sum[:])
 }

@@ -15,7 +15,7 @@ func (p Problem) ChangedByOthers(step StepID, then, now []Fact) []string {
 	return Changed(slices.DeleteFunc(slices.Clone(then), skip), slices.DeleteFunc(slices.Clone(now), skip))
 }
 
-// mayChange reports whether a fact is expected to change during a step.
+// mayChange reports whether a step is expected to change an observed fact, such as the spec or a launch template.
 func (p *Problem) mayChange(step StepID, f Fact) bool {
 	switch f.What {
 	case SpecFact:
@@ -45,7 +45,7 @@ func (p *Problem) keepsTemplate(step StepID, group string) bool {
 	return step.traits().keepsTemplates && p.Via == Kops
 }
 
-// isReadable reports whether an observation has read what a fact is about.
+// isReadable reports whether observed shows that the subject of f, such as a launch template, could be read.
 func isReadable(f Fact, observed []Fact) bool {
 	return slices.ContainsFunc(observed, func(g Fact) bool {
 		switch {

@@ -61,6 +61,7 @@ func (f File) KopsVersion() string {
 	return version.Value
 }
 
+// digest returns the hexadecimal SHA-256 of the plan file as JSON, without its ID.
 func (f File) digest() string {
 	f.ID = ""
 	data, err := json.Marshal(f)
@@ -128,6 +129,7 @@ func ReadRecorded(ctx context.Context, where string, data []byte, cluster string
 	return parseAndValidatePlanFile(ctx, where, data, cluster, true)
 }
 
+// parseAndValidatePlanFile implements [Read]. With anyModel it accepts a plan made with another cluster model.
 func parseAndValidatePlanFile(ctx context.Context, where string, data []byte, cluster string, anyModel bool) (File, error) {
 	next := "make a new plan with muster plan"
 	fail := func(format string, args ...any) (File, error) {
@@ -166,7 +168,7 @@ func parseAndValidatePlanFile(ctx context.Context, where string, data []byte, cl
 	return f, nil
 }
 
-// decode parses a file strictly: an unknown field is an error.
+// decode parses a plan file strictly: an unknown field is an error.
 func decode(data []byte) (File, error) {
 	var f File
 	var tree any

@@ -39,7 +39,7 @@ type StepDowntime struct {
 // Headline derives the summary from the steps. It uses none of the totals that a file stores beside them, except how often a worker
 // is replaced, which the steps do not tell.
 func (f File) Headline() Headline {
-	h := Headline{From: f.Problem.From, To: f.Problem.To, Steps: len(f.Steps), Installs: f.installedOnNodes()}
+	h := Headline{From: f.Problem.From, To: f.Problem.To, Steps: len(f.Steps), Installs: f.softwareInstalledOnNodes()}
 	h.Replaced.MaxPerWorker = f.Replaced.MaxPerWorker
 	for _, s := range f.StepsToRun() {
 		h.Minutes += s.Cost.Minutes
@@ -67,7 +67,7 @@ func (f File) Headline() Headline {
 // DowntimeOf returns a step's downtime. Plans of earlier releases do not store it.
 func (f File) DowntimeOf(s Planned) Downtime { return cmp.Or(s.Downtime, f.Problem.Downtime(s.ID)) }
 
-func (f File) installedOnNodes() (all []string) {
+func (f File) softwareInstalledOnNodes() (all []string) {
 	if f.Problem.Endpoints == Addresses && f.Problem.To != cluster.Gossip && len(f.Steps) > 0 {
 		all = append(all, "muster-agent")
 	}
@@ -131,15 +131,15 @@ func (h Headline) DescribeApprovals() string {
 	case 1:
 		return "Step " + numbers[0] + " needs approval."
 	}
-	return "Steps " + joinAnd(numbers) + " need approval."
+	return "Steps " + joinWithCommasAndAnd(numbers) + " need approval."
 }
 
 // DescribeInstalls returns a phrase such as "installs muster-agent on nodes", which follows "The plan".
 func (h Headline) DescribeInstalls() string {
-	return "installs " + cmp.Or(joinAnd(h.Installs), "nothing") + " on nodes"
+	return "installs " + cmp.Or(joinWithCommasAndAnd(h.Installs), "nothing") + " on nodes"
 }
 
-func joinAnd(items []string) string {
+func joinWithCommasAndAnd(items []string) string {
 	if len(items) < 2 {
 		return strings.Join(items, "")
 	}

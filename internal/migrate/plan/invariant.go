@@ -73,6 +73,7 @@ const breachClassCount = uint(controlPlane) + 1
 // bit returns the bit that stands for this violation, an invariant and a class of node, in a set of violations.
 func (b breach) bit() breaches { return 1 << (uint(b.invariant)*breachClassCount + uint(b.class)) }
 
+// each iterates over the invariant violations in the set.
 func (b breaches) each(yield func(breach) bool) {
 	for b != 0 {
 		i := uint(bits.TrailingZeros64(uint64(b)))
@@ -119,7 +120,7 @@ func (p *Problem) fewestPaths(s State, target breaches) (fewest int, of Class) {
 	return fewest, of
 }
 
-// describeBreach returns the last line of a counterexample.
+// describeBreach says how state s violates a safety invariant, as the last line of a counterexample.
 func (p *Problem) describeBreach(b breach, s State) string {
 	if b.class == controlPlane {
 		return p.describeControlPlaneBreach(b.invariant)

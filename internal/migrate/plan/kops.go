@@ -8,7 +8,7 @@ func (p *Problem) sideEffects() []transition {
 	}
 	return append([]transition{{
 		text: func(p *Problem, _, _ State) string {
-			return "kOps removes the gossip permissions from IAM role " + p.workerRoleName()
+			return "kOps removes the gossip permissions from IAM role " + p.workerIAMRoleName()
 		},
 		next: func(p *Problem, s State, out []State) []State {
 			if !s.WorkersCanListInstances || !p.permissionRemovalIsImmediate() || p.RenderedClass(s) == Gossip {

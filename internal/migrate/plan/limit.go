@@ -39,13 +39,13 @@ func (p *Problem) SetLimit(c *cluster.Cluster, maxAway limit.Amount) {
 			p.Groups[i].RollingUpdate = policies[g.Name].Budget(g.Size(), p.Cloud == cluster.AWS)
 		}
 	}
-	p.MaxAway, p.MaxAwayBySpec = limit.Resolve(maxAway, p.workerGroups()).Total, maxAway.IsZero()
+	p.MaxAway, p.MaxAwayBySpec = limit.Resolve(maxAway, p.workerGroupSizesAndBudgets()).Total, maxAway.IsZero()
 	if maxAway.Percent {
 		p.MaxAwayPercent = maxAway.N
 	}
 }
 
-func (p *Problem) workerGroups() (groups []limit.Group) {
+func (p *Problem) workerGroupSizesAndBudgets() (groups []limit.Group) {
 	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		groups = append(groups, limit.Group{Name: g.Name, Size: g.Size(), Spec: g.RollingUpdate})
 	}
@@ -77,7 +77,7 @@ func (p *Problem) whoReplacesWorkers() roller {
 // MusterReplacesWorkers reports whether Muster itself replaces the workers, and so checks each new one.
 func (p *Problem) MusterReplacesWorkers() bool { return p.whoReplacesWorkers() == byMuster }
 
-// limits returns the limits that apply when the plan runs, if the groups keep their sizes.
+// limits returns how many workers may be replaced at once when the plan runs, if the groups keep their sizes.
 func (p *Problem) limits() limit.Limits {
 	maxAway := limit.Amount{N: 1}
 	switch p.whoReplacesWorkers() {
@@ -87,13 +87,13 @@ func (p *Problem) limits() limit.Limits {
 		maxAway = limit.Amount{}
 	case byOperator, byLab:
 	}
-	return limit.Resolve(maxAway, p.workerGroups())
+	return limit.Resolve(maxAway, p.workerGroupSizesAndBudgets())
 }
 
 // MaxWorkersAway returns how many workers are replaced at once at most, if the groups keep their sizes.
 func (p Problem) MaxWorkersAway() int { return p.limits().Total }
 
-// describePace returns the limit as a phrase for a step's title.
+// describePace says how many workers are replaced at once, for a step's title: "up to 3 at a time".
 func (p *Problem) describePace() string {
 	if n := p.MaxWorkersAway(); n > 1 {
 		return "up to " + humanize.Thousands(n) + " at a time"
@@ -133,7 +133,7 @@ func (p *Problem) describeLimitWithTerraform() string {
 	if p.Cloud != cluster.AWS {
 		return "--max-away does not apply"
 	}
-	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", limit.Resolve(p.Limit(), p.workerGroups()).Total)
+	return fmt.Sprintf("with reconcile --terraform, Muster replaces %d at a time across all instance groups", limit.Resolve(p.Limit(), p.workerGroupSizesAndBudgets()).Total)
 }
 
 // minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.

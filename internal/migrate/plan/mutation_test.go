@@ -168,7 +168,7 @@ func TestWithoutPreconditionsThePlannerIsStillSafe(t *testing.T) {
 	if n == nil {
 		t.Fatal("no plan")
 	}
-	if all := mustCheck(t, p, s.pickSteps(n.path())); len(all) > 0 {
+	if all := mustCheck(t, p, s.stepsAtIndices(n.path())); len(all) > 0 {
 		t.Errorf("a plan was returned that violates %+v", all[0])
 	}
 }

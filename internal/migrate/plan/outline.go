@@ -17,8 +17,8 @@ func (p *Problem) Migrates() bool {
 // UnavoidableDowntime returns the API downtime that any migration to None has.
 func (p *Problem) UnavoidableDowntime() []Downtime {
 	all := []Downtime{p.classicToNLBSwitchDowntime()}
-	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.outdatedCount() > 0 }) {
-		all = append(all, p.controlPlaneDowntime())
+	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.countNodesNotInDNSModeNone() > 0 }) {
+		all = append(all, p.controlPlaneReplacementDowntime())
 	}
 	return slices.DeleteFunc(all, Downtime.IsZero)
 }
@@ -26,9 +26,11 @@ func (p *Problem) UnavoidableDowntime() []Downtime {
 // NodesToReplace returns the number of nodes that were not launched for DNS mode None.
 func (p *Problem) NodesToReplace() (n int) {
 	for _, g := range p.Groups {
-		n += g.outdatedCount()
+		n += g.countNodesNotInDNSModeNone()
 	}
 	return n
 }
 
-func (g Group) outdatedCount() int { return g.Size() - g.Live[None.String()] - g.Live[List.String()] }
+func (g Group) countNodesNotInDNSModeNone() int {
+	return g.Size() - g.Live[None.String()] - g.Live[List.String()]
+}

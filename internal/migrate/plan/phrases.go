@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
+// firstStartState returns the first of the states that the cluster may be in when the plan begins.
 func (p *Problem) firstStartState() State { return p.Starts[0].State }
 
 func (p *Problem) GroupsWithRole(role cluster.Role) []Group {
@@ -57,22 +58,22 @@ func DNSMode(t cluster.DNSMode) string {
 	return string(t)
 }
 
-// balancerKind returns the name of the kind of load balancer that workers can use.
-func (p *Problem) balancerKind() string {
+// loadBalancerNoun returns the name of the kind of load balancer that workers can use.
+func (p *Problem) loadBalancerNoun() string {
 	if p.Cloud == cluster.AWS {
 		return "NLB"
 	}
 	return "load balancer"
 }
 
-func (p *Problem) balancerKindWithArticle() string {
+func (p *Problem) loadBalancerNounWithArticle() string {
 	if p.Cloud == cluster.AWS {
 		return "an NLB"
 	}
 	return "a load balancer"
 }
 
-func (p *Problem) workerRoleName() string { return "nodes." + p.Cluster }
+func (p *Problem) workerIAMRoleName() string { return "nodes." + p.Cluster }
 
 // String describes the cluster in one line.
 func (s State) String() string {

@@ -101,7 +101,7 @@ func Find(ctx context.Context, p Problem) (Plan, error) {
 		return Plan{Problem: p, Steps: []Planned{}, Refused: &r}, err
 	}
 	s.explorer = newExplorer(ctx, &p)
-	steps := s.pickSteps(s.reorder(s.root(p.Starts), n.path()))
+	steps := s.stepsAtIndices(s.reorder(s.root(p.Starts), n.path()))
 	return p.buildPlan(ctx, steps)
 }
 
@@ -112,7 +112,7 @@ func (p *Problem) solve(ctx context.Context) (*searchNode, *searcher, error) {
 	return n, s, err
 }
 
-func (s *searcher) pickSteps(indices []int) []Step {
+func (s *searcher) stepsAtIndices(indices []int) []Step {
 	return lists.Map(indices, func(i int) Step { return s.steps[i] })
 }
 
@@ -156,6 +156,7 @@ func (p *Problem) certify(w walkResult, steps []Step) *Certificate {
 	return c
 }
 
+// describeStep returns step t as the plan lists it at index i, with the cost and states that checking it (w) found.
 func (p *Problem) describeStep(i int, t Step, w walkResult) Planned {
 	from := w.nominal[i]
 	d := Planned{
@@ -165,7 +166,7 @@ func (p *Problem) describeStep(i int, t Step, w walkResult) Planned {
 		Cost: w.costs[i], States: w.perStep[i], After: w.nominal[i+1].String(),
 	}
 	d.Downtime = p.Downtime(t.ID)
-	if t.Title == p.replaceControlPlaneNodesStepTitle(p.controlPlaneCount()) { // some may be up to date already
+	if t.Title == p.replaceControlPlaneNodesStepTitle(p.controlPlaneNodeCount()) { // some may be up to date already
 		d.Title = p.replaceControlPlaneNodesStepTitle(d.Cost.Replaced)
 	}
 	d.Gates = lists.Map(t.preconditions, func(c condition) string { return c.text })
@@ -190,6 +191,7 @@ func (p *Problem) countCanaries(steps []Planned) {
 	}
 }
 
+// describePossibleEvents lists what may happen in state s outside the plan's control, such as a node failure.
 func (p *Problem) describePossibleEvents(s State) (names []string) {
 	names = append(names, "any node reboots", "the autoscaler adds or removes a worker")
 	var out []State
@@ -223,7 +225,7 @@ func (p *Problem) countReplacements(steps []Step, nominal []State) (r Replacemen
 				}
 			}
 		case t.ID.ReplacesAll(cluster.RoleControlPlane):
-			r.ControlPlane += p.controlPlaneCount()
+			r.ControlPlane += p.controlPlaneNodeCount()
 			if nominal[i].ControlPlaneTemplateNoGossip && p.Endpoints == Balancer {
 				r.ControlPlane -= int(nominal[i].ControlPlane.NoGossipKnown) // they stay
 			}
@@ -319,7 +321,7 @@ func (e *SizeError) Error() string {
 
 // CheckSize returns a [*SizeError] for the first limit that the cluster exceeds.
 func (p *Problem) CheckSize() error {
-	members := p.controlPlaneCount()
+	members := p.controlPlaneNodeCount()
 	for _, s := range p.Starts {
 		members = max(members, int(s.State.ControlPlane.Total())+int(s.State.ControlPlaneDown))
 	}

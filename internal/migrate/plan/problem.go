@@ -172,7 +172,7 @@ func (p *Problem) workerCount() (n int) {
 	return n
 }
 
-func (p *Problem) controlPlaneCount() (n int) {
+func (p *Problem) controlPlaneNodeCount() (n int) {
 	for _, g := range p.Groups {
 		if g.Role == cluster.RoleControlPlane {
 			n += g.Size()

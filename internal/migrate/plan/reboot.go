@@ -43,7 +43,7 @@ func (s State) whyGossipRebootFails() string {
 	return ""
 }
 
-// describeBootBreach returns the last line of a counterexample to [Boot].
+// describeBootBreach says why a worker of a class cannot join or survive a reboot, as a counterexample's last line.
 func (p *Problem) describeBootBreach(s State, c Class) string {
 	switch why := p.whyCannotJoin(s, c); {
 	case why != "" && s.WorkerTemplates.Has(c):

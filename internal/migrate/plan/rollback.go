@@ -75,7 +75,7 @@ func (p *Problem) searchRollback(ctx context.Context, begin *searchNode, target 
 	for at, k := 0, begin; k != nil && at < len(order); at++ {
 		k = s.successor(k, order[at])
 	}
-	return s.pickSteps(order), s.states, nil
+	return s.stepsAtIndices(order), s.states, nil
 }
 
 // restoreTarget returns the configuration that a restore leads to: the one that the plan

@@ -60,11 +60,11 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 	return w, nil
 }
 
-func cannotRollBackMessage(to int) string {
-	if to == 0 {
+func cannotRollBackMessage(toStep int) string {
+	if toStep == 0 {
 		return "cannot roll back"
 	}
-	return fmt.Sprintf("cannot roll back to step %d", to)
+	return fmt.Sprintf("cannot roll back to step %d", toStep)
 }
 
 // stateAfter returns where steps lead from the first start if no event occurs.

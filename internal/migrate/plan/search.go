@@ -53,7 +53,7 @@ func (n *searchNode) excused() (all breaches) {
 	return all
 }
 
-// path returns the indices of the steps that led to a node.
+// path returns the indices of the steps that led to a search node.
 func (n *searchNode) path() (steps []int) {
 	for ; n.parent != nil; n = n.parent {
 		steps = append(steps, n.step)
@@ -62,7 +62,7 @@ func (n *searchNode) path() (steps []int) {
 	return steps
 }
 
-// key identifies the node: nodes with equal keys have the same future.
+// key identifies the search node: nodes with equal keys have the same future.
 func (n *searchNode) key() string {
 	var b []byte
 	for _, r := range n.runs {
@@ -77,18 +77,18 @@ func (n *searchNode) key() string {
 	return string(b)
 }
 
-type frontier []*searchNode
+type searchNodeHeap []*searchNode
 
-func (f frontier) Len() int { return len(f) }
-func (f frontier) Less(i, j int) bool {
+func (f searchNodeHeap) Len() int { return len(f) }
+func (f searchNodeHeap) Less(i, j int) bool {
 	if f[i].bound != f[j].bound {
 		return f[i].bound < f[j].bound
 	}
 	return f[i].order < f[j].order
 }
-func (f frontier) Swap(i, j int) { f[i], f[j] = f[j], f[i] }
-func (f *frontier) Push(x any)   { *f = append(*f, x.(*searchNode)) }
-func (f *frontier) Pop() any {
+func (f searchNodeHeap) Swap(i, j int) { f[i], f[j] = f[j], f[i] }
+func (f *searchNodeHeap) Push(x any)   { *f = append(*f, x.(*searchNode)) }
+func (f *searchNodeHeap) Pop() any {
 	old := *f
 	n := old[len(old)-1]
 	*f = old[:len(old)-1]
@@ -121,9 +121,9 @@ func (s *searcher) root(starts []Start) *searchNode {
 	return n
 }
 
-// search returns the cheapest node whose states all satisfy the goal, or nil if there is none.
+// search returns the cheapest search node whose states all satisfy the goal, or nil if there is none.
 func (s *searcher) search(begin *searchNode, reached goal) (*searchNode, error) {
-	var open frontier
+	var open searchNodeHeap
 	done := make(map[string]bool)
 	begin.bound = s.lowerBound(begin)
 	heap.Push(&open, begin)
@@ -163,8 +163,8 @@ func (n *searchNode) allStatesSatisfy(reached goal) bool {
 	return true
 }
 
-// successor returns the node after one step. It returns nil if no run meets the step's preconditions, if the step
-// changes nothing, or if an invariant would be violated.
+// successor returns the search node after one step. It returns nil if the step's preconditions are met from no start
+// state, if the step changes nothing, or if an invariant would be violated.
 func (s *searcher) successor(n *searchNode, step int) *searchNode {
 	t := s.steps[step]
 	next := &searchNode{parent: n, step: step}
@@ -177,7 +177,7 @@ func (s *searcher) successor(n *searchNode, step int) *searchNode {
 		after := s.explorer.runNominal(r.nominal, t)
 		changed = changed || after != r.nominal || s.changesReachableState(t, r)
 		next.runs = append(next.runs, run{start: r.start, nominal: after})
-		cost = maxCost(cost, s.p.stepCost(t, r.nominal))
+		cost = fieldwiseMaxCost(cost, s.p.stepCost(t, r.nominal))
 	}
 	if !changed {
 		return nil
@@ -276,7 +276,7 @@ func (p *Problem) outdatedWorkers(s State) (n int) {
 	return n
 }
 
-// workersByClass returns the number of workers of each class, as observed.
+// workersByClass returns the number of workers of each class (how they find the API), as observed.
 func (p *Problem) workersByClass() (n [classCount]int) {
 	for _, g := range p.GroupsWithRole(cluster.RoleNode) {
 		for c := range classCount {
@@ -286,7 +286,7 @@ func (p *Problem) workersByClass() (n [classCount]int) {
 	return n
 }
 
-func maxCost(a, b Cost) Cost {
+func fieldwiseMaxCost(a, b Cost) Cost {
 	return Cost{max(a.Replaced, b.Replaced), max(a.Risk, b.Risk), max(a.Minutes, b.Minutes)}
 }
 

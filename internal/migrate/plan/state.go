@@ -142,10 +142,12 @@ type ControlPlaneNodes struct {
 // MaxControlPlaneNodes bounds each counter, so that a state packs into a number.
 const MaxControlPlaneNodes = 15
 
-func (m ControlPlaneNodes) WithGossip() uint8           { return m.GossipKnown + m.GossipStale }
-func (m ControlPlaneNodes) WithoutGossip() uint8        { return m.NoGossipKnown + m.NoGossipStale }
-func (m ControlPlaneNodes) countInGossipRecords() uint8 { return m.GossipKnown + m.NoGossipKnown }
-func (m ControlPlaneNodes) Total() uint8                { return m.WithGossip() + m.WithoutGossip() }
+func (m ControlPlaneNodes) WithGossip() (nodes uint8)    { return m.GossipKnown + m.GossipStale }
+func (m ControlPlaneNodes) WithoutGossip() (nodes uint8) { return m.NoGossipKnown + m.NoGossipStale }
+func (m ControlPlaneNodes) countInGossipRecords() (nodes uint8) {
+	return m.GossipKnown + m.NoGossipKnown
+}
+func (m ControlPlaneNodes) Total() (nodes uint8) { return m.WithGossip() + m.WithoutGossip() }
 
 // eachWithOneRemoved calls visit with every result of removing one node.
 func (m ControlPlaneNodes) eachWithOneRemoved(visit func(ControlPlaneNodes)) {

@@ -14,9 +14,9 @@ func (p *Problem) steps() []Step {
 		if p.Via != Lab && p.hasClassic() {
 			all = append(all, p.createAPILoadBalancerStep()) // for external clients
 		}
-		all = append(all, p.reserveFloatingIPsStep(), p.serveStep(), p.addAgentStep(), p.removeAgentStep(), p.verifyEndpointsStep())
+		all = append(all, p.reserveFloatingIPsStep(), p.serveStep(), p.addMusterAgentToSpecStep(), p.removeMusterAgentFromSpecStep(), p.verifyAPIAddressesFromWorkersStep())
 	} else {
-		all = append(all, p.createAPILoadBalancerStep(), p.addKopsControllerListenerStep(), p.verifyEndpointsStep())
+		all = append(all, p.createAPILoadBalancerStep(), p.addKopsControllerListenerStep(), p.verifyAPIAddressesFromWorkersStep())
 	}
 	all = append(all, p.temporarySteps()...)
 	all = append(all,

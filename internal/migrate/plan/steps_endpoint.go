@@ -15,7 +15,7 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 	}
 	t := Step{
 		ID:            StepMakeBalancer,
-		Title:         "create " + p.balancerKindWithArticle() + " for the API",
+		Title:         "create " + p.loadBalancerNounWithArticle() + " for the API",
 		Why:           why,
 		Cost:          Cost{Risk: 4, Minutes: 6},
 		preconditions: []condition{{"the plan may create a load balancer, and there is none for workers yet", func(p *Problem, s State) bool { return p.CreateBalancer && !s.NLBExists }}},
@@ -41,10 +41,10 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 func (p *Problem) addKopsControllerListenerStep() Step {
 	return Step{
 		ID:            StepExpose,
-		Title:         "add port 3988 to the " + p.balancerKind(),
+		Title:         "add port 3988 to the " + p.loadBalancerNoun(),
 		Why:           "without gossip, a new worker gets its configuration from kops-controller on this port",
 		Cost:          Cost{Risk: 2, Minutes: 4},
-		preconditions: []condition{{"the API answers through the " + p.balancerKind(), func(_ *Problem, s State) bool { return s.NLBExists && s.NLBServesAPI }}},
+		preconditions: []condition{{"the API answers through the " + p.loadBalancerNoun(), func(_ *Problem, s State) bool { return s.NLBExists && s.NLBServesAPI }}},
 		phases:        []transition{newPhase("kops-controller answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesKopsController = true })},
 
 		how: p.linesIfOnAWS(
@@ -96,11 +96,11 @@ func (p *Problem) serveStep() Step {
 	}
 }
 
-func (p *Problem) verifyEndpointsStep() Step {
+func (p *Problem) verifyAPIAddressesFromWorkersStep() Step {
 	t := Step{
 		ID:            StepProve,
-		Title:         "test the " + p.balancerKind() + " from workers",
-		Why:           "confirms that workers can reach the API and kops-controller through the " + p.balancerKind(),
+		Title:         "test the " + p.loadBalancerNoun() + " from workers",
+		Why:           "confirms that workers can reach the API and kops-controller through the " + p.loadBalancerNoun(),
 		Cost:          Cost{Minutes: 1},
 		preconditions: []condition{{"the load balancer serves ports 443 and 3988", func(_ *Problem, s State) bool { return s.balancerServes() && s.NLBServesKopsController }}},
 

@@ -102,7 +102,7 @@ func (p *Problem) updateControlPlaneTemplatesStep() Step {
 }
 
 func (p *Problem) rollControlPlaneStep() Step {
-	n, dnsController := p.controlPlaneCount(), dnsControllerNotKept
+	n, dnsController := p.controlPlaneNodeCount(), dnsControllerNotKept
 	if p.Via == Terraform {
 		dnsController = addOnsApplied
 	}
@@ -124,14 +124,14 @@ func (p *Problem) rollControlPlaneStep() Step {
 	}
 }
 
-func (p *Problem) replaceControlPlaneNodesStepTitle(n int) string {
+func (p *Problem) replaceControlPlaneNodesStepTitle(nodes int) string {
 	switch {
-	case p.controlPlaneCount() == 1:
+	case p.controlPlaneNodeCount() == 1:
 		return "replace the only control-plane node"
-	case n == 1:
+	case nodes == 1:
 		return "replace 1 control-plane node"
 	}
-	return "replace " + humanize.Count(n, "control-plane node") + ", one at a time"
+	return "replace " + humanize.Count(nodes, "control-plane node") + ", one at a time"
 }
 
 func (p *Problem) restoreWorkerTemplatesStep() Step {

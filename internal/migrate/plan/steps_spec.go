@@ -38,7 +38,7 @@ func (p *Problem) revertDNSTypeToPrivateStep() Step {
 	}
 }
 
-func (p *Problem) addAgentStep() Step {
+func (p *Problem) addMusterAgentToSpecStep() Step {
 	groups := "the workers' instance groups"
 	how := "muster install --via kops --name " + p.Cluster + " --program URL --sha256 HASH --server ADDRESS...   " +
 		"(one --server for each floating IP; without a load balancer, this also adds a boothook that gives nodeup the addresses)"
@@ -59,7 +59,7 @@ func (p *Problem) addAgentStep() Step {
 	}
 }
 
-func (p *Problem) removeAgentStep() Step {
+func (p *Problem) removeMusterAgentFromSpecStep() Step {
 	how := "muster uninstall --via kops --name " + p.Cluster
 	if p.ManagesFloatingIPs() {
 		how = "state store: removes muster-agent and the list of floating IPs from every instance group"

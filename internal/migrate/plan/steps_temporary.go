@@ -5,7 +5,7 @@ package plan
 // temporarySteps returns the allowed temporary steps (dns-controller, gossip record, IAM policy) and their undo steps.
 func (p *Problem) temporarySteps() (all []Step) {
 	if p.CanKeepDNSController() {
-		all = append(all, p.protectDNSControllerFromPruningStep(), p.endDNSControllerProtectionStep())
+		all = append(all, p.protectDNSControllerFromPruningStep(), p.allowDNSControllerPruningStep())
 	}
 	if !p.NoTemporaryChanges && p.Via == Kops {
 		all = append(all, p.publishRecordStep(), p.withdrawTemporaryGossipRecordStep())
@@ -43,7 +43,7 @@ func (p *Problem) protectDNSControllerFromPruningStep() Step {
 	}
 }
 
-func (p *Problem) endDNSControllerProtectionStep() Step {
+func (p *Problem) allowDNSControllerPruningStep() Step {
 	return Step{
 		ID:    StepReleaseDNSController,
 		Title: "return dns-controller to kOps",
@@ -81,6 +81,7 @@ func (p *Problem) publishRecordStep() Step {
 	}
 }
 
+// withdrawTemporaryGossipRecordStep returns the step that stops resolving api.internal to the load balancer by gossip.
 func (p *Problem) withdrawTemporaryGossipRecordStep() Step {
 	return Step{
 		ID:            StepWithdraw,
@@ -119,7 +120,7 @@ func (p *Problem) addTemporaryIAMPolicyStep() Step {
 			}),
 		},
 
-		how: p.linesIfOnAWS("iam:PutRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+		how: p.linesIfOnAWS("iam:PutRolePolicy: " + p.temporaryIAMPolicyName() + inEachRole),
 		terraform: func(w Workspace) []string {
 			return []string{
 				"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
@@ -144,7 +145,7 @@ func (p *Problem) removeTemporaryIAMPolicyStep() Step {
 		},
 		phases: []transition{newPhase("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.WorkersTemporaryPolicy, s.ControlPlaneTemporaryPolicy = false, false })},
 
-		how: p.linesIfOnAWS("iam:DeleteRolePolicy: " + p.temporaryPolicyName() + inEachRole),
+		how: p.linesIfOnAWS("iam:DeleteRolePolicy: " + p.temporaryIAMPolicyName() + inEachRole),
 		terraform: func(w Workspace) []string {
 			return []string{w.awsCommand() + " iam delete-role-policy " + p.temporaryPolicyFlags()}
 		},
@@ -153,9 +154,9 @@ func (p *Problem) removeTemporaryIAMPolicyStep() Step {
 
 const inEachRole = " in each role that needs it (workers, control plane, API servers)"
 
-func (p *Problem) temporaryPolicyName() string { return "muster-bridge." + p.Cluster }
+func (p *Problem) temporaryIAMPolicyName() string { return "muster-bridge." + p.Cluster }
 
 // temporaryPolicyFlags returns the AWS CLI's flags that name the workers' temporary IAM policy.
 func (p *Problem) temporaryPolicyFlags() string {
-	return "--role-name " + p.workerRoleName() + " --policy-name " + p.temporaryPolicyName()
+	return "--role-name " + p.workerIAMRoleName() + " --policy-name " + p.temporaryIAMPolicyName()
 }

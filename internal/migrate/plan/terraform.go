@@ -16,7 +16,7 @@ import (
 //
 // No resource is named here: muster terraform targets derives them from the files that kOps generates.
 
-func (p *Problem) setDNSTypeCommands(w Workspace, value string) []string {
+func (p *Problem) setDNSTypeCommands(w Workspace, value string) (shellLines []string) {
 	return []string{
 		w.Kops + " edit cluster " + w.cluster + " --set spec.topology.dns.type=" + value,
 		"# If the spec is kept in git or in terraform-provider-kops, change it there too, or the next kops replace undoes this.",

@@ -127,8 +127,8 @@ func endpointDigest(client *kube.Client) string {
 	return fmt.Sprintf("%.16x", sha256.Sum256(data))
 }
 
-// verify verifies one context. Nodes decide where they can be listed: an access proxy in front of the API server has a CA of
-// its own. The error is a *MismatchError.
+// verify checks that a kubeconfig context leads to the cluster. Nodes decide where they can be listed: an access proxy
+// in front of the API server has a CA of its own. The error is a *MismatchError.
 func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 	api := API{Config: config}
 	client, err := kube.Open(config)
@@ -138,7 +138,7 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 	}
 	defer client.Close()
 	api.Verified, api.Expires, api.endpoint = c.matchesClusterCAOrPreviousEndpoint(client), client.Expiry(), endpointDigest(client)
-	name, advice := describeContext(config), "pass another --context, or "+c.exportAdvice(config)
+	name, advice := describeKubeconfigContext(config), "pass another --context, or "+c.exportAdvice(config)
 	nodes, err := listNodes(ctx, client)
 	switch other := c.otherClusterName(client); {
 	case slices.ContainsFunc(nodes, func(n node) bool { return c.isClusterNode(n, api.Verified) }):
@@ -147,7 +147,7 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 		return api, mismatchf("%s leads to %s, not to %s; %s", name, other, c.Name, advice)
 	case len(nodes) > 0 && api.Verified:
 		return api, mismatchf("%s matches the state store, but none of its Nodes (such as %s) is an instance of %s in this cloud account; %s, and --context",
-			name, humanize.Line(nodes[0].Metadata.Name), c.Name, c.accountAdvice())
+			name, humanize.Line(nodes[0].Metadata.Name), c.Name, c.cloudCredentialsAdvice())
 	case err == nil && !api.Verified:
 		return api, mismatchf("%s does not lead to %s: none of its Nodes is an instance of that cluster; %s", name, c.Name, advice)
 	case err == nil: // the cluster's API server, with no Node yet
@@ -161,7 +161,7 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 
 // explainListError turns the failure to list Nodes into a line that says what to do.
 func (c Cluster) explainListError(api API, cause error) (down bool, err error) {
-	name, export := describeContext(api.Config), c.exportAdvice(api.Config)
+	name, export := describeKubeconfigContext(api.Config), c.exportAdvice(api.Config)
 	status, answered := errors.AsType[*kube.StatusError](cause)
 	switch {
 	case !api.Expires.IsZero() && time.Now().After(api.Expires):
@@ -174,7 +174,7 @@ func (c Cluster) explainListError(api API, cause error) (down bool, err error) {
 	return true, fmt.Errorf("cannot reach the API server of %s: %s; check your VPN, proxy and login, or %s", name, humanize.Line(cause.Error()), export)
 }
 
-// exportAdvice names the context that kOps writes if that is not the one in use.
+// exportAdvice says how to export a kubeconfig, and names the context that kOps writes if another one is in use.
 func (c Cluster) exportAdvice(config kube.Config) string {
 	if config.Context == c.Name {
 		return "run: " + c.ExportCommand
@@ -182,7 +182,7 @@ func (c Cluster) exportAdvice(config kube.Config) string {
 	return fmt.Sprintf("use context %q, which this writes: %s", c.Name, c.ExportCommand)
 }
 
-func describeContext(config kube.Config) string {
+func describeKubeconfigContext(config kube.Config) string {
 	if config.Context == "" {
 		return "the in-cluster configuration" // client-go's fallback in a pod without a kubeconfig
 	}

@@ -61,12 +61,12 @@ func (c Cluster) VerifyCloud(storeURL string) error {
 	known := func(id string) bool { return slices.Contains(was.LaunchTemplates, id) }
 	switch {
 	case len(c.Cloud.Groups) == 0:
-		return mismatchf("this cloud account has no instance group of %s; %s", c.Name, c.accountAdvice())
+		return mismatchf("this cloud account has no instance group of %s; %s", c.Name, c.cloudCredentialsAdvice())
 	case was.Account != "" && account != "" && account != was.Account:
-		return mismatchf("the run of %s began in AWS account %s, and these credentials are for %s; %s", c.Name, was.Account, account, c.accountAdvice())
+		return mismatchf("the run of %s began in AWS account %s, and these credentials are for %s; %s", c.Name, was.Account, account, c.cloudCredentialsAdvice())
 	case len(was.LaunchTemplates) > 0 && len(templates) > 0 && !slices.ContainsFunc(templates, known):
 		return mismatchf("the %s in this AWS account is not the one on which the run began: it has launch template %s and not %s; %s",
-			c.Name, templates[0], was.LaunchTemplates[0], c.accountAdvice())
+			c.Name, templates[0], was.LaunchTemplates[0], c.cloudCredentialsAdvice())
 	}
 	return c.verifyStore(storeURL)
 }
@@ -93,10 +93,10 @@ func (c Cluster) verifyStore(storeURL string) error {
 		return nil
 	}
 	return mismatchf("the instances of %s in this cloud account boot from the state store %s, not from %s; pass --state %[2]s, or %[4]s",
-		c.Name, others[0], storeURL, c.accountAdvice())
+		c.Name, others[0], storeURL, c.cloudCredentialsAdvice())
 }
 
-func (c Cluster) accountAdvice() string {
+func (c Cluster) cloudCredentialsAdvice() string {
 	if c.Cloud.Cloud == cluster.AWS {
 		return "check AWS_PROFILE and AWS_ACCESS_KEY_ID"
 	}

@@ -74,13 +74,13 @@ func failureReason(output string) string {
 	return humanize.Clip(strings.TrimSpace(redact.Text(reason)), maxReason)
 }
 
-func unredactedFailureReason(output string) string {
+func unredactedFailureReason(kopsOutput string) string {
 	var fatal, task string
-	if m := fatalLine.FindStringSubmatch(output); m != nil {
+	if m := fatalLine.FindStringSubmatch(kopsOutput); m != nil {
 		fatal = m[1]
 	}
-	if all := taskError.FindAllStringSubmatch(output, -1); all != nil {
+	if all := taskError.FindAllStringSubmatch(kopsOutput, -1); all != nil {
 		task = all[len(all)-1][1] + ": " + all[len(all)-1][2]
 	}
-	return cmp.Or(panicLine.FindString(output), task, fatal)
+	return cmp.Or(panicLine.FindString(kopsOutput), task, fatal)
 }

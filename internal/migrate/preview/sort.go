@@ -49,7 +49,7 @@ func Sort(resources []Resource, c Causes) Summary {
 	for _, r := range resources {
 		ofSpec, others := r.splitFields()
 		if isUserDefined(r) || r.Action != Modify && c.isCausedByEdit(r) || len(ofSpec) > 0 && len(others) == 0 {
-			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.fieldNames()))
+			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.changedFieldNames()))
 			continue
 		}
 		migration, upgrade := c.attribute(r)
@@ -60,7 +60,7 @@ func Sort(resources []Resource, c Causes) Summary {
 			s.Upgrade = append(s.Upgrade, r.toRedactedChange(others))
 		}
 		if c.showsEdit(r) || !migration && !upgrade {
-			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.fieldNames()))
+			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.changedFieldNames()))
 		} else if len(ofSpec) > 0 {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(ofSpec))
 		}
@@ -81,7 +81,7 @@ func (r Resource) toRedactedChange(fields []string) Change {
 	return Change{Action: r.Action, Type: r.Type, Name: humanize.Clip(redact.Text(r.Name), 200), Fields: fields}
 }
 
-func (r Resource) fieldNames() (names []string) {
+func (r Resource) changedFieldNames() (names []string) {
 	for _, f := range r.fields {
 		names = append(names, f.name)
 	}
@@ -100,7 +100,7 @@ var specFields = map[string][]string{
 
 // splitFields splits a resource's changed fields into those that follow from the cluster spec alone, and the others.
 func (r Resource) splitFields() (ofSpec, others []string) {
-	for _, name := range r.fieldNames() {
+	for _, name := range r.changedFieldNames() {
 		if slices.Contains(specFields[r.Type], name) {
 			ofSpec = append(ofSpec, name)
 		} else {
@@ -139,14 +139,14 @@ func (c Causes) showsEdit(r Resource) bool {
 		}
 		field := itemName.ReplaceAllString(e.Field, "")
 		key := field[strings.LastIndex(field, ".")+1:]
-		return key != "" && strings.HasPrefix(r.Name, "nodeupconfig-"+e.Group) && r.hasChangedLine(func(line string) bool {
+		return key != "" && strings.HasPrefix(r.Name, "nodeupconfig-"+e.Group) && r.anyChangedDiffLineMatches(func(line string) bool {
 			name, _, _ := strings.Cut(strings.TrimLeft(line, " -"), ":")
 			return strings.EqualFold(name, key)
 		})
 	})
 }
 
-func (r Resource) hasChangedLine(match func(string) bool) bool {
+func (r Resource) anyChangedDiffLineMatches(match func(string) bool) bool {
 	return slices.ContainsFunc(r.fields, func(f field) bool {
 		return slices.ContainsFunc(f.added, match) || slices.ContainsFunc(f.removed, match)
 	})
@@ -160,13 +160,13 @@ func affectsControlPlaneAccess(r Resource) bool {
 	case "SecurityGroup", "SecurityGroupRule":
 		return strings.Contains(r.Name, "elb") || strings.Contains(r.Name, "kops-controller")
 	case "AutoscalingGroup":
-		return slices.Contains(r.fieldNames(), "TargetGroups") || slices.Contains(r.fieldNames(), "LoadBalancers")
+		return slices.Contains(r.changedFieldNames(), "TargetGroups") || slices.Contains(r.changedFieldNames(), "LoadBalancers")
 	case "IAMRolePolicy":
 		return strings.HasPrefix(r.Name, "nodes.")
 	case "AddonManifest":
 		return strings.Contains(r.Name, "-addons-dns-controller.")
 	}
-	return r.hasChangedLine(func(line string) bool {
+	return r.anyChangedDiffLineMatches(func(line string) bool {
 		return strings.HasPrefix(line, "APIServerIPs:") || strings.HasPrefix(line, "usesLegacyGossip:") || strings.HasPrefix(line, "usesNoneDNS:")
 	})
 }

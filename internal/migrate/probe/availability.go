@@ -55,7 +55,7 @@ func (a *Availability) Add(b Availability) {
 	}
 }
 
-// BestPath returns the path of a probe source whose longest gap is the shortest.
+// BestPath returns the path of a probe source whose longest time without an API response is the shortest.
 func BestPath(all []Availability, source string) (best Availability, ok bool) {
 	for _, a := range all {
 		worse := a.Failed == a.Sent && best.Failed < best.Sent

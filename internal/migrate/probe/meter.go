@@ -121,7 +121,7 @@ func (m *Meter) Take() []Availability {
 			t.recent = emptyAvailability(r)
 		}
 	}
-	return sortAvailability(all)
+	return sortByPathAndProbeSource(all)
 }
 
 // SinceTake returns each path's API availability since the last [Meter.Take], without a timeline or a reset.
@@ -147,7 +147,7 @@ func (m *Meter) collect(of func(*routeStats) Availability) (all []Availability) 
 			all = append(all, a)
 		}
 	}
-	return sortAvailability(all)
+	return sortByPathAndProbeSource(all)
 }
 
 // total returns one path's API availability since the beginning, without a timeline.
@@ -169,10 +169,10 @@ func (m *Meter) Failing() []Availability {
 			all = append(all, t.total())
 		}
 	}
-	return sortAvailability(all)
+	return sortByPathAndProbeSource(all)
 }
 
-func sortAvailability(all []Availability) []Availability {
+func sortByPathAndProbeSource(all []Availability) []Availability {
 	slices.SortFunc(all, func(a, b Availability) int {
 		return cmp.Or(cmp.Compare(a.Path, b.Path), cmp.Compare(a.ProbeSource, b.ProbeSource))
 	})

@@ -82,7 +82,7 @@ func (t *Tally) Add(s Sample) {
 	p.streak++
 }
 
-// gap returns the longest gap of the path, including the current one.
+// gap returns the longest time without an API response on the path, including the current one.
 func (p *pathTally) gap() time.Duration {
 	if p.failing && !p.lastGood.IsZero() {
 		return max(p.Longest, p.last.Sub(p.lastGood))

@@ -63,13 +63,13 @@ func (m *Membership) lookUp(ctx context.Context, nodes []corev1.Node) {
 	for _, n := range nodes {
 		group := m.groups[idOf(n)]
 		if group == "" && err == nil {
-			group = groupOf(seen, n)
+			group = instanceGroupNameOf(seen, n)
 		}
 		m.groups[idOf(n)] = group
 	}
 }
 
-func groupOf(seen *cloud.Observation, n corev1.Node) string {
+func instanceGroupNameOf(seen *cloud.Observation, n corev1.Node) string {
 	for _, g := range seen.Groups {
 		if slices.ContainsFunc(g.Instances, func(i cloud.Instance) bool { return i.RunsNode(n.Name, n.Spec.ProviderID) }) {
 			return g.Name

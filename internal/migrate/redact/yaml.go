@@ -20,7 +20,7 @@ var (
 // secretValues returns where a text has the values of secret keys. The parser finds them in every spelling, aliases included.
 // The search by pattern finds those in text that does not parse, in comments, and in files that a manifest embeds.
 func secretValues(text string) []span {
-	spans := secretSpansFromParser(text)
+	spans := secretValueSpansInParsedYAML(text)
 	for _, at := range secretKeyColon.FindAllStringIndex(text, -1) {
 		before := text[strings.LastIndexByte(text[:at[0]], '\n')+1 : at[0]]
 		if !strings.HasSuffix(before, ":") { // as in the ARN of a secret
@@ -49,8 +49,8 @@ func valueAt(text string, start, indent int, inFlow bool) span {
 	return span{start, end}
 }
 
-func secretSpansFromParser(text string) (spans []span) {
-	lines := lineOffsets(text)
+func secretValueSpansInParsedYAML(text string) (spans []span) {
+	lines := lineStartOffsets(text)
 	for decoder := yaml.NewDecoder(strings.NewReader(text)); ; {
 		var doc yaml.Node
 		if decoder.Decode(&doc) != nil {
@@ -91,7 +91,7 @@ func resolveAlias(n *yaml.Node) *yaml.Node {
 // lineBreak matches what the parser counts as one.
 var lineBreak = regexp.MustCompile(`\r\n|[\r\n\x{85}\x{2028}\x{2029}]`)
 
-func lineOffsets(text string) []int {
+func lineStartOffsets(text string) []int {
 	offsets := []int{0}
 	for _, at := range lineBreak.FindAllStringIndex(text, -1) {
 		offsets = append(offsets, at[1])

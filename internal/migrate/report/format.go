@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
-// probeTotals returns the totals of all paths, and the longest gap in milliseconds.
+// probeTotals counts the API probes of all paths, and returns the longest time without a response in milliseconds.
 func (m Migration) probeTotals() (sent, failed int, longest float64) {
 	for _, a := range m.Availability {
 		sent += a.Sent
@@ -135,7 +135,7 @@ func (m Migration) describeStepStatus(s MigrationStep) string {
 		return "rolled back"
 	case s.Status == StepDone:
 		return s.Status
-	case m.State.Active() && s.Ended.Equal(m.lastStepEntryTime()):
+	case m.State.Active() && s.Ended.Equal(m.latestStepEndTime()):
 		return "in progress"
 	case s.Status == StepStopped && m.State == journal.StateStopped:
 		return s.Status
@@ -143,13 +143,13 @@ func (m Migration) describeStepStatus(s MigrationStep) string {
 	return "unfinished"
 }
 
-func (m Migration) lastStepEntryTime() time.Time {
+func (m Migration) latestStepEndTime() time.Time {
 	return slices.MaxFunc(m.Steps, func(a, b MigrationStep) int { return a.Ended.Compare(b.Ended) }).Ended
 }
 
-func (m Migration) countGates() (passed, all int) {
+func (m Migration) countChecks() (passed, all int) {
 	for _, s := range m.Steps {
-		p, n := s.countGates()
+		p, n := s.countChecks()
 		passed, all = passed+p, all+n
 	}
 	return passed, all
@@ -184,7 +184,7 @@ func (m Migration) describeReplacementsPerWorker() string {
 	}
 }
 
-func (m Migration) describeReplacements() string {
+func (m Migration) describeNodeReplacements() string {
 	if m.Replacements.Total == 0 {
 		return "no nodes replaced"
 	}
@@ -202,7 +202,7 @@ func (s MigrationStep) label() string {
 // key identifies the step in a journal's entries.
 func (s MigrationStep) key() string { return journal.StepKey(plan.Planned{Number: s.Number, ID: s.ID}) }
 
-func (s MigrationStep) countGates() (passed, all int) {
+func (s MigrationStep) countChecks() (passed, all int) {
 	answers := slices.Clone(s.Preconditions)
 	for _, a := range s.Actions {
 		answers = append(answers, a.Gates...)
@@ -220,7 +220,7 @@ func (s MigrationStep) describeDurationAndChecks() string {
 	if s.Took > 0 {
 		parts = append(parts, humanize.Duration(s.Took))
 	}
-	switch passed, all := s.countGates(); {
+	switch passed, all := s.countChecks(); {
 	case all > 0 && passed == all:
 		parts = append(parts, humanize.Count(all, "check")+" passed")
 	case all > 0:
@@ -263,7 +263,7 @@ func (r Run) describeHowEnded() string {
 	}
 }
 
-func (r Rollback) describe() string {
+func (r Rollback) describeStepsOrWhyImpossible() string {
 	switch {
 	case r.WhyImpossible != "":
 		return "not possible: " + r.WhyImpossible
@@ -288,7 +288,7 @@ func (p Permission) statusText() string {
 	}
 }
 
-func (p Permission) describeCounts() string {
+func (p Permission) describePermissionCounts() string {
 	switch {
 	case p.AllowedBefore == nil && p.AllowedAfter == nil:
 		return fmt.Sprintf("its permissions were not recorded (digest %s before, %s now)", p.Before, p.After)
@@ -325,8 +325,8 @@ func FormatGap(ms float64) string {
 	return humanize.Duration(time.Duration(ms * float64(time.Millisecond)))
 }
 
-func formatLongestGap(sent int, ms float64) string {
-	if sent == 0 {
+func formatLongestTimeWithoutResponse(probesSent int, ms float64) string {
+	if probesSent == 0 {
 		return "not measured"
 	}
 	return FormatGap(ms)

@@ -80,7 +80,7 @@ func (b *builder) addJournalEntry(e journal.Entry) error {
 	case journal.Outcome:
 		return decodeDetail(e, b.addOutcome)
 	case journal.Gate:
-		return decodeDetail(e, b.addGateResult)
+		return decodeDetail(e, b.addCheckResult)
 	case journal.Note:
 		return decodeDetail(e, b.addNote)
 	case journal.Ended:
@@ -122,7 +122,7 @@ func (b *builder) addBegun(e journal.Entry, d journal.BegunDetail) error {
 	return nil
 }
 
-// stepIndex returns the index in m.Steps of the entry's step; -1 if the current pass has no such step.
+// stepIndex returns the index in m.Steps of the entry's step; -1 if the current migration, rollback or abort lacks it.
 func (b *builder) stepIndex(e journal.Entry) int {
 	i := slices.IndexFunc(b.m.Steps[b.first:], func(s MigrationStep) bool { return s.key() == e.Step })
 	if i < 0 {
@@ -131,7 +131,7 @@ func (b *builder) stepIndex(e journal.Entry) int {
 	return b.first + i
 }
 
-// updateStep records the entry in its step, which must belong to the current pass, and returns the step.
+// updateStep records a journal entry in its step of the current migration, rollback or abort, and returns the step.
 func (b *builder) updateStep(e journal.Entry) (*MigrationStep, error) {
 	i := b.stepIndex(e)
 	if i < 0 {
@@ -207,6 +207,7 @@ func (b *builder) addIntent(e journal.Entry, d journal.IntentDetail) error {
 	return nil
 }
 
+// addOutcome records in the report how a step or an action ended, with its probe results and the nodes it replaced.
 func (b *builder) addOutcome(e journal.Entry, d journal.OutcomeDetail) error {
 	b.addAvailability(d.Availability)
 	if d.Facts != nil {
@@ -282,7 +283,7 @@ func (b *builder) completeStep(at *MigrationStep) {
 	}
 }
 
-func (b *builder) addGateResult(e journal.Entry, d journal.GateDetail) error {
+func (b *builder) addCheckResult(e journal.Entry, d journal.GateDetail) error {
 	answer := GateResult{journal.GateResult{Name: d.Name, Verdict: journal.Verdict(e.Result), Reason: d.Reason, Took: d.Took}, e.Time}
 	if e.Action == "" {
 		s, err := b.updateStep(e)

@@ -17,11 +17,11 @@ func (m Migration) HTML() string {
 	m.availabilityCharts(&p)
 	m.renderDowntimeTable(&p)
 	m.renderSteps(&p)
-	m.renderNodes(&p)
+	m.renderReplacedNodes(&p)
 	m.renderPermissions(&p)
 	m.renderTemporaryChanges(&p)
 	m.renderRollbacks(&p)
-	m.renderProcessesAndRequests(&p)
+	m.renderProcessesAndOperatorCommands(&p)
 	p.Put("</main>\n<footer>Made from plan <code>%s</code> and a journal of %s. The SHA-256 of the last entry is <code>%s</code>. Times are UTC. "+
 		"If this report was signed, verify it with <code>muster report verify FILE --key PUBLIC-KEY</code>.</footer>\n",
 		m.Plan, m.Journal.describeEntryCount(), m.Journal.Head)
@@ -34,7 +34,7 @@ func (m Migration) renderHeader(p *page.Page) {
 	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s. %s.</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
 		m.Cluster, m.FormatTransition("→"), m.Via, m.dateRange(), page.Tag(m.statusColor(), m.statusText()), strings.Join(m.verdictLines(), " "))
 	sent, failed, longest := m.probeTotals()
-	passed, gates := m.countGates()
+	passed, gates := m.countChecks()
 	until := ""
 	if last := m.lastProbe(); !last.IsZero() && !m.State.Final() {
 		until = ", until " + m.Ago(last)
@@ -43,7 +43,7 @@ func (m Migration) renderHeader(p *page.Page) {
 	p.Figure(cssClassIfBad(passed < gates), fmt.Sprintf("%s of %s", humanize.Thousands(passed), humanize.Thousands(gates)), "checks passed")
 	p.Figure("", humanize.Thousands(m.Replacements.Total), "nodes replaced, "+m.describeReplacementsPerWorker())
 	p.Figure(cssClassIfBad(failed > 0), humanize.Thousands(failed), fmt.Sprintf("of %s probes failed%s", humanize.Thousands(sent), until))
-	p.Figure("", formatLongestGap(sent, longest), "longest gap in API responses")
+	p.Figure("", formatLongestTimeWithoutResponse(sent, longest), "longest gap in API responses")
 	p.Figure("", humanize.Duration(m.Took), "in total, including waits")
 	p.Put("</dl>\n</header>\n")
 }

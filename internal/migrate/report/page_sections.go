@@ -9,7 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-func (m Migration) renderNodes(p *page.Page) {
+func (m Migration) renderReplacedNodes(p *page.Page) {
 	r := m.Replacements
 	p.Put("<h2>Nodes replaced</h2>\n<p>%s and %s.</p>\n", humanize.Count(r.Workers, "worker"), humanize.Count(r.ControlPlane, "control-plane node"))
 	var rows [][]any
@@ -37,7 +37,7 @@ func (m Migration) renderPermissions(p *page.Page) {
 		if r.Changed() {
 			open, class = " open=\"open\"", "wait"
 		}
-		p.Put("<details%s><summary> %s %s <span class=\"soft\">%s</span></summary><div class=\"body\">\n", open, r.Role, page.Tag(class, r.statusText()), r.describeCounts())
+		p.Put("<details%s><summary> %s %s <span class=\"soft\">%s</span></summary><div class=\"body\">\n", open, r.Role, page.Tag(class, r.statusText()), r.describePermissionCounts())
 		p.Lines("Removed", "minus", r.Dropped)
 		p.Lines("Added", "plus", r.Gained)
 		p.Lines("Allowed now", "", r.AllowedAfter)
@@ -77,9 +77,9 @@ func (m Migration) renderRollbacks(p *page.Page) {
 	p.Put("<p><code>muster reconcile rollback %s</code> previews a rollback, and <code>--yes</code> runs it. With <code>--to N</code> it keeps steps 1 to N. The planner verified these complete rollbacks:</p>\n", whose)
 	var rows [][]any
 	for i := 0; i < len(m.Rollback); {
-		first, way := m.Rollback[i], m.Rollback[i].describe()
+		first, way := m.Rollback[i], m.Rollback[i].describeStepsOrWhyImpossible()
 		last := first
-		for i++; i < len(m.Rollback) && m.Rollback[i].describe() == way; i++ {
+		for i++; i < len(m.Rollback) && m.Rollback[i].describeStepsOrWhyImpossible() == way; i++ {
 			last = m.Rollback[i]
 		}
 		after := fmt.Sprint(first.After)
@@ -91,7 +91,7 @@ func (m Migration) renderRollbacks(p *page.Page) {
 	p.Table([]string{"=after step", "=since", "rollback"}, rows)
 }
 
-func (m Migration) renderProcessesAndRequests(p *page.Page) {
+func (m Migration) renderProcessesAndOperatorCommands(p *page.Page) {
 	p.Put("<h2>Processes</h2>\n")
 	var rows [][]any
 	for _, r := range m.Runs {

@@ -23,10 +23,10 @@ func (m Migration) renderSteps(p *page.Page) {
 			p.Put("<p>%s</p>\n", s.Why)
 		}
 		if len(s.By) > 0 {
-			p.Put("<p class=\"soft\">%s to %s, by %s.</p>\n", formatTime(s.Began), formatClock(s.Ended), strings.Join(s.By, ", "))
+			p.Put("<p class=\"soft\">%s to %s, by %s.</p>\n", formatTime(s.Began), formatUTCTimeOfDay(s.Ended), strings.Join(s.By, ", "))
 		}
 		m.renderCommands(p, s)
-		renderGateTable(p, "precondition", s.Preconditions)
+		renderCheckResultsTable(p, "precondition", s.Preconditions)
 		for _, a := range s.Actions {
 			a.render(p)
 		}
@@ -51,7 +51,7 @@ func (s MigrationStep) tags() page.Markup {
 func (m Migration) renderCommands(p *page.Page, s MigrationStep) {
 	for _, r := range m.Commands {
 		if r.Direction == s.Direction && r.Step == s.key() {
-			p.Put("<p class=\"soft\">%s, %s: %s.</p>\n", formatClock(r.At), r.By, r.What)
+			p.Put("<p class=\"soft\">%s, %s: %s.</p>\n", formatUTCTimeOfDay(r.At), r.By, r.What)
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (a MigrationAction) render(p *page.Page) {
 	if a.Error != "" {
 		p.Put("<p class=\"bad\">%s</p>\n", a.Error)
 	}
-	renderGateTable(p, "check", a.Gates)
+	renderCheckResultsTable(p, "check", a.Gates)
 	if a.Evidence != "" {
 		p.Put("<pre>%s</pre>\n", a.Evidence)
 	}
@@ -71,12 +71,12 @@ func (a MigrationAction) render(p *page.Page) {
 	p.Put("</div>\n")
 }
 
-func renderGateTable(p *page.Page, head string, all []GateResult) {
+func renderCheckResultsTable(p *page.Page, nameColumnHeading string, all []GateResult) {
 	var rows [][]any
 	for _, g := range all {
-		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, humanize.Duration(g.Took), formatClock(g.At)})
+		rows = append(rows, []any{page.Tag(string(g.Verdict), string(g.Verdict)), g.Name, g.Reason, humanize.Duration(g.Took), formatUTCTimeOfDay(g.At)})
 	}
-	p.Table([]string{"result", head, "evidence", ">took", ">at"}, rows)
+	p.Table([]string{"result", nameColumnHeading, "evidence", ">took", ">at"}, rows)
 }
 
 func statusCSSClass(status string) string {
@@ -92,7 +92,7 @@ func statusCSSClass(status string) string {
 	}
 }
 
-func formatClock(t time.Time) string { return t.UTC().Format(time.TimeOnly) }
+func formatUTCTimeOfDay(t time.Time) string { return t.UTC().Format(time.TimeOnly) }
 
 // dateRange returns when the migration took place.
 func (m Migration) dateRange() string {

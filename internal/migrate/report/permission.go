@@ -24,12 +24,12 @@ func comparePermissions(before, after []plan.Fact) []Permission {
 		was, is := find(before, f.Subject), find(after, f.Subject)
 		all = append(all, Permission{
 			Role: f.Subject, Before: was.Value, After: is.Value, AllowedBefore: was.Description, AllowedAfter: is.Description,
-			Dropped: subtract(was.Description, is.Description), Gained: subtract(is.Description, was.Description),
+			Dropped: linesNotIn(was.Description, is.Description), Gained: linesNotIn(is.Description, was.Description),
 		})
 	}
 	return all
 }
 
-func subtract(lines, others []string) []string {
+func linesNotIn(lines, others []string) []string {
 	return slices.DeleteFunc(slices.Clone(lines), func(l string) bool { return slices.Contains(others, l) })
 }

@@ -15,7 +15,7 @@ import (
 func (m Migration) Text() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%s  %s   %s   via %s   %s\n", strings.ToUpper(m.statusText()), m.Cluster, m.FormatTransition("->"), m.Via, humanize.Duration(m.Took))
-	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.describeReplacements(), m.DescribeProbes())
+	fmt.Fprintf(&b, "%s\n%s   %s\n\nSTEPS\n", strings.Join(m.verdictLines(), "\n"), m.describeNodeReplacements(), m.DescribeProbes())
 	tab := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	for _, s := range m.Steps {
 		short := s.describeDurationAndChecks()
@@ -46,7 +46,7 @@ func (m Migration) Text() string {
 	m.writeDowntimeSection(&b)
 	m.writePermissionChanges(&b)
 	if n := len(m.Rollback); n > 0 {
-		fmt.Fprintf(&b, "\nROLLBACK after step %d\n  %s\n", m.Rollback[n-1].After, strings.ReplaceAll(m.Rollback[n-1].describe(), "; ", "\n  "))
+		fmt.Fprintf(&b, "\nROLLBACK after step %d\n  %s\n", m.Rollback[n-1].After, strings.ReplaceAll(m.Rollback[n-1].describeStepsOrWhyImpossible(), "; ", "\n  "))
 	}
 	fmt.Fprintf(&b, "\njournal: %s, last hash %.12s; plan %.12s\n", m.Journal.describeEntryCount(), m.Journal.Head, m.Plan)
 	return strings.Map(func(r rune) rune {
@@ -63,7 +63,7 @@ func (m Migration) writePermissionChanges(b *strings.Builder) {
 		b.WriteString("\nPERMISSIONS\n")
 	}
 	for _, p := range m.Permissions {
-		fmt.Fprintf(b, "  %s  %s: %s\n", p.Role, p.statusText(), p.describeCounts())
+		fmt.Fprintf(b, "  %s  %s: %s\n", p.Role, p.statusText(), p.describePermissionCounts())
 		for _, l := range p.Dropped {
 			fmt.Fprintf(b, "    - %s\n", l)
 		}

@@ -100,9 +100,9 @@ type collector struct {
 func (c *collector) collectChangesOfEdit(edit plan.SpecEdit) error {
 	switch edit {
 	case plan.SpecEdit{Part: plan.SpecDNSMode}:
-		c.setClusterField(dnsType, string(cluster.DNSNone))
+		c.recordClusterSpecFieldChange(dnsType, string(cluster.DNSNone))
 	case plan.SpecEdit{Part: plan.SpecDNSMode, Reverts: true}:
-		c.setClusterField(dnsType, string(cluster.DNSPrivate))
+		c.recordClusterSpecFieldChange(dnsType, string(cluster.DNSPrivate))
 	case plan.SpecEdit{Part: plan.SpecLoadBalancer}:
 		c.addBalancer()
 	case plan.SpecEdit{Part: plan.SpecBoothook}:
@@ -112,7 +112,7 @@ func (c *collector) collectChangesOfEdit(edit plan.SpecEdit) error {
 		}
 	case plan.SpecEdit{Part: plan.SpecBoothook, Reverts: true}:
 		for _, group := range c.problem.PreserveHosts {
-			c.removeEntries(group, kopshook.HostsEntry())
+			c.recordSpecEntryRemoval(group, kopshook.HostsEntry())
 		}
 	case plan.SpecEdit{Part: plan.SpecAgent}:
 		return c.addAgent()
@@ -131,12 +131,12 @@ func (c *collector) object(group string) *Object {
 	return &c.Objects[i]
 }
 
-func (c *collector) setClusterField(path, value string) {
+func (c *collector) recordClusterSpecFieldChange(path, value string) {
 	o := c.object("")
 	o.Set = append(o.Set, Field{path, value})
 }
 
-func (c *collector) removeEntries(group string, entries ...kopshook.Entry) {
+func (c *collector) recordSpecEntryRemoval(group string, entries ...kopshook.Entry) {
 	o := c.object(group)
 	o.Remove = append(o.Remove, entries...)
 }
@@ -154,11 +154,11 @@ func (c *collector) addBalancer() {
 		kind = lb.Type
 	}
 	if !slices.ContainsFunc(c.problem.Starts, func(s plan.Start) bool { return s.State.ClassicLBExists }) {
-		c.setClusterField(loadBalancerType, string(kind))
+		c.recordClusterSpecFieldChange(loadBalancerType, string(kind))
 	}
 	switch c.now.Spec.Cloud {
 	case cluster.AWS:
-		c.setClusterField(loadBalancerClass, string(cluster.LoadBalancerNetwork))
+		c.recordClusterSpecFieldChange(loadBalancerClass, string(cluster.LoadBalancerNetwork))
 	case cluster.OpenStack:
 		c.Pending = append(c.Pending, "spec.cloudConfig.openstack.loadbalancer, as you set it in step "+string(plan.StepMakeBalancer))
 	}
@@ -172,7 +172,7 @@ func (c *collector) addAgent() error {
 	}
 	found := false
 	for _, object := range objects {
-		for _, e := range slices.Concat(agentAndBoothookEntries(), kopshook.FloatingIPOwnerEntries()) {
+		for _, e := range slices.Concat(musterAgentAndBoothookSpecEntries(), kopshook.FloatingIPOwnerEntries()) {
 			if e, err = e.Find(object.data); err != nil {
 				return err
 			}
@@ -192,18 +192,18 @@ func (c *collector) addAgent() error {
 // removeAgent adds the removal of muster-agent. A run installs it in each instance group, `muster install` in the cluster's spec, too.
 func (c *collector) removeAgent() {
 	if !c.problem.ManagesFloatingIPs() {
-		c.removeEntries("", kopshook.AgentEntries()...)
+		c.recordSpecEntryRemoval("", kopshook.AgentEntries()...)
 	}
 	for _, g := range c.now.Spec.Groups {
 		switch {
 		case g.Role == cluster.RoleNode:
-			c.removeEntries(g.Name, agentAndBoothookEntries()...)
+			c.recordSpecEntryRemoval(g.Name, musterAgentAndBoothookSpecEntries()...)
 		case g.Role == cluster.RoleControlPlane && c.problem.ManagesFloatingIPs():
-			c.removeEntries(g.Name, kopshook.FloatingIPOwnerEntries()...)
+			c.recordSpecEntryRemoval(g.Name, kopshook.FloatingIPOwnerEntries()...)
 		}
 	}
 }
 
-func agentAndBoothookEntries() []kopshook.Entry {
+func musterAgentAndBoothookSpecEntries() []kopshook.Entry {
 	return append(kopshook.AgentEntries(), kopshook.BoothookEntry())
 }

@@ -13,7 +13,7 @@ import (
 func (c Changes) YAML() (string, error) {
 	var documents []string
 	for _, o := range c.merged() {
-		document, err := o.yaml(c.Cluster)
+		document, err := o.renderYAML(c.Cluster)
 		if err != nil {
 			return "", err
 		}
@@ -54,7 +54,7 @@ func (c Changes) pendingComments() string {
 	return b.String()
 }
 
-func (o mergedObject) yaml(clusterName string) (string, error) {
+func (o mergedObject) renderYAML(clusterName string) (string, error) {
 	var b strings.Builder
 	if o.groups == nil {
 		fmt.Fprintf(&b, "# Cluster %s\n", clusterName)

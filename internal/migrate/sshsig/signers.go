@@ -29,7 +29,7 @@ func ReadSigners(data []byte) (Signers, error) {
 		if line == "" || strings.HasPrefix(line, "#") {
 			continue
 		}
-		s, skip, err := readSigner(line)
+		s, skip, err := parseAllowedSignersLine(line)
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %w", i+1, err)
 		}
@@ -43,7 +43,7 @@ func ReadSigners(data []byte) (Signers, error) {
 	return all, nil
 }
 
-func readSigner(line string) (s signer, skip bool, err error) {
+func parseAllowedSignersLine(line string) (s signer, isCertAuthority bool, err error) {
 	who, rest := splitPrincipals(line)
 	key, _, options, _, err := ssh.ParseAuthorizedKey([]byte(rest))
 	if err != nil || who == "" {
@@ -103,14 +103,14 @@ func parseTime(s string) (time.Time, error) {
 // FindPrincipals returns the principals of a key if it may sign in a namespace at the given time.
 func (all Signers) FindPrincipals(key ssh.PublicKey, namespace string, at time.Time) (who string, ok bool) {
 	for _, s := range all {
-		if KeysEqual(s.key, key) && s.allows(namespace) && !at.Before(s.after) && (s.before.IsZero() || at.Before(s.before)) {
+		if KeysEqual(s.key, key) && s.maySignInNamespace(namespace) && !at.Before(s.after) && (s.before.IsZero() || at.Before(s.before)) {
 			return s.principals, true
 		}
 	}
 	return "", false
 }
 
-func (s signer) allows(namespace string) bool {
+func (s signer) maySignInNamespace(namespace string) bool {
 	if s.namespaces == nil {
 		return true
 	}

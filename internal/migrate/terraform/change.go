@@ -19,19 +19,19 @@ type Change struct {
 
 // Diff returns a change as a unified diff, with compressed boot configurations expanded and without passwords.
 func (d *Dir) Diff(c Change) string {
-	return humanize.Escape(redact.Diff(d.FilePath(c.Name), expandBootConfig(c.Old), expandBootConfig(c.New)))
+	return humanize.Escape(redact.Diff(d.FilePath(c.Name), withKubeEnvDecompressed(c.Old), withKubeEnvDecompressed(c.New)))
 }
 
-func expandBootConfig(script []byte) string {
-	m := packedBoot.FindSubmatchIndex(script)
+func withKubeEnvDecompressed(userData []byte) string {
+	m := packedBoot.FindSubmatchIndex(userData)
 	if m == nil {
-		return string(script)
+		return string(userData)
 	}
-	boot, err := decompressBoot(script[m[2]:m[3]])
+	boot, err := decompressKubeEnv(userData[m[2]:m[3]])
 	if err != nil {
-		return string(script)
+		return string(userData)
 	}
-	return string(replaceGroup(script, m, []byte("\n"+boot)))
+	return string(replaceGroup(userData, m, []byte("\n"+boot)))
 }
 
 // Write replaces files in kOps's Terraform output with their new contents. It writes none if any of them has changed

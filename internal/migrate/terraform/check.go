@@ -86,7 +86,7 @@ func (d *Dir) newChecker(s Step) (*checker, error) {
 	for _, r := range c.selected {
 		c.allowed[r] = true
 	}
-	if s.restoresOldConfiguration() { // the old files have other values for what later steps have changed
+	if s.restoresPreMigrationTemplates() { // the old files have other values for what later steps have changed
 		maps.Copy(c.allowed, withDependencies(c.selected))
 	}
 	return c, nil
@@ -174,7 +174,7 @@ func (c *checker) isDrift(r *resource, action string) bool {
 func (c *checker) wrongStepReason(r *resource) (Code, string) {
 	owner := c.step.owningStep(c.stages, r)
 	switch at, now := slices.Index(c.step.Plan, owner), slices.Index(c.step.Plan, c.step.ID); {
-	case c.step.restoresOldConfiguration():
+	case c.step.restoresPreMigrationTemplates():
 		return LaterStep, "is not part of step " + string(c.step.ID)
 	case owner == "":
 		return LaterStep, "is to be applied after the migration"
@@ -188,7 +188,7 @@ func (c *checker) wrongStepReason(r *resource) (Code, string) {
 func (c *checker) compareContents(r *resource, change plannedChange) {
 	content, isObject := change.Change.After.stringValue("content")
 	if file := r.files["content"]; isObject && file != "" && norm.NFC.String(string(c.dir.files[file])) != content { // as Terraform does with all text
-		c.reportStale(change, file)
+		c.reportSavedPlanDiffersFromFile(change, file)
 	}
 	userData, isTemplate := change.Change.After.stringValue("user_data")
 	file := r.files["user_data"]
@@ -200,10 +200,10 @@ func (c *checker) compareContents(r *resource, change plannedChange) {
 			c.addProblemOnce(p)
 		}
 	}
-	c.reportStale(change, file)
+	c.reportSavedPlanDiffersFromFile(change, file)
 }
 
-func (c *checker) reportStale(change plannedChange, file string) {
+func (c *checker) reportSavedPlanDiffersFromFile(change plannedChange, file string) {
 	c.Problems = append(c.Problems, problemf(Stale, change.Address, "differs from %s; run terraform plan again", c.dir.FilePath(file)))
 }
 

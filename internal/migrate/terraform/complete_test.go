@@ -193,7 +193,7 @@ func TestAPackedBootConfigurationIsCompleted(t *testing.T) {
 		t.Fatal(err)
 	}
 	m := plainBoot.FindSubmatchIndex(plain)
-	packed := slices.Concat(plain[:m[0]], []byte("\necho \""), compressBoot(string(plain[m[2]:m[3]])), []byte("\" | base64 -d | gzip -d > conf/kube_env.yaml\n"), plain[m[1]:])
+	packed := slices.Concat(plain[:m[0]], []byte("\necho \""), compressKubeEnv(string(plain[m[2]:m[3]])), []byte("\" | base64 -d | gzip -d > conf/kube_env.yaml\n"), plain[m[1]:])
 	if err := os.WriteFile(file, packed, 0o644); err != nil {
 		t.Fatal(err)
 	}

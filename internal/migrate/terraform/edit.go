@@ -45,7 +45,7 @@ func editBoot(script []byte, edit func(string) (string, error)) ([]byte, error) 
 		return nil, errors.New("the user data does not contain exactly one kube_env.yaml")
 	}
 	packed := script[at[0][2]:at[0][3]]
-	boot, err := decompressBoot(packed)
+	boot, err := decompressKubeEnv(packed)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +53,7 @@ func editBoot(script []byte, edit func(string) (string, error)) ([]byte, error) 
 	if err != nil || now == boot { // another gzip may compress the same text differently
 		return script, err
 	}
-	return replaceGroup(script, at[0], compressBoot(now)), nil
+	return replaceGroup(script, at[0], compressKubeEnv(now)), nil
 }
 
 // replaceGroup puts text in the place of a match's first group.
@@ -61,7 +61,7 @@ func replaceGroup(data []byte, match []int, text []byte) []byte {
 	return bytes.Join([][]byte{data[:match[2]], text, data[match[3]:]}, nil)
 }
 
-func decompressBoot(packed []byte) (string, error) {
+func decompressKubeEnv(packed []byte) (string, error) {
 	data, err := base64.StdEncoding.DecodeString(string(packed))
 	if err != nil {
 		return "", fmt.Errorf("unpack kube_env.yaml: %w", err)
@@ -77,8 +77,8 @@ func decompressBoot(packed []byte) (string, error) {
 	return string(text), nil
 }
 
-// compressBoot compresses as kOps does, with a flush before the end. A buffer takes every write.
-func compressBoot(text string) []byte {
+// compressKubeEnv compresses as kOps does, with a flush before the end. A buffer takes every write.
+func compressKubeEnv(text string) []byte {
 	var b bytes.Buffer
 	zw := gzip.NewWriter(&b)
 	_, _ = io.WriteString(zw, text)
@@ -101,11 +101,11 @@ func withServers(boot, cluster string, addresses []string) (string, error) {
 	return "APIServerIPs:\n" + yamlList("", addresses) + boot, nil
 }
 
-func withNodeupConfigHash(boot, hash string) (string, error) {
-	if n := len(bootHash.FindAllString(boot, -1)); n != 1 {
+func withNodeupConfigHash(kubeEnv, hash string) (string, error) {
+	if n := len(bootHash.FindAllString(kubeEnv, -1)); n != 1 {
 		return "", fmt.Errorf("kube_env.yaml has %d hashes of the node configuration", n)
 	}
-	return bootHash.ReplaceAllLiteralString(boot, "NodeupConfigHash: "+hash), nil
+	return bootHash.ReplaceAllLiteralString(kubeEnv, "NodeupConfigHash: "+hash), nil
 }
 
 // withNames sets the additional names of the API server's certificate in a node configuration.

@@ -43,8 +43,8 @@ const (
 	Shrinks     Code = "shrinks"
 )
 
-func problemf(code Code, address, format string, args ...any) Problem {
-	return Problem{code, address, fmt.Sprintf(format, args...)}
+func problemf(code Code, resourceAddress, format string, args ...any) Problem {
+	return Problem{code, resourceAddress, fmt.Sprintf(format, args...)}
 }
 
 func (p Problem) String() string {

@@ -50,7 +50,7 @@ func (d *Dir) assignStages() (stages, error) {
 	s.findWorkerPolicies(d.resources)
 	// Terraform applies a dependency with the first resource that needs it.
 	for _, st := range []stage{network, workers} {
-		for r := range withDependencies(s.resourcesIn(d.resources, st)) {
+		for r := range withDependencies(s.resourcesInStage(d.resources, st)) {
 			if s.of[r] == 0 {
 				s.of[r] = st
 			}
@@ -108,7 +108,7 @@ func (s stages) inheritStage(r *resource) {
 
 // findWorkerPolicies finds the policies of the identities that workers have and control-plane nodes do not.
 func (s stages) findWorkerPolicies(all []*resource) {
-	ofWorkers, ofControlPlane := withDependencies(s.resourcesIn(all, workers)), withDependencies(s.resourcesIn(all, controlPlane))
+	ofWorkers, ofControlPlane := withDependencies(s.resourcesInStage(all, workers)), withDependencies(s.resourcesInStage(all, controlPlane))
 	for _, r := range all {
 		if policyType.MatchString(r.typ) && slices.ContainsFunc(r.deps, func(n *resource) bool { return ofWorkers[n] && !ofControlPlane[n] }) {
 			s.of[r] = permissions
@@ -116,6 +116,6 @@ func (s stages) findWorkerPolicies(all []*resource) {
 	}
 }
 
-func (s stages) resourcesIn(all []*resource, st stage) []*resource {
+func (s stages) resourcesInStage(all []*resource, st stage) []*resource {
 	return slices.DeleteFunc(slices.Clone(all), func(r *resource) bool { return s.of[r] != st })
 }

@@ -49,7 +49,7 @@ func ChangesBoot(id plan.StepID) bool {
 // AnyRelease returns the step make-balancer, the only one for which [Dir.Verify] accepts any kOps release's files.
 func AnyRelease(p plan.Problem) Step { return Step{ID: plan.StepMakeBalancer, Problem: p} }
 
-func (s Step) restoresOldConfiguration() bool { return s.ID.Restores() != "" }
+func (s Step) restoresPreMigrationTemplates() bool { return s.ID.Restores() != "" }
 
 // exposes reports whether the step adds kops-controller's port to the load balancer, which happens before the spec is changed.
 func (s Step) exposes() bool { return s.ID == plan.StepExpose }
@@ -167,7 +167,7 @@ func (d *Dir) classicBalancers(s Step) (addresses []string) {
 
 // selectResources returns the resources that a step has to apply, in the order of the file.
 func (d *Dir) selectResources(s Step, st stages) []*resource {
-	balancers := slices.DeleteFunc(st.resourcesIn(d.resources, network), func(r *resource) bool { return !s.selects(st, r) })
+	balancers := slices.DeleteFunc(st.resourcesInStage(d.resources, network), func(r *resource) bool { return !s.selects(st, r) })
 	// On GCE the load balancer depends on the control plane's instance templates, so Terraform applies those with it.
 	// They must not come without the objects that their nodes read at boot.
 	early := map[stage]bool{}
@@ -186,7 +186,7 @@ func (s Step) selects(st stages, r *resource) bool {
 	switch {
 	case s.ID == plan.StepMakeBalancer:
 		return st.of[r] == network
-	case !s.restoresOldConfiguration():
+	case !s.restoresPreMigrationTemplates():
 		return s.owningStep(st, r) == s.ID
 	case st.machines[r] && kops.On(s.Problem.Cloud).Applied == kops.Replaced:
 		return false

@@ -50,7 +50,7 @@ func recordHealthAndBlockingBudgets(ctx context.Context, c *observe.Cluster, api
 		c.AddInspectionGap("PodDisruptionBudgets", humanize.Line(err.Error()))
 	}
 	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
-		p := summary.pod()
+		p := summary.toPod()
 		g, onInstance := groups[p.Spec.NodeName]
 		if f, fails := podFailure(p, onInstance); fails {
 			status.Failures = append(status.Failures, f)
@@ -66,7 +66,7 @@ func recordHealthAndBlockingBudgets(ctx context.Context, c *observe.Cluster, api
 }
 
 // podFailure returns why a pod fails validation. Like a run, it ignores dns-controller and terminated instances' pods.
-func podFailure(p *corev1.Pod, onInstance bool) (string, bool) {
+func podFailure(p *corev1.Pod, onInstance bool) (reason string, fails bool) {
 	f, fails := health.PodFailure(p)
 	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" || health.BelongsToNode(p) && !onInstance {
 		return "", false
@@ -158,7 +158,7 @@ type (
 	}
 )
 
-func (s podSummary) pod() *corev1.Pod {
+func (s podSummary) toPod() *corev1.Pod {
 	return &corev1.Pod{ObjectMeta: s.Metadata, Spec: corev1.PodSpec{NodeName: s.Spec.NodeName, PriorityClassName: s.Spec.PriorityClassName}, Status: s.Status}
 }
 

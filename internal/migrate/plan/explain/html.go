@@ -25,7 +25,7 @@ func HTML(f plan.File, trace []string) string {
 	writeListSectionUnlessEmpty(&p, "Assumptions", "", assumptions(f))
 	writeSteps(&p, f)
 	g.writeStates(&p)
-	writePlanObservations(&p, f)
+	writeObservedFactsTable(&p, f)
 	p.Put("</main>\n<footer>Plan <code>%s</code>, format %s.</footer>\n", f.ID, f.Format)
 	p.End()
 	return p.String()
@@ -59,11 +59,11 @@ func writeVerdict(p *page.Page, f plan.File) {
 	p.Put("<p class=\"soft\">%s</p>\n", describeProof(f))
 }
 
-func writeListSectionUnlessEmpty(p *page.Page, heading, class string, items []string) {
+func writeListSectionUnlessEmpty(p *page.Page, heading, cssClass string, items []string) {
 	if len(items) == 0 {
 		return
 	}
-	p.Put("<h2>%s</h2>\n<ul class=\"%s\">\n", heading, class)
+	p.Put("<h2>%s</h2>\n<ul class=\"%s\">\n", heading, cssClass)
 	for _, item := range items {
 		p.Put("<li>%s</li>\n", item)
 	}
@@ -134,7 +134,7 @@ func (g graph) writeStates(p *page.Page) {
 	p.Put("</ol>\n")
 }
 
-func writePlanObservations(p *page.Page, f plan.File) {
+func writeObservedFactsTable(p *page.Page, f plan.File) {
 	if len(f.Observed) == 0 {
 		return
 	}

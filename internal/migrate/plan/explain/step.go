@@ -39,7 +39,7 @@ func details(f plan.File, s plan.Planned) (all []detail) {
 	replaces := s.ID.Replaces() != ""
 	add("how", s.How...)
 	if replaces {
-		add("applies to", describeReplacedGroups(f, s)...)
+		add("applies to", describeInstanceGroupsReplacedByStep(f, s)...)
 	}
 	if s.ID.ReplacesAll(cluster.RoleNode) {
 		add("limit", f.Problem.DescribeLimit())
@@ -59,11 +59,11 @@ func details(f plan.File, s plan.Planned) (all []detail) {
 	if s.NeedsApproval {
 		add("approval", "waits for approval before it starts")
 	}
-	add("rollback", describeRollbackAfter(f, s)...)
+	add("rollback", describeRollbackAfterStep(f, s)...)
 	return all
 }
 
-func describeRollbackAfter(f plan.File, s plan.Planned) []string {
+func describeRollbackAfterStep(f plan.File, s plan.Planned) []string {
 	i := slices.IndexFunc(f.Rollbacks, func(w plan.PlannedRollback) bool { return w.After == s.Number })
 	if i < 0 {
 		return []string{"unknown, because the search for it was interrupted"}
@@ -82,7 +82,7 @@ func describeRollbackAfter(f plan.File, s plan.Planned) []string {
 	}
 }
 
-func describeReplacedGroups(f plan.File, s plan.Planned) (lines []string) {
+func describeInstanceGroupsReplacedByStep(f plan.File, s plan.Planned) (lines []string) {
 	for _, g := range f.Problem.GroupsWithRole(s.ID.Replaces()) {
 		lines = append(lines, fmt.Sprintf("instance group %s, which has %s", g.Name, humanize.Count(g.Size(), "node")))
 	}

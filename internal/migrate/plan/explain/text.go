@@ -100,7 +100,7 @@ func NoPlanHeading(p plan.Problem) string {
 	return fmt.Sprintf("No plan for %s: %s -> %s, via %s.\n\n", p.Cluster, plan.DNSMode(p.From), plan.DNSMode(p.To), p.Via)
 }
 
-// refusalText renders a refusal.
+// refusalText renders why there is no plan, with a counterexample and the operator's options.
 func refusalText(r plan.Refusal) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "Reason: %s.\n", r.Why)

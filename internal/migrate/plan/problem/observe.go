@@ -56,7 +56,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 	w.observeBalancers(c)
 	w.observeWorkerPermissions()
 	w.observeControlPlanePermissions()
-	w.observeDNSController()
+	w.recordWhetherDNSControllerIsDeployed()
 	w.observeAddressList(c)
 	w.state.GossipPortsOpen = !w.state.SpecDNSNone || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort) != cloud.No
 	if w.state.SpecDNSNone && !w.state.OldTemplateVersionsExist && w.state.ControlPlane.WithGossip() == 0 && (w.state.RunningWorkers == plan.ClassSet(plan.None) || w.state.RunningWorkers == plan.ClassSet(plan.List)) {
@@ -83,7 +83,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 // addFork records alternatives for something that could not be observed. Each leads to start states of its own.
 func (w *observer) addFork(branches ...branch) { w.forks = append(w.forks, fork{branches}) }
 
-// classOf returns the class of a worker with this boot configuration. rendered says
+// classOf returns how a worker with this boot configuration finds the API. rendered says
 // whether kOps rendered it for None.
 func classOf(b *cloud.BootConfig, rendered bool) (c plan.Class, known bool) {
 	switch bootconfig.Path(b) {
@@ -210,7 +210,7 @@ func (w *observer) recordControlPlaneGossipUse(g cloud.Group) {
 	w.p.Groups = append(w.p.Groups, group)
 }
 
-func (w *observer) observeDNSController() {
+func (w *observer) recordWhetherDNSControllerIsDeployed() {
 	switch w.stored.Controller {
 	case cloud.Yes:
 		w.state.DNSControllerDeployed = true
@@ -221,7 +221,7 @@ func (w *observer) observeDNSController() {
 	}
 }
 
-// starts returns the Cartesian product of the forks. It stops early once that exceeds MaxStarts.
+// starts returns a start state for each combination of what could not be observed. It stops early beyond MaxStarts.
 func (w *observer) starts() []plan.Start {
 	all := []plan.Start{{State: w.state}}
 	for _, f := range w.forks {
@@ -272,7 +272,7 @@ func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 	return cmp.Or(g.Role, inSpec.Role)
 }
 
-// hidesNodes reports whether an observation with this gap may lack some nodes.
+// hidesNodes reports whether some nodes may be missing from an observation because the resource in g was unreadable.
 func hidesNodes(g cloud.Gap) bool {
 	return g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// storedClass returns the class of a group's next worker on a cloud without templates, by the node configuration that kOps last
-// wrote for it.
+// storedClass returns how a group's next worker finds the API on a cloud without launch templates, by the node
+// configuration that kOps last wrote for it.
 func (w *observer) storedClass(group string) (c plan.Class, known bool) {
 	served, known := w.stored.Served[group]
 	switch {

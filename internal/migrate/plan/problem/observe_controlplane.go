@@ -17,14 +17,14 @@ func OldNodeupGroups(c *cluster.Cluster, o *cloud.Observation) (groups []cloud.G
 	for _, g := range o.Groups {
 		g.Role = roleOf(c, g)
 		ownProfile := slices.ContainsFunc(c.Groups, func(s cluster.Group) bool { return s.Name == g.Name && s.Profile != "" })
-		if isControlPlaneOrAPIServerRole(g.Role) && !ownProfile && mayRunOldNodeup(g.Template.Boot) {
+		if isControlPlaneOrAPIServerRole(g.Role) && !ownProfile && mayRunNodeup135OrOlder(g.Template.Boot) {
 			groups = append(groups, g)
 		}
 	}
 	return groups
 }
 
-func mayRunOldNodeup(b *cloud.BootConfig) bool {
+func mayRunNodeup135OrOlder(b *cloud.BootConfig) bool {
 	if b == nil {
 		return true
 	}
@@ -73,6 +73,6 @@ func isControlPlaneOrAPIServerRole(role cluster.Role) bool {
 	return role == cluster.RoleControlPlane || role == cluster.RoleAPIServer
 }
 
-func kopsManagesControlPlaneRole(c *cluster.Cluster) bool {
+func kopsManagesControlPlaneIAMRole(c *cluster.Cluster) bool {
 	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return isControlPlaneOrAPIServerRole(g.Role) && g.Profile == "" })
 }

@@ -43,7 +43,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
 		WorkersCanListInstances: p.From == cluster.Gossip, DNSControllerDeployed: !c.UsesNoneDNS(), ControlPlaneTemplateNoGossip: c.UsesNoneDNS(), GossipPortsOpen: !c.UsesNoneDNS(),
 	}
 	s.NLBServesAPI, s.NLBServesKopsController = s.NLBExists, s.NLBExists && p.From != cluster.Gossip
-	s.ControlPlaneOldNodeup = p.RewritesRoles() && r.Has(kops.OldNodeup) && kopsManagesControlPlaneRole(c)
+	s.ControlPlaneOldNodeup = p.RewritesRoles() && r.Has(kops.OldNodeup) && kopsManagesControlPlaneIAMRole(c)
 	class := map[cluster.DNSMode]plan.Class{cluster.Hybrid: plan.Hybrid, cluster.None: plan.None}[p.From]
 	if p.UpdatesAllRoles() {
 		s.NLBServesKopsController, s.GossipPortsOpen = s.NLBExists, false
