@@ -113,14 +113,8 @@ func (r *rehearsal) joinsRule() evidence.Rule {
 // was injected are not new: the server that they had reached may be gone.
 func (r *rehearsal) balancerRule(failures []probe.Sample) evidence.Rule {
 	const name = "balancer: no new connection through the local load balancer of muster-agent failed"
-	sent, failed, inFlight, stalled := 0, 0, 0, 0
-	for _, w := range r.evidence.PerNode {
-		for _, f := range w.Paths {
-			if f.Path == probe.LocalBalancer {
-				sent += f.Sent
-			}
-		}
-	}
+	sent := r.countProbesSent(probe.LocalBalancer)
+	failed, inFlight, stalled := 0, 0, 0
 	var last string
 	for _, s := range failures {
 		switch {
@@ -154,15 +148,19 @@ func (r *rehearsal) apiNameAlwaysResolvedRule(failures []probe.Sample) evidence.
 			return newRule(name, false, "%s", s.Err)
 		}
 	}
-	lookups := 0
+	lookups := r.countProbesSent(probe.ByName)
+	return newRule(name, lookups > 0, "%s", humanize.Count(lookups, "lookup"))
+}
+
+func (r *rehearsal) countProbesSent(path probe.Path) (sent int) {
 	for _, w := range r.evidence.PerNode {
 		for _, f := range w.Paths {
-			if f.Path == probe.ByName {
-				lookups += f.Sent
+			if f.Path == path {
+				sent += f.Sent
 			}
 		}
 	}
-	return newRule(name, lookups > 0, "%s", humanize.Count(lookups, "lookup"))
+	return sent
 }
 
 // faultRule requires that the fault was injected: otherwise the rehearsal shows nothing about it.

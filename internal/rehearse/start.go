@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
@@ -133,14 +134,11 @@ func (c Config) auditVerdict(group string) audit.Verdict { return c.auditedGroup
 
 // auditedGroup returns the audit's verdicts on a group; zero if there are none.
 func (c Config) auditedGroup(group string) audit.Group {
-	if c.Audit != nil {
-		for _, g := range c.Audit.Groups {
-			if g.Name == group {
-				return g
-			}
-		}
+	if c.Audit == nil {
+		return audit.Group{}
 	}
-	return audit.Group{}
+	audited, _ := lists.Find(c.Audit.Groups, func(g audit.Group) bool { return g.Name == group })
+	return audited
 }
 
 // bootFailures maps the audit's broken links to the failures that simulate them. A lab cannot simulate the other links.

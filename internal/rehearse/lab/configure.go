@@ -44,6 +44,11 @@ func (l *Lab) nodeConfig(m *machine, p Component) config.Config {
 			CAKey:  l.path(filepath.Join("pki", "ca.key")),
 			Tokens: l.path("tokens.json"),
 		}
+		// Other control-plane nodes may have left the mesh and still serve.
+		cfg.EndpointSlice = &config.EndpointSlice{}
+		if l.cfg.Kubernetes.IsReal() {
+			cfg.EndpointSlice.Certificate, cfg.EndpointSlice.Key = l.path("pki/slice.crt"), l.path("pki/slice.key")
+		}
 	case m.Role == identity.Worker && p == Agent:
 		cfg.CA, cfg.CAPin = "", l.caPin()
 		cfg.Discovery = &config.Discovery{
@@ -51,13 +56,6 @@ func (l *Lab) nodeConfig(m *machine, p Component) config.Config {
 			TokenFile: m.path("token"),
 		}
 		cfg.Services[0].Balance = config.AddrPort{AddrPort: m.localBalancerAddr(l)}
-	}
-	if m.Role == identity.ControlPlane && m.discovery {
-		// Other control-plane nodes may have left the mesh and still serve.
-		cfg.EndpointSlice = &config.EndpointSlice{}
-		if l.cfg.Kubernetes.IsReal() {
-			cfg.EndpointSlice.Certificate, cfg.EndpointSlice.Key = l.path("pki/slice.crt"), l.path("pki/slice.key")
-		}
 	}
 	return cfg
 }
@@ -115,12 +113,11 @@ func (m *machine) processSpec(l *Lab, p Component) (proc.Spec, error) {
 	var err error
 	switch p {
 	case Peer, Agent:
+		spec.Path = l.cfg.Binaries.Peer
 		if p == Peer && m.legacy {
-			spec.Path = l.cfg.Binaries.Peer
 			spec.Args, err = l.peerFlags(m)
 			return spec, err
 		}
-		spec.Path = l.cfg.Binaries.Peer
 		if p == Agent {
 			spec.Path = l.cfg.Binaries.Agent
 		}

@@ -57,7 +57,7 @@ func (l *Lab) createWorker(ctx context.Context, group, name string) (*machine, e
 	if err := os.RemoveAll(m.dir); err != nil { // of a removed machine of that name
 		return nil, err
 	}
-	if err := m.prepare(l, l.meshKey); err != nil {
+	if err := m.prepare(l); err != nil {
 		return nil, err
 	}
 	if err := l.setWorkerComponents(m); err != nil {

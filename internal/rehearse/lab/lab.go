@@ -96,7 +96,6 @@ type Config struct {
 // Lab is a running lab. Its methods are safe for concurrent use.
 type Lab struct {
 	cfg           Config
-	log           *slog.Logger
 	sup           *proc.Supervisor
 	net           *netns.Network // nil without namespaces
 	stalls        stall.Monitor
@@ -174,7 +173,7 @@ func newLab(cfg Config) (*Lab, error) {
 		cfg.Mesh = MeshOf(cfg.Cluster)
 	}
 	l := &Lab{
-		cfg: cfg, log: cfg.Log, sup: proc.New(cfg.Log),
+		cfg: cfg, sup: proc.New(cfg.Log),
 		machines: make(map[string]*machine), removed: make(map[string]*machine),
 	}
 	if cfg.Kubernetes.IsReal() && !cfg.Netns {
@@ -283,11 +282,9 @@ func (l *Lab) writeSecrets() error {
 	if err := l.issueClient(l.path("pki/operator"), "muster lab", "system:masters"); err != nil {
 		return err
 	}
-	if l.meshKey, err = newMeshKey(); err != nil {
-		return err
-	}
+	l.meshKey = newMeshKey()
 	for _, m := range l.machines {
-		if err := m.prepare(l, l.meshKey); err != nil {
+		if err := m.prepare(l); err != nil {
 			return fmt.Errorf("prepare node %s: %w", m.Name, err)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/identity"
 )
@@ -116,11 +117,8 @@ func (l Layout) Groups(role identity.Role) (groups []string) {
 	return groups
 }
 
-func (l Layout) controlPlaneAddrs(port uint16) (addrs []netip.AddrPort) {
-	for _, n := range l.ControlPlane() {
-		addrs = append(addrs, netip.AddrPortFrom(n.Addr, port))
-	}
-	return addrs
+func (l Layout) controlPlaneAddrs(port uint16) []netip.AddrPort {
+	return lists.Map(l.ControlPlane(), func(n Node) netip.AddrPort { return netip.AddrPortFrom(n.Addr, port) })
 }
 
 // balancerAddrs returns the load balancer's address for a port; empty without one.

@@ -91,7 +91,7 @@ func (m *machine) stateDir(l *Lab) string {
 }
 
 // prepare writes the initial files of a node.
-func (m *machine) prepare(l *Lab, meshKey string) error {
+func (m *machine) prepare(l *Lab) error {
 	if err := os.MkdirAll(m.stateDir(l), 0o755); err != nil {
 		return err
 	}
@@ -104,7 +104,7 @@ func (m *machine) prepare(l *Lab, meshKey string) error {
 			return err
 		}
 	}
-	if err := os.WriteFile(m.path("overlay.keys"), []byte(meshKey), 0o600); err != nil {
+	if err := os.WriteFile(m.path("overlay.keys"), []byte(l.meshKey), 0o600); err != nil {
 		return err
 	}
 	if err := l.writeGossipSecrets(m); err != nil {
@@ -116,12 +116,10 @@ func (m *machine) prepare(l *Lab, meshKey string) error {
 	return l.issueKubelet(m)
 }
 
-func newMeshKey() (string, error) {
+func newMeshKey() string {
 	key := make([]byte, 32)
-	if _, err := rand.Read(key); err != nil {
-		return "", err
-	}
-	return base64.StdEncoding.EncodeToString(key) + "\n", nil
+	rand.Read(key) // never fails
+	return base64.StdEncoding.EncodeToString(key) + "\n"
 }
 
 // boot starts everything in the node's template in the order of a real boot: the API server before the daemon that
@@ -297,9 +295,6 @@ func (m *machine) powerOff(ctx context.Context) error {
 
 // logTails returns the ends of the node's logs, for error messages.
 func (m *machine) logTails() string {
-	if m == nil {
-		return ""
-	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	var b strings.Builder

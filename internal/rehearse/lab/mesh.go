@@ -1,6 +1,7 @@
 package lab
 
 import (
+	"cmp"
 	"fmt"
 	"net/netip"
 	"os"
@@ -55,11 +56,9 @@ func KopsMeshOf(c *cluster.Cluster) Mesh {
 func specProtocols(c *cluster.Cluster) (primary, secondary cluster.GossipProtocol) {
 	primary, secondary = cluster.ProtocolMesh, cluster.ProtocolMemberlist
 	if g := c.Gossip; g != nil {
-		if g.Protocol != "" {
-			primary = g.Protocol
-		}
-		if g.Secondary != nil && g.Secondary.Protocol != "" {
-			secondary = g.Secondary.Protocol
+		primary = cmp.Or(g.Protocol, primary)
+		if g.Secondary != nil {
+			secondary = cmp.Or(g.Secondary.Protocol, secondary)
 		}
 	}
 	return primary, secondary

@@ -322,7 +322,7 @@ func (l *Lab) SplitMesh(ctx context.Context, names ...string) (heal func(context
 	if l.isLegacy() {
 		err = l.writeSplitSeeds(names)
 	} else {
-		key, err = newMeshKey()
+		key = newMeshKey()
 	}
 	if err != nil {
 		return nil, err

@@ -131,25 +131,21 @@ func (l *Lab) writeBalancer(ctx context.Context) error {
 func (l *Lab) issueServer(m *machine) error {
 	name := l.cfg.Cluster.Name
 	id := identity.Identity{Cluster: name, Role: identity.ControlPlane, Node: m.Name}
-	return l.issueCertificate(m.path("apiserver"), id, enrol.IssueOptions{DNSNames: []string{kops.APIInternalPrefix + name, kops.APIPrefix + name, kops.ControllerPrefix + name}})
+	options := enrol.IssueOptions{DNSNames: []string{kops.APIInternalPrefix + name, kops.APIPrefix + name, kops.ControllerPrefix + name}}
+	_, key, err := ed25519.GenerateKey(rand.Reader)
+	if err != nil {
+		return err
+	}
+	der, err := l.ca.Issue(key.Public(), id, options)
+	if err != nil {
+		return err
+	}
+	return writeKeyPair(m.path("apiserver"), der, key)
 }
 
 // issueKubelet issues the certificate of a worker's fake kubelet: a node's, which may register itself only.
 func (l *Lab) issueKubelet(m *machine) error {
 	return l.issueClient(m.path("kubelet"), "system:node:"+m.Name, "system:nodes")
-}
-
-// issueCertificate writes base.crt and base.key.
-func (l *Lab) issueCertificate(base string, id identity.Identity, o enrol.IssueOptions) error {
-	_, key, err := ed25519.GenerateKey(rand.Reader)
-	if err != nil {
-		return err
-	}
-	der, err := l.ca.Issue(crypto.Signer(key).Public(), id, o)
-	if err != nil {
-		return err
-	}
-	return writeKeyPair(base, der, key)
 }
 
 func writeKeyPair(base string, der []byte, key crypto.Signer) error {

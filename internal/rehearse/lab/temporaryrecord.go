@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -50,10 +51,7 @@ func (l *Lab) publishRecords(ctx context.Context, members, balancer []netip.Addr
 	if len(at) == 0 {
 		return nil // without peers there are no records
 	}
-	for _, a := range members {
-		addrs = append(addrs, a.Addr().String())
-	}
-	for _, a := range balancer {
+	for _, a := range slices.Concat(members, balancer) {
 		addrs = append(addrs, a.Addr().String())
 	}
 	// With two meshes the peers copy to the secondary what they read from the primary, and would undo what was written

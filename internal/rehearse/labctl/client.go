@@ -91,10 +91,6 @@ func (c Client) request(ctx context.Context, method, path string, payload, resul
 // maxBody bounds a request or response body, in bytes.
 const maxBody = 4 << 20
 
-func decode(from io.Reader, result any) error {
-	return json.NewDecoder(io.LimitReader(from, maxBody)).Decode(result)
-}
-
 // Status returns the current state of the lab.
 func (c Client) Status(ctx context.Context) (st Status, err error) {
 	err = c.call(ctx, statusTimeout, http.MethodGet, "/status", nil, &st)

@@ -2,8 +2,10 @@ package labctl
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"path/filepath"
@@ -109,7 +111,7 @@ func (s *supervisor) handleOperations(ctx context.Context, mux *http.ServeMux) {
 	mux.HandleFunc("GET /declared", func(w http.ResponseWriter, _ *http.Request) { respond(w, s.lab.Declared(), nil) })
 	mux.HandleFunc("PUT /declared", func(w http.ResponseWriter, r *http.Request) {
 		var d lab.Declared
-		err := decode(r.Body, &d)
+		err := json.NewDecoder(io.LimitReader(r.Body, maxBody)).Decode(&d)
 		if err == nil {
 			err = s.runOperation(ctx, r.Context(), func(ctx context.Context) error { return s.lab.Declare(ctx, d) })
 		}

@@ -158,10 +158,10 @@ func (e *Executor) planState(v view) plan.State {
 		}
 	}
 	for _, n := range v.workers() {
-		s.RunningWorkers |= plan.ClassSet(classOf(n.LaunchedWith))
+		s.RunningWorkers |= plan.ClassSet(classes[n.LaunchedWith])
 	}
 	for _, t := range d.Templates {
-		s.WorkerTemplates |= plan.ClassSet(classOf(t))
+		s.WorkerTemplates |= plan.ClassSet(classes[t])
 	}
 	return s
 }
@@ -172,7 +172,5 @@ var classes = map[lab.Template]plan.Class{
 	lab.TemplateGossip: plan.Gossip, lab.TemplateUnresolved: plan.Unresolved,
 	lab.TemplateHybrid: plan.Hybrid, lab.TemplateNone: plan.None, lab.TemplateList: plan.List,
 }
-
-func classOf(t lab.Template) plan.Class { return classes[t] }
 
 func templateOf(c plan.Class) lab.Template { return lab.Template(c.String()) }

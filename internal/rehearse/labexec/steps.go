@@ -189,7 +189,6 @@ func (v view) canPublishTemporaryRecord() bool { return v.KopsGossip && v.Balanc
 func saveBefore(d *lab.Declared) {
 	if d.Before == nil {
 		before := clone(*d)
-		before.Before = nil
 		d.Before = &before
 	}
 }

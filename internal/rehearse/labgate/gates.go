@@ -144,15 +144,7 @@ func (g gates) healthyGate() reconcile.Gate {
 func (g gates) apiName() string { return kops.APIInternalPrefix + g.cluster }
 
 func servesAddrPort(r status.Report, addr netip.AddrPort) bool {
-	if len(r.Services) == 0 {
-		return false
-	}
-	for _, e := range r.Services[0].Serving {
-		if e.Addr == addr {
-			return true
-		}
-	}
-	return false
+	return len(r.Services) > 0 && slices.ContainsFunc(r.Services[0].Serving, func(e endpoint.Endpoint) bool { return e.Addr == addr })
 }
 
 // endpointsGate checks that a worker can reach the API and the worker-facing service at each address that it will be

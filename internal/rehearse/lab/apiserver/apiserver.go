@@ -98,12 +98,8 @@ func (c *Config) setDefaults() {
 	c.ShutdownDelay = cmp.Or(c.ShutdownDelay, time.Second)
 	c.DrainTimeout = cmp.Or(c.DrainTimeout, 2*time.Second)
 	c.BookmarkInterval = cmp.Or(c.BookmarkInterval, time.Second)
-	if c.Version == "" {
-		c.Version = "v1.36.0"
-	}
-	if c.Log == nil {
-		c.Log = slog.New(slog.DiscardHandler)
-	}
+	c.Version = cmp.Or(c.Version, "v1.36.0")
+	c.Log = cmp.Or(c.Log, slog.New(slog.DiscardHandler))
 }
 
 func (c *Config) validate() error {

@@ -113,16 +113,12 @@ func (s *server) handleVersion(w http.ResponseWriter, _ *http.Request) {
 	})
 }
 
-// readObject reads a JSON body of one of the given media types.
-func readObject(r *http.Request, object any, mediaTypes ...string) error {
+// readObject reads a JSON body of the given media type.
+func readObject(r *http.Request, object any, mediaType string) error {
 	given, _, err := mime.ParseMediaType(r.Header.Get("Content-Type"))
-	known := false
-	for _, mediaType := range mediaTypes {
-		known = known || err == nil && given == mediaType
-	}
-	if !known {
+	if err != nil || given != mediaType {
 		return &apiError{http.StatusUnsupportedMediaType, "UnsupportedMediaType",
-			fmt.Sprintf("content type %q is not %s", r.Header.Get("Content-Type"), strings.Join(mediaTypes, " or "))}
+			fmt.Sprintf("content type %q is not %s", r.Header.Get("Content-Type"), mediaType)}
 	}
 	body, err := io.ReadAll(r.Body)
 	if tooLarge := (*http.MaxBytesError)(nil); errors.As(err, &tooLarge) {

@@ -185,23 +185,19 @@ func (s *server) deleteNode(r *http.Request) (any, error) {
 }
 
 func (s *server) replaceNodeStatus(r *http.Request) (any, error) {
-	var posted node
-	if err := readObject(r, &posted, mediaJSON); err != nil {
-		return nil, err
-	}
-	return s.updateStatus(r, posted, true)
+	return s.updateStatus(r, mediaJSON, true)
 }
 
 func (s *server) patchNodeStatus(r *http.Request) (any, error) {
-	var posted node
-	if err := readObject(r, &posted, mediaPatch); err != nil {
-		return nil, err
-	}
-	return s.updateStatus(r, posted, false)
+	return s.updateStatus(r, mediaPatch, false)
 }
 
 // updateStatus stores the posted status of the Node named in r: it replaces the old one if whole, or else is merged.
-func (s *server) updateStatus(r *http.Request, posted node, whole bool) (any, error) {
+func (s *server) updateStatus(r *http.Request, mediaType string, whole bool) (any, error) {
+	var posted node
+	if err := readObject(r, &posted, mediaType); err != nil {
+		return nil, err
+	}
 	name := r.PathValue("name")
 	if err := checkNode(posted, name); err != nil {
 		return nil, err

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 )
 
@@ -116,11 +117,8 @@ var Kinds = []Kind{
 }
 
 // Names returns the names of all faults that can be injected into a lab.
-func Names() (names []string) {
-	for _, k := range Kinds {
-		names = append(names, k.Name)
-	}
-	return names
+func Names() []string {
+	return lists.Map(Kinds, func(k Kind) string { return k.Name })
 }
 
 // Find returns the injectable fault with the given name, or a [*lab.UsageError] that lists all names.

@@ -2,6 +2,7 @@ package loadbalancer
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -109,26 +110,14 @@ func parseSettings(text []byte) (Settings, error) {
 }
 
 func (s *Settings) setDefaults() {
-	if s.Interval == 0 {
-		s.Interval = Duration(500 * time.Millisecond)
-	}
-	if s.Timeout == 0 {
-		s.Timeout = Duration(time.Second)
-	}
-	if s.HealthyThreshold == 0 {
-		s.HealthyThreshold = 2
-	}
-	if s.UnhealthyThreshold == 0 {
-		s.UnhealthyThreshold = 2
-	}
+	s.Interval = cmp.Or(s.Interval, Duration(500*time.Millisecond))
+	s.Timeout = cmp.Or(s.Timeout, Duration(time.Second))
+	s.HealthyThreshold = cmp.Or(s.HealthyThreshold, 2)
+	s.UnhealthyThreshold = cmp.Or(s.UnhealthyThreshold, 2)
 	for i := range s.Listeners {
 		check := &s.Listeners[i].HealthCheck
-		if check.Protocol == "" {
-			check.Protocol = TCP
-		}
-		if check.Path == "" {
-			check.Path = "/readyz"
-		}
+		check.Protocol = cmp.Or(check.Protocol, TCP)
+		check.Path = cmp.Or(check.Path, "/readyz")
 	}
 }
 

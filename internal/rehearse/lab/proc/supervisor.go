@@ -9,10 +9,11 @@ import (
 	"os/exec"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // ErrStopped is returned by [Supervisor.Start] once [Supervisor.Run] has
@@ -181,11 +182,8 @@ func (s *Supervisor) killAll() error {
 	case <-time.After(reapTimeout):
 		// The goroutines that wait for them are leaked with the processes: nothing can be done about a process stuck
 		// in the kernel.
-		var left []string
-		for _, p := range s.Processes() {
-			left = append(left, p.String())
-		}
-		errs = append(errs, fmt.Errorf("still running %s after SIGKILL: %s", reapTimeout, strings.Join(left, ", ")))
+		left := lists.Join(s.Processes(), (*Process).String)
+		errs = append(errs, fmt.Errorf("still running %s after SIGKILL: %s", reapTimeout, left))
 		return errors.Join(errs...)
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 )
 
@@ -75,12 +76,7 @@ func (h History) Describe(from, to time.Time) string {
 // FirstLongStall returns the first stall after a time that delayed a process for as long as a probe may take. An outage
 // could have come and gone in it without a probe failing.
 func (h History) FirstLongStall(after time.Time) (Stall, bool) {
-	for _, s := range h {
-		if s.Delay >= probe.DefaultTimeout && s.ended().After(after) {
-			return s, true
-		}
-	}
-	return Stall{}, false
+	return lists.Find(h, func(s Stall) bool { return s.Delay >= probe.DefaultTimeout && s.ended().After(after) })
 }
 
 // ExplainsTimeout reports whether something that was awaited between from and to lost over a third of that time to stalls.
