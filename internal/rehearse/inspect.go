@@ -53,6 +53,7 @@ func (c Config) inspectBinaries() ([]evidence.Binary, error) {
 	return []evidence.Binary{peer, agent}, err
 }
 
+// inspectBinary reads the size and the linked Go modules of a binary. role describes the nodes that run it.
 func inspectBinary(role, path string) (evidence.Binary, error) {
 	p := evidence.Binary{Role: role, Name: filepath.Base(path), GossipLibraries: []string{}, Clouds: []string{}}
 	info, err := buildinfo.ReadFile(path)

@@ -26,12 +26,12 @@ func (r *rehearsal) reportProbeStats(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			r.cfg.Progress.Watch(r.probeStats())
+			r.cfg.Progress.Watch(r.sumAPIProbeStats())
 		}
 	}
 }
 
-func (r *rehearsal) probeStats() ProbeStats {
+func (r *rehearsal) sumAPIProbeStats() ProbeStats {
 	p := ProbeStats{Working: make(map[probe.Path]int)}
 	for _, w := range r.evidence.PerNode {
 		p.Workers++
@@ -51,7 +51,7 @@ func (r *rehearsal) probeStats() ProbeStats {
 	return p
 }
 
-// recordStart records what runs and gossips at the start.
+// recordStart records in the report the initial nodes and processes, and which workers gossip or have not joined.
 func (r *rehearsal) recordStart(layout lab.Layout) error {
 	r.evidence.Nodes = len(layout.Nodes)
 	if layout.LoadBalancer.IsValid() {
@@ -113,7 +113,7 @@ func (r *rehearsal) measurementOf(place string, stalls stall.History) (all measu
 	return all, nil
 }
 
-// add adds what one worker has measured.
+// add adds one worker's API probe results, and sets apart the outages that stalls of this machine explain.
 func (m *measurement) add(o lab.Observation, stalls stall.History) {
 	m.Figures, m.Failures = sumFigures(m.Figures, o.Figures), append(m.Failures, o.Failures...)
 	for _, loss := range o.Losses {

@@ -32,14 +32,15 @@ func (r *recorder) currentAction() *evidence.Action {
 	return &s.Actions[len(s.Actions)-1]
 }
 
-// position describes the current step and action.
-func (r *recorder) position() string {
+// describeCurrentAction returns the number of the current step and what its action does, or "the start".
+func (r *recorder) describeCurrentAction() string {
 	if len(r.evidence.Steps) == 0 {
 		return "the start"
 	}
 	return fmt.Sprintf("step %d, %s", len(r.evidence.Steps), r.currentAction().What)
 }
 
+// Step records and shows that a step of the plan begins.
 func (r *recorder) Step(s plan.Planned) {
 	if len(r.cfg.Plan.Steps) == 0 {
 		s.ID = "" // the step is not in the plan
@@ -48,6 +49,7 @@ func (r *recorder) Step(s plan.Planned) {
 	r.cfg.Progress.Step(s.Number, s.Title)
 }
 
+// Acting records and shows that an action begins, and calls onAction.
 func (r *recorder) Acting(a reconcile.Action) {
 	s := r.currentStep()
 	s.Actions, r.actionBegan = append(s.Actions, evidence.Action{Node: a.Node, What: a.What, Gates: []journal.GateResult{}}), time.Now()
@@ -81,14 +83,17 @@ func (r *recorder) Outcome(_ reconcile.Action, why string) {
 	r.recordLateJoins(len(r.evidence.Steps))
 }
 
+// Output shows a line that the running action has logged.
 func (r *recorder) Output(line string) { r.cfg.Progress.Note(line) }
 
+// Note shows a message of the migration to the operator, except the notice about changes to the cluster spec.
 func (r *recorder) Note(line string) {
 	if line != reconcile.SpecChangeNotice(r.cfg.Cluster.Name) { // a rehearsal changes no spec
 		r.cfg.Progress.Note(line)
 	}
 }
 
+// Started, Observed, Waiting and Measured ignore the events of [reconcile.Progress] that a rehearsal does not report.
 func (*recorder) Started(reconcile.Pass)        {}
 func (*recorder) Observed(reconcile.Snapshot)   {}
 func (*recorder) Waiting(_, _ string)           {}

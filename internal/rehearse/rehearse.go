@@ -113,7 +113,7 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 		if g := r.failure.gate; g != nil { // the run knows nothing of stalls, and has the gate as failed
 			why = strings.Replace(why, fmt.Sprintf("%q: %s:", g.Name, journal.Fail), fmt.Sprintf("%q: %s:", g.Name, g.Verdict), 1)
 		}
-		r.stopped = rec.position() + ": " + strings.Join(strings.Fields(why), " ")
+		r.stopped = rec.describeCurrentAction() + ": " + strings.Join(strings.Fields(why), " ")
 		r.cfg.Progress.Note("stopped at " + r.stopped)
 	}
 	return r.finishEvidence()

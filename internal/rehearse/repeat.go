@@ -55,7 +55,7 @@ func retryIfInconclusive(ctx context.Context, cfg Config, attempt func(context.C
 // stalls of that much time before it.
 const longestRequest = 30 * time.Second
 
-// annotateStalls marks an error that has just occurred if stalls explain it.
+// annotateStalls wraps err, which has just occurred, in a [*stall.Error] if stalls of this machine explain it.
 func annotateStalls(l *lab.Lab, err error) error {
 	now := time.Now()
 	return l.Stalls().Annotate(err, now.Add(-longestRequest), now)
@@ -67,7 +67,7 @@ type failure struct {
 	gate         *journal.GateResult // nil if the failure was an error
 }
 
-// isExplainedBy reports whether stalls may have caused the failure.
+// isExplainedBy reports whether periods in which this machine did not run the lab may have caused the failure.
 func (f failure) isExplainedBy(stalls stall.History) bool {
 	if f.gate != nil {
 		return stalls.ExplainsTimeout(f.began, f.ended)

@@ -11,9 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
-// evaluateRules evaluates the rules that apply. A rule for which nothing was measured is not met.
-func (r *rehearsal) evaluateRules(failures []probe.Sample, gossiping []string) []evidence.Rule {
-	rules := []evidence.Rule{r.allChecksPassedRule(), r.apiAlwaysReachableRule(), r.apiNameAlwaysResolvedRule(failures), r.noGossipAtEndRule(gossiping)}
+// evaluateRules evaluates the rehearsal's pass criteria. One for which nothing was measured is not met.
+func (r *rehearsal) evaluateRules(failures []probe.Sample, gossipingNodes []string) []evidence.Rule {
+	rules := []evidence.Rule{r.allChecksPassedRule(), r.apiAlwaysReachableRule(), r.apiNameAlwaysResolvedRule(failures), r.noGossipAtEndRule(gossipingNodes)}
 	if !r.cfg.usesKopsWorkers() { // these are about muster-agent
 		rules = append(rules, r.balancerRule(failures), r.agentLinksNoGossipOrCloudSDKRule())
 	}
@@ -26,11 +26,12 @@ func (r *rehearsal) evaluateRules(failures []probe.Sample, gossiping []string) [
 	return rules
 }
 
+// newRule returns the result of one pass criterion of a rehearsal, with its detail formatted as by fmt.Sprintf.
 func newRule(name string, met bool, format string, args ...any) evidence.Rule {
 	return evidence.Rule{Name: name, Satisfied: met, Detail: fmt.Sprintf(format, args...)}
 }
 
-// unknownRule returns a rule that could not be evaluated.
+// unknownRule returns the result of a pass criterion of a rehearsal that could not be evaluated.
 func unknownRule(name, format string, args ...any) evidence.Rule {
 	return evidence.Rule{Name: name, Unknown: true, Detail: fmt.Sprintf(format, args...)}
 }
@@ -40,6 +41,7 @@ func (r *rehearsal) isExplainedByStall(f *failure) bool {
 	return f != nil && f.isExplainedBy(r.evidence.Stalls)
 }
 
+// allChecksPassedRule evaluates the pass criterion that the migration completed and all its checks passed.
 func (r *rehearsal) allChecksPassedRule() evidence.Rule {
 	const name = "gates: the checks of every step passed"
 	if !r.complete {
@@ -58,10 +60,11 @@ func (r *rehearsal) allChecksPassedRule() evidence.Rule {
 	return newRule(name, asked > 0, "%s, %s", humanize.Count(len(r.evidence.Steps), "step"), humanize.Count(asked, "check"))
 }
 
+// apiAlwaysReachableRule evaluates the pass criterion that no worker was ever without a way to reach the API.
 func (r *rehearsal) apiAlwaysReachableRule() evidence.Rule {
 	const name = "steady: every worker could always reach the API"
 	if n := len(r.unjoined); n > 0 {
-		return newRule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.lastJoinStep())
+		return newRule(name, false, "%d of %d workers had never joined, and could not reach the API until %s", n, len(r.evidence.PerNode), r.describeLastJoinStep())
 	}
 	var worst string
 	var longest time.Duration
@@ -113,7 +116,7 @@ func (r *rehearsal) joinsRule() evidence.Rule {
 // was injected are not new: the server that they had reached may be gone.
 func (r *rehearsal) balancerRule(failures []probe.Sample) evidence.Rule {
 	const name = "balancer: no new connection through the local load balancer of muster-agent failed"
-	sent := r.countProbesSent(probe.LocalBalancer)
+	sent := r.countAPIProbesSent(probe.LocalBalancer)
 	failed, inFlight, stalled := 0, 0, 0
 	var last string
 	for _, s := range failures {
@@ -148,11 +151,11 @@ func (r *rehearsal) apiNameAlwaysResolvedRule(failures []probe.Sample) evidence.
 			return newRule(name, false, "%s", s.Err)
 		}
 	}
-	lookups := r.countProbesSent(probe.ByName)
+	lookups := r.countAPIProbesSent(probe.ByName)
 	return newRule(name, lookups > 0, "%s", humanize.Count(lookups, "lookup"))
 }
 
-func (r *rehearsal) countProbesSent(path probe.Path) (sent int) {
+func (r *rehearsal) countAPIProbesSent(path probe.Path) (sent int) {
 	for _, w := range r.evidence.PerNode {
 		for _, f := range w.Paths {
 			if f.Path == path {
@@ -182,7 +185,7 @@ func (r *rehearsal) faultRule() evidence.Rule {
 
 const stoppedEarly = "the rehearsal stopped before the end of the migration"
 
-func (r *rehearsal) noGossipAtEndRule(gossiping []string) evidence.Rule {
+func (r *rehearsal) noGossipAtEndRule(gossipingNodes []string) evidence.Rule {
 	name := "gossip: no node runs gossip at the end"
 	if r.cfg.Plan.Problem.To == cluster.Hybrid {
 		name = "gossip: no worker runs gossip at the end"
@@ -197,11 +200,11 @@ func (r *rehearsal) noGossipAtEndRule(gossiping []string) evidence.Rule {
 		}
 		return newRule(name, workers == 0 && len(r.evidence.PerNode) > 0, "%d of %d workers run gossip", workers, len(r.evidence.PerNode))
 	}
-	if len(gossiping) > 0 && !r.complete {
+	if len(gossipingNodes) > 0 && !r.complete {
 		return unknownRule(name, stoppedEarly)
 	}
-	if len(gossiping) > 0 {
-		return newRule(name, false, "still running on %s", strings.Join(gossiping, ", "))
+	if len(gossipingNodes) > 0 {
+		return newRule(name, false, "still running on %s", strings.Join(gossipingNodes, ", "))
 	}
 	return newRule(name, r.evidence.Nodes > 0, "checked the processes and ports of %s", humanize.Count(r.evidence.Nodes, "node"))
 }

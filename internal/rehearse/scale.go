@@ -56,7 +56,7 @@ func (c Config) ScaleDown() (Config, *evidence.Scale) {
 	return c, scale
 }
 
-// sampleGroups returns how many workers to simulate of each group that is kept. Larger groups are preferred.
+// sampleGroups picks the instance groups to simulate, preferring larger ones, and returns their worker counts by name.
 func (c Config) sampleGroups(groups []cluster.Group, launchedWith map[string][]lab.Template) map[string]int {
 	groups = slices.SortedStableFunc(slices.Values(groups), func(a, b cluster.Group) int { return cmp.Compare(b.Size(), a.Size()) })
 	sizes, workers := make(map[string]int), 0

@@ -76,8 +76,8 @@ func (c Config) startState() plan.State {
 	return s
 }
 
-// launchedWith returns the templates of the running workers of each group. A class that no group counts, such as a warm
-// pool's, is added to every group.
+// launchedWith returns the launch templates of the running workers, by instance group. A kind of worker that no group
+// counts, such as a warm pool's, is added to every group.
 func (c Config) launchedWith() map[string][]lab.Template {
 	counted := make(map[plan.Class][]string)
 	for class := range c.startState().RunningWorkers.Each {
@@ -100,6 +100,7 @@ func (c Config) launchedWith() map[string][]lab.Template {
 	return launchedWith
 }
 
+// workerGroupsWithNodesOfClass returns the instance groups with live workers that find the API as class says.
 func (c Config) workerGroupsWithNodesOfClass(class plan.Class) (names []string) {
 	for _, g := range c.Plan.Problem.Groups {
 		if g.Role == cluster.RoleNode && g.Live[class.String()] > 0 {
@@ -109,8 +110,8 @@ func (c Config) workerGroupsWithNodesOfClass(class plan.Class) (names []string) 
 	return names
 }
 
-// nextTemplate returns the template of a group's next worker: of the plan's classes the one whose boot path the audit
-// saw, or else the first.
+// nextTemplate returns the launch template of an instance group's next worker: of those in the plan's start state, the
+// one that finds the API in the way that the audit saw, or else the first.
 func (c Config) nextTemplate(group string) (t lab.Template) {
 	paths := map[plan.Class]cloud.BootPath{plan.Gossip: cloud.BootGossip, plan.Unresolved: cloud.BootName}
 	for class := range c.startState().WorkerTemplates.Each {
@@ -121,7 +122,7 @@ func (c Config) nextTemplate(group string) (t lab.Template) {
 	return t
 }
 
-// declareStartState sets the lab's declared state to the cluster's at the start.
+// declareStartState sets d, the lab's simulated spec, launch templates, IAM and add-ons, to the plan's start state.
 func (c Config) declareStartState(d *lab.Declared) {
 	labexec.Declare(d, c.startState())
 	for g := range d.Templates {
@@ -129,10 +130,10 @@ func (c Config) declareStartState(d *lab.Declared) {
 	}
 }
 
-// auditVerdict returns the audit's verdict on the next node of a group; zero if there is none.
+// auditVerdict returns the audit's verdict on whether an instance group's next node can join; zero if there is none.
 func (c Config) auditVerdict(group string) audit.Verdict { return c.auditedGroup(group).Verdict }
 
-// auditedGroup returns the audit's verdicts on a group; zero if there are none.
+// auditedGroup returns the audit's verdicts on whether an instance group's nodes can join; zero if there are none.
 func (c Config) auditedGroup(group string) audit.Group {
 	if c.Audit == nil {
 		return audit.Group{}

@@ -46,8 +46,8 @@ func (r *rehearsal) recordLateJoins(step int) {
 	}
 }
 
-// lastJoinStep names the step in which the last unjoined worker joined.
-func (r *rehearsal) lastJoinStep() string {
+// describeLastJoinStep names the step in which the last unjoined worker joined.
+func (r *rehearsal) describeLastJoinStep() string {
 	last := 0
 	for _, s := range r.unjoined {
 		if s.until == 0 {

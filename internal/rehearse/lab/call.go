@@ -34,7 +34,7 @@ func (l *Lab) request(ctx context.Context, method, from string, to netip.AddrPor
 	if err != nil {
 		return nil, err
 	}
-	roots, err := l.loadRoots()
+	roots, err := l.loadClusterCAPool()
 	if err != nil {
 		return nil, err
 	}
@@ -80,7 +80,7 @@ func (m *machine) dial(ctx context.Context, protocol, addr string) (net.Conn, er
 	return dialer.DialContext(ctx, protocol, addr)
 }
 
-func (l *Lab) loadRoots() (*x509.CertPool, error) {
+func (l *Lab) loadClusterCAPool() (*x509.CertPool, error) {
 	pem, err := os.ReadFile(l.path("pki/ca.crt"))
 	if err != nil {
 		return nil, err

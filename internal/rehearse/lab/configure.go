@@ -68,6 +68,7 @@ func (m *machine) hostsFile() string {
 	return m.path("hosts")
 }
 
+// localBalancerAddr returns where muster-agent's load balancer for the API listens on this node.
 func (m *machine) localBalancerAddr(l *Lab) netip.AddrPort {
 	if l.net != nil {
 		return netip.AddrPortFrom(netip.AddrFrom4([4]byte{127, 0, 0, 1}), balancerPort)
@@ -128,7 +129,7 @@ func (m *machine) processSpec(l *Lab, p Component) (proc.Spec, error) {
 		return spec, nil
 	case KubeAPIServer:
 		spec.Path = l.cfg.Kubernetes.APIServer
-		spec.Args, err = flagsFile(config, func() []string { return l.kubeAPIServerFlags(m) })
+		spec.Args, err = readOrCreateFlagsFile(config, func() []string { return l.kubeAPIServerFlags(m) })
 		return spec, err
 	case APIServer:
 		spec.Args = []string{ProcessVerb, "apiserver", config}
@@ -147,5 +148,5 @@ func (m *machine) processSpec(l *Lab, p Component) (proc.Spec, error) {
 	if err != nil {
 		return spec, err
 	}
-	return spec, replaceFile(config, data, 0o644)
+	return spec, writeFileAtomically(config, data, 0o644)
 }

@@ -113,7 +113,7 @@ func (l *Lab) Declare(ctx context.Context, d Declared) error {
 	before := l.declared
 	l.declared = d.clone()
 	l.mu.Unlock()
-	if err := l.writeSeeds(); err != nil || before.Controller == d.Controller {
+	if err := l.writeGossipSeeds(); err != nil || before.Controller == d.Controller {
 		return err
 	}
 	return l.restartPublishers(ctx)

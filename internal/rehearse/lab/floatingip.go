@@ -34,7 +34,7 @@ func (l Layout) bootAddrs(port uint16) []netip.AddrPort {
 	return addrs
 }
 
-// listenAddr returns where the node's servers listen.
+// listenAddr returns the IP that the node's servers listen on: its own, or 0.0.0.0 if it has a floating IP.
 func (n Node) listenAddr() netip.Addr {
 	if n.Held.IsValid() {
 		return netip.IPv4Unspecified()

@@ -165,9 +165,9 @@ func (m *machine) awaitAPI(ctx context.Context, l *Lab) error {
 	return nil
 }
 
-// writeKubernetes writes what real API servers share: the key that signs service accounts, and the certificate with
-// which Muster's daemons watch the EndpointSlice. It is that of kube-proxy, which may do that and no more.
-func (l *Lab) writeKubernetes() error {
+// writeKubeAPIServerKeys writes what real API servers share: the key that signs service accounts, and the certificate
+// with which Muster's daemons watch the EndpointSlice. It is that of kube-proxy, which may do that and no more.
+func (l *Lab) writeKubeAPIServerKeys() error {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
 		return err
@@ -183,12 +183,12 @@ func (l *Lab) writeKubernetes() error {
 	return errors.Join(
 		os.WriteFile(l.path("pki/service-accounts.key"), pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: private}), 0o600),
 		os.WriteFile(l.path("pki/service-accounts.pub"), pem.EncodeToMemory(&pem.Block{Type: "PUBLIC KEY", Bytes: public}), 0o644),
-		l.issueClient(l.path("pki/slice"), "system:kube-proxy", "muster"),
+		l.issueClientCert(l.path("pki/slice"), "system:kube-proxy", "muster"),
 	)
 }
 
-// issueClient writes base.crt and base.key, a client certificate for a user and a group.
-func (l *Lab) issueClient(base, user, group string) error {
+// issueClientCert writes base.crt and base.key, a client certificate for a user and a group.
+func (l *Lab) issueClientCert(base, user, group string) error {
 	signer, err := tls.LoadX509KeyPair(l.path("pki/ca.crt"), l.path("pki/ca.key"))
 	if err != nil {
 		return err
@@ -216,15 +216,15 @@ func (l *Lab) issueClient(base, user, group string) error {
 	return writeKeyPair(base, der, key)
 }
 
-// flagsFile returns a component's original command line, one flag per line, and writes it first if the file does not
-// exist.
-func flagsFile(path string, make func() []string) ([]string, error) {
+// readOrCreateFlagsFile returns a component's original command line, one flag per line, and writes it first if the
+// file does not exist.
+func readOrCreateFlagsFile(path string, make func() []string) ([]string, error) {
 	data, err := os.ReadFile(path)
 	if os.IsNotExist(err) {
 		for _, flag := range make() {
 			data = append(data, flag+"\n"...)
 		}
-		err = replaceFile(path, data, 0o644)
+		err = writeFileAtomically(path, data, 0o644)
 	}
 	if err != nil {
 		return nil, err

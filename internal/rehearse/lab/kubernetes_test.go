@@ -149,11 +149,11 @@ func TestRemovingAMissingWorkerIsNoError(t *testing.T) {
 
 func TestFlagsStayUntilTheyAreForgotten(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "flags")
-	first, err := flagsFile(path, func() []string { return []string{"--a=1", "--b"} })
+	first, err := readOrCreateFlagsFile(path, func() []string { return []string{"--a=1", "--b"} })
 	if err != nil || !slices.Equal(first, []string{"--a=1", "--b"}) {
 		t.Fatalf("%q, %v", first, err)
 	}
-	again, err := flagsFile(path, func() []string { t.Error("made again"); return nil })
+	again, err := readOrCreateFlagsFile(path, func() []string { t.Error("made again"); return nil })
 	if err != nil || !slices.Equal(first, again) {
 		t.Errorf("%q, %v; want %q", again, err, first)
 	}

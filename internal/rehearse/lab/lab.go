@@ -275,20 +275,20 @@ func (l *Lab) writeSecrets() error {
 		return err
 	}
 	if l.cfg.Kubernetes.IsReal() {
-		if err := l.writeKubernetes(); err != nil {
+		if err := l.writeKubeAPIServerKeys(); err != nil {
 			return err
 		}
 	}
-	if err := l.issueClient(l.path("pki/operator"), "muster lab", "system:masters"); err != nil {
+	if err := l.issueClientCert(l.path("pki/operator"), "muster lab", "system:masters"); err != nil {
 		return err
 	}
-	l.meshKey = newMeshKey()
+	l.meshKey = newGossipKeyBase64()
 	for _, m := range l.machines {
 		if err := m.prepare(l); err != nil {
 			return fmt.Errorf("prepare node %s: %w", m.Name, err)
 		}
 	}
-	return l.writeSeeds()
+	return l.writeGossipSeeds()
 }
 
 // addNamespaces gives every node its network namespace.
@@ -314,13 +314,13 @@ func (l *Lab) addNamespaces(ctx context.Context, layout Layout) error {
 	return nil
 }
 
-func (l *Lab) addNamespace(ctx context.Context, name string, addr netip.Addr, hosts string) (*netns.Node, error) {
-	return l.net.AddNode(ctx, netns.NodeSpec{Name: name, HostsFile: hosts, IPv4: addr})
+func (l *Lab) addNamespace(ctx context.Context, nodeName string, addr netip.Addr, hostsFile string) (*netns.Node, error) {
+	return l.net.AddNode(ctx, netns.NodeSpec{Name: nodeName, HostsFile: hostsFile, IPv4: addr})
 }
 
-// writeSeeds writes the addresses of the mesh's control-plane members, as a cloud's instance list would have them, for
-// the nodes that may read it.
-func (l *Lab) writeSeeds() error {
+// writeGossipSeeds writes the addresses of the mesh's control-plane members, as a cloud's instance list would have
+// them, for the nodes that may read it.
+func (l *Lab) writeGossipSeeds() error {
 	var seeds []byte
 	for _, n := range l.Layout().ControlPlane() {
 		if l.isLegacy() {
@@ -330,14 +330,14 @@ func (l *Lab) writeSeeds() error {
 			seeds = fmt.Appendln(seeds, netip.AddrPortFrom(n.Addr, meshPort))
 		}
 	}
-	err := replaceFile(l.path("seeds"), seeds, 0o644)
+	err := writeFileAtomically(l.path("seeds"), seeds, 0o644)
 	if !l.canWorkersListInstances() {
 		seeds = nil
 	}
-	return errors.Join(err, replaceFile(l.path("seeds.workers"), seeds, 0o644))
+	return errors.Join(err, writeFileAtomically(l.path("seeds.workers"), seeds, 0o644))
 }
 
-// seedsFile returns the path of a node's file of seeds.
+// seedsFile returns the path of the file from which a node reads its gossip seeds.
 func (l *Lab) seedsFile(m *machine) string {
 	if m.isWorker() {
 		return l.path("seeds.workers")
@@ -345,6 +345,6 @@ func (l *Lab) seedsFile(m *machine) string {
 	return l.path("seeds")
 }
 
-func (l *Lab) path(name string) string { return filepath.Join(l.cfg.Dir, name) }
+func (l *Lab) path(nameInLabDir string) string { return filepath.Join(l.cfg.Dir, nameInLabDir) }
 
 func (m *machine) isWorker() bool { return m.Role == identity.Worker }

@@ -69,7 +69,7 @@ func (m *machine) network() (*netns.Node, netip.Addr) {
 	return m.space, m.Addr
 }
 
-func (m *machine) path(name string) string { return filepath.Join(m.dir, name) }
+func (m *machine) path(nameInNodeDir string) string { return filepath.Join(m.dir, nameInNodeDir) }
 
 // setComponents sets the components that a boot of the node starts.
 func (m *machine) setComponents(components ...Component) {
@@ -111,12 +111,12 @@ func (m *machine) prepare(l *Lab) error {
 		return err
 	}
 	if m.Role == identity.ControlPlane {
-		return l.issueServer(m)
+		return l.issueAPIServerCert(m)
 	}
-	return l.issueKubelet(m)
+	return l.issueKubeletCert(m)
 }
 
-func newMeshKey() string {
+func newGossipKeyBase64() string {
 	key := make([]byte, 32)
 	rand.Read(key) // never fails
 	return base64.StdEncoding.EncodeToString(key) + "\n"
@@ -214,12 +214,12 @@ func (m *machine) checkProcessesRun() error {
 	return nil
 }
 
-// hostsReady reports whether the hosts block is written, or owned by another process.
+// hostsReady reports whether the daemon has written its block of /etc/hosts, or another process owns the block.
 func (m *machine) hostsReady(r status.Report) bool {
 	return r.Hosts == "ok" || strings.HasPrefix(r.Hosts, hosts.Waiting)
 }
 
-// start starts one component. The caller holds m.mu.
+// start starts the process of one component, such as muster-agent, on the node. The caller holds m.mu.
 func (m *machine) start(ctx context.Context, l *Lab, p Component) error {
 	spec, err := m.processSpec(l, p)
 	if err != nil {
@@ -254,7 +254,7 @@ func (m *machine) isRunningLocked(p Component) bool {
 // machine.
 const stopGrace = 4 * time.Second
 
-// stop stops one component gracefully and removes it from the template.
+// stop stops the process of one component gracefully, and removes it from those that a boot of the node starts.
 func (m *machine) stop(ctx context.Context, p Component) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -306,7 +306,7 @@ func (m *machine) logTails() string {
 	return b.String()
 }
 
-func replaceFile(path string, data []byte, mode os.FileMode) error {
+func writeFileAtomically(path string, data []byte, mode os.FileMode) error {
 	return maybe.WriteFile(path, data, mode)
 }
 
@@ -315,5 +315,5 @@ func writeJSON(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	return replaceFile(path, append(data, '\n'), 0o644)
+	return writeFileAtomically(path, append(data, '\n'), 0o644)
 }

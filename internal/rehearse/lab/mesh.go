@@ -70,11 +70,10 @@ var protokubePorts = map[cluster.GossipProtocol]uint16{cluster.ProtocolMesh: kop
 // splitOffset is added to the ports of peers that are split off.
 const splitOffset = 10000
 
-// isLegacy reports whether the lab's nodes gossip as kOps's do.
+// isLegacy reports whether the lab's nodes use kOps's gossip protocols rather than Muster's own.
 func (l *Lab) isLegacy() bool { return l.cfg.Mesh != Native }
 
-// meshProtocols returns the protocols of the lab's legacy meshes, primary first; the second is empty if there is only
-// one.
+// meshProtocols returns the kOps gossip protocols that the lab's nodes run; secondary is empty if there is only one.
 func (l *Lab) meshProtocols() (primary, secondary cluster.GossipProtocol) {
 	switch l.cfg.Mesh {
 	case Weave:
@@ -89,7 +88,7 @@ func (l *Lab) meshProtocols() (primary, secondary cluster.GossipProtocol) {
 	return primary, secondary
 }
 
-// protokubeFlags returns the command line of a node's legacy peer. The caller holds m.mu.
+// protokubeFlags returns the flags with which muster-peer runs in protokube's place. The caller holds m.mu.
 func (l *Lab) protokubeFlags(m *machine) []string {
 	primary, secondary := l.meshProtocols()
 	seeds := l.seedsFile(m)
@@ -129,7 +128,7 @@ func (l *Lab) protokubeFlags(m *machine) []string {
 	return flags
 }
 
-// gossipAddr is the listen address of a node's legacy peer. The caller holds m.mu.
+// gossipAddr is where the node listens for kOps's gossip protocol p. The caller holds m.mu.
 func (m *machine) gossipAddr(p cluster.GossipProtocol) netip.AddrPort {
 	port := protokubePorts[p]
 	if m.split {
@@ -162,5 +161,5 @@ func (l *Lab) writeGossipSecrets(m *machine) error {
 
 // peerFlags returns the flags of muster-peer in protokube's place. They are saved on first use and then reused.
 func (l *Lab) peerFlags(m *machine) ([]string, error) {
-	return flagsFile(m.configFile(Peer), func() []string { return l.protokubeFlags(m) })
+	return readOrCreateFlagsFile(m.configFile(Peer), func() []string { return l.protokubeFlags(m) })
 }

@@ -62,14 +62,14 @@ func (l *Lab) nodeupGossip(ctx context.Context, m *machine, bootID int) error {
 	if !l.canWorkersListInstances() {
 		return errors.New("its IAM role is no longer allowed to list instances and read the state store, so it finds no gossip seed")
 	}
-	if err := m.startDuring(ctx, l, bootID, Peer); err != nil {
+	if err := m.startDuringBoot(ctx, l, bootID, Peer); err != nil {
 		return err
 	}
 	report, err := status.FetchReport(ctx, config.Status{Socket: m.statusSocketPath(Peer)})
 	if err != nil || len(report.Services) == 0 || len(report.Services[0].Serving) == 0 || !m.hostsReady(report) {
 		return errors.New("it has not received an API address through gossip yet")
 	}
-	return m.startDuring(ctx, l, bootID, Kubelet)
+	return m.startDuringBoot(ctx, l, bootID, Kubelet)
 }
 
 // nodeupAddresses gets the node's configuration through the load balancer and writes its addresses into the hosts
@@ -86,7 +86,7 @@ func (l *Lab) nodeupAddresses(ctx context.Context, m *machine, bootID int, u use
 	if err := m.duringBoot(bootID, func() error { return m.rewriteHosts(entry) }); err != nil {
 		return err
 	}
-	return m.startDuring(ctx, l, bootID, Kubelet)
+	return m.startDuringBoot(ctx, l, bootID, Kubelet)
 }
 
 // errStaleBoot is returned to an attempt of an earlier boot.
@@ -102,8 +102,8 @@ func (m *machine) duringBoot(bootID int, do func() error) error {
 	return do()
 }
 
-// startDuring starts a component unless it runs, in the given boot only.
-func (m *machine) startDuring(ctx context.Context, l *Lab, bootID int, p Component) error {
+// startDuringBoot starts a component unless it runs, in the given boot only.
+func (m *machine) startDuringBoot(ctx context.Context, l *Lab, bootID int, p Component) error {
 	return m.duringBoot(bootID, func() error {
 		m.wanted[p] = true
 		if m.isRunningLocked(p) {

@@ -85,9 +85,9 @@ func (l *Lab) collectSamples(ctx context.Context) error {
 // SamplesFile is the name of the file with a worker's samples, in its directory.
 const SamplesFile = "probes.ndjson"
 
-func (m *machine) samplesFile() string { return m.path(SamplesFile) }
+func (m *machine) samplesFile() (path string) { return m.path(SamplesFile) }
 
-// readSamples reads what the prober has written since the last call.
+// readSamples adds to the node's tally the API probe results that its prober has written since the last call.
 func (m *machine) readSamples() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -149,15 +149,16 @@ func (l *Lab) ServeDiscovery(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	m.setServesWorkers(true)
-	if err := l.startServingWorkers(ctx, m); err != nil {
-		m.setServesWorkers(false) // so that the step does not look done
+	m.setServesWorkerEnrolment(true)
+	if err := l.startWorkerEnrolmentService(ctx, m); err != nil {
+		m.setServesWorkerEnrolment(false) // so that the step does not look done
 		return err
 	}
 	return nil
 }
 
-func (l *Lab) startServingWorkers(ctx context.Context, m *machine) error {
+// startWorkerEnrolmentService makes a control-plane node enrol workers and send them API addresses.
+func (l *Lab) startWorkerEnrolmentService(ctx context.Context, m *machine) error {
 	if !m.legacy {
 		return l.restart(ctx, m, Peer)
 	}
@@ -167,13 +168,13 @@ func (l *Lab) startServingWorkers(ctx context.Context, m *machine) error {
 	return m.awaitDaemons(ctx)
 }
 
-func (m *machine) setServesWorkers(yes bool) {
+func (m *machine) setServesWorkerEnrolment(yes bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.discovery = yes
 }
 
-// addAgent adds muster-agent to a node's template, and starts it unless it runs or the node is off.
+// addAgent adds muster-agent to what a node runs at boot, and starts it unless it runs or the node is off.
 func (l *Lab) addAgent(ctx context.Context, m *machine) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -205,7 +206,7 @@ func (l *Lab) ExposeDiscovery(ctx context.Context) error {
 	l.mu.Lock()
 	l.exposed = true
 	l.mu.Unlock()
-	return l.writeBalancer(ctx)
+	return l.writeBalancerSettings(ctx)
 }
 
 // StartLoadBalancer starts the load balancer, if the cluster has one.
@@ -213,7 +214,7 @@ func (l *Lab) StartLoadBalancer(ctx context.Context) error {
 	if !l.Layout().LoadBalancer.IsValid() {
 		return nil
 	}
-	if err := l.writeBalancer(ctx); err != nil {
+	if err := l.writeBalancerSettings(ctx); err != nil {
 		return err
 	}
 	spec := proc.Spec{
@@ -277,10 +278,10 @@ func (l *Lab) ChangeAddress(ctx context.Context, name string) error {
 	if err := l.readdress(ctx, m, addr); err != nil {
 		return err
 	}
-	if err := l.writeSeeds(); err != nil {
+	if err := l.writeGossipSeeds(); err != nil {
 		return err
 	}
-	if err := l.writeBalancer(ctx); err != nil {
+	if err := l.writeBalancerSettings(ctx); err != nil {
 		return err
 	}
 	return m.boot(ctx, l)
@@ -322,7 +323,7 @@ func (l *Lab) SplitMesh(ctx context.Context, names ...string) (heal func(context
 	if l.isLegacy() {
 		err = l.writeSplitSeeds(names)
 	} else {
-		key = newMeshKey()
+		key = newGossipKeyBase64()
 	}
 	if err != nil {
 		return nil, err
@@ -357,8 +358,8 @@ func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (undoSplit 
 	if err != nil {
 		return nil, err
 	}
-	undoSplit = func(context.Context) error { return replaceFile(path, old, 0o600) }
-	return undoSplit, replaceFile(path, []byte(key), 0o600)
+	undoSplit = func(context.Context) error { return writeFileAtomically(path, old, 0o600) }
+	return undoSplit, writeFileAtomically(path, []byte(key), 0o600)
 }
 
 // writeSplitSeeds writes the gossip seeds of a partition: the addresses of the control-plane nodes among names.
@@ -369,7 +370,7 @@ func (l *Lab) writeSplitSeeds(names []string) error {
 			seeds = fmt.Appendln(seeds, n.Addr)
 		}
 	}
-	return replaceFile(l.path("seeds.split"), seeds, 0o644)
+	return writeFileAtomically(l.path("seeds.split"), seeds, 0o644)
 }
 
 // HostsFile returns the path of a node's hosts file.

@@ -86,8 +86,8 @@ func (l *Lab) apiServer() Component {
 // apiName is the name in the API servers' certificates.
 func (l *Lab) apiName() string { return kops.APIInternalPrefix + l.cfg.Cluster.Name }
 
-// writeBalancer writes the lab load balancer's listeners and targets, and waits until they are in effect.
-func (l *Lab) writeBalancer(ctx context.Context) error {
+// writeBalancerSettings writes the lab load balancer's listeners and targets, and waits until they are in effect.
+func (l *Lab) writeBalancerSettings(ctx context.Context) error {
 	layout := l.Layout()
 	if !layout.LoadBalancer.IsValid() {
 		return nil
@@ -126,9 +126,9 @@ func (l *Lab) writeBalancer(ctx context.Context) error {
 	return err
 }
 
-// issueServer issues the certificate of a control-plane node's API server. It has no addresses, because clients verify
-// the name. For legacy meshes it has kops-controller's name as well.
-func (l *Lab) issueServer(m *machine) error {
+// issueAPIServerCert issues the certificate of a control-plane node's API server. It has no addresses, because
+// clients verify the name. For legacy meshes it has kops-controller's name as well.
+func (l *Lab) issueAPIServerCert(m *machine) error {
 	name := l.cfg.Cluster.Name
 	id := identity.Identity{Cluster: name, Role: identity.ControlPlane, Node: m.Name}
 	options := enrol.IssueOptions{DNSNames: []string{kops.APIInternalPrefix + name, kops.APIPrefix + name, kops.ControllerPrefix + name}}
@@ -143,11 +143,12 @@ func (l *Lab) issueServer(m *machine) error {
 	return writeKeyPair(m.path("apiserver"), der, key)
 }
 
-// issueKubelet issues the certificate of a worker's fake kubelet: a node's, which may register itself only.
-func (l *Lab) issueKubelet(m *machine) error {
-	return l.issueClient(m.path("kubelet"), "system:node:"+m.Name, "system:nodes")
+// issueKubeletCert issues the certificate of a worker's fake kubelet: a node's, which may register itself only.
+func (l *Lab) issueKubeletCert(m *machine) error {
+	return l.issueClientCert(m.path("kubelet"), "system:node:"+m.Name, "system:nodes")
 }
 
+// writeKeyPair writes the certificate to base.crt and the private key to base.key, in PEM.
 func writeKeyPair(base string, der []byte, key crypto.Signer) error {
 	secret, err := x509.MarshalPKCS8PrivateKey(key)
 	if err != nil {

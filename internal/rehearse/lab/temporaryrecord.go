@@ -37,8 +37,8 @@ func (l *Lab) WithdrawBalancer(ctx context.Context) error {
 	return nil
 }
 
-// publishRecords runs muster gossip publish for each name of the cluster.
-func (l *Lab) publishRecords(ctx context.Context, members, balancer []netip.AddrPort) error {
+// publishRecords publishes the addresses to kOps's gossip as api.internal and kops-controller.internal.
+func (l *Lab) publishRecords(ctx context.Context, controlPlane, balancer []netip.AddrPort) error {
 	if !l.isLegacy() {
 		return fmt.Errorf("publish the load balancer: the lab's gossip protocol is %s, which accepts records only from control-plane nodes", l.cfg.Mesh)
 	}
@@ -51,7 +51,7 @@ func (l *Lab) publishRecords(ctx context.Context, members, balancer []netip.Addr
 	if len(at) == 0 {
 		return nil // without peers there are no records
 	}
-	for _, a := range slices.Concat(members, balancer) {
+	for _, a := range slices.Concat(controlPlane, balancer) {
 		addrs = append(addrs, a.Addr().String())
 	}
 	// With two meshes the peers copy to the secondary what they read from the primary, and would undo what was written

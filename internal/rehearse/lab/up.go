@@ -84,7 +84,7 @@ func (l *Lab) startWorker(ctx context.Context, name string) error {
 	return l.PowerOn(ctx, name)
 }
 
-// awaitWorkers waits until the by-name path of every worker works, except of those created without one.
+// awaitWorkers waits until every worker reaches the API by its DNS name, except those created unable to join.
 func (l *Lab) awaitWorkers(ctx context.Context) error {
 	for _, n := range l.Layout().Workers() {
 		m, err := l.machine(n.Name)

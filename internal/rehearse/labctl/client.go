@@ -33,7 +33,7 @@ const (
 	statusTimeout = 30 * time.Second
 )
 
-// call makes one request. A payload is sent as JSON unless it is nil.
+// call makes one request to the lab's control socket, like request, and returns [ErrSlowLab] after timeout.
 func (c Client) call(ctx context.Context, timeout time.Duration, method, path string, payload, result any) error {
 	bounded, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -45,6 +45,7 @@ func (c Client) call(ctx context.Context, timeout time.Duration, method, path st
 	return err
 }
 
+// request sends payload, unless nil, to the lab's control socket, and decodes the JSON response into result.
 func (c Client) request(ctx context.Context, method, path string, payload, result any) error {
 	var sent bytes.Buffer
 	if payload != nil {

@@ -208,6 +208,7 @@ func respond(w http.ResponseWriter, v any, err error) {
 	_ = json.NewEncoder(w).Encode(v) // the client has disconnected
 }
 
+// status returns the lab's current state. brief omits the kernel's data about processes, which is slow to read.
 func (s *supervisor) status(brief bool) (Status, error) {
 	s.mu.Lock()
 	st := Status{
@@ -243,6 +244,7 @@ func (s *supervisor) status(brief bool) (Status, error) {
 	return st, nil
 }
 
+// nodeStatus returns a node's state and its API outages. brief omits the kernel's data about processes.
 func (s *supervisor) nodeStatus(n lab.Node, brief bool) (NodeStatus, []probe.Loss, error) {
 	ns := NodeStatus{Name: n.Name, Role: string(n.Role), Group: n.Group, Addr: n.Addr.String(), Components: make(map[lab.Component]Process)}
 	var err error

@@ -69,8 +69,8 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	return reconcile.Snapshot{Facts: facts, States: []plan.State{state}}, nil
 }
 
-// readFacts returns the facts of the lab's manifest. The kOps version is taken from the
-// plan, since a lab runs no kOps.
+// readFacts returns what the plan depends on in the lab's manifest, or nothing in a rehearsal. The kOps
+// version is taken from the plan, since a lab runs no kOps.
 func (e *Executor) readFacts(v view) ([]plan.Fact, error) {
 	if v.Cluster != e.problem.Cluster {
 		return nil, fmt.Errorf("the lab in %s simulates cluster %s, but the plan is for %s", e.lab.Dir, v.Cluster, e.problem.Cluster)
@@ -85,7 +85,7 @@ func (e *Executor) readFacts(v view) ([]plan.Fact, error) {
 	return e.file.FactsOf(manifest), nil
 }
 
-// endpointsVerified reports whether every new endpoint answers from one worker.
+// endpointsVerified reports whether one worker reaches the API and the bootstrap port at every new address.
 func (e *Executor) endpointsVerified(ctx context.Context, v view) bool {
 	workers := v.workers()
 	if len(workers) == 0 {
@@ -173,4 +173,5 @@ var classes = map[lab.Template]plan.Class{
 	lab.TemplateHybrid: plan.Hybrid, lab.TemplateNone: plan.None, lab.TemplateList: plan.List,
 }
 
-func templateOf(c plan.Class) lab.Template { return lab.Template(c.String()) }
+// launchTemplateOf returns the lab's launch template for workers that find the API as c says.
+func launchTemplateOf(c plan.Class) lab.Template { return lab.Template(c.String()) }

@@ -319,7 +319,7 @@ func carry(t *testing.T, e *Executor, step plan.StepID) {
 func TestWhatIsDeclaredComesBack(t *testing.T) {
 	f := gossiping(t)
 	e := executor(t, f)
-	before := clone(f.declared)
+	before := cloneDeclared(f.declared)
 	for _, step := range []plan.StepID{"set-none", "update-workers"} {
 		carry(t, e, step)
 	}
@@ -418,7 +418,7 @@ func TestUnsupportedStepsAreReported(t *testing.T) {
 
 func TestClassesAndTemplatesHaveTheSameNames(t *testing.T) {
 	for template, class := range classes {
-		if got := templateOf(class); got != template {
+		if got := launchTemplateOf(class); got != template {
 			t.Errorf("class %s makes workers that are born %s; want %s", class, got, template)
 		}
 	}

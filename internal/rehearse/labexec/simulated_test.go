@@ -21,7 +21,7 @@ func newSimulated(t *testing.T, p plan.Problem) (*fakeLab, *Executor) {
 	f := gossiping(t)
 	Declare(&f.declared, p.Starts[0].State)
 	for class := range p.Starts[0].State.RunningWorkers.Each {
-		f.declared.Templates = map[string]lab.Template{"blue": templateOf(class), "red": templateOf(class)}
+		f.declared.Templates = map[string]lab.Template{"blue": launchTemplateOf(class), "red": launchTemplateOf(class)}
 		f.replace(3)
 	}
 	return f, NewSimulated(f.start(t), p)

@@ -100,7 +100,7 @@ func (l *actionBuilder) operationFunc(o labctl.Operation, group, node string) fu
 // addDeclaration adds the action for step s that applies change to the lab's simulated spec and cloud state, unless it
 // would change nothing.
 func (l *actionBuilder) addDeclaration(s plan.Planned, change func(*lab.Declared)) {
-	after := clone(l.declared)
+	after := cloneDeclared(l.declared)
 	change(&after)
 	if equalDeclared(after, l.declared) {
 		return
@@ -111,6 +111,7 @@ func (l *actionBuilder) addDeclaration(s plan.Planned, change func(*lab.Declared
 	l.add(a)
 }
 
+// addServeWorkersActions adds an action for each control-plane node that does not accept new workers yet.
 func (l *actionBuilder) addServeWorkersActions() {
 	for _, n := range l.controlPlane() {
 		if n.Serves {
@@ -138,6 +139,7 @@ func (l *actionBuilder) addExpose() {
 	})
 }
 
+// addWorkerEndpointChecks adds a check for each worker that it can reach the API at each new address.
 func (l *actionBuilder) addWorkerEndpointChecks() {
 	for _, n := range l.workers() {
 		l.add(reconcile.Action{
@@ -188,7 +190,7 @@ func (v view) canPublishTemporaryRecord() bool { return v.KopsGossip && v.Balanc
 // saveBefore saves a copy of the lab's simulated spec and cloud state in d.Before for a rollback, unless it has one.
 func saveBefore(d *lab.Declared) {
 	if d.Before == nil {
-		before := clone(*d)
+		before := cloneDeclared(*d)
 		d.Before = &before
 	}
 }
@@ -228,7 +230,7 @@ func (l *actionBuilder) addUpdate(s plan.Planned) {
 		}
 		if after.WorkerTemplates == plan.ClassSet(rendered) {
 			for g := range d.Templates {
-				d.Templates[g] = templateOf(rendered)
+				d.Templates[g] = launchTemplateOf(rendered)
 			}
 		}
 	})
@@ -246,12 +248,14 @@ func (l *actionBuilder) addRestore(s plan.Planned, change func(d *lab.Declared, 
 	})
 }
 
+// rollBackWorkerUpdate restores in d the workers' launch templates, and the IAM and add-ons that changed with them.
 func rollBackWorkerUpdate(d *lab.Declared, before lab.Declared) {
 	d.Templates, d.BoothookUnapplied = maps.Clone(before.Templates), before.BoothookUnapplied
 	d.Lookup, d.Controller, d.AddonEmpty = before.Lookup, before.Controller, false
 	d.ControlPlaneRole.Denied = d.ControlPlaneRole.OldNodeup && before.ControlPlaneRole.Denied
 }
 
+// rollBackControlPlaneUpdate restores in d the control plane's launch templates, and the related IAM and add-ons.
 func rollBackControlPlaneUpdate(d *lab.Declared, before lab.Declared) {
 	d.Quiet, d.Lookup, d.Controller, d.AddonEmpty = before.Quiet, before.Lookup, before.Controller, false
 	d.ControlPlaneRole.OldNodeup, d.ControlPlaneRole.Denied = before.ControlPlaneRole.OldNodeup && !before.ControlPlaneRole.Denied, false
@@ -277,12 +281,12 @@ func runsComponent(n labctl.NodeStatus, p lab.Component) bool {
 	return up
 }
 
-func clone(d lab.Declared) lab.Declared {
+func cloneDeclared(d lab.Declared) lab.Declared {
 	d.Templates = maps.Clone(d.Templates)
 	return d
 }
 
-// equalDeclared compares two declarations; of Before only whether it is set.
+// equalDeclared compares two states of the simulated spec and cloud; of Before only whether it is set.
 func equalDeclared(a, b lab.Declared) bool {
 	if (a.Before == nil) != (b.Before == nil) || !maps.Equal(a.Templates, b.Templates) {
 		return false

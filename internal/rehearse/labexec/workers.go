@@ -16,7 +16,7 @@ import (
 
 // addCanaries replaces one worker in each group that has no worker from its target template yet.
 func (l *actionBuilder) addCanaries() {
-	for _, group := range l.workerGroups() {
+	for _, group := range l.workerGroupNames() {
 		old := l.outdatedWorkers(group)
 		if len(old) > 0 && !slices.ContainsFunc(l.workers(), func(n labctl.NodeStatus) bool {
 			return n.Group == group && n.LaunchedWith == l.targetTemplate(group) && !l.isReplacement(n.Name, old)
@@ -32,14 +32,14 @@ func (l *actionBuilder) isReplacement(name string, old []labctl.NodeStatus) bool
 }
 
 func (l *actionBuilder) addOutdatedWorkerReplacements() {
-	for _, group := range l.workerGroups() {
+	for _, group := range l.workerGroupNames() {
 		for _, n := range l.outdatedWorkers(group) {
 			l.addReplacement(n, false)
 		}
 	}
 }
 
-func (l *actionBuilder) workerGroups() []string {
+func (l *actionBuilder) workerGroupNames() []string {
 	return slices.Sorted(maps.Keys(l.declared.Templates))
 }
 
@@ -61,7 +61,7 @@ var templateDescriptions = map[lab.Template]string{
 	lab.TemplateList:       "uses the control plane's addresses",
 }
 
-// outdatedWorkers returns the workers of a group that are not of its template.
+// outdatedWorkers returns the workers of an instance group that were not launched from its target launch template.
 func (l *actionBuilder) outdatedWorkers(group string) []labctl.NodeStatus {
 	return slices.DeleteFunc(l.workers(), func(n labctl.NodeStatus) bool {
 		return n.Group != group || n.LaunchedWith == l.targetTemplate(group)

@@ -62,10 +62,12 @@ const (
 	shortTimeout = 10 * time.Second
 )
 
+// pass returns the result of a check that passed, with the formatted reason.
 func pass(format string, args ...any) (journal.Verdict, string) {
 	return journal.Pass, fmt.Sprintf(format, args...)
 }
 
+// fail returns the result of a check that failed, with the formatted reason.
 func fail(format string, args ...any) (journal.Verdict, string) {
 	return journal.Fail, fmt.Sprintf(format, args...)
 }
@@ -122,7 +124,7 @@ func (g gates) healthyGate() reconcile.Gate {
 	return reconcile.Gate{Name: "the control plane is healthy", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		nodes := g.observer.Layout().ControlPlane()
 		for _, n := range nodes {
-			if err := g.observer.Call(ctx, n.Name, netip.AddrPortFrom(n.Addr, lab.APIPort), g.apiName(), "/readyz"); err != nil {
+			if err := g.observer.Call(ctx, n.Name, netip.AddrPortFrom(n.Addr, lab.APIPort), g.apiInternalDNSName(), "/readyz"); err != nil {
 				return fail("API server on %s: %v", n.Name, err)
 			}
 		}
@@ -132,7 +134,7 @@ func (g gates) healthyGate() reconcile.Gate {
 				return unknown(err)
 			}
 			for _, other := range nodes {
-				if !servesAddrPort(r, netip.AddrPortFrom(other.Addr, lab.APIPort)) {
+				if !reportsAPIEndpoint(r, netip.AddrPortFrom(other.Addr, lab.APIPort)) {
 					return fail("%s does not know the API server on %s", n.Name, other.Name)
 				}
 			}
@@ -141,9 +143,10 @@ func (g gates) healthyGate() reconcile.Gate {
 	}}
 }
 
-func (g gates) apiName() string { return kops.APIInternalPrefix + g.cluster }
+func (g gates) apiInternalDNSName() string { return kops.APIInternalPrefix + g.cluster }
 
-func servesAddrPort(r status.Report, addr netip.AddrPort) bool {
+// reportsAPIEndpoint reports whether a node daemon's status lists addr among the API servers that it uses.
+func reportsAPIEndpoint(r status.Report, addr netip.AddrPort) bool {
 	return len(r.Services) > 0 && slices.ContainsFunc(r.Services[0].Serving, func(e endpoint.Endpoint) bool { return e.Addr == addr })
 }
 
@@ -161,7 +164,7 @@ func (g gates) endpointsGate(n lab.Node) reconcile.Gate {
 		}
 		for _, h := range hosts {
 			api, discovery := netip.AddrPortFrom(h, lab.APIPort), netip.AddrPortFrom(h, config.DiscoveryPort)
-			if err := g.observer.Call(ctx, n.Name, api, g.apiName(), "/readyz"); err != nil {
+			if err := g.observer.Call(ctx, n.Name, api, g.apiInternalDNSName(), "/readyz"); err != nil {
 				return fail("API at %s: %v", api, err)
 			}
 			if err := g.observer.Call(ctx, n.Name, discovery, enrol.ServerName(g.cluster), "/healthz"); err != nil {
@@ -206,7 +209,7 @@ func (g gates) temporaryRecordGate(want bool) reconcile.Gate {
 				return unknown(err)
 			}
 			asked++
-			if servesAddr(r, layout.LoadBalancer) != want {
+			if reportsAPIAddr(r, layout.LoadBalancer) != want {
 				return fail("%s has not received the change yet", n.Name)
 			}
 		}
@@ -217,9 +220,8 @@ func (g gates) temporaryRecordGate(want bool) reconcile.Gate {
 	}}
 }
 
-// servesAddr reports whether a daemon serves an address for the API, on any port:
-// kOps's records have none.
-func servesAddr(r status.Report, addr netip.Addr) bool {
+// reportsAPIAddr reports whether a node daemon's status lists addr for the API, on any port: kOps's records have none.
+func reportsAPIAddr(r status.Report, addr netip.Addr) bool {
 	return len(r.Services) > 0 && slices.ContainsFunc(r.Services[0].Serving, func(e endpoint.Endpoint) bool { return e.Addr.Addr() == addr })
 }
 
@@ -237,7 +239,7 @@ func (g gates) bootedGate(n lab.Node) reconcile.Gate {
 	}}
 }
 
-// ownsHostsGate checks that the agent has taken over the hosts block.
+// ownsHostsGate checks that muster-agent has taken over the node's managed block of /etc/hosts.
 func (g gates) ownsHostsGate(n lab.Node) reconcile.Gate {
 	return reconcile.Gate{Name: "/etc/hosts no longer depends on gossip on " + n.Name, Within: shortTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := g.observer.Report(ctx, n.Name, lab.Agent)
@@ -322,7 +324,7 @@ func (g gates) floatingIPsGate() reconcile.Gate {
 	return reconcile.Gate{Name: "the API responds at every floating IP", Within: gateTimeout + time.Minute, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		nodes := g.observer.Layout().ControlPlane()
 		for _, n := range nodes {
-			if err := g.observer.Call(ctx, nodes[0].Name, netip.AddrPortFrom(n.Held, lab.APIPort), g.apiName(), "/readyz"); err != nil {
+			if err := g.observer.Call(ctx, nodes[0].Name, netip.AddrPortFrom(n.Held, lab.APIPort), g.apiInternalDNSName(), "/readyz"); err != nil {
 				return fail("%s of %s: %v", n.Held, n.Name, err)
 			}
 		}

@@ -93,7 +93,7 @@ func (g gates) daemonReadyGate(n lab.Node) reconcile.Gate {
 			return fail("%s", strings.Join(p, "; "))
 		}
 		for _, c := range g.observer.Layout().ControlPlane() {
-			if !servesAddrPort(r, netip.AddrPortFrom(c.Addr, lab.APIPort)) && !servesAddr(r, c.Addr) {
+			if !reportsAPIEndpoint(r, netip.AddrPortFrom(c.Addr, lab.APIPort)) && !reportsAPIAddr(r, c.Addr) {
 				return fail("it does not know the address of %s yet", c.Name)
 			}
 		}

@@ -243,6 +243,7 @@ func (s *server) updateReadiness() (reason string) {
 	return is
 }
 
+// describeReadiness returns "ready" if reason is empty, or else "unready: " and the reason.
 func describeReadiness(reason string) string {
 	if reason == "" {
 		return "ready"

@@ -178,13 +178,13 @@ func (s *server) writeSlice(tx *transaction) (snapshot, error) {
 	if err := tx.put(sliceFile, storedSlice{now.created, *desired}); err != nil {
 		return snapshot{}, err
 	}
-	s.log.Info("EndpointSlice kubernetes changed", "from", addresses(previous), "to", addresses(desired.Endpoints))
+	s.log.Info("EndpointSlice kubernetes changed", "from", endpointIPs(previous), "to", endpointIPs(desired.Endpoints))
 	return snapshot{revision: revision, version: revision, created: now.created, slice: desired}, nil
 }
 
-// readSnapshot reads the revision and the slice.
+// readSnapshot reads the store's current revision and the EndpointSlice of the kubernetes service.
 func readSnapshot(tx *transaction) (snapshot, error) {
-	revision, err := tx.revision()
+	revision, err := tx.readRevision()
 	if err != nil {
 		return snapshot{}, err
 	}
@@ -235,7 +235,7 @@ func wantedSlice(tx *transaction, current *endpointSlice) (*endpointSlice, error
 		})
 	}
 	if current != nil && desired.AddressType == current.AddressType && slices.Equal(desired.Ports, current.Ports) &&
-		slices.Equal(addresses(desired.Endpoints), addresses(current.Endpoints)) {
+		slices.Equal(endpointIPs(desired.Endpoints), endpointIPs(current.Endpoints)) {
 		return nil, nil
 	}
 	return desired, nil
@@ -260,7 +260,7 @@ func readLeases(tx *transaction) (map[string]netip.AddrPort, error) {
 	return servers, nil
 }
 
-func addresses(endpoints []endpoint) []string {
+func endpointIPs(endpoints []endpoint) []string {
 	addrs := make([]string, 0, len(endpoints))
 	for _, e := range endpoints {
 		for _, addr := range e.Addresses {

@@ -93,7 +93,7 @@ func (s *server) listNodes(r *http.Request) (any, error) {
 	}
 	answer := list[node]{typeMeta: typeMeta{Kind: "NodeList", APIVersion: "v1"}, Items: []node{}}
 	err := s.store.view(r.Context(), func(tx *transaction) error {
-		revision, err := tx.revision()
+		revision, err := tx.readRevision()
 		if err != nil {
 			return err
 		}

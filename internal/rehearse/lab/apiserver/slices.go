@@ -60,6 +60,7 @@ func (s *server) getSlice(r *http.Request) (any, error) {
 	return now.slice, nil
 }
 
+// readSnapshot reads the store's current revision and the EndpointSlice of the kubernetes service.
 func (s *server) readSnapshot(r *http.Request) (now snapshot, err error) {
 	err = s.store.view(r.Context(), func(tx *transaction) (err error) {
 		now, err = readSnapshot(tx)

@@ -103,10 +103,10 @@ func (s *store) readRevision() (uint64, error) {
 	if _, err := os.Stat(filepath.Join(s.dir, nodeDir)); err != nil {
 		return 0, err // the directory is gone; if only the file is missing, the store is new
 	}
-	return (&transaction{dir: s.dir}).revision()
+	return (&transaction{dir: s.dir}).readRevision()
 }
 
-func (tx *transaction) revision() (uint64, error) {
+func (tx *transaction) readRevision() (uint64, error) {
 	text, err := os.ReadFile(filepath.Join(tx.dir, revisionFile))
 	if errors.Is(err, fs.ErrNotExist) {
 		return firstRevision, nil
@@ -123,7 +123,7 @@ func (tx *transaction) revision() (uint64, error) {
 
 // nextRevision increments the revision and returns it.
 func (tx *transaction) nextRevision() (uint64, error) {
-	revision, err := tx.revision()
+	revision, err := tx.readRevision()
 	if err != nil {
 		return 0, err
 	}
@@ -187,6 +187,6 @@ func (tx *transaction) writeAtomically(name string, text []byte) error {
 	return err
 }
 
-func leaseFile(name string) string { return leaseDir + "/" + name + ".json" }
+func leaseFile(serverName string) (path string) { return leaseDir + "/" + serverName + ".json" }
 
-func nodeFile(name string) string { return nodeDir + "/" + name + ".json" }
+func nodeFile(nodeName string) (path string) { return nodeDir + "/" + nodeName + ".json" }

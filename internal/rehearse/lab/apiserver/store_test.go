@@ -60,7 +60,7 @@ func TestRevisionsAreNeverGivenTwice(t *testing.T) {
 		last := uint64(firstRevision)
 		for range writes {
 			err := reader.view(t.Context(), func(tx *transaction) error {
-				revision, err := tx.revision()
+				revision, err := tx.readRevision()
 				if err != nil {
 					return err
 				}

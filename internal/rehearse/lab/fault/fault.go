@@ -47,12 +47,14 @@ type Kind struct {
 	inject func(ctx context.Context, s Lab, layout lab.Layout, target string) (repair func(context.Context) error, err error)
 }
 
-func firstControlPlane(layout lab.Layout, _ string) string { return layout.ControlPlane()[0].Name }
-func targetReplacedNode(_ lab.Layout, node string) string  { return node }
-func noTarget(lab.Layout, string) string                   { return "" }
+func targetFirstControlPlaneNode(layout lab.Layout, _ string) (node string) {
+	return layout.ControlPlane()[0].Name
+}
+func targetReplacedNode(_ lab.Layout, node string) string { return node }
+func noTarget(lab.Layout, string) (node string)           { return "" }
 
-// otherWorker returns a worker that is not being replaced, if there is another.
-func otherWorker(layout lab.Layout, moving string) string {
+// targetOtherWorker returns the name of a worker other than moving, the one being replaced, if there is another.
+func targetOtherWorker(layout lab.Layout, moving string) string {
 	workers := layout.Workers()
 	i := slices.IndexFunc(workers, func(n lab.Node) bool { return n.Name != moving })
 	return workers[max(i, 0)].Name
@@ -63,7 +65,7 @@ var Kinds = []Kind{
 	{
 		Name:   "control-plane-killed",
 		What:   fmt.Sprintf("a control-plane node is killed, and comes back after %s", humanize.Duration(repairDelay)),
-		target: firstControlPlane,
+		target: targetFirstControlPlaneNode,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return func(ctx context.Context) error { return s.PowerOn(ctx, target) }, s.PowerOff(ctx, target)
 		},
@@ -71,7 +73,7 @@ var Kinds = []Kind{
 	{
 		Name:   "control-plane-address",
 		What:   "a control-plane node is replaced by one with a different IP address",
-		target: firstControlPlane,
+		target: targetFirstControlPlaneNode,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return nil, s.ChangeAddress(ctx, target)
 		},
@@ -96,7 +98,7 @@ var Kinds = []Kind{
 		Name:     "worker-replaced",
 		What:     "a worker is lost, and autoscaling replaces it",
 		kopsOnly: true,
-		target:   otherWorker,
+		target:   targetOtherWorker,
 		inject: func(ctx context.Context, s Lab, _ lab.Layout, target string) (func(context.Context) error, error) {
 			return nil, s.Replace(ctx, target, lab.NoBootFailure)
 		},
@@ -104,7 +106,7 @@ var Kinds = []Kind{
 	{
 		Name:   "overlay-partition",
 		What:   fmt.Sprintf("one control-plane node and half of the workers are cut off from the gossip mesh for %s", humanize.Duration(repairDelay)),
-		target: firstControlPlane,
+		target: targetFirstControlPlaneNode,
 		inject: func(ctx context.Context, s Lab, layout lab.Layout, target string) (func(context.Context) error, error) {
 			workers := layout.Workers()
 			cut := []string{target}

@@ -180,6 +180,7 @@ func (c Config) renew(ctx context.Context, client *http.Client) error {
 	return err
 }
 
+// sendJSON sends object to the Kubernetes API. A status of 300 or more is an [*apiserver.StatusError].
 func (c Config) sendJSON(ctx context.Context, client *http.Client, method, path string, object any) error {
 	body, err := json.Marshal(object)
 	if err != nil {

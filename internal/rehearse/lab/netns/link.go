@@ -62,7 +62,7 @@ func (h *holder) runIP(ctx context.Context, peer *holder, commands ...string) er
 	return h.runBatch(ctx, "ip", peer, commands)
 }
 
-// runBatch runs commands of ip or bridge.
+// runBatch runs commands of ip(8) or bridge(8) in h's network namespace. They may name peer's as peerNamespace.
 func (h *holder) runBatch(ctx context.Context, tool string, peer *holder, commands []string) error {
 	ctx, cancel := context.WithTimeout(ctx, batchTimeout)
 	defer cancel()

@@ -123,8 +123,8 @@ func New(cfg Config) (*Network, error) {
 		ready: make(chan struct{}),
 		done:  make(chan struct{}),
 		nodes: make(map[string]*Node),
-		pool4: newPool(cfg.IPv4),
-		pool6: newPool(cfg.IPv6),
+		pool4: newAddrPool(cfg.IPv4),
+		pool6: newAddrPool(cfg.IPv6),
 	}, nil
 }
 
@@ -144,6 +144,7 @@ func (n *Network) Run(ctx context.Context) error {
 	return errors.Join(err, n.stopHolders(teardown))
 }
 
+// run creates the Linux bridge in a namespace of its own, and waits until ctx ends or that namespace is lost.
 func (n *Network) run(ctx context.Context) error {
 	if err := Check(); err != nil {
 		return fmt.Errorf("lab network: %w", err)
@@ -267,12 +268,12 @@ func (h *holder) identify() error {
 	return nil
 }
 
-// path returns the path of a file under the holder's /proc directory.
+// path returns the path of a file under /proc/PID of the process that keeps the namespace alive.
 func (h *holder) path(name string) string {
 	return fmt.Sprintf("/proc/self/fd/%d/%s", h.dir.Fd(), name)
 }
 
-// openNamespace opens the namespace. It fails when the holder is gone.
+// openNamespace opens the network namespace. It fails when the process that keeps it alive has exited.
 func (h *holder) openNamespace() (*os.File, error) {
 	f, err := os.Open(h.path("ns/net"))
 	if err != nil {

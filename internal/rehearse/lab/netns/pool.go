@@ -12,7 +12,7 @@ type addrPool struct {
 	taken  map[netip.Addr]bool
 }
 
-func newPool(prefix netip.Prefix) addrPool {
+func newAddrPool(prefix netip.Prefix) addrPool {
 	prefix = prefix.Masked()
 	return addrPool{prefix: prefix, last: prefix.Addr(), taken: make(map[netip.Addr]bool)}
 }

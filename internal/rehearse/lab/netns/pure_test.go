@@ -56,7 +56,7 @@ func TestExplainNamesTheCommandThatFailed(t *testing.T) {
 func TestAPoolNeverGivesAnAddressTwice(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		prefix := netip.MustParsePrefix(rapid.SampledFrom([]string{"10.213.0.0/28", "fd00:213::/124"}).Draw(t, "prefix"))
-		p := newPool(prefix)
+		p := newAddrPool(prefix)
 		allocated := make(map[netip.Addr]bool)
 		counted := make(map[netip.Addr]bool)
 		ever := make(map[netip.Addr]bool)

@@ -18,6 +18,8 @@ func startCommand(*exec.Cmd, Spec) error {
 
 func killGroup(int) error { return errors.ErrUnsupported }
 
+// awaitExit does nothing: no process can be started on this system.
 func awaitExit(int) {}
 
+// awaitGroup does nothing: no process group can be started on this system.
 func awaitGroup(int) {}

@@ -43,6 +43,7 @@ func (m *Monitor) Run(ctx context.Context, processes func() []Process) {
 	m.detectStalls(ctx, func() reading { return readSchedStats(processes()) })
 }
 
+// detectStalls reads the scheduler's statistics until ctx ends, and records when this machine delayed the lab.
 func (m *Monitor) detectStalls(ctx context.Context, read func() reading) {
 	last := read()
 	m.record(last.at.Add(interval))
