@@ -97,7 +97,7 @@ func TestChangesExceedWhatIsThere(t *testing.T) {
 		})
 	}
 	if _, _, err := v4.Changes(gossip.Weave, []legacy.Entry{entry(apiKey, "10.0.0.1", math.MaxUint64)}, now); !errors.Is(err, legacy.ErrMaxVersion) {
-		t.Errorf("over the greatest version: %v, want ErrOutbid", err)
+		t.Errorf("over the greatest version: %v, want ErrMaxVersion", err)
 	}
 }
 

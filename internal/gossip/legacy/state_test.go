@@ -131,7 +131,7 @@ func TestWriteFailsForAKeyWithTheMaximumVersion(t *testing.T) {
 	var s legacy.State
 	merge(t, &s, entry("k", "held", math.MaxUint64))
 	if _, err := s.Put("k", "mine", noon); !errors.Is(err, legacy.ErrMaxVersion) {
-		t.Errorf("Put over the greatest version: %v, want ErrOutbid", err)
+		t.Errorf("Put over the greatest version: %v, want ErrMaxVersion", err)
 	}
 }
 
