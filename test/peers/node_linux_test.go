@@ -116,10 +116,11 @@ func (n *node) terminate() {
 // cleanUp kills the node's processes. It fails the test if one has exited by itself.
 func (n *node) cleanUp() {
 	for _, p := range n.processes {
-		if !p.killed && !p.running() {
+		exited := !p.killed && !p.running()
+		if exited {
 			n.Errorf("%s: %v", p.logFile, p.cmd.ProcessState)
 		}
-		if p.kill(); n.Failed() && !strings.HasPrefix(n.Name(), "TestBench") {
+		if p.kill(); exited || n.Failed() && !strings.HasPrefix(n.Name(), "TestBench") {
 			n.Log(p.tail())
 		}
 	}
