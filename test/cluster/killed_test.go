@@ -10,6 +10,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
@@ -19,6 +22,7 @@ const kills = 10
 // A run that is killed in the middle of the real kOps's updates, again and again, ends like one that was not.
 func TestMigrationThatIsKilled(t *testing.T) {
 	s := newMigration(t, "gossip-1.35")
+	s.addInternetGateway()
 	before, joined := instances(s.observe().Cloud), s.site.joined()
 	s.do(0, "plan", "cluster", "--to", "none", "-o", "plan.yaml")
 	points := rand.New(rand.NewPCG(1, 36))
@@ -54,6 +58,29 @@ func TestMigrationThatIsKilled(t *testing.T) {
 		}
 	}
 	t.Fatal("it did not end")
+}
+
+// addInternetGateway gives the cluster the internet gateway that a real one has, and a sample lacks. Otherwise kOps would create it,
+// and if it is killed before it has attached the gateway, all later updates fail with "Field cannot be changed: VPC".
+func (s *realScene) addInternetGateway() {
+	s.Helper()
+	balancers, err := s.site.elb.DescribeLoadBalancers(s.Context(), nil)
+	if err != nil {
+		s.Fatal(err)
+	}
+	created, err := s.site.ec2.CreateInternetGateway(s.Context(), &ec2.CreateInternetGatewayInput{
+		TagSpecifications: []types.TagSpecification{{ResourceType: types.ResourceTypeInternetGateway, Tags: []types.Tag{
+			{Key: new("Name"), Value: &s.name}, {Key: new("KubernetesCluster"), Value: &s.name},
+			{Key: new("kubernetes.io/cluster/" + s.name), Value: new("owned")},
+		}}},
+	})
+	if err != nil {
+		s.Fatal(err)
+	}
+	attach := &ec2.AttachInternetGatewayInput{InternetGatewayId: created.InternetGateway.InternetGatewayId, VpcId: balancers.LoadBalancers[0].VpcId}
+	if _, err := s.site.ec2.AttachInternetGateway(s.Context(), attach); err != nil {
+		s.Fatal(err)
+	}
 }
 
 var (
