@@ -286,7 +286,7 @@ func cloneDeclared(d lab.Declared) lab.Declared {
 	return d
 }
 
-// equalDeclared compares two states of the simulated spec and cloud; of Before only whether it is set.
+// equalDeclared compares two states of the simulated spec and cloud. It ignores the content of their Before fields.
 func equalDeclared(a, b lab.Declared) bool {
 	if (a.Before == nil) != (b.Before == nil) || !maps.Equal(a.Templates, b.Templates) {
 		return false
