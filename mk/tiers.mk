@@ -134,7 +134,7 @@ bench: build #> gossip convergence, and CPU and memory per peer
 bench-aws: build moto #> describing and auditing 1,000 instances on the emulated AWS
 	$(TIER) -v -tag bench_aws -- -timeout 20m | $(FIGURES)
 
-bench-balancer: build #> the local balancer beside HAProxy (root, a quiet machine)
+bench-balancer: build #> the local balancer beside HAProxy; BASELINE (root, a quiet machine)
 	$(TIER) -v -tag bench ./test/bench/balancer -- -timeout 15m | $(FIGURES)
 
 bench-peers: build kubernetes bin/e2e/kops-1.35/stable bin/optimized/protokube #> muster-peer beside protokube; RUN=/10 or /50 (root)

@@ -9,6 +9,11 @@
 // where a ratio is muster's figure over HAProxy's. Each figure is the median of many short rounds, in which the two take
 // turns in random order, so that what else the machine does hits both alike. LOW and HIGH bound the ratio with a confidence
 // of 95 %. The test fails if a ratio misses its bar.
+//
+// The ratios to HAProxy differ between machines. To see what a change costs, set BASELINE to the absolute path of an earlier
+// muster-agent. It takes part in the same rounds, and muster's figure over its figure is printed, too:
+//
+//	baseline NAME VALUE [LOW HIGH]
 package balancer
 
 import (
@@ -69,7 +74,10 @@ func TestBenchBalancer(t *testing.T) {
 	haproxy := fixture.Command(t, "haproxy", "haproxy")
 	b := newTestbed(t)
 	addrs := b.servers(3)
-	routes := []route{{name: "direct", addr: addrs[0]}, b.haproxy(haproxy, addrs), b.muster(filepath.Join(bin, "muster-agent"), addrs)}
+	routes := []route{{name: "direct", addr: addrs[0]}, b.haproxy(haproxy, addrs), b.agent("muster", filepath.Join(bin, "muster-agent"), addrs)}
+	if path := os.Getenv("BASELINE"); path != "" {
+		routes = append(routes, b.agent("baseline", path, addrs))
+	}
 
 	t.Run("connections", func(t *testing.T) {
 		rates, cpu, made := series{}, map[string]time.Duration{}, map[string]int64{}
@@ -134,7 +142,7 @@ func (s series) add(r route, v float64) { s[r.name] = append(s[r.name], v) }
 // added returns what the proxies add to the median of the direct route.
 func (s series) added() series {
 	direct, more := quantile(s["direct"], 0.5), series{}
-	for _, proxy := range []string{"haproxy", "muster"} {
+	for _, proxy := range []string{"haproxy", "baseline", "muster"} {
 		for _, v := range s[proxy] {
 			more[proxy] = append(more[proxy], max(v-direct, 0.1)) // a ratio needs more than nothing
 		}
@@ -142,19 +150,27 @@ func (s series) added() series {
 	return more
 }
 
-// compare prints the medians, and returns that of the rounds' ratios.
+// compare prints the medians, and returns muster's ratio to HAProxy.
 func (s series) compare(name, unit string) float64 {
-	for _, route := range []string{"direct", "haproxy", "muster"} {
+	for _, route := range []string{"direct", "haproxy", "baseline", "muster"} {
 		if values, ok := s[route]; ok {
 			fmt.Printf("bench %s_%s %.2f %s\n", name, route, quantile(values, 0.5), unit)
 		}
 	}
+	if _, ok := s["baseline"]; ok {
+		s.printRatio("baseline "+name, "baseline")
+	}
+	return s.printRatio("ratio "+name, "haproxy")
+}
+
+// printRatio prints and returns the median of the rounds' ratios of muster to another route.
+func (s series) printRatio(label, other string) float64 {
 	var ratios []float64
 	for i, v := range s["muster"] {
-		ratios = append(ratios, v/s["haproxy"][i])
+		ratios = append(ratios, v/s[other][i])
 	}
 	ratio := quantile(ratios, 0.5)
-	fmt.Printf("ratio %s %.2f", name, ratio)
+	fmt.Printf("%s %.2f", label, ratio)
 	if len(ratios) >= rounds {
 		// How many rounds fall below the true median is binomial: this is two standard deviations.
 		off := 1 / math.Sqrt(float64(len(ratios)))

@@ -29,7 +29,7 @@ func TestBenchFootprint(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	idle := b.muster(agent, b.servers(footprintServers)).proc
+	idle := b.agent("muster", agent, b.servers(footprintServers)).proc
 	time.Sleep(settleTime)
 	before, err := idle.Usage()
 	if err != nil {

@@ -109,19 +109,19 @@ listen api
 	return route{"haproxy", addr, p}
 }
 
-func (b *testbed) muster(path string, servers []string) route {
+func (b *testbed) agent(name, path string, servers []string) route {
 	addr := fmt.Sprintf("127.0.7.10:%d", porttest.Reserve(b.t))
 	config := fmt.Sprintf(`cluster: bench.test
 node: worker
 role: worker
-stateDir: state
+stateDir: %[1]s-state
 ca: ca.crt
 services:
-- {name: api.internal, serverName: kubernetes, addresses: ["%s"], balance: "%s"}
+- {name: api.internal, serverName: kubernetes, addresses: ["%[2]s"], balance: "%[3]s"}
 hosts: {disabled: true}
-status: {socket: status}
-`, strings.Join(servers, `", "`), addr)
-	p := b.start("muster", path, "--config", b.write("node.yaml", config))
+status: {socket: %[1]s.sock}
+`, name, strings.Join(servers, `", "`), addr)
+	p := b.start(name, path, "--config", b.write(name+".yaml", config))
 	b.waitServing(addr)
-	return route{"muster", addr, p}
+	return route{name, addr, p}
 }
