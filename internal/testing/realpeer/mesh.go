@@ -210,7 +210,7 @@ func (m *Mesh) listen(c *meshConn) {
 		switch news := m.merge(message.Data); {
 		case !m.survives(len(news)):
 			m.end()
-		case len(news) > 0 && message.Tag == wire.Broadcast: // it keeps its origin (legacy-wire.md, "on tag 6")
+		case len(news) > 0 && message.Tag == wire.Broadcast: // a relayed broadcast keeps its origin
 			m.tellAll(c, wire.Broadcast, message.From, legacy.Append(nil, news...))
 		case len(news) > 0:
 			m.tellAll(c, wire.Gossip, m.self.Name, legacy.Append(nil, news...))
