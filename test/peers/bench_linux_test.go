@@ -22,6 +22,8 @@ const (
 	settleTime  = 10 * time.Second
 	idleCPU     = 80 * time.Millisecond
 	settleLimit = 10 * time.Minute
+	// maxMeasurements limits how often a measurement is repeated because a protokube crashed.
+	maxMeasurements = 3
 )
 
 // TestBenchPeers runs a cluster of protokube beside one of muster-peer, each with a real dns-controller. It prints
@@ -36,7 +38,7 @@ func TestBenchPeers(t *testing.T) {
 					}
 					theirs, ours := &sample{cluster: newCluster(t, p), kind: optimizedProtokube}, &sample{cluster: newCluster(t, p), kind: musterPeer}
 					startSamples(size, theirs, ours)
-					measure(theirs, ours)
+					measureWithoutCrash(theirs, ours)
 					compare(t, fmt.Sprint(size, " ", p.name), theirs, ours)
 				})
 			}
@@ -48,9 +50,10 @@ func TestBenchPeers(t *testing.T) {
 type sample struct {
 	*cluster
 	kind    kind
-	changes []*change
-	cpu     float64 // milliseconds per second and node
-	usage   usage   // at the end
+	added   int       // API addresses, over all measurements
+	changes []*change // of the last measurement
+	cpu     float64   // milliseconds per second and node
+	usage   usage     // at the end
 }
 
 // delays returns the delays of the changes in seconds, sorted, and how many of them are only lower bounds.
@@ -86,6 +89,7 @@ func startSamples(size int, samples ...*sample) {
 		time.Sleep(time.Until(next))
 	}
 	for _, s := range samples {
+		s.restartCrashedProtokubes()
 		for _, n := range s.nodes {
 			check(s.T, n.peer.renice(0))
 		}
@@ -100,11 +104,40 @@ func (s *sample) awaitSettled() {
 	settled := poll(settleLimit, func() bool {
 		before := s.readUsage().cpu
 		time.Sleep(settleTime)
-		return s.readUsage().cpu-before < idleCPU
+		return !s.restartCrashedProtokubes() && s.readUsage().cpu-before < idleCPU
 	})
 	if !settled {
 		s.Fatalf("the cluster of %s is still busy after %v", s.kind.path, settleLimit)
 	}
+}
+
+// restartCrashedProtokubes does what protokube.service does (Restart=always), and reports whether any had crashed. In a
+// mesh of 50, protokube sometimes panics. A muster-peer that exits is not restarted, and fails the test.
+func (s *sample) restartCrashedProtokubes() (crashed bool) {
+	if s.kind != optimizedProtokube {
+		return false
+	}
+	for _, n := range s.nodes {
+		if !n.peer.running() {
+			s.Logf("restarting protokube on %s after %v: %s", n.id, n.peer.cmd.ProcessState, n.peer.tail())
+			n.start(s.kind)
+			crashed = true
+		}
+	}
+	return crashed
+}
+
+// measureWithoutCrash discards a measurement in which a protokube crashed. That node's hosts file would count as late,
+// which favors muster-peer.
+func measureWithoutCrash(theirs, ours *sample) {
+	for range maxMeasurements {
+		measure(theirs, ours)
+		if !theirs.restartCrashedProtokubes() {
+			return
+		}
+		theirs.awaitSettled()
+	}
+	theirs.Fatalf("a protokube crashed in each of %d measurements", maxMeasurements)
 }
 
 // measure makes the same changes in all samples at the same time. CPU time covers the changes and the idle time between them.
@@ -113,13 +146,15 @@ func measure(samples ...*sample) {
 	began := time.Now()
 	var cpuBefore []time.Duration
 	for _, s := range samples {
+		s.changes = nil
 		cpuBefore = append(cpuBefore, s.readUsage().cpu)
 	}
 	var changes []*change
-	for i := range benchChanges {
+	for range benchChanges {
 		next := time.Now().Add(changeInterval)
 		for _, s := range samples {
-			c := s.expectChange(s.address(i+1), s.nodes)
+			s.added++
+			c := s.expectChange(s.address(s.added), s.nodes)
 			s.changes, changes = append(s.changes, c), append(changes, c)
 			s.addPod(s.api, c.addr)
 		}

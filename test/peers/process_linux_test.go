@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -58,10 +60,18 @@ func (p *process) log() string {
 	return string(data)
 }
 
+// crashLine matches the first line that the Go runtime prints when a process crashes.
+var crashLine = regexp.MustCompile(`^(panic|fatal error): `)
+
+// tail returns the last lines of the log. After a crash it returns the cause, which precedes the stack traces.
 func (p *process) tail() string {
+	const length = 15
 	lines := strings.Split(strings.TrimSpace(p.log()), "\n")
+	if i := slices.IndexFunc(lines, crashLine.MatchString); i >= 0 {
+		lines = lines[:min(i+length, len(lines))]
+	}
 	var b strings.Builder
-	for _, line := range lines[max(0, len(lines)-15):] {
+	for _, line := range lines[max(0, len(lines)-length):] {
 		fmt.Fprintf(&b, "\n%.300s", line)
 	}
 	return p.logFile + ":" + b.String()
