@@ -76,9 +76,10 @@ func setUpSandbox() error {
 	if addrs, err := net.InterfaceAddrs(); err != nil || len(addrs) > 0 || os.Getpid() != 1 {
 		return errors.Join(err, fmt.Errorf("$%s is set, but this process is not in new namespaces", sandboxVariable))
 	}
-	return shell(`mount -n -t proc proc /proc; mount -n -t tmpfs tmpfs %s
+	return shell(`mount -n -t proc proc /proc; mount -n -t tmpfs tmpfs %[1]s
+		mkdir %[1]s/bin; mount -n --bind "$MUSTER_BIN" %[1]s/bin
 		echo 1 > /proc/sys/net/ipv4/ip_forward
-		ip link set lo up; ip address add %s/32 dev lo; ip route add blackhole default`, sandboxDir, router)
+		ip link set lo up; ip address add %[2]s/32 dev lo; ip route add blackhole default`, sandboxDir, router)
 }
 
 func shell(format string, args ...any) error {
@@ -89,7 +90,9 @@ func shell(format string, args ...any) error {
 	return nil
 }
 
-func binary(name string) string { return filepath.Join(os.Getenv("MUSTER_BIN"), name) }
+// binary returns the path of a file of $MUSTER_BIN in the sandbox. A node has its own /srv and /var/lib, which would hide
+// a clone there.
+func binary(name string) string { return filepath.Join(sandboxDir, "bin", name) }
 
 func check(t *testing.T, err error) {
 	t.Helper()
