@@ -36,7 +36,7 @@ func (n *network) newMachine() *machine {
 		n.check(syscall.Unmount(root+"/net", syscall.MNT_DETACH))
 		n.check(os.RemoveAll(root))
 	})
-	n.sh(`cd %s; mkdir -p var/lib; touch net log; unshare --net=net true
+	n.sh(`cd %s; mkdir -p bin var/lib; touch net log; unshare --net=net true
 		there() { nsenter --net=net ip "$@"; }
 		there link add docker0 type bridge; there address add 172.17.0.1/16 dev docker0
 		ip link add port%d type veth peer name eth0 netns $PWD/net; ip link set port%[2]d master lan up
@@ -73,9 +73,10 @@ func (m *machine) block(lines ...string) {
 }
 
 func (m *machine) peer(ctx context.Context, flags string) *exec.Cmd {
-	const boot = `mount --bind "$0/var/lib" /var/lib && mount --bind "$0/etc" /etc && exec env -i "$@"`
-	enter := []string{"--net=" + m.root + "/net", "sh", "-c", boot, m.root}
-	cmd := exec.CommandContext(ctx, "nsenter", slices.Concat(enter, m.env, []string{binaryPath("muster-peer")}, strings.Fields(flags))...)
+	// The binaries are mounted first, because the machine's /var/lib would hide a clone there.
+	const boot = `mount --bind "$MUSTER_BIN" "$0/bin"; for d in /var/lib /etc; do mount --bind "$0$d" $d; done; exec env -i "$@"`
+	enter := []string{"--net=" + m.root + "/net", "sh", "-ec", boot, m.root}
+	cmd := exec.CommandContext(ctx, "nsenter", slices.Concat(enter, m.env, []string{m.root + "/bin/muster-peer"}, strings.Fields(flags))...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	return cmd
 }

@@ -91,12 +91,11 @@ func (n *network) await(what string, condition func() bool) {
 
 // gossip runs muster gossip as an operator, and returns all that it says.
 func (n *network) gossip(args string) string {
-	out, err := exec.CommandContext(n.Context(), binaryPath("muster"), strings.Fields("gossip "+args+" --cluster "+clusterName)...).CombinedOutput()
+	muster := filepath.Join(os.Getenv("MUSTER_BIN"), "muster")
+	out, err := exec.CommandContext(n.Context(), muster, strings.Fields("gossip "+args+" --cluster "+clusterName)...).CombinedOutput()
 	n.Logf("$ muster gossip %s\n%s%v", args, out, err)
 	return string(out)
 }
-
-func binaryPath(name string) string { return filepath.Join(os.Getenv("MUSTER_BIN"), name) }
 
 func meshAt(addr string) netip.AddrPort   { return netip.MustParseAddrPort(addr + ":3999") }
 func memberAt(addr string) netip.AddrPort { return netip.MustParseAddrPort(addr + ":4000") }

@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -56,6 +57,9 @@ func Main() {
 
 // Run runs cmd as process 1 of a new sandbox, and waits until the sandbox is gone. The command calls [Setup] first.
 func Run(cmd *exec.Cmd) (err error) {
+	if self, _ := os.Executable(); strings.HasPrefix(self, Dir+"/") {
+		return fmt.Errorf("the sandbox mounts a tmpfs on %s, which would hide %s; move the clone out of %[1]s", Dir, self)
+	}
 	root, err := cgroupRoot()
 	if err != nil {
 		return err
