@@ -11,8 +11,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/google/renameio/v2/maybe"
-
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/node/discovery"
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
@@ -138,7 +137,7 @@ func (m *endpointCache) save() error {
 		return err
 	}
 	if err = os.MkdirAll(filepath.Dir(m.path), 0o755); err == nil {
-		err = maybe.WriteFile(m.path, append(data, '\n'), 0o644)
+		err = atomicfile.Write(m.path, append(data, '\n'), 0o644)
 	}
 	if err != nil {
 		return fmt.Errorf("save the last good endpoints: %w", err)

@@ -6,12 +6,12 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/google/renameio/v2/maybe"
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -128,7 +128,7 @@ func (o *planOptions) printOrSaveWaves(s console.Streams, f wave.File) error {
 	}
 	next := "Nothing was written. To save the plan, add -o waves.yaml.\n"
 	if o.output != "text" {
-		if err := maybe.WriteFile(o.output, data, 0o644); err != nil {
+		if err := atomicfile.Write(o.output, data, 0o644); err != nil {
 			return console.Usagef("write the waves to %s: %w", o.output, err)
 		}
 		next = console.Next(waveFile{path: o.output}.command("reconcile"))

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/renameio/v2/maybe"
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -15,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -244,7 +244,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, trace []string) erro
 	if f.Refused != nil && (format == "yaml" || format == "json") {
 		return nil
 	}
-	if err := maybe.WriteFile(path, data, 0o644); err != nil {
+	if err := atomicfile.Write(path, data, 0o644); err != nil {
 		return console.Usagef("write the plan to %s: %w", path, err)
 	}
 	fmt.Fprintf(s.Err, "muster: wrote %s\n", path)

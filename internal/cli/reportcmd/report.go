@@ -11,13 +11,13 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2/maybe"
 	"github.com/spf13/cobra"
 	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -119,7 +119,7 @@ func (o *reportOptions) writeReport(ctx context.Context, s console.Streams) erro
 		_, err := s.Out.Write(data)
 		return err
 	}
-	if err := maybe.WriteFile(path, data, 0o644); err != nil {
+	if err := atomicfile.Write(path, data, 0o644); err != nil {
 		return console.Usagef("write the report to %s: %w", path, err)
 	}
 	fmt.Fprintf(s.Err, "muster: wrote %s\n", path)
@@ -130,7 +130,7 @@ func (o *reportOptions) writeReport(ctx context.Context, s console.Streams) erro
 	if err != nil {
 		return err
 	}
-	if err := maybe.WriteFile(path+".sig", sig, 0o644); err != nil {
+	if err := atomicfile.Write(path+".sig", sig, 0o644); err != nil {
 		return console.Usagef("write the signature to %s.sig: %w", path, err)
 	}
 	fmt.Fprintf(s.Err, "muster: wrote %s.sig, signed with key %s\n", path, ssh.FingerprintSHA256(key.PublicKey()))

@@ -27,9 +27,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/google/renameio/v2/maybe"
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
 	"github.com/muster-dev/muster/internal/node"
@@ -121,7 +121,7 @@ func newDaemon(cfg Config, open OpenFunc, notify func(string), log *slog.Logger)
 		return nil, err
 	}
 	d := &daemon{
-		cfg: cfg, log: log, notify: notify, dial: new(net.Dialer).DialContext, writeFile: maybe.WriteFile,
+		cfg: cfg, log: log, notify: notify, dial: new(net.Dialer).DialContext, writeFile: atomicfile.Write,
 		mesh: mesh, table: newAddressTable(cfg, log),
 	}
 	hostsConfig := cfg.hostsConfig(log)

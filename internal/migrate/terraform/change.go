@@ -5,8 +5,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/google/renameio/v2/maybe"
-
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
@@ -53,7 +52,7 @@ func (d *Dir) Write(changes []Change) error {
 		if err != nil {
 			return err
 		}
-		if err := maybe.WriteFile(path, c.New, info.Mode().Perm()); err != nil {
+		if err := atomicfile.Write(path, c.New, info.Mode().Perm()); err != nil {
 			return fmt.Errorf("write %s: %w; run the command again to write the remaining files", path, err)
 		}
 	}

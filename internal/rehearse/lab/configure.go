@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
@@ -148,5 +149,5 @@ func (m *machine) processSpec(l *Lab, p Component) (proc.Spec, error) {
 	if err != nil {
 		return spec, err
 	}
-	return spec, writeFileAtomically(config, data, 0o644)
+	return spec, atomicfile.Write(config, data, 0o644)
 }

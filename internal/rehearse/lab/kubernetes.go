@@ -21,6 +21,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/rehearse/lab/proc"
 )
 
@@ -224,7 +225,7 @@ func readOrCreateFlagsFile(path string, make func() []string) ([]string, error) 
 		for _, flag := range make() {
 			data = append(data, flag+"\n"...)
 		}
-		err = writeFileAtomically(path, data, 0o644)
+		err = atomicfile.Write(path, data, 0o644)
 	}
 	if err != nil {
 		return nil, err

@@ -26,6 +26,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
@@ -330,11 +331,11 @@ func (l *Lab) writeGossipSeeds() error {
 			seeds = fmt.Appendln(seeds, netip.AddrPortFrom(n.Addr, meshPort))
 		}
 	}
-	err := writeFileAtomically(l.path("seeds"), seeds, 0o644)
+	err := atomicfile.Write(l.path("seeds"), seeds, 0o644)
 	if !l.canWorkersListInstances() {
 		seeds = nil
 	}
-	return errors.Join(err, writeFileAtomically(l.path("seeds.workers"), seeds, 0o644))
+	return errors.Join(err, atomicfile.Write(l.path("seeds.workers"), seeds, 0o644))
 }
 
 // seedsFile returns the path of the file from which a node reads its gossip seeds.

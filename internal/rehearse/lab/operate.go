@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
@@ -358,8 +359,8 @@ func (l *Lab) splitNode(ctx context.Context, m *machine, key string) (undoSplit 
 	if err != nil {
 		return nil, err
 	}
-	undoSplit = func(context.Context) error { return writeFileAtomically(path, old, 0o600) }
-	return undoSplit, writeFileAtomically(path, []byte(key), 0o600)
+	undoSplit = func(context.Context) error { return atomicfile.Write(path, old, 0o600) }
+	return undoSplit, atomicfile.Write(path, []byte(key), 0o600)
 }
 
 // writeSplitSeeds writes the gossip seeds of a partition: the addresses of the control-plane nodes among names.
@@ -370,7 +371,7 @@ func (l *Lab) writeSplitSeeds(names []string) error {
 			seeds = fmt.Appendln(seeds, n.Addr)
 		}
 	}
-	return writeFileAtomically(l.path("seeds.split"), seeds, 0o644)
+	return atomicfile.Write(l.path("seeds.split"), seeds, 0o644)
 }
 
 // HostsFile returns the path of a node's hosts file.

@@ -20,8 +20,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2/maybe"
-
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
 	"github.com/muster-dev/muster/internal/gossip/protokube"
 	"github.com/muster-dev/muster/internal/gossip/protokube/controlplane"
@@ -184,7 +183,7 @@ func (p Installer) writeFile(name, text string) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
 		return err
 	}
-	return maybe.WriteFile(path, []byte(text), 0o644)
+	return atomicfile.Write(path, []byte(text), 0o644)
 }
 
 // awaitHealthy waits until muster-peer runs, maintains the hosts block, reaches another node if there is one, and has

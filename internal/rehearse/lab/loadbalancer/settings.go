@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/renameio/v2/maybe"
+	"github.com/muster-dev/muster/internal/disk/atomicfile"
 )
 
 // Settings configure a balancer. They may change while it runs.
@@ -88,7 +88,7 @@ func WriteSettings(path string, settings Settings) error {
 	if err != nil {
 		return err
 	}
-	return maybe.WriteFile(path, append(text, '\n'), 0o600)
+	return atomicfile.Write(path, append(text, '\n'), 0o600)
 }
 
 // parseSettings parses settings, sets defaults and validates.
