@@ -4,9 +4,10 @@ package compat
 
 import (
 	"encoding/csv"
+	"fmt"
 	"os"
+	"path"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 
@@ -28,56 +29,27 @@ func newAWSWorkdir(t *testing.T, release string, patterns ...string) *workdir {
 	return w
 }
 
-// outputs has the file with the output of each command in exit-codes.txt.
-var outputs = map[string]string{
-	"muster audit cluster --no-probes -o json":                      "aws/audit.json",
-	"muster audit cluster --no-probes -o sarif":                     "aws/audit.sarif",
-	"muster audit cluster --no-probes --ready-for 1.37 -o json":     "aws/ready-for-1.37.json",
-	"muster describe cluster -o json":                               "aws/describe.json",
-	"muster plan cluster -o json":                                   "aws/plan.json",
-	"muster reconcile cluster --plan aws/plan-cluster.yaml -o json": "aws/dry-run.json",
-	"muster iam audit --name atlas.k8s.local -o json":               "aws/iam-audit.json",
-	"muster fleet audit --no-probes -o json":                        "aws/fleet-audit.json",
-	"muster fleet audit --no-probes -o csv":                         "aws/fleet-audit.csv",
-}
-
 func TestAWSExitCodesAndFields(t *testing.T) {
 	for _, release := range since6817821 {
-		t.Run(release, func(t *testing.T) { checkExitCodesAndFields(newAWSWorkdir(t, release, awsOutputFiles...)) })
+		t.Run(release, func(t *testing.T) { checkExitCodesAndFields(newAWSWorkdir(t, release, awsOutputFiles(t, release)...)) })
 	}
 }
 
 func checkExitCodesAndFields(w *workdir) {
-	// The released plan was wrong, as releasedPlans says of plan-none.yaml. The dry run gets a new one in its place.
-	w.contains(w.run(2, "muster reconcile cluster --plan aws/plan-cluster.yaml").stderr, "cannot send a target to itself")
-	w.run(0, "muster plan cluster -o aws/plan-cluster.yaml")
-
-	commands := 0
-	for line := range strings.Lines(w.read("aws/exit-codes.txt")) {
-		commands++
-		number, command, _ := strings.Cut(strings.TrimSpace(line), " ")
-		code, err := strconv.Atoi(number)
-		w.must(err)
-		file, ok := outputs[command]
-		if !ok {
-			w.Fatalf("outputs lacks %s", command)
-		}
-		today := w.run(code, command).stdout
-		if strings.HasSuffix(file, ".csv") {
-			w.keepsColumns(file, today)
-		} else {
-			w.keepsFields(file, today)
-		}
+	if w.release == "6817821" { // its plan was wrong, as refusedPlans says of plan-none.yaml
+		w.contains(w.run(2, "muster reconcile cluster --plan aws/plan-cluster.yaml").stderr, "cannot send a target to itself")
 	}
-	if commands != len(outputs) {
-		w.Errorf("exit-codes.txt has %d commands, want %d", commands, len(outputs))
-	}
-}
+	w.run(0, "muster plan cluster -o aws/plan-cluster.yaml") // the released one has other IDs
 
-func (w *workdir) keepsFields(file, today string) {
-	w.Helper()
-	for _, field := range lostFields(w, w.read(file), today) {
-		w.Errorf("%s: lost %s", file, field)
+	for _, c := range w.releasedCommands("aws/exit-codes.txt", awsOutputs) {
+		switch today := w.run(c.code, c.line).stdout; path.Ext(c.output) {
+		case ".csv":
+			w.keepsColumns(c.output, today)
+		case ".yaml", ".hcl":
+			w.keepsLines(c.output, today)
+		default:
+			w.keepsFields(c.output, today)
+		}
 	}
 }
 
@@ -111,13 +83,20 @@ func TestAWSFleet(t *testing.T) {
 func checkFleet(w *workdir) {
 	st, err := open.Store(w.Context(), stateStore, open.Config{Getenv: os.Getenv})
 	w.must(err)
-	object := w.glob("fleet/store/muster-fleets/*")[0]
-	_, err = st.Put(w.Context(), strings.TrimPrefix(object, "fleet/store/"), []byte(w.read(object)), store.Absent)
-	w.must(err)
+	for _, file := range w.files {
+		if key, ok := strings.CutPrefix(file, "fleet/store/"); ok {
+			_, err = st.Put(w.Context(), key, []byte(w.read(file)), store.Absent)
+			w.must(err)
+		}
+	}
 
 	const status = "muster fleet status --plan fleet/waves.yaml"
 	w.keepsValues("fleet/status.json", w.run(0, status+" -o json").stdout)
-	facts := []string{"7d480402d576", "Mon-Thu 22:00-04:00 Europe/Berlin", "0/15", "0/17", "change freeze"}
+	id := strings.TrimSuffix(path.Base(w.glob("fleet/store/muster-fleets/*")[0]), ".json")
+	facts := []string{id, "Mon-Thu 22:00-04:00 Europe/Berlin", "change freeze"}
+	for _, steps := range stepsInWaveFile[w.release] {
+		facts = append(facts, fmt.Sprint("0/", steps))
+	}
 	w.contains(w.read("fleet/status.txt"), facts...)
 	w.contains(w.run(0, status).stdout, facts...)
 

@@ -7,8 +7,9 @@ import (
 )
 
 var (
-	allReleases  = []string{"4a151cb", "6817821"}
+	allReleases  = []string{"4a151cb", "6817821", "b1a2529"}
 	since6817821 = allReleases[1:]
+	sinceB1a2529 = allReleases[2:]
 )
 
 // checks are the tests of released files. Each gets a folder with only the files that it lists.
@@ -22,10 +23,17 @@ var checks = []struct {
 	{"plans", allReleases, []string{"cluster.yaml", "plan-*.yaml"}, checkPlans},
 	{"changed manifest or flags", allReleases, []string{"cluster.yaml", "plan-none.yaml"}, checkRealDifferences},
 	{"resuming a plan", allReleases, []string{"plan-none.yaml"}, checkResume},
+	{"spec changes", sinceB1a2529, []string{"cluster.yaml", "spec-changes.diff"}, checkSpecChanges},
 	{"plans of a live cluster", since6817821, []string{"cluster.yaml", "aws/plan*"}, checkClusterPlans},
 	{"wave file", since6817821, []string{"fleet/waves.yaml"}, checkWaveFile},
 	{"run", allReleases, []string{"store", "status.txt", "report.json"}, checkRun},
 	{"status of a run", since6817821, []string{"store", "status.json"}, checkStatusJSON},
+	{"journal", sinceB1a2529, []string{"store", "journal.json"}, checkJournalJSON},
+	{"commands of a run's checks", sinceB1a2529, []string{"store", "run-kops/store", "cache"}, checkGateCommands},
+	{"run via kOps", sinceB1a2529, []string{"run-kops"}, checkRunViaKops},
+	{"run via Terraform", sinceB1a2529, []string{"run-terraform", "cluster.yaml"}, checkRunViaTerraform},
+	{"muster terraform", sinceB1a2529, []string{"terraform"}, checkTerraformCommands},
+	{"status of a lab", sinceB1a2529, []string{"lab-status.json"}, checkLabStatus},
 	{"signed report", allReleases, []string{"report.html", "report.html.sig", "sign.pub"}, checkSignedReport},
 	{"accepted findings", since6817821, []string{"cluster.yaml", "accept.yaml"}, checkAcceptedFindings},
 	{"certificates", allReleases, []string{"init", "control-plane", "worker"}, checkCertificates},
@@ -50,13 +58,33 @@ func TestReleasedFiles(t *testing.T) {
 }
 
 // The files that only the tests in aws_linux_test.go cover, since they need the emulated AWS.
-var (
-	awsOutputFiles = []string{
-		"aws/exit-codes.txt", "aws/audit.json", "aws/audit.sarif", "aws/ready-for-1.37.json", "aws/describe.json", "aws/plan.json",
-		"aws/plan-cluster.yaml", "aws/dry-run.json", "aws/iam-audit.json", "aws/fleet-audit.json", "aws/fleet-audit.csv",
+var fleetFiles = []string{"fleet/waves.yaml", "fleet/store", "fleet/status.json", "fleet/status.txt"}
+
+// awsOutputs has the file with the output of each command in aws/exit-codes.txt.
+var awsOutputs = map[string]string{
+	"muster audit cluster --no-probes -o json":                      "aws/audit.json",
+	"muster audit cluster --no-probes -o sarif":                     "aws/audit.sarif",
+	"muster audit cluster --no-probes --ready-for 1.37 -o json":     "aws/ready-for-1.37.json",
+	"muster describe cluster -o json":                               "aws/describe.json",
+	"muster plan cluster -o json":                                   "aws/plan.json",
+	"muster plan cluster --spec-changes":                            "aws/spec-changes.yaml",
+	"muster plan cluster --spec-changes=hcl":                        "aws/spec-changes.hcl",
+	"muster reconcile cluster --plan aws/plan-cluster.yaml -o json": "aws/dry-run.json",
+	"muster iam audit --name atlas.k8s.local -o json":               "aws/iam-audit.json",
+	"muster iam operator-policy --changes":                          "aws/operator-policy.json",
+	"muster fleet audit --no-probes -o json":                        "aws/fleet-audit.json",
+	"muster fleet audit --no-probes -o csv":                         "aws/fleet-audit.csv",
+}
+
+// awsOutputFiles returns the files that the commands in a release's aws/exit-codes.txt read or printed.
+func awsOutputFiles(t *testing.T, release string) []string {
+	t.Helper()
+	files := []string{"aws/exit-codes.txt", "aws/plan-cluster.yaml"}
+	for _, c := range newWorkdir(t, release, files[0]).releasedCommands(files[0], awsOutputs) {
+		files = append(files, c.output)
 	}
-	fleetFiles = []string{"fleet/waves.yaml", "fleet/store/muster-fleets", "fleet/status.json", "fleet/status.txt"}
-)
+	return files
+}
 
 func TestEveryReleasedFileHasATest(t *testing.T) {
 	folders, err := os.ReadDir("testdata")
@@ -70,7 +98,7 @@ func TestEveryReleasedFileHasATest(t *testing.T) {
 		release := folder.Name()
 		var patterns []string
 		if slices.Contains(since6817821, release) {
-			patterns = slices.Concat(awsOutputFiles, fleetFiles)
+			patterns = slices.Concat(awsOutputFiles(t, release), fleetFiles)
 		}
 		for _, check := range checks {
 			if slices.Contains(check.releases, release) {

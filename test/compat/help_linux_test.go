@@ -33,6 +33,7 @@ func checkCommandsAndFlags(w *workdir) {
 var sampleValues = map[string]string{
 	"duration": "1m30s", "DURATION": "1m30s", "TIME": "1m30s",
 	"int": "3", "uint16": "65535", "port": "443", "PORT": "443", "nodes": "3", "workers": "3", "place": "1", "waves": "1,2",
+	"amount": "3", "number": "3", "index": "0", "pods": "kube-system/a-*", "strings": "kube-system/a-*",
 	"CLUSTER=CONTEXT": "a=b",
 	"ADDRESS":         "127.0.0.2", "ADDRESS[:PORT],...": "127.0.0.2,127.0.0.3:3999", "CIDR,...": "10.0.0.0/8,172.16.0.0/12",
 }
@@ -86,6 +87,9 @@ func checkMusterHelp(w *workdir, path []string, help string) int {
 	args := slices.Clone(path)
 	for _, match := range flags {
 		short, long, kind, usage := match[1], match[2], match[3], match[4]
+		if strings.Contains(kind, `[="`) { // its value is optional
+			kind = ""
+		}
 		f := cmd.Flag(long)
 		if f == nil {
 			w.Errorf("%s --%s is gone", name, long)

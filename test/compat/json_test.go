@@ -102,6 +102,14 @@ func (w *workdir) keepsValues(file, today string) {
 	}
 }
 
+// keepsFields fails unless today's JSON has every field of a released file, with the same type.
+func (w *workdir) keepsFields(file, today string) {
+	w.Helper()
+	for _, field := range lostFields(w, w.read(file), today) {
+		w.Errorf("%s: lost %s", file, field)
+	}
+}
+
 func TestJSONComparisonsFindWhatIsLost(t *testing.T) {
 	const released = `{"a": [{"b": 1}, {"b": 2}], "c": "x", "d": null}`
 	for _, test := range []struct {

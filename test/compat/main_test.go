@@ -7,6 +7,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -155,6 +157,45 @@ func (w *workdir) run(code int, line string) result {
 		w.Fatalf("%s exits %d, want %d:\n%s%s", line, r.code, code, r.stdout, r.stderr)
 	}
 	return r
+}
+
+// A releasedCommand is a line of an exit-codes.txt.
+type releasedCommand struct {
+	code   int
+	line   string
+	output string // the file with what it printed
+}
+
+// releasedCommands reads an exit-codes.txt. outputs has the file with the output of each command.
+func (w *workdir) releasedCommands(file string, outputs map[string]string) (commands []releasedCommand) {
+	w.Helper()
+	for text := range strings.Lines(w.read(file)) {
+		number, line, _ := strings.Cut(strings.TrimSpace(text), " ")
+		code, err := strconv.Atoi(number)
+		w.must(err)
+		if outputs[line] == "" {
+			w.Fatalf("%s: no file is known to have the output of %s", file, line)
+		}
+		commands = append(commands, releasedCommand{code, line, outputs[line]})
+	}
+	return commands
+}
+
+// keepsLines fails unless today's output has the lines of a released file in the same order, except for comments. It may have
+// more lines.
+func (w *workdir) keepsLines(file, today string) {
+	w.Helper()
+	rest := strings.Split(today, "\n")
+	for line := range strings.SplitSeq(w.read(file), "\n") {
+		if line == "" || strings.HasPrefix(line, "#") {
+			continue
+		}
+		at := slices.Index(rest, line)
+		if at < 0 {
+			w.Fatalf("%s: lost the line %q:\n%s", file, line, today)
+		}
+		rest = rest[at+1:]
+	}
 }
 
 // contains fails unless the text has all the parts.

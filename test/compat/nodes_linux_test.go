@@ -78,7 +78,8 @@ func checkLabTokens(w *workdir) {
 	w.listsTokens("control-plane")
 }
 
-// checkRunningCluster starts a control-plane node and its workers again. As at the release, there is no API server.
+// checkRunningCluster starts a control-plane node and its workers again. As at the releases, there is an API server only
+// from b1a2529 on.
 func checkRunningCluster(w *workdir) {
 	const cp = "nodes/control-plane"
 	w.listsTokens(cp)
@@ -86,11 +87,20 @@ func checkRunningCluster(w *workdir) {
 	for _, dir := range []string{cp, "nodes/worker/state", "nodes/worker-revoked/state"} {
 		w.reissue(dir, key)
 	}
-	for _, file := range w.glob("nodes/*/node.yaml") {
-		w.edit(file, "127.0.10.", subnet, "127.0.11.", subnet+"1", "127.0.0.1:", subnet+"13:")
+	for _, file := range w.files {
+		if name := filepath.Base(file); name == "node.yaml" || name == "endpoints.json" {
+			w.edit(file, "127.0.10.", subnet, "127.0.11.", subnet+"1", "127.0.0.1:", subnet+"13:")
+		}
+	}
+	statusCode := 3
+	if slices.Contains(sinceB1a2529, w.release) {
+		w.serveAPI(cp, subnet+"1:6443")
+		statusCode = 0
 	}
 	// The unused token has expired by now.
-	w.edit(cp+"/tokens.json", "2026-12-26T03:59:05.378625765Z", time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
+	for _, expires := range regexp.MustCompile(`"expires": "(.*)"`).FindAllStringSubmatch(w.read(cp+"/tokens.json"), -1) {
+		w.edit(cp+"/tokens.json", expires[1], time.Now().Add(time.Hour).UTC().Format(time.RFC3339))
+	}
 
 	w.start("muster-peer", cp, subnet+"1")
 	w.start("muster-agent", "nodes/worker", subnet+"11")
@@ -106,8 +116,8 @@ func checkRunningCluster(w *workdir) {
 	w.await("muster-agent", "nodes/worker-not-enrolled", "enrols with its token", func(r status.Report, _ string) bool {
 		return strings.HasSuffix(r.Identity, "/worker-3")
 	})
-	w.run(3, "muster-peer status --config "+cp+"/node.yaml")
-	w.run(3, "muster-agent status --config nodes/worker/node.yaml")
+	w.run(statusCode, "muster-peer status --config "+cp+"/node.yaml")
+	w.run(statusCode, "muster-agent status --config nodes/worker/node.yaml")
 }
 
 // A daemon removes only a hosts block that its hosts.last has on record. That file names the hosts file by its absolute path,

@@ -9,27 +9,42 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// releasedPlans has the flags that made each plan. Three of the plans were wrong, and muster reconcile refuses to start them:
-// refusal has the reason. CHANGELOG.md tells operators to make them anew.
-var releasedPlans = map[string]struct{ flags, refusal string }{
-	"plan-lab.yaml":       {"--via lab", ""},
-	"plan-none.yaml":      {"--to none", "cannot send a target to itself"},
-	"plan-hybrid.yaml":    {"--to hybrid", "at step 7, this check would fail: no launch template of the control plane needs the policy"},
-	"plan-terraform.yaml": {"--via terraform", "at step 8, this check would fail: the add-ons are those of kOps 1.36"},
+// planFlags has the flags that made each plan.
+var planFlags = map[string]string{
+	"plan-lab.yaml":       "--via lab",
+	"plan-none.yaml":      "--to none",
+	"plan-hybrid.yaml":    "--to hybrid",
+	"plan-terraform.yaml": "--via terraform",
+}
+
+// refusedPlans returns the plans of a release that were wrong, each with the reason for which muster reconcile refuses to start
+// it. CHANGELOG.md tells operators to make them anew.
+func refusedPlans(release string) map[string]string {
+	if slices.Contains(sinceB1a2529, release) {
+		return nil
+	}
+	return map[string]string{
+		"plan-none.yaml":      "cannot send a target to itself",
+		"plan-hybrid.yaml":    "at step 7, this check would fail: no launch template of the control plane needs the policy",
+		"plan-terraform.yaml": "at step 8, this check would fail: the add-ons are those of kOps 1.36",
+	}
 }
 
 // A plan file has a digest of its contents, so a plan that opens has lost no field.
 func checkPlans(w *workdir) {
 	for _, file := range w.glob("plan-*.yaml") {
-		p, ok := releasedPlans[file]
+		flags, ok := planFlags[file]
 		if !ok {
-			w.Fatalf("releasedPlans lacks %s", file)
+			w.Fatalf("planFlags lacks %s", file)
 		}
-		r := w.run(0, "muster plan -f cluster.yaml --diff "+file+" "+p.flags)
-		w.contains(r.stdout, "no difference")
+		r := w.run(0, "muster plan -f cluster.yaml --diff "+file+" "+flags)
+		refusal := refusedPlans(w.release)[file]
+		if !strings.Contains(r.stdout, "no difference") && !strings.Contains(r.stdout, "the same plan") {
+			w.Errorf("%s differs from a new plan:\n%s", file, r.stdout)
+		}
 		_, warning, warns := strings.Cut(r.stderr, "refuses to start "+file)
-		if warns != (p.refusal != "") || !strings.Contains(warning, p.refusal) {
-			w.Errorf("%s: want the refusal %q, got:\n%s", file, p.refusal, r.stderr)
+		if warns != (refusal != "") || !strings.Contains(warning, refusal) {
+			w.Errorf("%s: want the refusal %q, got:\n%s", file, refusal, r.stderr)
 		}
 	}
 }
@@ -53,11 +68,18 @@ func checkRealDifferences(w *workdir) {
 	w.run(0, diff+"crlf.yaml")
 }
 
-// A run of a plan that is now refused can only be rolled back, until it is past the steps that are unsafe.
+// A run of a released plan resumes after any step. That of a plan that is now refused can only be rolled back, until it is past the
+// steps that are unsafe.
 func checkResume(w *workdir) {
 	const file = "plan-none.yaml"
 	f, err := plan.Read(w.Context(), file, []byte(w.read(file)), "atlas.k8s.local")
 	w.must(err)
+	if refusedPlans(w.release)[file] == "" {
+		for done := range len(f.Steps) {
+			w.must(f.Resumable(w.Context(), file, f.Problem.Cluster, done))
+		}
+		return
+	}
 	for done, want := range map[int]string{0: "make a new plan with muster plan", 7: "muster reconcile rollback"} {
 		refusal, ok := errors.AsType[*plan.FileError](f.Resumable(w.Context(), file, f.Problem.Cluster, done))
 		if !ok {
@@ -68,12 +90,19 @@ func checkResume(w *workdir) {
 	w.must(f.Resumable(w.Context(), file, f.Problem.Cluster, 11))
 }
 
+func checkSpecChanges(w *workdir) {
+	w.keepsLines("spec-changes.diff", w.run(0, "muster plan -f cluster.yaml --spec-changes").stdout)
+}
+
 // These plans are of another cluster than the manifest, so --diff opens them and lists what they recorded.
 func checkClusterPlans(w *workdir) {
 	for _, file := range w.glob("aws/plan*") {
 		w.contains(w.run(3, "muster plan -f cluster.yaml --diff "+file).stdout, "control-plane-us-east-1a   launch template   version 1 -> gone")
 	}
 }
+
+// stepsInWaveFile has the number of steps of each plan in a release's wave file.
+var stepsInWaveFile = map[string][]int{"6817821": {15, 17}, "b1a2529": {14, 16}}
 
 // The commands that take a wave file also open its state store: see TestAWSFleet.
 func checkWaveFile(w *workdir) {
@@ -83,7 +112,7 @@ func checkWaveFile(w *workdir) {
 	for _, m := range f.Clusters() {
 		steps = append(steps, len(m.Plan.Steps))
 	}
-	if want := []int{15, 17}; !slices.Equal(steps, want) {
+	if want := stepsInWaveFile[w.release]; !slices.Equal(steps, want) {
 		w.Errorf("its plans have %v steps, want %v", steps, want)
 	}
 }
