@@ -27,7 +27,9 @@ type fakeCluster struct {
 	launched int
 	failures []roll.Failure
 	etcd     string
-	orders   roll.Controls
+	// pinned is a group whose nodes are the only ones that can run a critical pod.
+	pinned *group
+	orders roll.Controls
 	// hook is called before each call of the roll, with the lock held. An error fails the call.
 	hook func(call string) error
 	// losesAnswer makes a call fail after it has taken effect.
@@ -114,6 +116,13 @@ func (w *fakeCluster) outdateControlPlane() {
 			m.Outdated = m.Outdated || g.controlPlane
 		}
 	}
+}
+
+// interruptDrain leaves a machine as a process does that is killed while it drains its node.
+func (w *fakeCluster) interruptDrain(id string) {
+	g, m := w.find(id)
+	m.Outdated, m.drained, m.cordonedBy, m.outOfLB = true, true, "roll", true
+	w.journal.Unfinished = append(w.journal.Unfinished, roll.Replacement{Group: g.name, ID: id})
 }
 
 // fill launches the machines that a group lacks.
@@ -211,6 +220,9 @@ func (w *fakeCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 		return roll.Snapshot{}, err
 	}
 	s := roll.Snapshot{Failures: w.failures, Etcd: w.etcd}
+	if w.pinned != nil && w.pinned.count(func(m *machine) bool { return m.works() && m.cordonedBy == "" }) == 0 {
+		s.Failures = append(slices.Clone(s.Failures), roll.Failure{Subject: "system-cluster-critical pod kube-system/controller-0", Reason: "is pending"})
+	}
 	for _, g := range w.groups {
 		w.fill(g)
 		seen := roll.Group{Name: g.name, ControlPlane: g.controlPlane, Desired: g.desired, Budget: g.budget}
@@ -325,7 +337,7 @@ func (w *fakeCluster) Terminate(ctx context.Context, i roll.Instance, _ func(str
 			w.t.Errorf("%s has registered, and is terminated undrained", m.ID)
 		}
 		g.remove(m)
-		if g.controlPlane && w.workingControlPlane() < 2 {
+		if g.controlPlane && w.groups[1].controlPlane && w.workingControlPlane() < 2 { // a single node has no quorum to keep
 			w.t.Errorf("etcd loses its quorum with %s", m.ID)
 		}
 		if !m.Detached && m.Outdated && m.works() && g.count(func(m *machine) bool { return !m.Detached && !m.Warm }) < g.desired {

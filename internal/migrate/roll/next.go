@@ -91,8 +91,9 @@ func (v *view) finishedReplacements(blocked bool) (all []*replacement) {
 // scheduler chooses the actions for one view. It counts what it has chosen, so that the actions fit the limits together.
 type scheduler struct {
 	*view
-	blocked bool // the cluster fails validation
-	actions []action
+	blocked   bool // the cluster fails validation
+	nodesFail bool // and not only because of pods that can move
+	actions   []action
 
 	free        int  // replacements that may begin, in all groups together
 	freeDrains  int  // nodes that may be taken out of service, in all groups together
@@ -101,7 +102,7 @@ type scheduler struct {
 
 // newScheduler prepares to choose a rolling update's next actions. blocked means that no working node may be removed.
 func newScheduler(v *view, blocked bool) *scheduler {
-	s := &scheduler{view: v, blocked: blocked, freeDrains: v.total}
+	s := &scheduler{view: v, blocked: blocked, nodesFail: len(v.nodeBlockers()) > 0, freeDrains: v.total}
 	newNodes, away := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {
@@ -117,6 +118,18 @@ func newScheduler(v *view, blocked bool) *scheduler {
 		s.terminating = s.terminating || r.running == terminate
 	}
 	return s
+}
+
+// isBlocked reports whether validation keeps the roll from going on with a working instance.
+//
+// Failing pods do not stop a drain in progress, so they do not stop one that an earlier process began either. That drain is
+// their likely cause: a pod that can run only on the cordoned node, such as a controller on the only control-plane node,
+// stays Pending until the node is replaced.
+func (s *scheduler) isBlocked(i *instanceView) bool {
+	if i.Node != nil && i.Node.Draining {
+		return s.nodesFail
+	}
+	return s.blocked
 }
 
 func (s *scheduler) chooseNextActions() []action {

@@ -107,11 +107,11 @@ func (s *groupScheduler) continueReplacements() {
 		case i.Node == nil || s.all.history.tainting[s.Name] || i.hasDone(drain) && i.Node.Cordoned:
 		case s.tryTakeOutOfService(i):
 			s.addAction(drain, i)
-		case !i.isDetached() && !s.all.blocked && s.spare < 0 && s.freeSurge > 0:
+		case !i.isDetached() && !s.all.isBlocked(i) && s.spare < 0 && s.freeSurge > 0:
 			// An earlier process began without surge, or the spare node has failed since.
 			s.freeSurge--
 			s.addAction(detach, i)
-		case !i.isDetached() && !s.all.blocked && s.isDeadlocked():
+		case !i.isDetached() && !s.all.isBlocked(i) && s.isDeadlocked():
 			s.addAction(drain, i)
 			return
 		}
@@ -144,7 +144,7 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 	broken := !i.isHealthy() && (i.status == leaving || i.status == disposable)
 	switch {
 	case i.status == leaving:
-		return broken || !s.all.blocked && s.spare >= 0
+		return broken || !s.all.isBlocked(i) && s.spare >= 0
 	case s.all.freeDrains <= 0:
 		return false
 	case broken:

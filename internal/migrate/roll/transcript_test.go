@@ -129,6 +129,19 @@ var worlds = map[string]struct {
 		m.Outdated, m.outOfLB, m.problem = true, true, "is not a target of the load balancer"
 		w.journal.Unfinished = []roll.Replacement{{Group: "control-plane-c", ID: m.ID}}
 	}},
+	"resume-the-drain-of-the-only-control-plane-node": {surge, []int{1}, func(w *fakeCluster) {
+		w.groups = w.groups[2:]
+		w.pinned = w.groups[0]
+		w.interruptDrain("i-03")
+	}},
+	"resume-the-drain-of-a-worker": {noSurge, []int{1}, func(w *fakeCluster) {
+		w.pinned = w.groups[3]
+		w.interruptDrain("i-04")
+	}},
+	"resume-a-drain-beside-a-broken-node": {limit.Budget{Unavailable: 2}, []int{3}, func(w *fakeCluster) {
+		w.interruptDrain("i-04")
+		w.machine("i-05").problem = "is not Ready"
+	}},
 	"another-clusters-api": {surge, []int{2}, func(w *fakeCluster) { w.otherAPI = true }},
 	"lock-lost": {surge, []int{2}, func(w *fakeCluster) {
 		w.at(4*time.Minute, "somebody breaks the lock", func() { w.lockLost = true })

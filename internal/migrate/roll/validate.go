@@ -57,7 +57,16 @@ func (v *view) describeNotMinReady() string {
 // (v1.36.2:pkg/instancegroups/instancegroups.go, hasFailureRelevantToGroup), these are the failures of the whole cluster,
 // of the control plane, and of the groups that are being replaced.
 func (v *view) blockers() []Failure {
-	failures := slices.Concat(v.Failures, v.etcdFailures())
+	failures := slices.Concat(v.Failures, v.nodeBlockers())
+	if len(failures) == 0 && v.Time.Sub(v.history.failed) < v.MinReady {
+		return []Failure{{"the cluster", v.describeNotMinReady()}}
+	}
+	return failures
+}
+
+// nodeBlockers returns the blockers that concern etcd, instances and instance groups, and not pods that can move.
+func (v *view) nodeBlockers() []Failure {
+	failures := v.etcdFailures()
 	for _, g := range v.groups {
 		// The roll is the cause of as many missing instances as it has unfinished replacements.
 		if (g.ControlPlane || v.hasWork(g)) && g.missingCount() > g.unfinishedReplacementCount() {
@@ -68,9 +77,6 @@ func (v *view) blockers() []Failure {
 				failures = append(failures, v.whyUnavailable(i))
 			}
 		}
-	}
-	if len(failures) == 0 && v.Time.Sub(v.history.failed) < v.MinReady {
-		return []Failure{{"the cluster", v.describeNotMinReady()}}
 	}
 	return failures
 }
