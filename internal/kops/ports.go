@@ -4,7 +4,9 @@ package kops
 const (
 	APIPort        = 443
 	ControllerPort = 3988 // kops-controller, which gives nodes their configuration
+	EventsEtcdPort = 4002 // the etcd cluster for Events
 	CiliumEtcdPort = 4003 // Cilium's own etcd, if it has one
+	LeasesEtcdPort = 4004 // the etcd cluster for Leases, if there is one
 
 	DNSControllerMemberlistPort = 3993
 	DNSControllerWeavePort      = 3998

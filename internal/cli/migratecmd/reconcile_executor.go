@@ -204,6 +204,7 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 	cfg := kopsexec.Config{
 		Problem: r.problem, Steps: plan.IDs(steps), ClusterArgs: r.clusterArgs, Store: r.store, Provider: r.provider, Mesh: kopsexec.Gossip{Spec: r.spec, Via: r.kubeConfig()},
 		Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()},
+		Etcd:        kopsexec.PortForwardEtcd{Via: r.kubeConfig()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
 		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,
 	}

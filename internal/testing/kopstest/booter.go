@@ -182,7 +182,7 @@ func (b *Booter) observe(ctx context.Context) (nodes, births int, err error) {
 				if b.refuses(g, i) || !boots(g, i, config) {
 					continue
 				}
-				if at.node, err = b.join(ctx, g, i, config); err != nil {
+				if at.node, err = b.join(ctx, seen, g, i, config); err != nil {
 					return 0, 0, fmt.Errorf("boot %s: %w", i.ID, err)
 				}
 				births++
@@ -220,12 +220,17 @@ func (b *Booter) whoBoots(ctx context.Context, seen *observe.Cluster, nodes []co
 var staticParts = []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd-manager-main", "etcd-manager-events"}
 
 // join registers a node. Its pods come first, so that one that is there has them.
-func (b *Booter) join(ctx context.Context, g cloud.Group, i cloud.Instance, config nodeConfig) (*corev1.Node, error) {
+func (b *Booter) join(ctx context.Context, seen *observe.Cluster, g cloud.Group, i cloud.Instance, config nodeConfig) (*corev1.Node, error) {
 	var pods []corev1.Pod
 	switch g.Role {
 	case cluster.RoleControlPlane:
 		for _, part := range staticParts {
 			pods = append(pods, kubetest.StaticPod(part, i.ID))
+		}
+		for _, etcd := range seen.Features.Spec.Cluster.At("etcdClusters").Items() {
+			if part := "etcd-manager-" + etcd.At("name").Text(); !slices.Contains(staticParts, part) {
+				pods = append(pods, kubetest.StaticPod(part, i.ID))
+			}
 		}
 	case cluster.RoleNode:
 		pods = append(pods, kubetest.RunningPod("shop", "web-"+i.ID, i.ID, "web", map[string]string{"app": "web"}))

@@ -75,6 +75,9 @@ type Config struct {
 	// health check. If nil, only that health check counts, and such a gossip cluster cannot pass the step that exposes
 	// port 3988.
 	Controllers Controllers
+	// Etcd probes the members of the etcd clusters that the API server's readiness does not cover. If nil, the control plane of a
+	// cluster that has such an etcd cluster cannot be replaced.
+	Etcd EtcdProber
 	// Mesh reads the cluster's gossip mesh. If nil, a plan that uses an address list cannot be rolled back.
 	Mesh Mesh
 	// FloatingIPs configures plans that use an address list instead of a load balancer.

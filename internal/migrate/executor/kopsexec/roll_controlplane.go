@@ -17,12 +17,13 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
-// addControlPlaneState validates what only a control-plane node has: its static pods, its place behind the load balancer,
-// and its floating IP.
+// addControlPlaneState validates what only a control-plane node has: its static pods, its members of etcd, its place behind
+// the load balancer, and its floating IP.
 func (c *rollCluster) addControlPlaneState(instance *roll.Instance, inv *inventory, g cloud.Group, i cloud.Instance) {
 	n := inv.nodes[i.ID]
 	if n != nil {
-		instance.Node.Problem = cmp.Or(instance.Node.Problem, inv.staticPodProblem(n), targetProblem(inv.snapshot, i), healthCheckDelayProblem(inv.Spec.Cloud, n), inv.reserved.problem(g.Name, i))
+		instance.Node.Problem = cmp.Or(instance.Node.Problem, inv.staticPodProblem(n), inv.etcdProblems[i.ID],
+			targetProblem(inv.snapshot, i), healthCheckDelayProblem(inv.Spec.Cloud, n), inv.reserved.problem(g.Name, i))
 	}
 	if _, balanced := inv.Cloud.APIBalancer(); balanced && c.Machines != nil && inv.desiredControlPlaneNodeCount() > 1 {
 		// The Node need not be Ready: its CNI may be waiting for something that only the API server provides.
@@ -96,12 +97,16 @@ func (w snapshot) checkBalancerObserved() error {
 // Balancer that kOps has emptied is ignored if there is another load balancer.
 func targetProblem(w snapshot, i cloud.Instance) string {
 	_, other := w.balancer()
+	ports := []int{kops.APIPort, kops.ControllerPort}
+	if w.Features.Spec.Cluster.At("networking", "cilium", "etcdManaged").IsTrue() {
+		ports = append(ports, kops.CiliumEtcdPort)
+	}
 	for _, lb := range w.Cloud.LoadBalancers {
 		if lb.Unmanaged || w.Cloud.IsForExternalClients(lb) {
 			continue
 		}
 		for _, l := range lb.Listeners {
-			if l.Port != 443 && l.Port != kops.ControllerPort || other && lb.Class == "classic" && l.Targets != nil && len(l.Targets) == 0 {
+			if !slices.Contains(ports, l.Port) || other && lb.Class == "classic" && l.Targets != nil && len(l.Targets) == 0 {
 				continue
 			}
 			at := slices.IndexFunc(l.Targets, func(t cloud.Target) bool { return t.ID == i.ID || t.ID == i.Name })

@@ -32,7 +32,9 @@ type inventory struct {
 	podProblems map[string]string
 	// readyStaticPods holds the names of the ready pods in kube-system that are named after their node, as static pods are.
 	readyStaticPods map[string]bool
-	reserved        reservations
+	// etcdProblems holds, by instance ID, a member of etcd that does not answer.
+	etcdProblems map[string]string
+	reserved     reservations
 	// karpenter is set while workers are replaced.
 	karpenter []karpenterGroup
 }
@@ -59,6 +61,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w snapshot) (s roll
 	if _, err := c.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").DoRaw(ctx); err != nil {
 		s.Etcd = humanize.Line(err.Error())
 	}
+	c.probeEtcdMembers(ctx, inv)
 	if err := c.readKarpenter(ctx, &s, inv); err != nil {
 		return s, err
 	}
@@ -76,7 +79,10 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w snapshot) (s roll
 // matchNodes finds the instances' Nodes. It fails if there is none: the API server may be another cluster's, and then every
 // working instance would look as if it had never joined.
 func (c *rollCluster) matchNodes(w snapshot, index nodeIndex) (*inventory, error) {
-	inv := &inventory{snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{}, podProblems: map[string]string{}, readyStaticPods: map[string]bool{}}
+	inv := &inventory{
+		snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{},
+		podProblems: map[string]string{}, readyStaticPods: map[string]bool{}, etcdProblems: map[string]string{},
+	}
 	for _, g := range w.Cloud.Groups {
 		for _, i := range g.Instances {
 			if n := index.forInstance(i); n != nil {

@@ -175,7 +175,7 @@ func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 	s.t.Helper()
 	c := kopsexec.Config{
 		Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), OldKops: s.find(madeBy(f)),
-		Machines: s.operator, Infrastructure: s.operator, Mesh: s.mesh, FloatingIPs: s.list,
+		Machines: s.operator, Infrastructure: s.operator, Mesh: s.mesh, Etcd: fakeEtcd(nil), FloatingIPs: s.list,
 		JoinWithin: time.Minute, DrainWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
 	}
 	if change != nil {

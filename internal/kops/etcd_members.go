@@ -1,0 +1,28 @@
+package kops
+
+// EtcdCluster is an etcd cluster that has a member on every control-plane node.
+type EtcdCluster struct {
+	Name string
+	Port uint16 // for clients
+}
+
+// EtcdOutsideReadiness returns the etcd clusters whose member on a node can be down while that node's API server is ready.
+//
+// The pod of etcd-manager has no probe, and is ready while it waits for a volume. The API server's readiness probe is /healthz
+// (v1.36.2:nodeup/pkg/model/kube_apiserver.go:665), which reads from the member of main on its own node. It includes events and
+// leases from Kubernetes 1.34 on (kubernetes/kubernetes#129438), and never cilium, which the API server does not use.
+func (s Spec) EtcdOutsideReadiness() (clusters []EtcdCluster) {
+	checksOverrides := parseSemver(s.Cluster.At("kubernetesVersion").Text()).atLeast(1, 34)
+	for _, etcd := range s.Cluster.At("etcdClusters").Items() {
+		// kOps accepts no other names (v1.36.2:pkg/model/components/etcdmanager/model.go, PortsForCluster).
+		switch name := etcd.At("name").Text(); {
+		case name == "cilium":
+			clusters = append(clusters, EtcdCluster{name, CiliumEtcdPort})
+		case name == "events" && !checksOverrides:
+			clusters = append(clusters, EtcdCluster{name, EventsEtcdPort})
+		case name == "leases" && !checksOverrides:
+			clusters = append(clusters, EtcdCluster{name, LeasesEtcdPort})
+		}
+	}
+	return clusters
+}
