@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
@@ -156,9 +157,14 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		if r.terraform, err = o.findTerraform(ctx, w, *cfg); err != nil {
 			return err
 		}
-		if cfg.Executor, err = r.newKopsExecutor(ctx, cfg.Plan.Steps); err != nil {
+		executor, err := r.newKopsExecutor(ctx, cfg.Plan.Steps)
+		if err != nil {
 			return err
 		}
+		if err := checkKopsPatch(w, *cfg, executor.Kops, seen); err != nil {
+			return err
+		}
+		cfg.Executor = executor
 	}
 	if o.beginsMigration(*cfg) && seen.Cloud != nil {
 		seen.SetObservation(provider, seen.Cloud)
@@ -168,6 +174,22 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	}
 	if !r.dryRun && seen.Cloud != nil {
 		cfg.ProbeSources, cfg.Unmeasured = r.probeSources(ctx, w, seen.Cloud)
+	}
+	return nil
+}
+
+// checkKopsPatch refuses a kops binary whose regressions would harm the cluster, and warns of one that has others. It does not
+// hold up a rollback or an abort, which update the cluster with another binary, if at all.
+func checkKopsPatch(w io.Writer, cfg reconcile.Config, k *kopsbin.Kops, seen *observe.Cluster) error {
+	if k == nil || cfg.Direction != journal.Forward || cfg.Plan.Problem.To == cluster.Gossip {
+		return nil
+	}
+	warning, err := k.CheckPatch(seen.Features.Spec)
+	if err != nil {
+		return console.UsageError{Err: err}
+	}
+	if warning != "" {
+		console.Warnf(w, "%s", warning)
 	}
 	return nil
 }

@@ -1,0 +1,38 @@
+package migratecmd
+
+import (
+	"errors"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+func TestARegressionOfKopsStopsOnlyAMigration(t *testing.T) {
+	manifest, err := audit.ReadManifest([]byte("kind: Cluster\nspec:\n  authentication: {aws: {backendMode: CRD}}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, tt := range []struct {
+		version        string
+		direction      journal.Direction
+		refused, warns bool
+	}{
+		{"1.36.0", journal.Forward, true, false},
+		{"1.36.1", journal.Forward, false, true},
+		{"1.36.2", journal.Forward, false, false},
+		{"1.36.0", journal.Back, false, false},
+		{"1.36.0", journal.Abort, false, false},
+	} {
+		var output strings.Builder
+		err := checkKopsPatch(&output, reconcile.Config{Direction: tt.direction}, &kopsbin.Kops{Version: tt.version}, &observe.Cluster{Features: manifest})
+		if _, refused := errors.AsType[console.UsageError](err); refused != tt.refused || (output.Len() > 0) != tt.warns {
+			t.Errorf("%+v: error %v, output %q", tt, err, &output)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package kops
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// regression is a defect in the first patches of [MigrationRelease] that harms some clusters.
+type regression struct {
+	fixedIn int // the patch
+	// cause returns what exposes a cluster to it; empty if nothing does.
+	cause  func(Spec) string
+	effect string
+	link   string
+}
+
+var regressions = []regression{
+	{1, findAuthenticatorSettings, "leaves those settings out of the authenticator's add-on, so users who sign in with IAM can lose access", "https://github.com/kubernetes/kops/issues/18619"},
+	{2, findENIsWithNetworkd, "can make systemd-networkd ignore the primary network interface, which leaves Graviton4 nodes without DNS", "https://github.com/kubernetes/kops/pull/18642"},
+}
+
+func findAuthenticatorSettings(s Spec) string {
+	for range s.Cluster.At("authentication", "aws").Entries() {
+		return "the spec has settings in authentication.aws"
+	}
+	return ""
+}
+
+// findENIsWithNetworkd follows v1.36.1:nodeup/pkg/model/networking/eni_networking.go:126, which acts on Amazon Linux 2023 and on
+// Debian from 12 on. It takes an image that it does not recognize for one of these. The machine type does not narrow it down:
+// the interface's name, which decides, also depends on the version of systemd.
+func findENIsWithNetworkd(s Spec) string {
+	if network := s.Cluster.At("networking"); !network.At("amazonvpc").IsSet() && network.At("cilium", "ipam").Text() != "eni" {
+		return ""
+	}
+	for _, g := range s.Groups {
+		if os, known := OSOf(g.Spec.At("image").Text()); !known || os.Distribution == AmazonLinux || os.Distribution == Debian {
+			return "the CNI attaches network interfaces to the nodes of " + g.Name
+		}
+	}
+	return ""
+}
+
+// LatestMigrationVersion returns the latest patch of [MigrationRelease] that Muster knows, such as 1.36.2.
+func LatestMigrationVersion() string {
+	return fmt.Sprintf("%s.%d", MigrationRelease, LatestPatch(MigrationRelease))
+}
+
+// migrationPatch returns the patch number of a version of [MigrationRelease]; -1 for what came before its first patch. That
+// includes 1.37.0-alpha.1, which has none of the fixes.
+func migrationPatch(version string) int {
+	if v := parseSemver(version); v != nil && Release(v[1]) == MigrationRelease {
+		return v[2]
+	}
+	return -1
+}
+
+// HasKnownRegressions reports whether a version of [MigrationRelease] has defects that a later patch has fixed.
+func HasKnownRegressions(version string) bool {
+	return slices.ContainsFunc(regressions, func(r regression) bool { return migrationPatch(version) < r.fixedIn })
+}
+
+// DescribeRegressions says how a version of [MigrationRelease] would harm a cluster; empty if no known regression applies to it.
+func DescribeRegressions(version string, s Spec) string {
+	var all []string
+	for _, r := range regressions {
+		if cause := r.cause(s); cause != "" && migrationPatch(version) < r.fixedIn {
+			all = append(all, fmt.Sprintf("%s, and this version %s (%s)", cause, r.effect, r.link))
+		}
+	}
+	return strings.Join(all, "; ")
+}
