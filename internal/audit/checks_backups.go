@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Backup is the latest complete backup of an etcd cluster.
@@ -17,6 +19,10 @@ type Backup struct {
 	Interval time.Duration // between backups, according to the spec
 	Found    bool
 	Age      time.Duration // when it was looked up
+	// Obstacles keep etcd-manager from restoring any backup.
+	Obstacles []kops.RestoreObstacle
+	// Unread means that the backups could not be listed, so that only Obstacles is known.
+	Unread bool
 }
 
 // isRecent allows for a backup that failed once, and for an election of etcd-manager's leader.
@@ -25,53 +31,81 @@ func (b Backup) isRecent() bool { return b.Found && b.Age <= max(time.Hour, 2*b.
 // isDisposable reports whether the etcd cluster has only objects that expire anyway.
 func (b Backup) isDisposable() bool { return b.Etcd == "events" || b.Etcd == "leases" }
 
+// describeMissingOrOld returns "" unless the etcd cluster is known to lack a recent backup.
 func (b Backup) describeMissingOrOld() string {
-	if !b.Found {
+	switch {
+	case b.Unread || b.isRecent():
+		return ""
+	case !b.Found:
 		return fmt.Sprintf("etcd cluster %s has no backup in %s", b.Etcd, b.Store)
 	}
 	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old, although the backup interval is %s", b.Etcd, formatRoughDuration(b.Age), formatRoughDuration(b.Interval))
 }
 
-// DescribeBackups says how old the backups are from which the cluster could be restored, and whether all are recent. The text is
-// empty if there is no such etcd cluster among them.
-func DescribeBackups(backups []Backup) (text string, recent bool) {
+// DescribeBackups says how old the backups are from which the cluster could be restored, and whether all are recent and can
+// be restored. The text is empty if there is no such etcd cluster among them.
+func DescribeBackups(backups []Backup) (text string, usable bool) {
 	backups = slices.DeleteFunc(slices.Clone(backups), Backup.isDisposable)
 	if len(backups) == 0 {
 		return "", true
 	}
-	if problems := describeMissingOrOldBackups(backups); problems != "" {
+	if problems := describeUnusableBackups(backups); problems != "" {
 		return problems, false
 	}
 	oldest := slices.MaxFunc(backups, func(a, b Backup) int { return cmp.Compare(a.Age, b.Age) })
 	return fmt.Sprintf("the latest backup of etcd cluster %s is %s old", oldest.Etcd, formatRoughDuration(oldest.Age)), true
 }
 
-func describeMissingOrOldBackups(backups []Backup) string {
-	var problems []string
-	for _, b := range backups {
-		if !b.isRecent() {
-			problems = append(problems, b.describeMissingOrOld())
+// describeUnusableBackups names each missing or old backup, and each obstacle to a restore once.
+func describeUnusableBackups(backups []Backup) string {
+	problems := slices.DeleteFunc(lists.Map(backups, Backup.describeMissingOrOld), func(problem string) bool { return problem == "" })
+	for _, obstacle := range restoreObstacles(backups) {
+		var affected []string
+		for _, b := range backups {
+			if slices.Contains(b.Obstacles, obstacle) {
+				affected = append(affected, b.Etcd)
+			}
 		}
+		problems = append(problems, fmt.Sprintf("no backup of etcd cluster %s can be restored: %s", strings.Join(affected, " or "), obstacle.Cause))
 	}
 	return strings.Join(problems, "; ")
 }
 
-// checkEtcdBackups warns of missing or old backups. They are no blocker: etcd's data stays on its volumes, and the
-// operator may have backups that Muster cannot see.
+func restoreObstacles(backups []Backup) (distinct []kops.RestoreObstacle) {
+	for _, b := range backups {
+		for _, obstacle := range b.Obstacles {
+			if !slices.Contains(distinct, obstacle) {
+				distinct = append(distinct, obstacle)
+			}
+		}
+	}
+	return distinct
+}
+
+// checkEtcdBackups warns of backups that are missing, old or cannot be restored. They are no blocker: etcd's data stays on its
+// volumes, and the operator may have backups that Muster cannot see.
 func checkEtcdBackups(in Input, r *Report) {
 	backups := in.Inspection.Run.Backups
-	text, recent := DescribeBackups(backups)
+	text, usable := DescribeBackups(backups)
 	switch {
-	case !recent:
+	case !usable:
 		r.warn("etcd backup", text+". Fix that before the control plane is replaced (MU712)")
 	case text != "":
 		r.addExpectation("etcd backup", "%s", text)
 	}
-	if problems := describeMissingOrOldBackups(backups); problems != "" {
-		if f := r.addFinding("MU712", in.Spec.Name, "%s", problems); recent {
-			f.Severity = Low
-		}
+	problems := describeUnusableBackups(backups)
+	if problems == "" {
+		return
 	}
+	f := r.addFinding("MU712", in.Spec.Name, "%s", problems)
+	if usable {
+		f.Severity = Low
+	}
+	fixes := lists.Map(restoreObstacles(backups), func(o kops.RestoreObstacle) string { return o.Fix })
+	if slices.ContainsFunc(backups, func(b Backup) bool { return b.describeMissingOrOld() != "" }) {
+		fixes = append(fixes, f.Next)
+	}
+	f.Next = strings.Join(fixes, "; ")
 }
 
 func formatRoughDuration(d time.Duration) string {

@@ -256,7 +256,7 @@ var rules = []Rule{
 	{"MU711", High, migrationStages, Unresolved, "too few free IP addresses",
 		"a worker's replacement is launched before the worker is terminated, and a new NLB needs 8 addresses in each subnet", "https://docs.aws.amazon.com/elasticloadbalancing/latest/network/availability-zones.html",
 		"free up addresses, or use other subnets"},
-	{"MU712", Medium, nil, Unresolved, "no recent etcd backup",
+	{"MU712", Medium, nil, Unresolved, "no usable etcd backup",
 		"the migration replaces every control-plane node, and only a backup restores etcd if a volume or the quorum is lost", kopsDocs + "operations/etcd_backup_restore_encryption/",
 		"find out why etcd-manager takes none: kubectl -n kube-system logs -l k8s-app=etcd-manager-main --tail=200"},
 	{"MU713", High, migrationStages, Unresolved, "suspended scaling processes",

@@ -32,6 +32,7 @@ func (d dryRun) printStep(w io.Writer, s reconcile.PreviewStep, next bool) {
 	if !s.Downtime.IsZero() {
 		lines = append(lines, "API downtime: "+s.Downtime.Description)
 	}
+	lines = append(lines, s.Advice...)
 	switch {
 	case s.Unknown != "" && next:
 		lines = append(lines, "cannot be previewed: "+s.Unknown)

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
@@ -32,10 +33,12 @@ func (c *Cluster) inspectEtcdBackups(ctx context.Context, from Sources) {
 }
 
 // Backups returns the latest backup of each etcd cluster. It lists only the names of the backups, of which etcd-manager keeps about 260 by
-// default (v1.36.2:docs/operations/etcd_backup_restore_encryption.md).
-func (c *Cluster) Backups(ctx context.Context, st store.Store) (backups []audit.Backup, gaps []cloud.Gap) {
+// default (v1.36.2:docs/operations/etcd_backup_restore_encryption.md). laterKops are versions of kOps that the control plane
+// is going to have, whose etcd-manager must be able to restore the backups too.
+func (c *Cluster) Backups(ctx context.Context, st store.Store, laterKops ...string) (backups []audit.Backup, gaps []cloud.Gap) {
+	kopsVersions := append(c.controlPlaneKopsVersions(), laterKops...)
 	for _, etcd := range c.Features.Spec.Cluster.At("etcdClusters").Items() {
-		b := audit.Backup{Etcd: etcd.At("name").Text(), Interval: defaultBackupInterval}
+		b := audit.Backup{Etcd: etcd.At("name").Text(), Interval: defaultBackupInterval, Obstacles: c.Features.Spec.RestoreObstacles(etcd, kopsVersions)}
 		if interval, err := time.ParseDuration(etcd.At("manager", "backupInterval").Text()); err == nil {
 			b.Interval = interval
 		}
@@ -46,6 +49,9 @@ func (c *Cluster) Backups(ctx context.Context, st store.Store) (backups []audit.
 		}
 		if err != nil {
 			gaps = append(gaps, cloud.Gap{What: "etcd backups", Subject: b.Etcd, Why: err.Error()})
+			if b.Unread = true; len(b.Obstacles) > 0 {
+				backups = append(backups, b)
+			}
 			continue
 		}
 		if b.Store, b.Found = store.Where(st, prefix), !latest.IsZero(); b.Found {
@@ -54,6 +60,21 @@ func (c *Cluster) Backups(ctx context.Context, st store.Store) (backups []audit.
 		backups = append(backups, b)
 	}
 	return backups, gaps
+}
+
+// controlPlaneKopsVersions returns the versions of kOps that the control-plane nodes were launched with, and the one that last
+// updated the cluster. A node keeps its etcd-manager after an update.
+func (c *Cluster) controlPlaneKopsVersions() (versions []string) {
+	if c.Cloud != nil {
+		for _, g := range c.Cloud.Groups {
+			for _, i := range g.Living() {
+				if g.Role == cluster.RoleControlPlane && i.Boot != nil {
+					versions = append(versions, i.Boot.KopsVersion)
+				}
+			}
+		}
+	}
+	return append(versions, c.Version)
 }
 
 // backupPrefix returns the key of an etcd cluster's backupStore (v1.36.2:pkg/model/components/etcdmanager/options.go:62).

@@ -225,3 +225,13 @@ func TestTheLatestCompleteBackupCounts(t *testing.T) {
 		})
 	}
 }
+
+func TestABackupThatCannotBeRestoredDoesNotCount(t *testing.T) {
+	for _, store := range []string{"", "backups: {backupStore: 's3://other/main'}"} {
+		synctest.Test(t, func(t *testing.T) {
+			l := newLiveCluster(t, "  cloudProvider:", "  containerd: {version: 1.7.28}\n  etcdClusters: [{name: main, version: 3.6.5, "+store+"}]\n  cloudProvider:")
+			l.put(t, "backups/etcd/main/"+time.Now().UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "{}")
+			l.wantReport(t, cluster.None, []string{"etcd backup", "MU712"}, "no backup of etcd cluster main can be restored: etcd-manager has no etcdutl")
+		})
+	}
+}

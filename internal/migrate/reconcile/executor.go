@@ -47,7 +47,8 @@ type PreflightChecker interface {
 	MissingInputs(steps []plan.Planned) []string
 }
 
-// ApprovalAdviser is an executor that has advice for the operator who approves a step.
+// ApprovalAdviser is an executor that has advice for the operator who approves a step. A rollback asks for no approval: the
+// advice on its steps is part of its dry run, and is given when it starts.
 type ApprovalAdviser interface {
 	// AdviseApproval returns what to know about the cluster before approving, one line each. It changes nothing.
 	AdviseApproval(ctx context.Context, s plan.Planned) []string

@@ -58,6 +58,8 @@ type PreviewStep struct {
 	Actions []PreviewAction `json:"actions"`
 	// Unknown is why it cannot tell.
 	Unknown string `json:"unknown,omitempty"`
+	// Advice is what to know before a step of a rollback, such as that etcd has no backup.
+	Advice []string `json:"advice,omitempty"`
 
 	// The rest is what the step will do once the steps before it have run.
 
@@ -217,7 +219,7 @@ type previewer struct {
 func (v *previewer) previewStep(ctx context.Context, s plan.Planned) (PreviewStep, error) {
 	step := PreviewStep{
 		Number: s.Number, ID: s.ID, Title: s.Title, NeedsApproval: s.NeedsApproval, Minutes: s.Cost.Minutes, Downtime: v.downtime(s),
-		NoRollback:    s.Irreversible,
+		NoRollback: s.Irreversible, Advice: v.rollbackAdvice(ctx, s),
 		Preconditions: []plan.Precondition{}, Actions: []PreviewAction{},
 	}
 	states, err := v.possibleStates()

@@ -175,6 +175,11 @@ func (d *driver) beginPass(ctx context.Context, b journal.BegunDetail) error {
 		return err
 	}
 	d.Progress.Started(d.pos.pass)
+	for _, s := range d.pos.pass.Steps[d.pos.pass.Done:] {
+		for _, line := range d.rollbackAdvice(ctx, s) {
+			d.Progress.Note(line)
+		}
+	}
 	if b.Direction == journal.Abort {
 		return UpdateControl(ctx, d.Store, d.cluster, d.id, func(c *Control) { c.Abort = nil })
 	}

@@ -55,10 +55,8 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 // announceWait journals why the run waits, under the result ended. With Config.Wait it also prints how to continue.
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
 	note := approvalNote{NoteDetail: journal.NoteDetail{What: why}}
-	if adviser, ok := d.Executor.(ApprovalAdviser); ok && ended == EndedWaiting {
-		ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
-		defer cancel()
-		note.Advice = adviser.AdviseApproval(ctx, s)
+	if ended == EndedWaiting {
+		note.Advice = d.advice(ctx, s)
 	}
 	if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.Wait {
 		return err
@@ -68,6 +66,25 @@ func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, h
 	}
 	d.Progress.Waiting(why, how)
 	return nil
+}
+
+// advice returns what the executor wants the operator to know before a step.
+func (d *driver) advice(ctx context.Context, s plan.Planned) []string {
+	adviser, ok := d.Executor.(ApprovalAdviser)
+	if !ok {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
+	defer cancel()
+	return adviser.AdviseApproval(ctx, s)
+}
+
+// rollbackAdvice returns the advice on a step if it is part of a rollback, where no approval would show it.
+func (d *driver) rollbackAdvice(ctx context.Context, s plan.Planned) []string {
+	if d.pos.pass.Direction != journal.Back {
+		return nil
+	}
+	return d.advice(ctx, s)
 }
 
 // approvalPrompt returns the prompt for the next step if the run waits for its approval, and otherwise nil.

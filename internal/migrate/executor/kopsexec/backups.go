@@ -5,7 +5,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -17,14 +16,18 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	if s.ID.Replaces() != cluster.RoleControlPlane {
 		return nil
 	}
-	seen, err := observe.ReadStore(ctx, e.Store, e.Problem.Cluster)
+	seen, err := e.observe(ctx)
 	if err != nil {
 		return []string{"not checked: etcd backups: " + err.Error()}
 	}
-	backups, gaps := seen.Backups(ctx, e.Store)
-	switch text, recent := audit.DescribeBackups(backups); {
-	case !recent:
-		lines = append(lines, "warning: "+text+"; see muster explain MU712 before you approve")
+	var laterKops []string
+	if s.Reverts && e.OldKops != nil {
+		laterKops = append(laterKops, e.OldKops.Version)
+	}
+	backups, gaps := seen.Backups(ctx, e.Store, laterKops...)
+	switch text, usable := audit.DescribeBackups(backups); {
+	case !usable:
+		lines = append(lines, "warning: "+text+"; see muster explain MU712")
 	case text != "":
 		lines = append(lines, text)
 	}
