@@ -167,9 +167,10 @@ func (s *supervisor) Terminating(id, reason string) error {
 // Finish runs the checks after node replacements, journals them as done, and fails if others have changed the cluster.
 func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll.Progress) error {
 	d := s.d
-	validated := Gate{Name: ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}
 	first := s.replacementActionFor(done[0])
-	first.Gates = []Gate{validated}
+	if p.Validated {
+		first.Gates = []Gate{{Name: ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}}
+	}
 	if err := s.checkGates(ctx, first); err != nil {
 		return err
 	}

@@ -422,6 +422,9 @@ func (w *fakeCluster) Finish(_ context.Context, done []roll.Replacement, p roll.
 	}
 	w.journal.Unfinished = slices.DeleteFunc(w.journal.Unfinished, func(r roll.Replacement) bool { return slices.Contains(done, r) })
 	w.logf("replaced %s; %s", strings.Join(ids, " "), p)
+	if !p.Validated {
+		w.logf("the cluster does not pass validation yet")
+	}
 	return nil
 }
 

@@ -14,6 +14,8 @@ type Progress struct {
 	Done, Total int
 	// Left is the estimated time until all are; 0 if there is no estimate.
 	Left time.Duration
+	// Validated is false if the cluster fails validation, and the roll goes on only to replace broken instances.
+	Validated bool
 }
 
 func (p Progress) String() string {
@@ -40,7 +42,7 @@ func (p *replacementTimer) add(began, ended time.Time) {
 
 // progress counts the replaced and total nodes of a rolling update, and estimates the time left from the average.
 func (p *replacementTimer) progress(v *view) Progress {
-	var progress Progress
+	progress := Progress{Validated: len(v.blockers()) == 0}
 	left, width := 0, 0
 	for _, g := range v.groups {
 		if g.rolled {

@@ -147,6 +147,11 @@ var worlds = map[string]struct {
 		w.at(4*time.Minute, "somebody breaks the lock", func() { w.lockLost = true })
 	}},
 	"new-instances-are-outdated": {surge, []int{1}, func(w *fakeCluster) { w.launch = func(m *machine) { m.Outdated = true } }},
+	"rollback-of-two-broken-workers": {noSurge, []int{2}, func(w *fakeCluster) {
+		clear(w.journal.Original) // the migration has launched them
+		w.machine("i-04").problem, w.machine("i-05").problem, w.failures = cniCrash, cniCrash, []roll.Failure{coreDNS}
+		w.at(6*time.Minute+time.Second, "CoreDNS runs again", func() { w.failures = nil })
+	}},
 	"rollback-of-a-broken-canary": {surge, []int{2}, func(w *fakeCluster) {
 		w.machine("i-04").Outdated, w.machine("i-04").Detached, w.machine("i-05").Outdated = false, true, false
 		broken := w.newMachine(w.groups[3])
