@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
@@ -68,7 +69,7 @@ func (w *manualObserver) observe(ctx context.Context) (reconcile.Snapshot, error
 		return reconcile.Snapshot{}, err
 	}
 	w.last = seen
-	snapshot := reconcile.Snapshot{Facts: facts, Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
+	snapshot := reconcile.Snapshot{Facts: facts, ControlPlane: problem.ControlPlaneHealth(seen.Spec, seen.Cloud), Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
 	for _, s := range now.Starts {
 		snapshot.States = append(snapshot.States, s.State)
 	}

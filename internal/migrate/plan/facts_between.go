@@ -20,6 +20,14 @@ func ChangedBetweenSteps(then, now []Fact) []string {
 	return Changed(then, now)
 }
 
+// SpecChanged reports whether the spec is among the facts that have changed.
+func SpecChanged(then, now []Fact) bool {
+	onlySpec := func(facts []Fact) []Fact {
+		return slices.DeleteFunc(slices.Clone(facts), func(f Fact) bool { return f.What != SpecFact })
+	}
+	return len(Changed(onlySpec(then), onlySpec(now))) > 0
+}
+
 // generationName matches one item of what [describeGenerations] returns: "new", or "old (gossip)".
 var generationName = regexp.MustCompile(`\S+(?: \([^)]*\))?`)
 

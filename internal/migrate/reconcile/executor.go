@@ -67,6 +67,8 @@ type Snapshot struct {
 	// States are those that the cluster may be in: several if something relevant could not be observed. A step's
 	// preconditions must be met in each.
 	States []plan.State
+	// ControlPlane names the control-plane nodes that are down, unless States count them.
+	ControlPlane plan.ControlPlaneHealth
 	// Nodes are the running machines; nil if the executor cannot list them. Replacements are found by comparing two
 	// snapshots.
 	Nodes []journal.Machine

@@ -222,11 +222,8 @@ func (v *previewer) previewStep(ctx context.Context, s plan.Planned) (PreviewSte
 		NoRollback: s.Irreversible, Advice: v.rollbackAdvice(ctx, s),
 		Preconditions: []plan.Precondition{}, Actions: []PreviewAction{},
 	}
-	states, err := v.possibleStates()
-	if err == nil {
-		step.Preconditions, err = v.Plan.Problem.Preconditions(s.ID, states)
-	}
-	if err != nil {
+	var err error
+	if step.Preconditions, err = v.requiredPreconditions(s); err != nil {
 		return step, err
 	}
 	asking, cancel := context.WithTimeout(ctx, cleanupTimeout)

@@ -5,10 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -183,51 +181,6 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	}
 	return d.appendEntry(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
 }
-
-// preconditionTimeout bounds the wait for a precondition, such as for a control-plane node to come back.
-const preconditionTimeout = 5 * time.Minute
-
-// preconditionGates returns a step's preconditions as gates. The first check of each uses the current snapshot; later
-// ones observe again.
-func (d *driver) preconditionGates(s plan.Planned) ([]Gate, error) {
-	states, err := d.possibleStates()
-	if err != nil {
-		return nil, err
-	}
-	needs, err := d.Plan.Problem.Preconditions(s.ID, states)
-	if err != nil {
-		return nil, err
-	}
-	gates := make([]Gate, len(needs))
-	for i, n := range needs {
-		fresh := true
-		gates[i] = Gate{Name: n.Description, Within: preconditionTimeout, Every: retryInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
-			if !fresh {
-				if err := d.observe(ctx); err != nil {
-					return journal.Unknown, err.Error()
-				}
-			}
-			fresh = false
-			return d.checkPrecondition(s, i)
-		}}
-	}
-	return gates, nil
-}
-
-// checkPrecondition evaluates a step's i-th precondition against the last snapshot.
-func (d *driver) checkPrecondition(s plan.Planned, i int) (journal.Verdict, string) {
-	states, err := d.possibleStates()
-	if err != nil {
-		return journal.Unknown, err.Error()
-	}
-	needs, err := d.Plan.Problem.Preconditions(s.ID, states)
-	if err != nil || i >= len(needs) {
-		return journal.Unknown, fmt.Sprint(err)
-	}
-	return verdicts[needs[i].Met], strings.Join(lists.Map(states, plan.State.String), ", or ")
-}
-
-var verdicts = map[cloud.Answer]journal.Verdict{cloud.Yes: journal.Pass, cloud.No: journal.Fail, cloud.Unknown: journal.Unknown}
 
 // finishStep journals that a step is done, and the facts observed then.
 func (d *driver) finishStep(s plan.Planned) error {

@@ -25,7 +25,7 @@ func (e *Executor) makeBalancer(_ context.Context, w snapshot, s plan.Planned) (
 			return false, noBalancer + "; " + e.balancerCreationInstructions()
 		}
 		l, _ := lb.Listener(443)
-		want := w.runningInstanceCount(cluster.RoleControlPlane)
+		want := w.controlPlaneSize()
 		return l.Healthy() >= want, fmt.Sprintf("%d of %d control-plane nodes are healthy on port 443 of %s", l.Healthy(), want, lb.Name)
 	}
 	if ok, _ := made(w); ok && !w.includeDone {

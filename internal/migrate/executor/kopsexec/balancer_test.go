@@ -58,7 +58,7 @@ func TestOldKopsControllerAnswersThroughLoadBalancer(t *testing.T) {
 		"one is not yet asked": {[]cloud.Target{no, target(cloud.TargetInitial, "")}, false},
 		"one is missing":       {[]cloud.Target{no}, false},
 	} {
-		w := snapshot{Cluster: &observe.Cluster{Cloud: &cloud.Observation{
+		w := snapshot{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: &cloud.Observation{
 			Groups:        []cloud.Group{{Role: cluster.RoleControlPlane, Instances: []cloud.Instance{{State: "running"}, {State: "running"}}}},
 			LoadBalancers: []cloud.LoadBalancer{{Name: "api", Class: "network", Listeners: []cloud.Listener{{Port: 3988, Targets: tt.targets}}}},
 		}}}

@@ -16,7 +16,6 @@ import (
 
 	"k8s.io/client-go/rest"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
@@ -194,7 +193,7 @@ func (w snapshot) checkBalancerTargets(ports []int) (ok bool, why string) {
 	if !found {
 		return false, noBalancer
 	}
-	want := w.runningInstanceCount(cluster.RoleControlPlane)
+	want := w.controlPlaneSize()
 	var descriptions []string
 	for _, port := range ports {
 		l, found := lb.Listener(port)

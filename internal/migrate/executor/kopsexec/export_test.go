@@ -2,6 +2,7 @@ package kopsexec
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -13,8 +14,12 @@ func (e *Executor) AllChecks(ctx context.Context, s plan.Planned) (all []reconci
 	if err != nil {
 		return nil, err
 	}
+	actionsOf, ok := e.steps()[s.ID]
+	if !ok {
+		return nil, fmt.Errorf("this executor has no step %s", s.ID)
+	}
 	w.includeDone = true
-	actions, err := e.steps()[s.ID](ctx, w, s)
+	actions, err := actionsOf(ctx, w, s)
 	for _, a := range actions {
 		all = append(all, a.Gates...)
 	}

@@ -32,6 +32,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -115,7 +116,7 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
-	w := reconcile.Snapshot{Facts: facts, Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
+	w := reconcile.Snapshot{Facts: facts, ControlPlane: problem.ControlPlaneHealth(seen.Spec, seen.Cloud), Nodes: reconcile.RunningMachines(seen.Cloud.Groups)}
 	for _, s := range p.Starts {
 		s.State.WorkersTemporaryPolicy, s.State.ControlPlaneTemporaryPolicy = e.whichRolesHavePolicy(seen)
 		s.State.EndpointsVerified = proven && (s.State.NLBServesAPI && s.State.NLBServesKopsController || e.Problem.ManagesFloatingIPs())
@@ -164,9 +165,10 @@ func (w snapshot) groupByName(name string) (cloud.Group, bool) {
 	return lists.Find(w.Cloud.Groups, func(g cloud.Group) bool { return g.Name == name })
 }
 
-func (w snapshot) runningInstanceCount(role cluster.Role) (n int) {
-	for _, g := range w.groups(role) {
-		n += len(g.Living())
+// controlPlaneSize returns how many control-plane nodes have to work. One that is missing counts, and so does a surplus one.
+func (w snapshot) controlPlaneSize() (n int) {
+	for _, g := range w.groups(cluster.RoleControlPlane) {
+		n += max(len(g.Living()), w.desiredSize(g))
 	}
 	return n
 }

@@ -182,6 +182,28 @@ func TestAPendingCriticalPodIsNamedBeforeStep1AndStopsTheRollUnlessIgnored(t *te
 	})
 }
 
+func TestValidationIsNotJournaledAsPassedWhileItFails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowScene(t, 2)
+		f := s.runToEndOf(plan.StepRollWorkers)
+		for _, i := range s.group("nodes-a").Instances {
+			n := s.kube.Node(i.ID)
+			n.Status.Conditions = append(n.Status.Conditions, corev1.NodeCondition{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue})
+			s.kube.PutNode(*n)
+		}
+		s.kube.PutPod(corev1.Pod{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-0"},
+			Spec:       corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
+			Status:     corev1.PodStatus{Phase: corev1.PodPending},
+		})
+		// A rollback replaces broken workers although the cluster never passes.
+		_, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, nil)
+		if text := progress.String(); !strings.Contains(text, "note 1 of 2 nodes are up to date") || strings.Contains(text, reconcile.ValidationGate+": pass") {
+			t.Errorf("want a replacement without a pass of %s:\n%s", reconcile.ValidationGate, text)
+		}
+	})
+}
+
 func TestPodPatterns(t *testing.T) {
 	for pattern, valid := range map[string]bool{"kube-system/coredns-*": true, "*/*": true, "coredns": false, "a/": false, "a/b/c": false, "a/[": false} {
 		if err := kopsexec.CheckPodPattern(pattern); (err == nil) != valid {
