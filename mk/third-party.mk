@@ -53,6 +53,34 @@ bin/e2e/kops-%/stable: test/cluster/kops-%/go.mod
 bin/optimized/protokube: test/cluster/kops-1.35/go.mod
 	cd $(<D) && go build $(KOPSTAGS) -ldflags='-s -w' -o $(CURDIR)/$@ k8s.io/kops/protokube/cmd/protokube
 
+# What else runs on real nodes, as kOps 1.35 asks for it. These modules require the same versions as its own where they can, and are compiled with its
+# flags, so that most of their packages are in the build cache already.
+bin/e2e/etcd-v%: test/cluster/etcd-%/go.mod
+	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ tool
+
+bin/e2e/containerd/containerd: test/cluster/containerd/go.mod
+	cd $(<D) && $(KOPSBUILD) -tags=no_btrfs,no_devmapper,no_zfs -o $(CURDIR)/$(@D)/ tool && touch $(CURDIR)/$@
+
+bin/e2e/coredns: test/cluster/coredns/go.mod test/cluster/coredns/main.go
+	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ .
+
+bin/e2e/cloud-controller-manager: test/cluster/cloud-controller/go.mod
+	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ tool
+
+# Cilium's programs, the scripts of its image, and the sources that its agent compiles on each node. kOps passes the operator a flag that it
+# has only with AWS's provider.
+CILIUM = $(shell awk '$$1 == "github.com/cilium/cilium" {print $$2}' test/cluster/cilium/go.mod)
+bin/e2e/_cilium/bpf: test/cluster/cilium/go.mod
+	rm -rf $(@D)
+	cd $(<D) && $(KOPSBUILD) -tags=ipam_provider_aws,ipam_provider_operator \
+	  -ldflags='-s -w -X github.com/cilium/cilium/pkg/version.ciliumVersion=$(CILIUM:v%=%)' -o $(CURDIR)/$(@D)/ tool && \
+	  cd $$(go list -m -f '{{.Dir}}' github.com/cilium/cilium) && cp -r --no-preserve=mode \
+	  images/cilium/init-container.sh plugins/cilium-cni/install-plugin.sh plugins/cilium-cni/cni-uninstall.sh bpf $(CURDIR)/$(@D)/
+
+bin/e2e/_clang:
+	@command -v $(CONDA) >/dev/null || { echo 'make: Cilium needs clang from conda-forge: install micromamba, or set CONDA to conda or mamba'; exit 1; }
+	$(CONDA) create --quiet --yes --prefix $(CURDIR)/$@ --override-channels --channel conda-forge clang-19=19.1.7 || { rm -rf $@; exit 1; }
+
 # The nodes' operating system. Its name keeps go list out of it.
 ROOTFS := systemd,systemd-sysv,dbus,cloud-init,python3-cffi-backend,curl,ca-certificates,iproute2,iptables,nftables,procps,kmod,logrotate,libapparmor1,netbase,busybox-static,containerd,runc,containernetworking-plugins
 bin/e2e/_rootfs:
@@ -72,10 +100,14 @@ $(CLIENTS): | opentofu
 	  awscli=$(AWSCLI) kubernetes-client=$(K8SVERSION:v%=%)
 	touch $@
 
-# Only the terraform scenarios need micromamba, and two more gigabytes.
-E2ETERRAFORM = $(if $(shell grep -o 'terraform-[a-z0-9-]*' test/e2e/main_test.go | grep -E -e '$(E2E)'),opentofu $(CLIENTS))
+E2E ?= ^default-3$$
+# selected returns those scenarios that E2E selects whose lines in the table match grep's arguments.
+selected = $(shell grep '^[[:space:]]{"' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
+E2EPROGRAMS = bin/kops-1.35 bin/kops-1.36 bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
+  bin/e2e/containerd/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager \
+  $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu $(CLIENTS))
 
-e2e-programs: $(E2ETERRAFORM) bin/e2e/_rootfs kubernetes bin/kops-1.35 bin/kops-1.36 bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable
+e2e-programs: bin/e2e/_rootfs bin/kubelet $(E2EPROGRAMS)
 	go build -buildvcs=false -ldflags='-s -w' -o bin/e2e/ ./test/e2e/fake
 
 .PHONY: kubernetes opentofu kops e2e-programs

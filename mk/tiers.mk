@@ -91,7 +91,6 @@ test-manual: build kubernetes kops samples #> the manual's command lines that ne
 
 # Real nodes. They run the test binary, so it stays below bin/.
 
-E2E ?= ^none-3$$
 test-e2e: build moto e2e-programs ## migrate clusters of real nodes; E2E=PATTERN selects scenarios (root)
 	@go test -c -vet=off -tags e2e -o bin/e2e/ ./test/e2e
 	@cd test/e2e && E2E='$(E2E)' MUSTER_BIN=$(CURDIR)/bin $(CURDIR)/bin/e2e/e2e.test -test.v -test.run '^TestE2E$$'

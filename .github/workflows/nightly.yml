@@ -30,6 +30,8 @@ jobs:
           - test-cluster-reconcile
           - test-dist
           - test-addons
+          - test-e2e E2E=^default-
+          - test-e2e E2E=^loaded-
           - test-e2e E2E=^none-
           - test-e2e E2E=^hybrid-
           - test-e2e E2E=^rollback-

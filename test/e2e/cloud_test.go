@@ -19,6 +19,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/credentials"
 
 	"github.com/muster-dev/muster/internal/testing/awstest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/testca"
 	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/machine"
@@ -62,17 +63,23 @@ func (c *cluster) startCloud() {
 	site, rootFS := aws.Site(ca.PEM()), bin("e2e", "_rootfs")
 	layers := c.registerImages(site, rootFS)
 	c.must(machine.IP("link set lo up"))
-	c.Setenv("MUSTER_NLB_INTERFACES", "1")
-	emulator := awstest.Start(c.T)
+	python, err := fixture.Python()
+	c.must(err)
+	emulator, err := awstest.NewEmulatorWithRules(python, aws.EmulatorRules, "MUSTER_NLB_INTERFACES=1")
+	c.must(err)
+	c.Cleanup(emulator.Close)
 
 	var certificates sync.Map
-	var err error
 	c.cloud, err = aws.New(aws.Config{
-		Emulator: emulator, RootFS: rootFS, Images: layers,
+		Emulator: emulator.URL, RootFS: rootFS, Images: layers, RoutePods: c.fakeCilium,
 		Internet: mirror.New(mirror.Config{
-			Bin: bin(), RootFS: rootFS, Env: []string{site.MetadataVariable()}, Files: map[string]string{machine.CABundle: string(ca.PEM())},
+			Bin: bin(), RootFS: rootFS, Etcd: os.Getenv("E2E_ETCD"), FakeCilium: c.fakeCilium,
+			Env: []string{site.MetadataVariable()}, Files: map[string]string{machine.CABundle: string(ca.PEM())},
 		}),
-		InternetHosts: []string{"artifacts.k8s.io", "dl.k8s.io", "registry.k8s.io", "registry-1.docker.io", "github.com", "raw.githubusercontent.com", mirror.Host},
+		InternetHosts: []string{
+			"artifacts.k8s.io", "dl.k8s.io", "github.com", "raw.githubusercontent.com",
+			"registry.k8s.io", "registry-1.docker.io", "quay.io", "public.ecr.aws", mirror.Host,
+		},
 		Certificate: func(host string) tls.Certificate {
 			issue, _ := certificates.LoadOrStore(host, sync.OnceValue(func() tls.Certificate { return ca.Issue(c.T, host) }))
 			return issue.(func() tls.Certificate)()
@@ -101,7 +108,7 @@ func (c *cluster) startCloud() {
 		"AWS_ACCESS_KEY_ID": aws.OperatorKey, "AWS_SECRET_ACCESS_KEY": "none", "AWS_REGION": aws.Region, "AWS_EC2_METADATA_DISABLED": "true",
 		"AWS_RESPONSE_CHECKSUM_VALIDATION": "when_required", // or kOps warns of each answer of the emulator
 		"KOPS_STATE_STORE":                 "s3://" + stateBucket, "KOPS_CLUSTER_NAME": clusterName,
-		"KOPS_FEATURE_FLAGS": "-ImageDigest", // kOps would pin images by digest, which hides their release from the mirror
+		"KOPS_FEATURE_FLAGS": featureFlags,
 	} {
 		c.Setenv(name, value)
 	}
@@ -117,6 +124,17 @@ func (c *cluster) startCloud() {
 func (c *cluster) registerImages(site machine.Site, rootFS string) map[string][]string {
 	c.must(site.WriteLayer(scratch("layers", "site")))
 	c.writeFile("layers/managed-hosts/etc/cloud/cloud.cfg.d/01_debian_cloud.cfg", []byte("manage_etc_hosts: true\n"))
+	programs := map[string]string{"usr/lib/runc": "usr/sbin/runc"} // for fake/runc.go
+	if c.fakeCilium {
+		for _, plugin := range []string{"ptp", "host-local", "loopback"} { // of [aws.Config.RoutePods]
+			programs["opt/cni/bin/"+plugin] = "usr/lib/cni/" + plugin
+		}
+	}
+	for to, from := range programs {
+		data, err := os.ReadFile(filepath.Join(rootFS, from))
+		c.must(err)
+		c.writeFile("layers/site/"+to, data)
+	}
 	layers := map[string][]string{}
 	var records []map[string]any
 	for _, i := range []image{debian12, managedHosts} {

@@ -22,6 +22,8 @@ import (
 const (
 	clusterName = "atlas.k8s.local"
 	stateBucket = "kops-state"
+	// discoveryBucket has the OIDC documents of a cluster with IAM roles for service accounts.
+	discoveryBucket = "discovery"
 
 	// The tags by which kOps marks an instance's role and group.
 	controlPlane = "k8s.io/role/control-plane"
@@ -29,14 +31,16 @@ const (
 	groupTag     = "kops.k8s.io/instancegroup"
 )
 
-// clusterSpec is what varies between clusters. Each has kOps's defaults otherwise: weave gossip, a network load
-// balancer, kOps's own IAM roles.
+// clusterSpec is what varies between clusters. Each has kOps's defaults otherwise, but for those in departures_test.go.
 type clusterSpec struct {
-	controlPlaneNodes int     // each in a zone of its own
-	workerImages      []image // one worker for each; those of an image form an instance group
-	zones             int     // if more than controlPlaneNodes; the load balancer has an address in each
-	usesTerraform     bool    // kOps generates Terraform, and OpenTofu applies it
-	dnsNone           bool    // kOps 1.36 creates the cluster, without gossip
+	controlPlaneNodes int      // each in a zone of its own
+	workerImages      []image  // one worker for each; those of an image form an instance group
+	zones             int      // if more than controlPlaneNodes; the load balancer has an address in each
+	usesTerraform     bool     // kOps generates Terraform, and OpenTofu applies it
+	dnsNone           bool     // kOps 1.36 creates the cluster, without gossip
+	fakeCilium        bool     // see [light]
+	flags             []string // of kops create cluster
+	warmPool          object   // of each group of workers; may be nil
 	// editManifest changes the manifest before kOps creates the cluster from it; may be nil.
 	editManifest func(c *cluster, manifest []byte) []byte
 	// beforeLaunch runs when the spec is in the state store, and no instance exists yet; may be nil.
@@ -56,6 +60,7 @@ type cluster struct {
 	api      *rest.Config // leads to any API server directly
 	kube     typed.Client
 	timeline timeline
+	ledger   ledger
 }
 
 func (c *cluster) must(err error) {

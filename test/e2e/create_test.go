@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"os"
 	"strings"
@@ -19,48 +18,24 @@ import (
 	"k8s.io/client-go/rest"
 )
 
-// specOverrides is what a cluster needs in order to run in namespaces of a shared kernel, with no route out.
-const specOverrides = `
-containerd:
-  version: 1.7.28 # from 2.0 on kOps writes a configuration that Debian's containerd cannot read
-  runc: {version: 1.3.0}
-  configAdditions:
-    plugins."io.containerd.grpc.v1.cri".disable_cgroup: "true"
-    plugins."io.containerd.grpc.v1.cri".disable_apparmor: "true"
-    plugins."io.containerd.grpc.v1.cri".restrict_oom_score_adj: "true"
-    plugins."io.containerd.grpc.v1.cri".containerd.discard_unpacked_layers: "true"
-    plugins."io.containerd.grpc.v1.cri".containerd.runtimes.runc.options.SystemdCgroup: "false"
-kubelet: {anonymousAuth: false, cgroupDriver: cgroupfs}
-kubeProxy:
-  conntrackMaxPerCore: 0 # the setting is the host's
-ntp: {managed: false}
-updatePolicy: external
-nodeTerminationHandler: {enabled: false}
-cloudConfig: {awsEBSCSIDriver: {managed: false}}
-`
-
 const bootTimeout = 10 * time.Minute
 
 type object = map[string]any
 
 // create has kOps create the cluster, deploys the workload, and waits until all of it works.
 func (c *cluster) create() {
-	_, err := s3.NewFromConfig(c.operator).CreateBucket(c.Context(), &s3.CreateBucketInput{Bucket: new(stateBucket)})
-	c.must(err)
+	for _, bucket := range []string{stateBucket, discoveryBucket} {
+		_, err := s3.NewFromConfig(c.operator).CreateBucket(c.Context(), &s3.CreateBucketInput{Bucket: &bucket})
+		c.must(err)
+	}
 	c.installKops(kops135)
 	c.installKops(kops136)
 
-	kops, dns := kops135, "private" // which is gossip for a name that ends in .k8s.local
+	kops := kops135
 	if c.dnsNone {
-		kops, dns = kops136, "none"
+		kops = kops136
 	}
-	zones := func(n int) string { return strings.Join([]string{"us-east-1a", "us-east-1b", "us-east-1c"}[:n], ",") }
-	generated := c.output(kops, "create", "cluster", "--dry-run", "--output=yaml", "--cloud=aws", "--dns="+dns, "--networking=cni",
-		"--zones="+zones(max(c.zones, c.controlPlaneNodes)), "--control-plane-zones="+zones(c.controlPlaneNodes),
-		"--api-loadbalancer-class=network", "--api-loadbalancer-type=public",
-		"--kubernetes-version="+strings.Fields(c.output(bin("kubelet"), "--version"))[1],
-		"--image="+debian12.id, "--node-size=m5.large", "--control-plane-size=m5.large")
-	manifest := c.customize(generated)
+	manifest := c.customize(c.output(kops, append([]string{"create", "cluster", "--dry-run", "--output=yaml"}, c.createFlags()...)...))
 	if c.editManifest != nil {
 		manifest = c.editManifest(c, manifest)
 	}
@@ -77,24 +52,16 @@ func (c *cluster) create() {
 	c.connect()
 	c.background(c.watchNodes)
 	c.background(c.receiveProbes)
+	c.background(c.watchEtcdVersions)
+	c.background(c.writeLedger)
 	c.await("the nodes", bootTimeout, c.nodesReady)
 	c.deploy("testdata/workload.yaml")
 	c.awaitHealthy(kops)
 	c.logf("the cluster is up")
 }
 
-// installKops copies a kops binary, and makes the copy overlook its built-in hashes of Kubernetes, containerd and the
-// like. It then asks the mirror for them, as it does for any version that is newer than itself.
-func (c *cluster) installKops(kops string) {
-	data, err := os.ReadFile(bin(strings.TrimPrefix(kops, scratch())))
-	c.must(err)
-	c.must(os.WriteFile(kops, bytes.ReplaceAll(data, []byte("filestores:\n"), []byte("overlooked:\n")), 0o755))
-}
-
-// customize applies the overrides to a generated manifest, and gives it one group of workers for each image.
+// customize applies the departures to a generated manifest, and gives it one group of workers for each image.
 func (c *cluster) customize(manifest string) []byte {
-	var overrides object
-	c.must(yaml.Unmarshal([]byte(specOverrides), &overrides))
 	sizes := map[image]int{}
 	for _, i := range c.workerImages {
 		sizes[i]++
@@ -104,11 +71,17 @@ func (c *cluster) customize(manifest string) []byte {
 	for _, document := range c.documents([]byte(manifest)) {
 		switch spec := document["spec"].(object); {
 		case document["kind"] == "Cluster":
-			maps.Copy(spec, overrides)
+			merge(spec, c.documents([]byte(sandboxFields))[0])
+			if c.fakeCilium {
+				merge(spec, c.documents([]byte(lightFields))[0])
+			}
 		case spec["role"] == "Node":
+			if c.warmPool != nil {
+				spec["warmPool"] = c.warmPool
+			}
 			for i, size := range sizes {
 				document["metadata"].(object)["name"] = cmp.Or(i.group, "nodes-"+strings.Split(i.name, "-")[0])
-				maps.Copy(spec, object{"image": i.id, "minSize": size, "maxSize": size + 2})
+				merge(spec, workerFields(i, size))
 				c.must(encoder.Encode(document))
 			}
 			clear(sizes) // kOps generates a group for each zone
@@ -117,6 +90,18 @@ func (c *cluster) customize(manifest string) []byte {
 		c.must(encoder.Encode(document))
 	}
 	return out.Bytes()
+}
+
+// merge sets fields, and keeps the other fields of nested objects.
+func merge(into, fields object) {
+	for name, value := range fields {
+		old, oldIsObject := into[name].(object)
+		if nested, isObject := value.(object); isObject && oldIsObject {
+			merge(old, nested)
+		} else {
+			into[name] = value
+		}
+	}
 }
 
 func (c *cluster) documents(manifest []byte) (all []object) {

@@ -12,7 +12,6 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/test/e2e/aws"
 )
@@ -82,7 +81,7 @@ func (c *cluster) reboot(i *aws.Instance, slow bool) error {
 	return c.awaitWorking(workerRecovery, i)
 }
 
-// addWorker scales a group out, as Cluster Autoscaler would, and in again once the new worker works.
+// addWorker scales a group out, as Cluster Autoscaler would, and in again once the new worker works and is in service.
 func (c *cluster) addWorker() error {
 	api, name := autoscaling.NewFromConfig(c.operator), c.running(worker)[0].Tags[autoScalingGroupTag]
 	groups, err := api.DescribeAutoScalingGroups(c.Context(), &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
@@ -99,11 +98,33 @@ func (c *cluster) addWorker() error {
 		return err
 	}
 	joined := c.awaitWorking(workerRecovery, added)
+	if joined == nil {
+		joined = c.poll(time.Minute, func() error { return c.checkInService(added) })
+	}
 	_, err = api.TerminateInstanceInAutoScalingGroup(c.Context(), &autoscaling.TerminateInstanceInAutoScalingGroupInput{
 		InstanceId: &added.ID, ShouldDecrementDesiredCapacity: new(true),
 	})
-	_ = c.kube.CoreV1().Nodes().Delete(c.Context(), added.ID, metav1.DeleteOptions{}) // or watchNodes does, a minute later
+	if err == nil {
+		err = c.poll(time.Minute, func() error { return c.removeNode(added.ID) })
+	}
 	return errors.Join(joined, err)
+}
+
+// checkInService returns an error unless an instance is InService. One that does not complete its launch hook is abandoned later.
+func (c *cluster) checkInService(i *aws.Instance) error {
+	described, err := autoscaling.NewFromConfig(c.operator).DescribeAutoScalingInstances(c.Context(), &autoscaling.DescribeAutoScalingInstancesInput{
+		InstanceIds: []string{i.ID},
+	})
+	if err != nil {
+		return err
+	}
+	if len(described.AutoScalingInstances) == 0 {
+		return fmt.Errorf("%s is in no group", i.ID)
+	}
+	if state := *described.AutoScalingInstances[0].LifecycleState; state != "InService" {
+		return fmt.Errorf("%s is %s%s", i.ID, state, c.lastDenial(i))
+	}
+	return nil
 }
 
 // replaceControlPlaneNode terminates the oldest control-plane instance, and waits until all nodes work with its successor.

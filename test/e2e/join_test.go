@@ -132,7 +132,7 @@ func (c *cluster) timeJoin(working []netip.Addr) time.Duration {
 		}
 		return nil
 	})
-	_ = c.kube.CoreV1().Nodes().Delete(c.Context(), added.ID, metav1.DeleteOptions{}) // or watchNodes does, a minute later
+	_ = c.kube.CoreV1().Nodes().Delete(c.Context(), added.ID, metav1.DeleteOptions{}) // or the cloud controller does, a minute later
 	return took
 }
 

@@ -22,21 +22,17 @@ import (
 )
 
 // withKarpenter has two groups that Karpenter manages: "busy" gets one node, and "idle" stays at zero.
-var withKarpenter = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12}, editManifest: addKarpenterGroups}
+var withKarpenter = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12}, flags: []string{enableIRSA}, editManifest: addKarpenterGroups}
 
 var karpenterGroups = []string{"busy", "idle"}
 
-// addKarpenterGroups enables kOps's add-on, which installs the real CRDs, and the IRSA that it requires.
+// addKarpenterGroups enables kOps's add-on, which installs the real CRDs and requires IRSA.
 func addKarpenterGroups(c *cluster, manifest []byte) []byte {
-	_, err := s3.NewFromConfig(c.operator).CreateBucket(c.Context(), &s3.CreateBucketInput{Bucket: new("discovery")})
-	c.must(err)
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	for _, document := range c.documents(manifest) {
 		spec := document["spec"].(object)
 		if document["kind"] == "Cluster" {
-			spec["iam"].(object)["useServiceAccountExternalPermissions"] = true
-			spec["serviceAccountIssuerDiscovery"] = object{"discoveryStore": "s3://discovery/" + clusterName, "enableAWSOIDCProvider": true}
 			spec["karpenter"] = object{"enabled": true, "image": mirror.Host + "/karpenter:1.0", "cpuRequest": "10m", "memoryRequest": "32Mi"}
 		}
 		c.must(encoder.Encode(document))
@@ -96,10 +92,10 @@ func rollBackWithKarpenter(c *cluster) {
 	pools, classes := k.specs(nodePools), k.specs(nodeClasses)
 	steps := slices.Index(c.plan("none"), "roll-workers") + 1
 	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), 0, karpenterReplacements)
-	rollBack := func() { c.follow(c.reconcile("rollback", "--wait", "--kops-before", kops135), c.approveAll) }
-	c.wantUndisturbed(c.measure("rollback", rollBack), 0, karpenterReplacements-1)
+	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, karpenterReplacements-1)
 	c.awaitHealthy(kops135)
 	c.wantProtokubeOn(controlPlane, worker)
+	c.wantConverged(kops135, 0)
 	k.wantNoDisruption()
 	if diff := cmp.Diff(pools, k.specs(nodePools)) + cmp.Diff(classes, k.specs(nodeClasses)); diff != "" {
 		c.Errorf("Karpenter's objects (-before +after):\n%s", diff)

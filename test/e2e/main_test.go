@@ -15,45 +15,6 @@ import (
 	"github.com/muster-dev/muster/test/e2e/sandbox"
 )
 
-// A scenario is one cluster, and what happens to it.
-type scenario struct {
-	name    string
-	cluster clusterSpec
-	run     func(*cluster)
-}
-
-var (
-	oneControlPlaneNode    = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12, debian12}}
-	threeControlPlaneNodes = clusterSpec{controlPlaneNodes: 3, workerImages: []image{debian12, debian12}}
-	bothImages             = []image{debian12, managedHosts}
-)
-
-var scenarios = []scenario{
-	{"none-1", oneControlPlaneNode, migrateToNone},
-	{"none-3", threeControlPlaneNodes, migrateToNone},
-	{"hybrid-1", oneControlPlaneNode, migrateThroughHybrid},
-	{"hybrid-3", threeControlPlaneNodes, migrateThroughHybrid},
-	{"rollback-middle-1", oneControlPlaneNode, rollBackFromTheMiddle},
-	{"rollback-middle-3", threeControlPlaneNodes, rollBackFromTheMiddle},
-	{"rollback-last-1", oneControlPlaneNode, rollBackFromTheLastStep},
-	{"rollback-last-3", threeControlPlaneNodes, rollBackFromTheLastStep},
-	{"blockers-1", oneControlPlaneNode, fixBlockersAndMigrate},
-	{"sweep-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, sweep},
-	{"sweep-3", clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}, sweep},
-	{"guide-3", threeControlPlaneNodes, followKopsGuide},
-	{"guide-faults-1", clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}, injectFaultsIntoKopsGuide},
-	{"karpenter-1", withKarpenter, migrateWithKarpenter},
-	{"karpenter-rollback-1", withKarpenter, rollBackWithKarpenter},
-	{"agent-image-1", oneControlPlaneNode, runAgentImage},
-	{"node-failover", failoverCluster, failOver},
-	{"versus-kops-1", oneControlPlaneNode, compareWithKops},
-	{"node-join", withAddressList, joinWithSilentAddress},
-	{"terraform-driven-1", withTerraform, migrateDrivingTerraform},
-	{"terraform-printed-1", withTerraform, migrateByPrintedCommands},
-	{"terraform-hybrid-1", withTerraform, migrateDrivingTerraformThroughHybrid},
-	{"terraform-rollback-1", withTerraform, rollBackDrivingTerraform},
-}
-
 // results are the last lines of the output: e2e NAME ok|FAIL FIGURES...
 var results []string
 
@@ -82,7 +43,7 @@ func runSandbox(t *testing.T, s scenario) {
 	defer figures.Close()
 	os.Remove(figures.Name())
 
-	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestE2E$", "-test.timeout=3h")
+	cmd := exec.CommandContext(t.Context(), "/proc/self/exe", "-test.run=^TestE2E$", "-test.timeout=3h", "-test.v") // prints errors when they happen
 	cmd.Env = append(os.Environ(), "E2E=^"+s.name+"$")
 	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = os.Stdout, os.Stderr, []*os.File{figures}
 	verdict := "ok"
@@ -110,4 +71,5 @@ func runScenario(t *testing.T, s scenario) {
 	c.startCloud()
 	c.create()
 	s.run(c)
+	c.wantNoLostWrites("lost-writes")
 }

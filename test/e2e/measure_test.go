@@ -5,10 +5,17 @@ package e2e
 import (
 	"cmp"
 	"time"
+
+	"github.com/muster-dev/muster/test/e2e/machine"
 )
 
-// maxAPIOutage is how long a node may be without the API while the cluster has other control-plane nodes.
-const maxAPIOutage = 2 * time.Second
+const (
+	// maxAPIOutage is how long a node may be without the API while the cluster has other control-plane nodes.
+	maxAPIOutage = 2 * time.Second
+	// etcdElection is added to that while a control-plane instance shuts down, since its member may have been the leader. A follower
+	// waits for up to twice etcd's election timeout of 1 s (go.etcd.io/raft/v3, resetRandomizedElectionTimeout).
+	etcdElection = 2 * time.Second
+)
 
 // A measurement is what the nodes experienced during an operation.
 type measurement struct {
@@ -19,6 +26,7 @@ type measurement struct {
 	notReady       int // times that a Node which was not being terminated stopped being Ready
 	// The longest time that a node was without the API.
 	workerOutage, controlPlaneOutage time.Duration
+	longOutages                      int // that exceed [cluster.allowedOutage]
 }
 
 // measure runs an operation, logs what went wrong on any node meanwhile, and adds the figures to the result line.
@@ -38,7 +46,8 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 		c.timeline.with(i, func(h *nodeHistory) {
 			node := i.ID + " of " + i.Tags[groupTag]
 			api, web := summarize(h.samples[apiTarget], from, end), summarize(h.samples[webTarget], from, end)
-			if o := api.longest; o.length > maxAPIOutage {
+			for _, o := range api.long {
+				m.longOutages += count(o.length > c.allowedOutage(o))
 				c.logf("%s was without the API for %.1f s from %s: %s", node, o.length.Seconds(), c.clock(o.began), cmp.Or(o.failure, "no answer"))
 			}
 			if _, isWorker := i.Tags[worker]; isWorker {
@@ -64,7 +73,20 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	c.figure(name+".not-ready", "%d", m.notReady)
 	c.figure(name+".worker-outage", "%.1fs", m.workerOutage.Seconds())
 	c.figure(name+".control-plane-outage", "%.1fs", m.controlPlaneOutage.Seconds())
+	c.figure(name+".write-outage", "%.1fs", c.ledger.longestGap(from, to).Seconds())
+	c.wantNoLostWrites(name + ".lost-writes")
 	return m
+}
+
+// allowedOutage returns how long an outage may last, by whether it could include an election of etcd's.
+func (c *cluster) allowedOutage(o outage) time.Duration {
+	for _, i := range c.cloud.Instances() {
+		shutdown := i.Terminated()
+		if i.Tags[controlPlane] != "" && !i.Running() && o.began.Add(o.length).After(shutdown) && o.began.Before(shutdown.Add(machine.ShutdownTimeout)) {
+			return maxAPIOutage + etcdElection
+		}
+	}
+	return maxAPIOutage
 }
 
 // wantUndisturbed checks that an operation replaced a number of instances, and that nobody could notice. The only
@@ -83,7 +105,8 @@ func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int)
 	if m.notReady > 0 {
 		c.Errorf("Nodes that were not being replaced became NotReady %d times", m.notReady)
 	}
-	if longest := max(m.workerOutage, m.controlPlaneOutage); longest > maxAPIOutage {
-		c.Errorf("a node was without the API for %.1f s, want at most %v", longest.Seconds(), maxAPIOutage)
+	if m.longOutages > 0 {
+		c.Errorf("%d times a node was without the API for more than %v beyond an etcd election; the longest outage was %.1f s",
+			m.longOutages, maxAPIOutage, max(m.workerOutage, m.controlPlaneOutage).Seconds())
 	}
 }

@@ -8,9 +8,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"github.com/muster-dev/muster/test/e2e/mirror"
@@ -101,30 +99,12 @@ func checkAudit() error {
 	return nil
 }
 
-// wantMigrated checks that the cluster works without gossip, and that kOps has nothing left to replace.
+// wantMigrated checks that the cluster works without gossip, and is as kOps 1.36 would have made it.
 func (c *cluster) wantMigrated() {
 	c.awaitHealthy(kops136)
 	c.wantProtokubeOn()
-	c.wantNoRollingUpdate(kops136)
-	c.run(kops136, "edit", "cluster", "--unset=spec.containerd") // kOps 1.37 refuses the version that this harness pins
 	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
-}
-
-func (c *cluster) wantNoRollingUpdate(kops string) { c.wantNeedUpdate(kops, 0) }
-
-var needsUpdate = regexp.MustCompile(`NeedsUpdate\s+(\d+)`)
-
-// wantNeedUpdate checks how many instances kops rolling-update would replace.
-func (c *cluster) wantNeedUpdate(kops string, want int) {
-	out, got := c.output(kops, "rolling-update", "cluster"), 0
-	for _, match := range needsUpdate.FindAllStringSubmatch(out, -1) {
-		n, err := strconv.Atoi(match[1])
-		c.must(err)
-		got += n
-	}
-	if got != want || want == 0 && !strings.Contains(out, "No rolling-update required") {
-		c.Errorf("kOps would replace %d instances, want %d:\n%s", got, want, out)
-	}
+	c.wantConverged(kops136, 0)
 }
 
 // wantProtokubeOn checks that exactly the nodes of some roles take part in the gossip mesh.

@@ -18,7 +18,6 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
-	"github.com/muster-dev/muster/test/e2e/aws"
 )
 
 // connect makes the test's own client, with the credentials that kOps exported. It does not depend on the load balancer.
@@ -38,7 +37,7 @@ func (c *cluster) connect() {
 	c.must(err)
 }
 
-// watchNodes records when Nodes are Ready, and does the work of AWS's cloud controller manager.
+// watchNodes records when Nodes are Ready.
 func (c *cluster) watchNodes(ctx context.Context) error {
 	for tick := time.Tick(time.Second); ; {
 		select {
@@ -55,39 +54,8 @@ func (c *cluster) watchNodes(ctx context.Context) error {
 			if c.timeline.recordReadiness(i, isReady(node)) {
 				c.logf("node %s: Ready is %t, %.0f s after its launch", node.Name, isReady(node), time.Since(i.Launched).Seconds())
 			}
-			_ = c.reconcileNode(ctx, node, i) // the next round tries again
 		}
 	}
-}
-
-const uninitializedTaint = "node.cloudprovider.kubernetes.io/uninitialized"
-
-// reconcileNode initializes a new Node, and deletes one that is not Ready and has no instance (k8s.io/cloud-provider
-// v0.34.0, syncNode and MonitorNodes; addresses and provider ID as in k8s.io/cloud-provider-aws v1.34.1). The real
-// controller looks for such Nodes only every 5 s, and sets the addresses just after it has removed the taint.
-func (c *cluster) reconcileNode(ctx context.Context, node corev1.Node, i *aws.Instance) error {
-	nodes := c.kube.CoreV1().Nodes()
-	if !isReady(node) && !i.Running() {
-		return nodes.Delete(ctx, node.Name, metav1.DeleteOptions{})
-	}
-	taint := slices.IndexFunc(node.Spec.Taints, func(t corev1.Taint) bool { return t.Key == uninitializedTaint })
-	if taint < 0 {
-		return nil
-	}
-	hostname := i.ID + ".ec2.internal"
-	node.Status.Addresses = []corev1.NodeAddress{
-		{Type: corev1.NodeInternalIP, Address: i.Addr.String()}, {Type: corev1.NodeInternalDNS, Address: hostname}, {Type: corev1.NodeHostName, Address: hostname},
-	}
-	updated, err := nodes.UpdateStatus(ctx, &node, metav1.UpdateOptions{})
-	if err != nil {
-		return err
-	}
-	updated.Spec.Taints = slices.Delete(updated.Spec.Taints, taint, taint+1)
-	updated.Spec.ProviderID = fmt.Sprintf("aws:///%s/%s", i.Zone, i.ID)
-	updated.Labels[corev1.LabelTopologyRegion], updated.Labels[corev1.LabelTopologyZone], updated.Labels[corev1.LabelInstanceTypeStable] = aws.Region, i.Zone, i.Type
-	updated.Labels[corev1.LabelFailureDomainBetaRegion], updated.Labels[corev1.LabelFailureDomainBetaZone], updated.Labels[corev1.LabelInstanceType] = aws.Region, i.Zone, i.Type
-	_, err = nodes.Update(ctx, updated, metav1.UpdateOptions{})
-	return err
 }
 
 func isReady(node corev1.Node) bool {

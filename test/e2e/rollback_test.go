@@ -25,12 +25,10 @@ func (c *cluster) rollBack() {
 }
 
 // wantRolledBack checks that the cluster is kOps 1.35's again, and that its gossip works: the workers find a new control-plane node.
-// A rollback keeps the workers that were never replaced. Their launch template version has the restored contents and an older
-// number, by which kOps calls them outdated.
 func (c *cluster) wantRolledBack(neverReplaced int) {
 	c.awaitHealthy(kops135)
 	c.wantProtokubeOn(controlPlane, worker)
-	c.wantNeedUpdate(kops135, neverReplaced)
+	c.wantConverged(kops135, neverReplaced)
 	if err := c.replaceControlPlaneNode(); err != nil {
 		c.Errorf("after the rollback: %v", err)
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 var (
-	withTerraform = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12, debian12}, usesTerraform: true}
+	withTerraform = clusterSpec{controlPlaneNodes: 1, workerImages: twoWorkers, usesTerraform: true}
 	openTofu      = tofu.Path(bin())
 )
 
@@ -65,7 +65,6 @@ func rollBackDrivingTerraform(c *cluster) {
 	steps := slices.Index(c.plan("none"), "canary") + 1
 	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), 0, canaries)
 	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, canaries)
-	c.wantAddonsOf(kops135)
 	c.wantTerraformPlan("after the rollback", afterRollback)
 	c.wantRolledBack(len(c.workerImages) - canaries)
 
@@ -113,7 +112,6 @@ func (c *cluster) wantMigratedWithTerraform() {
 	c.generateTerraform(kops136)
 	c.output(muster, "patch", "terraform", terraformDir, "--yes")
 	c.wantTerraformPlan("after kOps 1.36 has generated its files again", afterMigration)
-	c.wantAddonsOf(kops136)
 	c.wantMigrated()
 }
 

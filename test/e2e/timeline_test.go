@@ -121,6 +121,7 @@ type availability struct {
 	requests int
 	failed   []sample
 	longest  outage
+	long     []outage // those of more than [maxAPIOutage]
 }
 
 // summarize judges the samples between two times. A node counts from its first success on: until then it is starting.
@@ -132,8 +133,15 @@ func summarize(samples []sample, from, to time.Time) (a availability) {
 		if began.Before(from) {
 			began = from
 		}
-		if !lastSuccess.IsZero() && at.Sub(began) > a.longest.length {
-			a.longest = outage{began: began, length: at.Sub(began), failure: failure}
+		if lastSuccess.IsZero() {
+			return
+		}
+		o := outage{began: began, length: at.Sub(began), failure: failure}
+		if o.length > a.longest.length {
+			a.longest = o
+		}
+		if o.length > maxAPIOutage {
+			a.long = append(a.long, o)
 		}
 	}
 	var firstSuccess time.Time

@@ -160,7 +160,7 @@ func (c *cluster) removeNode(id string) error {
 	if c.cloud.Instance(id).Running() {
 		return errors.New("it is still running")
 	}
-	_ = c.kube.CoreV1().Nodes().Delete(c.Context(), id, metav1.DeleteOptions{}) // or watchNodes has
+	_ = c.kube.CoreV1().Nodes().Delete(c.Context(), id, metav1.DeleteOptions{}) // or the cloud controller has
 	pods, err := c.kube.CoreV1().Pods("").List(c.Context(), metav1.ListOptions{FieldSelector: "spec.nodeName=" + id})
 	if err != nil || len(pods.Items) == 0 {
 		return err

@@ -70,7 +70,12 @@ type Emulator struct {
 
 // NewEmulator starts an emulator with the interpreter of [fixture.Python] and additional environment variables. Tests use [Start].
 func NewEmulator(python string, env ...string) (*Emulator, error) {
-	cmd := exec.Command(python, "-c", truths+emulator)
+	return NewEmulatorWithRules(python, "", env...)
+}
+
+// NewEmulatorWithRules is [NewEmulator] with Python code that runs after truths.py.
+func NewEmulatorWithRules(python, rules string, env ...string) (*Emulator, error) {
+	cmd := exec.Command(python, "-c", truths+rules+emulator)
 	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr
 	in, err := cmd.StdinPipe()
 	if err != nil {

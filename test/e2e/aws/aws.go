@@ -2,16 +2,19 @@
 
 // Package aws turns the AWS emulator, which only keeps records, into a cloud in which things run and can fail.
 //
-// Every instance of an Auto Scaling group boots as a [machine.Machine] from its launch template. The caller's network
+// Every instance but a bastion boots as a [machine.Machine] from its launch template. The caller's network
 // namespace is the VPC's router, and has DNS, instance metadata and all of AWS's endpoints under their real names.
-// Calls with an instance's credentials are subject to its IAM role. Network load balancers forward packets.
+// Calls with the credentials of an instance or a service account are subject to its IAM role. Network load balancers forward
+// packets. Auto Scaling is slow, and has lifecycle hooks (emulator.py).
 //
-// Security groups, network ACLs and eventual consistency are not emulated. It has to run in a [sandbox].
+// Security groups, network ACLs and eventual consistency are not emulated, and an instance of a warm pool first boots when it
+// joins its group. It has to run in a [sandbox].
 package aws
 
 import (
 	"context"
 	"crypto/tls"
+	_ "embed"
 	"errors"
 	"fmt"
 	"io"
@@ -21,6 +24,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"syscall"
 	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
@@ -50,6 +54,11 @@ var (
 	Services = netip.MustParseAddr("172.20.0.2") // DNS, metadata, and every HTTPS server
 )
 
+// EmulatorRules are for awstest.NewEmulatorWithRules.
+//
+//go:embed emulator.py
+var EmulatorRules string
+
 // Site returns what a machine's image has to know about this cloud.
 func Site(ca []byte) machine.Site {
 	return machine.Site{Resolver: Services, Metadata: "http://" + net.JoinHostPort(Services.String(), metadataPort), CA: ca}
@@ -61,6 +70,8 @@ type Config struct {
 	RootFS   string // a Debian with nft(8)
 	// Images has the layers of each AMI, by ID.
 	Images map[string][]string
+	// RoutePods gives each instance a CNI configuration, and routes its pods' addresses to it, for a cluster whose CNI is a fake.
+	RoutePods bool
 	// Internet answers for the host names in InternetHosts. No other name outside AWS resolves.
 	Internet      http.Handler
 	InternetHosts []string
@@ -86,6 +97,9 @@ type Cloud struct {
 	balancers balancers
 	denials   []Denial
 	writes    []string // of the operator
+	// By the volume's ID.
+	volumes     map[string]Volume
+	attachments map[string]attachment
 }
 
 // New returns a cloud, and sets up its router.
@@ -95,13 +109,14 @@ func New(c Config) (*Cloud, error) {
 			"route add blackhole default"), // a VPC drops packets to an unused address without an answer
 		os.WriteFile("/proc/sys/net/ipv4/ip_forward", []byte("1"), 0),
 		os.MkdirAll(volumesDir, 0o755),
+		syscall.Mount("/dev/ebs", volumesDir, "tmpfs", 0, "mode=755"), // the real etcd-manager exits unless a mount's source is a path
 	)
 	if err != nil {
 		return nil, fmt.Errorf("set up the VPC's router: %w", err)
 	}
 	emulator := sdk.Config{Region: Region, BaseEndpoint: &c.Emulator, Credentials: credentials.NewStaticCredentialsProvider(OperatorKey, "none", "")}
 	return &Cloud{
-		Config: c, balancers: balancers{groups: map[string]*targetGroup{}},
+		Config: c, balancers: balancers{groups: map[string]*targetGroup{}}, volumes: map[string]Volume{}, attachments: map[string]attachment{},
 		instancesChanged: make(chan struct{}, 1), balancersChanged: make(chan struct{}, 1),
 		ec2: ec2.NewFromConfig(emulator), autoscaling: autoscaling.NewFromConfig(emulator), elb: elb.NewFromConfig(emulator), iam: iam.NewFromConfig(emulator),
 	}, nil

@@ -45,6 +45,9 @@ func parseCall(r *http.Request) (call, error) {
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	scope := credentialScope.FindStringSubmatch(cmp.Or(r.Header.Get("Authorization"), r.URL.Query().Get("X-Amz-Credential")))
 	if scope == nil {
+		if form, err := url.ParseQuery(string(body)); err == nil && "sts:"+form.Get("Action") == assumeRoleWithWebIdentity {
+			return call{action: assumeRoleWithWebIdentity, form: form}, nil // its token takes the place of a signature
+		}
 		return call{}, fmt.Errorf("%s %s is not signed", r.Method, r.URL.Path)
 	}
 	c := call{accessKey: scope[1], resource: "*", form: r.URL.Query()}
@@ -92,7 +95,7 @@ func s3Action(r *http.Request) string {
 	return "s3:ListBucket"
 }
 
-// Denial is a call that an instance's role did not allow.
+// Denial is a call from an instance that the caller's role did not allow.
 type Denial struct {
 	At               time.Time
 	Instance         *Instance
@@ -123,7 +126,11 @@ func (c *Cloud) serveHTTPS(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	if call.accessKey != OperatorKey && c.interceptInstanceCall(w, r, call) {
+	if call.action == assumeRoleWithWebIdentity {
+		assumeRole(w, call.form)
+		return
+	}
+	if call.accessKey != OperatorKey && c.interceptSessionCall(w, r, call) {
 		return
 	}
 	if call.accessKey == OperatorKey && !readOnlyAction.MatchString(call.action) {
@@ -149,31 +156,33 @@ func wake(loop chan<- struct{}) {
 	}
 }
 
-// interceptInstanceCall answers a call with an instance's credentials, unless it is one for the emulator.
-func (c *Cloud) interceptInstanceCall(w http.ResponseWriter, r *http.Request, call call) (answered bool) {
-	i := c.Instance(strings.TrimPrefix(call.accessKey, instanceKeyPrefix))
-	if i == nil {
+// interceptSessionCall answers a call that is not the operator's, unless it is one for the emulator.
+func (c *Cloud) interceptSessionCall(w http.ResponseWriter, r *http.Request, call call) (answered bool) {
+	s := c.findSession(call.accessKey, r)
+	if s.instance == nil {
 		deny(w, call, "the access key is unknown")
 		return true
 	}
 	if call.action == "sts:GetCallerIdentity" { // needs no permission (STS API Reference)
-		fmt.Fprintf(w, "<GetCallerIdentityResponse><GetCallerIdentityResult><Arn>arn:aws:sts::%[1]s:assumed-role/%[2]s/%[3]s</Arn>"+
-			"<UserId>AROA:%[3]s</UserId><Account>%[1]s</Account></GetCallerIdentityResult></GetCallerIdentityResponse>", account, i.Role, i.ID)
+		s.writeIdentity(w)
 		return true
 	}
-	allowed, err := c.roleAllows(r.Context(), i.Role, call)
-	if err != nil {
+	switch allowed, err := c.roleAllows(r.Context(), s.role, call); {
+	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
-		return true
-	}
-	if allowed {
+	case !allowed:
+		c.Log.Printf("denied %s on %s to %s with role %s", call.action, call.resource, s.instance.ID, s.role)
+		c.mu.Lock()
+		c.denials = append(c.denials, Denial{At: time.Now(), Instance: s.instance, Action: call.action, Resource: call.resource})
+		c.mu.Unlock()
+		deny(w, call, "role "+s.role+" is not authorized to perform "+call.action)
+	case call.action == "ec2:AttachVolume":
+		c.attachVolume(w, call.form)
+	case call.action == "ec2:DescribeVolumes":
+		c.describeVolumes(w, call.form)
+	default:
 		return false
 	}
-	c.Log.Printf("denied %s on %s to %s with role %s", call.action, call.resource, i.ID, i.Role)
-	c.mu.Lock()
-	c.denials = append(c.denials, Denial{At: time.Now(), Instance: i, Action: call.action, Resource: call.resource})
-	c.mu.Unlock()
-	deny(w, call, "role "+i.Role+" is not authorized to perform "+call.action)
 	return true
 }
 

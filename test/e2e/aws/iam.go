@@ -11,8 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/iamtest"
 )
 
-// roleAllows evaluates a role's inline policies as they are now. kOps attaches no others by default. Condition keys are
-// not derived from requests, so every condition counts against the caller.
+// roleAllows evaluates a role's inline policies as they are now. kOps attaches no others by default.
 func (c *Cloud) roleAllows(ctx context.Context, role string, call call) (bool, error) {
 	names, err := c.iam.ListRolePolicies(ctx, &iam.ListRolePoliciesInput{RoleName: &role})
 	if err != nil {
@@ -28,5 +27,20 @@ func (c *Cloud) roleAllows(ctx context.Context, role string, call call) (bool, e
 			return false, err
 		}
 	}
-	return iamtest.Allows(policies, iamtest.Call{Action: call.action, Resource: call.resource})
+	return iamtest.Allows(policies, iamtest.Call{Action: call.action, Resource: call.resource, Context: c.conditionKeys(call)})
+}
+
+// conditionKeys returns the tags of the resource, for the two calls of a node that kOps allows on a condition. They are taken from the
+// instance that the call names: kOps gives its volumes and its Auto Scaling group the same tags for cluster and role. For any other call
+// the keys are unknown, and every condition counts against the caller.
+func (c *Cloud) conditionKeys(call call) map[string]string {
+	i := c.Instance(call.form.Get("InstanceId"))
+	if i == nil || call.action != "ec2:AttachVolume" && call.action != "autoscaling:CompleteLifecycleAction" {
+		return nil
+	}
+	keys := map[string]string{}
+	for key, value := range i.Tags {
+		keys["aws:ResourceTag/"+key] = value
+	}
+	return keys
 }

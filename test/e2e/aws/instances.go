@@ -5,12 +5,10 @@ package aws
 import (
 	"context"
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
 	"path"
-	"path/filepath"
 	"slices"
 	"sync"
 	"time"
@@ -20,15 +18,14 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
-	"github.com/muster-dev/muster/test/e2e/ebs"
 	"github.com/muster-dev/muster/test/e2e/machine"
-	"github.com/muster-dev/muster/test/e2e/sandbox"
 )
 
 // resyncInterval covers changes that the emulator makes by itself.
 const resyncInterval = 5 * time.Second
 
-const volumesDir = sandbox.Dir + "/volumes"
+// bastionTag marks the instances that are left without a machine: kOps gives them nothing to run.
+const bastionTag = "k8s.io/role/bastion"
 
 // Instance is an EC2 instance that was launched.
 type Instance struct {
@@ -94,7 +91,7 @@ func (c *Cloud) runInstances(ctx context.Context) error {
 		for _, reservation := range described.Reservations {
 			for _, record := range reservation.Instances {
 				running[*record.InstanceId] = true
-				if c.Instance(*record.InstanceId) != nil {
+				if c.Instance(*record.InstanceId) != nil || tagMap(record.Tags)[bastionTag] != "" {
 					continue
 				}
 				if err := c.launch(ctx, record); err != nil {
@@ -139,7 +136,8 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance) error {
 		return err
 	}
 	i.Role = *profile.InstanceProfile.Roles[0].RoleName
-	if err := c.createVolumes(ctx); err != nil {
+	mounts, err := c.volumeMounts(ctx, i.Zone)
+	if err != nil {
 		return err
 	}
 
@@ -149,14 +147,14 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance) error {
 	}
 	n := len(c.Instances())
 	i.Machine = machine.New(machine.Config{
-		Name: i.ID, Image: c.Images[*template.ImageId],
-		Volumes: map[string]string{ebs.MountPoint: volumesDir},
-		Addr:    addr, MAC: fmt.Sprintf("02:00:00:00:%02x:%02x", n>>8, n&0xff), Gateway: Gateway,
-		Pods: netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 96 + byte(n>>8), byte(n), 0}), 24), // within kOps's default podCIDR
+		Name: i.ID, Image: c.Images[*template.ImageId], Volumes: mounts,
+		Addr: addr, MAC: fmt.Sprintf("02:00:00:00:%02x:%02x", n>>8, n&0xff), Gateway: Gateway,
 	})
-	node, err := json.Marshal(ebs.Attachment{Zone: i.Zone, Addr: addr})
-	if err := errors.Join(err, i.WriteFile(ebs.NodeFile, string(node)), i.WriteFile("/etc/cni/net.d/10-routed.conflist", fmt.Sprintf(cniConfig, i.Pods))); err != nil {
-		return err
+	if c.RoutePods {
+		i.Pods = netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 96 + byte(n>>8), byte(n), 0}), 24) // within kOps's default podCIDR
+		if err := i.WriteFile("/etc/cni/net.d/10-routed.conflist", fmt.Sprintf(cniConfig, i.Pods)); err != nil {
+			return err
+		}
 	}
 	c.mu.Lock()
 	c.instances = append(c.instances, i)
@@ -171,27 +169,12 @@ const cniConfig = `{"cniVersion": "0.4.0", "name": "routed", "plugins": [
 	{"type": "ptp", "ipam": {"type": "host-local", "subnet": "%s", "dataDir": "/run/cni", "routes": [{"dst": "0.0.0.0/0"}]}}
 ]}`
 
-func (c *Cloud) createVolumes(ctx context.Context) error {
-	described, err := c.ec2.DescribeVolumes(ctx, &ec2.DescribeVolumesInput{})
-	if err != nil {
-		return err
-	}
-	for _, v := range described.Volumes {
-		if len(v.Tags) == 0 {
-			continue // a root volume
-		}
-		if err := (ebs.Volume{Dir: filepath.Join(volumesDir, *v.VolumeId), Zone: *v.AvailabilityZone, Tags: tagMap(v.Tags)}).Create(); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // terminate presses the power button, as EC2 does (EC2 User Guide, "What happens when you terminate an instance"). The
 // guide does not say how long EC2 waits for the operating system; the machine's limit is this package's choice.
 func (c *Cloud) terminate(i *Instance) {
 	c.Log.Printf("terminating %s", i.ID)
 	err := i.Stop()
+	c.detachVolumes(i)
 	c.BeforeTerminate(i)
 	if err := errors.Join(err, i.Delete()); err != nil {
 		c.Log.Printf("terminate %s: %v", i.ID, err)

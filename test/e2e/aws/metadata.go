@@ -7,20 +7,15 @@ import (
 	"fmt"
 	"maps"
 	"net/http"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
 )
 
-// instanceKeyPrefix and an instance's ID make up the access key ID of its role session.
-const instanceKeyPrefix = "ASIA"
-
 // serveMetadata is the instance metadata service (EC2 User Guide, "Instance metadata categories" and "Retrieve instance
 // metadata"). It knows an instance by its address. It issues IMDSv2 tokens, but enforces neither them nor the hop limit.
 func (c *Cloud) serveMetadata(w http.ResponseWriter, r *http.Request) {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr) // no instance has the zero address
-	i := c.InstanceAt(from.Addr())
+	i := c.caller(r)
 	if i == nil {
 		http.NotFound(w, r)
 		return

@@ -1,7 +1,6 @@
 //go:build linux
 
-// Command fake is every program in the end-to-end tests' container images that is not the real one. The name by which it
-// is called selects the program.
+// Command fake is every program on the end-to-end tests' nodes that is not the real one. The name by which it is called selects the program.
 package main
 
 import (
@@ -11,43 +10,67 @@ import (
 	"os"
 	"os/signal"
 	"path"
+	"slices"
 	"syscall"
 	"time"
+
+	"github.com/muster-dev/muster/test/e2e/fake/etcdmanager"
 )
 
+// probeAddresses has the add-ons that only answer their probes, at the addresses that kOps's manifests name.
+var probeAddresses = map[string]string{
+	"aws-node-termination-handler": ":8080",
+	"cilium-agent":                 "127.0.0.1:9879",
+	"cilium-operator":              "127.0.0.1:9234",
+	"cluster-autoscaler":           ":8085",
+	"csi-node-driver-registrar":    ":9809",
+	"karpenter":                    ":8081", // the test itself does its work
+	"livenessprobe":                ":9808", // for the EBS CSI driver
+}
+
+// briefCommands are names and arguments by which kOps's manifests call init containers, hooks and probes. They succeed at once.
+var briefCommands = []string{
+	"cilium-dbg", "sh", "bash", "init-container.sh", "install-plugin.sh", "cni-uninstall.sh", // Cilium
+	"pre-stop-hook", "--mode=kubelet-registration-probe", // the EBS CSI driver
+}
+
 func main() {
-	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
-	defer stop()
-	var err error
-	switch path.Base(os.Args[0]) {
-	case "etcd-manager":
-		err = runEtcdManager(ctx, os.Args[1:])
-	case "node-probe":
-		err = runNodeProbe(ctx, os.Args[1:])
-	case "nc":
-		err = scanPort(os.Args[1:])
-	case "web":
-		// It serves on after SIGTERM, until kube-proxy has removed it from its Service on all nodes.
-		err = serve(ctx, 5*time.Second, ":8080")
-	case "coredns":
-		err = serve(ctx, 0, ":8080", ":8181") // the ports of its probes; nothing in the tests resolves a Service
-	case "karpenter":
-		err = serve(ctx, 0, ":8081") // the port of its probes; the test itself does its work
-	default:
-		<-ctx.Done()
-	}
-	if err != nil {
+	if err := run(path.Base(os.Args[0]), os.Args[1:]); err != nil {
 		log.Fatal(err)
 	}
 }
 
-// serve answers every HTTP request with 200, until a grace period after ctx has ended.
-func serve(ctx context.Context, grace time.Duration, addrs ...string) error {
-	failed := make(chan error, len(addrs))
-	for _, addr := range addrs {
-		server := &http.Server{Addr: addr, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
-		go func() { failed <- server.ListenAndServe() }() // until the process exits
+func run(name string, args []string) error {
+	switch name {
+	case "runc":
+		return runRunc(os.Args)
+	case "etcd-manager":
+		return etcdmanager.Run(context.Background(), args)
+	case "nc":
+		return scanPort(args)
 	}
+	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM, syscall.SIGINT)
+	defer stop()
+	switch {
+	case name == "node-probe":
+		return runNodeProbe(ctx, args)
+	case name == "web":
+		// It serves on after SIGTERM, until it is removed from its Service on all nodes.
+		return serve(ctx, 5*time.Second, ":8080")
+	case slices.ContainsFunc(append(args, name), func(word string) bool { return slices.Contains(briefCommands, word) }):
+		return nil
+	case probeAddresses[name] != "":
+		return serve(ctx, 0, probeAddresses[name])
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// serve answers every HTTP request with 200, until a grace period after ctx has ended.
+func serve(ctx context.Context, grace time.Duration, addr string) error {
+	failed := make(chan error, 1)
+	server := &http.Server{Addr: addr, ReadHeaderTimeout: time.Minute, Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})}
+	go func() { failed <- server.ListenAndServe() }() // until the process exits
 	select {
 	case err := <-failed:
 		return err

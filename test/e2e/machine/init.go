@@ -47,6 +47,7 @@ func boot() error {
 	s.mount("proc", "proc", "proc", 0, "")
 	s.mount("sysfs", "sys", "sysfs", unix.MS_RDONLY, "")
 	s.mount("cgroup2", "sys/fs/cgroup", "cgroup2", 0, "")
+	s.mount("bpf", "sys/fs/bpf", "bpf", 0, "mode=700") // a new one; systemd mounts it only outside containers
 	s.mount("tmpfs", "run", "tmpfs", 0, "mode=755")
 	s.createDevices()
 	s.shadowKernelSettings()
@@ -124,6 +125,9 @@ func (s *steps) createDevices() {
 	} {
 		s.do("create /dev/"+name, func() error { return unix.Mknod("dev/"+name, unix.S_IFCHR, int(device)) })
 		s.do("open up /dev/"+name, func() error { return os.Chmod("dev/"+name, 0o666) })
+	}
+	for _, name := range []string{"xvdu", "xvdv", "xvdx"} { // the real etcd-manager waits for its volume's device
+		s.write("dev/"+name, "")
 	}
 	s.do("link /dev/fd", func() error { return os.Symlink("/proc/self/fd", "dev/fd") })
 	s.do("link /dev/ptmx", func() error { return os.Symlink("pts/ptmx", "dev/ptmx") })

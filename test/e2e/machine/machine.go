@@ -36,11 +36,11 @@ type Config struct {
 	Addr    netip.Addr
 	MAC     string
 	Gateway netip.Addr   // an address of the caller's network namespace
-	Pods    netip.Prefix // is routed to the machine
+	Pods    netip.Prefix // is routed to the machine; may be zero
 }
 
-// shutdownTimeout is how long systemd may take to stop before the power is cut.
-const shutdownTimeout = 20 * time.Second
+// ShutdownTimeout is how long systemd may take to stop before the power is cut.
+const ShutdownTimeout = 20 * time.Second
 
 // sigPowerOff is SIGRTMIN+4 as glibc counts, on which systemd powers off.
 const sigPowerOff = syscall.Signal(38)
@@ -117,8 +117,10 @@ func (m *Machine) start() error {
 		fmt.Sprintf("link add %s type veth peer name eth0 address %s netns %d", m.link(), m.MAC, cmd.Process.Pid),
 		fmt.Sprintf("link set %s up", m.link()),
 		fmt.Sprintf("route replace %s dev %s src %s", m.Addr, m.link(), m.Gateway),
-		fmt.Sprintf("route replace %s via %s dev %s onlink", m.Pods, m.Addr, m.link()),
 	)
+	if err == nil && m.Pods.IsValid() {
+		err = IP(fmt.Sprintf("route replace %s via %s dev %s onlink", m.Pods, m.Addr, m.link()))
+	}
 	if err != nil {
 		return err
 	}
@@ -135,7 +137,7 @@ func (m *Machine) Stop() error {
 	if m.init.Signal(sigPowerOff) == nil {
 		select {
 		case <-m.exited:
-		case <-time.After(shutdownTimeout):
+		case <-time.After(ShutdownTimeout):
 		}
 	}
 	// The link goes first, so that no peer gets a reset from a process that is killed.

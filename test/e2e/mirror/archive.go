@@ -60,8 +60,9 @@ func gzipped(write func(io.Writer) error) func(io.Writer) error {
 
 const libraryDir = "/usr/lib/x86_64-linux-gnu"
 
-// addLibraries adds the dynamic loader, and the shared libraries that the archive's programs need, from a Debian.
-func (a archive) addLibraries(rootFS string) {
+// addLibraries adds the dynamic loader, and the shared libraries that the archive's programs need. They are from a Debian, unless they are
+// among some files.
+func (a archive) addLibraries(rootFS string, preferred []string) {
 	queue := slices.Collect(maps.Values(a.copies))
 	for ; len(queue) > 0; queue = queue[1:] {
 		binary, err := elf.Open(queue[0])
@@ -76,6 +77,9 @@ func (a archive) addLibraries(rootFS string) {
 		for _, library := range libraries {
 			if name := filepath.Join(libraryDir, library); a.copies[name] == "" {
 				a.copies[name] = filepath.Join(rootFS, name)
+				if at := slices.IndexFunc(preferred, func(file string) bool { return filepath.Base(file) == library }); at >= 0 {
+					a.copies[name] = preferred[at]
+				}
 				queue = append(queue, a.copies[name])
 			}
 		}

@@ -19,7 +19,11 @@ import (
 // Config says where the programs are.
 type Config struct {
 	Bin    string // the repository's bin directory, after make e2e-programs
-	RootFS string // a Debian with containerd, runc, the CNI plugins, iptables and BusyBox
+	RootFS string // a Debian with the CNI plugins, iptables and BusyBox
+	// Etcd has etcd-manager-TAG and etcd-TAG for the tags of kOps's images. If it is empty, etcd-manager is the fake, and etcd is Bin's.
+	Etcd string
+	// FakeCilium puts the fake into Cilium's images.
+	FakeCilium bool
 	// Env and Files, by path, are added to every image.
 	Env   []string
 	Files map[string]string
@@ -106,24 +110,20 @@ func (m *Mirror) download(file string) func(io.Writer) error {
 	case name == "kubelet", name == "muster-agent":
 		return copyFile(filepath.Join(m.Bin, name))
 	case name == "runc.amd64":
-		return copyFile(m.debian("usr/sbin/runc"))
+		return copyFile(m.e2e("fake"))
 	case strings.HasPrefix(name, "containerd-"):
 		return gzipped(archive{copies: map[string]string{
-			"bin/containerd":              m.debian("usr/bin/containerd"),
-			"bin/containerd-shim-runc-v2": m.debian("usr/bin/containerd-shim-runc-v2"),
-			"bin/ctr":                     m.debian("usr/bin/ctr"),
-		}}.write)
-	case strings.HasPrefix(name, "cni-plugins-"):
-		return gzipped(archive{copies: map[string]string{
-			"./ptp": m.debian("usr/lib/cni/ptp"), "./host-local": m.debian("usr/lib/cni/host-local"), "./loopback": m.debian("usr/lib/cni/loopback"),
+			"bin/containerd":              m.e2e("containerd/containerd"),
+			"bin/containerd-shim-runc-v2": m.e2e("containerd/containerd-shim-runc-v2"),
+			"bin/ctr":                     m.e2e("containerd/ctr"),
 		}}.write)
 	}
 	return nil
 }
 
-func (m *Mirror) kops(release, name string) string {
-	return filepath.Join(m.Bin, "e2e", "kops-"+release, name)
-}
+func (m *Mirror) e2e(name string) string { return filepath.Join(m.Bin, "e2e", name) }
+
+func (m *Mirror) kops(release, name string) string { return m.e2e("kops-" + release + "/" + name) }
 
 func (m *Mirror) debian(name string) string { return filepath.Join(m.RootFS, name) }
 

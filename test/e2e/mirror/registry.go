@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
-	"path/filepath"
 	"regexp"
 	"strings"
 )
@@ -14,75 +13,7 @@ const Host = "registry.test"
 
 const mediaType = "application/vnd.oci.image."
 
-// An image is an entry point, and the files that it has in addition to the base layer.
-type image struct {
-	entrypoint string
-	user       string
-	archive
-}
-
-// image returns the image of a name, without its repository, and of a release such as 1.36.
-func (m *Mirror) image(name, release string) (image, bool) {
-	binary := func(at, from string) image {
-		return image{entrypoint: at, archive: archive{copies: map[string]string{at: from}}}
-	}
-	switch name {
-	case "kube-apiserver", "kube-controller-manager", "kube-scheduler":
-		return binary("/usr/local/bin/"+name, filepath.Join(m.Bin, name)), true
-	case "kube-proxy":
-		i := binary("/usr/local/bin/"+name, filepath.Join(m.Bin, name))
-		m.addIptables(&i.archive)
-		return i, true
-	case "kops-controller", "channels", "kube-apiserver-healthcheck", "kops-utils-cp":
-		return binary("/ko-app/"+name, m.kops(release, name)), true
-	case "dns-controller":
-		i := binary("/ko-app/"+name, m.kops(release, name))
-		i.user = "65532" // its pod has runAsNonRoot and names no user
-		return i, true
-	case "muster":
-		return binary("/usr/bin/muster", filepath.Join(m.Bin, name)), true
-	case "etcd-manager-slim":
-		return image{entrypoint: "/ko-app/etcd-manager", archive: archive{
-			copies: map[string]string{"/etcd": filepath.Join(m.Bin, "etcd"), "/bin/busybox": m.debian("usr/bin/busybox")},
-			// kOps 1.35 starts etcd-manager from a shell.
-			links: map[string]string{"/ko-app/etcd-manager": "/fake", "/bin/sh": "busybox", "/bin/mkfifo": "busybox", "/bin/tee": "busybox"},
-		}}, true
-	case "busybox": // Debian's BusyBox has no nc -z, and its shell prefers its own nc to that in PATH
-		return image{archive: archive{copies: map[string]string{"/bin/sh": m.debian("usr/bin/dash")}, links: map[string]string{"/bin/nc": "/fake"}}}, true
-	case "etcd": // init containers copy these for the real etcd-manager
-		return image{archive: archive{texts: map[string]string{"/usr/local/bin/etcd": "", "/usr/local/bin/etcdctl": ""}}}, true
-	case "pause", "cloud-controller-manager", "cluster-proportional-autoscaler", "coredns", "karpenter", "node-probe", "web":
-		return image{entrypoint: "/" + name, archive: archive{links: map[string]string{"/" + name: "/fake"}}}, true
-	}
-	return image{}, false
-}
-
-func (m *Mirror) addIptables(a *archive) {
-	const tool = "/usr/sbin/xtables-nft-multi"
-	a.copies[tool] = m.debian(tool)
-	extensions, _ := filepath.Glob(m.debian(libraryDir + "/xtables/*")) // the pattern is valid
-	for _, file := range extensions {
-		a.copies[strings.TrimPrefix(file, m.RootFS)] = file
-	}
-	a.links = map[string]string{}
-	for _, name := range []string{"iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore"} {
-		a.links["/usr/sbin/"+name] = tool
-	}
-}
-
-// baseLayer is in every image.
-func (m *Mirror) baseLayer() archive {
-	return archive{
-		copies: map[string]string{"/fake": filepath.Join(m.Bin, "e2e", "fake"), "/go-runner": filepath.Join(m.Bin, "kube-log-runner")},
-		texts:  m.Files,
-		dirs:   []string{"/tmp"},
-	}
-}
-
-var (
-	registryPath = regexp.MustCompile(`^/v2/(?:.*/)?([^/]+)/(manifests|blobs)/(.+)$`)
-	minorRelease = regexp.MustCompile(`\d+\.\d+`)
-)
+var registryPath = regexp.MustCompile(`^/v2/(?:.*/)?([^/]+)/(manifests|blobs)/(.+)$`)
 
 // serveRegistry serves the part of the OCI distribution API that a pull uses.
 func (m *Mirror) serveRegistry(w http.ResponseWriter, r *http.Request) {
@@ -92,13 +23,13 @@ func (m *Mirror) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	}
 	name, kind, digest := match[1], match[2], match[3]
 	if !strings.HasPrefix(digest, "sha256:") {
-		release := minorRelease.FindString(match[3])
-		i, ok := m.image(name, release)
+		tag := match[3]
+		i, ok := m.image(name, tag)
 		if !ok {
 			http.NotFound(w, r)
 			return
 		}
-		manifest, err := m.publish(name+":"+release, i)
+		manifest, err := m.publish(name+":"+tag, i)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
 			return
@@ -140,8 +71,8 @@ func (m *Mirror) publish(name string, i image) (manifest descriptor, err error) 
 	}
 
 	layer := m.baseLayer()
-	layer.addLibraries(m.RootFS)
-	i.addLibraries(m.RootFS)
+	layer.addLibraries(m.RootFS, nil)
+	i.addLibraries(m.RootFS, i.libraries)
 	base, own := add("base", "layer.v1.tar", layer.write), add(name+" layer", "layer.v1.tar", i.write)
 	config := add(name+" config", "config.v1+json", encode(object{
 		"architecture": "amd64", "os": "linux",

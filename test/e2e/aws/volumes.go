@@ -1,0 +1,148 @@
+//go:build linux
+
+package aws
+
+import (
+	"context"
+	"encoding/xml"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+
+	"github.com/muster-dev/muster/test/e2e/sandbox"
+)
+
+const volumesDir = sandbox.Dir + "/volumes"
+
+// Volume is an EBS volume, which is kept as a directory.
+type Volume struct {
+	ID, Zone string
+	Tags     map[string]string
+}
+
+// Dir returns the directory with the volume's files.
+func (v Volume) Dir() string { return filepath.Join(volumesDir, v.ID) }
+
+// An attachment lasts until its instance has shut down, as on EC2. The emulator would end it when the termination is requested.
+type attachment struct {
+	instance *Instance
+	device   string
+}
+
+// Volumes returns all but the root volumes.
+func (c *Cloud) Volumes() []Volume {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return slices.Collect(maps.Values(c.volumes))
+}
+
+// volumeMounts creates the emulator's volumes, and returns the directories of those in a zone, by mount point. Each is already where
+// etcd-manager would mount it, so that no block device is needed. etcd-manager uses it only after AttachVolume has succeeded.
+func (c *Cloud) volumeMounts(ctx context.Context, zone string) (map[string]string, error) {
+	described, err := c.ec2.DescribeVolumes(ctx, &ec2.DescribeVolumesInput{})
+	if err != nil {
+		return nil, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	mounts := map[string]string{}
+	for _, record := range described.Volumes {
+		v := Volume{ID: *record.VolumeId, Zone: *record.AvailabilityZone, Tags: tagMap(record.Tags)}
+		if len(v.Tags) == 0 {
+			continue // a root volume
+		}
+		if err := os.MkdirAll(v.Dir(), 0o755); err != nil {
+			return nil, err
+		}
+		if c.volumes[v.ID] = v; v.Zone == zone {
+			mounts["/mnt/master-"+v.ID] = v.Dir()
+		}
+	}
+	return mounts, nil
+}
+
+// attachVolume answers an instance's AttachVolume (EC2 API Reference, "Error codes").
+func (c *Cloud) attachVolume(w http.ResponseWriter, form url.Values) {
+	const refusal = "<Response><Errors><Error><Code>%s</Code><Message>%s is in use</Message></Error></Errors></Response>"
+	id, wanted := form.Get("VolumeId"), attachment{c.Instance(form.Get("InstanceId")), form.Get("Device")}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if _, inUse := c.attachments[id]; inUse {
+		http.Error(w, fmt.Sprintf(refusal, "VolumeInUse", id), http.StatusBadRequest)
+		return
+	}
+	if slices.Contains(slices.Collect(maps.Values(c.attachments)), wanted) {
+		http.Error(w, fmt.Sprintf(refusal, "InvalidParameterValue", wanted.device), http.StatusBadRequest)
+		return
+	}
+	c.attachments[id] = wanted
+	c.Log.Printf("attached %s to %s", c.volumes[id].Tags["Name"], wanted.instance.ID)
+	fmt.Fprintf(w, "<AttachVolumeResponse><volumeId>%s</volumeId><status>attaching</status></AttachVolumeResponse>", id)
+}
+
+func (c *Cloud) detachVolumes(i *Instance) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.attachments, func(_ string, a attachment) bool { return a.instance == i })
+}
+
+// describeVolumes answers an instance's DescribeVolumes.
+func (c *Cloud) describeVolumes(w http.ResponseWriter, form url.Values) {
+	type tag struct {
+		Key   string `xml:"key"`
+		Value string `xml:"value"`
+	}
+	type attached struct {
+		Instance string `xml:"instanceId"`
+		Device   string `xml:"device"`
+	}
+	type volume struct {
+		ID          string     `xml:"volumeId"`
+		Zone        string     `xml:"availabilityZone"`
+		Status      string     `xml:"status"`
+		Tags        []tag      `xml:"tagSet>item"`
+		Attachments []attached `xml:"attachmentSet>item"`
+	}
+	var answer struct {
+		XMLName xml.Name `xml:"DescribeVolumesResponse"`
+		Volumes []volume `xml:"volumeSet>item"`
+	}
+	c.mu.Lock()
+	for _, v := range c.volumes {
+		if !v.isSelectedBy(form) {
+			continue
+		}
+		described := volume{ID: v.ID, Zone: v.Zone, Status: "available"}
+		for key, value := range v.Tags {
+			described.Tags = append(described.Tags, tag{key, value})
+		}
+		if a, ok := c.attachments[v.ID]; ok {
+			described.Status, described.Attachments = "in-use", []attached{{a.instance.ID, a.device}}
+		}
+		answer.Volumes = append(answer.Volumes, described)
+	}
+	c.mu.Unlock()
+	_ = xml.NewEncoder(w).Encode(answer) // the client went away
+}
+
+// isSelectedBy applies the ID and the filters that etcd-manager uses. Each has one value.
+func (v Volume) isSelectedBy(form url.Values) bool {
+	if id := form.Get("VolumeId.1"); id != "" && id != v.ID {
+		return false
+	}
+	for n := 1; form.Has(fmt.Sprintf("Filter.%d.Name", n)); n++ {
+		name, value := form.Get(fmt.Sprintf("Filter.%d.Name", n)), form.Get(fmt.Sprintf("Filter.%d.Value.1", n))
+		key, isTag := strings.CutPrefix(name, "tag:")
+		if isTag && v.Tags[key] != value || name == "tag-key" && v.Tags[value] == "" || name == "availability-zone" && v.Zone != value {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,51 @@
+//go:build linux
+
+package e2e
+
+import (
+	"regexp"
+	"strconv"
+	"strings"
+)
+
+// wantConverged checks that a migration or a rollback has left the cluster as a kOps would have made it: that kOps has nothing to update
+// and nothing to replace, its add-ons run, and a new worker joins and stays.
+//
+// The exception are workers that were never replaced, which a rollback keeps. Their launch template version has the restored contents and
+// an older number, by which kOps calls them outdated.
+func (c *cluster) wantConverged(kops string, neverReplaced int) {
+	c.Helper()
+	c.wantNoUpdate(kops)
+	c.wantAddonsOf(kops)
+	c.wantNeedUpdate(kops, neverReplaced)
+	if err := c.addWorker(); err != nil {
+		c.Errorf("a new worker: %v", err)
+	}
+}
+
+// wantNoUpdate checks the preview of an unlimited kops update cluster. With Terraform, the scenario checks OpenTofu's plan instead.
+func (c *cluster) wantNoUpdate(kops string) {
+	c.Helper()
+	if c.usesTerraform {
+		return
+	}
+	if out := c.output(kops, "update", "cluster", "--create-kube-config=false"); !strings.Contains(out, "No changes need to be applied") {
+		c.Errorf("kops update cluster has something to do:\n%s", out)
+	}
+}
+
+var needsUpdate = regexp.MustCompile(`NeedsUpdate\s+(\d+)`)
+
+// wantNeedUpdate checks how many instances kops rolling-update would replace.
+func (c *cluster) wantNeedUpdate(kops string, want int) {
+	c.Helper()
+	out, got := c.output(kops, "rolling-update", "cluster"), 0
+	for _, match := range needsUpdate.FindAllStringSubmatch(out, -1) {
+		n, err := strconv.Atoi(match[1])
+		c.must(err)
+		got += n
+	}
+	if got != want || want == 0 && !strings.Contains(out, "No rolling-update required") {
+		c.Errorf("kOps would replace %d instances, want %d:\n%s", got, want, out)
+	}
+}

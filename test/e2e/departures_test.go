@@ -1,0 +1,63 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"os"
+	"strings"
+)
+
+// This file has every way in which a scenario's cluster departs from what `kops create cluster` makes, each with its reason. A default
+// is never switched off or pinned to make a scenario pass. What a scenario adds for its own purpose is in its [clusterSpec].
+
+// createFlags returns the flags of kops create cluster.
+func (c *cluster) createFlags() []string {
+	zones := func(n int) string { return strings.Join([]string{"us-east-1a", "us-east-1b", "us-east-1c"}[:n], ",") }
+	dns := "private" // which is gossip for a name that ends in .k8s.local
+	if c.dnsNone {
+		dns = "none"
+	}
+	return append([]string{
+		"--dns=" + dns, "--zones=" + zones(max(c.zones, c.controlPlaneNodes)), "--control-plane-zones=" + zones(c.controlPlaneNodes),
+		// The mirror has one release of Kubernetes, and the cloud has only Debian's images.
+		"--kubernetes-version=" + strings.Fields(c.output(bin("kubelet"), "--version"))[1], "--image=" + debian12.id,
+	}, c.flags...)
+}
+
+// sandboxFields are merged into the spec of every cluster.
+const sandboxFields = `
+ntp: {managed: false}  # the clock is the host's
+updatePolicy: external # nodes have no package repository
+containerd:
+  configAdditions:
+    plugins."io.containerd.cri.v1.images".discard_unpacked_layers: "true" # images are in the host's memory
+`
+
+// lightFields are merged into the spec of a [light] cluster, whose Cilium is a fake.
+const lightFields = `
+networking: {cilium: {enableNodePort: false}} # kube-proxy has to serve the Services
+kubeProxy:
+  enabled: true
+  conntrackMaxPerCore: 0 # the setting is the host's
+`
+
+// workerFields are merged into the spec of an instance group of workers. kOps generates a group of one for each zone; a cluster gets
+// one group for each image instead, because each node takes the host's processors. The maximum leaves room to scale out.
+func workerFields(i image, size int) object {
+	return object{"image": i.id, "minSize": size, "maxSize": size + 2}
+}
+
+// featureFlags keep kOps from pinning images by digest, which would hide their release from the mirror.
+const featureFlags = "-ImageDigest"
+
+// installKops copies a kops binary, and makes the copy overlook its built-in hashes of Kubernetes, containerd and the
+// like. It then asks the mirror for them, as it does for any version that is newer than itself.
+func (c *cluster) installKops(kops string) {
+	data, err := os.ReadFile(bin(strings.TrimPrefix(kops, scratch())))
+	c.must(err)
+	c.must(os.WriteFile(kops, bytes.ReplaceAll(data, []byte("filestores:\n"), []byte("overlooked:\n")), 0o755))
+}
+
+// Two departures are not in the spec, because a machine's cgroup may have no controllers: the kubelet creates no cgroups for QoS
+// classes (machine/image.go), and containers have no limits (fake/runc.go).

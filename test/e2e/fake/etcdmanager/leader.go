@@ -1,0 +1,88 @@
+//go:build linux
+
+package etcdmanager
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"log"
+	"maps"
+	"net"
+	"net/http"
+	"slices"
+)
+
+// A leader changes the members' versions, while its own member has the lowest name of those that answer (pkg/controller/controller.go:210).
+type leader struct {
+	flags
+	cloud *cloud
+	self  string
+
+	wanted    string            // the version in the spec
+	followers map[string]status // that answered when wanted was read
+}
+
+// reconcile restarts at most one member.
+func (l *leader) reconcile(ctx context.Context, members []string) error {
+	statuses := map[string]status{}
+	for _, member := range members {
+		var s status
+		if data, err := ask(ctx, http.MethodGet, l.address(member)); err == nil && json.Unmarshal(data, &s) == nil {
+			statuses[member] = s
+		}
+	}
+	answering := slices.Sorted(maps.Keys(statuses))
+	if len(answering) == 0 || answering[0] != l.self {
+		return nil
+	}
+	// The spec is read only by a new leader (cmd/etcd-manager/main.go:265). A leader is elected anew when a member answers that has not
+	// acknowledged it (pkg/controller/controller.go:284).
+	if slices.ContainsFunc(answering, func(member string) bool { _, known := l.followers[member]; return !known }) {
+		wanted, err := l.cloud.wantedVersion(ctx)
+		if err == nil {
+			l.wanted, l.followers = wanted, statuses
+		}
+		return err
+	}
+	member := nextToRestart(statuses, len(members), l.wanted)
+	if member == "" {
+		return nil
+	}
+	log.Printf("changing member %s from %s to %s", member, statuses[member].Version, l.wanted)
+	_, err := ask(ctx, http.MethodPost, l.address(member)+"?version="+l.wanted)
+	return err
+}
+
+// nextToRestart returns any member with another version than the wanted one, provided that all are healthy; otherwise ""
+// (pkg/controller/upgrade.go:47 and 160).
+func nextToRestart(statuses map[string]status, size int, wanted string) (next string) {
+	if len(statuses) < size {
+		return ""
+	}
+	for member, s := range statuses { // in random order, as the real one
+		if !s.Healthy {
+			return ""
+		}
+		if s.Version != wanted {
+			next = member
+		}
+	}
+	return next
+}
+
+func (l *leader) address(member string) string {
+	return fmt.Sprintf("http://%s/", net.JoinHostPort(l.host(member), l.flags["grpc-port"]))
+}
+
+// ask sends a request without a body to a member or its etcd.
+func ask(ctx context.Context, method, url string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, cycle)
+	defer cancel()
+	request, err := http.NewRequestWithContext(ctx, method, url, nil)
+	if err != nil {
+		return nil, err
+	}
+	request.Close = true // the name may lead to another instance next time
+	return send(request)
+}

@@ -1,0 +1,123 @@
+package mirror
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// An image is an entry point, and the files that it has in addition to the base layer.
+type image struct {
+	entrypoint string
+	user       string
+	libraries  []string // files that its programs get instead of Debian's shared libraries
+	archive
+}
+
+// nonRoot is the user of the images whose pods have runAsNonRoot and name no user.
+const nonRoot = "65532"
+
+var minorRelease = regexp.MustCompile(`\d+\.\d+`)
+
+// image returns the image of a name, without its repository, and of a tag.
+func (m *Mirror) image(name, tag string) (image, bool) {
+	release := minorRelease.FindString(tag)
+	switch name {
+	case "kube-apiserver", "kube-controller-manager", "kube-scheduler":
+		return binaryImage("/usr/local/bin/"+name, filepath.Join(m.Bin, name)), true
+	case "kube-proxy":
+		i := binaryImage("/usr/local/bin/"+name, filepath.Join(m.Bin, name))
+		m.addIptables(i.archive)
+		return i, true
+	case "kops-controller", "channels", "kube-apiserver-healthcheck", "kops-utils-cp":
+		return binaryImage("/ko-app/"+name, m.kops(release, name)), true
+	case "dns-controller":
+		i := binaryImage("/ko-app/"+name, m.kops(release, name))
+		i.user = nonRoot
+		return i, true
+	case "coredns", "cloud-controller-manager":
+		return binaryImage("/"+name, m.e2e(name)), true
+	case "muster":
+		return binaryImage("/usr/bin/muster", filepath.Join(m.Bin, name)), true
+	case "etcd-manager-slim":
+		return m.etcdManagerImage(tag), true
+	case "etcd":
+		return m.etcdImage(tag), true
+	case "cilium":
+		return m.ciliumImage(), true
+	case "operator":
+		return m.ciliumOperatorImage(), true
+	case "busybox": // Debian's BusyBox has no nc -z, and its shell prefers its own nc to that in PATH
+		return image{archive: archive{copies: map[string]string{"/bin/sh": m.debian("usr/bin/dash")}, links: map[string]string{"/bin/nc": "/fake"}}}, true
+	case "aws-ebs-csi-driver":
+		return fakeImage("/bin/" + name), true
+	case "pause", "cluster-proportional-autoscaler", "aws-node-termination-handler", "cluster-autoscaler", "karpenter",
+		"csi-node-driver-registrar", "csi-provisioner", "csi-attacher", "csi-resizer", "livenessprobe", "node-probe", "web":
+		return fakeImage("/" + name), true
+	}
+	return image{}, false
+}
+
+func binaryImage(at, from string) image {
+	return image{entrypoint: at, archive: archive{copies: map[string]string{at: from}, links: map[string]string{}}}
+}
+
+// fakeImage has the fake under some names, of which the first is the entry point.
+func fakeImage(paths ...string) image {
+	i := image{entrypoint: paths[0], archive: archive{copies: map[string]string{}, links: map[string]string{}}}
+	for _, path := range paths {
+		i.links[path] = "/fake"
+	}
+	return i
+}
+
+func (m *Mirror) etcdManagerImage(tag string) image {
+	const at = "/ko-app/etcd-manager"
+	i := fakeImage(at)
+	if m.Etcd != "" {
+		i = binaryImage(at, filepath.Join(m.Etcd, "etcd-manager-"+tag))
+		i.copies["/usr/bin/nsenter"] = m.debian("usr/bin/nsenter") // that of kOps 1.35 calls it
+	}
+	m.addBusyBox(i.archive, "sh", "mkfifo", "tee") // kOps 1.35 starts etcd-manager from a shell
+	return i
+}
+
+// etcdImage is empty for a version that was not built. etcd-manager's pod mounts one image for each minor version, and starts only one.
+func (m *Mirror) etcdImage(tag string) image {
+	i := image{archive: archive{dirs: []string{"/usr/local/bin"}}}
+	etcd := filepath.Join(cmp.Or(m.Etcd, m.e2e("")), "etcd-"+tag)
+	if _, err := os.Stat(etcd); err == nil {
+		i.copies = map[string]string{"/usr/local/bin/etcd": etcd}
+	}
+	return i
+}
+
+func (m *Mirror) addBusyBox(a archive, commands ...string) {
+	a.copies["/bin/busybox"] = m.debian("usr/bin/busybox")
+	for _, name := range commands {
+		a.links["/bin/"+name] = "busybox"
+	}
+}
+
+func (m *Mirror) addIptables(a archive) {
+	const tool = "/usr/sbin/xtables-nft-multi"
+	a.copies[tool] = m.debian(tool)
+	extensions, _ := filepath.Glob(m.debian(libraryDir + "/xtables/*")) // the pattern is valid
+	for _, file := range extensions {
+		a.copies[strings.TrimPrefix(file, m.RootFS)] = file
+	}
+	for _, name := range []string{"iptables", "iptables-save", "iptables-restore", "ip6tables", "ip6tables-save", "ip6tables-restore"} {
+		a.links["/usr/sbin/"+name] = tool
+	}
+}
+
+// baseLayer is in every image.
+func (m *Mirror) baseLayer() archive {
+	return archive{
+		copies: map[string]string{"/fake": m.e2e("fake"), "/go-runner": filepath.Join(m.Bin, "kube-log-runner")},
+		texts:  m.Files,
+		dirs:   []string{"/tmp"},
+	}
+}

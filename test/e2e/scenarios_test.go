@@ -1,0 +1,69 @@
+//go:build linux
+
+package e2e
+
+// A scenario is one cluster, and what happens to it.
+type scenario struct {
+	name    string
+	cluster clusterSpec
+	run     func(*cluster)
+}
+
+// scenarios has one line for each. make reads them: it builds Cilium only for those that are not light, and installs OpenTofu only for
+// those that name Terraform.
+var scenarios = []scenario{
+	{"default-1", oneControlPlaneNode, rollBackFromTheLastStep},
+	{"default-3", threeControlPlaneNodes, rollBackFromTheLastStep},
+	{"loaded-3", loaded, rollBackFromTheLastStep},
+	{"light-3", light(withAutoscaler), rollBackFromTheLastStep},
+	{"none-1", oneControlPlaneNode, migrateToNone},
+	{"none-3", threeControlPlaneNodes, migrateToNone},
+	{"guide-3", threeControlPlaneNodes, followKopsGuide},
+	{"terraform-driven-1", withTerraform, migrateDrivingTerraform},
+	{"terraform-printed-1", withTerraform, migrateByPrintedCommands},
+	{"terraform-hybrid-1", withTerraform, migrateDrivingTerraformThroughHybrid},
+	{"terraform-rollback-1", withTerraform, rollBackDrivingTerraform},
+	{"hybrid-1", light(oneControlPlaneNode), migrateThroughHybrid},
+	{"hybrid-3", light(threeControlPlaneNodes), migrateThroughHybrid},
+	{"rollback-middle-1", light(oneControlPlaneNode), rollBackFromTheMiddle},
+	{"rollback-middle-3", light(threeControlPlaneNodes), rollBackFromTheMiddle},
+	{"blockers-1", light(oneControlPlaneNode), fixBlockersAndMigrate},
+	{"sweep-1", light(clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}), sweep},
+	{"sweep-3", light(clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}), sweep},
+	{"guide-faults-1", light(clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}), injectFaultsIntoKopsGuide},
+	{"karpenter-1", light(withKarpenter), migrateWithKarpenter},
+	{"karpenter-rollback-1", light(withKarpenter), rollBackWithKarpenter},
+	{"agent-image-1", light(oneControlPlaneNode), runAgentImage},
+	{"node-failover", light(failoverCluster), failOver},
+	{"versus-kops-1", light(oneControlPlaneNode), compareWithKops},
+	{"node-join", light(withAddressList), joinWithSilentAddress},
+}
+
+var (
+	twoWorkers = []image{debian12, debian12}
+	bothImages = []image{debian12, managedHosts}
+
+	oneControlPlaneNode    = clusterSpec{controlPlaneNodes: 1, workerImages: twoWorkers}
+	threeControlPlaneNodes = clusterSpec{controlPlaneNodes: 3, workerImages: twoWorkers}
+	withAutoscaler         = clusterSpec{controlPlaneNodes: 3, workerImages: twoWorkers, flags: []string{enableAutoscaler}}
+
+	// loaded has what kOps computes from all instance groups together, and so gets wrong in an update of only some.
+	loaded = clusterSpec{
+		controlPlaneNodes: 3, workerImages: twoWorkers,
+		flags:    []string{"--topology=private", "--bastion", enableAutoscaler, enableIRSA},
+		warmPool: object{"minSize": 1, "maxSize": 1, "enableLifecycleHook": true},
+	}
+)
+
+// Flags of kops create cluster.
+const (
+	enableAutoscaler = "--set=spec.clusterAutoscaler.enabled=true"
+	enableIRSA       = "--discovery-store=s3://" + discoveryBucket
+)
+
+// light returns a cluster that has Cilium's manifest with fake processes. Compiling Cilium takes longer than a scenario, and its agent
+// compiles its programs anew on each node.
+func light(s clusterSpec) clusterSpec {
+	s.fakeCilium = true
+	return s
+}
