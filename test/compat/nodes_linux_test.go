@@ -64,9 +64,11 @@ func checkLabNodes(w *workdir) {
 
 	for dir, name := range map[string]string{"worker": "nodes-general-2-g2", "control-plane": "control-plane-eu-central-1a"} {
 		w.edit(dir+"/endpoints.json", addresses...)
+		stored := decode[map[string][]string](w, w.read(dir+"/endpoints.json"))["api.internal"]
 		w.start("muster-agent", dir, subnet+"50")
 		w.await("muster-agent", dir, "has its identity and endpoints", func(r status.Report, status string) bool {
-			return strings.HasSuffix(r.Identity, "/"+name) && r.Written > 0 && strings.Contains(status, subnet+"3:6443")
+			return strings.HasSuffix(r.Identity, "/"+name) && r.Written > 0 &&
+				strings.Contains(status, stored[len(stored)-1]) && strings.Contains(status, `"disk"`)
 		})
 		w.contains(w.read(dir+"/hosts"), subnet+"1\tapi.internal.atlas.k8s.local")
 	}

@@ -141,7 +141,7 @@ func checkStatusJSON(w *workdir) {
 func checkSignedReport(w *workdir) {
 	const verify = "muster report verify report.html --key sign.pub"
 	w.run(0, verify)
-	w.edit("report.html", "holding", "done")
+	w.edit("report.html", "atlas.k8s.local", "other.k8s.local")
 	if w.try(verify).code == 0 {
 		w.Error("an edited report passes")
 	}
