@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 )
 
 // maxConsoles is how many instances of a group a diagnosis quotes.
