@@ -40,6 +40,11 @@ func (l Paths) Addons() string { return string(l) + "/addons" }
 // BootstrapChannel lists the add-ons that the control plane applies.
 func (l Paths) BootstrapChannel() string { return l.Addons() + "/bootstrap-channel.yaml" }
 
+// EtcdManifest returns the key of the static pod that runs an etcd cluster's member in an instance group.
+func (l Paths) EtcdManifest(etcd, group string) string {
+	return string(l) + "/manifests/etcd/" + etcd + "-" + group + ".yaml"
+}
+
 // Muster is the key of one of Muster's own objects for the cluster. They are stored under backups, which `kops delete
 // cluster` deletes too; that command refuses a cluster with files that it does not know. Package moved reads the
 // objects of earlier Muster releases.

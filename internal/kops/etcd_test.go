@@ -1,0 +1,21 @@
+package kops
+
+import "testing"
+
+func TestLacksEtcd(t *testing.T) {
+	for _, tt := range []struct {
+		kops, etcd string
+		want       bool
+	}{
+		{"1.34.0", "3.5.23", false},
+		{"1.34.0", "3.5.31", true},
+		{"1.35.1", "3.6.6", false},
+		{"1.35.1", "3.6.11", false},
+		{"1.35.1", "3.6.12", true},
+		{"1.35.2", "3.6.12", false},
+	} {
+		if got := LacksEtcd(tt.kops, tt.etcd); got != tt.want {
+			t.Errorf("LacksEtcd(%s, %s) = %t", tt.kops, tt.etcd, got)
+		}
+	}
+}
