@@ -27,3 +27,10 @@ func Truncate(name string) string {
 func AWSName(what, cluster string) string {
 	return Truncate(what + "-" + strings.ReplaceAll(cluster, ".", "-"))
 }
+
+// The names of add-ons in the bootstrap channel.
+const (
+	DNSControllerAddon = "dns-controller.addons.k8s.io"
+	// AutoscalerAddon lists only the node groups that an update is limited to (v1.36.2:upup/pkg/fi/cloudup/template_functions.go:1124).
+	AutoscalerAddon = "cluster-autoscaler.addons.k8s.io"
+)

@@ -26,6 +26,8 @@ type Addon struct {
 	// Manifest is the manifest's path, relative to the channel's directory.
 	Manifest string `yaml:"manifest"`
 	Hash     string `yaml:"manifestHash"`
+	// NeedsRollingUpdate names the Nodes that a change of the add-on marks for replacement, such as all; empty for none.
+	NeedsRollingUpdate string `yaml:"needsRollingUpdate"`
 }
 
 // Parse returns the entries of a channel, such as addons/bootstrap-channel.yaml in the state store. The result is not nil.

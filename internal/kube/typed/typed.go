@@ -47,7 +47,7 @@ func New(config *rest.Config) (Client, error) {
 		kinds   []runtime.Object
 	}{
 		{&all.apps, "/apis", appsv1.SchemeGroupVersion, []runtime.Object{
-			&appsv1.DaemonSet{}, &appsv1.DaemonSetList{}, &appsv1.Deployment{}, &appsv1.DeploymentList{},
+			&appsv1.DaemonSet{}, &appsv1.DaemonSetList{}, &appsv1.Deployment{}, &appsv1.DeploymentList{}, &appsv1.ReplicaSet{}, &appsv1.ReplicaSetList{},
 		}},
 		{&all.core, "/api", corev1.SchemeGroupVersion, []runtime.Object{
 			&corev1.Event{}, &corev1.EventList{}, &corev1.Node{}, &corev1.NodeList{}, &corev1.Pod{}, &corev1.PodList{}, &corev1.PodLogOptions{},
@@ -101,6 +101,11 @@ func (a Apps) DaemonSets(namespace string) *gentype.ClientWithList[*appsv1.Daemo
 // Deployments returns the client for Deployments in a namespace.
 func (a Apps) Deployments(namespace string) *gentype.ClientWithList[*appsv1.Deployment, *appsv1.DeploymentList] {
 	return resource(a.group, "deployments", namespace, &appsv1.Deployment{}, &appsv1.DeploymentList{})
+}
+
+// ReplicaSets returns the client for ReplicaSets in a namespace.
+func (a Apps) ReplicaSets(namespace string) *gentype.ClientWithList[*appsv1.ReplicaSet, *appsv1.ReplicaSetList] {
+	return resource(a.group, "replicasets", namespace, &appsv1.ReplicaSet{}, &appsv1.ReplicaSetList{})
 }
 
 // Core is the group v1.

@@ -1,12 +1,16 @@
 package kubetest
 
 import (
+	"maps"
 	"net/http"
 	"path"
 	"reflect"
+	"slices"
 	"strings"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+	"k8s.io/apimachinery/pkg/labels"
 )
 
 // objectRoutes keep the kinds that have no behaviour here, as JSON by their path.
@@ -15,6 +19,7 @@ func (s *Server) objectRoutes(handle handleFunc) {
 		"/api/v1/namespaces",
 		"/api/v1/namespaces/{ns}/serviceaccounts",
 		"/apis/apps/v1/namespaces/{ns}/deployments",
+		"/apis/apps/v1/namespaces/{ns}/replicasets",
 		"/apis/rbac.authorization.k8s.io/v1/clusterroles",
 		"/apis/rbac.authorization.k8s.io/v1/clusterrolebindings",
 	} {
@@ -24,6 +29,24 @@ func (s *Server) objectRoutes(handle handleFunc) {
 		}
 	}
 	handle("PATCH /apis/apps/v1/namespaces/{ns}/deployments/{name}/status", s.serveObject)
+	handle("GET /apis/apps/v1/namespaces/{ns}/deployments", s.listObjects)
+	handle("GET /apis/apps/v1/namespaces/{ns}/replicasets", s.listObjects)
+}
+
+// listObjects lists a collection, by a label selector.
+func (s *Server) listObjects(r *http.Request) (any, *metav1.Status) {
+	selector, err := labels.Parse(r.URL.Query().Get("labelSelector"))
+	if err != nil {
+		return nil, status(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error())
+	}
+	var items []map[string]any
+	for _, key := range slices.Sorted(maps.Keys(s.objects)) {
+		object := unstructured.Unstructured{Object: s.objects[key]}
+		if path.Dir(key) == r.URL.Path && selector.Matches(labels.Set(object.GetLabels())) {
+			items = append(items, object.Object)
+		}
+	}
+	return map[string]any{"items": items}, nil
 }
 
 func (s *Server) createObject(r *http.Request) (any, *metav1.Status) {

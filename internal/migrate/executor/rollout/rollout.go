@@ -1,0 +1,119 @@
+// Package rollout waits until the control plane has applied the add-ons in the state store, and finishes the rollouts of their
+// Deployments that cannot finish by themselves.
+//
+// Nodes must not be replaced before that. An add-on with needsRollingUpdate, such as Cilium, marks every Node that exists when it is
+// applied for another replacement (v1.36.2:channels/pkg/channels/addon.go, AddNeedsUpdateLabel). And a critical pod that stays Pending
+// fails the cluster's validation.
+package rollout
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster/addons"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube/typed"
+)
+
+const (
+	// Timeout bounds the wait for an add-on that marks Nodes. The control plane applies add-ons once a minute, and records one only
+	// when its objects are healthy.
+	Timeout = 15 * time.Minute
+	// patience bounds the wait for everything else. Such an add-on may have been unhealthy before, and validation judges its pods.
+	patience = 3 * time.Minute
+
+	requestTimeout = time.Minute
+)
+
+// Addons are the add-ons of a cluster. Fields without a default are required.
+type Addons struct {
+	Store   store.Store
+	Cluster string
+	Kube    typed.Client
+	// Poll is the interval between observations.
+	Poll time.Duration
+	// Optional means that no add-on is worth an error. A rollback sets it: the nodes that it replaces may be why an add-on is unhealthy.
+	// Default false.
+	Optional bool
+}
+
+// Await returns when the add-ons are applied and rolled out. It gives up on those that do not mark Nodes, and logs that.
+func (a Addons) Await(ctx context.Context, logf func(string)) error {
+	logged := ""
+	for began := time.Now(); ; {
+		pending, marksNodes := a.advance(ctx, logf)
+		switch waited := time.Since(began); {
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case pending == "":
+			return nil
+		case waited >= Timeout:
+			return fmt.Errorf("%s after %s, so new nodes might have to be replaced again", pending, humanize.Duration(Timeout))
+		case waited >= patience && (a.Optional || !marksNodes):
+			logf("continuing, although " + pending)
+			return nil
+		case pending != logged:
+			logf("waiting: " + pending)
+			logged = pending
+		}
+		select {
+		case <-time.After(a.Poll):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// advance observes once, and helps rollouts that are stuck. It describes the most important thing that is pending, or returns "".
+func (a Addons) advance(ctx context.Context, logf func(string)) (pending string, marksNodes bool) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	unapplied, err := a.unapplied(ctx)
+	if err != nil {
+		return "it is unknown whether the add-ons are applied: " + humanize.Line(err.Error()), true
+	}
+	if pending, err = a.advanceDeployments(ctx, logf); err != nil {
+		pending = "it is unknown whether the add-ons are rolled out: " + humanize.Line(err.Error())
+	}
+	for _, addon := range unapplied {
+		if !marksNodes {
+			pending, marksNodes = "the control plane has not applied the add-on "+humanize.Line(addon.Name), addon.NeedsRollingUpdate != ""
+		}
+	}
+	return pending, marksNodes
+}
+
+// unapplied returns the installed add-ons whose manifest has changed (v1.36.2:channels/pkg/channels/channel_version.go:118). A first
+// installation marks no Node, and replaces no pod.
+func (a Addons) unapplied(ctx context.Context) (all []addons.Addon, _ error) {
+	object, err := a.Store.Get(ctx, store.Paths(a.Cluster).BootstrapChannel())
+	if err != nil {
+		return nil, err
+	}
+	channel, err := addons.Parse(object.Data)
+	if err != nil {
+		return nil, err
+	}
+	data, err := a.Kube.CoreV1().RESTClient().Get().Resource("namespaces").Name(metav1.NamespaceSystem).SetHeader("Accept", "application/json").DoRaw(ctx)
+	var namespace metav1.PartialObjectMetadata
+	if err == nil {
+		err = json.Unmarshal(data, &namespace)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the namespace %s: %w", metav1.NamespaceSystem, err)
+	}
+	for _, addon := range channel {
+		var applied struct{ ManifestHash string }
+		installed := json.Unmarshal([]byte(namespace.Annotations[addon.Annotation()]), &applied) == nil
+		// dns-controller has checks of its own, and is never healthy on a control plane without gossip.
+		if installed && applied.ManifestHash != addon.Hash && addon.Name != kops.DNSControllerAddon {
+			all = append(all, addon)
+		}
+	}
+	return all, nil
+}
