@@ -227,7 +227,7 @@ func (in Input) balancerAddrs() (addrs []netip.Addr, known bool) {
 
 const (
 	classic      = "classic"
-	addonDNS     = "dns-controller.addons.k8s.io"
+	addonDNS     = kops.DNSControllerAddon
 	partyWorkers = cloud.PartyWorkers
 	partyControl = cloud.PartyControlPlane
 	partyLB      = cloud.PartyLoadBalancer

@@ -5,3 +5,17 @@ package kops
 func UpdateClusterArgs(cluster string, flags ...string) []string {
 	return append([]string{"update", "cluster", "--name", cluster, "--create-kube-config=false"}, flags...)
 }
+
+// IAMRolePolicyTask is the type of the task that writes an IAM role's inline policy.
+const IAMRolePolicyTask = "IAMRolePolicy"
+
+// TasksThatNeedAllGroups returns the types of the tasks that kOps computes from the instance groups that --instance-group-roles
+// leaves, and that no new node needs changed. The paths are below v1.36.2:pkg/model/awsmodel.
+func TasksThatNeedAllGroups() []string {
+	return []string{
+		"SecurityGroupRule",   // without the bastion's group, SSH is opened on all nodes (external_access.go:56)
+		"SecurityGroup",       // without a role's groups, their securityGroupOverride is not seen (firewall.go:384)
+		"NetworkLoadBalancer", // without the control plane, the NLB moves to other subnets (api_loadbalancer.go:691)
+		"Subnet",              // without Karpenter's groups, their tags are removed (network.go:267)
+	}
+}

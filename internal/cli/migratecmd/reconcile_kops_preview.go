@@ -35,7 +35,11 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	if console.IsTerminal(w) {
 		fmt.Fprintf(w, "muster: running a preview with kOps %s ...\n", kops.Version)
 	}
-	resources, err := preview.Run(ctx, kops, preview.Request{Store: cfg.Store, Cluster: o.Name, Edits: preview.EditsOf(cfg.Plan, in.Spec)})
+	request := preview.Request{Store: cfg.Store, Cluster: o.Name, Edits: preview.EditsOf(cfg.Plan, in.Spec)}
+	resources, err := preview.Run(ctx, kops, request)
+	if err == nil && executor.Terraform == nil {
+		o.limitedUpdate, err = preview.CheckLimitedUpdates(ctx, kops, request, cfg.Plan.Plan, resources)
+	}
 	var refused *preview.RefusedError
 	switch {
 	case ctx.Err() != nil:

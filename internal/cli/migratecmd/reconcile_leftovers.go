@@ -9,8 +9,10 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/workload"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -54,5 +56,18 @@ func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 	}
 	if l.Unknown != "" {
 		fmt.Fprintf(w, "could not check for leftovers of gossip (muster explain MU329): %s\n", l.Unknown)
+	}
+}
+
+// remindOfEtcdPin says so if a run that is over has left the version of etcd pinned: one to hybrid, via Terraform, or aborted.
+func (o *reconcileOptions) remindOfEtcdPin(ctx context.Context, w io.Writer, r reconcile.Result, st store.Store) {
+	if reconcile.DescribeOver(r.Ended) == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
+	defer cancel()
+	config, _ := st.Get(ctx, store.Paths(o.Name).Config()) // the run has just read it, and has logged the pin
+	if notice := etcdpin.Notice(config.Data); notice != "" {
+		fmt.Fprintln(w, notice)
 	}
 }

@@ -32,7 +32,8 @@ func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manua
 	w := &manualObserver{liveCluster: r, controllers: &kopsexec.ControllerProber{Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
 	cfg := manualexec.Config{
 		Problem: r.problem, Steps: plan.IDs(steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
-		Within: r.flags.apply, Every: r.flags.interval,
+		Prepare: r.prepareManualStep(hasAPI),
+		Within:  r.flags.apply, Every: r.flags.interval,
 	}
 	for _, id := range r.flags.confirmed {
 		cfg.Confirmed = append(cfg.Confirmed, plan.StepID(id))

@@ -32,6 +32,8 @@ type reconcileOptions struct {
 	upgrade  audit.Upgrade // zero unless the run is about to begin
 	// kopsPreview is nil unless kOps has accepted the spec in this process.
 	kopsPreview *preview.Summary
+	// limitedUpdate is why one of the plan's limited updates must not run, if kOps's preview has shown that.
+	limitedUpdate string
 
 	flags       flagMemory
 	history     history

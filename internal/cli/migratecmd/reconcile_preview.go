@@ -32,7 +32,7 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg re
 	if o.missing != nil {
 		p.Missing = append(p.Missing, o.missing.Error())
 	}
-	if p.Refused == "" && len(o.upgrade.Blockers) > 0 {
+	if p.Refused == "" && o.isBlocked() {
 		p.Refused = o.describeBlockers()
 	}
 	d := dryRun{Preview: p, cfg: cfg, upgrade: o.upgrade, shadow: o.shadow, verbose: o.verbose}

@@ -84,6 +84,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if o.output != "json" {
 		o.printGossipLeftovers(s.Out, left)
 		o.remindOfSpecChanges(s.Out, result, cfg)
+		o.remindOfEtcdPin(ctx, s.Out, result, st)
 	}
 	return err
 }

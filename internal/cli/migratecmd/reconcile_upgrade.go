@@ -41,15 +41,22 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 	switch {
 	case o.isDryRun():
 		return nil
-	case len(o.upgrade.Blockers) > 0:
+	case o.isBlocked():
 		return console.Refusef("%s", o.describeBlockers())
 	}
 	statestore.PrintUpgrade(w, console.PageWidth, o.upgrade)
 	return nil
 }
 
+func (o *reconcileOptions) isBlocked() bool {
+	return len(o.upgrade.Blockers) > 0 || o.limitedUpdate != ""
+}
+
 // describeBlockers returns the message that the migration cannot start, with a line for each blocker of the upgrade.
 func (o *reconcileOptions) describeBlockers() string {
 	lines := lists.Map(o.upgrade.Blockers, func(f audit.Finding) string { return f.Summary(o.Name) })
+	if o.limitedUpdate != "" {
+		lines = append(lines, o.limitedUpdate)
+	}
 	return "the migration cannot start, and nothing was changed: " + strings.Join(lines, "\n  ")
 }

@@ -202,15 +202,13 @@ func (c *Cluster) Audit() audit.Input {
 	return in
 }
 
-// controllerAddon is the name of dns-controller's add-on.
-const controllerAddon = "dns-controller.addons.k8s.io"
-
+// kops.DNSControllerAddon is the name of dns-controller's add-on.
 // HasDNSController reports whether the channel deploys dns-controller.
 func (c *Cluster) HasDNSController() cloud.Answer {
 	switch {
 	case c.Addons == nil:
 		return cloud.Unknown
-	case slices.ContainsFunc(c.Addons, func(a audit.Addon) bool { return a.Name == controllerAddon && !a.Empty }):
+	case slices.ContainsFunc(c.Addons, func(a audit.Addon) bool { return a.Name == kops.DNSControllerAddon && !a.Empty }):
 		return cloud.Yes
 	}
 	return cloud.No

@@ -34,12 +34,13 @@ func (p *Problem) remainingCost(s State) (c Cost) {
 	add(s.TemporaryRecord, 1, 1)
 	add(s.anyRoleHasTemporaryIAMPolicy(), 1, 1)
 	add(s.DNSControllerProtected, 1, 1)
-	add(p.To == cluster.Hybrid && s.ControlPlaneOldNodeup, 3, 3)
+	counted := p.Via == Kops && s.WorkerTemplates != want // one update may do for both roles
+	add(p.To == cluster.Hybrid && s.ControlPlaneOldNodeup && !counted, 3, 3)
 	add(s.ClassicLBExists && p.To != cluster.Gossip && !p.keepsClassic(s), 2, 1)
 	if p.To == cluster.None {
 		add(!s.SpecDNSNone, 1, 1)
-		add(!s.ControlPlaneTemplateNoGossip && !p.UpdatesAllRoles(), 3, 3)
-		add(s.GossipPortsOpen, 1, 1)
+		add(!s.ControlPlaneTemplateNoGossip && !p.UpdatesAllRoles() && !counted, 3, 3)
+		add(p.hasPortsToClose(s), 1, 1)
 		add(p.keepsVersions() && (s.OldTemplateVersionsExist || s.WorkerTemplates != want || !s.ControlPlaneTemplateNoGossip), 2, 2)
 		if n := int(s.ControlPlane.WithGossip()); n > 0 {
 			c.Replaced += n

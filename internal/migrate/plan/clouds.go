@@ -80,17 +80,17 @@ func (p *Problem) withAllRoleUpdates(steps []Step) []Step {
 		case t.ID.CreatesLoadBalancer():
 			t.phases = append(t.phases, p.addKopsControllerListenerStep().phases...)
 		case t.ID.Updates() != "":
-			t.updateFlags = []string{"--yes"}
+			t.updates = []Update{{}}
 			t.Title, t.Why = "update the configuration of all instance groups", "on this cloud, kOps cannot update only the workers or the control plane; no node is replaced"
 			t.preconditions = append(p.updateWorkerTemplatesStep().preconditions, noGossipWorkersAtNone)
-			t.phases = append(p.updateControlPlaneTemplatesStep().phases, renderWorkerTemplates((*Problem).RenderedClass))
+			t.phases = p.updateControlPlaneTemplatesStep().phases
 			if p.Cloud == cluster.OpenStack {
 				t.phases = slices.Insert(t.phases, 0, assumeOutdatedNeedGossip)
 			}
 		case t.ID.Restores() != "":
-			t.updateFlags = []string{"--allow-kops-downgrade", "--yes"}
+			t.updates = []Update{{Downgrade: true}}
 			t.Title = "restore the configuration of all instance groups with your previous kOps"
-			t.phases = slices.Concat(p.restoreControlPlaneTemplatesStep().phases, p.restoreWorkerTemplatesStep().phases)
+			t.phases = p.restoreWorkerTemplatesStep().phases
 		case t.ID.Replaces() != "":
 			t.how = []string{"for each outdated NODE, once the previous replacement is Ready: " + deleteInstance}
 			if t.ID.IsCanary() {

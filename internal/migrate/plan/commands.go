@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // commands returns a step's commands, with placeholders for the operator's workspace.
@@ -20,10 +20,8 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 	switch {
 	case p.Via == Terraform && t.terraform != nil:
 		lines = t.terraform(w.withPlaceholders(p))
-	case t.updateFlags != nil && id.Restores() != "":
-		lines = []string{"with your previous kOps (--kops-before): " + p.kopsUpdateLine(t.updateFlags...)}
-	case t.updateFlags != nil:
-		lines = []string{p.kopsUpdateLine(t.updateFlags...)}
+	case t.updates != nil:
+		lines = lists.Map(t.updates, p.kopsUpdateLine)
 	case lines == nil:
 		return []string{"no command to type: muster reconcile cluster runs this step"}
 	}
@@ -33,26 +31,13 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 	return lines
 }
 
-// KopsArgs returns the arguments of the kops update that a step runs, or nil if it runs none.
-func (p *Problem) KopsArgs(id StepID) []string {
-	t, err := p.stepByID(id)
-	if err != nil || t.updateFlags == nil {
-		return nil
-	}
-	return kops.UpdateClusterArgs(p.Cluster, t.updateFlags...)
-}
-
 // kopsUpdateLine returns a kops update as the operator would type it.
-func (p *Problem) kopsUpdateLine(flags ...string) string {
-	return "kops " + strings.Join(kops.UpdateClusterArgs(p.Cluster, flags...), " ")
-}
-
-// rolesFlag returns the flag that limits a kops command to the workers or to the control plane.
-func (p *Problem) rolesFlag(role cluster.Role) string {
-	if role == cluster.RoleNode {
-		return "--instance-group-roles=node"
+func (p *Problem) kopsUpdateLine(u Update) string {
+	line := "kops " + strings.Join(u.Args(p.Cluster), " ")
+	if u.Downgrade {
+		return "with your previous kOps (--kops-before): " + line
 	}
-	return "--instance-group-roles=" + p.ControlPlaneRoles()
+	return line
 }
 
 func (p *Problem) linesIfOnAWS(lines ...string) []string {

@@ -85,7 +85,7 @@ func TestEveryStepViaTerraformListsItsCommands(t *testing.T) {
 			for _, step := range append(p.steps(), p.rollbackSteps()...) {
 				how := strings.Join(p.commands(step.ID), "\n")
 				typed := slices.ContainsFunc([]string{"kops ", "terraform ", "aws ", "kubectl ", "muster "}, func(c string) bool { return strings.Contains(how, c) })
-				if byHand := strings.HasPrefix(how, "you: ") || on != cluster.AWS && step.ID == "close-ports"; !typed && !byHand {
+				if byHand := strings.HasPrefix(how, "you: ") || step.ID == StepClosePorts; !typed && !byHand {
 					t.Errorf("%s on %s says %q, and nothing to type", step.ID, on, how)
 				}
 				if confirmed := strings.HasSuffix(how, "--confirmed "+string(step.ID)); confirmed == p.Observable(step.ID) {
@@ -96,29 +96,6 @@ func TestEveryStepViaTerraformListsItsCommands(t *testing.T) {
 				}
 			}
 		}
-	}
-}
-
-// The rules that stay are added before the one that covers everything is revoked.
-func TestPortsAreClosedWithoutAGap(t *testing.T) {
-	p := &Problem{Cluster: "minimal.k8s.local", Cloud: cluster.AWS, Via: Terraform}
-	how := p.commands("close-ports")
-	for _, protocol := range []string{"tcp", "udp"} {
-		revoked := slices.IndexFunc(how, func(l string) bool { return strings.Contains(l, "revoke") && strings.Contains(l, protocol) })
-		for i, l := range how {
-			if strings.Contains(l, "authorize") && strings.Contains(l, protocol) && i > revoked {
-				t.Errorf("%q comes after what it replaces was taken away", l)
-			}
-		}
-		if revoked < 0 {
-			t.Errorf("%s is not closed: %q", protocol, how)
-		}
-	}
-}
-
-func TestPortsAreClosedAfterTheLastApply(t *testing.T) {
-	if got := strings.Join(StepNames(MustPlan(t, WithClassic(Terraform))), " "); !strings.Contains(got, "narrow drop-classic close-ports") {
-		t.Errorf("steps: %s", got)
 	}
 }
 

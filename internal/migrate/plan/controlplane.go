@@ -86,11 +86,3 @@ func (s State) restoresOldNodeup() bool {
 func controlPlaneRestored(target, s State) bool {
 	return s.ControlPlaneTemplateNoGossip == target.ControlPlaneTemplateNoGossip && (s.ControlPlaneOldNodeup || !target.restoresOldNodeup())
 }
-
-// ControlPlaneRoles returns the value of kOps's --instance-group-roles for an update of the control plane.
-func (p Problem) ControlPlaneRoles() string {
-	if p.APIServers {
-		return "control-plane,apiserver"
-	}
-	return "control-plane"
-}

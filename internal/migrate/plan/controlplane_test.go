@@ -12,7 +12,7 @@ import (
 func TestAControlPlaneThatCannotLaunchIsRepairedBeforeAnyWorkerIsReplaced(t *testing.T) {
 	for to, want := range map[cluster.DNSMode]string{
 		cluster.Hybrid: "prove update-control-plane",
-		cluster.None:   "prove set-none update-control-plane update-workers canary",
+		cluster.None:   "prove set-none update-control-plane canary",
 	} {
 		p := With(Gossiping(3, 3), func(p *Problem) { p.From, p.To = cluster.Hybrid, to }).Starting(func(s *State) {
 			s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController, s.ControlPlaneRoleLacksRandom = ClassSet(Hybrid), ClassSet(Hybrid), false, true, true
@@ -43,11 +43,9 @@ func TestATemporaryGossipRecordCanBeLost(t *testing.T) {
 	}
 }
 
-func TestAPIServerGroupsAreUpdatedWithTheControlPlane(t *testing.T) {
+func TestAPIServerGroupsAreRestoredWithTheControlPlane(t *testing.T) {
 	p := With(Gossiping(3, 4), func(p *Problem) { p.APIServers = true })
-	for _, id := range []StepID{StepUpdateControlPlane, StepRestoreControlPlane} {
-		if how := p.commands(id); !strings.Contains(how[0], "--instance-group-roles=control-plane,apiserver ") {
-			t.Errorf("%s: %q", id, how)
-		}
+	if how := p.commands(StepRestoreControlPlane); !strings.Contains(how[1], "--instance-group-roles=control-plane,apiserver ") {
+		t.Errorf("%q", how)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 )
 
 // LostSpecChanges describes the changes of completed steps that the spec no longer has, one line each. seen are the observed states.
@@ -35,13 +36,14 @@ func (p Problem) LostSpecChanges(completed []StepID, seen []State) (lost []strin
 	return lost
 }
 
-// contentDigest returns a digest of a stored manifest that ignores formatting, and the metadata that kOps sets on every
-// write (v1.36.2:pkg/client/simple/vfsclientset/cluster.go, Update). It is empty if the manifest cannot be parsed.
+// contentDigest returns a digest of a stored manifest that ignores formatting, the versions of etcd that a run pins, and the
+// metadata that kOps sets on every write (v1.36.2:pkg/client/simple/vfsclientset/cluster.go, Update). It is empty if the manifest
+// cannot be parsed.
 func contentDigest(manifest []byte) string {
 	var objects [][]byte
 	for _, d := range spec.Documents(manifest) {
 		var fields map[string]any
-		if yaml.Unmarshal(d.Data, &fields) != nil {
+		if unpinned, err := etcdpin.Unpin(d.Data); err != nil || yaml.Unmarshal(unpinned, &fields) != nil {
 			return ""
 		}
 		if metadata, ok := fields["metadata"].(map[string]any); ok {

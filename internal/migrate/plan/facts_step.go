@@ -10,8 +10,11 @@ import (
 // ChangedByOthers compares the facts from before a step with current ones, and describes the differences that the step cannot
 // have caused, one line each. It ignores what autoscaling changes, and what could not be read either time: an incomplete
 // observation is no evidence of a change.
-func (p Problem) ChangedByOthers(step StepID, then, now []Fact) []string {
-	skip := func(f Fact) bool { return p.mayChange(step, f) || !isReadable(f, then) || !isReadable(f, now) }
+func (p Problem) ChangedByOthers(s Planned, then, now []Fact) []string {
+	skip := func(f Fact) bool {
+		finalUpdate := s.Last && p.Via == Kops && f.What == templateFact
+		return finalUpdate || p.mayChange(s.ID, f) || !isReadable(f, then) || !isReadable(f, now)
+	}
 	return Changed(slices.DeleteFunc(slices.Clone(then), skip), slices.DeleteFunc(slices.Clone(now), skip))
 }
 
@@ -40,7 +43,8 @@ func (p *Problem) keepsTemplate(step StepID, group string) bool {
 	case step.Replaces() != "":
 		return worker == (step.Replaces() == cluster.RoleNode) || p.Via == Kops // a pipeline may already have applied the next step
 	case step.ChangesTemplates() != "":
-		return worker != (step.ChangesTemplates() == cluster.RoleNode) && p.Via == Kops
+		isLimited := slices.ContainsFunc(p.Updates(step), func(u Update) bool { return u.Roles != "" })
+		return worker != (step.ChangesTemplates() == cluster.RoleNode) && p.Via == Kops && isLimited
 	}
 	return step.traits().keepsTemplates && p.Via == Kops
 }

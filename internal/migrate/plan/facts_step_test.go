@@ -55,7 +55,7 @@ func TestOnlyWhatAStepDoesNotChangeIsComparedWithinIt(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := Problem{Cloud: tt.cloud, Via: tt.via, Groups: []Group{{Name: "control-plane", Role: cluster.RoleControlPlane}, {Name: "nodes", Role: cluster.RoleNode}}}
-			got := p.ChangedByOthers(tt.step, facts(func(*observed) {}), facts(tt.change))
+			got := p.ChangedByOthers(Planned{ID: tt.step}, facts(func(*observed) {}), facts(tt.change))
 			if len(got) != min(len(tt.want), 1) || !strings.Contains(strings.Join(got, ""), tt.want) {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}

@@ -190,7 +190,7 @@ func decode(data []byte) (File, error) {
 	if e := f.Problem.Endpoints; e != Balancer && e != Addresses {
 		return f, fmt.Errorf("endpoints %q; want %s or %s", humanize.Short(string(e)), Balancer, Addresses)
 	}
-	if f.Model != Model && f.Model != releasedModel {
+	if !isKnownModel(f.Model) {
 		return f, nil // its states are packed in another way
 	}
 	for i := range f.Problem.Starts {
@@ -199,7 +199,7 @@ func decode(data []byte) (File, error) {
 			return f, fmt.Errorf("start %d has an invalid state", i+1)
 		}
 	}
-	if f.Model == releasedModel {
+	if f.Model == firstModel {
 		f.completeReleasedStarts()
 	}
 	return f, nil

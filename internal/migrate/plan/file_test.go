@@ -159,7 +159,7 @@ func TestPermissionsFactListsThePermissions(t *testing.T) {
 func TestDiff(t *testing.T) {
 	with, without := MustPlan(t, Gossiping(3, 20)), MustPlan(t, func() *Problem { p := Gossiping(3, 20); p.NoTemporaryChanges = true; return p }())
 	got := strings.Join(Diff(with, without), "\n")
-	for _, want := range []string{"temporary changes   true -> false", "replacements per worker   1 -> 2", "- 3  keep dns-controller running", "+ 5  replace the other workers, 1 at a time"} {
+	for _, want := range []string{"temporary changes   true -> false", "replacements per worker   1 -> 2", "- 3  keep dns-controller running", "+ 9  replace the other workers, 1 at a time"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("no %q in:\n%s", want, got)
 		}

@@ -40,8 +40,7 @@ func (p *Problem) permissionRemovalIsImmediate() bool {
 // kopsUpdate is `kops update cluster`, for the control plane's groups or for all;
 // kOps itself has no gates.
 func (p *Problem) kopsUpdate(all bool) Step {
-	control := p.updateControlPlaneTemplatesStep()
-	t := Step{ID: "kops-update-control-plane", Title: "kops update cluster --instance-group-roles=control-plane,apiserver --yes", phases: control.phases, Cost: control.Cost}
+	t := Step{ID: "kops-update-control-plane", Title: "kops update cluster --instance-group-roles=control-plane,apiserver --yes", phases: p.controlPlaneUpdatePhases(), Cost: p.updateControlPlaneTemplatesStep().Cost}
 	if all {
 		t.ID, t.Title = "kops-update", "kops update cluster --yes"
 		t.phases = append(t.phases[:len(t.phases):len(t.phases)], renderWorkerTemplates((*Problem).RenderedClass))

@@ -43,7 +43,7 @@ func (f File) ChangedFacts(now File, manifest []byte) []string {
 func (f File) SameOptions(now File) bool {
 	a, b := f.Problem, now.Problem
 	// The first two releases stored their default as --max-away 1.
-	bothDefault := f.Model == releasedModel && a.MaxAway == 1 && b.MaxAwayBySpec
+	bothDefault := f.Model == firstModel && a.MaxAway == 1 && b.MaxAwayBySpec
 	return a.To == b.To && a.Via == b.Via && a.Endpoints == b.Endpoints && a.NoTemporaryChanges == b.NoTemporaryChanges && a.CreateBalancer == b.CreateBalancer &&
 		(bothDefault || a.Limit() == b.Limit())
 }

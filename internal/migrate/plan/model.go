@@ -10,15 +10,15 @@ import (
 // Model identifies this package's model of clusters: how states are packed into numbers, which steps there are, and what steps,
 // events and invariants do. A plan can be carried out only with the model that it was made with. Tests fail when the model
 // changes, and ask for a new value.
-const Model = "760bcb3b3011"
+const Model = "5c1e7a90d4b2"
 
 // checkModel returns what is wrong with the model that a plan was made with and what
 // to do about it; empty if it is this package's.
 func checkModel(model, binaryVersion string) (what, next string) {
-	switch model {
-	case Model, releasedModel:
+	switch {
+	case isKnownModel(model):
 		return "", ""
-	case "":
+	case model == "":
 		what = "made by an earlier Muster release, which did not record its cluster model"
 	default:
 		what = fmt.Sprintf("made by an incompatible Muster release (cluster model %s, and this release has %s)", humanize.Short(model), Model)

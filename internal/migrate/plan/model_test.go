@@ -11,7 +11,7 @@ import (
 )
 
 // behaviour is the digest of what the model makes of some problems. Time estimates are no part of it.
-const behaviour = "ebef5c1a6492"
+const behaviour = "5e6ff0931d7c"
 
 // A plan of a model that behaves otherwise must not be carried out, and nothing but
 // [Model] tells one from the other.
@@ -40,7 +40,7 @@ func TestAModelThatBehavesOtherwiseHasAnotherName(t *testing.T) {
 }
 
 // structure is the digest of how the model packs states, and of the steps that each executor can take.
-const structure = "5f7a54810db3"
+const structure = "767299d96a3b"
 
 func TestAModelWithOtherStatesOrStepsHasAnotherName(t *testing.T) {
 	var b strings.Builder

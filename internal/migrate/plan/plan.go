@@ -39,6 +39,8 @@ type Planned struct {
 	// Reverts means that the step restores the prior configuration, in a rollback or in a plan to gossip, so it may
 	// launch nodes that gossip.
 	Reverts bool `json:"back,omitempty"`
+	// Last means that the step completes a migration, or a rollback of all of it. Only a run sets it.
+	Last bool `json:"-"`
 	// Downtime is the API downtime that it causes; see [Problem.Downtime].
 	Downtime Downtime `json:"downtime,omitzero"`
 

@@ -14,7 +14,7 @@ func TestWithTemporaryChangesEachWorkerIsReplacedOnce(t *testing.T) {
 	pl := MustPlan(t, Gossiping(3, 20))
 	want := []string{
 		"expose", "prove", "keep-dns-controller", "add-policy", "set-none", "update-workers", "canary", "roll-workers",
-		"update-control-plane", "remove-policy", "remove-dns-controller", "roll-control-plane", "close-ports", "scrub",
+		"update-control-plane", "remove-policy", "remove-dns-controller", "roll-control-plane", "scrub",
 	}
 	if diff := cmp.Diff(want, StepNames(pl)); diff != "" {
 		t.Errorf("steps differ (-want +got):\n%s", diff)
@@ -39,7 +39,7 @@ func TestWithoutTemporaryChangesWorkersAreReplacedTwice(t *testing.T) {
 	pl := MustPlan(t, p)
 	want := []string{
 		"expose", "prove", "update-workers-held", "canary", "roll-workers", "set-none", "update-control-plane",
-		"update-workers", "canary", "roll-workers", "roll-control-plane", "remove-dns-controller", "close-ports", "scrub",
+		"canary", "roll-workers", "roll-control-plane", "remove-dns-controller", "scrub",
 	}
 	if diff := cmp.Diff(want, StepNames(pl)); diff != "" {
 		t.Errorf("steps differ (-want +got):\n%s", diff)
@@ -56,13 +56,13 @@ func TestPlans(t *testing.T) {
 	}{
 		"hybrid needs a worker replaced once and updates the control plane's launch templates": {
 			problem: With(Gossiping(3, 3), func(p *Problem) { p.To = cluster.Hybrid }),
-			want:    "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy",
+			want:    "expose prove add-policy update-control-plane canary roll-workers remove-policy",
 		},
 		"from hybrid to none no bridge is needed": {
 			problem: With(Gossiping(3, 3), func(p *Problem) { p.From = cluster.Hybrid }).Starting(func(s *State) {
 				s.WorkerTemplates, s.RunningWorkers, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Hybrid), ClassSet(Hybrid), false, true
 			}),
-			want: "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub",
+			want: "prove set-none update-control-plane canary roll-workers roll-control-plane remove-dns-controller scrub",
 		},
 		"a cluster that is where it should be needs nothing": {
 			problem: Gossiping(3, 3).Starting(func(s *State) {
@@ -74,11 +74,11 @@ func TestPlans(t *testing.T) {
 			problem: Gossiping(3, 3).Starting(func(s *State) {
 				s.WorkerTemplates, s.WorkersCanListInstances, s.NLBServesKopsController = ClassSet(Unresolved), false, true
 			}),
-			want: "prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
+			want: "prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub",
 		},
 		"a classic load balancer gets a network one beside it": {
 			problem: With(WithoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }).Starting(func(s *State) { s.ClassicLBExists = true }),
-			want:    "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub",
+			want:    "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane drop-classic scrub",
 		},
 		"no load balancer and none to be made is refused": {
 			problem: WithoutBalancer(3, 2),
@@ -86,11 +86,11 @@ func TestPlans(t *testing.T) {
 		},
 		"no load balancer and a list of addresses is a plan, even with one control-plane node": {
 			problem: With(WithoutBalancer(1, 2), func(p *Problem) { p.Endpoints = Addresses }),
-			want:    "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
+			want:    "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub",
 		},
 		"a list beside a classic load balancer gives people another before the classic one goes": {
 			problem: WithClassic(Kops),
-			want:    "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub",
+			want:    "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane drop-classic scrub",
 		},
 		"a list beside a classic load balancer is refused where no other may be made": {
 			problem: With(WithClassic(Kops), func(p *Problem) { p.CreateBalancer = false }),
@@ -102,11 +102,11 @@ func TestPlans(t *testing.T) {
 		},
 		"one control-plane node and a load balancer is a plan": {
 			problem: Gossiping(1, 2),
-			want:    "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub",
+			want:    "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub",
 		},
 		"Terraform applies target by target and needs no bridge": {
 			problem: With(Gossiping(3, 3), func(p *Problem) { p.Via = Terraform }),
-			want:    "expose prove set-none update-workers canary roll-workers update-control-plane remove-dns-controller roll-control-plane narrow close-ports scrub",
+			want:    "expose prove set-none update-workers canary roll-workers update-control-plane remove-dns-controller roll-control-plane narrow scrub",
 		},
 		"the lab does what it is told and needs no bridge": {
 			problem: With(Gossiping(3, 3), func(p *Problem) { p.Via = Lab }),

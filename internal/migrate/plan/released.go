@@ -8,9 +8,17 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// releasedModel identifies the model of releases 4a151cb and 6817821. The current model has all of its steps
-// and packs states the same way, so their plans can be read, checked again and rolled back.
-const releasedModel = "bfd0e6dac3f1"
+// The models of released plans. The current model has all of their steps and packs states the same way, so those plans can be
+// read, checked again and rolled back.
+const (
+	firstModel  = "bfd0e6dac3f1" // of 4a151cb and 6817821
+	secondModel = "760bcb3b3011" // of b1a2529
+)
+
+// isKnownModel reports whether this release can run the plans of a model.
+func isKnownModel(model string) bool {
+	return model == Model || model == firstModel || model == secondModel
+}
 
 // completeReleasedStarts infers whether the control plane began with nodeup 1.35 or older, which earlier plans omit.
 func (f *File) completeReleasedStarts() {
@@ -23,7 +31,7 @@ func (f *File) completeReleasedStarts() {
 // Resumable returns a [*FileError] if an earlier release made the plan, and the steps after the first done ones are not safe by this
 // model. In the error, where names the plan, and called names the cluster in a command.
 func (f File) Resumable(ctx context.Context, where, called string, done int) error {
-	if f.Model != releasedModel || done >= len(f.Steps) {
+	if f.Model == Model || done >= len(f.Steps) {
 		return nil
 	}
 	refusal := f.Recheck(ctx, where)

@@ -134,8 +134,9 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 	if n := int(s.ControlPlane.WithoutGossip()); n > 0 && origin.ControlPlane.WithoutGossip() == 0 {
 		c = c.plus(Cost{n, 2, minutesPerControlPlaneNode * n})
 	}
-	for _, differs := range []bool{s.WorkerTemplates != origin.WorkerTemplates, !controlPlaneRestored(origin, s)} {
-		if differs {
+	workers, controlPlane := s.WorkerTemplates != origin.WorkerTemplates, !controlPlaneRestored(origin, s)
+	for _, updates := range []bool{workers || controlPlane, workers && controlPlane && p.Via != Kops} { // via kOps, one update may restore both
+		if updates {
 			c = c.plus(Cost{0, 4, 3})
 		}
 	}

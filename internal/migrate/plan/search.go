@@ -27,7 +27,7 @@ func (p *Problem) IsGoal(s State) bool {
 		return !s.SpecDNSNone && !s.ControlPlaneTemplateNoGossip && !s.WorkersCanListInstances && !classic && !s.ControlPlaneOldNodeup
 	default:
 		return s.SpecDNSNone && s.ControlPlaneTemplateNoGossip && s.ControlPlane.WithGossip() == 0 && !s.DNSControllerDeployed && !s.DNSControllerPruning &&
-			!s.WorkersCanListInstances && !classic && !s.GossipPortsOpen && !s.OldTemplateVersionsExist
+			!s.WorkersCanListInstances && !classic && !p.hasPortsToClose(s) && !s.OldTemplateVersionsExist
 	}
 }
 

@@ -257,7 +257,7 @@ func (s *State) flags() [20]*bool {
 	}
 }
 
-// firstHighBit is the first bit of a key that [releasedModel] does not use.
+// firstHighBit is the first bit of a key that [firstModel] does not use.
 const firstHighBit = 54
 
 // highFlags returns pointers to the boolean fields that key packs from firstHighBit on. New fields go at the end, so that the keys in

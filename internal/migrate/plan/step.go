@@ -34,10 +34,10 @@ type Step struct {
 	preconditions []condition
 	phases        []transition
 
-	updateFlags []string                 // the flags of the kops update cluster that it runs via kOps; nil if it runs none
-	how         []string                 // what the operator types, or what Muster does itself; nil if that is the update
-	terraform   func(Workspace) []string // its commands via Terraform; nil if how applies there too
-	installs    string                   // what it puts on nodes
+	updates   []Update                 // the runs of kops update cluster that it consists of via kOps; nil if there is none
+	how       []string                 // what the operator types, or what Muster does itself; nil if that is the update
+	terraform func(Workspace) []string // its commands via Terraform; nil if how applies there too
+	installs  string                   // what it puts on nodes
 }
 
 // condition is a precondition of a step.

@@ -37,43 +37,34 @@ func (p *Problem) removeGossipIAMPermissionsStep() Step {
 		Cost:          Cost{Risk: 1, Minutes: 1},
 		preconditions: []condition{noGossipWorkers, workersCurrent},
 
-		updateFlags: []string{"--yes"},
-		terraform:   p.applyStep(StepNarrow),
+		updates:   []Update{{}},
+		terraform: p.applyStep(StepNarrow),
 	}
 	t.phases = []transition{newPhase("workers are no longer allowed to list instances or to read the state store", func(_ *Problem, s *State) { s.WorkersCanListInstances = false })}
 	return t
 }
 
+// closeGossipPortsStep returns the step with which a lab shows that nothing needs the gossip ports. kOps opens them between nodes in every
+// DNS mode (v1.36.2:pkg/model/awsmodel/firewall.go), so its next update would undo the step on a real cluster. There only plans of
+// earlier releases have it, and it does nothing.
 func (p *Problem) closeGossipPortsStep() Step {
-	why := "no node listens on them any more"
-	if p.Via == Kops && p.Cloud == cluster.AWS {
-		why += "; the next kops update cluster opens them again, which is harmless"
-	}
-	needs := []condition{gossipGone}
-	if p.Via == Terraform { // the last apply has no -target, and would open the ports again
-		needs = append(needs, condition{"Terraform has nothing left to apply", func(p *Problem, s State) bool {
-			return (!s.ClassicLBExists || p.keepsClassic(s)) && (!s.WorkersCanListInstances || p.OwnRoles) && !s.DNSControllerDeployed
-		}})
-	}
-	return Step{
+	t := Step{
 		ID:            StepClosePorts,
 		Title:         "close the gossip ports, 3993 and 3998-4000",
-		Why:           why,
+		Why:           "no node listens on them any more",
 		Cost:          Cost{Risk: 1, Minutes: 1},
-		preconditions: needs,
-		phases:        []transition{newPhase("the gossip ports are closed", func(_ *Problem, s *State) { s.GossipPortsOpen = false })},
+		preconditions: []condition{gossipGone},
 
-		how: p.linesIfOnAWS(
-			"ec2:AuthorizeSecurityGroupIngress: new rules between nodes, for the same port ranges without the gossip ports",
-			"ec2:RevokeSecurityGroupIngress: the old rules"),
-		terraform: func(w Workspace) []string {
-			if p.Cloud == cluster.AWS {
-				return p.closePortsCommands(w)
-			}
-			return []string{"# Remove ports 3993 and 3998-4000 from the firewall rules between nodes. The next update by kOps opens them again."}
-		},
+		how: []string{"# Nothing to do: kOps opens these ports between nodes in every DNS mode, and no node listens on them."},
 	}
+	if p.Via == Lab {
+		t.phases = []transition{newPhase("the gossip ports are closed", func(_ *Problem, s *State) { s.GossipPortsOpen = false })}
+	}
+	return t
 }
+
+// hasPortsToClose reports whether the step close-ports has something to do in s.
+func (p *Problem) hasPortsToClose(s State) bool { return p.Via == Lab && s.GossipPortsOpen }
 
 func (p *Problem) deleteClassicLoadBalancerStep() Step {
 	return Step{

@@ -24,7 +24,7 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 			newPhase("the API answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesAPI = true }),
 		},
 
-		how: []string{"you: set " + p.BalancerField() + ", then run with your current kOps, not 1.36: " + p.kopsUpdateLine("--yes")},
+		how: []string{"you: set " + p.BalancerField() + ", then run with your current kOps, not 1.36: " + p.kopsUpdateLine(Update{})},
 		terraform: func(w Workspace) []string {
 			edit := "# First set " + p.BalancerField() + " with kops edit cluster or kops replace."
 			return slices.Concat([]string{edit}, p.applyCommands(w, StepMakeBalancer, false), p.attachCommands(w))

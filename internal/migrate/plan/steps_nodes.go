@@ -3,6 +3,7 @@ package plan
 import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // The steps that change launch templates and replace nodes.
@@ -12,16 +13,20 @@ func (p *Problem) updateWorkerTemplatesStep() Step {
 	if p.Via == Kops {
 		why += "; kOps also updates the add-ons and IAM roles"
 	}
+	risk := 3
+	if p.Via == Kops && !p.UpdatesAllRoles() {
+		risk++ // so that a plan limits an update only where it has to
+	}
 	return Step{
 		ID:            StepUpdateWorkers,
 		Title:         "update the workers' launch templates",
 		Why:           why,
-		Cost:          Cost{Risk: 3, Minutes: 3},
+		Cost:          Cost{Risk: risk, Minutes: 3},
 		preconditions: []condition{specUnchanged, endpointsVerified, hasAPIAddress, controlPlaneLaunches},
 		phases:        append(p.sideEffects(), renderWorkerTemplates((*Problem).RenderedClass)),
 
-		updateFlags: []string{p.rolesFlag(cluster.RoleNode), "--yes"},
-		terraform:   p.applyStep(StepUpdateWorkers),
+		updates:   []Update{p.limitedUpdate(cluster.RoleNode)},
+		terraform: p.applyStep(StepUpdateWorkers),
 	}
 }
 
@@ -33,7 +38,7 @@ func (p *Problem) updateWorkersSkipIAMStep() Step {
 	t.Title = "update the workers' launch templates, but no IAM policy"
 	t.Why = "old workers keep the IAM permissions that gossip needs, unless someone runs a plain kops update cluster"
 	t.Cost.Risk += 3
-	t.updateFlags = []string{p.rolesFlag(cluster.RoleNode), "--lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges", "--yes"}
+	t.updates = []Update{p.limitedUpdate(cluster.RoleNode, kops.IAMRolePolicyTask)}
 	t.phases = append(p.addOnEffects(), renderWorkerTemplates((*Problem).RenderedClass))
 	return t
 }
@@ -43,7 +48,7 @@ func (p *Problem) replaceCanaryWorkersStep() Step {
 	return Step{
 		ID:    StepCanary,
 		Title: "replace one worker per instance group",
-		Why:   "these canaries show whether new workers join, before the other workers are replaced",
+		Why:   "these canaries show whether new workers join, before the other workers are replaced" + p.describeAddonRollout(Kops),
 		Cost:  Cost{Minutes: minutes},
 		phases: []transition{{
 			text: replaceWorkers().text,
@@ -58,6 +63,15 @@ func (p *Problem) replaceCanaryWorkersStep() Step {
 		how:       p.replaceWorkersOnAWS(),
 		terraform: func(w Workspace) []string { return p.nodeReplacementCommands(w, StepCanary) },
 	}
+}
+
+// describeAddonRollout announces what Muster does for add-ons on the only control-plane node, in the first replacement after the
+// add-ons change. Which step that is depends on the executor.
+func (p *Problem) describeAddonRollout(via Executor) string {
+	if p.Via != via || p.controlPlaneNodeCount() != 1 {
+		return ""
+	}
+	return "; first, Muster stops each old add-on pod whose host ports its successor needs"
 }
 
 func (p *Problem) rollWorkersStep() Step {
@@ -82,6 +96,7 @@ func (p *Problem) replaceWorkersOnAWS() []string {
 		"once the new worker is Ready, the old node is drained and its instance terminated")
 }
 
+// updateControlPlaneTemplatesStep is, via kOps, an update of everything: only the workers ever have to go first.
 func (p *Problem) updateControlPlaneTemplatesStep() Step {
 	t := Step{
 		ID:            StepUpdateControlPlane,
@@ -89,16 +104,25 @@ func (p *Problem) updateControlPlaneTemplatesStep() Step {
 		Why:           "new control-plane nodes will not use gossip; no node is replaced",
 		Cost:          Cost{Risk: 3, Minutes: 3},
 		preconditions: []condition{specUnchanged, verifiedUnlessNone},
+		phases:        p.controlPlaneUpdatePhases(),
 
-		updateFlags: []string{p.rolesFlag(cluster.RoleControlPlane), "--yes"},
-		terraform:   p.applyStep(StepUpdateControlPlane),
+		updates:   []Update{{}},
+		terraform: p.applyStep(StepUpdateControlPlane),
 	}
 	if p.To == cluster.Hybrid {
 		t.Why = "the old launch templates need IAM permissions that kOps 1.36 removes; no node is replaced"
 	}
-	// The launch templates come first: kOps changes them and the role within seconds, and prunes add-ons only later.
-	t.phases = append([]transition{renderControlPlaneTemplates()}, p.sideEffects()...)
+	if p.Via == Kops {
+		t.Title, t.Why = "update all launch templates", "new nodes of every role get the configuration of kOps 1.36; no node is replaced"
+		t.preconditions = []condition{specUnchanged, endpointsVerified, hasAPIAddress}
+		t.phases = append(t.phases, renderWorkerTemplates((*Problem).RenderedClass))
+	}
 	return t
+}
+
+// controlPlaneUpdatePhases has the launch templates first: kOps changes them and the role within seconds, and prunes add-ons only later.
+func (p *Problem) controlPlaneUpdatePhases() []transition {
+	return append([]transition{renderControlPlaneTemplates()}, p.sideEffects()...)
 }
 
 func (p *Problem) rollControlPlaneStep() Step {
@@ -113,7 +137,7 @@ func (p *Problem) rollControlPlaneStep() Step {
 	return Step{
 		ID:            StepRollControlPlane,
 		Title:         p.replaceControlPlaneNodesStepTitle(n),
-		Why:           why,
+		Why:           why + p.describeAddonRollout(Terraform),
 		NeedsApproval: true,
 		Cost:          Cost{Replaced: n, Risk: 2, Minutes: minutesPerControlPlaneNode * n},
 		preconditions: []condition{controlPlaneUp, dnsController},
@@ -134,40 +158,52 @@ func (p *Problem) replaceControlPlaneNodesStepTitle(nodes int) string {
 	return "replace " + humanize.Count(nodes, "control-plane node") + ", one at a time"
 }
 
-func (p *Problem) restoreWorkerTemplatesStep() Step {
+// restoreStep returns what both steps that restore launch templates have in common.
+func (p *Problem) restoreStep(id StepID, whose string, templates ...transition) Step {
 	return Step{
-		ID:    StepRestoreWorkers,
-		Title: "restore the workers' launch templates with your previous kOps",
+		ID:    id,
+		Title: "restore " + whose + " launch templates with your previous kOps",
 		Why:   "new nodes will get their previous configuration; no node is replaced",
 		Cost:  Cost{Risk: 4, Minutes: 3},
 		preconditions: []condition{specUnchanged, canRestore,
 			{"the spec has its previous DNS mode and hooks", func(p *Problem, s State) bool {
 				return s.SpecDNSNone == p.restoreTarget().SpecDNSNone && s.SpecHasAgent == p.restoreTarget().SpecHasAgent
 			}}},
-		phases: []transition{
+		phases: append([]transition{
 			newPhase("the IAM roles have their previous permissions", func(p *Problem, s *State) {
 				s.WorkersCanListInstances, s.ControlPlaneRoleLacksRandom = p.restoreTarget().WorkersCanListInstances, s.ControlPlaneOldNodeup && p.restoreTarget().ControlPlaneRoleLacksRandom
 			}),
 			newPhase("dns-controller is deployed", func(p *Problem, s *State) {
 				s.DNSControllerDeployed, s.DNSControllerPruning = p.restoreTarget().DNSControllerDeployed, false
 			}),
-			newPhase("the workers' launch templates are restored", func(p *Problem, s *State) { s.WorkerTemplates = p.restoreTarget().WorkerTemplates }),
-		},
+		}, templates...),
 
-		// It is a downgrade, because kOps 1.36 has updated the cluster meanwhile.
-		updateFlags: []string{p.rolesFlag(cluster.RoleNode), "--allow-kops-downgrade", "--yes"},
-		terraform:   p.applyStep(StepRestoreWorkers),
+		terraform: p.applyStep(id),
 	}
 }
 
-func (p *Problem) restoreControlPlaneTemplatesStep() Step {
-	t := p.restoreWorkerTemplatesStep()
-	t.ID = StepRestoreControlPlane
-	t.Title = "restore the control plane's launch templates with your previous kOps"
-	t.updateFlags = []string{p.rolesFlag(cluster.RoleControlPlane), "--allow-kops-downgrade", "--yes"}
-	t.terraform = p.applyStep(StepRestoreControlPlane)
-	t.phases = append(t.phases[:2:2], newPhase("the control plane's launch templates are restored", func(p *Problem, s *State) {
+var (
+	restoreWorkerTemplates       = newPhase("the workers' launch templates are restored", func(p *Problem, s *State) { s.WorkerTemplates = p.restoreTarget().WorkerTemplates })
+	restoreControlPlaneTemplates = newPhase("the control plane's launch templates are restored", func(p *Problem, s *State) {
 		s.ControlPlaneTemplateNoGossip, s.ControlPlaneOldNodeup, s.ControlPlaneRoleLacksRandom = p.restoreTarget().ControlPlaneTemplateNoGossip, p.restoreTarget().restoresOldNodeup(), false
-	}))
+	})
+)
+
+func (p *Problem) restoreWorkerTemplatesStep() Step {
+	t := p.restoreStep(StepRestoreWorkers, "the workers'", restoreWorkerTemplates)
+	if p.Via == Kops {
+		t = p.restoreStep(StepRestoreWorkers, "all", restoreControlPlaneTemplates, restoreWorkerTemplates)
+	}
+	t.updates = []Update{{Downgrade: true}}
+	return t
+}
+
+func (p *Problem) restoreControlPlaneTemplatesStep() Step {
+	t := p.restoreStep(StepRestoreControlPlane, "the control plane's", restoreControlPlaneTemplates)
+	// The control plane needs its previous IAM role. An update without the workers would restore that, but would take the
+	// permissions for a warm pool's lifecycle hook from the workers' role (v1.35.1:pkg/model/awsmodel/iam.go:115).
+	templates := p.limitedUpdate(cluster.RoleControlPlane, kops.IAMRolePolicyTask)
+	templates.Downgrade = true
+	t.updates = []Update{{SecurityOnly: true, Downgrade: true}, templates}
 	return t
 }

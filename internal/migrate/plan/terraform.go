@@ -45,7 +45,7 @@ func (p *Problem) nodeReplacementCommands(w Workspace, id StepID) []string {
 	case id.IsCanary():
 		return p.replaceOneWorkerPerGroupCommands(w)
 	}
-	return []string{w.Kops + " rolling-update cluster " + w.cluster + " --yes " + p.rolesFlag(id.Replaces())}
+	return []string{w.Kops + " rolling-update cluster " + w.cluster + " --yes --instance-group-roles=" + p.kopsRoles(id.Replaces())}
 }
 
 // applyCommands returns the commands that generate, patch if asked to, plan, check and apply a step.

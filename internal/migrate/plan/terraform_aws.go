@@ -2,8 +2,6 @@ package plan
 
 import (
 	"fmt"
-	"strconv"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
@@ -34,26 +32,6 @@ func (p *Problem) attachCommands(w Workspace) []string {
 			"$(%[1]s elbv2 describe-target-groups --load-balancer-arn $NLB --query 'TargetGroups[].TargetGroupArn' --output text)", w.awsCommand(), p.awsName(g)))
 	}
 	return lines
-}
-
-// closePortsCommands split the rules that let workers reach the control plane. The new rules are added before the old ones are
-// revoked.
-func (p *Problem) closePortsCommands(w Workspace) (lines []string) {
-	for _, who := range []string{"masters", "nodes"} {
-		lines = append(lines, fmt.Sprintf("%s=$(%s ec2 describe-security-groups --filters Name=group-name,Values=%s.%s --query 'SecurityGroups[0].GroupId' --output text)", strings.ToUpper(who), w.awsCommand(), who, p.Cluster))
-	}
-	rule := func(verb, protocol, ports string) {
-		lines = append(lines, fmt.Sprintf("%s ec2 %s-security-group-ingress --group-id $MASTERS --source-group $NODES --protocol %s --port %s", w.awsCommand(), verb, protocol, ports))
-	}
-	for _, r := range []struct{ protocol, low, high string }{{"tcp", "2382", strconv.Itoa(kops.ProtokubeMemberlistPort)}, {"udp", "1", "65535"}} {
-		rule("authorize", r.protocol, r.low+"-3992")
-		rule("authorize", r.protocol, "3994-3997")
-		if r.high != strconv.Itoa(kops.ProtokubeMemberlistPort) {
-			rule("authorize", r.protocol, "4001-"+r.high)
-		}
-		rule("revoke", r.protocol, r.low+"-"+r.high)
-	}
-	return append(lines, "# The next terraform apply creates the two revoked rules again. That does no harm: nothing listens on those ports.")
 }
 
 // scrubCommands delete all launch template versions but the newest, which has to be made the default first.

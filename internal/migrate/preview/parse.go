@@ -26,6 +26,7 @@ type Resource struct {
 // field is a changed field of a resource. Its lines may hold secrets.
 type field struct {
 	name           string
+	value          string   // of a field that fits one line
 	removed, added []string // of a text, without the leading - or +
 }
 
@@ -73,7 +74,7 @@ func parseResource(action Action, line string) Resource {
 func (r *Resource) addLine(line string) {
 	name, text, _ := strings.Cut(line, "\t")
 	if name = strings.TrimSpace(name); name != "" {
-		r.fields = append(r.fields, field{name: name})
+		r.fields = append(r.fields, field{name: name, value: text})
 		return
 	}
 	if len(r.fields) == 0 {

@@ -36,6 +36,8 @@ type Request struct {
 	Cluster string
 	// Edits are applied to a temporary copy of the spec. Without any, kOps reads the state store itself.
 	Edits Edits
+	// Flags limit the update. Default: it is unlimited.
+	Flags []string
 }
 
 // Run runs kOps's preview and returns the resources that an update would change. If kOps rejects the spec, the error is
@@ -45,6 +47,7 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) ([]Resource, error)
 	defer cancel()
 	// Muster checks the version skew itself, and without that check kOps reads no kubeconfig.
 	args := []string{"update", "cluster", "--name", r.Cluster, "--create-kube-config=false", "--ignore-kubelet-version-skew"}
+	args = append(args, r.Flags...)
 	if !r.Edits.isEmpty() {
 		dir, err := os.MkdirTemp("", "muster-preview-")
 		if err != nil {

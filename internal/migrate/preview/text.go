@@ -36,16 +36,10 @@ func (s Summary) Expectations() (lines []audit.Expectation) {
 		}
 	}
 	versions := lists.Map(s.Versions, func(v Version) string { return v.Name + " " + v.From + " -> " + v.To })
-	edits := make([]string, len(s.Unapplied))
-	for i, c := range s.Unapplied {
-		if edits[i] = fmt.Sprintf("%s %s/%s", c.Action, c.Type, c.Name); len(c.Fields) > 0 && c.Type != "ManagedFile" {
-			edits[i] += " (" + strings.Join(c.Fields, ", ") + ")"
-		}
-	}
 	add("For the migration", countChanges(s.Migration))
 	add("With kOps "+s.Kops, countChanges(s.Upgrade))
-	add("New versions", joinTruncated(versions))
-	add("Never applied", joinTruncated(edits))
+	add("New versions", joinTruncated(versions, seeJSON))
+	add("Never applied", joinTruncated(lists.Map(s.Unapplied, Change.String), seeJSON))
 	if len(lines) == 0 {
 		add("With kOps "+s.Kops, "no changes")
 	}
@@ -71,9 +65,11 @@ func countChanges(changes []Change) string {
 	return "changes " + strings.Join(parts, ", ")
 }
 
-func joinTruncated(items []string) string {
+const seeJSON = " (-o json lists all)"
+
+func joinTruncated(items []string, hint string) string {
 	if more := len(items) - maxListed; more > 0 {
-		return fmt.Sprintf("%s, and %d more (-o json lists all)", strings.Join(items[:maxListed], ", "), more)
+		return fmt.Sprintf("%s, and %d more%s", strings.Join(items[:maxListed], ", "), more, hint)
 	}
 	return strings.Join(items, ", ")
 }

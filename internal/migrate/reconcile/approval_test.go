@@ -39,7 +39,7 @@ func TestTheJournalNamesWhoApprovedAStepAheadOfTime(t *testing.T) {
 				steps = append(steps, e.Step)
 			}
 		}
-		if got, want := strings.Join(steps, ", "), "12 roll-control-plane, 14 scrub"; got != want {
+		if got, want := strings.Join(steps, ", "), "12 roll-control-plane, 13 scrub"; got != want {
 			t.Errorf("approvals journalled for %q; want %q", got, want)
 		}
 	})

@@ -240,9 +240,8 @@ var toggles = map[plan.StepID]struct {
 	"remove-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.DNSControllerDeployed }, func(t *fakeCluster) {
 		t.Flags.DNSControllerDeployed, t.Flags.DNSControllerPruning, t.Flags.DNSControllerProtected = false, false, false
 	}},
-	"narrow":      {func(t *fakeCluster) bool { return !t.Flags.WorkersCanListInstances }, func(t *fakeCluster) { t.Flags.WorkersCanListInstances = false }},
-	"close-ports": {func(t *fakeCluster) bool { return !t.Flags.GossipPortsOpen }, func(t *fakeCluster) { t.Flags.GossipPortsOpen = false }},
-	"scrub":       {func(t *fakeCluster) bool { return !t.Flags.OldTemplateVersionsExist }, func(t *fakeCluster) { t.Flags.OldTemplateVersionsExist = false }},
+	"narrow": {func(t *fakeCluster) bool { return !t.Flags.WorkersCanListInstances }, func(t *fakeCluster) { t.Flags.WorkersCanListInstances = false }},
+	"scrub":  {func(t *fakeCluster) bool { return !t.Flags.OldTemplateVersionsExist }, func(t *fakeCluster) { t.Flags.OldTemplateVersionsExist = false }},
 }
 
 func (m *fakeExecutor) Actions(ctx context.Context, s plan.Planned) ([]Action, error) {

@@ -25,6 +25,9 @@ func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []jour
 	}
 	if role := s.ID.Updates(); role != "" {
 		f.updated[role] = true
+		if pl.Problem.IsFirstToUpdateWorkers(s.ID, plan.IDs(pl.Steps[:max(s.Number-1, 0)])) {
+			f.updated[cluster.RoleNode] = true
+		}
 		// On some clouds kOps can only update all instance groups at once.
 		if !slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID.Updates() == cluster.RoleControlPlane }) {
 			f.updated[cluster.RoleControlPlane] = true

@@ -69,7 +69,7 @@ func TestAnActionThatNeedsConfirmationEndsTheRun(t *testing.T) {
 					a.Gates = []Gate{answers("it is done", 0, func() (journal.Verdict, string) { return journal.Unknown, "nobody has said so" })}
 				})
 				want := Result{
-					Ended: EndedWaiting, Step: "1 of 14, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
+					Ended: EndedWaiting, Step: "1 of 13, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
 					Confirm: "--confirmed expose", Why: "waiting for you: add port 3988 to the NLB: nobody has said so",
 				}
 				if diff := cmp.Diff(want, s.run(t)); diff != "" {

@@ -126,6 +126,12 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 	if err != nil {
 		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: muster reconcile status " + d.ClusterArgs}
 	}
+	restores := slices.ContainsFunc(way.Steps, func(s plan.Planned) bool { return s.ID.Restores() != "" })
+	if e, ok := d.Executor.(RollbackChecker); ok && restores {
+		if err := e.CheckRollback(ctx); err != nil {
+			return nil, err
+		}
+	}
 	if unassignsFloatingIPs(d.Plan.Problem, to) {
 		return withUnassignStep(way.Steps), nil
 	}

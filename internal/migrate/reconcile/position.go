@@ -117,10 +117,7 @@ func (p *position) applyBegun(f plan.File, e journal.Entry) error {
 	case d.After < 0 || d.After > len(f.Steps):
 		return fmt.Errorf("entry %d names step %d, but the plan has %d steps", e.Seq, d.After, len(f.Steps))
 	}
-	p.pass = Pass{Number: d.Pass, Direction: d.Direction, After: d.After, Steps: d.Steps}
-	if d.Direction == journal.Forward {
-		p.pass.Steps = f.StepsToRun()[d.After:]
-	}
+	p.pass = newPass(f, d)
 	p.begun, p.open = false, nil
 	if d.Facts != nil {
 		p.facts = d.Facts
@@ -138,6 +135,19 @@ func (p *position) applyBegun(f plan.File, e journal.Entry) error {
 	}
 	p.updateReached()
 	return nil
+}
+
+// newPass returns the migration, rollback or abort that a journal entry begins.
+func newPass(f plan.File, d journal.BegunDetail) Pass {
+	steps := d.Steps
+	if d.Direction == journal.Forward {
+		steps = f.StepsToRun()[d.After:]
+	}
+	if len(steps) > 0 && (d.Direction == journal.Forward || d.Direction == journal.Back && d.After == 0) {
+		steps = slices.Clone(steps)
+		steps[len(steps)-1].Last = true
+	}
+	return Pass{Number: d.Pass, Direction: d.Direction, After: d.After, Steps: steps}
 }
 
 // checkNextStep checks that an entry is about the next step.

@@ -151,10 +151,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	}
 	p.Missing, p.Failing = d.missingInputs(begun), d.validateCluster(ctx)
 	if begun.Pass != d.pos.pass.Number {
-		d.pos.pass = Pass{Number: begun.Pass, Direction: begun.Direction, After: begun.After, Steps: begun.Steps}
-		if begun.Direction == journal.Forward {
-			d.pos.pass.Steps = d.Plan.StepsToRun()[begun.After:]
-		}
+		d.pos.pass = newPass(d.Plan, begun)
 		d.pos.begun, d.pos.facts = false, d.snapshot.Facts
 	}
 	err = d.previewPass(ctx, &p, shadow)
@@ -169,7 +166,7 @@ func (d *driver) previewPass(ctx context.Context, p *Preview, shadow bool) error
 	}
 	p.Changed = plan.ChangedBetweenSteps(d.pos.facts, d.snapshot.Facts)
 	if d.pos.begun {
-		p.Changed = d.Plan.Problem.ChangedByOthers(next.ID, d.pos.facts, d.snapshot.Facts)
+		p.Changed = d.Plan.Problem.ChangedByOthers(next, d.pos.facts, d.snapshot.Facts)
 	}
 	v := previewer{driver: d, shadow: shadow, custom: previewGates(ctx, d.Gates, shadow)}
 	for _, s := range d.pos.pass.Steps[d.pos.pass.Done:] {
@@ -286,10 +283,7 @@ func (d *driver) missingInputs(b journal.BegunDetail) []string {
 	if !ok {
 		return nil
 	}
-	left := b.Steps
-	if b.Direction == journal.Forward {
-		left = d.Plan.Steps[b.After:]
-	}
+	left := newPass(d.Plan, b).Steps
 	if b.Pass == d.pos.pass.Number {
 		left = left[d.pos.pass.Done:]
 	}

@@ -101,15 +101,15 @@ func TestARunThatWaitsShowsThePrompt(t *testing.T) {
 
 func TestStopDescribesClusterState(t *testing.T) {
 	for step, want := range map[plan.StepID][]string{
-		plan.StepExpose: {"0 of 14 steps done; step 1 is unfinished", "no node replaced so far"},
+		plan.StepExpose: {"0 of 13 steps done; step 1 is unfinished", "no node replaced so far"},
 		plan.StepUpdateWorkers: {
-			"5 of 14 steps done; step 6 is unfinished", "no node replaced so far",
+			"5 of 13 steps done; step 6 is unfinished", "no node replaced so far",
 			"temporary changes not removed yet: keep-dns-controller, add-policy", unfinishedStepWarning(plan.StepUpdateWorkers),
 		},
 		plan.StepRollControlPlane: {
-			"11 of 14 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1", unfinishedStepWarning(plan.StepRollControlPlane),
+			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1", unfinishedStepWarning(plan.StepRollControlPlane),
 		},
-		plan.StepScrub: {"13 of 14 steps done; step 14 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
+		plan.StepScrub: {"12 of 13 steps done; step 13 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
 	} {
 		t.Run(string(step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -82,7 +82,7 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 			t.Fatalf("ended %+v", r)
 		}
 		at := s.backend.t
-		if s := at.state(); s.RunningWorkers != plan.ClassSet(plan.None) || s.ControlPlane.GossipKnown > 0 || s.DNSControllerProtected || s.WorkersTemporaryPolicy || s.WorkersCanListInstances || s.GossipPortsOpen || s.OldTemplateVersionsExist {
+		if s := at.state(); s.RunningWorkers != plan.ClassSet(plan.None) || s.ControlPlane.GossipKnown > 0 || s.DNSControllerProtected || s.WorkersTemporaryPolicy || s.WorkersCanListInstances || s.OldTemplateVersionsExist {
 			t.Errorf("the cluster is %+v", s)
 		}
 		for place, n := range at.Replaced {
@@ -142,7 +142,7 @@ func TestARunWaitsForApprovalAndThenContinues(t *testing.T) {
 			}
 			approvals = append(approvals, step)
 		}
-		if diff := cmp.Diff([]string{"12 roll-control-plane", "14 scrub"}, approvals); diff != "" {
+		if diff := cmp.Diff([]string{"12 roll-control-plane", "13 scrub"}, approvals); diff != "" {
 			t.Errorf("holds (-want +got):\n%s", diff)
 		}
 	})

@@ -96,7 +96,7 @@ func (d *driver) checkUnchanged(s plan.Planned) error {
 	if err := d.checkSpecChangesKept(); err != nil {
 		return err
 	}
-	if changed := d.Plan.Problem.ChangedByOthers(s.ID, d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
+	if changed := d.Plan.Problem.ChangedByOthers(s, d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
 		return stop{Ended: EndedStopped, Why: "something else changed the cluster during the step", Changed: changed}
 	}
 	return nil

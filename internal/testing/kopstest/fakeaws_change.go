@@ -158,55 +158,6 @@ func (p FakeAWS) policies(ctx context.Context, role string, change func(map[stri
 	})
 }
 
-// ClosePorts implements kopsexec.Infrastructure.
-func (p FakeAWS) ClosePorts(ctx context.Context, ports []int) (closed []string, err error) {
-	err = p.Change(ctx, func(s *FakeState) error {
-		s.Rules, closed = without(s.Rules, ports)
-		return nil
-	})
-	return closed, err
-}
-
-// Closable implements kopsexec.Infrastructure.
-func (p FakeAWS) Closable(ctx context.Context, ports []int) ([]string, error) {
-	s, err := p.Read(ctx)
-	_, open := without(s.Rules, ports)
-	return open, err
-}
-
-// without returns what is left of rules without some ports, and those that were changed.
-func without(rules []cloud.Rule, ports []int) (left []cloud.Rule, changed []string) {
-	for _, r := range rules {
-		parts := []cloud.Rule{r}
-		if r.Protocol != "all" {
-			parts = cut(r, ports)
-		}
-		if len(parts) != 1 || !same(parts[0], r) {
-			changed = append(changed, fmt.Sprintf("%s %d-%d", r.Protocol, r.Low, r.High))
-		}
-		left = append(left, parts...)
-	}
-	return left, changed
-}
-
-// cut returns what is left of a rule without some ports, which must be sorted.
-func cut(r cloud.Rule, ports []int) (left []cloud.Rule) {
-	for _, port := range ports {
-		if port < r.Low || port > r.High {
-			continue
-		}
-		if before := r; r.Low < port {
-			before.High = port - 1
-			left = append(left, before)
-		}
-		r.Low = port + 1
-	}
-	if r.Low <= r.High {
-		left = append(left, r)
-	}
-	return left
-}
-
 // OpenPorts implements [Site].
 func (p FakeAWS) OpenPorts(ctx context.Context) error {
 	return p.Change(ctx, func(s *FakeState) error {

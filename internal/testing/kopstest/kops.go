@@ -13,6 +13,7 @@
 //   - The workers' role is narrowed at once, whichever groups were named, unless
 //     --lifecycle-overrides=IAMRolePolicy=ExistsAndWarnIfChanges. 1.35 makes it
 //     broad again. Likewise 1.36 removes kms:GenerateRandom from the control plane's role.
+//   - --phase=security changes only the roles.
 //   - With a network load balancer, 1.36 puts port 3988 on it, and the templates of
 //     workers get its addresses as APIServerIPs and servers. Where no address is
 //     known they get the name, which nothing resolves.
@@ -122,6 +123,7 @@ func (k Kops) Run(ctx context.Context, args []string, stdout io.Writer) error {
 		lifecycle = flags.String("lifecycle-overrides", "", "")
 		downgrade = flags.Bool("allow-kops-downgrade", false, "")
 		config    = flags.Bool("create-kube-config", true, "")
+		phase     = flags.String("phase", "", "")
 		state     = flags.String("state", "", "")
 		_         = flags.Bool("ignore-kubelet-version-skew", false, "")
 	)
@@ -134,7 +136,7 @@ func (k Kops) Run(ctx context.Context, args []string, stdout io.Writer) error {
 		}
 	}
 	if !*yes {
-		return k.preview(ctx, *state, *name, stdout)
+		return k.preview(ctx, *state, *name, *roles, stdout)
 	}
 	if *state != "" {
 		return errors.New("the fake takes --state only for a preview")
@@ -148,6 +150,10 @@ func (k Kops) Run(ctx context.Context, args []string, stdout io.Writer) error {
 	}
 	if err := r.mayUpdate(ctx, *downgrade); err != nil {
 		return err
+	}
+	if *phase == "security" {
+		_, uses := r.balancer()
+		return r.role(ctx, uses || !r.gossips(), false)
 	}
 	return r.update(ctx, *roles, strings.Contains(*lifecycle, "IAMRolePolicy=ExistsAndWarnIfChanges"))
 }
@@ -214,12 +220,14 @@ func (k *run) mayUpdate(ctx context.Context, downgrade bool) error {
 	return nil
 }
 
+// isChosen reports whether a value of --instance-group-roles includes a role.
+func isChosen(r cluster.Role, roles string) bool {
+	return roles == "" || slices.ContainsFunc(strings.Split(roles, ","), func(s string) bool {
+		return strings.EqualFold(strings.ReplaceAll(s, "-", ""), string(r))
+	})
+}
+
 func (k *run) update(ctx context.Context, roles string, keepRole bool) error {
-	chosen := func(r cluster.Role) bool {
-		return roles == "" || slices.ContainsFunc(strings.Split(roles, ","), func(s string) bool {
-			return strings.EqualFold(strings.ReplaceAll(s, "-", ""), string(r))
-		})
-	}
 	if err := k.site.OpenPorts(ctx); err != nil {
 		return err
 	}
@@ -243,7 +251,7 @@ func (k *run) update(ctx context.Context, roles string, keepRole bool) error {
 		return errors.New("error running tasks: deadline exceeded executing task LaunchTemplate")
 	}
 	for _, g := range k.seen.Groups {
-		if (g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane) && chosen(g.Role) {
+		if (g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane) && isChosen(g.Role, roles) {
 			if err := k.group(ctx, g, lb, uses); err != nil {
 				return err
 			}

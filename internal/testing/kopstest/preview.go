@@ -12,8 +12,8 @@ import (
 )
 
 // preview is `kops update cluster` without --yes, of the spec in the given state store or else in k.Store. The text is that of
-// kOps 1.36.2, reduced to the launch templates' user-data.
-func (k Kops) preview(ctx context.Context, state, name string, out io.Writer) (err error) {
+// kOps 1.36.2, reduced to the launch templates' user-data. It lists none if this version was the last to update the state store's spec.
+func (k Kops) preview(ctx context.Context, state, name, roles string, out io.Writer) (err error) {
 	if state != "" {
 		if k.Store, err = open.Store(ctx, state, open.Config{Getenv: func(string) string { return "" }}); err != nil {
 			return err
@@ -30,8 +30,15 @@ func (k Kops) preview(ctx context.Context, state, name string, out io.Writer) (e
 	if err := validate(stored.Manifest()); err != nil {
 		return err
 	}
+	if last, err := k.Store.Get(ctx, store.Paths(name).KopsVersion()); err == nil && string(last.Data) == k.Version {
+		fmt.Fprintln(out, "No changes need to be applied")
+		return nil
+	}
 	fmt.Fprintln(out, "Will modify resources:")
 	for _, g := range spec.Groups {
+		if !isChosen(g.Role, roles) {
+			continue
+		}
 		template, line := g.Name+"."+name, "APIServerIPs:"
 		if g.Role == cluster.RoleControlPlane {
 			template, line = g.Name+".masters."+name, "NodeupConfigHash: eceDpYBxDAbFoILVDJMLpvufI+c9Qi2bKxdusFl23kg="

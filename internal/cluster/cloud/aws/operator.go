@@ -85,7 +85,6 @@ const (
 	putRolePolicy       action = "iam:PutRolePolicy"
 	registerInstances   action = "elasticloadbalancing:RegisterInstancesWithLoadBalancer"
 	registerTargets     action = "elasticloadbalancing:RegisterTargets"
-	revokeIngress       action = "ec2:RevokeSecurityGroupIngress"
 	tagBalancing        action = "elasticloadbalancing:AddTags"
 	terminate           action = "ec2:TerminateInstances"
 	terminateMember     action = "autoscaling:TerminateInstanceInAutoScalingGroup"
@@ -96,7 +95,7 @@ const (
 var changePermissions = map[action]string{
 	attachInstances:     "reattach an instance whose replacement did not join",
 	attachTargets:       "attach the control plane to the target group for port 3988",
-	authorizeIngress:    "open port 3988 to the load balancer; keep other ports open when the gossip ports are closed",
+	authorizeIngress:    "open port 3988 to the load balancer",
 	createListener:      "add port 3988 to the load balancer",
 	createTags:          "save an Auto Scaling group's sizes in a tag during a surge",
 	createTargetGroup:   "create the target group for port 3988",
@@ -118,7 +117,6 @@ var changePermissions = map[action]string{
 	putRolePolicy:       "add the temporary IAM policy",
 	registerInstances:   "register a control-plane node with its load balancer again",
 	registerTargets:     "register a control-plane node with its load balancer again",
-	revokeIngress:       "close the gossip ports",
 	tagBalancing:        "tag the resources for port 3988, so that kOps adopts them",
 	terminate:           "replace an instance",
 	terminateMember:     "remove an instance that did not join, without replacement",

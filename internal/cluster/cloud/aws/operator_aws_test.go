@@ -119,9 +119,6 @@ func TestAWSTouchesNothingOfAnotherCluster(t *testing.T) {
 			t.Errorf("%s: got %v, want a refusal", what, err)
 		}
 	}
-	if closed, err := o.ClosePorts(t.Context(), []int{3999}); err != nil || len(closed) > 0 {
-		t.Errorf("closed %v, %v in another cluster's security groups", closed, err)
-	}
 	if after := groupNamed(t, observe(t, w.Cluster), "nodes-a"); !slices.Equal(ids(after), ids(g)) {
 		t.Errorf("instances %v became %v", ids(g), ids(after))
 	}
@@ -146,24 +143,6 @@ func TestAWSContractsOnce(t *testing.T) {
 	twice(t, "delete a policy", func() error { return o.DeletePolicy(t.Context(), role, "bridge") })
 	if policies() != 1 {
 		t.Errorf("%d policies without the bridge", policies())
-	}
-
-	for _, port := range []int32{3993, 3998, 3999, 4000} {
-		if !lets(t, w, port) {
-			t.Fatalf("port %d is closed from the beginning", port)
-		}
-	}
-	if open, err := o.Closable(t.Context(), []int{3999}); len(open) != 2 || err != nil {
-		t.Errorf("to be closed: %v, %v; want a rule for TCP and one for UDP", open, err)
-	}
-	twice(t, "close ports", func() error { _, err := o.ClosePorts(t.Context(), []int{3993, 3998, 3999, 4000}); return err })
-	if open, err := o.Closable(t.Context(), []int{3999}); len(open) > 0 || err != nil {
-		t.Errorf("still to be closed: %v, %v", open, err)
-	}
-	for port, want := range map[int32]bool{3993: false, 3998: false, 3999: false, 4000: false, 2382: true, 3988: true, 3992: true, 3994: true, 3997: true, 2379: true} {
-		if lets(t, w, port) != want {
-			t.Errorf("port %d is open: %v, want %v", port, !want, want)
-		}
 	}
 
 	id := groupNamed(t, observe(t, w.Cluster), "nodes-a").Template.ID

@@ -2,7 +2,6 @@ package kopsexec
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -119,14 +118,20 @@ func inlinePolicyChangesPerRole(verb reconcile.Verb, policy string, roles []stri
 	return all
 }
 
-// updateChanges returns the changes made by updating the instance groups with the given roles. Outside AWS, kOps
-// updates all groups at once.
-func (e *Executor) updateChanges(w snapshot, s plan.Planned, roles ...cluster.Role) (all []reconcile.Change) {
+// updateChanges returns the changes of a step that updates or restores launch templates. Outside AWS, kOps updates all groups at once.
+func (e *Executor) updateChanges(w snapshot, s plan.Planned) (all []reconcile.Change) {
 	if e.Machines == nil {
 		for _, g := range w.Spec.Groups {
 			all = append(all, newChange(reconcile.Update, "instance group", g.Name, "boot configuration"))
 		}
 		return all
+	}
+	var roles []cluster.Role
+	if s.ID.ChangesTemplates() == cluster.RoleControlPlane || s.Reverts && e.Terraform == nil && !e.areRestored(w, cluster.RoleControlPlane) {
+		roles = []cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer}
+	}
+	if e.updatesWorkers(s) {
+		roles = append(roles, cluster.RoleNode)
 	}
 	for _, role := range roles {
 		for _, g := range w.groups(role) {
@@ -169,18 +174,6 @@ func (w snapshot) roleChanges(detail string, roles ...cluster.Role) (all []recon
 		}
 	}
 	return all
-}
-
-// gossipPortRuleChanges lists, for a dry run, the security group rules from which the gossip ports will be removed.
-func (e *Executor) gossipPortRuleChanges(ctx context.Context) (all []reconcile.Change, err error) {
-	if e.Infrastructure == nil {
-		return nil, nil
-	}
-	rules, err := e.Infrastructure.Closable(ctx, kops.GossipPorts())
-	for _, rule := range rules {
-		all = append(all, newChange(reconcile.Update, "security group rule", rule, "remove the gossip ports"))
-	}
-	return all, err
 }
 
 func (w snapshot) classicLoadBalancerDeletions() (all []reconcile.Change) {

@@ -43,7 +43,7 @@ func (v survey) look(s *scene, f plan.File, change func(*kopsexec.Config)) {
 		}
 		v.addPreconditions(needs)
 		for _, reverts := range []bool{false, true} {
-			all, _ := e.AllChecks(ctx, plan.Planned{ID: id, Reverts: reverts}) // a step may have none until the steps before it have run
+			all, _ := e.AllChecks(ctx, plan.Planned{ID: id, Reverts: reverts, Last: true}) // a step may have none until the steps before it have run
 			for _, g := range all {
 				gates[g.Name] = g
 			}

@@ -39,8 +39,6 @@ type Infrastructure interface {
 	Expose(ctx context.Context, want cloud.Exposure) error
 	PutPolicy(ctx context.Context, role, name, document string) error
 	DeletePolicy(ctx context.Context, role, name string) error
-	ClosePorts(ctx context.Context, ports []int) (closed []string, err error)
-	Closable(ctx context.Context, ports []int) (rules []string, err error) // what ClosePorts would close
 	DropVersions(ctx context.Context, template, keep string) (dropped int, err error)
 	DeleteClassic(ctx context.Context, name string) error
 }

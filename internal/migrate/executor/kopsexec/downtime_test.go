@@ -170,7 +170,7 @@ func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing
 			t.Errorf("the approval does not announce the downtime: %s", r.Why)
 		}
 		s.release(f)
-		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepClosePorts))}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
+		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane))}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
 			t.Fatal(r.Why)
 		}
 		s.mustEnd(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedRolledBack)

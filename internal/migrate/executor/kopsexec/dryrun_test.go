@@ -52,7 +52,7 @@ func (s *scene) recordKops() *[]string {
 func announced(p reconcile.Preview) (commands, instances []string) {
 	for _, step := range p.Steps {
 		for _, command := range step.Commands {
-			if strings.Contains(command, " --name ") {
+			if strings.Contains(command, " --name ") && !strings.HasSuffix(command, "# if its preview lists changes") {
 				commands = append(commands, command)
 			}
 		}
@@ -76,7 +76,7 @@ func TestADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 			commands, instances := announced(s.dryRun(f, c.Direction, s.executor(f, nil)))
 			*ran = nil
 			_, progress := s.runPass(f, c, nil)
-			if diff := cmp.Diff(*ran, commands); diff != "" || len(commands) != 2 {
+			if diff := cmp.Diff(*ran, commands); diff != "" || len(commands) < 2 {
 				t.Errorf("%s: commands (-run +dry run):\n%s\n%s", c.Direction, diff, progress)
 			}
 			if diff := cmp.Diff(slices.Sorted(maps.Keys(replacedBy(progress))), instances); diff != "" || len(instances) != 5 {

@@ -1,7 +1,6 @@
 package kopsexec_test
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -10,7 +9,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -62,40 +60,6 @@ func TestARoleThatWorkersBringAlongIsNotChanged(t *testing.T) {
 			t.Errorf("it got a temporary policy:\n%s", progress)
 		}
 	})
-}
-
-// ruledAlso is a cloud with rules that are not the run's to change.
-type ruledAlso struct {
-	cloud.Provider
-	others cloud.Network
-}
-
-func (p ruledAlso) Observe(ctx context.Context) (*cloud.Observation, error) {
-	o, err := p.Provider.Observe(ctx)
-	if err == nil {
-		o.Network = cloud.Network{Rules: slices.Concat(o.Network.Rules, p.others.Rules), Partial: p.others.Partial}
-	}
-	return o, err
-}
-
-func TestRulesOfOthersStayAndKeepNoRunFromItsEnd(t *testing.T) {
-	for descriptions, others := range map[string]cloud.Network{
-		// kOps's for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go, all-nodes-to-master).
-		"through a rule that Muster does not change": {Rules: []cloud.Rule{{From: cloud.PartyWorkers, To: cloud.PartyControlPlane, Protocol: "all", High: 65535}}},
-		// One group of workers has additionalSecurityGroups.
-		"unknown whether other rules leave the ports open": {Partial: true},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s, p := fakeScene(t, nil, "")
-			s.provider = ruledAlso{p, others}
-			if progress := s.migrateWithout(); !strings.Contains(progress.String(), descriptions) {
-				t.Errorf("it does not say %q:\n%s", descriptions, progress)
-			}
-			if open, err := p.Closable(t.Context(), []int{3999}); len(open) > 0 || err != nil {
-				t.Errorf("of the cluster's own rules %v are open, %v", open, err)
-			}
-		})
-	}
 }
 
 // The spec has lost its sslCertificate, and kOps has not updated the cluster since.

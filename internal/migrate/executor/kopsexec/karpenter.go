@@ -35,7 +35,7 @@ func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
 		if err != nil || !w.hasKarpenterGroup() {
 			return actions, err
 		}
-		updates := s.ID.ChangesTemplates() == cluster.RoleNode
+		updates := e.updatesWorkers(s)
 		ofWorkers := updates || s.ID.Replaces() == cluster.RoleNode
 		groups, err := e.karpenterGroups(ctx, w)
 		// Other steps go on without the API: a rollback may have to restore the control plane first.
@@ -52,8 +52,8 @@ func (e *Executor) withKarpenter(step actionsFunc) actionsFunc {
 		switch {
 		case s.ID.IsCanary():
 			actions = e.withEmptyGroupCanaries(actions, groups, w, s)
-		case s.ID.ChangesTemplates() == cluster.RoleControlPlane:
-			actions = e.withGeneratedObjectsKept(actions, s)
+		case s.ID.Restores() == cluster.RoleControlPlane:
+			actions = e.withGeneratedObjectsKept(actions)
 		}
 		finishes := len(actions) == 0 && (s.Reverts || !updates) && slices.ContainsFunc(groups, func(g karpenterGroup) bool { return g.needsCleanUp(s.Reverts) })
 		if finishes || w.includeDone {

@@ -2,47 +2,35 @@ package kopsexec
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
-	"time"
-
-	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
 // kOps 1.36 generates an EC2NodeClass and a NodePool only for the instance groups that an update is limited to
 // (v1.36.2:upup/pkg/fi/cloudup/template_functions_karpenter.go:174, apply_cluster.go:421), and prunes all others that have its
-// labels (bootstrapchannelbuilder/pruning.go:63). An update of the control plane would thus delete a NodePool, and with it all
+// labels (bootstrapchannelbuilder/pruning.go:63). An update of only the control plane would thus delete a NodePool, and with it all
 // its nodes at once. So the objects lose one of the labels first. kOps's next update of the workers puts it back.
 
 const managedByLabel = "app.kubernetes.io/managed-by"
 
-// addonTimeout bounds the wait for the control plane to apply an add-on, whose Deployment has to become available.
-const addonTimeout = 15 * time.Minute
-
-// withGeneratedObjectsKept makes an update of the control plane exempt kOps's own Karpenter objects from pruning first.
-func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action, s plan.Planned) []reconcile.Action {
-	if s.Reverts && (e.OldKops == nil || !generatesKarpenterObjects(e.OldKops.Version)) {
+// withGeneratedObjectsKept makes the restore of the control plane exempt kOps's own Karpenter objects from pruning first.
+func (e *Executor) withGeneratedObjectsKept(actions []reconcile.Action) []reconcile.Action {
+	if e.OldKops == nil || !generatesKarpenterObjects(e.OldKops.Version) {
 		return actions
 	}
 	for n := range actions {
 		a, runKops := &actions[n], actions[n].Do
-		if a.ID != "update" && a.ID != "restore" {
+		if a.ID != "restore" {
 			continue
 		}
-		a.Timeout += addonTimeout + karpenterTimeout
+		a.Timeout += karpenterTimeout
 		a.Do = func(ctx context.Context, logf func(string)) error {
-			switch err := e.exemptGeneratedKarpenterObjectsFromPruning(ctx, s, logf); {
-			case err != nil && !s.Reverts:
-				return err
-			case err != nil: // the control plane may be down, and this is how it comes back
+			if err := e.exemptGeneratedKarpenterObjectsFromPruning(ctx, logf); err != nil { // the control plane may be down, and this is how it comes back
 				logf("kOps may prune its NodePools: " + humanize.Line(err.Error()))
 			}
 			return runKops(ctx, logf)
@@ -57,12 +45,7 @@ func generatesKarpenterObjects(kopsVersion string) bool {
 	return err != nil || release.Has(kops.KarpenterObjects)
 }
 
-func (e *Executor) exemptGeneratedKarpenterObjectsFromPruning(ctx context.Context, s plan.Planned, logf func(string)) error {
-	if !s.Reverts {
-		if err := e.awaitKarpenterAddon(ctx); err != nil {
-			return err
-		}
-	}
+func (e *Executor) exemptGeneratedKarpenterObjectsFromPruning(ctx context.Context, logf func(string)) error {
 	unlabel := map[string]any{"metadata": map[string]any{"labels": map[string]any{managedByLabel: nil}}}
 	return e.eachKarpenterGroup(ctx, "exempt Karpenter's objects from pruning", func(ctx context.Context, g karpenterGroup) error {
 		keep := func(collection, kind string, m karpenter.Metadata) error {
@@ -84,56 +67,6 @@ func (e *Executor) exemptGeneratedKarpenterObjectsFromPruning(ctx context.Contex
 		}
 		return nil
 	})
-}
-
-// awaitKarpenterAddon waits until the control plane has applied the state store's Karpenter add-on. Until then it would
-// restore the label by which kOps prunes (v1.36.2:channels/pkg/channels/channel_version.go:118).
-func (e *Executor) awaitKarpenterAddon(ctx context.Context) error {
-	if e.Kube == nil {
-		return errNoKube
-	}
-	ctx, cancel := context.WithTimeout(ctx, addonTimeout)
-	defer cancel()
-	return e.pollUntilDone(ctx, "wait for the add-on "+karpenter.Addon, func(ctx context.Context) (string, error) {
-		want, err := e.karpenterAddonHash(ctx)
-		if err != nil || want == "" {
-			return "", err
-		}
-		var namespace struct{ Metadata karpenter.Metadata }
-		if err := e.getKubeObject(ctx, "/api/v1/namespaces/kube-system", &namespace); err != nil {
-			return "", err
-		}
-		var applied struct{ ManifestHash string }
-		if json.Unmarshal([]byte(namespace.Metadata.Annotations["addons.k8s.io/"+karpenter.Addon]), &applied) != nil || applied.ManifestHash != want {
-			return "the control plane has not applied the add-on, or one of its objects is not Ready; see kubectl -n kube-system get deployment/karpenter,ec2nodeclasses,nodepools", nil
-		}
-		return "", nil
-	})
-}
-
-// karpenterAddonHash returns the hash of the add-on's manifest in the state store; empty if the cluster does not have it.
-func (e *Executor) karpenterAddonHash(ctx context.Context) (string, error) {
-	object, err := e.Store.Get(ctx, store.Paths(e.Problem.Cluster).BootstrapChannel())
-	if err != nil {
-		return "", err
-	}
-	var channel struct {
-		Spec struct {
-			Addons []struct {
-				Name string
-				Hash string `yaml:"manifestHash"`
-			}
-		}
-	}
-	if err := yaml.Unmarshal(object.Data, &channel); err != nil {
-		return "", fmt.Errorf("read the bootstrap channel: %w", err)
-	}
-	for _, addon := range channel.Spec.Addons {
-		if addon.Name == karpenter.Addon {
-			return addon.Hash, nil
-		}
-	}
-	return "", nil
 }
 
 // unwantedGenerated returns the names of kOps's own objects that a rollback to before 1.36 deletes, because that kOps does not

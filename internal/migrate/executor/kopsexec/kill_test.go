@@ -64,14 +64,6 @@ func (m killableMachines) DeletePolicy(ctx context.Context, role, name string) e
 	return m.fuse.Around(func() error { return m.hands.DeletePolicy(ctx, role, name) })
 }
 
-func (m killableMachines) ClosePorts(ctx context.Context, ports []int) (closed []string, err error) {
-	err = m.fuse.Around(func() (err error) {
-		closed, err = m.hands.ClosePorts(ctx, ports)
-		return err
-	})
-	return closed, err
-}
-
 func (m killableMachines) DropVersions(ctx context.Context, template, keep string) (n int, err error) {
 	err = m.fuse.Around(func() (err error) {
 		n, err = m.hands.DropVersions(ctx, template, keep)

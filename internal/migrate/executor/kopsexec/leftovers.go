@@ -11,7 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -62,75 +61,6 @@ func (e *Executor) requireReplaced(ctx context.Context, roles ...cluster.Role) e
 		return fmt.Errorf("this step removes something that old nodes need, and one may still exist: %s", left)
 	}
 	return err
-}
-
-// reopenedNotice warns that kOps's next update recreates the removed rules: its rules between nodes are the same in
-// every DNS mode, and no field of the spec changes that.
-const reopenedNotice = "your next kops update cluster opens these ports again, in any DNS mode; that is harmless, because no node listens on them"
-
-// checkPortsClosed checks that no network rule lets workers reach the control plane's gossip ports.
-func checkPortsClosed(w snapshot) (journal.Verdict, string) {
-	for _, port := range kops.GossipPorts() {
-		for _, protocol := range []string{"tcp", "udp"} {
-			switch w.Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, protocol, port) {
-			case cloud.Yes:
-				return journal.Fail, fmt.Sprintf("workers are allowed to reach %s port %d of the control plane", strings.ToUpper(protocol), port)
-			case cloud.Unknown:
-				return journal.Unknown, "some network rules are unreadable"
-			}
-		}
-	}
-	return journal.Pass, "no rule allows workers to reach the control plane's gossip ports"
-}
-
-// checkManagedPortsClosed checks the rules that a run changes, and reports what other rules leave open. Those do not
-// fail the check: kOps lets workers reach every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and
-// a company's security groups are not the cluster's to change.
-func (e *Executor) checkManagedPortsClosed(ctx context.Context, w snapshot) (journal.Verdict, string) {
-	switch open, err := e.Infrastructure.Closable(ctx, kops.GossipPorts()); {
-	case err != nil:
-		return journal.Unknown, err.Error()
-	case len(open) > 0:
-		return journal.Fail, "still open: " + strings.Join(open, ", ")
-	}
-	v, why := checkPortsClosed(w)
-	switch v {
-	case journal.Fail:
-		why += " through a rule that Muster does not change (one for all protocols, or in another security group); no node listens on that port"
-	case journal.Unknown:
-		why = "it is unknown whether other rules leave the ports open to some workers; no node listens on them"
-	}
-	return journal.Pass, why
-}
-
-func (e *Executor) closeGossipPortsActions(_ context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	if v, _ := checkPortsClosed(w); (v == journal.Pass || e.isStepDoneInThisProcess(s.ID)) && !w.includeDone {
-		return nil, nil
-	}
-	if e.Infrastructure == nil {
-		return []reconcile.Action{e.manualAction("ports", s.Title, "workers are not allowed to reach the control plane's gossip ports", func(w snapshot) (bool, string) {
-			v, why := checkPortsClosed(w)
-			return v == journal.Pass, why
-		})}, nil
-	}
-	return []reconcile.Action{{
-		ID: "ports", What: s.Title,
-		Do: func(ctx context.Context, logf func(string)) error {
-			if err := e.requireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
-				return err
-			}
-			rules, err := e.Infrastructure.ClosePorts(ctx, kops.GossipPorts())
-			for _, r := range rules {
-				logf("removed the gossip ports from the rule " + r + "; its other ports stay open")
-			}
-			if err == nil {
-				logf(reopenedNotice)
-				e.markDone(s)
-			}
-			return err
-		},
-		Gates: []reconcile.Gate{e.verdictGate("no TCP or UDP rule between the cluster's security groups includes a gossip port", time.Minute, e.checkManagedPortsClosed)},
-	}}, nil
 }
 
 func isManagedClassicLoadBalancer(lb cloud.LoadBalancer) bool {

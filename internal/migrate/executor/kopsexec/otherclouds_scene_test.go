@@ -62,7 +62,13 @@ func sceneOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 		t: t, name: g.Spec.Name, store: site.Store, provider: provider, kube: kubetest.New(), mesh: &fakeMesh{}, poll: 2 * time.Minute, create: true,
 	}}
 	s.find = func(version string) *kopsbin.Kops {
-		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(ctx context.Context, args []string, _ io.Writer) error { return s.runKops(ctx, version, args) }}
+		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(ctx context.Context, args []string, out io.Writer) error {
+			if args[0] == "update" && !slices.Contains(args, "--yes") { // every update of the site is complete
+				_, err := io.WriteString(out, "No changes need to be applied\n")
+				return err
+			}
+			return s.runKops(ctx, version, args)
+		}}
 	}
 	time.Sleep(time.Hour)
 	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: inside{site: site}, Environment: inside{site: site}, Kube: s.kube.Client(t), Every: 47 * time.Second}

@@ -52,7 +52,7 @@ func (e *Executor) restoreAll(_ context.Context, w snapshot, s plan.Planned) ([]
 	restored := func(s plan.State) bool {
 		return e.Problem.TemplatesRestored(s, cluster.RoleNode) && e.Problem.TemplatesRestored(s, cluster.RoleControlPlane)
 	}
-	args := e.Problem.KopsArgs(s.ID)
+	args := e.Problem.Updates(s.ID)[0].Args(e.Problem.Cluster)
 	return e.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
 		ID: "update", What: s.Title, Timeout: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
 		Do: func(ctx context.Context, logf func(string)) error {

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -70,7 +71,7 @@ func (e *Executor) storeFailureOutput(ctx context.Context, err error) error {
 
 // updateAction returns the action that runs the plan's kops command for a step.
 func (e *Executor) updateAction(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
-	args := e.Problem.KopsArgs(s.ID)
+	args := e.Problem.Updates(s.ID)[0].Args(e.Problem.Cluster)
 	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{e.Kops.Command(args)}, Timeout: updateTimeout, Gates: gates}
 	a.Do = func(ctx context.Context, logf func(string)) error {
 		return e.markDoneOnSuccess(s, e.runKops(ctx, args, logf))
@@ -82,8 +83,11 @@ func (e *Executor) updateWorkerTemplatesActions(ctx context.Context, w snapshot,
 	if v, _ := checkWorkerTemplates(ctx, w); v == journal.Pass && e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 		return nil, nil
 	}
-	rendered := e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, checkWorkerTemplates)
-	return []reconcile.Action{e.updateAction(s, rendered, e.newNodesJoinGate())}, nil
+	return []reconcile.Action{e.updateAction(s, e.workerTemplatesGate(), e.newNodesJoinGate())}, nil
+}
+
+func (e *Executor) workerTemplatesGate() reconcile.Gate {
+	return e.verdictGate("the workers' launch templates have IP addresses for the API", time.Minute, checkWorkerTemplates)
 }
 
 // checkWorkerTemplates checks that each worker group would boot from a list of addresses, without gossip.
@@ -127,7 +131,11 @@ func (e *Executor) updateControlPlaneTemplatesActions(ctx context.Context, w sna
 	if v, _ := rendered(ctx, w); v == journal.Pass && e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 		return nil, nil
 	}
-	return []reconcile.Action{e.updateAction(s, e.verdictGate(name, time.Minute, rendered), e.newNodesJoinGate())}, nil
+	gates := []reconcile.Gate{e.verdictGate(name, time.Minute, rendered)}
+	if e.updatesWorkers(s) {
+		gates = append(gates, e.workerTemplatesGate())
+	}
+	return []reconcile.Action{e.updateAction(s, append(gates, e.newNodesJoinGate())...)}, nil
 }
 
 // checkControlPlaneTemplates checks that kOps 1.36 has rendered the control plane's launch templates and, if none is
@@ -162,16 +170,19 @@ func (e *Executor) restoreTemplates(role cluster.Role) actionsFunc {
 		if e.isStepDoneInThisProcess(s.ID) && !w.includeDone {
 			return nil, nil
 		}
-		args := e.Problem.KopsArgs(s.ID)
+		updates := e.Problem.Updates(s.ID)
 		check := "the workers' launch templates use the original DNS mode"
 		if role == cluster.RoleControlPlane {
 			check = "the control plane's launch templates use the original DNS mode"
 		}
 		return []reconcile.Action{{
-			ID: "restore", What: s.Title, Timeout: updateTimeout, Commands: []string{e.oldKopsCommand(args)},
+			ID: "restore", What: s.Title, Timeout: updateTimeout,
+			Commands: lists.Map(updates, func(u plan.Update) string { return e.oldKopsCommand(u.Args(e.Problem.Cluster)) }),
 			Do: func(ctx context.Context, logf func(string)) error {
-				if err := e.runOldKops(ctx, args, logf); err != nil {
-					return err
+				for _, u := range updates {
+					if err := e.runRestore(ctx, u, logf); err != nil {
+						return err
+					}
 				}
 				return e.markDoneOnSuccess(s, e.restoreCrossZone(ctx, w, logf))
 			},
@@ -181,4 +192,13 @@ func (e *Executor) restoreTemplates(role cluster.Role) actionsFunc {
 			},
 		}}, nil
 	}
+}
+
+// runRestore runs an update with the previous kOps. Only the control plane's is limited.
+func (e *Executor) runRestore(ctx context.Context, u plan.Update, logf func(string)) error {
+	run := func() error { return e.runOldKops(ctx, u.Args(e.Problem.Cluster), logf) }
+	if u.Roles == "" {
+		return run()
+	}
+	return e.keepingAutoscaler(ctx, logf, run)
 }

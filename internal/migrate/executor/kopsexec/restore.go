@@ -57,10 +57,16 @@ func (e *Executor) checkRestored(w snapshot, role cluster.Role) (journal.Verdict
 	return journal.Pass, strings.Join(descriptions, "; ")
 }
 
+// areRestored reports whether a role's launch templates are known to be the original ones.
+func (e *Executor) areRestored(w snapshot, role cluster.Role) bool {
+	v, _ := e.checkRestored(w, role)
+	return v == journal.Pass
+}
+
 // requireRestored fails while a role's launch templates are not the original ones, since new nodes would need replacing
 // again. With the error it returns the expected actions, for a dry run.
 func (e *Executor) requireRestored(w snapshot, role cluster.Role) (expected []reconcile.Action, err error) {
-	if v, _ := e.checkRestored(w, role); v == journal.Pass {
+	if e.areRestored(w, role) {
 		return nil, nil
 	}
 	var stay []string

@@ -107,6 +107,7 @@ type roller struct {
 	*roll.Roll
 	e    *Executor
 	step plan.Planned
+	log  func(string)
 }
 
 // newRoller sets up a step's rolling replacement of nodes, by Auto Scaling and Karpenter or by kops delete instance.
@@ -127,10 +128,11 @@ func (e *Executor) newRoller(s plan.Planned, sup roll.Supervisor, j roll.Journal
 		c.Cloud = pinningCloud{c.Cloud, observer}
 	}
 	c.JoinTimeout += kops.On(e.Problem.Cloud).HealthCheckDelay
-	return &roller{Roll: roll.New(c), e: e, step: s}
+	return &roller{Roll: roll.New(c), e: e, step: s, log: sup.Log}
 }
 
-// Run repairs what an interrupted process left (dns-controller's pin, group sizes), and replaces the outdated nodes.
+// Run repairs what an interrupted process left (dns-controller's pin, group sizes), waits for the add-ons, and replaces the
+// outdated nodes.
 func (r *roller) Run(ctx context.Context) error {
 	if r.e.Kube == nil {
 		return errNoKube
@@ -139,6 +141,12 @@ func (r *roller) Run(ctx context.Context) error {
 		return err
 	}
 	if err := r.restoreGroupSizes(ctx); err != nil {
+		return err
+	}
+	if err := r.e.applyEtcdPin(ctx, r.step, r.log); err != nil {
+		return err
+	}
+	if err := r.e.awaitAddons(ctx, r.step, r.log); err != nil {
 		return err
 	}
 	return r.Roll.Run(ctx)

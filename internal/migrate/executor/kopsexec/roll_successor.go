@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot, or why
@@ -26,6 +27,12 @@ func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (str
 	successors, err := inv.Successors(ctx, groups, osImages)
 	if err != nil {
 		return "", fmt.Errorf("check whether a new control-plane node can boot: %w", err)
+	}
+	switch problem, err := c.etcd().SuccessorProblem(ctx, lists.Map(groups, func(g cloud.Group) string { return g.Name })); {
+	case err != nil:
+		return "", fmt.Errorf("check whether a new control-plane node can start etcd: %w", err)
+	case problem != "":
+		return "no control-plane node is terminated, because " + problem, nil
 	}
 	for _, g := range groups {
 		s := successors[g.Name]

@@ -40,7 +40,7 @@ func (e *Executor) steps() map[plan.StepID]actionsFunc {
 		plan.StepRestoreControlPlane:  e.restoreTemplates(cluster.RoleControlPlane),
 		plan.StepRemoveDNSController:  e.removeDNSController,
 		plan.StepNarrow:               e.removeWorkerGossipIAMPermissionsActions,
-		plan.StepClosePorts:           e.closeGossipPortsActions,
+		plan.StepClosePorts:           noActions,
 		plan.StepDropClassic:          e.deleteClassicLoadBalancersActions,
 		plan.StepScrub:                e.deleteOldTemplateVersions,
 	}
@@ -56,8 +56,14 @@ func (e *Executor) steps() map[plan.StepID]actionsFunc {
 	for id, step := range all {
 		all[id] = e.withKarpenter(step)
 	}
-	return e.withFloatingIPSteps(all)
+	for id, step := range e.withFloatingIPSteps(all) {
+		all[id] = e.withFinalActions(e.withEtcdPinned(step))
+	}
+	return all
 }
+
+// noActions is a step that only plans of earlier releases have, and that has nothing to do.
+func noActions(context.Context, snapshot, plan.Planned) ([]reconcile.Action, error) { return nil, nil }
 
 // nonAWSSteps returns the steps whose actions differ outside AWS, where kOps updates all groups at once.
 func (e *Executor) nonAWSSteps() map[plan.StepID]actionsFunc {
@@ -130,14 +136,11 @@ func (e *Executor) Changes(ctx context.Context, s plan.Planned) ([]reconcile.Cha
 		return e.temporaryIAMPolicyChanges(w, reconcile.Create)
 	case plan.StepRemovePolicy:
 		return e.temporaryIAMPolicyChanges(w, reconcile.Delete)
-	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepRestoreWorkers:
-		return e.updateChanges(w, s, cluster.RoleNode), nil
-	case plan.StepUpdateControlPlane, plan.StepRestoreControlPlane:
-		return e.updateChanges(w, s, cluster.RoleControlPlane, cluster.RoleAPIServer), nil
+	case plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld, plan.StepRestoreWorkers, plan.StepUpdateControlPlane, plan.StepRestoreControlPlane:
+		pins, err := e.etcdPinChanges(ctx, s)
+		return append(pins, e.updateChanges(w, s)...), err
 	case plan.StepNarrow:
 		return w.roleChanges("remove the permissions that only gossip needs", cluster.RoleNode), nil
-	case plan.StepClosePorts:
-		return e.gossipPortRuleChanges(ctx)
 	case plan.StepDropClassic:
 		return w.classicLoadBalancerDeletions(), nil
 	case plan.StepScrub:
@@ -159,7 +162,8 @@ func (e *Executor) MissingInputs(steps []plan.Planned) (what []string) {
 		renders = append(renders, plan.StepExpose, plan.StepRemoveDNSController, plan.StepDropClassic)
 		what = e.Terraform.missingInputs(steps)
 	}
-	if e.Kops == nil && uses(renders...) {
+	finishes := e.Terraform == nil && e.planUpdates() && slices.ContainsFunc(steps, func(s plan.Planned) bool { return s.Last && !s.Reverts })
+	if e.Kops == nil && (finishes || uses(renders...)) {
 		what = append(what, e.noKopsError().Error())
 	}
 	if e.OldKops == nil && uses(plan.StepRestoreWorkers, plan.StepRestoreControlPlane) {
@@ -187,10 +191,22 @@ func (e *Executor) MayBePartial(step plan.StepID) bool {
 	return e.Terraform != nil && slices.Contains([]plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController}, step)
 }
 
-// comesAfter reports whether matches accepts a step that precedes s in the plan. It is false for a step of a rollback.
+// earlierSteps returns the steps that precede s in the plan; none for a step of a rollback.
+func (e *Executor) earlierSteps(s plan.Planned) []plan.StepID {
+	if s.Reverts {
+		return nil
+	}
+	return e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
+}
+
+// comesAfter reports whether matches accepts one of the [Executor.earlierSteps].
 func (e *Executor) comesAfter(s plan.Planned, matches func(plan.StepID) bool) bool {
-	earlier := e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
-	return !s.Reverts && slices.ContainsFunc(earlier, matches)
+	return slices.ContainsFunc(e.earlierSteps(s), matches)
+}
+
+// updatesWorkers reports whether a step changes the workers' launch templates.
+func (e *Executor) updatesWorkers(s plan.Planned) bool {
+	return e.Problem.IsFirstToUpdateWorkers(s.ID, e.earlierSteps(s))
 }
 
 // rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.

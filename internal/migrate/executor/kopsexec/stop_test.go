@@ -10,7 +10,6 @@ import (
 	"testing/synctest"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -219,31 +218,6 @@ func TestAbortRemovesTemporaryResources(t *testing.T) {
 			}
 		})
 	}
-}
-
-func TestStepWarnsThatNextKopsUpdateReopensPorts(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
-		f := s.plan(cluster.None)
-		s.release(f)
-		_, progress := s.runPass(f, reconcile.Config{}, nil)
-		if !strings.Contains(progress.String(), "your next kops update cluster opens these ports again") {
-			t.Errorf("the step does not say so:\n%s", progress)
-		}
-		open := func() cloud.Answer {
-			return s.see().Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", 3999)
-		}
-		if open() != cloud.No {
-			t.Error("the ports were not closed")
-		}
-		if err := s.find("1.36.2").Run(t.Context(), []string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes"}, func(string) {}); err != nil {
-			t.Fatal(err)
-		}
-		if open() != cloud.Yes {
-			t.Error("an update leaves the ports closed, and the step says that it opens them")
-		}
-		s.checkEnd(f, progress) // nothing is left to do all the same
-	})
 }
 
 func TestAPlanWithAListOfAddressesIsForAWS(t *testing.T) {

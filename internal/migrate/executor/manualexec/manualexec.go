@@ -49,11 +49,12 @@ type Config struct {
 	// that replaces nodes is not done until then, since the cloud lists an instance long before it has joined. Default:
 	// not checked.
 	NodesReady func(ctx context.Context) (whyNot string)
+	// Prepare does what has to precede the operator's commands for a step that can be observed. Default: nothing.
+	Prepare func(ctx context.Context, s plan.Planned, logf func(string)) error
 	// Gates verify steps that cannot be observed, by step ID, such as by connecting to both ports from a worker for
 	// "prove".
 	Gates map[plan.StepID]reconcile.Gate
-	// Confirmed has the IDs of unobservable steps without a gate that the operator confirms are done. close-ports can
-	// be confirmed too; see [portsNotice].
+	// Confirmed has the IDs of unobservable steps without a gate that the operator confirms are done.
 	Confirmed []plan.StepID
 	// Within is how long a step may take to be applied. Default 2 h. Then the run
 	// stops; started again, it resumes at the same step.
@@ -71,7 +72,7 @@ type Executor struct {
 	passed map[string]bool // steps that cannot be observed and whose gate has passed
 }
 
-// New returns an executor that changes nothing itself: it prints each step's commands and waits for the operator.
+// New returns an executor that prints each step's commands and waits for the operator.
 func New(cfg Config) *Executor {
 	cfg.Within = cmp.Or(cfg.Within, 2*time.Hour)
 	cfg.Every = cmp.Or(cfg.Every, 30*time.Second)
@@ -98,7 +99,7 @@ func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, erro
 
 // Actions returns one action, which waits until the operator has applied the step; none if the step is done.
 func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
-	if !e.cfg.Problem.Observable(s.ID) || s.ID == plan.StepClosePorts && slices.Contains(e.cfg.Confirmed, s.ID) {
+	if !e.cfg.Problem.Observable(s.ID) {
 		if e.passed[journal.StepKey(s)] {
 			return nil, nil
 		}
@@ -121,7 +122,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 // baseAction returns the common part of the actions that wait for the operator to apply a step. Its timeout is a
 // backstop: Do has a deadline of its own, with a better message.
 func (e *Executor) baseAction(s plan.Planned) reconcile.Action {
-	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Timeout: e.cfg.Within + time.Minute, Commands: e.Commands(s)}
+	return reconcile.Action{ID: "by-hand", What: "wait until you have applied the step", Timeout: e.cfg.Within + reconcile.DefaultActionTimeout + time.Minute, Commands: e.Commands(s)}
 }
 
 const confirmedCheck = "the operator has confirmed the step"
@@ -166,17 +167,14 @@ func (e *Executor) unresolvedError() error {
 	return fmt.Errorf("%w: the applied files lack the load balancer's addresses; %s, and apply the result", errUnresolved, terraform.Remedy(e.cfg.Problem.Cloud, cmp.Or(e.cfg.Workspace().Dir, "DIR")))
 }
 
-// portsNotice explains how to continue if the gossip ports are never observed to be closed. kOps lets workers reach
-// every port for Amazon VPC CNI (v1.36.2, pkg/model/awsmodel/firewall.go), and a security group that only some workers
-// have makes the result unknown.
-const portsNotice = "other rules can keep these ports open, such as those for Amazon VPC CNI or in additional security groups. No node listens on the ports, so in that case resume with --confirmed " + string(plan.StepClosePorts)
-
 // waitApplied prints the instructions and waits until the cluster shows the step.
 func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, logf func(string)) error {
-	e.printInstructions(s, logf)
-	if s.ID == plan.StepClosePorts {
-		logf(portsNotice)
+	if e.cfg.Prepare != nil {
+		if err := e.cfg.Prepare(ctx, s, logf); err != nil {
+			return err
+		}
 	}
+	e.printInstructions(s, logf)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Within)
 	defer cancel()

@@ -175,23 +175,35 @@ func TestTerraformIsNeverApplied(t *testing.T) {
 	})
 }
 
-func TestPortsThatOtherRulesKeepOpenAreLeftOnTheOperatorsWord(t *testing.T) {
+func TestAStepThatCanBeObservedCannotBeConfirmed(t *testing.T) {
 	pl := found(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
-		var confirmed script
-		_, _, _, err := perform(t.Context(), New(Config{Problem: pl.Problem, Observe: w.observe}), step(t, pl, "close-ports"), confirmed.log)
-		if err == nil || !strings.Contains(confirmed.text(), "resume with --confirmed close-ports") {
-			t.Errorf("got %v after\n%s\nwant a stop, and the way on", err, confirmed.text())
-		}
-		e := New(Config{Problem: pl.Problem, Observe: w.observe, Confirmed: []plan.StepID{"close-ports", "expose"}})
-		if _, verdict, reason, err := perform(t.Context(), e, step(t, pl, "close-ports"), confirmed.log); err != nil || verdict != journal.Pass || !strings.Contains(reason, "Muster has not verified the result") {
-			t.Errorf("once it is confirmed: %s, %s, %v", verdict, reason, err)
-		}
-		if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), confirmed.log); err == nil {
-			t.Error("a word counts for a step that nodes depend on, and that a look would show")
+		e := New(Config{Problem: pl.Problem, Observe: w.observe, Confirmed: []plan.StepID{"expose"}})
+		if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), new(script).log); err == nil {
+			t.Error("the step has passed, although the cluster does not show it")
 		}
 	})
+}
+
+func TestThePortsOfAnEarlierReleasesPlanStayOpen(t *testing.T) {
+	pl := found(t)
+	w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
+	actions, err := New(Config{Problem: pl.Problem, Observe: w.observe}).Actions(t.Context(), plan.Planned{ID: plan.StepClosePorts})
+	if len(actions) > 0 || err != nil {
+		t.Errorf("got %+v, %v; want nothing to do", actions, err)
+	}
+}
+
+func TestNoCommandIsPrintedForAStepThatCannotBePrepared(t *testing.T) {
+	pl := found(t)
+	w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
+	unsafe := errors.New("etcd would not start")
+	e := New(Config{Problem: pl.Problem, Observe: w.observe, Prepare: func(context.Context, plan.Planned, func(string)) error { return unsafe }})
+	var printed script
+	if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), printed.log); !errors.Is(err, unsafe) || printed.text() != "" {
+		t.Errorf("got %v after %q", err, printed.text())
+	}
 }
 
 func TestWhatStopsOrDelaysAStep(t *testing.T) {

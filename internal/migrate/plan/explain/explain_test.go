@@ -37,9 +37,9 @@ func TestDrawingsShowThePlanAndEscapeForeignText(t *testing.T) {
 		wants []string
 	}{
 		"mermaid": {Mermaid(f, trace), []string{"flowchart TD\n", "s0 -->|", "c0[\"it says &#34;&lt;never&gt;&#34; &amp; stops\"]:::lost"}},
-		"dot":     {Dot(f, trace), []string{"digraph plan {", "s13 -> s14", `label="it says \"<never>\" & stops", color=red`}},
+		"dot":     {Dot(f, trace), []string{"digraph plan {", "s12 -> s13", `label="it says \"<never>\" & stops", color=red`}},
 		"html": {HTML(f, trace), []string{
-			"<!doctype html>", "default-src 'none'", "How an unsafe order fails", "<li class=\"new\">load balancer serves 443 and 3988</li>", "<li class=\"gone\">load balancer serves 443</li>", "<li>it says &#34;&lt;never&gt;&#34; &amp; stops", "<details id=\"step-14\">", ">version 4</td>",
+			"<!doctype html>", "default-src 'none'", "How an unsafe order fails", "<li class=\"new\">load balancer serves 443 and 3988</li>", "<li class=\"gone\">load balancer serves 443</li>", "<li>it says &#34;&lt;never&gt;&#34; &amp; stops", "<details id=\"step-13\">", ">version 4</td>",
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -71,7 +71,7 @@ func TestThePageBeginsWithTheVerdictRisksAndAssumptions(t *testing.T) {
 	f.Certificate.Risks = []string{"cloud-init may rewrite the hosts file"}
 	_, rest, _ := strings.Cut(HTML(f, nil), "<body>")
 	for _, want := range []string{
-		"gossip -&gt; None, 14 steps, ", "23 nodes replaced, no API downtime.", "Rollback is possible until step 13.",
+		"gossip -&gt; None, 13 steps, ", "23 nodes replaced, no API downtime.", "Rollback is possible until step 12.",
 		"<h2>Risks</h2>", f.Certificate.Risks[0], "<h2>Assumptions</h2>", f.Certificate.Assumptions[0], "<h2>Steps</h2>", "<h2>States</h2>",
 	} {
 		var found bool

@@ -104,7 +104,7 @@ func TestTemplatesWithoutTheBoothookAreUpdatedAgainBeforeTheRoll(t *testing.T) {
 	s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController = plan.ClassSet(plan.Hybrid), plan.ClassSet(plan.Gossip, plan.Hybrid), true
 	builder{p}.observeHosts(imageSpec(debian11), &cloud.Observation{Groups: []cloud.Group{{Name: "blue", Template: cloud.Template{Boot: &cloud.BootConfig{}}}}}, plan.Options{})
 	steps := plan.IDs(mustPlan(t, p).Steps)
-	update := slices.IndexFunc(steps, func(id plan.StepID) bool { return strings.HasPrefix(string(id), string(plan.StepUpdateWorkers)) })
+	update := slices.IndexFunc(steps, func(id plan.StepID) bool { return id.Updates() != "" })
 	if at := slices.Index(steps, plan.StepPreserveHosts); at < 0 || at > update || update > slices.Index(steps, plan.StepRollWorkers) {
 		t.Errorf("steps: %v", steps)
 	}

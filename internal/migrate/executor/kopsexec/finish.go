@@ -1,0 +1,161 @@
+package kopsexec
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// A run leaves the cluster as kOps would have made it: kops update cluster has nothing to change, and after a migration to None
+// kops rolling-update cluster has no node to replace.
+
+// finalUpdate is the ID of the action that completes a run, and the name under which this process remembers it.
+const finalUpdate = "final-update"
+
+// withFinalActions adds to the last step of a run what completes it.
+func (e *Executor) withFinalActions(step actionsFunc) actionsFunc {
+	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
+		actions, err := step(ctx, w, s)
+		if !s.Last || err != nil {
+			return actions, err
+		}
+		if k := e.finalKops(s); k != nil && (w.includeDone || !e.isStepDoneInThisProcess(finalUpdate)) {
+			actions = append(actions, e.finalUpdateAction(w, s, k))
+		}
+		if e.Problem.To == cluster.None && !s.Reverts {
+			actions = append(actions, e.nothingToReplaceAction())
+		}
+		return actions, nil
+	}
+}
+
+// finalKops returns the kOps that completes a run; nil if the run makes no update, or if Terraform applies them.
+func (e *Executor) finalKops(s plan.Planned) *kopsbin.Kops {
+	switch {
+	case e.Terraform != nil:
+		return nil
+	case s.Reverts:
+		return e.OldKops
+	case e.planUpdates():
+		return e.Kops
+	}
+	return nil
+}
+
+// planUpdates reports whether the plan runs kops update cluster.
+func (e *Executor) planUpdates() bool {
+	return slices.ContainsFunc(e.Steps, func(id plan.StepID) bool { return e.Problem.Updates(id) != nil })
+}
+
+func (e *Executor) finalUpdateAction(w snapshot, s plan.Planned, k *kopsbin.Kops) reconcile.Action {
+	return reconcile.Action{
+		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: updateTimeout + rollout.Timeout,
+		Commands: []string{k.Command(plan.Update{}.Args(e.Problem.Cluster)) + "   # if its preview lists changes"},
+		Do: func(ctx context.Context, logf func(string)) (err error) {
+			if s.Reverts || e.Problem.To == cluster.None { // a migration to hybrid can still be rolled back
+				err = e.etcd().Unpin(ctx, logf)
+			}
+			if err == nil && (!s.Reverts || k.Version == w.Version) { // otherwise the migration had not got as far as an update
+				err = e.updateUntilNothingIsLeft(ctx, s, k, logf)
+			}
+			return e.markDoneOnSuccess(plan.Planned{ID: finalUpdate, Reverts: s.Reverts}, err)
+		},
+	}
+}
+
+// updateUntilNothingIsLeft runs an update of everything if its preview lists a change. kOps lists some resources after every update,
+// because it cannot read them back as it wrote them. So only a change that the update was not meant to make is an error afterwards.
+func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned, k *kopsbin.Kops, logf func(string)) error {
+	pending := func() ([]preview.Resource, error) {
+		resources, err := preview.Run(ctx, k, preview.Request{Store: e.Store, Cluster: e.Problem.Cluster})
+		if err != nil {
+			err = fmt.Errorf("preview kops update cluster: %w", err)
+		}
+		return resources, err
+	}
+	before, err := pending()
+	if err != nil || len(before) == 0 {
+		return err
+	}
+	logf("kOps still has to " + preview.Describe(before))
+	w, err := e.observe(ctx)
+	if err == nil {
+		err = e.runLastKops(ctx, w, logf, plan.Update{}.Args(e.Problem.Cluster)...)
+	}
+	if err != nil {
+		return err
+	}
+	after, err := pending()
+	switch unexpected := preview.Beyond(after, before); {
+	case err != nil:
+		return err
+	case len(unexpected) > 0:
+		return errors.New("after the update, kOps would " + preview.Describe(unexpected))
+	case len(after) > 0:
+		logf("kOps lists this again after applying it: " + preview.Describe(after))
+	}
+	return e.awaitAddons(ctx, s, logf)
+}
+
+// nothingToReplaceAction waits for the operator if kOps would replace nodes that the plan did not: a bastion, an API server, or nodes that
+// an add-on marked after they were replaced.
+func (e *Executor) nothingToReplaceAction() reconcile.Action {
+	return reconcile.Action{
+		ID: "final-nodes", Manual: true,
+		What: "replace the nodes that kOps still lists, if there are any, with: kops rolling-update cluster --name " + e.Problem.Cluster + " --yes",
+		Gates: []reconcile.Gate{e.verdictGate("kops rolling-update cluster has no node to replace", 0, func(ctx context.Context, w snapshot) (journal.Verdict, string) {
+			switch ids, err := e.needUpdate(ctx, w); {
+			case err != nil:
+				return journal.Unknown, err.Error()
+			case len(ids) > 0:
+				return journal.Fail, "it lists " + describeInstances(ids)
+			}
+			return journal.Pass, "every instance has its group's configuration, and no add-on has marked a Node"
+		})},
+	}
+}
+
+// needsUpdateAnnotation is how an add-on asks for the replacement of a Node.
+const needsUpdateAnnotation = "kops.k8s.io/needs-update"
+
+// needUpdate returns the instances that kops rolling-update cluster would replace (v1.36.2:pkg/cloudinstances/cloud_instance_group.go:83).
+// On AWS it goes by the number of the launch template version, not by its contents.
+func (e *Executor) needUpdate(ctx context.Context, w snapshot) (ids []string, _ error) {
+	nodes, err := e.listNodes(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range w.Cloud.Groups {
+		for _, i := range g.Living() {
+			marked := false
+			if n := nodes.forInstance(i); n != nil {
+				_, marked = n.Annotations[needsUpdateAnnotation]
+			}
+			otherVersion := e.Machines != nil && i.Version != "" && i.Version != g.Template.Version
+			if !g.Karpenter && (marked || otherVersion || i.Generation == cloud.GenerationOld && e.isOutdated(g, i)) {
+				ids = append(ids, i.ID)
+			}
+		}
+	}
+	return ids, nil
+}
+
+func describeInstances(ids []string) string {
+	const listed = 3
+	if len(ids) > listed {
+		return fmt.Sprintf("%s and %s", strings.Join(ids[:listed], ", "), humanize.Count(len(ids)-listed, "other instance"))
+	}
+	return strings.Join(ids, ", ")
+}

@@ -1,0 +1,81 @@
+package plan
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+)
+
+// Update is one run of kops update cluster. The zero value updates everything.
+type Update struct {
+	// Roles limits the update to some instance groups, as kOps's --instance-group-roles does.
+	Roles string
+	// Skips are the types of kOps's tasks that the update leaves to a later one.
+	Skips []string
+	// SecurityOnly limits the update to IAM and security groups, which is kOps's phase security.
+	SecurityOnly bool
+	// Downgrade means that the previous kOps runs it, after kOps 1.36 has updated the cluster.
+	Downgrade bool
+}
+
+// Flags returns the flags of the update's preview.
+func (u Update) Flags() (flags []string) {
+	if u.Roles != "" {
+		flags = append(flags, "--instance-group-roles="+u.Roles)
+	}
+	if len(u.Skips) > 0 {
+		overrides := lists.Map(u.Skips, func(task string) string { return task + "=ExistsAndWarnIfChanges" })
+		flags = append(flags, "--lifecycle-overrides="+strings.Join(overrides, ","))
+	}
+	if u.SecurityOnly {
+		flags = append(flags, "--phase=security")
+	}
+	if u.Downgrade {
+		flags = append(flags, "--allow-kops-downgrade")
+	}
+	return flags
+}
+
+// Args returns the arguments with which kops applies the update to the cluster with this name.
+func (u Update) Args(name string) []string {
+	return kops.UpdateClusterArgs(name, append(u.Flags(), "--yes")...)
+}
+
+// Updates returns the updates that a step runs via kOps, in order.
+func (p *Problem) Updates(id StepID) []Update {
+	t, _ := p.stepByID(id) // an unknown step has none
+	return t.updates
+}
+
+// IsFirstToUpdateWorkers reports whether a step is the one that gives the workers their new launch templates, or their previous ones.
+// earlier are the steps before it.
+func (p *Problem) IsFirstToUpdateWorkers(id StepID, earlier []StepID) bool {
+	if id.Updates() != cluster.RoleControlPlane || p.Via != Kops {
+		return id.ChangesTemplates() == cluster.RoleNode
+	}
+	for _, before := range slices.Backward(earlier) {
+		if before.EditsSpec() || before.Updates() != "" {
+			return before.EditsSpec()
+		}
+	}
+	return true
+}
+
+// limitedUpdate returns an update of one role's launch templates. It skips what kOps would get wrong without the other instance groups.
+func (p *Problem) limitedUpdate(role cluster.Role, alsoSkips ...string) Update {
+	return Update{Roles: p.kopsRoles(role), Skips: append(kops.TasksThatNeedAllGroups(), alsoSkips...)}
+}
+
+// kopsRoles returns the value of kOps's --instance-group-roles for the workers or for the control plane.
+func (p *Problem) kopsRoles(role cluster.Role) string {
+	switch {
+	case role == cluster.RoleNode:
+		return "node"
+	case p.APIServers:
+		return "control-plane,apiserver"
+	}
+	return "control-plane"
+}

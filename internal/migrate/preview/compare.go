@@ -1,0 +1,73 @@
+package preview
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// CheckLimitedUpdates previews each update of a plan that is limited to some instance groups, and compares it with the preview of
+// the unlimited update. kOps computes some settings of the whole cluster from the groups that it is given, and the plan skips only
+// those that are known. It returns what else a limited update would do, and what the operator can do about it; "" if nothing.
+func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl plan.Plan, unlimited []Resource) (problem string, _ error) {
+	for _, s := range pl.Steps {
+		for _, u := range pl.Problem.Updates(s.ID) {
+			if u.Roles == "" {
+				continue
+			}
+			r.Flags = u.Flags()
+			limited, err := Run(ctx, kops, r)
+			if err != nil {
+				return "", err
+			}
+			if beyond := Beyond(limited, unlimited); len(beyond) > 0 {
+				return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; "+
+					"migrate in two stages, which need no such update: first muster plan cluster %s --to hybrid, then --to none",
+					u.Roles, s.Number, Describe(beyond), r.Cluster), nil
+			}
+		}
+	}
+	return "", nil
+}
+
+// Beyond returns what one preview would change and another would not, or would change in another way. Each resource of the result
+// has only such fields.
+func Beyond(resources, others []Resource) (beyond []Resource) {
+	fields := map[[3]string][]field{}
+	for _, r := range others {
+		fields[r.key()] = r.fields
+	}
+	for _, r := range resources {
+		theirs, listed := fields[r.key()]
+		r.fields = slices.DeleteFunc(slices.Clone(r.fields), func(f field) bool { return slices.ContainsFunc(theirs, f.equal) })
+		if !listed || len(r.fields) > 0 {
+			beyond = append(beyond, r)
+		}
+	}
+	return beyond
+}
+
+func (r Resource) key() [3]string { return [3]string{string(r.Action), r.Type, r.Name} }
+
+func (f field) equal(g field) bool {
+	return f.name == g.name && f.value == g.value && slices.Equal(f.removed, g.removed) && slices.Equal(f.added, g.added)
+}
+
+// Describe names the first few changes, such as "modify IAMRolePolicy/nodes.example.k8s.local (PolicyDocument)". It shows no values.
+func Describe(resources []Resource) string {
+	return joinTruncated(lists.Map(resources, func(r Resource) string { return r.toRedactedChange(r.changedFieldNames()).String() }), "")
+}
+
+// String names the action, the resource and, unless that is a file, its fields.
+func (c Change) String() string {
+	text := fmt.Sprintf("%s %s/%s", c.Action, c.Type, c.Name)
+	if len(c.Fields) > 0 && c.Type != "ManagedFile" {
+		text += " (" + strings.Join(c.Fields, ", ") + ")"
+	}
+	return text
+}

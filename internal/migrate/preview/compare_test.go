@@ -1,0 +1,43 @@
+package preview
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// These are parts of previews of kOps 1.36.2.
+const (
+	modifies   = "Will modify resources:\n"
+	template   = "  LaunchTemplate/nodes.atlas.k8s.local\n  \tUserData            \n  \t                    \t+ APIServerIPs:\n\n"
+	policy     = "  IAMRolePolicy/nodes.atlas.k8s.local\n  \tPolicyDocument      \n  \t                    \t-         \"kms:GenerateRandom\",\n"
+	hook       = "  \t                    \t-         \"autoscaling:DescribeLifecycleHooks\",\n"
+	groupSize  = "  AutoscalingGroup/nodes.atlas.k8s.local\n  \tMaxSize             \t 2 -> 3\n"
+	createsSSH = "Will create resources:\n  SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.atlas.k8s.local\n\n"
+	end        = "Must specify --yes to apply changes\n"
+)
+
+func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
+	unlimited, err := Parse(modifies + template + policy + groupSize + end)
+	if err != nil {
+		t.Fatal(err)
+	}
+	pl := plan.Plan{
+		Problem: plan.Problem{Cluster: "atlas.k8s.local", Cloud: cluster.AWS, Via: plan.Kops},
+		Steps:   []plan.Planned{{Number: 6, ID: plan.StepUpdateWorkers}, {Number: 9, ID: plan.StepUpdateControlPlane}},
+	}
+	for name, tt := range map[string]struct{ limited, want string }{
+		"the same":         {modifies + template + policy + groupSize, ""},
+		"less":             {modifies + template, ""},
+		"another resource": {createsSSH + modifies + template, "step 6, kOps would create SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.atlas.k8s.local, unlike"},
+		"another text":     {modifies + template + policy + hook, "would modify IAMRolePolicy/nodes.atlas.k8s.local (PolicyDocument), unlike"},
+		"another value":    {modifies + strings.Replace(groupSize, "-> 3", "-> 4", 1), "(MaxSize), unlike"},
+	} {
+		got, err := CheckLimitedUpdates(t.Context(), printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local"}, pl, unlimited)
+		if err != nil || !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+			t.Errorf("%s: got %q, %v; want %q", name, got, err, tt.want)
+		}
+	}
+}
