@@ -24,6 +24,7 @@ run:
     - kops135
     - lab
     - manual
+    - order
     - overload
     - packages
     - peers

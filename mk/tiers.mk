@@ -77,6 +77,9 @@ test-kops-136: build kubernetes kops samples #> the real kOps 1.36 migrates samp
 test-kops-135: build kubernetes kops samples #> the same where kOps 1.35 creates the cluster or rolls it back (root)
 	@export KOPS_BEFORE=$(CURDIR)/bin/kops-1.35; $(call MIGRATE,kops135)
 
+test-order: moto kops kops-sources #> the real kOps runs a plan's updates on the clusters of its own tests; RUN=/NAME (root)
+	$(REALKOPS) KOPS_BEFORE=$(CURDIR)/bin/kops-1.35 $(TIER) -v -tag order -- -timeout 2h | $(FIGURES)
+
 test-versus-kops: build kubernetes kops samples #> Muster stops wherever kops rolling-update stops; RUN=/FAULT (root)
 	$(REALKOPS) $(TIER) -tag versus_kops -- -timeout 30m
 

@@ -51,6 +51,7 @@ jobs:
           - test-lab
           - test-manual
           - test-migrations
+          - test-order
           - test-overload
           - test-packages
           - test-peers
