@@ -42,8 +42,8 @@ func TestAPlanHasOneLayoutAndWholeWordsAtEachWidth(t *testing.T) {
 		}
 		// Each step has its title and marks, and then its reason in a line of its own.
 		steps := regexp.MustCompile(`(?m)^ +\d+  \S.*\n( {5}\S.*\n)? {7}\S`).FindAllString(seen, -1)
-		if len(steps) != 14 {
-			t.Errorf("%d columns: %d of 14 steps have the layout:\n%s", columns, len(steps), seen)
+		if len(steps) != 13 {
+			t.Errorf("%d columns: %d of 13 steps have the layout:\n%s", columns, len(steps), seen)
 		}
 	}
 }

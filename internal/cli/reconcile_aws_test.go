@@ -89,7 +89,7 @@ func TestAWSADryRunOfAnUntouchedClusterDescribesEachStep(t *testing.T) {
 	dry := muster("reconcile", "cluster", "--plan", path)
 	expect(dry,
 		`\ADry run\. `+regexp.QuoteMeta(headline)+`$`,
-		`^ +kops update cluster .*--instance-group-roles=node --yes$`,
+		`^ +kops update cluster .*--instance-group-roles=node .*--yes$`,
 		`^ +- spec.topology.dns.type: Private\n +\+ spec.topology.dns.type: None$`,
 		`^ +~ launch template nodes-us-east-1a`,
 		`\(canary\)\n(?: {7}.*\n)* +-/\+ 1 instance of nodes-us-east-1a: i-\w+$`,

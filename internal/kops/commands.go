@@ -13,9 +13,8 @@ const IAMRolePolicyTask = "IAMRolePolicy"
 // leaves, and that no new node needs changed. The paths are below v1.36.2:pkg/model/awsmodel.
 func TasksThatNeedAllGroups() []string {
 	return []string{
-		"SecurityGroupRule",   // without the bastion's group, SSH is opened on all nodes (external_access.go:56)
-		"SecurityGroup",       // without a role's groups, their securityGroupOverride is not seen (firewall.go:384)
-		"NetworkLoadBalancer", // without the control plane, the NLB moves to other subnets (api_loadbalancer.go:691)
-		"Subnet",              // without Karpenter's groups, their tags are removed (network.go:267)
+		"SecurityGroupRule", // without the bastion's group, SSH is opened on all nodes (external_access.go:56)
+		"SecurityGroup",     // without a role's groups, their securityGroupOverride is not seen (firewall.go:384)
+		"Subnet",            // without Karpenter's groups, their tags are removed (network.go:267)
 	}
 }

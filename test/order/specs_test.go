@@ -34,7 +34,8 @@ type variant struct {
 // kOps has no gossip.
 func variants() []variant {
 	all := []variant{
-		{name: "two-subnets-in-a-zone", of: "privatecilium", edit: addWorkerSubnet},
+		{name: "two-subnets-in-a-zone", of: "privatecilium", edit: addWorkerSubnet, refusal: "spec.api.loadBalancer.subnets"},
+		{name: "two-subnets-and-the-fix", of: "privatecilium", edit: addWorkerSubnetAndNameTheNLBs},
 		{name: "bastion-autoscaler-warm-pool", of: "privatecilium", edit: addAutoscalerAndWarmPool},
 		{name: "api-server-warm-pool", of: "apiservernodes", edit: addWarmPoolTo("APIServer"), refusal: "IAMRolePolicy/apiservers."},
 	}
@@ -98,6 +99,11 @@ func addWorkerSubnet(spec object, groups []object) []object {
 	spec["subnets"] = append(spec["subnets"].([]any), object{"name": "apps-us-east-1a", "type": "Private", "zone": "us-east-1a", "cidr": "172.20.128.0/19"})
 	groupWithRole(groups, "Node")["subnets"] = []string{"apps-us-east-1a"}
 	return groups
+}
+
+func addWorkerSubnetAndNameTheNLBs(spec object, groups []object) []object {
+	spec["api"].(object)["loadBalancer"].(object)["subnets"] = []object{{"name": "us-east-1a"}}
+	return addWorkerSubnet(spec, groups)
 }
 
 func addAutoscalerAndWarmPool(spec object, groups []object) []object {

@@ -114,18 +114,18 @@ func TestEachSampleHasAPlanOrTheRightRefusal(t *testing.T) {
 		want   string // steps, or "refused: " and how the reason begins
 		max    int    // replacements per worker
 	}{
-		{"gossip-1.35", plan.Options{}, "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
-		{"gossip-1.35", plan.Options{NoTemporaryChanges: true}, "expose prove update-workers-held canary roll-workers set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 2},
-		{"gossip-1.35", plan.Options{To: cluster.Hybrid}, "expose prove add-policy update-workers canary roll-workers update-control-plane remove-policy", 1},
-		{"gossip-1.35-classic-lb", plan.Options{}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
-		{"gossip-1.35-classic-lb", plan.Options{Endpoints: plan.Addresses}, "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports drop-classic scrub", 1},
+		{"gossip-1.35", plan.Options{}, "expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub", 1},
+		{"gossip-1.35", plan.Options{NoTemporaryChanges: true}, "expose prove update-workers-held canary roll-workers set-none update-control-plane canary roll-workers roll-control-plane remove-dns-controller scrub", 2},
+		{"gossip-1.35", plan.Options{To: cluster.Hybrid}, "expose prove add-policy update-control-plane canary roll-workers remove-policy", 1},
+		{"gossip-1.35-classic-lb", plan.Options{}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane drop-classic scrub", 1},
+		{"gossip-1.35-classic-lb", plan.Options{Endpoints: plan.Addresses}, "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane drop-classic scrub", 1},
 		{"gossip-1.35-no-lb", plan.Options{}, "refused: the cluster has no load balancer that workers could use", 0},
-		{"gossip-1.35-no-lb", plan.Options{Endpoints: plan.Addresses}, "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
-		{"gossip-1.35-no-lb", plan.Options{CreateBalancer: true}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane close-ports scrub", 1},
-		{"hybrid-1.36", plan.Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
+		{"gossip-1.35-no-lb", plan.Options{Endpoints: plan.Addresses}, "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub", 1},
+		{"gossip-1.35-no-lb", plan.Options{CreateBalancer: true}, "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub", 1},
+		{"hybrid-1.36", plan.Options{}, "prove set-none update-control-plane canary roll-workers roll-control-plane remove-dns-controller scrub", 1},
 		{"hybrid-1.36", plan.Options{To: cluster.Hybrid}, "", 0},
 		{"hybrid-1.36", plan.Options{To: cluster.Gossip}, "refused: gossip needs cloud permissions that the workers do not have", 0},
-		{"hybrid-1.36-empty-endpoints", plan.Options{}, "prove set-none update-control-plane update-workers canary roll-workers roll-control-plane remove-dns-controller close-ports scrub", 1},
+		{"hybrid-1.36-empty-endpoints", plan.Options{}, "prove set-none update-control-plane canary roll-workers roll-control-plane remove-dns-controller scrub", 1},
 		{"none-1.36", plan.Options{}, "", 0},
 	} {
 		t.Run(test.sample+" "+string(test.ask.To)+string(test.ask.Endpoints), func(t *testing.T) {

@@ -2,6 +2,7 @@ package preview
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,13 +23,19 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			}
 			r.Flags = u.Flags()
 			limited, err := Run(ctx, kops, r)
-			if err != nil {
+			would, fix := "", fmt.Sprintf("migrate in two stages, which need no such update: first muster plan cluster %s --to hybrid, then --to none", r.Cluster)
+			switch refused, isRefused := errors.AsType[*RefusedError](err); {
+			case isRefused && strings.Contains(refused.Reason, "detaching subnets"):
+				would, fix = "fail to move the NLB to other subnets", "list the NLB's subnets in spec.api.loadBalancer.subnets, apply that with your current kOps, and plan again"
+			case isRefused:
+				would = "fail (" + refused.Reason + ")"
+			case err != nil:
 				return "", err
+			default:
+				would = Describe(Beyond(limited, unlimited))
 			}
-			if beyond := Beyond(limited, unlimited); len(beyond) > 0 {
-				return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; "+
-					"migrate in two stages, which need no such update: first muster plan cluster %s --to hybrid, then --to none",
-					u.Roles, s.Number, Describe(beyond), r.Cluster), nil
+			if would != "" {
+				return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; %s", u.Roles, s.Number, would, fix), nil
 			}
 		}
 	}

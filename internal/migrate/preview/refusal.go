@@ -36,8 +36,9 @@ var (
 		`get identity|is required to be set|dial (?:tcp|udp)|no such host|i/o timeout|handshake timeout|context deadline exceeded|context canceled|` +
 		`Client\.Timeout|connection (?:refused|reset)|network is unreachable|proxyconnect|x509: |tls: |\bEOF\b|permission denied|` +
 		`cannot determine hash|unknown flag|error reading cluster configuration)`)
-	// taskRefusal matches the errors of a task that no retry resolves (v1.36.2:upup/pkg/fi/errors.go).
-	taskRefusal = regexp.MustCompile(`(?i)field (?:is required|cannot be changed|is immutable)`)
+	// taskRefusal matches the errors of a task that no retry resolves (v1.36.2:upup/pkg/fi/errors.go, and
+	// cloudup/awstasks/network_load_balancer.go, CheckChanges).
+	taskRefusal = regexp.MustCompile(`(?i)field (?:is required|cannot be changed|is immutable)|network load balancers do not support`)
 
 	// quotedValue is the value in a validation error, after the path of its field.
 	quotedValue = regexp.MustCompile(`(?i)((?:secret|password|token|key|content|env|userdata)[^\s:]*: (?:Invalid|Unsupported|Duplicate) value: )"(?:[^"\\]|\\.)*"`)

@@ -12,6 +12,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"regexp"
 	"strings"
 	"time"
 
@@ -89,6 +90,9 @@ func runKops(ctx context.Context, kops *kopsbin.Kops, args []string) (string, er
 	return "", classifyFailure(out.text.String(), errors.Unwrap(err))
 }
 
+// stallLine is what kOps prints after a round in which every task has failed.
+var stallLine = regexp.MustCompile(`No progress made, sleeping before retrying|Continuing to run \d+ task`)
+
 // recorder keeps the output of kops, and calls stalled once kops only repeats tasks that fail.
 type recorder struct {
 	stalled   func()
@@ -99,7 +103,7 @@ type recorder struct {
 
 // Write records kops's output up to a size limit, and calls stalled once kops has repeatedly reported no progress.
 func (r *recorder) Write(p []byte) (int, error) {
-	if r.stalls += bytes.Count(p, []byte("No progress made, sleeping before retrying")); r.stalls >= maxStalls {
+	if r.stalls += len(stallLine.FindAll(p, -1)); r.stalls >= maxStalls {
 		r.stalled()
 	}
 	if r.truncated = r.truncated || r.text.Len()+len(p) > maxOutput; !r.truncated {

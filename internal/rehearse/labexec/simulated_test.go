@@ -51,7 +51,7 @@ func TestAnUpdateHasKopssSideEffects(t *testing.T) {
 	}{
 		{plan.Kops, "update-workers", false, true, lab.TemplateHybrid},
 		{plan.Kops, "update-workers-held", true, true, lab.TemplateHybrid},
-		{plan.Kops, "set-none update-control-plane", false, false, lab.TemplateGossip},
+		{plan.Kops, "set-none update-control-plane", false, false, lab.TemplateNone},
 		{plan.Terraform, "set-none update-workers", true, true, lab.TemplateNone},
 	} {
 		f, e := newSimulated(t, newProblem(cluster.AWS, network, plan.Options{Via: tt.via}))

@@ -39,7 +39,7 @@ func (e *Executor) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Act
 		plan.StepUpdateWorkers:       func() { l.addUpdate(s) },
 		plan.StepUpdateWorkersHeld:   func() { l.addUpdate(s) },
 		plan.StepUpdateControlPlane:  func() { l.addUpdate(s) },
-		plan.StepRestoreWorkers:      func() { l.addRestore(s, rollBackWorkerUpdate) },
+		plan.StepRestoreWorkers:      func() { l.addRestore(s, l.rollBackWorkerUpdate) },
 		plan.StepRestoreControlPlane: func() { l.addRestore(s, rollBackControlPlaneUpdate) },
 		plan.StepCanary:              l.addCanaries,
 		plan.StepRollWorkers:         l.addOutdatedWorkerReplacements,
@@ -249,7 +249,11 @@ func (l *actionBuilder) addRestore(s plan.Planned, change func(d *lab.Declared, 
 }
 
 // rollBackWorkerUpdate restores in d the workers' launch templates, and the IAM and add-ons that changed with them.
-func rollBackWorkerUpdate(d *lab.Declared, before lab.Declared) {
+// Via kOps that update is not limited to the workers.
+func (l *actionBuilder) rollBackWorkerUpdate(d *lab.Declared, before lab.Declared) {
+	if l.problem.Via == plan.Kops {
+		rollBackControlPlaneUpdate(d, before)
+	}
 	d.Templates, d.BoothookUnapplied = maps.Clone(before.Templates), before.BoothookUnapplied
 	d.Lookup, d.Controller, d.AddonEmpty = before.Lookup, before.Controller, false
 	d.ControlPlaneRole.Denied = d.ControlPlaneRole.OldNodeup && before.ControlPlaneRole.Denied
