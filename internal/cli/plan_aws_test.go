@@ -37,11 +37,11 @@ func TestAWSPlanSamples(t *testing.T) {
 		max     int
 		refused string
 	}{
-		"gossip-1.35":                 {exit: cli.ExitOK, steps: 14, max: 1},
-		"gossip-1.35-classic-lb":      {exit: cli.ExitOK, steps: 16, max: 1},
+		"gossip-1.35":                 {exit: cli.ExitOK, steps: 13, max: 1},
+		"gossip-1.35-classic-lb":      {exit: cli.ExitOK, steps: 15, max: 1},
 		"gossip-1.35-no-lb":           {exit: cli.ExitRefused, refused: "the cluster has no load balancer that workers could use"},
-		"hybrid-1.36":                 {exit: cli.ExitOK, steps: 10, max: 1},
-		"hybrid-1.36-empty-endpoints": {exit: cli.ExitOK, steps: 10, max: 1},
+		"hybrid-1.36":                 {exit: cli.ExitOK, steps: 8, max: 1},
+		"hybrid-1.36-empty-endpoints": {exit: cli.ExitOK, steps: 8, max: 1},
 		"none-1.36":                   {exit: cli.ExitOK},
 	}
 	samples := fixture.Samples(t)

@@ -3,6 +3,7 @@
 package order
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
@@ -94,6 +95,9 @@ func (a *account) plan() plan.Plan {
 func (a *account) checkLimitedUpdates(pl plan.Plan) (refusal string) {
 	request := preview.Request{Store: a.store, Cluster: a.cluster, Edits: preview.Edits{Set: []string{"spec.topology.dns.type=None"}}}
 	unlimited, err := preview.Run(a.Context(), a.kops136, request)
+	if refused, ok := errors.AsType[*preview.RefusedError](err); ok {
+		return refused.Error()
+	}
 	must(a.T, err)
 	refusal, err = preview.CheckLimitedUpdates(a.Context(), a.kops136, request, pl, unlimited)
 	must(a.T, err)

@@ -37,10 +37,10 @@ func variants() []variant {
 		{name: "two-subnets-in-a-zone", of: "privatecilium", edit: addWorkerSubnet, refusal: "spec.api.loadBalancer.subnets"},
 		{name: "two-subnets-and-the-fix", of: "privatecilium", edit: addWorkerSubnetAndNameTheNLBs},
 		{name: "bastion-autoscaler-warm-pool", of: "privatecilium", edit: addAutoscalerAndWarmPool},
-		{name: "api-server-warm-pool", of: "apiservernodes", edit: addWarmPoolTo("APIServer"), refusal: "IAMRolePolicy/apiservers."},
+		{name: "apiservernodes", refusal: "APIServer cannot be used"},
 	}
 	for name := range strings.FieldsSeq(`
-		additionalobjects apiservernodes aws-lb-controller cluster-autoscaler-priority-expander cluster-autoscaler-priority-expander-custom
+		additionalobjects aws-lb-controller cluster-autoscaler-priority-expander cluster-autoscaler-priority-expander-custom
 		compress containerd containerd-custom digit ha irsa karpenter lifecycle_phases many-addons many-addons-ccm many-addons-ccm-irsa
 		minimal-1.31 minimal-1.32 minimal-1.33 minimal-1.34 minimal-aws minimal-etcd minimal-gp3 minimal-longclustername minimal-warmpool
 		minimal_gossip minimal_gossip_irsa mixed_instances mixed_instances_spot nth-imds-processor nth-imds-processor-irsa nvidia
@@ -108,14 +108,8 @@ func addWorkerSubnetAndNameTheNLBs(spec object, groups []object) []object {
 
 func addAutoscalerAndWarmPool(spec object, groups []object) []object {
 	spec["clusterAutoscaler"] = object{"enabled": true}
-	return addWarmPoolTo("Node")(spec, groups)
-}
-
-func addWarmPoolTo(role string) func(object, []object) []object {
-	return func(_ object, groups []object) []object {
-		groupWithRole(groups, role)["warmPool"] = object{"minSize": 1, "enableLifecycleHook": true}
-		return groups
-	}
+	groupWithRole(groups, "Node")["warmPool"] = object{"minSize": 1, "enableLifecycleHook": true}
+	return groups
 }
 
 func groupWithRole(documents []object, role string) (spec object) {

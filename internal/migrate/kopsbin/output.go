@@ -80,7 +80,7 @@ func (l *lineWriter) redactAndLogLine(raw []byte) {
 	case l.pem:
 		l.pem = !strings.Contains(text, "-----END ")
 		return
-	case text == "":
+	case text == "", strings.Contains(text, "] overriding task "): // a dump of each task that --lifecycle-overrides names
 		return
 	}
 	text = humanize.Clip(redact.Text(text), maxLine*4)

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -62,7 +63,21 @@ func Beyond(resources, others []Resource) (beyond []Resource) {
 func (r Resource) key() [3]string { return [3]string{string(r.Action), r.Type, r.Name} }
 
 func (f field) equal(g field) bool {
-	return f.name == g.name && f.value == g.value && slices.Equal(f.removed, g.removed) && slices.Equal(f.added, g.added)
+	return f.name == g.name && f.value == g.value && maps.Equal(f.netLines(), g.netLines())
+}
+
+// netLines returns how often the diff adds each line, less how often it removes it. kOps prints different diffs for the same two
+// texts: on a busy machine its search for the shortest one times out (v1.36.2:pkg/diff/diff.go).
+func (f field) netLines() map[string]int {
+	net := map[string]int{}
+	for _, line := range f.added {
+		net[line]++
+	}
+	for _, line := range f.removed {
+		net[line]--
+	}
+	maps.DeleteFunc(net, func(_ string, n int) bool { return n == 0 })
+	return net
 }
 
 // Describe names the first few changes, such as "modify IAMRolePolicy/nodes.example.k8s.local (PolicyDocument)". It shows no values.

@@ -30,6 +30,7 @@ func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
 	}
 	for name, tt := range map[string]struct{ limited, want string }{
 		"the same":         {modifies + template + policy + groupSize, ""},
+		"a longer diff":    {modifies + policy + hook + strings.Replace(hook, "-", "+", 1), ""},
 		"less":             {modifies + template, ""},
 		"another resource": {createsSSH + modifies + template, "step 6, kOps would create SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.atlas.k8s.local, unlike"},
 		"another text":     {modifies + template + policy + hook, "would modify IAMRolePolicy/nodes.atlas.k8s.local (PolicyDocument), unlike"},

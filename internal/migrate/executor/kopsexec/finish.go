@@ -109,8 +109,8 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 	return e.awaitAddons(ctx, s, logf)
 }
 
-// nothingToReplaceAction waits for the operator if kOps would replace nodes that the plan did not: a bastion, an API server, or nodes that
-// an add-on marked after they were replaced.
+// nothingToReplaceAction waits for the operator if kOps would replace nodes that the plan did not: a bastion, or nodes that an add-on
+// marked after they were replaced.
 func (e *Executor) nothingToReplaceAction() reconcile.Action {
 	return reconcile.Action{
 		ID: "final-nodes", Manual: true,
