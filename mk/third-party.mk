@@ -69,11 +69,9 @@ bin/e2e/cloud-controller-manager: test/cluster/cloud-controller/go.mod
 
 # Cilium's programs, the scripts of its image, and the sources that its agent compiles on each node. kOps passes the operator a flag that it
 # has only with AWS's provider.
-CILIUM = $(shell awk '$$1 == "github.com/cilium/cilium" {print $$2}' test/cluster/cilium/go.mod)
 bin/e2e/_cilium/bpf: test/cluster/cilium/go.mod
 	rm -rf $(@D)
-	cd $(<D) && $(KOPSBUILD) -tags=ipam_provider_aws,ipam_provider_operator \
-	  -ldflags='-s -w -X github.com/cilium/cilium/pkg/version.ciliumVersion=$(CILIUM:v%=%)' -o $(CURDIR)/$(@D)/ tool && \
+	cd $(<D) && $(KOPSBUILD) -tags=ipam_provider_aws,ipam_provider_operator -o $(CURDIR)/$(@D)/ tool && \
 	  cd $$(go list -m -f '{{.Dir}}' github.com/cilium/cilium) && cp -r --no-preserve=mode \
 	  images/cilium/init-container.sh plugins/cilium-cni/install-plugin.sh plugins/cilium-cni/cni-uninstall.sh bpf $(CURDIR)/$(@D)/
 
@@ -82,13 +80,13 @@ bin/e2e/_clang:
 	$(CONDA) create --quiet --yes --prefix $(CURDIR)/$@ --override-channels --channel conda-forge clang-19=19.1.7 || { rm -rf $@; exit 1; }
 
 # The nodes' operating system. Its name keeps go list out of it.
-ROOTFS := systemd,systemd-sysv,dbus,cloud-init,python3-cffi-backend,curl,ca-certificates,iproute2,iptables,nftables,procps,kmod,logrotate,libapparmor1,netbase,busybox-static,containerd,runc,containernetworking-plugins
+ROOTFS := systemd,systemd-sysv,dbus,cloud-init,python3-cffi-backend,curl,ca-certificates,iproute2,iptables,nftables,procps,kmod,logrotate,libapparmor1,netbase,busybox-static,runc,containernetworking-plugins
 bin/e2e/_rootfs:
 	@[ "$$(id -u)" = 0 ] || { echo 'make: real nodes need root'; exit 1; }
 	@command -v debootstrap >/dev/null || { echo 'make: real nodes need the Debian package debootstrap'; exit 1; }
 	rm -rf $@.partial && mkdir -p $(@D)
 	unshare --mount debootstrap --variant=minbase --include=$(ROOTFS) bookworm $@.partial | tail -n 3
-	rm $@.partial/etc/systemd/system/multi-user.target.wants/containerd.service $@.partial/var/cache/apt/archives/*.deb
+	rm $@.partial/var/cache/apt/archives/*.deb
 	mv $@.partial $@
 
 # The AWS CLI and kubectl, for the commands that Muster prints.

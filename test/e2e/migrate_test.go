@@ -46,9 +46,15 @@ func (c *cluster) plan(to string) (steps []string) {
 }
 
 // migrate plans a migration and carries it out with one command, which has to succeed.
-func (c *cluster) migrate(to string) {
+func (c *cluster) migrate(to string) { c.migrateReacting(to, func(string) {}) }
+
+// migrateReacting is migrate, and passes each line of the run's output to react.
+func (c *cluster) migrateReacting(to string, react func(line string)) {
 	c.plan(to)
-	c.follow(c.reconcile("cluster", "--plan", "plan.yaml", "--wait"), c.approveAll)
+	c.follow(c.reconcile("cluster", "--plan", "plan.yaml", "--wait"), func(line string) {
+		c.approveAll(line)
+		react(line)
+	})
 	if logs := os.Getenv("E2E_LOGS"); logs != "" {
 		c.run(muster, "report", "cluster", "-o", filepath.Join(logs, c.scenario+"-"+to+".html"))
 	}

@@ -45,7 +45,8 @@ var (
 
 	oneControlPlaneNode    = clusterSpec{controlPlaneNodes: 1, workerImages: twoWorkers}
 	threeControlPlaneNodes = clusterSpec{controlPlaneNodes: 3, workerImages: twoWorkers}
-	withAutoscaler         = clusterSpec{controlPlaneNodes: 3, workerImages: twoWorkers, flags: []string{enableAutoscaler}}
+	// withAutoscaler has only one worker, to keep CI short.
+	withAutoscaler = clusterSpec{controlPlaneNodes: 3, workerImages: []image{debian12}, flags: []string{enableAutoscaler}}
 
 	// loaded has what kOps computes from all instance groups together, and so gets wrong in an update of only some.
 	loaded = clusterSpec{

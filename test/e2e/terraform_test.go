@@ -20,27 +20,37 @@ var (
 // terraformDir is where kOps writes its Terraform, relative to the operator's working directory.
 const terraformDir = "out/terraform"
 
-// What OpenTofu may still want to do, as ACTION ADDRESS and sorted.
-var (
-	// afterMigration: kOps always generates the rules that close-ports has split.
-	afterMigration = []string{
-		"create aws_security_group_rule.from-nodes-atlas-k8s-local-ingress-tcp-2382to4000-masters-atlas-k8s-local",
-		"create aws_security_group_rule.from-nodes-atlas-k8s-local-ingress-udp-1to65535-masters-atlas-k8s-local",
-	}
-	// afterRollback: a rollback leaves what step expose has applied.
-	afterRollback = []string{
-		"delete aws_lb_listener.api-atlas-k8s-local-3988",
-		"delete aws_lb_target_group.kops-controller-atlas-k8s-4cd3ad",
-		"delete aws_security_group_rule.kops-controller-elb-to-cp",
-		"delete aws_security_group_rule.node-to-elb",
-		"update aws_autoscaling_group.control-plane-us-east-1a-masters-atlas-k8s-local", // detaches that target group
-		"update aws_lb.api-atlas-k8s-local",                                             // turns cross-zone load balancing off
-	}
-)
+// afterRollback is what OpenTofu still wants to do, as ACTION ADDRESS and sorted: a rollback leaves what step expose has applied.
+var afterRollback = []string{
+	"delete aws_lb_listener.api-atlas-k8s-local-3988",
+	"delete aws_lb_target_group.kops-controller-atlas-k8s-4cd3ad",
+	"delete aws_security_group_rule.kops-controller-elb-to-cp",
+	"delete aws_security_group_rule.node-to-elb",
+	"update aws_autoscaling_group.control-plane-us-east-1a-masters-atlas-k8s-local", // detaches that target group
+	"update aws_lb.api-atlas-k8s-local",                                             // turns cross-zone load balancing off
+}
 
 func migrateDrivingTerraform(c *cluster) {
-	c.wantUndisturbed(c.measure("none", func() { c.migrate("none") }), c.controlPlaneNodes, len(c.workerImages))
+	marked := 0
+	m := c.measure("none", func() {
+		c.migrateReacting("none", func(line string) {
+			if strings.Contains(line, "waiting for you") && strings.Contains(line, "kops rolling-update cluster") {
+				marked += c.replaceMarkedNodes()
+			}
+		})
+	})
+	c.wantUndisturbed(m, c.controlPlaneNodes, len(c.workerImages)+marked)
 	c.wantMigratedWithTerraform()
+}
+
+// replaceMarkedNodes has kOps replace the nodes that Cilium's add-on has marked, and returns their number. Terraform applies the add-ons
+// after the workers were replaced (docs/terraform.md).
+func (c *cluster) replaceMarkedNodes() int {
+	before := len(c.cloud.Instances())
+	c.run(kops136, "rolling-update", "cluster", "--yes")
+	marked := len(c.cloud.Instances()) - before
+	c.figure("replaced-by-kops", "%d", marked)
+	return marked
 }
 
 func migrateDrivingTerraformThroughHybrid(c *cluster) {
@@ -52,10 +62,14 @@ func migrateDrivingTerraformThroughHybrid(c *cluster) {
 
 func migrateByPrintedCommands(c *cluster) {
 	c.installOperatorTools()
-	c.wantUndisturbed(c.measure("none", func() {
+	marked := 0
+	m := c.measure("none", func() {
 		c.plan("none")
 		c.followPrintedCommands(append([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--target-dir", terraformDir, "--yes", "--interval", "5s"}, checkFlags()...))
-	}), c.controlPlaneNodes, len(c.workerImages))
+		c.wantAddonsOf(kops136)
+		marked = c.replaceMarkedNodes()
+	})
+	c.wantUndisturbed(m, c.controlPlaneNodes, len(c.workerImages)+marked)
 	c.wantMigratedWithTerraform()
 }
 
@@ -108,10 +122,10 @@ func (c *cluster) generateTerraform(kops string) {
 
 // wantMigratedWithTerraform checks that the migration has left nothing for the next apply to do, and then as [cluster.wantMigrated].
 func (c *cluster) wantMigratedWithTerraform() {
-	c.wantTerraformPlan("after the migration", afterMigration)
+	c.wantTerraformPlan("after the migration", nil)
 	c.generateTerraform(kops136)
 	c.output(muster, "patch", "terraform", terraformDir, "--yes")
-	c.wantTerraformPlan("after kOps 1.36 has generated its files again", afterMigration)
+	c.wantTerraformPlan("after kOps 1.36 has generated its files again", nil)
 	c.wantMigrated()
 }
 
