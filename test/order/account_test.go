@@ -3,6 +3,7 @@
 package order
 
 import (
+	"context"
 	"crypto/rand"
 	"crypto/rsa"
 	"fmt"
@@ -13,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
@@ -38,6 +40,9 @@ const (
 	image           = "ami-1e749f67" // one that the emulator knows
 )
 
+// kopsTimeout ends a kops that repeats a failing task, which it would for ten minutes.
+const kopsTimeout = 4 * time.Minute
+
 // account is the emulated AWS account, with one cluster.
 type account struct {
 	*testing.T
@@ -55,7 +60,10 @@ func create(t *testing.T, emulator string, v variant) *account {
 		_, err := s3.NewFromConfig(a.config).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket})
 		must(t, err)
 	}
-	var err error
+	_, err := iam.NewFromConfig(a.config).CreatePolicy(t.Context(), &iam.CreatePolicyInput{ // which some specs attach
+		PolicyName: new("UsersManageOwnCredentials"), PolicyDocument: new(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"iam:GetUser","Resource":"*"}]}`),
+	})
+	must(t, err)
 	a.store, err = open.Store(t.Context(), "s3://"+stateBucket, open.Config{Getenv: os.Getenv})
 	must(t, err)
 	a.kops135, a.kops136 = a.findKops("KOPS_BEFORE", kops.Release135), a.findKops("KOPS", kops.Release136)
@@ -90,8 +98,10 @@ func (a *account) newSSHKey() []byte {
 
 func (a *account) run(k *kopsbin.Kops, args ...string) {
 	a.Helper()
+	ctx, cancel := context.WithTimeout(a.Context(), kopsTimeout)
+	defer cancel()
 	var output []string
-	if err := k.Run(a.Context(), args, func(line string) { output = append(output, line) }); err != nil {
+	if err := k.Run(ctx, args, func(line string) { output = append(output, line) }); err != nil {
 		a.Fatalf("%s: %v\n%s", k.Command(args), err, strings.Join(output[max(0, len(output)-10):], "\n"))
 	}
 }

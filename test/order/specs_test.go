@@ -63,6 +63,7 @@ func (v variant) manifest(t *testing.T) (name string, manifest []byte) {
 	name = strings.TrimSuffix(strings.TrimSuffix(original, ".example.com"), ".k8s.local") + ".k8s.local"
 	documents := decode(t, []byte(strings.NewReplacer(
 		original, name, "us-test-1", "us-east-1", "memfs://clusters.example.com", "s3://"+stateBucket, "memfs://tests", "s3://"+stateBucket,
+		"arn:aws-test:", "arn:aws:",
 		"m3.medium", "m5.large", // the emulator has no instance store
 		"memfs://discovery.example.com", "s3://"+discoveryBucket,
 	).Replace(string(data))))
