@@ -36,14 +36,23 @@ func (p Problem) LostSpecChanges(completed []StepID, seen []State) (lost []strin
 	return lost
 }
 
-// contentDigest returns a digest of a stored manifest that ignores formatting, the versions of etcd that a run pins, and the
-// metadata that kOps sets on every write (v1.36.2:pkg/client/simple/vfsclientset/cluster.go, Update). It is empty if the manifest
-// cannot be parsed.
+// withoutEtcdPin returns a stored manifest as it was before a run pinned the version of etcd, which is no change by others.
+func withoutEtcdPin(manifest []byte) []byte {
+	for _, d := range spec.Documents(manifest) {
+		if unpinned, err := etcdpin.Unpin(d.Data); err == nil && len(unpinned) < len(d.Data) {
+			return bytes.Replace(manifest, d.Data, unpinned, 1)
+		}
+	}
+	return manifest
+}
+
+// contentDigest returns a digest of a stored manifest that ignores formatting, and the metadata that kOps sets on every
+// write (v1.36.2:pkg/client/simple/vfsclientset/cluster.go, Update). It is empty if the manifest cannot be parsed.
 func contentDigest(manifest []byte) string {
 	var objects [][]byte
 	for _, d := range spec.Documents(manifest) {
 		var fields map[string]any
-		if unpinned, err := etcdpin.Unpin(d.Data); err != nil || yaml.Unmarshal(unpinned, &fields) != nil {
+		if yaml.Unmarshal(d.Data, &fields) != nil {
 			return ""
 		}
 		if metadata, ok := fields["metadata"].(map[string]any); ok {
