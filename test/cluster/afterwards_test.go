@@ -5,9 +5,6 @@ import (
 	"strings"
 )
 
-// reopenedRule matches, in a dry run of kops update, the two rules that had gossip's ports. The plan announces their return.
-var reopenedRule = regexp.MustCompile(`(?m)^  SecurityGroupRule/from-nodes\.\S+-ingress-(tcp-2382to4000|udp-1to65535)-masters\.\S+\n(  \t.*\n)+`)
-
 // standingDifference matches a resource in which a dry run finds one field to change, with or without a migration:
 //
 //   - WarmPool is set for Terraform, and never read from the cloud (v1.36.2, upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:122);
@@ -20,16 +17,13 @@ var standingDifference = regexp.MustCompile(`(?m)^  (` + strings.Join([]string{
 // change matches a resource that a dry run would create, change or delete.
 var change = regexp.MustCompile(`(?m)^  \S.*`)
 
-// belongsToKops checks that kOps goes on as if muster had never been there: it wants nothing back but the ports that the
-// plan closed and has nothing to replace, the cluster is ready for 1.37, and can be deleted.
+// belongsToKops checks that kOps goes on as if muster had never been there: it has nothing to
+// update or to replace, the cluster is ready for 1.37, and can be deleted.
 func (s *realScene) belongsToKops() {
 	s.Helper()
 	s.do(0, "audit", "cluster", "--ready-for", "1.37")
 	update := s.kops("update", "cluster")
-	if n := len(reopenedRule.FindAllString(update, -1)); n != 2 {
-		s.Errorf("kops update cluster wants %d rules with gossip's ports back, want 2:\n%s", n, update)
-	}
-	if more := change.FindAllString(standingDifference.ReplaceAllString(reopenedRule.ReplaceAllString(update, ""), ""), -1); more != nil {
+	if more := change.FindAllString(standingDifference.ReplaceAllString(update, ""), -1); more != nil {
 		s.Errorf("kops update cluster wants to change %q:\n%s", more, update)
 	}
 	if out := s.kops("rolling-update", "cluster", "--cloudonly"); !strings.Contains(out, "No rolling-update required") {

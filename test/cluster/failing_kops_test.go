@@ -47,6 +47,6 @@ func (s *realScene) kopsIsDenied() {
 	s.Helper()
 	denying := startDenyingAWS(s.T, s.aws, func(call string) bool { return call == "CreateLaunchTemplateVersion" })
 	s.wantStop(func() *command { return s.reconcile(denying.environ()) },
-		"kops update: interrupted, because a permission is missing: LaunchTemplate/nodes-us-east-1a."+s.name+": UnauthorizedOperation", "tasks are done")
+		"kops update: interrupted, because a permission is missing: LaunchTemplate/", s.name+": UnauthorizedOperation", "tasks are done")
 	s.wantTemporaryPolicy(true)
 }

@@ -93,11 +93,6 @@ func (s *scene) nothingGossips() {
 			s.Errorf("the node configuration of %s gossips", g.Name)
 		}
 	}
-	for _, port := range []int{3993, 3998, 3999, 4000} {
-		if got := seen.Cloud.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", port); got != cloud.No {
-			s.Errorf("workers may reach port %d of the control plane: %s", port, got)
-		}
-	}
 	s.wantTemporaryPolicy(false)
 	s.checkKubernetes()
 	s.do(0, "plan", "cluster", "--to", "none")

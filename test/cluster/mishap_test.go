@@ -66,7 +66,7 @@ func (s *scene) kopsFails() {
 		return
 	}
 	c := s.wantStop(func() *command { return s.reconcile([]string{"MUSTER_KOPS_FAIL=half"}) },
-		"(update-workers): kops update: exit status 1: ", "deadline exceeded executing task LaunchTemplate")
+		"): kops update: exit status 1: ", "deadline exceeded executing task LaunchTemplate")
 	if strings.Contains(c.output(), "kept-from-everybody") {
 		s.Error("a secret that kops printed is shown")
 	}

@@ -32,7 +32,7 @@ func TestTheEndOfARunListsWhatRemains(t *testing.T) {
 		want   bool
 	}{
 		{reconcile.Result{Ended: reconcile.EndedDone}, 0, "The control plane was not replaced", true},
-		{reconcile.Result{Ended: reconcile.EndedRolledBack}, 0, "listener, target group and security group rules for port 3988 (step 1)", true},
+		{reconcile.Result{Ended: reconcile.EndedRolledBack}, 0, "listener and target group for port 3988, and the NLB's rule for workers (step 1)", true},
 		{reconcile.Result{Ended: reconcile.EndedRolledBack}, 1, "3988", false},
 	} {
 		var out strings.Builder

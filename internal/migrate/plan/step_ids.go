@@ -106,7 +106,7 @@ var stepTable = []stepTraits{
 	{id: StepMakeBalancer, usedIn: inMigration, edit: SpecEdit{Part: SpecLoadBalancer}, leaves: "the load balancer"},
 	{id: StepHoldAddresses, usedIn: inMigration, unobservable: true, leaves: "the floating IPs, and the IAM policy to assign them"},
 	{id: StepServe, usedIn: inMigration, unobservable: true, leaves: "the service on the control plane that answers at the floating IPs"},
-	{id: StepExpose, usedIn: inMigration, keepsTemplates: true, leaves: "the listener, target group and security group rules for port 3988"},
+	{id: StepExpose, usedIn: inMigration, keepsTemplates: true, leaves: "the listener and target group for port 3988, and the NLB's rule for workers"},
 	{id: StepProve, usedIn: inMigration, keepsTemplates: true, unobservable: true},
 
 	{id: StepCanary, usedIn: inAnyPlan, replaces: cluster.RoleNode, canary: true},

@@ -17,6 +17,8 @@ type Update struct {
 	Skips []string
 	// SecurityOnly limits the update to IAM and security groups, which is kOps's phase security.
 	SecurityOnly bool
+	// Prune also deletes what kOps otherwise leaves for a later update.
+	Prune bool
 	// Downgrade means that the previous kOps runs it, after kOps 1.36 has updated the cluster.
 	Downgrade bool
 }
@@ -32,6 +34,9 @@ func (u Update) Flags() (flags []string) {
 	}
 	if u.SecurityOnly {
 		flags = append(flags, "--phase=security")
+	}
+	if u.Prune {
+		flags = append(flags, "--prune")
 	}
 	if u.Downgrade {
 		flags = append(flags, "--allow-kops-downgrade")

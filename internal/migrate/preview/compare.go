@@ -63,7 +63,17 @@ func Beyond(resources, others []Resource) (beyond []Resource) {
 func (r Resource) key() [3]string { return [3]string{string(r.Action), r.Type, r.Name} }
 
 func (f field) equal(g field) bool {
-	return f.name == g.name && f.value == g.value && maps.Equal(f.netLines(), g.netLines())
+	return f.name == g.name && slices.Equal(f.sortedValue(), g.sortedValue()) && maps.Equal(f.netLines(), g.netLines())
+}
+
+// sortedValue returns the words of the old and of the new value, each sorted: kOps prints a map, such as the tags, in random order.
+func (f field) sortedValue() (words []string) {
+	for value := range strings.SplitSeq(f.value, " -> ") {
+		own := strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune("{}[], ", r) })
+		slices.Sort(own)
+		words = append(append(words, own...), "->")
+	}
+	return words
 }
 
 // netLines returns how often the diff adds each line, less how often it removes it. kOps prints different diffs for the same two

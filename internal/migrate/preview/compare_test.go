@@ -15,12 +15,13 @@ const (
 	policy     = "  IAMRolePolicy/nodes.atlas.k8s.local\n  \tPolicyDocument      \n  \t                    \t-         \"kms:GenerateRandom\",\n"
 	hook       = "  \t                    \t-         \"autoscaling:DescribeLifecycleHooks\",\n"
 	groupSize  = "  AutoscalingGroup/nodes.atlas.k8s.local\n  \tMaxSize             \t 2 -> 3\n"
+	tags       = "  IAMInstanceProfile/nodes.atlas.k8s.local\n  \tTags                \t {} -> {Name: nodes, KubernetesCluster: atlas}\n"
 	createsSSH = "Will create resources:\n  SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.atlas.k8s.local\n\n"
 	end        = "Must specify --yes to apply changes\n"
 )
 
 func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
-	unlimited, err := Parse(modifies + template + policy + groupSize + end)
+	unlimited, err := Parse(modifies + template + policy + groupSize + tags + end)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -29,12 +30,13 @@ func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
 		Steps:   []plan.Planned{{Number: 6, ID: plan.StepUpdateWorkers}, {Number: 9, ID: plan.StepUpdateControlPlane}},
 	}
 	for name, tt := range map[string]struct{ limited, want string }{
-		"the same":         {modifies + template + policy + groupSize, ""},
-		"a longer diff":    {modifies + policy + hook + strings.Replace(hook, "-", "+", 1), ""},
-		"less":             {modifies + template, ""},
-		"another resource": {createsSSH + modifies + template, "step 6, kOps would create SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.atlas.k8s.local, unlike"},
-		"another text":     {modifies + template + policy + hook, "would modify IAMRolePolicy/nodes.atlas.k8s.local (PolicyDocument), unlike"},
-		"another value":    {modifies + strings.Replace(groupSize, "-> 3", "-> 4", 1), "(MaxSize), unlike"},
+		"the same":              {modifies + template + policy + groupSize, ""},
+		"a longer diff":         {modifies + policy + hook + strings.Replace(hook, "-", "+", 1), ""},
+		"tags in another order": {modifies + strings.Replace(tags, "Name: nodes, KubernetesCluster: atlas", "KubernetesCluster: atlas, Name: nodes", 1), ""},
+		"less":                  {modifies + template, ""},
+		"another resource":      {createsSSH + modifies + template, "step 6, kOps would create SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.atlas.k8s.local, unlike"},
+		"another text":          {modifies + template + policy + hook, "would modify IAMRolePolicy/nodes.atlas.k8s.local (PolicyDocument), unlike"},
+		"another value":         {modifies + strings.Replace(groupSize, "-> 3", "-> 4", 1), "(MaxSize), unlike"},
 	} {
 		got, err := CheckLimitedUpdates(t.Context(), printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local"}, pl, unlimited)
 		if err != nil || !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {

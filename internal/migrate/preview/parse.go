@@ -13,6 +13,8 @@ const (
 	Create Action = "create"
 	Modify Action = "modify"
 	Delete Action = "delete"
+	// Prune is a deletion that an update makes only with --prune.
+	Prune Action = "prune"
 )
 
 // Resource is a cloud resource or a file of the state store that an update would change.
@@ -30,13 +32,13 @@ type field struct {
 	removed, added []string // of a text, without the leading - or +
 }
 
-// sections are the headings of kOps's preview (v1.36.2:upup/pkg/fi/dryrun_target.go, PrintReport). A migration does not prune.
+// sections are the headings of kOps's preview (v1.36.2:upup/pkg/fi/dryrun_target.go, PrintReport).
 var sections = map[string]Action{
 	"Will create resources:":               Create,
 	"Will modify resources:":               Modify,
 	"Items will be deleted during update:": Delete,
 
-	"Items will be deleted only when the --prune flag is specified:": "",
+	"Items will be deleted only when the --prune flag is specified:": Prune,
 }
 
 // Parse reads the output of `kops update cluster` without --yes.
@@ -63,7 +65,7 @@ func Parse(output string) (all []Resource, _ error) {
 
 func parseResource(action Action, line string) Resource {
 	separator := "/"
-	if action == Delete {
+	if action == Delete || action == Prune {
 		separator = " "
 	}
 	kind, name, _ := strings.Cut(line, separator)

@@ -38,7 +38,7 @@ func captured(t *testing.T) string {
 
 func sorted(t *testing.T, output string, c Causes) Summary {
 	t.Helper()
-	resources, err := Parse(output)
+	resources, err := Run(t.Context(), printing(output, nil), Request{})
 	if err != nil {
 		t.Fatal(err)
 	}

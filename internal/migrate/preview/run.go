@@ -13,6 +13,7 @@ import (
 	"io"
 	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 
@@ -39,6 +40,8 @@ type Request struct {
 	Edits Edits
 	// Flags limit the update. Default: it is unlimited.
 	Flags []string
+	// Prune includes what --prune would delete.
+	Prune bool
 }
 
 // Run runs kOps's preview and returns the resources that an update would change. If kOps rejects the spec, the error is
@@ -64,7 +67,8 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) ([]Resource, error)
 	if err != nil {
 		return nil, err
 	}
-	return Parse(output)
+	all, err := Parse(output)
+	return slices.DeleteFunc(all, func(resource Resource) bool { return resource.Action == Prune && !r.Prune }), err
 }
 
 // runKops returns the output of a kops that succeeds.

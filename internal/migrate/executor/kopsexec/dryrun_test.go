@@ -52,7 +52,7 @@ func (s *scene) recordKops() *[]string {
 func announced(p reconcile.Preview) (commands, instances []string) {
 	for _, step := range p.Steps {
 		for _, command := range step.Commands {
-			if strings.Contains(command, " --name ") && !strings.HasSuffix(command, "# if its preview lists changes") {
+			if strings.Contains(command, " --name ") && !strings.HasSuffix(command, "if its preview lists changes") {
 				commands = append(commands, command)
 			}
 		}

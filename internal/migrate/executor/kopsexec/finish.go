@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -60,9 +61,13 @@ func (e *Executor) planUpdates() bool {
 }
 
 func (e *Executor) finalUpdateAction(w snapshot, s plan.Planned, k *kopsbin.Kops) reconcile.Action {
+	when := "if its preview lists changes"
+	if s.Reverts && e.Machines != nil {
+		when = "with --prune for port 3988, " + when
+	}
 	return reconcile.Action{
 		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: updateTimeout + rollout.Timeout,
-		Commands: []string{k.Command(plan.Update{}.Args(e.Problem.Cluster)) + "   # if its preview lists changes"},
+		Commands: []string{k.Command(plan.Update{}.Args(e.Problem.Cluster)) + "   # " + when},
 		Do: func(ctx context.Context, logf func(string)) (err error) {
 			if s.Reverts || e.Problem.To == cluster.None { // a migration to hybrid can still be rolled back
 				err = e.etcd().Unpin(ctx, logf)
@@ -78,26 +83,19 @@ func (e *Executor) finalUpdateAction(w snapshot, s plan.Planned, k *kopsbin.Kops
 // updateUntilNothingIsLeft runs an update of everything if its preview lists a change. kOps lists some resources after every update,
 // because it cannot read them back as it wrote them. So only a change that the update was not meant to make is an error afterwards.
 func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned, k *kopsbin.Kops, logf func(string)) error {
-	pending := func() ([]preview.Resource, error) {
-		resources, err := preview.Run(ctx, k, preview.Request{Store: e.Store, Cluster: e.Problem.Cluster})
-		if err != nil {
-			err = fmt.Errorf("preview kops update cluster: %w", err)
-		}
-		return resources, err
-	}
-	before, err := pending()
+	before, prunes, err := e.previewFinalUpdate(ctx, s, k)
 	if err != nil || len(before) == 0 {
 		return err
 	}
 	logf("kOps still has to " + preview.Describe(before))
 	w, err := e.observe(ctx)
 	if err == nil {
-		err = e.runLastKops(ctx, w, logf, plan.Update{}.Args(e.Problem.Cluster)...)
+		err = e.runLastKops(ctx, w, logf, plan.Update{Prune: prunes}.Args(e.Problem.Cluster)...)
 	}
 	if err != nil {
 		return err
 	}
-	after, err := pending()
+	after, _, err := e.previewFinalUpdate(ctx, s, k)
 	switch unexpected := preview.Beyond(after, before); {
 	case err != nil:
 		return err
@@ -107,6 +105,33 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 		logf("kOps lists this again after applying it: " + preview.Describe(after))
 	}
 	return e.awaitAddons(ctx, s, logf)
+}
+
+// previewFinalUpdate returns what the final update would change, and whether it has to prune. A rollback's does if that removes
+// nothing but the control plane's part of the ports that the migration has added to the NLB. It could otherwise delete a Classic Load
+// Balancer that clients still use, or a rule that the operator has added.
+func (e *Executor) previewFinalUpdate(ctx context.Context, s plan.Planned, k *kopsbin.Kops) (changes []preview.Resource, prunes bool, _ error) {
+	all, err := preview.Run(ctx, k, preview.Request{Store: e.Store, Cluster: e.Problem.Cluster, Prune: s.Reverts})
+	if err != nil {
+		return nil, false, fmt.Errorf("preview kops update cluster: %w", err)
+	}
+	isPruned := func(r preview.Resource) bool { return r.Action == preview.Prune }
+	if slices.ContainsFunc(all, func(r preview.Resource) bool { return isPruned(r) && !e.isAddedForWorkers(r) }) {
+		all = slices.DeleteFunc(all, isPruned)
+	}
+	return all, slices.ContainsFunc(all, isPruned), nil
+}
+
+// isAddedForWorkers reports whether an item of kOps's preview is a target group attachment or a security group rule of the ports
+// that workers use on the NLB.
+func (e *Executor) isAddedForWorkers(r preview.Resource) bool {
+	for service, port := range map[string]int{"kops-controller": kops.ControllerPort, "etcd-cilium": kops.CiliumEtcdPort} {
+		attachment := r.Type == "autoscaling-elb-attachment" && strings.Contains(r.Name, ":targetgroup/"+kops.AWSName(service, e.Problem.Cluster)+"/")
+		if attachment || r.Type == "SecurityGroupRule" && strings.Contains(r.Name, fmt.Sprintf(" port=%d protocol=tcp group=sg-", port)) {
+			return true
+		}
+	}
+	return false
 }
 
 // nothingToReplaceAction waits for the operator if kOps would replace nodes that the plan did not: a bastion, or nodes that an add-on
