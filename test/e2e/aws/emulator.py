@@ -144,3 +144,18 @@ EC2Response.describe_reserved_instances_offerings = describe_reserved_instances_
 # The cloud controller asks for each instance's place in the network, and accepts none (k8s.io/cloud-provider-aws v1.34.1,
 # pkg/providers/v1/topology.go:116).
 EC2Response.describe_instance_topology = lambda self: ActionResult({"Instances": []})
+
+
+# truths.py gives every load balancer the same address in a subnet, and a bastion has a load balancer of its own.
+@rule(EC2Backend, "create_network_interface")
+def at_a_free_address(known, self, subnet, private_ip_address, *args, **kwargs):
+    if (kwargs.get("description") or "").startswith("ELB net/"):
+        while any(interface.private_ip_address == private_ip_address for interface in self.enis.values()):
+            private_ip_address = str(ipaddress.ip_address(private_ip_address) + 1)
+    return known(self, subnet, private_ip_address, *args, **kwargs)
+
+
+# The cloud controller sends the calls of several goroutines as one, which can name an instance twice. moto fails on that.
+@rule(EC2Backend, "get_reservations_by_instance_ids")
+def each_once(known, self, instance_ids, *args, **kwargs):
+    return known(self, list(dict.fromkeys(instance_ids)), *args, **kwargs)

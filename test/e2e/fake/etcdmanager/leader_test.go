@@ -1,0 +1,24 @@
+//go:build linux
+
+package etcdmanager
+
+import "testing"
+
+func TestNextToRestart(t *testing.T) {
+	const wanted = "3.6.12"
+	current, outdated, unhealthy := status{wanted, true}, status{"3.6.11", true}, status{wanted, false}
+	for _, tt := range []struct {
+		name     string
+		statuses map[string]status
+		want     string
+	}{
+		{"all have the version", map[string]status{"a": current, "b": current, "c": current}, ""},
+		{"one has another", map[string]status{"a": current, "b": outdated, "c": current}, "b"},
+		{"one is unhealthy", map[string]status{"a": current, "b": outdated, "c": unhealthy}, ""},
+		{"one does not answer", map[string]status{"a": current, "b": outdated}, ""},
+	} {
+		if got := nextToRestart(tt.statuses, 3, wanted); got != tt.want {
+			t.Errorf("%s: got %q, want %q", tt.name, got, tt.want)
+		}
+	}
+}
