@@ -118,8 +118,8 @@ func (a *account) setDNSType(value string) {
 	must(a.T, err)
 }
 
-// randomID matches what differs between two creations of a cluster.
-var randomID = regexp.MustCompile(`\b(vpc|subnet|sg|nat)-[0-9a-f]{8,}\b|\b172\.20\.\d+\.\d+\b[^/]`)
+// randomID matches what differs between two creations of a cluster: IDs, the NLB's addresses, and certificates and hashes in base64.
+var randomID = regexp.MustCompile(`\b(vpc|subnet|sg|nat)-[0-9a-f]{8,}\b|\b172\.20\.\d+\.\d+\b[^/]|(?s:-----BEGIN.*?-----END)|NodeupConfigHash: .*`)
 
 // describe returns what kOps computes for the whole cluster, by name: firewall rules, IAM policies, the network and the add-ons.
 func (a *account) describe() map[string]string {
