@@ -110,7 +110,7 @@ func (a *account) migrate(pl plan.Plan) map[string]string {
 	a.setDNSType("None")
 	_, err := etcd.Pin(a.Context(), func(string) {})
 	must(a.T, err)
-	before := a.describe()
+	before, versions := a.describe(), a.templateVersions()
 	var between []map[string]string
 	for _, s := range pl.Steps {
 		for _, u := range pl.Problem.Updates(s.ID) {
@@ -119,11 +119,12 @@ func (a *account) migrate(pl plan.Plan) map[string]string {
 		}
 	}
 
-	versions := a.templateVersions()
 	must(a.T, etcd.Unpin(a.Context(), func(string) {}))
 	a.update(a.kops136, plan.Update{})
-	if diff := cmp.Diff(versions, a.templateVersions()); diff != "" {
-		a.Errorf("removing the pin of etcd changes launch templates, so that nodes need another replacement:\n%s", diff)
+	for name, version := range a.templateVersions() {
+		if version > versions[name]+1 {
+			a.Errorf("launch template %s has changed more than once, so its nodes would be replaced twice", name)
+		}
 	}
 	after := a.describe()
 	for _, state := range between {

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 )
 
@@ -157,13 +158,16 @@ func (g Guard) SuccessorProblem(ctx context.Context, groups []string) (string, e
 	return "", nil
 }
 
-// RestoreProblem says why the nodes of a kOps version could not start etcd; "" if nothing is known against them.
+// RestoreProblem says why the nodes of a kOps version could not start etcd; "" if nothing is known against them. It needs the API
+// only if kOps has asked for a version that those nodes lack: a rollback may be how the API comes back.
 func (g Guard) RestoreProblem(ctx context.Context, kopsVersion string) (string, error) {
-	all, err := g.Read(ctx)
-	for _, e := range all {
-		if kops.LacksEtcd(kopsVersion, e.OnVolumes) {
-			return fmt.Sprintf("the volumes of etcd %s can have version %s, which nodes of kOps %s cannot start; %s", e.Name, e.OnVolumes, kopsVersion, remedy), nil
-		}
+	isTooNew := func(e Etcd) bool { return kops.LacksEtcd(kopsVersion, e.OnVolumes) }
+	all, err := Guard{Store: g.Store, Cluster: g.Cluster}.Read(ctx)
+	if slices.ContainsFunc(all, isTooNew) {
+		all, err = g.Read(ctx)
+	}
+	if e, found := lists.Find(all, isTooNew); found {
+		return fmt.Sprintf("the volumes of etcd %s can have version %s, which nodes of kOps %s cannot start; %s", e.Name, e.OnVolumes, kopsVersion, remedy), nil
 	}
 	return "", err
 }
