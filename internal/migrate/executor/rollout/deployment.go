@@ -3,8 +3,8 @@ package rollout
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
-	"strings"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -29,19 +29,20 @@ func (a Addons) advanceDeployments(ctx context.Context, logf func(string)) (pend
 			continue
 		}
 		pending = fmt.Sprintf("Deployment %s/%s still has old pods", d.Namespace, d.Name)
-		if err := a.freeHostPorts(ctx, d, logf); err != nil {
+		if err := a.makeRoom(ctx, d, logf); err != nil {
 			return "", fmt.Errorf("finish the rollout of Deployment %s/%s: %w", d.Namespace, d.Name, err)
 		}
 	}
 	return pending, nil
 }
 
-// freeHostPorts stops an old pod of a Deployment whose new pod waits for its host ports. With the default strategy the Deployment keeps the old
-// pod until the new one is ready, which on the only control-plane node is for ever (https://github.com/kubernetes/kops/issues/16870).
+// makeRoom stops an old pod of a Deployment whose new pod cannot be scheduled beside it. With the default strategy the Deployment keeps the
+// old pod until the new one is ready, which is for ever if it has the host ports on the only control-plane node
+// (https://github.com/kubernetes/kops/issues/16870), or if the pods have to spread over more workers than there are.
 //
 // It scales the old ReplicaSet down, as the Deployment's controller would, so that nothing is left to undo. A deleted pod would be
-// created again, and could take the ports first.
-func (a Addons) freeHostPorts(ctx context.Context, d appsv1.Deployment, logf func(string)) error {
+// created again, and could take the place first.
+func (a Addons) makeRoom(ctx context.Context, d appsv1.Deployment, logf func(string)) error {
 	own := metav1.ListOptions{LabelSelector: metav1.FormatLabelSelector(d.Spec.Selector)}
 	replicaSets := a.Kube.AppsV1().ReplicaSets(d.Namespace)
 	sets, err := replicaSets.List(ctx, own)
@@ -56,19 +57,19 @@ func (a Addons) freeHostPorts(ctx context.Context, d appsv1.Deployment, logf fun
 	if old == nil {
 		return nil
 	}
-	logf(fmt.Sprintf("stopping an old pod of Deployment %s/%s, because its new pod needs the same host ports", d.Namespace, d.Name))
+	logf(fmt.Sprintf("stopping an old pod of Deployment %s/%s, because its new pod cannot be scheduled beside it", d.Namespace, d.Name))
 	patch := fmt.Appendf(nil, `{"metadata":{"resourceVersion":%q},"spec":{"replicas":%d}}`, old.ResourceVersion, *old.Spec.Replicas-1)
 	_, err = replicaSets.Patch(ctx, old.Name, types.MergePatchType, patch, metav1.PatchOptions{})
 	return err
 }
 
-// blockingReplicaSet returns an old ReplicaSet that has to lose a pod before a rollout can go on. It returns nil while a pod is still
-// starting or stopping, so that at most one is ever missing.
+// blockingReplicaSet returns an old ReplicaSet that has to lose a pod before a rollout can go on. It returns nil while a pod is starting,
+// stopping or missing, so that at most one is ever missing.
 func blockingReplicaSet(d appsv1.Deployment, sets []appsv1.ReplicaSet, pods []corev1.Pod) (old *appsv1.ReplicaSet) {
 	if d.Status.ObservedGeneration < d.Generation {
 		return nil
 	}
-	blocked := false
+	blocked, scheduled := false, int32(0)
 	for i, set := range sets {
 		if !metav1.IsControlledBy(&set, &d) {
 			continue
@@ -79,15 +80,16 @@ func blockingReplicaSet(d appsv1.Deployment, sets []appsv1.ReplicaSet, pods []co
 		switch isCurrent := set.Annotations[revisionAnnotation] == d.Annotations[revisionAnnotation]; {
 		case len(own) != int(*set.Spec.Replicas), slices.ContainsFunc(own, func(p corev1.Pod) bool { return p.DeletionTimestamp != nil }):
 			return nil
-		case isCurrent && slices.ContainsFunc(own, func(p corev1.Pod) bool { return !isReady(p) && !waitsForHostPorts(p) }):
+		case isCurrent && slices.ContainsFunc(own, func(p corev1.Pod) bool { return !isReady(p) && !isKeptOutByPods(p) }):
 			return nil
 		case isCurrent:
-			blocked = slices.ContainsFunc(own, waitsForHostPorts)
+			blocked = slices.ContainsFunc(own, isKeptOutByPods)
 		case len(own) > 0:
 			old = &sets[i]
 		}
+		scheduled += int32(len(slices.DeleteFunc(own, isKeptOutByPods)))
 	}
-	if !blocked {
+	if !blocked || scheduled < *d.Spec.Replicas {
 		return nil
 	}
 	return old
@@ -97,10 +99,12 @@ func isReady(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool { return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue })
 }
 
-// waitsForHostPorts reports whether the scheduler has found a node for the pod but for its ports (Kubernetes 1.34,
-// pkg/scheduler/framework/plugins/nodeports, ErrReason).
-func waitsForHostPorts(p corev1.Pod) bool {
+// keptOutByPods matches the reasons for which the scheduler rejects a node because of other pods (Kubernetes 1.34,
+// pkg/scheduler/framework/plugins: nodeports and podtopologyspread).
+var keptOutByPods = regexp.MustCompile(`didn't have free ports|didn't match pod topology spread constraints[,.]`)
+
+func isKeptOutByPods(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
-		return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable && strings.Contains(c.Message, "didn't have free ports")
+		return c.Type == corev1.PodScheduled && c.Reason == corev1.PodReasonUnschedulable && keptOutByPods.MatchString(c.Message)
 	})
 }

@@ -97,7 +97,7 @@ func newStuck() *stuck {
 	one := appsv1.ReplicaSetSpec{Replicas: new(int32(1))}
 	return &stuck{
 		deployment: appsv1.Deployment{
-			ObjectMeta: meta("handler", "", "2"), Spec: appsv1.DeploymentSpec{Selector: &metav1.LabelSelector{MatchLabels: labels}},
+			ObjectMeta: meta("handler", "", "2"), Spec: appsv1.DeploymentSpec{Replicas: one.Replicas, Selector: &metav1.LabelSelector{MatchLabels: labels}},
 			Status: appsv1.DeploymentStatus{Replicas: 2, UpdatedReplicas: 1},
 		},
 		sets: []appsv1.ReplicaSet{{ObjectMeta: meta("old", "handler", "1"), Spec: one}, {ObjectMeta: meta("new", "handler", "2"), Spec: one}},
@@ -108,7 +108,7 @@ func newStuck() *stuck {
 	}
 }
 
-func TestOnlyAPodThatHoldsThePortsIsStopped(t *testing.T) {
+func TestOnlyAPodThatKeepsItsSuccessorOutIsStopped(t *testing.T) {
 	for name, change := range map[string]func(*stuck){
 		"the new pod lacks memory": func(s *stuck) {
 			s.pods[1].Status.Conditions[0].Message = "0/3 nodes are available: 1 Insufficient memory."
@@ -117,6 +117,7 @@ func TestOnlyAPodThatHoldsThePortsIsStopped(t *testing.T) {
 		"an old pod is stopping":         func(s *stuck) { s.pods[0].DeletionTimestamp = new(metav1.Now()) },
 		"the old set was scaled down":    func(s *stuck) { s.sets[0].Spec.Replicas = new(int32(0)) },
 		"the pending pod is the old one": func(s *stuck) { s.deployment.Annotations[revisionAnnotation] = "1" },
+		"a pod is missing already":       func(s *stuck) { s.deployment.Spec.Replicas = new(int32(2)) },
 		"the controller is behind":       func(s *stuck) { s.deployment.Generation++ },
 		"the old pod is another's":       func(s *stuck) { s.sets[0].OwnerReferences = nil },
 	} {
@@ -125,6 +126,15 @@ func TestOnlyAPodThatHoldsThePortsIsStopped(t *testing.T) {
 		if set := blockingReplicaSet(s.deployment, s.sets, s.pods); set != nil {
 			t.Errorf("%s: %s is scaled down", name, set.Name)
 		}
+	}
+}
+
+// With IAM roles for service accounts, controllers run on the workers, one on each.
+func TestAPodThatHasToSpreadKeepsItsSuccessorOut(t *testing.T) {
+	s := newStuck()
+	s.pods[1].Status.Conditions[0].Message = "0/5 nodes are available: 2 node(s) didn't match pod topology spread constraints, 3 node(s) had untolerated taint(s)."
+	if set := blockingReplicaSet(s.deployment, s.sets, s.pods); set == nil || set.Name != "old" {
+		t.Errorf("got %v, want the old ReplicaSet", set)
 	}
 }
 
