@@ -202,7 +202,6 @@ func (c *Cluster) Audit() audit.Input {
 	return in
 }
 
-// kops.DNSControllerAddon is the name of dns-controller's add-on.
 // HasDNSController reports whether the channel deploys dns-controller.
 func (c *Cluster) HasDNSController() cloud.Answer {
 	switch {

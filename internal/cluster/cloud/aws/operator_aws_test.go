@@ -9,9 +9,6 @@ import (
 	"testing"
 	"time"
 
-	awssdk "github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/ec2"
-	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -129,7 +126,6 @@ func TestAWSContractsOnce(t *testing.T) {
 	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.ClassicBalancer)
 	w.AddGroup(gossiping, 1)
 	w.Update(addressed)
-	w.Allow("control-plane", "udp", 1, 65535, "nodes", "")
 	o := operate(t, w.Cluster)
 	role := "nodes." + w.Cluster
 	policies := func() int { return len(observe(t, w.Cluster).Roles[0].Policies) }
@@ -152,17 +148,4 @@ func TestAWSContractsOnce(t *testing.T) {
 		t.Errorf("%d versions dropped, %d older ones left", dropped, older)
 	}
 	twice(t, "delete the classic load balancer", func() error { return o.DeleteClassic(t.Context(), "api-classic") })
-}
-
-// lets reports whether TCP rules let workers reach a port of the control plane.
-func lets(t *testing.T, w *awstest.Cluster, port int32) bool {
-	t.Helper()
-	out, err := w.EC2.DescribeSecurityGroups(t.Context(), &ec2.DescribeSecurityGroupsInput{GroupIds: []string{w.SecurityGroups["control-plane"]}})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return slices.ContainsFunc(out.SecurityGroups[0].IpPermissions, func(p ec2types.IpPermission) bool {
-		from := slices.ContainsFunc(p.UserIdGroupPairs, func(x ec2types.UserIdGroupPair) bool { return *x.GroupId == w.SecurityGroups["nodes"] })
-		return from && *p.IpProtocol == "tcp" && awssdk.ToInt32(p.FromPort) <= port && port <= awssdk.ToInt32(p.ToPort)
-	})
 }
