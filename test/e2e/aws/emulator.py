@@ -85,7 +85,12 @@ def noticed_late(known, self, instance_ids):
         if is_capacity(state) and state in state.auto_scaling_group.instance_states:
             timeouts = hook_timeouts(state.auto_scaling_group, "TERMINATING")
             leave(state, "Terminating:Wait" if timeouts else "Terminating")
-            later(max(timeouts, default=1), known, self, [state.instance.id])
+            later(max(timeouts, default=1), forget, state)
+
+    def forget(state):
+        """moto would also register the group's other instances with its target groups again, even one that is being drained."""
+        group = state.auto_scaling_group
+        group.instance_states = [s for s in group.instance_states if s is not state]
 
     unnoticed = {s.instance.id: s for s in states_of(self, instance_ids) if is_capacity(s)}
     for state in unnoticed.values():
