@@ -101,7 +101,7 @@ func isReady(p corev1.Pod) bool {
 
 // keptOutByPods matches the reasons for which the scheduler rejects a node because of other pods (Kubernetes 1.34,
 // pkg/scheduler/framework/plugins: nodeports and podtopologyspread).
-var keptOutByPods = regexp.MustCompile(`didn't have free ports|didn't match pod topology spread constraints[,.]`)
+var keptOutByPods = regexp.MustCompile(`didn't have free ports|spread constraints[,.]`)
 
 func isKeptOutByPods(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
