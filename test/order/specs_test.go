@@ -31,7 +31,7 @@ type variant struct {
 }
 
 // variants leaves out the clusters that need resources which kOps does not create, such as a shared VPC, and those with IPv6, for which
-// kOps has no gossip. The cluster nvidia cannot be created on the emulator.
+// kOps has no gossip. The clusters nvidia and privatecalico cannot be created on the emulator.
 func variants() []variant {
 	all := []variant{
 		{name: "two-subnets-in-a-zone", of: "privatecilium", edit: addWorkerSubnet, refusal: "spec.api.loadBalancer.subnets"},
@@ -44,7 +44,7 @@ func variants() []variant {
 		compress containerd containerd-custom digit ha irsa karpenter lifecycle_phases many-addons many-addons-ccm many-addons-ccm-irsa
 		minimal-1.31 minimal-1.32 minimal-1.33 minimal-1.34 minimal-aws minimal-etcd minimal-gp3 minimal-longclustername minimal-warmpool
 		minimal_gossip minimal_gossip_irsa mixed_instances mixed_instances_spot nth-imds-processor nth-imds-processor-irsa
-		privatecalico privatecilium privatecilium-eni privateciliumadvanced privatedns1 privateflannel privatekindnet
+		privatecilium privatecilium-eni privateciliumadvanced privatedns1 privateflannel privatekindnet
 		public-jwks-apiserver vfs-said`) {
 		all = append(all, variant{name: name})
 	}
