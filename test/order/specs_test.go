@@ -38,14 +38,15 @@ func variants() []variant {
 		{name: "two-subnets-and-the-fix", of: "privatecilium", edit: addWorkerSubnetAndNameTheNLBs},
 		{name: "bastion-autoscaler-warm-pool", of: "privatecilium", edit: addAutoscalerAndWarmPool},
 		{name: "apiservernodes", refusal: "APIServer cannot be used"},
+		{name: "privatekindnet", refusal: "kubernetes upgrade is required"},
+		{name: "public-jwks-apiserver", refusal: "kubernetes upgrade is required"},
 	}
 	for name := range strings.FieldsSeq(`
 		additionalobjects aws-lb-controller cluster-autoscaler-priority-expander cluster-autoscaler-priority-expander-custom
 		compress containerd containerd-custom digit ha irsa karpenter lifecycle_phases many-addons many-addons-ccm many-addons-ccm-irsa
 		minimal-1.31 minimal-1.32 minimal-1.33 minimal-1.34 minimal-aws minimal-etcd minimal-gp3 minimal-longclustername minimal-warmpool
 		minimal_gossip minimal_gossip_irsa mixed_instances mixed_instances_spot nth-imds-processor nth-imds-processor-irsa
-		privatecilium privatecilium-eni privateciliumadvanced privatedns1 privateflannel privatekindnet
-		public-jwks-apiserver vfs-said`) {
+		privatecilium privatecilium-eni privateciliumadvanced privatedns1 privateflannel vfs-said`) {
 		all = append(all, variant{name: name})
 	}
 	return all
