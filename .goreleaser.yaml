@@ -103,8 +103,8 @@ nfpms:
       - {src: docs/findings/*.md, dst: /usr/share/doc/muster-agent/docs/findings/, file_info: *plain}
       - {src: examples/agent/*.yaml, dst: /usr/share/doc/muster-agent/examples/agent/, file_info: *plain}
       # Where the first release had them. Without a mode, a link takes that of the file in the clone, which depends on the umask.
-      - {src: docs/agent.md, dst: /usr/share/doc/muster-agent/agent.md, type: symlink, file_info: &link {mode: 0777}}
-      - {src: docs/node.md, dst: /usr/share/doc/muster-agent/node.md, type: symlink, file_info: *link}
+      - {src: docs/daemons/agent.md, dst: /usr/share/doc/muster-agent/agent.md, type: symlink, file_info: &link {mode: 0777}}
+      - {src: docs/daemons/node.md, dst: /usr/share/doc/muster-agent/node.md, type: symlink, file_info: *link}
       - {src: agent/static.yaml, dst: /usr/share/doc/muster-agent/examples/static.yaml, type: symlink, file_info: *link}
       - {src: agent/zoned.yaml, dst: /usr/share/doc/muster-agent/examples/zoned.yaml, type: symlink, file_info: *link}
       - {src: agent/slice.yaml, dst: /usr/share/doc/muster-agent/examples/slice.yaml, type: symlink, file_info: *link}
@@ -165,4 +165,4 @@ release:
   prerelease: auto
   header: |
     [Changes](https://github.com/muster-dev/muster/blob/{{ .Tag }}/CHANGELOG.md) and
-    [how to install](https://github.com/muster-dev/muster/blob/{{ .Tag }}/docs/install.md).
+    [how to install](https://github.com/muster-dev/muster/blob/{{ .Tag }}/docs/guides/install.md).

@@ -1,6 +1,6 @@
 # A worker that reads in the cluster itself which API servers there are, with the
 # kubelet's certificate: new servers become known at once, with nothing of Muster on
-# the control plane. docs/agent.md has the permission that this needs.
+# the control plane. docs/daemons/agent.md has the permission that this needs.
 cluster: home.example
 role: worker
 ca: /etc/kubernetes/pki/ca.crt

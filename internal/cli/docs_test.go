@@ -28,7 +28,7 @@ var (
 func TestEveryCommandInTheDocumentsExists(t *testing.T) {
 	root := "../.."
 	files := []string{"README.md", "ARCHITECTURE.md", "CHANGELOG.md", "CONTRIBUTING.md", "SECURITY.md"}
-	for _, pattern := range []string{"docs/*.md", "docs/findings/*.md", "examples/*", "examples/*/*"} {
+	for _, pattern := range []string{"docs/*.md", "docs/*/*.md", "examples/*", "examples/*/*"} {
 		found, err := filepath.Glob(filepath.Join(root, pattern))
 		if err != nil || len(found) == 0 {
 			t.Fatalf("%s: %d files, %v", pattern, len(found), err)

@@ -80,16 +80,16 @@ func TestTheReadmeIsShortAndItsFiguresAreThoseOfTheirPage(t *testing.T) {
 func TestFactsAreOnTheExpectedPage(t *testing.T) {
 	pages := manualPages(t)
 	for page, facts := range map[string][]string{
-		"README.md":                {"Exit codes:"},
-		"docs/rehearse.md":         {"## Faults"},
-		"docs/migrate.md":          {"## Approvals", "## Pause and abort"},
-		"docs/before-you-start.md": {"operator-policy --changes", "pods/eviction", "## API downtime"},
-		"docs/audit.md":            {"muster explain", "--accept FILE", "## Permissions"},
-		"docs/gossip.md":           {"## Findings", "It refuses (exit 4)"},
-		"docs/state-store.md":      {"conditional writes", "### S3-compatible storage"},
-		"docs/agent.md":            {"create rolebinding"},
-		"docs/protokube.md":        {"protokube.service.d/muster.conf"},
-		"docs/node.md":             {"managed by kops", "kOps identifies its block"},
+		"README.md":                     {"Exit codes:"},
+		"docs/reference/rehearse.md":    {"## Faults"},
+		"docs/reference/migration.md":   {"## Approvals", "## Pause and abort"},
+		"docs/guides/change-request.md": {"operator-policy --changes", "pods/eviction", "## API downtime"},
+		"docs/reference/audit.md":       {"muster explain", "--accept FILE", "## Permissions"},
+		"docs/daemons/gossip.md":        {"## Findings", "It refuses (exit 4)"},
+		"docs/reference/state-store.md": {"conditional writes", "### S3-compatible storage"},
+		"docs/daemons/agent.md":         {"create rolebinding"},
+		"docs/daemons/protokube.md":     {"protokube.service.d/muster.conf"},
+		"docs/daemons/node.md":          {"managed by kops", "kOps identifies its block"},
 	} {
 		for _, fact := range facts {
 			if !strings.Contains(pages[page], fact) {

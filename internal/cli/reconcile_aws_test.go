@@ -96,7 +96,7 @@ func TestAWSADryRunOfAnUntouchedClusterDescribesEachStep(t *testing.T) {
 		`\(scrub\)  \[needs approval; no rollback afterwards\]\n(?: {7}.*\n)* +- launch template version`,
 		`^missing   .*kops`,
 		`^Not ready: 2 requirements are missing\. Nothing was changed\.\n\z`)
-	tutorial, err := os.ReadFile("../../docs/tutorial.md")
+	tutorial, err := os.ReadFile("../../docs/reference/steps.md")
 	_, excerpt, found := strings.Cut(string(tutorial), "```text\nDry run. ")
 	if err != nil || !found {
 		t.Fatalf("the tutorial has no excerpt of a dry run: %v", err)

@@ -170,7 +170,7 @@ func watchWorker(t *testing.T, roots *x509.CertPool, balancer, hosts, name strin
 // manual returns the commands of the manual's one script, for other addresses.
 func manual(t *testing.T, addrs ...string) string {
 	t.Helper()
-	text, err := os.ReadFile("../../docs/identity.md")
+	text, err := os.ReadFile("../../docs/daemons/identity.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 func TestEveryFindingIsExplained(t *testing.T) {
-	page, err := os.ReadFile("../../docs/gossip.md")
+	page, err := os.ReadFile("../../docs/daemons/gossip.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -30,7 +30,7 @@ func TestEveryFindingIsExplained(t *testing.T) {
 			t.Fatal(err)
 		}
 		if seen++; !strings.Contains(string(page), "| `"+code+"` |") {
-			t.Errorf("docs/gossip.md does not explain %s", code)
+			t.Errorf("docs/daemons/gossip.md does not explain %s", code)
 		}
 		return true
 	})

@@ -106,7 +106,7 @@ const (
 	Info   Severity = "info"   // worth knowing
 )
 
-// Finding is a problem or peculiarity. Codes are stable; docs/gossip.md explains each.
+// Finding is a problem or peculiarity. Codes are stable; docs/daemons/gossip.md explains each.
 type Finding struct {
 	Code     string   `json:"code"`
 	Severity Severity `json:"severity"`

@@ -99,7 +99,7 @@ func (c *cluster) wantMatches(what, output string, patterns ...string) {
 
 // followTheManual types the commands of the section "The API is down", on a machine that has nothing but a new kubeconfig.
 func (c *cluster) followTheManual() {
-	page, err := os.ReadFile("../../docs/troubleshooting.md")
+	page, err := os.ReadFile("../../docs/guides/troubleshooting.md")
 	c.must(err)
 	_, section, _ := strings.Cut(string(page), "\n## The API is down\n")
 	section, _, _ = strings.Cut(section, "\n#")

@@ -44,7 +44,7 @@ func migrateDrivingTerraform(c *cluster) {
 }
 
 // replaceMarkedNodes has kOps replace the nodes that Cilium's add-on has marked, and returns their number. Terraform applies the add-ons
-// after the workers were replaced (docs/terraform.md).
+// after the workers were replaced (docs/guides/terraform.md).
 func (c *cluster) replaceMarkedNodes() int {
 	before := len(c.cloud.Instances())
 	c.run(kops136, "rolling-update", "cluster", "--yes")
@@ -73,7 +73,7 @@ func migrateByPrintedCommands(c *cluster) {
 	c.wantMigratedWithTerraform()
 }
 
-// rollBackDrivingTerraform rolls back after the canary, and then applies what is left as docs/terraform.md says.
+// rollBackDrivingTerraform rolls back after the canary, and then applies what is left as docs/guides/terraform.md says.
 func rollBackDrivingTerraform(c *cluster) {
 	const canaries = 1
 	steps := slices.Index(c.plan("none"), "canary") + 1
@@ -95,7 +95,7 @@ func rollBackDrivingTerraform(c *cluster) {
 	c.wantNeedUpdate(kops135, len(c.workerImages)-canaries)
 }
 
-// createWithTerraform creates a cluster in which generating again changes nothing, as docs/terraform.md requires. For that the load
+// createWithTerraform creates a cluster in which generating again changes nothing, as docs/guides/terraform.md requires. For that the load
 // balancer comes first: kOps puts its DNS name into the control plane's configuration only once it exists
 // (v1.35.1:upup/pkg/fi/cloudup/awstasks/network_load_balancer.go:368).
 func (c *cluster) createWithTerraform() {

@@ -112,7 +112,7 @@ func (w *week) expireControlPlane(ctx context.Context, m *member, size float64) 
 	return m.await(ctx, "a new certificate", fresh)
 }
 
-// changeCA takes the steps of docs/identity.md.
+// changeCA takes the steps of docs/daemons/identity.md.
 func (w *week) changeCA(ctx context.Context) error {
 	w.authority.Lock()
 	defer w.authority.Unlock()

@@ -4,7 +4,7 @@
 // observes the cluster, calls that function, and performs the actions concurrently, until nothing is left. It reaches
 // the cluster through a [Cluster] and a [Cloud], and reports to a [Supervisor].
 //
-// `kops rolling-update` is the baseline. docs/rolling-replacement.md lists what kOps does, and where this package
+// `kops rolling-update` is the baseline. docs/reference/rolling-replacement.md lists what kOps does, and where this package
 // differs.
 //
 // # Invariants

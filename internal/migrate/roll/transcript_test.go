@@ -21,7 +21,7 @@ var (
 )
 
 // worlds are the clusters that the transcripts begin with. The control plane is i-01 to i-03, and the workers follow. Files named kops-* are the rows of the table in
-// docs/rolling-replacement.md.
+// docs/reference/rolling-replacement.md.
 var worlds = map[string]struct {
 	budget limit.Budget
 	sizes  []int

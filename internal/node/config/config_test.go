@@ -234,7 +234,7 @@ func TestTheExamplesForWorkersAreRight(t *testing.T) {
 }
 
 func TestTheReferenceHasEveryField(t *testing.T) {
-	text, err := os.ReadFile("../../../docs/node.md")
+	text, err := os.ReadFile("../../../docs/daemons/node.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -261,7 +261,7 @@ func TestTheReferenceHasEveryField(t *testing.T) {
 	slices.Sort(want)
 	slices.Sort(got)
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("docs/node.md (-the fields +its rows):\n%s", diff)
+		t.Errorf("docs/daemons/node.md (-the fields +its rows):\n%s", diff)
 	}
 }
 

@@ -53,7 +53,7 @@ func TestEveryKopsCloudHasAProviderOrReportsThatItHasNone(t *testing.T) {
 
 // The table of what works where agrees with what the code goes by.
 func TestTheDocumentationListsWhatWorksOnEachCloud(t *testing.T) {
-	data, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "clouds.md"))
+	data, err := os.ReadFile(filepath.Join("..", "..", "..", "..", "docs", "guides", "clouds.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

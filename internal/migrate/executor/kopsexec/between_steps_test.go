@@ -130,7 +130,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 }
 
 func TestTheTutorialShowsARealApprovalPrompt(t *testing.T) {
-	tutorial, err := os.ReadFile("../../../../docs/tutorial.md")
+	tutorial, err := os.ReadFile("../../../../docs/reference/steps.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -47,10 +47,10 @@ func TestElsewhereEveryGoldenIsDescribedAuditedAndPlanned(t *testing.T) {
 	}
 }
 
-// In the table of docs/clouds.md describe is "yes" where it has no gap, audit where it knows whether each group joins, and plan
+// In the table of docs/guides/clouds.md describe is "yes" where it has no gap, audit where it knows whether each group joins, and plan
 // where a cluster of kOps 1.35 gets one as it is. Package open checks the other columns.
 func TestOtherCloudsDocumentationMatchesObservationAndPlan(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/clouds.md")
+	page, err := os.ReadFile("../../../../docs/guides/clouds.md")
 	if err != nil {
 		t.Fatal(err)
 	}
