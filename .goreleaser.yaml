@@ -44,9 +44,8 @@ archives:
     files:
       - {src: LICENSE, info: &archived {owner: root, group: root, mode: 0644, mtime: &mtime "{{ .Env.DIST_DATE }}"}}
       - {src: &pages "{README,CHANGELOG,SECURITY,ARCHITECTURE,CONTRIBUTING}.md", info: *archived}
-      - {src: docs/*.md, info: *archived}
-      - {src: docs/*.png, info: *archived}
-      - {src: docs/findings/*.md, info: *archived}
+      - {src: docs/*.*, info: *archived}
+      - {src: docs/*/*.md, info: *archived}
       - {src: examples, info: *archived}
   - id: node-binaries
     ids: [muster-agent, muster-peer]
@@ -75,8 +74,10 @@ nfpms:
       - {src: LICENSE, dst: /usr/share/licenses/muster/LICENSE, file_info: *plain, type: license, packager: rpm}
       # The manual keeps the repository's layout, so that its links work.
       - {src: *pages, dst: /usr/share/doc/muster/, file_info: *plain}
-      - {src: docs/*.md, dst: /usr/share/doc/muster/docs/, file_info: *plain}
-      - {src: docs/*.png, dst: /usr/share/doc/muster/docs/, file_info: *plain}
+      - {src: docs/*.*, dst: /usr/share/doc/muster/docs/, file_info: *plain}
+      - {src: docs/guides/*.md, dst: /usr/share/doc/muster/docs/guides/, file_info: *plain}
+      - {src: docs/reference/*.md, dst: /usr/share/doc/muster/docs/reference/, file_info: *plain}
+      - {src: docs/daemons/*.md, dst: /usr/share/doc/muster/docs/daemons/, file_info: *plain}
       - {src: docs/findings/*.md, dst: /usr/share/doc/muster/docs/findings/, file_info: *plain}
       - {src: examples/*.yaml, dst: /usr/share/doc/muster/examples/, file_info: *plain}
       - {src: examples/agent/*.yaml, dst: /usr/share/doc/muster/examples/agent/, file_info: *plain}
@@ -98,8 +99,10 @@ nfpms:
       - {src: LICENSE, dst: /usr/share/doc/muster-agent/copyright, file_info: *plain, packager: deb}
       - {src: LICENSE, dst: /usr/share/licenses/muster-agent/LICENSE, file_info: *plain, type: license, packager: rpm}
       - {src: *pages, dst: /usr/share/doc/muster-agent/, file_info: *plain}
-      - {src: docs/*.md, dst: /usr/share/doc/muster-agent/docs/, file_info: *plain}
-      - {src: docs/*.png, dst: /usr/share/doc/muster-agent/docs/, file_info: *plain}
+      - {src: docs/*.*, dst: /usr/share/doc/muster-agent/docs/, file_info: *plain}
+      - {src: docs/guides/*.md, dst: /usr/share/doc/muster-agent/docs/guides/, file_info: *plain}
+      - {src: docs/reference/*.md, dst: /usr/share/doc/muster-agent/docs/reference/, file_info: *plain}
+      - {src: docs/daemons/*.md, dst: /usr/share/doc/muster-agent/docs/daemons/, file_info: *plain}
       - {src: docs/findings/*.md, dst: /usr/share/doc/muster-agent/docs/findings/, file_info: *plain}
       - {src: examples/agent/*.yaml, dst: /usr/share/doc/muster-agent/examples/agent/, file_info: *plain}
       # Where the first release had them. Without a mode, a link takes that of the file in the clone, which depends on the umask.

@@ -52,7 +52,7 @@ func TestRetiredTermsAreDistinguishedFromReleasedNames(t *testing.T) {
 
 func TestTheManualHasNoRetiredTerms(t *testing.T) {
 	code := regexp.MustCompile("(?ms)^```.*?^```|^    [^\n]*|`[^`]*`|\\]\\([^)]*\\)")
-	for _, pattern := range []string{"*.md", ".ci/*.md", "docs/*.md", "docs/findings/*.md"} {
+	for _, pattern := range []string{"*.md", ".ci/*.md", "docs/*.md", "docs/*/*.md"} {
 		pages, err := fs.Glob(repository, pattern)
 		if err != nil || len(pages) == 0 {
 			t.Fatalf("no page matches %s: %v", pattern, err)

@@ -58,7 +58,7 @@ func TestHelpOfInstallAndInitKeepsItsIndentedLines(t *testing.T) {
 
 // --program also takes a URL, as in earlier releases. The manual teaches one form: a name, with the URL in --url.
 func TestManualPassesOnlyNamesToTheProgramFlag(t *testing.T) {
-	pages, err := filepath.Glob("../../../docs/*.md")
+	pages, err := filepath.Glob("../../../docs/*/*.md")
 	if err != nil {
 		t.Fatal(err)
 	}
