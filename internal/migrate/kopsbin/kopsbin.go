@@ -5,8 +5,6 @@
 package kopsbin
 
 import (
-	"bytes"
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -16,11 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
 
@@ -39,105 +33,6 @@ type Kops struct {
 	// subprocess, so that on Linux kops does not outlive this process, although the cluster's lock does until it
 	// expires.
 	Start func(ctx context.Context, args []string, out io.Writer) error
-}
-
-// Find finds the binary: the given path, then $KOPS, then kops in PATH. Its
-// version must be of the release that plans are made for. Errors say what to do.
-func Find(ctx context.Context, given, state string) (*Kops, error) {
-	release := kops.MigrationRelease
-	path, from := given, "--kops"
-	if path == "" {
-		path, from = os.Getenv("KOPS"), "$KOPS"
-	}
-	if path == "" {
-		path, from = "kops", "PATH"
-	}
-	found, err := exec.LookPath(path)
-	switch {
-	case err != nil && from == "PATH":
-		return nil, fmt.Errorf("no kops in PATH; install kOps %s, or pass its path with --kops or $KOPS", release)
-	case err != nil:
-		return nil, fmt.Errorf("no kops at %s (%s); install kOps %s, or pass its path with --kops or $KOPS", path, from, release)
-	}
-	k, is, err := openKops(ctx, found, state)
-	if err == nil && is != release {
-		return nil, fmt.Errorf("%s is kOps %s, but the plan needs kOps %s; pass that binary with --kops", found, k.Version, release)
-	}
-	return k, err
-}
-
-// FindRelease finds the kops binary named by given, and fails unless it is of release. state is the state store's URL.
-func FindRelease(ctx context.Context, given, state string, release kops.Release) (*Kops, error) {
-	found, err := exec.LookPath(given)
-	if err != nil {
-		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, release)
-	}
-	k, is, err := openKops(ctx, found, state)
-	if err == nil && is != release {
-		return nil, fmt.Errorf("%s is kOps %s; use a binary of kOps %s", found, k.Version, release)
-	}
-	return k, err
-}
-
-// FindForRollback finds the binary that a rollback restores with. Its version must render the original configuration:
-// another may remove what running workers need before its templates turn out to be wrong.
-func FindForRollback(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
-	accepted, err := restoreReleases(p, spec, version)
-	if err != nil {
-		return nil, err
-	}
-	found, err := exec.LookPath(given)
-	if err != nil {
-		return nil, fmt.Errorf("no kops at %s; install kOps %s", given, joinReleasesWithOr(accepted))
-	}
-	k, is, err := openKops(ctx, found, state)
-	if err == nil && !slices.Contains(accepted, is) {
-		return nil, fmt.Errorf("%s is kOps %s, but restoring the original configuration needs kOps %s; pass that binary instead", found, k.Version, joinReleasesWithOr(accepted))
-	}
-	return k, err
-}
-
-// restoreReleases returns the kOps releases that render what a rollback restores: the one that had last updated the
-// cluster when the plan was made or, for a plan to gossip, those that render gossip from the spec. Releases that render
-// hybrid would start by removing the workers' IAM permissions.
-func restoreReleases(p plan.Problem, spec *cluster.Cluster, version string) ([]kops.Release, error) {
-	if p.To != cluster.Gossip {
-		r, err := kops.ParseRelease(cmp.Or(version, kops.LastGossipOnlyRelease.String()))
-		return []kops.Release{r}, err
-	}
-	gossiping := *spec
-	gossiping.DNSType = cluster.DNSPrivate
-	accepted := slices.DeleteFunc(kops.Releases(), func(r kops.Release) bool {
-		return !r.Has(kops.Gossip) || gossiping.DNSMode(r) != cluster.Gossip
-	})
-	if len(accepted) == 0 {
-		return nil, fmt.Errorf("no kOps release configures gossip for the spec of %s", spec.Name)
-	}
-	return accepted, nil
-}
-
-func joinReleasesWithOr(all []kops.Release) string {
-	return strings.Join(lists.Map(all, kops.Release.String), " or ")
-}
-
-// openKops returns a runner for the kops binary at the path found and the state store state, and the binary's release.
-func openKops(ctx context.Context, found, state string) (*Kops, kops.Release, error) {
-	k := &Kops{Path: found, State: state}
-	k.Start = func(ctx context.Context, args []string, out io.Writer) error {
-		return k.runProcess(ctx, args, out, out)
-	}
-	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-	defer cancel()
-	var out bytes.Buffer
-	if err := k.runProcess(ctx, []string{"version", "--short"}, &out, nil); err != nil {
-		return nil, 0, fmt.Errorf("%s version: %w; is it kops?", found, err)
-	}
-	k.Version = strings.TrimPrefix(strings.TrimSpace(out.String()), "v")
-	is, err := kops.ParseRelease(k.Version)
-	if err != nil {
-		return nil, 0, fmt.Errorf("%s version prints %.40q; is it kops?", found, k.Version)
-	}
-	return k, is, nil
 }
 
 // Command returns a command line as it is typed into a shell. A nil Kops, which a dry run may have, is called kops.

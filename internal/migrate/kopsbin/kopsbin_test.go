@@ -1,9 +1,6 @@
 package kopsbin
 
 import (
-	"context"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -46,37 +43,5 @@ func TestTheOutputOfKopsIsBounded(t *testing.T) {
 	l.flush()
 	if n != maxLines+1 || last != "... and 800 more lines of kops output" {
 		t.Errorf("%d lines were said, the last %q", n, last)
-	}
-}
-
-func TestKopsIsFoundAndItsReleaseChecked(t *testing.T) {
-	dir := t.TempDir()
-	script := func(name, version string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte("#!/bin/sh\necho "+version+"\n"), 0o700); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	right, old, odd := script("right", "v1.36.2"), script("old", "1.35.2"), script("odd", "hello")
-	t.Setenv("PATH", dir)
-	t.Setenv("KOPS", "")
-	for _, tt := range []struct{ name, given, env, want string }{
-		{"the path that was given", right, old, ""},
-		{"the environment's", "", right, ""},
-		{"another release", old, "", "old is kOps 1.35.2, but the plan needs kOps 1.36; pass that binary with --kops"},
-		{"no kops", odd, "", "is it kops?"},
-		{"none anywhere", "", "", "no kops in PATH; install kOps 1.36, or pass its path with --kops or $KOPS"},
-	} {
-		t.Run(tt.name, func(t *testing.T) {
-			t.Setenv("KOPS", tt.env)
-			k, err := Find(context.Background(), tt.given, "s3://x")
-			switch {
-			case tt.want == "" && (err != nil || k.Path != right || k.Version != "1.36.2"):
-				t.Errorf("got %+v, %v", k, err)
-			case tt.want != "" && (err == nil || !strings.HasSuffix(err.Error(), tt.want)):
-				t.Errorf("got %v, want ...%s", err, tt.want)
-			}
-		})
 	}
 }
