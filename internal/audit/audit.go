@@ -65,6 +65,15 @@ type Report struct {
 	Expect []Expectation `json:"expect,omitempty"`
 	// NotChecked lists what can stop the upgrade and could not be checked, one line each.
 	NotChecked []string `json:"notChecked,omitempty"`
+	// Run is nil unless a run of Muster is unfinished.
+	Run *Progress `json:"run,omitempty"`
+
+	// Unread are those of NotChecked and Unknown that are failed reads, and may hide a blocker.
+	Unread []string `json:"-"`
+	// NeedsMigration is false if the nodes have reached DNS mode None, or use hosted DNS.
+	NeedsMigration bool `json:"-"`
+	// MissingKops is the version of kOps that fixes need, if the reader lacks it.
+	MissingKops string `json:"-"`
 }
 
 // Certificate is the serving certificate of a server.
@@ -78,7 +87,8 @@ func Run(in Input, accepted []Acceptance) Report {
 	r := in.newReport()
 	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.describeAssumedKopsVersion(), in.describeUnobservedInputs()
 	r.runChecks(in, accepted, slices.Concat(dnsChecks, upgradeChecks))
-	r.runChecks(in, accepted, []func(Input, *Report){checkPlanRefusals})
+	r.runChecks(in, accepted, []func(Input, *Report){checkPlanRefusals, noteUndecidedChecks})
+	in.completeFixes(&r)
 	return r
 }
 
@@ -90,7 +100,7 @@ var dnsChecks = []func(Input, *Report){
 func (in Input) newReport() Report {
 	return Report{
 		Cluster: in.Spec.Name, DNSMode: in.DNSMode(), DNSModeBefore136: in.DNSModeBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
-		KubernetesVersion: in.Spec.KubernetesVersion, Findings: []Finding{},
+		KubernetesVersion: in.Spec.KubernetesVersion, Findings: []Finding{}, Run: in.Run, NeedsMigration: in.NeedsMigration(),
 	}
 }
 
@@ -177,10 +187,10 @@ func (in Input) describeUnobservedInputs() []string {
 	case in.Workloads != nil:
 		list = append(list, describeFailedReads(in.Workloads.Gaps)...)
 	case in.usesGossip():
-		list = append(list, "pods that depend on /etc/hosts or protokube, and Services with DNS annotations: pass --kubeconfig or --context")
+		list = append(list, "pods that depend on /etc/hosts or protokube, and Services with DNS annotations: "+in.howToReadAPI())
 	}
 	if groups := in.unknownHostsAtBoot(); len(groups) > 0 {
-		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": pass --kubeconfig or --context")
+		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": "+in.howToReadAPI())
 	}
 	if text := in.describeUnreadHosts(); text != "" {
 		list = append(list, text+": pass copies of the files with --hosts")

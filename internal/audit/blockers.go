@@ -13,6 +13,10 @@ import (
 type PlanOutline struct {
 	// Refusals are the reasons why there is no plan.
 	Refusals []string
+	// Undecided is why it is unknown whether there is a plan; usually empty.
+	Undecided string
+	// AddsEndpoints is true if the migration gives workers a load balancer or a list of addresses, should they lack one.
+	AddsEndpoints bool
 	// Downtime describes each API downtime that no order of steps avoids.
 	Downtime []string
 	// Replaced is the number of nodes that a migration replaces.
@@ -38,6 +42,14 @@ func (r Report) Blockers() []Finding {
 	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.IsBlocker() })
 }
 
+// Warnings returns the findings that are no blockers, and that the operator should act on before a migration starts.
+func (r Report) Warnings() []Finding {
+	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool {
+		isWarning := slices.Contains([]string{noneUnapplied, joinUnknown, "MU705", "MU714", addonNotApplied}, f.ID) || f.ID == "MU712" && f.Severity != Low
+		return !isWarning || f.IsBlocker() || f.Accepted != nil
+	})
+}
+
 // Verdict says in a sentence or two whether the cluster can migrate.
 func (r Report) Verdict() string {
 	blockers := map[[2]string]bool{} // those that differ only in their subject count once
@@ -47,6 +59,8 @@ func (r Report) Verdict() string {
 	count := humanize.Count(len(blockers), "blocker")
 	const why = " kOps 1.37 does not support gossip."
 	switch gossips := r.DNSMode == cluster.Gossip || r.DNSMode == cluster.Hybrid; {
+	case r.Run != nil:
+		return r.Run.String()
 	case !gossips && len(blockers) > 0:
 		return "The cluster does not use gossip, and has " + count + "."
 	case !gossips:
@@ -55,6 +69,8 @@ func (r Report) Verdict() string {
 		return "Not ready to migrate: " + count + "." + why
 	case slices.ContainsFunc(r.Groups, func(g Group) bool { return g.Joinable != Joins }):
 		return "No blockers found, but it is unknown whether new nodes can join." + why
+	case len(r.Unread) > 0:
+		return "No blockers found, but some checks could not run." + why
 	case len(r.NotChecked) > 0:
 		return "Ready to migrate, but see what was not checked." + why
 	}
@@ -69,7 +85,8 @@ func (r Report) NodesAtRisk() []Finding {
 
 // Findings that callers tell apart.
 const (
-	joinUnknown = "MU502"
+	noneUnapplied = "MU104"
+	joinUnknown   = "MU502"
 	// NoLoadBalancer is the blocker that a flag of the planner removes.
 	NoLoadBalancer = "MU602"
 )

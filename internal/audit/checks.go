@@ -57,7 +57,9 @@ func checkMigrationBlockers(in Input, r *Report) {
 	for _, f := range spec.Refusals(cluster.None, max(kops.MigrationRelease, release)) {
 		switch f.Code {
 		case cluster.CodeNoLoadBalancer:
-			r.addFinding("MU602", spec.Name, "%s", f.Why)
+			if f := r.addFinding(NoLoadBalancer, spec.Name, "%s", f.Why); in.Plan.AddsEndpoints {
+				f.Blocks, f.ResolvedBy = Nothing, cluster.None
+			}
 		case cluster.CodeLoadBalancerClass:
 			r.addFinding("MU601", spec.Name, "%s: %s; the plan replaces it with an NLB", f.Path, f.Why)
 		case cluster.CodeEndsTLS:

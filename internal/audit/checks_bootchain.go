@@ -31,7 +31,7 @@ func checkBootObjects(in Input, r *Report) {
 		}
 	}
 	for _, why := range slices.Compact(unread) {
-		r.addNotChecked("objects that the control plane reads at boot: %s", why)
+		r.addUnread("objects that the control plane reads at boot: %s", why)
 	}
 	if slices.Sort(elsewhere); len(elsewhere) > 0 {
 		r.addNotChecked("objects that the control plane reads at boot from outside the state store: %s", joinFirstFew(slices.Compact(elsewhere), ", "))
@@ -85,7 +85,7 @@ func (in Input) regenerateObjectsAdvice(taskNames []string) string {
 func checkAddonManifests(in Input, r *Report) {
 	b := in.Inspection.Boot
 	if b.AddonsReadError != "" {
-		r.addNotChecked("add-on manifests: %s", b.AddonsReadError)
+		r.addUnread("add-on manifests: %s", b.AddonsReadError)
 	}
 	if observed, next := in.AddonProblem(); observed != "" {
 		f := r.addFinding(addonMismatch, in.Spec.Name, "%s", observed)

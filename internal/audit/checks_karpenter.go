@@ -123,7 +123,7 @@ func (c karpenterCheck) checkInstances() {
 func (c karpenterCheck) checkObjects() {
 	name := c.group.Name
 	if c.Objects == nil {
-		c.r.addNotChecked("the EC2NodeClasses and NodePools of %s: %s", name, cmp.Or(c.Unreadable, "pass --kubeconfig or --context"))
+		c.r.addUnread("the EC2NodeClasses and NodePools of %s: %s", name, cmp.Or(c.Unreadable, c.in.howToReadAPI()))
 		return
 	}
 	own := c.Objects.Of(name)

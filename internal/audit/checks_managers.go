@@ -21,7 +21,7 @@ func checkOtherManagers(in Input, r *Report) {
 		return
 	}
 	if gap, incomplete := in.Cloud.Incomplete(); incomplete {
-		r.addNotChecked("whether an Auto Scaling group or Karpenter launches every instance: %s", gap)
+		r.addUnread("whether an Auto Scaling group or Karpenter launches every instance: %s", gap)
 		return
 	}
 	for _, g := range in.Cloud.Groups {

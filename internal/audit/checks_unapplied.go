@@ -104,8 +104,8 @@ func checkPendingKubernetesVersion(in Input, r *Report) {
 	}
 	for _, i := range in.livingControlPlaneInstances() {
 		if !migrated && kubelets[i.ID] == "" && i.Generation != cloud.GenerationNew {
-			r.addNotChecked("Kubernetes version of control-plane instance %s, which may have been launched before the last update: "+
-				"pass --kubeconfig or --context", i.ID)
+			r.addNotChecked("Kubernetes version of control-plane instance %s, which may have been launched before the last update: %s",
+				i.ID, in.howToReadAPI())
 			return
 		}
 	}
@@ -133,7 +133,7 @@ func (in Input) appliedKubernetesVersion(want string) (applied string) {
 // cluster's kOps supports, and only if that update does not start the migration.
 func (in Input) applyOrRevertAdvice(want, applied string) string {
 	revert := fmt.Sprintf("revert it: kops edit cluster --name %s --set spec.kubernetesVersion=%s", in.Spec.Name, applied)
-	last := versionNumbers(cmp.Or(in.templatesVersion(), in.Version))
+	last := versionNumbers(in.LastKopsVersion())
 	to, from := versionNumbers(want), versionNumbers(applied)
 	if !isOlderVersion(applied, want) || to[1] > last[1] || to[1] > from[1]+1 || in.isNoneUnapplied() {
 		return revert
@@ -149,7 +149,7 @@ func (in Input) applyOrRevertAdvice(want, applied string) string {
 }
 
 func (in Input) describeLastKopsVersion() string {
-	if version := cmp.Or(in.templatesVersion(), in.Version); version != "" {
+	if version := in.LastKopsVersion(); version != "" {
 		return "kOps " + version
 	}
 	return "the kOps that last updated the cluster"

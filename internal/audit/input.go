@@ -40,6 +40,12 @@ type Input struct {
 	Inspection Inspection
 	// Plan is zero if there is nothing to migrate, or the planner was not asked.
 	Plan PlanOutline
+	// Run is nil unless a run of Muster is unfinished.
+	Run *Progress
+	// APIError says why the cluster's API was not read, and what to do; empty if it was read, or not tried.
+	APIError string
+	// Commands is nil if the commands in fixes are to name only the cluster.
+	Commands *Commands
 
 	// Strict makes a verdict unknown if any of its links is [Unobservable].
 	Strict bool

@@ -61,6 +61,7 @@ type Upgrade struct {
 func CheckUpgrade(in Input, to cluster.DNSMode) Upgrade {
 	r := in.newReport()
 	r.runChecks(in, nil, upgradeChecks)
+	in.completeFixes(&r)
 	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) })
 	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked}
 }
@@ -84,10 +85,4 @@ func (r *Report) addNotChecked(format string, args ...any) {
 // updateCommands returns the commands that apply the spec, as one line.
 func (in Input) updateCommands() string {
 	return strings.Join(in.Manifest.Spec.UpdateCommands(in.Spec.Name), " && ")
-}
-
-func reportFailedInspectionReads(in Input, r *Report) {
-	for _, line := range describeFailedReads(in.Inspection.Gaps) {
-		r.addNotChecked("%s", line)
-	}
 }

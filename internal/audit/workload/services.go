@@ -46,7 +46,7 @@ func listAnnotatedServices(ctx context.Context, api API, of string) (found []aud
 			} `json:"items"`
 		}
 		if err := api.Get(ctx, "api/v1/services", query, maxPage, &page); err != nil {
-			return found, []cloud.Gap{{What: "Services", Why: err.Error()}}
+			return found, []cloud.Gap{{What: audit.GapServices, Why: err.Error()}}
 		}
 		for _, s := range page.Items {
 			if names := s.Metadata.Annotations.publishedNames(of); len(names) > 0 {

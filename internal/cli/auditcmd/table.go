@@ -2,13 +2,12 @@ package auditcmd
 
 import (
 	"cmp"
-	"fmt"
-	"io"
 	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
@@ -29,12 +28,12 @@ func printAuditTable(s console.Streams, r audit.Report, o auditOptions, exitNote
 	page.linef("%s   %s   kOps %s   Kubernetes %s   %s", r.Cluster, audit.ModeName(r.DNSMode), cmp.Or(r.KopsVersion, "unknown"),
 		console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud)
 	page.linef("%s", r.Verdict())
-	printBlockers(page, s.Width(), r)
+	findings.PrintBlockers(page, s.Width(), r)
 	printUpgradePath(page, s.Width(), r.UpgradePath)
 	page.section("WHAT TO EXPECT", whatToExpectRows(r.Expect))
 	page.section("WOULD A NEW NODE JOIN?   "+joinSummary(r), nodeJoinRows(r.Groups))
-	printWarnings(page, s.Width(), groupSimilar(r.Cluster, remaining))
-	page.section("FINDINGS THAT THE MIGRATION REMOVES", findingRows(groupSimilar(r.Cluster, removed)))
+	findings.PrintWarnings(page, s.Width(), r, remaining)
+	page.section("FINDINGS THAT THE MIGRATION REMOVES", findings.Rows(r.Cluster, removed))
 	page.section("ASSUMPTIONS", bulletRows(r.Assumed))
 	page.section("NOT CHECKED", bulletRows(slices.Concat(r.NotChecked, r.Unknown)))
 	page.linef("\n%s\nFindings: %s.", r.Verdict(), countSeverities(r))
@@ -71,90 +70,6 @@ func nodeJoinRows(groups []audit.Group) (rows [][]string) {
 		rows = [][]string{{"all " + humanize.Count(len(groups), "instance group"), rows[0][1], rows[0][2]}}
 	}
 	return rows
-}
-
-// accepted is shown in place of the severity of an accepted finding.
-const accepted audit.Severity = "accepted"
-
-// similarFindings are findings that differ only in their subject.
-type similarFindings struct {
-	audit.Finding
-	subjects []string
-}
-
-// groupSimilar merges findings that differ only in subject, in order. It omits the cluster and subjects in the text.
-func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFindings) {
-	at := map[audit.Finding]int{}
-	for _, f := range findings {
-		subject := f.Subject
-		if f.Accepted != nil {
-			f.Severity = accepted
-			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.LastDay(), f.Accepted.Reason)
-		}
-		f.Subject, f.Accepted = "", nil
-		i, seen := at[f]
-		if !seen {
-			i, at[f] = len(all), len(all)
-			all = append(all, similarFindings{Finding: f})
-		}
-		if subject != clusterName && !strings.Contains(f.Observed, subject) {
-			all[i].subjects = append(all[i].subjects, subject)
-		}
-	}
-	return all
-}
-
-func (f similarFindings) String() string {
-	if len(f.subjects) == 0 {
-		return f.Observed
-	}
-	return strings.Join(f.subjects, ", ") + ": " + f.Observed
-}
-
-// describe returns the findings' title and observation; for upgrade findings only the latter, a full sentence.
-func (f similarFindings) describe() string {
-	if f.IsAboutUpgrade() {
-		return f.String()
-	}
-	return f.Title + ": " + f.String()
-}
-
-func findingRows(findings []similarFindings) (rows [][]string) {
-	for _, f := range findings {
-		rows = append(rows, []string{f.ID, string(f.Severity), f.String()})
-	}
-	return rows
-}
-
-// printWarnings lists, with their fixes, the findings that are not blockers and that a migration does not remove.
-func printWarnings(w io.Writer, width int, findings []similarFindings) {
-	severityWidth := 0
-	for _, f := range findings {
-		severityWidth = max(severityWidth, len(f.Severity))
-	}
-	for i, f := range findings {
-		if i == 0 {
-			fmt.Fprintln(w, "\nWARNINGS")
-		}
-		paragraphs := []string{f.String()}
-		if f.Blocks == audit.ToKops137 {
-			paragraphs[0] += " (blocks the upgrade to kOps 1.37)"
-		}
-		if f.Severity != accepted {
-			paragraphs = append(paragraphs, "fix: "+f.Next)
-		}
-		console.PrintAdvice(w, width, fmt.Sprintf("%s  %-*s", f.ID, severityWidth, f.Severity), paragraphs...)
-	}
-}
-
-// printBlockers says for each blocker what was seen and what to do.
-func printBlockers(w io.Writer, width int, r audit.Report) {
-	for i, f := range groupSimilar(r.Cluster, r.Blockers()) {
-		if i == 0 {
-			fmt.Fprintln(w, "\nBLOCKERS")
-		}
-		console.PrintAdvice(w, width, f.ID, f.describe(), "fix: "+f.Next)
-	}
 }
 
 func whatToExpectRows(all []audit.Expectation) (rows [][]string) {
@@ -211,12 +126,12 @@ func countSeverities(r audit.Report) (summaryLine string) {
 	counts := map[audit.Severity]int{}
 	for _, f := range r.Findings {
 		if f.Accepted != nil {
-			f.Severity = accepted
+			f.Severity = findings.Accepted
 		}
 		counts[f.Severity]++
 	}
 	var parts []string
-	for _, s := range append(audit.Severities(), accepted) {
+	for _, s := range append(audit.Severities(), findings.Accepted) {
 		if n := counts[s]; n > 0 {
 			parts = append(parts, humanize.Thousands(n)+" "+string(s))
 		}

@@ -21,7 +21,7 @@ func (c *Cluster) inspectBootChain(ctx context.Context, from Sources) {
 	if from.API != nil {
 		var err error
 		if chain.Controller, err = controllerImages(ctx, from.API, chain.Addons, manifests); err != nil {
-			c.AddInspectionGap("version of kops-controller", humanize.Line(err.Error()))
+			c.AddInspectionGap(audit.GapController, humanize.Line(err.Error()))
 		}
 	}
 	c.Inspection.Boot = chain

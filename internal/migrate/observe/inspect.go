@@ -52,16 +52,13 @@ func (c *Cluster) AddInspectionGap(what, why string) {
 	c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: what, Why: why})
 }
 
-// GapWorkloads is the What of a gap about what package workloads reads.
-const GapWorkloads = "PodDisruptionBudgets and cluster validation"
-
 // noteUnreadableWorkloads records that PodDisruptionBudgets and validation go unchecked without the API or the cloud.
 func (c *Cluster) noteUnreadableWorkloads(_ context.Context, from Sources) {
 	switch {
 	case !c.Audit().NeedsMigration():
 	case from.API == nil:
-		c.AddInspectionGap(GapWorkloads, "they need the cluster's API; pass --context")
+		c.AddInspectionGap(audit.GapBudgets, "they need the cluster's API; pass --context")
 	case c.Cloud == nil:
-		c.AddInspectionGap(GapWorkloads, "the cloud was not read")
+		c.AddInspectionGap(audit.GapBudgets, "the cloud was not read")
 	}
 }

@@ -48,7 +48,7 @@ func (c *Cluster) Backups(ctx context.Context, st store.Store, laterKops ...stri
 			latest, err = latestBackup(ctx, st, prefix)
 		}
 		if err != nil {
-			gaps = append(gaps, cloud.Gap{What: "etcd backups", Subject: b.Etcd, Why: err.Error()})
+			gaps = append(gaps, cloud.Gap{What: audit.GapBackups, Subject: b.Etcd, Why: err.Error()})
 			if b.Unread = true; len(b.Obstacles) > 0 {
 				backups = append(backups, b)
 			}

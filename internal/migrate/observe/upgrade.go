@@ -42,6 +42,7 @@ func Outline(p plan.Problem) (o audit.PlanOutline) {
 		return o
 	}
 	o.Refusals, o.Replaced = p.Blocked, p.NodesToReplace()
+	o.AddsEndpoints = p.CreateBalancer || p.Endpoints == plan.Addresses
 	if err := p.CheckSize(); err != nil {
 		o.Refusals = append([]string{err.Error()}, o.Refusals...)
 	}

@@ -85,6 +85,17 @@ func (c Cluster) candidates(given kube.Config, before string) []kube.Config {
 	return append(likely, others...)
 }
 
+// LikelyContext returns the context of the default kubeconfig that looks like the cluster's or has its name; zero if there is
+// none. It makes no request.
+func (c Cluster) LikelyContext() kube.Config {
+	for _, candidate := range c.candidates(kube.Config{}, "") {
+		if candidate.Context == c.Name || candidate.Context != "" && c.Recognizes(candidate) {
+			return candidate
+		}
+	}
+	return kube.Config{}
+}
+
 // Recognizes reports whether a context looks like the cluster's. It makes no request, and does not need [Cluster.Cloud].
 func (c Cluster) Recognizes(config kube.Config) bool {
 	client, err := kube.Open(config)

@@ -34,7 +34,7 @@ func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
 	if err := recordHealthAndBlockingBudgets(reading, c, api); err != nil {
-		c.AddInspectionGap(observe.GapWorkloads, humanize.Line(err.Error()))
+		c.AddInspectionGap(audit.GapBudgets, humanize.Line(err.Error()))
 	}
 	return ctx.Err()
 }

@@ -1,0 +1,74 @@
+package audit
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+)
+
+// The What of gaps that the audit tells apart.
+const (
+	GapPods       = "pods"
+	GapServices   = "Services"
+	GapBudgets    = "PodDisruptionBudgets and cluster validation"
+	GapBackups    = "etcd backups"
+	GapController = "version of kops-controller"
+)
+
+// addUnread names something that could not be read, and that may hide a blocker.
+func (r *Report) addUnread(format string, args ...any) {
+	r.addNotChecked(format, args...)
+	r.Unread = append(r.Unread, fmt.Sprintf(format, args...))
+}
+
+// howToReadAPI completes a line about something that only the cluster's API shows. The reason why the API could not be read is
+// given once, in the line about the PodDisruptionBudgets.
+func (in Input) howToReadAPI() string {
+	if in.APIError != "" && in.NeedsMigration() {
+		return "the API was not read"
+	}
+	if in.APIError != "" {
+		return in.APIError
+	}
+	return "pass --kubeconfig or --context"
+}
+
+func reportFailedInspectionReads(in Input, r *Report) {
+	var decisive, others []cloud.Gap
+	for _, g := range in.Inspection.Gaps {
+		if g.What == GapBudgets && in.APIError != "" {
+			g.Why = in.APIError
+		}
+		if g.What == GapBackups || g.What == GapController { // their findings are no blockers
+			others = append(others, g)
+		} else {
+			decisive = append(decisive, g)
+		}
+	}
+	for _, line := range describeFailedReads(decisive) {
+		r.addUnread("%s", line)
+	}
+	for _, line := range describeFailedReads(others) {
+		r.addNotChecked("%s", line)
+	}
+}
+
+// noteUndecidedChecks adds to r.Unread the failed reads that have left a check of DNS, or the planner, without an answer. The
+// report lists them elsewhere.
+func noteUndecidedChecks(in Input, r *Report) {
+	var gaps []cloud.Gap
+	if in.Cloud != nil && in.Store != nil {
+		gaps = slices.DeleteFunc(slices.Concat(in.Cloud.Gaps, in.Store.Gaps), func(g cloud.Gap) bool {
+			return g.Absent || !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.ID == joinUnknown && strings.Contains(f.Observed, g.Why) })
+		})
+	}
+	if in.Workloads != nil {
+		gaps = append(gaps, slices.DeleteFunc(slices.Clone(in.Workloads.Gaps), func(g cloud.Gap) bool { return g.What != GapPods && g.What != GapServices })...)
+	}
+	r.Unread = append(r.Unread, describeFailedReads(gaps)...)
+	if in.Plan.Undecided != "" {
+		r.addUnread("%s", in.Plan.Undecided)
+	}
+}

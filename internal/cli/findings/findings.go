@@ -1,0 +1,106 @@
+// Package findings prints the findings of an audit with their fixes, alike in every command.
+package findings
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+)
+
+// PrintBlockers says for each blocker of a report what was seen and what to do.
+func PrintBlockers(w io.Writer, width int, r audit.Report) {
+	for i, f := range groupSimilar(r.Cluster, r.Blockers()) {
+		if i == 0 {
+			fmt.Fprintln(w, "\nBLOCKERS")
+		}
+		console.PrintAdvice(w, width, f.ID, f.describe(), "fix: "+f.Next)
+	}
+	printNote(w, width, r.MissingKopsNote(r.Blockers()))
+}
+
+// PrintWarnings lists some of a report's findings that are not blockers, with their severities and fixes.
+func PrintWarnings(w io.Writer, width int, r audit.Report, warnings []audit.Finding) {
+	grouped, severityWidth := groupSimilar(r.Cluster, warnings), 0
+	for _, f := range grouped {
+		severityWidth = max(severityWidth, len(f.Severity))
+	}
+	for i, f := range grouped {
+		if i == 0 {
+			fmt.Fprintln(w, "\nWARNINGS")
+		}
+		paragraphs := []string{f.String()}
+		if f.Blocks == audit.ToKops137 && f.ResolvedBy == audit.Unresolved {
+			paragraphs[0] += " (blocks the upgrade to kOps 1.37)"
+		}
+		if f.Severity != Accepted {
+			paragraphs = append(paragraphs, "fix: "+f.Next)
+		}
+		console.PrintAdvice(w, width, fmt.Sprintf("%s  %-*s", f.ID, severityWidth, f.Severity), paragraphs...)
+	}
+	if r.MissingKopsNote(r.Blockers()) == "" {
+		printNote(w, width, r.MissingKopsNote(warnings))
+	}
+}
+
+func printNote(w io.Writer, width int, note string) {
+	if note != "" {
+		console.FoldRowsTo(w, [][]string{{note}}, width)
+	}
+}
+
+// Rows returns the ID, the severity and the observation of findings, for a table.
+func Rows(clusterName string, findings []audit.Finding) (rows [][]string) {
+	for _, f := range groupSimilar(clusterName, findings) {
+		rows = append(rows, []string{f.ID, string(f.Severity), f.String()})
+	}
+	return rows
+}
+
+// Accepted is shown in place of the severity of an accepted finding.
+const Accepted audit.Severity = "accepted"
+
+// similarFindings are findings that differ only in their subject.
+type similarFindings struct {
+	audit.Finding
+	subjects []string
+}
+
+// groupSimilar merges findings that differ only in subject, in order. It omits the cluster and subjects in the text.
+func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFindings) {
+	at := map[audit.Finding]int{}
+	for _, f := range findings {
+		subject := f.Subject
+		if f.Accepted != nil {
+			f.Severity = Accepted
+			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.LastDay(), f.Accepted.Reason)
+		}
+		f.Subject, f.Accepted = "", nil
+		i, seen := at[f]
+		if !seen {
+			i, at[f] = len(all), len(all)
+			all = append(all, similarFindings{Finding: f})
+		}
+		if subject != clusterName && !strings.Contains(f.Observed, subject) {
+			all[i].subjects = append(all[i].subjects, subject)
+		}
+	}
+	return all
+}
+
+func (f similarFindings) String() string {
+	if len(f.subjects) == 0 {
+		return f.Observed
+	}
+	return strings.Join(f.subjects, ", ") + ": " + f.Observed
+}
+
+// describe returns the findings' title and observation; for upgrade findings only the latter, a full sentence.
+func (f similarFindings) describe() string {
+	if f.IsAboutUpgrade() {
+		return f.String()
+	}
+	return f.Title + ": " + f.String()
+}

@@ -1,0 +1,130 @@
+package verdict
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/workload"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+)
+
+// Contexts says which contexts of the default kubeconfig may be contacted, to verify whether they lead to the cluster.
+type Contexts int
+
+// The choices of contexts.
+const (
+	// AnyContext is the current context, and the one with the cluster's name.
+	AnyContext Contexts = iota
+	// OwnContext is as AnyContext, but the current context only if it has the cluster's CA. It is for many clusters at once.
+	OwnContext
+	// NoContext leaves the default kubeconfig alone.
+	NoContext
+)
+
+// inspect reads the audit's input, except for the probes.
+func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.Input, api preflight.API, err error) {
+	in = seen.Audit()
+	in.Commands = &o.Commands
+	if api, err = selectContext(ctx, seen, o, in.ExportCommand(o.API.Kubeconfig)); err != nil {
+		return in, api, err
+	}
+	var found *audit.Workloads
+	if api.Verified && api.Err == nil {
+		o.Commands.Kubeconfig, o.Commands.Context = api.Config.Kubeconfig, api.Config.Context
+		found, err = inspectWithAPI(ctx, seen, api.Config)
+	} else {
+		err = seen.Inspect(ctx, nil)
+	}
+	if err != nil {
+		return in, api, err
+	}
+	progress, err := seen.ReadProgress(ctx)
+	if err != nil {
+		seen.AddInspectionGap("whether a migration is in progress", humanize.Line(err.Error()))
+	}
+	in = seen.Audit()
+	in.Commands, in.Workloads, in.Run = &o.Commands, found, progress
+	if api.Err != nil {
+		in.APIError = humanize.Line(api.Err.Error())
+	}
+	return in, api, nil
+}
+
+// selectContext returns the context that leads to the cluster. It is zero if none was to be tried.
+func selectContext(ctx context.Context, seen *observe.Cluster, o Options, exportCommand string) (preflight.API, error) {
+	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, ExportCommand: exportCommand}
+	config, named := o.API, o.API != kube.Config{}
+	noContext := fmt.Errorf("the kubeconfig has no context of the cluster; run: %s", exportCommand)
+	switch {
+	case !named && (o.Contexts == NoContext || seen.Cloud == nil):
+		return preflight.API{}, nil
+	case !named && o.Contexts == OwnContext:
+		if config = c.LikelyContext(); config.Context == "" {
+			return preflight.API{Err: noContext}, nil
+		}
+	case seen.Cloud == nil: // no instances to compare Nodes with, so only another CA can show that the context is wrong
+		if err := checkOpens(config); err != nil || len(c.Authorities) == 0 || c.Recognizes(config) {
+			return preflight.API{Config: config, Verified: true}, err
+		}
+		return preflight.API{Config: config, Err: errors.New("without the cloud, it cannot be verified that the kubeconfig leads to the cluster")}, nil
+	}
+	api, err := c.SelectContext(ctx, config, "")
+	switch unusable := errors.As(api.Err, new(*kube.ConfigError)); {
+	case errors.As(err, new(*preflight.MismatchError)):
+		return preflight.API{Config: config, Err: err}, nil
+	case unusable && named:
+		return api, api.Err
+	case unusable && api.Config.Context == "":
+		api.Err = noContext
+	}
+	return api, err
+}
+
+func checkOpens(config kube.Config) error {
+	client, err := kube.Open(config)
+	if err == nil {
+		client.Close()
+	}
+	return err
+}
+
+func inspectWithAPI(ctx context.Context, seen *observe.Cluster, config kube.Config) (*audit.Workloads, error) {
+	client, err := kube.Open(config)
+	if err != nil {
+		return nil, err
+	}
+	defer client.Close()
+	seen.InspectNodes(ctx, client)
+	if err := workloads.Inspect(ctx, seen, client); err != nil {
+		return nil, err
+	}
+	return readWorkloads(ctx, client, seen.Spec), nil
+}
+
+// workloadsTimeout bounds the requests of [readWorkloads].
+const workloadsTimeout = time.Minute
+
+// readWorkloads reads the pods that depend on gossip and, in DNS mode None, what is left of gossip. A failure is a gap.
+func readWorkloads(ctx context.Context, api workload.API, spec *cluster.Cluster) *audit.Workloads {
+	ctx, cancel := context.WithTimeout(ctx, workloadsTimeout)
+	defer cancel()
+	found, err := workload.Read(ctx, api, spec.Name)
+	if err != nil {
+		return &audit.Workloads{Gaps: []cloud.Gap{{What: audit.GapPods, Why: err.Error()}}}
+	}
+	if spec.UsesNoneDNS() {
+		if found.Leftovers, err = workload.Leftovers(ctx, api); err != nil {
+			found.Gaps = append(found.Gaps, cloud.Gap{What: "leftovers of gossip", Why: humanize.Line(err.Error())})
+		}
+	}
+	return found
+}

@@ -1,0 +1,131 @@
+// Package verdict decides whether the migration of a cluster can start. muster migrate, the audit, the plan, the fleet and the
+// web page all take the answer from here.
+//
+// It has no rules of its own, prints nothing and changes nothing: it gathers the input of packages audit and plan, and tells
+// each what the other has found.
+package verdict
+
+import (
+	"cmp"
+	"context"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/probe"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+)
+
+// Options are the migration that is asked for, and how the cluster is inspected. The zero value asks for a migration to None.
+type Options struct {
+	Ask plan.Options
+	// API is the kubeconfig and the context that were named; zero for the default kubeconfig.
+	API kube.Config
+	// Contexts says which contexts are tried if API names none.
+	Contexts Contexts
+	// Commands completes the commands in fixes. Its Kubeconfig and Context are set to those that were verified.
+	Commands audit.Commands
+	Accepted []audit.Acceptance
+	// NoProbes skips the DNS lookups and TLS handshakes from this machine.
+	NoProbes bool
+	// Amend, if set, changes the audit's input before it is evaluated.
+	Amend func(*audit.Input) error
+	// Find replaces [plan.Find].
+	Find func(context.Context, plan.Problem) (plan.Plan, error)
+}
+
+// Verdict says whether a migration can start, and holds all that the answer is based on.
+type Verdict struct {
+	Input  audit.Input
+	Report audit.Report
+	// Upgrade is the part of Report that does not depend on how nodes find the API.
+	Upgrade audit.Upgrade
+
+	// Problem is based on the observed machines and on Facts. If PlanErr says why it could not be, it is based on the spec
+	// alone, and Facts is nil.
+	Problem plan.Problem
+	Facts   []plan.Fact
+	// Plan has no steps if it is refused, if there is nothing to do, or if the search failed with PlanErr.
+	Plan    plan.Plan
+	PlanErr error
+
+	// Blockers have to be fixed first. A refusal of the planner is one, unless there are others.
+	Blockers []audit.Finding
+	// Unread lists what could not be read and may hide a blocker, one line each.
+	Unread []string
+	// API is the context that was tried. Unless it was used, its Err says why not.
+	API preflight.API
+}
+
+// CanStart reports whether there is a plan with steps, and nothing is known or could be hidden that forbids running it.
+func (v Verdict) CanStart() bool {
+	return len(v.Plan.Steps) > 0 && v.PlanErr == nil && len(v.Blockers)+len(v.Unread) == 0 && v.Report.Run == nil
+}
+
+// Warnings returns the findings that do not block the migration, and that the operator should act on before it starts.
+func (v Verdict) Warnings() []audit.Finding { return v.Report.Warnings() }
+
+// probesTimeout bounds all lookups and handshakes together.
+const probesTimeout = 10 * time.Second
+
+// Of inspects an observed cluster, audits it and plans its migration. What cannot be read is part of the verdict. It fails only
+// if ctx ends, if Amend fails, or with a *kube.ConfigError if a kubeconfig or context was named and cannot be opened.
+func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err error) {
+	if v.Input, v.API, err = inspect(ctx, seen, o); err != nil {
+		return v, err
+	}
+	if o.Amend != nil {
+		if err := o.Amend(&v.Input); err != nil {
+			return v, err
+		}
+	}
+	if !o.NoProbes && seen.Cloud != nil {
+		probing, cancel := context.WithTimeout(ctx, probesTimeout)
+		defer cancel()
+		v.Input.Probes = new(probe.Run(probing, v.Input, probe.Config{}))
+	}
+	v.findPlan(ctx, seen, o)
+	v.Input.Now = time.Now()
+	v.Report = audit.Run(v.Input, o.Accepted)
+	switch {
+	case seen.Cloud == nil: // which is the cause of most other gaps
+		v.Report.Unread = []string{"the cloud: " + cmp.Or(humanize.Line(seen.CloudError), "it was not read")}
+	case !v.Report.NeedsMigration && len(v.Plan.Steps) > 0 && v.API.Err != nil: // no check needs the API, but the last steps do
+		v.Report.Unread = append(v.Report.Unread, "the cluster's API: "+v.Input.APIError)
+	}
+	v.Blockers, v.Unread = v.Report.Blockers(), v.Report.Unread
+	return v, ctx.Err()
+}
+
+// findPlan sets the planner's part of the verdict, and adds to the audit's input what the planner has found.
+func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options) {
+	if v.Problem, v.Facts, v.PlanErr = seen.Problem(o.Ask); v.PlanErr != nil {
+		v.Problem = observe.ProblemOfSpec(v.Input, o.Ask)
+	}
+	outline := observe.Outline(v.Problem)
+	v.Upgrade = observe.CheckUpgrade(v.Input, &v.Problem)
+	if mode := v.Input.DNSMode(); mode == cluster.Public || mode == cluster.Private {
+		return // Muster does not migrate from hosted DNS
+	}
+	find := plan.Find
+	if o.Find != nil {
+		find = o.Find
+	}
+	var err error
+	v.Plan, err = find(ctx, v.Problem)
+	v.PlanErr = cmp.Or(v.PlanErr, err)
+	switch refused := v.Plan.Refused; {
+	case seen.Cloud == nil || !v.Problem.Migrates() || len(outline.Refusals) > 0:
+	case v.PlanErr != nil:
+		outline.Refusals = []string{humanize.FirstLine(v.PlanErr)}
+	case refused != nil && len(refused.Settle) > 0:
+		outline.Undecided = refused.Why
+	case refused != nil:
+		outline.Refusals = []string{refused.Why}
+	}
+	v.Input.Plan = outline
+}
