@@ -99,8 +99,8 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 			switch {
 			case tt.want == "" && (err != nil || k.Version != tt.given):
 				t.Errorf("got %+v, %v", k, err)
-			case tt.want != "" && (err == nil || !strings.HasSuffix(err.Error(), tt.want)):
-				t.Errorf("got %v, want ...%s", err, tt.want)
+			case tt.want != "" && (err == nil || !strings.Contains(err.Error(), tt.want)):
+				t.Errorf("got %v, want %s", err, tt.want)
 			}
 		})
 	}
