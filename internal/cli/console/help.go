@@ -34,7 +34,7 @@ func Help(cmd *cobra.Command, _ []string) {
 	about := paragraph.ReplaceAllStringFunc(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n", func(text string) string {
 		return strings.Join(fillParagraph(text, HelpWidth), "\n") + "\n"
 	})
-	usage := flagLine.ReplaceAllStringFunc(cmd.UsageString(), wrapFlagHelpLine)
+	usage := flagLine.ReplaceAllStringFunc(arrangedUsage(cmd), wrapFlagHelpLine)
 	fmt.Fprint(cmd.OutOrStdout(), fitToWidth(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamplesSection(usage, cmd.Example), HelpWidth))
 }
 
