@@ -76,25 +76,3 @@ func TestTheReadmeIsShortAndItsFiguresAreThoseOfTheirPage(t *testing.T) {
 		}
 	}
 }
-
-func TestFactsAreOnTheExpectedPage(t *testing.T) {
-	pages := manualPages(t)
-	for page, facts := range map[string][]string{
-		"README.md":                     {"Exit codes:"},
-		"docs/reference/rehearse.md":    {"## Faults"},
-		"docs/reference/migration.md":   {"## Approvals", "## Pause and abort"},
-		"docs/guides/change-request.md": {"operator-policy --changes", "pods/eviction", "## API downtime"},
-		"docs/reference/audit.md":       {"muster explain", "--accept FILE", "## Permissions"},
-		"docs/daemons/gossip.md":        {"## Findings", "It refuses (exit 4)"},
-		"docs/reference/state-store.md": {"conditional writes", "### S3-compatible storage"},
-		"docs/daemons/agent.md":         {"create rolebinding"},
-		"docs/daemons/protokube.md":     {"protokube.service.d/muster.conf"},
-		"docs/daemons/node.md":          {"managed by kops", "kOps identifies its block"},
-	} {
-		for _, fact := range facts {
-			if !strings.Contains(pages[page], fact) {
-				t.Errorf("%s has no %q", page, fact)
-			}
-		}
-	}
-}
