@@ -96,17 +96,7 @@ func TestAWSADryRunOfAnUntouchedClusterDescribesEachStep(t *testing.T) {
 		`\(scrub\)  \[needs approval; no rollback afterwards\]\n(?: {7}.*\n)* +- launch template version`,
 		`^missing   .*kops`,
 		`^Not ready: 2 requirements are missing\. Nothing was changed\.\n\z`)
-	tutorial, err := os.ReadFile("../../docs/reference/steps.md")
-	_, excerpt, found := strings.Cut(string(tutorial), "```text\nDry run. ")
-	if err != nil || !found {
-		t.Fatalf("the tutorial has no excerpt of a dry run: %v", err)
-	}
-	excerpt, _, _ = strings.Cut(excerpt, "```")
-	for line := range strings.Lines(excerpt) {
-		if line, _, _ = strings.Cut(strings.TrimSpace(line), " i-"); line != "..." {
-			expect(dry, regexp.QuoteMeta(line))
-		}
-	}
+	expect(dry, `^ +~ etcd cluster main \(pin version `, `^ +~ IAM role nodes\.atlas\.k8s\.local `)
 	if strings.Contains(dry, "nothing to do") || strings.Contains(dry, "add --yes") {
 		t.Error("the dry run says that a step has nothing to do, or suggests --yes")
 	}

@@ -4,8 +4,32 @@
 // observes the cluster, calls that function, and performs the actions concurrently, until nothing is left. It reaches
 // the cluster through a [Cluster] and a [Cloud], and reports to a [Supervisor].
 //
-// `kops rolling-update` is the baseline. docs/reference/rolling-replacement.md lists what kOps does, and where this package
-// differs.
+// # Compared with kOps
+//
+// `kops rolling-update` of v1.36.2 is the baseline. The transcripts testdata/kops-* check what both do: they validate before each
+// group, after a surge and after each termination; require validation to pass for 10 s, within 15 min; taint outdated nodes; empty
+// the warm pool first; start with one node, and then follow maxSurge and maxUnavailable; and deregister an instance before its
+// drain, unless it is the only control-plane node. Outside AWS only kOps can deregister, on OpenStack and Scaleway.
+//
+// A roll is stricter:
+//
+//   - It also validates before each drain, and requires the control plane's static pods and each member of etcd to work.
+//   - It waits for the operator to replace a group with drainAndTerminate: false.
+//   - It stops at a detached instance that has no Node and is older than the run. kOps terminates it, although it may be a working
+//     machine whose Node was deleted.
+//   - It keeps a new control-plane node out of the NLB until its API server is ready. The NLB's health check passes as soon as the
+//     port is open.
+//   - It removes its cordons and taints when it stops.
+//
+// A roll waits less:
+//
+//   - It replaces several groups at once, and starts the next replacement as soon as one ends.
+//   - It validates at each observation and after each of its changes, where kOps does every 30 s.
+//   - It remembers that a node is terminated while the Node still looks Ready, so it needs no sleep of 15 s.
+//   - It replaces some broken instances that would fail kOps's validation: a stopped one, an outdated one that was launched during
+//     the run and never joined, and a broken new node in a rollback.
+//   - On an unreachable node it waits for evicted pods only until their grace period ends.
+//   - It checks dns-controller only while workers gossip. On a migrated control-plane node dns-controller cannot work.
 //
 // # Invariants
 //

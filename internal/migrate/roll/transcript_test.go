@@ -20,8 +20,8 @@ var (
 	errDenied = errors.New("elasticloadbalancing:DeregisterTargets is denied")
 )
 
-// worlds are the clusters that the transcripts begin with. The control plane is i-01 to i-03, and the workers follow. Files named kops-* are the rows of the table in
-// docs/reference/rolling-replacement.md.
+// worlds are the clusters that the transcripts begin with. The control plane is i-01 to i-03, and the workers follow. Files named kops-* check what
+// kops rolling-update does too; see the package's documentation.
 var worlds = map[string]struct {
 	budget limit.Budget
 	sizes  []int

@@ -15,6 +15,8 @@
 //   - A node that learns that another owns the address removes it from its interface.
 //   - An owner that exits leaves the address in place, so that a restart drops no connection. On a link the kernel
 //     removes it when its lease ends.
+//   - Of two nodes that claim the address at once, the later EC2 call wins on AWS, and the lower MAC address on a link.
+//   - On a link, an owner whose server refuses connections releases the address at once.
 package address
 
 import (

@@ -2,7 +2,6 @@ package kopsexec_test
 
 import (
 	"context"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
@@ -129,11 +128,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 	})
 }
 
-func TestTheTutorialShowsARealApprovalPrompt(t *testing.T) {
-	tutorial, err := os.ReadFile("../../../../docs/reference/steps.md")
-	if err != nil {
-		t.Fatal(err)
-	}
+func TestTheApprovalPromptSaysWhatWasVerifiedAndWhatIsNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := slowScene(t, 6)
 		f := s.plan(cluster.None)
@@ -145,11 +140,19 @@ func TestTheTutorialShowsARealApprovalPrompt(t *testing.T) {
 		}
 		anyTime := regexp.MustCompile(`\d\d:\d\d UTC`)
 		prompt := strings.ReplaceAll(strings.Join(r.Prompt.Lines(s.name, ""), "\n"), s.name, "atlas.k8s.local")
-		_, excerpt, _ := strings.Cut(string(tutorial), "\n  Verified")
-		excerpt, _, found := strings.Cut("  Verified"+excerpt, "\n```")
-		for line := range strings.Lines(anyTime.ReplaceAllString(excerpt, "")) {
-			if line = strings.TrimSpace(line); !found || line != "..." && !strings.Contains(anyTime.ReplaceAllString(prompt, ""), line) {
-				t.Fatalf("the tutorial has %q, and the prompt is\n%s", line, prompt)
+		for _, want := range []string{
+			"Verified     6 workers replaced",
+			"cluster validation (step 8, )",
+			"the control plane's launch templates are from kOps 1.36 and do not use gossip (step 9, )",
+			"a new node would join (step 9, )",
+			"step 12 (roll-control-plane): replace 3 control-plane nodes, one at a time",
+			"takes about 30 min; no API downtime",
+			"Check first  your workloads are healthy",
+			"approve atlas.k8s.local --step 12",
+			"rollback atlas.k8s.local",
+		} {
+			if !strings.Contains(anyTime.ReplaceAllString(prompt, ""), want) {
+				t.Errorf("the prompt lacks %q:\n%s", want, prompt)
 			}
 		}
 	})
