@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/test/manual"
 )
@@ -23,10 +24,10 @@ func TestManualMigratesToFloatingIPs(t *testing.T) {
 	s.standWith(func() kopstest.Environment { site = newListSite(s); return site })
 	r := reader{manual.NewShell(t, s.dir), s.scene}
 
-	r.Run(0, "muster plan cluster --to none --endpoints list -o plan.yaml")
+	r.linkPreviousKops()
 	// Only a release knows where its agent is, and the name of the sample's image does not tell its distribution.
 	agent := manual.Append("--cloud-init --agent-image registry.example.com/muster-agent --agent-url https://downloads.example.com/muster-agent --agent-sha256 " + strings.Repeat("0", 64))
-	run := r.Start("muster reconcile cluster --plan plan.yaml --yes", agent, shortWaits)
+	run := r.Start("muster migrate --endpoints list", withoutQuestions, previousKops, agent, shortWaits)
 	run.Await("the API is served at a floating IP", func() bool { return site.floatingIP.Load() != nil })
 	run.Interrupt()
 	if node := s.living(cluster.RoleControlPlane)[0]; len(node.FloatingIPs) != 1 {
@@ -76,7 +77,7 @@ func TestManualMigratesWithTerraform(t *testing.T) {
 	s := newMigration(t, "gossip-1.35")
 	r := reader{manual.NewShell(t, s.dir), s.scene}
 	r.Write("bin/terraform", fakeTerraform)
-	r.Write("kops-1.36", fmt.Sprintf("#!/bin/sh\nexec %s \"$@\"\n", os.Getenv("KOPS")))
+	r.linkPreviousKops()
 	wantApplied := func(want, unwanted string) {
 		t.Helper()
 		if applied := r.Read("applied"); !strings.Contains(applied, want) || strings.Contains(applied, unwanted) {
@@ -89,10 +90,10 @@ func TestManualMigratesWithTerraform(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	r.Run(0, "muster plan cluster --to none --via terraform -o plan.yaml")
-	r.reconcile(3, "muster reconcile cluster --plan plan.yaml --kops ./kops-1.36 --target-dir out/terraform --yes", shortWaits)
+	r.MustMuster("plan", "cluster", "--via", "terraform", "-o", "plan.yaml")
+	r.reconcile(3, "muster migrate --via terraform --target-dir out/terraform", withoutQuestions, previousKops, shortWaits)
 	r.wantWaiting("prove", false)
-	run := r.Start("muster reconcile cluster --yes", manual.Append("--confirmed prove"))
+	run := r.Start("muster migrate", withoutQuestions, manual.Append("--confirmed prove"))
 	awaitStep := func(id string) {
 		t.Helper()
 		run.Await("step "+id+" has begun", func() bool { st := r.status(); return st.Next.ID == id && st.Begun })
@@ -120,13 +121,18 @@ func TestManualMigratesWithTerraform(t *testing.T) {
 	atlantis := manual.NewShell(t, filepath.Join(r.Dir, "out/terraform"))
 	r.Want(atlantis.Run(0, `muster terraform check atlas.k8s.local "$SHOWFILE" --target-dir .`), workers)
 
-	run = r.Start("muster reconcile cluster --plan plan.yaml --kops ./kops-1.36 --terraform terraform --target-dir out/terraform --yes --wait")
+	run = r.Start("muster migrate --via terraform --target-dir out/terraform --terraform terraform", withoutQuestions)
 	run.Await("Muster has applied a plan", func() bool { return r.Read("applied") != "" })
 	run.Kill()
 	wantApplied(workers, controlPlane)
 
 	r.Run(0, "terraform -chdir=out/terraform apply $(muster terraform targets --target-dir out/terraform --step restore-control-plane)")
 	r.Want(r.Read("applied"), controlPlane)
+}
+
+// linkPreviousKops makes ./kops-1.35 the real kOps.
+func (r reader) linkPreviousKops() {
+	r.Write("kops-1.35", fmt.Sprintf("#!/bin/sh\nexec %s \"$@\"\n", fixture.Path("bin/kops-1.35")))
 }
 
 func (r reader) wantAddressesInUserData(lb cloud.LoadBalancer) {

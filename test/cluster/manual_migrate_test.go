@@ -20,71 +20,57 @@ import (
 	"github.com/muster-dev/muster/test/manual"
 )
 
-// README and the tutorial from start to end, with the approvals and reports of the reference.
+// A run begins with a plan file, and muster migrate continues it as a pipeline would.
 func TestManualMigratesACluster(t *testing.T) {
 	r := newReader(t)
-	r.Write("bin/kops", r.Read("kops-1.35")) // "your current kOps"
 	before := instances(r.s.observe().Cloud)
 
-	r.Want(r.Run(3, "muster audit cluster --context atlas.k8s.local"), r.s.name)
+	r.Want(r.Run(0, "muster migrate atlas.k8s.local --dry-run", previousKops), r.s.name)
 	r.Run(0, "muster plan cluster --to none -o plan.yaml")
-	r.Want(r.Run(0, "muster plan cluster --to none --explain update-workers"), "--instance-group-roles=node")
 	r.Run(0, "muster reconcile cluster --plan plan.yaml --kops ./kops-1.36")
 	if r.hasRun() {
-		t.Fatal("the dry run has started a run")
+		t.Fatal("a dry run has started a run")
 	}
 
-	run := r.Start("muster reconcile cluster --plan plan.yaml --kops ./kops-1.36 --kops-before kops --yes", shortWaits)
+	run := r.Start("muster reconcile cluster --plan plan.yaml --kops ./kops-1.36 --yes", previousKops, shortWaits)
 	run.Await("the run has started", r.hasRun)
-	r.Run(0, "muster reconcile pause")
+	r.Run(0, "muster reconcile pause atlas.k8s.local")
 	run.WantExit(3)
 	r.wantPaused(true)
-	r.Run(0, "muster reconcile resume")
+	r.Run(0, "muster reconcile resume atlas.k8s.local")
 	r.wantPaused(false)
 
-	r.reconcile(3, "muster reconcile cluster --plan plan.yaml --kops ./kops-1.36 --yes")
+	r.reconcile(3, "muster migrate atlas.k8s.local --yes --download-kops") // the run has both binaries
 	r.s.wantReplaced(before, cluster.RoleNode)
-	r.Want(r.Run(0, "muster reconcile status"), "reconcile approve")
-	r.Run(0, "muster reconcile rollback") // only shows the steps
+	r.Want(r.Run(0, "muster status"), "muster approve")
+	r.Run(0, "muster rollback") // only shows the steps
 	r.approveControlPlane()
-	r.reconcile(3, "muster reconcile cluster atlas.k8s.local --yes")
+	r.reconcile(3, "muster migrate", withoutQuestions)
 	r.s.wantReplaced(before, cluster.RoleControlPlane)
 	r.wantWaiting("scrub", true)
-	r.Run(0, "muster reconcile approve --step scrub")
-	r.reconcile(0, "muster reconcile cluster --yes")
+	r.MustMuster("approve")
+	r.reconcile(0, "muster migrate atlas.k8s.local", withoutQuestions)
 	r.s.nothingGossips()
 
 	r.writeReports()
 	r.updateOwnManifests()
-	r.Run(0, "muster audit cluster --ready-for 1.37")
 	r.Run(0, "muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37")
 	r.Run(0, "muster audit cluster atlas.k8s.local --ready-for 1.37 --kops ./kops-1.37")
 }
 
-// approveControlPlane approves the step in each of the manual's ways, and withdraws the approval in between.
+// approveControlPlane approves the step by its number, withdraws the approval, and approves it by its ID.
 func (r reader) approveControlPlane() {
 	const step = "roll-control-plane"
-	withdraw := func() {
-		r.s.Helper()
-		r.wantWaiting(step, false)
-		r.Run(0, "muster reconcile approve atlas.k8s.local --step 12 --withdraw")
-		r.wantWaiting(step, true)
-	}
 	r.wantWaiting(step, true)
-	r.Run(0, "muster reconcile approve")
-	withdraw()
-	r.Run(0, "muster reconcile approve atlas.k8s.local")
-	withdraw()
-	r.Run(0, "muster reconcile approve atlas.k8s.local --step 12")
-	withdraw()
-	r.Run(0, "muster reconcile approve --step roll-control-plane")
+	r.Run(0, "muster approve atlas.k8s.local --step 12")
+	r.wantWaiting(step, false)
+	r.Run(0, "muster approve atlas.k8s.local --step 12 --withdraw")
+	r.wantWaiting(step, true)
+	r.Run(0, "muster approve atlas.k8s.local --step roll-control-plane")
 	r.wantWaiting(step, false)
 }
 
 func (r reader) writeReports() {
-	r.Run(0, "muster report cluster -o atlas.html")
-	r.Want(r.Read("atlas.html"), "<html", r.s.name)
-
 	key := ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))
 	private, err := ssh.MarshalPrivateKey(key, "")
 	if err != nil {
@@ -97,6 +83,7 @@ func (r reader) writeReports() {
 	r.Write(".ssh/id_ed25519", string(pem.EncodeToMemory(private)))
 	r.Write("id_ed25519.pub", string(ssh.MarshalAuthorizedKey(public)))
 	r.Run(0, "muster report cluster atlas.k8s.local -o atlas.html --sign-key ~/.ssh/id_ed25519")
+	r.Want(r.Read("atlas.html"), "<html", r.s.name)
 	r.Run(0, "muster report verify atlas.html --key id_ed25519.pub")
 }
 
@@ -116,54 +103,40 @@ func (r reader) updateOwnManifests() {
 // The troubleshooting page and the reference, with a kops that fails and a muster that is killed.
 func TestManualRecoversFromAStoppedRun(t *testing.T) {
 	r := newReader(t)
-	r.Run(0, "muster plan cluster atlas.k8s.local --state s3://kops-state --to none -o plan.yaml")
-	r.Run(0, "muster reconcile cluster atlas.k8s.local --plan plan.yaml")
-	r.Run(0, "muster reconcile cluster atlas.k8s.local --plan plan.yaml --shadow")
-	if r.hasRun() {
-		t.Fatal("a dry run has started a run")
-	}
-
 	t.Setenv("UPDATE_FAILS", "yes")
-	r.reconcile(1, "muster reconcile cluster atlas.k8s.local --plan plan.yaml --yes", shortWaits)
+	r.reconcile(1, "muster migrate", withoutQuestions, previousKops, shortWaits)
 	r.wantWaiting("update-workers", false)
-	r.Want(r.Run(0, "muster reconcile status atlas.k8s.local"), r.s.name)
+	r.Want(r.Run(0, "muster status"), r.s.name)
 	r.Want(r.Run(0, "muster journal"), "update-workers")
-	r.Want(r.Run(0, "muster journal atlas.k8s.local"), "update-workers")
 	r.Want(r.Run(0, "muster report cluster"), r.s.name)
 	r.Want(r.Run(0, "muster reconcile cluster --shadow"), "update-workers")
-	r.Run(0, "muster reconcile rollback --kops-before ./kops-1.35")
-	r.Run(0, "muster reconcile rollback atlas.k8s.local --kops-before ./kops-1.35")
+	r.Run(0, "muster rollback atlas.k8s.local")
 	r.wantWaiting("update-workers", false) // those were dry runs
 
-	r.reconcile(1, "muster reconcile rollback atlas.k8s.local --kops-before ./kops-1.35 --to 4 --yes")
+	r.reconcile(1, "muster rollback atlas.k8s.local --to 4 --yes")
 	t.Setenv("UPDATE_FAILS", "")
-	r.reconcile(0, "muster reconcile rollback --yes")
+	r.reconcile(0, "muster rollback --yes")
 	if st := r.status(); st.Reached != 4 || r.usesNone() {
 		t.Errorf("%d steps remain after a rollback to step 4; the spec has None: %v", st.Reached, r.usesNone())
 	}
 	r.s.wantTemporaryPolicy(true)
-	r.reconcile(0, "muster reconcile rollback atlas.k8s.local --kops-before ./kops-1.35 --yes")
+	r.reconcile(0, "muster rollback atlas.k8s.local --yes")
 	r.s.wantTemporaryPolicy(false)
 
-	r.Run(0, "muster plan cluster --to none --context atlas.k8s.local -o plan.yaml")
 	r.crashInACustomCheck()
-	r.Run(5, "muster reconcile cluster --yes")
+	r.Run(5, "muster migrate", withoutQuestions)
 	r.Run(0, "muster reconcile unlock --force")
 	r.Run(0, "muster reconcile limit atlas.k8s.local --max-away 10%")
 	if got := r.status().Control.MaxAway.Value; got != "10%" {
 		t.Errorf("the run's limit is %q, want 10%%", got)
 	}
-	r.Run(0, "muster reconcile pause atlas.k8s.local")
-	r.wantPaused(true)
-	r.Run(0, "muster reconcile resume atlas.k8s.local")
-	r.wantPaused(false)
 
 	r.reconcile(0, "muster reconcile abort atlas.k8s.local --yes")
 	r.s.wantTemporaryPolicy(false)
 	if st := r.status(); st.Over != "aborted" || !r.usesNone() {
 		t.Errorf("the run is %q after an abort; the spec still has None: %v", st.Over, r.usesNone())
 	}
-	r.reconcile(0, "muster reconcile rollback --kops-before ./kops-1.35 --yes")
+	r.reconcile(0, "muster rollback --kops-before ./kops-1.35 --yes")
 	if r.usesNone() {
 		t.Error("the spec has None after the rollback")
 	}
@@ -185,8 +158,8 @@ func (r reader) crashInACustomCheck() {
 	r.s.Cleanup(prometheus.Close)
 	r.Write("check-shop.sh", "#!/bin/sh\necho yes >checked\n")
 
-	run := r.Start("muster reconcile cluster atlas.k8s.local --plan plan.yaml --yes --gate-exec 'shop=./check-shop.sh' --gate-prometheus 'errors=http://prom:9090|sum(rate(errors[1m]))|< 0.5'",
-		manual.Replace("http://prom:9090", prometheus.URL), shortWaits)
+	run := r.Start("muster migrate atlas.k8s.local --gate-exec 'shop=./check-shop.sh' --gate-prometheus 'errors=http://prom:9090|sum(rate(errors[1m]))|< 0.5'",
+		manual.Replace("http://prom:9090", prometheus.URL), withoutQuestions, previousKops, shortWaits)
 	run.Await("the spec has None", reached.Load)
 	run.Kill()
 	r.Want(r.Read("checked"), "yes")
