@@ -42,7 +42,7 @@ func TestManualMigratesACluster(t *testing.T) {
 
 	r.reconcile(3, "muster migrate atlas.k8s.local --yes --download-kops") // the run has both binaries
 	r.s.wantReplaced(before, cluster.RoleNode)
-	r.Want(r.Run(0, "muster status"), "muster approve")
+	r.Want(r.Run(0, "muster status"), "--step 12")
 	r.Run(0, "muster rollback") // only shows the steps
 	r.approveControlPlane()
 	r.reconcile(3, "muster migrate", withoutQuestions)
