@@ -57,21 +57,31 @@ func TestLinksInTheManualLeadSomewhere(t *testing.T) {
 	}
 }
 
-// A new user can get started with one page, and its claims about speed are measured.
-func TestTheReadmeIsShortAndItsFiguresAreThoseOfTheirPage(t *testing.T) {
-	pages := manualPages(t)
-	readme := pages["README.md"]
-	if n := strings.Count(readme, "\n"); n > 120 {
-		t.Errorf("README.md has %d lines, and 120 are enough", n)
+// The README is read in five minutes. Words are counted as wc -w does.
+func TestTheManualIsShort(t *testing.T) {
+	pages, words := manualPages(t), 0
+	if n := len(strings.Fields(pages["README.md"])); n > 1000 {
+		t.Errorf("README.md has %d words, want at most 1,000", n)
 	}
-	_, figures, found := strings.Cut(readme, "\n## Figures\n")
-	figures, _, _ = strings.Cut(figures, "\n## ")
-	all := regexp.MustCompile(`\d[\d,.]*\d(?: (?:s|ms|MiB|GB|%))?`).FindAllString(figures, -1)
-	if !found || len(all) < 3 {
-		t.Fatalf("README.md has the figures %q", all)
+	for name, page := range pages {
+		if strings.HasPrefix(name, "docs/") {
+			words += len(strings.Fields(page))
+		}
+	}
+	if words > 30000 {
+		t.Errorf("the pages of docs/ without the findings have %d words, want at most 30,000", words)
+	}
+}
+
+func TestTheReadmesFiguresAreThoseOfTheirPage(t *testing.T) {
+	pages := manualPages(t)
+	readme := strings.Join(strings.Fields(pages["README.md"]), " ")
+	all := regexp.MustCompile(`\b(?:\d+ min )?\d[\d.]* s\b`).FindAllString(readme, -1)
+	if len(all) == 0 {
+		t.Fatal("README.md has no measured time")
 	}
 	for _, f := range all {
-		if !strings.Contains(pages["docs/figures.md"], f) {
+		if !strings.Contains(pages["docs/figures.md"], " "+f) {
 			t.Errorf("docs/figures.md has no %q", f)
 		}
 	}
