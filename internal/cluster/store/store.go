@@ -70,6 +70,9 @@ var (
 	ErrConflict  = errors.New("changed since it was read")
 	ErrDenied    = errors.New("denied")
 	ErrTransient = errors.New("no answer")
+	// ErrNoStore: the bucket, container or directory does not exist. It is not ErrNotFound, which callers take for a
+	// missing cluster or run.
+	ErrNoStore = errors.New("no such state store")
 	// ErrUnsupported: the server does not implement the request, such as a precondition.
 	ErrUnsupported = errors.New("not supported")
 )

@@ -94,7 +94,7 @@ func recoverFailedWrite(ctx context.Context, s Store, writes []Write, made []Ver
 
 // isRefusal reports whether an error of Put or Delete means that nothing was changed.
 func isRefusal(err error) bool {
-	return slices.ContainsFunc([]error{ErrConflict, ErrDenied, ErrNotFound, ErrUnsupported}, func(kind error) bool { return errors.Is(err, kind) })
+	return slices.ContainsFunc([]error{ErrConflict, ErrDenied, ErrNotFound, ErrNoStore, ErrUnsupported}, func(kind error) bool { return errors.Is(err, kind) })
 }
 
 type writeOutcome int

@@ -303,7 +303,7 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	case errors.As(err, &unauthenticated), strings.Contains(err.Error(), "DefaultAzureCredential:"):
 		return s.errNoCredentials()
 	case errors.As(err, &lookup) && lookup.IsNotFound:
-		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no storage account %q", s.account), Next: "write the state store as azureblob://account/container", Err: store.ErrNotFound}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no storage account %q", s.account), Next: "write the state store as azureblob://account/container", Err: store.ErrNoStore}
 	case errors.Is(err, store.ErrTooLarge):
 		return fmt.Errorf("%s %s: %w", verb, where, err)
 	case !errors.As(err, &response):
@@ -311,7 +311,7 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	}
 	switch status := response.StatusCode; {
 	case bloberror.HasCode(err, bloberror.ContainerNotFound):
-		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no container %q in account %q", s.container, s.account), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no container %q in account %q", s.container, s.account), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNoStore}
 	case status == http.StatusUnauthorized, bloberror.HasCode(err, bloberror.AuthenticationFailed, bloberror.InvalidAuthenticationInfo):
 		return &store.Error{Where: s.url, What: fmt.Sprintf("the credentials are not accepted (%s)", response.ErrorCode), Next: "run az login, then repeat the command", Err: store.ErrDenied}
 	case status == http.StatusForbidden:

@@ -207,7 +207,7 @@ func TestEachErrorIsOneLineWithItsRemedy(t *testing.T) {
 	}{
 		{"credentials that have expired", 401, "InvalidAuthenticationInfo", "azureblob://account/container/states/one: the credentials are not accepted (InvalidAuthenticationInfo); run az login", store.ErrDenied},
 		{"a missing role", 403, "AuthorizationPermissionMismatch", "azureblob://account/container/states/one: list is denied; give these credentials the role", store.ErrDenied},
-		{"a missing container", 404, "ContainerNotFound", `there is no container "container" in account "account"; correct --state`, store.ErrNotFound},
+		{"a missing container", 404, "ContainerNotFound", `there is no container "container" in account "account"; correct --state`, store.ErrNoStore},
 		{"a server that stays busy", 503, "ServerBusy", "list azureblob://account/container/states/one: no answer: the server returned 503 ServerBusy", store.ErrTransient},
 		{"something else", 400, "InvalidInput", "the server returned 400 InvalidInput", nil},
 	}

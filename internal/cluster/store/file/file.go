@@ -49,7 +49,7 @@ func Open(dir string) (*Store, error) {
 	info, err := os.Stat(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return nil, &store.Error{Where: url, What: "no such directory", Next: "correct the path, or make it with mkdir -p " + dir, Err: store.ErrNotFound}
+		return nil, &store.Error{Where: url, What: "no such directory", Next: "correct the path, or make it with mkdir -p " + dir, Err: store.ErrNoStore}
 	case errors.Is(err, fs.ErrPermission):
 		return nil, errNotPermitted(url, "open")
 	case err != nil:

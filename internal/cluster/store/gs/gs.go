@@ -75,7 +75,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	defer cancel()
 	_, err := s.listPage(ctx, url.Values{"maxResults": {"1"}, "prefix": {s.prefix}})
 	if errors.Is(err, store.ErrNotFound) {
-		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNoStore}
 	}
 	if err != nil {
 		return nil, err
@@ -277,7 +277,7 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	case a.status == http.StatusForbidden:
 		return &store.Error{Where: where, What: verb + " is denied", Next: "give these credentials roles/storage.objectAdmin on the bucket (objectViewer to read)", Err: store.ErrDenied}
 	case a.status == http.StatusNotFound && strings.Contains(a.message, "bucket does not exist"):
-		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+		return &store.Error{Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNoStore}
 	case a.status == http.StatusNotFound:
 		return fmt.Errorf("%s %s: %w", verb, where, store.ErrNotFound)
 	case a.status == http.StatusPreconditionFailed:

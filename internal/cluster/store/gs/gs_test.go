@@ -243,7 +243,7 @@ func TestEachErrorIsOneLineWithItsRemedy(t *testing.T) {
 	}{
 		{"credentials that have expired", 401, "Invalid Credentials", `gs://kops-state: the credentials are not accepted ("Invalid Credentials"); run gcloud auth`, store.ErrDenied},
 		{"a missing permission", 403, "does not have storage.objects.list access", "gs://kops-state: list is denied; give these credentials", store.ErrDenied},
-		{"a missing bucket", 404, "The specified bucket does not exist.", `gs://kops-state: there is no bucket "kops-state"; correct --state`, store.ErrNotFound},
+		{"a missing bucket", 404, "The specified bucket does not exist.", `gs://kops-state: there is no bucket "kops-state"; correct --state`, store.ErrNoStore},
 		{"something else", 400, "bad\nrequest", "list gs://kops-state: the server returned 400", nil},
 	}
 	for _, tt := range tests {

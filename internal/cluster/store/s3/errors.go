@@ -93,7 +93,7 @@ func (s *Store) partitionHint() string {
 func (s *Store) errNoBucket(err error) error {
 	return &store.Error{
 		Where: s.url, What: fmt.Sprintf("there is no bucket %q", s.bucket),
-		Next: "correct --state or KOPS_STATE_STORE" + s.partitionHint(), Err: errors.Join(store.ErrNotFound, err),
+		Next: "correct --state or KOPS_STATE_STORE" + s.partitionHint(), Err: errors.Join(store.ErrNoStore, err),
 	}
 }
 

@@ -43,7 +43,7 @@ func TestEachErrorIsOneLineWithItsRemedy(t *testing.T) {
 		want    string
 		kind    error
 	}{
-		{"a missing bucket", 404, "NoSuchBucket", "The specified bucket does not exist", `s3://kops-state: there is no bucket "kops-state"; correct --state`, store.ErrNotFound},
+		{"a missing bucket", 404, "NoSuchBucket", "The specified bucket does not exist", `s3://kops-state: there is no bucket "kops-state"; correct --state`, store.ErrNoStore},
 		{"an expired token", 400, "ExpiredToken", "The provided token has expired.", "s3://kops-state: the credentials have expired; log in again", store.ErrDenied},
 		{"an unknown key", 403, "InvalidAccessKeyId", "The key does not exist", "the server does not know these credentials (InvalidAccessKeyId); check AWS_PROFILE", store.ErrDenied},
 		{"a wrong secret", 403, "SignatureDoesNotMatch", "no match", "does not know these credentials", store.ErrDenied},

@@ -58,7 +58,7 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 	}
 	if _, err := s.listPage(ctx, url.Values{"limit": {"1"}}); err != nil {
 		if errors.Is(err, cloud.ErrNotFound) {
-			return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no container %q", s.container), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNotFound}
+			return nil, &store.Error{Where: s.url, What: fmt.Sprintf("there is no container %q", s.container), Next: "correct --state or KOPS_STATE_STORE", Err: store.ErrNoStore}
 		}
 		return nil, s.classifyError(ctx, "list", "", err)
 	}
