@@ -2,6 +2,7 @@ package cli_test
 
 import (
 	"errors"
+	"go/build"
 	"os"
 	"os/exec"
 	"slices"
@@ -17,11 +18,26 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	testscript.Main(m, map[string]func(){
+	testscript.Main(inEmptyHome{m}, map[string]func(){
 		"muster":       func() { os.Exit(cli.Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) },
 		"muster-agent": func() { os.Exit(daemon.Main("muster-agent", nil, os.Args[1:], os.Stdout, os.Stderr)) },
 		"muster-peer":  func() { os.Exit(peer.Main(os.Args[1:], os.Stdout, os.Stderr)) },
 	})
+}
+
+// inEmptyHome runs the tests without the user's ~/.kops.yaml and kubeconfig, from which commands take their defaults.
+type inEmptyHome struct{ *testing.M }
+
+func (m inEmptyHome) Run() int {
+	home, err := os.MkdirTemp("", "home")
+	if err != nil {
+		panic(err)
+	}
+	defer os.RemoveAll(home)
+	for name, value := range map[string]string{"GOPATH": build.Default.GOPATH, "HOME": home, "USERPROFILE": home, "KUBECONFIG": os.DevNull} {
+		os.Setenv(name, value)
+	}
+	return m.M.Run()
 }
 
 // exits CODE PROGRAM ARGS... runs a program and checks its exit code.

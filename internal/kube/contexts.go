@@ -17,6 +17,8 @@ type Contexts struct {
 	Current string
 	// Servers has the URL of each context's API server.
 	Servers map[string]string
+	// Clusters has the name of each context's cluster.
+	Clusters map[string]string
 }
 
 // ReadContexts reads the contexts of a kubeconfig, which is found as [Config] says. Errors are *ConfigError.
@@ -25,8 +27,9 @@ func ReadContexts(kubeconfig string) (Contexts, error) {
 	if err != nil {
 		return Contexts{}, &ConfigError{errorOnOneLine(err)}
 	}
-	all := Contexts{Current: config.CurrentContext, Servers: make(map[string]string)}
+	all := Contexts{Current: config.CurrentContext, Servers: make(map[string]string), Clusters: make(map[string]string)}
 	for name, c := range config.Contexts {
+		all.Clusters[name] = c.Cluster
 		if cluster := config.Clusters[c.Cluster]; cluster != nil {
 			all.Servers[name] = cluster.Server
 		}

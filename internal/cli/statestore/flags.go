@@ -6,17 +6,22 @@
 package statestore
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
 )
 
 // Timeout bounds what a command does with the state store, waiting for
@@ -27,16 +32,34 @@ const Timeout = 2 * time.Minute
 type Flags struct {
 	State string // URL of the state store
 	Name  string // of the cluster
+
+	stateFlag *pflag.Flag
+	fileState string // the state store in kOps's configuration file, if that was needed
 }
 
 // AddTo adds --state and --name to a command. As in kOps, they default to KOPS_STATE_STORE and KOPS_CLUSTER_NAME.
+// If neither --state nor the variable is given, the methods that check the name or open the store set State to [DefaultState].
 func (f *Flags) AddTo(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&f.State, "state", os.Getenv("KOPS_STATE_STORE"), "`URL` of the state store: s3://, gs://, azureblob://, file:// (KOPS_STATE_STORE)")
+	cmd.Flags().StringVar(&f.State, "state", os.Getenv("KOPS_STATE_STORE"), "`URL` of the state store: s3://, gs://, azureblob://, file:// (KOPS_STATE_STORE, or ~/.kops.yaml)")
+	f.stateFlag = cmd.Flags().Lookup("state")
 	cmd.Flags().StringVar(&f.Name, "name", os.Getenv("KOPS_CLUSTER_NAME"), "`cluster` name (KOPS_CLUSTER_NAME)")
+}
+
+// readConfig takes the state store from kOps's configuration file if there is none yet. An empty --state, such as that of
+// an unset shell variable, does not select the file's.
+func (f *Flags) readConfig() (err error) {
+	if f.State == "" && f.stateFlag != nil && !f.stateFlag.Changed {
+		f.fileState, err = DefaultState()
+		f.State = f.fileState
+	}
+	return err
 }
 
 // Open opens the state store.
 func (f *Flags) Open(ctx context.Context, s console.Streams) (store.Store, error) {
+	if err := f.readConfig(); err != nil {
+		return nil, err
+	}
 	if f.State == "" {
 		return nil, console.Usagef("no state store; give --state or set KOPS_STATE_STORE, such as s3://kops-state")
 	}
@@ -61,12 +84,46 @@ func (f *Flags) ParseName(cmd *cobra.Command, args []string) error {
 	return f.RequireName()
 }
 
+// ParseNameOrContext is [Flags.ParseName], but without a name it takes that of the cluster of the kubeconfig's context, as
+// kOps does (v1.36.2:cmd/kops/root.go, ClusterName). An empty argument or --name is still an error. It is for commands that
+// change nothing, or that have the name confirmed.
+func (f *Flags) ParseNameOrContext(cmd *cobra.Command, args []string, kubeconfig kube.Config) (fromContext bool, err error) {
+	if len(args) > 0 || f.Name != "" || cmd.Flags().Changed("name") {
+		return false, f.ParseName(cmd, args)
+	}
+	all, err := kube.ReadContexts(kubeconfig.Kubeconfig)
+	if err != nil {
+		return false, console.Usagef("%w; the kubectl context has none either: %w", f.RequireName(), errors.Unwrap(err))
+	}
+	if f.Name = all.Clusters[cmp.Or(kubeconfig.Context, all.Current)]; f.Name == "" && kubeconfig.Context != "" {
+		return false, console.Usagef("--context %q: the kubeconfig has no such context; list them with kubectl config get-contexts", kubeconfig.Context)
+	}
+	return f.Name != "", f.RequireName()
+}
+
+// ParseNameToRead is [Flags.ParseNameOrContext], and says on standard error if the name is from the context.
+func (f *Flags) ParseNameToRead(s console.Streams, cmd *cobra.Command, args []string, kubeconfig kube.Config) error {
+	fromContext, err := f.ParseNameOrContext(cmd, args, kubeconfig)
+	if fromContext && err == nil {
+		fmt.Fprintf(s.Err, "muster: using cluster %s, from the kubectl context\n", humanize.Short(f.Name))
+	}
+	return err
+}
+
+// StateArg returns the state store's URL if a command of Muster or kOps needs it as --state. It is empty for the default.
+func (f *Flags) StateArg() string {
+	if f.State == cmp.Or(os.Getenv("KOPS_STATE_STORE"), f.fileState) {
+		return ""
+	}
+	return f.State
+}
+
 // Args returns the arguments that name the same cluster in another command.
 func (f *Flags) Args() string {
-	if f.State == os.Getenv("KOPS_STATE_STORE") {
-		return console.Quote(f.Name)
+	if state := f.StateArg(); state != "" {
+		return console.Quote(f.Name) + " --state " + console.Quote(state)
 	}
-	return console.Quote(f.Name) + " --state " + console.Quote(f.State)
+	return console.Quote(f.Name)
 }
 
 // ExportCommand returns the command with which kOps writes a context of the cluster, with new credentials, into a kubeconfig;
@@ -84,6 +141,7 @@ func (f *Flags) RequireName() error {
 	if f.Name == "" {
 		return console.Usagef("no cluster name; give --name or set KOPS_CLUSTER_NAME")
 	}
+	_ = f.readConfig() // Open reports a broken file; a command may not need the store
 	return nil
 }
 

@@ -67,7 +67,10 @@ func (f *RunTarget) Current(ctx context.Context, st store.Store) (reconcile.Reco
 	defer cancel()
 	r, err := reconcile.Current(ctx, st, f.Name)
 	if errors.Is(err, reconcile.ErrNoRun) {
-		return r, console.Usagef("%s has no run yet; make a plan with muster plan, and start it with muster reconcile --plan FILE", f.Name)
+		if f.Dir != "" {
+			return r, console.Usagef("%s has no run yet; start one with: muster reconcile lab %s --plan FILE", f.Name, f.Args())
+		}
+		return r, console.Usagef("%s has no run yet; start one with: muster migrate %s", f.Name, f.Args())
 	}
 	return r, err
 }

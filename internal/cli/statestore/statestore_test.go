@@ -18,6 +18,7 @@ import (
 )
 
 func TestTheNameOfAClusterComesFromAnArgumentOrAFlag(t *testing.T) {
+	newHome(t, nil)
 	t.Setenv("KOPS_CLUSTER_NAME", "env.k8s.local")
 	tests := []struct{ name, line, want, wantErr string }{
 		{"an argument", "arg.k8s.local", "arg.k8s.local", ""},
