@@ -103,7 +103,8 @@ E2E ?= ^default-3$$
 selected = $(shell grep '^[[:space:]]{"' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
 E2EPROGRAMS = bin/kops-1.35 bin/kops-1.36 bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
   bin/e2e/containerd/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager \
-  $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu $(CLIENTS))
+  $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu $(CLIENTS)) \
+  $(if $(call selected,'"migrate-'),bin/kops-1.37)
 
 e2e-programs: bin/e2e/_rootfs bin/kubelet $(E2EPROGRAMS)
 	go build -buildvcs=false -ldflags='-s -w' -o bin/e2e/ ./test/e2e/fake

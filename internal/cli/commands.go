@@ -22,7 +22,8 @@ import (
 // commandGroups returns the commands as --help lists them, the most used first.
 func commandGroups(s console.Streams) []commandGroup {
 	return []commandGroup{
-		{"Migrate a cluster", []*cobra.Command{
+		{"Migrate a cluster", []*cobra.Command{migratecmd.NewMigrate(s), migratecmd.NewStatus(s), migratecmd.NewApprove(s), migratecmd.NewRollback(s)}},
+		{"One stage at a time", []*cobra.Command{
 			auditcmd.NewAudit(s), plancmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
 			reportcmd.NewReport(s), reportcmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),
 		}},

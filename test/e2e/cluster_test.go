@@ -39,6 +39,7 @@ type clusterSpec struct {
 	zones             int      // if more than controlPlaneNodes; the load balancer has an address in each
 	usesTerraform     bool     // kOps generates Terraform, and OpenTofu applies it
 	dnsNone           bool     // kOps 1.36 creates the cluster, without gossip
+	hybrid            bool     // kOps 1.36 creates the cluster, with gossip on the control plane
 	fakeCilium        bool     // see [light]
 	flags             []string // of kops create cluster
 	warmPool          object   // of each group of workers; may be nil

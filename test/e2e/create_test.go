@@ -32,7 +32,7 @@ func (c *cluster) create() {
 	c.installKops(kops136)
 
 	kops := kops135
-	if c.dnsNone {
+	if c.dnsNone || c.hybrid {
 		kops = kops136
 	}
 	manifest := c.customize(c.output(kops, append([]string{"create", "cluster", "--dry-run", "--output=yaml"}, c.createFlags()...)...))

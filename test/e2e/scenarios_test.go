@@ -9,8 +9,8 @@ type scenario struct {
 	run     func(*cluster)
 }
 
-// scenarios has one line for each. make reads them: it builds Cilium only for those that are not light, and installs OpenTofu only for
-// those that name Terraform.
+// scenarios has one line for each. make reads them: it builds Cilium only for those that are not light, installs OpenTofu only for
+// those that name Terraform, and builds kOps 1.37 only for those that begin with migrate-.
 var scenarios = []scenario{
 	{"default-1", oneControlPlaneNode, rollBackFromTheLastStep},
 	{"default-3", threeControlPlaneNodes, rollBackFromTheLastStep},
@@ -18,6 +18,9 @@ var scenarios = []scenario{
 	{"light-3", light(withAutoscaler), rollBackFromTheLastStep},
 	{"none-1", oneControlPlaneNode, migrateToNone},
 	{"none-3", threeControlPlaneNodes, migrateToNone},
+	{"migrate-1", oneControlPlaneNode, migrateWithOneCommand},
+	{"migrate-elsewhere-1", oneControlPlaneNode, migrateOnTwoMachines},
+	{"migrate-hybrid-1", bornHybrid, migrateWithOneCommand},
 	{"guide-3", threeControlPlaneNodes, followKopsGuide},
 	{"terraform-driven-1", withTerraform, migrateDrivingTerraform},
 	{"terraform-printed-1", withTerraform, migrateByPrintedCommands},
@@ -53,6 +56,7 @@ var (
 	smallest               = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12}}
 	oneControlPlaneNode    = clusterSpec{controlPlaneNodes: 1, workerImages: twoWorkers}
 	threeControlPlaneNodes = clusterSpec{controlPlaneNodes: 3, workerImages: twoWorkers}
+	bornHybrid             = clusterSpec{controlPlaneNodes: 1, workerImages: twoWorkers, hybrid: true}
 	// withAutoscaler has only one worker, to keep CI short.
 	withAutoscaler = clusterSpec{controlPlaneNodes: 3, workerImages: []image{debian12}, flags: []string{enableAutoscaler}}
 

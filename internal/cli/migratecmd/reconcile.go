@@ -32,9 +32,9 @@ command to type. Nothing has failed.
 
 ` + console.ExitCodes,
 	}
-	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), newReconcileStatus(s), newReconcilePause(s), newReconcileResume(s),
-		newReconcileApprove(s), newReconcileRelease(s), newReconcileLimit(s),
-		newReconcileAbort(s), newReconcileRollback(s), newReconcileUnlock(s), newReconcileSpecChanges(s))
+	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), NewStatus(s), newReconcilePause(s), newReconcileResume(s),
+		NewApprove(s), newReconcileRelease(s), newReconcileLimit(s),
+		newReconcileAbort(s), NewRollback(s), newReconcileUnlock(s), newReconcileSpecChanges(s))
 	return cmd
 }
 
@@ -70,6 +70,7 @@ approval or is paused (exit 3).
 	o.Flags.AddTo(cmd)
 	o.addPlanFlags(cmd)
 	o.addExecutorFlags(cmd)
+	groupFlags(cmd)
 	return cmd
 }
 
@@ -127,19 +128,24 @@ If another process is running the plan, it aborts after its current action.
 	o.addCommonFlags(cmd)
 	o.addExecutorFlags(cmd)
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journal")
+	groupFlags(cmd)
+	console.ShortHelp(cmd, "state", "yes", "why", "context")
 	return cmd
 }
 
-func newReconcileRollback(s console.Streams) *cobra.Command {
-	var o reconcileOptions
+// NewRollback returns the command muster rollback, which is also muster reconcile rollback.
+func NewRollback(s console.Streams) *cobra.Command {
+	o := reconcileOptions{downloads: new(kopsDownloads)}
 	var to string
 	cmd := &cobra.Command{
-		Use:   "rollback NAME [--to STEP] [--yes]",
+		Use:   "rollback [NAME] [--to STEP] [--yes]",
 		Short: "Undo a run, completely or back to one of its steps",
 		Long: `rollback undoes a run, completely or back to one of its steps. It plans the rollback
 from the cluster's current state, with the same safety checks as muster plan, and
 replaces only nodes that were already migrated. Without --yes it is a dry run. To
 resume a rollback that has stopped, run the same command again.
+
+It needs the kOps that managed the cluster before, and offers to download it.
 
 If every possible rollback would cut a node off from the API, it is refused (exit 4).
 
@@ -163,6 +169,9 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 	o.runFlags.AddTo(cmd)
 	o.addCommonFlags(cmd)
 	o.addExecutorFlags(cmd)
+	o.downloads.addTo(cmd)
 	cmd.Flags().StringVar(&to, "to", "0", "the last `step` to keep, by number or ID; 0 undoes all steps (default: that of an unfinished rollback, else 0)")
+	groupFlags(cmd)
+	console.ShortHelp(cmd, "state", "yes", "to", "download-kops", "verbose")
 	return cmd
 }

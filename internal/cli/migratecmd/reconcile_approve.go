@@ -15,11 +15,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func newReconcileApprove(s console.Streams) *cobra.Command {
+// NewApprove returns the command muster approve, which is also muster reconcile approve.
+func NewApprove(s console.Streams) *cobra.Command {
 	var name string
 	var withdraw bool
 	var cmd *cobra.Command
-	cmd = newControlCommand(s, "approve NAME [--step N] [--withdraw]", "Approve the step that a run waits at, or withdraw an approval",
+	cmd = newControlCommand(s, "approve [NAME] [--step N] [--withdraw]", "Approve the step that a run waits at, or withdraw an approval",
 		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
 			switch named := cmd.Flags().Changed("step"); {
 			case !named && withdraw:
@@ -34,7 +35,7 @@ func newReconcileApprove(s console.Streams) *cobra.Command {
 			case !withdraw:
 				return at.approve(ctx, step, w)
 			case at.hasStarted(step):
-				return "", console.Usagef("step %d has already started; to stop before its next action: muster reconcile pause %s", step.Number, at.args)
+				return "", console.Usagef("step %d has already started; to stop before its next action: muster reconcile pause %s", step.Number, at.hints.Args)
 			}
 			return at.withdraw(ctx, []plan.Planned{step})
 		})
@@ -42,11 +43,11 @@ func newReconcileApprove(s console.Streams) *cobra.Command {
 approves that step and no other, also ahead of time. Use --step in scripts, and
 when several operators watch a run. Approving a step twice changes nothing.
 
-  muster reconcile approve atlas.k8s.local
-  muster reconcile approve atlas.k8s.local --step 12
-  muster reconcile approve atlas.k8s.local --step 12 --withdraw
+  muster approve atlas.k8s.local
+  muster approve atlas.k8s.local --step 12
+  muster approve atlas.k8s.local --step 12 --withdraw
 
-muster reconcile status lists the approvals of steps that have not started.
+muster status lists the approvals of steps that have not started.
 --withdraw without --step withdraws all of them.`
 	cmd.Flags().StringVar(&name, "step", "", "the `step`, by number or ID (default: the one that the run waits at)")
 	cmd.Flags().BoolVar(&withdraw, "withdraw", false, "withdraw the approval of a step that has not started")
@@ -89,12 +90,12 @@ func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (mes
 	var advice string
 	switch {
 	case st.Ended == reconcile.EndedStopped:
-		advice = "; it has stopped on a failure, see: muster reconcile status " + at.args
+		advice = "; it has stopped on a failure, see: " + at.hints.Status()
 	case !at.isRunning():
-		advice = "; it is not running, see: muster reconcile status " + at.args
+		advice = "; it is not running, see: " + at.hints.Status()
 	}
 	if later, ok := st.NextUnapproved(); ok {
-		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, irreversibleNotice(later.Irreversible), reconcile.ApproveCommand(at.args, later))
+		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, irreversibleNotice(later.Irreversible), at.hints.Approve(later.Number))
 	}
 	last, ok := st.LastApproved()
 	if !ok {
@@ -135,7 +136,7 @@ func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (message 
 			c.Withdraw(st.Pass.Number, step)
 			withdrawn = append(withdrawn, fmt.Sprintf("withdrew the approval of step %d", step.Number))
 			if next, _ := st.Next(); next.Number == step.Number && st.Lock.Held(time.Now()) {
-				caveat = fmt.Sprintf("; the run may have just started step %d, see: muster reconcile status %s", step.Number, at.args)
+				caveat = fmt.Sprintf("; the run may have just started step %d, see: %s", step.Number, at.hints.Status())
 			}
 		}
 	})

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -19,6 +20,30 @@ type runFlags struct {
 	statestore.RunTarget
 	// resumeArgs are the flags that a printed command needs to resume the run; see [flagMemory.args].
 	resumeArgs string
+	// short is set in a top-level command, such as muster status, which suggests its like.
+	short bool
+}
+
+func (f *runFlags) commands() reconcile.Commands {
+	return reconcile.Commands{Args: f.Args(), Short: f.short}
+}
+
+// isTopLevel reports whether cmd was typed directly after muster.
+func isTopLevel(cmd *cobra.Command) bool { return cmd.Parent() == cmd.Root() }
+
+// Resolve sets the cluster's name and state store from the command line.
+func (f *runFlags) Resolve(cmd *cobra.Command, args []string) error {
+	f.short = isTopLevel(cmd)
+	return f.RunTarget.Resolve(cmd, args)
+}
+
+// resolveToRead is [runFlags.Resolve] for a command that changes nothing, and so may take the name from the kubectl context.
+func (f *runFlags) resolveToRead(s console.Streams, cmd *cobra.Command, args []string) error {
+	if f.Dir != "" {
+		return f.Resolve(cmd, args)
+	}
+	f.short = isTopLevel(cmd)
+	return f.ParseNameToRead(s, cmd, args, kube.Config{})
 }
 
 // runState is a run and its current status.
@@ -26,7 +51,7 @@ type runState struct {
 	store  store.Store
 	status reconcile.Status
 	record reconcile.Record
-	args   string // identify the cluster in another command
+	hints  reconcile.Commands
 }
 
 // updateControl applies change to the run's operator requests (pause, abort, approvals) in the state store.
@@ -49,12 +74,12 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if out.record, err = f.Current(ctx, out.store); err != nil {
 		return out, err
 	}
-	out.args = f.Args()
+	out.hints = f.commands()
 	if out.status, err = out.record.Status(l); err != nil {
 		return out, err
 	}
 	starts, err := out.record.Starts()
-	f.resumeArgs = rememberedArgs(history{out.status, starts})
+	f.resumeArgs = rememberedArgs(history{status: out.status, starts: starts}, f.short)
 	return out, err
 }
 
@@ -85,6 +110,9 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 			switch {
 			case !at.status.Lock.Held(time.Now()):
 				message += "; no process is running the plan now"
+				if next, err := f.readRunState(ctx, s); err == nil && next.status.Control.Paused == nil && !next.status.IsAwaitingApproval() {
+					message += "; continue with: " + f.resumeCommand(next.status.Pass.Direction)
+				}
 			case at.status.Lock.OwnerGone():
 				message += "; " + f.unlockAdvice()
 			}
@@ -107,8 +135,11 @@ func newReconcilePause(s console.Streams) *cobra.Command {
 func newReconcileResume(s console.Streams) *cobra.Command {
 	return newControlCommand(s, "resume NAME", "End a pause, or withdraw an abort that has not started", func(ctx context.Context, at runState, _ reconcile.Request) (string, error) {
 		message := "resumed"
-		if at.status.Control.Abort != nil {
+		switch c := at.status.Control; {
+		case c.Abort != nil:
 			message += ": the abort is withdrawn"
+		case c.Paused == nil:
+			return "nothing changed: the run is not paused", nil
 		}
 		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused, c.Abort = nil, nil })
 		return message, err

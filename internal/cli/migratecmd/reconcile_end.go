@@ -53,7 +53,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, plan.DNSMode(cfg.Plan.Problem.To), humanize.Count(len(cfg.Plan.Steps), "step"))
 		if cfg.Plan.KeepsControlPlane() {
 			fmt.Fprintf(w, "The control plane was not replaced: it is as kOps %s configured it, and still uses gossip.\n", cmp.Or(cfg.Plan.KopsVersion(), "last"))
-			fmt.Fprintf(w, "To migrate to None: muster plan cluster %s --to none -o plan.yaml\n", o.Args())
+			fmt.Fprintf(w, "To migrate to None: muster migrate %s\n", o.Args())
 		}
 		fmt.Fprintf(w, "To save the report: muster report cluster %s -o %s.html\n", o.Args(), o.Name)
 	case reconcile.EndedRolledBack:
@@ -65,8 +65,8 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		fmt.Fprintf(w, "Aborted. %s has no temporary changes left.\n", o.Name)
 		if r.Reached > 0 {
 			var rows reconcile.Rows
-			rows.Add("roll back", reconcile.RollbackCommand(o.Args()))
-			rows.Add("plan again", cfg.Plan.Problem.ReplanCommand(o.Args()))
+			rows.Add("roll back", o.commands().PreviewRollback())
+			rows.Add("plan again", o.replanCommand(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
 		}
 	case reconcile.EndedWaiting, reconcile.EndedPaused:

@@ -60,8 +60,8 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	x.list.addTo(cmd)
 	x.terraform.addTo(cmd)
 	f := cmd.Flags()
-	f.StringVar(&x.kops, "kops", "", "the kOps 1.36 `binary` that updates the cluster; a wrapper script must exec it, or kops keeps running if muster is killed (default: $KOPS, then PATH)")
-	f.StringVar(&x.kopsBefore, "kops-before", "", "the kOps `binary` that managed the cluster before the migration; a rollback needs it")
+	f.StringVar(&x.kops, kopsFlag, "", "the kOps 1.36 `binary` that updates the cluster; a wrapper script must exec it, or kops keeps running if muster is killed (default: $KOPS, then PATH)")
+	f.StringVar(&x.kopsBefore, kopsBeforeFlag, "", "the kOps `binary` that managed the cluster before the migration; a rollback needs it")
 	f.StringVar(&x.kubeconfig, "kubeconfig", "", "kubeconfig `file` of the cluster (default: $KUBECONFIG, else ~/.kube/config)")
 	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context; it must belong to the cluster (default: the current one if it does, else the one with the cluster's name)")
 	f.StringVar(&x.targetDir, "target-dir", "", "`directory` that kops update cluster --target=terraform writes to (plans via terraform)")
@@ -102,8 +102,7 @@ func (x *executorFlags) validate() error {
 	return err
 }
 
-// configure verifies the cluster, and sets the executor and the probe sources in cfg. Warnings go to w. The caller
-// calls o.removeAlias.
+// configure verifies the cluster, and sets the executor and the probe sources in cfg. Warnings go to w.
 func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reconcile.Config) error {
 	via, st := cfg.Plan.Problem.Via, cfg.Store
 	if err := cmp.Or(o.checkTerraformFlags(cfg.Plan.Problem), o.checkHandover(via)); err != nil {

@@ -126,14 +126,14 @@ func (m *flagMemory) save() (all []journal.Flag) {
 }
 
 // args returns the flags for a printed command, each after a space. A value that the operator has to fill in has its name from
-// the usage.
-func (m *flagMemory) args() string {
+// the usage. With short it leaves out what the command remembers.
+func (m *flagMemory) args(short bool) string {
 	var b strings.Builder
 	for _, f := range m.flags {
 		switch {
 		case f.lost:
 			fmt.Fprintf(&b, " --%s %s", f.Name, console.Quote(strings.ToUpper(f.usagePlaceholder())))
-		case f.Name == commandFlag: // it is restored
+		case short, f.Name == commandFlag: // it is restored
 		default:
 			separator := " "
 			if f.NoOptDefVal != "" {

@@ -56,10 +56,10 @@ func TestAResumeHasTheFlagsOfTheStartUnlessOthersAreGiven(t *testing.T) {
 	h, first := startedWith(t, "--kubeconfig=my config", "--context=prod", "--kops=kops-1.36", "--join-timeout=9m", "--drain-timeout=1h", "--cloud-init", "--confirmed=prove")
 	kubeconfig := filepath.Join(dir, "my config")
 	want := " --cloud-init=true --context prod --drain-timeout 1h0m0s --join-timeout 9m0s --kops kops-1.36 --kubeconfig '" + kubeconfig + "'"
-	if got := first.flags.args(); got != want {
+	if got := first.flags.args(false); got != want {
 		t.Errorf("the printed command has %q; want %q", got, want)
 	}
-	if got, want := rememberedArgs(h), strings.Replace(want, " --context prod", "", 1); got != want {
+	if got, want := rememberedArgs(h, false), strings.Replace(want, " --context prod", "", 1); got != want {
 		t.Errorf("status prints %q; want %q, since the file has no such context", got, want)
 	}
 
@@ -79,7 +79,7 @@ func TestARememberedFileThatThisMachineLacksIsLeftToTheDefault(t *testing.T) {
 	if o, _, warnings, err := start(t, h, journal.Forward); err != nil || o.kops != "" || !strings.Contains(warnings, "--kops "+gone+", which does not exist") {
 		t.Errorf("--kops %q, warnings %q, error %v", o.kops, warnings, err)
 	}
-	if got := rememberedArgs(h); got != "" {
+	if got := rememberedArgs(h, false); got != "" {
 		t.Errorf("status prints %q; want no flag", got)
 	}
 }
@@ -97,8 +97,8 @@ func TestChecksAreRememberedButNotForARollback(t *testing.T) {
 func TestACheckWhoseNameMentionsATokenIsRemembered(t *testing.T) {
 	newMachine(t)
 	h, first := startedWith(t, "--gate-exec=check-token=true", "--gate-prometheus=secrets-synced=http://prom|up|> 0")
-	if _, gates, _, err := start(t, h, journal.Forward); err != nil || len(gates) != 2 || strings.Contains(first.flags.args(), "NAME=") {
-		t.Errorf("%d checks, %v, printed %q; want 2, and no placeholder", len(gates), err, first.flags.args())
+	if _, gates, _, err := start(t, h, journal.Forward); err != nil || len(gates) != 2 || strings.Contains(first.flags.args(false), "NAME=") {
+		t.Errorf("%d checks, %v, printed %q; want 2, and no placeholder", len(gates), err, first.flags.args(false))
 	}
 }
 
@@ -110,14 +110,14 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 	} {
 		newMachine(t)
 		h, first := startedWith(t, tt.flag, tt.value)
-		if journal, err := json.Marshal(h.starts); err != nil || strings.Contains(string(journal)+first.flags.args(), "sesame") {
-			t.Errorf("journal %s, printed %q, %v; want no secret", journal, first.flags.args(), err)
+		if journal, err := json.Marshal(h.starts); err != nil || strings.Contains(string(journal)+first.flags.args(false), "sesame") {
+			t.Errorf("journal %s, printed %q, %v; want no secret", journal, first.flags.args(false), err)
 		}
 		newMachine(t)
 		if _, _, _, err := start(t, h, journal.Forward); err == nil || !strings.Contains(err.Error(), "the run had "+tt.flag) {
 			t.Errorf("%s: resumed without it: %v", tt.flag, err)
 		}
-		if got := rememberedArgs(h); !strings.HasPrefix(got, " "+tt.flag+" ") || !strings.Contains(got, "NAME=") {
+		if got := rememberedArgs(h, false); !strings.HasPrefix(got, " "+tt.flag+" ") || !strings.Contains(got, "NAME=") {
 			t.Errorf("status prints %q; want %s with a placeholder", got, tt.flag)
 		}
 		if _, gates, _, err := start(t, h, journal.Forward, tt.flag+"="); err != nil || len(gates) != 0 {

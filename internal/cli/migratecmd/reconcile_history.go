@@ -17,6 +17,7 @@ import (
 // history is the state of a plan's run in the journal, before a command continues it. It is zero if the plan was never
 // started.
 type history struct {
+	plan   plan.File
 	status reconcile.Status
 	starts []journal.BegunDetail
 }
@@ -32,6 +33,7 @@ func readHistory(ctx context.Context, st store.Store, file plan.File) (h history
 	if err != nil {
 		return h, err
 	}
+	h.plan = r.Plan
 	if h.status, err = r.Status(lock.State{}); err != nil {
 		return h, err
 	}
@@ -55,6 +57,16 @@ func (h history) lastIn(d journal.Direction) journal.BegunDetail {
 		}
 	}
 	return journal.BegunDetail{}
+}
+
+// flagValue returns the value that a flag had at the most recent start; empty if it had none.
+func (h history) flagValue(name string) string {
+	for _, f := range h.last().Flags {
+		if f.Name == name && len(f.Values) > 0 {
+			return f.Values[0]
+		}
+	}
+	return ""
 }
 
 // drivesTerraform reports whether the most recent start had --terraform.

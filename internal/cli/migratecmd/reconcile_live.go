@@ -9,15 +9,19 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
 
 // runLive runs a plan, and shows its progress.
 func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg reconcile.Config) (result reconcile.Result, err error) {
+	cfg.Flags = o.flags.save()
+	o.resumeArgs = o.flags.args(o.short)
 	in, _ := s.In.(*os.File)
 	view := live.New(live.Config{Out: console.Redrawing(s.Err), In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
 	cfg.Progress = view
@@ -49,13 +53,25 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 func (f *runFlags) resumeCommand(d journal.Direction) string {
 	args := f.Args() + f.resumeArgs
 	switch {
-	case d == journal.Back || d == journal.Abort:
-		return fmt.Sprintf("muster reconcile %s %s --yes", map[journal.Direction]string{journal.Back: "rollback", journal.Abort: "abort"}[d], args)
+	case d == journal.Back:
+		return f.commands().Rollback() + f.resumeArgs + " --yes"
+	case d == journal.Abort:
+		return "muster reconcile abort " + args + " --yes"
 	case f.Dir != "":
 		return "muster reconcile lab " + args + " --yes"
+	case f.short:
+		return "muster migrate " + args + " --yes"
 	default:
 		return "muster reconcile cluster " + args + " --yes"
 	}
+}
+
+// replanCommand returns the command that begins the migration anew, after its run has ended.
+func (f *runFlags) replanCommand(p plan.Problem) string {
+	if f.short && p.To == cluster.None && p.Via != plan.Lab {
+		return "muster migrate " + f.Args()
+	}
+	return p.ReplanCommand(f.Args())
 }
 
 // replacedBefore counts, by instance group, the nodes that the resumed migration or rollback has replaced. It is for

@@ -26,7 +26,9 @@ type reconcileOptions struct {
 	output  string
 	verbose bool
 	gates   cmdflags.Gates
-	missing error // what --yes would need and a dry run does not
+	// downloads is nil in a command that uses only the kops binaries that it is given.
+	downloads *kopsDownloads
+	missing   error // what --yes would need and a dry run does not
 
 	apiWorks bool          // the kubeconfig leads to the cluster, and its API answers
 	upgrade  audit.Upgrade // zero unless the run is about to begin
@@ -48,10 +50,14 @@ func (o *reconcileOptions) addExecutorFlags(cmd *cobra.Command) {
 }
 
 func (o *reconcileOptions) addCommonFlags(cmd *cobra.Command) {
+	o.addRunFlags(cmd)
+	cmd.Flags().StringVarP(&o.output, "output", "o", "text", "text or json")
+}
+
+func (o *reconcileOptions) addRunFlags(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.BoolVar(&o.yes, "yes", false, "make the changes; without it, the command is a dry run")
 	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
-	f.StringVarP(&o.output, "output", "o", "text", "text or json")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "print every check and the output of actions; in a dry run, list all instances and resources")
 	o.flags.add(cmd, o.gates.AddTo, true)
 }
@@ -88,7 +94,7 @@ func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]rec
 }
 
 // rememberedArgs returns the flags saved in a run's history, for resuming it on this machine; see [flagMemory.args].
-func rememberedArgs(h history) string {
+func rememberedArgs(h history, short bool) string {
 	var o reconcileOptions
 	cmd := new(cobra.Command)
 	o.addCommonFlags(cmd)
@@ -100,5 +106,5 @@ func rememberedArgs(h history) string {
 	if contexts, _ := kube.ReadContexts(o.kubeconfig); contexts.Servers[o.context] == "" {
 		o.context = ""
 	}
-	return o.flags.args()
+	return o.flags.args(short)
 }

@@ -24,10 +24,9 @@ func addOutageRows(rows *reconcile.Rows, o journal.Outage) {
 }
 
 // addOutageCommand adds the command that brings the API back: the rollback if that is due, and otherwise the run itself.
-// rollbackArgs are what the rollback needs in addition.
-func (f *runFlags) addOutageCommand(rows *reconcile.Rows, d journal.Direction, rollBack bool, rollbackArgs string) {
+func (f *runFlags) addOutageCommand(rows *reconcile.Rows, d journal.Direction, rollBack bool) {
 	if d == journal.Forward && rollBack {
-		rows.Add("roll back", "muster reconcile rollback "+f.Args()+rollbackArgs+" --yes")
+		rows.Add("roll back", f.commands().Rollback()+" --yes")
 		return
 	}
 	rows.Add("resume", f.resumeCommand(d))
@@ -38,11 +37,7 @@ func (o *reconcileOptions) describeOutage(r reconcile.Result, cfg reconcile.Conf
 	var rows reconcile.Rows
 	addOutageRows(&rows, *r.Outage)
 	rows = append(rows, "")
-	rollbackArgs := ""
-	if o.kopsBefore == "" {
-		rollbackArgs = kopsBeforePlaceholder
-	}
-	o.addOutageCommand(&rows, cfg.Direction, r.CanRollBack && r.Outage.IsOverdue(time.Now()), rollbackArgs)
+	o.addOutageCommand(&rows, cfg.Direction, r.CanRollBack && r.Outage.IsOverdue(time.Now()))
 	return rows.String()
 }
 
@@ -58,14 +53,14 @@ func (v statusView) addOutage(rows *reconcile.Rows) {
 	rollback, offered := v.availableRollback()
 	switch {
 	case v.hasLiveOwner() && (direction != journal.Forward || !overdue):
-		rows.Add("follow", "muster reconcile status "+v.at.args)
+		rows.Add("follow", v.at.hints.Status())
 		return
 	case v.hasLiveOwner():
 		rows.Add("first", "interrupt the process")
 	case v.hasStaleLock():
 		rows.Add("first", v.flags.unlockCommand())
 	}
-	v.flags.addOutageCommand(rows, direction, overdue && offered && len(rollback.Steps) > 0, v.kopsBeforeArg(rollback))
+	v.flags.addOutageCommand(rows, direction, overdue && offered && len(rollback.Steps) > 0)
 }
 
 // refreshOutage replaces what the journal says about the successors by what the cloud shows now, and returns nil if the outage has

@@ -20,14 +20,31 @@ const dryRunTimeout = 10 * time.Minute
 
 // runDry shows what a run would do.
 func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg reconcile.Config) error {
+	d, err := o.preview(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	if o.output == "json" {
+		err = console.WriteJSON(s.Out, d.toJSON(o.kopsPreview))
+	} else {
+		d.print(s.Out, s.Width())
+	}
+	if err == nil && d.Refused != "" {
+		return console.Refusal{Err: errors.New(d.Refused)}
+	}
+	return err
+}
+
+// preview returns what a run would do, and what keeps it from starting.
+func (o *reconcileOptions) preview(ctx context.Context, cfg reconcile.Config) (dryRun, error) {
 	ctx, cancel := context.WithTimeout(ctx, dryRunTimeout)
 	defer cancel()
 	p, err := reconcile.DryRun(ctx, cfg, o.shadow)
 	if err != nil {
-		return err
+		return dryRun{}, err
 	}
 	if err := addSpecDiffs(ctx, &p, cfg); err != nil {
-		return err
+		return dryRun{}, err
 	}
 	if o.missing != nil {
 		p.Missing = append(p.Missing, o.missing.Error())
@@ -35,16 +52,7 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg re
 	if p.Refused == "" && o.isBlocked() {
 		p.Refused = o.describeBlockers()
 	}
-	d := dryRun{Preview: p, cfg: cfg, upgrade: o.upgrade, shadow: o.shadow, verbose: o.verbose}
-	if o.output == "json" {
-		err = console.WriteJSON(s.Out, d.toJSON(o.kopsPreview))
-	} else {
-		d.print(s.Out, s.Width())
-	}
-	if err == nil && p.Refused != "" {
-		return console.Refusal{Err: errors.New(p.Refused)}
-	}
-	return err
+	return dryRun{Preview: p, cfg: cfg, upgrade: o.upgrade, shadow: o.shadow, verbose: o.verbose}, nil
 }
 
 // dryRun is a preview with what is needed to print it.
@@ -88,24 +96,33 @@ func (d dryRun) print(w io.Writer, width int) {
 		return
 	}
 	d.printOpeningSummary(w)
-	for i, s := range d.Steps {
-		fmt.Fprintln(w)
-		d.printStep(w, s, i == 0)
-	}
-	statestore.PrintUpgrade(w, width, d.upgrade)
+	d.printSteps(w, width)
 	fmt.Fprintln(w)
 	d.printReadiness(w)
 	verdict, _ := d.verdict()
 	fmt.Fprintln(w, verdict)
 }
 
+// printSteps writes each step with its commands and changes, and what to expect of the upgrade.
+func (d dryRun) printSteps(w io.Writer, width int) {
+	for i, s := range d.Steps {
+		fmt.Fprintln(w)
+		d.printStep(w, s, i == 0)
+	}
+	statestore.PrintUpgrade(w, width, d.upgrade)
+}
+
+func (d dryRun) describeTotals() string {
+	h := d.Headline(d.cfg.Plan)
+	return fmt.Sprintf("%s, about %s, %s replaced, %s",
+		humanize.Count(h.Steps, "step"), humanize.Minutes(max(h.Minutes, 1)), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
+}
+
 func (d dryRun) printOpeningSummary(w io.Writer) {
 	h := d.Headline(d.cfg.Plan)
-	totals := fmt.Sprintf("%s, about %s, %s replaced, %s",
-		humanize.Count(h.Steps, "step"), humanize.Minutes(max(h.Minutes, 1)), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
 	switch d.Direction {
 	case journal.Back:
-		fmt.Fprintf(w, "Dry run. %s: rollback to %s, %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), totals)
+		fmt.Fprintf(w, "Dry run. %s: rollback to %s, %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), d.describeTotals())
 	case journal.Abort:
 		fmt.Fprintf(w, "Dry run. %s: abort, %s to remove. Other steps are not undone.\n", d.Cluster, humanize.Count(h.Steps, "temporary change"))
 	default:

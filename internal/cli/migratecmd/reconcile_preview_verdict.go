@@ -7,7 +7,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -87,7 +86,7 @@ func (d dryRun) nextCommand() string {
 	case next.Number == 1 && !next.Begun:
 		return "To start, " + how
 	case next.NeedsApproval && !next.Approved && !next.Begun:
-		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, reconcile.ApproveCommand(d.cfg.ClusterArgs, plan.Planned{Number: next.Number}))
+		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, reconcile.Commands{Args: d.cfg.ClusterArgs}.Approve(next.Number))
 	}
 	return "To resume, " + how
 }

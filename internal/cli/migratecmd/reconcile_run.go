@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
@@ -38,18 +39,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if d == journal.Forward && o.history.status.Over == reconcile.EndedDone {
 		return o.reportNothingToDo(s)
 	}
-	gates, err := o.restoreFlags(s.Err, d)
-	if err != nil {
-		return err
-	}
-	// An abort replaces nothing, and a run that was begun has to end somehow.
-	if why := file.Problem.WhyManual(); why != "" && d != journal.Abort {
-		return console.Refusef("%s", why)
-	}
-	cfg := reconcile.Config{
-		Plan: file, Store: st, Owner: lock.Self(), BinaryVersion: daemon.Version(), ClusterArgs: o.Args(), Direction: d, Gates: gates,
-		Wait: o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err),
-	}
+	cfg := reconcile.Config{Plan: file, Store: st, Direction: d}
 	if d == journal.Back && to != "0" {
 		step, err := file.FindStep(to)
 		if err != nil {
@@ -57,20 +47,49 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		}
 		cfg.To = step.Number
 	}
-	err = o.configure(ctx, s.Err, &cfg)
-	if o.removeAlias != nil {
-		defer o.removeAlias()
-	}
-	if err != nil {
+	if err := o.findKopsForRollback(cmd, s, cfg); err != nil {
 		return err
 	}
-	if o.isDryRun() {
+	defer o.close()
+	switch err := o.prepare(cmd, s, &cfg); {
+	case err != nil:
+		return err
+	case o.isDryRun():
 		return o.runDry(ctx, s, cfg)
+	case o.isBlocked():
+		return console.Refusef("%s", o.describeBlockers())
 	}
-	cfg.Flags = o.flags.save()
-	o.resumeArgs = o.flags.args()
+	statestore.PrintUpgrade(s.Err, console.PageWidth, o.upgrade)
 	result, err := o.runLive(ctx, s, cfg)
-	left := o.findGossipLeftovers(ctx, result, file.Problem)
+	return o.finish(ctx, s, cfg, result, err)
+}
+
+// prepare completes cfg, which has the plan, the store and the direction, for the run in o.history. It verifies the cluster, and
+// changes nothing. The caller calls [reconcileOptions.close].
+func (o *reconcileOptions) prepare(cmd *cobra.Command, s console.Streams, cfg *reconcile.Config) (err error) {
+	if cfg.Gates, err = o.restoreFlags(s.Err, cfg.Direction); err != nil {
+		return err
+	}
+	// An abort replaces nothing, and a run that was begun has to end somehow.
+	if why := cfg.Plan.Problem.WhyManual(); why != "" && cfg.Direction != journal.Abort {
+		return console.Refusef("%s", why)
+	}
+	cfg.Owner, cfg.BinaryVersion, cfg.ClusterArgs = lock.Self(), daemon.Version(), o.Args()
+	cfg.Wait = o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err)
+	return o.configure(cmd.Context(), s.Err, cfg)
+}
+
+// close removes what [reconcileOptions.prepare] has left on this machine.
+func (o *reconcileOptions) close() {
+	if o.removeAlias != nil {
+		o.removeAlias()
+		o.removeAlias = nil
+	}
+}
+
+// finish prints how a run has ended, and returns the error that the exit code comes from.
+func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, cfg reconcile.Config, result reconcile.Result, err error) error {
+	left := o.findGossipLeftovers(ctx, result, cfg.Plan.Problem)
 	if o.output == "json" && result.Ended != "" {
 		err = errors.Join(err, console.WriteJSON(s.Out, struct {
 			reconcile.Result
@@ -87,7 +106,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if o.output != "json" {
 		o.printGossipLeftovers(s.Out, left)
 		o.remindOfSpecChanges(s.Out, result, cfg)
-		o.remindOfEtcdPin(ctx, s.Out, result, st)
+		o.remindOfEtcdPin(ctx, s.Out, result, cfg.Store)
 	}
 	return err
 }

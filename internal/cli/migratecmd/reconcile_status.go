@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,31 +18,28 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-func newReconcileStatus(s console.Streams) *cobra.Command {
+// NewStatus returns the command muster status, which is also muster reconcile status.
+func NewStatus(s console.Streams) *cobra.Command {
 	var f runFlags
 	var output string
 	cmd := &cobra.Command{
-		Use:   "status NAME",
+		Use:   "status [NAME]",
 		Short: "Show the state of a run, and the command to run next",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if err := console.CheckOutput(output, "text", "json"); err != nil {
 				return err
 			}
-			if err := f.Resolve(cmd, args); err != nil {
+			if err := f.resolveToRead(s, cmd, args); err != nil {
 				return err
 			}
 			at, err := f.readRunState(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
-			state, err := at.record.State(at.status.Lock, time.Now())
+			view, err := f.viewStatus(cmd.Context(), s, at)
 			if err != nil {
 				return err
 			}
-			if state.Outage != nil && !at.status.Lock.Alive(state.AsOf) {
-				state.Outage = f.refreshOutage(cmd.Context(), s, *state.Outage)
-			}
-			view := statusView{RunState: state, at: at, flags: &f}
 			if output == "json" {
 				return console.WriteJSON(s.Out, view.toJSON())
 			}
@@ -52,6 +50,15 @@ func newReconcileStatus(s console.Streams) *cobra.Command {
 	f.AddTo(cmd)
 	cmd.Flags().StringVarP(&output, "output", "o", "text", "text or json")
 	return cmd
+}
+
+// viewStatus returns the state of a run now. During an outage that no process watches, it asks the cloud.
+func (f *runFlags) viewStatus(ctx context.Context, s console.Streams, at runState) (statusView, error) {
+	state, err := at.record.State(at.status.Lock, time.Now())
+	if err == nil && state.Outage != nil && !at.status.Lock.Alive(state.AsOf) {
+		state.Outage = f.refreshOutage(ctx, s, *state.Outage)
+	}
+	return statusView{RunState: state, at: at, flags: f}, err
 }
 
 // statusView shows the state of a run.
@@ -105,7 +112,7 @@ func (v statusView) print(w io.Writer) {
 		if v.hasStaleLock() {
 			resume = v.flags.unlockCommand() + " && " + resume
 		}
-		rows = append(rows, prompt.Lines(v.at.args, resume)...)
+		rows = append(rows, prompt.Lines(v.at.hints, resume)...)
 	} else {
 		v.addCurrentStepRows(&rows)
 		v.addRequests(&rows)
@@ -113,6 +120,21 @@ func (v statusView) print(w io.Writer) {
 		v.addSuggestedCommandRows(&rows)
 	}
 	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
+}
+
+// printFacts is [statusView.print] without the commands, for one that asks what to do instead.
+func (v statusView) printFacts(w io.Writer) {
+	var rows reconcile.Rows
+	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
+		rows = prompt.Facts()
+	} else {
+		v.addCurrentStepRows(&rows)
+	}
+	if v.Outage != nil {
+		addOutageRows(&rows, *v.Outage)
+	}
+	v.addRequests(&rows)
+	fmt.Fprintf(w, "%s: %s\n%s\n\n", v.at.status.Cluster, v.Summary(), rows)
 }
 
 // hasLiveOwner reports whether a live process has the cluster's lock.
@@ -186,12 +208,12 @@ func (v statusView) addRequests(rows *reconcile.Rows) {
 		rows.Add("Pause", "requested "+console.Cell(c.String()))
 	}
 	if c := st.Control.Abort; c != nil && v.State != journal.StateAborting {
-		rows.Add("Abort", "requested "+console.Cell(c.String()), "it takes effect when the run is resumed; to cancel it: muster reconcile resume "+v.at.args)
+		rows.Add("Abort", "requested "+console.Cell(c.String()), "it takes effect when the run is resumed; to cancel it: muster reconcile resume "+v.at.hints.Args)
 	}
 	for _, a := range st.Approvals() {
 		rows.Add("Approved",
 			fmt.Sprintf("step %d (%s%s), at %s %s", a.Step, a.ID, irreversibleNotice(a.Irreversible), v.Ago(a.At), console.Cell(a.String())),
-			fmt.Sprintf("withdraw with: muster reconcile approve %s --step %d --withdraw", v.at.args, a.Step))
+			"withdraw with: "+v.at.hints.Approve(a.Step)+" --withdraw")
 	}
 	if c := st.Control.MaxAway; c != nil {
 		rows.Add("Limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
@@ -199,7 +221,7 @@ func (v statusView) addRequests(rows *reconcile.Rows) {
 }
 
 func (v statusView) addSuggestedCommandRows(rows *reconcile.Rows) {
-	st, args := v.at.status, v.at.args
+	st, args := v.at.status, v.at.hints.Args
 	if v.State == journal.StateStopped {
 		rows.Add("inspect", "muster journal "+args)
 	}
@@ -210,7 +232,7 @@ func (v statusView) addSuggestedCommandRows(rows *reconcile.Rows) {
 	case v.State == journal.StateDone:
 		rows.Add("report", "muster report cluster "+args)
 	case v.State.Final():
-		rows.Add("plan again", v.at.record.Plan.Problem.ReplanCommand(args))
+		rows.Add("plan again", v.flags.replanCommand(v.at.record.Plan.Problem))
 	case v.State == journal.StatePartlyRolledBack:
 		rows.Add("resume", v.flags.resumeCommand(journal.Forward))
 	case v.State == journal.StateRunning, v.State == journal.StateRollingBack:
@@ -222,7 +244,7 @@ func (v statusView) addSuggestedCommandRows(rows *reconcile.Rows) {
 		rows.Add("resume", v.resumeCommand())
 	}
 	if rollback, ok := v.availableRollback(); ok && len(rollback.Steps) > 0 {
-		rows.Add("roll back", reconcile.RollbackCommand(args+v.kopsBeforeArg(rollback)))
+		rows.Add("roll back", v.at.hints.PreviewRollback())
 	}
 }
 
@@ -260,18 +282,6 @@ func (v statusView) availableRollback() (plan.PlannedRollback, bool) {
 		return plan.PlannedRollback{}, false
 	}
 	return all[i], true
-}
-
-const kopsBeforePlaceholder = " --kops-before KOPS"
-
-// kopsBeforeArg returns [kopsBeforePlaceholder] if the rollback needs the old kOps binary and the run has not saved it.
-func (v statusView) kopsBeforeArg(rollback plan.PlannedRollback) string {
-	remembered := func(flag string) bool { return strings.Contains(v.flags.resumeArgs, " --"+flag+" ") }
-	runsKops := v.at.record.Plan.Problem.Via == plan.Kops || remembered(terraformFlag)
-	if runsKops && !remembered("kops-before") && slices.ContainsFunc(rollback.Steps, func(id plan.StepID) bool { return id.Restores() != "" }) {
-		return kopsBeforePlaceholder
-	}
-	return ""
 }
 
 func (f *runFlags) unlockCommand() string { return "muster reconcile unlock " + f.Args() + " --force" }

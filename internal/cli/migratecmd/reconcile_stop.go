@@ -18,7 +18,7 @@ func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) e
 	resume := strings.TrimSpace(o.resumeCommand(cfg.Direction) + " " + r.Confirm)
 	if p := r.Prompt; p != nil {
 		why, _, _ := strings.Cut(r.Why, "; ") // the prompt has the rest
-		return console.Findings{Err: fmt.Errorf("%s\n%s", why, reconcile.Rows(p.Lines(o.Args(), resume)))}
+		return console.Findings{Err: fmt.Errorf("%s\n%s", why, p.Lines(o.commands(), resume))}
 	}
 	var rows reconcile.Rows
 	rows.Add("then resume", resume)
@@ -52,7 +52,7 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 	rows.Add("inspect", o.inspectCommands(r)...)
 	rows.Add("resume", o.resumeCommand(cfg.Direction))
 	if r.CanRollBack {
-		rows.Add("roll back", reconcile.RollbackCommand(o.Args()))
+		rows.Add("roll back", o.commands().PreviewRollback())
 	}
 	if len(r.Changed) > 0 && cfg.Direction != journal.Abort {
 		rows.Add("abort", "muster reconcile abort "+o.Args()+" --yes")

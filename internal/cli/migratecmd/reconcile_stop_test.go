@@ -30,7 +30,7 @@ func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
                kubectl --context atlas get nodes -o wide
                kubectl --context atlas get pods -A -o wide
   resume       muster reconcile cluster atlas.k8s.local --context atlas --yes
-  roll back    muster reconcile rollback atlas.k8s.local   (a dry run)`,
+  roll back    muster reconcile rollback atlas.k8s.local   # a dry run`,
 		},
 		"a change during a rollback": {
 			journal.Back,

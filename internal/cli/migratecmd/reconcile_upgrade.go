@@ -7,8 +7,6 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
@@ -27,7 +25,7 @@ func (o *reconcileOptions) beginsMigration(cfg reconcile.Config) bool {
 }
 
 // checkUpgrade repeats the checks of muster plan, whose findings may have changed since and which a plan of an earlier release
-// has not had. It sets o.upgrade. Unless the run is dry, a blocker is a refusal.
+// has not had. It sets o.upgrade.
 func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster) error {
 	if err := preflight.InspectUpgrade(ctx, seen, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, o.apiWorks); err != nil {
 		return err
@@ -35,17 +33,7 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 	in := seen.Audit()
 	in.Now = time.Now()
 	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
-	if err := o.previewWithKops(ctx, w, cfg, in); err != nil {
-		return err
-	}
-	switch {
-	case o.isDryRun():
-		return nil
-	case o.isBlocked():
-		return console.Refusef("%s", o.describeBlockers())
-	}
-	statestore.PrintUpgrade(w, console.PageWidth, o.upgrade)
-	return nil
+	return o.previewWithKops(ctx, w, cfg, in)
 }
 
 func (o *reconcileOptions) isBlocked() bool {

@@ -115,6 +115,9 @@ type Group struct {
 	Enlarged bool `json:"enlarged,omitempty"`
 	// Karpenter launches its instances. It has no ID, and its template is the nodeup script in the state store.
 	Karpenter bool `json:"karpenter,omitempty"`
+	// FixedVersion is true if an Auto Scaling group names its launch template version by number, as kOps's Terraform does. kOps
+	// itself sets $Latest (v1.35.1:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:460,1039).
+	FixedVersion bool `json:"-"`
 	// Subnets are the IDs of the subnets in which an Auto Scaling group launches instances.
 	Subnets []string `json:"-"`
 }

@@ -137,9 +137,3 @@ func ApproveNext(ctx context.Context, s store.Store, st Status, w Request) (stri
 	err := UpdateControl(ctx, s, st.Cluster, st.Run, func(c *Control) { c.Approve(st.Pass.Number, next, w) })
 	return journal.StepKey(next), true, err
 }
-
-// ApproveCommand returns the command that approves a step. args identify the cluster. The command names the step, so that
-// somebody who types it late does not approve the one after it.
-func ApproveCommand(args string, s plan.Planned) string {
-	return fmt.Sprintf("muster reconcile approve %s --step %d", args, s.Number)
-}

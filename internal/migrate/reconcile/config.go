@@ -47,6 +47,8 @@ type Config struct {
 	// Wait makes the run block for an approval or a pause. Without it the run ends there
 	// and the next one continues.
 	Wait bool
+	// EndForApproval makes the run end at a missing approval even with Wait, for a caller that asks for it.
+	EndForApproval bool
 	// Poll is how often [Control] is read while waiting. Default 5 s.
 	Poll time.Duration
 

@@ -98,9 +98,25 @@ func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
 
 func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 
-// Lines returns the prompt as text. clusterArgs identifies the cluster in commands. resume is the command that starts
-// the run again; empty while a process waits.
-func (p ApprovalPrompt) Lines(clusterArgs, resume string) []string {
+// Lines returns the prompt as text, with the commands that answer it. resume is the command that starts the run again; empty
+// while a process waits.
+func (p ApprovalPrompt) Lines(c Commands, resume string) Rows {
+	rows := append(p.Facts(), "")
+	rows.Add("approve", c.Approve(p.Step))
+	if resume != "" {
+		rows.Add("then resume", resume)
+	}
+	if p.canRollBack {
+		rows.Add("roll back", c.PreviewRollback())
+	}
+	return rows
+}
+
+// CanRollBack reports whether the run can be rolled back instead.
+func (p ApprovalPrompt) CanRollBack() bool { return p.canRollBack }
+
+// Facts returns what was verified, what the step does, and what to check first.
+func (p ApprovalPrompt) Facts() Rows {
 	downtime := "no API downtime"
 	if !p.Downtime.IsZero() {
 		downtime = "API downtime: " + p.Downtime.Description
@@ -113,14 +129,6 @@ func (p ApprovalPrompt) Lines(clusterArgs, resume string) []string {
 	rows.Add("Verified", p.describeVerifiedSoFar()...)
 	rows.Add("Next", next...)
 	rows.Add("Check first", p.CheckFirst...)
-	rows = append(rows, "")
-	rows.Add("approve", ApproveCommand(clusterArgs, plan.Planned{Number: p.Step}))
-	if resume != "" {
-		rows.Add("then resume", resume)
-	}
-	if p.canRollBack {
-		rows.Add("roll back", RollbackCommand(clusterArgs))
-	}
 	return rows
 }
 
@@ -135,11 +143,6 @@ func (p ApprovalPrompt) describeVerifiedSoFar() (lines []string) {
 		return []string{"nothing yet"}
 	}
 	return lines
-}
-
-// RollbackCommand returns the command that shows a rollback, with a remark that it changes nothing.
-func RollbackCommand(clusterArgs string) string {
-	return "muster reconcile rollback " + clusterArgs + "   (a dry run)"
 }
 
 // Rows are indented lines with a column of labels.

@@ -41,7 +41,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 		if r.Ended != EndedWaiting || r.Prompt == nil {
 			t.Fatalf("ended %+v; want a prompt", r)
 		}
-		want := []string{
+		want := Rows{
 			"  Verified     4 workers replaced",
 			"               the node is Ready (step 8, 00:00 UTC)",
 			"               a new node would join (step 10, 00:00 UTC)",
@@ -54,13 +54,13 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"",
 			"  approve      muster reconcile approve atlas --step 12",
 			"  then resume  RESUME",
-			"  roll back    muster reconcile rollback atlas   (a dry run)",
+			"  roll back    muster reconcile rollback atlas   # a dry run",
 		}
-		if diff := cmp.Diff(want, r.Prompt.Lines("atlas", "RESUME")); diff != "" {
+		if diff := cmp.Diff(want, r.Prompt.Lines(Commands{Args: "atlas"}, "RESUME")); diff != "" {
 			t.Errorf("prompt (-want +got):\n%s", diff)
 		}
 		later, _ := s.record(t).ApprovalPrompt()
-		if diff := cmp.Diff(want, later.Lines("atlas", "RESUME")); diff != "" {
+		if diff := cmp.Diff(want, later.Lines(Commands{Args: "atlas"}, "RESUME")); diff != "" {
 			t.Errorf("prompt from the state store alone (-want +got):\n%s", diff)
 		}
 
@@ -69,7 +69,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			t.Errorf("an approved step has the prompt %+v", p)
 		}
 		last := s.run(t).Prompt
-		if text := strings.Join(last.Lines("atlas", ""), "\n"); !last.NoRollback || last.Replaced != (NodeCount{4, 3}) ||
+		if text := strings.Join(last.Lines(Commands{Args: "atlas"}, ""), "\n"); !last.NoRollback || last.Replaced != (NodeCount{4, 3}) ||
 			!strings.Contains(text, "no rollback afterwards") || !strings.Contains(text, "roll back  ") || strings.Contains(text, "resume") {
 			t.Errorf("the last prompt is\n%s\nwant all nodes, the last chance to roll back, and no resume", text)
 		}
@@ -93,7 +93,7 @@ func TestARunThatWaitsShowsThePrompt(t *testing.T) {
 			t.Fatalf("ended %+v; want it to wait until it is interrupted", r)
 		}
 		p, _ := s.record(t).ApprovalPrompt()
-		if diff := cmp.Diff(p.Lines("atlas.k8s.local", ""), strings.Split(<-shown.how, "\n")); diff != "" {
+		if diff := cmp.Diff(p.Lines(Commands{Args: "atlas.k8s.local"}, ""), Rows(strings.Split(<-shown.how, "\n"))); diff != "" {
 			t.Errorf("shown (-want +got):\n%s", diff)
 		}
 	})

@@ -46,24 +46,29 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 			}
 			waiting = why
 		}
-		if !d.Wait {
+		if !d.blocksFor(ended) {
 			return false, stop{Ended: ended, Why: why + "; " + how, Prompt: d.approvalPrompt(ended)}
 		}
 		sleep(ctx, d.Poll)
 	}
 }
 
-// announceWait journals why the run waits, under the result ended. With Config.Wait it also prints how to continue.
+// blocksFor reports whether the run waits in this process for an approval or the end of a pause, as ended says.
+func (d *driver) blocksFor(ended string) bool {
+	return d.Wait && (ended != EndedWaiting || !d.EndForApproval)
+}
+
+// announceWait journals why the run waits, under the result ended. If it blocks, it also prints how to continue.
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
 	note := approvalNote{NoteDetail: journal.NoteDetail{What: why}}
 	if ended == EndedWaiting {
 		note.Advice = append(d.advice(ctx, s), d.operatorAdvice(s)...)
 	}
-	if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.Wait {
+	if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.blocksFor(ended) {
 		return err
 	}
 	if p := d.approvalPrompt(ended); p != nil {
-		how = strings.Join(p.Lines(d.ClusterArgs, ""), "\n")
+		how = p.Lines(Commands{Args: d.ClusterArgs}, "").String()
 	}
 	d.Progress.Waiting(why, how)
 	return nil
@@ -115,7 +120,7 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 		return stopUnknown(ctx, err)
 	}
 	if _, ok := c.Approval(d.pos.pass.Number, s); !ok {
-		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, ApproveCommand(d.ClusterArgs, s))
+		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, Commands{Args: d.ClusterArgs}.Approve(s.Number))
 		return stop{Ended: EndedWaiting, Why: why, Prompt: d.approvalPrompt(EndedWaiting)}
 	}
 	return nil
@@ -129,7 +134,7 @@ func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) 
 		return EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.ClusterArgs
 	case s.NeedsApproval && !d.pos.begun && !approved:
 		return EndedWaiting, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, DowntimeNotice(d.Plan.Problem, s.ID)),
-			"approve it with: " + ApproveCommand(d.ClusterArgs, s)
+			"approve it with: " + Commands{Args: d.ClusterArgs}.Approve(s.Number)
 	}
 	return "", "", ""
 }

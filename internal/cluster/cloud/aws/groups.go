@@ -148,6 +148,7 @@ func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 		spec = m.LaunchTemplate.LaunchTemplateSpecification
 	}
 	out.from, out.version = refOf(spec)
+	out.FixedVersion = out.version != "" && !strings.HasPrefix(out.version, "$")
 	for _, i := range g.Instances {
 		out.machines = append(out.machines, machineFromASGInstance(i))
 	}

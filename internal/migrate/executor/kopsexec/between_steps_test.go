@@ -139,7 +139,7 @@ func TestTheApprovalPromptSaysWhatWasVerifiedAndWhatIsNext(t *testing.T) {
 			t.Fatalf("%+v, %v; want it to wait for approval", r, err)
 		}
 		anyTime := regexp.MustCompile(`\d\d:\d\d UTC`)
-		prompt := strings.ReplaceAll(strings.Join(r.Prompt.Lines(s.name, ""), "\n"), s.name, "atlas.k8s.local")
+		prompt := strings.ReplaceAll(r.Prompt.Lines(reconcile.Commands{Args: s.name}, "").String(), s.name, "atlas.k8s.local")
 		for _, want := range []string{
 			"Verified     6 workers replaced",
 			"cluster validation (step 8, )",

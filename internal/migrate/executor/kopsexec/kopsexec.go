@@ -167,7 +167,7 @@ func (e *Executor) noKopsError() error {
 }
 
 // errNoOldKops reports that [Config.OldKops] is needed.
-var errNoOldKops = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before")
+var errNoOldKops = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before, or pass --download-kops")
 
 func (w snapshot) groupByName(name string) (cloud.Group, bool) {
 	return lists.Find(w.Cloud.Groups, func(g cloud.Group) bool { return g.Name == name })

@@ -1,0 +1,173 @@
+package migratecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/url"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
+	"github.com/muster-dev/muster/internal/migrate/live"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+const (
+	kopsFlag       = "kops"
+	kopsBeforeFlag = "kops-before"
+)
+
+// kopsDownloads are the flags of a command that finds its kops binaries itself, and downloads those that this machine lacks.
+// A run does not remember them.
+type kopsDownloads struct {
+	allowed bool
+	mirror  string
+}
+
+func (d *kopsDownloads) addTo(cmd *cobra.Command) {
+	cmd.Flags().BoolVar(&d.allowed, "download-kops", false, "download the kOps binaries that this machine lacks, without asking")
+	cmd.Flags().StringVar(&d.mirror, "kops-mirror", cmp.Or(os.Getenv("MUSTER_KOPS_MIRROR"), download.DefaultMirror), "`URL` of kOps's releases, or of a copy (MUSTER_KOPS_MIRROR)")
+}
+
+// A wantedKops is a kops binary that a command needs.
+type wantedKops struct {
+	flag    string // that names it
+	version string // to download
+	purpose string // such as "to migrate"
+	// accepts reports whether a binary that the operator has not named will do.
+	accepts func(version string) bool
+}
+
+func kopsToMigrate() wantedKops {
+	return wantedKops{kopsFlag, kops.LatestMigrationVersion(), "to migrate", func(version string) bool {
+		release, err := kops.ParseRelease(version)
+		return err == nil && release == kops.MigrationRelease && !kops.HasKnownRegressions(version)
+	}}
+}
+
+// kopsToRollBack wants the very version that last updated the cluster, since another patch has other add-ons.
+func kopsToRollBack(last string) wantedKops {
+	return wantedKops{kopsBeforeFlag, last, "to roll back", func(version string) bool { return version == last }}
+}
+
+func (w wantedKops) String() string { return w.version + " " + w.purpose }
+
+// findKops sets the flags of the wanted binaries, and returns those that are still missing. It looks at the flag, the run's
+// journal, $KOPS, PATH and the cache, in that order, and then offers a download.
+func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wanted ...wantedKops) (missing []wantedKops, err error) {
+	dir, err := download.DefaultDir()
+	if err != nil {
+		return nil, console.Usagef("%w; or pass --%s and --%s", err, kopsFlag, kopsBeforeFlag)
+	}
+	cache := download.Cache{Dir: dir, Mirror: o.downloads.mirror}
+	missing = slices.DeleteFunc(wanted, func(w wantedKops) bool { return o.useLocalKops(cmd, cache, w) })
+	if len(missing) == 0 {
+		return nil, nil
+	}
+	if agreed, err := o.agreeToDownload(cmd.Context(), s, cache, missing); !agreed {
+		return missing, err
+	}
+	for i, w := range missing {
+		if o.useLocalKops(cmd, cache, w) { // one binary may serve both purposes
+			continue
+		}
+		path, err := downloadKops(cmd.Context(), s, cache, w.version)
+		if err != nil {
+			return missing[i:], cmp.Or[error](cmd.Context().Err(), console.UsageError{Err: err})
+		}
+		if err := cmd.Flags().Set(w.flag, path); err != nil {
+			return nil, err
+		}
+	}
+	return nil, nil
+}
+
+// useLocalKops sets the flag of a wanted binary if this machine has one, and reports whether the flag is set.
+func (o *reconcileOptions) useLocalKops(cmd *cobra.Command, cache download.Cache, w wantedKops) bool {
+	if cmd.Flags().Changed(w.flag) {
+		return true
+	}
+	remembered := o.history.flagValue(w.flag)
+	cached, _ := cache.Path(w.version)
+	for _, path := range []string{remembered, os.Getenv("KOPS"), "kops", cached} {
+		if path == "" {
+			continue
+		}
+		// What the run has used will do, unless that name now leads to another release.
+		k, _, err := kopsbin.Open(cmd.Context(), path, o.State)
+		if err == nil && (w.accepts(k.Version) || path == remembered && sameRelease(k.Version, w.version)) {
+			return cmd.Flags().Set(w.flag, k.Path) == nil
+		}
+	}
+	return false
+}
+
+func sameRelease(a, b string) bool {
+	first, err := kops.ParseRelease(a)
+	second, _ := kops.ParseRelease(b)
+	return err == nil && first == second
+}
+
+func (o *reconcileOptions) agreeToDownload(ctx context.Context, s console.Streams, cache download.Cache, missing []wantedKops) (bool, error) {
+	if o.downloads.allowed || !canAsk(s) {
+		return o.downloads.allowed, nil
+	}
+	from, err := url.Parse(cache.Mirror)
+	if err != nil || from.Host == "" {
+		return false, console.Usagef("--kops-mirror; want a URL such as %s", download.DefaultMirror)
+	}
+	fmt.Fprintf(s.Err, "This machine lacks %s.\n", describeKops(missing))
+	return confirm(ctx, s, fmt.Sprintf("Download from %s to %s?", from.Host, cache.Dir))
+}
+
+// downloadKops downloads a binary into the cache, and shows the progress on a terminal.
+func downloadKops(ctx context.Context, s console.Streams, cache download.Cache, version string) (path string, err error) {
+	bar := live.Bar{Label: "kOps " + version, Screen: live.Screen{Out: console.Redrawing(s.Err)}}
+	binary, err := cache.Get(ctx, version, bar.Show)
+	bar.Clear()
+	if err != nil {
+		return "", err
+	}
+	source := "the checksum in Muster"
+	if !binary.Pinned {
+		source = "its published .sha256, since Muster has no checksum of this version"
+	}
+	fmt.Fprintf(s.Err, "Downloaded kOps %s, and verified it against %s.\n", version, source)
+	return binary.Path, nil
+}
+
+// describeKops returns "kOps 1.36.2 to migrate, and 1.35.2 to roll back".
+func describeKops(all []wantedKops) string {
+	return "kOps " + strings.Join(lists.Map(all, wantedKops.String), ", and ")
+}
+
+// describeMissingKops says which binaries are missing, and how to get them.
+func describeMissingKops(missing []wantedKops) string {
+	flags := lists.Map(missing, func(w wantedKops) string { return "--" + w.flag + " PATH" })
+	return fmt.Sprintf("this machine lacks %s; pass --download-kops, or %s", describeKops(missing), strings.Join(flags, " "))
+}
+
+// runsKops reports whether Muster itself runs kops in a plan's run, or prints commands that name the binary.
+func runsKops(p plan.Problem) bool { return p.Via != plan.Lab && p.To != cluster.Gossip }
+
+// findKopsForRollback finds the binary with which a rollback restores launch templates, if it has to.
+func (o *reconcileOptions) findKopsForRollback(cmd *cobra.Command, s console.Streams, cfg reconcile.Config) error {
+	undone := cfg.Plan.Steps[min(cfg.To, o.history.status.Reached):o.history.status.Reached]
+	updated := slices.ContainsFunc(undone, func(s plan.Planned) bool { return s.ID.Updates() != "" })
+	if cfg.Direction != journal.Back || !updated || !runsKops(cfg.Plan.Problem) || cfg.Plan.KopsVersion() == "" {
+		return nil
+	}
+	_, err := o.findKops(cmd, s, kopsToRollBack(cfg.Plan.KopsVersion())) // the executor reports a missing one
+	return err
+}

@@ -1,0 +1,108 @@
+package migratecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
+)
+
+// makeChoices asks what the cluster leaves open and no flag says, and sets the flags. It reports whether that changes the plan.
+func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v verdict.Verdict) (changed bool, err error) {
+	if err := m.chooseTool(ctx, seen); err != nil {
+		return false, err
+	}
+	if slices.ContainsFunc(v.Blockers, func(f audit.Finding) bool { return f.ID == audit.NoLoadBalancer }) && canAsk(m.s) {
+		fmt.Fprintln(m.s.Err, "The API has no load balancer, which DNS mode None needs. A new one costs money, and kubeconfigs have to be exported again.")
+		switch agreed, err := confirm(ctx, m.s, "Add one to the plan?"); {
+		case err != nil:
+			return false, err
+		case agreed:
+			return true, m.cmd.Flags().Set("create-balancer", "true")
+		}
+	}
+	ask, err := m.planFlags.Options(cluster.None)
+	return ask.Via != v.Problem.Via, err
+}
+
+// chooseTool settles whether kOps or Terraform applies the changes. kops update cluster would change resources behind Terraform's
+// back, so a cluster with any sign of Terraform is never planned without an answer.
+func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error {
+	flags := m.cmd.Flags()
+	switch sign := signOfTerraform(seen); {
+	case flags.Changed("via"):
+	case cmp.Or(m.targetDir, m.terraform.binary) != "":
+		return flags.Set("via", string(plan.Terraform))
+	case sign == "":
+		return nil
+	case !canAsk(m.s):
+		return console.Refusef("Terraform seems to manage %s: %s; pass --via terraform --target-dir DIR, or --via kops", m.Name, sign)
+	default:
+		fmt.Fprintf(m.s.Err, "Terraform seems to manage this cluster: %s.\n", sign)
+		tool, err := choose(ctx, m.s, "Which tool applies its changes?", string(plan.Terraform), string(plan.Kops), answerLater)
+		if err != nil || tool == answerLater {
+			return cmp.Or[error](err, console.Refusef("no tool was chosen; nothing was changed"))
+		}
+		if err := flags.Set("via", tool); err != nil {
+			return err
+		}
+	}
+	if flags.Lookup("via").Value.String() != string(plan.Terraform) || m.targetDir != "" || !canAsk(m.s) {
+		return nil
+	}
+	return m.chooseWorkspace(ctx, seen.Spec.Cloud)
+}
+
+// signOfTerraform returns why Terraform seems to manage a cluster; empty if nothing says so.
+func signOfTerraform(seen *observe.Cluster) string {
+	if seen.Features.Terraform {
+		return "its spec has spec.target.terraform"
+	}
+	if seen.Cloud != nil {
+		if g, ok := lists.Find(seen.Cloud.Groups, func(g cloud.Group) bool { return g.FixedVersion }); ok {
+			return "the Auto Scaling group of " + g.Name + " names a launch template version, whereas kOps sets $Latest"
+		}
+	}
+	return ""
+}
+
+// chooseWorkspace asks where the Terraform configuration is, and who applies it.
+func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error {
+	dir, _, err := askLine(ctx, m.s, "Which directory has kOps's kubernetes.tf?")
+	if err != nil {
+		return err
+	}
+	if _, err := os.Stat(filepath.Join(dir, "kubernetes.tf")); dir == "" || err != nil {
+		return console.Usagef("no kubernetes.tf in %q; name the directory that kops update cluster --target=terraform writes to (its --out)", dir)
+	}
+	if err := m.cmd.Flags().Set("target-dir", dir); err != nil {
+		return err
+	}
+	if c != cluster.AWS || m.terraform.binary != "" {
+		return nil
+	}
+	for _, binary := range []string{"terraform", "tofu"} {
+		if _, err := exec.LookPath(binary); err != nil {
+			continue
+		}
+		switch agreed, err := confirm(ctx, m.s, "Shall Muster run "+binary+" there? Otherwise it prints the commands."); {
+		case err != nil:
+			return err
+		case agreed:
+			return m.cmd.Flags().Set(terraformFlag, binary)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,97 @@
+package migratecmd
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
+)
+
+// printResult prints the last screen of a run that has just migrated the cluster. That cannot fail any more.
+func (m *migration) printResult(ctx context.Context, run reconcile.Record) {
+	seen, err := m.Observe(ctx, m.s, statestore.CloudTimeout)
+	var v verdict.Verdict
+	if err == nil {
+		v, err = m.check(ctx, seen)
+	}
+	fmt.Fprintln(m.s.Out)
+	if err != nil {
+		m.printRun(ctx, run)
+		console.Warnf(m.s.Err, "could not check whether the cluster is ready for kOps %s: %v; to repeat that: %s", kops.FirstReleaseWithoutGossip, err, m.again())
+		return
+	}
+	m.printDone(ctx, v, &run)
+}
+
+// printDone prints the last screen, for a cluster that needs no migration. last is its last run; nil if it had none.
+func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *reconcile.Record) {
+	if hasMigratedToNone(last) {
+		m.printRun(ctx, *last)
+	} else {
+		fmt.Fprintf(m.s.Out, "Nothing to migrate: %s does not use gossip.\n", m.Name)
+	}
+	if release, err := kops.ParseAnyRelease(v.Input.Version); err == nil && release >= kops.FirstReleaseWithoutGossip {
+		return
+	}
+	r := audit.ReadyFor(v.Input, v.Report, kops.FirstReleaseWithoutGossip)
+	if !r.Ready {
+		fmt.Fprintf(m.s.Out, "\nNot yet ready for kOps %s:\n", r.Release)
+		for _, text := range slices.Concat(r.Blockers, r.Unknown) {
+			console.PrintAdvice(m.s.Out, m.s.Width(), "-", text)
+		}
+		fmt.Fprint(m.s.Out, console.Next(m.again()))
+		return
+	}
+	fmt.Fprintf(m.s.Out, "\nReady for kOps %s, whose update replaces the nodes again. With that kOps:\n", r.Release)
+	if last != nil && last.Plan.Problem.Via == plan.Terraform || v.Input.Manifest.Terraform {
+		fmt.Fprintln(m.s.Out, "  generate and apply the Terraform as usual, the control plane before the workers")
+		return
+	}
+	fmt.Fprintf(m.s.Out, "  kops reconcile cluster --name %s   # a preview; then add --yes\n", m.Args())
+}
+
+func hasMigratedToNone(run *reconcile.Record) bool {
+	if run == nil {
+		return false
+	}
+	st, err := run.Status(lock.State{})
+	return err == nil && st.Over == reconcile.EndedDone && run.Plan.Problem.To == cluster.None
+}
+
+// printRun prints what a finished migration has done, and what it has left to the operator.
+func (m *migration) printRun(ctx context.Context, run reconcile.Record) {
+	w, p, done := m.s.Out, run.Plan.Problem, reconcile.Result{Ended: reconcile.EndedDone}
+	fmt.Fprintf(w, "Done: %s uses DNS mode None.", m.Name)
+	if r, err := report.FromJournal(run.Plan, run.Entries); err == nil {
+		fmt.Fprintf(w, " %s replaced in %s.", humanize.Count(r.Replacements.Total, "node"), humanize.Minutes(max(int(r.Took/time.Minute), 1)))
+	}
+	fmt.Fprintln(w)
+	if keepsKubeconfigs(run.Plan) {
+		fmt.Fprintln(w, "Kubeconfigs and service account tokens keep working.")
+	} else {
+		fmt.Fprintf(w, "The API has a new address. Everybody needs a new kubeconfig: %s\n", m.ExportCommand(""))
+	}
+	m.printGossipLeftovers(w, m.findGossipLeftovers(ctx, done, p))
+	m.remindOfSpecChanges(w, done, reconcile.Config{Plan: run.Plan})
+	m.remindOfEtcdPin(ctx, w, done, m.store)
+	fmt.Fprintf(w, "Report: muster report cluster %s -o %s.html\n", m.Args(), m.Name)
+}
+
+// keepsKubeconfigs reports whether the API has the same address after a plan as before.
+func keepsKubeconfigs(file plan.File) bool {
+	return file.Problem.Endpoints == plan.Balancer && !slices.ContainsFunc(file.Steps, func(s plan.Planned) bool {
+		return s.ID.CreatesLoadBalancer() || s.ID == plan.StepDropClassic || s.Downtime.Cause == plan.NoLoadBalancer
+	})
+}

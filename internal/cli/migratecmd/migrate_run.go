@@ -1,0 +1,214 @@
+package migratecmd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// resume shows an unfinished run, asks, and continues it.
+func (m *migration) resume(ctx context.Context, at runState) error {
+	view, err := m.viewStatus(ctx, m.s, at)
+	if err != nil {
+		return err
+	}
+	if m.history, err = readHistory(ctx, m.store, at.record.Plan); err != nil {
+		return err
+	}
+	if i := slices.IndexFunc(planFlagNames, m.cmd.Flags().Changed); i >= 0 {
+		console.Warnf(m.s.Err, "the run has its plan already, so --%s has no effect", planFlagNames[i])
+	}
+	_, unfinished := at.status.Next()
+	switch {
+	case at.status.Lock.Held(view.AsOf):
+		view.print(m.s.Out)
+		return m.withAdvice(&lock.HeldError{State: at.status.Lock})
+	case unfinished && at.status.Pass.Direction != journal.Forward:
+		view.print(m.s.Out)
+		return console.Refusef("the %s has to end before the cluster can be migrated", at.status.Pass.Direction.Label())
+	case !m.mayChange():
+		return m.showWithoutChange(ctx, view)
+	}
+	view.printFacts(m.s.Out)
+	if err := m.findKopsToResume(); err != nil {
+		return err
+	}
+	return m.askAndProceed(ctx, view)
+}
+
+// showWithoutChange is the dry run of a run that has begun. Its error tells a pipeline what state the run is in.
+func (m *migration) showWithoutChange(ctx context.Context, view statusView) error {
+	if m.verbose {
+		cfg := reconcile.Config{Plan: view.at.record.Plan, Store: m.store, Direction: journal.Forward}
+		if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
+			return err
+		}
+		d, err := m.preview(ctx, cfg)
+		if err != nil {
+			return err
+		}
+		d.printSteps(m.s.Out, m.s.Width())
+		fmt.Fprintln(m.s.Out)
+	}
+	view.print(m.s.Out)
+	switch view.State {
+	case journal.StateAwaitingApproval, journal.StateAwaitingManual, journal.StatePaused:
+		return console.ErrFound
+	case journal.StateStopped:
+		return errors.New("") // the status has said why
+	}
+	return nil
+}
+
+// findKopsToResume finds the binaries of the run in m.history. Only the one that migrates is required: a run that has begun must be
+// able to end.
+func (m *migration) findKopsToResume() error {
+	file := m.history.plan
+	if !runsKops(file.Problem) {
+		return nil
+	}
+	wanted := []wantedKops{kopsToMigrate()}
+	if noRollback := file.Headline().NoRollback; file.KopsVersion() != "" && (noRollback == 0 || m.history.status.Reached < noRollback) {
+		wanted = append(wanted, kopsToRollBack(file.KopsVersion()))
+	}
+	missing, err := m.findKops(m.cmd, m.s, wanted...)
+	if len(missing) == 0 || m.cmd.Context().Err() != nil {
+		return err
+	}
+	if err == nil {
+		err = console.Usagef("%s", describeMissingKops(missing))
+	}
+	if missing[0].flag == kopsFlag {
+		return err
+	}
+	console.Warnf(m.s.Err, "%v", err)
+	return nil
+}
+
+// askAndProceed continues a run that no process is running, if the operator wants that.
+func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
+	file := view.at.record.Plan
+	switch answer, err := m.askToContinue(ctx, view); {
+	case err != nil:
+		return err
+	case answer == answerRollback:
+		return m.rollBack(ctx)
+	case answer == answerLater:
+		return console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: muster migrate %s", m.Args())}
+	}
+	var err error
+	if m.history, err = readHistory(ctx, m.store, file); err != nil {
+		return err
+	}
+	if m.history.status.Pass.Number != view.at.status.Pass.Number { // the answer was to another question
+		return console.Refusef("somebody else has changed the run meanwhile; see: %s", m.commands().Status())
+	}
+	m.close()
+	m.yes = true
+	cfg := reconcile.Config{Plan: file, Store: m.store, Direction: journal.Forward}
+	if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
+		return err
+	}
+	return m.proceed(ctx, cfg)
+}
+
+// askToContinue asks whether a run shall go on, and records a yes as the approval or the end of the pause that the run waits for.
+// --yes answers neither of those; without a terminal the run itself says that it waits.
+func (m *migration) askToContinue(ctx context.Context, view statusView) (answer string, err error) {
+	st := view.at.status
+	step, _ := st.Next()
+	approves := st.IsAwaitingApproval() && view.State == journal.StateAwaitingApproval // the prompt was shown
+	if !canAsk(m.s) || m.yes && !approves && st.Control.Paused == nil {
+		return answerYes, nil
+	}
+	question, choices := "Continue?", []string{answerYes, answerLater}
+	if approves {
+		question = fmt.Sprintf("Approve step %d?", step.Number)
+	}
+	if r, ok := view.availableRollback(); ok && len(r.Steps) > 0 {
+		choices = []string{answerYes, answerRollback, answerLater}
+	}
+	if answer, err = choose(ctx, m.s, question, choices...); answer != answerYes || err != nil {
+		return answer, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
+	defer cancel()
+	request := reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
+	return answerYes, view.at.updateControl(ctx, func(c *reconcile.Control) {
+		if st.Control.Paused != nil { // and not one that was requested since
+			c.Paused = nil
+		}
+		if approves {
+			c.Approve(st.Pass.Number, step, request)
+		}
+	})
+}
+
+// proceed runs a prepared plan. At an approval the run ends and releases its lock, so that the answer can take as long as it needs.
+func (m *migration) proceed(ctx context.Context, cfg reconcile.Config) error {
+	cfg.EndForApproval = canAsk(m.s)
+	result, err := m.runLive(ctx, m.s, cfg)
+	asks := result.Prompt != nil && cfg.EndForApproval
+	migrated := result.Ended == reconcile.EndedDone && cfg.Plan.Problem.To == cluster.None
+	if err != nil || !asks && !migrated {
+		return m.finish(ctx, m.s, cfg, result, err)
+	}
+	at, err := m.readRunState(ctx, m.s)
+	if err != nil {
+		return &reconcile.UnfinishedError{Err: err}
+	}
+	if migrated {
+		m.printResult(ctx, at.record)
+		return nil
+	}
+	view, err := m.viewStatus(ctx, m.s, at)
+	if err == nil {
+		fmt.Fprintln(m.s.Out)
+		view.printFacts(m.s.Out)
+		err = m.askAndProceed(ctx, view)
+	}
+	if _, waits := errors.AsType[console.Findings](err); err == nil || waits {
+		return err
+	}
+	return &reconcile.UnfinishedError{Err: err} // the other exit codes promise that nothing was changed
+}
+
+// rollBack shows the rollback of the run, asks, and runs it.
+func (m *migration) rollBack(ctx context.Context) error {
+	m.close()
+	m.yes = true
+	record, err := m.Current(ctx, m.store)
+	if err != nil {
+		return err
+	}
+	if m.history, err = readHistory(ctx, m.store, record.Plan); err != nil {
+		return err
+	}
+	cfg := reconcile.Config{Plan: record.Plan, Store: m.store, Direction: journal.Back}
+	if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
+		return err
+	}
+	d, err := m.preview(ctx, cfg)
+	switch {
+	case err != nil:
+		return err
+	case d.Refused != "":
+		return console.Refusef("%s", d.Refused)
+	}
+	fmt.Fprintf(m.s.Out, "The rollback has %s.\nEvery command and resource: %s\n", d.describeTotals(), m.commands().Rollback())
+	if agreed, err := confirm(ctx, m.s, "Roll back?"); !agreed {
+		return cmp.Or[error](err, console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: muster migrate %s", m.Args())})
+	}
+	result, err := m.runLive(ctx, m.s, cfg)
+	return m.finish(ctx, m.s, cfg, result, err)
+}

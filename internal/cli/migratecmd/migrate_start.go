@@ -1,0 +1,162 @@
+package migratecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
+	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/node/daemon"
+)
+
+// start checks the cluster, shows the plan, asks, and begins its run. last is the run before it, which has ended; nil if none.
+func (m *migration) start(ctx context.Context, last *reconcile.Record) error {
+	seen, err := m.Observe(ctx, m.s, statestore.CloudTimeout)
+	if err != nil {
+		return err
+	}
+	v, err := m.check(ctx, seen)
+	switch {
+	case err != nil:
+		return err
+	case len(v.Unread) > 0 && len(v.Blockers) == 0:
+		return m.refuse(v)
+	case !v.Report.NeedsMigration && (len(v.Plan.Steps) == 0 || hasMigratedToNone(last)):
+		m.printDone(ctx, v, last)
+		return nil
+	}
+	fmt.Fprintf(m.s.Out, "%s: DNS mode %s, last updated by kOps %s\n", m.Name, plan.DNSMode(v.Report.DNSMode), console.OrNotSet(seen.Version))
+	chosen, err := m.makeChoices(ctx, seen, v)
+	if err != nil {
+		return err
+	}
+	before := m.kopsBefore
+	missing, err := m.findKops(m.cmd, m.s, kopsToStart(seen.Version)...)
+	if err != nil {
+		return err
+	}
+	if chosen || m.kopsBefore != before && len(v.Blockers)+len(v.Warnings()) > 0 { // their fixes name that binary
+		if v, err = m.check(ctx, seen); err != nil {
+			return err
+		}
+	}
+	if !v.CanStart() {
+		return m.refuse(v)
+	}
+	v.Plan.BinaryVersion = daemon.Version()
+	return m.propose(ctx, v, plan.NewFile(v.Plan, v.Facts), missing)
+}
+
+// kopsToStart returns the binaries that the migration of a cluster needs, which kOps last has updated. A cluster that is too old
+// needs none yet.
+func kopsToStart(last string) []wantedKops {
+	switch release, err := kops.ParseAnyRelease(last); {
+	case err != nil:
+		return []wantedKops{kopsToMigrate()}
+	case release.TooOld():
+		return nil
+	}
+	return []wantedKops{kopsToMigrate(), kopsToRollBack(last)}
+}
+
+// check returns the audit's verdict on whether the migration that the flags describe can start.
+func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict.Verdict, err error) {
+	o := verdict.Options{API: m.kubeFlags(), Accepted: m.accepted, Commands: audit.Commands{Kops: m.kopsBefore, State: m.StateArg()}}
+	if o.Ask, err = m.planFlags.Options(cluster.None); err != nil {
+		return v, err
+	}
+	if v, err = verdict.Of(ctx, seen, o); err == nil && errors.Is(v.PlanErr, cloud.ErrUsage) {
+		err = console.UsageError{Err: v.PlanErr}
+	}
+	return v, err
+}
+
+// refuse prints why the migration cannot start, and returns the error for that.
+func (m *migration) refuse(v verdict.Verdict) error {
+	findings.PrintBlockers(m.s.Out, m.s.Width(), v.Report)
+	if len(v.Blockers) == 0 {
+		return console.Usagef("could not read %s", strings.Join(v.Unread, "; "))
+	}
+	for _, what := range v.Unread {
+		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
+	}
+	fmt.Fprintln(m.s.Out)
+	return m.blocked(len(v.Blockers))
+}
+
+func (m *migration) blocked(blockers int) error {
+	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(blockers, "blocker"), m.again())
+}
+
+// propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
+func (m *migration) propose(ctx context.Context, v verdict.Verdict, file plan.File, missing []wantedKops) (err error) {
+	if m.history, err = readHistory(ctx, m.store, file); err != nil {
+		return err
+	}
+	asks := !m.yes && m.mayChange()
+	m.yes = m.mayChange() && len(missing) == 0 // prepare checks what a run needs; only proceed changes anything
+	cfg := reconcile.Config{Plan: file, Store: m.store, Direction: journal.Forward}
+	if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
+		return err
+	}
+	if m.isBlocked() {
+		return console.Refusef("%s", m.describeBlockers())
+	}
+	d, err := m.preview(ctx, cfg)
+	switch {
+	case err != nil:
+		return err
+	case d.Refused != "":
+		return console.Refusef("%s", d.Refused)
+	case m.verbose && m.isDryRun():
+		d.printSteps(m.s.Out, m.s.Width())
+	}
+	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, v.Warnings())
+	m.printPlan(file)
+	if len(missing) > 0 {
+		return console.Usagef("%s", describeMissingKops(missing))
+	}
+	d.printReadiness(m.s.Out)
+	if verdict, ready := d.verdict(); !ready && len(d.Missing) > 0 {
+		return console.Usagef("%s", verdict)
+	} else if !ready {
+		return console.Refusef("%s", verdict)
+	}
+	if m.isDryRun() {
+		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s --yes\n", nothingChanged, m.again())
+		return nil
+	}
+	if asks {
+		if agreed, err := m.askForName(ctx); !agreed {
+			return err
+		}
+	}
+	return m.proceed(ctx, cfg)
+}
+
+// askForName reports whether the operator wants to start.
+func (m *migration) askForName(ctx context.Context) (agreed bool, err error) {
+	switch answer, _, err := askLine(ctx, m.s, "Type the cluster's name to start:"); {
+	case err != nil:
+		return false, err
+	case answer == "":
+		fmt.Fprintln(m.s.Out, nothingChanged)
+		return false, nil
+	case answer != m.Name:
+		return false, console.Usagef("%q is not %s; nothing was changed", humanize.Short(answer), m.Name)
+	}
+	return true, nil
+}

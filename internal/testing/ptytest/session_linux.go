@@ -1,0 +1,134 @@
+package ptytest
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// Columns is the width of a [Session]'s terminal, which has 24 rows.
+const Columns = 80
+
+// A Session is a command in a terminal, and the person in front of it.
+type Session struct {
+	t     *testing.T
+	cmd   *exec.Cmd
+	user  *os.File
+	ended chan struct{}
+	read  int // lines that Expect has passed
+
+	mu     sync.Mutex // guards screen
+	screen screen
+}
+
+// Start starts a command in a new terminal. It is killed when the test ends.
+func Start(t *testing.T, cmd *exec.Cmd) *Session {
+	t.Helper()
+	user, tty := Open(t, Columns)
+	cmd.Stdin, cmd.Stdout, cmd.Stderr = tty, tty, tty
+	cmd.Env = append(cmd.Environ(), "TERM=xterm")
+	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Setctty: true}
+	if err := cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	tty.Close() // so that reading ends with the command
+	s := &Session{t: t, cmd: cmd, user: user, ended: make(chan struct{})}
+	go func() {
+		defer close(s.ended)
+		for buffer := make([]byte, 1<<16); ; {
+			n, err := user.Read(buffer)
+			s.mu.Lock()
+			s.screen.write(buffer[:n])
+			s.mu.Unlock()
+			if err != nil {
+				_ = cmd.Wait() // Wait returns the exit code
+				return
+			}
+		}
+	}()
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have ended
+		<-s.ended
+	})
+	return s
+}
+
+// Lines returns what the terminal shows, including what has scrolled away.
+func (s *Session) Lines() []string {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.screen.text()
+}
+
+func (s *Session) String() string { return strings.Join(s.Lines(), "\n") }
+
+// expectTimeout bounds the wait for one line, or for the end.
+const expectTimeout = 30 * time.Minute
+
+// Expect waits for a line that matches a pattern, after the one that it last returned. It fails at once if the command asks another
+// question.
+func (s *Session) Expect(pattern string) string {
+	s.t.Helper()
+	re := regexp.MustCompile(pattern)
+	for deadline, over := time.After(expectTimeout), false; ; {
+		lines := s.Lines()
+		for i := s.read; i < len(lines); i++ {
+			if re.MatchString(lines[i]) {
+				s.read = i + 1
+				return lines[i]
+			}
+		}
+		if over || len(lines) > s.read && question.MatchString(lines[len(lines)-1]) {
+			s.t.Fatalf("no line matches %q:\n%s", pattern, s)
+		}
+		select {
+		case <-s.ended:
+			over = true
+		case <-deadline:
+			over = true
+		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+var question = regexp.MustCompile(`\[\w+(/\w+)+\]$|^Type .*:$`)
+
+// Answer waits for a question, and types a line.
+func (s *Session) Answer(pattern, answer string) {
+	s.t.Helper()
+	s.Expect(pattern)
+	s.Type(answer + "\n")
+}
+
+// Keys for [Session.Type].
+const (
+	CtrlC = "\x03"
+	CtrlD = "\x04"
+)
+
+// Type presses keys.
+func (s *Session) Type(keys string) {
+	s.t.Helper()
+	if _, err := s.user.WriteString(keys); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+// WantExit waits for the command's end, logs what it showed, and checks its exit code.
+func (s *Session) WantExit(code int) {
+	s.t.Helper()
+	select {
+	case <-s.ended:
+	case <-time.After(expectTimeout):
+		s.t.Fatalf("the command has not ended:\n%s", s)
+	}
+	s.t.Logf("$ %s\n%s", strings.Join(s.cmd.Args, " "), s)
+	if got := s.cmd.ProcessState.ExitCode(); got != code {
+		s.t.Fatalf("exit code %d, want %d", got, code)
+	}
+}

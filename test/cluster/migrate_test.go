@@ -1,0 +1,141 @@
+//go:build cluster_reconcile
+
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/ptytest"
+)
+
+// quickly are flags that shorten a run's pauses.
+var quickly = []string{"--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s", "--probe-interval", "100ms"}
+
+// newMigrateScene is newScene on a machine that has kOps 1.36 in PATH, and the sample's kOps in Muster's cache.
+func newMigrateScene(t *testing.T) *scene {
+	s := newScene(t, "gossip-1.35")
+	cache := t.TempDir()
+	s.Setenv("XDG_CACHE_HOME", cache)
+	s.Setenv("MUSTER_KOPS_MIRROR", "http://"+s.aws) // which has no kOps
+	s.Setenv("PATH", os.Getenv("MUSTER_BIN")+":"+os.Getenv("PATH"))
+	version := s.observe().Version
+	old := filepath.Join(cache, "muster", "kops", "kops-"+version)
+	if err := os.MkdirAll(filepath.Dir(old), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(old, fmt.Appendf(nil, "#!/bin/sh\nMUSTER_KOPS_VERSION=%s exec kops \"$@\"\n", version), 0o755); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
+func (s *scene) inTerminal(args ...string) *ptytest.Session {
+	cmd := exec.Command(filepath.Join(os.Getenv("MUSTER_BIN"), "muster"), args...)
+	cmd.Dir = s.dir
+	return ptytest.Start(s.T, cmd)
+}
+
+// paste runs the last command in an output that matches a pattern, as it was printed, and returns what it prints.
+func (s *scene) paste(code int, output, pattern string) string {
+	s.Helper()
+	found := regexp.MustCompile(pattern+".*").FindAllString(output, -1)
+	if len(found) == 0 {
+		s.Fatalf("no %q in:\n%s", pattern, output)
+	}
+	cmd := exec.CommandContext(s.Context(), "sh", "-c", found[len(found)-1])
+	cmd.Dir = s.dir
+	out, _ := cmd.CombinedOutput()
+	s.Logf("$ %s\n%s", found[len(found)-1], out)
+	if got := cmd.ProcessState.ExitCode(); got != code {
+		s.Fatalf("exit code %d, want %d", got, code)
+	}
+	return string(out)
+}
+
+// A pipeline that only pastes what it is told migrates the cluster, and migrate and reconcile continue each other's run.
+func TestMigrateInAPipeline(t *testing.T) {
+	s := newMigrateScene(t)
+	before := instances(s.observe().Cloud)
+	s.onlyReads("migrate")
+	s.do(0, "audit", "cluster", "--fail-on", "blocker")
+	ready := s.do(0, "migrate")
+	if steps := s.paste(0, ready, "muster migrate .* --dry-run"); !strings.Contains(steps, "--instance-group-roles=node") {
+		t.Error("the dry run with -v lacks kOps's commands")
+	}
+	waits := s.paste(3, strings.TrimSpace(ready)+" "+strings.Join(quickly, " "), "muster migrate .* --yes")
+	s.do(3, "migrate")
+	s.do(3, "audit", "cluster", "--fail-on", "blocker")
+	s.paste(0, s.do(0, "status"), "muster rollback ")
+	s.paste(0, waits, "muster approve ")
+	s.do(0, "migrate")
+	s.do(3, "reconcile", "cluster", "--yes")
+	done := s.paste(0, s.paste(0, s.do(0, "status"), "muster approve "), "muster migrate ")
+	s.paste(0, done, "muster report ")
+	if again := s.do(0, "migrate", "-y"); !strings.HasPrefix(again, "Done: ") || !strings.Contains(done, again) {
+		t.Error("the same command does not repeat the last screen")
+	}
+	s.wantReplaced(before, cluster.RoleNode)
+	s.wantReplaced(before, cluster.RoleControlPlane)
+	s.nothingGossips()
+}
+
+func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
+	s := newMigrateScene(t)
+	before := instances(s.observe().Cloud)
+	for answer, code := range map[string]int{"\n": 0, ptytest.CtrlD: 0, "yes\n": 2, ptytest.CtrlC: 130} {
+		term := s.inTerminal("migrate")
+		term.Expect("^Type the cluster's name")
+		wantOneScreen(t, term.Lines())
+		term.Type(answer)
+		term.WantExit(code)
+	}
+	s.do(2, "status") // there is no run
+
+	s.do(0, "plan", "cluster", "-o", "plan.yaml")
+	s.do(3, slices.Concat([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--yes"}, quickly)...)
+	term := s.inTerminal("migrate", "--yes") // which approves nothing
+	term.Answer(`^Approve step \d+\? \[yes/rollback/later\]`, "")
+	term.Answer(`^Please answer`, "later")
+	term.WantExit(3)
+
+	term = s.inTerminal("migrate")
+	term.Answer(`^Approve step`, "rollback")
+	term.Answer(`^Roll back\?`, "yes")
+	term.Expect(`^Rolled back\.`)
+	term.WantExit(0)
+	s.do(0, "audit", "cluster", "--fail-on", "blocker")
+
+	term = s.inTerminal(append([]string{"migrate"}, quickly...)...)
+	term.Answer(`^Type the cluster's name`, s.name)
+	term.Expect(`^step .* replace one worker`)
+	term.Type(ptytest.CtrlC)
+	term.WantExit(130)
+
+	term = s.inTerminal("migrate")
+	term.Answer(`^Continue\?`, "y")
+	term.Answer(`^Approve step`, "yes")
+	term.Expect(`no rollback afterwards`)
+	term.Answer(`^Approve step`, "yes")
+	term.Expect(`^Done: `)
+	term.WantExit(0)
+	s.wantReplaced(before, cluster.RoleControlPlane)
+	s.nothingGossips()
+}
+
+// wantOneScreen checks that the plan and its question fit 80 columns and 24 rows.
+func wantOneScreen(t *testing.T, lines []string) {
+	t.Helper()
+	at := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "PLAN") })
+	if at < 0 || len(lines[at:]) > 24 || slices.ContainsFunc(lines[at:], func(line string) bool { return utf8.RuneCountInString(line) > ptytest.Columns }) {
+		t.Errorf("the plan does not fit one screen:\n%s", strings.Join(lines, "\n"))
+	}
+}

@@ -1,0 +1,114 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"runtime"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/testing/ptytest"
+)
+
+// The operator of these scenarios has upgraded kOps to 1.37, and types nothing but muster migrate and its answers.
+
+func migrateWithOneCommand(c *cluster) {
+	laptop, stillWorks := c.newDesk("laptop"), c.rememberCredentials()
+	c.wantUndisturbed(c.measure("migrate", func() {
+		term := laptop.migrate()
+		term.Answer(`^Type the cluster's name`, clusterName)
+		approveToTheEnd(term)
+		c.savePicture(term.Lines())
+	}), c.controlPlaneNodes, len(c.workerImages))
+	stillWorks()
+	c.wantMigrated()
+}
+
+func migrateOnTwoMachines(c *cluster) {
+	c.wantUndisturbed(c.measure("migrate", func() {
+		term := c.newDesk("laptop").migrate()
+		term.Answer(`^Type the cluster's name`, clusterName)
+		term.Expect(`^step .* replace one worker`)
+		workers := len(c.running(worker))
+		c.await("the canary", bootTimeout, func() error {
+			if len(c.running(worker)) == workers {
+				return fmt.Errorf("%d workers run", workers)
+			}
+			return nil
+		})
+		term.Type(ptytest.CtrlC)
+		term.WantExit(130)
+		c.must(os.RemoveAll(scratch("laptop")))
+
+		term = c.newDesk("desktop").migrate()
+		term.Answer(`^Continue\?`, "yes")
+		approveToTheEnd(term)
+	}), c.controlPlaneNodes, len(c.workerImages))
+	c.wantMigrated()
+}
+
+func approveToTheEnd(term *ptytest.Session) {
+	for strings.HasPrefix(term.Expect(`^Approve step|^Done: `), "Approve") {
+		term.Type("yes\n")
+	}
+	term.Expect(`^Ready for kOps 1\.37`)
+	term.WantExit(0)
+}
+
+// A desk is an operator's machine, with nothing in PATH but Muster and kOps 1.37.
+type desk struct {
+	*cluster
+	home string
+	env  []string
+}
+
+func (c *cluster) newDesk(name string) desk {
+	d := desk{cluster: c, home: scratch(name)}
+	c.must(os.MkdirAll(d.home+"/bin", 0o755))
+	c.must(os.Symlink(bin("kops-1.37"), d.home+"/bin/kops"))
+	d.env = append(os.Environ(), "HOME="+d.home, "PATH="+d.home+"/bin", "KOPS_CLUSTER_NAME=", "MUSTER_KOPS_MIRROR="+d.serveKopsReleases())
+	export := c.command(d.home+"/bin/kops", "export", "kubeconfig", clusterName, "--admin")
+	export.Env = d.env
+	c.follow(export, func(string) {})
+	return d
+}
+
+// serveKopsReleases serves the kops binaries as a mirror does, and returns its URL. They are compiled here, so it installs a copy
+// of Muster that has their checksums in place of those of the releases.
+func (d desk) serveKopsReleases() string {
+	program, err := os.ReadFile(muster)
+	d.must(err)
+	mux := http.NewServeMux()
+	for _, path := range []string{kops135, kops136} {
+		data, err := os.ReadFile(path)
+		d.must(err)
+		version, system := strings.TrimSpace(d.output(path, "version", "--short")), "linux-"+runtime.GOARCH
+		released := regexp.MustCompile(regexp.QuoteMeta(version+" "+system) + ` [0-9a-f]{64}`).Find(program)
+		if released == nil {
+			d.Fatalf("Muster has no checksum of kOps %s", version)
+		}
+		program = bytes.Replace(program, released, fmt.Appendf(nil, "%s %s %x", version, system, sha256.Sum256(data)), 1)
+		mux.HandleFunc("GET /v"+version+"/kops-"+system, func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, path) })
+	}
+	d.must(os.WriteFile(d.home+"/bin/muster", program, 0o755))
+	server := httptest.NewServer(mux)
+	d.Cleanup(server.Close)
+	return server.URL
+}
+
+// migrate types the command, and agrees to the download.
+func (d desk) migrate() *ptytest.Session {
+	cmd := d.command(d.home+"/bin/muster", "migrate")
+	cmd.Env, cmd.Dir = d.env, d.home
+	d.logf("$ muster migrate")
+	term := ptytest.Start(d.T, cmd)
+	term.Answer(`\[yes/no\]$`, "yes")
+	term.Expect(`^Downloaded kOps 1\.36`)
+	return term
+}
