@@ -3,6 +3,7 @@ package cmdflags
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -21,6 +22,9 @@ type Plan struct {
 	maxAway                            limit.Amount
 }
 
+// PlanFlags are the names of the flags that [Plan.AddTo] adds.
+var PlanFlags = []string{"via", "max-away", "create-balancer", "endpoints", "no-bridge"}
+
 // AddTo adds the flags that shape a migration plan to cmd, such as --via, --endpoints and --max-away.
 func (f *Plan) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
@@ -33,10 +37,11 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 	console.CompleteFlag(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
 }
 
-// Options validates the flags, and returns the planner's options for a migration to a DNS mode.
+// Options validates the flags, and returns the planner's options for a migration to a DNS mode. Names may be in any
+// case, since the manual spells them None, kOps and Terraform.
 func (f *Plan) Options(to cluster.DNSMode) (plan.Options, error) {
 	a := plan.Options{
-		To: to, Via: plan.Executor(f.via), Endpoints: plan.Endpoints(f.endpoints),
+		To: cluster.DNSMode(strings.ToLower(string(to))), Via: plan.Executor(strings.ToLower(f.via)), Endpoints: plan.Endpoints(f.endpoints),
 		NoTemporaryChanges: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
 	}
 	switch {

@@ -25,13 +25,13 @@ import (
 
 // planOptions are the flags of both forms of muster plan.
 type planOptions struct {
-	to          string
-	planFlags   cmdflags.Plan
-	output      string
-	clusterArgs string // the arguments that name the same cluster in another command
-	upgrade     audit.Upgrade
-	current     specchange.Current
-	manifest    []byte // of -f; nil for muster plan cluster
+	to        string
+	planFlags cmdflags.Plan
+	output    string
+	next      nextCommands
+	upgrade   audit.Upgrade
+	current   specchange.Current
+	manifest  []byte // of -f; nil for muster plan cluster
 
 	explain     string
 	whyNot      string
@@ -81,7 +81,7 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
 				return err
 			}
 			o.manifest = m.Data
-			o.clusterArgs, o.current = console.FileArgs(files), specchange.Current{Spec: m.Spec, Manifest: m.Data}
+			o.next, o.current = nextCommands{manifest: console.FileArgs(files)}, specchange.Current{Spec: m.Spec, Manifest: m.Data}
 			problem, facts, err := release.Problem(m, ask)
 			if err != nil {
 				return err
@@ -98,6 +98,7 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
 	o.addTo(cmd)
 	cmd.Flags().StringArrayVarP(&files, "filename", "f", nil, "kOps `manifest` with a Cluster and its InstanceGroups, or - for standard input; repeatable")
 	release.AddTo(cmd)
+	groupFlags(cmd, "filename", "kops-version")
 	return cmd
 }
 
@@ -111,6 +112,13 @@ func (o *planOptions) addTo(cmd *cobra.Command) {
 	console.CompleteFlag(cmd, "to", string(cluster.Hybrid), string(cluster.None), string(cluster.Gossip))
 	o.specChanges.AddTo(cmd)
 	o.planFlags.AddTo(cmd)
+}
+
+// groupFlags arranges the help of both forms of muster plan, which differ in the flags that name the cluster.
+func groupFlags(cmd *cobra.Command, clusterFlags ...string) {
+	console.GroupFlags(cmd, "Cluster", clusterFlags...)
+	console.GroupFlags(cmd, "Migration", append([]string{"to"}, cmdflags.PlanFlags...)...)
+	console.GroupFlags(cmd, "Output", "output", "explain", "why-not", "diff", "spec-changes")
 }
 
 func helpForWhyNotFlag() string {
@@ -234,7 +242,7 @@ func (o *planOptions) write(s console.Streams, f plan.File, trace []string) erro
 	}
 	if path == "" {
 		if _, err = s.Out.Write(data); err == nil && format == "text" && len(f.Steps) > 0 && console.IsTerminal(s.Err) {
-			fmt.Fprintln(s.Err, "muster: next: add -o plan.yaml to save the plan, or --explain STEP for details")
+			fmt.Fprintln(s.Err, "muster: next: "+o.next.afterText(f.Problem))
 		}
 		return err
 	}
@@ -248,12 +256,8 @@ func (o *planOptions) write(s console.Streams, f plan.File, trace []string) erro
 		return console.Usagef("write the plan to %s: %w", path, err)
 	}
 	fmt.Fprintf(s.Err, "muster: wrote %s\n", path)
-	if (format == "yaml" || format == "json") && f.Problem.To != cluster.Gossip && len(f.Steps) > 0 {
-		next := "muster rehearse " + o.clusterArgs + " --plan " + console.Quote(path)
-		if f.Problem.Via == plan.Lab {
-			next = "muster reconcile lab --plan " + console.Quote(path) + ", with the same --dir as muster lab up"
-		}
-		fmt.Fprintf(s.Err, "muster: next: %s\n", next)
+	if next := o.next.afterFile(f.Problem, path); (format == "yaml" || format == "json") && len(f.Steps) > 0 && next != "" {
+		fmt.Fprintln(s.Err, "muster: next: "+next)
 	}
 	return nil
 }

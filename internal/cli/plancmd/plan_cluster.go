@@ -25,7 +25,7 @@ func newPlanCluster(s console.Streams) *cobra.Command {
 		via   kube.Config
 	)
 	cmd := &cobra.Command{
-		Use:   "cluster NAME",
+		Use:   "cluster [NAME]",
 		Short: "Plan a migration from a cluster's state store and cloud",
 		Long: `cluster reads a cluster's spec from the state store and its instances from the
 cloud, and finds a plan. If it cannot read a fact, it searches for a plan that is
@@ -44,7 +44,7 @@ The plan file records the facts that it is based on. If they have changed,
 muster reconcile refuses to start the plan.
 ` + helpForWhyNotFlag() + "\n" + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := flags.ParseName(cmd, args); err != nil {
+			if err := flags.ParseNameToRead(s, cmd, args, via); err != nil {
 				return err
 			}
 			ask, err := o.plannerOptions()
@@ -74,7 +74,7 @@ muster reconcile refuses to start the plan.
 			if len(problem.Blocked) == 0 {
 				warnOfBlockers(s, seen.Audit())
 			}
-			o.clusterArgs, o.current = "cluster "+flags.Args(), specchange.Current{Spec: seen.Spec, Manifest: seen.Manifest}
+			o.next, o.current = newNextCommands(cmd, flags), specchange.Current{Spec: seen.Spec, Manifest: seen.Manifest}
 			return o.findAndPrint(cmd.Context(), s, problem, facts)
 		},
 	}
@@ -82,6 +82,7 @@ muster reconcile refuses to start the plan.
 	o.addTo(cmd)
 	cmd.Flags().StringVar(&via.Kubeconfig, "kubeconfig", "", "kubeconfig `file` for the cluster (default: $KUBECONFIG, else ~/.kube/config)")
 	cmd.Flags().StringVar(&via.Context, "context", "", "`name` of the kubeconfig's context (default: the current context)")
+	groupFlags(cmd, "state", "name", "context", "kubeconfig")
 	return cmd
 }
 
