@@ -3,6 +3,7 @@ package auditcmd
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -37,7 +38,8 @@ update cluster today. Do not attach the read-only policy to the same identity.
 
 With --changes and --name, the policy covers only that cluster: its node roles, resources
 with its KubernetesCluster tag, and its folder of the state store. Without --name, it
-covers every kOps cluster in the account, as a fleet needs.
+covers every kOps cluster in the account, as a fleet needs. KOPS_CLUSTER_NAME and
+KOPS_STATE_STORE do not change the policy.
 
   muster iam operator-policy --state s3://kops-state > operator.json
   muster iam operator-policy --changes --name atlas.k8s.local --state s3://kops-state
@@ -51,7 +53,8 @@ covers every kOps cluster in the account, as a fleet needs.
 				return err
 			}
 			if o.changes && o.name == "" {
-				fmt.Fprintln(s.Err, "muster: this policy allows changes to every kOps cluster in the account; pass --name to restrict it to one cluster")
+				name := cmp.Or(os.Getenv("KOPS_CLUSTER_NAME"), "NAME")
+				fmt.Fprintf(s.Err, "muster: this policy allows changes to every kOps cluster in the account; to restrict it to one, add --name %s\n", console.Quote(name))
 			}
 			text, err := iam.JSON(p)
 			if err != nil {
