@@ -74,6 +74,9 @@ have no flag. To build the cluster afterwards, run kops update cluster --yes.
 	f.StringVar(&o.dns, "dns", "none", "DNS `mode`; only none is supported")
 	f.StringArrayVar(&o.set, "set", nil, "set a field of the Cluster, as `PATH=VALUE`; repeatable")
 	f.BoolVar(&o.yes, "yes", false, "write the spec to the state store")
+	console.GroupFlags(sub, "Cluster", "name", "state", "cloud", "zones", "kubernetes-version", "project", "set", "yes")
+	console.GroupFlags(sub, "Nodes", "control-plane-count", "control-plane-size", "node-count", "node-size", "image")
+	console.GroupFlags(sub, "Network", "network-cidr", "admin-access", "api-loadbalancer-type", "dns")
 	cmd.AddCommand(sub)
 	return cmd
 }

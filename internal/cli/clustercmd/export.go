@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
 )
 
 // NewExport returns the command muster export, which writes a cluster's stored objects as one manifest.
@@ -29,7 +30,7 @@ func NewExport(s console.Streams) *cobra.Command {
 		Example: `  muster export cluster atlas.k8s.local --state s3://kops-state --out atlas.yaml
   muster rehearse -f atlas.yaml --to none`,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := f.ParseName(cmd, args); err != nil {
+			if err := f.ParseNameToRead(s, cmd, args, kube.Config{}); err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -211,8 +212,11 @@ func newGetGroups(s console.Streams) *cobra.Command {
 			if len(args) > 1 {
 				return console.CommandLinef(cmd, "%s takes one instance group, not %d", cmd.CommandPath(), len(args))
 			}
-			if err := errors.Join(console.CheckOutput(output, getOutputs...), f.RequireName()); err != nil {
-				return console.FirstError(err)
+			if err := console.CheckOutput(output, getOutputs...); err != nil {
+				return err
+			}
+			if err := f.ParseNameToRead(s, cmd, nil, kube.Config{}); err != nil {
+				return err
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
 			defer cancel()

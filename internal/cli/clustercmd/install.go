@@ -112,6 +112,8 @@ muster-peer. Workers come first, and the control plane last.
 	f.StringVar(&o.mirror, "mirror", "", "`URL` of a directory with a copy of this release's node binaries")
 	f.StringSliceVar(&o.servers, "server", nil, "additional `address` at which workers reach the control plane on ports 443 and 3988; repeatable")
 	f.BoolVar(&o.cloudInit, "cloud-init", false, "confirm that images which Muster cannot identify use cloud-init, and are not Flatcar")
+	console.GroupFlags(cmd, "Cluster", "name", "state", "via", "instance-group", "yes")
+	console.GroupFlags(cmd, "Binary", "program", "mirror", "url", "sha256")
 	return cmd
 }
 

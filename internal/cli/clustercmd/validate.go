@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube"
 )
 
 // NewValidate returns the command muster validate, which checks a cluster's spec in the state store for errors.
@@ -40,7 +41,7 @@ nodes can join, run muster audit cluster.
 			if err := console.CheckOutput(output, "json"); err != nil {
 				return err
 			}
-			if err := f.ParseName(cmd, args); err != nil {
+			if err := f.ParseNameToRead(s, cmd, args, kube.Config{}); err != nil {
 				return err
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
