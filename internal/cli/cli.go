@@ -22,6 +22,7 @@ import (
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -179,19 +180,13 @@ func newRoot(s console.Streams) *cobra.Command {
 	root := &cobra.Command{
 		Use:   "muster",
 		Short: "Migrate kOps clusters off gossip DNS",
-		Long: `Muster migrates kOps clusters from gossip DNS to the DNS mode None, which kOps
+		Long: `Muster migrates a kOps cluster from gossip DNS to the DNS mode None, which kOps
 1.37 requires. With a load balancer, it installs no daemon on your nodes.
 
-A migration takes these commands. Only the last one changes the cluster.
+  muster migrate NAME
 
-  muster audit cluster NAME                       # list blockers and fixes
-  muster plan cluster NAME -o plan.yaml           # steps, time and API downtime
-  muster rehearse cluster NAME --plan plan.yaml   # optional: simulate it
-  muster reconcile cluster NAME --plan plan.yaml  # dry run
-  muster reconcile cluster NAME --plan plan.yaml --yes
-
-Set KOPS_STATE_STORE or pass --state, as you do for kOps. The reconcile command
-needs the kOps 1.36 binary: see its flag --kops.
+Its defaults are those of kOps: KOPS_CLUSTER_NAME names the cluster, and
+KOPS_STATE_STORE or ~/.kops.yaml the state store.
 
 ` + console.ExitCodes,
 		Version:       daemon.Version(),
@@ -205,7 +200,6 @@ needs the kOps 1.36 binary: see its flag --kops.
 			return nil
 		},
 	}
-	root.SetHelpFunc(console.Help)
 	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error {
 		if args := cmd.Flags().Args(); cmd == root && len(args) > 0 {
 			err = fmt.Errorf("unknown command %q", args[0]) // and so are its flags
@@ -223,10 +217,36 @@ needs the kOps 1.36 binary: see its flag --kops.
 		}
 	}
 	root.AddCommand(newVersion(s))
+	setHelp(root)
+	forEachCommand(root, func(c *cobra.Command) {
+		console.AddHelpAll(c)
+		addYesShorthand(c.Flags())
+	})
 	return root
 }
 
-// commandGroup is a section of the command list in --help.
+// forEachCommand calls f for a command and all below it.
+func forEachCommand(c *cobra.Command, f func(*cobra.Command)) {
+	f(c)
+	for _, sub := range c.Commands() {
+		forEachCommand(sub, f)
+	}
+}
+
+// addYesShorthand makes -y mean --yes, as in kOps.
+func addYesShorthand(flags *pflag.FlagSet) {
+	yes := flags.Lookup("yes")
+	if yes == nil || yes.Shorthand != "" {
+		return
+	}
+	yes.Shorthand = "y"
+	rebuilt := pflag.NewFlagSet(flags.Name(), pflag.ContinueOnError) // a set learns a shorthand only when the flag is added
+	rebuilt.SetOutput(flags.Output())
+	flags.VisitAll(rebuilt.AddFlag)
+	*flags = *rebuilt
+}
+
+// commandGroup is a section of the command list in muster help all.
 type commandGroup struct {
 	title    string
 	commands []*cobra.Command

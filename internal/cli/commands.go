@@ -19,7 +19,24 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 )
 
-// commandGroups returns the commands as --help lists them, the most used first.
+// overview is what muster --help prints. It fits a screen of 80 by 24.
+const overview = `Muster migrates a kOps cluster from gossip DNS to the DNS mode None, which kOps
+1.37 requires.
+
+  muster migrate [NAME]    Check, plan, ask, migrate. Run it again to continue.
+  muster status [NAME]     Show the progress, and what to do next
+  muster approve [NAME]    Approve the step that is waiting
+  muster rollback [NAME]   Undo the migration
+  muster explain ID        Explain a finding, such as MU712
+
+One stage at a time:  audit, plan, rehearse, reconcile, report
+Many clusters:        fleet, web
+All commands:         muster help all
+Flags of a command:   muster COMMAND --help
+Questions and bugs:   https://github.com/muster-dev/muster/issues
+`
+
+// commandGroups returns the commands as muster help all lists them, the most used first.
 func commandGroups(s console.Streams) []commandGroup {
 	return []commandGroup{
 		{"Migrate a cluster", []*cobra.Command{migratecmd.NewMigrate(s), migratecmd.NewStatus(s), migratecmd.NewApprove(s), migratecmd.NewRollback(s)}},

@@ -16,4 +16,7 @@ func commandGroups(s console.Streams) []commandGroup {
 	return []commandGroup{{"Commands of the demo (make build builds all commands)", []*cobra.Command{labcmd.NewRehearse(s), gossipcmd.NewGossip(s)}}}
 }
 
+// overview is empty, because the demo lacks the commands that it names.
+const overview = ""
+
 func isKubeconfigError(error) bool { return false }

@@ -32,10 +32,10 @@ func TestHelpOfEveryCommandIsReadableAndPasteable(t *testing.T) {
 		cmd.InitDefaultHelpFlag()
 		for _, width := range terminalWidths {
 			t.Run(fmt.Sprint(cmd.CommandPath(), " ", width), func(t *testing.T) {
-				help := onTerminal(t, width, strings.TrimPrefix(cmd.CommandPath(), "muster")+" --help")
+				help := onTerminal(t, width, strings.TrimPrefix(cmd.CommandPath(), "muster")+" --help-all")
 				about := cmp.Or(cmd.Long, cmd.Short)
 				noLineIsWiderThan(t, width, help)
-				noWordIsBroken(t, help, about+"\n"+cmd.UsageString())
+				noWordIsBroken(t, help, about+"\n"+strings.Replace(cmd.UsageString(), "\nFlags:\n", "\n", 1)) // groups replace that title
 				paragraphsAreFilled(t, help)
 				examplesArePasteable(t, help, about+"\n"+cmd.Example)
 			})
