@@ -31,7 +31,7 @@ const (
 	costMissing      = 1 // an operand is missing
 	costCluster      = 1 // the noun that is missing is cluster, what most commands are about
 	costUndottedName = 2 // a cluster's name without a dot
-	costMisspelled   = 2
+	costMisspelled   = 2 // and 1 for a second wrong letter in the name of a command
 	costNoun         = 3 // the noun is missing, or there where none belongs
 	costVerb         = 4 // the verb is missing
 	maxCost          = 6 // no suggestion beyond this
@@ -131,8 +131,8 @@ func findNearestWord(name string, others, words []string, used []int) (at, cost 
 		if w == name || slices.Contains(others, w) {
 			return i, 0
 		}
-		if at < 0 && isSimilar(strings.ToLower(w), name) {
-			at, cost = i, costMisspelled
+		if w = strings.ToLower(w); at < 0 && isSimilar(w, name) {
+			at, cost = i, costMisspelled+max(humanize.Distance(w, name)-1, 0)
 		}
 	}
 	return at, cost
@@ -206,6 +206,9 @@ func placeOperands(c *cobra.Command, words, flags []string) (all []string, cost,
 			if wants[i].name == "NAME" && !strings.Contains(w, ".") {
 				cost += costUndottedName
 			}
+			if resemblesSubcommand(c.Parent(), w) {
+				cost += costMisspelled
+			}
 			if given = append(given, w); !wants[i].many {
 				wants = slices.Delete(wants, i, i+1)
 			} else {
@@ -270,6 +273,11 @@ func isCommandWord(root *cobra.Command, word string) bool {
 	return slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool {
 		return c.Name() == word || c.HasAlias(word) || isCommandWord(c, word)
 	})
+}
+
+// resemblesSubcommand reports whether a word may be the misspelled name of a command directly below c.
+func resemblesSubcommand(c *cobra.Command, word string) bool {
+	return slices.ContainsFunc(c.Commands(), func(sub *cobra.Command) bool { return isSimilar(word, sub.Name()) })
 }
 
 // isSimilar reports whether a may be a misspelling of b: the edit distance is at most two, or one if either is short.

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -10,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 func TestALineThatNoCommandTakesNamesTheOneThatWasMeant(t *testing.T) {
@@ -31,6 +33,8 @@ func TestALineThatNoCommandTakesNamesTheOneThatWasMeant(t *testing.T) {
 		{"verb and noun the other way round", "cluster describe atlas.k8s.local", "describe cluster atlas.k8s.local"},
 		{"a verb misspelt", "audti cluster atlas.k8s.local", "audit cluster atlas.k8s.local"},
 		{"a noun misspelt", "get clutsers", "get clusters"},
+		{"a subcommand misspelt", "reconcile rollbak atlas.k8s.local -y", "reconcile rollback atlas.k8s.local -y"},
+		{"which is no cluster's name", "reconcile rollbak", "reconcile rollback NAME"},
 		{"a flag misspelt", "get ig --naame atlas.k8s.local", "get instancegroups --name atlas.k8s.local"},
 		{"two of them", "plna -f x.yaml --endpoint list", "plan -f x.yaml --endpoints list"},
 		{"upper case", "Plan -f x.yaml", "plan -f x.yaml"},
@@ -100,6 +104,23 @@ func TestEveryCommandIsFoundWithoutOneOfItsWords(t *testing.T) {
 	if found < 50 {
 		t.Errorf("only %d lines were understood", found)
 	}
+}
+
+func TestEveryCommandIsFoundWithALetterMissing(t *testing.T) {
+	root := newRoot(console.Streams{})
+	forEachCommand(root, func(c *cobra.Command) {
+		if !c.HasParent() {
+			return
+		}
+		line := strings.Fields(c.CommandPath())[1:]
+		line[len(line)-1] = c.Name()[:1] + c.Name()[2:]
+		ambiguous := slices.ContainsFunc(c.Parent().Commands(), func(other *cobra.Command) bool { // such as "eport"
+			return other != c && humanize.Distance(line[len(line)-1], other.Name()) == 1
+		})
+		if got := suggestCommand(root, line); !ambiguous && !strings.HasPrefix(got, c.CommandPath()) {
+			t.Errorf("%v: try %q, want %s", line, got, c.CommandPath())
+		}
+	})
 }
 
 func TestAnyLineIsUnderstoodOrNot(t *testing.T) {
