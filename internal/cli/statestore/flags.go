@@ -8,7 +8,6 @@ package statestore
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"time"
@@ -20,8 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
-	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kube"
 )
 
 // Timeout bounds what a command does with the state store, waiting for
@@ -82,32 +79,6 @@ func (f *Flags) ParseName(cmd *cobra.Command, args []string) error {
 		f.Name = args[0]
 	}
 	return f.RequireName()
-}
-
-// ParseNameOrContext is [Flags.ParseName], but without a name it takes that of the cluster of the kubeconfig's context, as
-// kOps does (v1.36.2:cmd/kops/root.go, ClusterName). An empty argument or --name is still an error. It is for commands that
-// change nothing, or that have the name confirmed.
-func (f *Flags) ParseNameOrContext(cmd *cobra.Command, args []string, kubeconfig kube.Config) (fromContext bool, err error) {
-	if len(args) > 0 || f.Name != "" || cmd.Flags().Changed("name") {
-		return false, f.ParseName(cmd, args)
-	}
-	all, err := kube.ReadContexts(kubeconfig.Kubeconfig)
-	if err != nil {
-		return false, console.Usagef("%w; the kubectl context has none either: %w", f.RequireName(), errors.Unwrap(err))
-	}
-	if f.Name = all.Clusters[cmp.Or(kubeconfig.Context, all.Current)]; f.Name == "" && kubeconfig.Context != "" {
-		return false, console.Usagef("--context %q: the kubeconfig has no such context; list them with kubectl config get-contexts", kubeconfig.Context)
-	}
-	return f.Name != "", f.RequireName()
-}
-
-// ParseNameToRead is [Flags.ParseNameOrContext], and says on standard error if the name is from the context.
-func (f *Flags) ParseNameToRead(s console.Streams, cmd *cobra.Command, args []string, kubeconfig kube.Config) error {
-	fromContext, err := f.ParseNameOrContext(cmd, args, kubeconfig)
-	if fromContext && err == nil {
-		fmt.Fprintf(s.Err, "muster: using cluster %s, from the kubectl context\n", humanize.Short(f.Name))
-	}
-	return err
 }
 
 // StateArg returns the state store's URL if a command of Muster or kOps needs it as --state. It is empty for the default.
