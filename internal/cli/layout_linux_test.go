@@ -34,7 +34,7 @@ func TestHelpOfEveryCommandIsReadableAndPasteable(t *testing.T) {
 			t.Run(fmt.Sprint(cmd.CommandPath(), " ", width), func(t *testing.T) {
 				help := onTerminal(t, width, strings.TrimPrefix(cmd.CommandPath(), "muster")+" --help-all")
 				about := cmp.Or(cmd.Long, cmd.Short)
-				noLineIsWiderThan(t, width, help)
+				noLineIsWiderThan(t, width, help+helpOf(t, append(strings.Fields(cmd.CommandPath())[1:], "--help")...))
 				noWordIsBroken(t, help, about+"\n"+strings.Replace(cmd.UsageString(), "\nFlags:\n", "\n", 1)) // groups replace that title
 				paragraphsAreFilled(t, help)
 				examplesArePasteable(t, help, about+"\n"+cmd.Example)

@@ -6,6 +6,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 )
@@ -40,12 +41,16 @@ func Help(cmd *cobra.Command, _ []string) {
 
 func wrapFlagHelpLine(line string) string {
 	m := flagLine.FindStringSubmatch(line)
-	below := "\n" + strings.Repeat(" ", flagColumn)
 	head := fmt.Sprintf("%-*s", flagColumn, m[1])
 	if len(m[1]) > flagColumn-columnGap {
-		head = m[1] + below
+		head = m[1] + "\n" + strings.Repeat(" ", flagColumn)
 	}
-	return head + strings.Join(fillParagraph(m[2], HelpWidth-flagColumn), below)
+	lines := fillParagraph(m[2], HelpWidth-flagColumn)
+	text := head + lines[0]
+	for _, line := range lines[1:] { // a long word, such as a URL, begins further left
+		text += "\n" + strings.Repeat(" ", max(0, min(flagColumn, HelpWidth-utf8.RuneCountInString(line)))) + line
+	}
+	return text
 }
 
 func wrapExamplesSection(usage, examples string) (wrappedUsage string) {
