@@ -102,6 +102,18 @@ func (x *executorFlags) validate() error {
 	return err
 }
 
+// kubectl returns the start of a kubectl command for the verified context.
+func (x *executorFlags) kubectl() string {
+	command := "kubectl"
+	if x.kubeconfig != "" {
+		command += " --kubeconfig " + console.Quote(x.kubeconfig)
+	}
+	if x.context != "" {
+		command += " --context " + console.Quote(x.context)
+	}
+	return command
+}
+
 // configure verifies the cluster, and sets the executor and the probe sources in cfg. Warnings go to w.
 func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reconcile.Config) error {
 	via, st := cfg.Plan.Problem.Via, cfg.Store
@@ -225,7 +237,7 @@ func (r liveCluster) kubeConfig() kube.Config {
 // newKopsExecutor returns the executor that runs the operator's kops. A dry run does not need the cluster's API.
 func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
-		Problem: r.problem, Steps: plan.IDs(steps), ClusterArgs: r.clusterArgs, Store: r.store, Provider: r.provider, Mesh: kopsexec.Gossip{Spec: r.spec, Via: r.kubeConfig()},
+		Problem: r.problem, Steps: plan.IDs(steps), ClusterArgs: r.clusterArgs, Kubectl: r.flags.kubectl(), Store: r.store, Provider: r.provider, Mesh: kopsexec.Gossip{Spec: r.spec, Via: r.kubeConfig()},
 		Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()},
 		Etcd:        kopsexec.PortForwardEtcd{Via: r.kubeConfig()},
 		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,

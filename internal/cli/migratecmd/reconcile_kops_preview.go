@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -45,7 +46,7 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &refused):
-		o.upgrade.Blockers = append(o.upgrade.Blockers, kopsRefusesSpecFinding(o.Name, kops.Version, refused.Reason))
+		o.upgrade.Blockers = append(o.upgrade.Blockers, o.kopsRefusesSpecFinding(kops.Version, refused.Reason))
 	case err != nil && (o.isDryRun() || executor.Terraform != nil): // generating reads less of the cloud than a preview
 		o.upgrade.NotChecked = append(o.upgrade.NotChecked, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
 	case err != nil:
@@ -59,12 +60,12 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	return nil
 }
 
-func kopsRefusesSpecFinding(name, kopsVersion, reason string) audit.Finding {
+func (o *reconcileOptions) kopsRefusesSpecFinding(kopsVersion, reason string) audit.Finding {
 	rule, _ := audit.RuleOf(specRefused)
 	return audit.Finding{
 		ID: specRefused, Severity: rule.Severity, Title: rule.Title, Why: rule.Why, Link: rule.Link, Blocks: audit.ToNone, ResolvedBy: audit.Unresolved,
-		Subject:  name,
+		Subject:  o.Name,
 		Observed: fmt.Sprintf("kOps %s refuses the spec: %s", kopsVersion, reason),
-		Next:     fmt.Sprintf("fix it with the kOps that last updated the cluster (for a field of the spec: kops edit cluster --name %s), and plan again", name),
+		Next:     fmt.Sprintf("fix it with the kOps that last updated the cluster; for a field of the spec: %s edit cluster --name %s", console.Quote(cmp.Or(o.kopsBefore, "kops")), o.Args()),
 	}
 }

@@ -73,18 +73,6 @@ func (o *reconcileOptions) inspectCommands(r reconcile.Result) []string {
 	return commands
 }
 
-// kubectl returns the start of a kubectl command for the verified context.
-func (o *reconcileOptions) kubectl() string {
-	command := "kubectl"
-	if o.kubeconfig != "" {
-		command += " --kubeconfig " + console.Quote(o.kubeconfig)
-	}
-	if o.context != "" {
-		command += " --context " + console.Quote(o.context)
-	}
-	return command
-}
-
 // truncateEvidence shortens the evidence of a stopped action to its beginning, which names what was checked, and its
 // end, the last lines of a machine's console. The journal has all of it.
 func truncateEvidence(evidence string) []string {

@@ -68,7 +68,7 @@ type RunState struct {
 	Step string `json:"-"`
 	// Progress is "11 of 15 steps done".
 	Progress string `json:"-"`
-	// AsOf is when the state was computed.
+	// AsOf is when the state was computed. Without it times have no age.
 	AsOf time.Time `json:"-"`
 }
 
@@ -88,6 +88,9 @@ func (r RunState) When() string {
 		return ""
 	case r.State.Final(), r.State == StateStopped, r.State == StateInterrupted, r.State == StatePartlyRolledBack:
 		return "at " + r.Ago(r.Since)
+	}
+	if r.AsOf.IsZero() {
+		return "since " + r.Ago(r.Since)
 	}
 	return fmt.Sprintf("since %s (%s)", r.formatClock(r.Since), r.formatAge(r.Since))
 }

@@ -117,8 +117,8 @@ func (m *model) groupRank(g group) int {
 	}
 }
 
-// lines shows a group, with its name padded to nameWidth characters. It wraps the counts, and leaves out the details that do
-// not fit beside them.
+// lines shows a group, with its name padded to nameWidth characters. It wraps the counts, and leaves out what new nodes use
+// if that does not fit beside them.
 func (g group) lines(nameWidth, width, inProgress int) []string {
 	parts := []string{fmt.Sprintf("%-*s", nameWidth, g.name), humanize.Thousands(g.replaced) + " of " + humanize.Thousands(g.size) + " replaced"}
 	if inProgress > 0 {
@@ -128,10 +128,8 @@ func (g group) lines(nameWidth, width, inProgress int) []string {
 	if len(line) > width {
 		return append([]string{g.name}, indent(packLines(width-2, "   ", parts[1:]...))...)
 	}
-	for _, detail := range [][2]string{{"new nodes use: ", g.facts[bootFact]}, {"instances: ", g.facts[generationsFact]}} {
-		if longer := line + "   " + detail[0] + detail[1]; detail[1] != "" && len(longer) <= width {
-			line = longer
-		}
+	if longer := line + "   new nodes use: " + g.facts[bootFact]; g.facts[bootFact] != "" && len(longer) <= width {
+		line = longer
 	}
 	return []string{line}
 }

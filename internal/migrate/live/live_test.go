@@ -41,7 +41,7 @@ func tell(p reconcile.Progress, output string) {
 	p.Started(reconcile.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	p.Observed(reconcile.Snapshot{
 		States: []plan.State{{WorkerTemplates: plan.ClassSet(plan.None), RunningWorkers: plan.ClassSet(plan.Gossip, plan.None)}},
-		Facts:  []plan.Fact{{Subject: "nodes-a", What: "generations", Value: "new old (gossip)"}, {Subject: "nodes-a", What: "boot path", Value: "addresses"}},
+		Facts:  []plan.Fact{{Subject: "nodes-a", What: "boot path", Value: "addresses"}},
 	})
 	p.Step(f.Steps[0])
 	canary := reconcile.Action{ID: "i-1", What: "replace i-1", Group: "nodes-a", Node: "i-1", Replaces: 1}
@@ -75,7 +75,7 @@ func TestDrawnLines(t *testing.T) {
 		if diff := cmp.Diff(want, got); diff != "" {
 			t.Errorf("(-want +got):\n%s", diff)
 		}
-		if got := v.model.lines(120, 40, time.Now())[2]; !strings.HasSuffix(got, "   instances: new old (gossip)") {
+		if got := v.model.lines(120, 40, time.Now())[2]; !strings.HasSuffix(got, "   new nodes use: addresses") {
 			t.Errorf("with more room: %q", got)
 		}
 		// The approval key is shown only while the run waits for approval.
@@ -311,7 +311,7 @@ func rollAtOnce(v *View, f plan.File) {
 	v.Acting(reconcile.Action{ID: reconcile.RollID, What: f.Steps[0].Title})
 	var snapshot reconcile.Snapshot
 	for _, g := range f.Problem.Groups {
-		snapshot.Facts = append(snapshot.Facts, plan.Fact{Subject: g.Name, What: generationsFact, Value: "new old (gossip)"}, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
+		snapshot.Facts = append(snapshot.Facts, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
 	}
 	v.Observed(snapshot)
 	var begun []reconcile.Action

@@ -41,11 +41,8 @@ type group struct {
 	facts    map[string]string // by plan.Fact.What
 }
 
-// The facts of a group that are shown.
-const (
-	bootFact        = "boot path"
-	generationsFact = "generations"
-)
+// bootFact is the fact of a group that is shown.
+const bootFact = "boot path"
 
 const (
 	maxGates       = 3

@@ -34,6 +34,8 @@ type Config struct {
 	Args []string
 	// Namespace is where the pods are created. Default kube-system, which allows pods with host network everywhere.
 	Namespace string
+	// Kubectl begins a suggested kubectl command, with the flags that select the cluster. Default: kubectl.
+	Kubectl string
 	// PollInterval is how often workers are listed. Default 5 s.
 	PollInterval time.Duration
 	// StartTimeout is how long the first sample may take. Default 2 min, because an image may have to be pulled.
@@ -96,7 +98,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 	cleanupCtx, done := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer done()
 	if err := w.removePods(cleanupCtx); err != nil {
-		return fmt.Errorf("delete the probe pods on %s: %w; run: kubectl -n %s delete pod -l %s", w.Name(), err, w.cfg.Namespace, w.probePodLabelSelector())
+		return fmt.Errorf("delete the probe pods on %s: %w; run: %s -n %s delete pod -l %s", w.Name(), err, cmp.Or(w.cfg.Kubectl, "kubectl"), w.cfg.Namespace, w.probePodLabelSelector())
 	}
 	if ctx.Err() != nil {
 		return nil

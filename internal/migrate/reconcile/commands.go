@@ -22,7 +22,9 @@ func (c Commands) Status() string { return c.line("status") }
 
 // Approve returns the command that approves a step. It names the step, so that somebody who types it late does not approve
 // the one after it.
-func (c Commands) Approve(step int) string { return fmt.Sprintf("%s --step %d", c.line("approve"), step) }
+func (c Commands) Approve(step int) string {
+	return fmt.Sprintf("%s --step %d", c.line("approve"), step)
+}
 
 // Rollback returns the command of a rollback, without --yes.
 func (c Commands) Rollback() string { return c.line("rollback") }

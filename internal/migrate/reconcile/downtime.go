@@ -110,5 +110,5 @@ func (d *driver) kubeconfigAdvice(s plan.Planned) string {
 	if d.downtime(s).Cause != plan.ClassicLoadBalancer {
 		return ""
 	}
-	return "; once the NLB has healthy targets, replace your kubeconfig: kops export kubeconfig --name " + d.cluster + " --admin"
+	return "; once the NLB has healthy targets, replace your kubeconfig: kops export kubeconfig --name " + d.ClusterArgs + " --admin"
 }

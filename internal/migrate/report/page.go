@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
@@ -12,7 +13,12 @@ import (
 func (m Migration) HTML() string {
 	var p page.Page
 	p.Begin(m.Cluster + ": " + m.FormatTransition("to"))
-	m.renderHeader(&p)
+	asOf := ""
+	if !m.State.Final() && !m.AsOf.IsZero() {
+		asOf = " As of " + m.AsOf.UTC().Format("2006-01-02 15:04 UTC") + "."
+	}
+	m.AsOf = time.Time{} // in a saved page an age would soon be wrong
+	m.renderHeader(&p, asOf)
 	p.Put("<main>\n")
 	if m.Outage != nil {
 		p.Put("<h2>Outage</h2>\n<pre>%s</pre>\n<p>Next: <code>%s</code></p>\n", strings.Join(m.Outage.Details(), "\n"), m.outageCommand())
@@ -33,9 +39,9 @@ func (m Migration) HTML() string {
 }
 
 // renderHeader renders the verdict, its reason and the key figures.
-func (m Migration) renderHeader(p *page.Page) {
-	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s. %s.</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
-		m.Cluster, m.FormatTransition("→"), m.Via, m.dateRange(), page.Tag(m.statusColor(), m.statusText()), strings.Join(m.verdictLines(), " "))
+func (m Migration) renderHeader(p *page.Page, asOf string) {
+	p.Put("<header>\n<p class=\"soft\">Migration report</p>\n<h1>%s</h1>\n<p>%s, via %s. %s.%s</p>\n<p class=\"verdict\">%s %s</p>\n<dl class=\"figures\">\n",
+		m.Cluster, m.FormatTransition("→"), m.Via, m.dateRange(), asOf, page.Tag(m.statusColor(), m.statusText()), strings.Join(m.verdictLines(), " "))
 	sent, failed, longest := m.probeTotals()
 	passed, gates := m.countChecks()
 	until := ""
@@ -44,7 +50,8 @@ func (m Migration) renderHeader(p *page.Page) {
 	}
 	p.Figure("", fmt.Sprintf("%d of %d", m.countDoneSteps(), m.countPlannedSteps()), "steps done")
 	p.Figure(cssClassIfBad(passed < gates), fmt.Sprintf("%s of %s", humanize.Thousands(passed), humanize.Thousands(gates)), "checks passed")
-	p.Figure("", humanize.Thousands(m.Replacements.Total), "nodes replaced, "+m.describeReplacementsPerWorker())
+	_, nodes, _ := strings.Cut(humanize.Count(m.Replacements.Total, "node"), " ")
+	p.Figure("", humanize.Thousands(m.Replacements.Total), nodes+" replaced, "+m.describeReplacementsPerWorker())
 	p.Figure(cssClassIfBad(failed > 0), humanize.Thousands(failed), fmt.Sprintf("of %s probes failed%s", humanize.Thousands(sent), until))
 	p.Figure("", formatLongestTimeWithoutResponse(sent, longest), "longest gap in API responses")
 	p.Figure("", humanize.Duration(m.Took), "in total, including waits")

@@ -119,7 +119,8 @@ func (p FakeAWS) StopTraffic(ctx context.Context, id string) error {
 	return p.Deregister(ctx, id)
 }
 
-// Enlarge implements kopsexec.Machines.
+// Enlarge implements kopsexec.Machines. A group with a higher desired capacity launches the difference (Auto Scaling API Reference,
+// UpdateAutoScalingGroup).
 func (p FakeAWS) Enlarge(ctx context.Context, group string) error {
 	return p.changeGroup(ctx, group, func(_ *FakeState, g *FakeGroup) {
 		g.EnlargedFrom = cmp.Or(g.EnlargedFrom, g.Size)
@@ -127,7 +128,8 @@ func (p FakeAWS) Enlarge(ctx context.Context, group string) error {
 	})
 }
 
-// Retire implements kopsexec.Machines.
+// Retire implements kopsexec.Machines. With the desired capacity decremented, the group launches no replacement (Auto Scaling API
+// Reference, TerminateInstanceInAutoScalingGroup).
 func (p FakeAWS) Retire(ctx context.Context, group, id string) error {
 	return p.changeGroup(ctx, group, func(s *FakeState, g *FakeGroup) {
 		if s.instance(id) != nil {

@@ -40,7 +40,8 @@ func (e *Executor) balancerCreationInstructions() string {
 	if e.Terraform != nil {
 		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + e.ClusterArgs
 	}
-	return "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster: kops update cluster --name " + e.Problem.Cluster + " --create-kube-config=false --yes"
+	return "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster: " +
+		e.suggestKops(e.OldKops, "update") + " --create-kube-config=false --yes"
 }
 
 // balancerTimeout is how long a new load balancer may take until every target is

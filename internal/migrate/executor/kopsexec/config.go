@@ -58,6 +58,8 @@ type Config struct {
 	Steps []plan.StepID
 	// ClusterArgs names the cluster in suggested commands, with the flags that they need. Default: the cluster's name.
 	ClusterArgs string
+	// Kubectl begins a suggested kubectl command, with the flags that select the cluster. Default: kubectl.
+	Kubectl string
 	// Store is the cluster's state store. Required.
 	Store store.Store
 	// Provider observes the cloud. Required.

@@ -85,19 +85,21 @@ func (e *Executor) dnsControllerAvailableAndProtectedGate() reconcile.Gate {
 		case !status.IsProtected():
 			return journal.Fail, e.unprotectedDNSControllerError(status).Error()
 		case !status.Available:
-			return journal.Fail, dnsControllerUnavailable
+			return journal.Fail, e.dnsControllerUnavailable()
 		}
 		return journal.Pass, "its Deployment has an available pod, and none of its objects has the label by which kOps prunes"
 	}}
 }
 
-const dnsControllerUnavailable = "its Deployment has no available pod; see kubectl -n kube-system describe deployment dns-controller"
+func (e *Executor) dnsControllerUnavailable() string {
+	return "its Deployment has no available pod; see " + e.Kubectl + " -n kube-system describe deployment dns-controller"
+}
 
 // unprotectedDNSControllerError explains that dns-controller is no longer protected from pruning, and how to fix that.
 func (e *Executor) unprotectedDNSControllerError(status dnscontroller.Status) error {
 	next := fmt.Sprintf("to make kOps deploy it again, roll back: muster reconcile rollback %s", e.ClusterArgs)
 	if len(status.Missing) == 0 {
-		next = "before you resume, run: " + status.KeepCommands()
+		next = "before you resume, run: " + dnscontroller.KeepCommands(e.Kubectl)
 	}
 	return fmt.Errorf("dns-controller is not protected from pruning (%s), and nodes that use gossip need it to find a new control-plane node; %s", status.WhyUnprotected(), next)
 }
@@ -147,7 +149,7 @@ func (c *rollCluster) validateDNSController(ctx context.Context, w snapshot, s *
 	case !status.IsProtected():
 		s.Fatal = c.unprotectedDNSControllerError(status).Error()
 	case !status.Available:
-		s.Failures = append(s.Failures, roll.Failure{Subject: "dns-controller", Reason: "is not available: " + dnsControllerUnavailable})
+		s.Failures = append(s.Failures, roll.Failure{Subject: "dns-controller", Reason: "is not available: " + c.dnsControllerUnavailable()})
 	}
 	return nil
 }
@@ -170,10 +172,10 @@ func (e *Executor) awaitDNSController(ctx context.Context, logf func(string)) er
 			lost = e.unprotectedDNSControllerError(status)
 		case !status.Available:
 			if !reported {
-				logf("waiting for dns-controller: " + dnsControllerUnavailable)
+				logf("waiting for dns-controller: " + e.dnsControllerUnavailable())
 				reported = true
 			}
-			return dnsControllerUnavailable, nil
+			return e.dnsControllerUnavailable(), nil
 		}
 		return "", nil
 	})

@@ -139,7 +139,7 @@ func (e *Executor) isAddedForWorkers(r preview.Resource) bool {
 func (e *Executor) nothingToReplaceAction() reconcile.Action {
 	return reconcile.Action{
 		ID: "final-nodes", Manual: true,
-		What: "replace the nodes that kOps still lists, if there are any, with: kops rolling-update cluster --name " + e.Problem.Cluster + " --yes",
+		What: "replace the nodes that kOps still lists, if there are any, with: " + e.suggestKops(e.Kops, "rolling-update") + " --yes",
 		Gates: []reconcile.Gate{e.verdictGate("kops rolling-update cluster has no node to replace", 0, func(ctx context.Context, w snapshot) (journal.Verdict, string) {
 			switch ids, err := e.needUpdate(ctx, w); {
 			case err != nil:

@@ -89,7 +89,7 @@ func (e *Executor) startFloatingIPDaemonSet(ctx context.Context, w snapshot, _ p
 			if err != nil {
 				return fmt.Errorf("write DaemonSet %s: %w", floatingIPDaemonSetName, err)
 			}
-			logf("to read its logs: kubectl -n kube-system logs daemonset/" + floatingIPDaemonSetName)
+			logf("to read its logs: " + e.Kubectl + " -n kube-system logs daemonset/" + floatingIPDaemonSetName)
 			return nil
 		},
 		Gates: []reconcile.Gate{e.verdictGate(floatingIPCheck, e.JoinWithin, e.checkFloatingIPsAssigned)},

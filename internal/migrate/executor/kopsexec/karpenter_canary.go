@@ -89,7 +89,7 @@ func (e *Executor) awaitCanary(ctx context.Context, name string, logf func(strin
 func (e *Executor) canaryNode(ctx context.Context, name string) (node, problem string, err error) {
 	var claim karpenter.NodeClaim
 	if err := e.getKubeObject(ctx, karpenter.NodeClaimsPath+"/"+name, &claim); err != nil {
-		return "", "", fmt.Errorf("%w; see kubectl -n kube-system logs deployment/karpenter", err)
+		return "", "", fmt.Errorf("%w; see %s -n kube-system logs deployment/karpenter", err, e.Kubectl)
 	}
 	snapshot, err := (&rollCluster{Executor: e}).Observe(ctx)
 	if err != nil {
@@ -107,5 +107,5 @@ func (e *Executor) canaryNode(ctx context.Context, name string) (node, problem s
 			return g.Instances[at].Node.Name, "", nil
 		}
 	}
-	return "", "Karpenter has launched no instance; see kubectl describe nodeclaim " + name, nil
+	return "", "Karpenter has launched no instance; see " + e.Kubectl + " describe nodeclaim " + name, nil
 }

@@ -30,6 +30,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
@@ -58,6 +59,7 @@ func New(c Config) (*Executor, error) {
 		return nil, fmt.Errorf("cannot run this plan: %w", err)
 	}
 	c.ClusterArgs = cmp.Or(c.ClusterArgs, c.Problem.Cluster)
+	c.Kubectl = cmp.Or(c.Kubectl, "kubectl")
 	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
 	c.DrainWithin = cmp.Or(c.DrainWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
@@ -160,6 +162,11 @@ type snapshot struct {
 	*observe.Cluster
 	hasTemporaryPolicy bool // in at least one IAM role
 	includeDone        bool // include actions already done, whose gates are to be checked
+}
+
+// suggestKops returns a command of k for the operator to type, with the flags that name the cluster.
+func (e *Executor) suggestKops(k *kopsbin.Kops, verb string) string {
+	return k.Command([]string{verb, "cluster", "--name"}) + " " + e.ClusterArgs
 }
 
 func (e *Executor) noKopsError() error {

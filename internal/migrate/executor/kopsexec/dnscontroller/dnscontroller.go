@@ -83,10 +83,10 @@ func (s Status) WhyUnprotected() string {
 	return "the annotation " + Annotation + " was removed"
 }
 
-// KeepCommands returns the kubectl commands that do what [Keep] does.
-func (Status) KeepCommands() string {
+// KeepCommands returns the commands that do what [Keep] does. Each begins with kubectl.
+func KeepCommands(kubectl string) string {
 	all := strings.Join(Objects(), " ")
-	return fmt.Sprintf("kubectl -n kube-system label %s %s- && kubectl -n kube-system annotate --overwrite %[1]s %[3]s=true", all, managedBy, Annotation)
+	return fmt.Sprintf("%s -n kube-system label %s %s- && %[1]s -n kube-system annotate --overwrite %[2]s %[4]s=true", kubectl, all, managedBy, Annotation)
 }
 
 // Observe reads whether dns-controller is available, and which of its objects are missing, prunable or protected.
