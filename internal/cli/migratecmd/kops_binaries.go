@@ -52,7 +52,7 @@ type wantedKops struct {
 func kopsToMigrate() wantedKops {
 	return wantedKops{kopsFlag, kops.LatestMigrationVersion(), "to migrate", func(version string) bool {
 		release, err := kops.ParseRelease(version)
-		return err == nil && release == kops.MigrationRelease && !kops.HasKnownRegressions(version)
+		return err == nil && release.Has(kops.Hybrid) && !kops.HasKnownRegressions(version)
 	}}
 }
 

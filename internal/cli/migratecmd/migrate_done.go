@@ -42,7 +42,7 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *reco
 	} else {
 		fmt.Fprintf(m.s.Out, "Nothing to migrate: %s does not use gossip.\n", m.Name)
 	}
-	if release, err := kops.ParseAnyRelease(v.Input.Version); err == nil && release >= kops.FirstReleaseWithoutGossip {
+	if release, err := kops.ParseAnyRelease(v.Input.Version); err == nil && !release.Has(kops.Gossip) {
 		return
 	}
 	r := audit.ReadyFor(v.Input, v.Report, kops.FirstReleaseWithoutGossip)
@@ -92,6 +92,7 @@ func (m *migration) printRun(ctx context.Context, run reconcile.Record) {
 // keepsKubeconfigs reports whether the API has the same address after a plan as before.
 func keepsKubeconfigs(file plan.File) bool {
 	return file.Problem.Endpoints == plan.Balancer && !slices.ContainsFunc(file.Steps, func(s plan.Planned) bool {
-		return s.ID.CreatesLoadBalancer() || s.ID == plan.StepDropClassic || s.Downtime.Cause == plan.NoLoadBalancer
+		cause := file.DowntimeOf(s).Cause
+		return s.ID.CreatesLoadBalancer() || cause == plan.ClassicLoadBalancer || cause == plan.NoLoadBalancer
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -55,6 +56,8 @@ const (
 type stepTraits struct {
 	id     StepID
 	usedIn planKinds
+	// summary is a few words for the overview of a plan; empty for temporary changes and replacements.
+	summary string
 
 	updates  cluster.Role // the role whose launch templates it updates with kOps 1.36
 	restores cluster.Role // the role whose launch templates it restores with the previous kOps
@@ -104,11 +107,11 @@ const (
 // stepTable has every step, in the order that a plan prefers where several orders are equally safe: a temporary change is made as
 // late, and undone as early, as possible.
 var stepTable = []stepTraits{
-	{id: StepMakeBalancer, usedIn: inMigration, edit: SpecEdit{Part: SpecLoadBalancer}, leaves: "the load balancer"},
-	{id: StepHoldAddresses, usedIn: inMigration, needsAPI: true, unobservable: true, leaves: "the floating IPs, and the IAM policy to assign them"},
+	{id: StepMakeBalancer, usedIn: inMigration, summary: "wait for you to create a load balancer", edit: SpecEdit{Part: SpecLoadBalancer}, leaves: "the load balancer"},
+	{id: StepHoldAddresses, usedIn: inMigration, summary: "reserve floating IPs", needsAPI: true, unobservable: true, leaves: "the floating IPs, and the IAM policy to assign them"},
 	{id: StepServe, usedIn: inMigration, unobservable: true, leaves: "the service on the control plane that answers at the floating IPs"},
-	{id: StepExpose, usedIn: inMigration, keepsTemplates: true, leaves: "the listener and target group for port 3988, and the NLB's rule for workers"},
-	{id: StepProve, usedIn: inMigration, keepsTemplates: true, unobservable: true},
+	{id: StepExpose, usedIn: inMigration, summary: "open the load balancer to workers", keepsTemplates: true, leaves: "the listener and target group for port 3988, and the NLB's rule for workers"},
+	{id: StepProve, usedIn: inMigration, summary: "test that workers reach the API without gossip", keepsTemplates: true, unobservable: true},
 
 	{id: StepCanary, usedIn: inAnyPlan, replaces: cluster.RoleNode, canary: true},
 	{id: StepRollWorkers, usedIn: inAnyPlan, replaces: cluster.RoleNode},
@@ -118,31 +121,33 @@ var stepTable = []stepTraits{
 	{id: StepPublish, unobservable: true}, // only in plans of earlier releases
 	{id: StepKeepDNSController, usedIn: toNone | inRollback, needsAPI: true, keepsTemplates: true},
 	{id: StepAddPolicy, usedIn: inAnyPlan, keepsTemplates: true, unobservable: true},
-	{id: StepSetNone, usedIn: toNone | inRollback, edit: SpecEdit{Part: SpecDNSMode}, keepsTemplates: true},
-	{id: StepPreserveHosts, usedIn: inAnyPlan, edit: SpecEdit{Part: SpecBoothook}, keepsTemplates: true},
-	{id: StepAddAgent, usedIn: inAnyPlan, edit: SpecEdit{Part: SpecAgent}, unobservable: true},
+	{id: StepSetNone, usedIn: toNone | inRollback, summary: "set DNS mode None", edit: SpecEdit{Part: SpecDNSMode}, keepsTemplates: true},
+	{id: StepPreserveHosts, usedIn: inAnyPlan, summary: "add a boothook that keeps /etc/hosts", edit: SpecEdit{Part: SpecBoothook}, keepsTemplates: true},
+	{id: StepAddAgent, usedIn: inAnyPlan, summary: "add muster-agent", edit: SpecEdit{Part: SpecAgent}, unobservable: true},
 	{id: StepRemoveAgent, usedIn: inRollback, edit: SpecEdit{Part: SpecAgent, Reverts: true}, unobservable: true},
 	{id: StepUnpreserveHosts, usedIn: inRollback, edit: SpecEdit{Part: SpecBoothook, Reverts: true}, keepsTemplates: true},
 	{id: StepUnsetNone, usedIn: toHybrid | inRollback, edit: SpecEdit{Part: SpecDNSMode, Reverts: true}, keepsTemplates: true},
 	{id: StepReleaseDNSController, usedIn: inRollback, needsAPI: true, keepsTemplates: true},
 
 	{id: StepRestoreWorkers, usedIn: inRollback, restores: cluster.RoleNode},
-	{id: StepUpdateWorkers, usedIn: inMigration, updates: cluster.RoleNode},
-	{id: StepUpdateWorkersHeld, usedIn: inMigration, updates: cluster.RoleNode, skipsIAM: true},
+	{id: StepUpdateWorkers, usedIn: inMigration, summary: updateSummary + " and IAM policies", updates: cluster.RoleNode},
+	{id: StepUpdateWorkersHeld, usedIn: inMigration, summary: updateSummary, updates: cluster.RoleNode, skipsIAM: true},
 	{id: StepRestoreControlPlane, usedIn: inRollback, restores: cluster.RoleControlPlane},
 	{id: StepUpdateControlPlane, usedIn: inMigration, updates: cluster.RoleControlPlane},
 	{id: StepRollControlPlane, usedIn: inAnyPlan, replaces: cluster.RoleControlPlane},
 
-	{id: StepRemoveDNSController, usedIn: toNone, keepsTemplates: true},
-	{id: StepNarrow, usedIn: inMigration, confirm: []string{"no workload relies on the IAM permissions that this step removes"}},
-	{id: StepClosePorts, usedIn: toNone, keepsTemplates: true},
-	{id: StepDropClassic, usedIn: inMigration, keepsTemplates: true, deletes: classicLoadBalancer,
+	{id: StepRemoveDNSController, usedIn: toNone, summary: "remove dns-controller", keepsTemplates: true},
+	{id: StepNarrow, usedIn: inMigration, summary: "remove IAM permissions", confirm: []string{"no workload relies on the IAM permissions that this step removes"}},
+	{id: StepClosePorts, usedIn: toNone, summary: "close the gossip ports", keepsTemplates: true},
+	{id: StepDropClassic, usedIn: inMigration, summary: "delete " + classicLoadBalancer, keepsTemplates: true, deletes: classicLoadBalancer,
 		confirm: []string{"no kubeconfig or DNS record still points at the Classic Load Balancer"}},
-	{id: StepScrub, usedIn: toNone, deletes: "the old launch template versions",
+	{id: StepScrub, usedIn: toNone, summary: "delete old launch template versions", deletes: "the old launch template versions",
 		confirm: []string{"every client of the API works, including CI", "nothing outside kOps uses an old launch template version"}},
 }
 
 const classicLoadBalancer = "the Classic Load Balancer"
+
+var updateSummary = "update to kOps " + kops.MigrationRelease.String() + ", with its add-ons"
 
 // StepIDs returns the ID of every step.
 func StepIDs() []StepID {
@@ -176,6 +181,9 @@ func (id StepID) traits() stepTraits {
 	}
 	return stepTraits{}
 }
+
+// Summary returns a few words on what the step does, for the overview of a plan; empty if that does not mention it.
+func (id StepID) Summary() string { return id.traits().summary }
 
 // Updates returns the role whose launch templates the step updates with kOps 1.36, or "".
 func (id StepID) Updates() cluster.Role { return id.traits().updates }
