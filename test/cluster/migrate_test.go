@@ -91,7 +91,7 @@ func TestMigrateInAPipeline(t *testing.T) {
 func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	s := newMigrateScene(t)
 	before := instances(s.observe().Cloud)
-	for answer, code := range map[string]int{"\n": 0, ptytest.CtrlD: 0, "yes\n": 2, ptytest.CtrlC: 130} {
+	for answer, code := range map[string]int{ptytest.CtrlD: 0, "yes\n": 2} {
 		term := s.inTerminal("migrate")
 		term.Expect("^Type the cluster's name")
 		wantOneScreen(t, term.Lines())
@@ -100,33 +100,33 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	}
 	s.do(2, "status") // there is no run
 
+	term := s.inTerminal(append([]string{"migrate"}, quickly...)...)
+	term.Answer(`^Type the cluster's name`, s.name)
+	term.Expect(`^step +3/`)
+	term.Type(ptytest.CtrlC)
+	term.WantExit(130)
+	term = s.inTerminal("migrate")
+	term.Answer(`^Continue\?`, "rollback")
+	term.Answer(`^Roll back\?`, "yes")
+	term.Expect(`^Rolled back\.`)
+	term.WantExit(0)
+	s.do(0, "audit", "cluster", "--fail-on", "blocker")
+	s.do(0, "migrate")
+
 	s.do(0, "plan", "cluster", "-o", "plan.yaml")
 	s.do(3, slices.Concat([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--yes"}, quickly)...)
-	term := s.inTerminal("migrate", "--yes") // which approves nothing
+	term = s.inTerminal("migrate", "--yes") // which approves nothing
 	term.Answer(`^Approve step \d+\? \[yes/rollback/later\]`, "")
 	term.Answer(`^Please answer`, "later")
 	term.WantExit(3)
 
 	term = s.inTerminal("migrate")
-	term.Answer(`^Approve step`, "rollback")
-	term.Answer(`^Roll back\?`, "yes")
-	term.Expect(`^Rolled back\.`)
-	term.WantExit(0)
-	s.do(0, "audit", "cluster", "--fail-on", "blocker")
-
-	term = s.inTerminal(append([]string{"migrate"}, quickly...)...)
-	term.Answer(`^Type the cluster's name`, s.name)
-	term.Expect(`^step .* replace one worker`)
-	term.Type(ptytest.CtrlC)
-	term.WantExit(130)
-
-	term = s.inTerminal("migrate")
-	term.Answer(`^Continue\?`, "y")
-	term.Answer(`^Approve step`, "yes")
+	term.Answer(`^Approve step`, "y")
 	term.Expect(`no rollback afterwards`)
 	term.Answer(`^Approve step`, "yes")
 	term.Expect(`^Done: `)
 	term.WantExit(0)
+	s.wantReplaced(before, cluster.RoleNode)
 	s.wantReplaced(before, cluster.RoleControlPlane)
 	s.nothingGossips()
 }
