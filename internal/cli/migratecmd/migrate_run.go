@@ -104,7 +104,7 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 	case answer == answerRollback:
 		return m.rollBack(ctx)
 	case answer == answerLater:
-		return console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: muster migrate %s", m.Args())}
+		return m.postponed()
 	}
 	var err error
 	if m.history, err = readHistory(ctx, m.store, file); err != nil {
@@ -120,6 +120,10 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 		return err
 	}
 	return m.proceed(ctx, cfg)
+}
+
+func (m *migration) postponed() error {
+	return console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: muster migrate %s", m.Args())}
 }
 
 // askToContinue asks whether a run shall go on, and records a yes as the approval or the end of the pause that the run waits for.
@@ -187,6 +191,9 @@ func (m *migration) proceed(ctx context.Context, cfg reconcile.Config) error {
 func (m *migration) rollBack(ctx context.Context) error {
 	m.close()
 	m.yes = true
+	if err := m.flags.changeDirection(); err != nil {
+		return err
+	}
 	record, err := m.Current(ctx, m.store)
 	if err != nil {
 		return err
@@ -207,7 +214,7 @@ func (m *migration) rollBack(ctx context.Context) error {
 	}
 	fmt.Fprintf(m.s.Out, "The rollback has %s.\nEvery command and resource: %s\n", d.describeTotals(), m.commands().Rollback())
 	if agreed, err := confirm(ctx, m.s, "Roll back?"); !agreed {
-		return cmp.Or[error](err, console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: muster migrate %s", m.Args())})
+		return cmp.Or(err, m.postponed())
 	}
 	result, err := m.runLive(ctx, m.s, cfg)
 	return m.finish(ctx, m.s, cfg, result, err)

@@ -19,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
-	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
 // start checks the cluster, shows the plan, asks, and begins its run. last is the run before it, which has ended; nil if none.
@@ -56,8 +55,11 @@ func (m *migration) start(ctx context.Context, last *reconcile.Record) error {
 	if !v.CanStart() {
 		return m.refuse(v)
 	}
-	v.Plan.BinaryVersion = daemon.Version()
-	return m.propose(ctx, v, plan.NewFile(v.Plan, v.Facts), missing)
+	file, err := statestore.PlanFile(ctx, m.store, v.Plan, v.Facts)
+	if err != nil {
+		return err
+	}
+	return m.propose(ctx, v, file, missing)
 }
 
 // kopsToStart returns the binaries that the migration of a cluster needs, which kOps last has updated. A cluster that is too old

@@ -89,6 +89,22 @@ func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error 
 	return nil
 }
 
+// changeDirection resets the flags that are not carried over, for a process that goes on in another direction.
+func (m *flagMemory) changeDirection() (err error) {
+	for _, f := range m.flags {
+		if !f.oneDirection {
+			continue
+		}
+		if list, ok := f.Value.(pflag.SliceValue); ok {
+			err = errors.Join(err, list.Replace(nil))
+		} else {
+			err = errors.Join(err, f.Value.Set(f.DefValue))
+		}
+		f.Changed, f.restored, f.lost = false, false, false
+	}
+	return err
+}
+
 // checkComplete refuses to go on without a flag that the run had, such as one of its checks.
 func (m *flagMemory) checkComplete() error {
 	for _, f := range m.flags {

@@ -2,6 +2,7 @@ package migratecmd
 
 import (
 	"encoding/json"
+	"io"
 	"os"
 	"path/filepath"
 	"strings"
@@ -91,6 +92,18 @@ func TestChecksAreRememberedButNotForARollback(t *testing.T) {
 		if _, gates, _, err := start(t, h, d); err != nil || len(gates) != want {
 			t.Errorf("%s: %d checks, %v; want %d", d, len(gates), err, want)
 		}
+	}
+}
+
+func TestChecksDoNotStopARollbackInTheSameProcess(t *testing.T) {
+	newMachine(t)
+	h, o := startedWith(t, "--gate-exec=up=false", "--gate-timeout=1m", "--join-timeout=1h")
+	o.history = h
+	if err := o.flags.changeDirection(); err != nil {
+		t.Fatal(err)
+	}
+	if gates, err := o.restoreFlags(io.Discard, journal.Back); err != nil || len(gates) > 0 || o.flags.args(false) != " --join-timeout 1h0m0s" {
+		t.Errorf("%d checks, flags %q, %v; want only --join-timeout", len(gates), o.flags.args(false), err)
 	}
 }
 

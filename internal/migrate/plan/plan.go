@@ -15,8 +15,10 @@ import (
 // Plan is the result of a search: steps and their proof, or why there are none.
 type Plan struct {
 	// BinaryVersion is the Muster version that made the plan; empty if unknown. The caller of [Find] sets it.
-	BinaryVersion string  `json:"program,omitempty"`
-	Problem       Problem `json:"problem"`
+	BinaryVersion string `json:"program,omitempty"`
+	// Earlier counts the runs of the same plan that have ended. It gives the plan a new ID, and so a new run.
+	Earlier int     `json:"earlierRuns,omitempty"`
+	Problem Problem `json:"problem"`
 	// Steps are in order; empty if there is nothing to do, or if Refused is set.
 	Steps       []Planned         `json:"steps"`
 	Cost        Cost              `json:"cost"`

@@ -206,6 +206,30 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 	})
 }
 
+func TestTheSamePlanGetsANewRunAfterARollback(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newScene()
+		s.stopBefore(2)
+		s.run(t)
+		if f, err := NewPlanFile(t.Context(), s.store, s.plan.Plan, s.plan.Observed); err != nil || f.ID != s.plan.ID {
+			t.Errorf("during the run: ID %s, %v; want %s", f.ID, err, s.plan.ID)
+		}
+		s.cfg.Direction, s.cfg.Gates = journal.Back, nil
+		s.run(t)
+		again, err := NewPlanFile(t.Context(), s.store, s.plan.Plan, s.plan.Observed)
+		if err != nil || again.ID == s.plan.ID {
+			t.Fatalf("after the rollback: ID %s, %v; want another", again.ID, err)
+		}
+		data, err := again.JSON()
+		if err == nil {
+			_, err = plan.Read(t.Context(), "plan.json", data, "")
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // A position follows from the order of entries. That clocks jump changes nothing.
 func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

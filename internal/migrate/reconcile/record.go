@@ -97,6 +97,20 @@ func Current(ctx context.Context, s store.Store, cluster string) (Record, error)
 	}), nil
 }
 
+// NewPlanFile returns the file of a plan, with an ID whose run has not ended. A cluster that was rolled back may be exactly as
+// before, and then has the same plan.
+func NewPlanFile(ctx context.Context, s store.Store, p plan.Plan, facts []plan.Fact) (plan.File, error) {
+	for ; ; p.Earlier++ {
+		file := plan.NewFile(p, facts)
+		switch r, err := Read(ctx, s, p.Problem.Cluster, RunID(file)); {
+		case errors.Is(err, store.ErrNotFound):
+			return file, nil
+		case err != nil || inProgressRank(r) == 1:
+			return file, err
+		}
+	}
+}
+
 // inProgressRank returns 1 for a run that is not over, else 0, for sorting.
 func inProgressRank(r Record) int {
 	if p, err := replay(r.Plan, r.Entries); err == nil && p.finalResult() != "" {
