@@ -169,7 +169,7 @@ func (o *reportOptions) buildReport(ctx context.Context, s console.Streams) (rep
 	}
 	switch {
 	case errors.Is(err, reconcile.ErrNoRun):
-		return report.Migration{}, console.Usagef("%s has no run in %s; start one with: muster reconcile cluster %s --plan FILE", o.Name, o.State, o.Args())
+		return report.Migration{}, console.Usagef("%s has no run in %s; start one with: %s", o.Name, o.State, o.StartCommand())
 	case o.run != "" && errors.Is(err, store.ErrNotFound):
 		return report.Migration{}, console.Usagef("--run %q: %s has no such run in %s; without --run, the report is of the latest run", o.run, o.Name, o.State)
 	case err != nil:

@@ -63,16 +63,21 @@ func (f *RunTarget) Args() string {
 	return f.Flags.Args()
 }
 
+// StartCommand returns the command that starts a run.
+func (f *RunTarget) StartCommand() string {
+	if f.Dir != "" {
+		return "muster reconcile lab " + f.Args() + " --plan FILE"
+	}
+	return "muster migrate " + f.Args()
+}
+
 // Current reads the run under way, or else the last one.
 func (f *RunTarget) Current(ctx context.Context, st store.Store) (reconcile.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
 	r, err := reconcile.Current(ctx, st, f.Name)
 	if errors.Is(err, reconcile.ErrNoRun) {
-		if f.Dir != "" {
-			return r, console.Usagef("%s has no run yet; start one with: muster reconcile lab %s --plan FILE", f.Name, f.Args())
-		}
-		return r, console.Usagef("%s has no run yet; start one with: muster migrate %s", f.Name, f.Args())
+		return r, console.Usagef("%s has no run yet; start one with: %s", f.Name, f.StartCommand())
 	}
 	return r, err
 }
