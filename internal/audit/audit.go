@@ -135,7 +135,7 @@ func (r *Report) addFinding(id, subject, format string, args ...any) *Finding {
 	rule, _ := RuleOf(id)
 	r.Findings = append(r.Findings, Finding{
 		ID: id, Severity: rule.Severity, Subject: subject, Observed: fmt.Sprintf(format, args...),
-		Title: rule.Title, Why: rule.Why, Link: rule.Link, Next: rule.Next,
+		Title: rule.Title, Why: rule.Why, Link: rule.Link, Next: strings.ReplaceAll(rule.Next, " NAME", " "+r.Cluster),
 	})
 	return &r.Findings[len(r.Findings)-1]
 }
@@ -181,7 +181,7 @@ func (in Input) describeUnobservedInputs() []string {
 		list = append(list, "serving certificates: they can be read only from inside the cluster's network")
 	}
 	if in.usesGossip() && in.Mesh == nil {
-		list = append(list, "gossip records: pass --gossip with the output of muster gossip inspect -o json")
+		list = append(list, "gossip records: pass --gossip and the output of muster gossip inspect -o json")
 	}
 	switch {
 	case in.Workloads != nil:
@@ -193,7 +193,7 @@ func (in Input) describeUnobservedInputs() []string {
 		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": "+in.howToReadAPI())
 	}
 	if text := in.describeUnreadHosts(); text != "" {
-		list = append(list, text+": pass copies of the files with --hosts")
+		list = append(list, text+": pass --hosts and copies of the files")
 	}
 	return list
 }

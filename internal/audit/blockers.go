@@ -42,14 +42,6 @@ func (r Report) Blockers() []Finding {
 	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.IsBlocker() })
 }
 
-// Warnings returns the findings that are no blockers, and that the operator should act on before a migration starts.
-func (r Report) Warnings() []Finding {
-	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool {
-		isWarning := slices.Contains([]string{noneUnapplied, joinUnknown, "MU705", "MU714", addonNotApplied}, f.ID) || f.ID == "MU712" && f.Severity != Low
-		return !isWarning || f.IsBlocker() || f.Accepted != nil
-	})
-}
-
 // Verdict says in a sentence or two whether the cluster can migrate.
 func (r Report) Verdict() string {
 	blockers := map[[2]string]bool{} // those that differ only in their subject count once
@@ -58,7 +50,7 @@ func (r Report) Verdict() string {
 	}
 	count := humanize.Count(len(blockers), "blocker")
 	const why = " kOps 1.37 does not support gossip."
-	switch gossips := r.DNSMode == cluster.Gossip || r.DNSMode == cluster.Hybrid; {
+	switch gossips := r.DNSMode == cluster.Gossip || r.DNSMode == cluster.Hybrid || r.NeedsMigration; {
 	case r.Run != nil:
 		return r.Run.String()
 	case !gossips && len(blockers) > 0:
@@ -75,6 +67,14 @@ func (r Report) Verdict() string {
 		return "Ready to migrate, but see what was not checked." + why
 	}
 	return "Ready to migrate." + why
+}
+
+// VerdictLines returns the verdict, and a warning if a kops update would start the migration.
+func (r Report) VerdictLines() []string {
+	if r.Run == nil && slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.ID == noneUnapplied }) {
+		return []string{r.Verdict(), "None is set but not applied. Do not run kops update."}
+	}
+	return []string{r.Verdict()}
 }
 
 // NodesAtRisk returns the findings, accepted or not, by which a node cannot reach the API, could not after a reboot, or is not
@@ -126,6 +126,6 @@ func reportPlanEffects(in Input, r *Report) {
 	}
 	r.addExpectation("Nodes replaced", "%s, workers first", humanize.Thousands(in.Plan.Replaced))
 	if release, _ := in.AppliedRelease(); release.Has(kops.WorkersAlwaysGossip) {
-		r.addExpectation("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; a dry run of muster reconcile lists them", kops.MigrationRelease)
+		r.addExpectation("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; muster migrate --dry-run -v lists them", kops.MigrationRelease)
 	}
 }

@@ -79,8 +79,8 @@ func (c karpenterCheck) addBlocker(next, format string, args ...any) {
 
 // removeGroupAdvice describes the workaround that always works: to migrate without the group.
 func (c karpenterCheck) removeGroupAdvice() string {
-	return fmt.Sprintf("move the pods to an instance group without spec.manager, delete the NodePools and the group "+
-		"(kops delete instancegroup %s --name %s --yes), and create them again after the migration", c.group.Name, c.in.Spec.Name)
+	return fmt.Sprintf("move the pods to an instance group without spec.manager, delete its NodePools, and delete the group: "+
+		"kops delete instancegroup %s --name %s --yes. Create them again after the migration", c.group.Name, c.in.Spec.Name)
 }
 
 // checkSupported reports whether Muster supports the group's version of Karpenter, and adds a blocker if it does not.
@@ -145,7 +145,7 @@ func (c karpenterCheck) checkObjects() {
 // outdated script is accepted if interrupted says that an earlier migration stopped midway.
 func (c karpenterCheck) checkNodeClass(class karpenter.NodeClass, interrupted bool) {
 	script, known := c.Scripts[c.group.Name]
-	paste := fmt.Sprintf("copy %s from the state store into spec.userData unchanged (kubectl edit ec2nodeclass %s); put your own commands "+
+	paste := fmt.Sprintf("copy %s from the state store into spec.userData unchanged: kubectl edit ec2nodeclass %s. Put your own commands "+
 		"before or after it, or into spec.hooks. Karpenter then replaces the nodes", store.Paths(c.in.Spec.Name).NodeupScript(c.group.Name), class.Name)
 	switch _, recognized := class.WithScript(script); {
 	case !recognized:
@@ -154,7 +154,7 @@ func (c karpenterCheck) checkNodeClass(class karpenter.NodeClass, interrupted bo
 		c.addBlocker(paste, "the nodeup script in EC2NodeClass %s differs from the one in the state store: it is outdated or was edited", class.Name)
 	}
 	if tags := class.Spec.Tags; tags[karpenter.ClusterTag] != c.in.Spec.Name || tags[karpenter.GroupTag] != c.group.Name {
-		c.addBlocker(fmt.Sprintf(`kubectl patch ec2nodeclass %s --type merge -p '{"spec":{"tags":{%q:%q,%q:%q}}}'; Karpenter then replaces the nodes`,
+		c.addBlocker(fmt.Sprintf(`add the tags: kubectl patch ec2nodeclass %s --type merge -p '{"spec":{"tags":{%q:%q,%q:%q}}}'; Karpenter then replaces the nodes`,
 			class.Name, karpenter.ClusterTag, c.in.Spec.Name, karpenter.GroupTag, c.group.Name),
 			"EC2NodeClass %s does not tag its instances as members of %s, so neither kOps nor Muster finds them", class.Name, c.group.Name)
 	}

@@ -59,8 +59,8 @@ func checkOtherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
 
 // replaceGroupAdvice tells the operator how to swap an instance group for one with an Auto Scaling group.
 func replaceGroupAdvice(in Input, name string) string {
-	return fmt.Sprintf("create an instance group with an Auto Scaling group in its place (kops create instancegroup), drain the nodes of %s, and delete it "+
-		"(kops delete instancegroup %[1]s --name %s --yes); create it again after the migration", name, in.Spec.Name)
+	return fmt.Sprintf("create an instance group with an Auto Scaling group in its place (kops create instancegroup), drain the nodes of %s, and delete it: "+
+		"kops delete instancegroup %[1]s --name %s --yes. Create it again after the migration", name, in.Spec.Name)
 }
 
 // isLaunchedBy reports whether a group has launched an instance, and would replace it. That includes one that is detached from

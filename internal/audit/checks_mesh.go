@@ -292,7 +292,7 @@ func checkJoinability(in Input, r *Report) {
 	checkListenerHealth(in, r)
 }
 
-// checkListenerHealth reports listeners without a target that is or may be healthy.
+// checkListenerHealth reports listeners without a target that works or may work.
 func checkListenerHealth(in Input, r *Report) {
 	if in.Cloud == nil {
 		return
@@ -302,8 +302,8 @@ func checkListenerHealth(in Input, r *Report) {
 			continue
 		}
 		for _, l := range lb.Listeners {
-			if l.Targets != nil && !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool {
-				return t.Health == cloud.TargetHealthy || t.Health == cloud.TargetUnknown || t.Health == cloud.TargetInitial || t.Health == ""
+			if l.Targets != nil && !in.Cloud.AnyHealthCheckInconclusive(l) && !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool {
+				return t.Works() || t.Health == cloud.TargetUnknown || t.Health == cloud.TargetInitial || t.Health == ""
 			}) {
 				why := ""
 				if len(l.Targets) > 0 && l.Targets[0].Reason != "" {

@@ -79,4 +79,4 @@ func (in Input) describeKopsAndKubernetesVersions() string {
 
 // PathInstructions says how to read the stages of an upgrade path.
 const PathInstructions = "Finish each stage before the next. Make the changes listed for a stage beforehand, with the previous stage's kOps, " +
-	"unless they say otherwise. Then run the commands with the stage's kOps, from https://github.com/kubernetes/kops/releases."
+	"unless they say otherwise. Then run the commands. Save the stage's kOps from https://github.com/kubernetes/kops/releases as kops-VERSION in your PATH."

@@ -153,7 +153,7 @@ func (in Input) revertOfCluster() (v revert, ok bool) {
 	}
 	v.next = fmt.Sprintf("Restore the spec: kops edit cluster --name %s --set %s. %s", in.Spec.Name, strings.Join(assignments, " --set "), changeSourceAdvice)
 	if updated {
-		v.next += ". Then migrate again, starting with muster plan cluster " + in.Spec.Name
+		v.next += ". Then migrate again: muster migrate " + in.Spec.Name
 	}
 	return v, true
 }

@@ -80,8 +80,8 @@ func checkSuspendedProcesses(in Input, r *Report) {
 		// (v1.36.2:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:660).
 		inSpec[g.Name] = true
 		f := r.addFinding("MU713", g.Name, "spec.suspendProcesses of %s has %s, so a terminated instance would get no working replacement", g.Name, strings.Join(suspended, ", "))
-		f.Next = "remove them from the spec (kops edit instancegroup " + g.Name + " --name " + in.Spec.Name + "), and apply that with the kOps version " +
-			"that last updated the cluster: " + in.updateCommands()
+		f.Next = "remove them from the spec, and apply that, with " + in.describeLastKopsVersion() + ": kops edit instancegroup " + g.Name +
+			" --name " + in.Spec.Name + " && " + in.updateCommands()
 	}
 	if in.Cloud == nil {
 		return

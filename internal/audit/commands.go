@@ -2,10 +2,14 @@ package audit
 
 import (
 	"cmp"
+	"iter"
 	"regexp"
+	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Commands is what the commands in a report need in order to work in the reader's shell.
@@ -24,7 +28,8 @@ func (in Input) LastKopsVersion() string { return cmp.Or(in.templatesVersion(), 
 
 var (
 	// kopsCommand matches a command line of kops. A mention of a command has no --name.
-	kopsCommand    = regexp.MustCompile(`(^|\s|\()kops( [a-z-]+ (?:cluster|instancegroup \S+) --name [\w.-]*\w)`)
+	kopsCommand    = regexp.MustCompile(`(^|\s)(kops(?:-[\d.]+)?)( [a-z-]+ (?:cluster|instancegroup \S+) --name [\w.-]*\w)`)
+	kopsUpdate     = regexp.MustCompile(`\bkops (?:update|reconcile) cluster --name (\S+)`)
 	kubectlCommand = regexp.MustCompile(`\bkubectl (-n|annotate|delete|edit|get|label|patch|uncordon) `)
 )
 
@@ -35,12 +40,26 @@ func (in Input) completeCommands(text string) string {
 	if c == nil {
 		return text
 	}
-	text = kopsCommand.ReplaceAllString(text, "${1}"+literal(in.kopsWord())+"${2}"+literal(flag("--state", c.State)))
+	if in.isNoneUnapplied() && in.Run == nil && !in.workersHaveNone() { // the update would start the migration
+		text = kopsUpdate.ReplaceAllString(text, "kops edit cluster --name ${1} --set spec.topology.dns.type=Private && ${0}")
+	}
+	text = completeKopsCommands(text, in.kopsWord(), c.State)
 	text = kubectlCommand.ReplaceAllString(text, "kubectl"+literal(flag("--kubeconfig", c.Kubeconfig)+flag("--context", c.Context))+" ${1} ")
 	for _, command := range []string{"muster migrate ", "muster audit cluster ", "muster status "} {
 		text = strings.ReplaceAll(text, command+in.Spec.Name, command+in.Spec.Name+flag("--state", c.State))
 	}
 	return text
+}
+
+// completeKopsCommands gives each command line of kops in a text its state store and, unless it names a release, its binary.
+func completeKopsCommands(text, binary, state string) string {
+	return kopsCommand.ReplaceAllStringFunc(text, func(command string) string {
+		part := kopsCommand.FindStringSubmatch(command)
+		if part[2] == "kops" {
+			part[2] = binary
+		}
+		return part[1] + part[2] + part[3] + flag("--state", state)
+	})
 }
 
 // ExportCommand returns the command with which kOps writes a context of the cluster into a kubeconfig; into the default one if
@@ -73,17 +92,47 @@ func (in Input) completeFixes(r *Report) {
 	for i := range r.NotChecked {
 		r.NotChecked[i] = in.completeCommands(r.NotChecked[i])
 	}
+	if r.UpgradePath != nil && in.Commands != nil {
+		for _, s := range r.UpgradePath.Stages {
+			for i, command := range s.Commands { // see [UpgradeCommands] for the binary
+				s.Commands[i] = completeKopsCommands(command, "kops", in.Commands.State)
+			}
+		}
+	}
 	r.MissingKops = in.missingKopsVersion()
+}
+
+// UpgradeCommands yields the headings and commands of an upgrade path, in which kops is named after the stage's version.
+func UpgradeCommands(path *upgrade.Path) iter.Seq2[string, []string] {
+	return func(yield func(string, []string) bool) {
+		named := upgrade.Path{Stages: slices.Clone(path.Stages)}
+		for i, s := range named.Stages {
+			named.Stages[i].Commands = lists.Map(s.Commands, func(command string) string { return completeKopsCommands(command, "kops-"+s.KopsVersion, "") })
+		}
+		named.CommandPatterns(yield)
+	}
 }
 
 // MissingKopsNote says how to get the kOps that the fixes of some findings run; empty if the reader has it, or none runs it.
 func (r Report) MissingKopsNote(findings []Finding) string {
+	how := "muster migrate downloads it, and prints its path."
+	if r.UpgradePath != nil {
+		how = "Get it from https://github.com/kubernetes/kops/releases"
+	}
 	for _, f := range findings {
 		if r.MissingKops != "" && strings.Contains(f.Next, "kops-"+r.MissingKops+" ") {
-			return "kops-" + r.MissingKops + " is not installed. muster migrate downloads it, and prints its path."
+			return "kops-" + r.MissingKops + " is not installed. " + how
 		}
 	}
 	return ""
+}
+
+// auditFlag matches advice to use a flag of muster audit cluster.
+var auditFlag = regexp.MustCompile(`\b(?:pass|audit with) (--(?:context|gossip|hosts|kops-version|kubeconfig))\b`)
+
+// ReferToAudit returns a text of a report for a command that lacks the flags of muster audit cluster.
+func ReferToAudit(text string) string {
+	return auditFlag.ReplaceAllString(text, "use muster audit cluster with $1")
 }
 
 func flag(name, value string) string {

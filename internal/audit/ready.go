@@ -124,7 +124,7 @@ func (in Input) describeAfterUpdate(target cluster.DNSMode, release kops.Release
 	was, mode := in.DNSMode(), ModeName(target)
 	switch lb := in.Spec.API.LoadBalancer; {
 	case in.isNoneUnapplied():
-		return fmt.Sprintf("%s, as in the spec; the update would start the migration, so use muster plan --to none", mode)
+		return fmt.Sprintf("%s, as in the spec; the update would start the migration, so use muster migrate", mode)
 	case !release.Has(kops.Gossip) && was != target:
 		return "unchanged, because kOps refuses the cluster"
 	case was != target && len(in.Spec.Refusals(target, release)) > 0:

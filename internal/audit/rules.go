@@ -45,7 +45,7 @@ type Rule struct {
 	Title      string // a few words
 	Why        string // why it matters, one sentence
 	Link       string // URL with the background
-	Next       string // what to do
+	Next       string // what to do; NAME stands for the cluster
 }
 
 // CanBlock returns what a finding can block, as text.
@@ -96,7 +96,7 @@ func RuleOf(id string) (Rule, bool) {
 var rules = []Rule{
 	{"MU101", Medium, kops137, cluster.None, "the cluster uses gossip DNS",
 		"kOps 1.37 does not support gossip, and only kOps 1.36 can migrate a cluster to DNS mode None", kopsRepo + "issues/18240",
-		"migrate to None while kOps 1.36 is supported; start with muster plan"},
+		"migrate to None while kOps 1.36 is supported: muster migrate NAME"},
 	{"MU102", Info, nil, cluster.Hybrid, "kOps 1.36 changes how workers boot",
 		"the first update with kOps 1.36 switches this cluster to hybrid: it removes IAM permissions that running workers need, and every worker has to be replaced", kopsRepo + "pull/18245",
 		"do not run kops update cluster with kOps 1.36 yourself; the migration runs it in a safe order"},
@@ -105,7 +105,7 @@ var rules = []Rule{
 		"pass --kops-version, or check kops-version.txt in the state store"},
 	{"MU104", Low, kops137, cluster.None, "the spec has DNS mode None, but it was never applied",
 		"the next kops update cluster starts the migration, whatever it is run for", kopsRepo + "pull/18651",
-		"migrate with muster plan cluster NAME --to none, or revert spec.topology.dns.type until you are ready"},
+		"do not run kops update; the migration applies the edit in a safe order: muster migrate NAME"},
 
 	{"MU201", High, nil, cluster.Hybrid, "workers can list every instance in the account",
 		"ec2:DescribeInstances cannot be restricted to one cluster, so any pod with the node's credentials can list every instance in the account", kopsRepo + "issues/14859",
@@ -193,20 +193,20 @@ var rules = []Rule{
 		"do not reboot the node; restore what is missing, or replace the node"},
 	{"MU504", Low, nil, cluster.Hybrid, "it is unknown whether a running node would reach the API after a reboot",
 		"a requirement that could not be checked may not be met", kopsRepo + "pull/15145",
-		"give the audit access to what it could not read; with --kubeconfig it reads cloud-init's log on a node"},
+		"give the audit access to what it could not read; through the cluster's API it reads cloud-init's log on a node"},
 	{"MU505", High, newNodesAndMigration, Unresolved, "a load balancer port has no healthy target",
 		"nodes need both the API server and kops-controller, and each port has its own health check", kopsRepo + "issues/10139",
 		"find out why the targets of that port fail the health check"},
 	{"MU506", High, nil, cluster.Hybrid, "cloud-init rewrites /etc/hosts at every boot",
 		"the rewrite removes api.internal, and without gossip nothing restores it, so a rebooted worker stays NotReady", "https://cloudinit.readthedocs.io/en/latest/reference/modules.html#update-etc-hosts",
-		"migrate with muster plan cluster, which adds a boothook before nodes are replaced; or add it yourself (muster explain MU506)"},
+		"use muster migrate, which adds a boothook before nodes are replaced; or add it yourself (muster explain MU506)"},
 
 	{"MU601", High, nil, cluster.None, "the API uses a Classic Load Balancer",
 		"on AWS, hybrid and None need an NLB; the replacement causes some minutes of API downtime for external clients, and needs a new kubeconfig and new certificates", kopsRepo + "pull/14499",
 		"the plan replaces it with an NLB; announce some minutes of API downtime for kubectl and CI, which then need a new kubeconfig"},
 	{"MU602", High, migrationStages, Unresolved, "the API has no load balancer",
 		"kOps accepts None without a load balancer, but then gives workers no API address", kopsRepo + "issues/14711",
-		"pass one of two flags to muster plan: --create-balancer adds a load balancer, --endpoints list installs muster-agent instead"},
+		"add one: muster migrate NAME --create-balancer. Or install muster-agent on the nodes instead: muster migrate NAME --endpoints list"},
 	{"MU603", Medium, nil, Unresolved, "the cluster has only one control-plane node",
 		"the API is down for some minutes whenever that node is replaced", kopsRepo + "issues/18240",
 		"announce the API downtime, or first grow the control plane and etcd to three nodes"},
@@ -218,7 +218,7 @@ var rules = []Rule{
 		"delete the fields once no node uses gossip"},
 	{"MU606", Medium, nil, Unresolved, "Terraform manages the cluster's resources",
 		"kops reconcile does not support Terraform, and kOps up to 1.36.2 leaves the API addresses out of the Terraform that it generates, so new workers cannot join", kopsRepo + "pull/18789",
-		"plan with muster plan --via terraform, and run muster patch terraform DIR before each terraform apply"},
+		"migrate with Terraform: muster migrate NAME --via terraform. Before any terraform apply of your own, run muster patch terraform"},
 	{"MU607", High, noneAndLater, Unresolved, "the spec is not compatible with DNS mode None",
 		"kOps either refuses the spec, or accepts it and creates nodes that cannot reach the API", kopsDocs,
 		"change the field that the finding names"},
@@ -267,7 +267,7 @@ var rules = []Rule{
 		"fix what kops validate cluster reports, or exempt a pod from the run's validation with --ignore-pod NAMESPACE/NAME"},
 	{"MU715", High, migrationStages, Unresolved, "every node of an instance group is cordoned",
 		"a migration runs a pod on one schedulable node of each worker instance group to verify that it can reach the API", "https://kubernetes.io/docs/concepts/architecture/nodes/#manual-node-administration",
-		"uncordon one of its nodes (kubectl uncordon NODE), or scale the group to zero"},
+		"uncordon one of its nodes with kubectl uncordon, or scale the group to zero"},
 
 	{"MU720", High, migrationStages, Unresolved, "a Karpenter group cannot be migrated as it is",
 		"Karpenter launches nodes from a copy of kOps's nodeup script; unless Muster can replace that copy, new nodes do not join after the update", kopsDocs + "operations/karpenter/",

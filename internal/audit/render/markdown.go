@@ -17,7 +17,7 @@ import (
 func Markdown(r audit.Report) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Audit of %s\n\n%s, kOps %s, %s\n\n", escapeTableCell(r.Cluster), audit.ModeName(r.DNSMode), escapeTableCell(cmp.Or(r.KopsVersion, "unknown")), r.Cloud)
-	fmt.Fprintf(&b, "%s\n\n", r.Verdict())
+	fmt.Fprintf(&b, "%s\n\n", strings.Join(r.VerdictLines(), " "))
 	blockers := lists.Map(r.Blockers(), func(f audit.Finding) string { return f.Summary(r.Cluster) })
 	expect := lists.Map(r.Expect, func(e audit.Expectation) string { return e.Topic + ": " + e.Text })
 	writeSectionUnlessEmpty(&b, "Blockers", blockers)
@@ -80,7 +80,7 @@ func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
 		}
 		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, escapeTableCell(s.KubernetesVersion), strings.Join(first, "<br>"))
 	}
-	for heading, commands := range path.CommandPatterns {
+	for heading, commands := range audit.UpgradeCommands(path) {
 		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))
 	}
 	b.WriteString("\n")

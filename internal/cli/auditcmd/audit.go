@@ -4,9 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -15,10 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
@@ -99,9 +94,10 @@ control plane and the load balancer to read their certificates. A server that do
 answer within 2 s is listed as not checked; --no-probes skips these connections. With -f,
 the audit checks only a manifest.
 
-With --kubeconfig or --context, it also checks nodes, PodDisruptionBudgets, pods that
-depend on /etc/hosts or protokube, and whether cloud-init rewrites /etc/hosts at boot.
---gossip and --hosts add what can be read only on a node.
+If the kubeconfig leads to the cluster, it also checks nodes, PodDisruptionBudgets, pods
+that depend on /etc/hosts or protokube, and whether cloud-init rewrites /etc/hosts at
+boot. For JSON, SARIF and --ready-for, that takes --kubeconfig, --context or --fail-on
+blocker. --gossip and --hosts add what can be read only on a node.
 
 With --ready-for and --kops, that kops binary also checks the spec, in a dry run of kops
 update cluster. If kops refuses the spec, that is a blocker.
@@ -119,7 +115,11 @@ Exit codes:
   1  the cloud or the state store could not be read
   2  usage or bad input
   3  a finding is at or above --fail-on, even if it is not a blocker
-     (with --ready-for: the cluster is not ready)`,
+     (with --ready-for: the cluster is not ready)
+
+With --fail-on blocker, the exit code is 0 exactly when muster migrate can start. It is 1
+if something that may hide a blocker could not be read, and 3 if there is a blocker, an
+unfinished run, or nothing to migrate.`,
 		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(o.files) > 0 && len(args) > 0 {
@@ -145,12 +145,12 @@ Exit codes:
 	f.StringArrayVarP(&o.files, "filename", "f", nil, "audit this manifest `file` instead of --state (- for standard input); repeat for several files")
 	f.StringVar(&o.version, "kops-version", "", "the kOps `version` that last updated the cluster, if the state store does not record it")
 	f.StringVarP(&o.output, "output", "o", "", "table, json, sarif or markdown")
-	f.StringVar(&o.failOn, "fail-on", string(audit.High), "the lowest `severity` that causes exit code 3: critical, high, medium, low, info, or none")
+	f.StringVar(&o.failOn, "fail-on", string(audit.High), "what causes exit code 3: blocker, or the lowest `severity`: critical, high, medium, low, info, none")
 	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings")
 	f.StringVar(&o.readyFor, "ready-for", "", "check only whether kOps `1.36 or 1.37` can update the cluster now")
 	f.StringVar(&o.kops, "kops", "", "with --ready-for, also check the spec in a dry run of this kops `binary`, which must be of that release")
-	f.StringVar(&o.kube.Kubeconfig, "kubeconfig", "", "also check nodes and pods, using this kubeconfig `file`")
-	f.StringVar(&o.kube.Context, "context", "", "also check nodes and pods, using the context with this `name` in --kubeconfig, $KUBECONFIG or ~/.kube/config")
+	f.StringVar(&o.kube.Kubeconfig, "kubeconfig", "", "kubeconfig `file` for the cluster (default: $KUBECONFIG, else ~/.kube/config)")
+	f.StringVar(&o.kube.Context, "context", "", "`name` of the kubeconfig's context (default: the current one, or the cluster's name)")
 	f.BoolVar(&o.strict, "strict", false, "report joining as unknown if a requirement cannot be checked from this machine")
 	return cmd
 }
@@ -160,8 +160,13 @@ func (o auditOptions) validate(ctx context.Context, s console.Streams) (accepted
 	if err := console.CheckOutput(o.output, "table", "json", "sarif", "markdown"); err != nil {
 		return nil, 0, err
 	}
-	if s := audit.Severity(o.failOn); o.failOn != "none" && !s.AtLeast(audit.Info) {
-		return nil, 0, console.Usagef("--fail-on %q; want critical, high, medium, low, info or none", o.failOn)
+	switch {
+	case o.failOn == failOnBlocker && len(o.files) > 0:
+		return nil, 0, console.Usagef("--fail-on blocker cannot be used with -f: a manifest does not show whether a migration can start; use --state")
+	case o.failOn == failOnBlocker && o.readyFor != "":
+		return nil, 0, console.Usagef("--fail-on blocker cannot be used with --ready-for, which has its own exit codes; pass only one")
+	case o.failOn != failOnBlocker && o.failOn != "none" && !audit.Severity(o.failOn).AtLeast(audit.Info):
+		return nil, 0, console.Usagef("--fail-on %q; want blocker, critical, high, medium, low, info or none", o.failOn)
 	}
 	switch o.readyFor {
 	case "":
@@ -200,56 +205,24 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if err != nil {
 		return err
 	}
-	in, readErr, err := gatherAudit(ctx, s, o)
+	v, readErr, err := auditTarget(ctx, s, o, accepted)
 	if err != nil {
 		return err
 	}
-	if err := o.more.Probe(ctx, s, &in); err != nil {
-		return err
-	}
-	in.Strict, in.Now = o.strict, time.Now()
-	r := audit.Run(in, accepted)
 	if ready != 0 {
-		answer := readiness{Readiness: audit.ReadyFor(in, r, ready)}
+		answer := readiness{Readiness: audit.ReadyFor(v.Input, v.Report, ready)}
 		if kops != nil {
-			if err := answer.addKopsPreview(ctx, kops, in); err != nil {
+			if err := answer.addKopsPreview(ctx, kops, v.Input); err != nil {
 				return err
 			}
 		}
 		return errors.Join(reportReady(s, answer, o), readErr)
 	}
-	var failing []audit.Finding
-	if o.failOn != "none" && readErr == nil { // else the exit code is 1
-		failing = r.UnacceptedFindings(audit.Severity(o.failOn))
-	}
-	if err := printAudit(s, r, o, explainExitCode(failing, o.failOn)); err != nil {
+	note, outcome := o.outcome(v, readErr)
+	if err := printAudit(s, v.Report, o, note); err != nil {
 		return err
 	}
-	if len(failing) > 0 {
-		return console.ErrFound
-	}
-	return readErr
-}
-
-// explainExitCode says why the audit exits with 3 although nothing blocks the migration; empty in any other case. failing are the
-// findings at or above the severity failOn.
-func explainExitCode(failing []audit.Finding, failOn string) string {
-	if len(failing) == 0 || slices.ContainsFunc(failing, audit.Finding.IsBlocker) {
-		return ""
-	}
-	ids := lists.Map(failing, func(f audit.Finding) string { return f.ID })
-	slices.Sort(ids)
-	ids = slices.Compact(ids)
-	outlook := "These are not blockers, and the migration removes them."
-	switch remains := slices.ContainsFunc(failing, func(f audit.Finding) bool { return f.ResolvedBy == audit.Unresolved }); {
-	case len(ids) == 1 && remains:
-		outlook = "It is not a blocker."
-	case len(ids) == 1:
-		outlook = "It is not a blocker, and the migration removes it."
-	case remains:
-		outlook = "These are not blockers."
-	}
-	return fmt.Sprintf("The exit code is 3 because of %s (--fail-on %s). %s", strings.Join(ids, ", "), failOn, outlook)
+	return outcome
 }
 
 // printAudit prints the report. exitNote, if not empty, is added to the formats that are human-readable.
@@ -274,26 +247,4 @@ func printAudit(s console.Streams, r audit.Report, o auditOptions, exitNote stri
 	default:
 		return printAuditTable(s, r, o, exitNote)
 	}
-}
-
-// nextCommands returns what to type next: an explanation of the first blocker, or else the plan.
-func nextCommands(r audit.Report, o auditOptions) []string {
-	switch blockers, open := r.Blockers(), r.UnacceptedFindings(audit.Info); {
-	case len(blockers) > 0:
-		return []string{"muster explain " + blockers[0].ID}
-	case r.DNSMode == cluster.Gossip || r.DNSMode == cluster.Hybrid:
-		return []string{o.planCommand(cluster.None)}
-	case len(open) > 0:
-		return []string{"muster explain " + open[0].ID}
-	}
-	return nil
-}
-
-// planCommand returns the command that plans a migration of the same cluster to a DNS mode.
-func (o auditOptions) planCommand(t cluster.DNSMode) string {
-	of := "cluster " + o.Args()
-	if len(o.files) > 0 {
-		of = console.FileArgs(o.files)
-	}
-	return "muster plan " + of + " --to " + string(t)
 }

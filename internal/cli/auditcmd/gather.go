@@ -5,79 +5,100 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/audit/workload"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
-// gatherAudit reads the input of an audit. readErr is why a part could not be read: the audit continues without it, and
-// then fails.
-func gatherAudit(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, readErr, err error) {
+// auditTarget audits the cluster or the manifest that the flags name. For a manifest, only Input and Report are set. readErr is
+// why a part could not be read: the audit continues without it, and then fails.
+func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepted []audit.Acceptance) (v verdict.Verdict, readErr, err error) {
 	fromNodes, err := o.more.ReadNodeFiles(ctx, s) // report errors in files before any request
 	if err != nil {
-		return in, nil, err
+		return v, nil, err
+	}
+	amend := func(in *audit.Input) error {
+		in.Strict = o.strict
+		return fromNodes.AddTo(in)
 	}
 	if len(o.files) > 0 {
-		in, err = auditInputFromManifest(ctx, s, o)
-	} else {
-		in, readErr, err = gatherCluster(ctx, s, o)
-	}
-	if err != nil {
-		return in, nil, err
-	}
-	return in, readErr, fromNodes.AddTo(&in)
-}
-
-// gatherCluster reads the audit's input from a live cluster. readErr is why the cloud or the pods could not be read.
-func gatherCluster(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, readErr, err error) {
-	var api *kube.Client
-	if o.kube != (kube.Config{}) { // report a wrong kubeconfig before any request
-		if api, err = kube.Open(o.kube); err != nil {
-			return in, nil, err
+		if v.Input, err = inputFromManifest(ctx, s, o); err == nil {
+			err = amend(&v.Input)
 		}
-		defer api.Close()
+		if err == nil {
+			v.Report = audit.Run(v.Input, accepted)
+		}
+		return v, nil, err
+	}
+	if o.kube != (kube.Config{}) { // report a wrong kubeconfig before any request
+		api, err := kube.Open(o.kube)
+		if err != nil {
+			return v, nil, err
+		}
+		api.Close()
 	}
 	seen, err := o.Observe(ctx, s, statestore.CloudTimeout)
 	if err != nil {
-		return in, nil, err
-	}
-	var reader observe.API
-	if api != nil {
-		reader = api
-		seen.InspectNodes(ctx, api)
-	}
-	if err := workloads.Inspect(ctx, seen, reader); err != nil {
-		return in, nil, err
+		return v, nil, err
 	}
 	seen.Version = cmp.Or(o.version, seen.Version)
-	in = seen.Audit()
-	problem, _, err := seen.Problem(plan.Options{})
-	if err != nil {
-		problem = observe.ProblemOfSpec(in, plan.Options{})
+	if console.IsTerminal(s.Err) {
+		fmt.Fprintf(s.Err, "muster: checking %s ...\n", seen.Spec.Name)
 	}
-	in.Plan = observe.Outline(problem)
-	if seen.CloudError != "" {
-		readErr = fmt.Errorf("could not read the cloud: %s", seen.CloudError)
-	}
-	if api == nil {
-		return in, readErr, nil
-	}
-	var podsErr error
-	in.Workloads, podsErr, err = gatherWorkloads(ctx, s, api, in.Spec)
-	return in, errors.Join(readErr, podsErr), err
+	v, err = verdict.Of(ctx, seen, verdict.Options{
+		API: o.kube, Contexts: o.contexts(), Commands: audit.Commands{State: o.stateUnlessDefault()}, FindKops: verdict.InstalledKops(ctx),
+		Accepted: accepted, NoProbes: o.more.NoProbes, Amend: amend,
+	})
+	return v, o.readError(seen, v), err
 }
 
-func auditInputFromManifest(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, err error) {
+// stateUnlessDefault returns the state store if another command needs --state to find it.
+func (o auditOptions) stateUnlessDefault() string {
+	if o.Args() == console.Quote(o.Name) {
+		return ""
+	}
+	return o.State
+}
+
+// contexts says whether the default kubeconfig is used. Output for programs depends on it only with --fail-on blocker.
+func (o auditOptions) contexts() verdict.Contexts {
+	if o.failOn != failOnBlocker && (o.output == "json" || o.output == "sarif" || o.readyFor != "") {
+		return verdict.NoContext
+	}
+	return verdict.AnyContext
+}
+
+// readError returns why the cloud, or the API of a kubeconfig that was named, could not be read; nil if they were.
+func (o auditOptions) readError(seen *observe.Cluster, v verdict.Verdict) error {
+	var problems []string
+	if seen.CloudError != "" {
+		problems = append(problems, "could not read the cloud: "+seen.CloudError)
+	}
+	switch pods := v.Input.Workloads; {
+	case o.kube == kube.Config{}:
+	case v.API.Err != nil:
+		problems = append(problems, "could not read pods: "+v.Input.APIError)
+	case pods != nil:
+		if at := slices.IndexFunc(pods.Gaps, func(g cloud.Gap) bool { return g.What == audit.GapPods }); at >= 0 {
+			problems = append(problems, "could not read "+pods.Gaps[at].String())
+		}
+	}
+	if len(problems) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(problems, "\n"))
+}
+
+func inputFromManifest(ctx context.Context, s console.Streams, o auditOptions) (in audit.Input, err error) {
 	m, err := s.ReadManifest(ctx, o.files...)
 	if err != nil {
 		return in, err
@@ -85,33 +106,8 @@ func auditInputFromManifest(ctx context.Context, s console.Streams, o auditOptio
 	if in.Manifest, err = audit.ReadManifest(m.Data); err != nil {
 		return in, console.Usagef("%s: %w", m.Name, err)
 	}
-	in.Spec, in.Version = m.Spec, o.version
+	in.Spec, in.Version, in.Now = m.Spec, o.version, time.Now()
 	in.Plan = observe.Outline(observe.ProblemOfSpec(in, plan.Options{}))
+	in.Commands = &audit.Commands{Kops: verdict.InstalledKops(ctx)(o.version)}
 	return in, nil
-}
-
-// apiTimeout bounds an audit's requests to the cluster's API.
-const apiTimeout = time.Minute
-
-// gatherWorkloads reads the pods. If that fails, found lists them as unreadable, and readErr has the reason.
-func gatherWorkloads(ctx context.Context, s console.Streams, api *kube.Client, spec *cluster.Cluster) (found *audit.Workloads, readErr, err error) {
-	if console.IsTerminal(s.Err) {
-		fmt.Fprintf(s.Err, "muster: reading pods from %s ...\n", api.Base.Host)
-	}
-	asking, cancel := context.WithTimeout(ctx, apiTimeout)
-	defer cancel()
-	found, err = workload.Read(asking, api, spec.Name)
-	switch {
-	case ctx.Err() != nil:
-		return nil, nil, ctx.Err()
-	case err != nil:
-		gap := cloud.Gap{What: "pods", Why: err.Error()}
-		return &audit.Workloads{Gaps: []cloud.Gap{gap}}, fmt.Errorf("could not read pods from the API server %s: %w", api.Base.Host, err), nil
-	}
-	if spec.UsesNoneDNS() {
-		if found.Leftovers, err = workload.Leftovers(asking, api); err != nil {
-			found.Gaps = append(found.Gaps, cloud.Gap{What: "leftovers of gossip", Why: humanize.Line(err.Error())})
-		}
-	}
-	return found, nil, nil
 }

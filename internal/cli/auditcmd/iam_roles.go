@@ -23,10 +23,18 @@ type roleComparison struct {
 
 // auditRoles compares the permissions of a cluster's roles with what its nodes need.
 func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
-	in, readErr, err := gatherAudit(ctx, s, auditOptions{Flags: statestore.Flags{Name: o.name, State: o.state}, version: o.release})
-	if err != nil || readErr != nil {
-		return errors.Join(err, readErr)
+	seen, err := (&statestore.Flags{Name: o.name, State: o.state}).Observe(ctx, s, statestore.CloudTimeout)
+	if err != nil {
+		return err
 	}
+	if seen.Cloud == nil {
+		return errors.New("could not read the cloud: " + seen.CloudError)
+	}
+	if err := seen.Inspect(ctx, nil); err != nil { // the last update and the last run affect the DNS mode
+		return err
+	}
+	seen.Version = cmp.Or(o.release, seen.Version)
+	in := seen.Audit()
 	facts, err := o.facts(&in)
 	if err != nil {
 		return err

@@ -48,6 +48,6 @@ func printKopsUpgradeReadiness(s console.Streams, r readiness, o auditOptions) {
 	}
 	printUpgradePath(s.Out, s.Width(), r.UpgradePath)
 	if r.Plan != "" {
-		fmt.Fprint(s.Out, "\n"+console.Next(o.planCommand(r.Plan)))
+		fmt.Fprint(s.Out, "\n"+console.Next(o.migrationCommand(r.Plan)))
 	}
 }

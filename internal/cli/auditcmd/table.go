@@ -15,28 +15,24 @@ import (
 // to type next, which stay on the screen.
 func printAuditTable(s console.Streams, r audit.Report, o auditOptions, exitNote string) error {
 	page := newPage(s)
-	var remaining, removed []audit.Finding
-	for _, f := range r.Findings {
-		switch {
-		case f.IsBlocker():
-		case f.ResolvedBy == audit.Unresolved:
-			remaining = append(remaining, f)
-		default:
-			removed = append(removed, f)
-		}
+	sorted := audit.Sort(r.Findings)
+	if r.Run != nil {
+		page.linef("%s", r.Run)
 	}
 	page.linef("%s   %s   kOps %s   Kubernetes %s   %s", r.Cluster, audit.ModeName(r.DNSMode), cmp.Or(r.KopsVersion, "unknown"),
 		console.Cell(cmp.Or(r.KubernetesVersion, "unknown")), r.Cloud)
-	page.linef("%s", r.Verdict())
+	if r.Run == nil {
+		page.linef("%s", strings.Join(r.VerdictLines(), "\n"))
+	}
 	findings.PrintBlockers(page, s.Width(), r)
 	printUpgradePath(page, s.Width(), r.UpgradePath)
 	page.section("WHAT TO EXPECT", whatToExpectRows(r.Expect))
 	page.section("WOULD A NEW NODE JOIN?   "+joinSummary(r), nodeJoinRows(r.Groups))
-	findings.PrintWarnings(page, s.Width(), r, remaining)
-	page.section("FINDINGS THAT THE MIGRATION REMOVES", findings.Rows(r.Cluster, removed))
+	findings.PrintWarnings(page, s.Width(), r, sorted.Warnings)
+	page.section("FINDINGS THAT THE MIGRATION REMOVES", findings.Rows(r.Cluster, sorted.Removed))
 	page.section("ASSUMPTIONS", bulletRows(r.Assumed))
 	page.section("NOT CHECKED", bulletRows(slices.Concat(r.NotChecked, r.Unknown)))
-	page.linef("\n%s\nFindings: %s.", r.Verdict(), countSeverities(r))
+	page.linef("\n%s\nFindings: %s.", strings.Join(r.VerdictLines(), "\n"), countSeverities(r))
 	if exitNote != "" {
 		page.linef("%s", exitNote)
 	}

@@ -20,7 +20,7 @@ func printUpgradePath(w io.Writer, width int, path *upgrade.Path) {
 	console.FoldRowsTo(w, [][]string{{audit.PathInstructions}}, width)
 	fmt.Fprintln(w)
 	console.FoldRowsTo(w, upgradeStageRows(path.Stages), width)
-	for heading, commands := range path.CommandPatterns {
+	for heading, commands := range audit.UpgradeCommands(path) {
 		fmt.Fprintf(w, "\n  %s\n", heading)
 		for _, command := range commands {
 			fmt.Fprintf(w, "    %s\n", command) // not folded, so that it can be copied

@@ -8,7 +8,7 @@ import (
 )
 
 // commandsInAdvice matches the commands that follow a colon, up to the punctuation at which the sentence goes on.
-var commandsInAdvice = regexp.MustCompile(`: ((?:(?:[^\s']*/)?kops(?:-[\w.-]+)?|'[^']*kops[^']*'|kubectl|aws|terraform) (?:'[^']*'|[^'])*?)(?:[;,.] |$)`)
+var commandsInAdvice = regexp.MustCompile(`: ((?:(?:[^\s']*/)?kops(?:-[\w.-]+)?|'[^']*kops[^']*'|kubectl|muster|aws|terraform) (?:'[^']*'|[^'])*?)(?:[;,.] |$)`)
 
 // PrintAdvice writes paragraphs beside a label. It folds the sentences. Each command gets a line of its own, which is never
 // folded, so that it can be copied.

@@ -27,13 +27,17 @@ func newAudit(s console.Streams) *cobra.Command {
 for every cluster, and prints a line for each. It changes nothing.
 
   blocked               the cluster has a blocker, or there is no safe plan
-  ready to migrate      there is a plan, and no blocker
+  migrating             a run is unfinished
+  ready to migrate      there is a plan, and no blocker was found
   ready for kOps 1.37   you can upgrade the cluster to kOps 1.37 now
   unknown               something that decides the result was not observed
   unreadable            the spec or the state store could not be read
 
 NODES is how many nodes the migration replaces, and TIME how long it takes. A ~
 marks an estimate that is based on the spec alone.
+
+PodDisruptionBudgets, pods and nodes are checked for the clusters that have a
+context in $KUBECONFIG or ~/.kube/config. For the others, the line says so.
 
 Exit codes: 0 all clusters are ready for kOps 1.37, 1 a state store, a spec or a
 cloud could not be read, 2 bad input or no cluster matches, 3 not all are ready`,

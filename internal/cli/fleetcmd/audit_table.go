@@ -33,7 +33,7 @@ func printAuditTable(s console.Streams, rows []inventory.Row) {
 			counts = append(counts, fmt.Sprintf("%d %s", n, standing))
 		}
 	}
-	head := []string{"NAME", "DNS", "KOPS", "STATUS", "NODES", "TIME", "BLOCKER OR DOWNTIME"}
+	head := []string{"NAME", "DNS", "KOPS", "STATUS", "NODES", "TIME", "BLOCKER OR REMARK"}
 	for _, url := range slices.Sorted(maps.Keys(byStore)) {
 		fmt.Fprintln(s.Out, url)
 		console.FoldRowsTo(s.Out, append([][]string{head}, byStore[url]...), s.Width())
@@ -44,9 +44,12 @@ func printAuditTable(s console.Streams, rows []inventory.Row) {
 	if blocked := slices.Concat(byStanding[inventory.Blocked], byStanding[inventory.Unknown]); len(blocked) > 0 {
 		next = append(next, "muster audit cluster "+argsOf(blocked[0]))
 	}
+	if running := byStanding[inventory.InProgress]; len(running) > 0 {
+		next = append(next, "muster status "+argsOf(running[0]))
+	}
 	if going := byStanding[inventory.ReadyToMigrate]; len(going) > 0 {
 		quickest := slices.MinFunc(going, func(a, b inventory.Row) int { return cmp.Compare(a.Cost.Minutes, b.Cost.Minutes) })
-		next = append(next, "muster plan cluster "+argsOf(quickest)+" --to none")
+		next = append(next, "muster migrate "+argsOf(quickest))
 	}
 	if len(next) > 0 {
 		fmt.Fprint(s.Out, console.Next(next...))

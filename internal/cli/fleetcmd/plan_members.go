@@ -82,7 +82,7 @@ func (o *planOptions) planClustersInStateStores(ctx context.Context, s console.S
 		st := cfg.Stores[slices.IndexFunc(cfg.Stores, func(st store.Store) bool { return st.URL() == r.Store })]
 		switch r.Status {
 		case inventory.Ready:
-		case inventory.ReadyToMigrate:
+		case inventory.ReadyToMigrate, inventory.InProgress:
 			if err := checkIdle(ctx, st, r.Name); err != nil {
 				found.excludeCluster(r.Name, err.Error())
 			} else {
@@ -109,7 +109,7 @@ func checkIdle(ctx context.Context, st store.Store, name string) error {
 	if at, err := r.Status(lock.State{}); err != nil || at.Over != "" {
 		return err
 	}
-	return fmt.Errorf("run %s is not finished; see: muster reconcile status %s", r.ID, (&statestore.Flags{Name: name, State: st.URL()}).Args())
+	return fmt.Errorf("run %s is not finished; see: muster status %s", r.ID, (&statestore.Flags{Name: name, State: st.URL()}).Args())
 }
 
 // planLab plans the migration of the running simulated cluster in dir, by its manifest, as a member of a fleet.

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // maxParallel bounds --parallel: each cluster has eight requests open, and a process a thousand files.
@@ -49,7 +50,7 @@ func (o *selection) addNoCloudFlag(cmd *cobra.Command) {
 
 // open validates the flags, opens the state stores, and returns which clusters to audit; patterns match their names.
 func (o *selection) open(ctx context.Context, s console.Streams, patterns []string) (cfg inventory.Config, err error) {
-	cfg = inventory.Config{Parallel: o.parallel, Probes: !o.noProbes, Progress: newReadProgress(s.Err)}
+	cfg = inventory.Config{Parallel: o.parallel, Probes: !o.noProbes, FindKops: verdict.InstalledKops(ctx), Progress: newReadProgress(s.Err)}
 	if o.parallel < 1 || o.parallel > maxParallel {
 		return cfg, console.Usagef("--parallel %d; want 1 to %d", o.parallel, maxParallel)
 	}

@@ -1,8 +1,7 @@
 // Package inventory reports, for every cluster in some state stores, whether it is ready for the kOps release that
 // refuses gossip, what blocks it, and what its migration costs.
 //
-// It has no rules of its own and changes nothing: packages observe, audit and plan do for each cluster what they do for
-// a single one.
+// It has no rules of its own and changes nothing: package verdict does for each cluster what it does for a single one.
 //
 // # Invariants
 //
@@ -22,22 +21,18 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/audit/probe"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // DefaultParallel is the default of [Config.Parallel].
 const DefaultParallel = 8
 
-// Deadlines for one cluster, those of a single audit.
-const (
-	storeTimeout  = 2 * time.Minute
-	probesTimeout = 10 * time.Second
-)
+// storeTimeout bounds the reads of one cluster from its store, as in a single audit.
+const storeTimeout = 2 * time.Minute
 
 // Config selects the clusters and how much of each is observed.
 type Config struct {
@@ -48,8 +43,11 @@ type Config struct {
 	// Observe sets a cluster's Cloud, within a deadline of its own. If it is nil, clouds are not read: no cluster is
 	// then [Ready] or [ReadyToMigrate], and costs are estimated from the specs.
 	Observe func(context.Context, *observe.Cluster) error
-	// Probes resolves names and reads certificates of the clusters whose clouds were seen.
+	// Probes resolves names and reads certificates of the clusters whose clouds were seen. It also reads the API of those
+	// that have a context in the default kubeconfig.
 	Probes bool
+	// FindKops is [verdict.Options.FindKops].
+	FindKops func(version string) string
 	// Accepted findings are not blockers, unless they put a node at risk.
 	Accepted []audit.Acceptance
 	// Ask has the options of the migration whose cost is estimated.
@@ -90,8 +88,8 @@ func Take(ctx context.Context, c Config) ([]Row, error) {
 			continue
 		}
 		rows = append(rows, r.row)
-		if c.Planned != nil && r.migration.facts != nil {
-			c.Planned(r.row, r.migration.plan, r.migration.facts)
+		if c.Planned != nil && r.facts != nil {
+			c.Planned(r.row, r.plan, r.facts)
 		}
 	}
 	if ctx.Err() != nil {
@@ -137,8 +135,9 @@ func (f folder) unreadableRow(err error) Row {
 
 // result is what is left of a cluster's observation.
 type result struct {
-	row       Row
-	migration migration
+	row   Row
+	plan  plan.Plan
+	facts []plan.Fact // nil unless the plan is based on the observed machines
 }
 
 // collector is the state that the clusters of one [Take] share.
@@ -174,33 +173,30 @@ func (t *collector) readCluster(ctx context.Context, f folder) *result {
 			row.Error = "cannot read the cloud: " + humanize.FirstLine(err)
 		}
 	}
-	if err := seen.Inspect(ctx, nil); err != nil {
+	v, err := verdict.Of(ctx, seen, t.verdictOptions(f.store))
+	if err != nil { // the cluster is not selected, or ctx has ended
 		return nil
 	}
-	in := seen.Audit()
-	if !isEmptyOrContains(t.Select.dnsModes, in.DNSMode()) { // not earlier: the launch templates affect the DNS mode
-		return nil
-	}
-	m := t.planMigration(ctx, seen, in)
-	in.Plan = m.outline
-	t.auditCluster(ctx, in, &row)
-	row.Cost = m.cost()
-	row.Status, row.Blocker = row.statusAndBlocker(m)
-	return &result{row, m}
+	row.fill(v)
+	return &result{row, v.Plan, v.Facts}
 }
 
-func (t *collector) auditCluster(ctx context.Context, in audit.Input, row *Row) {
-	if t.Probes && in.Cloud != nil {
-		ctx, cancel := context.WithTimeout(ctx, probesTimeout)
-		defer cancel()
-		in.Probes = new(probe.Run(ctx, in, probe.Config{}))
+var errNotSelected = errors.New("the cluster has another DNS mode")
+
+func (t *collector) verdictOptions(st store.Store) verdict.Options {
+	o := verdict.Options{Ask: t.Ask, Accepted: t.Accepted, NoProbes: !t.Probes, Contexts: verdict.NoContext, FindKops: t.FindKops}
+	o.Commands.State = st.URL() // the reader's shell may have another environment
+	if t.Probes {
+		o.Contexts = verdict.OwnContext
 	}
-	in.Now = time.Now()
-	r := audit.Run(in, t.Accepted)
-	row.Cloud, row.DNSMode, row.KopsVersion = r.Cloud, r.DNSMode, r.KopsVersion
-	row.Findings, row.NotSeen = r.Findings, r.Unknown
-	if r.UpgradePath != nil {
-		row.UpgradeStages = len(r.UpgradePath.Stages)
+	if t.Planned == nil {
+		o.Find = t.plans.findOrReusePlan
 	}
-	row.Readiness = new(audit.ReadyFor(in, r, kops.FirstReleaseWithoutGossip))
+	o.Amend = func(in *audit.Input) error { // not earlier: the launch templates and the last run affect the DNS mode
+		if !isEmptyOrContains(t.Select.dnsModes, in.DNSMode()) {
+			return errNotSelected
+		}
+		return nil
+	}
+	return o
 }

@@ -10,10 +10,12 @@ import (
 	"testing/synctest"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // put stores a gossip cluster with one control-plane node.
@@ -155,32 +157,31 @@ func TestReadsAreBoundedAndCanBeInterrupted(t *testing.T) {
 }
 
 func TestStandings(t *testing.T) {
-	planned := migration{plan: plan.Plan{Steps: make([]plan.Planned, 1)}}
-	refused := func(settle ...string) migration {
-		return migration{plan: plan.Plan{Refused: &plan.Refusal{Why: "refused", Settle: settle}}}
-	}
-	gossips := audit.Finding{ID: "MU101", Blocks: audit.ToKops137}
+	steps := plan.Plan{Steps: make([]plan.Planned, 1)}
+	seen := audit.Input{Cloud: &cloud.Observation{}}
+	undecided := seen
+	undecided.Plan.Undecided = "x"
 	for name, tt := range map[string]struct {
-		finding audit.Finding
+		v       verdict.Verdict
 		unknown []string
-		m       migration
 		want    Status
+		remark  string
 	}{
-		"gossip is what the plan is for":  {gossips, nil, planned, ReadyToMigrate},
-		"a plan adds the load balancer":   {audit.Finding{ID: audit.NoLoadBalancer, Blocks: audit.ToHybrid}, nil, planned, ReadyToMigrate},
-		"it fixes no scripts":             {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid}, []string{"x"}, planned, Blocked},
-		"unless they are accepted":        {audit.Finding{ID: "MU326", Blocks: audit.ToHybrid, Accepted: &audit.Acceptance{}}, nil, planned, ReadyToMigrate},
-		"a lost node cannot be accepted":  {audit.Finding{ID: "MU501", Accepted: &audit.Acceptance{}}, nil, planned, Blocked},
-		"what is critical goes first":     {audit.Finding{Severity: audit.Critical, Blocks: audit.Nothing}, nil, planned, Blocked},
-		"unknown is not pass":             {audit.Finding{ID: "MU502", Blocks: audit.NewNodes}, []string{"x"}, planned, Unknown},
-		"nor is a plan from the spec":     {gossips, nil, migration{plan: planned.plan, uncertainty: "x"}, Unknown},
-		"no plan":                         {gossips, nil, refused(), Blocked},
-		"no plan for want of seeing more": {gossips, nil, refused("x"), Unknown},
-		"nothing to cross, and not ready": {gossips, nil, migration{}, Blocked},
+		"it can start":                    {verdict.Verdict{Input: seen, Plan: steps}, nil, ReadyToMigrate, ""},
+		"its API was not read":            {verdict.Verdict{Input: seen, Plan: steps, Unread: []string{"budgets: why"}}, nil, ReadyToMigrate, "not checked: budgets"},
+		"a blocker goes first":            {verdict.Verdict{Input: seen, Plan: steps, Blockers: []audit.Finding{{ID: "MU326", Title: "t"}}}, []string{"x"}, Blocked, "MU326 t"},
+		"unknown is not pass":             {verdict.Verdict{Input: seen, Plan: steps, Unread: []string{"x"}}, []string{"x"}, Unknown, "x"},
+		"nor is a plan from the spec":     {verdict.Verdict{Input: seen, Plan: steps, PlanErr: errors.New("x")}, nil, Unknown, "x"},
+		"no plan":                         {verdict.Verdict{Input: seen, Plan: plan.Plan{Refused: &plan.Refusal{Why: "refused"}}}, nil, Blocked, "refused"},
+		"no plan for want of seeing more": {verdict.Verdict{Input: undecided}, nil, Unknown, "x"},
+		"nothing to migrate, not ready":   {verdict.Verdict{Input: seen}, nil, Blocked, "gossip"},
+		"a run is unfinished": {
+			verdict.Verdict{Input: seen, Plan: steps, Report: audit.Report{Run: &audit.Progress{Step: 2, Steps: 9}}}, nil, InProgress, "A migration is in progress, at step 2 of 9.",
+		},
 	} {
-		row := Row{Findings: []audit.Finding{tt.finding}, Readiness: &audit.Readiness{Blockers: []string{"gossip"}, Unknown: tt.unknown}}
-		if got, why := row.statusAndBlocker(tt.m); got != tt.want || (why == "") != (got == ReadyToMigrate) {
-			t.Errorf("%s: %s (%q); want %s", name, got, why, tt.want)
+		row := Row{Readiness: &audit.Readiness{Blockers: []string{"gossip"}, Unknown: tt.unknown}, Unread: tt.v.Unread}
+		if row.Status, row.Blocker = row.statusAndBlocker(tt.v); row.Status != tt.want || row.Remark() != tt.remark {
+			t.Errorf("%s: %s (%q); want %s (%q)", name, row.Status, row.Remark(), tt.want, tt.remark)
 		}
 	}
 }

@@ -5,54 +5,17 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
-// migration is the planner's result for a cluster. It is zero for a cluster with hosted DNS, which needs no migration.
-type migration struct {
-	plan        plan.Plan
-	facts       []plan.Fact // nil unless the plan is based on the observed machines
-	uncertainty string      // why it is not
-	outline     audit.PlanOutline
-}
-
-// planMigration plans as muster plan cluster does or, where that fails, from the spec alone as muster plan -f does.
-func (t *collector) planMigration(ctx context.Context, seen *observe.Cluster, in audit.Input) (m migration) {
-	if is := in.DNSMode(); is == cluster.Public || is == cluster.Private {
-		return m
-	}
-	problem, facts, err := seen.Problem(t.Ask)
-	if err != nil {
-		problem, m.uncertainty = observe.ProblemOfSpec(in, t.Ask), humanize.FirstLine(err)
-	}
-	if problem.To == cluster.None {
-		m.outline = observe.Outline(problem)
-	}
-	observe.CheckUpgrade(in, &problem)
-	if seen.Cloud == nil {
-		m.uncertainty = "the cloud was not read"
-	}
-	find := t.plans.findOrReusePlan
-	if t.Planned != nil && facts != nil {
-		find = plan.Find
-	}
-	if m.plan, err = find(ctx, problem); err != nil {
-		return migration{uncertainty: humanize.FirstLine(err)}
-	}
-	m.facts = facts
-	return m
-}
-
-func (m migration) cost() *Cost {
-	if len(m.plan.Steps) == 0 {
+// costOf returns the cost of a verdict's plan; nil if it has no steps.
+func costOf(v verdict.Verdict) *Cost {
+	if len(v.Plan.Steps) == 0 {
 		return nil
 	}
-	c := &Cost{Steps: len(m.plan.Steps), Replaced: m.plan.Replaced.Total, Minutes: m.plan.Cost.Minutes, FromSpec: m.facts == nil}
-	for _, s := range m.plan.Steps {
+	c := &Cost{Steps: len(v.Plan.Steps), Replaced: v.Plan.Replaced.Total, Minutes: v.Plan.Cost.Minutes, FromSpec: v.Facts == nil}
+	for _, s := range v.Plan.Steps {
 		c.DowntimeMinutes += s.Downtime.Minutes
 	}
 	return c

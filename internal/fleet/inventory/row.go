@@ -2,12 +2,13 @@ package inventory
 
 import (
 	"cmp"
-	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // Status is a cluster's readiness for the kOps release that refuses gossip.
@@ -15,15 +16,18 @@ type Status string
 
 // The statuses.
 const (
-	Blocked        Status = "stuck"   // the operator has to fix or decide something first
-	ReadyToMigrate Status = "can-go"  // there is a plan, and no blocker
-	Ready          Status = "ready"   // that kOps may update it now
-	Unknown        Status = "unknown" // something decisive was not observed
-	Unreadable     Status = "unread"  // not even its spec could be read
+	Blocked        Status = "stuck"     // the operator has to fix or decide something first
+	ReadyToMigrate Status = "can-go"    // there is a plan, and no blocker was found
+	InProgress     Status = "migrating" // a run is unfinished
+	Ready          Status = "ready"     // that kOps may update it now
+	Unknown        Status = "unknown"   // something decisive was not observed
+	Unreadable     Status = "unread"    // not even its spec could be read
 )
 
 // Statuses returns all statuses, in display order.
-func Statuses() []Status { return []Status{Blocked, ReadyToMigrate, Ready, Unknown, Unreadable} }
+func Statuses() []Status {
+	return []Status{Blocked, InProgress, ReadyToMigrate, Ready, Unknown, Unreadable}
+}
 
 // String returns the status as messages word it.
 func (s Status) String() string {
@@ -53,6 +57,9 @@ type Row struct {
 	Status Status `json:"standing"`
 	// Blocker is the first thing to fix; empty if the cluster is [Ready] or [ReadyToMigrate].
 	Blocker string `json:"inTheWay,omitempty"`
+	// CanStart is what muster audit cluster --fail-on blocker says. A cluster that is [ReadyToMigrate] cannot start while
+	// something is Unread.
+	CanStart bool `json:"canStart"`
 	// Error is why its store or its cloud could not be read.
 	Error string `json:"error,omitempty"`
 	// UpgradeStages is the number of upgrades that the cluster needs before a migration can start.
@@ -64,6 +71,12 @@ type Row struct {
 	Readiness *audit.Readiness `json:"readiness,omitempty"`
 	Findings  []audit.Finding  `json:"findings,omitzero"`
 	NotSeen   []string         `json:"unknown,omitzero"`
+
+	// The other parts of its audit, for people.
+	NotChecked      []string `json:"notChecked,omitempty"`
+	Unread          []string `json:"-"`
+	Verdict         []string `json:"-"`
+	MissingKopsNote string   `json:"-"`
 }
 
 // Cost is the cost of a migration, according to its plan.
@@ -89,12 +102,24 @@ func (c *Cost) Figures() (replaced, duration string) {
 	return about + humanize.Thousands(c.Replaced), about + humanize.Minutes(c.Minutes)
 }
 
-// Remark returns the first blocker, or else the API downtime of the migration; empty if there is neither.
+// Remark returns the first blocker, or else the audit's warning, what it could not read and the API downtime of the migration;
+// empty if there is none of these.
 func (r Row) Remark() string {
-	if r.Blocker == "" && r.Cost != nil && r.Cost.DowntimeMinutes > 0 {
-		return "API downtime of about " + humanize.Minutes(r.Cost.DowntimeMinutes)
+	if r.Blocker != "" {
+		return r.Blocker
 	}
-	return r.Blocker
+	var remarks []string
+	if len(r.Verdict) > 1 {
+		remarks = append(remarks, strings.TrimSuffix(r.Verdict[1], "."))
+	}
+	if r.Status == ReadyToMigrate && len(r.Unread) > 0 {
+		what, _, _ := strings.Cut(r.Unread[0], ": ")
+		remarks = append(remarks, "not checked: "+what)
+	}
+	if r.Cost != nil && r.Cost.DowntimeMinutes > 0 {
+		remarks = append(remarks, "API downtime of about "+humanize.Minutes(r.Cost.DowntimeMinutes))
+	}
+	return strings.Join(remarks, "; ")
 }
 
 // ReadyWord answers whether the cluster is ready: yes, no or unknown.
@@ -108,27 +133,49 @@ func (r Row) ReadyWord() string {
 	return "unknown"
 }
 
+// fill sets what a row takes from the cluster's verdict.
+func (r *Row) fill(v verdict.Verdict) {
+	report := v.Report
+	r.Cloud, r.DNSMode, r.KopsVersion = report.Cloud, report.DNSMode, report.KopsVersion
+	r.Findings, r.NotSeen, r.NotChecked = report.Findings, report.Unknown, report.NotChecked
+	if report.UpgradePath != nil {
+		r.UpgradeStages = len(report.UpgradePath.Stages)
+	}
+	r.Readiness = new(audit.ReadyFor(v.Input, report, kops.FirstReleaseWithoutGossip))
+	r.Cost, r.CanStart, r.Verdict = costOf(v), v.CanStart(), report.VerdictLines()
+	r.Unread, r.MissingKopsNote = v.Unread, report.MissingKopsNote(report.Findings)
+	r.Status, r.Blocker = r.statusAndBlocker(v)
+	r.Blocker = audit.ReferToAudit(r.Blocker)
+}
+
 // statusAndBlocker returns the status of an audited cluster and its first blocker. A known problem takes precedence
 // over what was not observed.
-func (r Row) statusAndBlocker(m migration) (Status, string) {
-	if r.Readiness.Ready {
+func (r Row) statusAndBlocker(v verdict.Verdict) (Status, string) {
+	switch {
+	case r.Readiness.Ready:
 		return Ready, ""
+	case v.Report.Run != nil:
+		return InProgress, v.Report.Run.String()
+	case len(v.Blockers) > 0:
+		return Blocked, r.describeBlocker(v.Blockers[0])
+	case v.CanStart():
+		return ReadyToMigrate, ""
 	}
-	planned := len(m.plan.Steps) > 0
-	blocks := func(f audit.Finding) bool { return f.IsBlocker() && (f.ID != audit.NoLoadBalancer || !planned) }
-	if i := slices.IndexFunc(r.Findings, blocks); i >= 0 {
-		return Blocked, r.describeBlocker(r.Findings[i])
+	uncertainty := r.Error
+	switch {
+	case uncertainty != "":
+	case v.Input.Cloud == nil:
+		uncertainty = "the cloud was not read"
+	case v.PlanErr != nil:
+		uncertainty = humanize.FirstLine(v.PlanErr)
 	}
-	uncertainty := cmp.Or(append([]string{r.Error, m.uncertainty}, r.Readiness.Unknown...)...)
-	switch refused := m.plan.Refused; {
-	case refused != nil && len(refused.Settle) > 0:
-		return Unknown, refused.Why
-	case refused != nil:
-		return Blocked, refused.Why
+	switch uncertainty = cmp.Or(append([]string{uncertainty, v.Input.Plan.Undecided}, r.Readiness.Unknown...)...); {
 	case uncertainty != "":
 		return Unknown, uncertainty
-	case planned:
+	case len(v.Plan.Steps) > 0: // its run checks what is unread before it starts
 		return ReadyToMigrate, ""
+	case v.Plan.Refused != nil:
+		return Blocked, v.Plan.Refused.Why
 	}
 	return Blocked, cmp.Or(r.Readiness.Blockers...)
 }

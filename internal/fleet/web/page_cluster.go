@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -65,7 +64,7 @@ func prefixIfNotEmpty(prefix, text string) string {
 
 // putCurrentStatus shows the cluster's status, what comes next, and the command to run.
 func (it item) putCurrentStatus(p *page.Page, args string) {
-	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)}[it.kind]
+	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker was found. See what was not checked.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)}[it.kind]
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.statusBadge(), cmp.Or(it.detail, fine))
 	lines := [][2]string{{"Migration", describeMigrationCost(it.Cost)}}
 	if r := it.run; it.isInProgress() {
@@ -178,49 +177,4 @@ func (r *run) writeLatestChecksHTML(p *page.Page) {
 		p.Put(`<li class="soft">No checks yet.</li>`)
 	}
 	p.Put(`</ul></section>`)
-}
-
-func (it item) writeAuditSectionHTML(p *page.Page) {
-	p.Put(`<section id="audit"><h2>Audit <span>%s</span></h2><p>Ready for kOps %s: <b>%s</b></p>`, formatTime(it.audited), it.Readiness.Release, it.ReadyWord())
-	putList(p, slices.Concat(it.Readiness.Blockers, it.Readiness.Unknown, []string{it.Error}))
-	p.Put(`<ul class="rows card">`)
-	for _, f := range it.Findings {
-		p.Put(`<li><b>%s %s</b>%s<small><bdi>%s</bdi>: %s</small>`, f.ID, f.Title, severityTag(f), f.Subject, f.Observed)
-		if f.Blocks != audit.Nothing {
-			p.Put(`<small><b>Blocks: %s.</b> Next: %s</small>`, f.Blocks, f.Next)
-		}
-		p.Put(`</li>`)
-	}
-	if len(it.Findings) == 0 {
-		p.Put(`<li class="soft">No findings.</li>`)
-	}
-	p.Put(`</ul>`)
-	if len(it.NotSeen) > 0 {
-		p.Put(`<h3>Not observed</h3>`)
-		putList(p, it.NotSeen)
-	}
-	p.Put(`</section>`)
-}
-
-func severityTag(f audit.Finding) page.Markup {
-	switch {
-	case f.Accepted != nil:
-		return page.Tag("", "accepted")
-	case f.Severity.AtLeast(audit.High):
-		return page.Tag("fail", string(f.Severity))
-	case f.Severity.AtLeast(audit.Medium):
-		return page.Tag("wait", string(f.Severity))
-	}
-	return page.Tag("", string(f.Severity))
-}
-
-// putList puts the lines that are not empty.
-func putList(p *page.Page, lines []string) {
-	p.Put(`<ul class="soft">`)
-	for _, l := range lines {
-		if l != "" {
-			p.Put(`<li>%s</li>`, l)
-		}
-	}
-	p.Put(`</ul>`)
 }

@@ -3,6 +3,7 @@ package web
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/lists"
@@ -48,17 +49,19 @@ func (m clusterState) phase(failed string) phase {
 	done := m.run != nil && m.run.migration.State == journal.StateDone
 	switch {
 	case m.readError != "":
-		return phase{unknown, inventory.Unreadable.String(), m.readError, "reconcile status"}
+		return phase{unknown, inventory.Unreadable.String(), m.readError, "status"}
 	case m.isInProgress():
 		return m.run.phase()
 	case done && (m.isAuditOutdated() || m.Status == inventory.Unknown):
-		return phase{migrated, migrated.String(), m.run.migration.FormatTransition("→") + ", " + m.run.migration.Progress, "reconcile status"}
+		return phase{migrated, migrated.String(), m.run.migration.FormatTransition("→") + ", " + m.run.migration.Progress, "status"}
 	case m.Status == inventory.Ready:
 		return phase{kind: ready, word: ready.String()}
 	case failed != "" && !done:
 		return phase{kind: needsAttention, word: "failed", detail: failed}
 	case m.Status == inventory.ReadyToMigrate:
-		return phase{readyToMigrate, readyToMigrate.String(), m.Remark(), "plan cluster"}
+		return phase{readyToMigrate, readyToMigrate.String(), m.Remark(), "migrate"}
+	case m.Status == inventory.InProgress: // until its journal has been read
+		return phase{migrating, migrating.String(), m.Blocker, "status"}
 	case m.Status == inventory.Blocked:
 		return phase{blocked, blocked.String(), m.Blocker, "audit cluster"}
 	case m.lab || m.Name == "":
@@ -73,16 +76,16 @@ func (m clusterState) isInProgress() bool { return m.run != nil && !m.run.migrat
 // phase returns the dashboard status of an unfinished migration: its label, detail and the command to type next.
 func (r *run) phase() phase {
 	state := r.migration.State
-	p := phase{needsAttention, state.String(), r.migration.Detail(), "reconcile status"}
+	p := phase{needsAttention, state.String(), r.migration.Detail(), "status"}
 	switch next, _ := r.Next(); {
 	case r.migration.Outage != nil:
-		p.detail, p.next = r.migration.Outage.Headline(), r.migration.OutageSubcommand()
+		p.detail, p.next = r.migration.Outage.Headline(), strings.TrimPrefix(r.migration.OutageSubcommand(), "reconcile ")
 	case state.Active():
 		p.kind, p.next = migrating, ""
 	case state == journal.StatePaused:
 		p.next = "reconcile resume"
 	case state == journal.StateAwaitingApproval:
-		p.next = fmt.Sprintf("reconcile approve --step %d", next.Number)
+		p.next = fmt.Sprintf("approve --step %d", next.Number)
 	}
 	return p
 }

@@ -39,7 +39,7 @@ type StepDowntime struct {
 // Headline derives the summary from the steps. It uses none of the totals that a file stores beside them, except how often a worker
 // is replaced, which the steps do not tell.
 func (f File) Headline() Headline {
-	h := Headline{From: f.Problem.From, To: f.Problem.To, Steps: len(f.Steps), Installs: f.softwareInstalledOnNodes()}
+	h := Headline{From: f.Problem.StartMode(), To: f.Problem.To, Steps: len(f.Steps), Installs: f.softwareInstalledOnNodes()}
 	h.Replaced.MaxPerWorker = f.Replaced.MaxPerWorker
 	for _, s := range f.StepsToRun() {
 		h.Minutes += s.Cost.Minutes
@@ -62,6 +62,24 @@ func (f File) Headline() Headline {
 	}
 	h.Replaced.Workers = h.Replaced.Total - h.Replaced.ControlPlane
 	return h
+}
+
+// StartMode returns the DNS mode of the nodes before the plan, for display. From is that of the spec, in which None may be set
+// and not applied.
+func (p Problem) StartMode() cluster.DNSMode {
+	if p.From != cluster.None || len(p.Starts) == 0 {
+		return p.From
+	}
+	all := func(holds func(State) bool) bool {
+		return !slices.ContainsFunc(p.Starts, func(s Start) bool { return !holds(s.State) })
+	}
+	switch {
+	case all(func(s State) bool { return s.RunningWorkers.Has(Gossip) }):
+		return cluster.Gossip
+	case all(func(s State) bool { return s.ControlPlane.WithGossip() > 0 }):
+		return cluster.Hybrid
+	}
+	return p.From
 }
 
 // DowntimeOf returns a step's downtime. Plans of earlier releases do not store it.

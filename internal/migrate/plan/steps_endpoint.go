@@ -48,7 +48,7 @@ func (p *Problem) addKopsControllerListenerStep() Step {
 		phases:        []transition{newPhase("kops-controller answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesKopsController = true })},
 
 		how: p.linesIfOnAWS(
-			"ec2:AuthorizeSecurityGroupIngress: TCP 3988 from workers to the NLB, and from the NLB to the control plane",
+			"ec2:AuthorizeSecurityGroupIngress: all traffic from the workers to the NLB, and TCP 3988 from the NLB to the control plane",
 			"elasticloadbalancing:CreateTargetGroup: port 3988, with the health check HTTPS /healthz, and kOps's name and tags",
 			"autoscaling:AttachLoadBalancerTargetGroups: to each Auto Scaling group of the control plane",
 			"elasticloadbalancing:CreateListener: TCP 3988; the same calls for port 4003 if Cilium uses etcd",

@@ -33,6 +33,9 @@ const (
 // inspect reads the audit's input, except for the probes.
 func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.Input, api preflight.API, err error) {
 	in = seen.Audit()
+	if o.FindKops != nil {
+		o.Commands.Kops = o.FindKops(in.LastKopsVersion())
+	}
 	in.Commands = &o.Commands
 	if api, err = selectContext(ctx, seen, o, in.ExportCommand(o.API.Kubeconfig)); err != nil {
 		return in, api, err

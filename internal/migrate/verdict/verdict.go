@@ -8,11 +8,13 @@ package verdict
 import (
 	"cmp"
 	"context"
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/probe"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -29,6 +31,8 @@ type Options struct {
 	Contexts Contexts
 	// Commands completes the commands in fixes. Its Kubeconfig and Context are set to those that were verified.
 	Commands audit.Commands
+	// FindKops, if set, gives Commands.Kops for a version of kOps; see [InstalledKops].
+	FindKops func(version string) string
 	Accepted []audit.Acceptance
 	// NoProbes skips the DNS lookups and TLS handshakes from this machine.
 	NoProbes bool
@@ -120,6 +124,8 @@ func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options
 	v.PlanErr = cmp.Or(v.PlanErr, err)
 	switch refused := v.Plan.Refused; {
 	case seen.Cloud == nil || !v.Problem.Migrates() || len(outline.Refusals) > 0:
+	case v.PlanErr != nil && slices.ContainsFunc(seen.Cloud.Gaps, func(g cloud.Gap) bool { return !g.Absent }):
+		outline.Undecided = humanize.FirstLine(v.PlanErr)
 	case v.PlanErr != nil:
 		outline.Refusals = []string{humanize.FirstLine(v.PlanErr)}
 	case refused != nil && len(refused.Settle) > 0:

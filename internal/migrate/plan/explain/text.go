@@ -97,7 +97,7 @@ func assumptions(f plan.File) (all []string) {
 
 // NoPlanHeading returns the first lines of a refusal.
 func NoPlanHeading(p plan.Problem) string {
-	return fmt.Sprintf("No plan for %s: %s -> %s, via %s.\n\n", p.Cluster, plan.DNSMode(p.From), plan.DNSMode(p.To), p.Via)
+	return fmt.Sprintf("No plan for %s: %s -> %s, via %s.\n\n", p.Cluster, plan.DNSMode(p.StartMode()), plan.DNSMode(p.To), p.Via)
 }
 
 // refusalText renders why there is no plan, with a counterexample and the operator's options.

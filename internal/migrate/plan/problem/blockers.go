@@ -65,7 +65,7 @@ func (p builder) healthzBlockers() []string {
 		return nil
 	}
 	return []string{fmt.Sprintf("on azure, kOps 1.36 makes the load balancer check kops-controller's /healthz, which older versions lack, so no new worker could join; "+
-		"with kOps 1.36 and the DNS mode unchanged, run: kops update cluster --name %s --yes && kops rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes; then plan again", p.Cluster)}
+		"with kOps 1.36 and the DNS mode unchanged, run: kops-1.36 update cluster --name %s --yes && kops-1.36 rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes; then plan again", p.Cluster)}
 }
 
 // karpenterBlockers names the groups that Karpenter manages, unless the plan can migrate them: that takes a run which changes
@@ -85,7 +85,7 @@ func (p builder) karpenterBlockers(c *cluster.Cluster) (all []string) {
 	for _, g := range c.Groups {
 		if g.Karpenter {
 			all = append(all, fmt.Sprintf("Karpenter manages instance group %s, which %s; move its pods to another instance group, delete its NodePools "+
-				"and the group (kops delete instancegroup %[1]s --name %[3]s --yes), and create them again after the migration", g.Name, why, p.Cluster))
+				"and the group: kops delete instancegroup %[1]s --name %[3]s --yes. Create them again after the migration", g.Name, why, p.Cluster))
 		}
 	}
 	return all

@@ -1,20 +1,18 @@
-package auditcmd
+package verdict
 
 import (
 	"fmt"
-	"io"
 	"net/http"
 	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube"
 )
 
-func TestAuditReadsLeftoversOfGossipOnlyInDNSModeNone(t *testing.T) {
+func TestLeftoversOfGossipAreReadOnlyInDNSModeNone(t *testing.T) {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.URL.Path == "/api/v1/namespaces/kube-system/services" {
 			fmt.Fprint(w, `{"items": [{"metadata": {"name": "api-internal"}}]}`)
@@ -37,9 +35,8 @@ func TestAuditReadsLeftoversOfGossipOnlyInDNSModeNone(t *testing.T) {
 		spec cluster.Cluster
 		want int
 	}{{cluster.Cluster{Name: "atlas.k8s.local"}, 0}, {cluster.Cluster{Name: "atlas.k8s.local", DNSType: cluster.DNSNone}, 1}} {
-		found, readErr, err := gatherWorkloads(t.Context(), console.Streams{Err: io.Discard}, api, &tt.spec)
-		if readErr != nil || err != nil || len(found.Leftovers) != tt.want {
-			t.Errorf("DNS type %q: %+v, %v, %v; want %d leftovers", tt.spec.DNSType, found, readErr, err, tt.want)
+		if found := readWorkloads(t.Context(), api, &tt.spec); len(found.Gaps) > 0 || len(found.Leftovers) != tt.want {
+			t.Errorf("DNS type %q: %+v; want %d leftovers", tt.spec.DNSType, found, tt.want)
 		}
 	}
 }

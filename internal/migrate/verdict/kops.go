@@ -1,0 +1,33 @@
+package verdict
+
+import (
+	"context"
+	"sync"
+
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
+)
+
+// InstalledKops returns a function for [Options.FindKops]. It prefers the binary that muster migrate has downloaded, and then
+// kops in PATH, if that is of the same release. It runs kops at most once, and downloads nothing.
+func InstalledKops(ctx context.Context) func(version string) string {
+	releaseInPath := sync.OnceValues(func() (kops.Release, error) {
+		_, release, err := kopsbin.Open(ctx, "kops", "")
+		return release, err
+	})
+	dir, _ := download.DefaultDir() // without one, nothing is in the cache
+	return func(version string) string {
+		if path, present := (download.Cache{Dir: dir}).Path(version); present {
+			return path
+		}
+		wanted, err := kops.ParseAnyRelease(version)
+		if err != nil {
+			return ""
+		}
+		if release, err := releaseInPath(); err == nil && release == wanted {
+			return "kops"
+		}
+		return ""
+	}
+}
