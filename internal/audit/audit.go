@@ -86,7 +86,7 @@ type Certificate struct {
 func Run(in Input, accepted []Acceptance) Report {
 	r := in.newReport()
 	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.describeAssumedKopsVersion(), in.describeUnobservedInputs()
-	r.runChecks(in, accepted, slices.Concat(dnsChecks, upgradeChecks))
+	r.runChecks(in, accepted, slices.Concat(dnsChecks, upgradeChecks, []func(Input, *Report){discountRunEffects}))
 	r.runChecks(in, accepted, []func(Input, *Report){checkPlanRefusals, noteUndecidedChecks})
 	in.completeFixes(&r)
 	return r

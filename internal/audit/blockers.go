@@ -102,7 +102,7 @@ func (f Finding) IsAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }
 // checkPlanRefusals keeps the audit from calling a cluster ready that the planner refuses. It runs last: most of the planner's
 // reasons have a finding of their own.
 func checkPlanRefusals(in Input, r *Report) {
-	if len(r.Blockers()) > 0 {
+	if len(r.Blockers()) > 0 || in.Run != nil { // a run has its plan
 		return
 	}
 	for _, why := range in.Plan.Refusals {

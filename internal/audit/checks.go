@@ -92,15 +92,21 @@ func checkMigrationBlockers(in Input, r *Report) {
 }
 
 func checkLeftoverClassicBalancers(in Input, r *Report) {
-	if in.Cloud == nil || in.Spec.Cloud != cluster.AWS || in.Spec.API.LoadBalancer == nil || in.Spec.API.LoadBalancer.Class != cluster.LoadBalancerNetwork {
+	if in.Cloud == nil {
 		return
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
-		if lb.Class == classic && !lb.Unmanaged {
+		if in.isReplacedClassic(lb) {
 			f := r.addFinding("MU601", lb.Name, "the spec has class Network, but this Classic Load Balancer still exists")
 			f.Severity, f.ResolvedBy, f.Next = Low, Unresolved, "delete it once no kubeconfig uses it"
 		}
 	}
+}
+
+// isReplacedClassic reports whether lb is the API's former Classic Load Balancer, whose targets kOps has deregistered.
+func (in Input) isReplacedClassic(lb cloud.LoadBalancer) bool {
+	spec := in.Spec.API.LoadBalancer
+	return in.Spec.Cloud == cluster.AWS && spec != nil && spec.Class == cluster.LoadBalancerNetwork && lb.Class == classic && !lb.Unmanaged
 }
 
 func checkWorkerPermissions(in Input, r *Report) {
@@ -171,7 +177,14 @@ func checkRolePolicy(in Input, r *Report, role cloud.Role, terms iam.Terms, held
 		r.addFinding("MU207", role.Name, "no longer needed, and not revoked by kOps: %s", strings.Join(unrevoked, ", "))
 	}
 	if len(unclear) > 0 {
-		r.addFinding("MU204", role.Name, "unknown whether needed: %s", strings.Join(unclear, ", "))
+		f := r.addFinding("MU204", role.Name, "unknown whether needed: %s", strings.Join(unclear, ", "))
+		if in.Run != nil {
+			f.ResolvedBy = in.modeRemovingPermissions(role, func(rest cloud.Role) bool {
+				held, err := iam.CompareRole(in.Spec.Cloud, rest, terms)
+				_, _, unclear, _ := classifyExcess(rest, held)
+				return err != nil || len(unclear) > 0
+			})
+		}
 	}
 	why, unread := in.readFailureReason(cloud.GapPermissions, role.Name)
 	if unread {

@@ -298,7 +298,7 @@ func checkListenerHealth(in Input, r *Report) {
 		return
 	}
 	for _, lb := range in.Cloud.LoadBalancers {
-		if lb.Unmanaged && !in.isUsedAtBoot(lb) {
+		if lb.Unmanaged && !in.isUsedAtBoot(lb) || in.isReplacedClassic(lb) {
 			continue
 		}
 		for _, l := range lb.Listeners {

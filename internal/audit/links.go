@@ -90,6 +90,10 @@ func (c *bootCheck) evaluateNames() {
 			return
 		}
 	}
+	if run := c.in.Run; run != nil && run.KeepsDNSController {
+		c.addLink(LinkNames, Satisfied, "the migration keeps dns-controller, which publishes api.internal and kops-controller.internal")
+		return
+	}
 	c.addLink(LinkNames, Broken, "dns-controller is no longer installed, so api.internal is not published")
 }
 
@@ -285,7 +289,11 @@ func (c *bootCheck) evaluatePort(link string, port int, balancers []cloud.LoadBa
 	case len(best.Targets) == 0:
 		c.addLink(link, Broken, "port %d has no target", port)
 	case c.in.Cloud.AnyHealthCheckInconclusive(*best):
-		c.addLink(link, Undecided, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all", len(best.Targets), port, best.Check)
+		state := Undecided
+		if c.in.Run != nil { // which tests the port from the workers
+			state = Unobservable
+		}
+		c.addLink(link, state, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all", len(best.Targets), port, best.Check)
 	default:
 		c.addLink(link, Broken, "none of %d targets is healthy on port %d", len(best.Targets), port)
 	}

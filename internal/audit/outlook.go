@@ -135,6 +135,9 @@ func (in Input) modeRemovingPermissions(role cloud.Role, hasFinding func(cloud.R
 	if in.Spec.Cloud != cluster.AWS || hasFinding(in.withoutMigratedPolicies(role)) {
 		return Unresolved // kOps revokes nothing on other clouds
 	}
+	if in.Run != nil { // whose temporary policy outlasts the workers that gossip
+		return cluster.None
+	}
 	return in.resolvingMode(cluster.Hybrid)
 }
 

@@ -41,7 +41,7 @@ func reportFailedInspectionReads(in Input, r *Report) {
 		if g.What == GapBudgets && in.APIError != "" {
 			g.Why = in.APIError
 		}
-		if g.What == GapBackups || g.What == GapController { // their findings are no blockers
+		if g.Absent || g.What == GapBackups || g.What == GapController { // the findings about these two are no blockers
 			others = append(others, g)
 		} else {
 			decisive = append(decisive, g)

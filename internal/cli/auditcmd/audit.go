@@ -132,7 +132,7 @@ unfinished run, or nothing to migrate.`,
 				return console.Usagef("--hosts cannot be used with -f: the addresses are checked against the cloud; use --state")
 			}
 			if len(o.files) == 0 {
-				if err := o.ParseName(cmd, args); err != nil {
+				if err := o.ParseNameToRead(s, cmd, args, o.kube); err != nil {
 					return err
 				}
 			}

@@ -55,18 +55,10 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 		fmt.Fprintf(s.Err, "muster: checking %s ...\n", seen.Spec.Name)
 	}
 	v, err = verdict.Of(ctx, seen, verdict.Options{
-		API: o.kube, Contexts: o.contexts(), Commands: audit.Commands{State: o.stateUnlessDefault()}, FindKops: verdict.InstalledKops(ctx),
+		API: o.kube, Contexts: o.contexts(), Commands: audit.Commands{State: o.StateArg()}, FindKops: verdict.InstalledKops(ctx),
 		Accepted: accepted, NoProbes: o.more.NoProbes, Amend: amend,
 	})
 	return v, o.readError(seen, v), err
-}
-
-// stateUnlessDefault returns the state store if another command needs --state to find it.
-func (o auditOptions) stateUnlessDefault() string {
-	if o.Args() == console.Quote(o.Name) {
-		return ""
-	}
-	return o.State
 }
 
 // contexts says whether the default kubeconfig is used. Output for programs depends on it only with --fail-on blocker.

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 
@@ -35,7 +34,7 @@ type selection struct {
 
 func (o *selection) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringArrayVar(&o.states, "state", nil, "`URL` of a state store; may be repeated (default: $KOPS_STATE_STORE)")
+	f.StringArrayVar(&o.states, "state", nil, "`URL` of a state store; may be repeated (default: $KOPS_STATE_STORE, else ~/.kops.yaml)")
 	f.StringSliceVarP(&o.labels, "selector", "l", nil, "only clusters with all these `labels` or cloud labels: KEY=VALUE, KEY!=VALUE, KEY, !KEY")
 	f.StringSliceVar(&o.clouds, "cloud", nil, "only clusters on one of these `clouds`")
 	f.StringSliceVar(&o.dnsModes, "topology", nil, "only clusters in one of these DNS `modes`: gossip, hybrid, none, public, private")
@@ -71,7 +70,11 @@ func (o *selection) open(ctx context.Context, s console.Streams, patterns []stri
 	}
 	urls := o.states
 	if len(urls) == 0 {
-		urls = []string{os.Getenv("KOPS_STATE_STORE")}
+		url, err := statestore.DefaultState()
+		if err != nil {
+			return cfg, err
+		}
+		urls = []string{url}
 	}
 	cfg.Stores, err = openStores(ctx, s, urls)
 	return cfg, err

@@ -27,7 +27,7 @@ func (c *Cluster) inspectLastUpdate(ctx context.Context, from Sources) {
 		if errors.Is(err, store.ErrNotFound) {
 			why = "not found"
 		}
-		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "unapplied changes", Why: "read cluster-completed.spec: " + why})
+		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "unapplied changes", Why: "read cluster-completed.spec: " + why, Absent: errors.Is(err, store.ErrNotFound)})
 	}
 	if from.API == nil || c.Cloud == nil {
 		return

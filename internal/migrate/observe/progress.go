@@ -3,10 +3,12 @@ package observe
 import (
 	"context"
 	"errors"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -25,12 +27,14 @@ func (c *Cluster) ReadProgress(ctx context.Context) (*audit.Progress, error) {
 	if err != nil || at.Over != "" {
 		return nil, err
 	}
-	next, unfinished := at.Next()
-	switch {
+	p := &audit.Progress{Steps: len(record.Plan.Steps), KeepsDNSController: slices.Contains(at.Temporary, plan.StepKeepDNSController)}
+	switch next, unfinished := at.Next(); {
 	case !unfinished: // a rollback to an earlier step is complete
-		return &audit.Progress{Step: at.Reached + 1, Steps: len(record.Plan.Steps)}, nil
+		p.Step = at.Reached + 1
 	case at.Pass.Direction == journal.Forward:
-		return &audit.Progress{Step: next.Number, Steps: len(record.Plan.Steps)}, nil
+		p.Step = next.Number
+	default:
+		p.Step, p.Steps, p.Rollback = at.Pass.Done+1, len(at.Pass.Steps), true
 	}
-	return &audit.Progress{Step: at.Pass.Done + 1, Steps: len(at.Pass.Steps), Rollback: true}, nil
+	return p, nil
 }

@@ -1,8 +1,8 @@
 package kopsexec_test
 
 import (
-	"fmt"
-	"strings"
+	"context"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -15,59 +15,82 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-type xTrace struct {
+// auditingTrace is a trace that audits the cluster before each action of a run.
+type auditingTrace struct {
 	*trace
 	s *scene
-	last string
+	// known are the IDs of the warnings before the run, and of those that were reported since.
+	known []string
+	step  plan.Planned
 }
 
-func (x *xTrace) look(what string) {
-	v, err := verdict.Of(x.s.t.Context(), x.s.see(), verdict.Options{NoProbes: true, Contexts: verdict.NoContext, Ask: plan.Options{CreateBalancer: x.s.create}})
-	if err != nil { x.s.t.Fatal(err) }
-	var l []string
-	so := audit.Sort(v.Report.Findings)
-	for _, f := range so.Blockers { l = append(l, "   B "+f.ID+" "+f.Observed) }
-	for _, f := range so.Warnings { l = append(l, "   w "+f.ID+" "+f.Observed) }
-	for _, u := range v.Unread { l = append(l, "   u "+u) }
-	now := strings.Join(l, "\n")
-	if now != x.last || what != "" { fmt.Println(what, v.Report.Verdict(), len(v.Plan.Steps)) }
-	if now != x.last { for _, a := range l { if !strings.Contains(x.last, a) { fmt.Println(" +", a) } }; for _, a := range strings.Split(x.last, "\n") { if !strings.Contains(now, a) { fmt.Println(" -", a[:min(len(a),20)]) } } }
-	x.last = now
+// audit returns the report of the verdict, without the search for a plan.
+func (a *auditingTrace) audit() audit.Report {
+	v, err := verdict.Of(a.t.Context(), a.s.see(), verdict.Options{
+		NoProbes: true, Contexts: verdict.NoContext, Ask: plan.Options{CreateBalancer: a.s.create},
+		Find: func(context.Context, plan.Problem) (plan.Plan, error) { return plan.Plan{}, nil },
+	})
+	if err != nil {
+		a.t.Fatal(err)
+	}
+	return v.Report
 }
-func (x *xTrace) Observed(reconcile.Snapshot) { x.look("") }
 
-func TestX(t *testing.T) {
-	for _, shape := range shapes {
-		for _, back := range []int{0, 1, 6, 11} {
-		if back > 0 && shape.name != shapes[0].name && back != 6 { continue }
-		synctest.Test(t, func(t *testing.T) {
-			fmt.Println("=====", shape.name, back)
-			s, p := fakeScene(t, shape.change, shape.spec)
-			s.create = shape.by != nil
-			if shape.hybrid {
-				f := s.plan(cluster.Hybrid)
-				s.release(f)
-				s.runPass(f, reconcile.Config{}, nil)
-			}
-			f := s.plan(cluster.None)
-			s.release(f)
-			x := &xTrace{trace: &trace{t: t}, s: s}
-			x.look("before")
-			if back == 0 { fmt.Println(ids(f.Steps)) }
-			c := reconcile.Config{Plan: f, Store: s.store, Owner: "t", Progress: x, Executor: s.executor(f, s.killable(&killtest.Fuse{}))}
-			if back > 0 { c.Gates = s.until(f, back); c.Progress = x.trace }
-			for {
-				r, err := reconcile.Run(t.Context(), c)
-				if err != nil { t.Fatal(err) }
-				if r.Ended != reconcile.EndedWaiting || shape.by == nil || !shape.by(s, p)(r) { break }
-			}
-			if back > 0 {
-				c.Gates, c.Direction, c.Progress = nil, journal.Back, x
-				r, err := reconcile.Run(t.Context(), c)
-				fmt.Println(r.Ended, err)
-			}
-			x.look("after")
-		})
+// wantNothingNew fails the test for each blocker, and for each warning that the cluster did not have before.
+func (a *auditingTrace) wantNothingNew(when string, r audit.Report) {
+	sorted := audit.Sort(r.Findings)
+	for _, f := range slices.Concat(sorted.Blockers, sorted.Warnings) {
+		if !slices.Contains(a.known, f.ID) {
+			a.t.Errorf("%s: %s", when, f.Summary(r.Cluster))
+			a.known = append(a.known, f.ID)
 		}
+	}
+}
+
+func (a *auditingTrace) Step(s plan.Planned) { a.step = s }
+
+func (a *auditingTrace) Acting(reconcile.Action) {
+	r := a.audit()
+	if r.Run == nil || a.step.Reverts && !r.Run.Rollback || !r.Run.Rollback && r.Run.Step != a.step.Number {
+		a.t.Errorf("in step %d, %s, the verdict is: %s", a.step.Number, a.step.ID, r.Verdict())
+	}
+	a.wantNothingNew("in step "+string(a.step.ID), r)
+}
+
+// The run goes up to its last step that can be undone, and back.
+func TestARunCausesNoFindingThatAsksForAction(t *testing.T) {
+	for _, shape := range shapes[:2] {
+		t.Run(shape.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, p := fakeScene(t, shape.change, shape.spec)
+				s.create = shape.by != nil
+				f := s.plan(cluster.None)
+				s.release(f)
+				a := &auditingTrace{trace: &trace{t: t}, s: s}
+				for _, warning := range audit.Sort(a.audit().Findings).Warnings {
+					a.known = append(a.known, warning.ID)
+				}
+				if s.create {
+					a.known = append(a.known, "MU601") // a rollback leaves both load balancers
+				}
+				c := reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: a, Executor: s.executor(f, s.killable(&killtest.Fuse{}))}
+				c.Gates = s.until(f, f.Headline().RollbackUntil)
+				r, err := reconcile.Run(t.Context(), c)
+				if err == nil && shape.by != nil && shape.by(s, p)(r) {
+					_, err = reconcile.Run(t.Context(), c)
+				}
+				if err != nil || a.step.Number < f.Headline().RollbackUntil {
+					t.Fatalf("the run ended in step %d: %v\n%s", a.step.Number, err, a)
+				}
+				c.Gates, c.Direction = nil, journal.Back
+				if r, err = reconcile.Run(t.Context(), c); err != nil || r.Ended != reconcile.EndedRolledBack {
+					t.Fatalf("the rollback ended %+v: %v\n%s", r, err, a)
+				}
+				after := a.audit()
+				if a.wantNothingNew("after the rollback", after); after.Run != nil {
+					t.Errorf("after the rollback: %s", after.Verdict())
+				}
+			})
+		})
 	}
 }
