@@ -81,7 +81,7 @@ func (in Input) checkSpecReadiness(out *Readiness) {
 	problems := in.specProblems(out.Release)
 	in.reportProblems(&r, problems, Nothing)
 	for _, f := range r.Findings {
-		out.addBlocker("%s %s; %s", f.ID, f.Observed, in.completeCommands(f.Next))
+		out.addBlocker("%s %s; %s", f.ID, f.Observed, in.CompleteCommands(f.Next))
 	}
 	if slices.ContainsFunc(in.specProblems(kops.MigrationRelease), func(p kops.SpecProblem) bool { return p.Impact.Blocks() }) {
 		out.Plan = "" // no plan exists until the spec is fixed

@@ -33,9 +33,9 @@ var (
 	kubectlCommand = regexp.MustCompile(`\bkubectl (-n|annotate|delete|edit|get|label|patch|uncordon) `)
 )
 
-// completeCommands returns a text in which the command lines of kops, kubectl and muster are completed by in.Commands. The
+// CompleteCommands returns a text in which the command lines of kops, kubectl and muster are completed by in.Commands. The
 // checks write the name of the cluster into them, and nothing that depends on the reader's machine.
-func (in Input) completeCommands(text string) string {
+func (in Input) CompleteCommands(text string) string {
 	c := in.Commands
 	if c == nil {
 		return text
@@ -87,10 +87,10 @@ func (in Input) missingKopsVersion() string {
 // completeFixes completes the commands in a report's fixes, and in what it says of unchecked parts.
 func (in Input) completeFixes(r *Report) {
 	for i := range r.Findings {
-		r.Findings[i].Next = in.completeCommands(r.Findings[i].Next)
+		r.Findings[i].Next = in.CompleteCommands(r.Findings[i].Next)
 	}
 	for i := range r.NotChecked {
-		r.NotChecked[i] = in.completeCommands(r.NotChecked[i])
+		r.NotChecked[i] = in.CompleteCommands(r.NotChecked[i])
 	}
 	if r.UpgradePath != nil && in.Commands != nil {
 		for _, s := range r.UpgradePath.Stages {

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/render"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
@@ -183,16 +184,8 @@ func (o auditOptions) validate(ctx context.Context, s console.Streams) (accepted
 			return nil, 0, console.Usagef("--kops-version: %w", err)
 		}
 	}
-	if o.accept != "" {
-		data, err := s.ReadText(ctx, o.accept)
-		if err != nil {
-			return nil, 0, console.Usagef("cannot read the accepted findings: %w", err)
-		}
-		if accepted, err = audit.ReadAcceptances(data); err != nil {
-			return nil, 0, console.Usagef("%s: %w", o.accept, err)
-		}
-	}
-	return accepted, ready, nil
+	accepted, err = findings.ReadAccepted(ctx, s, o.accept)
+	return accepted, ready, err
 }
 
 // auditCluster runs muster audit cluster: it prints the report, and returns the error that sets the exit code.

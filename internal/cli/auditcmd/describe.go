@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/describe"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/kube"
 )
 
 // NewDescribe returns the command muster describe, which shows the current state of a cluster.
@@ -46,7 +47,7 @@ AWS_ENDPOINT_URL, S3_ENDPOINT, HCLOUD_TOKEN and so on.
 
 ` + console.ExitCodes,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := flags.ParseName(cmd, args); err != nil {
+			if err := flags.ParseNameToRead(s, cmd, args, kube.Config{}); err != nil {
 				return err
 			}
 			if output != "table" && output != "json" {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 )
@@ -256,7 +257,13 @@ else of AWS_REGION or the AWS profile.`,
 			if len(o.specs) == 0 {
 				o.fromEnvironment()
 			}
-			if o.state = cmp.Or(o.state, os.Getenv("KOPS_STATE_STORE")); o.name == "" && len(o.specs) == 0 || o.state == "" {
+			if o.state == "" {
+				var err error
+				if o.state, err = statestore.DefaultState(); err != nil {
+					return err
+				}
+			}
+			if o.name == "" && len(o.specs) == 0 || o.state == "" {
 				return console.Usagef("pass --state, and --name or --spec: otherwise the policy would apply to every cluster")
 			}
 			t, err := o.terms(cmd.Context(), s)

@@ -30,7 +30,7 @@ func (o auditOptions) migrationCommand(to cluster.DNSMode) string {
 	if to != cluster.None {
 		return "muster plan cluster " + args + " --to " + string(to) + " -o plan.yaml"
 	}
-	return "muster migrate " + args
+	return "muster migrate " + args + optionalFlag("--accept", o.accept)
 }
 
 func optionalFlag(name, value string) string {

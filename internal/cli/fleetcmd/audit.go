@@ -37,7 +37,8 @@ NODES is how many nodes the migration replaces, and TIME how long it takes. A ~
 marks an estimate that is based on the spec alone.
 
 PodDisruptionBudgets, pods and nodes are checked for the clusters that have a
-context in $KUBECONFIG or ~/.kube/config. For the others, the line says so.
+context in $KUBECONFIG or ~/.kube/config. For the others, and with --no-probes,
+the line says that they were not.
 
 Exit codes: 0 all clusters are ready for kOps 1.37, 1 a state store, a spec or a
 cloud could not be read, 2 bad input or no cluster matches, 3 not all are ready`,

@@ -10,8 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
@@ -49,21 +49,15 @@ func (o *selection) addNoCloudFlag(cmd *cobra.Command) {
 
 // open validates the flags, opens the state stores, and returns which clusters to audit; patterns match their names.
 func (o *selection) open(ctx context.Context, s console.Streams, patterns []string) (cfg inventory.Config, err error) {
-	cfg = inventory.Config{Parallel: o.parallel, Probes: !o.noProbes, FindKops: verdict.InstalledKops(ctx), Progress: newReadProgress(s.Err)}
+	cfg = inventory.Config{Parallel: o.parallel, Probes: !o.noProbes, APIs: !o.noProbes, FindKops: verdict.InstalledKops(ctx), Progress: newReadProgress(s.Err)}
 	if o.parallel < 1 || o.parallel > maxParallel {
 		return cfg, console.Usagef("--parallel %d; want 1 to %d", o.parallel, maxParallel)
 	}
 	if cfg.Select, err = inventory.ParseSelector(patterns, o.labels, o.clouds, o.dnsModes); err != nil {
 		return cfg, console.UsageError{Err: err}
 	}
-	if o.accept != "" {
-		data, err := s.ReadText(ctx, o.accept)
-		if err != nil {
-			return cfg, console.Usagef("cannot read the accepted findings: %w", err)
-		}
-		if cfg.Accepted, err = audit.ReadAcceptances(data); err != nil {
-			return cfg, console.Usagef("%s: %w", o.accept, err)
-		}
+	if cfg.Accepted, err = findings.ReadAccepted(ctx, s, o.accept); err != nil {
+		return cfg, err
 	}
 	if !o.noCloud {
 		cfg.Observe = observeQuietly

@@ -184,12 +184,17 @@ func (o *planOptions) checkOutputFile(ctx context.Context, s console.Streams, in
 	return err
 }
 
-// findAndPrint finds the plan, and prints it or the result of --explain, --why-not, --diff or --spec-changes.
 func (o *planOptions) findAndPrint(ctx context.Context, s console.Streams, p plan.Problem, facts []plan.Fact) error {
 	found, err := plan.Find(ctx, p)
 	if err != nil {
 		return err
 	}
+	return o.print(ctx, s, found, facts)
+}
+
+// print prints a plan, or the result of --explain, --why-not, --diff or --spec-changes.
+func (o *planOptions) print(ctx context.Context, s console.Streams, found plan.Plan, facts []plan.Fact) error {
+	p := found.Problem
 	found.BinaryVersion = daemon.Version()
 	file := plan.NewFile(found, facts)
 	changes, err := specchange.Of(found, o.current)

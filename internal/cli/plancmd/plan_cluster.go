@@ -1,21 +1,18 @@
 package plancmd
 
 import (
-	"context"
-	"slices"
-	"time"
+	"cmp"
+	"errors"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 func newPlanCluster(s console.Streams) *cobra.Command {
@@ -33,12 +30,10 @@ safe either way. If there is none, it names the missing fact. It changes nothing
 
   muster plan cluster atlas.k8s.local --state s3://kops-state --to none -o plan.yaml
 
-If the spec does not tell whether cloud-init rewrites /etc/hosts, or with --kubeconfig
-or --context, it also reads cloud-init's log on a node of each instance group.
-
 A migration also upgrades kOps and replaces every node. Anything that this would
-break is a blocker, as in muster audit cluster, and there is no plan (exit 4). If the
-kubeconfig is for this cluster, PodDisruptionBudgets are checked too.
+break is a blocker, and there is no plan (exit 4). The other blockers of muster
+audit cluster are warnings here. If the kubeconfig leads to the cluster, nodes,
+pods and PodDisruptionBudgets are checked too.
 
 The plan file records the facts that it is based on. If they have changed,
 muster reconcile refuses to start the plan.
@@ -58,24 +53,19 @@ muster reconcile refuses to start the plan.
 			if err != nil {
 				return err
 			}
-			if via != (kube.Config{}) || isHostsRewriteUnknown(seen.Spec) {
-				if err := preflight.InspectNodes(cmd.Context(), seen, via); err != nil {
-					return err
-				}
+			v, err := verdict.Of(cmd.Context(), seen, verdict.Options{
+				Ask: ask, API: via, NoProbes: true, Commands: audit.Commands{State: flags.StateArg()}, FindKops: verdict.InstalledKops(cmd.Context()),
+			})
+			if err = cmp.Or(err, v.PlanErr); errors.Is(err, cloud.ErrUsage) {
+				return console.UsageError{Err: err}
 			}
-			problem, facts, err := statestore.Problem(seen, ask)
 			if err != nil {
 				return err
 			}
-			if err := inspectForPlan(cmd.Context(), seen, via); err != nil {
-				return err
-			}
-			o.upgrade = observe.CheckUpgrade(seen.Audit(), &problem)
-			if len(problem.Blocked) == 0 {
-				warnOfBlockers(s, seen.Audit())
-			}
+			warnOfVerdict(s, v)
+			o.upgrade = v.Upgrade
 			o.next, o.current = newNextCommands(cmd, flags), specchange.Current{Spec: seen.Spec, Manifest: seen.Manifest}
-			return o.findAndPrint(cmd.Context(), s, problem, facts)
+			return o.print(cmd.Context(), s, v.Plan, v.Facts)
 		},
 	}
 	flags.AddTo(cmd)
@@ -86,29 +76,26 @@ muster reconcile refuses to start the plan.
 	return cmd
 }
 
-// inspectForPlan gathers what the upgrade checks need into seen. It uses the API only if the kubeconfig leads to the
-// cluster. Otherwise the checks that need the API say so.
-func inspectForPlan(ctx context.Context, seen *observe.Cluster, via kube.Config) error {
-	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud}
-	api, err := c.SelectContext(ctx, via, "")
-	return preflight.InspectUpgrade(ctx, seen, api.Config, err == nil && api.Verified && api.Err == nil)
-}
-
-// warnOfBlockers names the audit's blockers that leave a plan possible, such as a node that would not join today. A plan's
-// proof is about the order of its steps, and knows nothing of hashes, certificates and network rules.
-func warnOfBlockers(s console.Streams, in audit.Input) {
-	in.Now = time.Now()
-	r := audit.Run(in, nil)
+// warnOfVerdict says what the verdict has that the plan does not show. A plan's proof is about the order of its steps, so it
+// exists even if a node would not join today.
+func warnOfVerdict(s console.Streams, v verdict.Verdict) {
+	r := v.Report
+	if v.Plan.Refused != nil {
+		if note := r.MissingKopsNote(v.Upgrade.Blockers); note != "" {
+			console.Warnf(s.Err, "%s", note)
+		}
+		return
+	}
 	for _, f := range r.Findings {
 		if f.IsBlocker() && f.ID != audit.NoLoadBalancer || f.ID == "MU506" && r.DropsHosts(f.Subject) {
 			console.Warnf(s.Err, "%s: %s (%s); see muster explain %s", f.Subject, f.Title, f.Observed, f.ID)
 		}
 	}
-}
-
-// isHostsRewriteUnknown reports whether the spec leaves it open for any instance group whether cloud-init rewrites /etc/hosts.
-func isHostsRewriteUnknown(c *cluster.Cluster) bool {
-	return slices.ContainsFunc(c.Groups, func(g cluster.Group) bool {
-		return g.Role != cluster.RoleBastion && !g.PreservesHosts && c.HostsAtBoot(g, cloudinit.Evidence{}).Hosts == cloudinit.Unknown
-	})
+	lines := r.VerdictLines()
+	if !v.Problem.Migrates() || len(v.Blockers) == 0 && r.Run == nil {
+		lines = lines[1:]
+	}
+	for _, line := range lines {
+		console.Warnf(s.Err, "%s", line)
+	}
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 func TestAPlanComesWithAWarningWhereAuditFindsThatNoNodeJoins(t *testing.T) {
@@ -21,7 +22,7 @@ func TestAPlanComesWithAWarningWhereAuditFindsThatNoNodeJoins(t *testing.T) {
 	} {
 		var message strings.Builder
 		seen := &cloud.Observation{Groups: []cloud.Group{{Name: "nodes", Role: cluster.RoleNode, Template: cloud.Template{Boot: tt.boot}}}}
-		warnOfBlockers(console.Streams{Err: &message}, audit.Input{Spec: spec, Cloud: seen})
+		warnOfVerdict(console.Streams{Err: &message}, verdict.Verdict{Report: audit.Run(audit.Input{Spec: spec, Cloud: seen}, nil)})
 		if got := message.String(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: said %q; want %q", name, got, tt.want)
 		}

@@ -43,9 +43,10 @@ type Config struct {
 	// Observe sets a cluster's Cloud, within a deadline of its own. If it is nil, clouds are not read: no cluster is
 	// then [Ready] or [ReadyToMigrate], and costs are estimated from the specs.
 	Observe func(context.Context, *observe.Cluster) error
-	// Probes resolves names and reads certificates of the clusters whose clouds were seen. It also reads the API of those
-	// that have a context in the default kubeconfig.
+	// Probes resolves names and reads certificates of the clusters whose clouds were seen.
 	Probes bool
+	// APIs reads the API of the clusters that have a context in the default kubeconfig.
+	APIs bool
 	// FindKops is [verdict.Options.FindKops].
 	FindKops func(version string) string
 	// Accepted findings are not blockers, unless they put a node at risk.
@@ -186,7 +187,7 @@ var errNotSelected = errors.New("the cluster has another DNS mode")
 func (t *collector) verdictOptions(st store.Store) verdict.Options {
 	o := verdict.Options{Ask: t.Ask, Accepted: t.Accepted, NoProbes: !t.Probes, Contexts: verdict.NoContext, FindKops: t.FindKops}
 	o.Commands.State = st.URL() // the reader's shell may have another environment
-	if t.Probes {
+	if t.APIs {
 		o.Contexts = verdict.OwnContext
 	}
 	if t.Planned == nil {

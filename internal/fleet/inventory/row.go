@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
@@ -144,6 +145,9 @@ func (r *Row) fill(v verdict.Verdict) {
 	r.Readiness = new(audit.ReadyFor(v.Input, report, kops.FirstReleaseWithoutGossip))
 	r.Cost, r.CanStart, r.Verdict = costOf(v), v.CanStart(), report.VerdictLines()
 	r.Unread, r.MissingKopsNote = v.Unread, report.MissingKopsNote(report.Findings)
+	if r.DNSMode == cluster.Public || r.DNSMode == cluster.Private { // it needs no plan
+		v.Plan, v.PlanErr = plan.Plan{}, nil
+	}
 	r.Status, r.Blocker = r.statusAndBlocker(v)
 	r.Blocker = audit.ReferToAudit(r.Blocker)
 }

@@ -13,10 +13,10 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/audit/probe"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
@@ -111,10 +111,8 @@ func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options
 		v.Problem = observe.ProblemOfSpec(v.Input, o.Ask)
 	}
 	outline := observe.Outline(v.Problem)
+	v.Problem.Blocked = lists.Map(v.Problem.Blocked, v.Input.CompleteCommands)
 	v.Upgrade = observe.CheckUpgrade(v.Input, &v.Problem)
-	if mode := v.Input.DNSMode(); mode == cluster.Public || mode == cluster.Private {
-		return // Muster does not migrate from hosted DNS
-	}
 	find := plan.Find
 	if o.Find != nil {
 		find = o.Find

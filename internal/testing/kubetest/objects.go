@@ -31,6 +31,7 @@ func (s *Server) objectRoutes(handle handleFunc) {
 	handle("PATCH /apis/apps/v1/namespaces/{ns}/deployments/{name}/status", s.serveObject)
 	handle("GET /apis/apps/v1/namespaces/{ns}/deployments", s.listObjects)
 	handle("GET /apis/apps/v1/namespaces/{ns}/replicasets", s.listObjects)
+	handle("GET /api/v1/services", s.listObjects)
 }
 
 // listObjects lists a collection, by a label selector.
