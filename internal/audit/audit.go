@@ -190,7 +190,11 @@ func (in Input) describeUnobservedInputs() []string {
 		list = append(list, "pods that depend on /etc/hosts or protokube, and Services with DNS annotations: "+in.howToReadAPI())
 	}
 	if groups := in.unknownHostsAtBoot(); len(groups) > 0 {
-		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": "+in.howToReadAPI())
+		why := in.howToReadAPI()
+		if in.Nodes != nil {
+			why = "cloud-init's log on their nodes could not be read, or does not show it"
+		}
+		list = append(list, "whether cloud-init rewrites /etc/hosts in "+strings.Join(groups, ", ")+": "+why)
 	}
 	if text := in.describeUnreadHosts(); text != "" {
 		list = append(list, text+": pass --hosts and copies of the files")

@@ -133,7 +133,7 @@ func TestAHostsFileClearsItsOwnNodeOnly(t *testing.T) {
 		t.Errorf("all files read, and not seen is %q", got)
 	}
 	delete(in.Hosts, "i-1")
-	if diff := cmp.Diff([]string{"/etc/hosts of 1 of 3 nodes: pass copies of the files with --hosts"}, Run(in, nil).Unknown); diff != "" {
+	if diff := cmp.Diff([]string{"/etc/hosts of 1 of 3 nodes: pass --hosts and copies of the files"}, Run(in, nil).Unknown); diff != "" {
 		t.Errorf("not seen (-want +got):\n%s", diff)
 	}
 }

@@ -130,7 +130,9 @@ func TestWhatAFindingBlocksDependsOnFacts(t *testing.T) {
 		}), "MU203", NewNodes, Unresolved},
 		{"a service that new nodes boot by", unhealthy, "MU505", NewNodes, Unresolved},
 		{"a service that they will boot by", both(gossiping, unhealthy), "MU505", ToHybrid, Unresolved},
-		{"a classic balancer, which no node goes through", both(gossiping, unhealthy, func(in *Input) { in.Cloud.LoadBalancers[0].Class = classic }), "MU505", Nothing, Unresolved},
+		{"a classic balancer, which no node goes through", both(gossiping, unhealthy, func(in *Input) {
+			in.Cloud.LoadBalancers[0].Class, in.Spec.API.LoadBalancer.Class = classic, cluster.LoadBalancerClassic
+		}), "MU505", Nothing, Unresolved},
 		{"a port of somebody else's", both(gossiping, unhealthy, func(in *Input) { in.Cloud.LoadBalancers[0].Listeners[1].Port = 22 }), "MU505", Nothing, Unresolved},
 		{"a classic balancer that is left over", both(hybrid, func(in *Input) {
 			in.Cloud.LoadBalancers = append(in.Cloud.LoadBalancers, cloud.LoadBalancer{Name: "old", Class: classic})

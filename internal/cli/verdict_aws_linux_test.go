@@ -235,7 +235,6 @@ func TestAWSAuditPlanFleetAndWebGiveOneVerdict(t *testing.T) {
 					d.paste(line)
 				}
 			}
-			t.Log("\n" + audited + fleet) //TMP
 		})
 	}
 }

@@ -154,7 +154,7 @@ var (
 
 func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 	play(t, 1, func(s *scene) {
-		s.shows(">ready to migrate<", "muster plan cluster c0")
+		s.shows(">ready to migrate<", "muster migrate c0")
 		p := s.begin(roll, removePermissions)
 		p.write(journal.Intent, "1 roll", "", "", nil)
 		p.write(journal.Intent, "1 roll", "a", "", journal.IntentDetail{What: "replace i-a", Group: "nodes", Replaces: 1})
@@ -162,7 +162,7 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 
 		p.write(journal.Outcome, "1 roll", "a", "done", nil)
 		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: "nodes", What: "generations", Value: "new old"}}})
-		s.shows(">waiting for approval<", "Waiting for approval since 00:00 UTC", "Check first", "muster reconcile approve --step 2 c0", "1 of 2 replaced", "new old")
+		s.shows(">waiting for approval<", "Waiting for approval since 00:00 UTC", "Check first", "muster approve --step 2 c0", "1 of 2 replaced", "new old")
 
 		s.must(reconcile.UpdateControl(s.t.Context(), &s.real, "c0", p.id, func(c *reconcile.Control) { c.Paused = &reconcile.Request{By: "ops", Why: "lunch"} }))
 		s.shows(">paused<", "by ops: lunch")
