@@ -12,7 +12,7 @@ import (
 // The step expose adds such a listener, and a rollback leaves it.
 func TestAHealthCheckThatTheControlPlaneCannotPassIsNoFinding(t *testing.T) {
 	for version, want := range map[string]bool{"1.35.2": false, "1.36.2": true} {
-		node := cloud.Instance{ID: "i-1", State: cloud.StateRunning, Boot: &cloud.BootConfig{KopsVersion: version}}
+		node := cloud.Instance{ID: "i-1", Boot: &cloud.BootConfig{KopsVersion: version}}
 		listener := cloud.Listener{Port: kops.ControllerPort, Check: "HTTPS /healthz", Targets: []cloud.Target{{ID: node.ID, Health: cloud.TargetUnhealthy}}}
 		in := Input{Spec: &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS}, Cloud: &cloud.Observation{
 			Groups:        []cloud.Group{{Name: "cp", Role: cluster.RoleControlPlane, Instances: []cloud.Instance{node}}},
