@@ -106,7 +106,7 @@ func TestManualRecoversFromAStoppedRun(t *testing.T) {
 	t.Setenv("UPDATE_FAILS", "yes")
 	r.reconcile(1, "muster migrate", withoutQuestions, previousKops, shortWaits)
 	r.wantWaiting("update-workers", false)
-	r.Want(r.Run(0, "muster status"), r.s.name)
+	r.Want(r.Run(0, "muster status atlas.k8s.local"), r.s.name)
 	r.Want(r.Run(0, "muster journal"), "update-workers")
 	r.Want(r.Run(0, "muster report cluster"), r.s.name)
 	r.Want(r.Run(0, "muster reconcile cluster --shadow"), "update-workers")
