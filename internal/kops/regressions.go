@@ -47,6 +47,20 @@ func LatestMigrationVersion() string {
 	return fmt.Sprintf("%s.%d", MigrationRelease, LatestPatch(MigrationRelease))
 }
 
+// MigrationVersionAfter returns the version with which to migrate a cluster that kOps last has updated: [LatestMigrationVersion],
+// or last if that is a later patch, since kOps refuses a downgrade.
+func MigrationVersionAfter(last string) string {
+	if IsEarlierPatch(LatestMigrationVersion(), last) {
+		return last
+	}
+	return LatestMigrationVersion()
+}
+
+// IsEarlierPatch reports whether a version of [MigrationRelease] came before another one.
+func IsEarlierPatch(version, other string) bool {
+	return migrationPatch(version) < migrationPatch(other)
+}
+
 // migrationPatch returns the patch number of a version of [MigrationRelease]; -1 for what came before its first patch. That
 // includes 1.37.0-alpha.1, which has none of the fixes.
 func migrationPatch(version string) int {

@@ -38,6 +38,7 @@ type kopsDownloads struct {
 func (d *kopsDownloads) addTo(cmd *cobra.Command) {
 	cmd.Flags().BoolVar(&d.allowed, "download-kops", false, "download the kOps binaries that this machine lacks, without asking")
 	cmd.Flags().StringVar(&d.mirror, "kops-mirror", cmp.Or(os.Getenv("MUSTER_KOPS_MIRROR"), download.DefaultMirror), "`URL` of kOps's releases, or of a copy (MUSTER_KOPS_MIRROR)")
+	cmd.Flags().Lookup("kops-mirror").DefValue = download.DefaultMirror // the variable may have a password
 }
 
 // A wantedKops is a kops binary that a command needs.
@@ -49,10 +50,11 @@ type wantedKops struct {
 	accepts func(version string) bool
 }
 
-func kopsToMigrate() wantedKops {
-	return wantedKops{kopsFlag, kops.LatestMigrationVersion(), "to migrate", func(version string) bool {
-		release, err := kops.ParseRelease(version)
-		return err == nil && release.Has(kops.Hybrid) && !kops.HasKnownRegressions(version)
+// kopsToMigrate wants a kOps 1.36 without known regressions, and no older than the version that last updated the cluster.
+func kopsToMigrate(last string) wantedKops {
+	wanted := kops.MigrationVersionAfter(last)
+	return wantedKops{kopsFlag, wanted, "to migrate", func(version string) bool {
+		return sameRelease(version, wanted) && !kops.IsEarlierPatch(version, wanted)
 	}}
 }
 

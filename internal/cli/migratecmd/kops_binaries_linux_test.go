@@ -43,11 +43,12 @@ func TestFindKops(t *testing.T) {
 		missing    int
 		err        string
 	}{
-		"1.37 in PATH":             {files: map[string]string{"bin/kops": "1.37.0"}, last: "1.35.1", want: " ", missing: 2},
-		"the old one in PATH":      {files: map[string]string{"bin/kops": "1.35.1"}, last: "1.35.1", want: " bin/kops", missing: 1},
-		"another patch in PATH":    {files: map[string]string{"bin/kops": "1.35.0"}, last: "1.35.1", want: " ", missing: 2},
-		"a patch with regressions": {files: map[string]string{"bin/kops": "1.36.0"}, last: "1.35.1", want: " ", missing: 2},
-		"hybrid":                   {files: map[string]string{"bin/kops": latest}, last: latest, want: "bin/kops bin/kops"},
+		"1.37 in PATH":                 {files: map[string]string{"bin/kops": "1.37.0"}, last: "1.35.1", want: " ", missing: 2},
+		"the old one in PATH":          {files: map[string]string{"bin/kops": "1.35.1"}, last: "1.35.1", want: " bin/kops", missing: 1},
+		"another patch in PATH":        {files: map[string]string{"bin/kops": "1.35.0"}, last: "1.35.1", want: " ", missing: 2},
+		"a patch with regressions":     {files: map[string]string{"bin/kops": "1.36.0"}, last: "1.35.1", want: " ", missing: 2},
+		"hybrid":                       {files: map[string]string{"bin/kops": latest}, last: latest, want: "bin/kops bin/kops"},
+		"a later patch has updated it": {files: map[string]string{"bin/kops": latest}, last: "1.36.99", want: " ", missing: 2},
 		"cached": {
 			files: map[string]string{"muster/kops/kops-" + latest: latest, "muster/kops/kops-1.35.1": "1.35.1"}, last: "1.35.1",
 			want: "muster/kops/kops-" + latest + " muster/kops/kops-1.35.1",

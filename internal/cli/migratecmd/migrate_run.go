@@ -40,7 +40,7 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 		return m.showWithoutChange(ctx, view)
 	}
 	view.printFacts(m.s.Out)
-	if err := m.findKopsToResume(); err != nil {
+	if err := m.findKopsToResume(ctx); err != nil {
 		return err
 	}
 	return m.askAndProceed(ctx, view)
@@ -72,17 +72,21 @@ func (m *migration) showWithoutChange(ctx context.Context, view statusView) erro
 
 // findKopsToResume finds the binaries of the run in m.history. Only the one that migrates is required: a run that has begun must be
 // able to end.
-func (m *migration) findKopsToResume() error {
+func (m *migration) findKopsToResume(ctx context.Context) error {
 	file := m.history.plan
 	if !runsKops(file.Problem) {
 		return nil
 	}
-	wanted := []wantedKops{kopsToMigrate()}
+	seen, err := readStoredCluster(ctx, m.store, m.Name)
+	if err != nil {
+		return err
+	}
+	wanted := []wantedKops{kopsToMigrate(seen.Version)}
 	if noRollback := file.Headline().NoRollback; file.KopsVersion() != "" && (noRollback == 0 || m.history.status.Reached < noRollback) {
 		wanted = append(wanted, kopsToRollBack(file.KopsVersion()))
 	}
 	missing, err := m.findKops(m.cmd, m.s, wanted...)
-	if len(missing) == 0 || m.cmd.Context().Err() != nil {
+	if len(missing) == 0 || ctx.Err() != nil {
 		return err
 	}
 	if err == nil {

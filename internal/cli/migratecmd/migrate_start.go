@@ -67,11 +67,11 @@ func (m *migration) start(ctx context.Context, last *reconcile.Record) error {
 func kopsToStart(last string) []wantedKops {
 	switch release, err := kops.ParseAnyRelease(last); {
 	case err != nil:
-		return []wantedKops{kopsToMigrate()}
+		return []wantedKops{kopsToMigrate(last)}
 	case release.TooOld():
 		return nil
 	}
-	return []wantedKops{kopsToMigrate(), kopsToRollBack(last)}
+	return []wantedKops{kopsToMigrate(last), kopsToRollBack(last)}
 }
 
 // check returns the audit's verdict on whether the migration that the flags describe can start.
