@@ -110,6 +110,7 @@ func TestManualRecoversFromAStoppedRun(t *testing.T) {
 	r.Want(r.Run(0, "muster journal"), "update-workers")
 	r.Want(r.Run(0, "muster report cluster"), r.s.name)
 	r.Want(r.Run(0, "muster reconcile cluster --shadow"), "update-workers")
+	r.Want(r.Run(0, "muster status atlas.k8s.local"), "muster migrate "+r.s.name)
 	r.Run(0, "muster rollback atlas.k8s.local")
 	r.wantWaiting("update-workers", false) // those were dry runs
 
