@@ -102,9 +102,9 @@ func (o *planOptions) planAndWriteWaves(ctx context.Context, s console.Streams, 
 	}
 	switch {
 	case len(found.members) == 0 && len(found.leftOut) > 0:
-		return console.Refusef("no cluster is ready to migrate; to see the blockers: muster fleet audit")
+		return console.Refusef("no cluster is ready to migrate; to see the blockers: %s", o.selection.auditCommand())
 	case len(found.members) == 0:
-		return console.Usagef("none of the selected clusters needs a migration; to list them: muster fleet audit")
+		return console.Usagef("none of the selected clusters needs a migration; to list them: %s", o.selection.auditCommand())
 	}
 	file, err := wave.Arrange(found.members, o.waves)
 	if err != nil {

@@ -161,7 +161,7 @@ func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fl
 }
 
 func (o *reconcileOptions) fleetRunConfig(s console.Streams) fleet.Config {
-	progress := newProgressLogger(s)
+	progress := newProgressLogger(s, o.file)
 	return fleet.Config{
 		Wait: o.each.wait, Poll: o.poll, Progress: progress,
 		Migrate: func(ctx context.Context, m wave.Cluster) error { return o.each.migrateCluster(ctx, m, progress) },
@@ -207,10 +207,13 @@ func (o *reconcileOptions) reportEnd(ctx context.Context, s console.Streams, f f
 }
 
 // progressLogger prints progress messages, one timestamped line each. It is safe for concurrent use.
-type progressLogger struct{ log *log.Logger }
+type progressLogger struct {
+	log  *log.Logger
+	file waveFile
+}
 
-func newProgressLogger(s console.Streams) progressLogger {
-	return progressLogger{log.New(s.Err, "", log.Ltime)}
+func newProgressLogger(s console.Streams, file waveFile) progressLogger {
+	return progressLogger{log.New(s.Err, "", log.Ltime), file}
 }
 
 // Note logs a progress message as one sanitized, timestamped line.
@@ -220,7 +223,7 @@ func (t progressLogger) Note(text string) { t.log.Print(console.Cell(text)) }
 func (t progressLogger) Changed(c fleet.ClusterStatus) {
 	line := c.Name + " " + c.String()
 	if c.Phase == wave.AwaitingApproval {
-		line += "; approve with: muster fleet approve"
+		line += "; approve with: " + t.file.command("approve")
 	}
 	t.Note(line)
 }

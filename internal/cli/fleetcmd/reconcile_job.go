@@ -141,7 +141,7 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 	if err := f.Amend(ctx, at, o.skip, o.retry); err != nil {
 		return err
 	}
-	progress := newProgressLogger(s)
+	progress := newProgressLogger(s, o.file)
 	switch {
 	case is.Active:
 		progress.Note(client.String() + " is already running, with the flags that it was created with")

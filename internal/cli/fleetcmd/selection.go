@@ -74,6 +74,15 @@ func (o *selection) open(ctx context.Context, s console.Streams, patterns []stri
 	return cfg, err
 }
 
+// auditCommand returns the command that audits the same state stores.
+func (o *selection) auditCommand() string {
+	command := "muster fleet audit"
+	for _, url := range o.states {
+		command += " --state " + console.Quote(url)
+	}
+	return command
+}
+
 // openStores opens state stores, without duplicates.
 func openStores(ctx context.Context, s console.Streams, urls []string) (all []store.Store, err error) {
 	for _, url := range urls {
