@@ -64,12 +64,12 @@ func TestTheManualIsShort(t *testing.T) {
 		t.Errorf("README.md has %d words, want at most 1,000", n)
 	}
 	for name, page := range pages {
-		if strings.HasPrefix(name, "docs/") {
+		if name != "README.md" {
 			words += len(strings.Fields(page))
 		}
 	}
 	if words > 30000 {
-		t.Errorf("the pages of docs/ without the findings have %d words, want at most 30,000", words)
+		t.Errorf("the other pages without the findings have %d words, want at most 30,000", words)
 	}
 }
 

@@ -15,7 +15,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -94,10 +93,6 @@ func (m *migration) parse(args []string) error {
 	}
 	m.accepted, err = findings.ReadAccepted(m.cmd.Context(), m.s, m.accept)
 	return err
-}
-
-func (m *migration) kubeFlags() kube.Config {
-	return kube.Config{Kubeconfig: m.kubeconfig, Context: m.context}
 }
 
 // mayChange reports whether the command may change the cluster: with --yes, or after an answer.

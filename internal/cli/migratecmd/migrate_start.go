@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
 // start checks the cluster, shows the plan, asks, and begins its run. last is the run before it, which has ended; nil if none.
@@ -55,11 +56,8 @@ func (m *migration) start(ctx context.Context, last *reconcile.Record) error {
 	if !v.CanStart() {
 		return m.refuse(v)
 	}
-	file, err := statestore.PlanFile(ctx, m.store, v.Plan, v.Facts)
-	if err != nil {
-		return err
-	}
-	return m.propose(ctx, v, file, missing)
+	v.Plan.BinaryVersion, m.verdict = daemon.Version(), &v
+	return m.propose(ctx, plan.NewFile(v.Plan, v.Facts), missing)
 }
 
 // kopsToStart returns the binaries that the migration of a cluster needs, which kOps last has updated. A cluster that is too old
@@ -104,7 +102,7 @@ func (m *migration) blocked(blockers int) error {
 }
 
 // propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
-func (m *migration) propose(ctx context.Context, v verdict.Verdict, file plan.File, missing []wantedKops) (err error) {
+func (m *migration) propose(ctx context.Context, file plan.File, missing []wantedKops) (err error) {
 	if m.history, err = readHistory(ctx, m.store, file); err != nil {
 		return err
 	}
@@ -126,7 +124,7 @@ func (m *migration) propose(ctx context.Context, v verdict.Verdict, file plan.Fi
 	case m.verbose && m.isDryRun():
 		d.printSteps(m.s.Out, m.s.Width())
 	}
-	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, v.Warnings())
+	findings.PrintWarnings(m.s.Out, m.s.Width(), m.verdict.Report, m.verdict.Warnings())
 	m.printPlan(file)
 	if len(missing) > 0 {
 		return console.Usagef("%s", describeMissingKops(missing))

@@ -102,6 +102,10 @@ func (x *executorFlags) validate() error {
 	return err
 }
 
+func (x *executorFlags) kubeFlags() kube.Config {
+	return kube.Config{Kubeconfig: x.kubeconfig, Context: x.context}
+}
+
 // kubectl returns the start of a kubectl command for the verified context.
 func (x *executorFlags) kubectl() string {
 	command := "kubectl"

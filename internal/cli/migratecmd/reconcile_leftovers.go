@@ -35,7 +35,7 @@ func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
 	defer cancel()
-	api, err := kube.Open(kube.Config{Kubeconfig: o.kubeconfig, Context: o.context})
+	api, err := kube.Open(o.kubeFlags())
 	if err == nil {
 		defer api.Close()
 		l.Found, err = workload.Leftovers(ctx, api)

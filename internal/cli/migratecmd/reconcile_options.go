@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // reconcileOptions are the flags of the commands that run, abort or roll back a plan.
@@ -30,8 +31,9 @@ type reconcileOptions struct {
 	downloads *kopsDownloads
 	missing   error // what --yes would need and a dry run does not
 
-	apiWorks bool          // the kubeconfig leads to the cluster, and its API answers
-	upgrade  audit.Upgrade // zero unless the run is about to begin
+	apiWorks bool             // the kubeconfig leads to the cluster, and its API answers
+	verdict  *verdict.Verdict // nil unless the run is about to begin
+	upgrade  audit.Upgrade    // zero unless the run is about to begin
 	// kopsPreview is nil unless kOps has accepted the spec in this process.
 	kopsPreview *preview.Summary
 	// limitedUpdate is why one of the plan's limited updates must not run, if kOps's preview has shown that.

@@ -25,7 +25,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 	if err := c.VerifyCloud(cfg.Store.URL()); err != nil {
 		return console.UsageError{Err: err}
 	}
-	given, before := kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, ""
+	given, before := o.kubeFlags(), ""
 	if o.flags.wasRestoredFromJournal("context") {
 		given.Context, before = "", o.context
 	}

@@ -147,7 +147,7 @@ func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.s
 
 func (v statusView) addRunAndLockRows(rows *reconcile.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
-	rows.Add("Run", fmt.Sprintf("%s of %s, %s -> %s", st.Run, st.Cluster, plan.DNSMode(p.From), plan.DNSMode(p.To)))
+	rows.Add("Run", fmt.Sprintf("%s of %s, %s", st.Run, st.Cluster, p.DescribeModes()))
 	switch owner := console.Cell(st.Lock.Owner); {
 	case v.hasLiveOwner():
 		rows.Add("Process", fmt.Sprintf("%s, which took the lock at %s", owner, v.Ago(st.Lock.Since)))

@@ -4,16 +4,16 @@ import (
 	"context"
 	"io"
 	"strings"
-	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // beginsMigration reports whether the run is about to take the first step of a migration. A later start is not checked again:
@@ -27,13 +27,32 @@ func (o *reconcileOptions) beginsMigration(cfg reconcile.Config) bool {
 // checkUpgrade repeats the checks of muster plan, whose findings may have changed since and which a plan of an earlier release
 // has not had. It sets o.upgrade.
 func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster) error {
-	if err := preflight.InspectUpgrade(ctx, seen, kube.Config{Kubeconfig: o.kubeconfig, Context: o.context}, o.apiWorks); err != nil {
-		return err
+	if o.verdict == nil {
+		v, err := verdict.Of(ctx, seen, o.verdictOptions(ctx, cfg.Plan.Plan))
+		if err != nil {
+			return err
+		}
+		o.verdict = &v
+		findings.Warn(w, v)
 	}
-	in := seen.Audit()
-	in.Now = time.Now()
+	in := o.verdict.Input
 	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
 	return o.previewWithKops(ctx, w, cfg, in)
+}
+
+// verdictOptions asks for the verdict on a plan that exists.
+func (o *reconcileOptions) verdictOptions(ctx context.Context, p plan.Plan) verdict.Options {
+	ask := verdict.Options{
+		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Commands: audit.Commands{Kops: o.kopsBefore, State: o.StateArg()},
+		Find: func(context.Context, plan.Problem) (plan.Plan, error) { return p, nil },
+	}
+	if o.apiWorks {
+		ask.API, ask.Contexts = o.kubeFlags(), verdict.AnyContext
+	}
+	if o.kopsBefore == "" {
+		ask.FindKops = verdict.InstalledKops(ctx)
+	}
+	return ask
 }
 
 func (o *reconcileOptions) isBlocked() bool {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
@@ -62,7 +63,7 @@ muster reconcile refuses to start the plan.
 			if err != nil {
 				return err
 			}
-			warnOfVerdict(s, v)
+			findings.Warn(s.Err, v)
 			o.upgrade = v.Upgrade
 			o.next, o.current = newNextCommands(cmd, flags), specchange.Current{Spec: seen.Spec, Manifest: seen.Manifest}
 			return o.print(cmd.Context(), s, v.Plan, v.Facts)
@@ -74,28 +75,4 @@ muster reconcile refuses to start the plan.
 	cmd.Flags().StringVar(&via.Context, "context", "", "`name` of the kubeconfig's context (default: the current context)")
 	groupFlags(cmd, "state", "name", "context", "kubeconfig")
 	return cmd
-}
-
-// warnOfVerdict says what the verdict has that the plan does not show. A plan's proof is about the order of its steps, so it
-// exists even if a node would not join today.
-func warnOfVerdict(s console.Streams, v verdict.Verdict) {
-	r := v.Report
-	if v.Plan.Refused != nil {
-		if note := r.MissingKopsNote(v.Upgrade.Blockers); note != "" {
-			console.Warnf(s.Err, "%s", note)
-		}
-		return
-	}
-	for _, f := range r.Findings {
-		if f.IsBlocker() && f.ID != audit.NoLoadBalancer || f.ID == "MU506" && r.DropsHosts(f.Subject) {
-			console.Warnf(s.Err, "%s: %s (%s); see muster explain %s", f.Subject, f.Title, f.Observed, f.ID)
-		}
-	}
-	lines := r.VerdictLines()
-	if !v.Problem.Migrates() || len(v.Blockers) == 0 && r.Run == nil {
-		lines = lines[1:]
-	}
-	for _, line := range lines {
-		console.Warnf(s.Err, "%s", line)
-	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 )
@@ -67,7 +66,7 @@ var kindLabels = map[journal.Kind]string{journal.Begun: "started", journal.Gate:
 
 // printJournal prints a line for each entry, grouped by day and operator, and then by step.
 func printJournal(w io.Writer, r reconcile.Record) {
-	fmt.Fprintf(w, "run %s   %s   %s -> %s   %s, hashes verified\n", r.ID, r.Plan.Problem.Cluster, plan.DNSMode(r.Plan.Problem.From), plan.DNSMode(r.Plan.Problem.To), console.Count(len(r.Entries), "entry", "entries"))
+	fmt.Fprintf(w, "run %s   %s   %s   %s, hashes verified\n", r.ID, r.Plan.Problem.Cluster, r.Plan.Problem.DescribeModes(), console.Count(len(r.Entries), "entry", "entries"))
 	under, step := "", ""
 	for _, e := range r.Entries {
 		if now := e.Time.UTC().Format(time.DateOnly) + " (times in UTC)   by " + e.By; now != under {

@@ -10,9 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
@@ -80,14 +78,6 @@ func (f *RunTarget) Current(ctx context.Context, st store.Store) (reconcile.Reco
 		return r, console.Usagef("%s has no run yet; start one with: %s", f.Name, f.StartCommand())
 	}
 	return r, err
-}
-
-// PlanFile returns the file of a plan that this binary has found for a cluster in a state store.
-func PlanFile(ctx context.Context, st store.Store, p plan.Plan, facts []plan.Fact) (plan.File, error) {
-	ctx, cancel := context.WithTimeout(ctx, Timeout)
-	defer cancel()
-	p.BinaryVersion = daemon.Version()
-	return reconcile.NewPlanFile(ctx, st, p, facts)
 }
 
 // Entries reads the journal of the named migration run; if run is empty, that of the current or last one.

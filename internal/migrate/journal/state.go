@@ -68,8 +68,10 @@ type RunState struct {
 	Step string `json:"-"`
 	// Progress is "11 of 15 steps done".
 	Progress string `json:"-"`
-	// AsOf is when the state was computed. Without it times have no age.
+	// AsOf is when the state was computed.
 	AsOf time.Time `json:"-"`
+	// NoAges leaves the age out of times, for a page that is read later.
+	NoAges bool `json:"-"`
 }
 
 // Summary returns the line that views begin with: "Waiting for approval since 02:22 UTC (13 min). 11 of 15 steps done."
@@ -89,8 +91,8 @@ func (r RunState) When() string {
 	case r.State.Final(), r.State == StateStopped, r.State == StateInterrupted, r.State == StatePartlyRolledBack:
 		return "at " + r.Ago(r.Since)
 	}
-	if r.AsOf.IsZero() {
-		return "since " + r.Ago(r.Since)
+	if r.NoAges {
+		return "since " + r.formatClock(r.Since)
 	}
 	return fmt.Sprintf("since %s (%s)", r.formatClock(r.Since), r.formatAge(r.Since))
 }
@@ -100,6 +102,9 @@ func (r RunState) When() string {
 func (r RunState) Ago(t time.Time) string {
 	if r.State.Final() || r.AsOf.IsZero() {
 		return t.UTC().Format(dateAndClock)
+	}
+	if r.NoAges {
+		return r.formatClock(t)
 	}
 	return fmt.Sprintf("%s (%s ago)", r.formatClock(t), r.formatAge(t))
 }

@@ -188,7 +188,7 @@ func (v *View) Started(l reconcile.Pass) {
 	if l.Direction != journal.Forward {
 		what = l.Direction.Label() + " of "
 	}
-	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, formatDNSModeChange(v.cfg.Plan.Problem), humanize.Count(len(l.Steps), "step"), l.Done)
+	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, v.cfg.Plan.Problem.DescribeModes(), humanize.Count(len(l.Steps), "step"), l.Done)
 }
 
 // Observed updates the view with a new snapshot of the cluster's state and its instance groups.

@@ -38,3 +38,10 @@ func (c *Cluster) ReadProgress(ctx context.Context) (*audit.Progress, error) {
 	}
 	return p, nil
 }
+
+// CountEndedRuns returns [plan.Plan.Earlier] for a plan that is made from facts.
+func (c *Cluster) CountEndedRuns(ctx context.Context, facts []plan.Fact) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, InspectTimeout)
+	defer cancel()
+	return reconcile.CountEnded(ctx, c.store, c.Spec.Name, facts)
+}

@@ -64,6 +64,11 @@ func (f File) Headline() Headline {
 	return h
 }
 
+// DescribeModes returns the DNS modes of the nodes before and after the plan: "gossip -> None".
+func (p Problem) DescribeModes() string {
+	return Headline{From: p.StartMode(), To: p.To}.DescribeModes()
+}
+
 // StartMode returns the DNS mode of the nodes before the plan, for display. From is that of the spec, in which None may be set
 // and not applied.
 func (p Problem) StartMode() cluster.DNSMode {

@@ -16,7 +16,8 @@ import (
 type Plan struct {
 	// BinaryVersion is the Muster version that made the plan; empty if unknown. The caller of [Find] sets it.
 	BinaryVersion string `json:"program,omitempty"`
-	// Earlier counts the runs of the same plan that have ended. It gives the plan a new ID, and so a new run.
+	// Earlier counts the ended runs that began with the cluster as it is now. After a rollback a cluster may be exactly as before,
+	// and without this count its plan would have the ID of the run that has ended.
 	Earlier int     `json:"earlierRuns,omitempty"`
 	Problem Problem `json:"problem"`
 	// Steps are in order; empty if there is nothing to do, or if Refused is set.

@@ -206,27 +206,21 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 	})
 }
 
-func TestTheSamePlanGetsANewRunAfterARollback(t *testing.T) {
+func TestOnlyEndedRunsOfTheSameClusterAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
+		want := func(when string, facts []plan.Fact, want int) {
+			if n, err := CountEnded(t.Context(), s.store, s.plan.Problem.Cluster, facts); n != want || err != nil {
+				t.Errorf("%s: %d, %v; want %d", when, n, err, want)
+			}
+		}
 		s.stopBefore(2)
 		s.run(t)
-		if f, err := NewPlanFile(t.Context(), s.store, s.plan.Plan, s.plan.Observed); err != nil || f.ID != s.plan.ID {
-			t.Errorf("during the run: ID %s, %v; want %s", f.ID, err, s.plan.ID)
-		}
+		want("during the run", s.plan.Observed, 0)
 		s.cfg.Direction, s.cfg.Gates = journal.Back, nil
 		s.run(t)
-		again, err := NewPlanFile(t.Context(), s.store, s.plan.Plan, s.plan.Observed)
-		if err != nil || again.ID == s.plan.ID {
-			t.Fatalf("after the rollback: ID %s, %v; want another", again.ID, err)
-		}
-		data, err := again.JSON()
-		if err == nil {
-			_, err = plan.Read(t.Context(), "plan.json", data, "")
-		}
-		if err != nil {
-			t.Error(err)
-		}
+		want("after the rollback", s.plan.Observed, 1)
+		want("with other facts", append([]plan.Fact{{Subject: "another", What: "fact", Digest: "1"}}, s.plan.Observed...), 0)
 	})
 }
 

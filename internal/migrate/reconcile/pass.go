@@ -93,7 +93,7 @@ func (d *driver) beginPlan(ctx context.Context) error {
 			next = foreign.Error()
 		}
 		return &RefusedError{
-			Why:  fmt.Sprintf("another plan is in progress: run %s, %s", other.ID, describeModes(other.Plan.Problem)),
+			Why:  fmt.Sprintf("another plan is in progress: run %s, %s", other.ID, other.Plan.Problem.DescribeModes()),
 			Next: next,
 		}
 	}

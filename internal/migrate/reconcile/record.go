@@ -69,46 +69,48 @@ func Read(ctx context.Context, s store.Store, cluster, id string) (Record, error
 	return r, err
 }
 
-// Current returns the run in progress, or the one begun last if none is, or
-// [ErrNoRun].
-func Current(ctx context.Context, s store.Store, cluster string) (Record, error) {
+// readBegun reads the runs of a cluster whose journals have an entry.
+func readBegun(ctx context.Context, s store.Store, cluster string) (all []Record, _ error) {
 	ids, err := Runs(ctx, s, cluster)
 	if err != nil {
-		return Record{}, err
+		return nil, err
 	}
-	var all []Record
 	for _, id := range ids {
 		r, err := Read(ctx, s, cluster, id)
 		if errors.Is(err, store.ErrNotFound) {
 			continue // no plan.json, which is written first: never begun
 		}
 		if err != nil {
-			return r, fmt.Errorf("run %s of %s: %w", id, cluster, err)
+			return nil, fmt.Errorf("run %s of %s: %w", id, cluster, err)
 		}
 		if len(r.Entries) > 0 {
 			all = append(all, r)
 		}
 	}
+	return all, nil
+}
+
+// Current returns the run in progress, or the one begun last if none is, or
+// [ErrNoRun].
+func Current(ctx context.Context, s store.Store, cluster string) (Record, error) {
+	all, err := readBegun(ctx, s, cluster)
 	if len(all) == 0 {
-		return Record{}, ErrNoRun
+		return Record{}, cmp.Or(err, ErrNoRun)
 	}
 	return slices.MaxFunc(all, func(a, b Record) int {
 		return cmp.Or(cmp.Compare(inProgressRank(a), inProgressRank(b)), a.Entries[0].Time.Compare(b.Entries[0].Time))
 	}), nil
 }
 
-// NewPlanFile returns the file of a plan, with an ID whose run has not ended. A cluster that was rolled back may be exactly as
-// before, and then has the same plan.
-func NewPlanFile(ctx context.Context, s store.Store, p plan.Plan, facts []plan.Fact) (plan.File, error) {
-	for ; ; p.Earlier++ {
-		file := plan.NewFile(p, facts)
-		switch r, err := Read(ctx, s, p.Problem.Cluster, RunID(file)); {
-		case errors.Is(err, store.ErrNotFound):
-			return file, nil
-		case err != nil || inProgressRank(r) == 1:
-			return file, err
+// CountEnded counts the runs of a cluster that have ended, and whose plans were made from the given facts; see [plan.Plan.Earlier].
+func CountEnded(ctx context.Context, s store.Store, cluster string, facts []plan.Fact) (n int, err error) {
+	all, err := readBegun(ctx, s, cluster)
+	for _, r := range all {
+		if inProgressRank(r) == 0 && len(plan.Changed(r.Plan.Observed, facts)) == 0 {
+			n++
 		}
 	}
+	return n, err
 }
 
 // inProgressRank returns 1 for a run that is not over, else 0, for sorting.

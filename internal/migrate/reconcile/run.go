@@ -30,7 +30,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	cfg.Progress = redactedProgress{cfg.Progress}
 	name := cfg.Plan.Problem.Cluster
-	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), describeModes(cfg.Plan.Problem), cfg.Direction.Label())
+	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), cfg.Plan.Problem.DescribeModes(), cfg.Direction.Label())
 	if last, err := lock.Inspect(ctx, cfg.Store, LockKey(name)); err == nil && last.Abandoned(time.Now()) {
 		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, humanize.Duration(lock.WatchTime)))
 	}
@@ -172,9 +172,6 @@ func (d *driver) nothingLeft() (Result, bool) {
 func DescribeOver(over string) string {
 	return map[string]string{EndedDone: "has finished", EndedRolledBack: "was rolled back", EndedAborted: "was aborted"}[over]
 }
-
-// describeModes returns "gossip -> None".
-func describeModes(p plan.Problem) string { return plan.DNSMode(p.From) + " -> " + plan.DNSMode(p.To) }
 
 // beginPass journals that a pass begins or is resumed.
 func (d *driver) beginPass(ctx context.Context, b journal.BegunDetail) error {

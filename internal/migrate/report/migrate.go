@@ -19,7 +19,7 @@ import (
 func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
 	b := builder{file: f, facts: f.Observed, pathIndex: map[pathKey]int{}, duringDowntime: map[int][]probe.Availability{}}
 	b.m = Migration{
-		Format: MigrationFormat, Cluster: f.Problem.Cluster, From: string(f.Problem.From), To: string(f.Problem.To),
+		Format: MigrationFormat, Cluster: f.Problem.Cluster, From: string(f.Problem.StartMode()), To: string(f.Problem.To),
 		Via: string(f.Problem.Via), Plan: f.ID,
 		Runs: []Run{}, Steps: []MigrationStep{}, Availability: []probe.Availability{}, Permissions: []Permission{}, TemporaryChanges: []TemporaryChange{}, Rollback: []Rollback{}, Commands: []Command{},
 		Journal: JournalRef{Entries: len(entries)},

@@ -3,7 +3,6 @@ package report
 import (
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
@@ -17,7 +16,7 @@ func (m Migration) HTML() string {
 	if !m.State.Final() && !m.AsOf.IsZero() {
 		asOf = " As of " + m.AsOf.UTC().Format("2006-01-02 15:04 UTC") + "."
 	}
-	m.AsOf = time.Time{} // in a saved page an age would soon be wrong
+	m.NoAges = true
 	m.renderHeader(&p, asOf)
 	p.Put("<main>\n")
 	if m.Outage != nil {

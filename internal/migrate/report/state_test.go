@@ -14,8 +14,8 @@ func TestAnUnfinishedRunReportsHowOldItsProbesAre(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	// A page is saved, so it has the date instead of an age.
-	ages := map[string]string{"text": "from 12:03 UTC (13 min ago)", "totals": "from 12:03 UTC (13 min ago)", "page": "from " + epoch.Format(time.DateOnly) + " 12:03 UTC."}
+	// A page is saved, so it has no ages.
+	ages := map[string]string{"text": "from 12:03 UTC (13 min ago)", "totals": "from 12:03 UTC (13 min ago)", "page": "from 12:03 UTC."}
 	for state, want := range map[journal.State]bool{journal.StateAwaitingApproval: true, journal.StateRunning: true, journal.StateAborted: false} {
 		m.RunState = journal.RunState{State: state, AsOf: epoch.Add(16 * time.Minute)}
 		for view, text := range map[string]string{"text": m.Text(), "page": m.HTML(), "totals": m.DescribeProbes()} {

@@ -120,6 +120,7 @@ func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options
 	var err error
 	v.Plan, err = find(ctx, v.Problem)
 	v.PlanErr = cmp.Or(v.PlanErr, err)
+	v.Plan.Earlier, _ = seen.CountEndedRuns(ctx, v.Facts) // inspect has reported runs that cannot be read
 	switch refused := v.Plan.Refused; {
 	case seen.Cloud == nil || !v.Problem.Migrates() || len(outline.Refusals) > 0:
 	case v.PlanErr != nil && slices.ContainsFunc(seen.Cloud.Gaps, func(g cloud.Gap) bool { return !g.Absent }):
