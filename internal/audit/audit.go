@@ -72,6 +72,8 @@ type Report struct {
 	Unread []string `json:"-"`
 	// NeedsMigration is false if the nodes have reached DNS mode None, or use hosted DNS.
 	NeedsMigration bool `json:"-"`
+	// ByHand is true if Muster can plan the migration, but not run it.
+	ByHand bool `json:"-"`
 	// MissingKops is the version of kOps that fixes need, if the reader lacks it.
 	MissingKops string `json:"-"`
 }
@@ -101,6 +103,7 @@ func (in Input) newReport() Report {
 	return Report{
 		Cluster: in.Spec.Name, DNSMode: in.DNSMode(), DNSModeBefore136: in.DNSModeBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
 		KubernetesVersion: in.Spec.KubernetesVersion, Findings: []Finding{}, Run: in.Run, NeedsMigration: in.NeedsMigration(),
+		ByHand: in.Plan.WhyManual != "",
 	}
 }
 

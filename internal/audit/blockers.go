@@ -15,6 +15,8 @@ type PlanOutline struct {
 	Refusals []string
 	// Undecided is why it is unknown whether there is a plan; usually empty.
 	Undecided string
+	// WhyManual is why the operator has to run the steps; usually empty.
+	WhyManual string
 	// AddsEndpoints is true if the migration gives workers a load balancer or a list of addresses, should they lack one.
 	AddsEndpoints bool
 	// Downtime describes each API downtime that no order of steps avoids.
@@ -117,6 +119,9 @@ func checkPlanRefusals(in Input, r *Report) {
 func reportPlanEffects(in Input, r *Report) {
 	if in.Plan.Replaced == 0 {
 		return
+	}
+	if in.Plan.WhyManual != "" {
+		r.addExpectation("Manual plan", "%s", in.Plan.WhyManual)
 	}
 	for _, text := range in.Plan.Downtime {
 		r.addExpectation("API downtime", "%s", text)

@@ -13,6 +13,10 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
@@ -21,8 +25,8 @@ import (
 var quickly = []string{"--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s", "--probe-interval", "100ms"}
 
 // newMigrateScene is newScene on a machine that has kOps 1.36 in PATH, and the sample's kOps in Muster's cache.
-func newMigrateScene(t *testing.T) *scene {
-	s := newScene(t, "gossip-1.35")
+func newMigrateScene(t *testing.T, sample string) *scene {
+	s := newScene(t, sample)
 	cache := t.TempDir()
 	s.Setenv("XDG_CACHE_HOME", cache)
 	s.Setenv("MUSTER_KOPS_MIRROR", "http://"+s.aws) // which has no kOps
@@ -63,7 +67,7 @@ func (s *scene) paste(code int, output, pattern string) string {
 
 // A pipeline that only pastes what it is told migrates the cluster, and migrate and reconcile continue each other's run.
 func TestMigrateInAPipeline(t *testing.T) {
-	s := newMigrateScene(t)
+	s := newMigrateScene(t, "gossip-1.35")
 	before := instances(s.observe().Cloud)
 	s.onlyReads("migrate")
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
@@ -89,7 +93,7 @@ func TestMigrateInAPipeline(t *testing.T) {
 }
 
 func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
-	s := newMigrateScene(t)
+	s := newMigrateScene(t, "gossip-1.35")
 	before := instances(s.observe().Cloud)
 	for answer, code := range map[string]int{ptytest.CtrlD: 0, "yes\n": 2} {
 		term := s.inTerminal("migrate")
@@ -137,5 +141,59 @@ func wantOneScreen(t *testing.T, lines []string) {
 	at := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "PLAN") })
 	if at < 0 || len(lines[at:]) > 24 || slices.ContainsFunc(lines[at:], func(line string) bool { return utf8.RuneCountInString(line) > ptytest.Columns }) {
 		t.Errorf("the plan does not fit one screen:\n%s", strings.Join(lines, "\n"))
+	}
+}
+
+func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
+	t.Run("no load balancer", func(t *testing.T) {
+		s := newMigrateScene(t, "gossip-1.35-no-lb")
+		s.wantOutput(s.do(4, "migrate"), "MU602", "--create-balancer")
+		term := s.inTerminal("migrate", "--dry-run")
+		term.Answer(`^Add one to the plan\?`, "yes")
+		term.Expect(`create a load balancer`)
+		term.Expect(`muster migrate .*--create-balancer`)
+		term.WantExit(0)
+	})
+	t.Run("Terraform", func(t *testing.T) {
+		s := newMigrateScene(t, "gossip-1.35")
+		s.pinLaunchTemplateVersions()
+		s.wantExit(4, func() *command { return s.muster(nil, "migrate", "--yes") }, "--via terraform", "--via kops")
+		if err := os.WriteFile(filepath.Join(s.dir, "kubernetes.tf"), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		term := s.inTerminal("migrate", "--dry-run")
+		term.Answer(`^Which tool`, "terraform")
+		term.Answer(`^Which directory`, ".")
+		term.Expect(`--via=terraform`)
+		term.WantExit(0)
+	})
+	t.Run("None is only set", func(t *testing.T) {
+		s := newMigrateScene(t, "gossip-1.35")
+		s.do(0, "edit", "cluster", "--set", "spec.topology.dns.type=None", "--yes")
+		s.wantOutput(s.do(0, "migrate"), "DNS mode gossip", "MU104", "gossip -> None")
+	})
+}
+
+// pinLaunchTemplateVersions sets the Auto Scaling groups as kOps's Terraform does.
+func (s *scene) pinLaunchTemplateVersions() {
+	c, err := config.LoadDefaultConfig(s.Context())
+	if err != nil {
+		s.Fatal(err)
+	}
+	for _, g := range s.observe().Cloud.Groups {
+		if _, err := autoscaling.NewFromConfig(c).UpdateAutoScalingGroup(s.Context(), &autoscaling.UpdateAutoScalingGroupInput{
+			AutoScalingGroupName: &g.ID, LaunchTemplate: &types.LaunchTemplateSpecification{LaunchTemplateId: &g.Template.ID, Version: &g.Template.Version},
+		}); err != nil {
+			s.Fatal(err)
+		}
+	}
+}
+
+func (s *scene) wantOutput(output string, texts ...string) {
+	s.Helper()
+	for _, text := range texts {
+		if !strings.Contains(output, text) {
+			s.Errorf("the output lacks %q", text)
+		}
 	}
 }

@@ -38,6 +38,8 @@ func outcomeOfVerdict(v verdict.Verdict) (note string, err error) {
 		return "", console.ErrFound
 	case len(v.Unread) > 0:
 		return "", fmt.Errorf("it is unknown whether a migration can start: %s", v.Unread[0])
+	case v.Report.ByHand:
+		return "The exit code is 3 because Muster cannot run this migration itself (--fail-on blocker).", console.ErrFound
 	}
 	return "The exit code is 3 because there is nothing to migrate (--fail-on blocker).", console.ErrFound
 }

@@ -13,6 +13,8 @@ func nextCommands(r audit.Report, o auditOptions) []string {
 		return []string{"muster status " + o.Args()}
 	case len(blockers) > 0:
 		return []string{"muster explain " + blockers[0].ID}
+	case r.ByHand && len(o.files) == 0:
+		return []string{"muster plan cluster " + o.Args()}
 	case r.NeedsMigration:
 		return []string{o.migrationCommand(cluster.None)}
 	case len(open) > 0:

@@ -15,6 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -120,6 +122,32 @@ func (m *migration) next(ctx context.Context) (err error) {
 		return m.start(ctx, &record)
 	}
 	return m.resume(ctx, at)
+}
+
+// prepareRun returns the configuration of a plan's run in one direction, from its journal as it is now.
+func (m *migration) prepareRun(ctx context.Context, file plan.File, d journal.Direction) (cfg reconcile.Config, err error) {
+	m.close()
+	if m.history, err = readHistory(ctx, m.store, file); err != nil {
+		return cfg, err
+	}
+	cfg = reconcile.Config{Plan: file, Store: m.store, Direction: d}
+	if err = m.prepare(m.cmd, m.s, &cfg); err == nil && m.isBlocked() {
+		err = console.Refusef("%s", m.describeBlockers())
+	}
+	return cfg, err
+}
+
+// prepareAndPreview is [migration.prepareRun], and returns what that run would do.
+func (m *migration) prepareAndPreview(ctx context.Context, file plan.File, direction journal.Direction) (dryRun, error) {
+	cfg, err := m.prepareRun(ctx, file, direction)
+	if err != nil {
+		return dryRun{}, err
+	}
+	d, err := m.preview(ctx, cfg)
+	if err == nil && d.Refused != "" {
+		err = console.Refusef("%s", d.Refused)
+	}
+	return d, err
 }
 
 // again returns the command that the operator types to go on. It names what a new process cannot find by itself.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -13,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
@@ -25,9 +25,7 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	if m.history, err = readHistory(ctx, m.store, at.record.Plan); err != nil {
 		return err
 	}
-	if i := slices.IndexFunc(planFlagNames, m.cmd.Flags().Changed); i >= 0 {
-		console.Warnf(m.s.Err, "the run has its plan already, so --%s has no effect", planFlagNames[i])
-	}
+	m.warnOfPlanFlags(at.record.Plan.Problem)
 	_, unfinished := at.status.Next()
 	switch {
 	case at.status.Lock.Held(view.AsOf):
@@ -46,14 +44,25 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	return m.askAndProceed(ctx, view)
 }
 
+// warnOfPlanFlags warns of flags that ask for another plan than that of the run.
+func (m *migration) warnOfPlanFlags(p plan.Problem) {
+	ask, _ := m.planFlags.Options(p.To) // parse has checked them
+	was := p.Options()
+	warn := func(flag string, differs bool, advice string) {
+		if differs && m.cmd.Flags().Changed(flag) {
+			console.Warnf(m.s.Err, "the run has its plan already, so --%s has no effect%s", flag, advice)
+		}
+	}
+	warn("via", ask.Via != was.Via, "")
+	warn("endpoints", ask.Endpoints != was.Endpoints, "")
+	warn("no-bridge", ask.NoTemporaryChanges != was.NoTemporaryChanges, "")
+	warn("max-away", ask.MaxAway != was.MaxAway, fmt.Sprintf("; to change the limit: muster reconcile limit %s --max-away %s", m.Args(), ask.MaxAway))
+}
+
 // showWithoutChange is the dry run of a run that has begun. Its error tells a pipeline what state the run is in.
 func (m *migration) showWithoutChange(ctx context.Context, view statusView) error {
 	if m.verbose {
-		cfg := reconcile.Config{Plan: view.at.record.Plan, Store: m.store, Direction: journal.Forward}
-		if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
-			return err
-		}
-		d, err := m.preview(ctx, cfg)
+		d, err := m.prepareAndPreview(ctx, view.at.record.Plan, journal.Forward)
 		if err != nil {
 			return err
 		}
@@ -106,22 +115,17 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 	case err != nil:
 		return err
 	case answer == answerRollback:
-		return m.rollBack(ctx)
+		return m.rollBack(ctx, file)
 	case answer == answerLater:
 		return m.postponed()
 	}
-	var err error
-	if m.history, err = readHistory(ctx, m.store, file); err != nil {
+	m.yes = true
+	cfg, err := m.prepareRun(ctx, file, journal.Forward)
+	if err != nil {
 		return err
 	}
 	if m.history.status.Pass.Number != view.at.status.Pass.Number { // the answer was to another question
 		return console.Refusef("somebody else has changed the run meanwhile; see: %s", m.commands().Status())
-	}
-	m.close()
-	m.yes = true
-	cfg := reconcile.Config{Plan: file, Store: m.store, Direction: journal.Forward}
-	if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
-		return err
 	}
 	return m.proceed(ctx, cfg)
 }
@@ -192,34 +196,19 @@ func (m *migration) proceed(ctx context.Context, cfg reconcile.Config) error {
 }
 
 // rollBack shows the rollback of the run, asks, and runs it.
-func (m *migration) rollBack(ctx context.Context) error {
-	m.close()
+func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 	m.yes = true
 	if err := m.flags.changeDirection(); err != nil {
 		return err
 	}
-	record, err := m.Current(ctx, m.store)
+	d, err := m.prepareAndPreview(ctx, file, journal.Back)
 	if err != nil {
 		return err
-	}
-	if m.history, err = readHistory(ctx, m.store, record.Plan); err != nil {
-		return err
-	}
-	cfg := reconcile.Config{Plan: record.Plan, Store: m.store, Direction: journal.Back}
-	if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
-		return err
-	}
-	d, err := m.preview(ctx, cfg)
-	switch {
-	case err != nil:
-		return err
-	case d.Refused != "":
-		return console.Refusef("%s", d.Refused)
 	}
 	fmt.Fprintf(m.s.Out, "The rollback has %s.\nEvery command and resource: %s\n", d.describeTotals(), m.commands().Rollback())
 	if agreed, err := confirm(ctx, m.s, "Roll back?"); !agreed {
 		return cmp.Or(err, m.postponed())
 	}
-	result, err := m.runLive(ctx, m.s, cfg)
-	return m.finish(ctx, m.s, cfg, result, err)
+	result, err := m.runLive(ctx, m.s, d.cfg)
+	return m.finish(ctx, m.s, d.cfg, result, err)
 }

@@ -32,7 +32,7 @@ func (m *migration) start(ctx context.Context, last *reconcile.Record) error {
 	switch {
 	case err != nil:
 		return err
-	case len(v.Unread) > 0 && len(v.Blockers) == 0:
+	case len(v.Unread) > 0 && len(v.Blockers) == 0, v.Problem.ReadOnly: // no answer and no binary would help
 		return m.refuse(v)
 	case !v.Report.NeedsMigration && (len(v.Plan.Steps) == 0 || hasMigratedToNone(last)):
 		m.printDone(ctx, v, last)
@@ -43,12 +43,11 @@ func (m *migration) start(ctx context.Context, last *reconcile.Record) error {
 	if err != nil {
 		return err
 	}
-	before := m.kopsBefore
 	missing, err := m.findKops(m.cmd, m.s, kopsToStart(seen.Version)...)
 	if err != nil {
 		return err
 	}
-	if chosen || m.kopsBefore != before && len(v.Blockers)+len(v.Warnings()) > 0 { // their fixes name that binary
+	if chosen || m.kopsBefore != "" && v.Report.MissingKopsNote(v.Report.Findings) != "" { // fixes can name that binary now
 		if v, err = m.check(ctx, seen); err != nil {
 			return err
 		}
@@ -75,6 +74,9 @@ func kopsToStart(last string) []wantedKops {
 // check returns the audit's verdict on whether the migration that the flags describe can start.
 func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict.Verdict, err error) {
 	o := verdict.Options{API: m.kubeFlags(), Accepted: m.accepted, Commands: audit.Commands{Kops: m.kopsBefore, State: m.StateArg()}}
+	if m.kopsBefore == "" {
+		o.FindKops = verdict.InstalledKops(ctx)
+	}
 	if o.Ask, err = m.planFlags.Options(cluster.None); err != nil {
 		return v, err
 	}
@@ -87,41 +89,31 @@ func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict
 // refuse prints why the migration cannot start, and returns the error for that.
 func (m *migration) refuse(v verdict.Verdict) error {
 	findings.PrintBlockers(m.s.Out, m.s.Width(), v.Report)
-	if len(v.Blockers) == 0 {
+	switch {
+	case len(v.Blockers) > 0:
+	case v.Report.ByHand:
+		return console.Refusef("%s", v.Problem.WhyManual())
+	case v.Report.Run != nil: // since this command began
+		return console.Refusef("%s; see: %s", v.Report.Run, m.commands().Status())
+	default:
 		return console.Usagef("could not read %s", strings.Join(v.Unread, "; "))
 	}
 	for _, what := range v.Unread {
 		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
 	}
 	fmt.Fprintln(m.s.Out)
-	return m.blocked(len(v.Blockers))
-}
-
-func (m *migration) blocked(blockers int) error {
-	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(blockers, "blocker"), m.again())
+	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), m.again())
 }
 
 // propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
-func (m *migration) propose(ctx context.Context, file plan.File, missing []wantedKops) (err error) {
-	if m.history, err = readHistory(ctx, m.store, file); err != nil {
-		return err
-	}
+func (m *migration) propose(ctx context.Context, file plan.File, missing []wantedKops) error {
 	asks := !m.yes && m.mayChange()
 	m.yes = m.mayChange() && len(missing) == 0 // prepare checks what a run needs; only proceed changes anything
-	cfg := reconcile.Config{Plan: file, Store: m.store, Direction: journal.Forward}
-	if err := m.prepare(m.cmd, m.s, &cfg); err != nil {
+	d, err := m.prepareAndPreview(ctx, file, journal.Forward)
+	if err != nil {
 		return err
 	}
-	if m.isBlocked() {
-		return console.Refusef("%s", m.describeBlockers())
-	}
-	d, err := m.preview(ctx, cfg)
-	switch {
-	case err != nil:
-		return err
-	case d.Refused != "":
-		return console.Refusef("%s", d.Refused)
-	case m.verbose && m.isDryRun():
+	if m.verbose && m.isDryRun() {
 		d.printSteps(m.s.Out, m.s.Width())
 	}
 	findings.PrintWarnings(m.s.Out, m.s.Width(), m.verdict.Report, m.verdict.Warnings())
@@ -130,21 +122,20 @@ func (m *migration) propose(ctx context.Context, file plan.File, missing []wante
 		return console.Usagef("%s", describeMissingKops(missing))
 	}
 	d.printReadiness(m.s.Out)
-	if verdict, ready := d.verdict(); !ready && len(d.Missing) > 0 {
-		return console.Usagef("%s", verdict)
-	} else if !ready {
-		return console.Refusef("%s", verdict)
-	}
-	if m.isDryRun() {
+	switch why, ready := d.verdict(); {
+	case !ready && len(d.Missing) > 0:
+		return console.Usagef("%s", why)
+	case !ready:
+		return console.Refusef("%s", why)
+	case m.isDryRun():
 		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s --yes\n", nothingChanged, m.again())
 		return nil
-	}
-	if asks {
+	case asks:
 		if agreed, err := m.askForName(ctx); !agreed {
 			return err
 		}
 	}
-	return m.proceed(ctx, cfg)
+	return m.proceed(ctx, d.cfg)
 }
 
 // askForName reports whether the operator wants to start.

@@ -41,7 +41,7 @@ func Outline(p plan.Problem) (o audit.PlanOutline) {
 	if !p.Migrates() {
 		return o
 	}
-	o.Refusals, o.Replaced = p.Blocked, p.NodesToReplace()
+	o.Refusals, o.Replaced, o.WhyManual = p.Blocked, p.NodesToReplace(), p.WhyManual()
 	o.AddsEndpoints = p.CreateBalancer || p.Endpoints == plan.Addresses
 	if err := p.CheckSize(); err != nil {
 		o.Refusals = append([]string{err.Error()}, o.Refusals...)

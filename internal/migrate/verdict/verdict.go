@@ -65,9 +65,9 @@ type Verdict struct {
 	API preflight.API
 }
 
-// CanStart reports whether there is a plan with steps, and nothing is known or could be hidden that forbids running it.
+// CanStart reports whether there is a plan with steps that Muster can run, and nothing is known or could be hidden that forbids running it.
 func (v Verdict) CanStart() bool {
-	return len(v.Plan.Steps) > 0 && v.PlanErr == nil && len(v.Blockers)+len(v.Unread) == 0 && v.Report.Run == nil
+	return len(v.Plan.Steps) > 0 && v.PlanErr == nil && len(v.Blockers)+len(v.Unread) == 0 && v.Report.Run == nil && !v.Report.ByHand
 }
 
 // Warnings returns the findings that do not block the migration, and that the operator should act on before it starts.
