@@ -164,7 +164,9 @@ func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
 		term := s.inTerminal("migrate", "--dry-run")
 		term.Answer(`^Which tool`, "terraform")
 		term.Answer(`^Which directory`, ".")
-		term.Expect(`--via=terraform`)
+		for strings.HasPrefix(term.Expect(`^Shall Muster run|--via=terraform`), "Shall") { // once for each binary in PATH
+			term.Type("no\n")
+		}
 		term.WantExit(0)
 	})
 	t.Run("None is only set", func(t *testing.T) {

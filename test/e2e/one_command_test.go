@@ -23,7 +23,7 @@ func migrateWithOneCommand(c *cluster) {
 	c.wantUndisturbed(c.measure("migrate", func() {
 		term := laptop.migrate()
 		term.Answer(`^Type the cluster's name`, clusterName)
-		approveToTheEnd(term)
+		laptop.approveToTheEnd(term)
 		c.savePicture(term.Lines())
 	}), c.controlPlaneNodes, len(c.workerImages))
 	stillWorks()
@@ -46,19 +46,34 @@ func migrateOnTwoMachines(c *cluster) {
 		term.WantExit(130)
 		c.must(os.RemoveAll(scratch("laptop")))
 
-		term = c.newDesk("desktop").migrate()
+		desktop := c.newDesk("desktop")
+		term = desktop.migrate()
 		term.Answer(`^Continue\?`, "yes")
-		approveToTheEnd(term)
+		desktop.approveToTheEnd(term)
 	}), c.controlPlaneNodes, len(c.workerImages))
 	c.wantMigrated()
 }
 
-func approveToTheEnd(term *ptytest.Session) {
-	for strings.HasPrefix(term.Expect(`^Approve step|^Done: `), "Approve") {
-		term.Type("yes\n")
+// approveToTheEnd checks what each approval says to check, and approves. The last screen has to say that kOps 1.37 can follow.
+func (d desk) approveToTheEnd(term *ptytest.Session) {
+	for {
+		line := term.Expect(`^ +kops validate |^Done: `)
+		if strings.HasPrefix(line, "Done") {
+			break
+		}
+		d.paste(line + " --wait 2m") // once is not enough on a busy machine
+		term.Answer(`^Approve step`, "yes")
 	}
 	term.Expect(`^Ready for kOps 1\.37`)
+	d.paste(term.Expect(`^ +muster audit `))
 	term.WantExit(0)
+}
+
+// paste runs a command line, which has to succeed.
+func (d desk) paste(line string) {
+	cmd := d.command("/bin/sh", "-c", line)
+	cmd.Env, cmd.Dir = d.env, d.home
+	d.follow(cmd, func(string) {})
 }
 
 // A desk is an operator's machine, with nothing in PATH but Muster and kOps 1.37.
@@ -73,9 +88,7 @@ func (c *cluster) newDesk(name string) desk {
 	c.must(os.MkdirAll(d.home+"/bin", 0o755))
 	c.must(os.Symlink(bin("kops-1.37"), d.home+"/bin/kops"))
 	d.env = append(os.Environ(), "HOME="+d.home, "PATH="+d.home+"/bin", "KOPS_CLUSTER_NAME=", "MUSTER_KOPS_MIRROR="+d.serveKopsReleases())
-	export := c.command(d.home+"/bin/kops", "export", "kubeconfig", clusterName, "--admin")
-	export.Env = d.env
-	c.follow(export, func(string) {})
+	d.paste("kops export kubeconfig " + clusterName + " --admin")
 	return d
 }
 

@@ -54,7 +54,8 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *reco
 		fmt.Fprint(m.s.Out, console.Next(m.again()))
 		return
 	}
-	fmt.Fprintf(m.s.Out, "\nReady for kOps %s, whose update replaces the nodes again. With that kOps:\n", r.Release)
+	fmt.Fprintf(m.s.Out, "\nReady for kOps %s, whose update replaces the nodes again. What it changes:\n", r.Release)
+	fmt.Fprintf(m.s.Out, "  muster audit cluster %s --ready-for %s\nThen, with kOps %[2]s:\n", m.Args(), r.Release)
 	if last != nil && last.Plan.Problem.Via == plan.Terraform || v.Input.Manifest.Terraform {
 		fmt.Fprintln(m.s.Out, "  generate and apply the Terraform as usual, the control plane before the workers")
 		return

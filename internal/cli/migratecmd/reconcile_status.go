@@ -126,7 +126,7 @@ func (v statusView) print(w io.Writer) {
 func (v statusView) printFacts(w io.Writer) {
 	var rows reconcile.Rows
 	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
-		rows = prompt.Facts()
+		rows = prompt.Facts(v.at.hints)
 	} else {
 		v.addCurrentStepRows(&rows)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -69,11 +70,13 @@ func canRollBack(f plan.File, step int) bool {
 	return step > 0 && (first == 0 || step < first)
 }
 
+const validateAdvice = "the cluster validates: kops validate cluster --name "
+
 // approvalChecklist returns what to check before a step that needs approval.
 func approvalChecklist(p plan.Problem, s plan.Planned) []string {
 	all := []string{"your workloads are healthy"}
 	if p.Via != plan.Lab {
-		all = append(all, "the cluster validates: kops validate cluster --name "+p.Cluster)
+		all = append(all, validateAdvice+p.Cluster)
 	}
 	if !p.Downtime(s.ID).IsZero() {
 		all = append(all, "you have announced the API downtime")
@@ -101,7 +104,7 @@ func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 // Lines returns the prompt as text, with the commands that answer it. resume is the command that starts the run again; empty
 // while a process waits.
 func (p ApprovalPrompt) Lines(c Commands, resume string) Rows {
-	rows := append(p.Facts(), "")
+	rows := append(p.Facts(c), "")
 	rows.Add("approve", c.Approve(p.Step))
 	if resume != "" {
 		rows.Add("then resume", resume)
@@ -112,11 +115,8 @@ func (p ApprovalPrompt) Lines(c Commands, resume string) Rows {
 	return rows
 }
 
-// CanRollBack reports whether the run can be rolled back instead.
-func (p ApprovalPrompt) CanRollBack() bool { return p.canRollBack }
-
 // Facts returns what was verified, what the step does, and what to check first.
-func (p ApprovalPrompt) Facts() Rows {
+func (p ApprovalPrompt) Facts(c Commands) Rows {
 	downtime := "no API downtime"
 	if !p.Downtime.IsZero() {
 		downtime = "API downtime: " + p.Downtime.Description
@@ -128,7 +128,12 @@ func (p ApprovalPrompt) Facts() Rows {
 	var rows Rows
 	rows.Add("Verified", p.describeVerifiedSoFar()...)
 	rows.Add("Next", next...)
-	rows.Add("Check first", p.CheckFirst...)
+	rows.Add("Check first", lists.Map(p.CheckFirst, func(line string) string {
+		if strings.HasPrefix(line, validateAdvice) { // the journal does not say how the operator names the state store
+			return validateAdvice + c.Args
+		}
+		return line
+	})...)
 	return rows
 }
 

@@ -1,11 +1,10 @@
-package plancmd
+package findings
 
 import (
 	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
@@ -22,7 +21,7 @@ func TestAPlanComesWithAWarningWhereAuditFindsThatNoNodeJoins(t *testing.T) {
 	} {
 		var message strings.Builder
 		seen := &cloud.Observation{Groups: []cloud.Group{{Name: "nodes", Role: cluster.RoleNode, Template: cloud.Template{Boot: tt.boot}}}}
-		warnOfVerdict(console.Streams{Err: &message}, verdict.Verdict{Report: audit.Run(audit.Input{Spec: spec, Cloud: seen}, nil)})
+		Warn(&message, verdict.Verdict{Report: audit.Run(audit.Input{Spec: spec, Cloud: seen}, nil)})
 		if got := message.String(); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: said %q; want %q", name, got, tt.want)
 		}
