@@ -66,6 +66,7 @@ func TestManualRehearsesACluster(t *testing.T) {
 	t.Setenv("KOPS_CLUSTER_NAME", s.name)
 	sh := manual.NewShell(t, s.dir)
 	sh.Run(0, "muster plan cluster --to none -o plan.yaml")
+	sh.Want(sh.Run(0, "muster rehearse cluster --plan plan.yaml --fault control-plane-killed"), "control-plane-killed")
 	sh.Want(sh.Run(0, "muster rehearse cluster atlas.k8s.local --state s3://kops-state"), s.name)
 	sh.Want(sh.Run(0, "muster rehearse cluster atlas.k8s.local --state s3://kops-state --plan plan.yaml"), s.name)
 }
