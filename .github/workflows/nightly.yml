@@ -33,6 +33,7 @@ jobs:
           - test-e2e E2E=^default-
           - test-e2e E2E=^loaded-
           - test-e2e E2E=^none-
+          - test-e2e E2E=^migrate-
           - test-e2e E2E=^successor-
           - test-e2e E2E=^outage-
           - test-e2e E2E=^recover-

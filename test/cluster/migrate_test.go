@@ -55,14 +55,24 @@ func (s *scene) paste(code int, output, pattern string) string {
 	if len(found) == 0 {
 		s.Fatalf("no %q in:\n%s", pattern, output)
 	}
-	cmd := exec.CommandContext(s.Context(), "sh", "-c", found[len(found)-1])
-	cmd.Dir = s.dir
-	out, _ := cmd.CombinedOutput()
-	s.Logf("$ %s\n%s", found[len(found)-1], out)
-	if got := cmd.ProcessState.ExitCode(); got != code {
-		s.Fatalf("exit code %d, want %d", got, code)
+	return s.typeLine(code, found[len(found)-1])
+}
+
+// typeLine runs a command line in a shell, again if the machine was too busy for the check of availability.
+func (s *scene) typeLine(code int, line string) string {
+	s.Helper()
+	for attempt := 1; ; attempt++ {
+		cmd := exec.CommandContext(s.Context(), "sh", "-c", line)
+		cmd.Dir = s.dir
+		out, _ := cmd.CombinedOutput()
+		s.Logf("$ %s\n%s", line, out)
+		switch got := cmd.ProcessState.ExitCode(); {
+		case got == code:
+			return string(out)
+		case attempt == 3 || !tooSlow.Match(out):
+			s.Fatalf("exit code %d, want %d", got, code)
+		}
 	}
-	return string(out)
 }
 
 // A pipeline that only pastes what it is told migrates the cluster, and migrate and reconcile continue each other's run.
@@ -81,7 +91,7 @@ func TestMigrateInAPipeline(t *testing.T) {
 	s.paste(0, s.do(0, "status"), "muster rollback ")
 	s.paste(0, waits, "muster approve ")
 	s.do(0, "migrate")
-	s.do(3, "reconcile", "cluster", "--yes")
+	s.typeLine(3, "muster reconcile cluster --yes")
 	done := s.paste(0, s.paste(0, s.do(0, "status"), "muster approve "), "muster migrate ")
 	s.paste(0, done, "muster report ")
 	if again := s.do(0, "migrate", "-y"); !strings.HasPrefix(again, "Done: ") || !strings.Contains(done, again) {

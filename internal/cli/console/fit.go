@@ -35,7 +35,12 @@ const lineContinuation = ` \`
 // commandNames are the binaries whose command lines are printed for the user to copy.
 var commandNames = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo"}
 
-func isCommandName(word string) bool { return slices.Contains(commandNames, word) }
+// kopsPath matches a kops binary that is named by its path or its version, such as kops-1.35.2.
+var kopsPath = regexp.MustCompile(`(^|/)kops(-[\d.]*\d)?'?$`)
+
+func isCommandName(word string) bool {
+	return slices.Contains(commandNames, word) || kopsPath.MatchString(word)
+}
 
 // fitToWidth folds lines between columns, and between words where one column is too long. The rest
 // of a line hangs below the last column that begins in its first third.
@@ -100,6 +105,7 @@ func (f *lineWrapper) writeText(gap int, text string) {
 			f.writeWord(gap, whole, f.width, "")
 		} else {
 			f.writeCommand(gap, words[:n])
+			f.at = f.width // prose on its last line would be copied with it
 		}
 		words = words[n:]
 	}
@@ -109,6 +115,9 @@ func (f *lineWrapper) writeText(gap int, text string) {
 // stays with its value.
 func (f *lineWrapper) writeCommand(gap int, words []string) {
 	limit := f.width - len(lineContinuation)
+	if f.at > f.hang { // and so would prose on its first
+		f.at = f.width
+	}
 	f.writeWord(gap, words[0], limit, "")
 	for words = words[1:]; len(words) > 0; {
 		n := 1

@@ -32,3 +32,10 @@ func TestWhatNoTerminalShowsIsNotFolded(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestAFoldedCommandHasItsLinesToItself(t *testing.T) {
+	got := fitToWidth("fix it: /cache/kops-1.35.2 update cluster --name atlas.k8s.local --yes; then resume", 40)
+	if want := "fix it:\n  /cache/kops-1.35.2 update cluster \\\n  --name atlas.k8s.local --yes;\n  then resume"; got != want {
+		t.Errorf("got\n%s\nwant\n%s", got, want)
+	}
+}

@@ -143,7 +143,7 @@ func (m *migration) prepareAndPreview(ctx context.Context, file plan.File, direc
 	if err != nil {
 		return dryRun{}, err
 	}
-	d, err := m.preview(ctx, cfg)
+	d, err := m.preview(ctx, m.s, cfg)
 	if err == nil && d.Refused != "" {
 		err = console.Refusef("%s", d.Refused)
 	}

@@ -205,7 +205,9 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(m.s.Out, "The rollback has %s.\nEvery command and resource: %s\n", d.describeTotals(), m.commands().Rollback())
+	fmt.Fprintf(m.s.Out, "The rollback has %s.\n", d.describeTotals())
+	d.printRollbackCaveats(m.s.Out)
+	fmt.Fprintf(m.s.Out, "Every command and resource: %s\n", m.commands().Rollback())
 	if agreed, err := confirm(ctx, m.s, "Roll back?"); !agreed {
 		return cmp.Or(err, m.postponed())
 	}

@@ -142,7 +142,7 @@ func NewRollback(s console.Streams) *cobra.Command {
 		Short: "Undo a run, completely or back to one of its steps",
 		Long: `rollback undoes a run, completely or back to one of its steps. It plans the rollback
 from the cluster's current state, with the same safety checks as muster plan, and
-replaces only nodes that were already migrated. Without --yes it is a dry run. To
+replaces the nodes that differ from the restored launch templates. Without --yes it is a dry run. To
 resume a rollback that has stopped, run the same command again.
 
 It needs the kOps that managed the cluster before, and offers to download it.
@@ -170,7 +170,7 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 	o.addCommonFlags(cmd)
 	o.addExecutorFlags(cmd)
 	o.downloads.addTo(cmd)
-	cmd.Flags().StringVar(&to, "to", "0", "the last `step` to keep, by number or ID; 0 undoes all steps (default: that of an unfinished rollback, else 0)")
+	cmd.Flags().StringVar(&to, "to", "0", "the last `step` to keep, by number or ID; 0 undoes all steps, and an unfinished rollback keeps its own")
 	groupFlags(cmd)
 	console.ShortHelp(cmd, "state", "yes", "to", "download-kops", "verbose")
 	return cmd

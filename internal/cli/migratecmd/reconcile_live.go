@@ -46,6 +46,9 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 		fmt.Fprintf(s.Err, "Interrupted.\n%s\n", o.describeOutage(result, cfg))
 	default:
 		fmt.Fprintf(s.Err, "Interrupted. The journal records the progress so far. To resume: %s\n", o.resumeCommand(cfg.Direction))
+		if result.CanRollBack {
+			fmt.Fprintf(s.Err, "To roll back: %s\n", o.commands().PreviewRollback())
+		}
 	}
 	return result, err
 }

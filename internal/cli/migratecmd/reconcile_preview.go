@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -20,7 +21,7 @@ const dryRunTimeout = 10 * time.Minute
 
 // runDry shows what a run would do.
 func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg reconcile.Config) error {
-	d, err := o.preview(ctx, cfg)
+	d, err := o.preview(ctx, s, cfg)
 	if err != nil {
 		return err
 	}
@@ -36,7 +37,10 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg re
 }
 
 // preview returns what a run would do, and what keeps it from starting.
-func (o *reconcileOptions) preview(ctx context.Context, cfg reconcile.Config) (dryRun, error) {
+func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg reconcile.Config) (dryRun, error) {
+	if cfg.Direction == journal.Back && console.IsTerminal(s.Err) {
+		fmt.Fprintln(s.Err, "muster: planning the rollback ...")
+	}
 	ctx, cancel := context.WithTimeout(ctx, dryRunTimeout)
 	defer cancel()
 	p, err := reconcile.DryRun(ctx, cfg, o.shadow)
@@ -118,11 +122,22 @@ func (d dryRun) describeTotals() string {
 		humanize.Count(h.Steps, "step"), humanize.Minutes(max(h.Minutes, 1)), humanize.Count(h.Replaced.Total, "node"), h.DescribeDowntime())
 }
 
+// printRollbackCaveats says where a rollback may do more, or less, than its totals suggest.
+func (d dryRun) printRollbackCaveats(w io.Writer) {
+	if slices.ContainsFunc(d.Steps, func(s reconcile.PreviewStep) bool { return s.ID.Restores() != "" }) {
+		fmt.Fprintln(w, "It also replaces nodes that were never migrated if the restored launch templates differ from theirs, such as in the image.")
+	}
+	for _, what := range d.cfg.LeftBehind() {
+		fmt.Fprintf(w, "It does not remove %s.\n", what)
+	}
+}
+
 func (d dryRun) printOpeningSummary(w io.Writer) {
 	h := d.Headline(d.cfg.Plan)
 	switch d.Direction {
 	case journal.Back:
 		fmt.Fprintf(w, "Dry run. %s: rollback to %s, %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), d.describeTotals())
+		d.printRollbackCaveats(w)
 	case journal.Abort:
 		fmt.Fprintf(w, "Dry run. %s: abort, %s to remove. Other steps are not undone.\n", d.Cluster, humanize.Count(h.Steps, "temporary change"))
 	default:

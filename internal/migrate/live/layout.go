@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
@@ -26,6 +28,14 @@ func withHeading(head string, lines ...string) []string {
 	return all
 }
 
+// describeModes returns from which DNS mode to which a run goes in a direction.
+func describeModes(p plan.Problem, d journal.Direction) string {
+	if d == journal.Back {
+		return plan.Headline{From: p.To, To: p.StartMode()}.DescribeModes()
+	}
+	return p.DescribeModes()
+}
+
 // lines renders the live view in at most height lines of at most width characters. Without room for all instance
 // groups, those where nothing happens are summarized.
 func (m *model) lines(width, height int, now time.Time) []string {
@@ -34,7 +44,7 @@ func (m *model) lines(width, height int, now time.Time) []string {
 	}
 	room, p := width-headWidth, m.plan.Problem
 	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.pass.Steps)), humanize.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
-	top := append([]string{strings.Repeat("─", max(width, 0))}, withHeading("run", packLines(room, "   ", p.Cluster, p.DescribeModes(), step, elapsed)...)...)
+	top := append([]string{strings.Repeat("─", max(width, 0))}, withHeading("run", packLines(room, "   ", p.Cluster, describeModes(p, m.pass.Direction), step, elapsed)...)...)
 	rest := m.lowerLines(room, maxGates)
 	for gates := maxGates - 1; gates >= 0 && len(top)+1+len(rest) > height; gates-- {
 		rest = m.lowerLines(room, gates)

@@ -188,7 +188,7 @@ func (v *View) Started(l reconcile.Pass) {
 	if l.Direction != journal.Forward {
 		what = l.Direction.Label() + " of "
 	}
-	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, v.cfg.Plan.Problem.DescribeModes(), humanize.Count(len(l.Steps), "step"), l.Done)
+	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, describeModes(v.cfg.Plan.Problem, l.Direction), humanize.Count(len(l.Steps), "step"), l.Done)
 }
 
 // Observed updates the view with a new snapshot of the cluster's state and its instance groups.
@@ -236,6 +236,9 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 	v.updateModelAndRedraw(func(m *model) { m.endAction(a, problem) })
 	switch {
 	case problem != "":
+		if v.interactive && !v.cfg.Verbose { // the command ends with the whole message, on the same screen
+			problem, _, _ = strings.Cut(problem, "; ")
+		}
 		v.printLine("            not done: %s: %s", describeAction(a), problem)
 	case a.Replaces > 0:
 		v.printLine("            done: %s", describeAction(a))

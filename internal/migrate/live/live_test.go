@@ -125,7 +125,7 @@ func TestPlainLinesAreNotRepeated(t *testing.T) {
 	v.Step(f.Steps[1])
 	v.Acting(reconcile.Action{ID: "update", What: f.Steps[1].Title})
 	v.Output("kops update cluster")
-	want := `rollback of atlas.k8s.local   gossip -> None   1 step, 0 done
+	want := `rollback of atlas.k8s.local   None -> gossip   1 step, 0 done
 step  2/1  narrow the role
               kops update cluster
 `

@@ -49,7 +49,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"               " + s.plan.Steps[11].Why,
 			"               takes about 30 min; no API downtime",
 			"  Check first  your workloads are healthy",
-			"               the cluster validates: kops validate cluster --name atlas.k8s.local",
+			"               the cluster validates: kops validate cluster --name atlas",
 			"               advice on roll-control-plane (at 00:00 UTC)",
 			"",
 			"  approve      muster reconcile approve atlas --step 12",
