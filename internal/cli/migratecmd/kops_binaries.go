@@ -68,10 +68,7 @@ func (w wantedKops) String() string { return w.version + " " + w.purpose }
 // findKops sets the flags of the wanted binaries, and returns those that are still missing. It looks at the flag, the run's
 // journal, $KOPS, PATH and the cache, in that order, and then offers a download.
 func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wanted ...wantedKops) (missing []wantedKops, err error) {
-	dir, err := download.DefaultDir()
-	if err != nil {
-		return nil, console.Usagef("%w; or pass --%s and --%s", err, kopsFlag, kopsBeforeFlag)
-	}
+	dir, _ := download.DefaultDir() // only a download needs one, and says so
 	cache := download.Cache{Dir: dir, Mirror: o.downloads.mirror}
 	missing = slices.DeleteFunc(wanted, func(w wantedKops) bool { return o.useLocalKops(cmd, cache, w) })
 	if len(missing) == 0 {
@@ -122,7 +119,7 @@ func sameRelease(a, b string) bool {
 }
 
 func (o *reconcileOptions) agreeToDownload(ctx context.Context, s console.Streams, cache download.Cache, missing []wantedKops) (bool, error) {
-	if o.downloads.allowed || !canAsk(s) {
+	if o.downloads.allowed || !canAsk(s) || !o.short || cache.Dir == "" { // muster reconcile never asks
 		return o.downloads.allowed, nil
 	}
 	from, err := url.Parse(cache.Mirror)

@@ -23,6 +23,19 @@ const unpinned = "1.35.99"
 
 func printsVersion(version string) []byte { return []byte("#!/bin/sh\necho " + version + "\n") }
 
+func TestABinaryThatIsNamedNeedsNoCacheDirectory(t *testing.T) {
+	t.Setenv("HOME", "")
+	t.Setenv("XDG_CACHE_HOME", "")
+	o, cmd := reconcileOptions{downloads: new(kopsDownloads)}, new(cobra.Command)
+	o.addExecutorFlags(cmd)
+	if err := cmd.ParseFlags([]string{"--kops-before", "old"}); err != nil {
+		t.Fatal(err)
+	}
+	if missing, err := o.findKops(cmd, console.Streams{}, kopsToRollBack("1.35.1")); len(missing) > 0 || err != nil {
+		t.Errorf("missing %v, %v", missing, err)
+	}
+}
+
 func TestFindKops(t *testing.T) {
 	latest := kops.LatestMigrationVersion()
 	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

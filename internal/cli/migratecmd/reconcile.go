@@ -145,7 +145,7 @@ from the cluster's current state, with the same safety checks as muster plan, an
 replaces the nodes that differ from the restored launch templates. Without --yes it is a dry run. To
 resume a rollback that has stopped, run the same command again.
 
-It needs the kOps that managed the cluster before, and offers to download it.
+It needs the kOps that managed the cluster before, and can download it.
 
 If every possible rollback would cut a node off from the API, it is refused (exit 4).
 
