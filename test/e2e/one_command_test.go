@@ -5,6 +5,7 @@ package e2e
 import (
 	"bytes"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -30,19 +31,21 @@ func migrateWithOneCommand(c *cluster) {
 	c.wantMigrated()
 }
 
+// migrateOnTwoMachines interrupts the run while its canary boots. The run then removes the canary, which is one instance more to
+// terminate.
 func migrateOnTwoMachines(c *cluster) {
 	c.wantUndisturbed(c.measure("migrate", func() {
 		term := c.newDesk("laptop").migrate()
 		term.Answer(`^Type the cluster's name`, clusterName)
 		term.Expect(`^step .* replace one worker`)
-		workers := len(c.running(worker))
 		c.await("the canary", bootTimeout, func() error {
-			if len(c.running(worker)) == workers {
-				return fmt.Errorf("%d workers run", workers)
+			if len(c.running(worker)) == len(c.workerImages) {
+				return errors.New("it is not launched")
 			}
 			return nil
 		})
 		term.Type(ptytest.CtrlC)
+		term.Expect(`terminating i-\w+: it was launched during this run`)
 		term.WantExit(130)
 		c.must(os.RemoveAll(scratch("laptop")))
 
@@ -50,7 +53,7 @@ func migrateOnTwoMachines(c *cluster) {
 		term = desktop.migrate()
 		term.Answer(`^Continue\?`, "yes")
 		desktop.approveToTheEnd(term)
-	}), c.controlPlaneNodes, len(c.workerImages))
+	}), c.controlPlaneNodes, len(c.workerImages)+1)
 	c.wantMigrated()
 }
 
