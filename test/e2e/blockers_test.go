@@ -20,6 +20,7 @@ const exitRefused = 4
 func fixBlockersAndMigrate(c *cluster) {
 	c.must(os.MkdirAll(scratch("path"), 0o755))
 	c.must(os.Symlink(kops135, scratch("path", "kops")))
+	c.Setenv("PATH", scratch("path")+":"+os.Getenv("PATH"))
 	c.plan("none") // the plan of an operator who has not noticed the edits
 	for _, blocker := range []struct {
 		id   string
@@ -81,6 +82,6 @@ func (c *cluster) followAdvice(id string) {
 		c.Fatalf("the advice of %s has no command: %s", id, audit.Findings[at].Next)
 	}
 	for _, command := range commands {
-		c.run("sh", "-c", "PATH="+scratch("path")+"; "+command)
+		c.run("sh", "-c", command)
 	}
 }
