@@ -116,7 +116,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 
 	term := s.inTerminal(append([]string{"migrate"}, quickly...)...)
 	term.Answer(`^Type the cluster's name`, s.name)
-	term.Expect(`^step +3/`)
+	term.Expect(`^step +5/`) // after the temporary changes, so there is something to undo
 	term.Type(ptytest.CtrlC)
 	term.WantExit(130)
 	term = s.inTerminal("migrate")
