@@ -118,9 +118,10 @@ Exit codes:
   3  a finding is at or above --fail-on, even if it is not a blocker
      (with --ready-for: the cluster is not ready)
 
-With --fail-on blocker, the exit code is 0 exactly when muster migrate can start. It is 1
+With --fail-on blocker, the exit code is 0 if muster migrate finds no blocker. It is 1
 if something that may hide a blocker could not be read, and 3 if there is a blocker, an
-unfinished run, or nothing to migrate.`,
+unfinished run, or nothing to migrate. kOps's preview can still refuse the cluster;
+muster migrate --dry-run includes it.`,
 		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(o.files) > 0 && len(args) > 0 {
