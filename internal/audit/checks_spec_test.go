@@ -114,6 +114,22 @@ func TestPermissionsThat137RemovesAreExpectedAndDoNotBlock(t *testing.T) {
 	}
 }
 
+func TestAWorkerThatCannotCompleteItsLifecycleHookDoesNotJoin(t *testing.T) {
+	const completes = `{"Statement":{"Effect":"Allow","Action":["autoscaling:CompleteLifecycleAction","autoscaling:DescribeLifecycleHooks"],"Resource":"*"}}`
+	hooked, err := iam.ReadSpec([]byte("kind: Cluster\nspec: {cloudProvider: aws}\n---\nkind: InstanceGroup\nspec: {role: Node, warmPool: {enableLifecycleHook: true}}\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for policy, brokenLink := range map[string]string{completes: "", workerPolicy: LinkPermissions} {
+		in := healthy()
+		in.Manifest.Permissions = hooked
+		in.Cloud.Roles[1].Policies["warm pool"] = policy
+		if got := groupNamed(t, Run(in, nil), workers); got.BrokenLink != brokenLink {
+			t.Errorf("with %s the broken link is %q, want %q", policy, got.BrokenLink, brokenLink)
+		}
+	}
+}
+
 func TestNodesOf136SurviveARebootWithTheRolesOf137(t *testing.T) {
 	in := healthy()
 	in.Version = "1.37.0"

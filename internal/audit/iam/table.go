@@ -124,7 +124,7 @@ func warmRow(roles []cluster.Role, f Feature, actions []string, conditions []pol
 		name = "LeaveWarmPool"
 	}
 	return row{roles: roles, with: []Feature{f}, need: Need{
-		Name: name, Caller: "nodeup", Actions: actions, Resources: everything, Conditions: conditions,
+		Name: name, Boot: true, Caller: "nodeup", Actions: actions, Resources: everything, Conditions: conditions,
 		Why: "reports that a warm pool instance is ready; without it the lifecycle hook times out and the instance is terminated",
 	}}
 }
