@@ -31,10 +31,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
+
+var cachedKops = "my cache/muster/kops/kops-" + kops.LatestMigrationVersion()
 
 // sampleDesk is an operator's machine with one sample in an emulated AWS, and a default kubeconfig that leads to a fake API.
 type sampleDesk struct {
@@ -66,7 +69,13 @@ func newSampleDesk(t *testing.T, sample string) *sampleDesk {
 	t.Setenv("XDG_CACHE_HOME", filepath.Join(d.bin, "my cache"))
 	t.Setenv("PATH", d.bin+":"+os.Getenv("PATH"))
 	d.install("kops", `[ "$1" = version ] && echo 1.37.0`)
+	d.downloadKops("")
 	return d
+}
+
+// downloadKops puts a kOps 1.36 into the cache, whose previews list no change, apart from these cases of its arguments.
+func (d *sampleDesk) downloadKops(cases string) {
+	d.install(cachedKops, `case "$*" in version*) echo `+kops.LatestMigrationVersion()+`;; `+cases+` *) echo No changes need to be applied; esac`)
 }
 
 func (d *sampleDesk) must(err error) {
@@ -237,6 +246,32 @@ func TestAWSAuditPlanFleetAndWebGiveOneVerdict(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAWSTheAuditPassesOnlyWhatKopsAccepts(t *testing.T) {
+	const refusesLimited = `*--instance-group-roles*) echo 'W1229 executor.go:141] error running task "NetworkLoadBalancer/api" (9m59s remaining to succeed): ` +
+		`network load balancers do not support detaching subnets'; exit 1;;`
+	d := newSampleDesk(t, "gossip-1.35")
+	check := func(code int, says string) {
+		t.Helper()
+		if got, out := d.audit(); got != code || !strings.Contains(strings.Join(strings.Fields(out), " "), says) || strings.Contains(out, "Ready to migrate") != (code == cli.ExitOK) {
+			t.Errorf("exit code %d, want %d and %q:\n%s", got, code, says, out)
+		}
+	}
+	d.downloadKops(`update*) echo 'Error: completed cluster failed validation: spec.foo: Forbidden: bar'; exit 1;;`)
+	check(cli.ExitFindings, "refuses the spec")
+	d.downloadKops(`update*) echo 'Error: AccessDenied'; exit 1;;`)
+	check(cli.ExitFailed, "AccessDenied")
+	d.downloadKops(refusesLimited)
+	check(cli.ExitFindings, "spec.api.loadBalancer.subnets")
+	d.must(os.Remove(filepath.Join(d.bin, cachedKops)))
+	check(cli.ExitFailed, "--dry-run --download-kops")
+
+	d.downloadKops(refusesLimited) // of which Terraform needs none
+	for _, key := range []string{store.Paths(d.name).Config(), store.Paths(d.name).CompletedSpec()} {
+		d.edit(key, `(?m)^spec:\n`, "spec:\n  target: {terraform: {}}\n")
+	}
+	check(cli.ExitOK, "")
 }
 
 // The kops in PATH is 1.37, and fails.

@@ -56,6 +56,12 @@ func MigrationVersionAfter(last string) string {
 	return LatestMigrationVersion()
 }
 
+// CanMigrate reports whether a version can take the place of the one that [MigrationVersionAfter] returns.
+func CanMigrate(version, last string) bool {
+	release, err := ParseRelease(version)
+	return err == nil && release == MigrationRelease && !IsEarlierPatch(version, MigrationVersionAfter(last))
+}
+
 // IsEarlierPatch reports whether a version of [MigrationRelease] came before another one.
 func IsEarlierPatch(version, other string) bool {
 	return migrationPatch(version) < migrationPatch(other)

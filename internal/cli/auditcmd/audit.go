@@ -118,10 +118,10 @@ Exit codes:
   3  a finding is at or above --fail-on, even if it is not a blocker
      (with --ready-for: the cluster is not ready)
 
-With --fail-on blocker, the exit code is 0 if muster migrate finds no blocker. It is 1
-if something that may hide a blocker could not be read, and 3 if there is a blocker, an
-unfinished run, or nothing to migrate. kOps's preview can still refuse the cluster;
-muster migrate --dry-run includes it.`,
+With --fail-on blocker, the exit code is 0 exactly when a migration can start. Like
+muster migrate, the audit then has kOps 1.36 preview the plan. The code is 1 if that kOps
+is missing, or if something that may hide a blocker could not be read. It is 3 if there
+is a blocker, an unfinished run, or nothing to migrate.`,
 		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(o.files) > 0 && len(args) > 0 {
@@ -150,7 +150,7 @@ muster migrate --dry-run includes it.`,
 	f.StringVar(&o.failOn, "fail-on", string(audit.High), "what causes exit code 3: blocker, or the lowest `severity`: critical, high, medium, low, info, none")
 	f.StringVar(&o.accept, "accept", "", "`file` of accepted findings")
 	f.StringVar(&o.readyFor, "ready-for", "", "check only whether kOps `1.36 or 1.37` can update the cluster now")
-	f.StringVar(&o.kops, "kops", "", "with --ready-for, also check the spec in a dry run of this kops `binary`, which must be of that release")
+	f.StringVar(&o.kops, "kops", "", "the kops `binary` that checks the spec: of the release of --ready-for, or 1.36 with --fail-on blocker")
 	f.StringVar(&o.kube.Kubeconfig, "kubeconfig", "", "kubeconfig `file` for the cluster (default: $KUBECONFIG, else ~/.kube/config)")
 	f.StringVar(&o.kube.Context, "context", "", "`name` of the kubeconfig's context (default: the current one, or the cluster's name)")
 	f.BoolVar(&o.strict, "strict", false, "report joining as unknown if a requirement cannot be checked from this machine")
@@ -199,7 +199,7 @@ func auditCluster(ctx context.Context, s console.Streams, o auditOptions) error 
 	if err != nil {
 		return err
 	}
-	v, readErr, err := auditTarget(ctx, s, o, accepted)
+	v, readErr, err := auditTarget(ctx, s, o, accepted, kops)
 	if err != nil {
 		return err
 	}

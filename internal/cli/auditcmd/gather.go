@@ -13,7 +13,9 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
@@ -21,7 +23,7 @@ import (
 
 // auditTarget audits the cluster or the manifest that the flags name. For a manifest, only Input and Report are set. readErr is
 // why a part could not be read: the audit continues without it, and then fails.
-func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepted []audit.Acceptance) (v verdict.Verdict, readErr, err error) {
+func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepted []audit.Acceptance, namedKops *kopsbin.Kops) (v verdict.Verdict, readErr, err error) {
 	fromNodes, err := o.more.ReadNodeFiles(ctx, s) // report errors in files before any request
 	if err != nil {
 		return v, nil, err
@@ -54,11 +56,31 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 	if console.IsTerminal(s.Err) {
 		fmt.Fprintf(s.Err, "muster: checking %s ...\n", seen.Spec.Name)
 	}
-	v, err = verdict.Of(ctx, seen, verdict.Options{
+	ask := verdict.Options{
 		API: o.kube, Contexts: o.contexts(), Commands: audit.Commands{State: o.StateArg()}, FindKops: verdict.InstalledKops(ctx),
 		Accepted: accepted, NoProbes: o.more.NoProbes, Amend: amend,
-	})
+	}
+	if o.failOn == failOnBlocker {
+		if seen.SignOfTerraform() != "" {
+			ask.Ask.Via = plan.Terraform
+		}
+		if ask.Preview, err = o.preparePreview(ctx, s, seen.Version, namedKops); err != nil {
+			return v, nil, err
+		}
+	}
+	v, err = verdict.Of(ctx, seen, ask)
 	return v, o.readError(seen, v), err
+}
+
+// preparePreview finds the binary that muster migrate would use after kOps last, unless k is set. It downloads none.
+func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, last string, k *kopsbin.Kops) (*verdict.Preview, error) {
+	wanted := kops.MigrationVersionAfter(last)
+	if k == nil {
+		k = verdict.FindKops(ctx, o.State, wanted, func(version string) bool { return kops.CanMigrate(version, last) })
+	}
+	st, err := o.Open(ctx, s)
+	noKops := fmt.Sprintf("this machine lacks kOps %s; pass it with --kops, or get it with: muster migrate %s --dry-run --download-kops", wanted, o.Args())
+	return &verdict.Preview{Store: st, Kops: k, NoKops: noKops}, err
 }
 
 // contexts says whether the default kubeconfig is used. Output for programs depends on it only with --fail-on blocker.

@@ -27,8 +27,10 @@ func (o auditOptions) findKops(ctx context.Context, release kops.Release) (*kops
 		return nil, nil
 	case len(o.files) > 0:
 		return nil, console.Usagef("--kops cannot be used with -f: kops reads the cluster from its state store; use --state")
+	case o.failOn == failOnBlocker:
+		release = kops.MigrationRelease
 	case release == 0:
-		return nil, console.Usagef("--kops needs --ready-for 1.36 or --ready-for 1.37, the release of that binary")
+		return nil, console.Usagef("--kops needs --ready-for with the release of that binary, or --fail-on blocker")
 	}
 	kops, err := kopsbin.FindRelease(ctx, o.kops, o.State, release)
 	if err != nil {

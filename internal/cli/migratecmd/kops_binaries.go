@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 const (
@@ -52,10 +53,7 @@ type wantedKops struct {
 
 // kopsToMigrate wants a kOps 1.36 without known regressions, and no older than the version that last updated the cluster.
 func kopsToMigrate(last string) wantedKops {
-	wanted := kops.MigrationVersionAfter(last)
-	return wantedKops{kopsFlag, wanted, "to migrate", func(version string) bool {
-		return sameRelease(version, wanted) && !kops.IsEarlierPatch(version, wanted)
-	}}
+	return wantedKops{kopsFlag, kops.MigrationVersionAfter(last), "to migrate", func(version string) bool { return kops.CanMigrate(version, last) }}
 }
 
 // kopsToRollBack wants the very version that last updated the cluster, since another patch has other add-ons.
@@ -70,7 +68,7 @@ func (w wantedKops) String() string { return w.version + " " + w.purpose }
 func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wanted ...wantedKops) (missing []wantedKops, err error) {
 	dir, _ := download.DefaultDir() // only a download needs one, and says so
 	cache := download.Cache{Dir: dir, Mirror: o.downloads.mirror}
-	missing = slices.DeleteFunc(wanted, func(w wantedKops) bool { return o.useLocalKops(cmd, cache, w) })
+	missing = slices.DeleteFunc(wanted, func(w wantedKops) bool { return o.useLocalKops(cmd, w) })
 	if len(missing) == 0 {
 		return nil, nil
 	}
@@ -78,7 +76,7 @@ func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wante
 		return missing, err
 	}
 	for i, w := range missing {
-		if o.useLocalKops(cmd, cache, w) { // one binary may serve both purposes
+		if o.useLocalKops(cmd, w) { // one binary may serve both purposes
 			continue
 		}
 		path, err := downloadKops(cmd.Context(), s, cache, w.version)
@@ -93,23 +91,18 @@ func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wante
 }
 
 // useLocalKops sets the flag of a wanted binary if this machine has one, and reports whether the flag is set.
-func (o *reconcileOptions) useLocalKops(cmd *cobra.Command, cache download.Cache, w wantedKops) bool {
+func (o *reconcileOptions) useLocalKops(cmd *cobra.Command, w wantedKops) bool {
 	if cmd.Flags().Changed(w.flag) {
 		return true
 	}
-	remembered := o.history.flagValue(w.flag)
-	cached, _ := cache.Path(w.version)
-	for _, path := range []string{remembered, os.Getenv("KOPS"), "kops", cached} {
-		if path == "" {
-			continue
-		}
+	if remembered := o.history.flagValue(w.flag); remembered != "" {
 		// What the run has used will do, unless that name now leads to another release.
-		k, _, err := kopsbin.Open(cmd.Context(), path, o.State)
-		if err == nil && (w.accepts(k.Version) || path == remembered && sameRelease(k.Version, w.version)) {
+		if k, _, err := kopsbin.Open(cmd.Context(), remembered, o.State); err == nil && sameRelease(k.Version, w.version) {
 			return cmd.Flags().Set(w.flag, k.Path) == nil
 		}
 	}
-	return false
+	k := verdict.FindKops(cmd.Context(), o.State, w.version, w.accepts)
+	return k != nil && cmd.Flags().Set(w.flag, k.Path) == nil
 }
 
 func sameRelease(a, b string) bool {

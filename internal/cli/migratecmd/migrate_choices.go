@@ -12,8 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
@@ -41,7 +39,7 @@ func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v ve
 // back, so a cluster with any sign of Terraform is never planned without an answer.
 func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error {
 	flags := m.cmd.Flags()
-	switch sign := signOfTerraform(seen); {
+	switch sign := seen.SignOfTerraform(); {
 	case flags.Changed("via"):
 	case cmp.Or(m.targetDir, m.terraform.binary) != "":
 		return flags.Set("via", string(plan.Terraform))
@@ -63,19 +61,6 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 		return nil
 	}
 	return m.chooseWorkspace(ctx, seen.Spec.Cloud)
-}
-
-// signOfTerraform returns why Terraform seems to manage a cluster; empty if nothing says so.
-func signOfTerraform(seen *observe.Cluster) string {
-	if seen.Features.Terraform {
-		return "its spec has spec.target.terraform"
-	}
-	if seen.Cloud != nil {
-		if g, ok := lists.Find(seen.Cloud.Groups, func(g cloud.Group) bool { return g.FixedVersion }); ok {
-			return "the Auto Scaling group of " + g.Name + " names a launch template version, whereas kOps sets $Latest"
-		}
-	}
-	return ""
 }
 
 // chooseWorkspace asks where the Terraform configuration is, and who applies it.

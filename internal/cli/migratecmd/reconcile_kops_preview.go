@@ -36,11 +36,8 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	if console.IsTerminal(w) {
 		fmt.Fprintf(w, "muster: running a preview with kOps %s ...\n", kops.Version)
 	}
-	request := preview.Request{Store: cfg.Store, Cluster: o.Name, Edits: preview.EditsOf(cfg.Plan, in.Spec)}
-	resources, err := preview.Run(ctx, kops, request)
-	if err == nil && executor.Terraform == nil {
-		o.limitedUpdate, err = preview.CheckLimitedUpdates(ctx, kops, request, cfg.Plan.Plan, resources)
-	}
+	resources, objection, err := preview.OfPlan(ctx, kops, cfg.Store, cfg.Plan.Plan, in.Spec)
+	o.limitedUpdate = objection
 	var refused *preview.RefusedError
 	switch {
 	case ctx.Err() != nil:

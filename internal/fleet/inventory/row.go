@@ -58,7 +58,7 @@ type Row struct {
 	Status Status `json:"standing"`
 	// Blocker is the first thing to fix; empty if the cluster is [Ready] or [ReadyToMigrate].
 	Blocker string `json:"inTheWay,omitempty"`
-	// CanStart is what muster audit cluster --fail-on blocker says. A cluster that is [ReadyToMigrate] cannot start while
+	// CanStart is what muster audit cluster --fail-on blocker says before it asks kOps. A cluster that is [ReadyToMigrate] cannot start while
 	// something is Unread.
 	CanStart bool `json:"canStart"`
 	// Error is why its store or its cloud could not be read.

@@ -8,10 +8,21 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
+
+// OfPlan has kOps preview the spec c as a plan will leave it. objection is the result of [CheckLimitedUpdates] for a plan via kOps.
+func OfPlan(ctx context.Context, kops *kopsbin.Kops, st store.Store, pl plan.Plan, c *cluster.Cluster) (changes []Resource, objection string, err error) {
+	r := Request{Store: st, Cluster: pl.Problem.Cluster, Edits: EditsOf(pl, c)}
+	if changes, err = Run(ctx, kops, r); err == nil && pl.Problem.Via == plan.Kops {
+		objection, err = CheckLimitedUpdates(ctx, kops, r, pl, changes)
+	}
+	return changes, objection, err
+}
 
 // CheckLimitedUpdates previews each update of a plan that is limited to some instance groups, and compares it with the preview of
 // the unlimited update. kOps computes some settings of the whole cluster from the groups that it is given, and the plan skips only

@@ -29,10 +29,10 @@ func (e Edits) isEmpty() bool { return len(e.Set) == 0 && len(e.PreserveHosts) =
 
 // EditsOf returns the edits of a plan's steps. It leaves out the hooks that install muster-agent and muster-peer, whose content
 // depends on addresses that do not exist yet.
-func EditsOf(f plan.File, c *cluster.Cluster) (e Edits) {
-	changes, _ := specchange.Of(f.Plan, specchange.Current{Spec: c}) // only reading a manifest can fail
+func EditsOf(pl plan.Plan, c *cluster.Cluster) (e Edits) {
+	changes, _ := specchange.Of(pl, specchange.Current{Spec: c}) // only reading a manifest can fail
 	// Only the operator knows the settings of a load balancer on OpenStack, and kOps refuses None without one.
-	incomplete := c.Cloud == cluster.OpenStack && slices.ContainsFunc(f.Steps, func(s plan.Planned) bool { return s.ID.CreatesLoadBalancer() })
+	incomplete := c.Cloud == cluster.OpenStack && slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID.CreatesLoadBalancer() })
 	for _, o := range changes.Objects {
 		if len(o.Add) > 0 {
 			e.PreserveHosts = append(e.PreserveHosts, o.Group)

@@ -36,6 +36,8 @@ type Options struct {
 	Accepted []audit.Acceptance
 	// NoProbes skips the DNS lookups and TLS handshakes from this machine.
 	NoProbes bool
+	// Preview, if set, has kOps check a plan against which nothing else is known. A run does that itself.
+	Preview *Preview
 	// Amend, if set, changes the audit's input before it is evaluated.
 	Amend func(*audit.Input) error
 	// Find replaces [plan.Find].
@@ -93,8 +95,18 @@ func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err e
 		v.Input.Probes = new(probe.Run(probing, v.Input, probe.Config{}))
 	}
 	v.findPlan(ctx, seen, o)
+	v.audit(seen, o.Accepted)
+	if o.Preview != nil && v.CanStart() {
+		v.askKops(ctx, seen, *o.Preview)
+		v.audit(seen, o.Accepted)
+	}
+	return v, ctx.Err()
+}
+
+// audit evaluates the audit's input.
+func (v *Verdict) audit(seen *observe.Cluster, accepted []audit.Acceptance) {
 	v.Input.Now = time.Now()
-	v.Report = audit.Run(v.Input, o.Accepted)
+	v.Report = audit.Run(v.Input, accepted)
 	switch {
 	case seen.Cloud == nil: // which is the cause of most other gaps
 		v.Report.Unread = []string{"the cloud: " + cmp.Or(humanize.Line(seen.CloudError), "it was not read")}
@@ -102,7 +114,6 @@ func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err e
 		v.Report.Unread = append(v.Report.Unread, "the cluster's API: "+v.Input.APIError)
 	}
 	v.Blockers, v.Unread = v.Report.Blockers(), v.Report.Unread
-	return v, ctx.Err()
 }
 
 // findPlan sets the planner's part of the verdict, and adds to the audit's input what the planner has found.
