@@ -64,6 +64,7 @@ type cluster struct {
 	kube     typed.Client
 	timeline timeline
 	ledger   ledger
+	kept     keptNodes
 }
 
 func (c *cluster) must(err error) {

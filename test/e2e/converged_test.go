@@ -10,14 +10,14 @@ import (
 
 // wantConverged checks that a migration or a rollback has left the cluster as a kOps would have made it: that kOps has nothing to update
 // and nothing to replace, its add-ons run, nothing grants more than in a new cluster, and a new worker joins and stays.
-//
-// The exception are workers that were never replaced, which a rollback keeps. Their launch template version has the restored contents and
-// an older number, by which kOps calls them outdated.
-func (c *cluster) wantConverged(kops string, neverReplaced int) {
+func (c *cluster) wantConverged(kops string) {
 	c.Helper()
 	c.wantNoUpdate(kops)
 	c.wantAddonsOf(kops)
-	c.wantNeedUpdate(kops, neverReplaced)
+	c.wantNeedUpdate(kops, 0)
+	if config := c.stored("config"); strings.Contains(config, "muster.dev/") {
+		c.Errorf("the spec has an annotation of Muster's:\n%s", config)
+	}
 	c.wantNoExtraGrants(kops)
 	if err := c.addWorker(); err != nil {
 		c.Errorf("a new worker: %v", err)

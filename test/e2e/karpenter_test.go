@@ -95,7 +95,8 @@ func rollBackWithKarpenter(c *cluster) {
 	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, karpenterReplacements-1)
 	c.awaitHealthy(kops135)
 	c.wantProtokubeOn(controlPlane, worker)
-	c.wantConverged(kops135, 0)
+	c.replaceKeptNodes()
+	c.wantConverged(kops135)
 	k.wantNoDisruption()
 	if diff := cmp.Diff(pools, k.specs(nodePools)) + cmp.Diff(classes, k.specs(nodeClasses)); diff != "" {
 		c.Errorf("Karpenter's objects (-before +after):\n%s", diff)

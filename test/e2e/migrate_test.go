@@ -110,7 +110,7 @@ func (c *cluster) wantMigrated() {
 	c.awaitHealthy(kops136)
 	c.wantProtokubeOn()
 	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
-	c.wantConverged(kops136, 0)
+	c.wantConverged(kops136)
 }
 
 // wantProtokubeOn checks that exactly the nodes of some roles take part in the gossip mesh.

@@ -54,8 +54,8 @@ func recoverWhereNoRollbackHelps(c *cluster) {
 	c.logf("%s", out)
 	c.wantMatches("the rollback", string(out), "no rollback can help", "aws ec2 describe-volumes", `muster reconcile rollback .*--yes$`)
 	c.cloud.SetFaults(aws.Faults{})
-	c.follow(c.reconcile("rollback", "--join-timeout=15m"), func(string) {})
-	c.wantRecovered(1)
+	c.follow(c.reconcile("rollback", "--join-timeout=15m"), c.noteKeptNodes)
+	c.wantRecovered()
 }
 
 func (c *cluster) refuseVolumesToMigratedNodes() {
@@ -115,25 +115,21 @@ func (c *cluster) followTheManual() {
 	kept := slices.DeleteFunc(c.running(controlPlane), func(i *aws.Instance) bool { return i.TemplateVersion() != "1" })
 	c.measure("rollback", func() {
 		for _, command := range commands {
-			c.follow(elsewhere(c.command("sh", "-c", command[1])), func(string) {})
+			c.follow(elsewhere(c.command("sh", "-c", command[1])), c.noteKeptNodes)
 		}
 	})
 	if slices.ContainsFunc(kept, func(i *aws.Instance) bool { return !i.Running() }) {
 		c.Error("the rollback terminated a control-plane node that worked")
 	}
-	if len(kept) > c.controlPlaneNodes/2 {
-		c.wantRecovered(len(kept))
-	} else {
-		c.wantRecovered(c.controlPlaneNodes)
-	}
+	c.wantRecovered()
 }
 
-// wantRecovered checks that the cluster is kOps 1.35's again. listed is how many nodes kOps would still replace: those that were never
-// replaced, and those that came up while the API was down, which Cilium's add-on marks when it is applied afterwards.
-func (c *cluster) wantRecovered(listed int) {
+// wantRecovered checks that the cluster is kOps 1.35's again.
+func (c *cluster) wantRecovered() {
 	c.awaitHealthy(kops135)
 	c.wantProtokubeOn(controlPlane, worker)
-	c.wantConverged(kops135, listed)
+	c.replaceKeptNodes()
+	c.wantConverged(kops135)
 	if n := len(c.running(controlPlane)); n != c.controlPlaneNodes {
 		c.Errorf("%d control-plane instances run, want %d", n, c.controlPlaneNodes)
 	}

@@ -2,7 +2,12 @@
 
 package e2e
 
-import "slices"
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+)
 
 // rollBackFromTheMiddle rolls back once all workers are replaced, and the control plane is not.
 func rollBackFromTheMiddle(c *cluster) {
@@ -12,23 +17,58 @@ func rollBackFromTheMiddle(c *cluster) {
 // rollBackFromTheLastStep rolls back right before the old launch template versions are deleted.
 func rollBackFromTheLastStep(c *cluster) {
 	c.rollBackAfter(slices.Index(c.plan("none"), "scrub"), c.controlPlaneNodes)
+	if c.kept.count > 0 {
+		c.Errorf("the rollback has left %d nodes to kOps", c.kept.count)
+	}
 }
 
 func (c *cluster) rollBackAfter(steps, controlPlaneNodes int) {
 	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), controlPlaneNodes, len(c.workerImages))
 	c.wantUndisturbed(c.measure("rollback", c.rollBack), controlPlaneNodes, len(c.workerImages))
-	c.wantRolledBack(0)
+	c.wantRolledBack()
 }
 
 func (c *cluster) rollBack() {
-	c.follow(c.reconcile("rollback", "--wait", "--kops-before", kops135), c.approveAll)
+	c.follow(c.reconcile("rollback", "--wait", "--kops-before", kops135), func(line string) {
+		c.approveAll(line)
+		c.noteKeptNodes(line)
+	})
+}
+
+// keptNodes are what a rollback has said about the nodes that it had no reason to replace, and that kOps lists nevertheless: by the
+// number of their launch template version, or because Cilium's add-on has marked them.
+type keptNodes struct {
+	count   int
+	command string
+}
+
+var keptNodesLine = regexp.MustCompile(`^kOps lists (\d+) nodes? as NeedsUpdate`)
+
+func (c *cluster) noteKeptNodes(line string) {
+	if match := keptNodesLine.FindStringSubmatch(line); match != nil {
+		c.kept.count, _ = strconv.Atoi(match[1])
+	}
+	if command, ok := strings.CutPrefix(line, "To replace them: "); ok {
+		c.kept.command = command
+	}
+}
+
+// replaceKeptNodes checks that kOps lists as many nodes as the rollback has said, and pastes its command.
+func (c *cluster) replaceKeptNodes() {
+	c.wantNeedUpdate(kops135, c.kept.count)
+	c.figure("kept", "%d", c.kept.count)
+	if c.kept.count > 0 {
+		c.run("sh", "-c", c.kept.command)
+		c.awaitHealthy(kops135)
+	}
 }
 
 // wantRolledBack checks that the cluster is kOps 1.35's again, and that its gossip works: the workers find a new control-plane node.
-func (c *cluster) wantRolledBack(neverReplaced int) {
+func (c *cluster) wantRolledBack() {
 	c.awaitHealthy(kops135)
 	c.wantProtokubeOn(controlPlane, worker)
-	c.wantConverged(kops135, neverReplaced)
+	c.replaceKeptNodes()
+	c.wantConverged(kops135)
 	if err := c.replaceControlPlaneNode(); err != nil {
 		c.Errorf("after the rollback: %v", err)
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/google/go-cmp/cmp"
+	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/testing/tofu"
 )
@@ -68,9 +69,25 @@ func migrateByPrintedCommands(c *cluster) {
 		c.followPrintedCommands(append([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--target-dir", terraformDir, "--yes", "--interval", "5s"}, checkFlags()...))
 		c.wantAddonsOf(kops136)
 		marked = c.replaceMarkedNodes()
+		c.removeEtcdPin()
 	})
 	c.wantUndisturbed(m, c.controlPlaneNodes, len(c.workerImages)+marked)
 	c.wantMigratedWithTerraform()
+}
+
+// removeEtcdPin does what docs/guides/terraform.md leaves to an operator who runs Terraform.
+func (c *cluster) removeEtcdPin() {
+	manifest := c.documents([]byte(c.output(kops136, "get", "cluster", clusterName, "--output=yaml")))[0]
+	delete(manifest["metadata"].(object), "annotations")
+	for _, etcd := range manifest["spec"].(object)["etcdClusters"].([]any) {
+		delete(etcd.(object), "version")
+	}
+	edited, err := yaml.Marshal(manifest)
+	c.must(err)
+	c.run(kops136, "replace", "--filename="+c.writeFile("unpinned.yaml", edited))
+	c.generateTerraform(kops136)
+	c.output(muster, "patch", "terraform", terraformDir, "--yes")
+	c.output(openTofu, "-chdir="+terraformDir, "apply", "-auto-approve")
 }
 
 // rollBackDrivingTerraform rolls back after the canary, and then applies what is left as docs/guides/terraform.md says.
@@ -80,7 +97,7 @@ func rollBackDrivingTerraform(c *cluster) {
 	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), 0, canaries)
 	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, canaries)
 	c.wantTerraformPlan("after the rollback", afterRollback)
-	c.wantRolledBack(len(c.workerImages) - canaries)
+	c.wantRolledBack()
 
 	c.generateTerraform(kops135)
 	c.wantTerraformPlan("after kOps 1.35 has generated its files again", afterRollback)
@@ -92,7 +109,7 @@ func rollBackDrivingTerraform(c *cluster) {
 		c.awaitHealthy(kops135)
 	}), 0, 0)
 	c.wantTerraformPlan("after a plain apply", nil)
-	c.wantNeedUpdate(kops135, len(c.workerImages)-canaries)
+	c.wantNeedUpdate(kops135, 0)
 }
 
 // createWithTerraform creates a cluster in which generating again changes nothing, as docs/guides/terraform.md requires. For that the load

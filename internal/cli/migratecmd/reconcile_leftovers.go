@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -59,7 +60,21 @@ func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 	}
 }
 
-// remindOfEtcdPin says so if a run that is over has left the version of etcd pinned: one to hybrid, via Terraform, or aborted.
+// remindOfKeptNodes names the nodes that kOps would replace after a rollback. A migration to None leaves none, and one to hybrid says
+// that it has kept the control plane.
+func remindOfKeptNodes(ctx context.Context, w io.Writer, r reconcile.Result, cfg reconcile.Config) {
+	executor, ok := cfg.Executor.(*kopsexec.Executor)
+	if !ok || r.Ended != reconcile.EndedRolledBack || executor.OldKops == nil {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
+	defer cancel()
+	if kept := executor.DescribeKeptNodes(ctx); kept != "" {
+		fmt.Fprintln(w, kept)
+	}
+}
+
+// remindOfEtcdPin says so if a run that is over has left the version of etcd pinned: one to hybrid, by printed commands, or aborted.
 func (o *reconcileOptions) remindOfEtcdPin(ctx context.Context, w io.Writer, r reconcile.Result, st store.Store) {
 	if reconcile.DescribeOver(r.Ended) == "" {
 		return

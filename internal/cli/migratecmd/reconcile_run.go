@@ -106,6 +106,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, cfg re
 	if o.output != "json" {
 		o.printGossipLeftovers(s.Out, left)
 		o.remindOfSpecChanges(s.Out, result, cfg)
+		remindOfKeptNodes(ctx, s.Out, result, cfg)
 		o.remindOfEtcdPin(ctx, s.Out, result, cfg.Store)
 	}
 	return err

@@ -86,6 +86,12 @@ func Unpin(config []byte) ([]byte, error) {
 	return spec.Edit(config, changes...)
 }
 
+// IsPinned reports whether a cluster's manifest has versions that [Pin] has added.
+func IsPinned(config []byte) bool {
+	var m manifest
+	return spec.Decode(config, &m) == nil && len(m.pinned()) > 0
+}
+
 // Notice tells the operator how to remove the pins that a run has left in a cluster's manifest; "" if there are none.
 func Notice(config []byte) string {
 	var m manifest

@@ -111,6 +111,16 @@ func (g Guard) Pin(ctx context.Context, logf func(string)) (applied bool, _ erro
 	return !slices.ContainsFunc(all, func(e Etcd) bool { return cmp.Or(e.InSpec, e.OnVolumes) != e.Applied }), err
 }
 
+// IsPinApplied reports whether the spec that kOps last applied has what [Guard.Pin] has added.
+func (g Guard) IsPinApplied(ctx context.Context) (bool, error) {
+	key := store.Paths(g.Cluster).CompletedSpec()
+	object, err := g.Store.Get(ctx, key)
+	if err != nil && !errors.Is(err, store.ErrNotFound) {
+		return false, fmt.Errorf("read %s: %w", store.Where(g.Store, key), err)
+	}
+	return etcdpin.IsPinned(object.Data), nil
+}
+
 // Unpin removes from the spec what [Guard.Pin] has added.
 func (g Guard) Unpin(ctx context.Context, logf func(string)) error {
 	changed, err := g.editSpec(ctx, etcdpin.Unpin)

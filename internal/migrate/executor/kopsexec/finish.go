@@ -32,8 +32,12 @@ func (e *Executor) withFinalActions(step actionsFunc) actionsFunc {
 		if !s.Last || err != nil {
 			return actions, err
 		}
-		if k := e.finalKops(s); k != nil && (w.includeDone || !e.isStepDoneInThisProcess(finalUpdate)) {
+		switch k := e.finalKops(s); {
+		case k == nil, e.isStepDoneInThisProcess(finalUpdate) && !w.includeDone:
+		case e.Terraform == nil:
 			actions = append(actions, e.finalUpdateAction(w, s, k))
+		case e.endsRollbacks(s) && slices.Contains(e.Steps, plan.StepUpdateControlPlane):
+			actions = append(actions, e.finalApplyAction(s))
 		}
 		if e.Problem.To == cluster.None && !s.Reverts {
 			actions = append(actions, e.nothingToReplaceAction())
@@ -42,17 +46,20 @@ func (e *Executor) withFinalActions(step actionsFunc) actionsFunc {
 	}
 }
 
-// finalKops returns the kOps that completes a run; nil if the run makes no update, or if Terraform applies them.
+// finalKops returns the kOps that completes a run; nil if the run makes no update.
 func (e *Executor) finalKops(s plan.Planned) *kopsbin.Kops {
 	switch {
-	case e.Terraform != nil:
-		return nil
 	case s.Reverts:
 		return e.OldKops
 	case e.planUpdates():
 		return e.Kops
 	}
 	return nil
+}
+
+// endsRollbacks reports whether no rollback can follow the run that ends with s. A migration to hybrid can still be rolled back.
+func (e *Executor) endsRollbacks(s plan.Planned) bool {
+	return s.Reverts || e.Problem.To == cluster.None
 }
 
 // planUpdates reports whether the plan runs kops update cluster.
@@ -69,11 +76,32 @@ func (e *Executor) finalUpdateAction(w snapshot, s plan.Planned, k *kopsbin.Kops
 		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: updateTimeout + rollout.Timeout,
 		Commands: []string{k.Command(plan.Update{}.Args(e.Problem.Cluster)) + "   # " + when},
 		Do: func(ctx context.Context, logf func(string)) (err error) {
-			if s.Reverts || e.Problem.To == cluster.None { // a migration to hybrid can still be rolled back
+			if e.endsRollbacks(s) {
 				err = e.etcd().Unpin(ctx, logf)
 			}
 			if err == nil && (!s.Reverts || k.Version == w.Version) { // otherwise the migration had not got as far as an update
 				err = e.updateUntilNothingIsLeft(ctx, s, k, logf)
+			}
+			return e.markDoneOnSuccess(plan.Planned{ID: finalUpdate, Reverts: s.Reverts}, err)
+		},
+	}
+}
+
+// finalApplyAction removes the pin of etcd, which is all that Terraform's steps leave.
+func (e *Executor) finalApplyAction(s plan.Planned) reconcile.Action {
+	step, apply := plan.Planned{ID: plan.StepUpdateControlPlane}, e.applyTerraform
+	if s.Reverts {
+		step, apply = plan.Planned{ID: plan.StepRestoreControlPlane}, e.applyAndAttach
+	}
+	return reconcile.Action{
+		ID: finalUpdate, What: "remove the pinned version of etcd", Commands: e.terraformCommands(step), Timeout: applyTimeout,
+		Do: func(ctx context.Context, logf func(string)) error {
+			if err := e.etcd().Unpin(ctx, logf); err != nil {
+				return err
+			}
+			applied, err := e.etcd().IsPinApplied(ctx)
+			if applied {
+				err = apply(ctx, step, logf)
 			}
 			return e.markDoneOnSuccess(plan.Planned{ID: finalUpdate, Reverts: s.Reverts}, err)
 		},
@@ -150,6 +178,23 @@ func (e *Executor) nothingToReplaceAction() reconcile.Action {
 			return journal.Pass, "every instance has its group's configuration, and no add-on has marked a Node"
 		})},
 	}
+}
+
+// DescribeKeptNodes says which nodes kOps would replace although a rollback has kept them, and how to have it do so; "" if there
+// are none.
+func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
+	var ids []string
+	w, err := e.observeCloud(ctx)
+	if err == nil {
+		ids, err = e.needUpdate(ctx, w)
+	}
+	switch command := e.suggestKops(e.OldKops, "rolling-update"); {
+	case err != nil:
+		return fmt.Sprintf("Could not tell whether kOps lists nodes as NeedsUpdate: %s\nTo see them: %s", humanize.FirstLine(err), command)
+	case len(ids) > 0:
+		return fmt.Sprintf("kOps lists %s as NeedsUpdate, although their configuration is the restored one.\nTo replace them: %s --yes", humanize.Count(len(ids), "node"), command)
+	}
+	return ""
 }
 
 // needsUpdateAnnotation is how an add-on asks for the replacement of a Node.

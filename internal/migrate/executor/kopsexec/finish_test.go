@@ -114,6 +114,20 @@ func TestAMigrationIsNotDoneWhileKopsWouldReplaceANode(t *testing.T) {
 	})
 }
 
+func TestARollbackNamesTheNodesThatKopsStillLists(t *testing.T) {
+	for next, want := range map[plan.StepID]string{plan.StepRollWorkers: "kops rolling-update cluster --name lyra.k8s.local --yes", plan.StepScrub: ""} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := fakeScene(t, nil, "")
+			f := s.plan(cluster.None)
+			s.runUntil(f, next)
+			s.wantEnd(f, journal.Back, reconcile.EndedRolledBack)
+			if got := s.executor(f, nil).DescribeKeptNodes(t.Context()); !strings.HasSuffix(got, want) || want == "" && got != "" {
+				t.Errorf("after a rollback from %s: %q, want %q", next, got, want)
+			}
+		})
+	}
+}
+
 // putAddon writes an add-on's manifest and its entry of the channel, and returns its hash.
 func (s *scene) putAddon(name, manifest, needsRollingUpdate string) (hash string) {
 	paths := store.Paths(s.name)

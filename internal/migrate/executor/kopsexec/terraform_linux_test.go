@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
@@ -307,6 +308,39 @@ func TestARollbackGeneratesWithTheOldKopsAndAttachesAgainEvenIfItFails(t *testin
 	})
 }
 
+func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
+	for reverts, generator := range map[bool]string{false: "1.36.2", true: "1.35.2"} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newTerraformScene(t)
+			s.editObject("config", "spec:\n", "spec:\n  etcdClusters:\n  - name: main\n")
+			if !reverts {
+				if err := s.action(plan.StepSetNone).Do(t.Context(), func(string) {}); err != nil {
+					t.Fatal(err)
+				}
+			}
+			paths := store.Paths(s.name)
+			pinned, err := etcdpin.Pin(s.scene.read(paths.Config()), map[string]string{"main": "3.5.30"})
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.scene.write(paths.Config(), pinned)
+			s.scene.write(paths.CompletedSpec(), pinned)
+			s.plans(map[string]string{"aws_s3_object.cluster-completed-spec": "update"})
+
+			actions, err := s.newProcess().Actions(t.Context(), plan.Planned{ID: plan.StepClosePorts, Last: true, Reverts: reverts})
+			if err == nil {
+				err = actions[0].Do(t.Context(), func(string) {})
+			}
+			if err != nil || s.calls() != "plan show apply" || !strings.HasPrefix(s.generated[0], generator) {
+				t.Fatalf("it generated with %q: %v", s.generated, err)
+			}
+			if applied := s.read("data/aws_s3_object_cluster-completed.spec_content"); strings.Contains(applied, "3.5.30") {
+				t.Errorf("it applied:\n%s", applied)
+			}
+		})
+	}
+}
+
 func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
@@ -339,7 +373,7 @@ func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {
 			applies := func(a reconcile.PreviewAction) bool {
 				return strings.Contains(strings.Join(a.Commands, "\n"), " apply SAVED")
 			}
-			if slices.ContainsFunc(step.Actions, applies) != terraform.IsApplyStep(step.ID) {
+			if slices.ContainsFunc(step.Actions, applies) != (terraform.IsApplyStep(step.ID) || step.ID == plan.StepScrub) { // which removes the pin of etcd
 				t.Errorf("%s has the actions %v; unknown: %s", step.ID, step.Actions, step.Unknown)
 			}
 		}
