@@ -121,7 +121,7 @@ func (in Input) withoutMigratedPolicies(role cloud.Role) cloud.Role {
 	kept := map[string]string{}
 	for name, text := range role.Policies {
 		own := name == role.Name && strings.HasPrefix(name, "nodes.")
-		if !own && name != "muster-bridge."+in.Spec.Name {
+		if !own && name != cluster.TemporaryPolicyName(in.Spec.Name) {
 			kept[name] = text
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestEachKindOfErrorHasItsExitCode(t *testing.T) {
@@ -30,7 +31,7 @@ func TestEachKindOfErrorHasItsExitCode(t *testing.T) {
 		{&reconcile.RefusedError{Why: "the cluster changed"}, ExitRefused},
 		{&lock.HeldError{}, ExitLocked},
 		{lock.ErrLost, ExitFailed},
-		{reconcile.ErrNoRun, ExitFailed},
+		{runstate.ErrNoRun, ExitFailed},
 	} {
 		if got := exitCode(fmt.Errorf("run: %w", tt.err)); got != tt.want {
 			t.Errorf("%v: exit %d; want %d", tt.err, got, tt.want)

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
@@ -45,7 +45,7 @@ func TestAWSARunIsNotResumedInAnotherAccount(t *testing.T) {
 	must(err)
 	st, err := open.Store(t.Context(), state, open.Config{Getenv: os.Getenv})
 	must(err)
-	dir := store.Paths(name).Muster("runs", reconcile.RunID(file))
+	dir := store.Paths(name).Muster("runs", runstate.RunID(file))
 	_, err = st.Put(t.Context(), dir+"/plan.json", data, store.Absent)
 	must(err)
 	j, err := journal.Open(t.Context(), st, dir+"/journal")

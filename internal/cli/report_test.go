@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // migrated MANIFEST STATE leaves in a state store what a migration leaves that
@@ -23,7 +23,7 @@ func migrated(ts *testscript.TestScript, neg bool, args []string) {
 		ts.Fatalf("usage: migrated MANIFEST STATE")
 	}
 	file, write := begun(ts, args[0], args[1], "ada@laptop", plan.Options{})
-	ts.Setenv("RUN", reconcile.RunID(file))
+	ts.Setenv("RUN", runstate.RunID(file))
 	write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: file.ID, MusterVersion: "1.0.0", Pass: 1, Direction: journal.Forward})
 	for _, s := range file.Steps {
 		key := journal.StepKey(s)
@@ -33,7 +33,7 @@ func migrated(ts *testscript.TestScript, neg bool, args []string) {
 			{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 10, Longest: 12.5, Timeline: []probe.Cell{{At: time.Now().Unix(), Sent: 10}}}}})
 		write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, journal.OutcomeDetail{})
 	}
-	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedDone}, journal.EndedDetail{})
+	write(journal.Entry{Kind: journal.Ended, Result: runstate.EndedDone}, journal.EndedDetail{})
 }
 
 // signingkeys creates a script's keys: key and key.pub, an unrelated other.pub, the file signers, which lists the first

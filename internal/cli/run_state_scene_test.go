@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // runScene is a run in a state store, and a wave file with its plan. The test writes the run's past into the journal; the real
@@ -57,13 +58,13 @@ func (s *runScene) must(err error) {
 func (s *runScene) name() string { return s.file.Problem.Cluster }
 
 func (s *runScene) key(part string) string {
-	return store.Paths(s.name()).Muster("runs", reconcile.RunID(s.file), part)
+	return store.Paths(s.name()).Muster("runs", runstate.RunID(s.file), part)
 }
 
 // past journals a process that finished the first steps of a pass, optionally started the next one, and was killed.
 func (s *runScene) past(pass journal.BegunDetail, done int, started bool) {
 	ctx := s.t.Context()
-	held, err := lock.Acquire(ctx, s.store, reconcile.LockKey(s.name()), "ada", "a test")
+	held, err := lock.Acquire(ctx, s.store, runstate.LockKey(s.name()), "ada", "a test")
 	s.must(err)
 	j, err := journal.Open(ctx, s.store, s.key("journal"))
 	s.must(err)

@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // A run in each state looks the same in status, report, web and fleet status, as text and as JSON.
@@ -81,7 +82,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 		{"killed, and still locked", journal.StateNotRunning, "reconcile unlock", func(s *runScene) {
 			inStep3(s)
 			dead := regexp.MustCompile(`\d+$`).ReplaceAllString(lock.Self(), "99999999")
-			_, err := lock.Acquire(s.t.Context(), s.store, reconcile.LockKey(s.name()), dead, "a test")
+			_, err := lock.Acquire(s.t.Context(), s.store, runstate.LockKey(s.name()), dead, "a test")
 			s.must(err)
 		}},
 		{"in a rollback", journal.StateRollingBack, "reconcile pause", func(s *runScene) {
@@ -131,7 +132,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 	}
 	t.Run("not started", func(t *testing.T) { // status and web show no run before the journal's first entry
 		s := newRunScene(t, file)
-		inReport, inFleet := s.stateIn("report cluster --run "+reconcile.RunID(file)), s.stateIn("fleet status")
+		inReport, inFleet := s.stateIn("report cluster --run "+runstate.RunID(file)), s.stateIn("fleet status")
 		if inReport.State != journal.StateNotStarted || inFleet != inReport {
 			t.Errorf("the report has %+v, and fleet status %+v", inReport, inFleet)
 		}

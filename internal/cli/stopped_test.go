@@ -20,7 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // stopped MANIFEST STATE STEPS [VIA] leaves in a state store what a migration
@@ -46,7 +46,7 @@ func stopped(ts *testscript.TestScript, neg bool, args []string) {
 		write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(s)}, journal.IntentDetail{What: s.Title})
 		write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: "done"}, journal.OutcomeDetail{})
 	}
-	write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped}, journal.EndedDetail{Why: `check "both ports answer" failed: 3988 refused`})
+	write(journal.Entry{Kind: journal.Ended, Result: runstate.EndedStopped}, journal.EndedDetail{Why: `check "both ports answer" failed: 3988 refused`})
 }
 
 // begun finds the plan of a manifest, puts it into a state store as that of a run,
@@ -62,7 +62,7 @@ func begun(ts *testscript.TestScript, manifest, state, by string, ask plan.Optio
 	ts.Check(err)
 	st, err := open.Store(ctx, state, open.Config{Getenv: os.Getenv})
 	ts.Check(err)
-	dir := store.Paths(c.Name).Muster("runs", reconcile.RunID(file))
+	dir := store.Paths(c.Name).Muster("runs", runstate.RunID(file))
 	_, err = st.Put(ctx, dir+"/plan.json", data, store.Absent)
 	ts.Check(err)
 	j, err := journal.Open(ctx, st, dir+"/journal")
@@ -87,7 +87,7 @@ func locked(ts *testscript.TestScript, neg bool, args []string) {
 	host, err := os.Hostname()
 	ts.Check(err)
 	owner := strings.Replace(args[1], "@here ", "@"+host+" ", 1)
-	_, err = lock.Acquire(ctx, st, reconcile.LockKey("atlas.k8s.local"), owner, "a story")
+	_, err = lock.Acquire(ctx, st, runstate.LockKey("atlas.k8s.local"), owner, "a story")
 	ts.Check(err)
 }
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/wave"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Fleet is a wave file and the state stores of its clusters.
@@ -36,8 +36,8 @@ type Control struct {
 	Since time.Time  `json:"since"`
 	Waves [][]string `json:"waves"` // names of clusters, for readers without the wave file
 	// Passed counts the waves that have passed. Their journals need not be read again.
-	Passed int                `json:"passed"`
-	Paused *reconcile.Request `json:"paused,omitempty"`
+	Passed int               `json:"passed"`
+	Paused *runstate.Request `json:"paused,omitempty"`
 	// Failed has the reason of each failed cluster. A cluster whose run was refused has no journal to record it.
 	Failed map[string]string `json:"failed,omitempty"`
 	// Retried is the length of a cluster's journal when the operator asked to retry it.

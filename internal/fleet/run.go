@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Config configures a run.
@@ -204,7 +204,7 @@ func (r *runner) startOrPauseClusters(ctx context.Context, c Control, all []Clus
 		t := r.attempts[s.Name]
 		due := slices.Contains(turn.Due, i) && (r.Only == "" || r.Only == s.Name)
 		free := s.Phase == wave.Waiting && pauseReason == ""
-		t.waitsForOperator = t.waitsForOperator && free && s.run.Begun && s.run.Ended == reconcile.EndedWaiting
+		t.waitsForOperator = t.waitsForOperator && free && s.run.Begun && s.run.Ended == runstate.EndedWaiting
 		switch {
 		case t.running, due && s.InUse:
 			errs = append(errs, r.propagatePause(ctx, s, pauseReason))
@@ -224,7 +224,7 @@ func (r *runner) startClusterMigration(ctx context.Context, s ClusterStatus) err
 	}
 	unlocking, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	if err := lock.BreakOrphaned(unlocking, r.Stores[s.cluster.State], reconcile.LockKey(s.Name)); err != nil {
+	if err := lock.BreakOrphaned(unlocking, r.Stores[s.cluster.State], runstate.LockKey(s.Name)); err != nil {
 		return err
 	}
 	r.attempts[s.Name].running = true

@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestAClusterWaitingForApprovalKeepsItsPlace(t *testing.T) {
@@ -103,10 +103,10 @@ func TestProcessesThatKnowNothingOfOneAnotherKeepTheBudget(t *testing.T) {
 
 func TestAPauseReachesClustersAndLeavesTheirOwnAlone(t *testing.T) {
 	play(t, wave.Options{}, func(s *scene) {
-		ctx, ann := s.t.Context(), reconcile.Request{By: "ann"}
+		ctx, ann := s.t.Context(), runstate.Request{By: "ann"}
 		s.release(true)
 		time.AfterFunc(3*stepTime+time.Second, func() {
-			s.ok(s.updateRunControl(ctx, s.status().Clusters[2], func(c *reconcile.Control) { c.Paused = &ann }))
+			s.ok(s.updateRunControl(ctx, s.status().Clusters[2], func(c *runstate.Control) { c.Paused = &ann }))
 			s.ok(s.Pause(ctx, ann))
 		})
 		s.ends(Paused, "dwpwwwww")
@@ -141,7 +141,7 @@ func TestNoWavePassesWithAJournalThatCannotBeRead(t *testing.T) {
 func TestAClusterRecordsItsShareOfTheNodeBudget(t *testing.T) {
 	play(t, wave.Options{Budget: wave.Budget{NodesAway: 2}}, func(s *scene) {
 		s.ends(AwaitingApproval, "hwwwwwww")
-		want := reconcile.FleetShare{ID: s.Short(), Workers: 1}
+		want := runstate.FleetShare{ID: s.Short(), Workers: 1}
 		if got := s.status().Clusters[0].run.Control.Fleet; got == nil || *got != want {
 			t.Errorf("share %v; want %v", got, want)
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // scene is a fleet with the waves a, bcd and efgh, in two stores, two clusters at once. Each takes three steps, and
@@ -76,7 +76,7 @@ func (s *scene) status() Status { return must(s.Status(s.t.Context())) }
 
 func (s *scene) release(ahead bool) {
 	for _, c := range s.status().Clusters {
-		must(s.Approve(s.t.Context(), c, ahead, reconcile.Request{By: "ann"}))
+		must(s.Approve(s.t.Context(), c, ahead, runstate.Request{By: "ann"}))
 	}
 }
 
@@ -109,7 +109,7 @@ func (s *scene) count(change func()) {
 }
 
 func journalOf(m wave.Cluster) string {
-	return store.Paths(m.Name).Muster("runs", reconcile.RunID(m.Plan), "journal")
+	return store.Paths(m.Name).Muster("runs", runstate.RunID(m.Plan), "journal")
 }
 
 // migrate takes the lock and writes the journal as a run without --wait does.
@@ -119,7 +119,7 @@ func (s *scene) migrate(alive context.Context, m wave.Cluster) error {
 		return err
 	}
 	ctx, st := context.WithoutCancel(alive), s.Stores[m.State]
-	held, err := lock.Acquire(ctx, st, reconcile.LockKey(m.Name), "test", "")
+	held, err := lock.Acquire(ctx, st, runstate.LockKey(m.Name), "test", "")
 	if err != nil {
 		return ErrLocked
 	}
@@ -129,7 +129,7 @@ func (s *scene) migrate(alive context.Context, m wave.Cluster) error {
 	j := must(journal.Open(ctx, st, journalOf(m)))
 	write := func(e journal.Entry) { must(j.Append(ctx, journal.Writer{Token: held.Token()}, e)) }
 	write(journal.Entry{Kind: journal.Begun, Detail: must(json.Marshal(journal.BegunDetail{Plan: m.Plan.ID, Pass: 1, Direction: journal.Forward}))})
-	for run := (reconcile.Watcher{Store: st, Plan: m.Plan}); ; {
+	for run := (runstate.Watcher{Store: st, Plan: m.Plan}); ; {
 		at := must(must(run.Read(ctx)).Status(lock.State{}))
 		step, left := at.Next()
 		switch {
@@ -138,7 +138,7 @@ func (s *scene) migrate(alive context.Context, m wave.Cluster) error {
 		case at.IsAwaitingApproval(), at.Control.Paused != nil:
 			return ErrWaits
 		case m.Name == s.failing && step.Number == 2:
-			write(journal.Entry{Kind: journal.Ended, Result: reconcile.EndedStopped})
+			write(journal.Entry{Kind: journal.Ended, Result: runstate.EndedStopped})
 			return ErrKilled // before it could report that
 		}
 		select {

@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // ClusterStatus is the status of one cluster in a fleet.
@@ -31,7 +31,7 @@ type ClusterStatus struct {
 	Approved []int `json:"approved,omitempty"`
 
 	cluster wave.Cluster
-	run     reconcile.Status
+	run     runstate.Status
 	entries int // in its journal
 }
 
@@ -98,9 +98,9 @@ type Status struct {
 	State State  `json:"state"`
 	Waves int    `json:"waves"`
 	// Passed counts the waves that have passed.
-	Passed   int                `json:"passed"`
-	Paused   *reconcile.Request `json:"paused,omitempty"`
-	Clusters []ClusterStatus    `json:"clusters"`
+	Passed   int               `json:"passed"`
+	Paused   *runstate.Request `json:"paused,omitempty"`
+	Clusters []ClusterStatus   `json:"clusters"`
 }
 
 // In returns the clusters that are in a phase.
@@ -166,13 +166,13 @@ func (s Status) state(halted, open bool) State {
 type waveWatcher struct {
 	fleet Fleet
 	index int
-	runs  []reconcile.Watcher
+	runs  []runstate.Watcher
 }
 
 func (f Fleet) newWaveWatcher(index int) *waveWatcher {
 	w := &waveWatcher{fleet: f, index: index}
 	for _, m := range f.Waves[index].Clusters {
-		w.runs = append(w.runs, reconcile.Watcher{Store: f.Stores[m.State], Plan: m.Plan})
+		w.runs = append(w.runs, runstate.Watcher{Store: f.Stores[m.State], Plan: m.Plan})
 	}
 	return w
 }
@@ -204,11 +204,11 @@ func (w *waveWatcher) readStatusesAndSchedule(ctx context.Context, c Control) ([
 	return all, current.Turn(w.fleet.Budget, at)
 }
 
-func (s *ClusterStatus) readLockAndJournal(ctx context.Context, w *reconcile.Watcher) error {
+func (s *ClusterStatus) readLockAndJournal(ctx context.Context, w *runstate.Watcher) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	// Read the lock first: once it is free, the journal shows how its holder ended.
-	l, err := lock.Inspect(ctx, w.Store, reconcile.LockKey(s.Name))
+	l, err := lock.Inspect(ctx, w.Store, runstate.LockKey(s.Name))
 	if err != nil {
 		return err
 	}
@@ -242,7 +242,7 @@ func (s *ClusterStatus) phaseAndReason(c Control, readErr error) (wave.Phase, st
 		return wave.Failed, "muster reconcile rollback was run"
 	case hasNewEntries && s.run.Pass.Direction == journal.Abort:
 		return wave.Failed, "muster reconcile abort was run"
-	case hasNewEntries && s.run.Ended == reconcile.EndedStopped:
+	case hasNewEntries && s.run.Ended == runstate.EndedStopped:
 		return wave.Failed, s.Step + ": " + s.run.Why
 	case c.Failed[s.Name] != "":
 		return wave.Failed, c.Failed[s.Name]

@@ -9,11 +9,11 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Pause prevents clusters from starting. [Fleet.Run] propagates the pause to those in progress.
-func (f Fleet) Pause(ctx context.Context, w reconcile.Request) error {
+func (f Fleet) Pause(ctx context.Context, w runstate.Request) error {
 	return f.updateControl(ctx, func(c *Control) { c.Paused = &w })
 }
 
@@ -31,13 +31,13 @@ func (f Fleet) propagatePause(ctx context.Context, s ClusterStatus, why string) 
 	if s.Phase == wave.Paused || (s.run.Control.Paused != nil) == (why != "") {
 		return nil
 	}
-	return f.updateRunControl(ctx, s, func(c *reconcile.Control) {
+	return f.updateRunControl(ctx, s, func(c *runstate.Control) {
 		switch {
 		case c.Paused != nil && c.Paused.By != fleetPauseAuthor:
 		case why == "":
 			c.Paused = nil
 		default:
-			c.Paused = &reconcile.Request{By: fleetPauseAuthor, At: time.Now().UTC().Truncate(time.Second), Why: why}
+			c.Paused = &runstate.Request{By: fleetPauseAuthor, At: time.Now().UTC().Truncate(time.Second), Why: why}
 		}
 	})
 }
@@ -45,44 +45,44 @@ func (f Fleet) propagatePause(ctx context.Context, s ClusterStatus, why string) 
 // recordShare records in a cluster's run how many workers the fleet's budget counts for it, so that the cluster's limit
 // is not raised by accident.
 func (f Fleet) recordShare(ctx context.Context, s ClusterStatus) error {
-	share := reconcile.FleetShare{ID: f.Short(), Workers: s.cluster.Plan.Problem.MaxWorkersAway()}
+	share := runstate.FleetShare{ID: f.Short(), Workers: s.cluster.Plan.Problem.MaxWorkersAway()}
 	if was := s.run.Control.Fleet; f.Budget.NodesAway == 0 || was != nil && *was == share {
 		return nil
 	}
-	return f.updateRunControl(ctx, s, func(c *reconcile.Control) { c.Fleet = &share })
+	return f.updateRunControl(ctx, s, func(c *runstate.Control) { c.Fleet = &share })
 }
 
 // updateRunControl changes the stored pause, approvals and other operator requests of one cluster's migration.
-func (f Fleet) updateRunControl(ctx context.Context, s ClusterStatus, change func(*reconcile.Control)) error {
+func (f Fleet) updateRunControl(ctx context.Context, s ClusterStatus, change func(*runstate.Control)) error {
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
-	return reconcile.UpdateControl(ctx, f.Stores[s.cluster.State], s.Name, reconcile.RunID(s.cluster.Plan), change)
+	return runstate.UpdateControl(ctx, f.Stores[s.cluster.State], s.Name, runstate.RunID(s.cluster.Plan), change)
 }
 
 // Approve approves the step that a cluster waits at or, with ahead, all of its remaining steps that need approval. It returns
 // those steps.
-func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w reconcile.Request) ([]plan.Planned, error) {
+func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w runstate.Request) ([]plan.Planned, error) {
 	steps := s.stepsToApprove()
 	if !ahead {
 		steps = slices.DeleteFunc(steps, func(step plan.Planned) bool { return s.Phase != wave.AwaitingApproval || step.Number != s.Done+1 })
 	}
-	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Approve(s.passNumber(), step, w) })
+	return steps, f.changeApprovals(ctx, s, steps, func(c *runstate.Control, step plan.Planned) { c.Approve(s.passNumber(), step, w) })
 }
 
 // Withdraw withdraws the approvals of a cluster's steps that have not started, and returns those steps.
 func (f Fleet) Withdraw(ctx context.Context, s ClusterStatus) ([]plan.Planned, error) {
 	steps := s.approvedSteps()
-	return steps, f.changeApprovals(ctx, s, steps, func(c *reconcile.Control, step plan.Planned) { c.Withdraw(s.passNumber(), step) })
+	return steps, f.changeApprovals(ctx, s, steps, func(c *runstate.Control, step plan.Planned) { c.Withdraw(s.passNumber(), step) })
 }
 
-func (f Fleet) changeApprovals(ctx context.Context, s ClusterStatus, steps []plan.Planned, change func(*reconcile.Control, plan.Planned)) error {
+func (f Fleet) changeApprovals(ctx context.Context, s ClusterStatus, steps []plan.Planned, change func(*runstate.Control, plan.Planned)) error {
 	if s.Phase == wave.Unknown {
 		return fmt.Errorf("change the approvals of %s: %s", s.Name, s.Why)
 	}
 	if len(steps) == 0 {
 		return nil
 	}
-	return f.updateRunControl(ctx, s, func(c *reconcile.Control) {
+	return f.updateRunControl(ctx, s, func(c *runstate.Control) {
 		for _, step := range steps {
 			change(c, step)
 		}
@@ -113,7 +113,7 @@ func (s ClusterStatus) approvedSteps() []plan.Planned {
 
 // DowntimeNotice returns "; API downtime: ..." to append to a sentence about a step; empty if the step causes none.
 func (s ClusterStatus) DowntimeNotice(step plan.Planned) string {
-	return reconcile.DowntimeNotice(s.cluster.Plan.Problem, step.ID)
+	return runstate.DowntimeNotice(s.cluster.Plan.Problem, step.ID)
 }
 
 // Amend skips the named clusters from now on and, with retry, retries the other failed ones. Both change which clusters

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 )
 
@@ -94,7 +95,7 @@ func (r *recorder) Note(line string) {
 }
 
 // Started, Observed, Waiting and Measured ignore the events of [reconcile.Progress] that a rehearsal does not report.
-func (*recorder) Started(reconcile.Pass)        {}
+func (*recorder) Started(runstate.Pass)         {}
 func (*recorder) Observed(reconcile.Snapshot)   {}
 func (*recorder) Waiting(_, _ string)           {}
 func (*recorder) Measured([]probe.Availability) {}

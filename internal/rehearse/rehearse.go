@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/node/identity"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
@@ -107,7 +108,7 @@ func (r *rehearsal) rehearseOn(ctx context.Context, l *lab.Lab, client labctl.Cl
 	if err := cmp.Or(context.Cause(ctx), err); err != nil {
 		return err
 	}
-	if r.complete = result.Ended == reconcile.EndedDone; !r.complete {
+	if r.complete = result.Ended == runstate.EndedDone; !r.complete {
 		r.failure = cmp.Or(r.failure, &failure{began: returned.Add(-longestRequest), ended: returned})
 		why := result.Why
 		if g := r.failure.gate; g != nil { // the run knows nothing of stalls, and has the gate as failed

@@ -3,6 +3,7 @@ package arch
 import (
 	"go/ast"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -97,6 +98,13 @@ func TestTheEngineDoesNotImportReports(t *testing.T) {
 			t.Errorf("%s imports %s", from, to)
 		}
 	})
+}
+
+func TestWhatOnlyReadsARunDoesNotImportTheEngine(t *testing.T) {
+	out, err := exec.CommandContext(t.Context(), "go", "list", "-C", "../..", "-deps", "./internal/migrate/observe/...", "./internal/migrate/report", "./internal/fleet/...").Output()
+	if err != nil || !strings.Contains(string(out), "/migrate/runstate\n") || strings.Contains(string(out), "/migrate/reconcile\n") {
+		t.Errorf("observe, report and fleet should depend on runstate, and not on reconcile: %v\n%s", err, out)
+	}
 }
 
 func TestTheFoldersOfMigrateHaveNoImportCycle(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const (
@@ -148,7 +148,7 @@ func written(t *testing.T, stop bool) report.Migration {
 
 func folded(t *testing.T, f plan.File, d *journalWriter) report.Migration {
 	t.Helper()
-	m, err := report.FromRecord(reconcile.Record{Plan: f, Entries: d.entries}, lock.State{}, d.now.Add(13*time.Minute))
+	m, err := report.FromRecord(runstate.Record{Plan: f, Entries: d.entries}, lock.State{}, d.now.Add(13*time.Minute))
 	if err != nil {
 		t.Fatal(err)
 	}

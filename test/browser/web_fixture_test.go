@@ -23,7 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // estate is a state store with audited clusters.
@@ -81,7 +81,7 @@ func (e *estate) put(key string, v any) {
 }
 
 // waves puts the first clusters into waves of the given sizes, of which one has passed.
-func (e *estate) waves(paused *reconcile.Request, sizes ...int) {
+func (e *estate) waves(paused *runstate.Request, sizes ...int) {
 	c, rest := fleet.Control{Fleet: "7f3a91c0", Passed: 1, Paused: paused}, e.rows
 	for _, size := range sizes {
 		var names []string
@@ -109,8 +109,8 @@ func (e *estate) begin(row int) *mover {
 	p.Problem.Cluster, p.Problem.Starts = name, []plan.Start{{}}
 	p.Problem.Groups = append(p.Problem.Groups, plan.Group{Name: "nodes-memory", Role: cluster.RoleNode, Live: map[string]int{"gossip": 12}})
 	f := plan.NewFile(p, nil)
-	m := &mover{journalWriter: journalWriter{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Paths(name).Muster("runs", reconcile.RunID(f)), ahead: f.Steps}
-	e.put(reconcile.LockKey(name), lock.State{Owner: owner, Since: m.now, Expires: time.Now().Add(time.Hour), Token: 1})
+	m := &mover{journalWriter: journalWriter{t: e.t, now: time.Now().Add(-time.Hour).UTC()}, estate: e, dir: store.Paths(name).Muster("runs", runstate.RunID(f)), ahead: f.Steps}
+	e.put(runstate.LockKey(name), lock.State{Owner: owner, Since: m.now, Expires: time.Now().Add(time.Hour), Token: 1})
 	e.put(m.dir+"/plan.json", f)
 	m.write(journal.Begun, "", "", "", journal.BegunDetail{Plan: f.ID, Pass: 1, Direction: journal.Forward})
 	return m.save()

@@ -15,7 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const shownRows = `[...document.querySelectorAll('#clusters tbody tr')].filter(r => r.checkVisibility()).length`
@@ -126,7 +126,7 @@ func TestWebShowsHostileNamesAsTextAndFetchesNothingElse(t *testing.T) {
 	e.rows[0].Name, e.rows[0].KopsVersion, e.rows[0].Labels = hostile, closing, map[string]string{closing: closing}
 	e.rows[0].Findings[0].Observed, e.rows[5].Blocker = closing, closing
 	run := e.begin(0).steps(2)
-	e.waves(&reconcile.Request{By: closing}, 1)
+	e.waves(&runstate.Request{By: closing}, 1)
 	b := start(t)
 	s, _ := e.serve(b)
 	const clean = `document.images.length === 0 && document.scripts.length === 1`

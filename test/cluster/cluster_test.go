@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 	"github.com/muster-dev/muster/internal/rehearse/labgate"
@@ -107,7 +108,7 @@ func TestClusterMigratesWithoutALostProbe(t *testing.T) {
 		Plan: file, Store: &mem.Store{Name: "cluster"}, Executor: executor, Owner: "test",
 		ProbeSources: []probe.ProbeSource{labexec.Workers{Lab: client}}, Progress: follower,
 	})
-	if err != nil || result.Ended != reconcile.EndedDone {
+	if err != nil || result.Ended != runstate.EndedDone {
 		t.Fatalf("the run ended %+v, %v", result, err)
 	}
 	took := time.Since(began)

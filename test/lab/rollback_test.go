@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 	"github.com/muster-dev/muster/internal/testing/labtest"
 )
@@ -49,7 +50,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 		follower := &labtest.Follower{T: t}
 		back.Progress = follower
 		result, err := labtest.Drive(t, t.Context(), back)
-		if err != nil || result.Ended != reconcile.EndedRolledBack {
+		if err != nil || result.Ended != runstate.EndedRolledBack {
 			t.Fatalf("the way back from step %d ended %+v, %v", way.After, result, err)
 		}
 		w, err := executor.ObserveCluster(t.Context())
@@ -87,7 +88,7 @@ func runUpTo(t *testing.T, cfg reconcile.Config, after int) {
 		}
 	}}
 	result, err := labtest.Drive(t, ctx, cfg)
-	if after < len(cfg.Plan.Steps) && !errors.Is(err, context.Canceled) && result.Ended != reconcile.EndedInterrupted {
+	if after < len(cfg.Plan.Steps) && !errors.Is(err, context.Canceled) && result.Ended != runstate.EndedInterrupted {
 		t.Fatalf("up to step %d: ended %+v, %v", after, result, err)
 	}
 }

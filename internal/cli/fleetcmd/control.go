@@ -12,12 +12,12 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // newOperatorRequest records who asks for a pause or an approval, when and why.
-func newOperatorRequest(why string) reconcile.Request {
-	return reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
+func newOperatorRequest(why string) runstate.Request {
+	return runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 }
 
 // newControlCommand returns a command that opens a wave file's fleet, runs steer on it, and prints steer's message.

@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
@@ -99,8 +99,8 @@ func (o *planOptions) planClustersInStateStores(ctx context.Context, s console.S
 func checkIdle(ctx context.Context, st store.Store, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	r, err := reconcile.Current(ctx, st, name)
-	if errors.Is(err, reconcile.ErrNoRun) {
+	r, err := runstate.Current(ctx, st, name)
+	if errors.Is(err, runstate.ErrNoRun) {
 		return nil
 	}
 	if err != nil {

@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
@@ -64,7 +64,7 @@ func (o *clusterFlags) validate() (err error) {
 	})
 	patterns, _ := o.passed.GetStringSlice("ignore-pod") // addTo has defined it
 	for _, pattern := range patterns {
-		if bad := kopsexec.CheckPodPattern(pattern); bad != nil {
+		if bad := replace.CheckPodPattern(pattern); bad != nil {
 			return console.Usagef("--ignore-pod: %w", bad)
 		}
 	}

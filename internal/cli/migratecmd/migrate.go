@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // A migration is one call of muster migrate. It decides what comes next and asks for it; the run is that of muster reconcile.
@@ -107,8 +108,8 @@ func (m *migration) next(ctx context.Context) (err error) {
 	}
 	reading, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	record, err := reconcile.Current(reading, m.store, m.Name)
-	if errors.Is(err, reconcile.ErrNoRun) {
+	record, err := runstate.Current(reading, m.store, m.Name)
+	if errors.Is(err, runstate.ErrNoRun) {
 		return m.start(ctx, nil)
 	}
 	if err != nil {

@@ -16,11 +16,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // printResult prints the last screen of a run that has just migrated the cluster. That cannot fail any more.
-func (m *migration) printResult(ctx context.Context, run reconcile.Record) {
+func (m *migration) printResult(ctx context.Context, run runstate.Record) {
 	seen, err := m.Observe(ctx, m.s, statestore.CloudTimeout)
 	var v verdict.Verdict
 	if err == nil {
@@ -36,7 +37,7 @@ func (m *migration) printResult(ctx context.Context, run reconcile.Record) {
 }
 
 // printDone prints the last screen, for a cluster that needs no migration. last is its last run; nil if it had none.
-func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *reconcile.Record) {
+func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runstate.Record) {
 	if hasMigratedToNone(last) {
 		m.printRun(ctx, *last)
 	} else {
@@ -63,17 +64,17 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *reco
 	fmt.Fprintf(m.s.Out, "  kops reconcile cluster --name %s   # a preview; then add --yes\n", m.Args())
 }
 
-func hasMigratedToNone(run *reconcile.Record) bool {
+func hasMigratedToNone(run *runstate.Record) bool {
 	if run == nil {
 		return false
 	}
 	st, err := run.Status(lock.State{})
-	return err == nil && st.Over == reconcile.EndedDone && run.Plan.Problem.To == cluster.None
+	return err == nil && st.Over == runstate.EndedDone && run.Plan.Problem.To == cluster.None
 }
 
 // printRun prints what a finished migration has done, and what it has left to the operator.
-func (m *migration) printRun(ctx context.Context, run reconcile.Record) {
-	w, p, done := m.s.Out, run.Plan.Problem, reconcile.Result{Ended: reconcile.EndedDone}
+func (m *migration) printRun(ctx context.Context, run runstate.Record) {
+	w, p, done := m.s.Out, run.Plan.Problem, reconcile.Result{Ended: runstate.EndedDone}
 	fmt.Fprintf(w, "Done: %s uses DNS mode None.", m.Name)
 	if r, err := report.FromJournal(run.Plan, run.Entries); err == nil {
 		fmt.Fprintf(w, " %s replaced in %s.", humanize.Count(r.Replacements.Total, "node"), humanize.Minutes(max(int(r.Took/time.Minute), 1)))

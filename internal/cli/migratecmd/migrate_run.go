@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // resume shows an unfinished run, asks, and continues it.
@@ -155,8 +156,8 @@ func (m *migration) askToContinue(ctx context.Context, view statusView) (answer 
 	}
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	request := reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
-	return answerYes, view.at.updateControl(ctx, func(c *reconcile.Control) {
+	request := runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
+	return answerYes, view.at.updateControl(ctx, func(c *runstate.Control) {
 		if st.Control.Paused != nil { // and not one that was requested since
 			c.Paused = nil
 		}
@@ -171,7 +172,7 @@ func (m *migration) proceed(ctx context.Context, cfg reconcile.Config) error {
 	cfg.EndForApproval = canAsk(m.s)
 	result, err := m.runLive(ctx, m.s, cfg)
 	asks := result.Prompt != nil && cfg.EndForApproval
-	migrated := result.Ended == reconcile.EndedDone && cfg.Plan.Problem.To == cluster.None
+	migrated := result.Ended == runstate.EndedDone && cfg.Plan.Problem.To == cluster.None
 	if err != nil || !asks && !migrated {
 		return m.finish(ctx, m.s, cfg, result, err)
 	}

@@ -17,13 +17,13 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
 // start checks the cluster, shows the plan, asks, and begins its run. last is the run before it, which has ended; nil if none.
-func (m *migration) start(ctx context.Context, last *reconcile.Record) error {
+func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 	seen, err := m.Observe(ctx, m.s, statestore.CloudTimeout)
 	if err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // NewApprove returns the command muster approve, which is also muster reconcile approve.
@@ -21,7 +21,7 @@ func NewApprove(s console.Streams) *cobra.Command {
 	var withdraw bool
 	var cmd *cobra.Command
 	cmd = newControlCommand(s, "approve [NAME] [--step N] [--withdraw]", "Approve the step that a run waits at, or withdraw an approval",
-		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+		func(ctx context.Context, at runState, w runstate.Request) (string, error) {
 			switch named := cmd.Flags().Changed("step"); {
 			case !named && withdraw:
 				return at.withdraw(ctx, at.status.NotStarted())
@@ -57,7 +57,7 @@ muster status lists the approvals of steps that have not started.
 // newReconcileRelease returns muster reconcile release, the earlier form of approve, kept for existing scripts.
 func newReconcileRelease(s console.Streams) *cobra.Command {
 	cmd := newControlCommand(s, "release NAME", "The earlier form of approve, for existing scripts",
-		func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
+		func(ctx context.Context, at runState, w runstate.Request) (string, error) {
 			next, ok := at.status.NextUnapproved()
 			_, repeated := at.status.LastApproved()
 			if ok && !repeated && !next.Irreversible && at.isRunning() {
@@ -82,14 +82,14 @@ func (at runState) isRunning() bool {
 
 // approveCurrent approves the step that the run waits at. If the run has passed an approval and does not wait for another,
 // the command is taken for a repetition: it succeeds and changes nothing.
-func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (message string, err error) {
+func (at runState) approveCurrent(ctx context.Context, w runstate.Request) (message string, err error) {
 	st := at.status
 	if next, _ := st.Next(); st.IsAwaitingApproval() {
 		return at.approve(ctx, next, w)
 	}
 	var advice string
 	switch {
-	case st.Ended == reconcile.EndedStopped:
+	case st.Ended == runstate.EndedStopped:
 		advice = "; it has stopped on a failure, see: " + at.hints.Status()
 	case !at.isRunning():
 		advice = "; it is not running, see: " + at.hints.Status()
@@ -105,7 +105,7 @@ func (at runState) approveCurrent(ctx context.Context, w reconcile.Request) (mes
 }
 
 // approve records the operator's approval of a plan step, unless it is already approved or has started.
-func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.Request) (message string, err error) {
+func (at runState) approve(ctx context.Context, step plan.Planned, w runstate.Request) (message string, err error) {
 	st := at.status
 	if a, ok := st.Control.Approval(st.Pass.Number, step); ok {
 		return fmt.Sprintf("nothing changed: step %d is already approved %s", step.Number, a.Request), nil
@@ -117,9 +117,9 @@ func (at runState) approve(ctx context.Context, step plan.Planned, w reconcile.R
 	if next, _ := st.Next(); next.Number == step.Number {
 		when = ""
 	}
-	err = at.updateControl(ctx, func(c *reconcile.Control) { c.Approve(st.Pass.Number, step, w) })
+	err = at.updateControl(ctx, func(c *runstate.Control) { c.Approve(st.Pass.Number, step, w) })
 	return fmt.Sprintf("approved step %d%s: %s%s%s", step.Number, when, step.Title, irreversibleNotice(step.Irreversible),
-		reconcile.DowntimeNotice(at.record.Plan.Problem, step.ID)), err
+		runstate.DowntimeNotice(at.record.Plan.Problem, step.ID)), err
 }
 
 // withdraw withdraws the approvals of those steps that have one.
@@ -127,7 +127,7 @@ func (at runState) withdraw(ctx context.Context, steps []plan.Planned) (message 
 	st := at.status
 	var withdrawn []string
 	var caveat string
-	err = at.updateControl(ctx, func(c *reconcile.Control) {
+	err = at.updateControl(ctx, func(c *runstate.Control) {
 		withdrawn, caveat = nil, ""
 		for _, step := range steps {
 			if _, ok := c.Approval(st.Pass.Number, step); !ok {

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // storedRun is a run in a state store whose journal the test writes.
@@ -41,7 +41,7 @@ func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
 	r.must(err)
 	r.store, err = (&statestore.Flags{State: r.state}).Open(t.Context(), console.Streams{Err: io.Discard})
 	r.must(err)
-	dir := store.Paths("atlas.k8s.local").Muster("runs", reconcile.RunID(r.file))
+	dir := store.Paths("atlas.k8s.local").Muster("runs", runstate.RunID(r.file))
 	_, err = r.store.Put(t.Context(), dir+"/plan.json", data, store.Absent)
 	r.must(err)
 	r.journal, err = journal.Open(t.Context(), r.store, dir+"/journal")
@@ -74,18 +74,18 @@ func (r *storedRun) play(event string) error {
 	case "start":
 		if r.lock == nil {
 			var err error
-			r.lock, err = lock.Acquire(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"), "ada", "a test")
+			r.lock, err = lock.Acquire(r.t.Context(), r.store, runstate.LockKey("atlas.k8s.local"), "ada", "a test")
 			r.must(err)
 		}
 		r.write(journal.Entry{Kind: journal.Intent, Step: key}, journal.IntentDetail{})
 	case "finish":
 		r.write(journal.Entry{Kind: journal.Outcome, Step: key, Result: "done"}, journal.OutcomeDetail{})
 		r.done++
-	case reconcile.EndedStopped, reconcile.EndedInterrupted:
+	case runstate.EndedStopped, runstate.EndedInterrupted:
 		r.write(journal.Entry{Kind: journal.Ended, Result: event}, journal.EndedDetail{})
 		r.must(r.lock.Release(r.t.Context()))
 	case "die":
-		_, err := lock.Break(r.t.Context(), r.store, reconcile.LockKey("atlas.k8s.local"))
+		_, err := lock.Break(r.t.Context(), r.store, runstate.LockKey("atlas.k8s.local"))
 		r.must(err)
 	default:
 		return r.execute("reconcile " + event + " atlas.k8s.local --state " + r.state)
@@ -100,9 +100,9 @@ func (r *storedRun) execute(args string) error {
 	return cmd.ExecuteContext(r.t.Context())
 }
 
-func (r *storedRun) control() reconcile.Control {
+func (r *storedRun) control() runstate.Control {
 	r.t.Helper()
-	record, err := reconcile.Current(r.t.Context(), r.store, "atlas.k8s.local")
+	record, err := runstate.Current(r.t.Context(), r.store, "atlas.k8s.local")
 	r.must(err)
 	return record.Control
 }

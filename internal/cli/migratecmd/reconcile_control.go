@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // runFlags name the cluster of a run, and know how to resume that run.
@@ -24,8 +25,8 @@ type runFlags struct {
 	short bool
 }
 
-func (f *runFlags) commands() reconcile.Commands {
-	return reconcile.Commands{Args: f.Args(), Short: f.short}
+func (f *runFlags) commands() runstate.Commands {
+	return runstate.Commands{Args: f.Args(), Short: f.short}
 }
 
 // isTopLevel reports whether cmd was typed directly after muster.
@@ -49,14 +50,14 @@ func (f *runFlags) resolveToRead(s console.Streams, cmd *cobra.Command, args []s
 // runState is a run and its current status.
 type runState struct {
 	store  store.Store
-	status reconcile.Status
-	record reconcile.Record
-	hints  reconcile.Commands
+	status runstate.Status
+	record runstate.Record
+	hints  runstate.Commands
 }
 
 // updateControl applies change to the run's operator requests (pause, abort, approvals) in the state store.
-func (at runState) updateControl(ctx context.Context, change func(*reconcile.Control)) error {
-	return reconcile.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, change)
+func (at runState) updateControl(ctx context.Context, change func(*runstate.Control)) error {
+	return runstate.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, change)
 }
 
 // readRunState reads the run under way, or else the last one.
@@ -67,7 +68,7 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	// The lock comes first: once it is seen free, the journal has how its owner ended.
 	inspecting, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	l, err := lock.Inspect(inspecting, out.store, reconcile.LockKey(f.Name))
+	l, err := lock.Inspect(inspecting, out.store, runstate.LockKey(f.Name))
 	if err != nil {
 		return out, err
 	}
@@ -84,7 +85,7 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 }
 
 // newControlCommand returns a command that calls action to steer a migration, such as pause it, and prints the result.
-func newControlCommand(s console.Streams, use, short string, action func(ctx context.Context, at runState, w reconcile.Request) (string, error)) *cobra.Command {
+func newControlCommand(s console.Streams, use, short string, action func(ctx context.Context, at runState, w runstate.Request) (string, error)) *cobra.Command {
 	var f runFlags
 	var why string
 	cmd := &cobra.Command{
@@ -103,7 +104,7 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
 			defer cancel()
-			message, err := action(ctx, at, reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why})
+			message, err := action(ctx, at, runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why})
 			if err != nil {
 				return err
 			}
@@ -126,14 +127,14 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 }
 
 func newReconcilePause(s console.Streams) *cobra.Command {
-	return newControlCommand(s, "pause NAME", "Pause a run before its next action", func(ctx context.Context, at runState, w reconcile.Request) (string, error) {
-		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused = &w })
+	return newControlCommand(s, "pause NAME", "Pause a run before its next action", func(ctx context.Context, at runState, w runstate.Request) (string, error) {
+		err := at.updateControl(ctx, func(c *runstate.Control) { c.Paused = &w })
 		return "paused: the run makes no change after its current action", err
 	})
 }
 
 func newReconcileResume(s console.Streams) *cobra.Command {
-	return newControlCommand(s, "resume NAME", "End a pause, or withdraw an abort that has not started", func(ctx context.Context, at runState, _ reconcile.Request) (string, error) {
+	return newControlCommand(s, "resume NAME", "End a pause, or withdraw an abort that has not started", func(ctx context.Context, at runState, _ runstate.Request) (string, error) {
 		message := "resumed"
 		switch c := at.status.Control; {
 		case c.Abort != nil:
@@ -141,7 +142,7 @@ func newReconcileResume(s console.Streams) *cobra.Command {
 		case c.Paused == nil:
 			return "nothing changed: the run is not paused", nil
 		}
-		err := at.updateControl(ctx, func(c *reconcile.Control) { c.Paused, c.Abort = nil, nil })
+		err := at.updateControl(ctx, func(c *runstate.Control) { c.Paused, c.Abort = nil, nil })
 		return message, err
 	})
 }
@@ -158,10 +159,10 @@ func (o *reconcileOptions) requestAbort(ctx context.Context, s console.Streams, 
 	if !o.yes {
 		return true, console.Usagef("the run of %s is in progress, locked by %s; add --yes to abort it after its current action", at.status.Cluster, at.status.Lock)
 	}
-	w := reconcile.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
+	w := runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	if err := at.updateControl(ctx, func(c *reconcile.Control) { c.Abort = &w }); err != nil {
+	if err := at.updateControl(ctx, func(c *runstate.Control) { c.Abort = &w }); err != nil {
 		return true, err
 	}
 	_, err = fmt.Fprintf(s.Out, "abort requested: %s will abort after its current action\n", at.status.Lock.Owner)
@@ -189,7 +190,7 @@ process that still runs notices the loss before its next action, and stops.
 			}
 			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
 			defer cancel()
-			key := reconcile.LockKey(f.Name)
+			key := runstate.LockKey(f.Name)
 			is, err := lock.Inspect(ctx, st, key)
 			switch {
 			case err != nil:

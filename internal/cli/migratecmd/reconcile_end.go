@@ -12,10 +12,11 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func (o *reconcileOptions) reportNothingToDo(s console.Streams) error {
-	r := reconcile.Result{Ended: reconcile.EndedNothing, Why: "all steps of the plan are done"}
+	r := reconcile.Result{Ended: runstate.EndedNothing, Why: "all steps of the plan are done"}
 	if o.output == "json" {
 		return console.WriteJSON(s.Out, r)
 	}
@@ -47,29 +48,29 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		w = io.Discard
 	}
 	switch r.Ended {
-	case reconcile.EndedNothing:
+	case runstate.EndedNothing:
 		fmt.Fprintf(w, "nothing to do: %s\n", r.Why)
-	case reconcile.EndedDone:
+	case runstate.EndedDone:
 		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, plan.DNSMode(cfg.Plan.Problem.To), humanize.Count(len(cfg.Plan.Steps), "step"))
 		if cfg.Plan.KeepsControlPlane() {
 			fmt.Fprintf(w, "The control plane was not replaced: it is as kOps %s configured it, and still uses gossip.\n", cmp.Or(cfg.Plan.KopsVersion(), "last"))
 			fmt.Fprintf(w, "To migrate to None: muster migrate %s\n", o.Args())
 		}
 		fmt.Fprintf(w, "To save the report: muster report cluster %s -o %s.html\n", o.Args(), o.Name)
-	case reconcile.EndedRolledBack:
+	case runstate.EndedRolledBack:
 		fmt.Fprintf(w, "Rolled back. %s is in %s.\n", o.Name, reconcile.DescribeTarget(cfg.To))
 		for _, what := range cfg.LeftBehind() {
 			fmt.Fprintf(w, "Not removed, if the run created it: %s\n", what)
 		}
-	case reconcile.EndedAborted:
+	case runstate.EndedAborted:
 		fmt.Fprintf(w, "Aborted. %s has no temporary changes left.\n", o.Name)
 		if r.Reached > 0 {
-			var rows reconcile.Rows
+			var rows runstate.Rows
 			rows.Add("roll back", o.commands().PreviewRollback())
 			rows.Add("plan again", o.replanCommand(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
 		}
-	case reconcile.EndedWaiting, reconcile.EndedPaused:
+	case runstate.EndedWaiting, runstate.EndedPaused:
 		return o.waitError(r, cfg)
 	default:
 		return o.stopError(w, r, cfg)

@@ -20,7 +20,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
+	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -91,7 +97,7 @@ func (x *executorFlags) validate() error {
 		}
 	}
 	for _, pattern := range x.ignorePods {
-		if err := kopsexec.CheckPodPattern(pattern); err != nil {
+		if err := replace.CheckPodPattern(pattern); err != nil {
 			return console.Usagef("--ignore-pod: %w", err)
 		}
 	}
@@ -178,7 +184,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		if err != nil {
 			return err
 		}
-		if err := checkKopsPatch(w, *cfg, executor.Kops, seen); err != nil {
+		if err := checkKopsPatch(w, *cfg, executor.Kops(), seen); err != nil {
 			return err
 		}
 		cfg.Executor = executor
@@ -231,7 +237,7 @@ type liveCluster struct {
 	// kopsKubeconfig is $KUBECONFIG for kops, in which the verified context has the cluster's name.
 	kopsKubeconfig string
 	// terraform is nil without --terraform.
-	terraform *kopsexec.Terraform
+	terraform *terraformexec.Config
 }
 
 func (r liveCluster) kubeConfig() kube.Config {
@@ -241,15 +247,20 @@ func (r liveCluster) kubeConfig() kube.Config {
 // newKopsExecutor returns the executor that runs the operator's kops. A dry run does not need the cluster's API.
 func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
-		Problem: r.problem, Steps: plan.IDs(steps), ClusterArgs: r.clusterArgs, Kubectl: r.flags.kubectl(), Store: r.store, Provider: r.provider, Mesh: kopsexec.Gossip{Spec: r.spec, Via: r.kubeConfig()},
-		Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()},
-		Etcd:        kopsexec.PortForwardEtcd{Via: r.kubeConfig()},
-		JoinWithin:  r.flags.join, DrainWithin: r.flags.drain, Poll: r.flags.interval,
-		MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods, Terraform: r.terraform,
+		Config: step.Config{
+			Problem: r.problem, Steps: plan.IDs(steps), ClusterArgs: r.clusterArgs, Kubectl: r.flags.kubectl(), Store: r.store, Provider: r.provider,
+			Controllers: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}, JoinWithin: r.flags.join, Poll: r.flags.interval,
+		},
+		Options: replace.Options{
+			Etcd: etcdguard.PortForward{Via: r.kubeConfig()}, DrainWithin: r.flags.drain,
+			MinReady: r.flags.minReady, PostDrainDelay: r.flags.postDrain, IgnorePods: r.flags.ignorePods,
+		},
+		Terraform: r.terraform,
 	}
 	if cfg.FloatingIPs, err = r.flags.list.resolve(release.Current()); err != nil {
 		return nil, err
 	}
+	cfg.FloatingIPs.Mesh = floatingip.Gossip{Spec: r.spec, Via: r.kubeConfig()}
 	cfg.Kops, cfg.NoKops = kopsbin.Find(ctx, r.flags.kops, r.state)
 	if cfg.NoKops != nil && r.flags.kops != "" {
 		return nil, console.UsageError{Err: cfg.NoKops}

@@ -12,13 +12,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // history is the state of a plan's run in the journal, before a command continues it. It is zero if the plan was never
 // started.
 type history struct {
 	plan   plan.File
-	status reconcile.Status
+	status runstate.Status
 	starts []journal.BegunDetail
 }
 
@@ -26,7 +27,7 @@ type history struct {
 func readHistory(ctx context.Context, st store.Store, file plan.File) (h history, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	r, err := reconcile.Read(ctx, st, file.Problem.Cluster, reconcile.RunID(file))
+	r, err := runstate.Read(ctx, st, file.Problem.Cluster, runstate.RunID(file))
 	if errors.Is(err, store.ErrNotFound) {
 		return h, nil
 	}

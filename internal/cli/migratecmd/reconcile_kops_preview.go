@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
@@ -26,7 +27,7 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	if !viaKops || known { // the run is refused anyway, or kOps would repeat a blocker
 		return nil
 	}
-	kops := executor.Kops
+	kops := executor.Kops()
 	if kops == nil { // which the executor reports as missing
 		if o.isDryRun() {
 			o.upgrade.NotChecked = append(o.upgrade.NotChecked, "whether kOps accepts the spec, and what it changes: pass --kops")
@@ -38,17 +39,18 @@ func (o *reconcileOptions) previewWithKops(ctx context.Context, w io.Writer, cfg
 	}
 	resources, objection, err := preview.OfPlan(ctx, kops, cfg.Store, cfg.Plan.Plan, in.Spec)
 	o.limitedUpdate = objection
+	viaTerraform := cfg.Plan.Problem.Via == plan.Terraform
 	var refused *preview.RefusedError
 	switch {
 	case ctx.Err() != nil:
 		return ctx.Err()
 	case errors.As(err, &refused):
 		o.upgrade.Blockers = append(o.upgrade.Blockers, o.kopsRefusesSpecFinding(kops.Version, refused.Reason))
-	case err != nil && (o.isDryRun() || executor.Terraform != nil): // generating reads less of the cloud than a preview
+	case err != nil && (o.isDryRun() || viaTerraform): // generating reads less of the cloud than a preview
 		o.upgrade.NotChecked = append(o.upgrade.NotChecked, fmt.Sprintf("whether kOps %s accepts the spec: %v", kops.Version, err))
 	case err != nil:
 		return fmt.Errorf("could not check whether kOps %s accepts the spec, and nothing was changed: %w; fix that, and run the same command again", kops.Version, err)
-	case executor.Terraform != nil: // kOps lists what it would change itself, which is not what Terraform will
+	case viaTerraform: // kOps lists what it would change itself, which is not what Terraform will
 	default:
 		edits, _ := in.UnappliedChanges() // CheckUpgrade has reported an incomplete list
 		summary := preview.Sort(resources, preview.Causes{Kops: kops.Version, LastKops: in.Version, Migrates: true, Edits: edits})

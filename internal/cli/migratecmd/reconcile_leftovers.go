@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // leftovers is what remains of gossip in the cluster's API after a migration. A run names it and does not delete it: nothing
@@ -31,7 +32,7 @@ const leftoversTimeout = 30 * time.Second
 
 // findGossipLeftovers looks for leftovers if a run has completed the migration of a real cluster to DNS mode None.
 func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.Result, p plan.Problem) (l leftovers) {
-	if r.Ended != reconcile.EndedDone || p.To != cluster.None || p.Via == plan.Lab {
+	if r.Ended != runstate.EndedDone || p.To != cluster.None || p.Via == plan.Lab {
 		return l
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
@@ -64,7 +65,7 @@ func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 // that it has kept the control plane.
 func remindOfKeptNodes(ctx context.Context, w io.Writer, r reconcile.Result, cfg reconcile.Config) {
 	executor, ok := cfg.Executor.(*kopsexec.Executor)
-	if !ok || r.Ended != reconcile.EndedRolledBack || executor.OldKops == nil {
+	if !ok || r.Ended != runstate.EndedRolledBack {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)

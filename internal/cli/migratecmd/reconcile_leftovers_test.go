@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // serveServices lists the Services of kube-system. The labels are those of v1.36.2:tests/integration/update_cluster/minimal_gossip.
@@ -52,7 +53,7 @@ func TestCompletedMigrationNamesLeftoversOfGossip(t *testing.T) {
 	}
 	output := func(to cluster.DNSMode) string {
 		var out strings.Builder
-		o.printGossipLeftovers(&out, o.findGossipLeftovers(t.Context(), reconcile.Result{Ended: reconcile.EndedDone}, plan.Problem{To: to, Via: plan.Kops}))
+		o.printGossipLeftovers(&out, o.findGossipLeftovers(t.Context(), reconcile.Result{Ended: runstate.EndedDone}, plan.Problem{To: to, Via: plan.Kops}))
 		return out.String()
 	}
 

@@ -10,8 +10,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func newReconcileLimit(s console.Streams) *cobra.Command {
@@ -38,7 +38,7 @@ type limitOptions struct {
 }
 
 func (o *limitOptions) parseMaxAway() (err error) {
-	if o.value == reconcile.MaxAwayFromSpec {
+	if o.value == runstate.MaxAwayFromSpec {
 		return nil
 	}
 	if o.amount, err = limit.ParseMaxAway(o.value); err != nil {
@@ -48,7 +48,7 @@ func (o *limitOptions) parseMaxAway() (err error) {
 	return nil
 }
 
-func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runState, w reconcile.Request) (message string, err error) {
+func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runState, w runstate.Request) (message string, err error) {
 	starts, err := at.record.Starts()
 	if err != nil {
 		return "", err
@@ -73,7 +73,7 @@ func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runS
 		}
 		warning = "; warning: " + counted + ", and may now exceed it"
 	}
-	err = at.updateControl(ctx, func(c *reconcile.Control) { c.MaxAway = &reconcile.MaxAwayRequest{Value: o.value, Request: w} })
+	err = at.updateControl(ctx, func(c *runstate.Control) { c.MaxAway = &runstate.MaxAwayRequest{Value: o.value, Request: w} })
 	return fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan%s", o.value, away, workers, warning), err
 }
 

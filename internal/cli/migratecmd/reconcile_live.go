@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // runLive runs a plan, and shows its progress.
@@ -82,7 +83,7 @@ func (f *runFlags) replanCommand(p plan.Problem) string {
 func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	record, err := reconcile.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, reconcile.RunID(cfg.Plan))
+	record, err := runstate.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, runstate.RunID(cfg.Plan))
 	if err != nil {
 		return nil
 	}
@@ -96,15 +97,15 @@ func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 // runKeys returns the keyboard shortcuts of a running migration, which do the same as the commands pause, resume and
 // approve.
 func runKeys(cfg reconcile.Config) []live.Key {
-	id := reconcile.RunID(cfg.Plan)
+	id := runstate.RunID(cfg.Plan)
 	name := cfg.Plan.Problem.Cluster
-	request := func() reconcile.Request {
-		return reconcile.Request{By: cfg.Owner, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
+	request := func() runstate.Request {
+		return runstate.Request{By: cfg.Owner, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
 	}
 	return []live.Key{
 		{Rune: 'p', Label: "pause or resume", Do: func(ctx context.Context) (message string, err error) {
 			w := request()
-			err = reconcile.UpdateControl(ctx, cfg.Store, name, id, func(c *reconcile.Control) {
+			err = runstate.UpdateControl(ctx, cfg.Store, name, id, func(c *runstate.Control) {
 				if c.Paused != nil {
 					c.Paused, message = nil, "resumed"
 					return
@@ -114,7 +115,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			return message, err
 		}},
 		{Rune: 'h', Label: "approve", ApprovalOnly: true, Do: func(ctx context.Context) (string, error) {
-			record, err := reconcile.Read(ctx, cfg.Store, name, id)
+			record, err := runstate.Read(ctx, cfg.Store, name, id)
 			if err != nil {
 				return "", err
 			}
@@ -122,7 +123,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			if err != nil {
 				return "", err
 			}
-			step, ok, err := reconcile.ApproveNext(ctx, cfg.Store, status, request())
+			step, ok, err := runstate.ApproveNext(ctx, cfg.Store, status, request())
 			switch {
 			case err != nil:
 				return "", err

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // A key is pressed by mistake: it may approve the step that the run waits at, and no other.
@@ -21,7 +22,7 @@ func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 		Steps:   []plan.Planned{{Number: 1, ID: "roll-workers", Title: "roll"}, {Number: 2, ID: "narrow", Title: "narrow", NeedsApproval: true}},
 	}, nil)
 	st := &mem.Store{Name: "state"}
-	dir := store.Paths("atlas.k8s.local").Muster("runs", reconcile.RunID(file))
+	dir := store.Paths("atlas.k8s.local").Muster("runs", runstate.RunID(file))
 	data, err := file.JSON()
 	if err != nil {
 		t.Fatal(err)
@@ -54,7 +55,7 @@ func TestTheApproveKeyApprovesOnlyTheStepThatTheRunWaitsAt(t *testing.T) {
 		if err != nil || !strings.Contains(message, want) {
 			t.Errorf("the key says %q, %v; want %q", message, err, want)
 		}
-		record, err := reconcile.Read(t.Context(), st, "atlas.k8s.local", reconcile.RunID(file))
+		record, err := runstate.Read(t.Context(), st, "atlas.k8s.local", runstate.RunID(file))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -29,7 +29,7 @@ import (
 // newManualExecutor returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
 // cannot see whether a new node is Ready; then only kOps validates that.
 func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
-	w := &manualObserver{liveCluster: r, controllers: &kopsexec.ControllerProber{Controllers: kopsexec.PortForwardControllers{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
+	w := &manualObserver{liveCluster: r, controllers: &controllerprobe.Cache{Prober: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
 	cfg := manualexec.Config{
 		Problem: r.problem, Steps: plan.IDs(steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
 		Prepare: r.prepareManualStep(hasAPI),
@@ -49,7 +49,7 @@ func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manua
 type manualObserver struct {
 	liveCluster
 	// controllers queries kops-controller directly where the load balancer's health checks are not enough.
-	controllers *kopsexec.ControllerProber
+	controllers *controllerprobe.Cache
 	last        *observe.Cluster // nil before the first observation
 }
 

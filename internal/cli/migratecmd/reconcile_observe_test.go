@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 )
@@ -74,7 +74,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	observeOnce := func(w *exposed) (done cloud.Answer, err error) {
 		problem := problem.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
-		r := manualObserver{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &kopsexec.ControllerProber{Controllers: w}}
+		r := manualObserver{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &controllerprobe.Cache{Prober: w}}
 		seen, err := r.observe(t.Context())
 		if err != nil {
 			return "", err

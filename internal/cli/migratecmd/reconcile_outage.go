@@ -14,17 +14,18 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // While the API is down, every view says why, shows the successors, and ends with one command.
 
-func addOutageRows(rows *reconcile.Rows, o journal.Outage) {
+func addOutageRows(rows *runstate.Rows, o journal.Outage) {
 	rows.Add("Outage", o.Headline())
 	rows.Add("Successor", o.Details()...)
 }
 
 // addOutageCommand adds the command that brings the API back: the rollback if that is due, and otherwise the run itself.
-func (f *runFlags) addOutageCommand(rows *reconcile.Rows, d journal.Direction, rollBack bool) {
+func (f *runFlags) addOutageCommand(rows *runstate.Rows, d journal.Direction, rollBack bool) {
 	if d == journal.Forward && rollBack {
 		rows.Add("roll back", f.commands().Rollback()+" --yes")
 		return
@@ -34,7 +35,7 @@ func (f *runFlags) addOutageCommand(rows *reconcile.Rows, d journal.Direction, r
 
 // describeOutage returns the last lines of a run that has ended while the API is down.
 func (o *reconcileOptions) describeOutage(r reconcile.Result, cfg reconcile.Config) string {
-	var rows reconcile.Rows
+	var rows runstate.Rows
 	addOutageRows(&rows, *r.Outage)
 	rows = append(rows, "")
 	o.addOutageCommand(&rows, cfg.Direction, r.CanRollBack && r.Outage.IsOverdue(time.Now()))
@@ -42,7 +43,7 @@ func (o *reconcileOptions) describeOutage(r reconcile.Result, cfg reconcile.Conf
 }
 
 // addOutage adds the rows of a status during an outage.
-func (v statusView) addOutage(rows *reconcile.Rows) {
+func (v statusView) addOutage(rows *runstate.Rows) {
 	rows.Add("Current", console.Cell(v.Step))
 	if v.Reason != "" {
 		rows.Add("Reason", console.Cell(v.Reason))

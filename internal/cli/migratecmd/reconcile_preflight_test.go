@@ -11,12 +11,13 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestOnlyAnnouncedDowntimeARollbackAndAnAbortBeginWithoutTheAPI(t *testing.T) {
 	single := plan.Problem{Via: plan.Kops, Cloud: cluster.AWS, Groups: []plan.Group{{Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}}}}
 	within := func(step plan.StepID) history {
-		return history{status: reconcile.Status{Begun: true, Pass: reconcile.Pass{Direction: journal.Forward, Steps: []plan.Planned{{ID: step}}}}}
+		return history{status: runstate.Status{Begun: true, Pass: runstate.Pass{Direction: journal.Forward, Steps: []plan.Planned{{ID: step}}}}}
 	}
 	down := preflight.API{Verified: true, Down: true}
 	for _, tt := range []struct {

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
@@ -102,8 +103,8 @@ func TestTheVerdictOfADryRunSuggestsYesOnlyIfTheRunCanStart(t *testing.T) {
 			"Ready: no check failed (0 pass, 1 not yet). Nothing was changed. To start, use --yes instead of --shadow.", true,
 		},
 		"changed": {func(d *dryRun) { d.Changed = []string{"the spec"} }, "changed   the spec\n", "Not ready: something else has changed the cluster. Nothing was changed.", false},
-		"paused":  {func(d *dryRun) { d.Control.Paused = &reconcile.Request{} }, resume, "Not ready: the run is paused. Nothing was changed.", false},
-		"abort":   {func(d *dryRun) { d.Control.Abort = &reconcile.Request{} }, resume, "Nothing was changed. To abort the run, add --yes.", true},
+		"paused":  {func(d *dryRun) { d.Control.Paused = &runstate.Request{} }, resume, "Not ready: the run is paused. Nothing was changed.", false},
+		"abort":   {func(d *dryRun) { d.Control.Abort = &runstate.Request{} }, resume, "Nothing was changed. To abort the run, add --yes.", true},
 		"rollback": {
 			func(d *dryRun) { d.Direction = journal.Back }, "rollback to the state before step 1, 3 steps,", "Nothing was changed. To roll back, add --yes.", true,
 		},

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const nothingChanged = "Nothing was changed."
@@ -86,7 +87,7 @@ func (d dryRun) nextCommand() string {
 	case next.Number == 1 && !next.Begun:
 		return "To start, " + how
 	case next.NeedsApproval && !next.Approved && !next.Begun:
-		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, reconcile.Commands{Args: d.cfg.ClusterArgs}.Approve(next.Number))
+		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, runstate.Commands{Args: d.cfg.ClusterArgs}.Approve(next.Number))
 	}
 	return "To resume, " + how
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestARollbackFromFloatingIPsLeavesOnlyTheReservations(t *testing.T) {
@@ -15,7 +16,7 @@ func TestARollbackFromFloatingIPsLeavesOnlyTheReservations(t *testing.T) {
 	f.Problem = plan.Problem{Cloud: cluster.AWS, From: cluster.Gossip, Via: plan.Kops, Endpoints: plan.Addresses}
 	f.Steps = []plan.Planned{{Number: 1, ID: plan.StepHoldAddresses}, {Number: 2, ID: plan.StepServe}}
 	var out strings.Builder
-	err := new(reconcileOptions).reportEnd(console.Streams{Out: &out}, reconcile.Result{Ended: reconcile.EndedRolledBack}, reconcile.Config{Plan: f})
+	err := new(reconcileOptions).reportEnd(console.Streams{Out: &out}, reconcile.Result{Ended: runstate.EndedRolledBack}, reconcile.Config{Plan: f})
 	if err != nil || strings.Count(out.String(), "Not removed") != 1 || !strings.Contains(out.String(), "the reservations") {
 		t.Errorf("%v\n%s", err, &out)
 	}
@@ -31,9 +32,9 @@ func TestTheEndOfARunListsWhatRemains(t *testing.T) {
 		text   string
 		want   bool
 	}{
-		{reconcile.Result{Ended: reconcile.EndedDone}, 0, "The control plane was not replaced", true},
-		{reconcile.Result{Ended: reconcile.EndedRolledBack}, 0, "listener and target group for port 3988, and the NLB's rule for workers (step 1)", true},
-		{reconcile.Result{Ended: reconcile.EndedRolledBack}, 1, "3988", false},
+		{reconcile.Result{Ended: runstate.EndedDone}, 0, "The control plane was not replaced", true},
+		{reconcile.Result{Ended: runstate.EndedRolledBack}, 0, "listener and target group for port 3988, and the NLB's rule for workers (step 1)", true},
+		{reconcile.Result{Ended: runstate.EndedRolledBack}, 1, "3988", false},
 	} {
 		var out strings.Builder
 		err := new(reconcileOptions).reportEnd(console.Streams{Out: &out}, c.result, reconcile.Config{Plan: f, To: c.to})

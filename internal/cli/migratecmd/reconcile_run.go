@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
@@ -36,7 +37,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if o.history, err = readHistory(ctx, st, file); err != nil {
 		return err
 	}
-	if d == journal.Forward && o.history.status.Over == reconcile.EndedDone {
+	if d == journal.Forward && o.history.status.Over == runstate.EndedDone {
 		return o.reportNothingToDo(s)
 	}
 	cfg := reconcile.Config{Plan: file, Store: st, Direction: d}
@@ -96,7 +97,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, cfg re
 			leftovers
 		}{result, left}))
 	}
-	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && result.Ended == reconcile.EndedStopped {
+	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && result.Ended == runstate.EndedStopped {
 		return o.reportEnd(s, result, cfg) // its reason is the error
 	}
 	if err != nil {

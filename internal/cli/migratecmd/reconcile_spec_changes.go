@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
@@ -94,7 +95,7 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 }
 
 // stepsKept returns how many steps of a plan remain applied once its run ends: all, or fewer after a rollback or abort.
-func stepsKept(file plan.File, at reconcile.Status) int {
+func stepsKept(file plan.File, at runstate.Status) int {
 	switch at.Pass.Direction {
 	case journal.Back:
 		return at.Pass.After
@@ -119,10 +120,10 @@ func readCurrentSpec(ctx context.Context, st store.Store, name string) (specchan
 func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, cfg reconcile.Config) {
 	steps := cfg.Plan.Steps
 	switch r.Ended {
-	case reconcile.EndedDone:
-	case reconcile.EndedRolledBack:
+	case runstate.EndedDone:
+	case runstate.EndedRolledBack:
 		steps = steps[cfg.To:max(cfg.To, o.history.status.Reached)]
-	case reconcile.EndedAborted:
+	case runstate.EndedAborted:
 		steps = steps[:r.Reached]
 	default:
 		return

@@ -7,6 +7,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func planThatSetsNoneSecond() plan.File {
@@ -19,13 +20,13 @@ func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {
 		reached, to int
 		want        bool
 	}{
-		{reconcile.EndedDone, 0, 0, true},
-		{reconcile.EndedWaiting, 3, 0, false},
-		{reconcile.EndedRolledBack, 3, 0, true},
-		{reconcile.EndedRolledBack, 3, 2, false},
-		{reconcile.EndedRolledBack, 1, 0, false},
-		{reconcile.EndedAborted, 1, 0, false},
-		{reconcile.EndedAborted, 2, 0, true},
+		{runstate.EndedDone, 0, 0, true},
+		{runstate.EndedWaiting, 3, 0, false},
+		{runstate.EndedRolledBack, 3, 0, true},
+		{runstate.EndedRolledBack, 3, 2, false},
+		{runstate.EndedRolledBack, 1, 0, false},
+		{runstate.EndedAborted, 1, 0, false},
+		{runstate.EndedAborted, 2, 0, true},
 	} {
 		var o reconcileOptions
 		o.Name, o.history.status.Reached = "atlas.k8s.local", tt.reached
@@ -39,7 +40,7 @@ func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {
 
 func TestSpecChangesFollowTheDirectionOfTheRun(t *testing.T) {
 	for direction, want := range map[journal.Direction]int{"": 3, journal.Forward: 3, journal.Back: 1, journal.Abort: 2} {
-		if got := stepsKept(planThatSetsNoneSecond(), reconcile.Status{Pass: reconcile.Pass{Direction: direction, After: 1}, Reached: 2}); got != want {
+		if got := stepsKept(planThatSetsNoneSecond(), runstate.Status{Pass: runstate.Pass{Direction: direction, After: 1}, Reached: 2}); got != want {
 			t.Errorf("%q: %d steps are kept, want %d", direction, got, want)
 		}
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // NewStatus returns the command muster status, which is also muster reconcile status.
@@ -70,17 +70,17 @@ type statusView struct {
 
 // statusOutput is what status prints as JSON.
 type statusOutput struct {
-	reconcile.Status
+	runstate.Status
 	journal.RunState
 	Direction string        `json:"direction"`
 	Steps     int           `json:"steps"`
 	Done      int           `json:"done"`
 	Next      *plan.Planned `json:"next,omitempty"`
 	// WaitsForApproval is true if Next cannot start until it is approved. The run may be paused or stopped as well.
-	WaitsForApproval bool                      `json:"waitsForApproval"`
-	ApprovalPrompt   *reconcile.ApprovalPrompt `json:"approvalPrompt,omitempty"`
+	WaitsForApproval bool                     `json:"waitsForApproval"`
+	ApprovalPrompt   *runstate.ApprovalPrompt `json:"approvalPrompt,omitempty"`
 	// Approvals are those of steps that have not started.
-	Approvals []reconcile.Approval `json:"approvals"`
+	Approvals []runstate.Approval `json:"approvals"`
 }
 
 func (v statusView) toJSON() statusOutput {
@@ -99,7 +99,7 @@ func (v statusView) toJSON() statusOutput {
 // print writes a migration's status for people: its state first, and the commands to type next last.
 func (v statusView) print(w io.Writer) {
 	fmt.Fprintf(w, "%s\n\n", v.Summary())
-	var rows reconcile.Rows
+	var rows runstate.Rows
 	v.addRunAndLockRows(&rows)
 	if v.Outage != nil {
 		v.addOutage(&rows)
@@ -124,7 +124,7 @@ func (v statusView) print(w io.Writer) {
 
 // printFacts is [statusView.print] without the commands, for one that asks what to do instead.
 func (v statusView) printFacts(w io.Writer) {
-	var rows reconcile.Rows
+	var rows runstate.Rows
 	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
 		rows = prompt.Facts(v.at.hints)
 	} else {
@@ -145,7 +145,7 @@ func (v statusView) hasStaleLock() bool { return v.at.status.Lock.Held(v.AsOf) &
 
 func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.status.Pass.Direction) }
 
-func (v statusView) addRunAndLockRows(rows *reconcile.Rows) {
+func (v statusView) addRunAndLockRows(rows *runstate.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
 	rows.Add("Run", fmt.Sprintf("%s of %s, %s", st.Run, st.Cluster, p.DescribeModes()))
 	switch owner := console.Cell(st.Lock.Owner); {
@@ -170,7 +170,7 @@ func (v statusView) addRunAndLockRows(rows *reconcile.Rows) {
 	rows.Add("Temporary", temporary...)
 }
 
-func (v statusView) addCurrentStepRows(rows *reconcile.Rows) {
+func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 	add := func(label, text string) {
 		if text != "" {
 			rows.Add(label, console.Cell(text))
@@ -199,7 +199,7 @@ func (v statusView) addCurrentStepRows(rows *reconcile.Rows) {
 }
 
 // addRequests adds what operators have asked of the run, unless the state says so already.
-func (v statusView) addRequests(rows *reconcile.Rows) {
+func (v statusView) addRequests(rows *runstate.Rows) {
 	st := v.at.status
 	if v.State.Final() {
 		return
@@ -220,7 +220,7 @@ func (v statusView) addRequests(rows *reconcile.Rows) {
 	}
 }
 
-func (v statusView) addSuggestedCommandRows(rows *reconcile.Rows) {
+func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
 	st, args := v.at.status, v.at.hints.Args
 	if v.State == journal.StateStopped {
 		rows.Add("inspect", "muster journal "+args)
@@ -266,7 +266,7 @@ func (v statusView) rollProgress() string {
 		switch {
 		case !v.at.status.Begun, e.Kind == journal.Intent && e.Action == "": // the start of the step
 			return ""
-		case e.Kind == journal.Gate && json.Unmarshal(e.Detail, &check) == nil && check.Name == reconcile.ValidationGate:
+		case e.Kind == journal.Gate && json.Unmarshal(e.Detail, &check) == nil && check.Name == runstate.ValidationGate:
 			return fmt.Sprintf("%s, as of %s", check.Reason, v.Ago(e.Time))
 		}
 	}

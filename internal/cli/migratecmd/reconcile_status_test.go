@@ -6,7 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func (r *storedRun) status() string {
@@ -21,7 +21,7 @@ func TestStatusShowsTheProgressOfTheCurrentStepsRoll(t *testing.T) {
 	r.must(r.play("start"))
 	for _, progress := range []string{"1 of 40 nodes are up to date, about 60 min left", "2 of 40 nodes are up to date, about 55 min left"} {
 		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(r.file.Steps[0]), Action: "replace/i-1", Result: string(journal.Pass)}
-		r.write(e, journal.GateDetail{Name: reconcile.ValidationGate, Reason: progress})
+		r.write(e, journal.GateDetail{Name: runstate.ValidationGate, Reason: progress})
 	}
 	if got, want := r.status(), "  2 of 40 nodes are up to date, about 55 min left, as of "; !strings.Contains(got, want) {
 		t.Errorf("status lacks %q:\n%s", want, got)

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // waitError returns the error of a run that has exited to wait for the operator. Nothing has failed.
@@ -20,7 +21,7 @@ func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) e
 		why, _, _ := strings.Cut(r.Why, "; ") // the prompt has the rest
 		return console.Findings{Err: fmt.Errorf("%s\n%s", why, p.Lines(o.commands(), resume))}
 	}
-	var rows reconcile.Rows
+	var rows runstate.Rows
 	rows.Add("then resume", resume)
 	return console.Findings{Err: fmt.Errorf("%s\n%s", r.Why, rows)}
 }
@@ -43,7 +44,7 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 	if r.Outage != nil {
 		return errors.New(what + ": " + why + "\n" + o.describeOutage(r, cfg))
 	}
-	var rows reconcile.Rows
+	var rows runstate.Rows
 	rows.Add("State", r.State...)
 	if len(r.Changed) > 0 {
 		rows.Add("Fix", "undo that change and resume, or abort and make a new plan")

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
@@ -46,7 +47,7 @@ func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tt.result.Ended = reconcile.EndedStopped
+			tt.result.Ended = runstate.EndedStopped
 			got := o.stopError(io.Discard, tt.result, reconcile.Config{Direction: tt.direction})
 			if diff := cmp.Diff(tt.want, got.Error()); diff != "" {
 				t.Errorf("stop (-want +got):\n%s", diff)

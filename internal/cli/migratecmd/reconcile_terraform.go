@@ -11,7 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -80,7 +80,7 @@ func (o *reconcileOptions) checkHandover(via plan.Executor) error {
 }
 
 // findTerraform finds the binary of --terraform, and checks what it is to apply; nil without that flag. Warnings go to w.
-func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg reconcile.Config) (*kopsexec.Terraform, error) {
+func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg reconcile.Config) (*terraformexec.Config, error) {
 	flags := o.terraform
 	if flags.binary == "" {
 		return nil, nil
@@ -89,11 +89,11 @@ func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg r
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), console.Usagef("--terraform: %w", err))
 	}
-	t := &kopsexec.Terraform{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: plan.IDs(cfg.Plan.Steps)}
+	t := &terraformexec.Config{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: plan.IDs(cfg.Plan.Steps)}
 	if cfg.Direction == journal.Abort { // which applies nothing
 		return t, nil
 	}
-	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDryRun()); errors.Is(t.Unusable, kopsexec.ErrNotInitialized) {
+	if t.Unusable = t.Preflight(ctx, cfg.Plan.Problem, o.isDryRun()); errors.Is(t.Unusable, terraformexec.ErrNotInitialized) {
 		console.Warnf(w, "%v", t.Unusable)
 		t.Unusable = nil
 	}

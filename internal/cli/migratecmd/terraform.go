@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -52,7 +52,7 @@ type stepInput struct {
 	dir  *terraform.Dir
 	step terraform.Step
 	// run is where the cluster's run stands; nil if the plan was read from a file.
-	run *reconcile.Status
+	run *runstate.Status
 }
 
 // load opens kOps's Terraform directory and the migration plan. args may have the cluster's name.
@@ -86,7 +86,7 @@ func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (
 }
 
 // readPlan returns the plan of --plan and a nil status, or else the plan and status of the cluster's run.
-func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File, *reconcile.Status, error) {
+func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File, *runstate.Status, error) {
 	if f.plan == "" {
 		at, err := f.readRunState(ctx, s)
 		return at.record.Plan, &at.status, err

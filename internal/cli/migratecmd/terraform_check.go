@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/disk/plaintext"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -92,7 +92,7 @@ func checkTerraformPlanAgainstStep(ctx context.Context, s console.Streams, in st
 }
 
 // currentStep returns the step that a run is at.
-func currentStep(run *reconcile.Status) (plan.StepID, error) {
+func currentStep(run *runstate.Status) (plan.StepID, error) {
 	if run == nil {
 		return "", console.Usagef("--plan needs --step: a plan file does not say which step is next")
 	}
@@ -107,7 +107,7 @@ func currentStep(run *reconcile.Status) (plan.StepID, error) {
 }
 
 // hasBegun reports whether a run has begun a step, or finished it.
-func hasBegun(run reconcile.Status, id plan.StepID) bool {
+func hasBegun(run runstate.Status, id plan.StepID) bool {
 	at := slices.IndexFunc(run.Pass.Steps, func(s plan.Planned) bool { return s.ID == id })
 	return at >= 0 && (at < run.Pass.Done || at == run.Pass.Done && run.Begun)
 }

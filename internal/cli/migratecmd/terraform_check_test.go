@@ -4,11 +4,11 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestAStepMayBeAppliedOnlyOnceTheRunHasBegunIt(t *testing.T) {
-	pass := reconcile.Pass{Done: 1, Steps: []plan.Planned{{ID: plan.StepUpdateWorkers}, {ID: plan.StepNarrow}, {ID: plan.StepDropClassic}}}
+	pass := runstate.Pass{Done: 1, Steps: []plan.Planned{{ID: plan.StepUpdateWorkers}, {ID: plan.StepNarrow}, {ID: plan.StepDropClassic}}}
 	for _, tt := range []struct {
 		step        plan.StepID
 		begun, want bool
@@ -19,7 +19,7 @@ func TestAStepMayBeAppliedOnlyOnceTheRunHasBegunIt(t *testing.T) {
 		{plan.StepDropClassic, true, false},
 		{plan.StepRestoreWorkers, true, false},
 	} {
-		if got := hasBegun(reconcile.Status{Pass: pass, Begun: tt.begun}, tt.step); got != tt.want {
+		if got := hasBegun(runstate.Status{Pass: pass, Begun: tt.begun}, tt.step); got != tt.want {
 			t.Errorf("%+v: %t", tt, got)
 		}
 	}

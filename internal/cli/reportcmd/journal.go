@@ -15,8 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // NewJournal returns the muster journal command, which shows every action, check and approval of a migration.
@@ -65,7 +65,7 @@ for example because an entry was edited, journal fails and shows nothing.
 var kindLabels = map[journal.Kind]string{journal.Begun: "started", journal.Gate: "check"}
 
 // printJournal prints a line for each entry, grouped by day and operator, and then by step.
-func printJournal(w io.Writer, r reconcile.Record) {
+func printJournal(w io.Writer, r runstate.Record) {
 	fmt.Fprintf(w, "run %s   %s   %s   %s, hashes verified\n", r.ID, r.Plan.Problem.Cluster, r.Plan.Problem.DescribeModes(), console.Count(len(r.Entries), "entry", "entries"))
 	under, step := "", ""
 	for _, e := range r.Entries {

@@ -19,8 +19,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/disk/atomicfile"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/sshsig"
 )
 
@@ -157,18 +157,18 @@ func (o *reportOptions) buildReport(ctx context.Context, s console.Streams) (rep
 	}
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	l, err := lock.Inspect(ctx, st, reconcile.LockKey(o.Name))
+	l, err := lock.Inspect(ctx, st, runstate.LockKey(o.Name))
 	if err != nil {
 		return report.Migration{}, err
 	}
-	var r reconcile.Record
+	var r runstate.Record
 	if o.run != "" {
-		r, err = reconcile.Read(ctx, st, o.Name, o.run)
+		r, err = runstate.Read(ctx, st, o.Name, o.run)
 	} else {
-		r, err = reconcile.Current(ctx, st, o.Name)
+		r, err = runstate.Current(ctx, st, o.Name)
 	}
 	switch {
-	case errors.Is(err, reconcile.ErrNoRun):
+	case errors.Is(err, runstate.ErrNoRun):
 		return report.Migration{}, console.Usagef("%s has no run in %s; start one with: %s", o.Name, o.State, o.StartCommand())
 	case o.run != "" && errors.Is(err, store.ErrNotFound):
 		return report.Migration{}, console.Usagef("--run %q: %s has no such run in %s; without --run, the report is of the latest run", o.run, o.Name, o.State)

@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Proposal is an unconfirmed change to a cluster's objects in a state store.
@@ -133,7 +133,7 @@ func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settl
 func (p Proposal) warnIfLocked(ctx context.Context, w io.Writer) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	switch l, err := lock.Inspect(ctx, p.Store, reconcile.LockKey(p.Now.Name)); {
+	switch l, err := lock.Inspect(ctx, p.Store, runstate.LockKey(p.Now.Name)); {
 	case err != nil:
 		console.Warnf(w, "cannot tell whether a migration of %s is running: %v", p.Now.Name, err)
 	case l.Held(time.Now()):

@@ -10,7 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 )
 
@@ -70,26 +70,26 @@ func (f *RunTarget) StartCommand() string {
 }
 
 // Current reads the run under way, or else the last one.
-func (f *RunTarget) Current(ctx context.Context, st store.Store) (reconcile.Record, error) {
+func (f *RunTarget) Current(ctx context.Context, st store.Store) (runstate.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	r, err := reconcile.Current(ctx, st, f.Name)
-	if errors.Is(err, reconcile.ErrNoRun) {
+	r, err := runstate.Current(ctx, st, f.Name)
+	if errors.Is(err, runstate.ErrNoRun) {
 		return r, console.Usagef("%s has no run yet; start one with: %s", f.Name, f.StartCommand())
 	}
 	return r, err
 }
 
 // Entries reads the journal of the named migration run; if run is empty, that of the current or last one.
-func (f *RunTarget) Entries(ctx context.Context, st store.Store, run string) (reconcile.Record, error) {
+func (f *RunTarget) Entries(ctx context.Context, st store.Store, run string) (runstate.Record, error) {
 	if run == "" {
 		return f.Current(ctx, st)
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	r, err := reconcile.Read(ctx, st, f.Name, run)
+	r, err := runstate.Read(ctx, st, f.Name, run)
 	if errors.Is(err, store.ErrNotFound) {
-		names, _ := reconcile.Runs(ctx, st, f.Name)
+		names, _ := runstate.Runs(ctx, st, f.Name)
 		return r, console.Usagef("--run %q: %s has no such run; its runs: %s", run, f.Name, console.OrNone(names))
 	}
 	return r, err

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestTheNameOfAClusterComesFromAnArgumentOrAFlag(t *testing.T) {
@@ -166,7 +166,7 @@ func TestAProposalIsChecked(t *testing.T) {
 
 func TestAChangeDuringAMigrationIsWarnedOf(t *testing.T) {
 	p, st := proposed(t, specOf("None"), specOf("None")+"  secretStore: x\n")
-	if _, err := lock.Acquire(t.Context(), st, reconcile.LockKey("atlas.k8s.local"), "bob@ci", "a plan"); err != nil {
+	if _, err := lock.Acquire(t.Context(), st, runstate.LockKey("atlas.k8s.local"), "bob@ci", "a plan"); err != nil {
 		t.Fatal(err)
 	}
 	var errs bytes.Buffer

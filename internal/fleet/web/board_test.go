@@ -20,7 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // scene is a board of the clusters c0, c1 and so on, and the store as the board sees it.
@@ -120,11 +120,11 @@ func (s *scene) begin(steps ...plan.Planned) process {
 		Cluster: "c0", To: "none", Via: plan.Kops, Endpoints: plan.Balancer, Starts: []plan.Start{{}},
 		Groups: []plan.Group{{Name: "nodes", Live: map[string]int{"gossip": 2}}, {Name: "empty"}},
 	}, Steps: steps}, nil)
-	ctx, p := s.t.Context(), process{scene: s, id: reconcile.RunID(f)}
+	ctx, p := s.t.Context(), process{scene: s, id: runstate.RunID(f)}
 	dir := store.Paths("c0").Muster("runs", p.id)
 	data, err := f.JSON()
 	s.must(err)
-	p.lock, err = lock.Acquire(ctx, &s.real, reconcile.LockKey("c0"), "ci", "test")
+	p.lock, err = lock.Acquire(ctx, &s.real, runstate.LockKey("c0"), "ci", "test")
 	s.must(err)
 	_, err = s.real.Put(ctx, path.Join(dir, "plan.json"), data, store.Any)
 	s.must(err)
@@ -164,7 +164,7 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Facts: []plan.Fact{{Subject: "nodes", What: "generations", Value: "new old"}}})
 		s.shows(">waiting for approval<", "Waiting for approval since 00:00 UTC", "Check first", "muster approve --step 2 c0", "1 of 2 replaced", "new old")
 
-		s.must(reconcile.UpdateControl(s.t.Context(), &s.real, "c0", p.id, func(c *reconcile.Control) { c.Paused = &reconcile.Request{By: "ops", Why: "lunch"} }))
+		s.must(runstate.UpdateControl(s.t.Context(), &s.real, "c0", p.id, func(c *runstate.Control) { c.Paused = &runstate.Request{By: "ops", Why: "lunch"} }))
 		s.shows(">paused<", "by ops: lunch")
 
 		s.ready.Store(true)

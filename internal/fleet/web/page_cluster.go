@@ -12,8 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/page"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const (
@@ -100,7 +100,7 @@ func (r *run) statusRows() [][2]string {
 		next = fmt.Sprintf("step %d, %s", ahead[0].Number, ahead[0].Title)
 	}
 	if s, ok := r.NextUnapproved(); ok && !r.IsAwaitingApproval() {
-		approval = fmt.Sprintf("step %d, %s%s", s.Number, s.Title, reconcile.DowntimeNotice(r.problem, s.ID))
+		approval = fmt.Sprintf("step %d, %s%s", s.Number, s.Title, runstate.DowntimeNotice(r.problem, s.ID))
 	}
 	var successors string
 	if o := r.migration.Outage; o != nil {
@@ -129,7 +129,7 @@ func (r *run) approvalRows() [][2]string {
 	for _, c := range r.prompt.Verified {
 		verified = append(verified, c.Name)
 	}
-	step := "about " + humanize.Minutes(max(r.prompt.Minutes, 1)) + cmp.Or(reconcile.DowntimeNotice(r.problem, r.prompt.ID), ", no API downtime")
+	step := "about " + humanize.Minutes(max(r.prompt.Minutes, 1)) + cmp.Or(runstate.DowntimeNotice(r.problem, r.prompt.ID), ", no API downtime")
 	if r.prompt.NoRollback {
 		step += "; no rollback afterwards"
 	}

@@ -14,8 +14,8 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const (
@@ -93,7 +93,7 @@ func (r *reader) readFleetAndLabs(ctx context.Context) error {
 func clustersWithRuns(ctx context.Context, st store.Store) (clusters []string, err error) {
 	names, err := st.Names(ctx, "")
 	for _, name := range names {
-		runs, err := reconcile.Runs(ctx, st, name)
+		runs, err := runstate.Runs(ctx, st, name)
 		if err != nil {
 			return nil, err
 		}
@@ -106,10 +106,10 @@ func clustersWithRuns(ctx context.Context, st store.Store) (clusters []string, e
 
 // run is a snapshot of a cluster's current run.
 type run struct {
-	reconcile.Status
+	runstate.Status
 	alive     bool // a process held the lock
 	migration report.Migration
-	prompt    reconcile.ApprovalPrompt // zero unless the next step needs approval
+	prompt    runstate.ApprovalPrompt // zero unless the next step needs approval
 	problem   plan.Problem
 	facts     []plan.Fact
 	noticed   time.Time // when the journal was last seen to grow, by this machine's clock
@@ -122,14 +122,14 @@ type follower struct {
 
 	tried   time.Time
 	ids     []string // of all runs, when the current one was picked
-	watcher reconcile.Watcher
+	watcher runstate.Watcher
 	run     *run // the last that could be read
 }
 
 // refresh reads the journal of the cluster's current migration run into f.run, unless it cannot have changed.
 func (f *follower) refresh(ctx context.Context) error {
 	defer func() { f.tried = time.Now() }()
-	ids, err := reconcile.Runs(ctx, f.store, f.cluster)
+	ids, err := runstate.Runs(ctx, f.store, f.cluster)
 	if err != nil {
 		return err
 	}
@@ -138,24 +138,24 @@ func (f *follower) refresh(ctx context.Context) error {
 		return nil
 	}
 	// Read the lock first: once it is free, the journal shows how its holder ended.
-	l, err := lock.Inspect(ctx, f.store, reconcile.LockKey(f.cluster))
+	l, err := lock.Inspect(ctx, f.store, runstate.LockKey(f.cluster))
 	if err != nil {
 		return err
 	}
 	// Only the lock's holder writes to a journal, and only to one.
 	same := f.run != nil && slices.Equal(ids, f.ids) && l.Since.Equal(f.run.Lock.Since)
-	var record reconcile.Record
+	var record runstate.Record
 	switch {
 	case same && f.run.Over == "":
 		record, err = f.watcher.Read(ctx)
 	case same && !f.run.alive:
 		return nil
 	default:
-		if record, err = reconcile.Current(ctx, f.store, f.cluster); err == nil {
-			f.watcher = reconcile.Watcher{Store: f.store, Plan: record.Plan}
+		if record, err = runstate.Current(ctx, f.store, f.cluster); err == nil {
+			f.watcher = runstate.Watcher{Store: f.store, Plan: record.Plan}
 		}
 	}
-	if errors.Is(err, reconcile.ErrNoRun) {
+	if errors.Is(err, runstate.ErrNoRun) {
 		f.run = nil
 		return nil
 	}
@@ -166,7 +166,7 @@ func (f *follower) refresh(ctx context.Context) error {
 }
 
 // setCurrentRun builds f.run from a migration's journal and lock. ids are those of all the cluster's runs.
-func (f *follower) setCurrentRun(record reconcile.Record, l lock.State, ids []string) (err error) {
+func (f *follower) setCurrentRun(record runstate.Record, l lock.State, ids []string) (err error) {
 	now := &run{alive: l.Alive(time.Now()), problem: record.Plan.Problem, noticed: time.Now()}
 	if now.Status, err = record.Status(l); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package journal
 
 import (
+	"encoding/json"
 	"fmt"
 	"time"
 
@@ -167,4 +168,15 @@ type EndedDetail struct {
 	Why string `json:"why,omitempty"`
 	// Availability is what was measured since the last outcome.
 	Availability []probe.Availability `json:"availability,omitempty"`
+}
+
+// Decode reads the entry's detail. An entry without one leaves into as it is.
+func (e Entry) Decode(into any) error {
+	if len(e.Detail) == 0 {
+		return nil
+	}
+	if err := json.Unmarshal(e.Detail, into); err != nil {
+		return fmt.Errorf("detail of entry %d: %w", e.Seq, err)
+	}
+	return nil
 }

@@ -27,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Config configures the output of a View and its keys.
@@ -182,7 +183,7 @@ func (v *View) printLine(format string, args ...any) {
 }
 
 // Started shows that a migration, rollback or abort begins or resumes, with its number of steps and how many are done.
-func (v *View) Started(l reconcile.Pass) {
+func (v *View) Started(l runstate.Pass) {
 	v.updateModelAndRedraw(func(m *model) { m.startPass(l, time.Now()) })
 	what := ""
 	if l.Direction != journal.Forward {

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func planned() plan.File {
@@ -38,7 +39,7 @@ func planned() plan.File {
 // tell sends the events of a run up to its middle.
 func tell(p reconcile.Progress, output string) {
 	f := planned()
-	p.Started(reconcile.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
+	p.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	p.Observed(reconcile.Snapshot{
 		States: []plan.State{{WorkerTemplates: plan.ClassSet(plan.None), RunningWorkers: plan.ClassSet(plan.Gossip, plan.None)}},
 		Facts:  []plan.Fact{{Subject: "nodes-a", What: "boot path", Value: "addresses"}},
@@ -121,7 +122,7 @@ func TestPlainLinesAreNotRepeated(t *testing.T) {
 	var out bytes.Buffer
 	f := planned()
 	v := New(Config{Out: &out, Plan: f})
-	v.Started(reconcile.Pass{Number: 1, Direction: journal.Back, Steps: f.Steps[1:]})
+	v.Started(runstate.Pass{Number: 1, Direction: journal.Back, Steps: f.Steps[1:]})
 	v.Step(f.Steps[1])
 	v.Acting(reconcile.Action{ID: "update", What: f.Steps[1].Title})
 	v.Output("kops update cluster")
@@ -306,9 +307,9 @@ func TestATerminalThatHungUpIsNotReadWithoutPause(t *testing.T) {
 
 // rollAtOnce sends the events of a roll that has begun to replace ten workers of two groups, and has finished one.
 func rollAtOnce(v *View, f plan.File) {
-	v.Started(reconcile.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
+	v.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
 	v.Step(f.Steps[0])
-	v.Acting(reconcile.Action{ID: reconcile.RollID, What: f.Steps[0].Title})
+	v.Acting(reconcile.Action{ID: runstate.RollID, What: f.Steps[0].Title})
 	var snapshot reconcile.Snapshot
 	for _, g := range f.Problem.Groups {
 		snapshot.Facts = append(snapshot.Facts, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
@@ -320,7 +321,7 @@ func rollAtOnce(v *View, f plan.File) {
 		v.Acting(begun[i])
 	}
 	v.Output("waiting: node i-0fedcba9876543210 has a system-node-critical pod kube-system/cilium-x7k2p that is not ready (cilium-agent: CrashLoopBackOff)")
-	v.Gate(begun[0].Node, journal.GateResult{Name: reconcile.ValidationGate, Verdict: journal.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
+	v.Gate(begun[0].Node, journal.GateResult{Name: runstate.ValidationGate, Verdict: journal.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
 	v.Outcome(begun[0], "")
 	v.Measured([]probe.Availability{
 		{Path: probe.LoadBalancer + " 172.20.100.250", ProbeSource: "operator", Sent: 149000, Failed: 440, Longest: 21960},
@@ -363,7 +364,7 @@ step  1/2  replace the workers
 func TestARunThatIsResumedWhereItNeedsApprovalShowsThatStepAndItsKey(t *testing.T) {
 	f := planned()
 	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Keys: []Key{{Rune: 'h', Label: "approve", ApprovalOnly: true}}})
-	v.Started(reconcile.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: 1})
+	v.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: 1})
 	v.Waiting("step 2 waits for approval", "approve it")
 	got := strings.Join(v.model.lines(79, 23, time.Now()), "\n")
 	for _, want := range []string{"step 1/2", "next    2  (needs approval) narrow the role", "h approve"} {

@@ -9,12 +9,13 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // model is what is shown of a run. It has neither clock nor terminal.
 type model struct {
 	plan        plan.File
-	pass        reconcile.Pass
+	pass        runstate.Pass
 	began       time.Time
 	step        plan.Planned
 	action      string
@@ -71,7 +72,7 @@ func (m *model) setObservedClusterState(w reconcile.Snapshot) {
 
 // startPass shows a migration, rollback or abort at its last completed step: a resumed run may wait for approval before
 // it starts a step.
-func (m *model) startPass(l reconcile.Pass, now time.Time) {
+func (m *model) startPass(l runstate.Pass, now time.Time) {
 	if m.pass, m.began = l, now; l.Done > 0 {
 		m.startStep(plan.Planned{Number: l.Steps[l.Done-1].Number})
 	}
@@ -93,7 +94,7 @@ func (m *model) startAction(a reconcile.Action) {
 }
 
 func (m *model) recordCheckResult(g journal.GateResult) {
-	if g.Name == reconcile.ValidationGate && g.Verdict == journal.Pass {
+	if g.Name == runstate.ValidationGate && g.Verdict == journal.Pass {
 		m.progress = g.Reason
 		return
 	}
@@ -108,7 +109,7 @@ func (m *model) endAction(a reconcile.Action, errorTextIfFailed string) {
 			m.groups[i].replaced += a.Replaces
 		}
 	}
-	m.replacing = slices.DeleteFunc(m.replacing, func(r reconcile.Action) bool { return r.ID == a.ID || a.ID == reconcile.RollID })
+	m.replacing = slices.DeleteFunc(m.replacing, func(r reconcile.Action) bool { return r.ID == a.ID || a.ID == runstate.RollID })
 	if len(m.replacing) == 0 {
 		m.action, m.lastOutput = "", ""
 	}

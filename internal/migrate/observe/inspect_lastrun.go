@@ -10,7 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // inspectLastRun reads whether a rollback by Muster has reverted the spec. It needs the result of inspectLastUpdate.
@@ -18,16 +18,16 @@ func (c *Cluster) inspectLastRun(ctx context.Context, from Sources) {
 	if !c.Audit().NeedsLastRun() {
 		return
 	}
-	record, err := reconcile.Current(ctx, from.Store, c.Spec.Name)
+	record, err := runstate.Current(ctx, from.Store, c.Spec.Name)
 	if err == nil {
 		c.Inspection.LastRun, err = summarizeLastRunOutcome(record)
 	}
-	if err != nil && !errors.Is(err, reconcile.ErrNoRun) {
+	if err != nil && !errors.Is(err, runstate.ErrNoRun) {
 		c.AddInspectionGap("whether the spec was reverted, or a rollback is in progress", "read Muster's last run: "+humanize.Line(err.Error()))
 	}
 }
 
-func summarizeLastRunOutcome(record reconcile.Record) (run audit.LastRun, err error) {
+func summarizeLastRunOutcome(record runstate.Record) (run audit.LastRun, err error) {
 	at, err := record.Status(lock.State{})
 	if err != nil {
 		return run, err
@@ -35,7 +35,7 @@ func summarizeLastRunOutcome(record reconcile.Record) (run audit.LastRun, err er
 	reverts := slices.ContainsFunc(at.Pass.Steps, func(s plan.Planned) bool { return s.ID.SpecEdit().Reverts })
 	_, unfinished := at.Next()
 	run.Reverting, run.Reverted = reverts && unfinished, reverts && !unfinished
-	if at.Over == reconcile.EndedDone && record.Plan.Problem.To == cluster.None {
+	if at.Over == runstate.EndedDone && record.Plan.Problem.To == cluster.None {
 		run.ReachedNone = record.Entries[len(record.Entries)-1].Time
 	}
 	return run, nil

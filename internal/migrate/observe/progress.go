@@ -9,15 +9,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // ReadProgress returns where the cluster's unfinished run is; nil if it has none.
 func (c *Cluster) ReadProgress(ctx context.Context) (*audit.Progress, error) {
 	ctx, cancel := context.WithTimeout(ctx, InspectTimeout)
 	defer cancel()
-	record, err := reconcile.Current(ctx, c.store, c.Spec.Name)
-	if errors.Is(err, reconcile.ErrNoRun) {
+	record, err := runstate.Current(ctx, c.store, c.Spec.Name)
+	if errors.Is(err, runstate.ErrNoRun) {
 		return nil, nil
 	}
 	if err != nil {
@@ -43,5 +43,5 @@ func (c *Cluster) ReadProgress(ctx context.Context) (*audit.Progress, error) {
 func (c *Cluster) CountEndedRuns(ctx context.Context, facts []plan.Fact) (int, error) {
 	ctx, cancel := context.WithTimeout(ctx, InspectTimeout)
 	defer cancel()
-	return reconcile.CountEnded(ctx, c.store, c.Spec.Name, facts)
+	return runstate.CountEnded(ctx, c.store, c.Spec.Name, facts)
 }

@@ -2,6 +2,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
@@ -193,4 +194,9 @@ func (p *Problem) targetClass() Class {
 	default:
 		return None
 	}
+}
+
+// HasGroup reports whether the cluster has an instance group with this name and role.
+func (p Problem) HasGroup(name string, role cluster.Role) bool {
+	return slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Name == name && g.Role == role })
 }

@@ -1,5 +1,7 @@
 package plan
 
+import "github.com/muster-dev/muster/internal/cluster"
+
 // The steps whose effect lasts only while the plan runs, and those that end it.
 
 // temporarySteps returns the allowed temporary steps (dns-controller, gossip record, IAM policy) and their undo steps.
@@ -154,7 +156,7 @@ func (p *Problem) removeTemporaryIAMPolicyStep() Step {
 
 const inEachRole = " in each role that needs it (workers, control plane, API servers)"
 
-func (p *Problem) temporaryIAMPolicyName() string { return "muster-bridge." + p.Cluster }
+func (p *Problem) temporaryIAMPolicyName() string { return cluster.TemporaryPolicyName(p.Cluster) }
 
 // temporaryPolicyFlags returns the AWS CLI's flags that name the workers' temporary IAM policy.
 func (p *Problem) temporaryPolicyFlags() string {

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // checkLock reads the lock, and ends the run if it is no longer this process's. Renewal alone would notice that up to 40 s
@@ -72,11 +73,11 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	if cause := context.Cause(d.alive); cause != nil {
 		return cause
 	}
-	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: resultDone}
+	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.ResultDone}
 	if failure != "" || err != nil || ctx.Err() != nil {
-		e.Result = cmp.Or(turn.Ended, EndedStopped)
+		e.Result = cmp.Or(turn.Ended, runstate.EndedStopped)
 		if ctx.Err() != nil {
-			e.Result, failure = EndedInterrupted, "interrupted"
+			e.Result, failure = runstate.EndedInterrupted, "interrupted"
 		}
 		if a.Abort != nil {
 			out.Evidence = d.cleanUp(a.Abort, cleanupTimeout)
@@ -148,7 +149,7 @@ func (d *driver) cleanUp(cleanUp func(context.Context) (string, error), timeout 
 		return ""
 	}
 	evidence, err := cleanUp(ctx)
-	if _, unobserved := errors.AsType[*roll.UnobservedError](err); err != nil && (!unobserved || d.pos.outage == nil) { // the outage is reported
+	if _, unobserved := errors.AsType[*roll.UnobservedError](err); err != nil && (!unobserved || d.pos.Outage == nil) { // the outage is reported
 		return strings.TrimPrefix(fmt.Sprintf("%s; the cleanup failed: %s", evidence, humanize.Line(err.Error())), "; ")
 	}
 	return evidence

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestAnApprovalWithdrawnDuringTheChecksBeforeItsStepStopsTheRun(t *testing.T) {
@@ -17,12 +18,12 @@ func TestAnApprovalWithdrawnDuringTheChecksBeforeItsStepStopsTheRun(t *testing.T
 		s.cfg.StepGates = func(step plan.Planned) []Gate {
 			return []Gate{{Name: "slow", Check: func(context.Context) (journal.Verdict, string) {
 				if step.Irreversible {
-					s.updateControl(t, func(c *Control) { c.Withdraw(1, step) })
+					s.updateControl(t, func(c *runstate.Control) { c.Withdraw(1, step) })
 				}
 				return journal.Pass, ""
 			}}}
 		}
-		if r := s.run(t); r.Ended != EndedWaiting || r.Reached != len(s.plan.Steps)-1 {
+		if r := s.run(t); r.Ended != runstate.EndedWaiting || r.Reached != len(s.plan.Steps)-1 {
 			t.Errorf("ended %+v; want it to wait before the last step", r)
 		}
 	})

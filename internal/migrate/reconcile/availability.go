@@ -81,7 +81,7 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 	if !ok || len(d.ProbeSources) == 0 || d.tolerance != nil || d.isWithoutAPI() {
 		return nil
 	}
-	if d.pos.outage != nil && d.pos.begun && d.downtime(next).Cause == plan.SingleControlPlaneNode {
+	if d.pos.Outage != nil && d.pos.Begun && d.downtime(next).Cause == plan.SingleControlPlaneNode {
 		return nil // the step's roll reports on the outage, and its checks need no baseline
 	}
 	w := d.probes
@@ -136,7 +136,7 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 			gates = append(gates, d.recoveryGate(v.Name()))
 			continue
 		}
-		if d.pos.successorInDoubt {
+		if d.pos.SuccessorInDoubt {
 			gates = append(gates, d.answerGate(v.Name()))
 			continue
 		}

@@ -8,12 +8,13 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // cleanUpBeforePass cleans up unfinished actions if b starts a new migration, rollback or abort. If there were any, it
 // plans b again from a new snapshot, for direction to and rollback target after.
 func (d *driver) cleanUpBeforePass(ctx context.Context, b journal.BegunDetail, to journal.Direction, after int) (journal.BegunDetail, error) {
-	if b.Pass == d.pos.pass.Number {
+	if b.Pass == d.pos.Pass.Number {
 		return b, nil
 	}
 	if cleaned, err := d.cleanUpOpenActions(ctx); !canCleanUpLater(err, b) && (!cleaned || err != nil) {
@@ -27,14 +28,14 @@ func (d *driver) cleanUpBeforePass(ctx context.Context, b journal.BegunDetail, t
 // actions: a node would stay cordoned, or out of the load balancer. cleaned reports whether there was any.
 func (d *driver) cleanUpOpenActions(ctx context.Context) (cleaned bool, err error) {
 	s, ok := d.nextStep()
-	if !ok || !d.pos.begun || len(d.pos.open) == 0 {
+	if !ok || !d.pos.Begun || len(d.pos.Open) == 0 {
 		return false, nil
 	}
 	actions, err := d.halfDoneActions(ctx, s)
 	if err != nil {
 		return false, err
 	}
-	for _, e := range slices.Backward(d.pos.open) {
+	for _, e := range slices.Backward(d.pos.Open) {
 		i := slices.IndexFunc(actions, func(a Action) bool { return a.ID == e.Action })
 		if i < 0 || actions[i].Abort == nil {
 			continue
@@ -62,7 +63,7 @@ func (d *driver) abandonAction(ctx context.Context, s plan.Planned, a Action, cl
 	if err != nil {
 		return fmt.Errorf("clean up after %s: %w", a.What, err)
 	}
-	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: EndedStopped}
+	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.EndedStopped}
 	return d.appendEntry(e, journal.OutcomeDetail{Error: "left unfinished because of a rollback or an abort", Evidence: evidence})
 }
 
@@ -73,9 +74,9 @@ func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action,
 	if err == nil || ctx.Err() != nil {
 		return actions, err
 	}
-	for _, e := range d.pos.open {
+	for _, e := range d.pos.Open {
 		var i journal.IntentDetail
-		if err := decodeDetail(e, &i); err != nil {
+		if err := e.Decode(&i); err != nil {
 			return nil, err
 		}
 		if i.Node != "" {

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -40,8 +41,8 @@ func TestChangeOfDirectionCleansUpAfterKilledRun(t *testing.T) {
 		to     journal.Direction
 		ended  string
 	}{
-		"a rollback": {"roll-workers", "nodes-a-1", journal.Back, EndedRolledBack},
-		"an abort":   {"keep-dns-controller", "keep-dns-controller", journal.Abort, EndedAborted},
+		"a rollback": {"roll-workers", "nodes-a-1", journal.Back, runstate.EndedRolledBack},
+		"an abort":   {"keep-dns-controller", "keep-dns-controller", journal.Abort, runstate.EndedAborted},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -77,8 +78,8 @@ func TestNoPassBeginsUntilPreviousOneIsCleanedUp(t *testing.T) {
 		if _, err := Run(t.Context(), s.cfg); err == nil || !strings.Contains(err.Error(), "clean up after replace nodes-a-1: the API does not answer") {
 			t.Errorf("%v; want what could not be tidied up", err)
 		}
-		if p := s.position(t); p.pass.Direction != journal.Forward || len(p.open) != 1 {
-			t.Errorf("leg %s with %d open actions; want the one that died, to be tidied up the next time", p.pass.Direction, len(p.open))
+		if p := s.position(t); p.Pass.Direction != journal.Forward || len(p.Open) != 1 {
+			t.Errorf("leg %s with %d open actions; want the one that died, to be tidied up the next time", p.Pass.Direction, len(p.Open))
 		}
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Config configures a run.
@@ -30,7 +31,7 @@ type Config struct {
 	// ClusterArgs names the cluster in suggested commands, with the flags they need.
 	// Default: the cluster's name.
 	ClusterArgs string
-	// Identity and Flags are recorded in the journal for the next start; see [Record.Starts].
+	// Identity and Flags are recorded in the journal for the next start; see [runstate.Record.Starts].
 	Identity journal.Identity
 	Flags    []journal.Flag
 
@@ -49,7 +50,7 @@ type Config struct {
 	Wait bool
 	// EndForApproval makes the run end at a missing approval even with Wait, for a caller that asks for it.
 	EndForApproval bool
-	// Poll is how often [Control] is read while waiting. Default 5 s.
+	// Poll is how often [runstate.Control] is read while waiting. Default 5 s.
 	Poll time.Duration
 
 	// Gates are the operator's own, checked before each step and after each action.
@@ -71,7 +72,7 @@ type Config struct {
 // goroutines and must return quickly.
 type Progress interface {
 	// Started is called when a pass has been chosen, before anything is done.
-	Started(Pass)
+	Started(runstate.Pass)
 	// Observed is called with every observation of the cluster.
 	Observed(Snapshot)
 	// Step is called when a step begins or is resumed.
@@ -90,15 +91,6 @@ type Progress interface {
 	Note(text string)
 	// Measured is called every second with the totals so far.
 	Measured([]probe.Availability)
-}
-
-// Pass is the part of a run that goes in one direction: forward, rollback or abort.
-type Pass struct {
-	Number    int
-	Direction journal.Direction
-	After     int            // see [journal.BegunDetail]
-	Steps     []plan.Planned // in order
-	Done      int            // how many of them are done
 }
 
 // Result is how a run ended, unless it ended with an error.
@@ -126,20 +118,8 @@ type Result struct {
 	// Outage is set if the API was down when the run ended.
 	Outage *journal.Outage `json:"outage,omitempty"`
 	// Prompt is set if the run waits for approval.
-	Prompt *ApprovalPrompt `json:"approvalPrompt,omitempty"`
+	Prompt *runstate.ApprovalPrompt `json:"approvalPrompt,omitempty"`
 }
-
-// The values of [Result.Ended].
-const (
-	EndedDone        = "done"
-	EndedRolledBack  = "returned"
-	EndedAborted     = "aborted"
-	EndedStopped     = "stopped"
-	EndedWaiting     = "holding"
-	EndedPaused      = "paused"
-	EndedInterrupted = "interrupted"
-	EndedNothing     = "nothing"
-)
 
 // RefusedError reports that a run would be unsafe, or that there is nothing to
 // continue. Nothing was done.
@@ -184,7 +164,7 @@ func (c *Config) validate() error {
 	need(c.Owner == "", "owner")
 	c.Direction = cmp.Or(c.Direction, journal.Forward)
 	if c.Plan.ID != "" {
-		if err := c.Plan.Usable("plan " + RunID(c.Plan)); err != nil {
+		if err := c.Plan.Usable("plan " + runstate.RunID(c.Plan)); err != nil {
 			errs = append(errs, err)
 		}
 	}
@@ -207,7 +187,7 @@ func (c *Config) validate() error {
 // noProgress discards events.
 type noProgress struct{}
 
-func (noProgress) Started(Pass)                    {}
+func (noProgress) Started(runstate.Pass)           {}
 func (noProgress) Observed(Snapshot)               {}
 func (noProgress) Step(plan.Planned)               {}
 func (noProgress) Acting(Action)                   {}

@@ -17,13 +17,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
 // updateControl sends a request to the scene's run.
-func (s *scene) updateControl(t testing.TB, change func(*Control)) {
+func (s *scene) updateControl(t testing.TB, change func(*runstate.Control)) {
 	t.Helper()
-	if err := UpdateControl(context.Background(), s.store, "atlas.k8s.local", RunID(s.plan), change); err != nil {
+	if err := runstate.UpdateControl(context.Background(), s.store, "atlas.k8s.local", runstate.RunID(s.plan), change); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -35,23 +36,23 @@ func TestAPauseStopsBeforeTheNextActionAndAResumeGoesOn(t *testing.T) {
 		s.during("roll-workers", func(a *Action) {
 			do := a.Do
 			a.Do = func(ctx context.Context, logf func(string)) error {
-				s.updateControl(t, func(c *Control) { c.Paused = &Request{By: "bob", Why: "an incident"} })
+				s.updateControl(t, func(c *runstate.Control) { c.Paused = &runstate.Request{By: "bob", Why: "an incident"} })
 				return do(ctx, logf)
 			}
 		})
 		r := s.run(t)
-		if r.Ended != EndedPaused || !strings.Contains(r.Why, "paused by bob: an incident") {
+		if r.Ended != runstate.EndedPaused || !strings.Contains(r.Why, "paused by bob: an incident") {
 			t.Errorf("ended %+v; want paused by bob", r)
 		}
 		if n := len(s.backend.t.Replaced); n != 3 {
 			t.Errorf("%d places filled anew; want two canaries and the one under way", n)
 		}
 		s.executor.hook = nil
-		if r := s.run(t); r.Ended != EndedPaused {
+		if r := s.run(t); r.Ended != runstate.EndedPaused {
 			t.Errorf("still paused, it ended %+v", r)
 		}
-		s.updateControl(t, func(c *Control) { c.Paused = nil })
-		if r := s.run(t); r.Ended != EndedDone {
+		s.updateControl(t, func(c *runstate.Control) { c.Paused = nil })
+		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Errorf("resumed, it ended %+v", r)
 		}
 	})
@@ -74,7 +75,7 @@ func TestARunThatWaitsContinuesOnceItIsReleasedOrResumed(t *testing.T) {
 			time.Sleep(time.Hour) // more than a lock's term
 			select {
 			case r := <-ended:
-				if r.Ended != EndedDone || approvals != 2 {
+				if r.Ended != runstate.EndedDone || approvals != 2 {
 					t.Errorf("ended %+v after %d holds", r, approvals)
 				}
 				return
@@ -87,7 +88,7 @@ func TestARunThatWaitsContinuesOnceItIsReleasedOrResumed(t *testing.T) {
 			if !st.Lock.Held(time.Now()) {
 				t.Fatal("the lock ran out while it waited")
 			}
-			if _, ok, err := ApproveNext(t.Context(), s.store, st, Request{By: "ann"}); err != nil || !ok {
+			if _, ok, err := runstate.ApproveNext(t.Context(), s.store, st, runstate.Request{By: "ann"}); err != nil || !ok {
 				t.Fatalf("release: %v, %v", ok, err)
 			}
 			approvals++
@@ -105,7 +106,7 @@ func TestAbortRemovesTemporaryChangesAndEndsRun(t *testing.T) {
 					do := a.Do
 					a.Do = func(ctx context.Context, logf func(string)) error {
 						if live {
-							s.updateControl(t, func(c *Control) { c.Abort = &Request{By: "bob"} })
+							s.updateControl(t, func(c *runstate.Control) { c.Abort = &runstate.Request{By: "bob"} })
 							return do(ctx, logf)
 						}
 						return errors.New("no answer")
@@ -113,13 +114,13 @@ func TestAbortRemovesTemporaryChangesAndEndsRun(t *testing.T) {
 				})
 				r := s.run(t)
 				if !live {
-					if r.Ended != EndedStopped {
+					if r.Ended != runstate.EndedStopped {
 						t.Fatalf("ended %+v", r)
 					}
 					s.cfg.Direction = journal.Abort
 					r = s.run(t)
 				}
-				if r.Ended != EndedAborted {
+				if r.Ended != runstate.EndedAborted {
 					t.Fatalf("ended %+v; want aborted", r)
 				}
 				if is := s.backend.t.state(); is.DNSControllerProtected || is.WorkersTemporaryPolicy || is.RunningWorkers != plan.ClassSet(plan.Gossip) {
@@ -150,7 +151,7 @@ func TestAnAbortIsRefusedWhileATemporaryChangeIsNeeded(t *testing.T) {
 			t.Errorf("a bridge that is needed was taken down: %v", is)
 		}
 		s.cfg.Direction = journal.Back
-		if r := s.run(t); r.Ended != EndedRolledBack {
+		if r := s.run(t); r.Ended != runstate.EndedRolledBack {
 			t.Errorf("the way back ended %+v", r)
 		}
 	})
@@ -171,10 +172,10 @@ func TestARollbackThatIsKilledResumes(t *testing.T) {
 			t.Errorf("forward in the middle of a way back: %v; want a refusal", err)
 		}
 		s.cfg.Direction = journal.Back
-		if r := s.run(t); r.Ended != EndedRolledBack {
+		if r := s.run(t); r.Ended != runstate.EndedRolledBack {
 			t.Errorf("ended %+v", r)
 		}
-		if pass := s.position(t).pass; pass.Number != 2 {
+		if pass := s.position(t).Pass; pass.Number != 2 {
 			t.Errorf("it took %d legs; want the second gone on with", pass.Number)
 		}
 		if is := s.backend.t.state(); is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.DNSControllerProtected || is.WorkersTemporaryPolicy {
@@ -190,17 +191,17 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 		s.stopBefore(9)
 		s.run(t)
 		s.cfg.Direction, s.cfg.To, s.cfg.Gates = journal.Back, 5, nil
-		if r := s.run(t); r.Ended != EndedRolledBack {
+		if r := s.run(t); r.Ended != runstate.EndedRolledBack {
 			t.Fatalf("ended %+v", r)
 		}
 		if is := s.backend.t.state(); is.RunningWorkers != plan.ClassSet(plan.Gossip) || !is.DNSControllerProtected || !is.WorkersTemporaryPolicy || !is.SpecDNSNone {
 			t.Errorf("after step 5 the cluster is %v", is)
 		}
-		if r := s.run(t); r.Ended != EndedNothing {
+		if r := s.run(t); r.Ended != runstate.EndedNothing {
 			t.Errorf("back again ended %+v", r)
 		}
 		s.cfg.Direction = journal.Forward
-		if r := s.run(t); r.Ended != EndedDone {
+		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Errorf("forward again ended %+v", r)
 		}
 	})
@@ -210,7 +211,7 @@ func TestOnlyEndedRunsOfTheSameClusterAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		want := func(when string, facts []plan.Fact, want int) {
-			if n, err := CountEnded(t.Context(), s.store, s.plan.Problem.Cluster, facts); n != want || err != nil {
+			if n, err := runstate.CountEnded(t.Context(), s.store, s.plan.Problem.Cluster, facts); n != want || err != nil {
 				t.Errorf("%s: %d, %v; want %d", when, n, err, want)
 			}
 		}
@@ -230,18 +231,18 @@ func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 		s := newScene()
 		s.run(t)
 		entries := s.record(t).Entries
-		want, err := replay(s.plan, entries)
+		want, err := runstate.Replay(s.plan, entries)
 		if err != nil {
 			t.Fatal(err)
 		}
 		for i := range entries {
 			entries[i].Time = entries[i].Time.Add(time.Duration(rand.Int64N(int64(48*time.Hour))) - 24*time.Hour)
 		}
-		got, err := replay(s.plan, entries)
+		got, err := runstate.Replay(s.plan, entries)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if diff := cmp.Diff(want, got, cmp.AllowUnexported(position{}), cmpopts.IgnoreFields(position{}, "open")); diff != "" {
+		if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(runstate.Position{}, "Open")); diff != "" {
 			t.Errorf("position (-want +got):\n%s", diff)
 		}
 	})
@@ -303,11 +304,11 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 		ended string
 		why   string
 	}{
-		{"nothing is lost", 0, nil, EndedDone, ""},
-		{"a gap that nobody notices", 500 * time.Millisecond, nil, EndedDone, ""},
-		{"a gap that somebody does", 5 * time.Second, nil, EndedStopped, "the best path, load-balancer, had no answer for 5.1 s"},
-		{"it does not come back", time.Hour, nil, EndedStopped, "the API is unreachable now"},
-		{"it cannot be measured", 0, errors.New("no route"), EndedStopped, "cannot probe the API from operator: no route"},
+		{"nothing is lost", 0, nil, runstate.EndedDone, ""},
+		{"a gap that nobody notices", 500 * time.Millisecond, nil, runstate.EndedDone, ""},
+		{"a gap that somebody does", 5 * time.Second, nil, runstate.EndedStopped, "the best path, load-balancer, had no answer for 5.1 s"},
+		{"it does not come back", time.Hour, nil, runstate.EndedStopped, "the API is unreachable now"},
+		{"it cannot be measured", 0, errors.New("no route"), runstate.EndedStopped, "cannot probe the API from operator: no route"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -348,7 +349,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 				var sent int
 				for _, e := range s.record(t).Entries {
 					var o journal.OutcomeDetail
-					if err := decodeDetail(e, &o); err == nil {
+					if err := e.Decode(&o); err == nil {
 						for _, a := range o.Availability {
 							sent += a.Sent
 						}
@@ -365,7 +366,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 func TestStatusReportsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
-		if _, err := Current(t.Context(), s.store, "atlas.k8s.local"); !errors.Is(err, ErrNoRun) {
+		if _, err := runstate.Current(t.Context(), s.store, "atlas.k8s.local"); !errors.Is(err, runstate.ErrNoRun) {
 			t.Errorf("before anything began: %v; want ErrNoRun", err)
 		}
 		s.stopBefore(5)
@@ -375,7 +376,7 @@ func TestStatusReportsProgress(t *testing.T) {
 			t.Fatal(err)
 		}
 		next, ok := st.Next()
-		if !ok || next.Number != 5 || st.Reached != 4 || st.Ended != EndedStopped || st.Over != "" || !slices.Equal(st.Temporary, []plan.StepID{"keep-dns-controller", "add-policy"}) {
+		if !ok || next.Number != 5 || st.Reached != 4 || st.Ended != runstate.EndedStopped || st.Over != "" || !slices.Equal(st.Temporary, []plan.StepID{"keep-dns-controller", "add-policy"}) {
 			t.Errorf("status %+v, next %+v", st, next)
 		}
 	})

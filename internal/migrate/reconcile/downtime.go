@@ -32,15 +32,6 @@ func (d *driver) expectsDowntime(s plan.Planned, v probe.ProbeSource) bool {
 	return !expected.IsZero() && (!expected.ExternalOnly || v.Name() == probe.OperatorProbeSource)
 }
 
-// DowntimeNotice returns the announcement of a step's API downtime, to be appended to a sentence about the step; empty if
-// the step causes none.
-func DowntimeNotice(p plan.Problem, stepID plan.StepID) string {
-	if d := p.Downtime(stepID); !d.IsZero() {
-		return "; API downtime: " + d.Description
-	}
-	return ""
-}
-
 // recoveryGate replaces a probe source's availability gate in a step with announced downtime. It requires only that the
 // API is back. Probes from before the first check do not count: a worker's samples are read through the API, so its
 // last known one may be a success from before the downtime.
@@ -78,7 +69,7 @@ func (d *driver) explainNoRecovery(source string, streak int) (journal.Verdict, 
 // awaitRecovery waits for the end of downtime that an earlier process began, so that the baseline is not measured
 // during it. If the API does not come back, the baseline reports that.
 func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Planned) {
-	if (len(d.pos.open) == 0 || d.downtime(s).IsZero()) && !(d.APIDown && d.recovered) {
+	if (len(d.pos.Open) == 0 || d.downtime(s).IsZero()) && !(d.APIDown && d.recovered) {
 		return
 	}
 	d.Progress.Note("waiting until every probe source reaches the API again")
@@ -98,7 +89,7 @@ func (d *driver) awaitRecovery(ctx context.Context, w *measurement, s plan.Plann
 // readTimeout returns how long failing reads are retried in a step, beyond the usual attempts. acted says whether this
 // process has carried out an action of the step.
 func (d *driver) readTimeout(s plan.Planned, acted bool) time.Duration {
-	if d.downtime(s).IsZero() || !acted && len(d.pos.open) == 0 {
+	if d.downtime(s).IsZero() || !acted && len(d.pos.Open) == 0 {
 		return 0
 	}
 	return downtimeTimeout

@@ -120,7 +120,7 @@ type Action struct {
 	// Do performs the action, or continues one interrupted by a crash. It logs its progress, without secrets. It is nil
 	// for an action that only checks.
 	Do func(ctx context.Context, logf func(line string)) error
-	// Roll takes the place of Do and Abort in the action [RollID].
+	// Roll takes the place of Do and Abort in the action [runstate.RollID].
 	Roll *Roll
 	// Gates must pass afterwards, in order.
 	Gates []Gate

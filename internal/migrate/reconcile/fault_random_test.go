@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -58,11 +59,11 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 			}
 			var r Result
 			for range 1 + len(bad) + len(fails) {
-				if r = s.run(t); r.Ended == EndedDone {
+				if r = s.run(t); r.Ended == runstate.EndedDone {
 					break
 				}
 			}
-			if r.Ended != EndedDone {
+			if r.Ended != runstate.EndedDone {
 				t.Fatalf("ended %+v", r)
 			}
 			sameEnd(t, "by chance", trace, want, s)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // during breaks the actions of one step.
@@ -43,7 +44,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					a.Gates = []Gate{answers("the canary is a node", 5*time.Minute, func() (journal.Verdict, string) { return journal.Fail, "no node after 5 min" })}
 				})
 			},
-			ended: EndedStopped, why: `check "the canary is a node" failed: no node after 5 min`,
+			ended: runstate.EndedStopped, why: `check "the canary is a node" failed: no node after 5 min`,
 			after: func(t *testing.T, s *scene) {
 				if len(s.executor.aborted) != 1 || len(s.backend.t.Replaced) != 0 {
 					t.Errorf("tidied up %v, replaced %v; want the canary alone tidied up, and nothing replaced", s.executor.aborted, s.backend.t.Replaced)
@@ -57,7 +58,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					a.Gates = append(a.Gates, answers("it joined through the load balancer", time.Minute, func() (journal.Verdict, string) { return journal.Fail, "it asked a gossip seed" }))
 				})
 			},
-			ended: EndedStopped, why: "it asked a gossip seed",
+			ended: runstate.EndedStopped, why: "it asked a gossip seed",
 			after: func(t *testing.T, s *scene) {
 				if n := len(s.backend.t.Replaced); n != 1 {
 					t.Errorf("%d places filled anew; want the canary's", n)
@@ -77,7 +78,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					}))
 				})
 			},
-			ended: EndedDone,
+			ended: runstate.EndedDone,
 		},
 		{
 			name: "an API that does not come back is unknown, and unknown stops",
@@ -86,7 +87,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (journal.Verdict, string) { return journal.Unknown, "connection refused" }))
 				})
 			},
-			ended: EndedStopped, why: "could not be evaluated: connection refused (after 1 min)",
+			ended: runstate.EndedStopped, why: "could not be evaluated: connection refused (after 1 min)",
 		},
 		{
 			name: "a spec that is edited in the middle of a step stops it between two actions",
@@ -99,12 +100,12 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					}
 				})
 			},
-			ended: EndedStopped, why: "something else changed the cluster during the step",
+			ended: runstate.EndedStopped, why: "something else changed the cluster during the step",
 			after: func(t *testing.T, s *scene) {
 				if n := len(s.backend.t.Replaced); n != 3 { // two canaries, and the one during which it was edited
 					t.Errorf("%d places filled anew; want 3", n)
 				}
-				if r := s.run(t); r.Ended != EndedStopped || len(r.Changed) != 1 {
+				if r := s.run(t); r.Ended != runstate.EndedStopped || len(r.Changed) != 1 {
 					t.Errorf("another run ended %+v; want that it says what changed", r)
 				}
 			},
@@ -124,7 +125,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					}
 				})
 			},
-			ended: EndedDone,
+			ended: runstate.EndedDone,
 			after: func(t *testing.T, s *scene) {
 				if s.backend.t.Replaced["scaled"] != 1 {
 					t.Errorf("replaced %v; want the added one among them", s.backend.t.Replaced)
@@ -136,7 +137,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("expose", func(a *Action) { a.Do = func(context.Context, func(string)) error { return nil } })
 			},
-			ended: EndedStopped, why: "had no lasting effect after 3 attempts",
+			ended: runstate.EndedStopped, why: "had no lasting effect after 3 attempts",
 		},
 		{
 			name: "an action that does not end is ended, and stops",
@@ -146,7 +147,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					a.Do = func(ctx context.Context, _ func(string)) error { <-ctx.Done(); return ctx.Err() }
 				})
 			},
-			ended: EndedStopped, why: "timed out after 1 min",
+			ended: runstate.EndedStopped, why: "timed out after 1 min",
 		},
 		{
 			name: "a cluster that cannot be seen stops",
@@ -158,7 +159,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					}))
 				})
 			},
-			ended: EndedStopped, why: "observe atlas.k8s.local: 503 Service Unavailable",
+			ended: runstate.EndedStopped, why: "observe atlas.k8s.local: 503 Service Unavailable",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -171,8 +172,8 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					t.Errorf("ended %+v; want %s, %q", r, tt.ended, tt.why)
 				}
 				p := s.position(t)
-				if p.ended != tt.ended || !strings.Contains(p.why, tt.why) {
-					t.Errorf("the journal says it ended %s, %q", p.ended, p.why)
+				if p.Ended != tt.ended || !strings.Contains(p.why, tt.why) {
+					t.Errorf("the journal says it ended %s, %q", p.Ended, p.why)
 				}
 				if tt.after != nil {
 					tt.after(t, s)
@@ -195,21 +196,21 @@ func TestAnInterruptionEndsTheActionCleansUpAndIsJournalled(t *testing.T) {
 			}
 		})
 		r, err := Run(ctx, s.cfg)
-		if !errors.Is(err, context.Canceled) || r.Ended != EndedInterrupted {
+		if !errors.Is(err, context.Canceled) || r.Ended != runstate.EndedInterrupted {
 			t.Errorf("%+v, %v; want interrupted", r, err)
 		}
 		if len(s.executor.aborted) != 1 {
 			t.Errorf("tidied up %v; want the canary", s.executor.aborted)
 		}
 		entries := s.record(t).Entries
-		if e := entries[len(entries)-1]; e.Kind != journal.Ended || e.Result != EndedInterrupted {
+		if e := entries[len(entries)-1]; e.Kind != journal.Ended || e.Result != runstate.EndedInterrupted {
 			t.Errorf("the journal ends with %+v", e)
 		}
-		if e := entries[len(entries)-2]; e.Kind != journal.Outcome || e.Result != EndedInterrupted {
+		if e := entries[len(entries)-2]; e.Kind != journal.Outcome || e.Result != runstate.EndedInterrupted {
 			t.Errorf("before it stands %+v", e)
 		}
 		s.executor.hook = nil
-		if r := s.run(t); r.Ended != EndedDone {
+		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Errorf("then it ended %+v", r)
 		}
 	})
@@ -228,7 +229,7 @@ func TestAPlanIsRefusedWhenTheClusterHasChangedSince(t *testing.T) {
 		if want := "make a new plan: muster plan cluster atlas.k8s.local --state file:///srv/state --to none -o plan.yaml"; refused.Next != want {
 			t.Errorf("next %q, want %q", refused.Next, want)
 		}
-		if ids, err := Runs(t.Context(), s.store, "atlas.k8s.local"); err != nil || len(ids) > 0 {
+		if ids, err := runstate.Runs(t.Context(), s.store, "atlas.k8s.local"); err != nil || len(ids) > 0 {
 			t.Errorf("a refused plan left %v, %v", ids, err)
 		}
 	})
@@ -240,7 +241,7 @@ func TestAPlanIsRefusedWhileAnotherIsUnderWay(t *testing.T) {
 		s.run(t) // up to the first approval
 		other := s.cfg
 		other.Plan = plan.NewFile(other.Plan.Plan, s.backend.t.facts())
-		if _, err := Run(t.Context(), other); !isRefused(err) || !strings.Contains(err.Error(), RunID(s.plan)) {
+		if _, err := Run(t.Context(), other); !isRefused(err) || !strings.Contains(err.Error(), runstate.RunID(s.plan)) {
 			t.Errorf("%v; want a refusal that names the run under way", err)
 		}
 	})
@@ -255,12 +256,12 @@ func TestGatesThatStoppedARunAreCheckedAgain(t *testing.T) {
 			a.Gates = append(a.Gates, answers("it joined through the load balancer", 0, func() (journal.Verdict, string) { return verdict, "it says so" }))
 		})
 		for range 2 { // the cluster shows the canary as done, and its gate has not passed
-			if r := s.run(t); r.Ended != EndedStopped || !strings.Contains(r.Why, "joined through") {
+			if r := s.run(t); r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, "joined through") {
 				t.Fatalf("ended %+v; want stopped by the gate", r)
 			}
 		}
 		verdict = journal.Pass
-		if r := s.run(t); r.Ended != EndedDone {
+		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Errorf("then it ended %+v", r)
 		}
 	})
@@ -274,7 +275,7 @@ func needsHeld(t *testing.T, s *scene) {
 	for _, e := range s.record(t).Entries {
 		var asked journal.GateDetail
 		if e.Kind == journal.Gate && e.Action == "" && e.Result == string(journal.Pass) {
-			if err := decodeDetail(e, &asked); err != nil {
+			if err := e.Decode(&asked); err != nil {
 				t.Fatal(err)
 			}
 			passed[e.Step+asked.Name] = true

@@ -8,11 +8,12 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func lockState(t testing.TB, s store.Store) lock.State {
 	t.Helper()
-	state, err := lock.Inspect(context.Background(), s, LockKey("atlas.k8s.local"))
+	state, err := lock.Inspect(context.Background(), s, runstate.LockKey("atlas.k8s.local"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -27,15 +28,15 @@ func isRefused(err error) bool {
 // stopBefore lets the run stop once it has come to a step of the plan.
 func (s *scene) stopBefore(n int) {
 	s.cfg.Gates = []Gate{{Name: "far enough", Check: func(ctx context.Context) (journal.Verdict, string) {
-		r, err := Read(ctx, s.store, "atlas.k8s.local", RunID(s.plan))
+		r, err := runstate.Read(ctx, s.store, "atlas.k8s.local", runstate.RunID(s.plan))
 		if err != nil {
 			return journal.Unknown, err.Error()
 		}
-		p, err := replay(s.plan, r.Entries)
+		p, err := runstate.Replay(s.plan, r.Entries)
 		if err != nil {
 			return journal.Unknown, err.Error()
 		}
-		if len(p.completed) >= n-1 {
+		if len(p.Completed) >= n-1 {
 			return journal.Fail, "the test stops here"
 		}
 		return journal.Pass, "not there yet"

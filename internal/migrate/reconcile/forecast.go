@@ -45,7 +45,7 @@ func (f *forecast) nextReplacements(pl plan.Plan, s plan.Planned, running []jour
 	// Without an update ahead the executor's answer is complete, unless the operator picks the instances.
 	known := !f.updated[role] && (len(instances) > 0 || s.Reverts || pl.Problem.Via != plan.Terraform)
 	if f.updated[role] && running != nil && replacesAll(pl, role) {
-		instances = slices.DeleteFunc(slices.Clone(running), func(m journal.Machine) bool { return !hasRole(pl.Problem, m.Group, role) })
+		instances = slices.DeleteFunc(slices.Clone(running), func(m journal.Machine) bool { return !pl.Problem.HasGroup(m.Group, role) })
 		known = !f.rolled[role] // a second replacement is of instances that the first one launches
 	}
 	// The roll takes a group's canary by the lowest ID.

@@ -47,7 +47,7 @@ func describeFailedCheck(g journal.GateResult) string {
 
 // stepGates returns the extra checks that Config.StepGates requires before a step; none in a rollback or an abort.
 func (d *driver) stepGates(s plan.Planned) []Gate {
-	if d.StepGates == nil || d.pos.pass.Direction != journal.Forward {
+	if d.StepGates == nil || d.pos.Pass.Direction != journal.Forward {
 		return nil
 	}
 	return d.StepGates(s)

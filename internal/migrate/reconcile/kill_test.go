@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -51,7 +52,7 @@ func killAndResume(t *testing.T, stride int) {
 			s := newScene()
 			s.release(t)
 			s.migrate(t, at)
-			if r := s.resume(t); r.Ended != EndedDone && r.Ended != EndedNothing {
+			if r := s.resume(t); r.Ended != runstate.EndedDone && r.Ended != runstate.EndedNothing {
 				t.Fatalf("killed at %d: then ended %+v", at, r)
 			}
 			sameEnd(t, fmt.Sprint("killed at ", at), trace, want, s)
@@ -95,7 +96,7 @@ func TestARunThatIsKilledManyTimesEndsLikeOneThatIsNot(t *testing.T) {
 				s.migrate(t, at)
 				time.Sleep(lock.LeaseDuration + time.Second)
 			}
-			if r := s.resume(t); r.Ended != EndedDone && r.Ended != EndedNothing {
+			if r := s.resume(t); r.Ended != runstate.EndedDone && r.Ended != runstate.EndedNothing {
 				t.Fatalf("killed at %v: then ended %+v", deaths, r)
 			}
 			sameEnd(t, fmt.Sprint("killed at ", deaths), trace, want, s)

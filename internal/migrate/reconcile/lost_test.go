@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -26,7 +27,7 @@ func TestSecondOperatorSeesLockOwner(t *testing.T) {
 				_, second = Run(t.Context(), other)
 			}
 		})
-		if r := s.run(t); r.Ended != EndedDone {
+		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Errorf("the first ended %+v", r)
 		}
 		var locked *lock.HeldError
@@ -49,7 +50,7 @@ func TestOnlyOneOfTwoLockHoldersCanWrite(t *testing.T) {
 				return
 			}
 			taken = true
-			if _, err := lock.Break(t.Context(), s.store, LockKey("atlas.k8s.local")); err != nil {
+			if _, err := lock.Break(t.Context(), s.store, runstate.LockKey("atlas.k8s.local")); err != nil {
 				t.Fatal(err)
 			}
 			other := s.cfg
@@ -65,7 +66,7 @@ func TestOnlyOneOfTwoLockHoldersCanWrite(t *testing.T) {
 		if !errors.Is(err, lock.ErrLost) {
 			t.Errorf("the first: %v; want that the lock was lost", err)
 		}
-		if second.Ended != EndedDone {
+		if second.Ended != runstate.EndedDone {
 			t.Errorf("the second ended %+v", second)
 		}
 		for place, n := range s.backend.t.Replaced {
@@ -87,7 +88,7 @@ func TestLosingTheLockEndsTheActionWithoutCleanup(t *testing.T) {
 		s.during("canary", func(a *Action) {
 			a.Timeout = time.Hour
 			a.Do = func(ctx context.Context, _ func(string)) error {
-				if _, err := lock.Break(ctx, s.store, LockKey("atlas.k8s.local")); err != nil {
+				if _, err := lock.Break(ctx, s.store, runstate.LockKey("atlas.k8s.local")); err != nil {
 					t.Error(err)
 				}
 				<-ctx.Done()
@@ -105,7 +106,7 @@ func TestLosingTheLockEndsTheActionWithoutCleanup(t *testing.T) {
 		if len(s.executor.aborted) > 0 {
 			t.Errorf("tidied up %v without the lock", s.executor.aborted)
 		}
-		if open := s.position(t).open; len(open) != 1 {
+		if open := s.position(t).Open; len(open) != 1 {
 			t.Errorf("open actions %v; want the canary", open)
 		}
 	})
@@ -124,7 +125,7 @@ func TestNeitherAnActionNorACleanupBeginsOnceTheLockIsBroken(t *testing.T) {
 					a.Do = func(ctx context.Context, logf func(string)) error {
 						err := do(ctx, logf)
 						done = len(s.backend.t.Trace)
-						_, broken := lock.Break(ctx, s.store, LockKey("atlas.k8s.local"))
+						_, broken := lock.Break(ctx, s.store, runstate.LockKey("atlas.k8s.local"))
 						return errors.Join(err, broken, result)
 					}
 				})
@@ -135,7 +136,7 @@ func TestNeitherAnActionNorACleanupBeginsOnceTheLockIsBroken(t *testing.T) {
 					t.Errorf("without the lock it did %v and cleaned up %v", later, s.executor.aborted)
 				}
 				// A fleet takes a run that has stopped for a failed cluster.
-				if ended := s.position(t).ended; ended != "" {
+				if ended := s.position(t).Ended; ended != "" {
 					t.Errorf("without the lock it journaled that the run is %s", ended)
 				}
 			})
@@ -174,7 +175,7 @@ func TestAThrottlingStoreIsRetriedAndAFailingOneStopsTheRun(t *testing.T) {
 				s.cfg.Store = faulty{s.store, 50, tt.until, new(int)}
 				r, err := Run(t.Context(), s.cfg)
 				if tt.done {
-					if err != nil || r.Ended != EndedDone {
+					if err != nil || r.Ended != runstate.EndedDone {
 						t.Errorf("%+v, %v; want done", r, err)
 					}
 					return
@@ -187,7 +188,7 @@ func TestAThrottlingStoreIsRetriedAndAFailingOneStopsTheRun(t *testing.T) {
 				if lockState(t, s.store).Held(time.Now()) {
 					t.Error("the lock was not given back")
 				}
-				if r := s.run(t); r.Ended != EndedDone || trace == len(s.backend.t.Trace) {
+				if r := s.run(t); r.Ended != runstate.EndedDone || trace == len(s.backend.t.Trace) {
 					t.Errorf("then it ended %+v", r)
 				}
 			})
@@ -220,7 +221,7 @@ func TestAnErrorAfterAChangeIsAStopWithOneReason(t *testing.T) {
 			if _, unfinished := errors.AsType[*UnfinishedError](err); err == nil || unfinished != changed || strings.Count(err.Error(), "expired") != 1 {
 				t.Errorf("after a change: %t; the error is %#v", changed, err)
 			}
-			if changed && (r.Ended != EndedStopped || r.StepID != "canary" || len(r.State) == 0) {
+			if changed && (r.Ended != runstate.EndedStopped || r.StepID != "canary" || len(r.State) == 0) {
 				t.Errorf("%+v; want a stop with its step and the cluster's state", r)
 			}
 		})

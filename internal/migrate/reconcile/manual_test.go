@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // manually makes the step expose one that a person carries out. The function
@@ -41,12 +42,12 @@ func TestManualActionMakesRunWaitInsteadOfFail(t *testing.T) {
 		do := s.manually(t)
 		for range 2 {
 			r := s.run(t)
-			if r.Ended != EndedWaiting || !strings.HasPrefix(r.Why, "waiting for you: ") || !strings.HasSuffix(r.Why, ": there is none; type kops update cluster") {
+			if r.Ended != runstate.EndedWaiting || !strings.HasPrefix(r.Why, "waiting for you: ") || !strings.HasSuffix(r.Why, ": there is none; type kops update cluster") {
 				t.Fatalf("ended %+v; want that it is their turn, and what to type", r)
 			}
 		}
 		do()
-		if r := s.run(t); r.Ended != EndedDone {
+		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Errorf("once it was done: %+v", r)
 		}
 	})
@@ -69,7 +70,7 @@ func TestAnActionThatNeedsConfirmationEndsTheRun(t *testing.T) {
 					a.Gates = []Gate{answers("it is done", 0, func() (journal.Verdict, string) { return journal.Unknown, "nobody has said so" })}
 				})
 				want := Result{
-					Ended: EndedWaiting, Step: "1 of 13, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
+					Ended: runstate.EndedWaiting, Step: "1 of 13, add port 3988 to the NLB", StepNumber: 1, StepID: "expose", Reached: 1, CanRollBack: true,
 					Confirm: "--confirmed expose", Why: "waiting for you: add port 3988 to the NLB: nobody has said so",
 				}
 				if diff := cmp.Diff(want, s.run(t)); diff != "" {
@@ -77,7 +78,7 @@ func TestAnActionThatNeedsConfirmationEndsTheRun(t *testing.T) {
 				}
 				do()
 				s.executor.hook = hook
-				if r := s.run(t); r.Ended != EndedDone {
+				if r := s.run(t); r.Ended != runstate.EndedDone {
 					t.Errorf("once it was said: %+v", r)
 				}
 			})
@@ -107,10 +108,10 @@ func TestAWaitingRunContinuesAfterTheManualAction(t *testing.T) {
 				if now := len(s.record(t).Entries); now != entries {
 					t.Errorf("waiting for an hour wrote %d entries", now-entries)
 				}
-				want := EndedDone
+				want := runstate.EndedDone
 				if abort {
-					want = EndedAborted
-					s.updateControl(t, func(c *Control) { c.Abort = &Request{By: "bob"} })
+					want = runstate.EndedAborted
+					s.updateControl(t, func(c *runstate.Control) { c.Abort = &runstate.Request{By: "bob"} })
 				} else {
 					do()
 				}

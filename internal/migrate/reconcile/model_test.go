@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // ofAnotherModel returns a plan file as a release with another model would have written it.
@@ -38,10 +39,10 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if _, err := s.store.Put(t.Context(), runKey("atlas.k8s.local", RunID(foreign), "plan.json"), data, store.Absent); err != nil {
+		if _, err := s.store.Put(t.Context(), runstate.Key("atlas.k8s.local", runstate.RunID(foreign), "plan.json"), data, store.Absent); err != nil {
 			t.Fatal(err)
 		}
-		j, err := journal.Open(t.Context(), s.store, runKey("atlas.k8s.local", RunID(foreign), "journal"))
+		j, err := journal.Open(t.Context(), s.store, runstate.Key("atlas.k8s.local", runstate.RunID(foreign), "journal"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,7 +54,7 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		if status, err := s.record(t).Status(lock.State{}); err != nil || status.Run != RunID(foreign) || status.Pass.Done != 0 {
+		if status, err := s.record(t).Status(lock.State{}); err != nil || status.Run != runstate.RunID(foreign) || status.Pass.Done != 0 {
 			t.Errorf("it is seen as %+v, %v", status, err)
 		}
 		const want = "cluster model 0123456789ab"

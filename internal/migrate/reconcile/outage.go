@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // This file has what a run does while the API is down: it records the outage, and a rollback ends it.
@@ -32,12 +33,6 @@ type Recoverer interface {
 	Recover(ctx context.Context, s Supervisor, j roll.Journal) error
 }
 
-// The results of the notes that begin or describe an outage, and that end it.
-const (
-	ResultAPIDown = "api-down"
-	ResultAPIUp   = "api-up"
-)
-
 const (
 	// minOutage is how long the API must fail before that is recorded, unless it was to be expected.
 	minOutage = 30 * time.Second
@@ -58,17 +53,17 @@ func (s *supervisor) APIDown(describe func() []journal.Successor) error {
 	if w.failingSince.IsZero() {
 		w.failingSince = time.Now()
 	}
-	if d.pos.outage == nil && !d.APIDown && time.Since(w.failingSince) < minOutage || time.Since(w.described) < describeInterval {
+	if d.pos.Outage == nil && !d.APIDown && time.Since(w.failingSince) < minOutage || time.Since(w.described) < describeInterval {
 		return nil
 	}
 	var before []journal.Successor
-	if d.pos.outage != nil {
-		before = d.pos.outage.Successors
+	if d.pos.Outage != nil {
+		before = d.pos.Outage.Successors
 	}
 	successors := describe()
-	becomesOverdue := d.pos.outage != nil && d.pos.outage.IsOverdue(time.Now()) && !d.pos.outage.IsOverdue(d.pos.outage.Observed)
-	if w.described = time.Now(); d.pos.outage == nil || becomesOverdue || !reflect.DeepEqual(successors, before) {
-		if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: ResultAPIDown}, journal.OutageDetail{Successors: successors}); err != nil {
+	becomesOverdue := d.pos.Outage != nil && d.pos.Outage.IsOverdue(time.Now()) && !d.pos.Outage.IsOverdue(d.pos.Outage.Observed)
+	if w.described = time.Now(); d.pos.Outage == nil || becomesOverdue || !reflect.DeepEqual(successors, before) {
+		if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: runstate.ResultAPIDown}, journal.OutageDetail{Successors: successors}); err != nil {
 			return err
 		}
 	}
@@ -78,7 +73,7 @@ func (s *supervisor) APIDown(describe func() []journal.Successor) error {
 
 // reportOutage prints what is new. known are the descriptions of the successors at the last call.
 func (s *supervisor) reportOutage(known []string) {
-	d, w, outage := s.d, &s.d.outage, s.d.pos.outage
+	d, w, outage := s.d, &s.d.outage, s.d.pos.Outage
 	if !w.announced {
 		if !d.APIDown { // or the command has said so
 			d.Progress.Note("the API is down: " + outage.Headline())
@@ -91,7 +86,7 @@ func (s *supervisor) reportOutage(known []string) {
 		for _, line := range outage.Details() {
 			d.Progress.Output(line)
 		}
-		if canRollBack(d.Plan, d.pos.reached) {
+		if runstate.CanRollBack(d.Plan, d.pos.Reached) {
 			d.Progress.Note("to bring the API back, press Ctrl-C, and run the rollback that is then printed")
 		}
 		return
@@ -107,18 +102,18 @@ func (s *supervisor) reportOutage(known []string) {
 func (s *supervisor) APIUp() error {
 	d := s.d
 	announced := d.outage.announced
-	if d.outage = (outageWatch{}); d.pos.outage == nil {
+	if d.outage = (outageWatch{}); d.pos.Outage == nil {
 		return nil
 	}
 	if announced {
 		d.Progress.Note("the API is back")
 	}
-	return d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: ResultAPIUp}, nil)
+	return d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Result: runstate.ResultAPIUp}, nil)
 }
 
 // recover has the executor bring the API back, once in each process that rolls back.
 func (d *driver) recover(ctx context.Context, s plan.Planned) error {
-	if d.pos.pass.Direction != journal.Back || d.recovered {
+	if d.pos.Pass.Direction != journal.Back || d.recovered {
 		return nil
 	}
 	if r, ok := d.Executor.(Recoverer); ok {
@@ -134,7 +129,7 @@ func (d *driver) recover(ctx context.Context, s plan.Planned) error {
 // isWithoutAPI reports whether the run began while the API was down, and has not reached the step that waits for it. Until then it
 // measures nothing, and leaves out the operator's own checks, which would keep it from bringing the API back.
 func (d *driver) isWithoutAPI() bool {
-	return d.APIDown && d.pos.pass.Direction == journal.Back && !d.recovered
+	return d.APIDown && d.pos.Pass.Direction == journal.Back && !d.recovered
 }
 
 // canCleanUpLater reports whether a cleanup failed only for lack of the API, which the rollback that begins with b will bring back.

@@ -10,23 +10,24 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // choosePass resumes or plans the run's migration, abort or rollback, as to says. after is a rollback's target step.
 func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int) (journal.BegunDetail, error) {
 	b := journal.BegunDetail{
 		Plan: d.Plan.ID, MusterVersion: d.BinaryVersion, Unmeasured: d.Unmeasured, Identity: d.Identity, Flags: d.Flags,
-		Pass: d.pos.pass.Number, Direction: d.pos.pass.Direction, After: d.pos.pass.After, Steps: d.pos.pass.Steps,
+		Pass: d.pos.Pass.Number, Direction: d.pos.Pass.Direction, After: d.pos.Pass.After, Steps: d.pos.Pass.Steps,
 	}
 	if b.Direction == journal.Forward {
 		b.Steps = nil
 	}
 	if to == journal.Forward {
-		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.ClusterArgs, d.pos.stepsDone()); err != nil {
+		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.ClusterArgs, d.pos.StepsDone()); err != nil {
 			return b, err
 		}
 	}
-	if b.Pass > 0 && b.Direction == to && !d.pos.isPassDone() && (to != journal.Back || b.After == after) {
+	if b.Pass > 0 && b.Direction == to && !d.pos.IsPassDone() && (to != journal.Back || b.After == after) {
 		return b, nil
 	}
 	if err := d.checkDirection(to); err != nil {
@@ -39,8 +40,8 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 	var err error
 	switch to {
 	case journal.Forward:
-		b.After = d.pos.reached
-		if changed := plan.Changed(d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
+		b.After = d.pos.Reached
+		if changed := plan.Changed(d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
 			return b, &RefusedError{
 				Why: "the cluster changed since the plan was made", Changed: changed,
 				Next: "make a new plan: " + d.Plan.Problem.ReplanCommand(d.ClusterArgs),
@@ -61,18 +62,18 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 
 // checkDirection refuses a change of direction that the run's state does not allow.
 func (d *driver) checkDirection(to journal.Direction) error {
-	pass, over := d.pos.pass, d.pos.finalResult()
+	pass, over := d.pos.Pass, d.pos.FinalResult()
 	again := "make a new plan: " + d.Plan.Problem.ReplanCommand(d.ClusterArgs)
 	switch {
 	case to != journal.Forward && pass.Number == 0:
 		return &RefusedError{Why: "the plan has not been started"}
 	case to != journal.Forward:
 		return nil
-	case over == EndedAborted:
+	case over == runstate.EndedAborted:
 		return &RefusedError{Why: "the run was aborted", Next: again}
-	case over == EndedRolledBack:
+	case over == runstate.EndedRolledBack:
 		return &RefusedError{Why: "the run was rolled back", Next: again}
-	case pass.Direction == journal.Back && !d.pos.isPassDone():
+	case pass.Direction == journal.Back && !d.pos.IsPassDone():
 		return &RefusedError{Why: "a rollback to " + DescribeTarget(pass.After) + " is unfinished", Next: fmt.Sprintf("resume it with: muster reconcile rollback %s --to %d --yes", d.ClusterArgs, pass.After)}
 	case pass.Direction == journal.Abort:
 		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: muster reconcile abort " + d.ClusterArgs + " --yes"}
@@ -83,11 +84,11 @@ func (d *driver) checkDirection(to journal.Direction) error {
 // beginPlan stores the plan beside its journal. It refuses while another plan is in
 // progress.
 func (d *driver) beginPlan(ctx context.Context) error {
-	other, err := Current(ctx, d.Store, d.cluster)
-	if err != nil && !errors.Is(err, ErrNoRun) {
+	other, err := runstate.Current(ctx, d.Store, d.cluster)
+	if err != nil && !errors.Is(err, runstate.ErrNoRun) {
 		return err
 	}
-	if err == nil && inProgressRank(other) == 1 {
+	if err == nil && !other.IsOver() {
 		next := fmt.Sprintf("finish, roll back or abort that run first; see: muster reconcile status %s", d.ClusterArgs)
 		if foreign := other.Plan.Usable("run " + other.ID); foreign != nil {
 			next = foreign.Error()
@@ -101,7 +102,7 @@ func (d *driver) beginPlan(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	_, err = d.Store.Put(ctx, runKey(d.cluster, d.id, "plan.json"), data, store.Absent)
+	_, err = d.Store.Put(ctx, runstate.Key(d.cluster, d.id, "plan.json"), data, store.Absent)
 	if errors.Is(err, store.ErrConflict) {
 		return nil // the key is the plan's digest: an earlier run died right after
 	}
@@ -110,19 +111,19 @@ func (d *driver) beginPlan(ctx context.Context) error {
 
 // possibleStates returns the states that the cluster may be in, with unobservable facts filled in from the journal.
 func (d *driver) possibleStates() ([]plan.State, error) {
-	return d.Plan.Problem.CompleteStates(d.pos.completed, d.pos.stepInProgress(), d.snapshot.States)
+	return d.Plan.Problem.CompleteStates(d.pos.Completed, d.pos.StepInProgress(), d.snapshot.States)
 }
 
 // rollbackSteps plans the steps that return the cluster to its state after step number to, or refuses if none can.
 func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, error) {
 	states, err := d.possibleStates()
-	if e, ok := d.Executor.(PartialApplier); ok && err == nil && e.MayBePartial(d.pos.stepInProgress()) {
-		states, err = d.Plan.Problem.AfterStep(d.pos.stepInProgress(), states)
+	if e, ok := d.Executor.(PartialApplier); ok && err == nil && e.MayBePartial(d.pos.StepInProgress()) {
+		states, err = d.Plan.Problem.AfterStep(d.pos.StepInProgress(), states)
 	}
 	if err != nil {
 		return nil, err
 	}
-	way, err := d.Plan.FindRollback(ctx, states, d.pos.reached, to)
+	way, err := d.Plan.FindRollback(ctx, states, d.pos.Reached, to)
 	if err != nil {
 		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: muster reconcile status " + d.ClusterArgs}
 	}
@@ -157,7 +158,7 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 		return nil, err
 	}
 	var steps []plan.Planned
-	for _, b := range slices.Backward(d.pos.temporary) {
+	for _, b := range slices.Backward(d.pos.Temporary) {
 		needs, err := d.Plan.Problem.Preconditions(b.Undo, states)
 		if err != nil {
 			return nil, err

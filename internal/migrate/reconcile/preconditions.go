@@ -44,7 +44,7 @@ func (d *driver) preconditionGates(s plan.Planned) ([]Gate, error) {
 // and only the rollback replaces it. The check is then left out, not passed. A roll validates the control plane by itself.
 func (d *driver) requiredPreconditions(s plan.Planned) ([]plan.Precondition, error) {
 	needs, _, err := d.evaluatePreconditions(s)
-	if d.pos.pass.Direction == journal.Back && len(d.snapshot.ControlPlane.Problems()) > 0 {
+	if d.pos.Pass.Direction == journal.Back && len(d.snapshot.ControlPlane.Problems()) > 0 {
 		needs = slices.DeleteFunc(needs, plan.Precondition.IsControlPlaneUp)
 	}
 	return needs, err
@@ -58,7 +58,7 @@ func (d *driver) evaluatePreconditions(s plan.Planned) ([]plan.Precondition, []p
 		return nil, nil, err
 	}
 	states = d.snapshot.ControlPlane.Apply(states)
-	if !d.pos.begun && plan.SpecChanged(d.pos.facts, d.snapshot.Facts) { // a step in progress may edit the spec itself
+	if !d.pos.Begun && plan.SpecChanged(d.pos.Facts, d.snapshot.Facts) { // a step in progress may edit the spec itself
 		for i := range states {
 			states[i].SpecEditedByOthers = true
 		}

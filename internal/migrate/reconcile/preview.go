@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Preview is what a run would do now: a dry run.
@@ -24,7 +25,7 @@ type Preview struct {
 	// Steps are the remaining ones, in order.
 	Steps []PreviewStep `json:"steps"`
 	// Control holds the operators' requests, which a run applies before anything else.
-	Control Control `json:"control"`
+	Control runstate.Control `json:"control"`
 	// Missing lists what the run needs before it can begin, one line each.
 	Missing []string `json:"lacks,omitempty"`
 	// Failing is what fails cluster validation before the migration has begun.
@@ -123,7 +124,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 	if err := cfg.validate(); err != nil {
 		return Preview{}, err
 	}
-	d := &driver{Config: cfg, cluster: cfg.Plan.Problem.Cluster, id: RunID(cfg.Plan), alive: ctx}
+	d := &driver{Config: cfg, cluster: cfg.Plan.Problem.Cluster, id: runstate.RunID(cfg.Plan), alive: ctx}
 	d.Store = readOnly{cfg.Store}
 	if err := d.openJournal(ctx); err != nil {
 		return Preview{}, err
@@ -134,7 +135,7 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 		return p, nil
 	}
 	var err error
-	if p.Control, err = readControl(ctx, d.Store, d.cluster, d.id); err != nil {
+	if p.Control, err = runstate.ReadControl(ctx, d.Store, d.cluster, d.id); err != nil {
 		return p, err
 	}
 	if err := d.observe(ctx); err != nil {
@@ -150,9 +151,9 @@ func DryRun(ctx context.Context, cfg Config, shadow bool) (Preview, error) {
 		return p, err
 	}
 	p.Missing, p.Failing = d.missingInputs(begun), d.validateCluster(ctx)
-	if begun.Pass != d.pos.pass.Number {
-		d.pos.pass = newPass(d.Plan, begun)
-		d.pos.begun, d.pos.facts = false, d.snapshot.Facts
+	if begun.Pass != d.pos.Pass.Number {
+		d.pos.Pass = runstate.NewPass(d.Plan, begun)
+		d.pos.Begun, d.pos.Facts = false, d.snapshot.Facts
 	}
 	err = d.previewPass(ctx, &p, shadow)
 	return p, err
@@ -164,21 +165,21 @@ func (d *driver) previewPass(ctx context.Context, p *Preview, shadow bool) error
 	if !ok {
 		return nil
 	}
-	p.Changed = plan.ChangedBetweenSteps(d.pos.facts, d.snapshot.Facts)
-	if d.pos.begun {
-		p.Changed = d.Plan.Problem.ChangedByOthers(next, d.pos.facts, d.snapshot.Facts)
+	p.Changed = plan.ChangedBetweenSteps(d.pos.Facts, d.snapshot.Facts)
+	if d.pos.Begun {
+		p.Changed = d.Plan.Problem.ChangedByOthers(next, d.pos.Facts, d.snapshot.Facts)
 	}
 	v := previewer{driver: d, shadow: shadow, custom: previewGates(ctx, d.Gates, shadow)}
-	for _, s := range d.pos.pass.Steps[d.pos.pass.Done:] {
+	for _, s := range d.pos.Pass.Steps[d.pos.Pass.Done:] {
 		step, err := v.previewStep(ctx, s)
 		if err != nil {
 			return err
 		}
-		_, approved := p.Control.Approval(d.pos.pass.Number, s)
+		_, approved := p.Control.Approval(d.pos.Pass.Number, s)
 		step.Approved = approved && s.NeedsApproval
 		p.Steps = append(p.Steps, step)
 	}
-	if p.Steps[0].Begun = d.pos.begun; !d.pos.begun {
+	if p.Steps[0].Begun = d.pos.Begun; !d.pos.Begun {
 		for _, n := range p.Steps[0].Preconditions {
 			p.Checks = append(p.Checks, journal.GateResult{Name: n.Description, Verdict: verdicts[n.Met]})
 		}
@@ -283,9 +284,9 @@ func (d *driver) missingInputs(b journal.BegunDetail) []string {
 	if !ok {
 		return nil
 	}
-	left := newPass(d.Plan, b).Steps
-	if b.Pass == d.pos.pass.Number {
-		left = left[d.pos.pass.Done:]
+	left := runstate.NewPass(d.Plan, b).Steps
+	if b.Pass == d.pos.Pass.Number {
+		left = left[d.pos.Pass.Done:]
 	}
 	return e.MissingInputs(left)
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 type advisingExecutor struct{ Executor }
@@ -38,10 +39,10 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 		})
 		s.cfg.Executor = advisingExecutor{s.cfg.Executor}
 		r := s.run(t)
-		if r.Ended != EndedWaiting || r.Prompt == nil {
+		if r.Ended != runstate.EndedWaiting || r.Prompt == nil {
 			t.Fatalf("ended %+v; want a prompt", r)
 		}
-		want := Rows{
+		want := runstate.Rows{
 			"  Verified     4 workers replaced",
 			"               the node is Ready (step 8, 00:00 UTC)",
 			"               a new node would join (step 10, 00:00 UTC)",
@@ -56,20 +57,20 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"  then resume  RESUME",
 			"  roll back    muster reconcile rollback atlas   # a dry run",
 		}
-		if diff := cmp.Diff(want, r.Prompt.Lines(Commands{Args: "atlas"}, "RESUME")); diff != "" {
+		if diff := cmp.Diff(want, r.Prompt.Lines(runstate.Commands{Args: "atlas"}, "RESUME")); diff != "" {
 			t.Errorf("prompt (-want +got):\n%s", diff)
 		}
 		later, _ := s.record(t).ApprovalPrompt()
-		if diff := cmp.Diff(want, later.Lines(Commands{Args: "atlas"}, "RESUME")); diff != "" {
+		if diff := cmp.Diff(want, later.Lines(runstate.Commands{Args: "atlas"}, "RESUME")); diff != "" {
 			t.Errorf("prompt from the state store alone (-want +got):\n%s", diff)
 		}
 
-		s.updateControl(t, func(c *Control) { c.Approve(1, s.plan.Steps[r.StepNumber-1], Request{By: "ann"}) })
+		s.updateControl(t, func(c *runstate.Control) { c.Approve(1, s.plan.Steps[r.StepNumber-1], runstate.Request{By: "ann"}) })
 		if p, ok := s.record(t).ApprovalPrompt(); ok {
 			t.Errorf("an approved step has the prompt %+v", p)
 		}
 		last := s.run(t).Prompt
-		if text := strings.Join(last.Lines(Commands{Args: "atlas"}, ""), "\n"); !last.NoRollback || last.Replaced != (NodeCount{4, 3}) ||
+		if text := strings.Join(last.Lines(runstate.Commands{Args: "atlas"}, ""), "\n"); !last.NoRollback || last.Replaced != (runstate.NodeCount{4, 3}) ||
 			!strings.Contains(text, "no rollback afterwards") || !strings.Contains(text, "roll back  ") || strings.Contains(text, "resume") {
 			t.Errorf("the last prompt is\n%s\nwant all nodes, the last chance to roll back, and no resume", text)
 		}
@@ -89,11 +90,11 @@ func TestARunThatWaitsShowsThePrompt(t *testing.T) {
 		s.cfg.Wait, s.cfg.Progress = true, shown
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
-		if r, _ := Run(ctx, s.cfg); r.Ended != EndedInterrupted {
+		if r, _ := Run(ctx, s.cfg); r.Ended != runstate.EndedInterrupted {
 			t.Fatalf("ended %+v; want it to wait until it is interrupted", r)
 		}
 		p, _ := s.record(t).ApprovalPrompt()
-		if diff := cmp.Diff(p.Lines(Commands{Args: "atlas.k8s.local"}, ""), Rows(strings.Split(<-shown.how, "\n"))); diff != "" {
+		if diff := cmp.Diff(p.Lines(runstate.Commands{Args: "atlas.k8s.local"}, ""), runstate.Rows(strings.Split(<-shown.how, "\n"))); diff != "" {
 			t.Errorf("shown (-want +got):\n%s", diff)
 		}
 	})

@@ -12,10 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
-
-// RollID is the ID of the action that replaces a step's instances.
-const RollID = "roll"
 
 // Roll is an action's rolling replacement. Each replacement in it is journaled as an action of its own, and followed by
 // the gates that follow every action. Unlike other actions, they overlap.
@@ -36,9 +34,6 @@ type Roller interface {
 func ReplacementAction(r roll.Replacement, canary bool) Action {
 	return Action{ID: "replace/" + r.ID, What: "replace " + r.ID + " of " + r.Group, Group: r.Group, Node: r.ID, Canary: canary, Replaces: 1}
 }
-
-// ValidationGate is the name under which a roll's cluster validation is journaled.
-const ValidationGate = "cluster validation"
 
 // rollCleanupTimeout bounds the cleanup of a roll. An instance can be attached again only when its load balancers have
 // deregistered it, which takes five minutes by default.
@@ -61,8 +56,8 @@ type supervisor struct {
 
 // newRoller creates the rolling update for an action, resumed from the journal, and the supervisor that journals it.
 func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller, *supervisor) {
-	sup := &supervisor{d: d, step: s, output: output, action: RollID, replacements: map[string]Action{}}
-	for _, replacement := range slices.Concat(a.Roll.Expected, d.pos.openReplacements()) {
+	sup := &supervisor{d: d, step: s, output: output, action: runstate.RollID, replacements: map[string]Action{}}
+	for _, replacement := range slices.Concat(a.Roll.Expected, d.openReplacements()) {
 		sup.replacements[replacement.Node] = replacement
 	}
 	return a.Roll.New(sup, d.rollJournal()), sup
@@ -71,8 +66,8 @@ func (d *driver) newRoller(s plan.Planned, a Action, output *outputLog) (Roller,
 // rollJournal returns what a roll needs to know of the journal.
 func (d *driver) rollJournal() roll.Journal {
 	return roll.Journal{
-		Original: d.pos.original, FailedBefore: d.pos.failedBefore, Terminating: maps.Clone(d.pos.terminating), Worked: maps.Clone(d.pos.worked),
-		Unfinished: lists.Map(d.pos.openReplacements(), func(a Action) roll.Replacement { return roll.Replacement{Group: a.Group, ID: a.Node} }),
+		Original: d.pos.Original, FailedBefore: d.pos.FailedBefore, Terminating: maps.Clone(d.pos.Terminating), Worked: maps.Clone(d.pos.Worked),
+		Unfinished: lists.Map(d.openReplacements(), func(a Action) roll.Replacement { return roll.Replacement{Group: a.Group, ID: a.Node} }),
 	}
 }
 
@@ -93,20 +88,20 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 	if cause := context.Cause(d.alive); cause != nil {
 		return cause
 	}
-	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: resultDone}
+	e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Action: a.ID, Result: runstate.ResultDone}
 	var out journal.OutcomeDetail
 	stopped, _ := errors.AsType[stop](err)
 	switch {
 	case err == nil:
 		d.Progress.Outcome(a, "")
 	case errors.Is(err, roll.ErrPaused):
-		e.Result, err = EndedPaused, errRollPaused
+		e.Result, err = runstate.EndedPaused, errRollPaused
 	default:
 		if stopped.Ended == "" {
-			stopped = stop{Ended: EndedStopped, Why: err.Error()}
+			stopped = stop{Ended: runstate.EndedStopped, Why: err.Error()}
 		}
-		if e.Result, out.Error = EndedStopped, stopped.Why; ctx.Err() != nil {
-			e.Result, out.Error = EndedInterrupted, "interrupted"
+		if e.Result, out.Error = runstate.EndedStopped, stopped.Why; ctx.Err() != nil {
+			e.Result, out.Error = runstate.EndedInterrupted, "interrupted"
 		}
 		d.Progress.Outcome(a, out.Error)
 		out.Evidence = d.cleanUp(roller.CleanUp, rollCleanupTimeout)
@@ -135,8 +130,10 @@ func (s *supervisor) replacementActionFor(r roll.Replacement) Action {
 // Controls reads the operator's current --max-away, and whether a pause or an abort must halt the rolling update.
 func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	d := s.d
-	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
-	return roll.Controls{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.pos.pass.Direction != journal.Abort}, err
+	c, err := retry(ctx, func(ctx context.Context) (runstate.Control, error) {
+		return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
+	})
+	return roll.Controls{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.pos.Pass.Direction != journal.Abort}, err
 }
 
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
@@ -153,7 +150,7 @@ func (s *supervisor) Begin(r roll.Replacement) error {
 // Terminating journals and reports that instance id is about to be terminated, and why.
 func (s *supervisor) Terminating(id, reason string) error {
 	what := "terminating " + id + ": " + reason
-	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Action: s.action, Result: resultTerminating}
+	e := journal.Entry{Kind: journal.Note, Step: journal.StepKey(s.step), Action: s.action, Result: runstate.ResultTerminating}
 	s.d.acted = true
 	if err := s.d.appendEntry(e, journal.NoteDetail{What: what, Instance: id}); err != nil {
 		return err
@@ -167,14 +164,14 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 	d := s.d
 	first := s.replacementActionFor(done[0])
 	if p.Validated {
-		first.Gates = []Gate{{Name: ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}}
+		first.Gates = []Gate{{Name: runstate.ValidationGate, Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, p.String() }}}
 	}
 	if err := s.checkGates(ctx, first); err != nil {
 		return err
 	}
 	for _, r := range done {
 		a := s.replacementActionFor(r)
-		e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s.step), Action: a.ID, Result: resultDone}
+		e := journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s.step), Action: a.ID, Result: runstate.ResultDone}
 		if err := d.appendEntry(e, journal.OutcomeDetail{Availability: d.meter.Take(), Working: p.Working}); err != nil {
 			return err
 		}
@@ -198,4 +195,11 @@ func (s *supervisor) checkGates(ctx context.Context, a Action) error {
 	}
 	s.checked = true
 	return context.Cause(ctx)
+}
+
+// openReplacements returns the replacements of the current step that have not finished.
+func (d *driver) openReplacements() []Action {
+	return lists.Map(d.pos.OpenReplacements(), func(a runstate.OpenAction) Action {
+		return Action{ID: a.ID, What: a.What, Group: a.Group, Node: a.Node, Canary: a.Canary, Replaces: a.Replaces}
+	})
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Run runs a plan, or resumes where an earlier run of it ended or was killed. It blocks until the plan is done,
@@ -30,11 +31,11 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	cfg.Progress = redactedProgress{cfg.Progress}
 	name := cfg.Plan.Problem.Cluster
-	reason := fmt.Sprintf("plan %s, %s, %s", RunID(cfg.Plan), cfg.Plan.Problem.DescribeModes(), cfg.Direction.Label())
-	if last, err := lock.Inspect(ctx, cfg.Store, LockKey(name)); err == nil && last.Abandoned(time.Now()) {
+	reason := fmt.Sprintf("plan %s, %s, %s", runstate.RunID(cfg.Plan), cfg.Plan.Problem.DescribeModes(), cfg.Direction.Label())
+	if last, err := lock.Inspect(ctx, cfg.Store, runstate.LockKey(name)); err == nil && last.Abandoned(time.Now()) {
 		cfg.Progress.Note(fmt.Sprintf("the lock of %s has expired and was not released; waiting %s to make sure that it is not being renewed", last.Owner, humanize.Duration(lock.WatchTime)))
 	}
-	held, err := lock.Acquire(ctx, cfg.Store, LockKey(name), cfg.Owner, reason)
+	held, err := lock.Acquire(ctx, cfg.Store, runstate.LockKey(name), cfg.Owner, reason)
 	if err != nil {
 		return Result{}, err
 	}
@@ -46,7 +47,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	defer cancel(nil)
 	context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
 	d := &driver{
-		Config: cfg, cluster: name, id: RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held,
+		Config: cfg, cluster: name, id: runstate.RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held,
 		writer: journal.Writer{By: held.Owner(), Token: held.Token()},
 	}
 	renewing, stopRenewing := context.WithCancel(alive)
@@ -86,7 +87,7 @@ type driver struct {
 	writer      journal.Writer
 
 	journal   *journal.Journal
-	pos       position
+	pos       runstate.Position
 	snapshot  Snapshot // as last observed
 	meter     probe.Meter
 	probes    *measurement
@@ -127,7 +128,7 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 	for err == nil && result.Ended == abortRequested {
 		if begun, err = d.choosePass(ctx, journal.Abort, 0); err != nil {
 			if refused := new(RefusedError); errors.As(err, &refused) {
-				return d.endRun(ctx, Result{Ended: EndedStopped, Why: refused.Why, Changed: refused.Changed}, nil)
+				return d.endRun(ctx, Result{Ended: runstate.EndedStopped, Why: refused.Why, Changed: refused.Changed}, nil)
 			}
 			break
 		}
@@ -143,10 +144,10 @@ func (d *driver) run(ctx context.Context) (Result, error) {
 
 // openJournal reads the journal and derives the position from it.
 func (d *driver) openJournal(ctx context.Context) (err error) {
-	if d.journal, err = journal.Open(ctx, d.Store, runKey(d.cluster, d.id, "journal")); err != nil {
+	if d.journal, err = journal.Open(ctx, d.Store, runstate.Key(d.cluster, d.id, "journal")); err != nil {
 		return err
 	}
-	if d.pos, err = replay(d.Plan, d.journal.Entries()); err != nil {
+	if d.pos, err = runstate.Replay(d.Plan, d.journal.Entries()); err != nil {
 		return fmt.Errorf("journal of run %s: %w", d.id, err)
 	}
 	return nil
@@ -154,41 +155,41 @@ func (d *driver) openJournal(ctx context.Context) (err error) {
 
 // nothingLeft returns the result of a run that has nothing to do; false if work remains.
 func (d *driver) nothingLeft() (Result, bool) {
-	over := d.pos.finalResult()
+	over := d.pos.FinalResult()
 	switch {
-	case d.Direction == journal.Forward && over == EndedDone:
-		return Result{Ended: EndedNothing, Why: "all steps of the plan are done"}, true
+	case d.Direction == journal.Forward && over == runstate.EndedDone:
+		return Result{Ended: runstate.EndedNothing, Why: "all steps of the plan are done"}, true
 	case d.Direction == journal.Forward && len(d.Plan.Steps) == 0:
-		return Result{Ended: EndedNothing, Why: "the plan has no steps"}, true
-	case d.Direction == journal.Abort && (over == EndedAborted || over == EndedRolledBack):
-		return Result{Ended: EndedNothing, Why: "the run " + DescribeOver(over)}, true
-	case d.Direction == journal.Back && d.pos.pass.Number > 0 && d.pos.reached <= d.To && !d.pos.begun && d.pos.isPassDone():
-		return Result{Ended: EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.pos.reached)}, true
+		return Result{Ended: runstate.EndedNothing, Why: "the plan has no steps"}, true
+	case d.Direction == journal.Abort && (over == runstate.EndedAborted || over == runstate.EndedRolledBack):
+		return Result{Ended: runstate.EndedNothing, Why: "the run " + DescribeOver(over)}, true
+	case d.Direction == journal.Back && d.pos.Pass.Number > 0 && d.pos.Reached <= d.To && !d.pos.Begun && d.pos.IsPassDone():
+		return Result{Ended: runstate.EndedNothing, Why: "the cluster is already in " + DescribeTarget(d.pos.Reached)}, true
 	}
 	return Result{}, false
 }
 
-// DescribeOver words a run's final result, [Status.Over], as "has finished", "was rolled back" or "was aborted".
+// DescribeOver words a run's final result, [runstate.Status.Over], as "has finished", "was rolled back" or "was aborted".
 func DescribeOver(over string) string {
-	return map[string]string{EndedDone: "has finished", EndedRolledBack: "was rolled back", EndedAborted: "was aborted"}[over]
+	return map[string]string{runstate.EndedDone: "has finished", runstate.EndedRolledBack: "was rolled back", runstate.EndedAborted: "was aborted"}[over]
 }
 
 // beginPass journals that a pass begins or is resumed.
 func (d *driver) beginPass(ctx context.Context, b journal.BegunDetail) error {
-	if b.Pass == d.pos.pass.Number {
+	if b.Pass == d.pos.Pass.Number {
 		b.Facts, b.Nodes = nil, nil // those of the pass's first entry apply
 	}
 	if err := d.appendEntry(journal.Entry{Kind: journal.Begun}, b); err != nil {
 		return err
 	}
-	d.Progress.Started(d.pos.pass)
-	for _, s := range d.pos.pass.Steps[d.pos.pass.Done:] {
+	d.Progress.Started(d.pos.Pass)
+	for _, s := range d.pos.Pass.Steps[d.pos.Pass.Done:] {
 		for _, line := range d.rollbackAdvice(ctx, s) {
 			d.Progress.Note(line)
 		}
 	}
 	if b.Direction == journal.Abort {
-		return UpdateControl(ctx, d.Store, d.cluster, d.id, func(c *Control) { c.Abort = nil })
+		return runstate.UpdateControl(ctx, d.Store, d.cluster, d.id, func(c *runstate.Control) { c.Abort = nil })
 	}
 	return nil
 }
@@ -215,7 +216,7 @@ func (d *driver) appendEntry(e journal.Entry, detail any) error {
 	if err != nil {
 		return err
 	}
-	return d.pos.apply(d.Plan, written)
+	return d.pos.Apply(d.Plan, written)
 }
 
 // endRun journals how the run ended.
@@ -224,23 +225,23 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 		return r, context.Cause(d.alive)
 	}
 	if err != nil && ctx.Err() == nil {
-		r.Ended, r.Why = EndedStopped, redact.Text(err.Error())
+		r.Ended, r.Why = runstate.EndedStopped, redact.Text(err.Error())
 	}
 	if next, ok := d.nextStep(); ok {
 		r.Step = fmt.Sprintf("%d of %d, %s", next.Number, d.lastStepNumber(), next.Title)
 		r.StepNumber, r.StepID = next.Number, next.ID
-		r.CanRollBack = d.pos.pass.Direction == journal.Forward && canRollBack(d.Plan, d.pos.reached)
-		if r.Ended == EndedStopped {
+		r.CanRollBack = d.pos.Pass.Direction == journal.Forward && runstate.CanRollBack(d.Plan, d.pos.Reached)
+		if r.Ended == runstate.EndedStopped {
 			r.State = d.describeCluster(next)
 		}
 	}
-	r.Reached, r.Outage = d.pos.reached, d.pos.outage
+	r.Reached, r.Outage = d.pos.Reached, d.pos.Outage
 	e := journal.EndedDetail{Why: r.Why, Availability: d.meter.Take()}
 	if len(r.Changed) > 0 {
 		e.Why += ": " + strings.Join(r.Changed, "; ")
 	}
 	if ctx.Err() != nil {
-		r.Ended, err, e.Why = EndedInterrupted, ctx.Err(), "interrupted"
+		r.Ended, err, e.Why = runstate.EndedInterrupted, ctx.Err(), "interrupted"
 	}
 	// The store may be what failed; nothing depends on this entry.
 	return r, joinErrors(err, d.appendEntry(journal.Entry{Kind: journal.Ended, Result: r.Ended}, e))
@@ -248,10 +249,10 @@ func (d *driver) endRun(ctx context.Context, r Result, err error) (Result, error
 
 // nextStep returns the next step of the pass; false after the last.
 func (d *driver) nextStep() (plan.Planned, bool) {
-	if d.pos.pass.Done >= len(d.pos.pass.Steps) {
+	if d.pos.Pass.Done >= len(d.pos.Pass.Steps) {
 		return plan.Planned{}, false
 	}
-	return d.pos.pass.Steps[d.pos.pass.Done], true
+	return d.pos.Pass.Steps[d.pos.Pass.Done], true
 }
 
 // observe observes the cluster, with retries.

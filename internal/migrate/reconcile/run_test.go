@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -41,18 +42,18 @@ func (s *scene) run(t *testing.T) Result {
 	return r
 }
 
-func (s *scene) record(t testing.TB) Record {
+func (s *scene) record(t testing.TB) runstate.Record {
 	t.Helper()
-	r, err := Current(context.Background(), s.store, "atlas.k8s.local")
+	r, err := runstate.Current(context.Background(), s.store, "atlas.k8s.local")
 	if err != nil {
 		t.Fatal(err)
 	}
 	return r
 }
 
-func (s *scene) position(t testing.TB) position {
+func (s *scene) position(t testing.TB) runstate.Position {
 	t.Helper()
-	p, err := replay(s.plan, s.record(t).Entries)
+	p, err := runstate.Replay(s.plan, s.record(t).Entries)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -62,10 +63,10 @@ func (s *scene) position(t testing.TB) position {
 // release approves every step of the plan.
 func (s *scene) release(t testing.TB) {
 	t.Helper()
-	err := UpdateControl(context.Background(), s.store, "atlas.k8s.local", RunID(s.plan), func(c *Control) {
+	err := runstate.UpdateControl(context.Background(), s.store, "atlas.k8s.local", runstate.RunID(s.plan), func(c *runstate.Control) {
 		for pass := 1; pass < 9; pass++ {
 			for _, step := range s.plan.Steps {
-				c.Approvals = append(c.Approvals, StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: Request{By: "ann"}})
+				c.Approvals = append(c.Approvals, runstate.StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: runstate.Request{By: "ann"}})
 			}
 		}
 	})
@@ -78,7 +79,7 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.release(t)
-		if r := s.run(t); r.Ended != EndedDone {
+		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Fatalf("ended %+v", r)
 		}
 		at := s.backend.t
@@ -96,8 +97,8 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 		for _, line := range killtest.Trace(s.record(t).Entries) {
 			t.Log(line)
 		}
-		if p := s.position(t); p.finalResult() != EndedDone || len(p.temporary) > 0 || p.reached != len(s.plan.Steps) {
-			t.Errorf("the journal says over %q, bridges %v, reached %d", p.finalResult(), p.temporary, p.reached)
+		if p := s.position(t); p.FinalResult() != runstate.EndedDone || len(p.Temporary) > 0 || p.Reached != len(s.plan.Steps) {
+			t.Errorf("the journal says over %q, bridges %v, reached %d", p.FinalResult(), p.Temporary, p.Reached)
 		}
 	})
 }
@@ -108,7 +109,7 @@ func TestAPlanThatIsDoneHasNothingLeft(t *testing.T) {
 		s.release(t)
 		s.run(t)
 		before, trace := len(s.record(t).Entries), len(s.backend.t.Trace)
-		if r := s.run(t); r.Ended != EndedNothing {
+		if r := s.run(t); r.Ended != runstate.EndedNothing {
 			t.Errorf("the second run ended %+v", r)
 		}
 		if n := len(s.record(t).Entries); n != before || len(s.backend.t.Trace) != trace {
@@ -123,20 +124,20 @@ func TestARunWaitsForApprovalAndThenContinues(t *testing.T) {
 		var approvals []string
 		for {
 			r := s.run(t)
-			if r.Ended != EndedWaiting {
-				if r.Ended != EndedDone {
+			if r.Ended != runstate.EndedWaiting {
+				if r.Ended != runstate.EndedDone {
 					t.Errorf("ended %+v", r)
 				}
 				break
 			}
-			if again := s.run(t); again.Ended != EndedWaiting || again.Step != r.Step {
+			if again := s.run(t); again.Ended != runstate.EndedWaiting || again.Step != r.Step {
 				t.Fatalf("a hold that nobody released let a run on: %+v", again)
 			}
 			st, err := s.record(t).Status(lockState(t, s.store))
 			if err != nil {
 				t.Fatal(err)
 			}
-			step, ok, err := ApproveNext(t.Context(), s.store, st, Request{By: "ann"})
+			step, ok, err := runstate.ApproveNext(t.Context(), s.store, st, runstate.Request{By: "ann"})
 			if err != nil || !ok {
 				t.Fatalf("release: %v, %v", ok, err)
 			}
@@ -155,20 +156,20 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 				s := newScene()
 				s.release(t)
 				s.stopBefore(n + 1)
-				if r := s.run(t); r.Ended != EndedStopped {
+				if r := s.run(t); r.Ended != runstate.EndedStopped {
 					t.Fatalf("ended %+v", r)
 				}
 				s.cfg.Gates = nil
 				s.cfg.Direction, s.cfg.To = journal.Back, 0
-				if r := s.run(t); r.Ended != EndedRolledBack {
+				if r := s.run(t); r.Ended != runstate.EndedRolledBack {
 					t.Fatalf("way back ended %+v", r)
 				}
 				is := s.backend.t.state()
 				if is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.ControlPlane.NoGossipKnown > 0 || is.SpecDNSNone || is.DNSControllerProtected || is.WorkersTemporaryPolicy || !is.WorkersCanListInstances || !is.DNSControllerDeployed {
 					t.Errorf("the cluster is %v", is)
 				}
-				if p := s.position(t); p.finalResult() != EndedRolledBack {
-					t.Errorf("over: %q", p.finalResult())
+				if p := s.position(t); p.FinalResult() != runstate.EndedRolledBack {
+					t.Errorf("over: %q", p.FinalResult())
 				}
 				s.cfg.Direction = journal.Forward
 				if _, err := Run(t.Context(), s.cfg); !isRefused(err) {

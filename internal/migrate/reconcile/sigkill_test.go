@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/file"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -48,13 +49,13 @@ func killableMain(dir string, at int) error {
 	if err != nil {
 		return err
 	}
-	r, err := Current(ctx, st, "atlas.k8s.local")
-	if errors.Is(err, ErrNoRun) {
-		ids, idErr := Runs(ctx, st, "atlas.k8s.local")
+	r, err := runstate.Current(ctx, st, "atlas.k8s.local")
+	if errors.Is(err, runstate.ErrNoRun) {
+		ids, idErr := runstate.Runs(ctx, st, "atlas.k8s.local")
 		if idErr != nil {
 			return idErr
 		}
-		r, err = Read(ctx, st, "atlas.k8s.local", ids[0])
+		r, err = runstate.Read(ctx, st, "atlas.k8s.local", ids[0])
 	}
 	if err != nil {
 		return err
@@ -84,7 +85,7 @@ func diskScene(t *testing.T) (*scene, fileBackend) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := st.Put(t.Context(), runKey("atlas.k8s.local", RunID(s.plan), "plan.json"), data, store.Absent); err != nil {
+	if _, err := st.Put(t.Context(), runstate.Key("atlas.k8s.local", runstate.RunID(s.plan), "plan.json"), data, store.Absent); err != nil {
 		t.Fatal(err)
 	}
 	s.release(t)
@@ -119,7 +120,7 @@ func sigkillAndResume(t *testing.T, stride int) {
 	out, _ := process(t, home, 0)
 	var ended string
 	var points int
-	if _, err := fmt.Sscan(out, &ended, &points); err != nil || ended != EndedDone {
+	if _, err := fmt.Sscan(out, &ended, &points); err != nil || ended != runstate.EndedDone {
 		t.Fatalf("the run that nobody killed said %q: %v", out, err)
 	}
 	want.settleAt(t, home)
@@ -134,12 +135,12 @@ func sigkillAndResume(t *testing.T, stride int) {
 					return // the last points come after the end
 				}
 				killings.Add(1)
-				if _, err := lock.Break(t.Context(), s.store, LockKey("atlas.k8s.local")); err != nil {
+				if _, err := lock.Break(t.Context(), s.store, runstate.LockKey("atlas.k8s.local")); err != nil {
 					t.Fatal(err)
 				}
 				out, killed := process(t, home, 0)
 				var ended string
-				if _, err := fmt.Sscan(out, &ended, new(int)); err != nil || killed || ended != EndedDone && ended != EndedNothing {
+				if _, err := fmt.Sscan(out, &ended, new(int)); err != nil || killed || ended != runstate.EndedDone && ended != runstate.EndedNothing {
 					t.Fatalf("then it said %q: %v", out, err)
 				}
 				s.settleAt(t, home)

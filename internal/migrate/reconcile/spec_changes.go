@@ -1,6 +1,9 @@
 package reconcile
 
-import "github.com/muster-dev/muster/internal/migrate/journal"
+import (
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+)
 
 // SpecChangeNotice tells an operator that a run has edited the spec. clusterArgs identifies the cluster in commands.
 func SpecChangeNotice(clusterArgs string) string {
@@ -11,10 +14,10 @@ func SpecChangeNotice(clusterArgs string) string {
 // checkSpecChangesKept stops a migration whose spec has lost the change of an earlier step. Comparing facts does not suffice:
 // they may differ during any step that edits the spec.
 func (d *driver) checkSpecChangesKept() error {
-	lost := d.Plan.Problem.LostSpecChanges(d.pos.completed, d.snapshot.States)
-	if len(lost) == 0 || d.pos.pass.Direction != journal.Forward {
+	lost := d.Plan.Problem.LostSpecChanges(d.pos.Completed, d.snapshot.States)
+	if len(lost) == 0 || d.pos.Pass.Direction != journal.Forward {
 		return nil
 	}
 	why := "the spec was reverted, perhaps by kops replace; muster reconcile spec-changes " + d.ClusterArgs + " prints the changes that it needs"
-	return stop{Ended: EndedStopped, Why: why, Changed: lost}
+	return stop{Ended: runstate.EndedStopped, Why: why, Changed: lost}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func (d *driver) runRemainingSteps(ctx context.Context) (Result, error) {
@@ -22,13 +23,13 @@ func (d *driver) runRemainingSteps(ctx context.Context) (Result, error) {
 			return resultOf(err)
 		}
 	}
-	switch d.pos.pass.Direction {
+	switch d.pos.Pass.Direction {
 	case journal.Back:
-		return Result{Ended: EndedRolledBack}, nil
+		return Result{Ended: runstate.EndedRolledBack}, nil
 	case journal.Abort:
-		return Result{Ended: EndedAborted}, nil
+		return Result{Ended: runstate.EndedAborted}, nil
 	default:
-		return Result{Ended: EndedDone}, nil
+		return Result{Ended: runstate.EndedDone}, nil
 	}
 }
 
@@ -48,8 +49,8 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 	if err := d.observeFor(ctx, d.readTimeout(s, false)); err != nil {
 		return stopUnknown(ctx, err)
 	}
-	announced := d.pos.begun
-	if !d.pos.begun {
+	announced := d.pos.Begun
+	if !d.pos.Begun {
 		if err := d.beginStep(ctx, s); err != nil {
 			return err
 		}
@@ -119,8 +120,8 @@ func (d *driver) checkUnchanged(s plan.Planned) error {
 	if err := d.checkSpecChangesKept(); err != nil {
 		return err
 	}
-	if changed := d.Plan.Problem.ChangedByOthers(s, d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
-		return stop{Ended: EndedStopped, Why: "something else changed the cluster during the step", Changed: changed}
+	if changed := d.Plan.Problem.ChangedByOthers(s, d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
+		return stop{Ended: runstate.EndedStopped, Why: "something else changed the cluster during the step", Changed: changed}
 	}
 	return nil
 }
@@ -156,13 +157,13 @@ func (d *driver) pendingActions(ctx context.Context, s plan.Planned) ([]Action, 
 func (d *driver) unverifiedActions(ctx context.Context, s plan.Planned, left []Action) ([]Action, error) {
 	var begun []UnverifiedAction
 	isLeft := func(id string) bool { return slices.ContainsFunc(left, func(a Action) bool { return a.ID == id }) }
-	for _, e := range d.pos.open {
+	for _, e := range d.pos.Open {
 		b := UnverifiedAction{ID: e.Action}
-		if err := decodeDetail(e, &b.IntentDetail); err != nil {
+		if err := e.Decode(&b.IntentDetail); err != nil {
 			return nil, err
 		}
 		// A roll continues the replacements that were begun.
-		if !isLeft(b.ID) && (b.Node == "" || !isLeft(RollID)) {
+		if !isLeft(b.ID) && (b.Node == "" || !isLeft(runstate.RollID)) {
 			begun = append(begun, b)
 		}
 	}
@@ -181,8 +182,8 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if err := d.checkSpecChangesKept(); err != nil {
 		return err
 	}
-	if changed := plan.ChangedBetweenSteps(d.pos.facts, d.snapshot.Facts); len(changed) > 0 {
-		return stop{Ended: EndedStopped, Why: "something else changed the cluster after the previous step", Changed: changed}
+	if changed := plan.ChangedBetweenSteps(d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
+		return stop{Ended: runstate.EndedStopped, Why: "something else changed the cluster after the previous step", Changed: changed}
 	}
 	gates, err := d.preconditionGates(s)
 	if err != nil {
@@ -216,8 +217,8 @@ func (d *driver) finishStep(ctx context.Context, s plan.Planned) error {
 		d.Progress.Note(SpecChangeNotice(d.ClusterArgs))
 	}
 	o := journal.OutcomeDetail{Facts: d.snapshot.Facts}
-	if d.pos.nodes != nil && d.snapshot.Nodes != nil {
-		o.Terminated, o.Launched = difference(d.pos.nodes, d.snapshot.Nodes), difference(d.snapshot.Nodes, d.pos.nodes)
+	if d.pos.Nodes != nil && d.snapshot.Nodes != nil {
+		o.Terminated, o.Launched = runstate.Difference(d.pos.Nodes, d.snapshot.Nodes), runstate.Difference(d.snapshot.Nodes, d.pos.Nodes)
 	}
-	return d.appendEntry(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: resultDone}, o)
+	return d.appendEntry(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(s), Result: runstate.ResultDone}, o)
 }

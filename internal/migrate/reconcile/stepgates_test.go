@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
@@ -14,7 +15,7 @@ func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
 		before int
 		leave  journal.Direction
 		want   string
-	}{{1, journal.Abort, EndedAborted}, {8, journal.Back, EndedRolledBack}} {
+	}{{1, journal.Abort, runstate.EndedAborted}, {8, journal.Back, runstate.EndedRolledBack}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newScene()
 			s.release(t)
@@ -24,7 +25,7 @@ func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
 				}
 				return []Gate{answers("hosts", 0, func() (journal.Verdict, string) { return journal.Fail, "no boothook" })}
 			}
-			if r := s.run(t); r.Ended != EndedStopped || !strings.Contains(r.Why, "no boothook") || s.position(t).reached != tt.before-1 {
+			if r := s.run(t); r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, "no boothook") || s.position(t).Reached != tt.before-1 {
 				t.Fatalf("ended %+v; want a stop before step %d", r, tt.before)
 			}
 			s.cfg.Direction = tt.leave

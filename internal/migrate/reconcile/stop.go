@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // stop ends a pass early although the run itself has no error: a gate did not pass, or the run waits for the operator.
@@ -21,7 +22,7 @@ const abortRequested = "abort asked for"
 
 // stopf returns the error that ends a run as stopped, with a formatted reason from which secrets are removed.
 func stopf(format string, args ...any) error {
-	return stop{Ended: EndedStopped, Why: redact.Text(fmt.Sprintf(format, args...))}
+	return stop{Ended: runstate.EndedStopped, Why: redact.Text(fmt.Sprintf(format, args...))}
 }
 
 // stopUnknown stops a run that cannot observe the cluster, since an unknown state does not count as a pass.

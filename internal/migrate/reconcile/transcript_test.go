@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/transcript"
 )
 
@@ -38,7 +39,7 @@ func TestTranscripts(t *testing.T) {
 					if err != nil {
 						return "", err
 					}
-					step, _, err := ApproveNext(t.Context(), s.store, at, Request{By: "ann"})
+					step, _, err := runstate.ApproveNext(t.Context(), s.store, at, runstate.Request{By: "ann"})
 					return step, err
 				},
 				"edit":    func(string) (string, error) { return "", s.backend.change(func(c *fakeCluster) { c.Edits++ }) },

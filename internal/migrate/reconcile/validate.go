@@ -18,7 +18,7 @@ const FailureAdvice = "such failures can stop the replacement of nodes; fix them
 // validateCluster returns what fails validation before a migration begins, and nothing once it has begun.
 func (d *driver) validateCluster(ctx context.Context) []journal.Failure {
 	v, ok := d.Executor.(Validator)
-	if !ok || d.pos.pass.Number > 0 {
+	if !ok || d.pos.Pass.Number > 0 {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)

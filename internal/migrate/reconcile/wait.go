@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // checkControl applies the operators' requests before a step and before each action. An abort ends the pass. For a
@@ -26,11 +27,13 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
-		c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
+		c, err := retry(ctx, func(ctx context.Context) (runstate.Control, error) {
+			return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
+		})
 		if err != nil {
 			return false, stopUnknown(ctx, err)
 		}
-		if c.Abort != nil && d.pos.pass.Direction != journal.Abort {
+		if c.Abort != nil && d.pos.Pass.Direction != journal.Abort {
 			if err := d.writeNote(s, "abort", "abort requested "+c.Abort.String()); err != nil {
 				return false, err
 			}
@@ -55,20 +58,20 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 
 // blocksFor reports whether the run waits in this process for an approval or the end of a pause, as ended says.
 func (d *driver) blocksFor(ended string) bool {
-	return d.Wait && (ended != EndedWaiting || !d.EndForApproval)
+	return d.Wait && (ended != runstate.EndedWaiting || !d.EndForApproval)
 }
 
 // announceWait journals why the run waits, under the result ended. If it blocks, it also prints how to continue.
 func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, how string) error {
-	note := approvalNote{NoteDetail: journal.NoteDetail{What: why}}
-	if ended == EndedWaiting {
+	note := runstate.ApprovalNote{NoteDetail: journal.NoteDetail{What: why}}
+	if ended == runstate.EndedWaiting {
 		note.Advice = append(d.advice(ctx, s), d.operatorAdvice(s)...)
 	}
 	if err := d.appendEntry(journal.Entry{Kind: journal.Note, Step: journal.StepKey(s), Result: ended}, note); err != nil || !d.blocksFor(ended) {
 		return err
 	}
 	if p := d.approvalPrompt(ended); p != nil {
-		how = p.Lines(Commands{Args: d.ClusterArgs}, "").String()
+		how = p.Lines(runstate.Commands{Args: d.ClusterArgs}, "").String()
 	}
 	d.Progress.Waiting(why, how)
 	return nil
@@ -95,15 +98,15 @@ func (d *driver) operatorAdvice(s plan.Planned) []string {
 
 // rollbackAdvice returns the advice on a step if it is part of a rollback, where no approval would show it.
 func (d *driver) rollbackAdvice(ctx context.Context, s plan.Planned) []string {
-	if d.pos.pass.Direction != journal.Back {
+	if d.pos.Pass.Direction != journal.Back {
 		return nil
 	}
 	return d.advice(ctx, s)
 }
 
 // approvalPrompt returns the prompt for the next step if the run waits for its approval, and otherwise nil.
-func (d *driver) approvalPrompt(ended string) *ApprovalPrompt {
-	if p, ok := (Record{Plan: d.Plan, Entries: d.journal.Entries()}).ApprovalPrompt(); ok && ended == EndedWaiting {
+func (d *driver) approvalPrompt(ended string) *runstate.ApprovalPrompt {
+	if p, ok := (runstate.Record{Plan: d.Plan, Entries: d.journal.Entries()}).ApprovalPrompt(); ok && ended == runstate.EndedWaiting {
 		return &p
 	}
 	return nil
@@ -115,33 +118,35 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 	if !s.NeedsApproval {
 		return nil
 	}
-	c, err := retry(ctx, func(ctx context.Context) (Control, error) { return readControl(ctx, d.Store, d.cluster, d.id) })
+	c, err := retry(ctx, func(ctx context.Context) (runstate.Control, error) {
+		return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
+	})
 	if err != nil {
 		return stopUnknown(ctx, err)
 	}
-	if _, ok := c.Approval(d.pos.pass.Number, s); !ok {
-		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, Commands{Args: d.ClusterArgs}.Approve(s.Number))
-		return stop{Ended: EndedWaiting, Why: why, Prompt: d.approvalPrompt(EndedWaiting)}
+	if _, ok := c.Approval(d.pos.Pass.Number, s); !ok {
+		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, runstate.Commands{Args: d.ClusterArgs}.Approve(s.Number))
+		return stop{Ended: runstate.EndedWaiting, Why: why, Prompt: d.approvalPrompt(runstate.EndedWaiting)}
 	}
 	return nil
 }
 
 // waitReason returns what the run must wait for and how the operator ends the wait; empty if it may continue.
-func (d *driver) waitReason(c Control, s plan.Planned) (ended, why, how string) {
-	_, approved := c.Approval(d.pos.pass.Number, s)
+func (d *driver) waitReason(c runstate.Control, s plan.Planned) (ended, why, how string) {
+	_, approved := c.Approval(d.pos.Pass.Number, s)
 	switch {
 	case c.Paused != nil:
-		return EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.ClusterArgs
-	case s.NeedsApproval && !d.pos.begun && !approved:
-		return EndedWaiting, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, DowntimeNotice(d.Plan.Problem, s.ID)),
-			"approve it with: " + Commands{Args: d.ClusterArgs}.Approve(s.Number)
+		return runstate.EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.ClusterArgs
+	case s.NeedsApproval && !d.pos.Begun && !approved:
+		return runstate.EndedWaiting, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, runstate.DowntimeNotice(d.Plan.Problem, s.ID)),
+			"approve it with: " + runstate.Commands{Args: d.ClusterArgs}.Approve(s.Number)
 	}
 	return "", "", ""
 }
 
 // noteContinuation journals who approved a step that is about to start, or else that a pause has ended.
-func (d *driver) noteContinuation(c Control, s plan.Planned, waited bool) error {
-	if a, ok := c.Approval(d.pos.pass.Number, s); ok && s.NeedsApproval && !d.pos.begun {
+func (d *driver) noteContinuation(c runstate.Control, s plan.Planned, waited bool) error {
+	if a, ok := c.Approval(d.pos.Pass.Number, s); ok && s.NeedsApproval && !d.pos.Begun {
 		return d.writeNote(s, "on", "approved "+a.String())
 	}
 	if waited {
@@ -163,7 +168,7 @@ func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action
 		verdict = `" could not be evaluated: `
 	}
 	_, reason, _ := strings.Cut(missing, verdict)
-	turn := stop{Ended: EndedWaiting, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
+	turn := stop{Ended: runstate.EndedWaiting, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
 	advice := d.kubeconfigAdvice(s)
 	turn.Why += advice
 	if !d.Wait || a.Confirm != "" || advice != "" {

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // FromJournal makes the report of a plan from the entries of its journal, oldest first. It fails if an entry belongs to
@@ -39,7 +39,7 @@ func FromJournal(f plan.File, entries []journal.Entry) (Migration, error) {
 }
 
 // FromRecord returns the report of a run, with its state.
-func FromRecord(r reconcile.Record, l lock.State, now time.Time) (Migration, error) {
+func FromRecord(r runstate.Record, l lock.State, now time.Time) (Migration, error) {
 	m, err := FromJournal(r.Plan, r.Entries)
 	if err == nil {
 		m.RunState, err = r.State(l, now)
@@ -299,7 +299,7 @@ func (b *builder) addCheckResult(e journal.Entry, d journal.GateDetail) error {
 
 // addNote adds a journal note to the report: an instance's termination to its action, any other as an operator command.
 func (b *builder) addNote(e journal.Entry, d journal.NoteDetail) error {
-	if e.Result == reconcile.ResultAPIDown || e.Result == reconcile.ResultAPIUp {
+	if e.Result == runstate.ResultAPIDown || e.Result == runstate.ResultAPIUp {
 		return nil // see [journal.RunState.Outage]
 	}
 	if d.Instance != "" && e.Action != "" {

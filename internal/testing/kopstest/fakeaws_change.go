@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// Detach implements kopsexec.Machines.
+// Detach implements step.Machines.
 func (p FakeAWS) Detach(ctx context.Context, id string) error {
 	return p.Change(ctx, func(s *FakeState) error {
 		i := s.instance(id)
@@ -24,7 +24,7 @@ func (p FakeAWS) Detach(ctx context.Context, id string) error {
 	})
 }
 
-// UndoSurge implements kopsexec.Machines. Like the real one it ends no more instances than come back.
+// UndoSurge implements step.Machines. Like the real one it ends no more instances than come back.
 func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error {
 	var refused, gone error
 	remove = slices.DeleteFunc(slices.Clone(remove), func(id string) bool {
@@ -66,7 +66,7 @@ func (p FakeAWS) UndoSurge(ctx context.Context, group string, old, remove []stri
 	return errors.Join(refused, gone, err)
 }
 
-// RestoreSize implements kopsexec.Machines.
+// RestoreSize implements step.Machines.
 func (p FakeAWS) RestoreSize(ctx context.Context, group string, old []string) error {
 	if s, err := p.Read(ctx); err != nil || s.Groups[s.group(group)].SavedSize == 0 {
 		return err
@@ -84,10 +84,10 @@ func (p FakeAWS) RestoreSize(ctx context.Context, group string, old []string) er
 	})
 }
 
-// Deregister implements kopsexec.Machines.
+// Deregister implements step.Machines.
 func (p FakeAWS) Deregister(ctx context.Context, id string) error { return p.register(ctx, id, true) }
 
-// Register implements kopsexec.Machines.
+// Register implements step.Machines.
 func (p FakeAWS) Register(ctx context.Context, id string) error { return p.register(ctx, id, false) }
 
 func (p FakeAWS) register(ctx context.Context, id string, out bool) error {
@@ -99,7 +99,7 @@ func (p FakeAWS) register(ctx context.Context, id string, out bool) error {
 	})
 }
 
-// Terminate implements kopsexec.Machines and [Site].
+// Terminate implements step.Machines and [Site].
 func (p FakeAWS) Terminate(ctx context.Context, id string) error {
 	return p.Change(ctx, func(s *FakeState) error {
 		if i := s.instance(id); i != nil {
@@ -111,7 +111,7 @@ func (p FakeAWS) Terminate(ctx context.Context, id string) error {
 	})
 }
 
-// StopTraffic implements kopsexec.Machines.
+// StopTraffic implements step.Machines.
 func (p FakeAWS) StopTraffic(ctx context.Context, id string) error {
 	if s, err := p.Read(ctx); err != nil || s.instance(id) == nil || s.instance(id).Out {
 		return err
@@ -119,7 +119,7 @@ func (p FakeAWS) StopTraffic(ctx context.Context, id string) error {
 	return p.Deregister(ctx, id)
 }
 
-// Enlarge implements kopsexec.Machines. A group with a higher desired capacity launches the difference (Auto Scaling API Reference,
+// Enlarge implements step.Machines. A group with a higher desired capacity launches the difference (Auto Scaling API Reference,
 // UpdateAutoScalingGroup).
 func (p FakeAWS) Enlarge(ctx context.Context, group string) error {
 	return p.changeGroup(ctx, group, func(_ *FakeState, g *FakeGroup) {
@@ -128,7 +128,7 @@ func (p FakeAWS) Enlarge(ctx context.Context, group string) error {
 	})
 }
 
-// Retire implements kopsexec.Machines. With the desired capacity decremented, the group launches no replacement (Auto Scaling API
+// Retire implements step.Machines. With the desired capacity decremented, the group launches no replacement (Auto Scaling API
 // Reference, TerminateInstanceInAutoScalingGroup).
 func (p FakeAWS) Retire(ctx context.Context, group, id string) error {
 	return p.changeGroup(ctx, group, func(s *FakeState, g *FakeGroup) {
@@ -139,7 +139,7 @@ func (p FakeAWS) Retire(ctx context.Context, group, id string) error {
 	})
 }
 
-// Shrink implements kopsexec.Machines.
+// Shrink implements step.Machines.
 func (p FakeAWS) Shrink(ctx context.Context, group string) error {
 	return p.changeGroup(ctx, group, func(_ *FakeState, g *FakeGroup) { g.Size, g.EnlargedFrom = cmp.Or(g.EnlargedFrom, g.Size), 0 })
 }
@@ -159,7 +159,7 @@ func (p FakeAWS) changeGroup(ctx context.Context, group string, change func(*Fak
 	})
 }
 
-// LaunchFailure implements kopsexec.Machines.
+// LaunchFailure implements step.Machines.
 func (p FakeAWS) LaunchFailure(ctx context.Context, group string) (string, error) {
 	s, err := p.Read(ctx)
 	if err != nil || s.Groups[s.group(group)].FailedLaunches == 0 {
@@ -169,10 +169,10 @@ func (p FakeAWS) LaunchFailure(ctx context.Context, group string) (string, error
 	return fmt.Sprintf("%s (attempt %d)", g.LaunchFailure, g.FailedLaunches), nil
 }
 
-// Console implements kopsexec.Machines.
+// Console implements step.Machines.
 func (FakeAWS) Console(context.Context, string) (string, error) { return "", nil }
 
-// Expose implements kopsexec.Infrastructure and [Site].
+// Expose implements step.Infrastructure and [Site].
 func (p FakeAWS) Expose(ctx context.Context, want cloud.Exposure) error {
 	ports := []int{3988}
 	if want.CiliumEtcd {
@@ -192,12 +192,12 @@ func (p FakeAWS) Expose(ctx context.Context, want cloud.Exposure) error {
 	})
 }
 
-// PutPolicy implements kopsexec.Infrastructure and [Site].
+// PutPolicy implements step.Infrastructure and [Site].
 func (p FakeAWS) PutPolicy(ctx context.Context, role, name, document string) error {
 	return p.policies(ctx, role, func(all map[string]string) { all[name] = document })
 }
 
-// DeletePolicy implements kopsexec.Infrastructure.
+// DeletePolicy implements step.Infrastructure.
 func (p FakeAWS) DeletePolicy(ctx context.Context, role, name string) error {
 	return p.policies(ctx, role, func(all map[string]string) { delete(all, name) })
 }
@@ -233,7 +233,7 @@ func same(a, b cloud.Rule) bool {
 	return a.From == b.From && a.To == b.To && a.Protocol == b.Protocol && a.Low == b.Low && a.High == b.High
 }
 
-// DropVersions implements kopsexec.Infrastructure.
+// DropVersions implements step.Infrastructure.
 func (p FakeAWS) DropVersions(ctx context.Context, template, keep string) (dropped int, err error) {
 	err = p.Change(ctx, func(s *FakeState) error {
 		for n := range s.Groups {
@@ -249,7 +249,7 @@ func (p FakeAWS) DropVersions(ctx context.Context, template, keep string) (dropp
 	return dropped, err
 }
 
-// DeleteClassic implements kopsexec.Infrastructure.
+// DeleteClassic implements step.Infrastructure.
 func (p FakeAWS) DeleteClassic(ctx context.Context, name string) error {
 	return p.Change(ctx, func(s *FakeState) error {
 		s.Balancers = slices.DeleteFunc(s.Balancers, func(b FakeBalancer) bool { return b.Name == name && b.Class == "classic" })

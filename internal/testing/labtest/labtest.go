@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
@@ -126,10 +127,10 @@ func Drive(t *testing.T, ctx context.Context, cfg reconcile.Config) (reconcile.R
 	t.Helper()
 	for range 2 * len(cfg.Plan.Steps) {
 		result, err := reconcile.Run(ctx, cfg)
-		if err != nil || result.Ended != reconcile.EndedWaiting {
+		if err != nil || result.Ended != runstate.EndedWaiting {
 			return result, err
 		}
-		record, err := reconcile.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, reconcile.RunID(cfg.Plan))
+		record, err := runstate.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, runstate.RunID(cfg.Plan))
 		if err != nil {
 			return result, err
 		}
@@ -137,8 +138,8 @@ func Drive(t *testing.T, ctx context.Context, cfg reconcile.Config) (reconcile.R
 		if err != nil {
 			return result, err
 		}
-		release := reconcile.Request{By: "test", At: time.Now()}
-		if _, ok, err := reconcile.ApproveNext(ctx, cfg.Store, st, release); err != nil || !ok {
+		release := runstate.Request{By: "test", At: time.Now()}
+		if _, ok, err := runstate.ApproveNext(ctx, cfg.Store, st, release); err != nil || !ok {
 			t.Fatalf("held at %s, and no hold to release: %v", result.Step, err)
 		}
 	}
@@ -155,7 +156,7 @@ type Follower struct {
 
 // The methods of reconcile.Progress.
 
-func (f *Follower) Started(l reconcile.Pass) {
+func (f *Follower) Started(l runstate.Pass) {
 	f.T.Logf("pass %d, %s, %d steps", l.Number, l.Direction, len(l.Steps))
 }
 func (f *Follower) Observed(reconcile.Snapshot)   {}

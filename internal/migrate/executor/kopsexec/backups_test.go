@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
@@ -72,7 +73,7 @@ func TestARollbackOfTheControlPlaneWarnsBeforeItsFirstStep(t *testing.T) {
 			}
 		}
 		r, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, oldKops)
-		if r.Ended != reconcile.EndedRolledBack || !strings.HasPrefix(progress.String(), "note "+cannotRestore) {
+		if r.Ended != runstate.EndedRolledBack || !strings.HasPrefix(progress.String(), "note "+cannotRestore) {
 			t.Errorf("%+v; want a rollback that begins with %q\n%s", r, cannotRestore, progress)
 		}
 	})

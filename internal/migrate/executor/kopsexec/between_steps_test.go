@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -105,7 +106,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 			}
 		}
 		s.wantDone(f, nil)
-		record, err := reconcile.Current(t.Context(), s.store, s.name)
+		record, err := runstate.Current(t.Context(), s.store, s.name)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -139,7 +140,7 @@ func TestTheApprovalPromptSaysWhatWasVerifiedAndWhatIsNext(t *testing.T) {
 			t.Fatalf("%+v, %v; want it to wait for approval", r, err)
 		}
 		anyTime := regexp.MustCompile(`\d\d:\d\d UTC`)
-		prompt := strings.ReplaceAll(r.Prompt.Lines(reconcile.Commands{Args: s.name}, "").String(), s.name, "atlas.k8s.local")
+		prompt := strings.ReplaceAll(r.Prompt.Lines(runstate.Commands{Args: s.name}, "").String(), s.name, "atlas.k8s.local")
 		for _, want := range []string{
 			"Verified     6 workers replaced",
 			"cluster validation (step 8, )",

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -20,7 +21,7 @@ func TestALaunchTemplateVersionMadeWhileARollIsStoppedIsNamedAtTheResume(t *test
 		f := s.plan(cluster.None)
 		s.release(f)
 		stopWithinCanary := reconcile.Gate{Name: "not yet", Check: func(ctx context.Context) (journal.Verdict, string) {
-			r, err := reconcile.Current(ctx, s.store, f.Problem.Cluster)
+			r, err := runstate.Current(ctx, s.store, f.Problem.Cluster)
 			if err != nil {
 				return journal.Unknown, err.Error()
 			}
@@ -42,7 +43,7 @@ func TestALaunchTemplateVersionMadeWhileARollIsStoppedIsNamedAtTheResume(t *test
 			t.Fatal(err)
 		}
 		r, output := s.runPass(f, reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedStopped || len(r.Changed) != 1 || !strings.Contains(r.Changed[0], "launch template   version 2 -> version 3") {
+		if r.Ended != runstate.EndedStopped || len(r.Changed) != 1 || !strings.Contains(r.Changed[0], "launch template   version 2 -> version 3") {
 			t.Errorf("%+v; want a stop that names the launch template\n%s", r, output)
 		}
 	})

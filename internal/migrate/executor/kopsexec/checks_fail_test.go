@@ -12,10 +12,12 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -85,7 +87,7 @@ func (v survey) migrate(s *scene, f plan.File, change func(*kopsexec.Config), op
 		look(nil)
 		r, err := reconcile.Run(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, change), Owner: "test", Progress: progress})
 		switch {
-		case err == nil && r.Ended == reconcile.EndedDone:
+		case err == nil && r.Ended == runstate.EndedDone:
 			look(nil)
 			return
 		case err != nil || operator == nil || !operator(r):
@@ -148,7 +150,7 @@ var surveyedClusters = map[string]func(*testing.T, survey){
 		s, _ := classicScene(t)
 		f := s.planFor(plan.Options{To: cluster.None, Via: plan.Terraform, CreateBalancer: true})
 		s.editObject("igconfig/control-plane/control-plane-a/nodeupconfig.yaml", "usesLegacyGossip: true", "usesLegacyGossip: false")
-		v.look(s, f, func(c *kopsexec.Config) { c.Terraform = &kopsexec.Terraform{Binary: &tfbin.Binary{}} })
+		v.look(s, f, func(c *kopsexec.Config) { c.Terraform = &terraformexec.Config{Binary: &tfbin.Binary{}} })
 	},
 	"an earlier release has left its gossip record": func(t *testing.T, v survey) {
 		s, _ := fakeScene(t, nil, "")

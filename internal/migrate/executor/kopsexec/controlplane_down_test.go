@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const controlPlaneUp = "every control-plane node is up"
@@ -43,7 +44,7 @@ func TestTheRollbackIsNotGivenUpWhileAControlPlaneNodeIsDown(t *testing.T) {
 			"could not be evaluated: " + id + " has unknown health":               targetHealth(id, cloud.TargetUnknown),
 		} {
 			r, progress := s.reconcileOnce(f, reconcile.Config{}, observing(fault))
-			if r.Ended != reconcile.EndedStopped || !strings.Contains(r.Why, controlPlaneUp+`" `+want) || s.group("nodes-a").Template.Older == 0 {
+			if r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, controlPlaneUp+`" `+want) || s.group("nodes-a").Template.Older == 0 {
 				t.Fatalf("%+v; want a stop before the old launch template versions are deleted: %s\n%s", r, want, progress)
 			}
 		}
@@ -56,7 +57,7 @@ func TestARollbackReplacesAControlPlaneNodeThatIsDown(t *testing.T) {
 		f := s.runToEndOf(plan.StepRollControlPlane)
 		broken := s.group("control-plane-a").Instances[0].ID
 		r, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, observing(targetHealth(broken, cloud.TargetUnhealthy)))
-		if r.Ended != reconcile.EndedRolledBack {
+		if r.Ended != runstate.EndedRolledBack {
 			t.Fatalf("%+v\n%s", r, progress)
 		}
 		if before, _, _ := strings.Cut(progress.String(), "terminating "+broken); strings.Contains(before, controlPlaneUp) {
@@ -82,7 +83,7 @@ func TestARunResumesWhileTheControlPlaneNodeThatItTerminatedIsAway(t *testing.T)
 			}
 		})
 		e := s.executor(f, func(c *kopsexec.Config) { booting(c); c.JoinWithin = 0 })
-		if r, _ := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: e, Owner: "test"}); r.Ended != reconcile.EndedInterrupted {
+		if r, _ := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: e, Owner: "test"}); r.Ended != runstate.EndedInterrupted {
 			t.Fatalf("%+v; want an interruption", r)
 		}
 		s.wantDone(f, booting)

@@ -14,11 +14,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -73,7 +75,7 @@ func (p fakeProber) Watch(ctx context.Context, sink func(probe.Path, probe.Sampl
 // outageScene is a cluster whose API is down for 4 minutes whenever a control-plane node is terminated.
 type outageScene struct {
 	*scene
-	kopsexec.Machines
+	step.Machines
 	outage       apiOutage
 	onTerminated func()
 }
@@ -136,7 +138,7 @@ func (s *outageScene) mustEnd(f plan.File, c reconcile.Config, want string) reco
 // directions.
 func (s *outageScene) checkReportedDowntime(directions ...journal.Direction) {
 	s.t.Helper()
-	record, err := reconcile.Current(s.t.Context(), s.store, s.name)
+	record, err := runstate.Current(s.t.Context(), s.store, s.name)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -165,14 +167,14 @@ func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing
 	synctest.Test(t, func(t *testing.T) {
 		s := newOutageScene(t, 1)
 		f := s.plan(cluster.None)
-		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedWaiting); !strings.Contains(r.Why, "API downtime: about 1 to 3 min") {
+		if r := s.mustEnd(f, reconcile.Config{}, runstate.EndedWaiting); !strings.Contains(r.Why, "API downtime: about 1 to 3 min") {
 			t.Errorf("the approval does not announce the downtime: %s", r.Why)
 		}
 		s.release(f)
-		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane))}, reconcile.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
+		if r := s.mustEnd(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane))}, runstate.EndedStopped); !strings.Contains(r.Why, "the test stops here") {
 			t.Fatal(r.Why)
 		}
-		s.mustEnd(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedRolledBack)
+		s.mustEnd(f, reconcile.Config{Direction: journal.Back}, runstate.EndedRolledBack)
 		s.checkReportedDowntime(journal.Forward, journal.Back)
 	})
 }
@@ -187,7 +189,7 @@ func TestPlanWithoutAnnouncementDoesNotStopOnUnavoidableDowntime(t *testing.T) {
 		}
 		f = plan.NewFile(f.Plan, f.Observed)
 		s.release(f)
-		s.mustEnd(f, reconcile.Config{}, reconcile.EndedDone)
+		s.mustEnd(f, reconcile.Config{}, runstate.EndedDone)
 		s.checkReportedDowntime(journal.Forward)
 	})
 }
@@ -200,10 +202,10 @@ func TestRunResumesDuringAnnouncedDowntime(t *testing.T) {
 		ctx, interrupt := context.WithCancel(t.Context())
 		defer interrupt()
 		s.onTerminated = interrupt
-		if r, progress, _ := s.reconcile(ctx, f, reconcile.Config{}); r.Ended != reconcile.EndedInterrupted || !s.outage.active() {
+		if r, progress, _ := s.reconcile(ctx, f, reconcile.Config{}); r.Ended != runstate.EndedInterrupted || !s.outage.active() {
 			t.Fatalf("%+v\n%s", r, progress)
 		}
-		s.mustEnd(f, reconcile.Config{}, reconcile.EndedDone)
+		s.mustEnd(f, reconcile.Config{}, runstate.EndedDone)
 	})
 }
 
@@ -213,7 +215,7 @@ func TestRunStopsIfAnnouncedDowntimeDoesNotEnd(t *testing.T) {
 		s.outage.length = time.Hour
 		f := s.plan(cluster.None)
 		s.release(f)
-		if r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped); !strings.Contains(r.Step, "replace the only control-plane node") {
+		if r := s.mustEnd(f, reconcile.Config{}, runstate.EndedStopped); !strings.Contains(r.Step, "replace the only control-plane node") {
 			t.Errorf("stopped at step %s: %s", r.Step, r.Why)
 		}
 	})
@@ -224,7 +226,7 @@ func TestUnannouncedDowntimeStopsTheRun(t *testing.T) {
 		s := newOutageScene(t, 3)
 		f := s.plan(cluster.None)
 		s.release(f)
-		r := s.mustEnd(f, reconcile.Config{}, reconcile.EndedStopped)
+		r := s.mustEnd(f, reconcile.Config{}, runstate.EndedStopped)
 		if !strings.Contains(r.Why, "the API stayed available from operator") {
 			t.Error(r.Why)
 		}
@@ -236,23 +238,23 @@ func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T
 	synctest.Test(t, func(t *testing.T) {
 		s := sceneOn(t, gossipOn(t, cluster.DigitalOcean, "3"), "1.35.2")
 		f := s.plan(cluster.None)
-		s.runPlan(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, reconcile.EndedStopped)
+		s.runPlan(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, runstate.EndedStopped)
 		outage, probes := apiOutage{length: 3 * time.Minute}, 0
 		s.deleting = func() bool { outage.begin(); return true }
 		operator := fakeProber{name: probe.OperatorProbeSource, fails: func() bool { probes++; return outage.active() && probes%3 == 0 }}
-		s.runPlan(f, reconcile.Config{ProbeSources: []probe.ProbeSource{operator}}, reconcile.EndedDone)
+		s.runPlan(f, reconcile.Config{ProbeSources: []probe.ProbeSource{operator}}, runstate.EndedDone)
 	})
 }
 
 func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
-	for source, want := range map[string]string{probe.OperatorProbeSource: reconcile.EndedDone, "workers": reconcile.EndedStopped} {
+	for source, want := range map[string]string{probe.OperatorProbeSource: runstate.EndedDone, "workers": runstate.EndedStopped} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := listScene(t)
 			f := s.alongTo(plan.StepRemoveDNSController)
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
 			r, progress := s.runPass(f, reconcile.Config{ProbeSources: []probe.ProbeSource{fakeProber{name: source, fails: outage.active}}}, nil)
-			if r.Ended != want || want == reconcile.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
+			if r.Ended != want || want == runstate.EndedStopped && !strings.Contains(r.Step, "replace 3 control-plane nodes") {
 				t.Errorf("with downtime for %s: %+v, want %s\n%s", source, r, want, progress)
 			}
 		})
@@ -271,11 +273,11 @@ func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
 		r, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, nil), Owner: "test", Wait: true})
-		if r.Ended != reconcile.EndedWaiting || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
+		if r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
 			t.Fatalf("%+v, %v", r, err)
 		}
 		operator := fakeProber{name: probe.OperatorProbeSource, fails: func() bool { return false }}
-		if r, progress := s.runPass(f, reconcile.Config{ProbeSources: []probe.ProbeSource{operator}}, nil); r.Ended != reconcile.EndedDone {
+		if r, progress := s.runPass(f, reconcile.Config{ProbeSources: []probe.ProbeSource{operator}}, nil); r.Ended != runstate.EndedDone {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func (s *scene) dryRun(f plan.File, d journal.Direction, e reconcile.Executor) reconcile.Preview {
@@ -96,7 +97,7 @@ func TestElsewhereADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 			all = append(all, m.Name)
 		}
 		commands, instances := announced(s.dryRun(f, journal.Forward, s.executor(f, nil)))
-		s.runPlan(f, reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(f, reconcile.Config{}, runstate.EndedDone)
 		s.checkArrived(len(all))
 		if slices.Sort(all); !slices.Equal(instances, all) {
 			t.Errorf("the dry run names the instances %v; want %v", instances, all)

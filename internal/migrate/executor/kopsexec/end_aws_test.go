@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestAWSFromGossipToNone(t *testing.T) {
@@ -23,7 +24,7 @@ func TestAWSFromGossipToNone(t *testing.T) {
 	t.Logf("plan: %s", plan.JoinIDs(ids))
 	result, progress := s.run(f, s.executor(f, nil))
 	t.Logf("%s", progress)
-	if result.Ended != reconcile.EndedDone {
+	if result.Ended != runstate.EndedDone {
 		t.Fatalf("got %+v, want done", result)
 	}
 	s.checkEnd(f, progress)
@@ -44,7 +45,7 @@ func TestAWSFromGossipToHybridToNone(t *testing.T) {
 	for _, to := range []cluster.DNSMode{cluster.Hybrid, cluster.None} {
 		f := s.plan(to)
 		result, progress := s.run(f, s.executor(f, nil))
-		if result.Ended != reconcile.EndedDone {
+		if result.Ended != runstate.EndedDone {
 			t.Fatalf("to %s: got %+v, want done\n%s", to, result, progress)
 		}
 		seen := s.see()
@@ -72,7 +73,7 @@ func TestAWSFromNoneBackToGossip(t *testing.T) {
 	}
 	back := &trace{t: t}
 	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: journal.Back})
-	if err != nil || result.Ended != reconcile.EndedRolledBack {
+	if err != nil || result.Ended != runstate.EndedRolledBack {
 		t.Fatalf("back: %+v, %v\n%s", result, err, back)
 	}
 	seen := s.see()

@@ -3,78 +3,110 @@ package kopsexec
 import (
 	"context"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-var _ reconcile.RollbackChecker = (*Executor)(nil)
-
-func (e *Executor) etcd() etcdguard.Guard {
-	return etcdguard.Guard{Store: e.Store, Cluster: e.Problem.Cluster, Kube: e.Kube}
+// pinEtcd makes each step that updates launch templates pin the version of etcd first, since kops replace may have removed the pin. It
+// also makes sure that the pin is applied before the control plane is replaced.
+func (e *Executor) pinEtcd(steps step.Table) {
+	for id, s := range steps {
+		if id.Updates() != "" {
+			steps[id] = s.Amend(e.pinFirst, e.etcdPinChanges)
+		}
+	}
+	e.replacer.Extend(replace.Extension{Prepare: e.applyEtcdPin})
 }
 
-// withEtcdPinned makes a step that updates launch templates pin the version of etcd first. Each such step does, since kops replace
-// may have removed the pin.
-func (e *Executor) withEtcdPinned(step actionsFunc) actionsFunc {
-	return func(ctx context.Context, w snapshot, s plan.Planned) ([]reconcile.Action, error) {
-		actions, err := step(ctx, w, s)
-		if s.ID.Updates() == "" || len(actions) == 0 || actions[0].Do == nil {
-			return actions, err
-		}
-		update := actions[0].Do
-		actions[0].Do = func(ctx context.Context, logf func(string)) error {
-			if _, err := e.etcd().Pin(ctx, logf); err != nil {
-				return err
-			}
-			return update(ctx, logf)
-		}
-		return actions, err
+func (e *Executor) pinFirst(_ context.Context, _ step.Snapshot, _ plan.Planned, actions []reconcile.Action) ([]reconcile.Action, error) {
+	if len(actions) == 0 || actions[0].Do == nil {
+		return actions, nil
 	}
+	update := actions[0].Do
+	actions[0].Do = func(ctx context.Context, logf func(string)) error {
+		if _, err := e.env.Etcd().Pin(ctx, logf); err != nil {
+			return err
+		}
+		return update(ctx, logf)
+	}
+	return actions, nil
+}
+
+// etcdPinChanges lists, for a dry run, the versions that the plan's first update pins.
+func (e *Executor) etcdPinChanges(ctx context.Context, _ step.Snapshot, s plan.Planned) (all []reconcile.Change, _ error) {
+	if e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" }) {
+		return nil, nil
+	}
+	clusters, err := e.env.Etcd().Read(ctx)
+	for _, c := range clusters {
+		if c.InSpec == "" {
+			all = append(all, step.NewChange(reconcile.Update, "etcd cluster", c.Name, "pin version "+c.OnVolumes+" in the spec, for a rollback"))
+		}
+	}
+	return all, err
 }
 
 // applyEtcdPin makes sure that kOps has applied the pin before a migration replaces the control plane. It has not in a run that an
 // earlier release of Muster began, or if a pipeline has replaced the spec and updated the cluster.
-func (e *Executor) applyEtcdPin(ctx context.Context, s plan.Planned, logf func(string)) error {
-	if s.Reverts || s.ID.Replaces() != cluster.RoleControlPlane {
+func (e *Executor) applyEtcdPin(ctx context.Context, r replace.Run) error {
+	if r.Step.Reverts || r.Step.ID.Replaces() != cluster.RoleControlPlane {
 		return nil
 	}
-	if applied, err := e.etcd().Pin(ctx, logf); applied || err != nil {
+	if applied, err := e.env.Etcd().Pin(ctx, r.Log); applied || err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
+	ctx, cancel := context.WithTimeout(ctx, terraformexec.Timeout)
 	defer cancel()
-	if e.Terraform != nil {
-		update, _ := lists.Find(e.Steps, func(id plan.StepID) bool { return id.Updates() == cluster.RoleControlPlane })
-		return e.applyTerraform(ctx, plan.Planned{ID: update}, logf)
+	if e.env.ViaTerraform() {
+		update, _ := lists.Find(e.env.Steps, func(id plan.StepID) bool { return id.Updates() == cluster.RoleControlPlane })
+		return e.terraform.Apply(ctx, plan.Planned{ID: update}, r.Log)
 	}
-	return e.runKops(ctx, plan.Update{}.Args(e.Problem.Cluster), logf)
+	return e.env.RunKops(ctx, plan.Update{}.Args(e.env.Problem.Cluster), r.Log)
 }
 
 // CheckRollback returns an error if the nodes of the previous kOps could not start etcd.
 func (e *Executor) CheckRollback(ctx context.Context) error {
-	if e.OldKops == nil {
+	if e.env.OldKops == nil {
 		return nil // a rollback that needs it does not start
 	}
-	problem, err := e.etcd().RestoreProblem(ctx, e.OldKops.Version)
+	problem, err := e.env.Etcd().RestoreProblem(ctx, e.env.OldKops.Version)
 	if problem != "" {
 		return &reconcile.RefusedError{Why: "cannot roll back, and nothing was changed: " + problem}
 	}
 	return err
 }
 
-// etcdPinChanges lists, for a dry run, the versions that the plan's first update pins.
-func (e *Executor) etcdPinChanges(ctx context.Context, s plan.Planned) (all []reconcile.Change, _ error) {
-	if s.ID.Updates() == "" || e.comesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" }) {
-		return nil, nil
+// AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups.
+func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []string) {
+	if s.ID.Replaces() != cluster.RoleControlPlane {
+		return nil
 	}
-	clusters, err := e.etcd().Read(ctx)
-	for _, c := range clusters {
-		if c.InSpec == "" {
-			all = append(all, newChange(reconcile.Update, "etcd cluster", c.Name, "pin version "+c.OnVolumes+" in the spec, for a rollback"))
-		}
+	seen, err := e.env.Observe(ctx)
+	if err != nil {
+		return []string{"not checked: etcd backups: " + err.Error()}
 	}
-	return all, err
+	if !s.Reverts && e.env.OldKops == nil && e.env.Problem.LaunchesSuccessorFirst() {
+		lines = append(lines, "have your previous kOps at hand: if the API does not come back, a rollback needs it (--kops-before)")
+	}
+	var laterKops []string
+	if s.Reverts && e.env.OldKops != nil {
+		laterKops = append(laterKops, e.env.OldKops.Version)
+	}
+	backups, gaps := seen.Backups(ctx, e.env.Store, laterKops...)
+	switch text, usable := audit.DescribeBackups(backups); {
+	case !usable:
+		lines = append(lines, "warning: "+text+"; see muster explain MU712")
+	case text != "":
+		lines = append(lines, text)
+	}
+	for _, gap := range gaps {
+		lines = append(lines, "not checked: "+gap.String())
+	}
+	return lines
 }

@@ -23,6 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -131,7 +132,7 @@ func (s *scene) wantEnd(f plan.File, d journal.Direction, want string) *trace {
 }
 
 func TestEtcdKeepsItsVersionWhileARollbackIsOffered(t *testing.T) {
-	for direction, end := range map[journal.Direction]string{journal.Forward: reconcile.EndedDone, journal.Back: reconcile.EndedRolledBack} {
+	for direction, end := range map[journal.Direction]string{journal.Forward: runstate.EndedDone, journal.Back: runstate.EndedRolledBack} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newEtcdScene(t)
 			f := s.plan(cluster.None)

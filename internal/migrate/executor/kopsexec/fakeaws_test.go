@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -101,10 +101,10 @@ func scenery(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.Fak
 // release approves every step of a plan, in every pass.
 func (s *scene) release(f plan.File) {
 	s.t.Helper()
-	err := reconcile.UpdateControl(s.t.Context(), s.store, s.name, reconcile.RunID(f), func(c *reconcile.Control) {
+	err := runstate.UpdateControl(s.t.Context(), s.store, s.name, runstate.RunID(f), func(c *runstate.Control) {
 		for pass := 1; pass < 9; pass++ {
 			for _, step := range f.Steps {
-				c.Approvals = append(c.Approvals, reconcile.StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: reconcile.Request{By: "test"}})
+				c.Approvals = append(c.Approvals, runstate.StoredApproval{Pass: pass, Step: journal.StepKey(step), Request: runstate.Request{By: "test"}})
 			}
 		}
 	})

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
@@ -30,10 +31,10 @@ func TestARunEndsWhenKopsHasNothingToUpdate(t *testing.T) {
 		updates  int
 		ended    string
 	}{
-		"nothing is left":                {[]string{""}, 0, reconcile.EndedDone},
-		"something is left":              {[]string{"IAMRolePolicy/nodes", ""}, 1, reconcile.EndedDone},
-		"kOps lists it whatever it does": {[]string{"WarmPool/nodes", "WarmPool/nodes"}, 1, reconcile.EndedDone},
-		"something else appears":         {[]string{"WarmPool/nodes", "IAMRolePolicy/nodes"}, 1, reconcile.EndedStopped},
+		"nothing is left":                {[]string{""}, 0, runstate.EndedDone},
+		"something is left":              {[]string{"IAMRolePolicy/nodes", ""}, 1, runstate.EndedDone},
+		"kOps lists it whatever it does": {[]string{"WarmPool/nodes", "WarmPool/nodes"}, 1, runstate.EndedDone},
+		"something else appears":         {[]string{"WarmPool/nodes", "IAMRolePolicy/nodes"}, 1, runstate.EndedStopped},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := fakeScene(t, nil, "")
@@ -90,7 +91,7 @@ func TestARollbackPrunesOnlyWhatTheMigrationHasAdded(t *testing.T) {
 				}
 			})
 			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Executor: e, Owner: "test", Direction: journal.Back, Progress: &trace{t: t}})
-			if err != nil || r.Ended != reconcile.EndedRolledBack || pruned != want {
+			if err != nil || r.Ended != runstate.EndedRolledBack || pruned != want {
 				t.Errorf("got %+v, %v; pruned is %t with:\n%s", r, err, pruned, items)
 			}
 		})
@@ -105,12 +106,12 @@ func TestAMigrationIsNotDoneWhileKopsWouldReplaceANode(t *testing.T) {
 		node := s.kube.Node(s.kube.Nodes()[0])
 		node.Annotations = map[string]string{"kops.k8s.io/needs-update": ""}
 		s.kube.PutNode(*node)
-		if r, _ := s.runPass(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedWaiting || !strings.Contains(r.Why, "kops rolling-update cluster --name lyra.k8s.local --yes: it lists "+node.Name) {
+		if r, _ := s.runPass(f, reconcile.Config{}, nil); r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "kops rolling-update cluster --name lyra.k8s.local --yes: it lists "+node.Name) {
 			t.Errorf("got %+v", r)
 		}
 		node.Annotations = nil
 		s.kube.PutNode(*node)
-		s.wantEnd(f, journal.Forward, reconcile.EndedDone)
+		s.wantEnd(f, journal.Forward, runstate.EndedDone)
 	})
 }
 
@@ -120,7 +121,7 @@ func TestARollbackNamesTheNodesThatKopsStillLists(t *testing.T) {
 			s, _ := fakeScene(t, nil, "")
 			f := s.plan(cluster.None)
 			s.runUntil(f, next)
-			s.wantEnd(f, journal.Back, reconcile.EndedRolledBack)
+			s.wantEnd(f, journal.Back, runstate.EndedRolledBack)
 			if got := s.executor(f, nil).DescribeKeptNodes(t.Context()); !strings.HasSuffix(got, want) || want == "" && got != "" {
 				t.Errorf("after a rollback from %s: %q, want %q", next, got, want)
 			}
@@ -183,7 +184,7 @@ func TestClusterAutoscalerKeepsItsNodeGroupsDuringARollback(t *testing.T) {
 		})
 		f := s.plan(cluster.None)
 		s.runUntil(f, plan.StepScrub)
-		progress := s.wantEnd(f, journal.Back, reconcile.EndedRolledBack)
+		progress := s.wantEnd(f, journal.Back, runstate.EndedRolledBack)
 		if slices.Contains(seen, "no groups") || !strings.Contains(progress.String(), "keeping the node groups of Cluster Autoscaler") {
 			t.Errorf("the add-on was %q\n%s", seen, progress)
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // roleKeeper keeps roles and bindings as far as who has applied them: an API server lists each in managedFields (Kubernetes's
@@ -65,7 +66,7 @@ func TestRollbackFromFloatingIPs(t *testing.T) {
 			s, h := listScene(t)
 			before := s.remains(h.FakeAWS)
 			r, progress := s.runPass(s.alongTo(step), reconcile.Config{Direction: journal.Back}, nil)
-			if r.Ended != reconcile.EndedRolledBack || h.daemonSet(t.Context()) || len(s.roles.writers) > 0 {
+			if r.Ended != runstate.EndedRolledBack || h.daemonSet(t.Context()) || len(s.roles.writers) > 0 {
 				t.Fatalf("back from %s: %+v; DaemonSet left: %v; roles left: %v\n%s", step, r, h.daemonSet(t.Context()), s.roles.writers, progress)
 			}
 			s.checkRestored(before, h.FakeAWS, "back from "+string(step), progress)
@@ -83,7 +84,7 @@ func TestFloatingIPsAreKeptUntilMeshHasNodeAddresses(t *testing.T) {
 			t.Fatalf("%+v; want a stop, with the DaemonSet\n%s", r, progress)
 		}
 		s.mesh.stale = false
-		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedRolledBack || h.daemonSet(t.Context()) {
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != runstate.EndedRolledBack || h.daemonSet(t.Context()) {
 			t.Fatalf("%+v; want the end, without the DaemonSet\n%s", r, progress)
 		}
 		if left := slices.Collect(maps.Keys(s.roles.writers)); !slices.Equal(left, []string{"roles/muster-agent"}) {
@@ -96,7 +97,7 @@ func TestAPartialRollbackKeepsTheFloatingIPs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
 		f := s.alongTo("add-agent")
-		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, To: numberOf(f, "serve")}, nil); r.Ended != reconcile.EndedRolledBack || !h.daemonSet(t.Context()) {
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, To: numberOf(f, "serve")}, nil); r.Ended != runstate.EndedRolledBack || !h.daemonSet(t.Context()) {
 			t.Fatalf("%+v; want the end, with the DaemonSet\n%s", r, progress)
 		}
 	})

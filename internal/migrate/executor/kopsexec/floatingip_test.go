@@ -17,10 +17,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -96,7 +97,7 @@ func listScene(t *testing.T) (*scene, *floatingIPCloud) {
 		return err == nil
 	}}
 	s.provider, s.poll, s.roles = h, 10*time.Second, &roleKeeper{api: s.kube, writers: map[string][]string{}}
-	s.list = kopsexec.FloatingIPConfig{Subnets: h, Image: "muster-agent", Agent: kopshook.Config{URL: "https://example.com/muster-agent", SHA256: strings.Repeat("0", 64)}}
+	s.list = floatingip.Config{Subnets: h, Image: "muster-agent", Agent: kopshook.Config{URL: "https://example.com/muster-agent", SHA256: strings.Repeat("0", 64)}}
 	s.boot(s.poll)
 	return s, h
 }
@@ -111,7 +112,7 @@ func TestAClusterGoesAlongAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)
 		r, progress := s.runPass(s.planList(), reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedDone || len(replacedBy(progress)) != 5 || h.daemonSet(t.Context()) {
+		if r.Ended != runstate.EndedDone || len(replacedBy(progress)) != 5 || h.daemonSet(t.Context()) {
 			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(progress), progress)
 		}
 		list := []string{"10.9.97.254", "10.9.98.254", "10.9.99.254"}

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -20,7 +21,7 @@ func (s *scene) migrateWithout(steps ...plan.StepID) *trace {
 	f := s.plan(cluster.None)
 	s.release(f)
 	r, progress := s.runPass(f, reconcile.Config{}, nil)
-	if r.Ended != reconcile.EndedDone || slices.ContainsFunc(f.Steps, func(p plan.Planned) bool { return slices.Contains(steps, p.ID) }) {
+	if r.Ended != runstate.EndedDone || slices.ContainsFunc(f.Steps, func(p plan.Planned) bool { return slices.Contains(steps, p.ID) }) {
 		s.t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, progress)
 	}
 	if again := s.plan(cluster.None); len(again.Steps) > 0 {

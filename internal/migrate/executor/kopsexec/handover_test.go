@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -115,7 +116,7 @@ func (s *quorumScene) run(d journal.Direction, fuse *killtest.Fuse) (reconcile.R
 		Direction: d, APIDown: !s.apiWorks(), ProbeSources: s.sources, Gates: s.until(s.plan, numberOf(s.plan, plan.StepRollControlPlane)),
 	})
 	if fuse.Dead() != nil {
-		_, err = lock.Break(s.t.Context(), s.store, reconcile.LockKey(s.name))
+		_, err = lock.Break(s.t.Context(), s.store, runstate.LockKey(s.name))
 	}
 	if err != nil {
 		s.t.Fatalf("%v\n%s", err, progress)
@@ -175,7 +176,7 @@ func TestASuccessorThatCannotBootCausesNoOutage(t *testing.T) {
 				s := newQuorumScene(t, 1)
 				evicted := len(s.kube.Evicted())
 				fault(s)
-				r := s.want(journal.Forward, reconcile.EndedStopped, cause)
+				r := s.want(journal.Forward, runstate.EndedStopped, cause)
 				if now := running(s.group(controlPlaneGroup)); r.Outage != nil || !slices.Equal(now, s.original) || len(s.kube.Evicted()) > evicted || len(s.kube.Pods("muster-")) > 0 {
 					t.Errorf("%+v with instances %v; want %v undisturbed, and no pod left", r, now, s.original)
 				}
@@ -184,7 +185,7 @@ func TestASuccessorThatCannotBootCausesNoOutage(t *testing.T) {
 				s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 				s.booter.RestrictPulls("registry.k8s.io")
 				s.must(s.aws.FailLaunches(t.Context(), controlPlaneGroup, ""))
-				s.want(journal.Forward, reconcile.EndedStopped, "it was drained, and its successor has booted", farEnough)
+				s.want(journal.Forward, runstate.EndedStopped, "it was drained, and its successor has booted", farEnough)
 				s.wantSettled("after the repair")
 			})
 		})
@@ -197,7 +198,7 @@ func TestARollbackBringsTheAPIBack(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newQuorumScene(t, c.size)
 				s.breakMigratedNodes()
-				s.want(journal.Forward, reconcile.EndedStopped)
+				s.want(journal.Forward, runstate.EndedStopped)
 				survivors := slices.DeleteFunc(running(s.group(controlPlaneGroup)), func(id string) bool { return !slices.Contains(s.original, id) })
 				if c.down == 2 {
 					s.must(s.aws.Terminate(t.Context(), survivors[0]))
@@ -208,7 +209,7 @@ func TestARollbackBringsTheAPIBack(t *testing.T) {
 					t.Fatalf("the API works: %t", s.apiWorks())
 				}
 				began := time.Now()
-				s.want(journal.Back, reconcile.EndedRolledBack)
+				s.want(journal.Back, runstate.EndedRolledBack)
 				s.wantSettled("after the rollback")
 				if took, now := time.Since(began), running(s.group(controlPlaneGroup)); took > 10*time.Minute || len(slices.DeleteFunc(survivors, func(id string) bool { return slices.Contains(now, id) })) > 0 {
 					t.Errorf("the rollback took %v, and left %v; want no wait for a broken node, and the working ones kept", took, now)
@@ -224,15 +225,15 @@ func TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor(t *testing.T) {
 		fails       func(inGap, brokenRuns bool) bool
 		ended, text string
 	}{
-		"the gaps end with it": {func(inGap, brokenRuns bool) bool { return inGap && brokenRuns }, reconcile.EndedRolledBack, ""},
-		"the gaps stay":        {func(inGap, _ bool) bool { return inGap }, reconcile.EndedStopped, `"the API stayed available from operator" failed`},
-		"no probe succeeds":    {func(_, _ bool) bool { return true }, reconcile.EndedStopped, `"the API answers from operator" failed`},
+		"the gaps end with it": {func(inGap, brokenRuns bool) bool { return inGap && brokenRuns }, runstate.EndedRolledBack, ""},
+		"the gaps stay":        {func(inGap, _ bool) bool { return inGap }, runstate.EndedStopped, `"the API stayed available from operator" failed`},
+		"no probe succeeds":    {func(_, _ bool) bool { return true }, runstate.EndedStopped, `"the API answers from operator" failed`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				s := newQuorumScene(t, 3)
 				s.breakMigratedNodes()
-				s.want(journal.Forward, reconcile.EndedStopped)
+				s.want(journal.Forward, runstate.EndedStopped)
 				_, instances := s.controlPlane()
 				broken := instances[slices.IndexFunc(instances, func(i kopstest.FakeInstance) bool { return !slices.Contains(s.original, i.ID) })].ID
 				afterBaseline := time.Now().Add(15 * time.Second)
@@ -253,9 +254,9 @@ func TestEveryViewTellsOfTheOutage(t *testing.T) {
 		s := newQuorumScene(t, 1)
 		s.breakMigratedNodes()
 		terminated := "Muster terminated the control-plane node " + s.original[0]
-		r := s.want(journal.Forward, reconcile.EndedStopped, terminated, "the outage lasts longer than expected")
+		r := s.want(journal.Forward, runstate.EndedStopped, terminated, "the outage lasts longer than expected")
 		successor := running(s.group(controlPlaneGroup))[0] + " of control-plane-a is running; target health: unhealthy"
-		record, err := reconcile.Current(t.Context(), s.store, s.name)
+		record, err := runstate.Current(t.Context(), s.store, s.name)
 		s.must(err)
 		m, err := report.FromRecord(record, lock.State{}, time.Now())
 		s.must(err)
@@ -271,12 +272,12 @@ func TestARollbackThatCannotHelpSaysWhatDoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newQuorumScene(t, 1)
 		s.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Name == controlPlaneGroup && !g.Enlarged })
-		s.want(journal.Forward, reconcile.EndedStopped)
-		if r := s.want(journal.Back, reconcile.EndedStopped, "no rollback can help", "aws ec2 describe-volumes"); r.Outage == nil {
+		s.want(journal.Forward, runstate.EndedStopped)
+		if r := s.want(journal.Back, runstate.EndedStopped, "no rollback can help", "aws ec2 describe-volumes"); r.Outage == nil {
 			t.Errorf("%+v; want the outage", r)
 		}
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
-		s.want(journal.Back, reconcile.EndedRolledBack, "the API is back")
+		s.want(journal.Back, runstate.EndedRolledBack, "the API is back")
 		s.wantSettled("after the repair")
 	})
 }
@@ -292,9 +293,9 @@ func killHandover(t *testing.T, stride int) {
 					t.Logf("%d points; killed at each %dth", fuse.Passed(), stride)
 				}
 				if d == journal.Forward {
-					s.want(d, reconcile.EndedStopped, farEnough)
+					s.want(d, runstate.EndedStopped, farEnough)
 				} else {
-					s.want(d, reconcile.EndedRolledBack)
+					s.want(d, runstate.EndedRolledBack)
 				}
 				s.wantSettled(fmt.Sprintf("killed at %d, then %s", at, d.Label()))
 			})
@@ -308,10 +309,10 @@ func killRecovery(t *testing.T, stride int) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newQuorumScene(t, 1)
 			s.breakMigratedNodes()
-			s.want(journal.Forward, reconcile.EndedStopped)
+			s.want(journal.Forward, runstate.EndedStopped)
 			s.run(journal.Back, &killtest.Fuse{At: at})
 			down = !s.apiWorks()
-			s.want(journal.Back, reconcile.EndedRolledBack)
+			s.want(journal.Back, runstate.EndedRolledBack)
 			s.wantSettled(fmt.Sprint("killed at ", at))
 		})
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -89,7 +90,7 @@ func TestAKarpenterGroupIsMigrated(t *testing.T) {
 				if len(f.Problem.Starts) != 1 {
 					t.Errorf("the plan is for %d possible states, want the one that was observed", len(f.Problem.Starts))
 				}
-				_, progress := k.want(reconcile.EndedDone, f, reconcile.Config{})
+				_, progress := k.want(runstate.EndedDone, f, reconcile.Config{})
 				k.wantSettled(nodes)
 				k.wantJoins()
 				if verified := strings.Contains(progress.String(), "has joined and passes validation"); verified != (nodes == 0) {
@@ -108,7 +109,7 @@ func TestAStaticNodePoolIsMigratedWithoutSurge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := karpenterScene(t, 2)
 		k.apply(karpenter.NodePoolsPath+"/own", jsonObject{"spec": jsonObject{"replicas": 2}})
-		k.want(reconcile.EndedDone, k.start(), reconcile.Config{})
+		k.want(runstate.EndedDone, k.start(), reconcile.Config{})
 		k.wantSettled(2)
 	})
 }
@@ -131,13 +132,13 @@ func TestAKarpenterCanaryThatDoesNotJoinCostsNoNode(t *testing.T) {
 				k := karpenterScene(t, nodes)
 				k.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Karpenter })
 				f := k.start()
-				if result, _ := k.want(reconcile.EndedStopped, f, reconcile.Config{}); !strings.Contains(result.Why, "has not registered as a Node") {
+				if result, _ := k.want(runstate.EndedStopped, f, reconcile.Config{}); !strings.Contains(result.Why, "has not registered as a Node") {
 					t.Errorf("stopped for %s", result.Why)
 				}
 				if claims := fmt.Sprint(k.list(karpenter.NodeClaimsPath)); strings.Count(claims, "name:own-") != nodes || strings.Contains(claims, "muster-") {
 					t.Errorf("NodeClaims %s, want the original ones alone", claims)
 				}
-				k.want(reconcile.EndedRolledBack, f, reconcile.Config{Direction: journal.Back})
+				k.want(runstate.EndedRolledBack, f, reconcile.Config{Direction: journal.Back})
 				k.wantSettled(nodes)
 			})
 		})
@@ -154,11 +155,11 @@ func TestARevertedEC2NodeClassStopsTheRoll(t *testing.T) {
 			}
 		}
 		f := k.start()
-		if result, _ := k.want(reconcile.EndedStopped, f, reconcile.Config{}); !strings.Contains(result.Why, "GitOps") {
+		if result, _ := k.want(runstate.EndedStopped, f, reconcile.Config{}); !strings.Contains(result.Why, "GitOps") {
 			t.Errorf("stopped for %s", result.Why)
 		}
 		k.afterWrite = func() {}
-		k.want(reconcile.EndedDone, f, reconcile.Config{})
+		k.want(runstate.EndedDone, f, reconcile.Config{})
 		k.wantSettled(2)
 	})
 }
@@ -182,7 +183,7 @@ func (k *fakeKarpenter) interruptAt(f plan.File, n int) {
 func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 	// The changes of a run, by their number.
 	const paused, beforeNodeClass, surged, halfResumed = 1, 2, 4, 6
-	ends := map[journal.Direction]string{journal.Forward: reconcile.EndedDone, journal.Back: reconcile.EndedRolledBack}
+	ends := map[journal.Direction]string{journal.Forward: runstate.EndedDone, journal.Back: runstate.EndedRolledBack}
 	for direction, changes := range map[journal.Direction][]int{
 		journal.Forward: {beforeNodeClass, surged, halfResumed},
 		journal.Back:    {paused, beforeNodeClass, surged, halfResumed},
@@ -211,8 +212,8 @@ func TestAKarpenterGroupIsMigratedThroughHybrid(t *testing.T) {
 		k := karpenterScene(t, 1)
 		f := k.plan(cluster.Hybrid)
 		k.release(f)
-		k.want(reconcile.EndedDone, f, reconcile.Config{})
-		k.want(reconcile.EndedDone, k.start(), reconcile.Config{})
+		k.want(runstate.EndedDone, f, reconcile.Config{})
+		k.want(runstate.EndedDone, k.start(), reconcile.Config{})
 		k.wantSettled(1)
 	})
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -45,11 +46,11 @@ func killAtAndRollBack(t *testing.T, at int) (back int) {
 	if _, progress, err := s.migrate(f, fuse); fuse.Dead() == nil {
 		t.Fatalf("not killed at %d: %v\n%s", at, err, progress)
 	}
-	if _, err := lock.Break(t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
+	if _, err := lock.Break(t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 		t.Fatal(err)
 	}
-	r, err := reconcile.Current(t.Context(), s.store, s.name)
-	if errors.Is(err, reconcile.ErrNoRun) {
+	r, err := runstate.Current(t.Context(), s.store, s.name)
+	if errors.Is(err, runstate.ErrNoRun) {
 		return 0
 	}
 	if err != nil {
@@ -65,7 +66,7 @@ func killAtAndRollBack(t *testing.T, at int) (back int) {
 	last := r.Entries[len(r.Entries)-1]
 	what := fmt.Sprintf("killed at %d, after the %s of %s %s", at, last.Kind, last.Step, last.Action)
 	result, output := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-	if result.Ended != reconcile.EndedRolledBack && result.Ended != reconcile.EndedNothing {
+	if result.Ended != runstate.EndedRolledBack && result.Ended != runstate.EndedNothing {
 		t.Errorf("%s: ended %+v\n%s", what, result, output)
 		return 1
 	}
@@ -122,7 +123,7 @@ func TestAControlPlaneNodeIsNotEndedOnceAnotherHasDied(t *testing.T) {
 			s.killable(&killtest.Fuse{})(c)
 			c.Machines, c.Infrastructure = d, d
 		})})
-		if err != nil || result.Ended != reconcile.EndedStopped || !strings.Contains(result.Why, "is not Ready") {
+		if err != nil || result.Ended != runstate.EndedStopped || !strings.Contains(result.Why, "is not Ready") {
 			t.Errorf("ended %+v, %v; want that %s stays\n%s", result, err, leaving, progress)
 		}
 		for _, id := range d.ended {

@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -175,11 +176,11 @@ func (s *scene) migrate(f plan.File, fuse *killtest.Fuse) (reconcile.Result, *tr
 // resume lets the lock of the dead run out and goes on to the end.
 func (s *scene) resume(f plan.File) *trace {
 	s.t.Helper()
-	if _, err := lock.Break(s.t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
+	if _, err := lock.Break(s.t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 		s.t.Fatal(err)
 	}
 	result, progress, err := s.migrate(f, &killtest.Fuse{})
-	if err != nil || result.Ended != reconcile.EndedDone && result.Ended != reconcile.EndedNothing {
+	if err != nil || result.Ended != runstate.EndedDone && result.Ended != runstate.EndedNothing {
 		s.t.Fatalf("going on it ended %+v, %v\n%s", result, err, progress)
 	}
 	return progress
@@ -187,7 +188,7 @@ func (s *scene) resume(f plan.File) *trace {
 
 func (s *scene) journal() []string {
 	s.t.Helper()
-	r, err := reconcile.Current(s.t.Context(), s.store, s.name)
+	r, err := runstate.Current(s.t.Context(), s.store, s.name)
 	if err != nil {
 		s.t.Fatal(err)
 	}
@@ -208,7 +209,7 @@ func undisturbed(t *testing.T) (u unkilled) {
 		s.release(f)
 		fuse := &killtest.Fuse{}
 		result, progress, err := s.migrate(f, fuse)
-		if err != nil || result.Ended != reconcile.EndedDone {
+		if err != nil || result.Ended != runstate.EndedDone {
 			t.Fatalf("nobody killed it, and it ended %+v, %v\n%s", result, err, progress)
 		}
 		s.checkEnd(f, progress)
@@ -260,7 +261,7 @@ func (s *scene) again(f plan.File, shortest int) (deaths int) {
 		fuse := &killtest.Fuse{At: at}
 		result, progress, err := s.migrate(f, fuse)
 		if fuse.Dead() == nil {
-			if err != nil || result.Ended != reconcile.EndedDone && result.Ended != reconcile.EndedNothing {
+			if err != nil || result.Ended != runstate.EndedDone && result.Ended != runstate.EndedNothing {
 				s.t.Fatalf("after %d deaths it ended %+v, %v\n%s", deaths, result, err, progress)
 			}
 			return deaths
@@ -268,7 +269,7 @@ func (s *scene) again(f plan.File, shortest int) (deaths int) {
 		if deaths++; deaths > 200 {
 			s.t.Fatalf("killed %d times, and still not at the end\n%s", deaths, progress)
 		}
-		if _, err := lock.Break(s.t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
+		if _, err := lock.Break(s.t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 			s.t.Fatal(err)
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestElsewhereAClusterOfManyGroupsLeavesGossip(t *testing.T) { onEveryCloud(t, migrateManyGroups) }
@@ -32,7 +33,7 @@ func TestElsewhereAStoppedWorkerIsReplacedWithTheOthers(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		s := hybridOn(t, c)
 		s.kube.RemoveNode(s.stopWorker())
-		s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedDone)
 		s.checkArrived(3)
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // A person has taken a cluster of kOps 1.35 some way with 1.36: update; replace a worker or a member of the control plane; set none.
@@ -56,7 +57,7 @@ func TestElsewhereAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 					(first < 1 || f.Steps[first-1].ID != plan.StepCanary) {
 					t.Errorf("no worker has booted with the update, and there is no canary:\n%s", explain.Plan(f))
 				}
-				s.runPlan(f, reconcile.Config{}, reconcile.EndedDone)
+				s.runPlan(f, reconcile.Config{}, runstate.EndedDone)
 				s.checkArrived(f.Replaced.Workers + f.Replaced.ControlPlane)
 			})
 		})

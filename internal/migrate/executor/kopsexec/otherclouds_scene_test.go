@@ -34,6 +34,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -302,6 +303,6 @@ func migrateManyGroups(t *testing.T, c cluster.Cloud) {
 	if c == cluster.Azure || c == cluster.OpenStack {
 		want += 3 // by way of hybrid
 	}
-	s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+	s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedDone)
 	s.checkArrived(want)
 }

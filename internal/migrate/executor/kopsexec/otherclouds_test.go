@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
@@ -29,7 +30,7 @@ func TestElsewhereAClusterOfKops135LeavesGossip(t *testing.T) {
 			s.checkRefused("--create-balancer")
 			want += 2
 		}
-		s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedDone)
 		s.checkArrived(want)
 	})
 }
@@ -50,7 +51,7 @@ func TestElsewhereEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 				if g.Spec.Cloud == cluster.OpenStack {
 					want += g.Spec.Size(cluster.RoleNode) // by way of hybrid
 				}
-				s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+				s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedDone)
 				s.checkArrived(want)
 			})
 		})
@@ -65,7 +66,7 @@ func TestElsewhereOnOpenStackAnOutdatedWorkerIsNoCanary(t *testing.T) {
 		if err := s.site.Kops(t.Context(), "1.35.2", "update", "cluster", "--yes"); err != nil {
 			t.Fatal(err)
 		}
-		s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedDone)
 		s.checkArrived(5)
 	})
 }
@@ -94,7 +95,7 @@ func TestOutsideAWSARollThatTheOperatorBeganIsFinished(t *testing.T) {
 				if !slices.ContainsFunc(s.blockersFor137(), func(why string) bool { return strings.Contains(why, "still has outdated nodes") }) {
 					t.Error("the audit misses the workers of before")
 				}
-				s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+				s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedDone)
 				s.checkArrived(3 - tt.n)
 			})
 		})
@@ -106,7 +107,7 @@ func TestElsewhereARunGoesOnAfterKopsDiedBetweenDeletingAndMaking(t *testing.T) 
 		s := hybridOn(t, c)
 		s.deleting = func() bool { return s.deleted > 2 }
 		f := s.plan(cluster.None)
-		for _, want := range []string{reconcile.EndedStopped, reconcile.EndedStopped, reconcile.EndedDone} {
+		for _, want := range []string{runstate.EndedStopped, runstate.EndedStopped, runstate.EndedDone} {
 			s.runPlan(f, reconcile.Config{}, want)
 		}
 		s.checkArrived(3)
@@ -124,7 +125,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 		f := s.plan(cluster.None)
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
 		for range 2 {
-			if r := s.runPlan(f, reconcile.Config{}, reconcile.EndedStopped); s.deleted != 1 || !strings.Contains(r.Why, "has not registered as a Node") {
+			if r := s.runPlan(f, reconcile.Config{}, runstate.EndedStopped); s.deleted != 1 || !strings.Contains(r.Why, "has not registered as a Node") {
 				t.Fatalf("%d machines deleted: %s", s.deleted, r.Why)
 			}
 		}
@@ -132,7 +133,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 			s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })
 			return true
 		}
-		s.runPlan(f, reconcile.Config{Direction: journal.Back}, reconcile.EndedRolledBack)
+		s.runPlan(f, reconcile.Config{Direction: journal.Back}, runstate.EndedRolledBack)
 		if _, gossiping := s.site.Census(); gossiping != 3 || len(s.kube.Nodes()) != 3 || s.see().Version != f.KopsVersion() {
 			t.Errorf("%d machines as before, nodes %s, kOps %s", gossiping, s.kube.Nodes(), s.see().Version)
 		}

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // useDebian11 gives every instance group an image whose cloud-init rewrites /etc/hosts.
@@ -32,7 +33,7 @@ func TestEveryMigratedNodeHasTheBoothookAndIsReplacedOnce(t *testing.T) {
 		f := s.plan(cluster.None)
 		s.release(f)
 		r, progress := s.runPass(f, reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedDone || len(replacedBy(progress)) != 5 {
+		if r.Ended != runstate.EndedDone || len(replacedBy(progress)) != 5 {
 			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(progress), progress)
 		}
 		for _, g := range s.see().Cloud.Groups {
@@ -53,7 +54,7 @@ func TestARollbackRemovesTheBoothookAndReplacesOnlyTheCanary(t *testing.T) {
 			t.Fatal("the canary has no boothook")
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedRolledBack || !maps.Equal(replacedBy(progress), want) {
+		if r.Ended != runstate.EndedRolledBack || !maps.Equal(replacedBy(progress), want) {
 			t.Fatalf("%+v, replaced %v; want %v\n%s", r, replacedBy(progress), want, progress)
 		}
 		for _, g := range s.see().Spec.Groups {

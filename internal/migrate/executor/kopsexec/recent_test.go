@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 const observeTime = 2 * time.Second
@@ -65,7 +65,7 @@ func TestAMigrationWithSlowObservationsTakesTheSameActions(t *testing.T) {
 					c.Provider = &slowCloud{Provider: s.provider}
 				}
 			}))
-			if result.Ended != reconcile.EndedDone {
+			if result.Ended != runstate.EndedDone {
 				t.Fatalf("%+v\n%s", result, progress)
 			}
 			actions = append(actions, len(actionLine.FindAllString(progress.String(), -1)))

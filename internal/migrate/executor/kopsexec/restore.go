@@ -1,86 +1,112 @@
 package kopsexec
 
 import (
-	"cmp"
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
-	"strings"
+	"path"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/addons"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-const notRestored = "the original launch templates are not restored yet"
-
-// describeUnchanged explains why an instance with another launch template version is not replaced.
-func describeUnchanged(g cloud.Group, i cloud.Instance) string {
-	return fmt.Sprintf("%s is not replaced: its launch template version %s has the same contents as version %s", i.ID, i.Version, g.Template.Version)
+// restoreTemplates returns the update of a rollback: the kOps that created the cluster applies
+// the original spec.
+func (up updater) restoreTemplates(role cluster.Role) step.ActionsFunc {
+	return func(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+		if up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+			return nil, nil
+		}
+		updates := up.env.Problem.Updates(s.ID)
+		check := "the workers' launch templates use the original DNS mode"
+		if role == cluster.RoleControlPlane {
+			check = "the control plane's launch templates use the original DNS mode"
+		}
+		return []reconcile.Action{{
+			ID: "restore", What: s.Title, Timeout: step.UpdateTimeout,
+			Commands: lists.Map(updates, func(u plan.Update) string { return up.env.OldKopsCommand(u.Args(up.env.Problem.Cluster)) }),
+			Do: func(ctx context.Context, logf func(string)) error {
+				for _, u := range updates {
+					if err := up.runRestore(ctx, u, logf); err != nil {
+						return err
+					}
+				}
+				return up.env.MarkDoneOnSuccess(s, loadbalancer.RestoreCrossZone(ctx, up.env, w, logf))
+			},
+			Gates: []reconcile.Gate{
+				up.env.VerdictGate(check, time.Minute, func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
+					return up.replacer.CheckRestored(w, role)
+				}),
+				up.newNodesJoinGate(),
+			},
+		}}, nil
+	}
 }
 
-// rollbackReason explains why a rollback replaces an instance, since the migration may not have touched every node.
-func rollbackReason(g cloud.Group, i cloud.Instance) string {
-	switch {
-	case g.Karpenter:
-		return ", whose user data differs from the restored nodeup script"
-	case g.Template.Version == "":
-		return ""
-	case i.Generation == cloud.GenerationOld && i.Version != "":
-		return fmt.Sprintf(", whose launch template version %s differs from version %s", i.Version, g.Template.Version)
+// runRestore runs an update with the previous kOps. Only the control plane's is limited.
+func (up updater) runRestore(ctx context.Context, u plan.Update, logf func(string)) error {
+	run := func() error { return up.env.RunOldKops(ctx, u.Args(up.env.Problem.Cluster), logf) }
+	if u.Roles == "" {
+		return run()
 	}
-	return ", because it cannot be compared with the current launch template"
+	return up.keepingAutoscaler(ctx, logf, run)
 }
 
-// checkRestored checks that a role's launch templates are the original ones, and lists which instances will be replaced
-// and which stay.
-func (e *Executor) checkRestored(w snapshot, role cluster.Role) (journal.Verdict, string) {
-	v, why := e.inAllStates(w, func(s plan.State) bool { return e.Problem.TemplatesRestored(s, role) })
-	if v != journal.Pass {
-		return v, cmp.Or(why, "they still have the migration's configuration")
+// keepingAutoscaler runs an update that leaves out the workers, and then puts Cluster Autoscaler's add-on back as it was. kOps
+// renders it without node groups then, and no flag excludes one add-on. The update of all instance groups that follows in every
+// rollback writes it anew.
+func (up updater) keepingAutoscaler(ctx context.Context, logf func(string), update func() error) error {
+	_, before, found, err := up.readAddon(ctx, kops.AutoscalerAddon)
+	if err != nil {
+		return err
 	}
-	var descriptions []string
-	for _, g := range w.groups(role) {
-		for _, i := range g.Living() {
-			switch {
-			case isOutdated(i):
-				descriptions = append(descriptions, "to be replaced: "+i.ID+rollbackReason(g, i))
-			case i.Version != "" && i.Version != g.Template.Version:
-				descriptions = append(descriptions, describeUnchanged(g, i))
-			}
+	if !found {
+		return update()
+	}
+	paths := store.Paths(up.env.Problem.Cluster)
+	key := path.Join(paths.Addons(), before.Manifest)
+	manifest, err := up.env.Store.Get(ctx, key)
+	if err != nil {
+		return fmt.Errorf("read %s: %w", store.Where(up.env.Store, key), err)
+	}
+	updateErr := update() // which may have written the add-on even if it fails
+
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), step.RequestTimeout)
+	defer cancel()
+	channel, after, found, err := up.readAddon(ctx, kops.AutoscalerAddon)
+	if err == nil && found && after.Hash != before.Hash {
+		logf("keeping the node groups of Cluster Autoscaler, which kOps leaves out of this update")
+		// The manifest comes first: the control plane records the channel's hash for whatever it finds.
+		if _, err = up.env.Store.Put(ctx, path.Join(paths.Addons(), after.Manifest), manifest.Data, store.Any); err == nil {
+			_, err = up.env.Store.Put(ctx, channel.Key, bytes.ReplaceAll(channel.Data, []byte(after.Hash), []byte(before.Hash)), channel.Version)
 		}
 	}
-	if len(descriptions) == 0 {
-		return journal.Pass, "every node matches its instance group's launch template"
+	if err != nil {
+		err = fmt.Errorf("keep the add-on %s: %w", kops.AutoscalerAddon, err)
 	}
-	return journal.Pass, strings.Join(descriptions, "; ")
+	return errors.Join(updateErr, err)
 }
 
-// areRestored reports whether a role's launch templates are known to be the original ones.
-func (e *Executor) areRestored(w snapshot, role cluster.Role) bool {
-	v, _ := e.checkRestored(w, role)
-	return v == journal.Pass
-}
-
-// requireRestored fails while a role's launch templates are not the original ones, since new nodes would need replacing
-// again. With the error it returns the expected actions, for a dry run.
-func (e *Executor) requireRestored(w snapshot, role cluster.Role) (expected []reconcile.Action, err error) {
-	if e.areRestored(w, role) {
-		return nil, nil
+// readAddon returns the bootstrap channel, and its entry of an add-on.
+func (up updater) readAddon(ctx context.Context, name string) (channel store.Object, _ addons.Addon, found bool, err error) {
+	key := store.Paths(up.env.Problem.Cluster).BootstrapChannel()
+	var all []addons.Addon
+	if channel, err = up.env.Store.Get(ctx, key); err == nil {
+		all, err = addons.Parse(channel.Data)
 	}
-	var stay []string
-	for _, g := range w.groups(role) {
-		for _, i := range g.Living() {
-			if !isOutdated(i) {
-				expected = append(expected, reconcile.Action{Group: g.Name, Node: i.ID, What: fmt.Sprintf("replace %s of %s, launched from launch template version %s", i.ID, g.Name, i.Version)})
-				continue
-			}
-			stay = append(stay, fmt.Sprintf("%s (version %s)", i.ID, i.Version))
-		}
+	if err != nil {
+		return channel, addons.Addon{}, false, fmt.Errorf("read %s: %w", store.Where(up.env.Store, key), err)
 	}
-	if len(stay) == 0 {
-		return expected, errors.New(notRestored)
-	}
-	return expected, fmt.Errorf("%s; these instances are replaced only if they differ from the restored launch template: %s", notRestored, strings.Join(stay, ", "))
+	addon, found := lists.Find(all, func(a addons.Addon) bool { return a.Name == name })
+	return channel, addon, found, nil
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // replaceDNSType writes the cluster's spec as kops replace does: with a new generation.
@@ -34,7 +35,7 @@ func (s *scene) replaceDNSType(value string) {
 // onceAt returns a gate that calls do once: before a step begins, or else after an action of it.
 func (s *scene) onceAt(step plan.StepID, begun bool, do func()) []reconcile.Gate {
 	return []reconcile.Gate{{Name: "meanwhile", Check: func(ctx context.Context) (journal.Verdict, string) {
-		r, err := reconcile.Current(ctx, s.store, s.name)
+		r, err := runstate.Current(ctx, s.store, s.name)
 		if err != nil {
 			return journal.Unknown, err.Error()
 		}
@@ -50,7 +51,7 @@ func (s *scene) onceAt(step plan.StepID, begun bool, do func()) []reconcile.Gate
 // checkStoppedBeforeUpdate fails unless a run has stopped at a reverted spec, and the workers have their first launch template.
 func (s *scene) checkStoppedBeforeUpdate(r reconcile.Result, progress *trace) {
 	s.t.Helper()
-	if r.Ended != reconcile.EndedStopped || !strings.HasPrefix(r.Why, "the spec was reverted") || s.group("nodes-a").Template.Older > 0 {
+	if r.Ended != runstate.EndedStopped || !strings.HasPrefix(r.Why, "the spec was reverted") || s.group("nodes-a").Template.Older > 0 {
 		s.t.Fatalf("%+v\n%s", r, progress)
 	}
 }
@@ -66,7 +67,7 @@ func TestARunStopsIfTheSpecIsRevertedDuringAnotherEditOfIt(t *testing.T) {
 		if !strings.Contains(progress.String(), "note the spec was changed; if you keep it in git") {
 			t.Errorf("set-none has no notice\n%s", progress)
 		}
-		if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedRolledBack {
+		if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != runstate.EndedRolledBack {
 			t.Errorf("rollback: %+v\n%s", r, progress)
 		}
 	})
@@ -77,20 +78,20 @@ func TestARunStopsIfTheSpecIsRevertedDuringAPauseAndResumesOnceItIsRestored(t *t
 		s, _ := fakeScene(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
-		pause := func(request *reconcile.Request) {
-			if err := reconcile.UpdateControl(t.Context(), s.store, s.name, reconcile.RunID(f), func(c *reconcile.Control) { c.Paused = request }); err != nil {
+		pause := func(request *runstate.Request) {
+			if err := runstate.UpdateControl(t.Context(), s.store, s.name, runstate.RunID(f), func(c *runstate.Control) { c.Paused = request }); err != nil {
 				t.Error(err)
 			}
 		}
 		s.checkStoppedBeforeUpdate(s.runPass(f, reconcile.Config{Wait: true, Gates: s.onceAt(plan.StepUpdateWorkers, false, func() {
-			pause(&reconcile.Request{By: "ann"})
+			pause(&runstate.Request{By: "ann"})
 			time.AfterFunc(time.Minute, func() {
 				s.replaceDNSType("Private")
 				pause(nil)
 			})
 		})}, nil))
 		s.replaceDNSType("None")
-		if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone {
+		if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != runstate.EndedDone {
 			t.Errorf("after the spec was restored: %+v\n%s", r, progress)
 		}
 		if s.auditFindsRevert() {
@@ -127,7 +128,7 @@ func TestTheAuditFindsNoRevertedSpecDuringAMigrationOrItsRollback(t *testing.T) 
 			t.Fatalf("%+v\n%s", r, progress)
 		}
 		r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{noAlarm}}, nil)
-		if r.Ended != reconcile.EndedRolledBack || s.auditFindsRevert() {
+		if r.Ended != runstate.EndedRolledBack || s.auditFindsRevert() {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})

@@ -12,14 +12,16 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // slowControlPlane is a cluster whose new API servers accept connections after a minute, and answer after two.
 type slowControlPlane struct {
 	*scene
-	kopsexec.Machines
+	step.Machines
 	booting       apiOutage
 	registered    atomic.Bool // the new instance is a target
 	registerFails atomic.Bool
@@ -73,10 +75,10 @@ func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
 				}
 				if interrupted {
 					s.registerFails.Store(true)
-					wantEnd(reconcile.EndedStopped)
+					wantEnd(runstate.EndedStopped)
 					s.registerFails.Store(false)
 				}
-				wantEnd(reconcile.EndedDone)
+				wantEnd(runstate.EndedDone)
 			})
 		})
 	}

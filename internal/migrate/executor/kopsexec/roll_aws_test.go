@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -27,7 +28,7 @@ func TestNothingOldWaitsInAWarmPool(t *testing.T) {
 		f := s.plan(cluster.None)
 		s.release(f)
 		r, progress := s.runPass(f, reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedDone || !strings.Contains(fmt.Sprint(progress), "warm pool") {
+		if r.Ended != runstate.EndedDone || !strings.Contains(fmt.Sprint(progress), "warm pool") {
 			t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, progress)
 		}
 		after, err := p.Read(t.Context())

@@ -24,9 +24,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -36,7 +38,7 @@ const benchDrain = time.Minute
 // evicted pod takes a minute to stop.
 type largeGroup struct {
 	cloud.Provider
-	kopsexec.Machines
+	step.Machines
 	s *scene
 
 	apiRequests, cloudCalls atomic.Int64
@@ -201,7 +203,7 @@ func measureRoll(t *testing.T, workers int) (f rollFigures) {
 				c.JoinWithin, c.DrainWithin, c.Poll, c.MinReady, c.PostDrainDelay = 0, 0, 0, 10*time.Second, 5*time.Second
 			}),
 		})
-		if r.Ended != reconcile.EndedInterrupted || len(g.boots) != workers || len(g.instances) != workers {
+		if r.Ended != runstate.EndedInterrupted || len(g.boots) != workers || len(g.instances) != workers {
 			t.Fatalf("%+v; %d launched, %d running", r, len(g.boots), len(g.instances))
 		}
 		f.took, f.ideal = time.Since(began), idealSchedule(g.boots, workers/10)

@@ -21,9 +21,11 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 )
@@ -92,7 +94,7 @@ func TestNoControlPlaneNodeIsTerminatedWhileAnEtcdClusterLacksAMember(t *testing
 						}
 					})(c)
 				})
-				if terminated != tt.terminated || (r.Ended == reconcile.EndedDone) != (tt.stop == "") || !strings.Contains(r.Why, tt.stop) {
+				if terminated != tt.terminated || (r.Ended == runstate.EndedDone) != (tt.stop == "") || !strings.Contains(r.Why, tt.stop) {
 					t.Errorf("%+v after %d terminations; want %d, and the stop %q\n%s", r, terminated, tt.terminated, tt.stop, progress)
 				}
 			})
@@ -122,7 +124,7 @@ func TestOnlyAMemberThatAnswersAHandshakeWorks(t *testing.T) {
 	if err := os.WriteFile(kubeconfig, api.Kubeconfig(), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	prober := kopsexec.PortForwardEtcd{Via: kube.Config{Kubeconfig: kubeconfig}}
+	prober := etcdguard.PortForward{Via: kube.Config{Kubeconfig: kubeconfig}}
 	if err := prober.Probe(t.Context(), []netip.AddrPort{on("10.0.0.1", serving.Listener)})[0]; err != nil {
 		t.Errorf("a member that serves: %v", err)
 	}

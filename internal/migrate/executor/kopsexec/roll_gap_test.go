@@ -23,6 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -133,7 +134,7 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 						return nil
 					}
 				})
-				if !dead.Load() || r.Ended != reconcile.EndedStopped || !strings.Contains(r.Why, test.want) {
+				if !dead.Load() || r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, test.want) {
 					t.Errorf("%+v\n%s", r, progress)
 				}
 			})

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // Where `kops delete instance` replaces the nodes, the roll validates, waits and taints as it does on AWS.
@@ -30,7 +31,7 @@ func TestElsewhereAPendingCriticalPodStopsTheRoll(t *testing.T) {
 			Spec:       corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
 			Status:     corev1.PodStatus{Phase: corev1.PodPending},
 		})
-		r := s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedStopped)
+		r := s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedStopped)
 		if !strings.Contains(r.Why, "pod kube-system/coredns-0 is pending") || s.deleted > 0 || len(s.kube.Evicted()) > 0 {
 			t.Errorf("deleted %d instances, evicted %v, and stopped because %s", s.deleted, s.kube.Evicted(), r.Why)
 		}
@@ -48,6 +49,6 @@ func TestElsewhereOutdatedNodesAreTaintedAndSlowOnesAreWaitedFor(t *testing.T) {
 			}
 			return true
 		}
-		s.runPlan(s.plan(cluster.None), reconcile.Config{}, reconcile.EndedDone)
+		s.runPlan(s.plan(cluster.None), reconcile.Config{}, runstate.EndedDone)
 	})
 }

@@ -22,12 +22,15 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -56,7 +59,7 @@ func (s *scene) reconcileOnce(f plan.File, c reconcile.Config, change func(*kops
 func (s *scene) wantDone(f plan.File, change func(*kopsexec.Config)) *trace {
 	s.t.Helper()
 	r, progress := s.reconcileOnce(f, reconcile.Config{}, change)
-	if r.Ended != reconcile.EndedDone {
+	if r.Ended != runstate.EndedDone {
 		s.t.Fatalf("%+v\n%s", r, progress)
 	}
 	return progress
@@ -68,7 +71,7 @@ func (s *scene) wantStopWithoutLoss(f plan.File, change func(*kopsexec.Config), 
 	before, evicted := running(s.group("nodes-a")), len(s.kube.Evicted())
 	r, progress := s.reconcileOnce(f, reconcile.Config{}, change)
 	for _, reason := range reasons {
-		if r.Ended != reconcile.EndedStopped || !strings.Contains(r.Why, reason) {
+		if r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, reason) {
 			s.t.Errorf("%+v; want a stop because %q\n%s", r, reason, progress)
 		}
 	}
@@ -105,7 +108,7 @@ func (s *scene) cordon(name string) {
 
 // spy calls a function before each change of an instance.
 type spy struct {
-	kopsexec.Machines
+	step.Machines
 	before func(call, id string)
 }
 
@@ -198,15 +201,15 @@ func TestValidationIsNotJournaledAsPassedWhileItFails(t *testing.T) {
 		})
 		// A rollback replaces broken workers although the cluster never passes.
 		_, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, nil)
-		if text := progress.String(); !strings.Contains(text, "note 1 of 2 nodes are up to date") || strings.Contains(text, reconcile.ValidationGate+": pass") {
-			t.Errorf("want a replacement without a pass of %s:\n%s", reconcile.ValidationGate, text)
+		if text := progress.String(); !strings.Contains(text, "note 1 of 2 nodes are up to date") || strings.Contains(text, runstate.ValidationGate+": pass") {
+			t.Errorf("want a replacement without a pass of %s:\n%s", runstate.ValidationGate, text)
 		}
 	})
 }
 
 func TestPodPatterns(t *testing.T) {
 	for pattern, valid := range map[string]bool{"kube-system/coredns-*": true, "*/*": true, "coredns": false, "a/": false, "a/b/c": false, "a/[": false} {
-		if err := kopsexec.CheckPodPattern(pattern); (err == nil) != valid {
+		if err := replace.CheckPodPattern(pattern); (err == nil) != valid {
 			t.Errorf("%q: %v", pattern, err)
 		}
 	}
@@ -280,7 +283,7 @@ func TestEveryTerminationIsPrecededByDeregistrationAndJournaled(t *testing.T) {
 			s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {maxSurge: "+surge+"}\n  externalLoadBalancers: [{targetGroupArn: 'arn:shop'}]\n  role:")
 			old, calls := running(s.group("nodes-a")), map[string][]string{}
 			progress := s.wantDone(s.plan(cluster.None), spyOn(func(call, id string) { calls[id] = append(calls[id], call) }))
-			record, err := reconcile.Current(t.Context(), s.store, s.name)
+			record, err := runstate.Current(t.Context(), s.store, s.name)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -300,7 +303,7 @@ func TestAGroupWithoutDrainAndTerminateIsLeftToTheOperator(t *testing.T) {
 		s, _ := fakeScene(t, nil, "")
 		s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {drainAndTerminate: false}\n  role:")
 		r, progress := s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, spyOn(func(call, id string) { t.Errorf("%s %s", call, id) }))
-		if r.Ended != reconcile.EndedWaiting || !strings.Contains(r.Why, "replace the nodes of nodes-a yourself, because rollingUpdate.drainAndTerminate is false") {
+		if r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "replace the nodes of nodes-a yourself, because rollingUpdate.drainAndTerminate is false") {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})
@@ -365,7 +368,7 @@ func TestARunReplacesAsManyWorkersAtOnceAsItsLimitAllows(t *testing.T) {
 					case "terminate":
 						delete(detached, id)
 						if terminated++; terminated == 3 && test.changeTo != "" {
-							s.steer(f, func(c *reconcile.Control) { c.MaxAway = &reconcile.MaxAwayRequest{Value: test.changeTo} })
+							s.steer(f, func(c *runstate.Control) { c.MaxAway = &runstate.MaxAwayRequest{Value: test.changeTo} })
 						}
 					}
 				}))
@@ -377,8 +380,8 @@ func TestARunReplacesAsManyWorkersAtOnceAsItsLimitAllows(t *testing.T) {
 	}
 }
 
-func (s *scene) steer(f plan.File, change func(*reconcile.Control)) {
-	if err := reconcile.UpdateControl(s.t.Context(), s.store, s.name, reconcile.RunID(f), change); err != nil {
+func (s *scene) steer(f plan.File, change func(*runstate.Control)) {
+	if err := runstate.UpdateControl(s.t.Context(), s.store, s.name, runstate.RunID(f), change); err != nil {
 		s.t.Error(err)
 	}
 }
@@ -389,12 +392,12 @@ func TestAPauseLetsTheReplacementInProgressFinish(t *testing.T) {
 		s.resizeWorkers(p, 3)
 		f := s.runToEndOf(plan.StepCanary)
 		r, progress := s.reconcileOnce(f, reconcile.Config{}, spyOn(func(string, string) {
-			s.steer(f, func(c *reconcile.Control) { c.Paused = &reconcile.Request{By: "test"} })
+			s.steer(f, func(c *runstate.Control) { c.Paused = &runstate.Request{By: "test"} })
 		}))
-		if workers := s.group("nodes-a").Living(); r.Ended != reconcile.EndedPaused || len(s.kube.Evicted()) != 2 || len(workers) != 3 {
+		if workers := s.group("nodes-a").Living(); r.Ended != runstate.EndedPaused || len(s.kube.Evicted()) != 2 || len(workers) != 3 {
 			t.Fatalf("%+v, %d workers, evicted %v\n%s", r, len(workers), s.kube.Evicted(), progress)
 		}
-		s.steer(f, func(c *reconcile.Control) { c.Paused = nil })
+		s.steer(f, func(c *runstate.Control) { c.Paused = nil })
 		s.wantDone(f, nil)
 	})
 }
@@ -408,7 +411,7 @@ func TestNothingIsDrainedOnceTheLockIsBroken(t *testing.T) {
 			c.Poll = time.Second
 			spyOn(func(call, _ string) {
 				calls = append(calls, call)
-				if _, err := lock.Break(t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
+				if _, err := lock.Break(t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 					t.Error(err)
 				}
 			})(c)

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestAWSRollbackAfterCanariesReplacesOnlyCanaries(t *testing.T) {
@@ -23,7 +24,7 @@ func TestAWSRollbackAfterCanariesReplacesOnlyCanaries(t *testing.T) {
 	want, shown := canaries(s.see().Cloud), s.previewBack(f)
 	back := &trace{t: t}
 	result, err = reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: back, Executor: s.executor(f, nil), Direction: journal.Back})
-	if err != nil || result.Ended != reconcile.EndedRolledBack || len(want) != 1 {
+	if err != nil || result.Ended != runstate.EndedRolledBack || len(want) != 1 {
 		t.Fatalf("back: %+v, %v from %v\n%s", result, err, want, back)
 	}
 	checkCanariesAlone(t, 2, want, shown, back)

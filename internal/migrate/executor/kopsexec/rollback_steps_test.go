@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -25,7 +26,7 @@ import (
 // until stops a run once so many steps of the plan are over.
 func (s *scene) until(f plan.File, steps int) []reconcile.Gate {
 	return []reconcile.Gate{{Name: "far enough", Check: func(ctx context.Context) (journal.Verdict, string) {
-		r, err := reconcile.Current(ctx, s.store, s.name)
+		r, err := runstate.Current(ctx, s.store, s.name)
 		if err != nil {
 			return journal.Unknown, err.Error()
 		}
@@ -80,7 +81,7 @@ func (s *scene) runPass(f plan.File, c reconcile.Config, by func(reconcile.Resul
 		if err != nil {
 			s.t.Fatalf("%s: %v\n%s", c.Direction, err, progress)
 		}
-		if result.Ended != reconcile.EndedWaiting || by == nil || !by(result) {
+		if result.Ended != runstate.EndedWaiting || by == nil || !by(result) {
 			return result, progress
 		}
 	}
@@ -192,7 +193,7 @@ func migrateAndRollBack(t *testing.T, stride int) {
 					if shape.hybrid {
 						f := s.plan(cluster.Hybrid)
 						s.release(f)
-						if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone {
+						if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != runstate.EndedDone {
 							t.Fatalf("to hybrid: %+v\n%s", r, progress)
 						}
 					}
@@ -207,7 +208,7 @@ func migrateAndRollBack(t *testing.T, stride int) {
 				synctest.Test(t, func(t *testing.T) {
 					s, _, f, by := begin(t)
 					r, progress := s.runPass(f, reconcile.Config{}, by)
-					if r.Ended != reconcile.EndedDone {
+					if r.Ended != runstate.EndedDone {
 						t.Fatalf("%s: ended %+v\n%s", ids(f.Steps), r, progress)
 					}
 					if to == cluster.None {
@@ -233,12 +234,12 @@ func goesBack(t *testing.T, after int, begin func(*testing.T) (*scene, kopstest.
 	s, p, f, by := begin(t)
 	before := s.remains(p)
 	gates := s.until(f, after)
-	if r, output := s.runPass(f, reconcile.Config{Gates: gates}, by); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
+	if r, output := s.runPass(f, reconcile.Config{Gates: gates}, by); r.Ended != runstate.EndedDone && !strings.Contains(r.Why, "the test stops here") {
 		t.Fatalf("forward %d: ended %+v\n%s", after, r, output)
 	}
 	what := fmt.Sprintf("back from after step %d, %s", after, f.Steps[after-1].ID)
 	r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-	if r.Ended != reconcile.EndedRolledBack {
+	if r.Ended != runstate.EndedRolledBack {
 		t.Errorf("%s: ended %+v\n%s", what, r, progress)
 		return
 	}

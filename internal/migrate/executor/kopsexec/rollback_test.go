@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -101,7 +102,7 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 		f := s.toCanaries()
 		want, shown := canaries(s.see().Cloud), s.previewBack(f)
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedRolledBack || len(want) != 1 {
+		if r.Ended != runstate.EndedRolledBack || len(want) != 1 {
 			t.Fatalf("back: %+v from %v\n%s", r, want, progress)
 		}
 		checkCanariesAlone(t, 1, want, shown, progress)
@@ -130,7 +131,7 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 			t.Fatal(err)
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedRolledBack {
+		if r.Ended != runstate.EndedRolledBack {
 			t.Fatalf("back: %+v\n%s", r, progress)
 		}
 		if got := replacedBy(progress); len(got) != 2 || !strings.Contains(progress.String(), "cannot be compared with the current launch template") {
@@ -153,7 +154,7 @@ func TestARollbackByAnotherKopsReplacesEveryWorker(t *testing.T) {
 			return find(version)
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedRolledBack || len(replacedBy(progress)) != 2 {
+		if r.Ended != runstate.EndedRolledBack || len(replacedBy(progress)) != 2 {
 			t.Errorf("back: %+v, replaced %v, want both workers\n%s", r, replacedBy(progress), fmt.Sprint(progress))
 		}
 	})

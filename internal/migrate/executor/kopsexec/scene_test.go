@@ -18,7 +18,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/lock"
@@ -26,6 +29,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -54,15 +58,15 @@ type scene struct {
 	kops       string                             // the binary; empty where it is not a process
 	create     bool                               // plans may ask for a load balancer
 	find       func(version string) *kopsbin.Kops // one of a release
-	list       kopsexec.FloatingIPConfig
+	list       floatingip.Config
 	roles      *roleKeeper   // in front of kube; nil where no roles are written
 	poll       time.Duration // of executors; 0 means 250 ms, the time that one observation of the emulator takes
 }
 
 // hands are what changes a cloud.
 type hands interface {
-	kopsexec.Machines
-	kopsexec.Infrastructure
+	step.Machines
+	step.Infrastructure
 }
 
 // fromSample is a scene of a cluster that kOps built.
@@ -174,10 +178,13 @@ func madeBy(f plan.File) string {
 func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.Executor {
 	s.t.Helper()
 	c := kopsexec.Config{
-		Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), OldKops: s.find(madeBy(f)),
-		Machines: s.operator, Infrastructure: s.operator, Mesh: s.mesh, Etcd: fakeEtcd(nil), FloatingIPs: s.list,
-		JoinWithin: time.Minute, DrainWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
+		Config: step.Config{
+			Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), OldKops: s.find(madeBy(f)),
+			Machines: s.operator, Infrastructure: s.operator, JoinWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
+		},
+		Options: replace.Options{Etcd: fakeEtcd(nil), DrainWithin: time.Minute}, FloatingIPs: s.list,
 	}
+	c.FloatingIPs.Mesh = s.mesh
 	if change != nil {
 		change(&c)
 	}
@@ -200,10 +207,10 @@ func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace
 		if err != nil {
 			s.t.Fatalf("run: %v\n%s", err, progress)
 		}
-		if result.Ended != reconcile.EndedWaiting {
+		if result.Ended != runstate.EndedWaiting {
 			return result, progress
 		}
-		record, err := reconcile.Current(ctx, s.store, s.name)
+		record, err := runstate.Current(ctx, s.store, s.name)
 		if err != nil {
 			s.t.Fatal(err)
 		}
@@ -211,7 +218,7 @@ func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace
 		if err != nil {
 			s.t.Fatal(err)
 		}
-		if _, released, err := reconcile.ApproveNext(ctx, s.store, st, reconcile.Request{By: "test"}); err != nil || !released {
+		if _, released, err := runstate.ApproveNext(ctx, s.store, st, runstate.Request{By: "test"}); err != nil || !released {
 			s.t.Fatalf("release the hold: %v %v", released, err)
 		}
 	}
@@ -251,7 +258,7 @@ func (p *trace) String() string {
 	return strings.Join(p.lines, "\n")
 }
 
-func (p *trace) Started(reconcile.Pass)        {}
+func (p *trace) Started(runstate.Pass)         {}
 func (p *trace) Observed(reconcile.Snapshot)   {}
 func (p *trace) Output(line string)            { p.add("    %s", line) }
 func (p *trace) Note(text string)              { p.add("note %s", text) }

@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/file"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -46,13 +46,13 @@ func TestHelperProcess(t *testing.T) {
 		t.Fatal(err)
 	}
 	s := scenery(t, st, &kubetest.Server{URL: os.Getenv(dieAPI)}, kopstest.FakeAWS{Store: st})
-	r, err := reconcile.Read(t.Context(), st, s.name, os.Getenv(dieRun))
+	r, err := runstate.Read(t.Context(), st, s.name, os.Getenv(dieRun))
 	if err != nil {
 		t.Fatal(err)
 	}
 	fuse := &killtest.Fuse{At: at, Kill: func() { _ = syscall.Kill(os.Getpid(), syscall.SIGKILL); select {} }}
 	result, progress, err := s.migrate(r.Plan, fuse)
-	if err != nil || result.Ended != reconcile.EndedDone && result.Ended != reconcile.EndedNothing {
+	if err != nil || result.Ended != runstate.EndedDone && result.Ended != runstate.EndedNothing {
 		t.Fatalf("ended %+v, %v\n%s", result, err, progress)
 	}
 	fmt.Println("points", fuse.Passed())
@@ -74,7 +74,7 @@ func inFiles(t *testing.T) (s *scene, p kopstest.FakeAWS, f plan.File, dir strin
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := st.Put(t.Context(), store.Paths(s.name).Muster("runs", reconcile.RunID(f), "plan.json"), data, store.Absent); err != nil {
+	if _, err := st.Put(t.Context(), store.Paths(s.name).Muster("runs", runstate.RunID(f), "plan.json"), data, store.Absent); err != nil {
 		t.Fatal(err)
 	}
 	s.release(f)
@@ -89,7 +89,7 @@ func (s *scene) process(f plan.File, dir string, at int) (points int, killed boo
 		s.t.Fatal(err)
 	}
 	cmd := exec.CommandContext(s.t.Context(), self, "-test.run", "^TestHelperProcess$")
-	cmd.Env = append(os.Environ(), dieIn+"="+dir, fmt.Sprint(dieAt, "=", at), dieRun+"="+reconcile.RunID(f), dieAPI+"="+s.kube.URL)
+	cmd.Env = append(os.Environ(), dieIn+"="+dir, fmt.Sprint(dieAt, "=", at), dieRun+"="+runstate.RunID(f), dieAPI+"="+s.kube.URL)
 	output, err := cmd.CombinedOutput()
 	var exit *exec.ExitError
 	if errors.As(err, &exit) {
@@ -125,7 +125,7 @@ func TestAProcessByKopsThatIsKilledWithSIGKILLEndsLikeOneThatIsNot(t *testing.T)
 				t.Fatal("it was not killed")
 			}
 			killings++
-			if _, err := lock.Break(t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
+			if _, err := lock.Break(t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 				t.Fatal(err)
 			}
 			s.process(f, dir, 0)

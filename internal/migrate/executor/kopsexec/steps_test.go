@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -22,13 +25,12 @@ func TestEveryStepIsHandledOrRefusedByName(t *testing.T) {
 		"Terraform, floating IPs": {plan.Terraform, plan.Addresses, withoutFloatingIPs}, // only a plan via kOps holds them
 	} {
 		t.Run(name, func(t *testing.T) {
-			e := &Executor{Config: Config{Problem: plan.Problem{Cloud: cluster.AWS, Via: tt.via, Endpoints: tt.endpoints}}}
-			if tt.via == plan.Terraform {
-				e.Terraform = &Terraform{}
-			}
-			layouts := e.steps()
+			e := &Executor{env: step.NewEnv(step.Config{Problem: plan.Problem{Cloud: cluster.AWS, Via: tt.via, Endpoints: tt.endpoints}})}
+			e.replacer = replace.New(e.env, replace.Options{})
+			e.steps = e.assembleSteps(floatingip.Config{})
 			for _, id := range plan.StepIDs() {
-				refused := layouts[id] == nil
+				_, handled := e.steps[id]
+				refused := !handled
 				if want := slices.Contains(tt.refused, id); refused != want {
 					t.Errorf("step %s: refused = %v, want %v", id, refused, want)
 				}

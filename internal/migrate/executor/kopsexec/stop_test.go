@@ -12,10 +12,12 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -57,7 +59,7 @@ func (s *scene) through(f plan.File, st store.Store) (why string) {
 		s.killable(&killtest.Fuse{})(c)
 		c.Store = st
 	})})
-	if err == nil && result.Ended == reconcile.EndedDone {
+	if err == nil && result.Ended == runstate.EndedDone {
 		return ""
 	}
 	why = result.Why
@@ -68,7 +70,7 @@ func (s *scene) through(f plan.File, st store.Store) (why string) {
 		s.t.Errorf("stopped by more than a line: %q", why)
 	}
 	// Its lock runs out where it could not be given back.
-	if _, err := lock.Break(s.t.Context(), s.store, reconcile.LockKey(s.name)); err != nil {
+	if _, err := lock.Break(s.t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 		s.t.Fatal(err)
 	}
 	return why
@@ -142,7 +144,7 @@ func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {
 			s.release(f)
 			n := 0
 			var others *lock.Lock
-			key := reconcile.LockKey(s.name)
+			key := runstate.LockKey(s.name)
 			steal := func(ctx context.Context) {
 				if n++; n != which {
 					return
@@ -169,7 +171,7 @@ func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			r, err := reconcile.Current(t.Context(), s.store, s.name)
+			r, err := runstate.Current(t.Context(), s.store, s.name)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -209,7 +211,7 @@ func TestAbortRemovesTemporaryResources(t *testing.T) {
 				return
 			}
 			r, output := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil)
-			if r.Ended != reconcile.EndedAborted {
+			if r.Ended != runstate.EndedAborted {
 				t.Errorf("abort after step %d: %+v\n%s", after, r, output)
 			}
 			now := s.remains(p)
@@ -221,7 +223,7 @@ func TestAbortRemovesTemporaryResources(t *testing.T) {
 }
 
 func TestAPlanWithAListOfAddressesIsForAWS(t *testing.T) {
-	_, err := kopsexec.New(kopsexec.Config{Problem: plan.Problem{Cluster: "a.k8s.local", Endpoints: plan.Addresses}})
+	_, err := kopsexec.New(kopsexec.Config{Config: step.Config{Problem: plan.Problem{Cluster: "a.k8s.local", Endpoints: plan.Addresses}}})
 	if err == nil || !strings.Contains(err.Error(), "or with --via terraform") {
 		t.Errorf("got %v", err)
 	}

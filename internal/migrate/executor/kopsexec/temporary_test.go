@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // runToEndOf carries out a new plan to None up to the end of one step, and gives kOps's channels time to apply what changed.
@@ -49,7 +50,7 @@ func TestAControlPlaneNodeThatDiesAfterTheWorkersUpdateIsReplaced(t *testing.T) 
 			t.Errorf("dns-controller is %+v, restarted %d times; want it kept and undisturbed", status, s.kube.Restarts("dns-controller"))
 		}
 		r, progress := s.runPass(f, reconcile.Config{}, nil)
-		if r.Ended != reconcile.EndedDone {
+		if r.Ended != runstate.EndedDone {
 			t.Fatalf("%+v\n%s", r, progress)
 		}
 		s.checkEnd(f, progress)
@@ -80,7 +81,7 @@ func TestHybridLeavesNoPolicyAndNoneThenReplacesTheControlPlaneOnce(t *testing.T
 			f := s.plan(pass.to)
 			s.release(f)
 			r, progress := s.runPass(f, reconcile.Config{}, nil)
-			if r.Ended != reconcile.EndedDone || len(replacedBy(progress)) != pass.replaced {
+			if r.Ended != runstate.EndedDone || len(replacedBy(progress)) != pass.replaced {
 				t.Fatalf("to %s: %+v, replaced %v\n%s", pass.to, r, replacedBy(progress), progress)
 			}
 			if version := s.group("control-plane-a").Template.Boot.KopsVersion; version != "1.36.2" {
@@ -128,7 +129,7 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 				if now := s.remains(p); now.Launched != stopped.Launched || fmt.Sprint(now.Groups) != fmt.Sprint(stopped.Groups) {
 					t.Errorf("the run went on\n%s", progress)
 				}
-				if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != reconcile.EndedRolledBack {
+				if r, progress = s.runPass(f, reconcile.Config{Direction: journal.Back}, nil); r.Ended != runstate.EndedRolledBack {
 					t.Fatalf("rollback: %+v\n%s", r, progress)
 				}
 				time.Sleep(time.Minute)
@@ -155,7 +156,7 @@ func TestARunWaitsForDNSControllerToBeRescheduled(t *testing.T) {
 		cordon(true)
 		time.Sleep(time.Minute)
 		time.AfterFunc(4*time.Minute, func() { cordon(false) })
-		if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != reconcile.EndedDone || !strings.Contains(progress.String(), "waiting: dns-controller is not available") {
+		if r, progress := s.runPass(f, reconcile.Config{}, nil); r.Ended != runstate.EndedDone || !strings.Contains(progress.String(), "waiting: dns-controller is not available") {
 			t.Errorf("%+v\n%s", r, progress)
 		}
 	})
@@ -164,6 +165,7 @@ func TestARunWaitsForDNSControllerToBeRescheduled(t *testing.T) {
 // earlierRelease carries out the step publish as far as a later release can see it.
 type earlierRelease struct {
 	*kopsexec.Executor
+	scene *scene
 }
 
 func (e *earlierRelease) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
@@ -171,7 +173,7 @@ func (e *earlierRelease) Actions(ctx context.Context, s plan.Planned) ([]reconci
 		return e.Executor.Actions(ctx, s)
 	}
 	record := `{"names":["api.internal.lyra.k8s.local","kops-controller.internal.lyra.k8s.local"],"addresses":["10.9.0.250"]}`
-	_, err := e.Store.Put(ctx, store.Paths(e.Problem.Cluster).Muster("kops", "bridge.json"), []byte(record), store.Any)
+	_, err := e.scene.store.Put(ctx, store.Paths(e.scene.name).Muster("kops", "bridge.json"), []byte(record), store.Any)
 	return nil, err
 }
 
@@ -183,13 +185,13 @@ func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testi
 		at := numberOf(f, plan.StepKeepDNSController) - 1
 		f.Steps[at].ID, f.Steps[at].Undo = plan.StepPublish, plan.StepWithdraw
 		f = plan.NewFile(f.Plan, f.Observed)
-		earlier := &earlierRelease{Executor: s.executor(f, func(c *kopsexec.Config) { c.Problem.NoTemporaryChanges = true })} // it knows no kept dns-controller
+		earlier := &earlierRelease{scene: s, Executor: s.executor(f, func(c *kopsexec.Config) { c.Problem.NoTemporaryChanges = true })} // it knows no kept dns-controller
 		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: earlier, Gates: s.until(f, numberOf(f, plan.StepCanary))})
 		if err != nil || !strings.Contains(r.Why, "the test stops here") || len(s.dnsController().Missing) != 4 {
 			t.Fatalf("%+v, %v, dns-controller %+v; want it pruned", r, err, s.dnsController())
 		}
 		r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back}, nil)
-		if r.Ended != reconcile.EndedRolledBack || s.kube.Restarts("dns-controller") != 1 {
+		if r.Ended != runstate.EndedRolledBack || s.kube.Restarts("dns-controller") != 1 {
 			t.Fatalf("%+v; dns-controller was restarted %d times, want once\n%s", r, s.kube.Restarts("dns-controller"), progress)
 		}
 		s.checkRestored(before, p, "rollback", progress)
@@ -234,7 +236,7 @@ func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) 
 			}
 			return journal.Pass, ""
 		}}
-		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != reconcile.EndedRolledBack || mixed != 2 {
+		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, Gates: []reconcile.Gate{placed}}, nil); r.Ended != runstate.EndedRolledBack || mixed != 2 {
 			t.Errorf("%+v; checked %d times in a mixed control plane, want 2\n%s", r, mixed, progress)
 		}
 	})

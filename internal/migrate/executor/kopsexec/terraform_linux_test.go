@@ -22,11 +22,13 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
@@ -52,7 +54,7 @@ const (
 type terraformScene struct {
 	*scene
 	file      plan.File
-	config    kopsexec.Terraform
+	config    terraformexec.Config
 	addresses []string // of the generated resources
 	generated []string // the version and the arguments of each run of kOps
 	attached  int
@@ -63,7 +65,7 @@ func newTerraformScene(t *testing.T) *terraformScene {
 	base, _ := fakeScene(t, nil, "")
 	s := &terraformScene{scene: base, file: base.planFor(plan.Options{To: cluster.None, Via: plan.Terraform})}
 	dir := t.TempDir()
-	s.config = kopsexec.Terraform{Binary: &tfbin.Binary{Path: filepath.Join(dir, "tofu"), Root: dir}, Dir: dir, Plan: plan.IDs(s.file.Steps), TargetGroups: s}
+	s.config = terraformexec.Config{Binary: &tfbin.Binary{Path: filepath.Join(dir, "tofu"), Root: dir}, Dir: dir, Plan: plan.IDs(s.file.Steps), TargetGroups: s}
 	s.find = func(version string) *kopsbin.Kops {
 		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(_ context.Context, args []string, out io.Writer) error {
 			s.generated = append(s.generated, version+" "+strings.Join(args, " "))
@@ -199,7 +201,7 @@ func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
 		s.plans(map[string]string{listenerAddress: "create", workersAddress: "update"})
 		result, progress := s.runUntil(plan.StepProve, s.newProcess())
 		for _, want := range []string{"nothing was applied", workersAddress + " belongs to the later step update-workers", "--allow-change"} {
-			if result.Ended != reconcile.EndedStopped || !strings.Contains(result.Why, want) {
+			if result.Ended != runstate.EndedStopped || !strings.Contains(result.Why, want) {
 				t.Errorf("it ended %s: %s; want it stopped with %q\n%s", result.Ended, result.Why, want, progress)
 			}
 		}
@@ -208,7 +210,7 @@ func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
 		}
 
 		s.config.Allow = []string{workersAddress}
-		if result, progress = s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" || s.attached != 1 {
+		if result, progress = s.runUntil(plan.StepProve, s.newProcess()); result.Ended != runstate.EndedInterrupted || s.calls() != "plan show apply" || s.attached != 1 {
 			t.Errorf("with --allow-change it ended %s: %s\n%s", result.Ended, result.Why, progress)
 		}
 		if strings.Contains(progress.String(), "rolling-update") {
@@ -229,7 +231,7 @@ func TestAStepWhoseApplyFailedIsAppliedAgainAlthoughTheClusterShowsIt(t *testing
 		if err := s.operator.Expose(t.Context(), cloud.Exposure{Balancer: "arn:api-lyra"}); err != nil {
 			t.Fatal(err)
 		}
-		if result, progress := s.runUntil(plan.StepProve, s.newProcess()); result.Ended != reconcile.EndedInterrupted || s.calls() != "plan show apply" {
+		if result, progress := s.runUntil(plan.StepProve, s.newProcess()); result.Ended != runstate.EndedInterrupted || s.calls() != "plan show apply" {
 			t.Errorf("the resume did not apply; it ended %s: %s\n%s", result.Ended, result.Why, progress)
 		}
 	})
@@ -260,11 +262,11 @@ func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
 		waiting := manualexec.New(manualexec.Config{Problem: s.file.Problem, Observe: s.newProcess().ObserveCluster, Within: time.Minute})
-		if result, _ := s.runUntil(plan.StepProve, waiting); result.Ended != reconcile.EndedStopped {
+		if result, _ := s.runUntil(plan.StepProve, waiting); result.Ended != runstate.EndedStopped {
 			t.Fatalf("without --terraform it ended %s: %s", result.Ended, result.Why)
 		}
 		result, progress := s.runUntil(plan.StepProve, s.newProcess())
-		if calls := s.calls(); result.Ended != reconcile.EndedInterrupted || calls != "plan show" || s.attached != 1 {
+		if calls := s.calls(); result.Ended != runstate.EndedInterrupted || calls != "plan show" || s.attached != 1 {
 			t.Errorf("it ran %s, attached %d times, and ended %s: %s\n%s", calls, s.attached, result.Ended, result.Why, progress)
 		}
 	})
@@ -353,7 +355,7 @@ func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 		s.calls()
 		progress := &trace{t: t}
 		result, err := reconcile.Run(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test", Direction: journal.Back, Progress: progress})
-		if calls := s.calls(); result.Ended != reconcile.EndedRolledBack || calls != "plan show apply" || !strings.HasPrefix(s.generated[len(s.generated)-1], "1.35.2") {
+		if calls := s.calls(); result.Ended != runstate.EndedRolledBack || calls != "plan show apply" || !strings.HasPrefix(s.generated[len(s.generated)-1], "1.35.2") {
 			t.Errorf("the rollback ran %q, and ended %s: %s, %v\n%s", calls, result.Ended, result.Why, err, progress)
 		}
 	})
@@ -362,7 +364,7 @@ func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformScene(t)
-		if err := s.config.Preflight(t.Context(), s.file.Problem, true); !errors.Is(err, kopsexec.ErrNotInitialized) {
+		if err := s.config.Preflight(t.Context(), s.file.Problem, true); !errors.Is(err, terraformexec.ErrNotInitialized) {
 			t.Errorf("the preflight: %v", err)
 		}
 		p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: s.file, Store: s.store, Executor: s.newProcess(), Owner: "test"}, true)

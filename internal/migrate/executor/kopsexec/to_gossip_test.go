@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // givenUp carries a plan out as far as one of its steps and aborts it.
@@ -21,10 +22,10 @@ func (s *scene) givenUp(a plan.Options, after plan.StepID) {
 	s.t.Helper()
 	f := s.planFor(a)
 	s.release(f)
-	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, after))}, nil); r.Ended != reconcile.EndedDone && !strings.Contains(r.Why, "the test stops here") {
+	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, after))}, nil); r.Ended != runstate.EndedDone && !strings.Contains(r.Why, "the test stops here") {
 		s.t.Fatalf("to %s: %+v\n%s", a.To, r, progress)
 	}
-	if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil); r.Ended != reconcile.EndedAborted {
+	if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Abort}, nil); r.Ended != runstate.EndedAborted {
 		s.t.Fatalf("abort: %+v\n%s", r, progress)
 	}
 }
@@ -51,7 +52,7 @@ func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 				}
 				s.release(f)
 				r, progress := s.runPass(f, reconcile.Config{}, nil)
-				if r.Ended != reconcile.EndedDone {
+				if r.Ended != runstate.EndedDone {
 					t.Fatalf("%s: %+v\n%s", ids(f.Steps), r, progress)
 				}
 				s.checkRestored(before, p, "to gossip", progress)

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
@@ -83,7 +84,7 @@ func TestARunCausesNoFindingThatAsksForAction(t *testing.T) {
 					t.Fatalf("the run ended in step %d: %v\n%s", a.step.Number, err, a)
 				}
 				c.Gates, c.Direction = nil, journal.Back
-				if r, err = reconcile.Run(t.Context(), c); err != nil || r.Ended != reconcile.EndedRolledBack {
+				if r, err = reconcile.Run(t.Context(), c); err != nil || r.Ended != runstate.EndedRolledBack {
 					t.Fatalf("the rollback ended %+v: %v\n%s", r, err, a)
 				}
 				after := a.audit()

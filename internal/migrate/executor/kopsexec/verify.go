@@ -6,24 +6,25 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-var _ reconcile.Verifier = (*Executor)(nil)
-
 // Verify rebuilds a step's actions that began but never passed their checks, to check them again. They keep Abort.
 func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile.UnverifiedAction) (all []reconcile.Action, err error) {
-	e.invalidateCachedSnapshot() // the actions may be cleaned up
-	w, err := e.observe(ctx)
+	e.env.InvalidateSnapshot() // the actions may be cleaned up
+	w, err := e.env.Observe(ctx)
 	if err != nil {
 		return nil, err
 	}
-	w.includeDone = true
+	w.IncludeDone = true
 	rolling := false
 	for _, b := range begun {
-		if isRollAction(s, b) {
+		if replace.IsRollAction(s, b) {
 			rolling = true
 			continue
 		}
@@ -34,36 +35,24 @@ func (e *Executor) Verify(ctx context.Context, s plan.Planned, begun []reconcile
 		a.What, a.Do = b.What, nil
 		all = append(all, a)
 	}
-	// A roll with nothing left to replace still waits until the last replacement works. That needs its instance first.
-	if rolling && !slices.ContainsFunc(w.groups(s.ID.Replaces()), func(g cloud.Group) bool { return e.needsRefill(w, g) }) {
-		all = append(all, e.rollingReplacementAction(s, nil))
+	if rolling {
+		all = append(all, e.replacer.RebuildRoll(w, s)...)
 	}
 	return all, nil
 }
 
-// isRollAction reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
-func isRollAction(s plan.Planned, b reconcile.UnverifiedAction) bool {
-	kind, _, _ := strings.Cut(b.ID, "/")
-	return s.ID.Replaces() != "" && slices.Contains([]string{reconcile.RollID, "replace", "join", "delete", "warm-pool"}, kind)
-}
-
 // rebuildAction reconstructs an action that the journal shows as started, so that its gates can be checked.
-func (e *Executor) rebuildAction(ctx context.Context, w snapshot, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
-	if e.Terraform != nil && b.ID == waitedForOperator {
+func (e *Executor) rebuildAction(ctx context.Context, w step.Snapshot, s plan.Planned, b reconcile.UnverifiedAction) (reconcile.Action, error) {
+	if e.env.ViaTerraform() && b.ID == terraformexec.WaitedForOperator {
 		return reconcile.Action{ID: b.ID}, nil // the step's own actions follow, with their gates
 	}
-	kind, id, _ := strings.Cut(b.ID, "/")
-	g, _ := w.groupByName(b.Group)
-	switch kind {
-	case "refill":
-		return e.createMissingInstancesAction(w, g), nil
-	case "by-hand":
-		g.Name = id
-		return e.manualNodeReplacementAction(g, ""), nil
-	case "classic":
-		return e.deleteClassicLoadBalancerAction(id), nil
+	if a, ok := e.replacer.Rebuild(w, b); ok {
+		return a, nil
 	}
-	actions, err := e.steps()[s.ID](ctx, w, s)
+	if name, ok := strings.CutPrefix(b.ID, "classic/"); ok {
+		return loadbalancer.DeleteClassicAction(e.env, name), nil
+	}
+	actions, err := e.stepOf(s).ListActions(ctx, w, s)
 	if err != nil {
 		return reconcile.Action{}, err
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // ticking measures once a second, and always gets an answer.
@@ -68,7 +69,7 @@ func TestAManualMigrationIsCompletedAndReported(t *testing.T) {
 		}
 		for range 10 {
 			switch r := run(); r.Ended {
-			case reconcile.EndedWaiting:
+			case runstate.EndedWaiting:
 				if id, ok := strings.CutPrefix(r.Confirm, "--confirmed "); ok {
 					if want := "waiting for you: test the NLB from workers: Muster cannot see the result of this step, and you have not confirmed it yet"; id != "prove" || r.Why != want || len(confirmed) > 0 {
 						t.Fatalf("asked for %q: %s; want %s", r.Confirm, r.Why, want)
@@ -76,7 +77,7 @@ func TestAManualMigrationIsCompletedAndReported(t *testing.T) {
 					confirmed = append(confirmed, plan.StepID(id))
 					continue
 				}
-				record, err := reconcile.Current(t.Context(), &st, pl.Problem.Cluster)
+				record, err := runstate.Current(t.Context(), &st, pl.Problem.Cluster)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -84,17 +85,17 @@ func TestAManualMigrationIsCompletedAndReported(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if _, ok, err := reconcile.ApproveNext(t.Context(), &st, status, reconcile.Request{By: "bob@desk", At: time.Now()}); !ok || err != nil {
+				if _, ok, err := runstate.ApproveNext(t.Context(), &st, status, runstate.Request{By: "bob@desk", At: time.Now()}); !ok || err != nil {
 					t.Fatalf("no hold to release: %v", err)
 				}
 				continue
-			case reconcile.EndedStopped:
+			case runstate.EndedStopped:
 				if forgets == "" {
 					t.Fatalf("stopped: %s %v", r.Why, r.Changed)
 				}
 				forgets = ""
 				continue
-			case reconcile.EndedDone:
+			case runstate.EndedDone:
 			default:
 				t.Fatalf("ended %+v", r)
 			}
@@ -103,7 +104,7 @@ func TestAManualMigrationIsCompletedAndReported(t *testing.T) {
 		if len(confirmed) == 0 {
 			t.Error("a step that no look shows was done without a word of the operator's")
 		}
-		record, err := reconcile.Current(t.Context(), &st, pl.Problem.Cluster)
+		record, err := runstate.Current(t.Context(), &st, pl.Problem.Cluster)
 		if err != nil {
 			t.Fatal(err)
 		}

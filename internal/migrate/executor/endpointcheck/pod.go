@@ -1,0 +1,202 @@
+package endpointcheck
+
+import (
+	"context"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+)
+
+const (
+	// probePrefix begins the names of probe pods.
+	probePrefix = "muster-prove-"
+	// probeTimeout bounds the probes from one node.
+	probeTimeout = 3 * time.Minute
+	// eventBurst is how many events a kubelet reports for a pod before it drops all but one in five minutes
+	// (client-go:tools/record/events_cache.go, defaultSpamBurst).
+	eventBurst = 25
+	// notFoundEvent ends the kubelet's event for an HTTP probe that was answered with 404 (kubernetes:pkg/probe/http/http.go).
+	notFoundEvent = "HTTP probe failed with statuscode: 404"
+)
+
+// addressProbe is a pod that probes the ports of one address from a node. The kubelet runs readiness probes from the node
+// itself, against any host, so pause containers are enough: no other image has to be trusted or pulled. Each address has a pod
+// of its own, because some results are read from events, and the kubelet limits those per pod.
+type addressProbe struct {
+	addr netip.Addr
+	pod  *corev1.Pod
+
+	passed     bool
+	unanswered string // the ports that did not answer when the pod last ran
+}
+
+// probeFrom waits until a node has reached the ports of all addresses.
+func (c Checker) probeFrom(ctx context.Context, node, image string, addrs []netip.Addr, ports []int) error {
+	probes := make([]*addressProbe, len(addrs))
+	for i, addr := range addrs {
+		probes[i] = &addressProbe{addr: addr, pod: probePod(fmt.Sprintf("%s%s-%d", probePrefix, node, i), node, image, addr, ports)}
+	}
+	if err := c.RemoveProbes(ctx); err != nil { // those of a killed process may probe other addresses
+		return err
+	}
+	defer func() {
+		cleanup, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+		defer cancel()
+		_ = c.RemoveProbes(cleanup) // if this fails, activeDeadlineSeconds ends them
+	}()
+	waiting, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	return c.env.PollUntilDone(waiting, "run the probe pods", func(ctx context.Context) (string, error) {
+		var pending []string
+		for _, p := range probes {
+			if p.passed {
+				continue
+			}
+			why, err := c.pollProbe(ctx, p)
+			if err != nil {
+				return "", err
+			}
+			if p.passed = why == ""; !p.passed {
+				pending = append(pending, why)
+			}
+		}
+		return strings.Join(pending, "; "), nil
+	})
+}
+
+// pollProbe creates a probe's pod if there is none, and returns why the probe has not passed yet; empty if it has.
+func (c Checker) pollProbe(ctx context.Context, p *addressProbe) (pending string, err error) {
+	pods := c.env.Kube.CoreV1().Pods(metav1.NamespaceSystem)
+	pod, err := pods.Get(ctx, p.pod.Name, metav1.GetOptions{})
+	if apierrors.IsNotFound(err) {
+		pod, err = pods.Create(ctx, p.pod, metav1.CreateOptions{})
+	}
+	if err != nil {
+		return "", err
+	}
+	if why := whyNotRunning(pod); why != "" {
+		if p.unanswered != "" {
+			return p.unanswered, nil // its predecessor ran
+		}
+		return fmt.Sprintf("pod %s/%s is not running: %s", pod.Namespace, pod.Name, why), nil
+	}
+	unanswered, eventsDropped, err := c.unansweredPorts(ctx, pod)
+	if err != nil || len(unanswered) == 0 {
+		return "", err
+	}
+	p.unanswered = fmt.Sprintf("%s does not answer on port %s of %s", c.owner(), strings.Join(unanswered, " and "), p.addr)
+	if eventsDropped { // a new pod gets new events
+		if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+			return "", err
+		}
+	}
+	return p.unanswered, nil
+}
+
+func whyNotRunning(pod *corev1.Pod) (reasonOrEmpty string) {
+	describe := func(reason, message string) string {
+		return humanize.Line(strings.TrimSuffix(reason+": "+message, ": "))
+	}
+	switch {
+	case pod.DeletionTimestamp != nil:
+		return "it is terminating"
+	case pod.Status.Phase == corev1.PodFailed && pod.Status.Reason != "": // the kubelet rejected it
+		return describe(pod.Status.Reason, pod.Status.Message)
+	case len(pod.Status.ContainerStatuses) < len(pod.Spec.Containers):
+		return "the kubelet has not started it"
+	}
+	for _, c := range pod.Status.ContainerStatuses {
+		if s := c.State.Waiting; s != nil {
+			return describe(s.Reason, s.Message)
+		}
+		if s := c.State.Terminated; s != nil {
+			return describe(s.Reason, s.Message)
+		}
+	}
+	return ""
+}
+
+// unansweredPorts returns the ports that a running probe pod has not reached, and whether the kubelet may be dropping the pod's
+// events. A 404 counts as an answer, and shows only in an event: kops-controller has no /healthz before kOps 1.36, and a load
+// balancer does not speak HTTP over TLS by itself.
+func (c Checker) unansweredPorts(ctx context.Context, pod *corev1.Pod) (ports []string, eventsDropped bool, err error) {
+	unready := slices.DeleteFunc(slices.Clone(pod.Status.ContainerStatuses), func(s corev1.ContainerStatus) bool { return s.Ready })
+	if len(unready) == 0 {
+		return nil, false, nil
+	}
+	events, err := c.env.Kube.CoreV1().Events(pod.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.uid=" + string(pod.UID)})
+	if err != nil {
+		return nil, false, fmt.Errorf("list the events of pod %s: %w", pod.Name, err)
+	}
+	for _, container := range unready {
+		if !slices.ContainsFunc(events.Items, func(event corev1.Event) bool {
+			return event.InvolvedObject.FieldPath == "spec.containers{"+container.Name+"}" && strings.HasSuffix(event.Message, notFoundEvent)
+		}) {
+			ports = append(ports, strings.TrimPrefix(container.Name, containerPrefix))
+		}
+	}
+	var reported int32
+	for _, event := range events.Items {
+		reported += max(event.Count, 1)
+	}
+	return ports, reported >= eventBurst, nil
+}
+
+// RemoveProbes deletes all probe pods, also those of a killed process.
+func (c Checker) RemoveProbes(ctx context.Context) error {
+	if c.env.Kube == nil {
+		return nil
+	}
+	pods := c.env.Kube.CoreV1().Pods(metav1.NamespaceSystem)
+	left, err := pods.List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/managed-by=muster"})
+	if err != nil {
+		return fmt.Errorf("list probe pods: %w", err)
+	}
+	for _, p := range left.Items {
+		if !strings.HasPrefix(p.Name, probePrefix) {
+			continue
+		}
+		if err := pods.Delete(ctx, p.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("delete probe pod %s: %w", p.Name, err)
+		}
+	}
+	return nil
+}
+
+// containerPrefix and a port make the name of the container that probes the port.
+const containerPrefix = "port-"
+
+// probePod returns a host-network pod for a node, in which one readiness probe per port tests that addr is reachable.
+func probePod(name, node, image string, addr netip.Addr, ports []int) *corev1.Pod {
+	pod := &corev1.Pod{
+		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/managed-by": "muster"}},
+		Spec: corev1.PodSpec{
+			NodeName: node, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever,
+			TerminationGracePeriodSeconds: new(int64(0)), ActiveDeadlineSeconds: new(int64(600)),
+			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
+		},
+	}
+	for _, port := range ports {
+		probe := corev1.Probe{PeriodSeconds: 2, TimeoutSeconds: 5}
+		if port == kops.ControllerPort { // /healthz needs no authentication
+			probe.HTTPGet = &corev1.HTTPGetAction{Host: addr.String(), Port: intstr.FromInt(port), Path: "/healthz", Scheme: corev1.URISchemeHTTPS}
+		} else {
+			probe.TCPSocket = &corev1.TCPSocketAction{Host: addr.String(), Port: intstr.FromInt(port)}
+		}
+		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
+			Name: containerPrefix + strconv.Itoa(port), Image: image, ImagePullPolicy: corev1.PullIfNotPresent, ReadinessProbe: &probe,
+		})
+	}
+	return pod
+}

@@ -1,0 +1,71 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// deleteOldTemplateVersions returns the actions that delete old launch template versions, after which there is no
+// rollback. They log the names of credentials in the user data, because only the issuer can rotate them.
+func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
+	for _, g := range slices.Concat(w.GroupsOf(cluster.RoleControlPlane), w.GroupsOf(cluster.RoleNode)) {
+		if g.Template.Older == 0 && !w.IncludeDone || g.Template.ID == "" || g.Karpenter {
+			continue
+		}
+		if !e.env.OnAWS() {
+			all = append(all, reconcile.Action{
+				ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Manual: true,
+				Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name, 0)},
+			})
+			continue
+		}
+		all = append(all, reconcile.Action{
+			ID: "templates/" + g.Name, Group: g.Name, What: "delete the old launch template versions of " + g.Name,
+			Do: func(ctx context.Context, logf func(string)) error {
+				if err := e.env.RequireReplaced(ctx, cluster.RoleNode, cluster.RoleControlPlane); err != nil {
+					return err
+				}
+				n, err := e.env.Infrastructure.DropVersions(ctx, g.Template.ID, g.Template.Version)
+				logf(fmt.Sprintf("deleted %s of launch template %s; version %s remains", humanize.Count(n, "old version"), g.Template.ID, g.Template.Version))
+				if boot := g.Template.Boot; err == nil && boot != nil && len(boot.Credentials) > 0 {
+					logf("the user data contains credentials that Muster does not rotate; rotate them yourself: " + strings.Join(boot.Credentials, " "))
+				}
+				return err
+			},
+			Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name, time.Minute)},
+		})
+	}
+	return all, nil
+}
+
+func (e *Executor) noOldLaunchTemplateVersionsGate(group string, within time.Duration) reconcile.Gate {
+	return e.env.VerdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
+		switch g, _ := w.Group(group); {
+		case g.Template.ID == "":
+			return journal.Unknown, "the launch template could not be read"
+		case g.Template.Older > 0:
+			return journal.Fail, "it has " + humanize.Count(g.Template.Older, "old version")
+		}
+		return journal.Pass, "only the current version exists"
+	})
+}
+
+// scrubChanges lists, for a dry run, the old launch template versions to be deleted.
+func (e *Executor) scrubChanges(_ context.Context, w step.Snapshot, s plan.Planned) (all []reconcile.Change, _ error) {
+	for _, g := range slices.Concat(w.GroupsOf(cluster.RoleControlPlane), w.GroupsOf(cluster.RoleNode)) {
+		if g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" })) {
+			all = append(all, step.NewChange(reconcile.Delete, "launch template version", g.ID, "all but the latest"))
+		}
+	}
+	return all, nil
+}

@@ -1,0 +1,91 @@
+package loadbalancer
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// createOnAWS returns a manual action: a load balancer costs money and changes the network, so the operator creates it
+// with kOps.
+func (b balancer) createOnAWS(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	made := func(w step.Snapshot) (bool, string) {
+		lb, ok := w.Balancer()
+		if !ok {
+			return false, noBalancer + "; " + b.creationInstructions()
+		}
+		l, _ := lb.Listener(443)
+		want := w.ControlPlaneSize()
+		return l.Healthy() >= want, fmt.Sprintf("%d of %d control-plane nodes are healthy on port 443 of %s", l.Healthy(), want, lb.Name)
+	}
+	if ok, _ := made(w); ok && !w.IncludeDone {
+		return nil, nil
+	}
+	a := b.env.ManualAction("balancer", s.Title, "every control-plane node is a healthy target of the NLB on port 443", made)
+	a.Do = func(ctx context.Context, logf func(string)) error { return b.awaitHealthy(ctx, made, logf) }
+	return []reconcile.Action{a}, nil
+}
+
+func (b balancer) creationInstructions() string {
+	if b.env.ViaTerraform() {
+		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + b.env.ClusterArgs
+	}
+	return "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster: " +
+		b.env.SuggestKops(b.env.OldKops, "update") + " --create-kube-config=false --yes"
+}
+
+// balancerTimeout is how long a new load balancer may take until every target is
+// healthy: two minutes to be provisioned, then health checks.
+const balancerTimeout = 10 * time.Minute
+
+// awaitHealthy waits until an existing load balancer has healthy targets. A missing load balancer and a timeout
+// are left for the action's gate to report.
+func (b balancer) awaitHealthy(ctx context.Context, made func(step.Snapshot) (bool, string), logf func(string)) error {
+	waiting, cancel := context.WithTimeout(ctx, balancerTimeout)
+	defer cancel()
+	reported := ""
+	err := b.env.PollUntilDone(waiting, "wait for the load balancer", func(ctx context.Context) (string, error) {
+		w, err := b.env.Observe(ctx)
+		if err != nil {
+			return "", err
+		}
+		ok, pending := made(w)
+		if _, there := w.Balancer(); ok || !there {
+			return "", nil
+		}
+		if pending != reported {
+			logf(pending)
+			reported = pending
+		}
+		return pending, nil
+	})
+	if ctx.Err() != nil {
+		return err
+	}
+	return nil
+}
+
+// createOnOtherClouds returns a manual action: the operator adds a load balancer to the spec and creates it with kOps.
+func (b balancer) createOnOtherClouds(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	serves := func(w step.Snapshot) (bool, string) {
+		_, made := w.Cloud.APIBalancer()
+		if v, _ := b.env.InAllStates(w, func(s plan.State) bool { return s.NLBExists && s.NLBServesAPI }); v != journal.Pass || !made {
+			return false, "no load balancer serves the API yet; " + strings.Join(s.How, "; ")
+		}
+		return true, "kOps can write its addresses into the workers' configuration"
+	}
+	if ok, _ := serves(w); ok && !w.IncludeDone {
+		return nil, nil
+	}
+	return []reconcile.Action{b.env.ManualAction("balancer", s.Title, "a load balancer serves the API", serves)}, nil
+}
+
+func (b balancer) creationChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
+	return []reconcile.Change{step.NewChange(reconcile.Create, "load balancer", b.name(w), "you create it")}, nil
+}

@@ -1,0 +1,153 @@
+package replace
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+)
+
+// replaceInstances returns the actions of a step that replaces instances: one roll, preceded by refills and manual
+// replacements.
+func (r *Replacer) replaceInstances(ctx context.Context, w step.Snapshot, s plan.Planned) (actions []reconcile.Action, err error) {
+	role := s.ID.Replaces()
+	if s.Reverts {
+		if expected, err := r.requireRestored(w, role); err != nil {
+			return expected, err
+		}
+	}
+	policies, err := limit.Policies(w.Spec)
+	if err != nil {
+		return nil, err
+	}
+	var nodes step.NodeIndex
+	if s.ID.IsCanary() {
+		nodes, _ = r.env.ListNodes(ctx) // without them the roll finds out whether a canary is needed
+	}
+	var expected []reconcile.Action
+	for _, g := range w.GroupsOf(role) {
+		if r.needsRefill(w, g) {
+			actions = append(actions, r.createMissingInstancesAction(w, g))
+		}
+		if why := r.manualReason(g, policies[g.Name]); why != "" {
+			if len(r.env.OutdatedInstances(g)) > 0 {
+				actions = append(actions, r.manualNodeReplacementAction(g, why))
+			}
+			continue
+		}
+		if err := r.checkTemplateVersionsKnown(g); err != nil {
+			return nil, err
+		}
+		expected = append(expected, r.expectedReplacements(w, g, nodes, s)...)
+	}
+	if len(expected) == 0 {
+		return actions, nil
+	}
+	return append(actions, r.rollingReplacementAction(s, expected)), nil
+}
+
+// expectedReplacements returns what a step would replace in a group, for a dry run. The roll chooses the order.
+func (r *Replacer) expectedReplacements(w step.Snapshot, g cloud.Group, nodes step.NodeIndex, s plan.Planned) (all []reconcile.Action) {
+	left, canary := r.env.OutdatedInstances(g), s.ID.IsCanary()
+	if canary {
+		proven := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
+			n := nodes.ForInstance(i)
+			return !r.env.IsOutdated(g, i) && n != nil && health.NodeProblem(n) == ""
+		})
+		if at := slices.IndexFunc(left, func(i cloud.Instance) bool { return i.Detached }); at >= 0 {
+			left = left[at : at+1]
+		} else if proven {
+			left = nil
+		}
+		left = left[:min(len(left), 1)]
+	}
+	for _, i := range step.OutdatedWarmPoolInstances(g) {
+		all = append(all, reconcile.Action{ID: "warm-pool/" + i.ID, Group: g.Name, What: fmt.Sprintf("terminate %s in the warm pool of %s", i.ID, g.Name)})
+	}
+	for _, i := range left {
+		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID}, canary)
+		if s.Reverts {
+			a.What += rollbackReason(g, i)
+		}
+		if !r.env.OnAWS() {
+			a.Commands = []string{r.env.LastKops(w).Command(append(r.kopsDeleteInstanceArgs(i), "--yes"))}
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
+// rollingReplacementAction returns the action that replaces a step's outdated nodes. expected is what a dry run lists.
+func (r *Replacer) rollingReplacementAction(s plan.Planned, expected []reconcile.Action) reconcile.Action {
+	return reconcile.Action{ID: runstate.RollID, What: s.Title, Roll: &reconcile.Roll{
+		Expected: expected,
+		New:      func(sup reconcile.Supervisor, j roll.Journal) reconcile.Roller { return r.newRoller(s, sup, j) },
+	}}
+}
+
+// checkTemplateVersionsKnown fails if it is unknown which instances of a group are outdated. On AWS an instance whose
+// launch template version was deleted counts as outdated, provided that the group's current version is known.
+func (r *Replacer) checkTemplateVersionsKnown(g cloud.Group) error {
+	for _, i := range r.env.OutdatedInstances(g) {
+		if i.Generation == cloud.GenerationUnknown && (!r.env.OnAWS() || g.Template.Boot == nil || g.Karpenter) {
+			return fmt.Errorf("cannot tell whether %s of %s is outdated; to see what is unreadable, run: muster describe cluster %s", i.ID, g.Name, r.env.Problem.Cluster)
+		}
+	}
+	return nil
+}
+
+// manualReason says why the operator has to replace a group's nodes; empty if the roll does.
+func (r *Replacer) manualReason(g cloud.Group, p limit.Policy) string {
+	switch {
+	case p.Manual:
+		return "rollingUpdate.drainAndTerminate is false"
+	case g.ID == "" && !g.Karpenter && r.env.OnAWS():
+		return "it has no Auto Scaling group"
+	}
+	return ""
+}
+
+func (r *Replacer) manualNodeReplacementAction(g cloud.Group, why string) reconcile.Action {
+	return r.env.ManualAction("by-hand/"+g.Name, fmt.Sprintf("replace the nodes of %s yourself, because %s", g.Name, why), g.Name+" has no outdated nodes", func(w step.Snapshot) (bool, string) {
+		g, _ := w.Group(g.Name)
+		return len(r.env.OutdatedInstances(g)) == 0, "it has " + humanize.Count(len(r.env.OutdatedInstances(g)), "outdated node")
+	})
+}
+
+// Rebuild returns an action of a step that the journal shows as started, with its gates, unless that action is a part of the roll.
+func (r *Replacer) Rebuild(w step.Snapshot, b reconcile.UnverifiedAction) (_ reconcile.Action, ok bool) {
+	g, _ := w.Group(b.Group)
+	switch kind, name, _ := strings.Cut(b.ID, "/"); kind {
+	case "refill":
+		return r.createMissingInstancesAction(w, g), true
+	case "by-hand":
+		g.Name = name
+		return r.manualNodeReplacementAction(g, ""), true
+	}
+	return reconcile.Action{}, false
+}
+
+// RebuildRoll returns a roll with nothing left to replace, which still waits until the last replacement works. There is none while
+// that replacement has yet to be created.
+func (r *Replacer) RebuildRoll(w step.Snapshot, s plan.Planned) []reconcile.Action {
+	if slices.ContainsFunc(w.GroupsOf(s.ID.Replaces()), func(g cloud.Group) bool { return r.needsRefill(w, g) }) {
+		return nil
+	}
+	return []reconcile.Action{r.rollingReplacementAction(s, nil)}
+}
+
+// IsRollAction reports whether an action is a roll or a part of one. Journals of earlier releases have other kinds than today's.
+func IsRollAction(s plan.Planned, b reconcile.UnverifiedAction) bool {
+	kind, _, _ := strings.Cut(b.ID, "/")
+	return s.ID.Replaces() != "" && slices.Contains([]string{runstate.RollID, "replace", "join", "delete", "warm-pool"}, kind)
+}

@@ -1,0 +1,110 @@
+package replace
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
+)
+
+// rollCluster is the [roll.Cluster] of one step.
+type rollCluster struct {
+	*Replacer
+	step plan.Planned // zero for a validation outside any step
+	// first and last are the first and the latest complete observation.
+	first, last atomic.Pointer[step.Snapshot]
+	// sup and journal are those of the step.
+	sup     reconcile.Supervisor
+	journal roll.Journal
+	// notChecked is the set of skipped checks that were already logged.
+	notChecked sync.Map
+}
+
+// Observe returns a snapshot of the instance groups, their instances and their Nodes for a rolling replacement.
+func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
+	ctx, cancel := context.WithTimeout(ctx, 2*step.ObserveTimeout)
+	defer cancel()
+	api, apiErr := c.askAPI(ctx)
+	if api == recovery.Unreachable {
+		w, err := c.env.ObserveCloud(ctx)
+		if err == nil {
+			err = c.reportAPI(ctx, w, roll.Snapshot{}, api)
+		}
+		return roll.Snapshot{}, cmp.Or(err, errors.New("the API does not answer: "+humanize.Line(apiErr.Error())))
+	}
+	w, err := c.env.ObserveAndCache(ctx)
+	if err != nil {
+		return roll.Snapshot{}, err
+	}
+	s, err := c.buildRollSnapshot(ctx, w)
+	if err = cmp.Or(c.reportAPI(ctx, w, s, api), err); err != nil {
+		return roll.Snapshot{}, errors.New(humanize.Line(err.Error()))
+	}
+	if apiErr != nil {
+		s.Etcd = humanize.Line(apiErr.Error())
+	}
+	c.first.CompareAndSwap(nil, &w)
+	c.last.Store(&w)
+	return s, nil
+}
+
+// reportAPI tells the supervisor of a control plane's replacement whether the API works. The answers of an instance that is shutting
+// down do not count.
+func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Snapshot, api recovery.API) error {
+	hasNode := func(g roll.Group) bool {
+		return g.ControlPlane && slices.ContainsFunc(g.Instances, func(i roll.Instance) bool { return i.Node != nil })
+	}
+	switch {
+	case c.step.ID.Replaces() != cluster.RoleControlPlane || ctx.Err() != nil:
+	case api != recovery.Ready:
+		return c.sup.APIDown(func() []journal.Successor { return c.describeSuccessors(ctx, w, c.journal) })
+	case slices.ContainsFunc(s.Groups, hasNode):
+		return c.sup.APIUp()
+	}
+	return nil
+}
+
+// Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods are a definite result.
+func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
+	began := time.Now()
+	for {
+		left := c.DrainWithin - time.Since(began)
+		err := drain.Node(ctx, drain.Config{Client: c.env.Kube, Timeout: max(left, time.Second), RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval)}, node, log)
+		blocked, _ := errors.AsType[*drain.BlockedError](err)
+		if err == nil || ctx.Err() != nil || left <= 0 || blocked != nil && len(blocked.Pods) > 0 {
+			return err
+		}
+		log("retrying the drain: " + humanize.Line(err.Error()))
+		select {
+		case <-time.After(c.env.Poll):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// Uncordon makes a node schedulable again if Muster's drain has cordoned it.
+func (c *rollCluster) Uncordon(ctx context.Context, node string) error {
+	ctx, cancel := context.WithTimeout(ctx, step.RequestTimeout)
+	defer cancel()
+	return drain.Uncordon(ctx, c.env.Kube, node)
+}
+
+// Taint adds or removes the taint that marks a node as scheduled for replacement.
+func (c *rollCluster) Taint(ctx context.Context, node string, tainted bool) error {
+	ctx, cancel := context.WithTimeout(ctx, step.RequestTimeout)
+	defer cancel()
+	return drain.MarkScheduled(ctx, c.env.Kube, node, tainted)
+}

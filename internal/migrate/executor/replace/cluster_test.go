@@ -1,0 +1,28 @@
+package replace
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
+)
+
+func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {
+	api := kubetest.Start(t)
+	api.PutNode(kubetest.ReadyNode("i-1", "us-east-1a"))
+	api.PutPod(kubetest.RunningPod("shop", "web", "i-1", "web", nil))
+	r := New(step.NewEnv(step.Config{Kube: api.Client(t), Poll: 10 * time.Millisecond}), Options{DrainWithin: time.Minute})
+	api.Break(true)
+	tried := false
+	err := (&rollCluster{Replacer: r}).Drain(t.Context(), "i-1", func(line string) {
+		if strings.HasPrefix(line, "retrying the drain") {
+			tried = true
+			api.Break(false)
+		}
+	})
+	if err != nil || !tried || len(api.Evicted()) != 1 {
+		t.Errorf("got %v, tried again: %v, evicted %v", err, tried, api.Evicted())
+	}
+}

@@ -1,0 +1,136 @@
+package replace
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// addControlPlaneState validates what only a control-plane node has: its static pods, its members of etcd, and its place behind
+// the load balancer.
+func (c *rollCluster) addControlPlaneState(instance *roll.Instance, inv *inventory, i cloud.Instance) {
+	n := inv.nodes[i.ID]
+	if n != nil {
+		instance.Node.Problem = cmp.Or(instance.Node.Problem, inv.staticPodProblem(n), inv.etcdProblems[i.ID],
+			targetProblem(inv.Snapshot, i), healthCheckDelayProblem(inv.Spec.Cloud, n))
+	}
+	if _, balanced := inv.Cloud.APIBalancer(); balanced && c.env.OnAWS() && inv.DesiredControlPlaneSize() > 1 {
+		// The Node need not be Ready: its CNI may be waiting for something that only the API server provides.
+		instance.Target = &roll.Target{Registered: isAPITarget(inv.Snapshot, i.ID), APIServerReady: n != nil && inv.readyStaticPods["kube-apiserver-"+n.Name]}
+	}
+}
+
+// staticPodProblem names a control-plane static pod that is not ready on the node; empty if all are.
+func (inv *inventory) staticPodProblem(n *corev1.Node) string {
+	for _, name := range staticPods(inv.Snapshot) {
+		if !inv.readyStaticPods[name+"-"+n.Name] {
+			return "has no ready " + name + " pod"
+		}
+	}
+	return ""
+}
+
+func hasNodeNameSuffix(p *corev1.Pod) bool { return strings.HasSuffix(p.Name, "-"+p.Spec.NodeName) }
+
+func isPodReady(p *corev1.Pod) bool {
+	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {
+		return c.Type == corev1.PodReady && c.Status == corev1.ConditionTrue
+	})
+}
+
+// staticPods returns the static pods that each control-plane node runs: an etcd-manager for
+// each of the spec's etcd clusters, of which only main is certain.
+func staticPods(w step.Snapshot) []string {
+	parts := []string{"kube-apiserver", "kube-controller-manager", "kube-scheduler", "etcd-manager-main"}
+	for _, d := range spec.Documents(w.Manifest) {
+		var doc struct {
+			Kind string
+			Spec struct {
+				EtcdClusters []struct{ Name string } `yaml:"etcdClusters"`
+			}
+		}
+		if err := spec.Decode(d.Data, &doc); err != nil || doc.Kind != "Cluster" {
+			continue // it has been parsed before
+		}
+		for _, c := range doc.Spec.EtcdClusters {
+			if part := "etcd-manager-" + c.Name; !slices.Contains(parts, part) {
+				parts = append(parts, part)
+			}
+		}
+	}
+	return parts
+}
+
+// checkBalancerObserved fails if a gap hides the API load balancer that the spec has, so that no target could be checked.
+// AWS answers "not found" to a request for several target groups or load balancers if one of them is missing.
+func checkBalancerObserved(w step.Snapshot) error {
+	if _, observed := w.Balancer(); observed || w.Spec.API.LoadBalancer == nil {
+		return nil
+	}
+	for _, gap := range w.Cloud.Gaps {
+		if gap.What == cloud.GapLoadBalancers {
+			return fmt.Errorf("the API load balancer could not be read: %s", gap)
+		}
+	}
+	return nil
+}
+
+// targetProblem names a load balancer listener that does not send traffic to an instance, or returns "". A Classic Load
+// Balancer that kOps has emptied is ignored if there is another load balancer.
+func targetProblem(w step.Snapshot, i cloud.Instance) string {
+	_, other := w.Balancer()
+	ports := []int{kops.APIPort, kops.ControllerPort}
+	if w.Features.Spec.Cluster.At("networking", "cilium", "etcdManaged").IsTrue() {
+		ports = append(ports, kops.CiliumEtcdPort)
+	}
+	for _, lb := range w.Cloud.LoadBalancers {
+		if lb.Unmanaged || w.Cloud.IsForExternalClients(lb) {
+			continue
+		}
+		for _, l := range lb.Listeners {
+			if !slices.Contains(ports, l.Port) || other && lb.Class == "classic" && l.Targets != nil && len(l.Targets) == 0 {
+				continue
+			}
+			at := slices.IndexFunc(l.Targets, func(t cloud.Target) bool { return t.ID == i.ID || t.ID == i.Name })
+			switch {
+			case at < 0:
+				return fmt.Sprintf("is not a target of port %d of load balancer %s", l.Port, lb.Name)
+			case !l.Targets[at].Works() && kops.On(w.Spec.Cloud).HealthCheckDelay == 0:
+				return fmt.Sprintf("is %s as a target of port %d of load balancer %s", l.Targets[at].Health, l.Port, lb.Name)
+			}
+		}
+	}
+	return ""
+}
+
+// isAPITarget reports whether an instance is registered behind port 443 of the API's network load balancer.
+func isAPITarget(w step.Snapshot, id string) bool {
+	lb, _ := w.Cloud.APIBalancer()
+	return slices.ContainsFunc(lb.Listeners, func(l cloud.Listener) bool {
+		return l.Port == 443 && slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.ID == id })
+	})
+}
+
+// healthCheckDelayProblem is for load balancers that do not report target health. It returns a reason until the node
+// has been Ready for as long as their health checks take, and "" afterwards.
+func healthCheckDelayProblem(on cluster.Cloud, n *corev1.Node) string {
+	wait := kops.On(on).HealthCheckDelay
+	for _, c := range n.Status.Conditions {
+		if wait > 0 && c.Type == corev1.NodeReady && time.Since(c.LastTransitionTime.Time) < wait {
+			return fmt.Sprintf("has been Ready for less than the %s that the load balancer's health checks take", humanize.Duration(wait))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,31 @@
+package replace
+
+import (
+	"context"
+
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// An Extension adapts replacements to something that not every cluster has. Any of its functions may be nil.
+type Extension struct {
+	// Prepare runs before a step's roll, also before one that is resumed.
+	Prepare func(context.Context, Run) error
+	// Amend completes the snapshot from which the roll decides. The step is zero outside any step.
+	Amend func(context.Context, step.Snapshot, plan.Planned, *roll.Snapshot) error
+	// WrapCloud returns what the roll launches and terminates instances with.
+	WrapCloud func(roll.Cloud, Run) roll.Cloud
+}
+
+// Run is the roll of one step.
+type Run struct {
+	Step    plan.Planned
+	Journal roll.Journal
+	Log     func(string)
+	// Last returns the latest complete observation. There is one before any call of the [roll.Cloud].
+	Last func() step.Snapshot
+}
+
+// Extend adds an extension, which applies after those before it.
+func (r *Replacer) Extend(x Extension) { r.extensions = append(r.extensions, x) }

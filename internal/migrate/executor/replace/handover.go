@@ -1,0 +1,99 @@
+package replace
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/handover"
+)
+
+// newHandover returns what launches the successor of the only control-plane node first; nil for any other cluster.
+func (r *Replacer) newHandover(sup roll.Supervisor) roll.Handover {
+	if !r.env.OnAWS() || !r.env.Problem.LaunchesSuccessorFirst() {
+		return nil
+	}
+	group := &onlyControlPlaneGroup{Replacer: r, name: r.env.Problem.GroupsWithRole(cluster.RoleControlPlane)[0].Name}
+	return handover.New(handover.Config{
+		Cloud: group, Prober: bootprobe.Boot{Kube: r.env.Kube, PauseImage: group.pauseImage},
+		CheckLock: sup.CheckLock, Log: sup.Log, Interval: r.env.Poll, BootTimeout: r.env.JoinWithin,
+	})
+}
+
+// onlyControlPlaneGroup is the [handover.Cloud] of an Auto Scaling group.
+type onlyControlPlaneGroup struct {
+	*Replacer
+	name string
+	// last and id are from the latest observation, which precedes every change.
+	last step.Snapshot
+	id   string
+}
+
+func (g *onlyControlPlaneGroup) Observe(ctx context.Context) (handover.Group, error) {
+	w, err := g.env.ObserveCloud(ctx)
+	if err != nil {
+		return handover.Group{}, err
+	}
+	seen, ok := w.Group(g.name)
+	if !ok {
+		return handover.Group{}, fmt.Errorf("instance group %s was not observed", g.name)
+	}
+	g.last, g.id = w, seen.ID
+	return handover.Group{Name: g.name, Enlarged: seen.Enlarged, Instances: lists.Map(seen.Instances, func(i cloud.Instance) handover.Instance {
+		return handover.Instance{
+			ID: i.ID, Addr: i.Addr, Launched: i.Launched, Outdated: step.IsOutdated(i), Serving: g.mayServe(w, i),
+			Running: slices.ContainsFunc(seen.Living(), func(living cloud.Instance) bool { return living.ID == i.ID }),
+		}
+	})}, nil
+}
+
+func (g *onlyControlPlaneGroup) Enlarge(ctx context.Context) error {
+	return g.env.Machines.Enlarge(ctx, g.id)
+}
+
+func (g *onlyControlPlaneGroup) Shrink(ctx context.Context) error {
+	return g.env.Machines.Shrink(ctx, g.id)
+}
+
+func (g *onlyControlPlaneGroup) Retire(ctx context.Context, id string) error {
+	return g.env.Machines.Retire(ctx, g.id, id)
+}
+
+func (g *onlyControlPlaneGroup) LaunchFailure(ctx context.Context) (string, error) {
+	return g.env.Machines.LaunchFailure(ctx, g.id)
+}
+
+func (g *onlyControlPlaneGroup) StopTraffic(ctx context.Context, id string) error {
+	return g.env.Machines.StopTraffic(ctx, id)
+}
+
+func (g *onlyControlPlaneGroup) Register(ctx context.Context, id string) error {
+	return g.env.Machines.Register(ctx, id)
+}
+
+func (g *onlyControlPlaneGroup) pauseImage(ctx context.Context, name string) (string, error) {
+	node, err := g.env.Kube.CoreV1().Nodes().Get(ctx, name, metav1.GetOptions{})
+	if err != nil {
+		return "", err
+	}
+	return g.last.PauseImage(g.name, node), nil
+}
+
+// mayServe reports whether the API server of a control-plane instance accepts connections, or the cloud does not show that. Without
+// a load balancer the sign is a floating IP, which a node takes only when its API server is ready.
+func (r *Replacer) mayServe(w step.Snapshot, i cloud.Instance) bool {
+	if _, balanced := w.Cloud.APIBalancer(); !balanced && r.env.Problem.ManagesFloatingIPs() {
+		return len(i.FloatingIPs) > 0
+	}
+	serves, _ := problem.ServesAPI(w.Spec, w.Cloud, i)
+	return serves != cloud.No
+}

@@ -1,0 +1,106 @@
+package replace
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// kopsDelete is the [roll.Cloud] outside AWS: `kops delete instance`. kOps is told each instance by name, since on some
+// clouds it finds none outdated. With --cloudonly it needs no kubeconfig, and so cannot use that of another cluster.
+type kopsDelete struct{ *rollCluster }
+
+var errNoSurge = errors.New("only Auto Scaling groups can surge")
+
+// Detach always fails: only Auto Scaling groups can surge.
+func (kopsDelete) Detach(context.Context, roll.Instance) error { return errNoSurge }
+
+// Attach always fails: only Auto Scaling groups can surge.
+func (kopsDelete) Attach(context.Context, string, []string, []string, func(context.Context, string) (bool, error)) error {
+	return errNoSurge
+}
+
+// Deregister only runs kOps without --yes, so that no node is drained that kOps could not delete. The instance leaves
+// its load balancers when it is deleted.
+func (k kopsDelete) Deregister(ctx context.Context, i roll.Instance, log func(string)) error {
+	return k.deleteInstance(ctx, i.ID, log)
+}
+
+// Register does nothing, because no instance is taken out of its load balancers before kOps deletes it.
+func (kopsDelete) Register(context.Context, roll.Instance) error { return nil }
+
+func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
+	if !slices.Equal(k.first.Load().Manifest, k.last.Load().Manifest) {
+		return fmt.Errorf("%s was not terminated: the spec was changed during the run, and kOps would apply that change", i.ID)
+	}
+	if i.Node != nil && kops.On(k.env.Problem.Cloud).ReusesNames {
+		deleting, cancel := context.WithTimeout(ctx, step.RequestTimeout)
+		defer cancel()
+		if err := k.env.Kube.CoreV1().Nodes().Delete(deleting, i.Node.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
+			return fmt.Errorf("delete Node %s, whose name the new instance reuses: %w", i.Node.Name, err)
+		}
+	}
+	return k.deleteInstance(ctx, i.ID, log, "--yes")
+}
+
+func (k kopsDelete) deleteInstance(ctx context.Context, id string, log func(string), flags ...string) error {
+	ctx, cancel := context.WithTimeout(ctx, step.UpdateTimeout)
+	defer cancel()
+	w := *k.last.Load()
+	for _, g := range w.Cloud.Groups {
+		if at := slices.IndexFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id }); at >= 0 {
+			return k.env.RunLastKops(ctx, w, log, append(k.kopsDeleteInstanceArgs(g.Instances[at]), flags...)...)
+		}
+	}
+	return nil
+}
+
+func (r *Replacer) kopsDeleteInstanceArgs(i cloud.Instance) []string {
+	return []string{"delete", "instance", cmp.Or(i.Link, i.ID), "--name", r.env.Problem.Cluster, "--cloudonly", "--surge=false"}
+}
+
+// Commands returns the kOps command that a step runs for each instance that it replaces, which is none on AWS. The step's
+// actions cannot tell before the instances are outdated.
+func (r *Replacer) Commands(s plan.Planned) []string {
+	if r.env.OnAWS() || s.ID.Replaces() == "" {
+		return nil
+	}
+	args := append(r.kopsDeleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
+	if s.Reverts {
+		return []string{r.env.OldKopsCommand(args)}
+	}
+	return []string{r.env.Kops.Command(args)}
+}
+
+// needsRefill reports whether a group lacks instances that only kOps creates, as when kOps was interrupted after
+// deleting one.
+func (r *Replacer) needsRefill(w step.Snapshot, g cloud.Group) bool {
+	return kops.On(r.env.Problem.Cloud).UpdatesAfterDelete && len(g.Existing()) < w.DesiredSize(g)
+}
+
+func (r *Replacer) createMissingInstancesAction(w step.Snapshot, g cloud.Group) reconcile.Action {
+	args := kops.UpdateClusterArgs(r.env.Problem.Cluster, "--yes")
+	return reconcile.Action{
+		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Timeout: step.UpdateTimeout,
+		Commands: []string{r.env.LastKops(w).Command(args)},
+		Do:       func(ctx context.Context, logf func(string)) error { return r.env.RunLastKops(ctx, w, logf, args...) },
+		Gates: []reconcile.Gate{r.env.BoolGate(g.Name+" has all its instances", 5*time.Minute, func(w step.Snapshot) (bool, string) {
+			g, _ := w.Group(g.Name)
+			return !r.needsRefill(w, g), fmt.Sprintf("it has %s of %s", humanize.Thousands(len(g.Existing())), humanize.Thousands(w.DesiredSize(g)))
+		})},
+	}
+}

@@ -1,0 +1,159 @@
+package replace
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
+)
+
+// readinessTimeout is longer than the API server's own for etcd, which is 2 s.
+const readinessTimeout = 10 * time.Second
+
+// askAPI asks the API server whether it has etcd. The error says why it has not answered yes. One that refuses the
+// credentials works, as far as anything can be done about it.
+func (r *Replacer) askAPI(ctx context.Context) (recovery.API, error) {
+	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
+	defer cancel()
+	switch _, err := r.env.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").MaxRetries(0).DoRaw(ctx); {
+	case err == nil, apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
+		return recovery.Ready, err
+	case apierrors.IsInternalError(err):
+		return recovery.EtcdDown, err
+	default:
+		return recovery.Unreachable, err
+	}
+}
+
+// Recover is that of [reconcile.Recoverer]. It ends by returning the nodes to service that a replacement has left cordoned, since
+// the cleanup before the rollback may have had no API.
+func (r *Replacer) Recover(ctx context.Context, sup reconcile.Supervisor, j roll.Journal) error {
+	if r.env.Kube == nil {
+		return step.ErrNoKube
+	}
+	defer r.env.InvalidateSnapshot()
+	c := &downControlPlane{Replacer: r, sup: sup, journal: j}
+	if api, _ := r.askAPI(ctx); api != recovery.Ready {
+		if h := r.newHandover(sup); h != nil { // a rollback may have been killed in its own
+			if err := h.Settle(ctx); err != nil {
+				return err
+			}
+		}
+		if err := recovery.Run(ctx, recovery.Config{Cluster: c, Interval: r.env.Poll, Timeout: r.env.JoinWithin}); err != nil {
+			return c.withAdvice(ctx, err)
+		}
+	}
+	if err := sup.APIUp(); err != nil || len(j.Unfinished) > 0 { // then the rollback's own roll is resumed
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.env.JoinWithin)
+	defer cancel()
+	return r.env.PollUntilDone(ctx, "return the drained nodes to service", func(ctx context.Context) (string, error) { return "", r.uncordonAll(ctx) })
+}
+
+// uncordonAll undoes what a roll has done to the Nodes of running instances.
+func (r *Replacer) uncordonAll(ctx context.Context) error {
+	nodes, err := r.env.ListNodes(ctx)
+	if err != nil || !slices.ContainsFunc(nodes.All(), func(n *corev1.Node) bool { return drain.IsDraining(n) || drain.IsScheduled(n) }) {
+		return err
+	}
+	w, err := r.env.ObserveCloud(ctx)
+	if err != nil {
+		return err
+	}
+	var errs []error
+	for _, g := range w.Cloud.Groups {
+		for _, i := range g.Living() {
+			if n := nodes.ForInstance(i); n != nil && (drain.IsDraining(n) || drain.IsScheduled(n)) {
+				errs = append(errs, drain.Uncordon(ctx, r.env.Kube, n.Name), drain.MarkScheduled(ctx, r.env.Kube, n.Name, false))
+			}
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// downControlPlane is a [recovery.Cluster].
+type downControlPlane struct {
+	*Replacer
+	sup     reconcile.Supervisor
+	journal roll.Journal
+}
+
+func (c *downControlPlane) API(ctx context.Context) recovery.API {
+	api, _ := c.askAPI(ctx)
+	return api
+}
+
+// Instances returns the control plane's instances, and reports the outage. Outside AWS none counts as unproven: there only kOps
+// deletes instances, and it needs the API.
+func (c *downControlPlane) Instances(ctx context.Context) (all []recovery.Instance, _ error) {
+	w, err := c.env.ObserveCloud(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range w.GroupsOf(cluster.RoleControlPlane) {
+		for _, i := range g.Living() {
+			all = append(all, recovery.Instance{
+				ID: i.ID, Outdated: i.Generation == cloud.GenerationOld, MayServe: c.mayServe(w, i),
+				Unproven: c.env.OnAWS() && c.journal.IsUnproven(i.ID),
+			})
+		}
+	}
+	return all, c.sup.APIDown(func() []journal.Successor { return c.describeSuccessors(ctx, w, c.journal) })
+}
+
+func (c *downControlPlane) Terminate(ctx context.Context, id, reason string) error {
+	if err := c.sup.CheckLock(ctx); err != nil {
+		return err
+	}
+	if err := c.sup.Terminating(id, reason); err != nil {
+		return err
+	}
+	return c.env.Machines.Terminate(ctx, id)
+}
+
+// withAdvice adds what helps to the error of a recovery that is stuck.
+func (c *downControlPlane) withAdvice(ctx context.Context, err error) error {
+	stuck, ok := errors.AsType[*recovery.StuckError](err)
+	switch {
+	case !ok || len(stuck.Serving) > 0 || !c.env.OnAWS():
+		return err
+	case len(stuck.Outdated) > 0:
+		return fmt.Errorf("%w; to replace it, run: aws ec2 terminate-instances --instance-ids %s", err, strings.Join(stuck.Outdated, " "))
+	}
+	if w, observeErr := c.env.ObserveCloud(ctx); observeErr == nil {
+		groups := w.GroupsOf(cluster.RoleControlPlane)
+		successors, _ := w.Successors(ctx, groups, nil) // without them the advice is more general
+		for _, g := range groups {
+			if problems := successors[g.Name].Problems; len(problems) > 0 {
+				return fmt.Errorf("%w; a new instance of %s cannot boot: %s", err, g.Name, strings.Join(problems, "; "))
+			}
+		}
+	}
+	return fmt.Errorf("%w; check that the etcd volumes are attached: aws ec2 describe-volumes --filters Name=tag:KubernetesCluster,Values=%s Name=tag-key,Values=k8s.io/etcd/main; "+
+		"then read /var/log/etcd.log on the instance", err, c.env.Problem.Cluster)
+}
+
+// describeSuccessors describes the control plane's instances that have not been seen to work, and the groups that lack one.
+func (r *Replacer) describeSuccessors(ctx context.Context, w step.Snapshot, j roll.Journal) []journal.Successor {
+	all := w.DescribeControlPlane(ctx, r.env.Machines)
+	unproven := slices.DeleteFunc(slices.Clone(all), func(s journal.Successor) bool { return s.ID != "" && !j.IsUnproven(s.ID) })
+	if len(unproven) == 0 {
+		return all
+	}
+	return unproven
+}

@@ -1,0 +1,85 @@
+// Package replace has the steps that replace nodes. It connects package roll, which decides what comes next, to a real cluster: through
+// Auto Scaling on AWS, and through kops delete instance on other clouds. An [Extension] adds what only some clusters need.
+package replace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// Options are the settings of a replacement.
+type Options struct {
+	// Etcd probes the members of the etcd clusters that the API server's readiness does not cover. If nil, the control plane of a
+	// cluster that has such an etcd cluster cannot be replaced.
+	Etcd EtcdProber
+	// MinReady is how long a node, or the cluster, must pass validation before a roll relies
+	// on it. With 0, a pod that crashes soon after its start may be missed.
+	MinReady time.Duration
+	// PostDrainDelay is the pause between a drain and the termination. With 0, connections
+	// to evicted pods may be cut.
+	PostDrainDelay time.Duration
+	// IgnorePods are patterns of NAMESPACE/NAME of pods that validation ignores. Each has passed [CheckPodPattern].
+	IgnorePods []string
+	// DrainWithin bounds one drain. Default 15 minutes, as in kOps.
+	DrainWithin time.Duration
+}
+
+// CheckPodPattern validates a NAMESPACE/NAME glob of [Options.IgnorePods], the pods that cluster validation ignores.
+func CheckPodPattern(pattern string) error {
+	namespace, name, _ := strings.Cut(pattern, "/")
+	if _, err := path.Match(pattern, ""); err != nil || namespace == "" || name == "" || strings.Contains(name, "/") {
+		return fmt.Errorf("%q is not a pod pattern; want NAMESPACE/NAME, in which * matches any text, such as 'kube-system/metrics-server-*'", humanize.Short(pattern))
+	}
+	return nil
+}
+
+// Replacer replaces the nodes of one cluster.
+type Replacer struct {
+	Options
+	env        *step.Env
+	extensions []Extension
+}
+
+// New returns a replacer without extensions.
+func New(env *step.Env, o Options) *Replacer {
+	o.DrainWithin = cmp.Or(o.DrainWithin, 15*time.Minute)
+	return &Replacer{Options: o, env: env}
+}
+
+// Steps returns the steps canary, roll-workers and roll-control-plane. A dry run takes their instances from the plan.
+func (r *Replacer) Steps() step.Table {
+	s := step.Step{Actions: r.replaceInstances}
+	if !r.env.OnAWS() {
+		s.Needs = r.env.NeedKops()
+	}
+	return step.Table{plan.StepCanary: s, plan.StepRollWorkers: s, plan.StepRollControlPlane: s}
+}
+
+// Observe returns the cluster as a replacement sees it, outside any step.
+func (r *Replacer) Observe(ctx context.Context) (roll.Snapshot, error) {
+	return (&rollCluster{Replacer: r}).Observe(ctx)
+}
+
+// Validate returns the cluster's current validation failures, as a rolling update sees them, sorted by subject.
+func (r *Replacer) Validate(ctx context.Context) (failures []journal.Failure, err error) {
+	if r.env.Kube == nil {
+		return nil, nil // a dry run reports that as missing
+	}
+	s, err := r.Observe(ctx)
+	for _, f := range s.Validate() {
+		failures = append(failures, journal.Failure(f))
+	}
+	slices.SortFunc(failures, func(a, b journal.Failure) int { return strings.Compare(a.Subject, b.Subject) })
+	return failures, err
+}

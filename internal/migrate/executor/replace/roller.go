@@ -1,0 +1,94 @@
+package replace
+
+import (
+	"context"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+)
+
+// ControlPlaneTimeout is the least time that a new control-plane node gets until its etcd members, its API server and its
+// load balancer targets are healthy. Unlike a worker it has to attach volumes.
+const ControlPlaneTimeout = 15 * time.Minute
+
+// roller wraps a roll with the recovery and diagnosis that this package adds.
+type roller struct {
+	*roll.Roll
+	replacer *Replacer
+	env      *step.Env
+	run      Run
+}
+
+// newRoller sets up a step's rolling replacement of nodes, by Auto Scaling and Karpenter or by kops delete instance.
+func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Journal) *roller {
+	observer := &rollCluster{Replacer: r, step: s, sup: sup, journal: j}
+	c := roll.Config{
+		Options: roll.Options{
+			ControlPlane: s.ID.Replaces() == cluster.RoleControlPlane, Canary: s.ID.IsCanary(), Rollback: s.Reverts,
+			JoinTimeout: r.env.JoinWithin, MinReady: r.MinReady, TerminateSerially: !r.env.OnAWS(), Journal: j,
+		},
+		Cluster: observer, Cloud: autoScaling{r.env.Machines, observer}, Supervisor: sup, Interval: r.env.Poll, PostDrainDelay: r.PostDrainDelay,
+	}
+	if !r.env.OnAWS() {
+		c.Cloud = kopsDelete{observer}
+	}
+	if c.ControlPlane {
+		c.JoinTimeout = max(c.JoinTimeout, ControlPlaneTimeout)
+		c.Handover = r.newHandover(sup)
+	}
+	run := Run{Step: s, Journal: j, Log: sup.Log, Last: func() step.Snapshot { return *observer.last.Load() }}
+	for _, x := range r.extensions {
+		if x.WrapCloud != nil {
+			c.Cloud = x.WrapCloud(c.Cloud, run)
+		}
+	}
+	c.JoinTimeout += kops.On(r.env.Problem.Cloud).HealthCheckDelay
+	return &roller{Roll: roll.New(c), replacer: r, env: r.env, run: run}
+}
+
+// Run repairs what an interrupted process left (group sizes), checks what new nodes need, and replaces the outdated ones.
+func (r *roller) Run(ctx context.Context) error {
+	if r.env.Kube == nil {
+		return step.ErrNoKube
+	}
+	if err := r.restoreGroupSizes(ctx); err != nil {
+		return err
+	}
+	for _, x := range r.replacer.extensions {
+		if x.Prepare == nil {
+			continue
+		}
+		if err := x.Prepare(ctx, r.run); err != nil {
+			return err
+		}
+	}
+	if r.ControlPlane && len(r.Journal.Terminating) > 0 && len(r.Journal.Unfinished) > 0 {
+		return r.Roll.Run(ctx) // what follows came before the termination, and the API may be down
+	}
+	if err := r.env.AwaitAddons(ctx, r.run.Step, r.run.Log); err != nil {
+		return err
+	}
+	if r.ControlPlane {
+		if err := r.pullBootImages(ctx); err != nil {
+			return err
+		}
+	}
+	return r.Roll.Run(ctx)
+}
+
+// CleanUp implements [reconcile.Roller]. It first gathers why new instances have not joined, since it may terminate them.
+func (r *roller) CleanUp(ctx context.Context) (evidence string, err error) {
+	if r.env.Kube == nil {
+		return "", step.ErrNoKube
+	}
+	defer r.env.InvalidateSnapshot()
+	evidence = bootprobe.Diagnose(ctx, r.env, r.run.Step.ID.Replaces())
+	note, err := r.Roll.CleanUp(ctx)
+	return evidence + note, err
+}

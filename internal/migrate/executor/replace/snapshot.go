@@ -1,0 +1,230 @@
+package replace
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+)
+
+// inventory joins what the cloud and the API server report.
+type inventory struct {
+	step.Snapshot
+	// nodes holds the Node of each instance that has one, by instance ID.
+	nodes map[string]*corev1.Node
+	// owned holds the names of those Nodes.
+	owned map[string]bool
+	// podProblems holds the first failure of a critical pod that belongs to a node, by node.
+	podProblems map[string]string
+	// readyStaticPods holds the names of the ready pods in kube-system that are named after their node, as static pods are.
+	readyStaticPods map[string]bool
+	// etcdProblems holds, by instance ID, a member of etcd that does not answer.
+	etcdProblems map[string]string
+}
+
+// buildRollSnapshot combines an observation of the cloud with what the API server reports.
+func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s roll.Snapshot, err error) {
+	if err := checkBalancerObserved(w); err != nil {
+		return s, err
+	}
+	index, err := c.env.ListNodes(ctx)
+	if err != nil {
+		return s, err
+	}
+	inv, err := c.matchNodes(w, index)
+	if err != nil {
+		return s, err
+	}
+	if s.Failures, err = c.validatePods(ctx, inv, index); err != nil {
+		return s, err
+	}
+	c.probeEtcdMembers(ctx, inv)
+	if err := c.addGroups(&s, inv); err != nil {
+		return s, err
+	}
+	problem, err := c.successorProblem(ctx, inv)
+	if err != nil {
+		return s, err
+	}
+	s.Fatal = cmp.Or(s.Fatal, problem)
+	for _, x := range c.extensions {
+		if x.Amend != nil && err == nil {
+			err = x.Amend(ctx, w, c.step, &s)
+		}
+	}
+	return s, err
+}
+
+// matchNodes finds the instances' Nodes. It fails if there is none: the API server may be another cluster's, and then every
+// working instance would look as if it had never joined.
+func (c *rollCluster) matchNodes(w step.Snapshot, index step.NodeIndex) (*inventory, error) {
+	inv := &inventory{
+		Snapshot: w, nodes: map[string]*corev1.Node{}, owned: map[string]bool{},
+		podProblems: map[string]string{}, readyStaticPods: map[string]bool{}, etcdProblems: map[string]string{},
+	}
+	for _, g := range w.Cloud.Groups {
+		for _, i := range g.Instances {
+			if n := index.ForInstance(i); n != nil {
+				inv.nodes[i.ID], inv.owned[n.Name] = n, true
+			}
+		}
+	}
+	if len(inv.nodes) == 0 {
+		return nil, fmt.Errorf("the API server lists %s, and none is an instance of %s; check the kubeconfig's context", humanize.Count(len(index.All()), "Node"), c.env.Problem.Cluster)
+	}
+	// So that no instance is terminated undrained because its Node has an unexpected name.
+	for _, g := range w.Cloud.Groups {
+		for _, i := range c.env.OutdatedInstances(g) {
+			for _, n := range index.WithAddress(i) {
+				if inv.nodes[i.ID] == nil && !inv.owned[n.Name] {
+					inv.nodes[i.ID], inv.owned[n.Name] = n, true
+				}
+			}
+		}
+	}
+	return inv, nil
+}
+
+// validatePods returns the failures of critical pods that concern the whole cluster, and notes the others in the inventory.
+func (c *rollCluster) validatePods(ctx context.Context, inv *inventory, index step.NodeIndex) (failures []roll.Failure, err error) {
+	// The Node of a terminated instance stays Ready for a while.
+	works := map[string]bool{}
+	for _, n := range index.All() {
+		works[n.Name] = health.NodeProblem(n) == "" && !drain.IsDraining(n)
+	}
+	err = c.eachPod(ctx, func(p *corev1.Pod) {
+		node := p.Spec.NodeName
+		if p.Namespace == metav1.NamespaceSystem && isPodReady(p) && hasNodeNameSuffix(p) {
+			inv.readyStaticPods[p.Name] = true
+		}
+		f, fails := health.PodFailure(p)
+		switch {
+		case !fails || c.isIgnoredPod(p):
+		case !health.BelongsToNode(p):
+			failures = append(failures, f)
+		case inv.owned[node]:
+			inv.podProblems[node] = cmp.Or(inv.podProblems[node], "has a "+f.Subject+" that "+f.Reason)
+		case works[node]:
+			failures = append(failures, f)
+		} // any other is left over from a terminated instance
+	})
+	return failures, err
+}
+
+// eachPod calls visit with every pod that has not succeeded, a page at a time.
+func (r *Replacer) eachPod(ctx context.Context, visit func(*corev1.Pod)) error {
+	for options := (metav1.ListOptions{Limit: step.PageSize, FieldSelector: "status.phase!=Succeeded"}); ; {
+		page, err := r.env.Kube.CoreV1().Pods(metav1.NamespaceAll).List(ctx, options)
+		if err != nil {
+			return fmt.Errorf("list pods: %w", err)
+		}
+		for n := range page.Items {
+			visit(&page.Items[n])
+		}
+		if options.Continue = page.Continue; options.Continue == "" {
+			return nil
+		}
+	}
+}
+
+// isIgnoredPod reports whether a pod is exempt from validation. dns-controller has a check of its own while nodes need it, and
+// cannot work on a control-plane node without gossip.
+func (c *rollCluster) isIgnoredPod(p *corev1.Pod) bool {
+	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" {
+		return true
+	}
+	return slices.ContainsFunc(c.IgnorePods, func(pattern string) bool {
+		matches, _ := path.Match(pattern, p.Namespace+"/"+p.Name) // see CheckPodPattern
+		return matches
+	})
+}
+
+// addGroups adds the control-plane groups, and the worker groups that the operator does not replace manually.
+func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
+	policies, err := limit.Policies(inv.Spec)
+	if err != nil {
+		return err
+	}
+	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
+		for _, g := range inv.GroupsOf(role) {
+			manual := c.manualReason(g, policies[g.Name]) != ""
+			if manual && role == cluster.RoleNode {
+				continue
+			}
+			rolled := role == c.step.ID.Replaces() && !manual
+			if rolled && len(c.env.OutdatedInstances(g)) > 0 {
+				if err := c.checkTemplateVersionsKnown(g); err != nil {
+					return err
+				}
+				s.Fatal = cmp.Or(s.Fatal, c.launchProblem(g))
+			}
+			s.Groups = append(s.Groups, c.buildRollGroup(inv, g, policies[g.Name], rolled))
+		}
+	}
+	// The control plane is counted against the spec, not against what the cloud happens to list.
+	for _, g := range inv.Spec.GroupsOf(cluster.RoleControlPlane) {
+		if _, observed := inv.Group(g.Name); !observed {
+			s.Groups = append(s.Groups, roll.Group{Name: g.Name, ControlPlane: true, Desired: g.MinSize})
+		}
+	}
+	return nil
+}
+
+// buildRollGroup describes a group's instances and Nodes for a rolling update. None is outdated unless rolled is set.
+func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Policy, rolled bool) roll.Group {
+	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.DesiredSize(g)}
+	group.Budget = p.Budget(group.Desired, c.env.OnAWS())
+	running := map[string]bool{}
+	for _, i := range g.Living() {
+		running[i.ID] = true
+	}
+	for _, i := range c.env.RollableInstances(g) {
+		instance := roll.Instance{
+			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.env.IsOutdated(g, i), Detached: i.Detached, Stopped: !running[i.ID],
+			Karpenter: g.Karpenter, StaysRegistered: !c.env.OnAWS() || group.ControlPlane && inv.DesiredControlPlaneSize() == 1,
+		}
+		if n := inv.nodes[i.ID]; n != nil {
+			instance.Node = &roll.Node{
+				Name: n.Name, Problem: cmp.Or(health.NodeProblem(n), inv.podProblems[n.Name]),
+				Cordoned: n.Spec.Unschedulable, Draining: drain.IsDraining(n), Tainted: drain.IsScheduled(n),
+			}
+		}
+		if group.ControlPlane {
+			c.addControlPlaneState(&instance, inv, i)
+		}
+		group.Instances = append(group.Instances, instance)
+	}
+	for _, i := range g.Warm() {
+		group.Instances = append(group.Instances, roll.Instance{ID: i.ID, Outdated: rolled && step.IsOutdated(i), Warm: true})
+	}
+	return group
+}
+
+// launchProblem says why a group must not or cannot launch replacements; empty if it can.
+func (c *rollCluster) launchProblem(g cloud.Group) string {
+	if err := g.CheckReplaces(); err != nil {
+		return err.Error()
+	}
+	if g.Role != cluster.RoleNode || !c.env.OnAWS() {
+		return ""
+	}
+	// Only a rollback restores gossip. The control plane reads the state store in every DNS mode.
+	if boot := bootconfig.Path(g.Template.Boot); boot != cloud.BootAddresses && (boot != cloud.BootGossip || !c.step.Reverts) {
+		return fmt.Sprintf("the launch template of %s does not have the API's addresses (boot path: %s)", g.Name, boot)
+	}
+	return ""
+}

@@ -1,0 +1,98 @@
+package replace
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+)
+
+// successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot, or why
+// its boot files could not be checked; empty otherwise.
+//
+// It is part of every snapshot, and so also of the one after the drain that a termination requires.
+func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (string, error) {
+	groups := slices.DeleteFunc(inv.GroupsOf(cluster.RoleControlPlane), func(g cloud.Group) bool { return len(c.env.OutdatedInstances(g)) == 0 })
+	if c.step.ID.Replaces() != cluster.RoleControlPlane || len(groups) == 0 {
+		return "", nil
+	}
+	osImages := map[string]string{}
+	for id, n := range inv.nodes {
+		osImages[id] = n.Status.NodeInfo.OSImage
+	}
+	successors, err := inv.Successors(ctx, groups, osImages)
+	if err != nil {
+		return "", fmt.Errorf("check whether a new control-plane node can boot: %w", err)
+	}
+	switch problem, err := c.env.Etcd().SuccessorProblem(ctx, lists.Map(groups, func(g cloud.Group) string { return g.Name })); {
+	case err != nil:
+		return "", fmt.Errorf("check whether a new control-plane node can start etcd: %w", err)
+	case problem != "":
+		return "no control-plane node is terminated, because " + problem, nil
+	}
+	for _, g := range groups {
+		s := successors[g.Name]
+		if len(s.Problems) > 0 {
+			return fmt.Sprintf("a new instance of %s could not boot, so no control-plane node is terminated: %s", g.Name, strings.Join(s.Problems, "; ")), nil
+		}
+		if s.Unreadable != "" {
+			return fmt.Sprintf("cannot verify that the state store has the files that a new instance of %s reads at boot, so no control-plane node is terminated: %s; "+
+				"you need permission to list the cluster's folder in the state store (s3:ListBucket on AWS)", g.Name, s.Unreadable), nil
+		}
+		for _, what := range s.NotChecked {
+			if _, logged := c.notChecked.LoadOrStore(what, true); !logged {
+				c.sup.Log("not checked for new control-plane nodes: " + what)
+			}
+		}
+	}
+	return "", nil
+}
+
+// pullPoll is the longest interval at which the pull of images is observed.
+const pullPoll = 2 * time.Second
+
+// pullBootImages fails unless a control-plane node that works can pull the images that the outdated ones' successors need. Nothing
+// else would show a missing image of etcd before the old instance is gone.
+func (r *roller) pullBootImages(ctx context.Context) error {
+	w, err := r.env.ObserveOrReuse(ctx)
+	if err != nil {
+		return err
+	}
+	nodes, err := r.env.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
+	puller := bootprobe.Images{Kube: r.env.Kube, Poll: min(r.env.Poll, pullPoll)}
+	var images []string
+	for _, g := range w.GroupsOf(cluster.RoleControlPlane) {
+		for _, i := range g.Living() {
+			if n := nodes.ForInstance(i); n != nil && health.NodeProblem(n) == "" {
+				puller.Node = n
+			}
+		}
+		if len(r.env.OutdatedInstances(g)) == 0 {
+			continue
+		}
+		needed, err := w.BootImages(ctx, g.Name)
+		if err != nil {
+			return err
+		}
+		images = lists.Union(images, needed)
+	}
+	if puller.Node == nil || len(images) == 0 { // without a node that works, the roll waits or replaces a broken one
+		return nil
+	}
+	r.run.Log(fmt.Sprintf("checking on %s that the %s of a new control-plane node can be pulled", puller.Node.Name, humanize.Count(len(images), "image")))
+	if err := puller.Pull(ctx, images, r.run.Log); err != nil {
+		return fmt.Errorf("%w; no control-plane node was terminated", err)
+	}
+	return nil
+}

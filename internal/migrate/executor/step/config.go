@@ -1,0 +1,100 @@
+package step
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// Machines replaces instances. Its methods are idempotent.
+type Machines interface {
+	// Detach removes an instance from its group, which then launches a replacement.
+	Detach(ctx context.Context, id string) error
+	// UndoSurge attaches the instances in old again and terminates those in remove, each only if confirm allows it.
+	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(ctx context.Context, id string) (bool, error)) error
+	// RestoreSize gives a group its former size after an interrupted UndoSurge, for which it may detach old instances.
+	RestoreSize(ctx context.Context, group string, old []string) error
+	// Deregister returns when no load balancer sends traffic to the instance.
+	Deregister(ctx context.Context, id string) error
+	// Register undoes a Deregister.
+	Register(ctx context.Context, id string) error
+	// Terminate terminates an instance; its group, if it has one, starts another.
+	Terminate(ctx context.Context, id string) error
+	// StopTraffic is Deregister without the wait.
+	StopTraffic(ctx context.Context, id string) error
+	// Enlarge makes a group launch one instance more, and Shrink restores its size.
+	Enlarge(ctx context.Context, group string) error
+	Shrink(ctx context.Context, group string) error
+	// Retire terminates an instance of an enlarged group, which launches no other.
+	Retire(ctx context.Context, group, id string) error
+	observe.Diagnostics
+}
+
+// Infrastructure changes everything but instances. Its methods are idempotent.
+type Infrastructure interface {
+	Expose(ctx context.Context, want cloud.Exposure) error
+	PutPolicy(ctx context.Context, role, name, document string) error
+	DeletePolicy(ctx context.Context, role, name string) error
+	DropVersions(ctx context.Context, template, keep string) (dropped int, err error)
+	DeleteClassic(ctx context.Context, name string) error
+}
+
+// Config is the plan, the cluster and the tools that steps work with.
+type Config struct {
+	// Problem is the problem that the plan solves. Required.
+	Problem plan.Problem
+	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
+	Steps []plan.StepID
+	// ClusterArgs names the cluster in suggested commands, with the flags that they need. Default: the cluster's name.
+	ClusterArgs string
+	// Kubectl begins a suggested kubectl command, with the flags that select the cluster. Default: kubectl.
+	Kubectl string
+	// Store is the cluster's state store. Required.
+	Store store.Store
+	// Provider observes the cloud. Required.
+	Provider cloud.Provider
+	// Kube is the cluster's API. Required for every step that touches nodes.
+	Kube typed.Client
+	// Kops runs the operator's kOps binary. If nil, a pass that needs it does not start, and NoKops gives the reason.
+	Kops   *kopsbin.Kops
+	NoKops error
+	// OldKops runs the kOps that created the cluster. If nil, a pass that restores that version's configuration does
+	// not start.
+	OldKops *kopsbin.Kops
+	// Machines and Infrastructure change AWS. Both nil on other clouds, where kOps replaces machines.
+	Machines       Machines
+	Infrastructure Infrastructure
+	// Controllers probes kops-controller on control-plane nodes older than kOps 1.36, which fail the load balancer's
+	// health check. If nil, only that health check counts, and such a gossip cluster cannot pass the step that exposes
+	// port 3988.
+	Controllers controllerprobe.Prober
+	// JoinWithin bounds how long a new node, or the cluster, may fail validation. Default
+	// 15 minutes, as in kOps. If too short, a slow image stops the run; if too long, a
+	// broken template is noticed late.
+	JoinWithin time.Duration
+	// Poll is the interval between observations. Default 5 seconds, or [kops.Facts.Poll].
+	Poll time.Duration
+}
+
+// Validate returns what is missing from the configuration.
+func (c Config) Validate() error {
+	var errs []error
+	need := func(ok bool, what string) {
+		if !ok {
+			errs = append(errs, errors.New(what))
+		}
+	}
+	need(c.Problem.Cluster != "", "no plan")
+	need(c.Store != nil, "no state store")
+	need(c.Provider != nil, "no cloud")
+	need((c.Machines == nil) == (c.Infrastructure == nil), "Machines and Infrastructure must both be set, or both be nil")
+	return errors.Join(errs...)
+}

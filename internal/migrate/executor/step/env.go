@@ -1,0 +1,112 @@
+package step
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// Env is the environment of a run's steps. Its methods are safe for concurrent use.
+type Env struct {
+	Config
+	controllers controllerprobe.Cache
+	cached      atomic.Pointer[cachedSnapshot]
+
+	mu         sync.Mutex           // guards what follows
+	completed  map[plan.StepID]bool // steps that succeeded in this process; observation cannot show that
+	inRollback bool                 // the last completed step belonged to a rollback
+}
+
+// NewEnv returns the environment of a configuration, with its defaults. It makes no API calls.
+func NewEnv(c Config) *Env {
+	c.ClusterArgs = cmp.Or(c.ClusterArgs, c.Problem.Cluster)
+	c.Kubectl = cmp.Or(c.Kubectl, "kubectl")
+	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
+	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
+	return &Env{Config: c, controllers: controllerprobe.Cache{Prober: c.Controllers}, completed: map[plan.StepID]bool{}}
+}
+
+// OnAWS reports whether Muster changes the cloud itself. On other clouds only kOps does, and updates all instance groups at once.
+func (e *Env) OnAWS() bool { return e.Machines != nil }
+
+// ViaTerraform reports whether Terraform applies what kOps generates.
+func (e *Env) ViaTerraform() bool { return e.Problem.Via == plan.Terraform }
+
+// earlierSteps returns the steps that precede s in the plan; none for a step of a rollback.
+func (e *Env) earlierSteps(s plan.Planned) []plan.StepID {
+	if s.Reverts {
+		return nil
+	}
+	return e.Steps[:min(max(s.Number-1, 0), len(e.Steps))]
+}
+
+// ComesAfter reports whether matches accepts one of the [Env.earlierSteps].
+func (e *Env) ComesAfter(s plan.Planned, matches func(plan.StepID) bool) bool {
+	return slices.ContainsFunc(e.earlierSteps(s), matches)
+}
+
+// UpdatesWorkers reports whether a step changes the workers' launch templates.
+func (e *Env) UpdatesWorkers(s plan.Planned) bool {
+	return e.Problem.IsFirstToUpdateWorkers(s.ID, e.earlierSteps(s))
+}
+
+// IsDoneInThisProcess reports whether [Env.MarkDoneOnSuccess] has recorded the step since the run last changed direction.
+func (e *Env) IsDoneInThisProcess(id plan.StepID) bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return e.completed[id]
+}
+
+// markDone records that a step's change succeeded. A step of a rollback invalidates
+// those done forward, and vice versa.
+func (e *Env) markDone(s plan.Planned) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if s.Reverts != e.inRollback {
+		clear(e.completed)
+	}
+	e.completed[s.ID], e.inRollback = true, s.Reverts
+}
+
+// MarkDoneOnSuccess records the step as done in this process if err is nil, and returns err.
+func (e *Env) MarkDoneOnSuccess(s plan.Planned, err error) error {
+	if err == nil {
+		e.markDone(s)
+	}
+	return err
+}
+
+// PollUntilDone polls until check reports nothing pending, or ctx ends. Errors are retried: API servers are unavailable
+// at times, above all while they are replaced.
+func (e *Env) PollUntilDone(ctx context.Context, what string, check func(context.Context) (pending string, err error)) error {
+	last := "no check has finished"
+	for {
+		pending, err := check(ctx)
+		switch {
+		case err == nil && pending == "":
+			return nil
+		case err == nil:
+			last = pending
+		case ctx.Err() == nil:
+			last = humanize.Line(err.Error())
+		}
+		select {
+		case <-time.After(e.Poll):
+		case <-ctx.Done():
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return fmt.Errorf("%s: timed out: %s", what, last)
+			}
+			return fmt.Errorf("%s: %w", what, context.Cause(ctx))
+		}
+	}
+}

@@ -1,0 +1,22 @@
+package step
+
+import (
+	"context"
+
+	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// Etcd returns the guard of the cluster's etcd.
+func (e *Env) Etcd() etcdguard.Guard {
+	return etcdguard.Guard{Store: e.Store, Cluster: e.Problem.Cluster, Kube: e.Kube}
+}
+
+// AwaitAddons waits until the add-ons of the last update are applied and rolled out.
+func (e *Env) AwaitAddons(ctx context.Context, s plan.Planned, logf func(string)) error {
+	if e.Kube == nil {
+		return ErrNoKube
+	}
+	return rollout.Addons{Store: e.Store, Cluster: e.Problem.Cluster, Kube: e.Kube, Poll: e.Poll, Optional: s.Reverts}.Await(ctx, logf)
+}

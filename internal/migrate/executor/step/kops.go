@@ -1,0 +1,115 @@
+package step
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec/tfbin"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
+)
+
+// UpdateTimeout bounds one kops update, which may wait for a load balancer.
+const UpdateTimeout = 30 * time.Minute
+
+// ErrNoOldKops reports that [Config.OldKops] is needed.
+var ErrNoOldKops = errors.New("a rollback needs the kops binary that managed the cluster before the migration; pass it with --kops-before, or pass --download-kops")
+
+// NoKopsError returns why there is no [Config.Kops].
+func (e *Env) NoKopsError() error {
+	return cmp.Or(e.NoKops, errors.New("no kops binary is set; pass --kops, or set $KOPS"))
+}
+
+// NeedKops returns the [Step.Needs] of a step that runs [Config.Kops].
+func (e *Env) NeedKops() []string {
+	if e.Kops == nil {
+		return []string{e.NoKopsError().Error()}
+	}
+	return nil
+}
+
+// NeedOldKops returns the [Step.Needs] of a step that runs [Config.OldKops].
+func (e *Env) NeedOldKops() []string {
+	if e.OldKops == nil {
+		return []string{ErrNoOldKops.Error()}
+	}
+	return nil
+}
+
+// RunKops runs the binary that migrates.
+func (e *Env) RunKops(ctx context.Context, args []string, logf func(string)) error {
+	if e.Kops == nil {
+		return e.NoKopsError()
+	}
+	return e.StoreFailureOutput(ctx, e.Kops.Run(ctx, args, logf))
+}
+
+// RunOldKops runs the binary that managed the cluster before the migration.
+func (e *Env) RunOldKops(ctx context.Context, args []string, logf func(string)) error {
+	if e.OldKops == nil {
+		return ErrNoOldKops
+	}
+	return e.StoreFailureOutput(ctx, e.OldKops.Run(ctx, args, logf))
+}
+
+// OldKopsCommand returns what [Env.RunOldKops] runs, with a placeholder for a binary that a dry run does not have.
+func (e *Env) OldKopsCommand(args []string) string {
+	return cmp.Or(e.OldKops, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
+}
+
+// RunLastKops runs the kOps version that last updated the cluster. Creating a machine renders every group again, so any
+// other version would undo that update.
+func (e *Env) RunLastKops(ctx context.Context, w Snapshot, logf func(string), args ...string) error {
+	if why := problem.SurplusBlocker(w.Spec, w.Cloud); why != "" {
+		return errors.New(why)
+	}
+	if k := e.LastKops(w); k != nil {
+		return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf))
+	}
+	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
+		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, kops.MigrationRelease)
+}
+
+// LastKops returns the kOps that last updated the cluster, or nil if it is not available.
+func (e *Env) LastKops(w Snapshot) *kopsbin.Kops {
+	for _, k := range []*kopsbin.Kops{e.Kops, e.OldKops} {
+		if k != nil && k.Version == w.Version {
+			return k
+		}
+	}
+	return nil
+}
+
+// SuggestKops returns a command of k for the operator to type, with the flags that name the cluster.
+func (e *Env) SuggestKops(k *kopsbin.Kops, verb string) string {
+	return k.Command([]string{verb, "cluster", "--name"}) + " " + e.ClusterArgs
+}
+
+// StoreFailureOutput stores the output of a failed kops or Terraform next to the journal, and adds its location to the
+// error.
+func (e *Env) StoreFailureOutput(ctx context.Context, err error) error {
+	var command, output string
+	var ofKops *kopsbin.RunError
+	var ofTerraform *tfbin.RunError
+	switch {
+	case errors.As(err, &ofKops):
+		command, output = ofKops.Command, ofKops.Output
+	case errors.As(err, &ofTerraform):
+		command, output = "terraform-"+ofTerraform.Command, ofTerraform.Output
+	}
+	if output == "" {
+		return err
+	}
+	keeping, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	key := store.Paths(e.Problem.Cluster).Muster("kops", "failed-"+command+".log")
+	if _, storeErr := e.Store.Put(keeping, key, []byte(output), store.Any); storeErr != nil {
+		return err // its cause is in the error, and the rest was shown
+	}
+	return fmt.Errorf("%w; full output: %s", err, store.Where(e.Store, key))
+}

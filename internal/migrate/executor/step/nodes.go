@@ -1,0 +1,79 @@
+package step
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+)
+
+// ErrNoKube reports that [Config.Kube] is needed.
+var ErrNoKube = errors.New("there is no kubeconfig for the cluster; pass --kubeconfig or --context")
+
+// RequestTimeout bounds one request to the API.
+const RequestTimeout = time.Minute
+
+// PageSize is how many objects one request lists, as in kubectl.
+const PageSize = 500
+
+// NodeIndex finds the Node of an instance.
+type NodeIndex struct {
+	all []*corev1.Node
+	// byKey has each Node under its name, the end of its provider ID, and its addresses.
+	byKey map[string][]*corev1.Node
+}
+
+// ListNodes reads all Nodes from the API.
+func (e *Env) ListNodes(ctx context.Context) (NodeIndex, error) {
+	if e.Kube == nil {
+		return NodeIndex{}, ErrNoKube
+	}
+	x := NodeIndex{byKey: map[string][]*corev1.Node{}}
+	for options := (metav1.ListOptions{Limit: PageSize}); ; {
+		page, err := e.Kube.CoreV1().Nodes().List(ctx, options)
+		if err != nil {
+			return NodeIndex{}, fmt.Errorf("list nodes: %w", err)
+		}
+		for n := range page.Items {
+			x.add(&page.Items[n])
+		}
+		if options.Continue = page.Continue; options.Continue == "" {
+			return x, nil
+		}
+	}
+}
+
+func (x *NodeIndex) add(n *corev1.Node) {
+	x.all = append(x.all, n)
+	keys := []string{n.Name, path.Base(n.Spec.ProviderID)}
+	for _, a := range n.Status.Addresses {
+		keys = append(keys, a.Address)
+	}
+	for _, key := range keys {
+		x.byKey[key] = append(x.byKey[key], n)
+	}
+}
+
+// All returns every Node.
+func (x NodeIndex) All() []*corev1.Node { return x.all }
+
+// ForInstance returns the Node of an instance; nil if it has not registered.
+func (x NodeIndex) ForInstance(i cloud.Instance) *corev1.Node {
+	for _, n := range slices.Concat(x.byKey[path.Base(i.ID)], x.byKey[path.Base(i.Name)]) {
+		if i.RunsNode(n.Name, n.Spec.ProviderID) {
+			return n
+		}
+	}
+	return nil
+}
+
+// WithAddress returns the Nodes that have an instance's address. That is weaker than [ForInstance]: addresses are used
+// again, and in other clusters too.
+func (x NodeIndex) WithAddress(i cloud.Instance) []*corev1.Node { return x.byKey[i.Addr.String()] }

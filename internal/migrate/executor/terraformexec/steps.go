@@ -1,0 +1,135 @@
+package terraformexec
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
+)
+
+// Timeout bounds a step from generating to the end of its apply.
+const Timeout = time.Hour
+
+// WaitedForOperator is the ID of the action that a run without --terraform leaves open in the journal.
+const WaitedForOperator = "by-hand"
+
+// Wrap makes Terraform apply the steps that kOps or Muster would. Each keeps its checks and its changes.
+func (a *Applier) Wrap(steps step.Table) {
+	steps[plan.StepDropClassic] = step.Step{Actions: a.checkClassicDeleted, Changes: steps[plan.StepDropClassic].Changes}
+	steps[plan.StepMakeBalancer] = steps[plan.StepMakeBalancer].Amend(a.addCommands, nil)
+	for id, s := range steps {
+		if !terraform.IsApplyStep(id) {
+			continue
+		}
+		if id != plan.StepMakeBalancer {
+			s.Actions = a.applyInstead(s)
+		}
+		if id != plan.StepMakeBalancer && id.Restores() == "" {
+			s.Needs = a.env.NeedKops()
+		}
+		if a.config.Unusable != nil {
+			s.Needs = append([]string{a.config.Unusable.Error()}, s.Needs...)
+		}
+		// Terraform may have applied a node configuration, and failed at the launch template with its hash. The cluster then looks as
+		// before, but no new node would boot.
+		s.MayBePartial = id == plan.StepUpdateWorkers || id == plan.StepUpdateControlPlane || id == plan.StepRemoveDNSController
+		steps[id] = s
+	}
+}
+
+// applyInstead returns the action that applies a step, with the checks of its counterpart via kOps.
+//
+// The cluster's state does not show that the step is done, since an apply may have failed halfway. A process that has
+// not applied the step itself plans it again.
+func (a *Applier) applyInstead(viaKops step.Step) step.ActionsFunc {
+	return func(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+		if a.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+			return nil, nil
+		}
+		w.IncludeDone = true
+		checked, err := viaKops.Actions(ctx, w, s)
+		if err != nil {
+			return nil, err
+		}
+		action := reconcile.Action{
+			ID: "terraform", What: s.Title, Commands: a.Commands(s), Timeout: Timeout, Gates: checked[0].Gates,
+			Do: func(ctx context.Context, log func(string)) error {
+				return a.env.MarkDoneOnSuccess(s, a.Apply(ctx, s, log))
+			},
+		}
+		if s.ID == plan.StepRestoreControlPlane { // an apply that stops halfway may have detached them too
+			action.Abort = func(ctx context.Context) (string, error) { return "", a.attachTargetGroups(ctx) }
+		}
+		return []reconcile.Action{action}, nil
+	}
+}
+
+// Apply applies a step, with what has to precede or follow that.
+func (a *Applier) Apply(ctx context.Context, s plan.Planned, log func(string)) error {
+	if s.ID == plan.StepNarrow || s.ID == plan.StepDropClassic {
+		if err := a.env.RequireReplaced(ctx, cluster.RoleNode); err != nil {
+			return err
+		}
+	}
+	if err := a.apply(ctx, s, log); err != nil || s.ID != plan.StepExpose && s.ID != plan.StepRestoreControlPlane {
+		return err
+	}
+	// The target groups are new, or the files of a kOps before 1.36 have detached them while workers still use them.
+	log("attaching the control plane's Auto Scaling groups to the target groups that workers use")
+	return a.attachTargetGroups(ctx)
+}
+
+// Commands returns what a step runs, for a dry run.
+func (a *Applier) Commands(s plan.Planned) []string {
+	k, args, missing := a.generator(s)
+	generate := k.Command(args)
+	if errors.Is(missing, step.ErrNoOldKops) {
+		generate = a.env.OldKopsCommand(args)
+	}
+	return []string{
+		generate,
+		a.config.Binary.Command("plan", "-out=SAVED") + "   # limited to this step's resources",
+		a.config.Binary.Command("apply", "SAVED") + "   # only if the plan has no other changes",
+	}
+}
+
+// addCommands adds the plan's commands to a step that the operator carries out.
+func (a *Applier) addCommands(_ context.Context, _ step.Snapshot, s plan.Planned, actions []reconcile.Action) ([]reconcile.Action, error) {
+	for i := range actions {
+		actions[i].Commands = a.env.Problem.Commands(s.ID, a.workspace())
+	}
+	return actions, nil
+}
+
+func (a *Applier) workspace() plan.Workspace {
+	t := a.config
+	w := plan.Workspace{Dir: t.Dir, Root: t.Binary.Root, Module: t.Module, State: a.env.Store.URL()}
+	if a.env.OldKops != nil {
+		w.KopsBefore = a.env.OldKops.Path
+	}
+	return w
+}
+
+// attachTargetGroups attaches the control plane's Auto Scaling groups to the NLB's target groups that workers use.
+func (a *Applier) attachTargetGroups(ctx context.Context) error {
+	w, err := a.env.Observe(ctx)
+	if err != nil {
+		return err
+	}
+	lb, ok := w.Cloud.APIBalancer()
+	if !ok {
+		return nil
+	}
+	return a.config.TargetGroups.AttachTargetGroups(ctx, lb.ID)
+}
+
+// checkClassicDeleted has only the check that the API has no Classic Load Balancer.
+func (a *Applier) checkClassicDeleted(context.Context, step.Snapshot, plan.Planned) ([]reconcile.Action, error) {
+	return []reconcile.Action{{Gates: []reconcile.Gate{loadbalancer.ClassicDeletedGate(a.env)}}}, nil
+}

@@ -1,0 +1,50 @@
+package reconcile
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+)
+
+// describeCluster describes the state in which a run that ends early leaves the cluster, one fact per line. It uses the
+// journal, since the cluster may be unobservable.
+func (d *driver) describeCluster(s plan.Planned) []string {
+	pass := d.pos.Pass
+	started := "has not started"
+	if d.pos.Begun {
+		started = "is unfinished"
+	}
+	lines := []string{
+		fmt.Sprintf("%d of %s done; step %d %s", s.Number-1, humanize.Count(d.lastStepNumber(), "step"), s.Number, started),
+		runstate.CountReplaced(d.Plan, pass, d.journal.Entries()).String() + " replaced so far",
+	}
+	if nodes := lists.Map(d.openReplacements(), func(a Action) string { return a.Node }); len(nodes) > 0 {
+		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", "))
+	}
+	if temporary := lists.Strings(plan.IDs(d.pos.Temporary)); len(temporary) > 0 {
+		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
+	}
+	oldNodeServes := s.ID.Replaces() == cluster.RoleControlPlane && d.Plan.Problem.LaunchesSuccessorFirst() && d.pos.LastTerminated.Terminated == ""
+	if risk := unfinishedStepWarning(s.ID); risk != "" && len(d.pos.Open) > 0 && !oldNodeServes {
+		lines = append(lines, risk)
+	}
+	return lines
+}
+
+func (d *driver) lastStepNumber() int { return d.pos.Pass.Steps[len(d.pos.Pass.Steps)-1].Number }
+
+// unfinishedStepWarning says why a step should not stay unfinished for long; empty if it may.
+func unfinishedStepWarning(id plan.StepID) string {
+	switch {
+	case id.ChangesTemplates() != "":
+		return "the update may be incomplete, and new nodes may be unable to join until it is finished or rolled back"
+	case id.Replaces() == cluster.RoleControlPlane:
+		return "a control-plane node may be down: check that first"
+	}
+	return ""
+}

@@ -1,0 +1,173 @@
+package runstate
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// ApprovalPrompt is what an operator needs to know to approve a step. It follows from the plan and the journal alone.
+type ApprovalPrompt struct {
+	Step       int           `json:"step"`
+	ID         plan.StepID   `json:"id"`
+	Title      string        `json:"title"`
+	Why        string        `json:"why"`
+	Minutes    int           `json:"minutes"` // estimated
+	Downtime   plan.Downtime `json:"downtime,omitzero"`
+	NoRollback bool          `json:"noRollback,omitempty"` // once the step has started
+	// Replaced counts the nodes that were replaced so far.
+	Replaced NodeCount `json:"replaced"`
+	// Verified are the checks that have passed since the last node was replaced, oldest first.
+	Verified []PassedCheck `json:"verified"`
+	// CheckFirst is what the run cannot verify, for the operator to do.
+	CheckFirst []string `json:"checkFirst"`
+
+	canRollBack bool // before the step
+}
+
+// PassedCheck is the latest result of a check.
+type PassedCheck struct {
+	Name string    `json:"name"`
+	Step int       `json:"step"`
+	At   time.Time `json:"at"`
+}
+
+// ApprovalNote is the detail of the note that a run waits for approval. It keeps the executor's advice for commands that
+// cannot observe the cluster.
+type ApprovalNote struct {
+	journal.NoteDetail
+	Advice []string `json:"advice,omitempty"`
+}
+
+// ApprovalPrompt returns the prompt for the run's next step; false unless that step waits for approval.
+func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
+	at, err := Replay(r.Plan, r.Entries)
+	if err != nil || at.Begun || at.Pass.Done >= len(at.Pass.Steps) {
+		return ApprovalPrompt{}, false
+	}
+	s := at.Pass.Steps[at.Pass.Done]
+	if _, approved := r.Control.Approval(at.Pass.Number, s); approved || !s.NeedsApproval {
+		return ApprovalPrompt{}, false
+	}
+	done := summarize(r.Plan, at.Pass, r.Entries)
+	return ApprovalPrompt{
+		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
+		NoRollback: !CanRollBack(r.Plan, s.Number), canRollBack: CanRollBack(r.Plan, at.Reached),
+		Replaced: done.replaced, Verified: done.passed,
+		CheckFirst: append(approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
+	}, true
+}
+
+// CanRollBack reports whether a plan has a rollback once a step has started.
+func CanRollBack(f plan.File, step int) bool {
+	first := f.Headline().NoRollback
+	return step > 0 && (first == 0 || step < first)
+}
+
+const validateAdvice = "the cluster validates: kops validate cluster --name "
+
+// approvalChecklist returns what to check before a step that needs approval.
+func approvalChecklist(p plan.Problem, s plan.Planned) []string {
+	all := []string{"your workloads are healthy"}
+	if p.Via != plan.Lab {
+		all = append(all, validateAdvice+p.Cluster)
+	}
+	if !p.Downtime(s.ID).IsZero() {
+		all = append(all, "you have announced the API downtime")
+	}
+	return append(all, s.ID.ToConfirm()...)
+}
+
+// journaledAdvice returns what the executor advised when the run last came to a step's approval, with the time.
+func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
+	for _, e := range slices.Backward(entries) {
+		var note ApprovalNote
+		if e.Kind != journal.Note || e.Result != EndedWaiting || e.Step != journal.StepKey(s) || e.Decode(&note) != nil {
+			continue
+		}
+		for i, line := range note.Advice {
+			note.Advice[i] = fmt.Sprintf("%s (at %s)", line, clockTime(e.Time))
+		}
+		return note.Advice
+	}
+	return nil
+}
+
+func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
+
+// Lines returns the prompt as text, with the commands that answer it. resume is the command that starts the run again; empty
+// while a process waits.
+func (p ApprovalPrompt) Lines(c Commands, resume string) Rows {
+	rows := append(p.Facts(c), "")
+	rows.Add("approve", c.Approve(p.Step))
+	if resume != "" {
+		rows.Add("then resume", resume)
+	}
+	if p.canRollBack {
+		rows.Add("roll back", c.PreviewRollback())
+	}
+	return rows
+}
+
+// Facts returns what was verified, what the step does, and what to check first.
+func (p ApprovalPrompt) Facts(c Commands) Rows {
+	downtime := "no API downtime"
+	if !p.Downtime.IsZero() {
+		downtime = "API downtime: " + p.Downtime.Description
+	}
+	next := []string{fmt.Sprintf("step %d (%s): %s", p.Step, p.ID, p.Title), p.Why, "takes about " + humanize.Minutes(max(p.Minutes, 1)) + "; " + downtime}
+	if p.NoRollback {
+		next = append(next, "no rollback afterwards")
+	}
+	var rows Rows
+	rows.Add("Verified", p.describeVerifiedSoFar()...)
+	rows.Add("Next", next...)
+	rows.Add("Check first", lists.Map(p.CheckFirst, func(line string) string {
+		if strings.HasPrefix(line, validateAdvice) { // the journal does not say how the operator names the state store
+			return validateAdvice + c.Args
+		}
+		return line
+	})...)
+	return rows
+}
+
+func (p ApprovalPrompt) describeVerifiedSoFar() (lines []string) {
+	if p.Replaced != (NodeCount{}) {
+		lines = append(lines, p.Replaced.String()+" replaced")
+	}
+	for _, c := range p.Verified {
+		lines = append(lines, fmt.Sprintf("%s (step %d, %s)", c.Name, c.Step, clockTime(c.At)))
+	}
+	if len(lines) == 0 {
+		return []string{"nothing yet"}
+	}
+	return lines
+}
+
+// Rows are indented lines with a column of labels.
+type Rows []string
+
+// Add appends indented lines to a two-column text, with label in the left column of the first line.
+func (r *Rows) Add(label string, lines ...string) {
+	for _, line := range lines {
+		*r = append(*r, fmt.Sprintf("  %-11s  %s", label, line))
+		label = ""
+	}
+}
+
+func (r Rows) String() string { return strings.Join(r, "\n") }
+
+// DowntimeNotice returns the announcement of a step's API downtime, to be appended to a sentence about the step; empty if
+// the step causes none.
+func DowntimeNotice(p plan.Problem, stepID plan.StepID) string {
+	if d := p.Downtime(stepID); !d.IsZero() {
+		return "; API downtime: " + d.Description
+	}
+	return ""
+}

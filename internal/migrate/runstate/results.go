@@ -1,0 +1,32 @@
+package runstate
+
+// The ways in which a process ends a run.
+const (
+	EndedDone        = "done"
+	EndedRolledBack  = "returned"
+	EndedAborted     = "aborted"
+	EndedStopped     = "stopped"
+	EndedWaiting     = "holding"
+	EndedPaused      = "paused"
+	EndedInterrupted = "interrupted"
+	EndedNothing     = "nothing"
+)
+
+const (
+	// ResultDone is the result of a successful outcome.
+	ResultDone = "done"
+	// ResultTerminating is the result of the note that precedes the termination of an instance.
+	ResultTerminating = "terminating"
+)
+
+// The results of the notes that begin or describe an outage, and that end it.
+const (
+	ResultAPIDown = "api-down"
+	ResultAPIUp   = "api-up"
+)
+
+// RollID is the ID of the action that replaces a step's instances.
+const RollID = "roll"
+
+// ValidationGate is the name under which a roll's cluster validation is journaled.
+const ValidationGate = "cluster validation"
