@@ -32,8 +32,8 @@ func NewKeeper(env *step.Env) Keeper { return Keeper{env} }
 func (k Keeper) Steps() step.Table {
 	return step.Table{
 		plan.StepKeepDNSController:    {Actions: k.keep, Changes: step.Always(changes(reconcile.Update, "remove the label by which kOps prunes")...)},
-		plan.StepReleaseDNSController: {Actions: k.release, Changes: releaseChanges},
-		plan.StepRemoveDNSController:  {Actions: k.remove, Changes: step.Always(changes(reconcile.Delete, "")...)},
+		plan.StepReleaseDNSController: {Actions: k.release, Changes: k.releaseChanges},
+		plan.StepRemoveDNSController:  {Actions: k.remove, Changes: k.removalChanges},
 		plan.StepWithdraw:             {Actions: k.withdrawRecord},
 	}
 }
@@ -126,9 +126,9 @@ func (k Keeper) release(ctx context.Context, w step.Snapshot, s plan.Planned) ([
 	}}, nil
 }
 
-func releaseChanges(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Change, error) {
+func (k Keeper) releaseChanges(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Change, error) {
 	if w.HasDNSController() == cloud.No && !s.Reverts { // an abort; a rollback has restored the add-on by then
-		return changes(reconcile.Delete, ""), nil
+		return k.removalChanges(ctx, w, s)
 	}
 	return changes(reconcile.Update, "restore the label by which kOps prunes"), nil
 }
@@ -172,6 +172,14 @@ func (k Keeper) checkRemoved(ctx context.Context, w step.Snapshot) (journal.Verd
 		return journal.Fail, "its pod is still running"
 	}
 	return journal.Pass, "it has no running pod, and its add-on in the state store deploys nothing"
+}
+
+func (k Keeper) removalChanges(context.Context, step.Snapshot, plan.Planned) ([]reconcile.Change, error) {
+	all := changes(reconcile.Delete, "")
+	if k.env.Problem.CanKeepDNSController() { // see [Delete]
+		all = append(all, step.NewChange(reconcile.Update, "Namespace", metav1.NamespaceSystem, "remove kOps's record of the add-on"))
+	}
+	return all, nil
 }
 
 // changes lists, for a dry run, the same change to each of dns-controller's Kubernetes objects.

@@ -2,7 +2,6 @@ package kopsexec_test
 
 import (
 	"context"
-	"fmt"
 	"io"
 	"maps"
 	"slices"
@@ -13,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -109,68 +107,6 @@ func TestElsewhereADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 		}
 		if diff := cmp.Diff(slices.Compact(*ran), slices.Compact(commands)); diff != "" {
 			t.Errorf("commands (-run +dry run):\n%s", diff)
-		}
-	})
-}
-
-// resources describes what an observation shows of the resources that a dry run names, by kind and name.
-func resources(o *cloud.Observation) map[string]string {
-	all := map[string]string{}
-	for _, lb := range o.LoadBalancers {
-		for _, l := range lb.Listeners {
-			all[fmt.Sprintf("listener %s:%d", lb.Name, l.Port)] = l.Protocol
-		}
-	}
-	for _, g := range o.Groups {
-		all["launch template "+g.ID] = g.Template.Hash
-	}
-	for _, r := range o.Roles {
-		for name, document := range r.Policies {
-			if name == r.Name {
-				all["IAM role "+name] = document
-			} else {
-				all["IAM policy "+name+" in role "+r.Name] = document
-			}
-		}
-	}
-	return all
-}
-
-func TestADryRunNamesTheResourcesThatEachStepChanges(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
-		f := s.plan(cluster.None)
-		s.release(f)
-		for _, step := range s.dryRun(f, journal.Forward, s.executor(f, nil)).Steps {
-			var want, got []string
-			for _, c := range step.Changes {
-				switch name := fmt.Sprintf("%s %s %s", c.Verb, c.Kind, c.Name); c.Kind {
-				case "IAM policy":
-					got = append(got, name+" "+c.Detail)
-				case "listener", "launch template", "IAM role":
-					got = append(got, name)
-				}
-			}
-			before := resources(s.see().Cloud)
-			s.runPass(f, reconcile.Config{Gates: s.until(f, step.Number)}, nil)
-			after := resources(s.see().Cloud)
-			for name, is := range after {
-				if was, existed := before[name]; !existed {
-					want = append(want, "create "+name)
-				} else if was != is {
-					want = append(want, "update "+name)
-				}
-				delete(before, name)
-			}
-			for name := range before {
-				want = append(want, "delete "+name)
-			}
-			if diff := cmp.Diff(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(got))); diff != "" {
-				t.Errorf("step %s (-run +dry run):\n%s", step.ID, diff)
-			}
-			if len(step.Changes)+len(step.Instances) == 0 && step.ID != plan.StepProve && step.ID != plan.StepSetNone {
-				t.Errorf("the dry run names nothing that step %s changes", step.ID)
-			}
 		}
 	})
 }

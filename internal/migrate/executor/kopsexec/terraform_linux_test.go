@@ -10,6 +10,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -19,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
@@ -359,6 +361,37 @@ func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 			t.Errorf("the rollback ran %q, and ended %s: %s, %v\n%s", calls, result.Ended, result.Why, err, progress)
 		}
 	})
+}
+
+// Terraform changes only what it targets.
+func TestADryRunNamesTheLaunchTemplatesThatTerraformApplies(t *testing.T) {
+	for _, p := range []plan.Planned{
+		{ID: plan.StepExpose}, {ID: plan.StepUpdateWorkers}, {ID: plan.StepUpdateControlPlane},
+		{ID: plan.StepRestoreControlPlane, Reverts: true}, {ID: plan.StepRestoreWorkers, Reverts: true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newTerraformScene(t)
+			if p.ID.Updates() != "" {
+				s.editObject("config", "type: Private", "type: None")
+			}
+			changes, err := s.newProcess().Changes(t.Context(), p)
+			if err == nil {
+				err = s.action(p.ID).Do(t.Context(), func(string) {})
+			}
+			if err != nil {
+				t.Fatalf("%s: %v", p.ID, err)
+			}
+			listed := map[string][]string{}
+			for _, c := range changes {
+				group, _, _ := strings.Cut(c.Name, ".")
+				listed[c.Kind] = append(listed[c.Kind], group)
+			}
+			targets := regexp.MustCompile(`-target=aws_launch_template\.(\S+)-lyra`).FindAllStringSubmatch(s.read("calls"), -1)
+			if applied := lists.Map(targets, func(m []string) string { return m[1] }); !slices.Equal(applied, listed["launch template"]) || s.attached != len(listed["Auto Scaling group"]) {
+				t.Errorf("%s has applied %v and attached %d times; its dry run has %v", p.ID, applied, s.attached, listed)
+			}
+		})
+	}
 }
 
 func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {

@@ -121,3 +121,12 @@ func RestoreCrossZone(ctx context.Context, env *step.Env, w step.Snapshot, logf 
 	logf("re-enabling cross-zone load balancing on " + lb.Name + ", for the workers that still use it")
 	return env.Infrastructure.Expose(ctx, want)
 }
+
+// CrossZoneChanges lists what [RestoreCrossZone] changes.
+func CrossZoneChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
+	lb, _ := w.Balancer()
+	if _, exposed := lb.Listener(kops.ControllerPort); !exposed {
+		return nil, nil
+	}
+	return []reconcile.Change{step.NewChange(reconcile.Update, "load balancer", lb.Name, "enable cross-zone load balancing again")}, nil
+}

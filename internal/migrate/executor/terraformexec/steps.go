@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -29,6 +31,9 @@ func (a *Applier) Wrap(steps step.Table) {
 		}
 		if id != plan.StepMakeBalancer {
 			s.Actions = a.applyInstead(s)
+		}
+		if attaches(id) {
+			s = s.Then(step.Step{Changes: attachmentChanges})
 		}
 		if id != plan.StepMakeBalancer && id.Restores() == "" {
 			s.Needs = a.env.NeedKops()
@@ -77,10 +82,9 @@ func (a *Applier) Apply(ctx context.Context, s plan.Planned, log func(string)) e
 			return err
 		}
 	}
-	if err := a.apply(ctx, s, log); err != nil || s.ID != plan.StepExpose && s.ID != plan.StepRestoreControlPlane {
+	if err := a.apply(ctx, s, log); err != nil || !attaches(s.ID) {
 		return err
 	}
-	// The target groups are new, or the files of a kOps before 1.36 have detached them while workers still use them.
 	log("attaching the control plane's Auto Scaling groups to the target groups that workers use")
 	return a.attachTargetGroups(ctx)
 }
@@ -114,6 +118,18 @@ func (a *Applier) workspace() plan.Workspace {
 		w.KopsBefore = a.env.OldKops.Path
 	}
 	return w
+}
+
+// attaches reports whether an apply leaves the control plane outside the target groups for workers: they are new, or the files of a
+// kOps before 1.36 have detached them while workers still use them.
+func attaches(id plan.StepID) bool {
+	return id == plan.StepExpose || id == plan.StepRestoreControlPlane
+}
+
+func attachmentChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
+	return lists.Map(w.GroupsOf(cluster.RoleControlPlane), func(g cloud.Group) reconcile.Change {
+		return step.NewChange(reconcile.Update, "Auto Scaling group", g.ID, "attach the target groups that workers use")
+	}), nil
 }
 
 // attachTargetGroups attaches the control plane's Auto Scaling groups to the NLB's target groups that workers use.
