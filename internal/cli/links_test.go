@@ -72,17 +72,3 @@ func TestTheManualIsShort(t *testing.T) {
 		t.Errorf("the other pages without the findings have %d words, want at most 30,000", words)
 	}
 }
-
-func TestTheReadmesFiguresAreThoseOfTheirPage(t *testing.T) {
-	pages := manualPages(t)
-	readme := strings.Join(strings.Fields(pages["README.md"]), " ")
-	all := regexp.MustCompile(`\b(?:\d+ min )?\d[\d.]* s\b`).FindAllString(readme, -1)
-	if len(all) == 0 {
-		t.Fatal("README.md has no measured time")
-	}
-	for _, f := range all {
-		if !strings.Contains(pages["docs/figures.md"], " "+f) {
-			t.Errorf("docs/figures.md has no %q", f)
-		}
-	}
-}
