@@ -30,7 +30,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -67,16 +66,6 @@ type scene struct {
 type hands interface {
 	step.Machines
 	step.Infrastructure
-}
-
-// fromSample is a scene of a cluster that kOps built.
-func fromSample(t *testing.T, sample string) *scene {
-	t.Helper()
-	s := newScene(t, awstest.LoadSample(t, awstest.Start(t), sample).Name, "s3://kops-state")
-	if real := os.Getenv("KOPS"); real != "" {
-		s.kops = real
-	}
-	return s
 }
 
 func newScene(t *testing.T, name, state string) *scene {
