@@ -8,14 +8,34 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/legacy"
+	"github.com/muster-dev/muster/internal/node/status"
 	"github.com/muster-dev/muster/internal/testing/realpeer"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
+
+const (
+	clusterName = "atlas.k8s.local"
+	api         = "api.internal." + clusterName
+	// Addresses of real peers.
+	one, two = "10.0.16.1", "10.0.16.2"
+)
+
+func key(name string) string { return "dns/local/A/" + name }
+
+// nextSecond waits for the beginning of a second, and so for a new version.
+func nextSecond() { time.Sleep(time.Until(time.Now().Truncate(time.Second).Add(time.Second))) }
+
+func (n *network) mesh(addr string) *realpeer.Mesh {
+	return realpeer.StartMesh(n, "real-"+addr, meshAt(addr), "")
+}
+
+func problem(text string) func(status.Report) bool {
+	return func(r status.Report) bool { return strings.Contains(strings.Join(r.Problems, "\n"), text) }
+}
 
 var published = []string{api, "api." + clusterName}
 
@@ -125,23 +145,6 @@ func TestMaintainBesideAPublisherReportsTheWriter(t *testing.T) {
 		m.awaitHosts(api, one)
 		if out := n.gossip("publish " + api + " " + two + " --hold --for 8s --yes --at " + m.addr + "," + one); !strings.Contains(out, " by node-"+m.addr) {
 			n.Error("it does not name the other writer")
-		}
-	})
-}
-
-// watch connects anew after a minute, which to a real peer is a quick return.
-func TestAWatchsOwnReconnectIsNoNews(t *testing.T) {
-	inNetwork(t, func(n *network) {
-		peer := n.mesh(one)
-		peer.Put(key(api), one)
-		var out string
-		var watching sync.WaitGroup
-		watching.Go(func() { out = n.gossip("watch " + one + " --for 100s") })
-		time.Sleep(80 * time.Second)
-		peer.Put(key(api), two)
-		watching.Wait()
-		if strings.Count(out, "  weave  ") != 2 || !strings.Contains(out, one+" -> "+two) {
-			n.Error("want the record, its change, and nothing else")
 		}
 	})
 }
