@@ -1,41 +1,7 @@
 # A short opt-in list: each linter here has a reason. Who may import whom is test/arch's.
 version: "2"
 run:
-  build-tags: # of all tiers, so that their tests are linted
-    - address
-    - addons
-    - aws
-    - aws_migrations
-    - bench
-    - bench_aws
-    - broken
-    - churn
-    - clouds
-    - cluster_labs
-    - cluster_reconcile
-    - dist
-    - e2e
-    - elsewhere
-    - failover
-    - faults
-    - fleet
-    - kills
-    - kops
-    - kops135
-    - lab
-    - manual
-    - order
-    - overload
-    - packages
-    - peers
-    - protokube
-    - race_sample
-    - refusals
-    - soak
-    - systemd
-    - terraform
-    - versus_kops
-    - week
+  build-tags: [bench, binaries, e2e, full, kops, race_sample] # so that the tests of all tiers are linted
 linters:
   default: none
   enable:

@@ -10,12 +10,6 @@ export GOFLAGS := $(strip $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimp
 VERSION ?=
 GOFLAGS_BUILD = -ldflags='-s -w$(if $(VERSION), -X github.com/muster-dev/muster/internal/node/daemon.version=v$(VERSION:v%=%))'
 
-# TIER runs the tests of one build tag: see go doc ./test/tier. RUN=PATTERN selects some of them.
-TIER = MUSTER_BIN=$(CURDIR)/bin go run ./test/tier -run '$(RUN)'
-# This folder's tests are whole migrations in virtual time. They take as long as all other untagged tests together.
-MIGRATIONS := internal/migrate/executor/kopsexec
-# Saves a quarter of the CPU time of tests that only compute. Others measure the memory of what they start.
-LESSGC := GOGC=400
 ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK := go run golang.org/x/vuln/cmd/govulncheck@v1.7.0
 ARCH := $(shell go env GOARCH)
@@ -30,14 +24,6 @@ build: ## build muster, muster-peer and muster-agent into bin/
 demo: ## rehearse the migration of an example cluster on this machine
 	go build -tags demo $(GOFLAGS_BUILD) -o bin/demo/ ./cmd/...
 	bin/demo/muster rehearse -f examples/atlas.k8s.local.yaml --to none
-
-# Many tests wait, so more packages run at once than there are CPUs.
-test: kops-sources ## run the tests that need only Go
-	@$(LESSGC) $(TIER) -except 'whole migrations, AWS, labs, real kOps and real nodes (make tiers)' \
-	  $$(go list -find ./... | grep -v '/$(MIGRATIONS)$$') -- -p $$(($$(nproc) + 2)) -timeout 20m -shuffle=on -short
-
-tiers: ## list the heavier tests and the benchmarks
-	@awk -F ':.*#> ' '/^[a-z0-9-]+:.*#> /{printf "  make %-23s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 lint: ## run gofmt and golangci-lint, which includes go vet
 	@test -z "$$(gofmt -l cmd internal packaging test)" || { gofmt -l cmd internal packaging test; echo 'gofmt: run gofmt -w on these'; exit 1; }
@@ -60,4 +46,4 @@ clean: ## remove all that make built, other projects' binaries included
 
 include mk/*.mk
 
-.PHONY: help build demo test tiers lint lint-scripts vulncheck fuzz clean
+.PHONY: help build demo lint lint-scripts vulncheck fuzz clean

@@ -71,11 +71,4 @@ $(CONDA_GORELEASER):
 	  goreleaser=$(GORELEASER_VERSION)
 	cp bin/_goreleaser/bin/goreleaser $@ && rm -rf bin/_goreleaser
 
-test-packages: #> builds a release's files for this machine, reads the Debian packages and runs their binaries
-	@$(MAKE) packages VERSION=1.2.3
-	$(TIER) -tag packages ./packaging
-
-test-dist: $(filter $(CONDA_GORELEASER),$(GORELEASER)) #> make dist in two clones gives the same checksums; the archive and the packages work
-	GORELEASER=$(if $(findstring /,$(GORELEASER)),$(abspath $(GORELEASER)),$(GORELEASER)) $(TIER) -tag dist -v ./packaging -- -timeout 2h
-
-.PHONY: dist packages cross release release-check fleet-image dist-tool test-packages test-dist
+.PHONY: dist packages cross release release-check fleet-image dist-tool

@@ -45,11 +45,12 @@ bin/kops-%: test/cluster/kops-%/go.mod
 bin/kops-1.37: export GOTOOLCHAIN := auto
 
 # What a release of kOps runs on nodes, and its channel.
+kops-programs: bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable
 bin/e2e/kops-%/stable: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$(@D)/ $$(go list tool | grep -v /kops$$) && \
 	  install -m 644 $$(go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable $(CURDIR)/$@
 
-# protokube as a kOps release compiles it, for make bench-peers.
+# protokube as a kOps release compiles it, for the benchmark of test/peers.
 bin/optimized/protokube: test/cluster/kops-1.35/go.mod
 	cd $(<D) && go build $(KOPSTAGS) -ldflags='-s -w' -o $(CURDIR)/$@ k8s.io/kops/protokube/cmd/protokube
 
@@ -98,10 +99,10 @@ $(CLIENTS): | opentofu
 	  awscli=$(AWSCLI) kubernetes-client=$(K8SVERSION:v%=%)
 	touch $@
 
-E2E ?= ^default-3$$
+E2E ?= $(if $(FULL),.,^default-3$$)
 # selected returns those scenarios that E2E selects whose lines in the table match grep's arguments.
 selected = $(shell grep '^[[:space:]]{"' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
-E2EPROGRAMS = bin/kops-1.35 bin/kops-1.36 bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
+E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
   bin/e2e/containerd/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager \
   $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu $(CLIENTS)) \
   $(if $(call selected,'"migrate-'),bin/kops-1.37)
@@ -109,4 +110,4 @@ E2EPROGRAMS = bin/kops-1.35 bin/kops-1.36 bin/e2e/kops-1.35/stable bin/e2e/kops-
 e2e-programs: bin/e2e/_rootfs bin/kubelet $(E2EPROGRAMS)
 	go build -buildvcs=false -ldflags='-s -w' -o bin/e2e/ ./test/e2e/fake
 
-.PHONY: kubernetes opentofu kops e2e-programs
+.PHONY: kubernetes opentofu kops kops-programs e2e-programs

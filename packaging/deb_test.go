@@ -1,4 +1,4 @@
-//go:build packages
+//go:build binaries && full
 
 package packaging_test
 
@@ -32,12 +32,12 @@ type deb struct {
 	control map[string]string
 }
 
-// packages returns what make test-packages has built.
+// packages returns what make test-binaries FULL=1 IN=packaging has built.
 func packages(t *testing.T) dist {
 	t.Helper()
 	d := dist{dir: fixture.Path("bin/packages"), version: "1.2.3"}
 	if _, err := os.Stat(d.deb("muster")); err != nil {
-		fixture.Missing(t, "no packages of version %s; make test-packages builds them", d.version)
+		fixture.Missing(t, "no packages of version %s; make test-binaries FULL=1 IN=packaging builds them", d.version)
 	}
 	return d
 }

@@ -1,4 +1,4 @@
-//go:build dist
+//go:build binaries && full
 
 package packaging_test
 

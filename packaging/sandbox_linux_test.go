@@ -1,4 +1,4 @@
-//go:build systemd
+//go:build binaries
 
 package packaging_test
 

@@ -19,7 +19,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        targets: [test, test-migrations, demo, lint lint-scripts, test-elsewhere, vulncheck]
+        targets: [test, test-engine, demo, lint lint-scripts, test FULL=1 IN=test/arch, vulncheck]
     steps:
       - uses: actions/checkout@v5
         with:

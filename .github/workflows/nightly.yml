@@ -11,7 +11,7 @@ permissions:
 jobs:
   make:
     runs-on: ubuntu-24.04
-    timeout-minutes: 180
+    timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
@@ -19,17 +19,9 @@ jobs:
           - samples test
           - vulncheck
           - fuzz
-          - test-address
-          - test-aws
-          - test-aws-migrations
-          - test-broken
-          - test-browser
-          - test-churn
-          - test-clouds
-          - test-cluster-labs
-          - test-cluster-reconcile
-          - test-dist
-          - test-addons
+          - test-engine
+          - test-kops
+          - test-binaries
           - test-e2e E2E=^default-
           - test-e2e E2E=^loaded-
           - test-e2e E2E=^none-
@@ -45,28 +37,6 @@ jobs:
           - test-e2e E2E=^blockers-
           - test-e2e E2E=^sweep-1
           - test-e2e E2E=^versus-kops-
-          - test-elsewhere
-          - test-failover
-          - test-faults
-          - test-fleet
-          - test-kills
-          - test-kops-135
-          - test-kops-136
-          - test-lab
-          - test-manual
-          - test-migrations
-          - test-order
-          - test-overload
-          - test-packages
-          - test-peers
-          - test-protokube
-          - test-race
-          - test-refusals
-          - test-soak
-          - test-systemd
-          - test-terraform
-          - test-versus-kops
-          - test-week
     steps:
       - uses: actions/checkout@v5
         with:
@@ -78,4 +48,4 @@ jobs:
       # Namespaces need root. The clone belongs to the runner's user, which git has to accept.
       - run: |
           sudo git config --system safe.directory "$PWD"
-          sudo --preserve-env env "PATH=$PATH" MUSTER_REQUIRE_ALL=1 make ${{ matrix.targets }}
+          sudo --preserve-env env "PATH=$PATH" MUSTER_REQUIRE_ALL=1 make FULL=1 ${{ matrix.targets }}

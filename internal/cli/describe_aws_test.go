@@ -1,4 +1,4 @@
-//go:build aws
+//go:build kops
 
 package cli_test
 

@@ -244,7 +244,7 @@ func TestCommandLinesThatNeedNoClusterRun(t *testing.T) {
 	}
 }
 
-// notQuoted are the lines that neither run here nor are quoted by a test of make test-manual, each with the reason.
+// notQuoted are the lines that neither run here nor are quoted by a TestManual function, each with the reason.
 var notQuoted = map[string]string{
 	"ssh cp-1 muster token create --dir /etc/muster --node $worker --out enrol-$worker": "TestAnotherCACutsNoWorkerOff runs the page's whole script",
 }
@@ -274,5 +274,5 @@ func TestEveryCommandInTheManualRunsInATest(t *testing.T) {
 			t.Errorf("the manual no longer has this line, so remove it from notQuoted: %s", line)
 		}
 	}
-	t.Logf("of %d different lines, %d run only here, %d in make test-manual, and %d are listed", len(commands), here, len(quoted), len(notQuoted))
+	t.Logf("of %d different lines, %d run only here, %d in other tiers, and %d are listed", len(commands), here, len(quoted), len(notQuoted))
 }

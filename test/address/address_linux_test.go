@@ -1,4 +1,4 @@
-//go:build address
+//go:build binaries && full
 
 package address
 

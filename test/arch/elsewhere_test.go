@@ -1,4 +1,4 @@
-//go:build elsewhere
+//go:build full
 
 package arch
 

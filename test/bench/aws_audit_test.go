@@ -1,4 +1,4 @@
-//go:build bench_aws
+//go:build bench
 
 package bench
 

@@ -1,4 +1,4 @@
-//go:build churn
+//go:build binaries && full
 
 // Package churn runs muster-peer among fakes for kOps's own peers, while peers are starved, killed and return, API servers fail, the network
 // parts and the password changes node by node.

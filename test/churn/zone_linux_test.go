@@ -1,4 +1,4 @@
-//go:build churn
+//go:build binaries && full
 
 package churn
 

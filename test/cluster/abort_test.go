@@ -1,4 +1,4 @@
-//go:build cluster_reconcile
+//go:build kops && full
 
 package cluster
 

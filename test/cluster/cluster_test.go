@@ -1,4 +1,4 @@
-//go:build cluster_labs
+//go:build binaries && full
 
 // Package cluster tests what depends on the behaviour of Kubernetes, on real control planes: labs with kube-apiserver on each
 // control-plane node, and muster reconcile as a command, on a cluster with machines in an emulated AWS and a kube-apiserver

@@ -1,4 +1,4 @@
-//go:build kops
+//go:build kops && full
 
 package cluster
 
@@ -12,11 +12,13 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // The real kOps panics, and is then denied a permission half-way through its update. Each time the run stops with the cause,
 // and goes on once that is fixed.
 func TestMigrationByHybridWithAKopsThatFails(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := newMigration(t, "gossip-1.35")
 	s.migrate("gossip-by-hybrid", cluster.Hybrid, s.kopsPanics, s.kopsIsDenied)
 	s.migrate("gossip-by-hybrid", cluster.None)

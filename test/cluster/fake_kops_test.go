@@ -12,11 +12,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // The fake that quick tests use makes the same difference to a cluster as the real kOps, by each update that plans have.
 func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
+	fixture.UseRealKops(t)
 	trace := func(name string, kops func(*scene, ...string)) (worlds []string) {
 		t.Run(name, func(t *testing.T) {
 			s := loadScene(t, "gossip-1.35")

@@ -1,4 +1,4 @@
-//go:build kops135
+//go:build kops && full
 
 package cluster
 
@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 func TestMigrationPutOffByAPeerThatKops135Installs(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := loadScene(t, "gossip-1.35")
 	s.installPeer(cluster.RoleNode, "node", s.kopsBefore)
 }

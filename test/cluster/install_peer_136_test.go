@@ -1,4 +1,4 @@
-//go:build kops
+//go:build kops && full
 
 package cluster
 
@@ -6,9 +6,11 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 func TestMigrationPutOffByAPeerOnTheControlPlane(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := loadScene(t, "hybrid-1.36")
 	s.installPeer(cluster.RoleControlPlane, "control-plane", s.kops)
 }

@@ -1,4 +1,4 @@
-//go:build kops
+//go:build kops && full
 
 package cluster
 
@@ -14,6 +14,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // kills is how often a run is killed in each of the two updates of a plan from gossip to none.
@@ -21,6 +22,7 @@ const kills = 10
 
 // A run that is killed in the middle of the real kOps's updates, again and again, ends like one that was not.
 func TestMigrationThatIsKilled(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := newMigration(t, "gossip-1.35")
 	s.addInternetGateway()
 	before, joined := instances(s.observe().Cloud), s.site.joined()

@@ -10,10 +10,12 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // The real kOps 1.36 judges the spec before step 1. Every call that could change the state store or the cloud is denied and counted.
 func TestMigrationBeginsWithAPreviewOfKops(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := newMigration(t, "gossip-1.35")
 	readOnly := startDenyingAWS(t, s.aws, func(call string) bool { return !reads.MatchString(call) })
 	kubeconfig, err := os.ReadFile(os.Getenv("KUBECONFIG"))

@@ -1,4 +1,4 @@
-//go:build kops
+//go:build kops && full
 
 package cluster
 
@@ -15,11 +15,13 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // A cluster without a load balancer crosses along a list, with muster-agent itself on its nodes.
 func TestMigrationAlongAList(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := &realScene{scene: loadScene(t, "gossip-1.35-no-lb")}
 	s.realKops()
 	var l *listSite
@@ -45,7 +47,7 @@ func TestMigrationAlongAList(t *testing.T) {
 		t.Errorf("probes failed while the control plane was there: %v", failed)
 	}
 	// What failed while the only control-plane node was away is counted, and is no loss of a way.
-	s.tell(fmt.Sprintf("migration no-lb-to-none %d %d %d %d %s\n", len(m.Steps), m.Replacements.Total, sent, len(failed)+away, verdict))
+	s.Logf("migration no-lb-to-none %d %d %d %d %s", len(m.Steps), m.Replacements.Total, sent, len(failed)+away, verdict)
 	s.holdersPermissionIsNeeded()
 	if out := s.do(0, "plan", "cluster"); !strings.Contains(out, "Nothing to do") {
 		t.Error("the cluster is not taken for finished")

@@ -1,4 +1,4 @@
-//go:build kops135
+//go:build kops && full
 
 package cluster
 
@@ -13,6 +13,7 @@ import (
 	iamtypes "github.com/aws/aws-sdk-go-v2/service/iam/types"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // eachWay has a cluster migrate directly, and another one by way of hybrid. begin returns it, and what happens on its first pass.
@@ -33,6 +34,7 @@ func eachWay(t *testing.T, name string, begin func(*testing.T) (*realScene, func
 // kOps's name for the target group of prod.k8s.local has two dashes in a row, and with one control-plane node its load
 // balancer stands in a zone without a target. One group has a warm pool, the other spot instances and a role of its owner's.
 func TestMigrationOfAClusterThatKops135Makes(t *testing.T) {
+	fixture.UseRealKops(t)
 	const warm, spot = "nodes-us-east-1a", "nodes-us-east-1b"
 	eachWay(t, "prod-warm-spot", func(t *testing.T) (*realScene, func()) {
 		s := emptyAccount(t, "prod.k8s.local")
@@ -84,6 +86,7 @@ func (s *realScene) spotEnds(group string) {
 }
 
 func TestMigrationWithAClassicLoadBalancer(t *testing.T) {
+	fixture.UseRealKops(t)
 	eachWay(t, "classic", func(t *testing.T) (*realScene, func()) {
 		s := newMigration(t, "gossip-1.35-classic-lb")
 		return s, s.replaceClassic

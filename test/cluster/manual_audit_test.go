@@ -1,4 +1,4 @@
-//go:build manual
+//go:build kops && full
 
 package cluster
 
@@ -15,10 +15,12 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/test/manual"
 )
 
 func TestManualAuditsACluster(t *testing.T) {
+	fixture.UseRealKops(t)
 	r := newReader(t)
 	r.s.stopPlaying() // nothing has to boot
 
@@ -61,6 +63,7 @@ func TestManualAuditsACluster(t *testing.T) {
 }
 
 func TestManualRehearsesACluster(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := loadScene(t, "gossip-1.35")
 	t.Setenv("KOPS_STATE_STORE", stateStore)
 	t.Setenv("KOPS_CLUSTER_NAME", s.name)
@@ -73,6 +76,7 @@ func TestManualRehearsesACluster(t *testing.T) {
 
 // A fleet of one cluster runs here until its first approval, and is then handed to a Job.
 func TestManualMigratesAFleet(t *testing.T) {
+	fixture.UseRealKops(t)
 	r := newReader(t)
 	r.Run(0, "muster fleet plan --state s3://kops-state -o waves.yaml")
 	r.Want(r.Run(0, "muster fleet reconcile --plan waves.yaml"), r.s.name)

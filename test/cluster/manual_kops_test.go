@@ -1,4 +1,4 @@
-//go:build manual
+//go:build kops && full
 
 package cluster
 
@@ -17,6 +17,7 @@ import (
 
 // The run is interrupted once a node has its floating IP. TestMigrationAlongAList has the other steps.
 func TestManualMigratesToFloatingIPs(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := &realScene{scene: loadScene(t, "gossip-1.35-no-lb")}
 	s.realKops()
 	var site *listSite
@@ -35,6 +36,7 @@ func TestManualMigratesToFloatingIPs(t *testing.T) {
 }
 
 func TestManualRehearsesFloatingIPs(t *testing.T) {
+	fixture.UseRealKops(t)
 	s := loadScene(t, "gossip-1.35-no-lb")
 	t.Setenv("KOPS_STATE_STORE", stateStore)
 	t.Setenv("KOPS_CLUSTER_NAME", s.name)
@@ -44,7 +46,7 @@ func TestManualRehearsesFloatingIPs(t *testing.T) {
 }
 
 // fakeTerraform plans an update of the launch templates among its targets, and applies by writing to ~/applied. Its state has
-// the resources of the generated files. make test-terraform and make test-e2e have the real OpenTofu.
+// the resources of the generated files. make test-kops FULL=1 IN=test/terraform and make test-e2e have the real OpenTofu.
 const fakeTerraform = `#!/bin/sh -e
 cd "${1#-chdir=}"
 command=$2 changes=
@@ -69,6 +71,7 @@ esac
 
 // The real kOps generates the files. The operator applies step update-workers, and then lets Muster take it over.
 func TestManualMigratesWithTerraform(t *testing.T) {
+	fixture.UseRealKops(t)
 	const (
 		workers      = "aws_launch_template.nodes-us-east-1a-atlas-k8s-local"
 		controlPlane = "aws_launch_template.control-plane-us-east-1a-masters-atlas-k8s-local"

@@ -2,9 +2,7 @@ package cluster
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -142,8 +140,8 @@ func (s *realScene) measure(name string, to cluster.DNSMode, migrate func()) {
 	case time.Since(began) > migrationTimeout:
 		verdict = "late"
 	}
-	s.tell(fmt.Sprintf("minutes %s-to-%s %.1f\n", name, to, time.Since(began).Minutes()))
-	s.tell(fmt.Sprintf("migration %s-to-%s %d %d %d %d %s\n", name, to, len(m.Steps), m.Replacements.Total, sent, failed, verdict))
+	s.Logf("minutes %s-to-%s %.1f", name, to, time.Since(began).Minutes())
+	s.Logf("migration %s-to-%s %d %d %d %d %s", name, to, len(m.Steps), m.Replacements.Total, sent, failed, verdict)
 	if verdict != "ok" {
 		s.Errorf("%s after %v: the report says %s, %s; failed: %s", verdict, time.Since(began), m.Status, m.Why, strings.Join(what, "; "))
 	}
@@ -164,23 +162,6 @@ func (s *realScene) wantWorkersReplacedOnce(before map[string][]string, joined i
 	s.wantReplaced(before, cluster.RoleNode)
 	if got, want := s.site.joined()-joined, len(s.living(cluster.RoleNode)); got != want {
 		s.Errorf("%d workers joined; want each of %d replaced once", got, want)
-	}
-}
-
-// tell adds a line to the file in $MIGRATIONS_FILE, which make test-kops shows in the end.
-func (s *realScene) tell(line string) {
-	s.Helper()
-	s.Log(line)
-	if os.Getenv("MIGRATIONS_FILE") == "" {
-		return
-	}
-	f, err := os.OpenFile(os.Getenv("MIGRATIONS_FILE"), os.O_CREATE|os.O_WRONLY|os.O_APPEND, 0o600)
-	if err != nil {
-		s.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := f.WriteString(line); err != nil {
-		s.Fatal(err)
 	}
 }
 

@@ -1,4 +1,4 @@
-//go:build cluster_labs
+//go:build binaries && full
 
 package cluster
 

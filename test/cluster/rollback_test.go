@@ -1,4 +1,4 @@
-//go:build kops135
+//go:build kops && full
 
 package cluster
 
@@ -14,6 +14,7 @@ import (
 
 // A migration by the real kOps 1.36 is interrupted and rolled back with the real 1.35, and no worker notices.
 func TestMigrationAndRollback(t *testing.T) {
+	fixture.UseRealKops(t)
 	before := fixture.Env(t, "KOPS_BEFORE")
 	for name, place := range map[string]string{
 		"from the canary":                 `done: replace i-`,

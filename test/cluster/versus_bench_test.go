@@ -7,12 +7,15 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Muster replaces the workers no slower than kops rolling-update. Both have their default intervals and the limit of the spec,
 // and each is timed from the start of its process. All workers are in one instance group, which suits kOps best: it
 // replaces one group at a time.
 func TestBenchRollVersusKops(t *testing.T) {
+	fixture.UseRealKops(t)
 	v := newVersus(t, 9, 3)
 	kops := v.timeRoll("kops", func() { v.startKops(nil).wantExit(t, 0) })
 	muster := v.timeRoll("muster", func() {

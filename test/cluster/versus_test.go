@@ -1,4 +1,4 @@
-//go:build versus_kops
+//go:build kops && full
 
 package cluster
 
@@ -8,11 +8,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Wherever kops rolling-update stops, muster reconcile stops too, has drained and terminated no more nodes, and names the
 // cause. Both replace the workers of the same cluster, which is reset before each run.
 func TestVersusKopsMusterStopsNoLater(t *testing.T) {
+	fixture.UseRealKops(t)
 	v := newVersus(t, 3, 1)
 	for _, f := range faults {
 		t.Run(f.name, func(t *testing.T) {

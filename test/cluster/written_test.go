@@ -5,10 +5,13 @@ package cluster
 import (
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // A dry run of kOps validates the spec and builds every task of it.
 func TestMigrationSpecsThatMusterWritesAreAcceptedByKops(t *testing.T) {
+	fixture.UseRealKops(t)
 	for _, balancer := range []string{"public", "internal"} {
 		t.Run(balancer, func(t *testing.T) {
 			s := emptyAccount(t, "written.k8s.local")

@@ -1,4 +1,4 @@
-//go:build failover
+//go:build binaries && full
 
 // Package failover measures what happens to a worker's connections when API
 // servers fail, with the real muster-agent, network namespaces and a thousand

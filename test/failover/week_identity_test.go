@@ -1,4 +1,4 @@
-//go:build week
+//go:build binaries && full
 
 package failover
 

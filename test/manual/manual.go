@@ -5,7 +5,7 @@
 //	sh.Run(0, "muster reconcile status")
 //
 // Whatever it changes in the line is an [Edit] beside it. [Quoted] finds these lines in the tests' source, so make test notices
-// a line of the manual that no test runs, although the tests themselves need root and minutes (make test-manual).
+// a line of the manual that no test runs, although the tests themselves need root and minutes.
 //
 // Tests are in the folder whose harness they need, in files named manual*_test.go. Those that need none are here.
 package manual

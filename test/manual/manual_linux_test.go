@@ -1,4 +1,4 @@
-//go:build manual
+//go:build binaries && full
 
 package manual_test
 

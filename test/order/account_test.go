@@ -1,4 +1,4 @@
-//go:build linux && order
+//go:build linux && kops
 
 package order
 

@@ -1,4 +1,4 @@
-//go:build linux && order
+//go:build linux && kops
 
 package order
 
@@ -38,6 +38,7 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 	if !offline.Inside() {
 		fixture.Missing(t, "only root can keep kOps off the network")
 	}
+	fixture.UseRealKops(t)
 	offline.ServeDownloads(t)
 	t.Setenv("MUSTER_NLB_INTERFACES", "1")
 	emulator := awstest.Start(t)
@@ -47,6 +48,9 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 	t.Setenv("GOGC", "400")                                                       // kOps parses its list of known hashes again for every file
 
 	for _, v := range variants() {
+		if testing.Short() && v.name != loadedVariant {
+			continue
+		}
 		t.Run(v.name, func(t *testing.T) {
 			result := "equal"
 			t.Cleanup(func() {

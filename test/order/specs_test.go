@@ -1,4 +1,4 @@
-//go:build linux && order
+//go:build linux && kops
 
 package order
 
@@ -30,13 +30,16 @@ type variant struct {
 	refusal string
 }
 
+// loadedVariant is the only one that runs with -short.
+const loadedVariant = "bastion-autoscaler-warm-pool"
+
 // variants leaves out the clusters that need resources which kOps does not create, such as a shared VPC, and those with IPv6, for which
 // kOps has no gossip. The clusters nvidia and privatecalico cannot be created on the emulator.
 func variants() []variant {
 	all := []variant{
 		{name: "two-subnets-in-a-zone", of: "privatecilium", edit: addWorkerSubnet, refusal: "spec.api.loadBalancer.subnets"},
 		{name: "two-subnets-and-the-fix", of: "privatecilium", edit: addWorkerSubnetAndNameTheNLBs},
-		{name: "bastion-autoscaler-warm-pool", of: "privatecilium", edit: addAutoscalerAndWarmPool},
+		{name: loadedVariant, of: "privatecilium", edit: addAutoscalerAndWarmPool},
 		{name: "apiservernodes", refusal: "APIServer cannot be used"},
 		{name: "privatekindnet", refusal: "kubernetes upgrade is required"},
 		{name: "public-jwks-apiserver", refusal: "kubernetes upgrade is required"},

@@ -1,4 +1,4 @@
-//go:build overload && linux
+//go:build binaries && full && linux
 
 // Package overload runs the demo on a machine that has no CPU time left for it.
 package overload

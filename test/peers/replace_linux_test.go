@@ -1,4 +1,4 @@
-//go:build peers
+//go:build binaries && full
 
 package peers
 

@@ -28,6 +28,7 @@ const sandboxVariable = "MUSTER_PEERS_SANDBOX"
 var sandboxDir = os.Getenv(sandboxVariable)
 
 func TestMain(m *testing.M) {
+	flag.Set("test.parallel", "32") // the tests only wait
 	flag.Parse()
 	switch {
 	case sandboxDir != "":

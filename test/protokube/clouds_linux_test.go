@@ -1,4 +1,4 @@
-//go:build protokube
+//go:build binaries
 
 package protokube
 

@@ -1,4 +1,4 @@
-//go:build protokube
+//go:build binaries
 
 package protokube
 
@@ -44,6 +44,15 @@ func (n *network) newMachine() *machine {
 		there address add %s/24 dev eth0; there route add default via %s`, root, n.machines, m.addr, gateway)
 	m.write("etc/hosts", "127.0.0.1\tlocalhost\n")
 	return m
+}
+
+// routeByPublicAddress makes it a server of Hetzner as kOps orders them: the default route leads through an interface with one public
+// address, and only the cluster's network through the other.
+func (m *machine) routeByPublicAddress() {
+	m.sh(`there() { nsenter --net=%s/net ip "$@"; }
+		there link add public type bridge; there link set public up; there address add 198.51.100.7/32 dev public
+		for own in %s; do there route add $own via %s; done
+		there route replace default dev public`, m.root, ownNetworks, gateway)
 }
 
 func (m *machine) write(name, text string) {

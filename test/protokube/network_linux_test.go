@@ -1,4 +1,4 @@
-//go:build protokube
+//go:build binaries
 
 // Package protokube runs the built muster-peer as kOps's unit starts it, on machines that have only what a node has, among the fakes
 // of package realpeer. Each test has a network of its own, from which no link leads out.

@@ -1,4 +1,4 @@
-//go:build linux && terraform
+//go:build linux && kops && full
 
 package terraform
 

@@ -1,9 +1,11 @@
 // Command tier runs one tier of Muster's tests, and ends with a line that says what passed and what was not tested.
 //
-//	tier [-tag TAG] [-run PATTERN] [-v] [-except TEXT] [PACKAGES] [-- GO TEST FLAGS]
+//	tier [-tag TAG] [-full] [-run PATTERN] [-v] [-except TEXT] [PACKAGES] [-- GO TEST FLAGS]
 //
 // A tier is the tests in the files that its build tag adds. Without -tag it is the tests that need no tag. Unlike
 // go test -tags, it does not run those again beside each tier, and it links no package that has no test to run.
+//
+// Without -full it runs the part of a tier that CI has time for: no file with the build tag full, and with -short.
 package main
 
 import (
@@ -15,6 +17,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"slices"
+	"strconv"
 	"syscall"
 	"time"
 )
@@ -35,6 +38,7 @@ func main() {
 func run(ctx context.Context, args []string) (passed bool, err error) {
 	flags := flag.NewFlagSet("tier", flag.ExitOnError)
 	tag := flags.String("tag", "", "the build `tag` of the tier")
+	full := flags.Bool("full", false, "run all of the tier")
 	pattern := flags.String("run", "", "run only the tier's tests that match `pattern`, as in go test -run")
 	verbose := flags.Bool("v", false, "print the output of all tests, such as their figures")
 	except := flags.String("except", "", "`text` for the last line: what this tier leaves untested")
@@ -44,7 +48,8 @@ func run(ctx context.Context, args []string) (passed bool, err error) {
 	}
 	_ = flags.Parse(args) // exits on an error
 
-	selected, err := selectTests(ctx, *tag, *pattern, flags.Args())
+	t := tier{tag: *tag, full: *full}
+	selected, err := selectTests(ctx, t, *pattern, flags.Args())
 	if err != nil {
 		return false, err
 	}
@@ -61,7 +66,7 @@ func run(ctx context.Context, args []string) (passed bool, err error) {
 	}
 	cmd := exec.CommandContext(ctx, "go", slices.Concat(
 		[]string{"tool", "-modfile=tools/go.mod", "gotestsum", "--format", format, "--hide-summary=skipped", "--jsonfile", events.Name()},
-		[]string{"--", "-vet=off", "-count=1", "-tags", *tag, "-run", selected.pattern}, // make lint runs go vet
+		[]string{"--", "-vet=off", "-count=1", "-tags", t.tags(), "-short=" + strconv.FormatBool(!t.full), "-run", selected.pattern}, // make lint runs go vet
 		testFlags, selected.packages)...)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }

@@ -16,6 +16,19 @@ import (
 	"strings"
 )
 
+// A tier is a set of test files, by their build tags.
+type tier struct {
+	tag  string
+	full bool
+}
+
+func (t tier) tags() string {
+	if t.full {
+		return t.tag + ",full"
+	}
+	return t.tag
+}
+
 // selection is what go test has to run for a tier.
 type selection struct {
 	packages []string
@@ -24,7 +37,7 @@ type selection struct {
 
 // selectTests finds the tests of a tier in some packages, or in all. An empty selection is an error, so that a mistyped
 // tag or pattern does not pass.
-func selectTests(ctx context.Context, tag, pattern string, packages []string) (selection, error) {
+func selectTests(ctx context.Context, t tier, pattern string, packages []string) (selection, error) {
 	if len(packages) == 0 {
 		packages = []string{"./..."}
 	}
@@ -33,7 +46,7 @@ func selectTests(ctx context.Context, tag, pattern string, packages []string) (s
 	if err != nil {
 		return selection{}, fmt.Errorf("-run: %w", err)
 	}
-	files, err := tierFiles(ctx, tag, packages)
+	files, err := tierFiles(ctx, t, packages)
 	if err != nil {
 		return selection{}, err
 	}
@@ -49,33 +62,33 @@ func selectTests(ctx context.Context, tag, pattern string, packages []string) (s
 		}
 	}
 	if len(names) == 0 {
-		return selection{}, fmt.Errorf("no test in %s has the tag %q and matches %q", strings.Join(packages, " "), tag, levels[0])
+		return selection{}, fmt.Errorf("no test in %s has the tags %q and matches %q", strings.Join(packages, " "), t.tags(), levels[0])
 	}
 	s.packages = slices.Compact(slices.Sorted(slices.Values(s.packages)))
-	if tag != "" {
+	if t.tag != "" {
 		levels[0] = "^(" + strings.Join(slices.Sorted(slices.Values(names)), "|") + ")$"
 		s.pattern = "(" + strings.Join(levels, ")/(") + ")" // outside parentheses, | would begin a new pattern
 	}
 	return s, nil
 }
 
-// tierFiles returns the test files that a tag adds, each with the import path of its package.
-func tierFiles(ctx context.Context, tag string, packages []string) (map[string]string, error) {
-	files, err := testFiles(ctx, tag, packages)
-	if err != nil || tag == "" {
+// tierFiles returns the test files that a tier's tag adds, each with the import path of its package.
+func tierFiles(ctx context.Context, t tier, packages []string) (map[string]string, error) {
+	files, err := testFiles(ctx, t.tags(), packages)
+	if err != nil || t.tag == "" {
 		return files, err
 	}
-	untagged, err := testFiles(ctx, "", packages)
+	untagged, err := testFiles(ctx, tier{full: t.full}.tags(), packages)
 	for file := range untagged {
 		delete(files, file)
 	}
 	return files, err
 }
 
-// testFiles returns the test files that are compiled with a tag, each with the import path of its package.
-func testFiles(ctx context.Context, tag string, packages []string) (map[string]string, error) {
+// testFiles returns the test files that are compiled with some tags, each with the import path of its package.
+func testFiles(ctx context.Context, tags string, packages []string) (map[string]string, error) {
 	// -e: without its tag, a package may have no files at all.
-	args := []string{"list", "-e", "-find", "-json=Dir,ImportPath,TestGoFiles,XTestGoFiles", "-tags", tag}
+	args := []string{"list", "-e", "-find", "-json=Dir,ImportPath,TestGoFiles,XTestGoFiles", "-tags", tags}
 	cmd := exec.CommandContext(ctx, "go", append(args, packages...)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()

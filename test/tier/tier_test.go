@@ -13,17 +13,19 @@ func TestATierIsTheTestsThatItsTagAdds(t *testing.T) {
 	t.Chdir("testdata")
 	for _, tt := range []struct {
 		name, tag, pattern string
+		full               bool
 		want               selection
 		wantErr            string
 	}{
 		{name: "no tag", want: selection{packages: []string{"example/mixed"}}},
-		{name: "a tag", tag: "slow", want: selection{[]string{"example/heavy", "example/mixed"}, "(^(TestHeavy|TestSlow)$)"}},
-		{name: "a pattern", tag: "slow", pattern: "Heavy|Passes/a|b", want: selection{[]string{"example/heavy"}, "(^(TestHeavy)$)/(a|b)"}},
-		{name: "a mistyped tag", tag: "slo", wantErr: `no test in ./... has the tag "slo"`},
-		{name: "a pattern of another tier", tag: "slow", pattern: "Passes", wantErr: `matches "Passes"`},
+		{name: "a tag", tag: "kops", want: selection{[]string{"example/mixed"}, "(^(TestSlow)$)"}},
+		{name: "in full", tag: "kops", full: true, want: selection{[]string{"example/heavy", "example/mixed"}, "(^(TestHeavy|TestSlow)$)"}},
+		{name: "a pattern", tag: "kops", full: true, pattern: "Heavy|Passes/a|b", want: selection{[]string{"example/heavy"}, "(^(TestHeavy)$)/(a|b)"}},
+		{name: "a mistyped tag", tag: "kop", wantErr: `no test in ./... has the tags "kop"`},
+		{name: "a pattern of another tier", tag: "kops", pattern: "Passes", wantErr: `matches "Passes"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got, err := selectTests(t.Context(), tt.tag, tt.pattern, nil)
+			got, err := selectTests(t.Context(), tier{tt.tag, tt.full}, tt.pattern, nil)
 			if (err == nil) != (tt.wantErr == "") || err != nil && !strings.Contains(err.Error(), tt.wantErr) {
 				t.Fatalf("error %v; want %q", err, tt.wantErr)
 			}

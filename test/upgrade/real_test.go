@@ -1,4 +1,4 @@
-//go:build refusals
+//go:build kops && full
 
 package upgrade_test
 

@@ -16,7 +16,7 @@ func TestMusterAgreesWithKopsOnRefusal(t *testing.T) {
 	specs := slices.DeleteFunc(generate(t), func(s spec) bool {
 		key := keyOf(s, kops.Release135)
 		if r[key] == "" {
-			t.Errorf("%s: no verdict of kOps 1.35; run make test-refusals REFUSALS=missing", s)
+			t.Errorf("%s: no verdict of kOps 1.35; run make test-kops FULL=1 IN=test/upgrade REFUSALS=missing", s)
 		}
 		repeated := seen[key]
 		seen[key] = true

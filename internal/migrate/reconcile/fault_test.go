@@ -172,8 +172,8 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 					t.Errorf("ended %+v; want %s, %q", r, tt.ended, tt.why)
 				}
 				p := s.position(t)
-				if p.Ended != tt.ended || !strings.Contains(p.why, tt.why) {
-					t.Errorf("the journal says it ended %s, %q", p.Ended, p.why)
+				if p.Ended != tt.ended || !strings.Contains(p.Why, tt.why) {
+					t.Errorf("the journal says it ended %s, %q", p.Ended, p.Why)
 				}
 				if tt.after != nil {
 					tt.after(t, s)

@@ -1,5 +1,5 @@
 # Variants of base.yaml, by topic. A spec has at most one variant of a topic. A variant is a JSON merge patch for each object;
-# "etcd" patches both etcd clusters. A new or changed variant needs: make test-refusals REFUSALS=missing
+# "etcd" patches both etcd clusters. A new or changed variant needs: make test-kops FULL=1 IN=test/upgrade REFUSALS=missing
 
 # Topics in which the releases are known to differ, with near misses on both sides.
 addons:

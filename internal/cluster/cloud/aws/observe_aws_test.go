@@ -1,4 +1,4 @@
-//go:build aws
+//go:build kops
 
 package aws_test
 

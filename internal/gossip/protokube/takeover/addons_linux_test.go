@@ -1,4 +1,4 @@
-//go:build addons
+//go:build binaries && full
 
 package takeover
 

@@ -1,4 +1,4 @@
-//go:build aws_migrations
+//go:build full
 
 package kopsexec_test
 

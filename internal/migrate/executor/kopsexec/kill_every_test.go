@@ -1,4 +1,4 @@
-//go:build kills
+//go:build full
 
 package kopsexec_test
 

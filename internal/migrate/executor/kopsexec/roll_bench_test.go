@@ -215,7 +215,7 @@ func measureRoll(t *testing.T, workers int) (f rollFigures) {
 	return f
 }
 
-// TestBenchRoll is a part of make bench-roll. Its times are virtual, so its bounds hold on any machine.
+// TestBenchRoll is a part of make bench RUN=Roll. Its times are virtual, so its bounds hold on any machine.
 func TestBenchRoll(t *testing.T) {
 	var smaller rollFigures
 	for _, workers := range []int{30, 300, 3000} {

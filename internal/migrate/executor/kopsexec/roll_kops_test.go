@@ -1,5 +1,3 @@
-//go:build clouds
-
 package kopsexec_test
 
 import (

@@ -1,4 +1,4 @@
-//go:build unix && kills
+//go:build unix && full
 
 package kopsexec_test
 
