@@ -24,13 +24,18 @@ func (c *cluster) wantConverged(kops string) {
 	}
 }
 
+// onlyTheWarmPool matches the preview of every cluster with a warm pool, also of a new one: kOps never reads that field of an Auto
+// Scaling group back (v1.36.2:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:122).
+var onlyTheWarmPool = regexp.MustCompile(`\A(?:\S.*\n|\n)*Will modify resources:\n  AutoscalingGroup/\S+\n\s+WarmPool\s+<nil> -> .*\n\s*Must specify --yes`)
+
 // wantNoUpdate checks the preview of an unlimited kops update cluster. With Terraform, the scenario checks OpenTofu's plan instead.
 func (c *cluster) wantNoUpdate(kops string) {
 	c.Helper()
 	if c.usesTerraform {
 		return
 	}
-	if out := c.output(kops, "update", "cluster", "--create-kube-config=false"); !strings.Contains(out, "No changes need to be applied") {
+	out := c.output(kops, "update", "cluster", "--create-kube-config=false")
+	if !strings.Contains(out, "No changes need to be applied") && !onlyTheWarmPool.MatchString(out) {
 		c.Errorf("kops update cluster has something to do:\n%s", out)
 	}
 }
