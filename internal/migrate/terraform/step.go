@@ -41,6 +41,31 @@ func IsApplyStep(id plan.StepID) bool {
 	return false
 }
 
+// ControlPlaneStep returns the step of a migration, or of a rollback, that applies the control plane and the cluster's spec.
+func ControlPlaneStep(rollback bool) plan.StepID {
+	if rollback {
+		return plan.StepRestoreControlPlane
+	}
+	return plan.StepUpdateControlPlane
+}
+
+// MayBePartial reports whether a failed apply can go unnoticed. It may have applied a node configuration, and failed at the launch
+// template with its hash. The cluster then looks as before, but no new node would boot.
+func MayBePartial(id plan.StepID) bool {
+	return id.Updates() != "" || id == plan.StepRemoveDNSController
+}
+
+// NeedsAttachment reports whether an apply leaves the control plane outside the target groups for workers: they are new, or the
+// files of a kOps before 1.36 have detached them while workers still use them.
+func NeedsAttachment(id plan.StepID) bool {
+	return id == plan.StepExpose || id == plan.StepRestoreControlPlane
+}
+
+// CutsOffOldWorkers reports whether an apply removes something that workers need until they are replaced.
+func CutsOffOldWorkers(id plan.StepID) bool {
+	return id == plan.StepNarrow || id == plan.StepDropClassic
+}
+
 // ChangesBoot reports whether a step's apply may change what workers boot with.
 func ChangesBoot(id plan.StepID) bool {
 	return id.Updates() != "" && !id.SkipsIAM() || id == plan.StepRemoveDNSController || id == plan.StepNarrow

@@ -40,8 +40,10 @@ func (k Keeper) Steps() step.Table {
 
 // Wrap makes the update and the replacement of the workers wait for dns-controller, and a rollback of the control plane place it.
 func (k Keeper) Wrap(steps step.Table, r *replace.Replacer) {
-	for _, id := range []plan.StepID{plan.StepUpdateWorkers, plan.StepUpdateWorkersHeld} {
-		steps[id] = steps[id].Amend(k.guard, nil)
+	for id, s := range steps {
+		if id.Updates() == cluster.RoleNode {
+			steps[id] = s.Amend(k.guard, nil)
+		}
 	}
 	steps[plan.StepRollControlPlane] = steps[plan.StepRollControlPlane].Amend(k.thenUnpin, k.pinChanges)
 	r.Extend(replace.Extension{

@@ -4,6 +4,7 @@ package floatingip
 import (
 	"context"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/endpointcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
@@ -59,8 +60,12 @@ func Wrap(steps step.Table, env *step.Env, c Config, endpoints endpointcheck.Che
 	steps[plan.StepServe] = serve
 	steps[plan.StepAddAgent] = addAgent
 	steps[plan.StepRemoveAgent] = step.Step{Actions: f.editGroups("no instance group's spec installs muster-agent", withoutAgent)}.Then(withdraw)
-	steps[plan.StepUpdateControlPlane] = withdraw.Then(steps[plan.StepUpdateControlPlane])
 	steps[plan.StepScrub] = handOver.Then(steps[plan.StepScrub])
+	for id, s := range steps {
+		if id.Updates() == cluster.RoleControlPlane {
+			steps[id] = withdraw.Then(s)
+		}
+	}
 	r.Extend(replace.Extension{Amend: f.validateNodes})
 }
 

@@ -5,12 +5,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
 // pinEtcd makes each step that updates launch templates pin the version of etcd first, since kops replace may have removed the pin. It
@@ -64,8 +64,7 @@ func (e *Executor) applyEtcdPin(ctx context.Context, r replace.Run) error {
 	ctx, cancel := context.WithTimeout(ctx, terraformexec.Timeout)
 	defer cancel()
 	if e.env.ViaTerraform() {
-		update, _ := lists.Find(e.env.Steps, func(id plan.StepID) bool { return id.Updates() == cluster.RoleControlPlane })
-		return e.terraform.Apply(ctx, plan.Planned{ID: update}, r.Log)
+		return e.terraform.Apply(ctx, plan.Planned{ID: terraform.ControlPlaneStep(false)}, r.Log)
 	}
 	return e.env.RunKops(ctx, plan.Update{}.Args(e.env.Problem.Cluster), r.Log)
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
 // A run leaves the cluster as kOps would have made it: kops update cluster has nothing to change, and after a migration to None
@@ -38,7 +39,7 @@ func (e *Executor) finalActions(_ context.Context, w step.Snapshot, s plan.Plann
 	case k == nil, e.env.IsDoneInThisProcess(finalUpdate) && !w.IncludeDone:
 	case e.terraform == nil:
 		actions = append(actions, e.finalUpdateAction(w, s, k))
-	case e.endsRollbacks(s) && slices.Contains(e.env.Steps, plan.StepUpdateControlPlane):
+	case e.endsRollbacks(s) && slices.Contains(e.env.Steps, terraform.ControlPlaneStep(false)):
 		actions = append(actions, e.finalApplyAction(s))
 	}
 	if e.env.Problem.To == cluster.None && !s.Reverts {
@@ -90,10 +91,7 @@ func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin
 
 // finalApplyAction removes the pin of etcd, which is all that Terraform's steps leave.
 func (e *Executor) finalApplyAction(s plan.Planned) reconcile.Action {
-	again := plan.Planned{ID: plan.StepUpdateControlPlane}
-	if s.Reverts {
-		again.ID = plan.StepRestoreControlPlane
-	}
+	again := plan.Planned{ID: terraform.ControlPlaneStep(s.Reverts)}
 	return reconcile.Action{
 		ID: finalUpdate, What: "remove the pinned version of etcd", Commands: e.terraform.Commands(again), Timeout: terraformexec.Timeout,
 		Do: func(ctx context.Context, logf func(string)) error {

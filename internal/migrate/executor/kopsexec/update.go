@@ -65,7 +65,7 @@ func (up updater) updateAction(s plan.Planned, gates ...reconcile.Gate) reconcil
 
 // rendersNone reports whether the spec has DNS mode None when a step runs. A dry run asks before the spec is edited.
 func (up updater) rendersNone(w step.Snapshot, s plan.Planned) bool {
-	return w.Spec.UsesNoneDNS() || up.env.ComesAfter(s, func(id plan.StepID) bool { return id == plan.StepSetNone })
+	return w.Spec.UsesNoneDNS() || up.env.ComesAfter(s, func(id plan.StepID) bool { return id.SpecEdit() == plan.SpecEdit{Part: plan.SpecDNSMode} })
 }
 
 func (up updater) updateWorkers(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {

@@ -24,26 +24,23 @@ const WaitedForOperator = "by-hand"
 // Wrap makes Terraform apply the steps that kOps or Muster would. Each keeps its checks and its changes.
 func (a *Applier) Wrap(steps step.Table) {
 	steps[plan.StepDropClassic] = step.Step{Actions: a.checkClassicDeleted, Changes: steps[plan.StepDropClassic].Changes}
-	steps[plan.StepMakeBalancer] = steps[plan.StepMakeBalancer].Amend(a.addCommands, nil)
 	for id, s := range steps {
-		if !terraform.IsApplyStep(id) {
+		switch {
+		case !terraform.IsApplyStep(id):
 			continue
-		}
-		if id != plan.StepMakeBalancer {
+		case id.CreatesLoadBalancer(): // which the operator does
+			s = s.Amend(a.addCommands, nil)
+		case id.Restores() != "":
 			s.Actions = a.applyInstead(s)
+		default:
+			s.Actions, s.Needs, s.MayBePartial = a.applyInstead(s), a.env.NeedKops(), terraform.MayBePartial(id)
 		}
-		if attaches(id) {
+		if terraform.NeedsAttachment(id) {
 			s = s.Then(step.Step{Changes: attachmentChanges})
-		}
-		if id != plan.StepMakeBalancer && id.Restores() == "" {
-			s.Needs = a.env.NeedKops()
 		}
 		if a.config.Unusable != nil {
 			s.Needs = append([]string{a.config.Unusable.Error()}, s.Needs...)
 		}
-		// Terraform may have applied a node configuration, and failed at the launch template with its hash. The cluster then looks as
-		// before, but no new node would boot.
-		s.MayBePartial = id == plan.StepUpdateWorkers || id == plan.StepUpdateControlPlane || id == plan.StepRemoveDNSController
 		steps[id] = s
 	}
 }
@@ -68,7 +65,7 @@ func (a *Applier) applyInstead(viaKops step.Step) step.ActionsFunc {
 				return a.env.MarkDoneOnSuccess(s, a.Apply(ctx, s, log))
 			},
 		}
-		if s.ID == plan.StepRestoreControlPlane { // an apply that stops halfway may have detached them too
+		if s.ID.Restores() == cluster.RoleControlPlane { // an apply that stops halfway may have detached the target groups
 			action.Abort = func(ctx context.Context) (string, error) { return "", a.attachTargetGroups(ctx) }
 		}
 		return []reconcile.Action{action}, nil
@@ -77,12 +74,12 @@ func (a *Applier) applyInstead(viaKops step.Step) step.ActionsFunc {
 
 // Apply applies a step, with what has to precede or follow that.
 func (a *Applier) Apply(ctx context.Context, s plan.Planned, log func(string)) error {
-	if s.ID == plan.StepNarrow || s.ID == plan.StepDropClassic {
+	if terraform.CutsOffOldWorkers(s.ID) {
 		if err := a.env.RequireReplaced(ctx, cluster.RoleNode); err != nil {
 			return err
 		}
 	}
-	if err := a.apply(ctx, s, log); err != nil || !attaches(s.ID) {
+	if err := a.apply(ctx, s, log); err != nil || !terraform.NeedsAttachment(s.ID) {
 		return err
 	}
 	log("attaching the control plane's Auto Scaling groups to the target groups that workers use")
@@ -118,12 +115,6 @@ func (a *Applier) workspace() plan.Workspace {
 		w.KopsBefore = a.env.OldKops.Path
 	}
 	return w
-}
-
-// attaches reports whether an apply leaves the control plane outside the target groups for workers: they are new, or the files of a
-// kOps before 1.36 have detached them while workers still use them.
-func attaches(id plan.StepID) bool {
-	return id == plan.StepExpose || id == plan.StepRestoreControlPlane
 }
 
 func attachmentChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
