@@ -15,7 +15,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/executor/dnscontroller"
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )
@@ -97,14 +96,6 @@ func (o *gossipMesh) forward(w http.ResponseWriter, r *http.Request) {
 		}
 		return net.Dial("tcp", o.at[node][port])
 	})
-}
-
-// wantNoDNSController checks that none of dns-controller's objects is left, though kOps's pruning has passed them by.
-func (s *scene) wantNoDNSController() {
-	s.Helper()
-	if status, err := dnscontroller.Observe(s.Context(), s.booter.Kube); err != nil || len(status.Missing) != 4 {
-		s.Errorf("dns-controller is %+v, %v; want all four objects gone", status, err)
-	}
 }
 
 // wantHostsEntry waits until the worker's hosts file has an address for the API.

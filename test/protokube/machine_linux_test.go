@@ -67,11 +67,6 @@ func (m *machine) read(name string) string {
 	return string(data)
 }
 
-// block writes the hosts file as protokube leaves it.
-func (m *machine) block(lines ...string) {
-	m.write("etc/hosts", hosts.GuardBegin+"\n"+strings.Join(lines, "\n")+"\n"+hosts.GuardEnd+"\n")
-}
-
 func (m *machine) peer(ctx context.Context, flags string) *exec.Cmd {
 	// The binaries are mounted first, because the machine's /var/lib would hide a clone there.
 	const boot = `mount --bind "$MUSTER_BIN" "$0/bin"; for d in /var/lib /etc; do mount --bind "$0$d" $d; done; exec env -i "$@"`
@@ -92,20 +87,6 @@ func (m *machine) start(flags string) (kill func()) {
 	kill = func() { _, _ = cmd.Process.Kill(), cmd.Wait() } // it may have ended
 	m.Cleanup(kill)
 	return kill
-}
-
-// refuses checks that muster-peer ends with a code and a reason, and leaves the hosts file alone.
-func (m *machine) refuses(flags string, code int, reason string) {
-	m.Helper()
-	ctx, cancel := context.WithTimeout(m.Context(), patience)
-	defer cancel()
-	before, cmd := m.read("etc/hosts"), m.peer(ctx, flags)
-	if out, err := cmd.CombinedOutput(); cmd.ProcessState.ExitCode() != code || !strings.Contains(string(out), reason) {
-		m.Errorf("%v; want exit %d and %q\n%s", err, code, reason, out)
-	}
-	if after := m.read("etc/hosts"); after != before {
-		m.Errorf("the hosts file became\n%s", after)
-	}
 }
 
 // flags returns those of a node that needs no cloud.

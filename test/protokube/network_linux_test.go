@@ -5,7 +5,6 @@
 package protokube
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"net/netip"
@@ -99,7 +98,3 @@ func (n *network) gossip(args string) string {
 
 func meshAt(addr string) netip.AddrPort   { return netip.MustParseAddrPort(addr + ":3999") }
 func memberAt(addr string) netip.AddrPort { return netip.MustParseAddrPort(addr + ":4000") }
-
-func dial(ctx context.Context, to netip.AddrPort) (net.Conn, error) {
-	return new(net.Dialer).DialContext(ctx, "tcp", to.String())
-}

@@ -70,7 +70,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			t.Errorf("an approved step has the prompt %+v", p)
 		}
 		last := s.run(t).Prompt
-		if text := strings.Join(last.Lines(runstate.Commands{Args: "atlas"}, ""), "\n"); !last.NoRollback || last.Replaced != (runstate.NodeCount{4, 3}) ||
+		if text := strings.Join(last.Lines(runstate.Commands{Args: "atlas"}, ""), "\n"); !last.NoRollback || last.Replaced != (runstate.NodeCount{Workers: 4, ControlPlane: 3}) ||
 			!strings.Contains(text, "no rollback afterwards") || !strings.Contains(text, "roll back  ") || strings.Contains(text, "resume") {
 			t.Errorf("the last prompt is\n%s\nwant all nodes, the last chance to roll back, and no resume", text)
 		}
