@@ -7,13 +7,14 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Quoted returns the lines that tests run, each with the position of one such test. These are the string literals that call
-// Muster among the arguments of calls, in the files named manual*_test.go that have the build tag manual.
+// Muster among the arguments of calls, in the files named manual*_test.go that have the build tag full.
 func Quoted(t testing.TB) map[string]token.Position {
 	t.Helper()
 	quoted, files := map[string]token.Position{}, token.NewFileSet()
@@ -22,7 +23,7 @@ func Quoted(t testing.TB) map[string]token.Position {
 			return err
 		}
 		file, err := parser.ParseFile(files, path, nil, parser.ParseComments|parser.SkipObjectResolution)
-		if err != nil || len(file.Comments) == 0 || file.Comments[0].List[0].Text != "//go:build manual" {
+		if err != nil || len(file.Comments) == 0 || !strings.HasSuffix(file.Comments[0].List[0].Text, " && full") {
 			return err
 		}
 		for node := range ast.Preorder(file) {

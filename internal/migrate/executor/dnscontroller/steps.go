@@ -41,11 +41,13 @@ func (k Keeper) Steps() step.Table {
 // Wrap makes the update and the replacement of the workers wait for dns-controller, and a rollback of the control plane place it.
 func (k Keeper) Wrap(steps step.Table, r *replace.Replacer) {
 	for id, s := range steps {
-		if id.Updates() == cluster.RoleNode {
+		switch {
+		case id.Updates() == cluster.RoleNode:
 			steps[id] = s.Amend(k.guard, nil)
+		case id.Replaces() == cluster.RoleControlPlane:
+			steps[id] = s.Amend(k.thenUnpin, k.pinChanges)
 		}
 	}
-	steps[plan.StepRollControlPlane] = steps[plan.StepRollControlPlane].Amend(k.thenUnpin, k.pinChanges)
 	r.Extend(replace.Extension{
 		Prepare: k.resumePinning, Amend: k.validate,
 		WrapCloud: func(c roll.Cloud, run replace.Run) roll.Cloud { return pinningCloud{c, k, run} },
