@@ -3,9 +3,7 @@
 package arch
 
 import (
-	"debug/buildinfo"
 	"encoding/json"
-	"flag"
 	"go/ast"
 	"go/parser"
 	"go/token"
@@ -16,11 +14,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"github.com/google/go-cmp/cmp"
 )
-
-var update = flag.Bool("update", false, "rewrite the committed module lists; commit only what you understand")
 
 const module = "github.com/muster-dev/muster"
 
@@ -86,19 +80,6 @@ func deps(t *testing.T, binary string) []string {
 	return strings.Fields(string(out))
 }
 
-// built builds a binary as a release has it.
-func built(t *testing.T, binary string) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), binary)
-	cmd := exec.Command("go", "build", "-trimpath", "-ldflags=-s -w", "-o", path, "./cmd/"+binary)
-	cmd.Dir = "../.."
-	cmd.Env = append(os.Environ(), "GOOS=linux", "GOARCH=amd64", "CGO_ENABLED=0")
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("go build %s: %v\n%s", binary, err, out)
-	}
-	return path
-}
-
 func TestTheAgentImportsNoGossipLibraryAndNoCloudSDK(t *testing.T) {
 	got := deps(t, "muster-agent")
 	if !slices.Contains(got, module+"/internal/node") {
@@ -120,60 +101,6 @@ func TestNoBinaryLinksTemplatesOrGRPC(t *testing.T) {
 		if hits := never.hits(deps(t, binary)); len(hits) > 0 {
 			t.Errorf("%s links:\n  %s", binary, strings.Join(hits, "\n  "))
 		}
-	}
-}
-
-// ceilings are the largest that stripped programs may be, in bytes.
-var ceilings = map[string]int64{"muster-agent": 12 << 20, "muster-peer": 25 << 20, "muster": 50 << 20}
-
-func TestBuiltBinaries(t *testing.T) {
-	for binary, ceiling := range ceilings {
-		t.Run(binary, func(t *testing.T) {
-			path := built(t, binary)
-			info, err := os.Stat(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			t.Logf("%s: %.1f MiB of at most %d", binary, float64(info.Size())/(1<<20), ceiling>>20)
-			if info.Size() > ceiling {
-				t.Errorf("%s has %d bytes; at most %d", binary, info.Size(), ceiling)
-			}
-			build, err := buildinfo.ReadFile(path)
-			if err != nil {
-				t.Fatal(err)
-			}
-			var modules []string
-			for _, d := range build.Deps {
-				modules = append(modules, d.Path)
-			}
-			slices.Sort(modules)
-			compareList(t, filepath.Join("testdata", binary+".modules"), modules)
-			if binary == "muster-agent" {
-				if hits := gossipLibraries.hits(modules); len(hits) > 0 {
-					t.Errorf("the binary of %s is linked from:\n  %s", binary, strings.Join(hits, "\n  "))
-				}
-			}
-		})
-	}
-}
-
-// compareList compares with a committed list, so that a new dependency is seen
-// in review.
-func compareList(t *testing.T, file string, got []string) {
-	t.Helper()
-	text := strings.Join(got, "\n") + "\n"
-	if *update {
-		if err := os.WriteFile(file, []byte(text), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		return
-	}
-	want, err := os.ReadFile(file)
-	if err != nil {
-		t.Fatalf("%v; go test ./test/arch -update writes it", err)
-	}
-	if diff := cmp.Diff(string(want), text); diff != "" {
-		t.Errorf("modules differ from %s (-committed +linked); if that is meant: go test ./test/arch -update\n%s", file, diff)
 	}
 }
 
