@@ -41,6 +41,10 @@ var worlds = map[string]struct {
 	"kops-cluster-critical-pod-after-the-last": {surge, []int{1}, func(w *fakeCluster) {
 		w.at(4*time.Minute, "CoreDNS finds no node", func() { w.failures = []roll.Failure{coreDNS} })
 	}},
+	"kops-cluster-critical-pod-during-the-surge": {surge, []int{1}, func(w *fakeCluster) {
+		w.at(time.Minute, "CoreDNS finds no node", func() { w.failures = []roll.Failure{coreDNS} })
+		w.at(8*time.Minute, "it runs again", func() { w.failures = nil })
+	}},
 	"kops-node-critical-pod": {surge, []int{2}, func(w *fakeCluster) { w.launch = func(m *machine) { m.problem = cniCrash } }},
 	"kops-flapping-node": {surge, []int{1}, func(w *fakeCluster) {
 		w.at(3*time.Minute+9*time.Second, "the new node's CNI pod crashes", func() { w.machine("i-05").problem = cniCrash })
