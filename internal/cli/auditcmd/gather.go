@@ -64,7 +64,7 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 		if seen.SignOfTerraform() != "" {
 			ask.Ask.Via = plan.Terraform
 		}
-		if ask.Preview, err = o.preparePreview(ctx, s, seen.Version, namedKops); err != nil {
+		if ask.Preview, err = o.preparePreview(ctx, s, seen, namedKops); err != nil {
 			return v, nil, err
 		}
 	}
@@ -72,11 +72,13 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 	return v, o.readError(seen, v), err
 }
 
-// preparePreview finds the binary that muster migrate would use after kOps last, unless k is set. It downloads none.
-func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, last string, k *kopsbin.Kops) (*verdict.Preview, error) {
-	wanted := kops.MigrationVersionAfter(last)
+// preparePreview finds the binary that muster migrate would use, unless k is set. It downloads none.
+func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, seen *observe.Cluster, k *kopsbin.Kops) (*verdict.Preview, error) {
+	wanted := kops.MigrationVersionAfter(seen.Version)
 	if k == nil {
-		k = verdict.FindKops(ctx, o.State, wanted, func(version string) bool { return kops.CanMigrate(version, last) })
+		k = verdict.FindKops(ctx, o.State, wanted, func(version string) bool { return kops.CanMigrate(version, seen.Version) })
+	} else if _, err := k.CheckPatch(seen.Features.Spec); err != nil {
+		return nil, console.UsageError{Err: err}
 	}
 	st, err := o.Open(ctx, s)
 	noKops := fmt.Sprintf("this machine lacks kOps %s; pass it with --kops, or get it with: muster migrate %s --dry-run --download-kops", wanted, o.Args())
