@@ -6,5 +6,5 @@
 // Each node has its own network namespace, /etc, /var/lib, /srv and /run. All nodes are inside one namespace that has no
 // route out, and which the kernel removes, with all processes in it, when the test binary exits.
 //
-// make test-binaries IN=test/peers runs the tests, and make bench IN=test/peers the benchmark. Both need root.
+// make test-binaries FULL=1 IN=test/peers runs the tests, and make bench IN=test/peers the benchmark. Both need root.
 package peers

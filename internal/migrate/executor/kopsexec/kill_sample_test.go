@@ -4,7 +4,7 @@ package kopsexec_test
 
 import "testing"
 
-// These sample the points that FULL=1 tries in full. The race detector would take too long for them.
+// These sample the points that kill_every_test.go tries in full. The race detector would take too long for them.
 
 func TestAMigrationByKopsThatIsKilledAnywhereEndsLikeOneThatIsNot(t *testing.T) { killAndResume(t, 71) }
 
