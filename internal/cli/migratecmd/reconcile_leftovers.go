@@ -61,11 +61,11 @@ func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 	}
 }
 
-// remindOfKeptNodes names the nodes that kOps would replace after a rollback. A migration to None leaves none, and one to hybrid says
+// remindOfKeptNodes names the nodes that kOps would replace after a whole rollback. A migration to None leaves none, and one to hybrid says
 // that it has kept the control plane.
 func remindOfKeptNodes(ctx context.Context, w io.Writer, r reconcile.Result, cfg reconcile.Config) {
 	executor, ok := cfg.Executor.(*kopsexec.Executor)
-	if !ok || r.Ended != runstate.EndedRolledBack {
+	if !ok || r.Ended != runstate.EndedRolledBack || cfg.To > 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)

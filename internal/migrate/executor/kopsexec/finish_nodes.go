@@ -45,7 +45,7 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	case err != nil:
 		return fmt.Sprintf("Could not tell whether kOps lists nodes as NeedsUpdate: %s\nTo see them: %s", humanize.FirstLine(err), command)
 	case len(ids) > 0:
-		return fmt.Sprintf("kOps lists %s as NeedsUpdate, although their configuration is the restored one.\nTo replace them: %s --yes", humanize.Count(len(ids), "node"), command)
+		return fmt.Sprintf("kOps lists %s as NeedsUpdate, which the rollback had no need to replace.\nTo replace them: %s --yes", humanize.Count(len(ids), "node"), command)
 	}
 	return ""
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
-// ErrNotInitialized is the error of a dry [Preflight] that could not read the Terraform state.
+// ErrNotInitialized is the error of a dry [Config.Preflight] that could not read the Terraform state.
 var ErrNotInitialized = errors.New("could not check whether the Terraform state manages the cluster: the root module is not initialized, and a dry run does not run init")
 
 // preflightTimeout allows for an init that downloads the AWS provider.

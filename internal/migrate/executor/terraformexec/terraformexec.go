@@ -25,7 +25,7 @@ type Config struct {
 	Plan []plan.StepID
 	// TargetGroups changes what Terraform cannot change alone.
 	TargetGroups TargetGroups
-	// Unusable is the error from [Preflight]. If it is set, a run that has to apply something does not start.
+	// Unusable is the error from [Config.Preflight]. If it is set, a run that has to apply something does not start.
 	Unusable error
 }
 
