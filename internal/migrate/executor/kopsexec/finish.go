@@ -101,6 +101,8 @@ func (e *Executor) finalApplyAction(s plan.Planned) reconcile.Action {
 			applied, err := e.env.Etcd().IsPinApplied(ctx)
 			if applied {
 				err = e.terraform.Apply(ctx, again, logf)
+			} else if err == nil { // the files have it, and the operator's next apply would write it
+				_, err = e.terraform.Generate(ctx, again, logf)
 			}
 			return e.env.MarkDoneOnSuccess(plan.Planned{ID: finalUpdate, Reverts: s.Reverts}, err)
 		},

@@ -313,11 +313,14 @@ func TestARollbackGeneratesWithTheOldKopsAndAttachesAgainEvenIfItFails(t *testin
 }
 
 func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
-	for reverts, generator := range map[bool]string{false: "1.36.2", true: "1.35.2"} {
+	for _, tt := range []struct {
+		reverts          bool
+		generator, calls string // Terraform is called if it has applied the pin
+	}{{false, "1.36.2", "plan show apply"}, {true, "1.35.2", "plan show apply"}, {true, "1.35.2", ""}} {
 		synctest.Test(t, func(t *testing.T) {
 			s := newTerraformScene(t)
 			s.editObject("config", "spec:\n", "spec:\n  etcdClusters:\n  - name: main\n")
-			if !reverts {
+			if !tt.reverts {
 				if err := s.action(plan.StepSetNone).Do(t.Context(), func(string) {}); err != nil {
 					t.Fatal(err)
 				}
@@ -328,18 +331,21 @@ func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
 				t.Fatal(err)
 			}
 			s.scene.write(paths.Config(), pinned)
-			s.scene.write(paths.CompletedSpec(), pinned)
+			s.generate(tt.generator)
+			if tt.calls != "" {
+				s.scene.write(paths.CompletedSpec(), pinned)
+			}
 			s.plans(map[string]string{"aws_s3_object.cluster-completed-spec": "update"})
 
-			actions, err := s.newProcess().Actions(t.Context(), plan.Planned{ID: plan.StepClosePorts, Last: true, Reverts: reverts})
+			actions, err := s.newProcess().Actions(t.Context(), plan.Planned{ID: plan.StepClosePorts, Last: true, Reverts: tt.reverts})
 			if err == nil {
 				err = actions[0].Do(t.Context(), func(string) {})
 			}
-			if err != nil || s.calls() != "plan show apply" || !strings.HasPrefix(s.generated[0], generator) {
+			if err != nil || s.calls() != tt.calls || len(s.generated) != 1 || !strings.HasPrefix(s.generated[0], tt.generator) {
 				t.Fatalf("it generated with %q: %v", s.generated, err)
 			}
-			if applied := s.read("data/aws_s3_object_cluster-completed.spec_content"); strings.Contains(applied, "3.5.30") {
-				t.Errorf("it applied:\n%s", applied)
+			if generated := s.read("data/aws_s3_object_cluster-completed.spec_content"); strings.Contains(generated, "3.5.30") {
+				t.Errorf("the files have:\n%s", generated)
 			}
 		})
 	}

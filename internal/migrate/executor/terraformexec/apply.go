@@ -20,7 +20,7 @@ import (
 // finds nothing of it left to apply.
 func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) error {
 	part := a.config.stepOf(a.env.Problem, s.ID)
-	dir, err := a.generate(ctx, s, log)
+	dir, err := a.Generate(ctx, s, log)
 	if err != nil {
 		return err
 	}
@@ -58,8 +58,8 @@ func (a *Applier) generator(s plan.Planned) (k *kopsbin.Kops, args []string, mis
 	return a.env.Kops, args, a.env.NoKopsError()
 }
 
-// generate has kOps write the files, and patches them if they need the load balancer's addresses.
-func (a *Applier) generate(ctx context.Context, s plan.Planned, log func(string)) (*terraform.Dir, error) {
+// Generate has kOps write the files, and patches them if they need the load balancer's addresses.
+func (a *Applier) Generate(ctx context.Context, s plan.Planned, log func(string)) (*terraform.Dir, error) {
 	k, args, missing := a.generator(s)
 	if k == nil {
 		return nil, missing
