@@ -18,7 +18,7 @@ func TestOldKopsControllerAnswersThroughLoadBalancer(t *testing.T) {
 		targets []cloud.Target
 		want    bool
 	}{
-		"all of before":        {[]cloud.Target{no, no}, true},
+		"all are of kOps 1.35": {[]cloud.Target{no, no}, true},
 		"one is replaced":      {[]cloud.Target{no, target(cloud.TargetHealthy, "")}, true},
 		"one does not answer":  {[]cloud.Target{no, target(cloud.TargetUnhealthy, "Health checks failed")}, false},
 		"one is not yet asked": {[]cloud.Target{no, target(cloud.TargetInitial, "")}, false},
