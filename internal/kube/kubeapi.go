@@ -16,6 +16,7 @@ import (
 	"strings"
 	"sync"
 
+	_ "k8s.io/client-go/plugin/pkg/client/auth" // the auth providers of kubectl and kOps, such as oidc
 	"k8s.io/client-go/rest"
 	"k8s.io/client-go/tools/clientcmd"
 	"k8s.io/klog/v2"

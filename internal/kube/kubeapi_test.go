@@ -1,6 +1,7 @@
 package kube_test
 
 import (
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
@@ -84,5 +85,28 @@ func TestMissingKubeconfigErrorNamesTheFlags(t *testing.T) {
 	const want = "kubeconfig: none found (tried $KUBECONFIG and ~/.kube/config); select the cluster with --kubeconfig or $KUBECONFIG, and --context"
 	if _, err := kube.Open(kube.Config{}); !errors.As(err, &config) || err.Error() != want {
 		t.Errorf("Open = %v; want %s", err, want)
+	}
+}
+
+func TestAnOIDCAuthProviderSendsItsToken(t *testing.T) {
+	token := "e30." + base64.RawURLEncoding.EncodeToString([]byte(`{"exp":4102444800}`)) + ".c2ln"
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { fmt.Fprint(w, r.Header.Get("Authorization")) }))
+	defer s.Close()
+	file := filepath.Join(t.TempDir(), "kubeconfig")
+	text := fmt.Sprintf(`current-context: c
+clusters: [{name: c, cluster: {server: %q, insecure-skip-tls-verify: true}}]
+contexts: [{name: c, context: {cluster: c, user: sso}}]
+users: [{name: sso, user: {auth-provider: {name: oidc, config: {client-id: kubernetes, id-token: %s, idp-issuer-url: %[1]q}}}}]
+`, s.URL, token)
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c, err := kube.Open(kube.Config{Kubeconfig: file})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.Close()
+	if got, err := c.Read(t.Context(), "version", nil, 1000); err != nil || string(got) != "Bearer "+token {
+		t.Errorf("the server got %q, %v", got, err)
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"os"
 	"regexp"
 	"slices"
 	"time"
@@ -182,6 +183,9 @@ func (c Config) load(ctx context.Context) (aws.Config, error) {
 	case !regionName.MatchString(cfg.Region):
 		return aws.Config{}, fmt.Errorf("%q is not an AWS region; use one such as us-east-1: %w", cfg.Region, cloud.ErrUsage)
 	}
+	if role := os.Getenv(roleVariable); role != "" && !c.OnInstance {
+		cfg.Credentials = assumeRole(cfg, role)
+	}
 	return cfg, nil
 }
 
@@ -212,6 +216,9 @@ func (p *Provider) authenticate(ctx context.Context) error {
 	if _, err := p.credentials.Retrieve(ctx); err != nil {
 		if ctx.Err() != nil {
 			return fmt.Errorf("find AWS credentials: %w: %w", ctx.Err(), cloud.ErrTransient)
+		}
+		if errors.Is(err, errRole) {
+			return fmt.Errorf("%s: %w", oneLine(err.Error()), cloud.ErrDenied)
 		}
 		return fmt.Errorf("no AWS credentials (tried environment, profile, instance); set AWS_PROFILE or log in: %w", cloud.ErrDenied)
 	}

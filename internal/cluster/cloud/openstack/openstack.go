@@ -16,7 +16,6 @@ import (
 	"io/fs"
 	"net/http"
 	"net/netip"
-	"os"
 	"slices"
 	"strings"
 
@@ -67,56 +66,6 @@ type Config struct {
 	HTTP rest.Transport
 }
 
-// FromEnv returns the configuration of a cluster from kOps's environment variables, and from those that Horizon writes into an
-// openrc file.
-func FromEnv(name string, getenv func(string) string) Config {
-	c := Config{Cluster: name, Region: strings.Trim(getenv("OS_REGION_NAME"), "'"), Auth: authOptionsFromEnv(getenv), CloudInit: os.DirFS("/var/lib/cloud")}
-	insecure := getenv("KOPS_OS_TLS_INSECURE_SKIP_VERIFY")
-	if insecure == "true" || insecure == "1" {
-		c.HTTP.Base = rest.Unverified()
-	}
-	return c
-}
-
-// authOptionsFromEnv returns the login. A user and a project may be in different domains, each given by ID or by name,
-// not both. A user or project given by ID needs no domain.
-func authOptionsFromEnv(getenv func(string) string) gophercloud.AuthOptions {
-	domain := func(prefixes ...string) (id, name string) {
-		for _, p := range prefixes {
-			if id = getenv(p + "DOMAIN_ID"); id != "" {
-				return id, ""
-			}
-			if name = getenv(p + "DOMAIN_NAME"); name != "" {
-				return "", name
-			}
-		}
-		return "", ""
-	}
-	a := gophercloud.AuthOptions{
-		IdentityEndpoint:            getenv("OS_AUTH_URL"),
-		UserID:                      cmp.Or(getenv("OS_USERID"), getenv("OS_USER_ID")),
-		Password:                    getenv("OS_PASSWORD"),
-		ApplicationCredentialID:     getenv("OS_APPLICATION_CREDENTIAL_ID"),
-		ApplicationCredentialName:   getenv("OS_APPLICATION_CREDENTIAL_NAME"),
-		ApplicationCredentialSecret: getenv("OS_APPLICATION_CREDENTIAL_SECRET"),
-	}
-	if a.UserID == "" {
-		a.Username = getenv("OS_USERNAME")
-		a.DomainID, a.DomainName = domain("OS_USER_", "OS_", "OS_PROJECT_") // kOps gives nodes no OS_USER_DOMAIN_*
-	}
-	projectID, projectName := cmp.Or(getenv("OS_PROJECT_ID"), getenv("OS_TENANT_ID")), cmp.Or(getenv("OS_PROJECT_NAME"), getenv("OS_TENANT_NAME"))
-	switch {
-	case a.ApplicationCredentialSecret != "" && a.Password == "":
-		a.Scope = &gophercloud.AuthScope{} // the credential implies a project, and Keystone rejects an explicit scope
-	case projectID != "":
-		a.Scope = &gophercloud.AuthScope{ProjectID: projectID}
-	case projectName != "":
-		a.Scope = &gophercloud.AuthScope{ProjectName: projectName}
-		a.Scope.DomainID, a.Scope.DomainName = domain("OS_PROJECT_", "OS_", "OS_USER_")
-	}
-	return a
-}
-
 // Provider observes one cluster. It is safe for concurrent use.
 type Provider struct{ config Config }
 
@@ -141,7 +90,7 @@ func New(c Config) (*Provider, error) {
 	case c.Cluster == "":
 		return nil, fmt.Errorf("openstack: %w: no cluster name", cloud.ErrUsage)
 	case a.IdentityEndpoint == "":
-		return nil, fmt.Errorf("openstack: %w: no identity service; set OS_AUTH_URL", cloud.ErrUsage)
+		return nil, fmt.Errorf("openstack: %w: no identity service; set OS_AUTH_URL, or OPENSTACK_CREDENTIAL_FILE", cloud.ErrUsage)
 	case a.Password == "" && a.ApplicationCredentialSecret == "" && a.TokenID == "":
 		return nil, fmt.Errorf("openstack: %w: no credentials; set OS_USERNAME and OS_PASSWORD, or OS_APPLICATION_CREDENTIAL_ID and OS_APPLICATION_CREDENTIAL_SECRET", cloud.ErrDenied)
 	}
@@ -168,7 +117,7 @@ func (p *Provider) loginWithTransport(ctx context.Context, transport func(*rest.
 	}
 	t := p.config.HTTP
 	t.Routes = routes
-	t.Secrets = []string{p.config.Auth.Password, p.config.Auth.ApplicationCredentialSecret}
+	t.Secrets = []string{p.config.Auth.Password, p.config.Auth.Passcode, p.config.Auth.ApplicationCredentialSecret}
 	client.HTTPClient = *t.Client()
 	client.HTTPClient.Transport = transport(&t)
 	client.UserAgent.Prepend("muster")

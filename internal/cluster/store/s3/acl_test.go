@@ -1,7 +1,9 @@
 package s3_test
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"net/http"
 	"strings"
 	"testing"
@@ -24,5 +26,28 @@ func TestWrittenObjectsGetTheACLThatKopsWouldGiveThem(t *testing.T) {
 	t.Setenv("KOPS_STATE_S3_ACL", "everybody")
 	if _, err := s3.Open(context.Background(), s3.Config{Bucket: "b", Endpoint: "http://127.0.0.1:1", Region: "us-east-1", AccessKey: "a", SecretKey: "b"}); err == nil || !strings.Contains(err.Error(), `"everybody"`) {
 		t.Errorf("an ACL that is none: %v", err)
+	}
+}
+
+func TestABucketThatRequiresEncryptionIsWrittenAsByKops(t *testing.T) {
+	for hasDefault, want := range map[bool]string{false: "- AES256 AES256", true: "- -"} {
+		var asked []string
+		s := serve(t, func(w http.ResponseWriter, r *http.Request) {
+			encryption := r.Header.Get("X-Amz-Server-Side-Encryption")
+			if r.Method == http.MethodPut {
+				asked = append(asked, cmp.Or(encryption, "-"))
+			}
+			if encryption == "" && (!hasDefault || !r.URL.Query().Has("encryption")) {
+				refuse(w, http.StatusForbidden, "AccessDenied", "Access Denied")
+			}
+		})
+		for range 2 {
+			if _, err := s.Put(t.Context(), "lyra.k8s.local/config", []byte("spec"), store.Any); errors.Is(err, store.ErrDenied) != hasDefault {
+				t.Errorf("default encryption %t: %v", hasDefault, err)
+			}
+		}
+		if got := strings.Join(asked, " "); got != want {
+			t.Errorf("default encryption %t: asked for %q, want %q", hasDefault, got, want)
+		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -75,6 +76,8 @@ type Store struct {
 	acl      types.ObjectCannedACL
 	// regionAssumed is true if no region is configured. Amazon then finds only buckets of the commercial partition.
 	regionAssumed bool
+	// encrypts is set once the bucket has refused a write that did not ask for encryption.
+	encrypts atomic.Bool
 }
 
 // Open finds credentials and, on Amazon, the bucket and its region.
@@ -203,8 +206,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	}
 	id := rand.Text()
 	in := &s3.PutObjectInput{
-		Bucket: &s.bucket, Key: s.objectKey(key), Body: bytes.NewReader(data),
-		Metadata: map[string]string{writeID: id}, ACL: s.acl,
+		Bucket: &s.bucket, Key: s.objectKey(key), Metadata: map[string]string{writeID: id}, ACL: s.acl,
 	}
 	switch old {
 	case store.Any:
@@ -213,7 +215,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 	default:
 		in.IfMatch = aws.String(string(old))
 	}
-	out, err := s.client.PutObject(ctx, in)
+	out, err := s.putObject(ctx, in, data)
 	if err == nil {
 		return store.Version(aws.ToString(out.ETag)), nil
 	}
@@ -228,6 +230,29 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 		}
 	}
 	return "", err
+}
+
+// putObject writes an object. kOps asks for AES256 unless it sees that the bucket encrypts by default
+// (v1.36.2:util/pkg/vfs/s3fs.go:277), so a bucket's policy may require that. Here it is asked for only after a refusal: it would
+// override a KMS key that these credentials may not see.
+func (s *Store) putObject(ctx context.Context, in *s3.PutObjectInput, data []byte) (*s3.PutObjectOutput, error) {
+	put := func(encrypt bool) (*s3.PutObjectOutput, error) {
+		if in.Body = bytes.NewReader(data); encrypt {
+			in.ServerSideEncryption = types.ServerSideEncryptionAes256
+		}
+		return s.client.PutObject(ctx, in)
+	}
+	encrypt := s.encrypts.Load()
+	out, err := put(encrypt)
+	if encrypt || httpStatusOf(err) != http.StatusForbidden {
+		return out, err
+	}
+	if _, unseen := s.client.GetBucketEncryption(ctx, &s3.GetBucketEncryptionInput{Bucket: &s.bucket}); unseen == nil {
+		return out, err
+	}
+	out, err = put(true)
+	s.encrypts.Store(httpStatusOf(err) != http.StatusForbidden)
+	return out, err
 }
 
 // findOwnWrite reports whether the current object is the result of this very write: the response to an earlier attempt was
