@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Finding is one violation of a [Rule].
@@ -35,10 +37,15 @@ type Finding struct {
 // Summary returns the finding in one line: what was seen, and what to do. The cluster itself is not named as the subject.
 func (f Finding) Summary(clusterName string) string {
 	observed := f.Observed
-	if f.Subject != clusterName && !strings.Contains(observed, f.Subject) {
+	if f.Subject != clusterName && !f.NamesSubject() {
 		observed = f.Subject + ": " + observed
 	}
 	return fmt.Sprintf("%s %s; %s", f.ID, observed, f.Next)
+}
+
+// NamesSubject reports whether Observed has the subject, perhaps in quotes.
+func (f Finding) NamesSubject() bool {
+	return strings.Contains(f.Observed, f.Subject) || strings.Contains(f.Observed, strconv.Quote(f.Subject))
 }
 
 // Report is the result of an audit.
@@ -76,6 +83,8 @@ type Report struct {
 	ByHand bool `json:"-"`
 	// MissingKops is the version of kOps that fixes need, if the reader lacks it.
 	MissingKops string `json:"-"`
+
+	shell shell.Target
 }
 
 // Certificate is the serving certificate of a server.
@@ -90,7 +99,6 @@ func Run(in Input, accepted []Acceptance) Report {
 	r.Groups, r.Certificates, r.Assumed, r.Unknown = in.Verdicts(), in.certificates(), in.describeAssumedKopsVersion(), in.describeUnobservedInputs()
 	r.runChecks(in, accepted, slices.Concat(dnsChecks, upgradeChecks, []func(Input, *Report){discountRunEffects}))
 	r.runChecks(in, accepted, []func(Input, *Report){checkPlanRefusals, noteUndecidedChecks})
-	in.completeFixes(&r)
 	return r
 }
 
@@ -103,7 +111,7 @@ func (in Input) newReport() Report {
 	return Report{
 		Cluster: in.Spec.Name, DNSMode: in.DNSMode(), DNSModeBefore136: in.DNSModeBefore136(), KopsVersion: in.Version, Cloud: in.Spec.Cloud,
 		KubernetesVersion: in.Spec.KubernetesVersion, Findings: []Finding{}, Run: in.Run, NeedsMigration: in.NeedsMigration(),
-		ByHand: in.Plan.WhyManual != "",
+		ByHand: in.Plan.WhyManual != "", MissingKops: in.missingKopsVersion(), shell: in.Shell(),
 	}
 }
 
@@ -138,7 +146,7 @@ func (r *Report) addFinding(id, subject, format string, args ...any) *Finding {
 	rule, _ := RuleOf(id)
 	r.Findings = append(r.Findings, Finding{
 		ID: id, Severity: rule.Severity, Subject: subject, Observed: fmt.Sprintf(format, args...),
-		Title: rule.Title, Why: rule.Why, Link: rule.Link, Next: strings.ReplaceAll(rule.Next, " NAME", " "+r.Cluster),
+		Title: rule.Title, Why: rule.Why, Link: rule.Link, Next: strings.ReplaceAll(rule.Next, "muster migrate NAME", r.shell.Muster("migrate").String()),
 	})
 	return &r.Findings[len(r.Findings)-1]
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 func TestAHealthyClusterHasNoFindings(t *testing.T) {
@@ -184,7 +185,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU714": {withRun(RunInspection{Health: &Health{Failures: []string{"node a is not Ready"}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU715": {withRun(RunInspection{Health: &Health{Cordoned: []string{workers}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},
-		"MU606": {func(in *Input) { in.Manifest.Terraform = true }, none},
+		"MU606": {func(in *Input) { in.Spec.Terraform = true }, none},
 		"MU720": {both(gossiping, legacyKarpenterGroup), gossiping},
 		"MU721": {both(gossiping, instanceWithoutGroup), gossiping},
 		"MU730": {withBoot(BootChain{Groups: map[string]GroupObjects{masters: {Missing: []string{"manifests/etcd/main-a.yaml"}}}}), none},
@@ -384,7 +385,7 @@ items:
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := Manifest{Cilium: true, Terraform: true, Permissions: iam.Spec{Read: true, On: []iam.Feature{iam.Termination}}, ProtokubeRefs: []string{"spec.additionalUserData of group gpu", "spec.hooks of the cluster"}}
+	want := Manifest{Cilium: true, Permissions: iam.Spec{Read: true, On: []iam.Feature{iam.Termination}}, ProtokubeRefs: []string{"spec.additionalUserData of group gpu", "spec.hooks of the cluster"}}
 	if diff := cmp.Diff(want, got, cmpopts.IgnoreFields(Manifest{}, "Spec")); diff != "" {
 		t.Errorf("ReadManifest (-want +got):\n%s", diff)
 	}
@@ -396,7 +397,7 @@ items:
 // No number of applies gives workers an address: kOps up to 1.36.2 writes none.
 func TestTerraformIsToBeCompletedBeforeItIsApplied(t *testing.T) {
 	in := healthy()
-	in.Manifest.Terraform = true
+	in.Spec.Terraform = true
 	for _, f := range Run(in, nil).Findings {
 		if f.ID == "MU606" && strings.Contains(f.Next, "muster patch terraform") {
 			return
@@ -406,7 +407,7 @@ func TestTerraformIsToBeCompletedBeforeItIsApplied(t *testing.T) {
 }
 
 func leftover(in *Input) {
-	in.Workloads = &Workloads{Leftovers: []Leftover{{Object: "Service kube-system/api-internal", KubectlArgs: "-n kube-system delete service api-internal"}}}
+	in.Workloads = &Workloads{Leftovers: []Leftover{{Object: "Service kube-system/api-internal", KubectlArgs: shell.Command("-n kube-system delete service api-internal")}}}
 }
 
 func FuzzRead(f *testing.F) {

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // checkGossipDeadline reports what the next kOps releases do to the cluster.
@@ -63,24 +64,32 @@ func checkMigrationBlockers(in Input, r *Report) {
 		case cluster.CodeLoadBalancerClass:
 			r.addFinding("MU601", spec.Name, "%s: %s; the plan replaces it with an NLB", f.Path, f.Why)
 		case cluster.CodeEndsTLS:
-			f := r.addFinding("MU609", spec.Name, "%s is set", f.Path)
-			r.setBlocksFromLinks(in, f, LinkAPI)
+			finding := r.addFinding("MU609", spec.Name, "%s is set", f.Path)
+			r.setBlocksFromLinks(in, finding, LinkAPI)
+			finding.Next = fmt.Sprintf("remove sslCertificate and sslPolicy with %s; every client then needs a new kubeconfig: %s",
+				in.describeLastKopsVersion(), shell.Chain(in.unset(f.Unset...), in.update(), in.Shell().ExportKubeconfig()))
 		case cluster.CodeAPIServerRole:
 			r.addFinding("MU604", f.Path, "%s", f.Why)
 		case cluster.CodeGossipFields: // reported below as MU605, whatever the release
 		default:
-			r.addFinding("MU607", f.Path, "%s", f.Why)
+			finding := r.addFinding("MU607", f.Path, "%s", f.Why)
+			if finding.Next = f.Next; len(f.Unset) > 0 {
+				finding.Next += ": " + in.unset(f.Unset...).String()
+			}
 		}
 	}
 	for path, set := range map[string]bool{"spec.gossipConfig": spec.Gossip != nil, "spec.dnsControllerGossipConfig": spec.DNSControllerGossip != nil} {
-		if set {
-			r.addFinding("MU605", path, "%s is set", path)
+		if !set {
+			continue
+		}
+		if f := r.addFinding("MU605", path, "%s is set", path); !in.NeedsMigration() {
+			f.Next = "delete the field: " + in.unset(path).String()
 		}
 	}
 	if spec.Size(cluster.RoleControlPlane) == 1 {
 		r.addFinding("MU603", spec.Name, "the cluster has only one control-plane node")
 	}
-	if in.Manifest.Terraform {
+	if in.Spec.Terraform {
 		r.addFinding("MU606", spec.Name, "spec.target.terraform is set")
 	}
 	for _, f := range spec.Refusals(cluster.Gossip, kops.MigrationRelease) {

@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Capacity is the room that a VPC has for more instances.
@@ -55,11 +57,20 @@ func checkSurgeAddresses(in Input, r *Report, g cloud.Group, surge int) {
 		return
 	}
 	f := r.addFinding("MU711", g.Name, "%s has too few free IP addresses to surge by %d, at %d per node: %s", g.Name, surge, perNode, describeFreeAddressesBySubnet(subnets))
-	f.Next = fmt.Sprintf("free up addresses, add a subnet to the instance group, or replace its nodes without a surge by setting spec.rollingUpdate.maxSurge to 0: "+
-		"kops edit instancegroup %s --name %s", g.Name, in.Spec.Name)
+	f.Next = "free up addresses, add a subnet to the instance group, or replace its nodes without a surge: " + in.noSurgeCommand(g.Name).String()
 	if free > 0 {
 		r.downgradeAddressFinding(f)
 	}
+}
+
+// noSurgeCommand returns the command after which a group's nodes are replaced without a surge. kOps refuses a maxSurge of 0
+// beside a maxUnavailable of 0.
+func (in Input) noSurgeCommand(group string) shell.Line {
+	command := in.editGroup(group, "--set", "spec.rollingUpdate.maxSurge=0")
+	if g, _ := lists.Find(in.Spec.Groups, func(g cluster.Group) bool { return g.Name == group }); strings.TrimSuffix(g.RollingUpdate.MaxUnavailable, "%") == "0" {
+		return command.Add("--set spec.rollingUpdate.maxUnavailable=1")
+	}
+	return command
 }
 
 // addressesPerNode returns the median number of IP addresses of a group's instances. With Amazon VPC CNI or Cilium ENI
@@ -86,7 +97,7 @@ func checkNewBalancerAddresses(in Input, r *Report) {
 		return
 	}
 	f := r.addFinding("MU711", "spec.api.loadBalancer", "a new NLB needs %d free IP addresses in each of its subnets: %s", minFreeAddressesForNLB, describeFreeAddressesBySubnet(full))
-	f.Next = "free up addresses, or choose other subnets in spec.api.loadBalancer.subnets: kops edit cluster --name " + in.Spec.Name
+	f.Next = "free up addresses, or choose other subnets in spec.api.loadBalancer.subnets: " + in.editCluster().String()
 	if in.Spec.API.LoadBalancer == nil {
 		r.downgradeAddressFinding(f)
 	}

@@ -103,7 +103,7 @@ func checkEtcdBackups(in Input, r *Report) {
 	}
 	fixes := lists.Map(restoreObstacles(backups), func(o kops.RestoreObstacle) string { return o.Fix })
 	if slices.ContainsFunc(backups, func(b Backup) bool { return b.describeMissingOrOld() != "" }) {
-		fixes = append(fixes, f.Next)
+		fixes = append(fixes, fmt.Sprintf("%s: %s", f.Next, in.Shell().Kubectl("-n kube-system logs -l k8s-app=etcd-manager-main --tail=200")))
 	}
 	f.Next = strings.Join(fixes, "; ")
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	kopscloud "github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 const (
@@ -71,14 +72,14 @@ func (in Input) taskName(object string) string {
 // release would do more than that, in the middle of a migration.
 func (in Input) regenerateObjectsAdvice(taskNames []string) string {
 	scheme, _, _ := strings.Cut(in.Manifest.Spec.Cluster.At("configBase").Text(), "://")
-	apply := "terraform apply"
+	apply := shell.Command("terraform apply")
 	for _, name := range taskNames {
-		apply += " -target=" + kopscloud.TerraformAddress(kopscloud.ObjectType(scheme), name)
+		apply = apply.Add("%s", "-target="+kopscloud.TerraformAddress(kopscloud.ObjectType(scheme), name))
 	}
-	if in.Manifest.Terraform {
-		return "apply the files that kOps generated last: " + apply
+	if in.Spec.Terraform {
+		return "apply the files that kOps generated last: " + apply.String()
 	}
-	return "repeat the last kops update cluster, with the same kOps version and flags; or, with Terraform: " + apply
+	return "repeat the last kops update cluster, with the same kOps version and flags; or, with Terraform: " + apply.String()
 }
 
 // checkAddonManifests reports a bootstrap channel that does not describe the manifests beside it.
@@ -114,7 +115,7 @@ func (in Input) AddonProblem() (observed, next string) {
 	observed, next = joinFirstFew(lines, "; "), in.regenerateObjectsAdvice(append(tasks, in.taskName("addons/bootstrap-channel.yaml")))
 	if len(changed) > 0 {
 		observed += "; the control plane would record the add-on as up to date without applying the right manifest"
-		next += ". Then have the add-ons applied again: " + reapplyCommand(changed)
+		next += ". Then have the add-ons applied again: " + in.reapplyCommand(changed).String()
 	}
 	return observed, next
 }
@@ -128,7 +129,7 @@ func checkStaleAddons(in Input, r *Report) {
 		return
 	}
 	f := r.addFinding(addonNotApplied, in.Spec.Name, "the cluster has recorded the manifest of kops-controller %s as applied, but its DaemonSet has %s", stored, running)
-	f.Next = "have all add-ons applied again, since the others may be as old: " + reapplyCommand(b.Addons)
+	f.Next = "have all add-ons applied again, since the others may be as old: " + in.reapplyCommand(b.Addons).String()
 }
 
 func imageTag(image string) string {
@@ -139,10 +140,6 @@ func imageTag(image string) string {
 
 // reapplyCommand returns the command that removes the record of some add-ons, after which the control plane applies them as if they were new
 // (v1.36.2:channels/pkg/channels/addon.go:128).
-func reapplyCommand(all []addons.Addon) string {
-	command := "kubectl annotate namespace kube-system"
-	for _, a := range all {
-		command += " " + a.Annotation() + "-"
-	}
-	return command
+func (in Input) reapplyCommand(all []addons.Addon) shell.Line {
+	return in.Shell().Kubectl("annotate namespace kube-system %s", lists.Map(all, func(a addons.Addon) string { return a.Annotation() + "-" }))
 }

@@ -2,6 +2,9 @@ package audit
 
 import (
 	"fmt"
+	"strconv"
+
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // AllowBlockedDrain is the annotation with which an operator declares that somebody will move the pods of a PodDisruptionBudget.
@@ -29,6 +32,14 @@ type Budget struct {
 
 func (b Budget) String() string { return b.Namespace + "/" + b.Name }
 
+// describeBudget quotes a name that could be read as a part of the message: Kubernetes accepts nearly any text as that of a budget.
+func describeBudget(name string) string {
+	if shell.IsPlain(name) {
+		return name
+	}
+	return strconv.Quote(name)
+}
+
 // permanentBlockReason says why the budget would refuse evictions even with every pod healthy; empty if it would not.
 func (b Budget) permanentBlockReason() string {
 	switch {
@@ -50,22 +61,24 @@ func checkDisruptionBudgets(in Input, r *Report) {
 	var waiting, delegated []string
 	for _, b := range in.Inspection.Run.Budgets {
 		var f *Finding
+		name := describeBudget(b.String())
+		edit := in.Shell().Kubectl("-n %s edit %s", b.Namespace, "pdb/"+b.Name)
 		switch why := b.permanentBlockReason(); {
 		case b.SharedPod != "":
-			f = r.addFinding("MU710", b.String(), "PodDisruptionBudgets %s and %s both cover pod %s, and Kubernetes evicts no pod that has more than one", b, b.SharedWith, b.SharedPod)
-			f.Next = fmt.Sprintf("delete one of them, or change its selector: kubectl -n %s edit pdb %s", b.Namespace, b.Name)
+			f = r.addFinding("MU710", b.String(), "PodDisruptionBudgets %s and %s both cover pod %s, and Kubernetes evicts no pod that has more than one", name, describeBudget(b.SharedWith), b.SharedPod)
+			f.Next = "delete one of them, or change its selector: " + edit.String()
 		case why != "" && b.Allowed:
-			delegated = append(delegated, b.String())
+			delegated = append(delegated, name)
 		case why != "" && b.Manager != "": // operators of databases and storage relax theirs once a node is cordoned
-			delegated = append(delegated, b.String()+" (managed by "+b.Manager+")")
+			delegated = append(delegated, name+" (managed by "+b.Manager+")")
 		case why != "":
-			f = r.addFinding("MU710", b.String(), "PodDisruptionBudget %s never allows an eviction: %s", b, why)
-			f.Next = fmt.Sprintf("add a replica, or relax the budget: kubectl -n %s edit pdb %s. If you or a controller will move its pods during the drain: "+
-				"kubectl -n %[1]s annotate pdb %[2]s %s=true", b.Namespace, b.Name, AllowBlockedDrain)
+			f = r.addFinding("MU710", b.String(), "PodDisruptionBudget %s never allows an eviction: %s", name, why)
+			f.Next = fmt.Sprintf("add a replica, or relax the budget: %s. If you or a controller will move its pods during the drain: %s",
+				edit, in.Shell().Kubectl("-n %s annotate %s %s=true", b.Namespace, "pdb/"+b.Name, AllowBlockedDrain))
 		case b.Current:
-			waiting = append(waiting, fmt.Sprintf("%s (%d of %d pods healthy)", b, b.Healthy, b.Expected))
+			waiting = append(waiting, fmt.Sprintf("%s (%d of %d pods healthy)", name, b.Healthy, b.Expected))
 		default:
-			waiting = append(waiting, b.String())
+			waiting = append(waiting, name)
 		}
 		if f != nil {
 			f.Blocks = in.stageReplacing(b.OnWorkers)

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // checkImages finds the instance groups whose next instance would not boot under kOps 1.36 or 1.37. Bastions run no nodeup.
@@ -77,7 +78,7 @@ func (c imageCheck) addFindingIfAMIUnusable() (added bool) {
 	case ami.Unusable == "":
 		return false
 	case isDynamicImage(c.group.Image) || isAMIID(c.group.Image):
-		next := fmt.Sprintf("update the launch template with %s: %s", c.describeCurrentKopsVersion(), c.in.updateCommands())
+		next := fmt.Sprintf("update the launch template with %s: %s", c.describeCurrentKopsVersion(), c.in.update())
 		c.addFinding(next, "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
 	default:
 		c.addFinding(c.changeImageAdvice(), "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
@@ -92,7 +93,7 @@ func (c imageCheck) addFindingIfAMIDeprecated() (added bool) {
 	if !ami.Unlisted || !strings.Contains(c.group.Image, "/") || !namesAMI(c.group.Image, ami) {
 		return false
 	}
-	next := fmt.Sprintf("set the same AMI by its ID, which replaces no instance: kops edit instancegroup %s --name %s --set spec.image=%s", c.group.Name, c.in.Spec.Name, id)
+	next := "set the same AMI by its ID, which replaces no instance: " + c.in.editGroup(c.group.Name, "--set", "spec.image="+id).String()
 	c.addFinding(next, `spec.image %s is deprecated, so kops update fails with "could not find Image"`, humanize.Clip(c.group.Image, maxImageName))
 	return true
 }
@@ -166,7 +167,7 @@ func (c imageCheck) unverifiedAspect() (what, why string) {
 	case !c.os.known:
 		image := cmp.Or(humanize.Clip(c.group.Image, maxImageName), "the default image")
 		return "operating system", fmt.Sprintf("%s: %s; kOps 1.36 cannot boot Ubuntu 20.04, Debian 10, Amazon Linux 2 or anything older; %s",
-			image, c.os.source, "audit with --kubeconfig while a Node runs that image, or read OS-IMAGE in kubectl get nodes -o wide")
+			image, c.os.source, "audit with --kubeconfig while a Node runs that image, or read OS-IMAGE in "+c.in.Shell().Kubectl("get nodes -o wide").String())
 	case c.lacksGlibc():
 		return "containerd", fmt.Sprintf("containerd 2.1 and later need a newer glibc than %s has%s", c.os.OS, verify)
 	case !c.os.RunsKubelet(c.in.kubernetesMinor()):
@@ -183,7 +184,7 @@ func (c imageCheck) changeImageAdvice() string {
 		applied, known = c.in.Spec.KubernetesMinor()
 	}
 	if known && kops.Release(applied).Has(kops.Gossip) && !kops.RecommendedOS().SupportedBy(kops.Release(applied)) {
-		return fmt.Sprintf("change spec.image during the upgrade to kOps 1.36; the upgrade path of muster audit cluster %s shows at which stage", c.in.Spec.Name)
+		return fmt.Sprintf("change spec.image during the upgrade to kOps 1.36; the upgrade path of %s shows at which stage", c.in.Shell().Muster("audit cluster"))
 	}
 	if c.group.Karpenter { // up to 1.35 kOps does not choose its AMI (v1.35.2:docs/operations/karpenter.md:66)
 		return fmt.Sprintf("set spec.amiSelectorTerms of the group's EC2NodeClass and spec.image of %s to an image of %s, and wait until Karpenter has replaced its nodes",
@@ -192,9 +193,8 @@ func (c imageCheck) changeImageAdvice() string {
 	if partition := c.in.Spec.AWSPartition(); image == "" || partition != "" && partition != "aws" {
 		return fmt.Sprintf("set spec.image of %s to an image of %s, then update the cluster and roll the group with %s", c.group.Name, kops.RecommendedOS(), c.describeCurrentKopsVersion())
 	}
-	return fmt.Sprintf("change the instance group to %s with %s: kops edit instancegroup %[3]s --name %[4]s --set spec.image=%[5]s && "+
-		"%[6]s && kops rolling-update cluster --name %[4]s --instance-group %[3]s --yes",
-		kops.RecommendedOS(), c.describeCurrentKopsVersion(), c.group.Name, c.in.Spec.Name, image, c.in.updateCommands())
+	return fmt.Sprintf("change the instance group to %s with %s: %s", kops.RecommendedOS(), c.describeCurrentKopsVersion(),
+		shell.Chain(c.in.editGroup(c.group.Name, "--set", "spec.image="+image), c.in.update(), c.in.rollingUpdate("--instance-group", c.group.Name)))
 }
 
 func (c imageCheck) describeCurrentKopsVersion() string {

@@ -80,7 +80,7 @@ func (c karpenterCheck) addBlocker(next, format string, args ...any) {
 // removeGroupAdvice describes the workaround that always works: to migrate without the group.
 func (c karpenterCheck) removeGroupAdvice() string {
 	return fmt.Sprintf("move the pods to an instance group without spec.manager, delete its NodePools, and delete the group: "+
-		"kops delete instancegroup %s --name %s --yes. Create them again after the migration", c.group.Name, c.in.Spec.Name)
+		"%s. Create them again after the migration", c.in.deleteGroup(c.group.Name))
 }
 
 // checkSupported reports whether Muster supports the group's version of Karpenter, and adds a blocker if it does not.
@@ -108,7 +108,7 @@ func (c karpenterCheck) checkInstances() {
 	rolesUnreadable := slices.ContainsFunc(c.in.Cloud.Gaps, func(gap cloud.Gap) bool { return gap.What == cloud.GapPermissions })
 	switch {
 	case g.ID != "":
-		c.addBlocker(fmt.Sprintf("drain its nodes, then: aws autoscaling delete-auto-scaling-group --auto-scaling-group-name %s --force-delete", g.ID),
+		c.addBlocker("drain its nodes, then: "+c.in.Shell().AWS("autoscaling delete-auto-scaling-group --auto-scaling-group-name %s --force-delete", g.ID).String(),
 			"%s has spec.manager Karpenter and still has the Auto Scaling group %s, which kOps no longer updates", g.Name, g.ID)
 	case unreadable:
 		c.addBlocker("allow ec2:DescribeInstanceAttribute (muster iam operator-policy); if kOps did not write the node's user data, delete the node",
@@ -128,7 +128,7 @@ func (c karpenterCheck) checkObjects() {
 	}
 	own := c.Objects.Of(name)
 	if len(own.Classes) == 0 {
-		c.addBlocker(fmt.Sprintf("create one as %soperations/karpenter/ describes, or delete the group: kops delete instancegroup %s --name %s --yes", kopsDocs, name, c.in.Spec.Name),
+		c.addBlocker(fmt.Sprintf("create one as %soperations/karpenter/ describes, or delete the group: %s", kopsDocs, c.in.deleteGroup(name)),
 			"no EC2NodeClass has the nodeup script of %s or the tag %s=%[1]s", name, karpenter.GroupTag)
 	}
 	// A run that was interrupted between kOps's update and its own change has left the previous script.
@@ -145,8 +145,8 @@ func (c karpenterCheck) checkObjects() {
 // outdated script is accepted if interrupted says that an earlier migration stopped midway.
 func (c karpenterCheck) checkNodeClass(class karpenter.NodeClass, interrupted bool) {
 	script, known := c.Scripts[c.group.Name]
-	paste := fmt.Sprintf("copy %s from the state store into spec.userData unchanged: kubectl edit ec2nodeclass %s. Put your own commands "+
-		"before or after it, or into spec.hooks. Karpenter then replaces the nodes", store.Paths(c.in.Spec.Name).NodeupScript(c.group.Name), class.Name)
+	paste := fmt.Sprintf("copy %s from the state store into spec.userData unchanged: %s. Put your own commands "+
+		"before or after it, or into spec.hooks. Karpenter then replaces the nodes", store.Paths(c.in.Spec.Name).NodeupScript(c.group.Name), c.in.Shell().Kubectl("edit ec2nodeclass/%s", class.Name))
 	switch _, recognized := class.WithScript(script); {
 	case !recognized:
 		c.addBlocker(paste, "spec.userData of EC2NodeClass %s does not contain kOps's nodeup script in plain text, so Muster cannot replace it", class.Name)
@@ -154,8 +154,8 @@ func (c karpenterCheck) checkNodeClass(class karpenter.NodeClass, interrupted bo
 		c.addBlocker(paste, "the nodeup script in EC2NodeClass %s differs from the one in the state store: it is outdated or was edited", class.Name)
 	}
 	if tags := class.Spec.Tags; tags[karpenter.ClusterTag] != c.in.Spec.Name || tags[karpenter.GroupTag] != c.group.Name {
-		c.addBlocker(fmt.Sprintf(`add the tags: kubectl patch ec2nodeclass %s --type merge -p '{"spec":{"tags":{%q:%q,%q:%q}}}'; Karpenter then replaces the nodes`,
-			class.Name, karpenter.ClusterTag, c.in.Spec.Name, karpenter.GroupTag, c.group.Name),
+		patch := fmt.Sprintf(`{"spec":{"tags":{%q:%q,%q:%q}}}`, karpenter.ClusterTag, c.in.Spec.Name, karpenter.GroupTag, c.group.Name)
+		c.addBlocker(fmt.Sprintf("add the tags: %s; Karpenter then replaces the nodes", c.in.Shell().Kubectl("patch ec2nodeclass/%s --type merge -p %s", class.Name, patch)),
 			"EC2NodeClass %s does not tag its instances as members of %s, so neither kOps nor Muster finds them", class.Name, c.group.Name)
 	}
 }
@@ -174,8 +174,8 @@ func (c karpenterCheck) checkNameConflicts() {
 	if len(kinds) == 0 || !c.in.hasKarpenterAddon() {
 		return
 	}
-	c.addBlocker(fmt.Sprintf("create a copy under another name, drain the nodes of the original, and delete it; or let kOps overwrite it: kubectl label %s %s %s=%s",
-		strings.ToLower(strings.Join(kinds, ",")), c.group.Name, karpenter.AddonLabel, karpenter.Addon),
+	c.addBlocker("create a copy under another name, drain the nodes of the original, and delete it; or let kOps overwrite it: "+
+		c.in.Shell().Kubectl("label %s %s %s=%s", strings.ToLower(strings.Join(kinds, ",")), c.group.Name, karpenter.AddonLabel, karpenter.Addon).String(),
 		"kOps 1.36 would overwrite your %s %s with one that it generates from the instance group", strings.Join(kinds, " and "), c.group.Name)
 }
 

@@ -1,6 +1,9 @@
 package audit
 
-import "github.com/muster-dev/muster/internal/cluster"
+import (
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/shell"
+)
 
 // Leftover is a Kubernetes object, or a part of one, that kOps creates for gossip and does not delete in DNS mode None.
 type Leftover struct {
@@ -8,16 +11,17 @@ type Leftover struct {
 	Object string `json:"object"`
 	// Before is what has to be done before it is removed; usually empty.
 	Before string `json:"before,omitempty"`
-	// KubectlArgs are the arguments with which kubectl removes it, quoted for a shell.
-	KubectlArgs string `json:"kubectlArgs"`
+	// KubectlArgs are the arguments with which kubectl removes it.
+	KubectlArgs shell.Line `json:"kubectlArgs"`
 }
 
-// RemovalAdvice says how to remove a leftover. kubectl is the command with the flags that select the cluster.
-func (l Leftover) RemovalAdvice(kubectl string) string {
+// RemovalAdvice says how to remove a leftover.
+func (l Leftover) RemovalAdvice(t shell.Target) string {
+	command := t.Kubectl("%s", l.KubectlArgs).String()
 	if l.Before != "" {
-		return l.Before + ", then: " + kubectl + " " + l.KubectlArgs
+		return l.Before + ", then: " + command
 	}
-	return kubectl + " " + l.KubectlArgs
+	return command
 }
 
 func checkLeftoverGossipObjects(in Input, r *Report) {
@@ -25,6 +29,6 @@ func checkLeftoverGossipObjects(in Input, r *Report) {
 		return
 	}
 	for _, l := range in.Workloads.Leftovers {
-		r.addFinding("MU329", l.Object, "kOps created it for gossip, and no longer uses or updates it").Next = l.RemovalAdvice("kubectl")
+		r.addFinding("MU329", l.Object, "kOps created it for gossip, and no longer uses or updates it").Next = l.RemovalAdvice(in.Shell())
 	}
 }

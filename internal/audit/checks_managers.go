@@ -3,11 +3,13 @@ package audit
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // checkOtherManagers finds the instances on AWS that Muster could not replace, because neither an Auto Scaling group of kOps's nor
@@ -34,21 +36,19 @@ func checkOtherManagers(in Input, r *Report) {
 // checkOtherManagersInSpec reports the groups whose spec names another manager, unless they do have an Auto Scaling group.
 func checkOtherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
 	reported = map[string]bool{}
-	config := in.Manifest.Spec.Cluster.At("cloudConfig")
-	spotinst := config.At("spotinstProduct").Text() != "" || config.At("spotinstOrientation").Text() != ""
 	for _, g := range in.Manifest.Spec.Groups {
 		seen, _ := in.findCloudGroup(g.Name)
-		manager := g.Spec.At("manager").Text()
+		manager, spotinst := g.Spec.At("manager").Text(), signOfSpotinst(in.Manifest.Spec, g)
 		switch {
 		case seen.ID != "" || manager == cloud.ManagerKarpenter || g.Spec.At("role").Text() == string(cluster.RoleBastion):
 			continue
 		case manager != "" && manager != "CloudGroup":
 			r.addFinding("MU721", g.Name, "%s has spec.manager %q; Muster knows CloudGroup and Karpenter", g.Name, humanize.Short(manager)).Next = replaceGroupAdvice(in, g.Name)
-		case spotinst && in.Cloud == nil:
-			r.addNotChecked("whether Spotinst manages %s, as spec.cloudConfig suggests; Muster cannot migrate such a group", g.Name)
+		case spotinst != "" && in.Cloud == nil:
+			r.addNotChecked("whether Spotinst manages %s, as %s suggests; Muster cannot migrate such a group", g.Name, spotinst)
 			continue
-		case spotinst:
-			r.addFinding("MU721", g.Name, "%s has no Auto Scaling group, and spec.cloudConfig configures Spotinst", g.Name).Next = replaceGroupAdvice(in, g.Name)
+		case spotinst != "":
+			r.addFinding("MU721", g.Name, "%s has no Auto Scaling group, and %s configures Spotinst", g.Name, spotinst).Next = replaceGroupAdvice(in, g.Name)
 		default:
 			continue
 		}
@@ -57,10 +57,26 @@ func checkOtherManagersInSpec(in Input, r *Report) (reported map[string]bool) {
 	return reported
 }
 
+// signOfSpotinst names the part of the spec by which kOps gives a group to Spotinst, if a feature flag is on; empty if there is
+// none (v1.36.2:pkg/model/awsmodel/spotinst.go:1188).
+func signOfSpotinst(s kops.Spec, g kops.InstanceGroup) string {
+	label := "spotinst.io/hybrid"
+	if g.Labels.At(label).Text() == "" {
+		label = "spotinst.io/managed"
+	}
+	if on, _ := strconv.ParseBool(g.Labels.At(label).Text()); on {
+		return "its label " + label
+	}
+	if config := s.Cluster.At("cloudConfig"); config.At("spotinstProduct").Text() != "" || config.At("spotinstOrientation").Text() != "" {
+		return "spec.cloudConfig"
+	}
+	return ""
+}
+
 // replaceGroupAdvice tells the operator how to swap an instance group for one with an Auto Scaling group.
 func replaceGroupAdvice(in Input, name string) string {
 	return fmt.Sprintf("create an instance group with an Auto Scaling group in its place (kops create instancegroup), drain the nodes of %s, and delete it: "+
-		"kops delete instancegroup %[1]s --name %s --yes. Create it again after the migration", name, in.Spec.Name)
+		"%s. Create it again after the migration", name, in.deleteGroup(name))
 }
 
 // isLaunchedBy reports whether a group has launched an instance, and would replace it. That includes one that is detached from
@@ -96,7 +112,7 @@ func checkUnmanagedInstances(in Input, r *Report, g cloud.Group) {
 		r.addFinding("MU721", g.Name, "%s launched %s", manager, instances).Next =
 			"drain these nodes and scale them to zero in " + manager + "; after the migration, launch them with the new boot configuration"
 	default:
-		r.addFinding("MU721", g.Name, "no Auto Scaling group launches %s", instances).Next = fmt.Sprintf(
-			"if they are nodes, drain and terminate them; otherwise: aws ec2 delete-tags --tags Key=KubernetesCluster --resources %s", strings.Join(ids, " "))
+		r.addFinding("MU721", g.Name, "no Auto Scaling group launches %s", instances).Next =
+			"if they are nodes, drain and terminate them; otherwise: " + in.Shell().AWS("ec2 delete-tags --tags Key=KubernetesCluster --resources %s", ids).String()
 	}
 }

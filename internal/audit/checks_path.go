@@ -19,15 +19,19 @@ func checkOldVersions(in Input, r *Report) {
 	if !in.usesGossip() {
 		return
 	}
-	if _, ok := in.Spec.KubernetesMinor(); !ok {
+	next := kops.FirstReleaseWithoutGossip
+	switch minor, ok := in.Spec.KubernetesMinor(); {
+	case !ok:
 		r.addNotChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", humanize.Short(in.Spec.KubernetesVersion))
+	case minor < kops.OldestKubernetes(next):
+		r.addExpectation("Kubernetes version", "kOps %s needs Kubernetes 1.%d. The migration does not upgrade Kubernetes, so that takes one more replacement of every node", next, kops.OldestKubernetes(next))
 	}
 	goal := upgrade.MigrationMinimum()
 	if r.UpgradePath = in.upgradePathTo(goal); r.UpgradePath == nil {
 		return
 	}
 	if minor, _ := in.appliedSpec().KubernetesMinor(); minor < goal.Kubernetes {
-		r.addNotChecked("whether workloads or the spec use APIs or feature gates that Kubernetes removes on the upgrade path")
+		r.addNotChecked("whether workloads use APIs that Kubernetes removes on the upgrade path")
 	}
 	r.Assumed = append(r.Assumed, r.UpgradePath.Assumed...)
 	f := r.addFinding(TooOld, in.Spec.Name, "the cluster has %s, and a migration needs at least kOps %s and Kubernetes 1.%d", in.describeKopsAndKubernetesVersions(), goal.Kops, goal.Kubernetes)
@@ -38,7 +42,7 @@ func checkOldVersions(in Input, r *Report) {
 
 // upgradePathTo returns the upgrade path to at least the given versions; nil if the cluster has them.
 func (in Input) upgradePathTo(goal kops.Versions) *upgrade.Path {
-	return upgrade.FindPath(upgrade.Start{Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Systems: in.osByGroup}, goal)
+	return upgrade.FindPath(upgrade.Start{Cluster: in.appliedSpec(), Spec: in.Manifest.Spec, KopsVersion: in.Version, Shell: in.Shell(), Systems: in.osByGroup}, goal)
 }
 
 // appliedSpec returns the spec with the Kubernetes version that the control plane has, if a newer one was never applied: a path
@@ -78,5 +82,5 @@ func (in Input) describeKopsAndKubernetesVersions() string {
 }
 
 // PathInstructions says how to read the stages of an upgrade path.
-const PathInstructions = "Finish each stage before the next. Make the changes listed for a stage beforehand, with the previous stage's kOps, " +
+const PathInstructions = "The path follows from kOps's source and release notes, and has not been run. Finish each stage before the next. Make the changes listed for a stage beforehand, with the previous stage's kOps, " +
 	"unless they say otherwise. Then run the commands. Save the stage's kOps from https://github.com/kubernetes/kops/releases as kops-VERSION in your PATH."

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -13,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // specReverted is the finding about a spec that has lost a change of the migration, as after `kops replace` of an old manifest.
@@ -151,9 +151,13 @@ func (in Input) revertOfCluster() (v revert, ok bool) {
 	default:
 		return v, false
 	}
-	v.next = fmt.Sprintf("Restore the spec: kops edit cluster --name %s --set %s. %s", in.Spec.Name, strings.Join(assignments, " --set "), changeSourceAdvice)
+	edit := in.editCluster()
+	for _, a := range assignments {
+		edit = edit.Flag("--set", a)
+	}
+	v.next = fmt.Sprintf("Restore the spec: %s. %s", edit, changeSourceAdvice)
 	if updated {
-		v.next += ". Then migrate again: muster migrate " + in.Spec.Name
+		v.next += ". Then migrate again: " + in.Shell().Muster("migrate").String()
 	}
 	return v, true
 }
@@ -164,16 +168,16 @@ const changeSourceAdvice = "Make the same change in git or in terraform-provider
 func (in Input) revertOfGroup(g cluster.Group) (v revert, ok bool) {
 	seen, _ := in.findCloudGroup(g.Name)
 	boot := seen.Template.Boot
-	edit := "kops edit instancegroup " + g.Name + " --name " + in.Spec.Name
 	switch {
 	case boot == nil:
 		return v, false
 	case boot.Listed && !g.Listed && in.Spec.API.LoadBalancer == nil:
 		v.observed = fmt.Sprintf("the launch template of %s has the boothook %s, but its spec does not: after the next update, new nodes would have no API address", g.Name, cluster.Boothook)
-		v.next = "Restore the entries of muster-agent from an earlier version of the state store, or add them with muster install --via kops --instance-group " + g.Name
+		v.next = "Restore the entries of muster-agent from an earlier version of the state store, or add them with " +
+			shell.Command("muster install --via kops %s --instance-group %s", in.Shell().Flags(), g.Name).String()
 	case boot.PreservesHosts && !g.PreservesHosts && !in.Manifest.hasAgent(g.Name) && in.DNSMode() != cluster.Gossip && in.hostsAtBoot(seen, g.Hosts).Hosts != cloudinit.Kept:
 		v.observed = fmt.Sprintf("the launch template of %s has the boothook %s, but its spec does not: after the next update, new nodes could lose the API at a reboot", g.Name, cluster.HostsBoothook)
-		v.next = "Add the entry that muster explain MU506 prints: " + edit
+		v.next = "Add the entry that muster explain MU506 prints: " + in.editGroup(g.Name).String()
 	default:
 		return v, false
 	}

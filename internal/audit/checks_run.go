@@ -1,12 +1,14 @@
 package audit
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // RunInspection is what shows whether the rolling replacements of a migration can complete. A nil part was not read.
@@ -62,7 +64,7 @@ func (r *Report) warn(topic, text string) {
 // reportSkippedRunChecks lists the checks that need more than a manifest. A failed read is reported as a gap instead.
 func reportSkippedRunChecks(in Input, r *Report) {
 	if in.Store == nil {
-		r.addNotChecked("etcd backups, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run muster audit cluster %s", in.Spec.Name)
+		r.addNotChecked("etcd backups, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run %s", in.Shell().Muster("audit cluster"))
 	}
 }
 
@@ -80,8 +82,7 @@ func checkSuspendedProcesses(in Input, r *Report) {
 		// (v1.36.2:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:660).
 		inSpec[g.Name] = true
 		f := r.addFinding("MU713", g.Name, "spec.suspendProcesses of %s has %s, so a terminated instance would get no working replacement", g.Name, strings.Join(suspended, ", "))
-		f.Next = "remove them from the spec, and apply that, with " + in.describeLastKopsVersion() + ": kops edit instancegroup " + g.Name +
-			" --name " + in.Spec.Name + " && " + in.updateCommands()
+		f.Next = fmt.Sprintf("remove them from the spec, and apply that, with %s: %s", in.describeLastKopsVersion(), shell.Chain(in.editGroup(g.Name, resumeFlags(g, suspended)...), in.update()))
 	}
 	if in.Cloud == nil {
 		return
@@ -89,9 +90,21 @@ func checkSuspendedProcesses(in Input, r *Report) {
 	for _, g := range in.Cloud.Groups {
 		if isSuspended(g) && !inSpec[g.Name] {
 			f := r.addFinding("MU713", g.Name, "the Auto Scaling group of %s has %s suspended, so a terminated instance would get no working replacement", g.Name, strings.Join(g.Suspended, ", "))
-			f.Next = "find out why they were suspended, then run: " + g.ResumeCommand()
+			f.Next = "find out why they were suspended, then run: " + g.ResumeCommand(in.Shell()).String()
 		}
 	}
+}
+
+// resumeFlags returns the flags of kops edit that take some processes out of spec.suspendProcesses. --unset empties a list, and
+// --set, which kOps applies afterwards, appends to it.
+func resumeFlags(g cluster.Group, resumed []string) []string {
+	flags := []string{"--unset", "spec.suspendProcesses"}
+	for _, process := range g.SuspendProcesses {
+		if !slices.Contains(resumed, process) {
+			flags = append(flags, "--set", "spec.suspendProcesses="+process)
+		}
+	}
+	return flags
 }
 
 // isSuspended reports whether a group has nodes that it would not replace.

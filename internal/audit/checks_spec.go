@@ -2,12 +2,13 @@ package audit
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // The findings about differences between releases of kOps.
@@ -51,7 +52,11 @@ func (in Input) fixOf(p kops.SpecProblem) (advice string) {
 	if in.usesGossip() && in.upgradePathTo(upgrade.MigrationMinimum()) != nil { // the cluster's kOps may refuse the change
 		return "follow the upgrade path of " + TooOld + " first, and audit again"
 	}
-	return p.Fix + ". With the cluster's current kOps: " + strings.Join(p.Commands(in.Spec.Name, in.Manifest.Spec), " && ")
+	commands := p.EditCommand(in.Shell())
+	if p.Roll {
+		commands = shell.Chain(commands, in.update(), in.rollingUpdate())
+	}
+	return fmt.Sprintf("%s. With the cluster's current kOps: %s", p.Fix, commands)
 }
 
 // describeUpgrade adds what an upgrade to a release changes without blocking, and what the spec does not tell.
@@ -81,7 +86,7 @@ func (in Input) checkSpecReadiness(out *Readiness) {
 	problems := in.specProblems(out.Release)
 	in.reportProblems(&r, problems, Nothing)
 	for _, f := range r.Findings {
-		out.addBlocker("%s %s; %s", f.ID, f.Observed, in.CompleteCommands(f.Next))
+		out.addBlocker("%s %s; %s", f.ID, f.Observed, f.Next)
 	}
 	if slices.ContainsFunc(in.specProblems(kops.MigrationRelease), func(p kops.SpecProblem) bool { return p.Impact.Blocks() }) {
 		out.Plan = "" // no plan exists until the spec is fixed

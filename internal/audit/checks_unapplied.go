@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // LastUpdate is what the last `kops update cluster` wrote to the state store, and how much of it the control plane runs.
@@ -96,8 +97,7 @@ func checkPendingKubernetesVersion(in Input, r *Report) {
 	kubelets := in.Inspection.LastUpdate.Kubelets
 	for _, id := range slices.Sorted(maps.Keys(kubelets)) {
 		if runs := unapplied.Version(kubelets[id]); isOlderVersion(runs, want) {
-			next := fmt.Sprintf("roll the control plane first, with %s: kops rolling-update cluster --name %s --instance-group-roles=control-plane,apiserver --yes",
-				in.describeLastKopsVersion(), in.Spec.Name)
+			next := fmt.Sprintf("roll the control plane first, with %s: %s", in.describeLastKopsVersion(), in.rollingUpdate("--instance-group-roles=control-plane,apiserver"))
 			add(next, "Kubernetes %s is in the launch templates, but control-plane node %s still runs %s", want, id, runs)
 			return
 		}
@@ -132,18 +132,18 @@ func (in Input) appliedKubernetesVersion(want string) (applied string) {
 // applyOrRevertAdvice returns the commands that resolve a pending Kubernetes version. Applying it is offered only for an upgrade that the
 // cluster's kOps supports, and only if that update does not start the migration.
 func (in Input) applyOrRevertAdvice(want, applied string) string {
-	revert := fmt.Sprintf("revert it: kops edit cluster --name %s --set spec.kubernetesVersion=%s", in.Spec.Name, applied)
+	revert := "revert it: " + in.editCluster("--set", "spec.kubernetesVersion="+applied).String()
 	last := versionNumbers(in.LastKopsVersion())
 	to, from := versionNumbers(want), versionNumbers(applied)
 	if !isOlderVersion(applied, want) || to[1] > last[1] || to[1] > from[1]+1 || in.isNoneUnapplied() {
 		return revert
 	}
-	apply := "kops reconcile cluster --name " + in.Spec.Name + " --yes"
+	apply := in.Shell().Kops("reconcile cluster").Add("--yes")
 	switch {
 	case in.Manifest.Spec.UsesTerraform(): // which kops reconcile refuses
 		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.describeLastKopsVersion(), revert)
 	case !kops.Release(last[1]).Has(kops.ReconcileCommand):
-		apply = in.updateCommands() + " && kops rolling-update cluster --name " + in.Spec.Name + " --yes"
+		apply = shell.Chain(in.update(), in.rollingUpdate())
 	}
 	return fmt.Sprintf("apply it first, with %s: %s; or %s", in.describeLastKopsVersion(), apply, revert)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Input is everything that an audit evaluates. Only Spec is required; any other
@@ -44,8 +45,9 @@ type Input struct {
 	Run *Progress
 	// APIError says why the cluster's API was not read, and what to do; empty if it was read, or not tried.
 	APIError string
-	// Commands is nil if the commands in fixes are to name only the cluster.
-	Commands *Commands
+	// Reader is what the commands in fixes need on the reader's machine; nil if they are to name only the cluster. Its KopsBinary
+	// is the kOps that last updated the cluster, or empty if the machine lacks that.
+	Reader *shell.Target
 
 	// Strict makes a verdict unknown if any of its links is [Unobservable].
 	Strict bool

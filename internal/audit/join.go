@@ -157,7 +157,7 @@ func (in Input) evaluateTemplate(g cloud.Group) Link {
 // evaluateFirstBoot returns whether a new instance of a group would join the cluster, with each precondition's result.
 func (in Input) evaluateFirstBoot(g cloud.Group) Verdict {
 	c := bootCheck{in: in, group: g, links: []Link{in.evaluateTemplate(g)}}
-	if err := g.CheckReplaces(); err != nil {
+	if err := g.CheckReplaces(c.in.Shell()); err != nil {
 		c.addLink(LinkScaling, Broken, "%v", err)
 	}
 	if c.loadBootConfig(g.Template.Boot) {

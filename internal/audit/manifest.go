@@ -24,7 +24,6 @@ type Manifest struct {
 	Cilium bool
 	// CiliumEtcd: Cilium has an etcd of its own on the control plane (spec.networking.cilium.etcdManaged).
 	CiliumEtcd bool
-	Terraform  bool // spec.target.terraform: Terraform manages the resources
 	// Permissions are the fields that determine which IAM permissions nodes need.
 	Permissions iam.Spec
 	// ProtokubeRefs are the fields of the cluster and its groups that mention
@@ -82,23 +81,20 @@ type document struct {
 	} `yaml:"metadata"`
 	Spec struct {
 		Networking map[string]yaml.Node `yaml:"networking"`
-		Target     map[string]yaml.Node `yaml:"target"`
 		Hooks      []yaml.Node          `yaml:"hooks"`
 		FileAssets []yaml.Node          `yaml:"fileAssets"`
 		UserData   []yaml.Node          `yaml:"additionalUserData"`
 	} `yaml:"spec"`
 }
 
-// recordFeaturesOfDocument notes in m whether d uses Cilium, Terraform, muster-agent or protokube.
+// recordFeaturesOfDocument notes in m whether d uses Cilium, muster-agent or protokube.
 func (m *Manifest) recordFeaturesOfDocument(d document) {
 	network, cilium := d.Spec.Networking["cilium"]
 	var own struct {
 		Etcd bool `yaml:"etcdManaged"`
 	}
 	m.CiliumEtcd = m.CiliumEtcd || cilium && network.Decode(&own) == nil && own.Etcd
-	_, terraform := d.Spec.Target["terraform"]
 	m.Cilium = m.Cilium || cilium
-	m.Terraform = m.Terraform || terraform
 	where, group := "the cluster", ""
 	if d.Kind == "InstanceGroup" {
 		where, group = "group "+d.Metadata.Name, d.Metadata.Name

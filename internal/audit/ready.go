@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/upgrade"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Readiness says whether a kOps release can update the cluster.
@@ -132,7 +133,7 @@ func (in Input) describeAfterUpdate(target cluster.DNSMode, release kops.Release
 	case was != target && !needsPlan:
 		return fmt.Sprintf("%s; workers that use gossip keep working until they are replaced", mode)
 	case was != target:
-		return fmt.Sprintf("%s; to get there safely, use muster plan --to %s", mode, target)
+		return fmt.Sprintf("%s; to get there safely, use %s", mode, shell.Command("muster plan --to %s", target))
 	case target == cluster.Gossip && lb != nil && in.Spec.Cloud == cluster.AWS:
 		return fmt.Sprintf("still %s, because hybrid and None need an NLB, and the cluster has a Classic Load Balancer (MU601)", mode)
 	case target == cluster.Gossip:

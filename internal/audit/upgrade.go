@@ -3,7 +3,6 @@ package audit
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -61,7 +60,6 @@ type Upgrade struct {
 func CheckUpgrade(in Input, to cluster.DNSMode) Upgrade {
 	r := in.newReport()
 	r.runChecks(in, nil, upgradeChecks)
-	in.completeFixes(&r)
 	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) })
 	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked}
 }
@@ -80,9 +78,4 @@ func (r *Report) addExpectation(topic, format string, args ...any) {
 // addNotChecked names something that can stop the upgrade and could not be checked.
 func (r *Report) addNotChecked(format string, args ...any) {
 	r.NotChecked = append(r.NotChecked, fmt.Sprintf(format, args...))
-}
-
-// updateCommands returns the commands that apply the spec, as one line.
-func (in Input) updateCommands() string {
-	return strings.Join(in.Manifest.Spec.UpdateCommands(in.Spec.Name), " && ")
 }

@@ -131,7 +131,7 @@ func printsProse(cmd *cobra.Command) bool {
 	if cmd.Flags().Changed("spec-changes") {
 		return false
 	}
-	if slices.ContainsFunc(documentCommands, func(path string) bool { return strings.HasPrefix(cmd.CommandPath(), "muster "+path) }) {
+	if slices.ContainsFunc(documentCommands, func(path string) bool { return strings.HasPrefix(cmd.CommandPath(), cmd.Root().Name()+" "+path) }) {
 		return false
 	}
 	format, _ := cmd.Flags().GetString("output") // empty without the flag

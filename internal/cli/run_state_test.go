@@ -28,6 +28,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // A run in each state looks the same in status, report, web and fleet status, as text and as JSON.
@@ -139,6 +140,23 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 	})
 }
 
+func TestStatusDoesNotAdviseAResumeThatWouldBeRefused(t *testing.T) {
+	data, err := os.ReadFile(filepath.Join(root, "test", "compat", "testdata", "6817821", "plan-none.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file, err := plan.Read(t.Context(), "plan-none.yaml", data, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	s := newRunScene(t, file)
+	s.past(journal.BegunDetail{Pass: 1, Direction: journal.Forward}, 1, true)
+	text := s.muster("reconcile status")
+	if strings.Contains(text, "muster reconcile cluster") || !strings.Contains(text, "muster reconcile abort") || !strings.Contains(text, "finds the plan unsafe") {
+		t.Errorf("want the reason and the abort, and no resume:\n%s", text)
+	}
+}
+
 func examplePlan(t *testing.T) plan.File {
 	manifest := filepath.Join(root, "examples", "atlas.k8s.local.yaml")
 	data, err := os.ReadFile(manifest)
@@ -208,7 +226,7 @@ func (s *runScene) stateIn(command string) journal.RunState {
 func (s *runScene) webPage() (page string) {
 	board := web.New(web.Config{
 		Inventory: inventory.Config{Stores: []store.Store{s.store}},
-		Args:      func(_, name string) string { return name },
+		Shell:     func(_, name string) shell.Target { return shell.Target{Name: name} },
 		Take: func(context.Context, inventory.Config) ([]inventory.Row, error) {
 			return []inventory.Row{{Name: s.name(), Store: s.store.URL(), Status: inventory.Unknown}}, nil
 		},

@@ -12,7 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // withSuggestion returns the text of an error about a command line, with the command
@@ -84,7 +84,7 @@ func rewriteAs(c *cobra.Command, line []string) (command string, cost int, ok bo
 	}
 	operands, more, missing, ok := placeOperands(c, rest, flags)
 	if cost += more; cost > 0 {
-		command = strings.Join(slices.Concat([]string{c.Root().Name()}, path, operands), " ")
+		command = shell.Command("%s", slices.Concat([]string{c.Root().Name()}, path, operands)).String()
 	}
 	return command, cost + missing*costMissing, ok
 }
@@ -230,7 +230,7 @@ func placeOperands(c *cobra.Command, words, flags []string) (all []string, cost,
 	if slices.Contains(behind, "--plan") && c.Flags().ShorthandLookup("f") != nil && !slices.Contains(flags, "-f") {
 		given = append(given, "-f", "MANIFEST")
 	}
-	return lists.Map(slices.Concat(given, behind, flags), console.Quote), cost, missing, true
+	return slices.Concat(given, behind, flags), cost, missing, true
 }
 
 // fileFlag returns the flag of a command that takes a file; empty if none does.

@@ -41,7 +41,7 @@ func TestALineThatNoCommandTakesNamesTheOneThatWasMeant(t *testing.T) {
 		{"two of them", "plna -f x.yaml --endpoint list", "plan -f x.yaml --endpoints list"},
 		{"upper case", "Plan -f x.yaml", "plan -f x.yaml"},
 		{"a verb left out", "unlock atlas.k8s.local", "reconcile unlock atlas.k8s.local"},
-		{"words that a shell would take apart", "pause atlas.k8s.local --why it's\u00a0on", `reconcile pause atlas.k8s.local --why 'it'\''s` + "\u00a0on'"},
+		{"words that a shell would take apart", "pause atlas.k8s.local --why it's\u00a0on", `reconcile pause atlas.k8s.local --why "$(printf 'it\047s\302\240on')"`},
 		{"a value joined to its flag", "audit -fcluster.yaml -o=json", "audit cluster -fcluster.yaml -o=json"},
 		{"hosts of an overlay", "inspect 10.0.0.1 10.0.0.2 -f c.yaml", "gossip inspect 10.0.0.1 10.0.0.2 -f c.yaml"},
 		{"one file of a kind", "iam narrow.json", "iam audit narrow.json"},

@@ -71,6 +71,9 @@ type Cluster struct {
 	// VPCPodNetwork names the CNI if it gives pods the addresses of their node's network interfaces; empty otherwise.
 	VPCPodNetwork string
 
+	// Terraform is true when the spec has spec.target.terraform.
+	Terraform bool
+
 	// StartupScript is spec.cloudConfig.gceUseStartupScript.
 	StartupScript bool
 
@@ -142,6 +145,9 @@ type LoadBalancer struct {
 	// EndsTLS is true when spec.api.loadBalancer.sslCertificate is set. Port 443, which nodes use, then terminates TLS
 	// with that certificate, and only 8443 passes TLS through.
 	EndsTLS bool
+
+	// AccessLog is true when spec.api.loadBalancer.accessLog is present.
+	AccessLog bool
 }
 
 // LoadBalancerType says from where a load balancer can be reached.
@@ -222,6 +228,9 @@ type Group struct {
 
 	// Subnets are names from the cluster's Subnets.
 	Subnets []string
+
+	// NoPublicIP is true when spec.associatePublicIp is false.
+	NoPublicIP bool
 
 	// Profile is spec.iam.profile: an instance profile whose role kOps neither makes nor changes.
 	Profile string

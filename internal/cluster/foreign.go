@@ -18,17 +18,24 @@ const exportAdvice = `export the manifest with "kops get --name NAME -o yaml", o
 var (
 	terraformBlock = regexp.MustCompile(`(?m)^(?:(?:resource|data|module|variable|output|provider) +"[^"\n]+"[^\n:]*|locals *|terraform *|include[^\n:]*|inputs *= *)\{|\A(?:#.*\n|\s)*\w+ *= *["\[{]`)
 	terraformJSON  = regexp.MustCompile(`\A\s*\{[^{]*"(?:terraform_version|resource|locals|provider)"\s*:`)
+	// fullSpecWarning matches the lines with which kops get cluster --full begins.
+	fullSpecWarning = regexp.MustCompile(`\A\s*(?://.*\s+){2}`)
 	// placeholder matches those of Go and Jinja templates, envsubst and Terraform's templatefile, and ERB.
 	placeholder = regexp.MustCompile(`\{\{[^\n]*?\}\}|\{%[^\n]*?%\}|[$%]\{[^}\n]+\}|<%[^\n]*?%>|\$[A-Za-z_]\w{2,}`)
 )
 
-// explainNonManifest replaces the parse errors with a single explanation if the input is a Terraform file or an
-// unrendered template.
+// explainNonManifest replaces the parse errors with a single explanation if the input is a Terraform file, a
+// completed spec or an unrendered template.
 func (r *reader) explainNonManifest() {
 	for _, p := range r.sources {
 		if terraformBlock.Match(p.Data) || terraformJSON.Match(p.Data) {
 			r.errs, r.dropped = nil, 0
 			r.errorf(p.lineOffset+1, "this is a Terraform file, not a kOps manifest; %s", exportAdvice)
+			return
+		}
+		if fullSpecWarning.Match(p.Data) {
+			r.errs, r.dropped = nil, 0
+			r.errorf(p.lineOffset+1, "this is the output of kops get --full, which has kOps's defaults and no instance groups; leave out --full: %s", exportAdvice)
 			return
 		}
 	}

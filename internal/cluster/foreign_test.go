@@ -36,6 +36,7 @@ spec:
 	const template, terraform = "this is a template that has not been rendered", "f:1: this is a Terraform file"
 	for name, tt := range map[string]struct{ text, want string }{
 		"placeholders in a file asset":    {manifest, ""},
+		"the output of kops get --full":   {"\n//\n//   WARNING: a full specification\n//\n\n" + manifest, "f:1: this is the output of kops get --full"},
 		"an error far from them":          {with("minSize: 2", "minSize: two"), "f:24: instance group"},
 		"Go template in the name":         {with("atlas.k8s.local", "{{ .name }}.k8s.local"), "f:4: " + template + " ({{ .name }})"},
 		"quoted, so valid YAML":           {with("1.34.2", `"{{ .version }}"`), "f:7: " + template},

@@ -1,6 +1,9 @@
 package cluster
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // awsPartitions has AWS's partitions besides the commercial one, by the prefix of their regions' names
 // (aws-sdk-go-v2, internal/endpoints/awsrulesfn/partitions.json).
@@ -24,6 +27,19 @@ func (c *Cluster) AWSPartition() string {
 	for _, s := range c.Subnets {
 		if s.Zone != "" {
 			return AWSPartition(s.Zone)
+		}
+	}
+	return ""
+}
+
+// zoneName matches the region at the beginning of an AWS zone's name, which may be a local zone.
+var zoneName = regexp.MustCompile(`^[a-z]{2,}(?:-[a-z]+)+-[0-9]+`)
+
+// AWSRegion returns the region of the cluster's zones, as kOps does; empty if no subnet names one, or on another cloud.
+func (c *Cluster) AWSRegion() string {
+	for _, s := range c.Subnets {
+		if r := zoneName.FindString(s.Zone); r != "" && c.Cloud == AWS {
+			return r
 		}
 	}
 	return ""

@@ -160,6 +160,7 @@ func (r *reader) readCluster(root field) *Cluster {
 		Gossip:              readGossipConfig(spec.at("gossipConfig"), false),
 		DNSControllerGossip: readGossipConfig(spec.at("dnsControllerGossipConfig"), false),
 
+		Terraform:  spec.at("target").at("terraform").present(),
 		Generation: root.at("metadata").at("generation").text(),
 	}
 	azure := spec.at("cloudConfig").at("azure")
@@ -261,6 +262,7 @@ func readAPI(spec field) API {
 			Class:             oneOf(lb.at("class"), LoadBalancerClassic, LoadBalancerNetwork),
 			UseForInternalAPI: eitherSpelling(lb.at("useForInternalApi"), lb.at("useForInternalAPI")).boolean(),
 			EndsTLS:           lb.at("sslCertificate").text() != "",
+			AccessLog:         lb.at("accessLog").present(),
 		}
 	}
 	for _, access := range eitherSpelling(spec.at("kubernetesApiAccess"), f.at("access")).list() {
@@ -320,6 +322,8 @@ func (r *reader) readGroup(root field, clusterName string, byDefault RollingUpda
 	for _, f := range spec.at("subnets").list() {
 		g.Subnets = append(g.Subnets, f.text())
 	}
+	public := eitherSpelling(spec.at("associatePublicIp"), spec.at("associatePublicIP"))
+	g.NoPublicIP = public.present() && !public.boolean()
 	g.Profile = spec.at("iam").at("profile").text()
 	g.Image = spec.at("image").text()
 	g.RollingUpdate = rollingUpdate(spec, byDefault)

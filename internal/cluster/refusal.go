@@ -64,6 +64,9 @@ type Refusal struct {
 
 	// Next describes the fix, in one sentence without a period.
 	Next string
+
+	// Unset are the fields whose removal is that fix, as kops edit names them; none if it takes more.
+	Unset []string
 }
 
 // String returns the refusal in one line.
@@ -222,15 +225,17 @@ func (c *Cluster) loadBalancerRefusals(target DNSMode, r kops.Release) []Refusal
 			KopsAccepts: true,
 			Path:        "spec.api.loadBalancer.sslCertificate",
 			Why:         "the load balancer terminates TLS on port 443 with a certificate that kubelets reject, so workers cannot join through it",
-			Next:        "remove sslCertificate, update the cluster with kOps, and export the kubeconfig again, since kubectl and CI then get the cluster's own certificate",
+			Next:        "remove sslCertificate and sslPolicy, update the cluster with kOps, and export the kubeconfig again, since kubectl and CI then get the cluster's own certificate",
+			Unset:       []string{"spec.api.loadBalancer.sslCertificate", "spec.api.loadBalancer.sslPolicy"},
 		})
 	}
 	if (network || lb.Class == LoadBalancerNetwork) && lb.Type == LoadBalancerInternal && lb.UseForInternalAPI {
 		all = append(all, Refusal{
-			Code: CodeInternalLoop,
-			Path: "spec.api.loadBalancer.useForInternalApi",
-			Why:  "kOps refuses useForInternalApi with an internal network load balancer, which cannot send a node's traffic back to the same node",
-			Next: "remove useForInternalApi",
+			Code:  CodeInternalLoop,
+			Path:  "spec.api.loadBalancer.useForInternalApi",
+			Why:   "kOps refuses useForInternalApi with an internal network load balancer, which cannot send a node's traffic back to the same node",
+			Next:  "remove useForInternalApi",
+			Unset: []string{"spec.api.loadBalancer.useForInternalAPI"},
 		})
 	}
 	return all

@@ -5,6 +5,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // validate returns the problems of the cluster as a whole, most basic first. Single fields are checked where they are
@@ -16,7 +17,7 @@ func (c *Cluster) validate(where func(line, from int) string) []lineError {
 	}
 	switch {
 	case len(c.Groups) == 0:
-		add(c.Line, `cluster %q has no instance groups; add what "kops get instancegroups --name %s -o yaml" prints`, humanize.Short(c.Name), humanize.Short(c.Name))
+		add(c.Line, `cluster %q has no instance groups; add what "%s" prints`, humanize.Short(c.Name), shell.Target{Name: c.Name}.Kops("get instancegroups").Add("-o yaml"))
 		return problems
 	case len(c.GroupsOf(RoleControlPlane)) == 0:
 		add(c.Line, "cluster %q has no instance group with role ControlPlane; add its control-plane instance groups", humanize.Short(c.Name))

@@ -150,6 +150,6 @@ func CheckWithdrawal(name string, changes []Change, views []View) error {
 		controller = controllers[0] + " publishes it again only when its pods change or it restarts"
 	}
 	return unsafef("withdraw %s: the mesh has %s, and a node that boots would find no address for the name; %s. "+
-		"To withdraw anyway, pass --force. To undo a published record safely, stop any publish --hold and run: kubectl -n kube-system rollout restart deployment dns-controller",
+		"To withdraw anyway, pass --force. To undo a published record safely, stop any publish --hold and restart the Deployment kube-system/dns-controller",
 		name, humanize.Count(len(nodes), "node"), controller)
 }

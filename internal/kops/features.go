@@ -40,6 +40,9 @@ var (
 	EditSetFlag           = featureSince(27)         // kops edit has --set, without a feature flag (v1.26.6:cmd/kops/edit_cluster.go)
 	AmazonVPCOnUbuntu2204 = featureSince(29)         // the Amazon VPC CNI works there (v1.36.2:docs/releases/1.28-NOTES.md:37)
 	RefusesFlannel        = Feature{28, 31}          // with Kubernetes 1.28 and later (v1.31.0:pkg/apis/kops/validation/validation.go:1146)
+	// NoGossipJoinOnGCE: a gossip worker on GCE gets no address of kops-controller (commit 0be02417df). 1.34.3 and 1.35.1 have the fix
+	// (pull request 18307).
+	NoGossipJoinOnGCE = Feature{29, 33}
 
 	// IAM permissions (pkg/model/iam/iam_builder.go). Package audit/iam has their statements.
 	OldNodeup                    = featureUntil(Release135)        // nodeup needs permissions that later releases remove
@@ -69,6 +72,18 @@ func (f Feature) First() Release { return f.first }
 
 // Last returns the last release that has the feature.
 func (f Feature) Last() Release { return f.last }
+
+// FirstWithNone returns the first release that has DNS mode None on a cloud (validateTopology in
+// pkg/apis/kops/validation/validation.go of v1.26.0, v1.27.0 and v1.28.0).
+func FirstWithNone[Cloud ~string](c Cloud) Release {
+	switch c {
+	case digitalOcean, scaleway:
+		return 27
+	case azure:
+		return 28
+	}
+	return 26
+}
 
 // DefaultsToContainerd21 reports whether nodes get containerd 2.1 or later unless the spec chooses a version
 // (v1.34.0:pkg/model/components/containerd.go).

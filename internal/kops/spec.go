@@ -17,8 +17,8 @@ type Spec struct {
 
 // InstanceGroup is an InstanceGroup object.
 type InstanceGroup struct {
-	Name string
-	Spec Field
+	Name         string
+	Labels, Spec Field
 }
 
 // NewSpec returns the spec of a manifest's objects.
@@ -29,7 +29,7 @@ func NewSpec(objects []*yaml.Node) Spec {
 		case "Cluster":
 			s.Cluster = object.At("spec")
 		case "InstanceGroup":
-			s.Groups = append(s.Groups, InstanceGroup{Name: object.At("metadata", "name").Text(), Spec: object.At("spec")})
+			s.Groups = append(s.Groups, InstanceGroup{Name: object.At("metadata", "name").Text(), Labels: object.At("metadata", "labels"), Spec: object.At("spec")})
 		}
 	}
 	return s

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Impact is what a release of kOps does with a spec that has a [SpecProblem].
@@ -66,34 +67,27 @@ func (p SpecProblem) String() string {
 // Same reports whether p and q are the same upgrade problem in the same object, perhaps found for another kOps release.
 func (p SpecProblem) Same(q SpecProblem) bool { return p.ID == q.ID && p.Group == q.Group }
 
-// Commands returns the commands that fix the problem in the named cluster, for the kOps that the cluster has.
-func (p SpecProblem) Commands(name string, s Spec) []string {
-	object := "cluster"
+// EditCommand returns the command that changes the problem's object. Without flags in Edit it opens an editor.
+func (p SpecProblem) EditCommand(t shell.Target) shell.Line {
 	if p.Group != "" {
-		object = "instancegroup " + p.Group
+		return t.Kops("edit instancegroup %s", p.Group).Add("%s", p.Edit)
 	}
-	edit := "kops edit " + object + " --name " + name
-	for _, flag := range p.Edit {
-		if strings.Contains(flag, "[") { // a pattern to the shell
-			flag = "'" + flag + "'"
-		}
-		edit += " " + flag
-	}
-	if !p.Roll {
-		return []string{edit}
-	}
-	return slices.Concat([]string{edit}, s.UpdateCommands(name), []string{"kops rolling-update cluster --name " + name + " --yes"})
+	return t.Kops("edit cluster").Add("%s", p.Edit)
 }
 
 // UsesTerraform reports whether the spec says that Terraform applies it.
 func (s Spec) UsesTerraform() bool { return s.Cluster.At("target", "terraform").IsSet() }
 
-// UpdateCommands returns the commands that apply the spec of the named cluster, and replace no node.
-func (s Spec) UpdateCommands(name string) []string {
-	if s.UsesTerraform() {
-		return []string{"kops update cluster --name " + name + " --target terraform --out .", "terraform apply"}
+// UpdateCommands returns the commands with which a release applies the spec, and replaces no node.
+func (s Spec) UpdateCommands(t shell.Target, r Release) []shell.Line {
+	if !s.UsesTerraform() {
+		return []shell.Line{t.Kops("update cluster").Add("--yes")}
 	}
-	return []string{"kops update cluster --name " + name + " --yes"}
+	commands := []shell.Line{t.Kops("update cluster").Add("--target terraform --out .")}
+	if r.Has(Hybrid) && s.Cluster.At("cloudProvider").Text() == aws { // its files lack the load balancer's addresses
+		commands = append(commands, shell.Command("muster patch terraform . --yes"))
+	}
+	return append(commands, shell.Command("terraform apply"))
 }
 
 // CheckSpec returns the problems of a spec if the given release updates it: the differences introduced from kOps 1.35 up to

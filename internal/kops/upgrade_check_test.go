@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // specWith returns a spec of one instance group, with the given fields before the defaults.
@@ -123,14 +125,13 @@ func TestCommandsFixEveryFieldOfAProblemAtOnce(t *testing.T) {
 	for _, c := range []struct{ cluster, group, want string }{
 		{
 			"etcdClusters: [{version: 3.4.13}, {version: 3.4.13}]", "",
-			"kops edit cluster --name a '--set=spec.etcdClusters[0].version=3.5.21' '--set=spec.etcdClusters[1].version=3.5.21'; " +
-				"kops update cluster --name a --yes; kops rolling-update cluster --name a --yes",
+			"kops edit cluster --name a '--set=spec.etcdClusters[0].version=3.5.21' '--set=spec.etcdClusters[1].version=3.5.21'",
 		},
 		{"", "manager: Karpenter, minSize: 0, maxSize: 0", "kops edit instancegroup nodes --name a --unset=spec.minSize --unset=spec.maxSize"},
 		{"addons: [{manifest: 'file:///a'}, {manifest: 'file:///b'}]", "", "kops edit cluster --name a --unset=spec.addons"},
 		{"addons: [{manifest: 'file:///a'}, {manifest: 's3://stays'}]", "", "kops edit cluster --name a"},
 	} {
-		if got := strings.Join(firstBlocker(t, c.cluster, c.group).Commands("a", Spec{}), "; "); got != c.want {
+		if got := firstBlocker(t, c.cluster, c.group).EditCommand(shell.Target{Name: "a"}).String(); got != c.want {
 			t.Errorf("got  %s\nwant %s", got, c.want)
 		}
 	}

@@ -3,6 +3,8 @@ package kops
 import (
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Versions are a release of kOps and a minor version of Kubernetes.
@@ -19,13 +21,16 @@ type Change struct {
 	// once: the change matters only in the stage that brings it. Otherwise it matters for as long as the condition holds.
 	once bool
 	when condition
-	// text has FIELD for the fields that the condition found, and CLUSTER for the cluster's name.
-	text   string
-	source string
+	// text has FIELD for the fields that the condition found, and COMMAND for the command.
+	text    string
+	command func(shell.Target) shell.Line
+	source  string
 }
 
 // History returns what clusters have to prepare for on their way to the releases that [CheckSpec] knows.
-func History() []Change { return slices.Concat(requiredChanges(), changedBehavior()) }
+func History() []Change {
+	return slices.Concat(requiredChanges(), stricterValidation(), removedFeatureGates(), removedFlags(), changedBehavior())
+}
 
 // IsDue reports whether the change matters for an upgrade between the given versions.
 func (c Change) IsDue(from, to Versions) bool {
@@ -35,7 +40,10 @@ func (c Change) IsDue(from, to Versions) bool {
 // Advice returns what to do about the change in a cluster, and its source. The text is empty if the cluster is not affected.
 func (c Change) Advice(cluster Cluster) (text, source string) {
 	if fields := c.when(cluster); len(fields) > 0 {
-		text = strings.ReplaceAll(strings.ReplaceAll(c.text, "FIELD", strings.Join(fields, ", ")), "CLUSTER", cluster.Name)
+		text = strings.ReplaceAll(c.text, "FIELD", strings.Join(fields, ", "))
+	}
+	if c.command != nil {
+		text = strings.ReplaceAll(text, "COMMAND", c.command(cluster.Shell).String())
 	}
 	return text, c.source
 }
@@ -79,13 +87,14 @@ func requiredChanges() []Change {
 		{kops: 20, when: unlessCertManagerEnabled(whenFieldTrue("networking.cilium.hubble.enabled")), source: "v1.20.3" + validationGo + "740",
 			text: "Set spec.certManager.enabled to true in this stage: Hubble needs it."},
 		{kops: 28, once: true, when: derivedServiceRange, source: notesOf + "1.28-NOTES.md:33",
-			text: "Set spec.serviceClusterIPRange to the range in use (kops get cluster CLUSTER --full -o yaml): kOps 1.28 no longer derives it from FIELD."},
+			command: func(t shell.Target) shell.Line { return t.Kops("get cluster").Add("--full -o yaml") },
+			text:    "Set spec.serviceClusterIPRange to the range in use (COMMAND): kOps 1.28 no longer derives it from FIELD."},
 
 		// The API load balancer
 		{kubernetes: 19, when: sslCertificateOnClassicELB, source: "v1.19.3" + validationGo + "228",
 			text: "Set spec.api.loadBalancer.class to Network in this stage, which replaces the load balancer: FIELD needs an NLB from Kubernetes 1.19 on."},
 		{kops: 27, once: true, when: securityGroupOverrideOnNLB, source: "v1.27.3:pkg/apis/kops/validation/aws.go:173",
-			text: "Remove FIELD: kOps 1.27 to 1.31 refuse it for an NLB."},
+			text: "Copy the sources that your security group allows into spec.kubernetesApiAccess, whose default is every address. Then remove FIELD: kOps 1.27 to 1.31 refuse it for an NLB."},
 
 		// IAM, authentication and authorization
 		{kops: 19, when: legacyIAM, source: "v1.19.3" + validationGo + "210",
@@ -119,7 +128,7 @@ func requiredChanges() []Change {
 
 		// Add-ons
 		{kops: 20, when: unlessCertManagerEnabled(metricsServerWithTLSVerification), source: "v1.20.3" + validationGo + "1322",
-			text: "Set spec.certManager.enabled or spec.metricsServer.insecure to true in this stage."},
+			text: "Set spec.certManager.enabled to true in this stage: metrics-server needs it for a certificate."},
 		{kops: 29, when: whenFieldFalse("cloudConfig.awsEBSCSIDriver.enabled"), source: "v1.29.2:pkg/apis/kops/validation/aws.go:71",
 			text: "Remove FIELD: kOps 1.29 requires the EBS CSI driver. If you install it yourself, set managed to false."},
 		{kops: 34, once: true, when: whenFieldTrue("karpenter.enabled"), source: notesOf + "1.34-NOTES.md:58",
@@ -127,9 +136,39 @@ func requiredChanges() []Change {
 
 		// kOps itself
 		{kops: 27, once: true, when: onClouds(openStack), source: notesOf + "1.27-NOTES.md:38",
-			text: "If the state store is in S3, give workers the S3_* variables through cloud-init: kOps no longer does, and gossip workers do not join without them."},
+			text: "If the state store is in S3, switch to DNS mode None with kOps 1.26, or give workers S3_* variables that can only read, through cloud-init: kOps no longer does, and gossip workers do not join without them."},
 		{kubernetes: 10, once: true, when: onClouds(), source: "v1.36.2:channels/stable:199",
 			text: "Export KOPS_RUN_OBSOLETE_VERSION=1 for this stage only: kOps's stable channel requires Kubernetes 1.11."},
+	}
+}
+
+// stricterValidation is what kOps used to accept or ignore, and refuses from some release on.
+func stricterValidation() []Change {
+	const groupGo = ":pkg/apis/kops/validation/instancegroup.go:"
+	return []Change{
+		{kops: 22, once: true, when: groupsWhere("taints", hasRepeatedTaintKey), source: "v1.22.6" + groupGo + "157", text: "Keep one taint for each key in FIELD: kOps 1.22 refuses more."},
+		{kops: 22, when: fieldsWhere(func(f Field) bool { return f.Text() != "" && f.Text() != "kube-system" }, "externalDns.watchNamespace"),
+			source: "v1.22.6" + validationGo + "1477", text: "Remove FIELD, or set it to kube-system."},
+		{kops: 23, when: allOf(fieldsWhere(isAbsent, "kubelet.shutdownGracePeriod"), whenFieldSet("kubelet.shutdownGracePeriodCriticalPods")),
+			source: "v1.23.4" + validationGo + "682", text: "Set spec.kubelet.shutdownGracePeriod, at least as long as FIELD."},
+		{kops: 25, when: controlPlaneGroupsOfSeveralNodes, source: "v1.25.4" + groupGo + "53", text: "Set FIELD to 1: each control-plane node needs an instance group of its own."},
+		{kops: 25, when: fieldsWhere(isBucketWithDots, "serviceAccountIssuerDiscovery.discoveryStore"), source: "v1.25.4:pkg/apis/kops/validation/legacy.go:430",
+			text: "Move FIELD to a bucket without dots in its name. That changes the issuer of service account tokens."},
+		{kops: 25, when: internalBalancerWithoutPrivateSubnet, source: "v1.25.4" + validationGo + "270", text: "Add a subnet of type Private: FIELD is Internal, and needs one."},
+		{kops: 26, when: misplacedAuditWebhook, source: "v1.26.6" + validationGo + "682", text: "Set spec.kubeAPIServer.auditPolicyFile, and put the file of FIELD into the same directory."},
+		{kops: 26, when: allOf(fieldsWhere(isNotTrue, "networking.cilium.enableEncryption"), whenFieldSet("networking.cilium.encryptionType")),
+			source: "v1.26.6" + validationGo + "1039", text: "Remove FIELD: kOps refuses it without enableEncryption."},
+		{kops: 26, when: inQueueMode(fieldsWhere(Field.IsFalse, "nodeTerminationHandler.enableSpotInterruptionDraining", "nodeTerminationHandler.enableScheduledEventDraining")),
+			source: "v1.26.6" + validationGo + "1685", text: "Remove FIELD: kOps refuses false in the node termination handler's mode with an SQS queue."},
+		{kops: 26, when: inQueueMode(allOf(fieldsWhere(isNotTrue, "nodeTerminationHandler.enableRebalanceDraining"), whenFieldTrue("nodeTerminationHandler.enableRebalanceMonitoring"))),
+			source: "v1.26.6" + validationGo + "1688", text: "Remove FIELD, or set enableRebalanceDraining too: with an SQS queue, the node termination handler cannot only monitor."},
+		{kops: 26, when: allOf(whenFieldTrue("karpenter.enabled"), fieldsWhere(isNotTrue, "iam.useServiceAccountExternalPermissions")),
+			source: "v1.26.6" + validationGo + "286", text: "Set FIELD to true: Karpenter needs an IAM role for its service account."},
+		{kops: 27, when: awsOnlyBalancerFields, source: "v1.27.3" + validationGo + "222", text: "Remove FIELD: kOps refuses it outside AWS."},
+		{kops: 28, when: fieldsWhere(hasSysctlWithoutValue, "sysctlParameters"), source: "v1.28.7" + validationGo + "215", text: "Remove the entries without = from FIELD, comments included."},
+		{kops: 28, when: allOf(onClouds(gce), whenFieldSet("networkCIDR")), source: "v1.28.7" + validationGo + "955", text: "Remove FIELD: kOps refuses it on GCE."},
+		{kops: 34, when: allOf(fieldsWhere(isNotTrue, "networking.cilium.bpfLBSock"), whenFieldTrue("networking.cilium.bpfLBSockHostNSOnly")),
+			source: "v1.34.3" + validationGo + "1288", text: "Remove FIELD, or set bpfLBSock too."},
 	}
 }
 
@@ -139,7 +178,8 @@ func changedBehavior() []Change {
 		{kubernetes: 12, when: etcdFields(isAbsent, "provider"), source: "v1.36.2:docs/etcd3-migration.md:31",
 			text: "Back up etcd and plan API downtime: this stage moves to etcd-manager, etcd 3 and TLS. See https://kops.sigs.k8s.io/etcd3-migration/."},
 		{kops: 19, when: onClouds(), source: notesOf + "1.19-NOTES.md:11",
-			text: "From this stage on, run kops export kubecfg --name CLUSTER --admin before each rolling update: admin credentials now last 18 hours."},
+			command: func(t shell.Target) shell.Line { return t.Kops("export kubecfg").Add("--admin") },
+			text:    "From this stage on, run COMMAND before each rolling update: admin credentials now last 18 hours."},
 		{kops: 19, when: onClouds(aws), source: notesOf + "1.19-NOTES.md:93",
 			text: "Launch templates replace launch configurations. With Terraform, follow https://kops.sigs.k8s.io/releases/1.19-notes/ first, or it may delete etcd's volumes."},
 		{kops: 19, when: onClouds(openStack), source: notesOf + "1.19-NOTES.md:26", text: "Remove a Cinder CSI plugin that you installed: kOps now installs one."},
@@ -150,6 +190,10 @@ func changedBehavior() []Change {
 		{kops: 22, when: nodeLocalDNSForwardingUnset, source: notesOf + "1.22-NOTES.md:39",
 			text: "Set spec.kubeDNS.nodeLocalDNS.forwardToKubeDNS to true to keep today's behaviour: the default becomes false."},
 		{kops: 22, when: whenFieldSet("target.terraform"), source: notesOf + "1.22-NOTES.md:99", text: "Upgrade to Terraform 0.15 or later."},
+		{kops: 22, when: whenFieldSet("target.terraform"), source: notesOf + "1.22-NOTES.md:102",
+			text: "Terraform now writes the state store's objects. If the cluster's name begins with a digit, first move resources as https://kops.sigs.k8s.io/releases/1.22-notes/ says, or Terraform destroys them."},
+		{kops: 22, when: whenFieldSet("networking.cilium"), source: notesOf + "1.22-NOTES.md:93", text: "If nodes run RHEL 8, move them to a newer kernel: Cilium no longer supports it."},
+		{kops: 23, when: whenFieldSet("networking.cilium"), source: notesOf + "1.23-NOTES.md:31", text: "Check that nothing reads the status of CiliumNetworkPolicies: Cilium stops updating it."},
 		{kubernetes: 23, when: whenFieldSet("addons"), source: notesOf + "1.22-NOTES.md:85",
 			text: "Replace entries of FIELD that are kOps's legacy add-ons with managed add-ons."},
 		{kubernetes: 24, when: onClouds(), source: notesOf + "1.24-NOTES.md:40",
@@ -160,14 +204,33 @@ func changedBehavior() []Change {
 			text: "Convert cert-manager's resources to cert-manager.io/v1: this stage removes the older API versions."},
 		{kops: 24, when: withoutNFSPackage, source: notesOf + "1.24-NOTES.md:36",
 			text: "If pods mount NFS volumes, add nfs-common or nfs-utils to spec.packages of their instance groups: kOps no longer installs it."},
+		{kops: 24, when: whenFieldSet("target.terraform"), source: notesOf + "1.24-NOTES.md:30", text: "On AWS, upgrade Terraform's provider to 4.0 or later."},
+		{kops: 24, when: whenFieldTrue("clusterAutoscaler.enabled"), source: notesOf + "1.24-NOTES.md:82",
+			text: "Keep a node that is no Spot Instance: the cluster autoscaler no longer runs on those."},
+		{kops: 25, when: onClouds(openStack), source: notesOf + "1.25-NOTES.md:17", text: "If you take volume snapshots, set spec.snapshotController.enabled to true: Cinder's snapshotter now needs it."},
+		{kops: 26, when: groupsWhere("role", equalTo("Bastion"), aws), source: notesOf + "1.26-NOTES.md:22", text: "Give SSH clients the bastion's new address afterwards: an NLB replaces its load balancer."},
+		{kubernetes: 26, when: whenFieldTrue("iam.useServiceAccountExternalPermissions"), source: notesOf + "1.26-NOTES.md:28",
+			text: "Give pods on the control plane IAM roles of their own: only those on the host's network still reach the metadata service."},
+		{kops: 26, when: groupsWhere("image", func(f Field) bool { return strings.Contains(f.Text(), "Flatcar") }), source: notesOf + "1.26-NOTES.md:72",
+			text: "Flatcar no longer reboots by itself to apply updates; install its update operator if you rely on that."},
+		{kops: 26, when: fieldsWhere(equalTo("priority"), "clusterAutoscaler.expander"), source: notesOf + "1.26-NOTES.md:77",
+			text: "Set spec.clusterAutoscaler.createPriorityExpanderConfig to false in this stage, or kOps overwrites the priority expander's ConfigMap."},
 		{kops: 26, when: terminationHandlerModeUnset, source: notesOf + "1.26-NOTES.md:36",
 			text: "Set FIELD to false to keep the node termination handler's mode: the default becomes the mode with an SQS queue."},
 		{kubernetes: 27, when: metadataHTTPTokensUnset, source: notesOf + "1.27-NOTES.md:16",
 			text: "If pods use the node's IAM role, set spec.instanceMetadata of the instance groups: the default becomes IMDSv2 with a hop limit of 1."},
-		{kops: 29, when: networkLoadBalancer, source: notesOf + "1.29-NOTES.md:12",
-			text: "kOps creates a second API NLB, with a security group. After this stage, give clients its name and run kops update cluster --name CLUSTER --prune --yes."},
-		{kops: 29, when: onClouds(gce), source: notesOf + "1.29-NOTES.md:58",
-			text: "The default StorageClass becomes balanced-csi. After this stage, run kops update cluster --name CLUSTER --prune --yes."},
+		{kops: 27, when: etcdFields(isAbsent, "manager", "backupRetentionDays"), source: notesOf + "1.27-NOTES.md:7",
+			text: "To keep etcd's backups for more than 90 days, set FIELD in this stage: older ones are deleted."},
+		{kops: 27, when: onClouds(openStack), source: notesOf + "1.27-NOTES.md:31", text: "Check the type of each subnet: nodes in one of type Public now get floating IPs, whatever spec.topology says."},
+		{kops: 28, when: allOf(onClouds(aws), fieldsWhere(isAbsent, "nodeTerminationHandler.enabled")), source: notesOf + "1.28-NOTES.md:7",
+			text: "Allow your credentials SQS and EventBridge, or set FIELD to false: kOps now installs the node termination handler."},
+		{kops: 29, when: networkLoadBalancer, source: notesOf + "1.29-NOTES.md:12", command: prune,
+			text: "kOps creates a second API NLB, with a security group. After this stage, give clients its name and run COMMAND."},
+		{kops: 29, when: onClouds(gce), source: notesOf + "1.29-NOTES.md:58", command: prune,
+			text: "The default StorageClass becomes balanced-csi. After this stage, run COMMAND."},
+		{kops: 28, when: whenFieldSet("hooks"), source: notesOf + "1.28-NOTES.md:31",
+			text: "On RHEL and its relatives, check that FIELD does not need wget, curl, python2 or git: kOps stops installing them."},
+		{kops: 31, when: whenFieldSet("cloudConfig.spotinstProduct"), source: notesOf + "1.31-NOTES.md:19", text: "Ocean's controller replaces Spotinst's, whose resources are deleted."},
 		{kops: 34, when: whenFieldSet("hooks"), source: notesOf + "1.34-NOTES.md:60",
 			text: "Check that FIELD does not need crictl, nerdctl, ebtables, ethtool, socat or conntrack: kOps 1.34 and 1.35 stop installing them."},
 	}
@@ -176,3 +239,5 @@ func changedBehavior() []Change {
 	}
 	return changes
 }
+
+func prune(t shell.Target) shell.Line { return t.Kops("update cluster").Add("--prune --yes") }

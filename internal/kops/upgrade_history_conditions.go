@@ -4,14 +4,18 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Cluster is a cluster at the start of an upgrade.
 type Cluster struct {
-	Name, Cloud string
-	Kubernetes  int // the minor version
-	Spec        Spec
+	Shell      shell.Target
+	Cloud      string
+	Kubernetes int // the minor version
+	Spec       Spec
 }
 
 // condition returns the fields for which a change applies to a cluster; none if it does not apply.
@@ -194,4 +198,93 @@ func withoutNFSPackage(c Cluster) (fieldPaths []string) {
 func terminationHandlerModeUnset(c Cluster) (fieldPaths []string) {
 	const dotted = "nodeTerminationHandler.enableSQSTerminationDraining"
 	return fieldIf(c.field("nodeTerminationHandler.enabled").IsTrue() && !c.field(dotted).IsSet(), dotted)
+}
+
+// allOf holds if each condition does, and has the fields of the last one.
+func allOf(conditions ...condition) condition {
+	return func(c Cluster) (found []string) {
+		for _, find := range conditions {
+			if found = find(c); len(found) == 0 {
+				return nil
+			}
+		}
+		return found
+	}
+}
+
+func isNotTrue(f Field) bool { return !f.IsTrue() }
+
+// groupsWhere finds the instance groups in which a field passes test, on the given clouds or on any.
+func groupsWhere(key string, test func(Field) bool, clouds ...string) condition {
+	return allOf(onClouds(clouds...), func(c Cluster) (found []string) {
+		for _, g := range c.Spec.Groups {
+			if test(g.Spec.At(key)) {
+				found = append(found, fmt.Sprintf("spec.%s of instance group %s", key, g.Name))
+			}
+		}
+		return found
+	})
+}
+
+func hasRepeatedTaintKey(taints Field) bool {
+	keys := map[string]bool{}
+	for _, taint := range taints.Items() {
+		key, _, _ := strings.Cut(strings.ReplaceAll(taint.Text(), "=", ":"), ":")
+		keys[key] = true
+	}
+	return len(keys) < len(taints.Items())
+}
+
+func controlPlaneGroupsOfSeveralNodes(c Cluster) (found []string) {
+	for _, g := range c.Spec.Groups {
+		for _, key := range []string{"minSize", "maxSize"} {
+			if size, _ := strconv.Atoi(g.Spec.At(key).Text()); size > 1 && equalTo("Master", "ControlPlane")(g.Spec.At("role")) {
+				found = append(found, fmt.Sprintf("spec.%s of instance group %s", key, g.Name))
+			}
+		}
+	}
+	return found
+}
+
+func isBucketWithDots(f Field) bool {
+	location, isS3 := strings.CutPrefix(f.Text(), "s3://")
+	bucket, _, _ := strings.Cut(location, "/")
+	return isS3 && strings.Contains(bucket, ".")
+}
+
+func internalBalancerWithoutPrivateSubnet(c Cluster) (fieldPaths []string) {
+	const dotted = "api.loadBalancer.type"
+	hasPrivate := slices.ContainsFunc(c.field("subnets").Items(), func(s Field) bool { return s.At("type").Text() == "Private" })
+	return fieldIf(c.field(dotted).Text() == "Internal" && !hasPrivate, dotted)
+}
+
+func misplacedAuditWebhook(c Cluster) (fieldPaths []string) {
+	const dotted = "kubeAPIServer.auditWebhookConfigFile"
+	webhook := c.field(dotted).Text()
+	return fieldIf(webhook != "" && path.Dir(webhook) != path.Dir(c.field("kubeAPIServer.auditPolicyFile").Text()), dotted)
+}
+
+// inQueueMode limits a condition to a node termination handler that reads an SQS queue, which is the default.
+func inQueueMode(find condition) condition {
+	return func(c Cluster) []string {
+		if handler := c.field("nodeTerminationHandler"); handler.At("enabled").IsFalse() || handler.At("enableSQSTerminationDraining").IsFalse() {
+			return nil
+		}
+		return find(c)
+	}
+}
+
+func awsOnlyBalancerFields(c Cluster) (found []string) {
+	for key, f := range c.field("api.loadBalancer").Entries() {
+		if c.Cloud != aws && slices.Contains([]string{
+			"class", "idleTimeoutSeconds", "securityGroupOverride", "additionalSecurityGroups", "sslCertificate", "sslPolicy", "crossZoneLoadBalancing", "accessLog",
+		}, key) {
+			found = append(found, f.Path)
+		}
+	}
+	return found
+}
+
+func hasSysctlWithoutValue(parameters Field) bool {
+	return slices.ContainsFunc(parameters.Items(), func(f Field) bool { return !strings.Contains(f.Text(), "=") })
 }

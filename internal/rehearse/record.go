@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // A recorder is the [reconcile.Progress] that writes steps, actions and gates into the evidence and shows them. A run
@@ -89,7 +90,7 @@ func (r *recorder) Output(line string) { r.cfg.Progress.Note(line) }
 
 // Note shows a message of the migration to the operator, except the notice about changes to the cluster spec.
 func (r *recorder) Note(line string) {
-	if line != reconcile.SpecChangeNotice(r.cfg.Cluster.Name) { // a rehearsal changes no spec
+	if line != reconcile.SpecChangeNotice(shell.Target{Name: r.cfg.Cluster.Name}) { // a rehearsal changes no spec
 		r.cfg.Progress.Note(line)
 	}
 }

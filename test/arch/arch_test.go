@@ -123,7 +123,7 @@ func TestNothingOfOursUsesTemplates(t *testing.T) {
 func TestPurePackagesDoNoIO(t *testing.T) {
 	pure := []string{
 		"cluster", "cluster/spec", "cluster/upgrade", "cluster/manifest", "disk/plaintext", "kops",
-		"node/record", "node/endpoint", "node/identity", "humanize", "lists",
+		"node/record", "node/endpoint", "node/identity", "humanize", "lists", "shell",
 		"audit", "audit/render", "audit/iam", "audit/iam/policy", "migrate/plan", "migrate/plan/problem", "migrate/plan/explain", "migrate/roll/limit", "migrate/page", "migrate/kopshook",
 		"migrate/specchange",
 	}

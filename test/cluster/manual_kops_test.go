@@ -128,7 +128,7 @@ func TestManualMigratesWithTerraform(t *testing.T) {
 	run.Kill()
 	wantApplied(workers, controlPlane)
 
-	r.Run(0, "terraform -chdir=out/terraform apply $(muster terraform targets --target-dir out/terraform --step restore-control-plane)")
+	r.Run(0, `targets=$(muster terraform targets --target-dir out/terraform --step restore-control-plane) && terraform -chdir=out/terraform apply $(echo "$targets")`)
 	r.Want(r.Read("applied"), controlPlane)
 }
 

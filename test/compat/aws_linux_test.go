@@ -100,6 +100,12 @@ func checkFleet(w *workdir) {
 	w.contains(w.read("fleet/status.txt"), facts...)
 	w.contains(w.run(0, status).stdout, facts...)
 
+	if w.release == "6817821" { // its plans were wrong, as refusedPlans says of plan-none.yaml
+		for _, yes := range []string{"", " --yes"} {
+			w.contains(w.run(2, "muster fleet reconcile --plan fleet/waves.yaml"+yes).stderr, "muster: the plan of ", "muster fleet plan")
+		}
+	}
+
 	w.run(0, "muster fleet resume --plan fleet/waves.yaml")
 	if after := w.run(0, status).stdout; strings.Contains(after, "change freeze") {
 		w.Errorf("the fleet is still paused:\n%s", after)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // planFlags has the flags that made each plan.
@@ -76,18 +77,18 @@ func checkResume(w *workdir) {
 	w.must(err)
 	if refusedPlans(w.release)[file] == "" {
 		for done := range len(f.Steps) {
-			w.must(f.Resumable(w.Context(), file, f.Problem.Cluster, done))
+			w.must(f.Resumable(w.Context(), file, shell.Target{Name: f.Problem.Cluster}, done))
 		}
 		return
 	}
 	for done, want := range map[int]string{0: "make a new plan with muster plan", 7: "muster reconcile rollback"} {
-		refusal, ok := errors.AsType[*plan.FileError](f.Resumable(w.Context(), file, f.Problem.Cluster, done))
+		refusal, ok := errors.AsType[*plan.FileError](f.Resumable(w.Context(), file, shell.Target{Name: f.Problem.Cluster}, done))
 		if !ok {
 			w.Fatalf("a run resumes after %d steps", done)
 		}
 		w.contains(refusal.Next, want)
 	}
-	w.must(f.Resumable(w.Context(), file, f.Problem.Cluster, 11))
+	w.must(f.Resumable(w.Context(), file, shell.Target{Name: f.Problem.Cluster}, 11))
 }
 
 func checkSpecChanges(w *workdir) {

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // useStore points commands at one of the release's state stores, and at its cache directory.
@@ -84,7 +85,7 @@ func (w *workdir) keepsRun(dir string, flags ...string) {
 
 	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(run+"/plan.json")), "atlas.k8s.local")
 	w.must(err)
-	w.must(f.Resumable(w.Context(), "plan.json", f.Problem.Cluster, decode[struct{ Done int }](w, w.read(dir+"/status.json")).Done))
+	w.must(f.Resumable(w.Context(), "plan.json", shell.Target{Name: f.Problem.Cluster}, decode[struct{ Done int }](w, w.read(dir+"/status.json")).Done))
 }
 
 func checkRunViaKops(w *workdir) {

@@ -66,7 +66,7 @@ func (c *cluster) pasteScripts(cmd *exec.Cmd) (others []string) {
 	var indent, script string
 	paste := func() {
 		if script != "" {
-			c.run("bash", "-e", c.writeFile("pasted.sh", []byte(script)))
+			c.run("bash", c.writeFile("pasted.sh", []byte(script)))
 			indent, script = "", ""
 		}
 	}

@@ -141,8 +141,12 @@ func (f *fake) serveS3(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// serveJSON answers SQS and EventBridge.
+// serveJSON answers SQS, EventBridge and Systems Manager.
 func (f *fake) serveJSON(w http.ResponseWriter, target string) {
+	if strings.HasSuffix(target, ".GetParameter") {
+		fmt.Fprint(w, `{"Parameter": {"Value": "ami-0123456789abcdef0"}}`)
+		return
+	}
 	if !strings.Contains(target, ".List") {
 		f.reject(w, target)
 		return

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"os"
+	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -51,39 +52,55 @@ func (r record) ask(t *testing.T, k kopsBinary, s spec, release kops.Release) {
 	r.write(t)
 }
 
-// TestPrintedCommandsFixTheSpec gives each kind of kops edit command that Muster prints to the release before the one that has
-// the problem. Afterwards that release has to accept the spec, and Muster must not find the problem.
-func TestPrintedCommandsFixTheSpec(t *testing.T) {
-	k, tried := newKops(t), map[string]bool{}
-	for _, s := range generate(t) {
-		for _, release := range judged {
-			f := s.filesFor(release)
-			blockers := slices.DeleteFunc(problemsOf(t, f, release), func(p kops.SpecProblem) bool { return !p.Impact.Blocks() })
-			if len(s.variants) != 1 || len(blockers) != 1 || blockers[0].Since != release || len(blockers[0].Edit) == 0 {
-				continue
-			}
-			command := blockers[0].Commands(clusterName, kops.Spec{})[0]
-			if tried[command] {
-				continue
-			}
-			tried[command] = true
-			t.Run(blockers[0].ID, func(t *testing.T) { k.checkFix(t, f, release, command) })
+// TestRecordRealFixes applies every fix with the kOps that the cluster has. That release and the next one have to accept the
+// result, and the finding has to be gone. With REFUSALS=missing it applies only what the record lacks.
+func TestRecordRealFixes(t *testing.T) {
+	k, recorded := newKops(t), readAppliedFixes(t)
+	var applied []string
+	for _, f := range printedFixes(t) {
+		if os.Getenv("REFUSALS") == "missing" && slices.Contains(recorded, f.String()) || t.Run(f.id, func(t *testing.T) { k.apply(t, f) }) {
+			applied = append(applied, f.String()+"\n")
 		}
 	}
-	fmt.Printf("refusals: %d printed commands tried\n", len(tried))
+	if err := os.WriteFile(fixesFile, []byte(strings.Join(applied, "")), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	fmt.Printf("fixes: %d applied with kOps\n", len(applied))
 }
 
-func (k kopsBinary) checkFix(t *testing.T, f files, release kops.Release, command string) {
+func (k kopsBinary) apply(t *testing.T, f fix) {
 	t.Helper()
-	edited, refusal, err := k.run(t.Context(), release-1, f, strings.Fields(strings.ReplaceAll(command, "'", ""))[1:]...)
-	if err != nil || refusal != "" {
-		t.Fatalf("%s: %v%s", command, err, refusal)
+	edited := f.files
+	for _, args := range argumentsOf(t, f.command) {
+		if args[0] != "edit" {
+			continue // the previews stand for the update, and the account has no nodes to replace
+		}
+		after, refusal, err := k.run(t.Context(), f.release, edited, args...)
+		if err != nil || refusal != "" {
+			t.Fatalf("kops %q: %v%s", args, err, refusal)
+		}
+		edited = after
 	}
-	maps.DeleteFunc(edited, func(name, _ string) bool { return f[name] == "" })
-	if refusal, err := k.preview(t.Context(), release, edited); err != nil || refusal != "" {
-		t.Errorf("after %s: %v%s", command, err, refusal)
+	maps.DeleteFunc(edited, func(name, _ string) bool { return f.files[name] == "" })
+	for _, release := range []kops.Release{f.release, f.release + 1} {
+		if refusal, err := k.preview(t.Context(), release, edited); err != nil || refusal != "" {
+			t.Errorf("kOps %s after %s: %v%s", release, f.command, err, refusal)
+		}
 	}
-	if slices.ContainsFunc(problemsOf(t, edited, release), func(p kops.SpecProblem) bool { return p.Impact.Blocks() }) {
-		t.Errorf("after %s Muster still finds a blocker in\n%s", command, edited.manifest())
+	if f.remains(edited) {
+		t.Errorf("after %s Muster still finds %s in\n%s", f.command, f.id, edited.manifest())
 	}
+}
+
+// argumentsOf returns the arguments of each call of kops, as a shell reads them.
+func argumentsOf(t *testing.T, command string) (calls [][]string) {
+	t.Helper()
+	out, err := exec.CommandContext(t.Context(), "sh", "-c", `kops() { printf '%s\t' "$@"; echo; }; `+command).Output()
+	if err != nil {
+		t.Fatalf("%s: %v", command, err)
+	}
+	for line := range strings.Lines(string(out)) {
+		calls = append(calls, strings.Split(strings.TrimSuffix(line, "\t\n"), "\t"))
+	}
+	return calls
 }

@@ -69,18 +69,27 @@ func escapeTableCell(s string) string {
 }
 
 func writeUpgradePath(b *strings.Builder, path *upgrade.Path) {
-	if path == nil || len(path.Stages) == 0 {
+	if path == nil {
 		return
 	}
+	if len(path.Stages) > 0 {
+		writeStages(b, path)
+	}
+	if len(path.Alternatives) > 0 {
+		fmt.Fprintf(b, "## Alternatives\n\n- %s\n\n", strings.Join(path.Alternatives, "\n- "))
+	}
+}
+
+func writeStages(b *strings.Builder, path *upgrade.Path) {
 	fmt.Fprintf(b, "## Upgrade path\n\n%s\n\n| stage | kOps | Kubernetes | first |\n|---|---|---|---|\n", audit.PathInstructions)
 	for i, s := range path.Stages {
 		var first []string
 		for _, p := range s.First {
 			first = append(first, escapeTableCell(p.Text))
 		}
-		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, escapeTableCell(s.KubernetesVersion), strings.Join(first, "<br>"))
+		fmt.Fprintf(b, "| %d | %s | %s | %s |\n", i+1, s.KopsVersion, escapeTableCell(s.KubernetesVersion), cmp.Or(strings.Join(first, "<br>"), "nothing known"))
 	}
-	for heading, commands := range audit.UpgradeCommands(path) {
+	for heading, commands := range path.CommandPatterns {
 		fmt.Fprintf(b, "\n%s\n\n    %s\n", heading, strings.Join(commands, "\n    "))
 	}
 	b.WriteString("\n")

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 const (
@@ -42,7 +43,7 @@ func findLeftoverGossipServices(ctx context.Context, api API) (found []audit.Lef
 		return nil, fmt.Errorf("list the Services in kube-system: %w", err)
 	}
 	for _, s := range list.Items {
-		found = append(found, audit.Leftover{Object: "Service kube-system/" + s.Metadata.Name, KubectlArgs: "-n kube-system delete service " + s.Metadata.Name})
+		found = append(found, audit.Leftover{Object: "Service kube-system/" + s.Metadata.Name, KubectlArgs: shell.Command("-n kube-system delete service %s", s.Metadata.Name)})
 	}
 	return found, nil
 }
@@ -69,7 +70,7 @@ func findLeftoverCoreDNSHosts(ctx context.Context, api API) ([]audit.Leftover, e
 	}
 	hosts := audit.Leftover{
 		Object:      "key hosts of ConfigMap kube-system/coredns",
-		KubectlArgs: `-n kube-system patch configmap coredns --type=merge -p '{"data":{"hosts":null}}'`,
+		KubectlArgs: shell.Command("-n kube-system patch configmap coredns --type=merge -p %s", `{"data":{"hosts":null}}`),
 	}
 	if strings.Contains(config.Data["Corefile"], hostsInCoreDNS) {
 		hosts.Before = "CoreDNS still serves its outdated addresses; in spec.kubeDNS.externalCoreFile replace " + hostsInCoreDNS + " with /rootfs/etc/hosts and apply that"

@@ -3,6 +3,8 @@ package workload
 import (
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 func TestHostsKeyOfCoreDNSIsALeftoverOnlyIfKopsWroteIt(t *testing.T) {
@@ -14,7 +16,7 @@ func TestHostsKeyOfCoreDNSIsALeftoverOnlyIfKopsWroteIt(t *testing.T) {
 		"already removed":      {`{` + byKops + `, "data": {"Corefile": ""}}`, ""},
 	} {
 		found, err := Leftovers(t.Context(), fakeAPI{"api/v1/namespaces/kube-system/services": list(""), "api/v1/namespaces/kube-system/configmaps/coredns": tt.configMap})
-		if err != nil || (len(found) == 1) != (tt.want != "") || tt.want != "" && !strings.HasPrefix(found[0].RemovalAdvice("kubectl"), tt.want) {
+		if err != nil || (len(found) == 1) != (tt.want != "") || tt.want != "" && !strings.HasPrefix(found[0].RemovalAdvice(shell.Target{}), tt.want) {
 			t.Errorf("%s: %+v, %v; want %q", name, found, err, tt.want)
 		}
 	}

@@ -72,7 +72,7 @@ AWS_ENDPOINT_URL, S3_ENDPOINT, HCLOUD_TOKEN and so on.
 			if err := printDescription(s, d); err != nil || d.Deadline == "" {
 				return err
 			}
-			_, err = fmt.Fprintf(s.Out, "\n%s", console.Next("muster audit cluster "+flags.Args(), "muster plan cluster "+flags.Args()+" --to none"))
+			_, err = fmt.Fprintf(s.Out, "\n%s", console.Next(flags.Shell().Muster("audit cluster"), flags.Shell().Muster("plan cluster").Add("--to none")))
 			return err
 		},
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // auditTarget audits the cluster or the manifest that the flags name. For a manifest, only Input and Report are set. readErr is
@@ -57,13 +58,10 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 		fmt.Fprintf(s.Err, "muster: checking %s ...\n", seen.Spec.Name)
 	}
 	ask := verdict.Options{
-		API: o.kube, Contexts: o.contexts(), Commands: audit.Commands{State: o.StateArg()}, FindKops: verdict.InstalledKops(ctx),
+		API: o.kube, Contexts: o.contexts(), Reader: o.Shell(), FindKops: verdict.InstalledKops(ctx),
 		Accepted: accepted, NoProbes: o.more.NoProbes, Amend: amend,
 	}
 	if o.failOn == failOnBlocker {
-		if seen.SignOfTerraform() != "" {
-			ask.Ask.Via = plan.Terraform
-		}
 		if ask.Preview, err = o.preparePreview(ctx, s, seen, namedKops); err != nil {
 			return v, nil, err
 		}
@@ -81,7 +79,7 @@ func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, see
 		return nil, console.UsageError{Err: err}
 	}
 	st, err := o.Open(ctx, s)
-	noKops := fmt.Sprintf("this machine lacks kOps %s; pass it with --kops, or get it with: muster migrate %s --dry-run --download-kops", wanted, o.Args())
+	noKops := fmt.Sprintf("this machine lacks kOps %s; pass it with --kops, or get it with: %s", wanted, o.Shell().Muster("migrate").Add("--dry-run --download-kops"))
 	return &verdict.Preview{Store: st, Kops: k, NoKops: noKops}, err
 }
 
@@ -124,6 +122,6 @@ func inputFromManifest(ctx context.Context, s console.Streams, o auditOptions) (
 	}
 	in.Spec, in.Version, in.Now = m.Spec, o.version, time.Now()
 	in.Plan = observe.Outline(observe.ProblemOfSpec(in, plan.Options{}))
-	in.Commands = &audit.Commands{Kops: verdict.InstalledKops(ctx)(o.version)}
+	in.Reader = &shell.Target{KopsBinary: verdict.InstalledKops(ctx)(o.version)}
 	return in, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // operatorOptions are the flags of muster iam operator-policy.
@@ -54,7 +55,7 @@ KOPS_STATE_STORE do not change the policy.
 			}
 			if o.changes && o.name == "" {
 				name := cmp.Or(os.Getenv("KOPS_CLUSTER_NAME"), "NAME")
-				fmt.Fprintf(s.Err, "muster: this policy allows changes to every kOps cluster in the account; to restrict it to one, add --name %s\n", console.Quote(name))
+				fmt.Fprintf(s.Err, "muster: this policy allows changes to every kOps cluster in the account; to restrict it to one, add %s\n", shell.Target{Name: name}.Flags())
 			}
 			text, err := iam.JSON(p)
 			if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 type createOptions struct {
@@ -172,7 +173,7 @@ func createClusterSpec(ctx context.Context, s console.Streams, o createOptions) 
 		return err
 	}
 	fmt.Fprintf(s.Out, "wrote %s: 1 cluster, %s\n", store.Where(st, o.Flags.Name), humanize.Count(len(m.Groups), "instance group"))
-	fmt.Fprintf(s.Out, "next: kops update cluster --name %s --state %s --yes\n", o.Flags.Name, console.Quote(st.URL()))
+	fmt.Fprint(s.Out, console.Next(shell.Target{Name: o.Flags.Name, State: st.URL()}.Kops("update cluster").Add("--yes")))
 	return nil
 }
 

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
 	"github.com/muster-dev/muster/internal/node/identity"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 type initOptions struct {
@@ -178,7 +179,7 @@ func writeCAAndNodeConfigs(s console.Streams, o initOptions) error {
 	}
 	fmt.Fprintf(s.Out, "%s: wrote the CA, the gossip keyring and %s to %s\n", c.Cluster, humanize.Count(len(nodes), "control-plane configuration"), out)
 	first := filepath.Join("nodes", c.ControlPlane[0].Node)
-	fmt.Fprint(s.Out, console.Next("muster-peer --config "+console.Quote(filepath.Join(out, first, "node.yaml")), "muster token create --dir "+console.Quote(filepath.Join(o.out, first))+" --node WORKER"))
+	fmt.Fprint(s.Out, console.Next(shell.Command("muster-peer --config %s", filepath.Join(out, first, "node.yaml")), shell.Command("muster token create --dir %s --node WORKER", filepath.Join(o.out, first))))
 	return nil
 }
 

@@ -220,7 +220,7 @@ func runUninstall(ctx context.Context, s console.Streams, o installOptions) erro
 	}
 	next := o.rollingUpdateAdvice()
 	if needsBoothook(parsed) {
-		next = fmt.Sprintf("change the DNS mode or add spec.api.loadBalancer, or new workers get no API address and cannot join; only then run kops update cluster --name %s", o.Name)
+		next = fmt.Sprintf("change the DNS mode or add spec.api.loadBalancer, or new workers get no API address and cannot join; only then run %s", o.Shell().Kops("update cluster"))
 	}
 	return o.confirmAndWrite(ctx, s, p, objects, func(object store.Object) ([]byte, error) {
 		entries := slices.Concat(kopshook.AgentEntries(), kopshook.PeerEntries())
@@ -258,7 +258,7 @@ func (o *installOptions) confirmAndWrite(ctx context.Context, s console.Streams,
 }
 
 func (o *installOptions) rollingUpdateAdvice() string {
-	return fmt.Sprintf("kops update cluster --name %s --yes, then replace the workers one instance group at a time (kops rolling-update cluster)", o.Name)
+	return fmt.Sprintf("%s, then replace the workers one instance group at a time (kops rolling-update cluster)", o.Shell().Kops("update cluster").Add("--yes"))
 }
 
 func (o *installOptions) instanceGroupsNamedByFlag(c *store.Cluster) (objects []store.Object, err error) {

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // runInstallAgent writes muster-agent into the named instance groups, or else into the cluster's spec.
@@ -108,7 +109,8 @@ func (o *installOptions) agentTargets(s console.Streams, p statestore.Proposal, 
 	update, keep := groupsWithOwnAgent(workers, len(config.Binaries) == len(kopshook.Architectures()))
 	for _, g := range keep {
 		fmt.Fprintf(s.Err, console.WarningPrefix+"instance group %s keeps its own muster-agent, which takes precedence over the cluster's: its image differs, and so may its CPU architecture. "+
-			"Update it with --instance-group %[1]s, or remove it with muster uninstall --via kops --name %s --instance-group %[1]s\n", path.Base(g.Key), o.Name)
+			"Update it with --instance-group %[1]s, or remove it with %s\n",
+			path.Base(g.Key), shell.Command("muster uninstall --via kops %s --instance-group %s", o.Shell().Flags(), path.Base(g.Key)))
 	}
 	return append(update, p.Was.Spec), nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // runInstallPeer writes muster-peer into one instance group: the one that is named, or the next.
@@ -45,7 +46,7 @@ func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, co
 		return err
 	}
 	change := func(group store.Object) ([]byte, error) { return kopshook.InstallPeer(group.Data, config) }
-	return o.confirmAndWrite(ctx, s, p, []store.Object{group}, change, r.nextStepsAfter(name))
+	return o.confirmAndWrite(ctx, s, p, []store.Object{group}, change, r.nextStepsAfter(name, o.Shell()))
 }
 
 // A peerRollout knows which groups of a cluster may get muster-peer, and in which order.
@@ -131,9 +132,9 @@ func (r peerRollout) checkCanInstall(name string) error {
 
 // nextStepsAfter describes what to do once a group's spec is written. It names the last kOps, since a newer one would
 // also change the DNS mode.
-func (r peerRollout) nextStepsAfter(name string) string {
-	next := fmt.Sprintf("with the kOps that last updated the cluster, run kops update cluster --name %s --yes, then kops rolling-update cluster --name %[1]s --instance-group %s --yes",
-		r.cluster.Name, name)
+func (r peerRollout) nextStepsAfter(name string, t shell.Target) string {
+	next := "with the kOps that last updated the cluster, run " +
+		shell.Chain(t.Kops("update cluster").Add("--yes"), t.Kops("rolling-update cluster").Add("--instance-group %s --yes", name)).String()
 	if rest := slices.DeleteFunc(r.pendingGroups(), func(other string) bool { return other == name }); len(rest) > 0 {
 		next += "\nwhen its new nodes are Ready, repeat for: " + strings.Join(rest, ", ")
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/enrol"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // NewToken returns the command muster token, which creates, lists and revokes workers' one-time enrollment tokens.
@@ -144,7 +145,7 @@ func (c clusterFile) writeWorker(s console.Streams, dir string, o tokenOptions, 
 		return err
 	}
 	fmt.Fprintf(s.Out, "created token %s for %s, valid for %s; the worker's configuration is in %s\n", token.ID, o.node, humanize.Duration(o.ttl), out)
-	fmt.Fprintf(s.Out, "next: muster-agent --config %s\n", console.Quote(config))
+	fmt.Fprint(s.Out, console.Next(shell.Command("muster-agent --config %s", config)))
 	return nil
 }
 
@@ -272,7 +273,8 @@ func revokeWorkerCertificatesAndTokens(s console.Streams, dir string, o revokeOp
 	// Times are kept in seconds: a token that is made next must not fall into this one.
 	time.Sleep(time.Until(until.Add(time.Second)))
 	fmt.Fprintf(s.Out, "revoked the certificates of %s from enrollments up to %s, and deleted %s\n", o.worker, until.Format(time.RFC3339), humanize.Count(tokens, "token"))
-	_, err := fmt.Fprintf(s.Out, "the daemon that uses this directory sends the revocation to the other control-plane nodes\nnext: on each control-plane node that runs an earlier release, muster token revoke --worker %s --until %s\n", o.worker, until.Format(time.RFC3339))
+	_, err := fmt.Fprintf(s.Out, "the daemon that uses this directory sends the revocation to the other control-plane nodes\nnext: on each control-plane node that runs an earlier release, %s\n",
+		shell.Command("muster token revoke --worker %s --until %s", o.worker, until.Format(time.RFC3339)))
 	return err
 }
 

@@ -17,6 +17,9 @@ import (
 
 // Gates are the flags for an operator's own gates.
 type Gates struct {
+	// Dir is where the commands run; empty for the working directory.
+	Dir string
+
 	execs      []string
 	prometheus []string
 	within     time.Duration
@@ -39,7 +42,10 @@ func (o *Gates) For(cluster string) (all []reconcile.Gate, err error) {
 		flag  string
 		texts []string
 		parse func(string) (reconcile.Gate, error)
-	}{{"gate-exec", o.execs, gate.Exec}, {"gate-prometheus", o.prometheus, gate.Prometheus}} {
+	}{
+		{"gate-exec", o.execs, func(text string) (reconcile.Gate, error) { return gate.Exec(text, o.Dir) }},
+		{"gate-prometheus", o.prometheus, gate.Prometheus},
+	} {
 		for _, text := range kind.texts {
 			if text == "" { // it drops the gates that a run remembers
 				continue

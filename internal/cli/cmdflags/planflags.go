@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -20,6 +21,7 @@ type Plan struct {
 	via, endpoints                     string
 	noTemporaryChanges, createBalancer bool
 	maxAway                            limit.Amount
+	viaFlag                            *pflag.Flag
 }
 
 // PlanFlags are the names of the flags that [Plan.AddTo] adds.
@@ -28,7 +30,8 @@ var PlanFlags = []string{"via", "max-away", "create-balancer", "endpoints", "no-
 // AddTo adds the flags that shape a migration plan to cmd, such as --via, --endpoints and --max-away.
 func (f *Plan) AddTo(cmd *cobra.Command) {
 	set := cmd.Flags()
-	set.StringVar(&f.via, "via", "kops", "tool that applies the changes: kops, terraform or lab")
+	set.StringVar(&f.via, "via", "kops", "tool that applies the changes: kops, terraform or lab; without the flag, terraform if that seems to manage the cluster")
+	f.viaFlag = set.Lookup("via")
 	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "how workers reach the API: load-balancer, or list (the control plane's floating IPs, in each worker's hosts file)")
 	set.BoolVar(&f.noTemporaryChanges, "no-bridge", false, "make no temporary changes; workers may have to be replaced twice")
 	set.BoolVar(&f.createBalancer, "create-balancer", false, "add a step that creates a load balancer, if the spec has none")
@@ -49,6 +52,8 @@ func (f *Plan) Options(to cluster.DNSMode) (plan.Options, error) {
 		return a, console.Usagef("--via %q; want kops, terraform or lab", f.via)
 	case a.Endpoints != plan.Balancer && a.Endpoints != plan.Addresses:
 		return a, console.Usagef("--endpoints %q; want load-balancer or list", f.endpoints)
+	case !f.viaFlag.Changed:
+		a.Via = ""
 	}
 	return a, nil
 }

@@ -3,12 +3,10 @@ package console
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"strings"
-)
 
-// commandsInAdvice matches the commands that follow a colon, up to the punctuation at which the sentence goes on.
-var commandsInAdvice = regexp.MustCompile(`: ((?:(?:[^\s']*/)?kops(?:-[\w.-]+)?|'[^']*kops[^']*'|kubectl|muster|aws|terraform) (?:'[^']*'|[^'])*?)(?:[;,.] |$)`)
+	"github.com/muster-dev/muster/internal/shell"
+)
 
 // PrintAdvice writes paragraphs beside a label. It folds the sentences. Each command gets a line of its own, which is never
 // folded, so that it can be copied.
@@ -26,15 +24,11 @@ func PrintAdvice(w io.Writer, width int, label string, paragraphs ...string) {
 // foldAdvice wraps prose to width, and puts each shell command that follows a colon on its own, unwrapped line.
 func foldAdvice(text string, width int) (lines []string) {
 	for text != "" {
-		at := commandsInAdvice.FindStringSubmatchIndex(text)
-		if at == nil {
-			return append(lines, wrapText(text, width)...)
+		prose, command, rest := shell.CutCommand(text)
+		lines, text = append(lines, wrapText(prose, width)...), rest
+		for _, line := range command {
+			lines = append(lines, "  "+line)
 		}
-		lines = append(lines, wrapText(text[:at[0]+1], width)...)
-		for command := range strings.SplitSeq(text[at[2]:at[3]], " && ") {
-			lines = append(lines, "  "+command)
-		}
-		text = text[at[1]:]
 	}
 	return lines
 }

@@ -13,7 +13,7 @@ func TestCommandsInAdviceCanBeCopied(t *testing.T) {
 	const want = `  MU704  a version is pending: 1.35.0 in
          the spec
          apply it first, with kOps 1.35:
-           kops update cluster a.k8s.local --yes
+           kops update cluster a.k8s.local --yes &&
            kops rolling-update cluster a.k8s.local --yes
          or revert it:
            kubectl patch x -p '{"a": 1, "b": 2}'

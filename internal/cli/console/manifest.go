@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Manifest is a cluster's manifest as it was read. It is read once: what comes through
@@ -30,7 +31,7 @@ func (s Streams) ReadManifests(ctx context.Context, files ...string) ([]Manifest
 			return nil, Usagef("cannot read the cluster's manifest: %w", err)
 		}
 		if isPlan(data) {
-			return nil, Usagef("%s is a plan, not a manifest; try: muster rehearse -f MANIFEST --plan %s", InputName(name), Quote(name))
+			return nil, Usagef("%s is a plan, not a manifest; try: %s", InputName(name), shell.Command("muster rehearse -f MANIFEST --plan %s", name))
 		}
 		sources = append(sources, cluster.Source{Name: InputName(name), Data: data})
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // WarningPrefix begins a line on standard error that a command which runs another one passes on.
@@ -39,16 +40,16 @@ func OrNotSet(value string) string {
 }
 
 // Next lists the commands to type next, a line each.
-func Next(commands ...string) string {
-	return "next: " + strings.Join(commands, "\n      ") + "\n"
+func Next(commands ...shell.Line) string {
+	return "next: " + strings.Join(lists.Map(commands, shell.Line.String), "\n      ") + "\n"
 }
 
-// Quote quotes a word for a shell.
-func Quote(word string) string { return humanize.Shell(word) }
-
 // FileArgs returns the arguments that name manifests in another command.
-func FileArgs(files []string) string {
-	return strings.Join(lists.Map(files, func(f string) string { return "-f " + Quote(f) }), " ")
+func FileArgs(files []string) (args shell.Line) {
+	for _, f := range files {
+		args = args.Add("-f %s", f)
+	}
+	return args
 }
 
 // LooksLikeFile reports whether an argument is the name of a file and not that of a

@@ -55,11 +55,3 @@ func TestRowsFitEightyColumnsWithoutBrokenWords(t *testing.T) {
 		}
 	}
 }
-
-func TestACommandThatIsShownCanBeTyped(t *testing.T) {
-	for word, want := range map[string]string{"atlas.yaml": "atlas.yaml", "s3://kops-state": "s3://kops-state", "my cluster.yaml": "'my cluster.yaml'", "it's": `'it'\''s'`, "": "''"} {
-		if got := Quote(word); got != want {
-			t.Errorf("%q: got %s, want %s", word, got, want)
-		}
-	}
-}

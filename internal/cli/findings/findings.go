@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // PrintBlockers says for each blocker of a report what was seen and what to do.
@@ -51,6 +52,9 @@ func printNote(w io.Writer, width int, note string) {
 	}
 }
 
+// ExplainCommand returns the command that prints a finding's page.
+func ExplainCommand(f audit.Finding) shell.Line { return shell.Command("muster explain %s", f.ID) }
+
 // Rows returns the ID, the severity and the observation of findings, for a table.
 func Rows(clusterName string, findings []audit.Finding) (rows [][]string) {
 	for _, f := range groupSimilar(clusterName, findings) {
@@ -72,7 +76,7 @@ type similarFindings struct {
 func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFindings) {
 	at := map[audit.Finding]int{}
 	for _, f := range findings {
-		subject := f.Subject
+		subject, isNamed := f.Subject, f.NamesSubject()
 		if f.Accepted != nil {
 			f.Severity = Accepted
 			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.LastDay(), f.Accepted.Reason)
@@ -83,7 +87,7 @@ func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFi
 			i, at[f] = len(all), len(all)
 			all = append(all, similarFindings{Finding: f})
 		}
-		if subject != clusterName && !strings.Contains(f.Observed, subject) {
+		if subject != clusterName && !isNamed {
 			all[i].subjects = append(all[i].subjects, subject)
 		}
 	}

@@ -20,7 +20,7 @@ func Warn(w io.Writer, v verdict.Verdict) {
 	}
 	for _, f := range r.Findings {
 		if f.IsBlocker() && f.ID != audit.NoLoadBalancer || f.ID == "MU506" && r.DropsHosts(f.Subject) {
-			console.Warnf(w, "%s: %s (%s); see muster explain %s", f.Subject, f.Title, f.Observed, f.ID)
+			console.Warnf(w, "%s: %s (%s); see %s", f.Subject, f.Title, f.Observed, ExplainCommand(f))
 		}
 	}
 	lines := r.VerdictLines()

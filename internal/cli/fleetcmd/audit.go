@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 var auditOutputs = []string{"table", "json", "csv", "html"}
@@ -67,7 +68,7 @@ func auditFleet(ctx context.Context, s console.Streams, cfg inventory.Config, ou
 		return err
 	}
 	if len(rows) == 0 { // a mistyped selector must not pass for a fleet that is ready
-		return console.Usagef("no cluster matches; list the clusters with: muster get clusters --state %s", console.Quote(cfg.Stores[0].URL()))
+		return console.Usagef("no cluster matches; list the clusters with: %s", shell.Command("muster get clusters --state %s", cfg.Stores[0].URL()))
 	}
 	switch output {
 	case "json":

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // printAuditTable prints the clusters of each store by status, then the totals and the next commands, which stay on the
@@ -40,24 +41,26 @@ func printAuditTable(s console.Streams, rows []inventory.Row) {
 		fmt.Fprintln(s.Out)
 	}
 	fmt.Fprintln(s.Out, strings.Join(counts, ", "))
-	var next []string
+	var next []shell.Line
 	if blocked := slices.Concat(byStanding[inventory.Blocked], byStanding[inventory.Unknown]); len(blocked) > 0 {
-		next = append(next, "muster audit cluster "+argsOf(blocked[0]))
+		next = append(next, shellOf(blocked[0]).Muster("audit cluster"))
 	}
 	if running := byStanding[inventory.InProgress]; len(running) > 0 {
-		next = append(next, "muster status "+argsOf(running[0]))
+		next = append(next, shellOf(running[0]).Muster("status"))
 	}
 	if going := byStanding[inventory.ReadyToMigrate]; len(going) > 0 {
 		quickest := slices.MinFunc(going, func(a, b inventory.Row) int { return cmp.Compare(a.Cost.Minutes, b.Cost.Minutes) })
-		next = append(next, "muster migrate "+argsOf(quickest))
+		next = append(next, shellOf(quickest).Muster("migrate"))
 	}
 	if len(next) > 0 {
 		fmt.Fprint(s.Out, console.Next(next...))
 	}
 }
 
-// argsOf returns the arguments that name a row's cluster in another command.
-func argsOf(r inventory.Row) string { return (&statestore.Flags{Name: r.Name, State: r.Store}).Args() }
+// shellOf returns how a printed command names a row's cluster.
+func shellOf(r inventory.Row) shell.Target {
+	return (&statestore.Flags{Name: r.Name, State: r.Store}).Shell()
+}
 
 func auditTableCells(r inventory.Row) []string {
 	why := r.Remark()

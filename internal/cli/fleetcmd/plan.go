@@ -26,7 +26,7 @@ type planOptions struct {
 }
 
 func newPlan(s console.Streams) *cobra.Command {
-	o := planOptions{ask: plan.Options{To: cluster.None, Via: plan.Kops, Endpoints: plan.Balancer}}
+	o := planOptions{ask: plan.Options{To: cluster.None, Endpoints: plan.Balancer}}
 	cmd := &cobra.Command{
 		Use:   "plan [PATTERN...] [-o FILE]",
 		Short: "Plan the migration of many clusters, in waves",

@@ -38,7 +38,10 @@ func (c *candidates) add(m wave.Cluster) {
 		c.excludeCluster(m.Name, m.Plan.Refused.Why)
 	case m.Plan.Problem.WhyManual() != "":
 		c.excludeCluster(m.Name, m.Plan.Problem.WhyManual())
-	case len(m.Plan.Steps) > 0:
+	case len(m.Plan.Steps) == 0:
+	case m.Plan.Problem.Via == plan.Terraform:
+		c.excludeCluster(m.Name, "Terraform seems to manage it, and a fleet applies changes with kOps; run: "+(&statestore.Flags{Name: m.Name, State: m.State}).Shell().Muster("migrate").String())
+	default:
 		c.members = append(c.members, m)
 	}
 }
@@ -109,7 +112,7 @@ func checkIdle(ctx context.Context, st store.Store, name string) error {
 	if at, err := r.Status(lock.State{}); err != nil || at.Over != "" {
 		return err
 	}
-	return fmt.Errorf("run %s is not finished; see: muster status %s", r.ID, (&statestore.Flags{Name: name, State: st.URL()}).Args())
+	return fmt.Errorf("run %s is not finished; see: %s", r.ID, (&statestore.Flags{Name: name, State: st.URL()}).Shell().Muster("status"))
 }
 
 // planLab plans the migration of the running simulated cluster in dir, by its manifest, as a member of a fleet.

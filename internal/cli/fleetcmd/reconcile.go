@@ -13,8 +13,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 type reconcileOptions struct {
@@ -108,15 +110,44 @@ func (o *reconcileOptions) validate(cmd *cobra.Command) error {
 // remainingClusters returns the clusters that a run may still migrate.
 func (o *reconcileOptions) remainingClusters(f fleet.Fleet, at fleet.Status) (left []wave.Cluster) {
 	for i, m := range f.Clusters() {
-		if p := at.Clusters[i].Phase; (!p.Ended() || p == wave.Failed && o.retry) && !slices.Contains(o.skip, m.Name) {
+		if o.remains(at.Clusters[i]) {
 			left = append(left, m)
 		}
 	}
 	return left
 }
 
-func (o *reconcileOptions) migrateFleetLocally(ctx context.Context, s console.Streams, f fleet.Fleet) error {
+func (o *reconcileOptions) remains(c fleet.ClusterStatus) bool {
+	return (!c.Phase.Ended() || c.Phase == wave.Failed && o.retry) && !slices.Contains(o.skip, c.Name)
+}
+
+// checkPlans returns the fleet's status, or an error if this release would refuse the plan of a cluster when its turn comes.
+func (o *reconcileOptions) checkPlans(ctx context.Context, f fleet.Fleet) (fleet.Status, error) {
 	at, err := f.Status(ctx)
+	if err != nil {
+		return at, err
+	}
+	for i, m := range f.Clusters() {
+		if !o.remains(at.Clusters[i]) {
+			continue
+		}
+		where, done := "the plan of "+m.Name, at.Clusters[i].Done
+		err := m.Plan.Usable(where)
+		if err == nil {
+			err = m.Plan.Resumable(ctx, where, (&statestore.Flags{Name: m.Name, State: m.State}).Shell(), done)
+		}
+		if refused, ok := errors.AsType[*plan.FileError](err); ok && done == 0 {
+			refused.Next = "write a new wave file with muster fleet plan"
+		}
+		if err != nil {
+			return at, err
+		}
+	}
+	return at, nil
+}
+
+func (o *reconcileOptions) migrateFleetLocally(ctx context.Context, s console.Streams, f fleet.Fleet) error {
+	at, err := o.checkPlans(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -143,7 +174,7 @@ func (o *reconcileOptions) runIndex(ctx context.Context, s console.Streams, f fl
 		return console.Usagef("--index %d; want 0 to %d", o.index, len(members)-1)
 	}
 	if o.index == 0 { // all pods have the same image and secrets, so the first checks for all
-		at, err := f.Status(ctx)
+		at, err := o.checkPlans(ctx, f)
 		if err != nil {
 			return err
 		}
@@ -223,7 +254,7 @@ func (t progressLogger) Note(text string) { t.log.Print(console.Cell(text)) }
 func (t progressLogger) Changed(c fleet.ClusterStatus) {
 	line := c.Name + " " + c.String()
 	if c.Phase == wave.AwaitingApproval {
-		line += "; approve with: " + t.file.command("approve")
+		line += "; approve with: " + t.file.command("approve").String()
 	}
 	t.Note(line)
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
@@ -25,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // clusterFlags configure the migration of each cluster, which runs in its own muster reconcile process so that a
@@ -90,14 +92,20 @@ func (o *clusterFlags) kubeContext(cluster string) string {
 	return cmp.Or(o.contexts[cluster], cluster)
 }
 
+// exportCommand returns the command that writes a context with a cluster's name into the kubeconfig.
+func (o *clusterFlags) exportCommand(m wave.Cluster) shell.Line {
+	t := (&statestore.Flags{Name: m.Name, State: m.State}).Shell()
+	t.Kubeconfig = o.kubeconfig
+	return t.ExportKubeconfig()
+}
+
 // missingPrerequisites returns the setup errors that would otherwise fail the clusters one after another.
 func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[string]store.Store, members []wave.Cluster) (all []error) {
 	if len(members) == 0 {
 		return nil
 	}
 	for _, m := range members {
-		_, err := o.gates.For(m.Name)
-		if err = cmp.Or(err, m.Plan.Usable("the plan of "+m.Name)); err != nil {
+		if _, err := o.gates.For(m.Name); err != nil {
 			return []error{err}
 		}
 	}
@@ -115,7 +123,7 @@ func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[stri
 	for _, m := range members {
 		server := contexts.Servers[o.kubeContext(m.Name)]
 		if server == "" {
-			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run kops export kubeconfig --name %[2]s, or pass --context %[2]s=CONTEXT", o.kubeContext(m.Name), m.Name))
+			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run %s, or pass --context %s=CONTEXT", o.kubeContext(m.Name), o.exportCommand(m), m.Name))
 		} else if other := reached[server]; other != "" {
 			all = append(all, fmt.Errorf("the contexts of %s and %s point to the same API server; each cluster needs its own context", other, m.Name))
 		}

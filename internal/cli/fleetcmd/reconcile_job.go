@@ -124,7 +124,7 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 	if err != nil {
 		return err
 	}
-	at, err := f.Status(ctx)
+	at, err := o.checkPlans(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -154,7 +154,7 @@ func (o *reconcileOptions) runJob(ctx context.Context, s console.Streams, f flee
 		progress.Note("created " + client.String() + "; it keeps running after this command exits")
 	}
 	if !o.each.wait {
-		progress.Note("next: " + o.file.command("status"))
+		progress.Note("next: " + o.file.command("status").String())
 		return printStatus(s, o.output, f, at)
 	}
 	if is, err = o.followJob(ctx, client, f.Follow(progress), progress); err != nil {

@@ -10,7 +10,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -45,13 +44,13 @@ func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout+statestore.CloudTimeout)
 	defer cancel()
 	config := kube.Config{Kubeconfig: o.kubeconfig, Context: o.kubeContext(m.Name)}
-	c := preflight.Cluster{Name: m.Name, ExportCommand: (&statestore.Flags{Name: m.Name, State: m.State}).ExportCommand(o.kubeconfig)}
+	c := preflight.Cluster{Name: m.Name, ExportCommand: o.exportCommand(m)}
 	client, err := kube.Open(config)
 	if err != nil {
 		return err
 	}
 	if expires := client.Expiry(); !expires.IsZero() && time.Now().After(expires) {
-		return fmt.Errorf("the credentials of context %s have expired; renew them: %s", console.Quote(config.Context), c.ExportCommand)
+		return fmt.Errorf("the credentials of context %q have expired; renew them: %s", config.Context, c.ExportCommand)
 	}
 	seen, err := observe.ReadStore(ctx, st, m.Name)
 	if err != nil {

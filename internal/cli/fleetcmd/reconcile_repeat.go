@@ -1,24 +1,21 @@
 package fleetcmd
 
 import (
-	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/spf13/pflag"
 
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // unrepeatedFlags are the flags that a printed command does not repeat, or has anyway.
 var unrepeatedFlags = []string{"plan", "yes", "retry", "skip", "index", "output"}
 
-// repeatedArgs returns the flags that were given, each after a space, for the command that continues the fleet: clusters that
+// repeatedArgs returns the flags that were given, for the command that continues the fleet: clusters that
 // have not begun remember none. A value that may hold a secret is left for the operator to fill in.
-func (o *reconcileOptions) repeatedArgs(flags *pflag.FlagSet) string {
-	var b strings.Builder
+func (o *reconcileOptions) repeatedArgs(flags *pflag.FlagSet) (args shell.Line) {
 	flags.Visit(func(f *pflag.Flag) {
 		values := []string{f.Value.String()}
 		switch list, isList := f.Value.(pflag.SliceValue); {
@@ -36,8 +33,8 @@ func (o *reconcileOptions) repeatedArgs(flags *pflag.FlagSet) string {
 			if placeholder, _ := pflag.UnquoteUsage(f); redact.FlagMayHaveSecret(placeholder, v) {
 				v = placeholder
 			}
-			fmt.Fprintf(&b, " --%s=%s", f.Name, console.Quote(v))
+			args = args.Add("--%s=%s", f.Name, v)
 		}
 	})
-	return b.String()
+	return args
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // maxParallel bounds --parallel: each cluster has eight requests open, and a process a thousand files.
@@ -75,10 +76,10 @@ func (o *selection) open(ctx context.Context, s console.Streams, patterns []stri
 }
 
 // auditCommand returns the command that audits the same state stores.
-func (o *selection) auditCommand() string {
-	command := "muster fleet audit"
+func (o *selection) auditCommand() shell.Line {
+	command := shell.Command("muster fleet audit")
 	for _, url := range o.states {
-		command += " --state " + console.Quote(url)
+		command = command.Flag("--state", url)
 	}
 	return command
 }

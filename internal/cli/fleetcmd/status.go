@@ -64,23 +64,23 @@ func printStatus(s console.Streams, output string, f fleet.Fleet, at fleet.Statu
 
 // advice describes what a fleet waits for and which command to run; empty if no action is needed.
 func (w waveFile) advice(at fleet.Status) string {
-	resume := w.command("reconcile") + w.reconcileArgs + " --yes"
+	resume := w.command("reconcile").Add("%s", w.reconcileArgs).Add("--yes")
 	switch at.State {
 	case fleet.Halted, fleet.Incomplete:
-		return fmt.Sprintf("%s failed; fix the cause, or leave a cluster out with --skip NAME; then: %s --retry", console.Count(len(at.In(wave.Failed)), "cluster has", "clusters have"), resume)
+		return fmt.Sprintf("%s failed; fix the cause, or leave a cluster out with --skip NAME; then: %s", console.Count(len(at.In(wave.Failed)), "cluster has", "clusters have"), resume.Add("--retry"))
 	case fleet.Unknown:
-		return "the next wave cannot start while a cluster's journal is unreadable; fix that, or leave the cluster out: " + resume + " --skip NAME"
+		return "the next wave cannot start while a cluster's journal is unreadable; fix that, or leave the cluster out: " + resume.Add("--skip NAME").String()
 	case fleet.Paused:
-		return "the fleet was paused " + console.Cell(at.Paused.String()) + "; to end the pause: " + w.command("resume")
+		return "the fleet was paused " + console.Cell(at.Paused.String()) + "; to end the pause: " + w.command("resume").String()
 	case fleet.OutOfHours:
-		return "the maintenance window is closed; to wait until it opens: " + resume + " --wait"
+		return "the maintenance window is closed; to wait until it opens: " + resume.Add("--wait").String()
 	case fleet.AwaitingApproval:
-		return console.Count(len(at.In(wave.AwaitingApproval)), "cluster waits", "clusters wait") + " for approval; approve with: " + w.command("approve")
+		return console.Count(len(at.In(wave.AwaitingApproval)), "cluster waits", "clusters wait") + " for approval; approve with: " + w.command("approve").String()
 	case fleet.Idle:
 		if len(at.In(wave.Paused)) > 0 {
-			return "no cluster is being migrated; run muster reconcile resume for each paused cluster; then: " + resume
+			return "no cluster is being migrated; run muster reconcile resume for each paused cluster; then: " + resume.String()
 		}
-		return "no cluster is being migrated; to continue: " + resume
+		return "no cluster is being migrated; to continue: " + resume.String()
 	}
 	return ""
 }

@@ -13,13 +13,14 @@ import (
 	"github.com/muster-dev/muster/internal/disk/plaintext"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // waveFile is the flag that names a fleet.
 type waveFile struct {
 	path string
 	// reconcileArgs are the further flags of a printed muster fleet reconcile.
-	reconcileArgs string
+	reconcileArgs shell.Line
 }
 
 func (w *waveFile) addTo(cmd *cobra.Command) {
@@ -27,8 +28,8 @@ func (w *waveFile) addTo(cmd *cobra.Command) {
 }
 
 // command returns another command about the same fleet, as it is typed.
-func (w waveFile) command(verb string) string {
-	return "muster fleet " + verb + " --plan " + console.Quote(w.path)
+func (w waveFile) command(verb string) shell.Line {
+	return shell.Command("muster fleet %s --plan %s", verb, w.path)
 }
 
 // read reads and parses the wave file of --plan, which may be gzipped, as it is for a Kubernetes Job.

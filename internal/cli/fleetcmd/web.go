@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/fleet/web"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 type webOptions struct {
@@ -72,18 +73,15 @@ func (o *webOptions) serve(ctx context.Context, s console.Streams, patterns []st
 
 func (o *webOptions) webServerConfig(ctx context.Context, s console.Streams, patterns []string) (cfg web.Config, err error) {
 	dirs := map[string]string{} // of labs, by the URLs of their stores
-	cfg = web.Config{Take: inventory.Take, Args: func(url, name string) string {
-		if dir, lab := dirs[url]; lab {
-			return "--dir " + console.Quote(dir)
-		}
-		return console.Quote(name) + " --state " + console.Quote(url) // the reader's shell may have another environment
+	cfg = web.Config{Take: inventory.Take, Shell: func(url, name string) shell.Target {
+		return shell.Target{Name: name, State: url, Lab: dirs[url]} // the reader's shell may have another environment
 	}}
 	for _, dir := range o.labs {
 		if dir, err = filepath.Abs(dir); err != nil {
 			return cfg, err
 		}
 		if _, err := (labctl.Client{Dir: dir}).BriefStatus(ctx); errors.Is(err, labctl.ErrNoLab) && labctl.StoredCluster(dir) == "" {
-			return cfg, console.Usagef("%w --dir %s", err, console.Quote(dir))
+			return cfg, console.Usagef("%w %s", err, shell.Target{Lab: dir}.Args())
 		}
 		if err := os.MkdirAll(labctl.StoreDir(dir), 0o755); err != nil { // a lab has none before its first run
 			return cfg, err

@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/visit"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // gossipFlags are what all gossip commands share.
@@ -235,7 +236,8 @@ func printUnreachablePeers(s console.Streams, failed []gossip.Failure) {
 // printDeprecation says on standard error that gossip ends, and what to type next.
 func printDeprecation(s console.Streams, o gossipFlags) {
 	file := cmp.Or(o.file, "cluster.yaml")
-	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\nnext: muster rehearse -f %s --to none\n", kops.FirstReleaseWithoutGossip, kops.MigrationRelease, console.Quote(file))
+	fmt.Fprintf(s.Err, "gossip is deprecated: kOps %s does not support it, so migrate with kOps %s\n%s",
+		kops.FirstReleaseWithoutGossip, kops.MigrationRelease, console.Next(shell.Command("muster rehearse -f %s --to none", file)))
 }
 
 // unsafeToRefusal wraps a [gossip.UnsafeError] in a [console.Refusal], for its exit code. Other errors pass through.

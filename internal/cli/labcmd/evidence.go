@@ -38,7 +38,7 @@ func printRehearsal(s console.Streams, r evidence.Rehearsal, of rehearsalTarget)
 	if r.Verdict == journal.Pass {
 		next = of.onPass
 	}
-	if next != "" {
+	if !next.IsZero() {
 		fmt.Fprint(s.Out, console.Next(next))
 	}
 }

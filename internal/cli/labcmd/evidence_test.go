@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/rehearse/evidence"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // passed returns the evidence of a plan that installs no daemon.
@@ -26,7 +27,7 @@ func passed() evidence.Rehearsal {
 
 func printed(r evidence.Rehearsal) string {
 	var out strings.Builder
-	printRehearsal(console.Streams{Out: &out}, r, rehearsalTarget{onPass: "muster audit cluster atlas.k8s.local"})
+	printRehearsal(console.Streams{Out: &out}, r, rehearsalTarget{onPass: shell.Command("muster audit cluster atlas.k8s.local")})
 	return out.String()
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // NewLab returns the command muster lab, which runs a simulated cluster on this machine.
@@ -148,16 +149,17 @@ func startLabInBackground(ctx context.Context, s console.Streams, dir string, o 
 	if err := printLabStatus(ctx, s, base, ""); err != nil {
 		return err
 	}
-	_, err = fmt.Fprintf(s.Out, "\n%s", console.Next(labCommand(base, "status"), labCommand(base, "fault KIND"), labCommand(base, "down")))
+	_, err = fmt.Fprintf(s.Out, "\n%s", console.Next(labCommand(base, "status"), labCommand(base, "fault", "KIND"), labCommand(base, "down")))
 	return err
 }
 
 // labCommand returns a command on the lab in dir as it has to be typed.
-func labCommand(dir, verb string) string {
+func labCommand(dir string, words ...string) shell.Line {
+	command := shell.Command("muster lab %s", words)
 	if dir == labctl.DefaultDir() {
-		return "muster lab " + verb
+		return command
 	}
-	return "muster lab " + verb + " --dir " + console.Quote(dir)
+	return command.Flag("--dir", dir)
 }
 
 // newLabDir makes the lab's directory, and refuses one that holds anything but
@@ -184,7 +186,8 @@ func newLabDir(dir string) (string, error) {
 		}
 	}
 	if name := labctl.StoredCluster(base); name != "" {
-		return "", console.Refusef("--dir %[1]s contains the journal of a migration of %[2]s in an earlier lab, which a new lab would delete; use another --dir, or save its report (muster report cluster --dir %[1]s -o FILE.html) and remove the directory: rm -r %[1]s", dir, name)
+		return "", console.Refusef("--dir %s contains the journal of a migration of %s in an earlier lab, which a new lab would delete; use another --dir, or save its report (%s) and remove the directory: %s",
+			dir, name, shell.Target{Lab: dir}.Muster("report cluster").Add("-o FILE.html"), shell.Command("rm -r %s", dir))
 	}
 	for _, e := range entries {
 		if err := os.RemoveAll(filepath.Join(base, e.Name())); err != nil {

@@ -23,6 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/lab"
 	"github.com/muster-dev/muster/internal/rehearse/lab/fault"
 	"github.com/muster-dev/muster/internal/rehearse/lab/netns"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 type rehearseOptions struct {
@@ -143,8 +144,8 @@ func (o rehearseOptions) planOptions() (plan.Options, error) {
 
 // rehearsalTarget is one cluster to rehearse.
 type rehearsalTarget struct {
-	rehearse.Config        // only the fields about the cluster
-	onPass, onFail  string // what to type next; empty for nothing
+	rehearse.Config            // only the fields about the cluster
+	onPass, onFail  shell.Line // what to type next; empty for nothing
 }
 
 // runRehearse rehearses one cluster after the other.

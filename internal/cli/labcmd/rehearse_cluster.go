@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 func newRehearseCluster(s console.Streams) *cobra.Command {
@@ -92,16 +93,16 @@ func rehearseCluster(ctx context.Context, s console.Streams, o rehearseOptions, 
 	audited := audit.Run(in, nil)
 	one := rehearsalTarget{Config: rehearse.Config{File: flags.State, Cluster: seen.Spec, Plan: &chosen, Audit: &audited, Mesh: lab.KopsMeshOf(seen.Spec)}}
 	if atRisk := audited.NodesAtRisk(); len(atRisk) > 0 {
-		one.onFail = "muster explain " + atRisk[0].ID
+		one.onFail = shell.Command("muster explain %s", atRisk[0].ID)
 	}
 	switch {
 	case len(chosen.Steps) == 0, chosen.Problem.Via == plan.Lab:
 	case o.plan != "":
-		one.onPass = "muster reconcile cluster " + flags.Args() + " --plan " + console.Quote(o.plan)
+		one.onPass = flags.Shell().Muster("reconcile cluster").Flag("--plan", o.plan)
 	case ask.CreateBalancer:
-		one.onPass = chosen.Problem.ReplanCommand(flags.Args() + " --create-balancer")
+		one.onPass = chosen.Problem.ReplanCommand(flags.Shell()).Add("--create-balancer")
 	default:
-		one.onPass = chosen.Problem.ReplanCommand(flags.Args())
+		one.onPass = chosen.Problem.ReplanCommand(flags.Shell())
 	}
 	return runRehearse(ctx, s, o, []rehearsalTarget{one})
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/rehearse"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // rehearseManifests simulates, on this machine, the migration of each cluster in the manifests of -f.
@@ -68,7 +69,7 @@ func manifestTarget(m console.Manifest, pl plan.Plan) rehearsalTarget {
 		return one
 	}
 	one.Mesh = lab.KopsMeshOf(m.Spec)
-	one.onPass = "muster audit cluster " + m.Spec.Name
+	one.onPass = shell.Target{Name: m.Spec.Name}.Muster("audit cluster")
 	return one
 }
 

@@ -5,6 +5,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 )
 
@@ -14,7 +15,7 @@ var flagGroups = []struct {
 	names []string
 }{
 	{"Common flags", []string{"state", "name", "plan", "dry-run", "yes", "to", "why", "context", "kubeconfig", "wait", "shadow", "output", "verbose"}},
-	{"Plan", append([]string{"accept"}, planFlagNames...)},
+	{"Plan", append([]string{"accept"}, cmdflags.PlanFlags...)},
 	{"kOps", []string{kopsFlag, kopsBeforeFlag, "download-kops", "kops-mirror"}},
 	{"Timeouts", []string{"join-timeout", "drain-timeout", "min-ready", "post-drain-delay", "interval"}},
 	{"Checks", []string{"ignore-pod", "probe-image", "probe-interval", commandFlag, "gate-prometheus", "gate-timeout"}},

@@ -49,13 +49,13 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Ve
 	}
 	switch unprotected, unknown := problem.CheckHosts(r.problem, seen.Spec, seen.Nodes); {
 	case len(unprotected) > 0:
-		leave := "rollback"
+		leave := r.shell.Muster("reconcile rollback")
 		if s.Number == 1 {
-			leave = "abort"
+			leave = r.shell.Muster("reconcile abort")
 		}
 		return journal.Fail, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
-			"end this run with muster reconcile %s %s, then make a plan that adds one: %s --kubeconfig FILE",
-			strings.Join(unprotected, ", "), leave, r.clusterArgs, r.problem.ReplanCommand(r.clusterArgs))
+			"end this run with %s, then make a plan that adds one: %s",
+			strings.Join(unprotected, ", "), leave, r.problem.ReplanCommand(r.shell).Add("--kubeconfig FILE"))
 	case len(unknown) > 0:
 		return journal.Pass, "assumed, as the plan states, for " + strings.Join(unknown, ", ")
 	}

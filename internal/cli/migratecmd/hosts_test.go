@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // withWorkerLog returns a cluster with an unrecognized image, planned without its API, whose one worker has a cloud-init log.
@@ -54,7 +55,7 @@ func withWorkerLog(t *testing.T, log string) liveCluster {
 	}
 	workers := cloud.Group{Name: "nodes", Role: cluster.RoleNode, Instances: []cloud.Instance{{ID: "i-1", State: "running"}}}
 	return liveCluster{
-		flags: executorFlags{kubeconfig: kubeconfig}, clusterArgs: name, store: st, spec: seen.Spec,
+		flags: executorFlags{kubeconfig: kubeconfig}, shell: shell.Target{Name: name}, store: st, spec: seen.Spec,
 		provider: &exposed{seen: cloud.Observation{Cluster: name, Cloud: cluster.AWS, Groups: []cloud.Group{workers}}},
 		problem:  problem.FromSpec(seen.Spec, kops.Release135, plan.Options{}),
 	}

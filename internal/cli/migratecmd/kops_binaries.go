@@ -63,8 +63,8 @@ func kopsToRollBack(last string) wantedKops {
 
 func (w wantedKops) String() string { return w.version + " " + w.purpose }
 
-// findKops sets the flags of the wanted binaries, and returns those that are still missing. It looks at the flag, the run's
-// journal, $KOPS, PATH and the cache, in that order, and then offers a download.
+// findKops sets the flags of the wanted binaries, and returns those that are still missing. It looks at the flag, what the run
+// had on this machine, $KOPS, PATH and the cache, in that order, and then offers a download.
 func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wanted ...wantedKops) (missing []wantedKops, err error) {
 	dir, _ := download.DefaultDir() // only a download needs one, and says so
 	cache := download.Cache{Dir: dir, Mirror: o.downloads.mirror}
@@ -95,9 +95,9 @@ func (o *reconcileOptions) useLocalKops(cmd *cobra.Command, w wantedKops) bool {
 	if cmd.Flags().Changed(w.flag) {
 		return true
 	}
-	if remembered := o.history.flagValue(w.flag); remembered != "" {
+	if remembered := o.history.local.flags[w.flag].Values; len(remembered) > 0 {
 		// What the run has used will do, unless that name now leads to another release.
-		if k, _, err := kopsbin.Open(cmd.Context(), remembered, o.State); err == nil && sameRelease(k.Version, w.version) {
+		if k, _, err := kopsbin.Open(cmd.Context(), remembered[0], o.State); err == nil && sameRelease(k.Version, w.version) {
 			return cmd.Flags().Set(w.flag, k.Path) == nil
 		}
 	}

@@ -15,7 +15,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 )
 
 // unpinned is a version of which Muster has no checksum, so that a test can serve it.
@@ -69,7 +68,7 @@ func TestFindKops(t *testing.T) {
 		"the run's comes first": {
 			files: map[string]string{"own": "1.36.1", "bin/kops": latest}, remembered: "own", last: latest, want: "own bin/kops",
 		},
-		"the run's is on another machine": {files: map[string]string{"bin/kops": latest}, remembered: "own", last: latest, want: "bin/kops bin/kops"},
+		"the run's no longer exists": {files: map[string]string{"bin/kops": latest}, remembered: "own", last: latest, want: "bin/kops bin/kops"},
 		"downloaded": {
 			files: map[string]string{"bin/kops": latest}, last: unpinned, download: true, want: "bin/kops muster/kops/kops-" + unpinned,
 		},
@@ -90,7 +89,7 @@ func TestFindKops(t *testing.T) {
 			o.addExecutorFlags(cmd)
 			cmd.SetContext(t.Context())
 			if tt.remembered != "" {
-				o.history.starts = []journal.BegunDetail{{Flags: []journal.Flag{{Name: kopsFlag, Values: []string{filepath.Join(home, tt.remembered)}}}}}
+				o.history.local.flags = map[string]localFlag{kopsFlag: {Values: []string{filepath.Join(home, tt.remembered)}}}
 			}
 			var said strings.Builder
 			missing, err := o.findKops(cmd, console.Streams{Err: &said}, kopsToStart(tt.last)...)

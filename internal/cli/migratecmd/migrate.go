@@ -3,7 +3,6 @@ package migratecmd
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/spf13/cobra"
@@ -19,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // A migration is one call of muster migrate. It decides what comes next and asks for it; the run is that of muster reconcile.
@@ -86,7 +86,7 @@ func (m *migration) parse(args []string) error {
 	case m.yes && m.dryRun:
 		return console.Usagef("--yes and --dry-run cannot be combined; pass only one")
 	case m.yes && fromContext:
-		return console.Usagef("--yes does not take the cluster from the kubectl context; name it: muster migrate %s --yes", m.Args())
+		return console.Usagef("--yes does not take the cluster from the kubectl context; name it: %s", m.Shell().Muster("migrate").Add("--yes"))
 	}
 	if _, err := m.planFlags.Options(cluster.None); err != nil {
 		return err
@@ -152,19 +152,7 @@ func (m *migration) prepareAndPreview(ctx context.Context, file plan.File, direc
 }
 
 // again returns the command that the operator types to go on. It names what a new process cannot find by itself.
-func (m *migration) again() string {
-	command := "muster migrate " + m.Args()
-	for _, name := range slices.Concat([]string{"kubeconfig", "context", "accept", "target-dir", terraformFlag}, planFlagNames) {
-		switch f := m.cmd.Flags().Lookup(name); {
-		case !f.Changed:
-		case f.NoOptDefVal == f.Value.String():
-			command += " --" + name
-		default:
-			command += fmt.Sprintf(" --%s=%s", name, console.Quote(f.Value.String()))
-		}
-	}
-	return command
+func (m *migration) again() shell.Line {
+	names := slices.Concat([]string{"kubeconfig", "context", "accept", "target-dir", terraformFlag}, cmdflags.PlanFlags)
+	return m.Shell().Muster("migrate").Add("%s", cmdflags.Given(m.cmd, names...))
 }
-
-// planFlagNames are the flags that shape a plan. They have no effect once its run has begun.
-var planFlagNames = []string{"via", "endpoints", "create-balancer", "no-bridge", "max-away"}

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
@@ -23,7 +24,7 @@ func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v ve
 		return false, err
 	}
 	if slices.ContainsFunc(v.Blockers, func(f audit.Finding) bool { return f.ID == audit.NoLoadBalancer }) && canAsk(m.s) {
-		fmt.Fprintln(m.s.Err, "The API has no load balancer, which DNS mode None needs. A new one costs money, and kubeconfigs have to be exported again.")
+		fmt.Fprintf(m.s.Err, "The API has no load balancer, which DNS mode None needs. A new one, of type %s, costs money, and kubeconfigs have to be exported again.\n", seen.Spec.NewBalancerType())
 		switch agreed, err := confirm(ctx, m.s, "Add one to the plan?"); {
 		case err != nil:
 			return false, err
@@ -32,14 +33,14 @@ func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v ve
 		}
 	}
 	ask, err := m.planFlags.Options(cluster.None)
-	return ask.Via != v.Problem.Via, err
+	return cmp.Or(ask.Via, v.Problem.Via) != v.Problem.Via, err
 }
 
 // chooseTool settles whether kOps or Terraform applies the changes. kops update cluster would change resources behind Terraform's
 // back, so a cluster with any sign of Terraform is never planned without an answer.
 func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error {
 	flags := m.cmd.Flags()
-	switch sign := seen.SignOfTerraform(); {
+	switch sign := problem.SignOfTerraform(seen.Spec, seen.Cloud); {
 	case flags.Changed("via"):
 	case cmp.Or(m.targetDir, m.terraform.binary) != "":
 		return flags.Set("via", string(plan.Terraform))

@@ -56,12 +56,12 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runs
 		return
 	}
 	fmt.Fprintf(m.s.Out, "\nReady for kOps %s, whose update replaces the nodes again. What it changes:\n", r.Release)
-	fmt.Fprintf(m.s.Out, "  muster audit cluster %s --ready-for %s\nThen, with kOps %[2]s:\n", m.Args(), r.Release)
-	if last != nil && last.Plan.Problem.Via == plan.Terraform || v.Input.Manifest.Terraform {
+	fmt.Fprintf(m.s.Out, "  %s\nThen, with kOps %s:\n", m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release), r.Release)
+	if last != nil && last.Plan.Problem.Via == plan.Terraform || v.Input.Spec.Terraform {
 		fmt.Fprintln(m.s.Out, "  generate and apply the Terraform as usual, the control plane before the workers")
 		return
 	}
-	fmt.Fprintf(m.s.Out, "  kops reconcile cluster --name %s   # a preview; then add --yes\n", m.Args())
+	fmt.Fprintf(m.s.Out, "  %s\nThat is a preview. To apply it, add --yes.\n", m.Shell().Kops("reconcile cluster"))
 }
 
 func hasMigratedToNone(run *runstate.Record) bool {
@@ -83,12 +83,12 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record) {
 	if keepsKubeconfigs(run.Plan) {
 		fmt.Fprintln(w, "Kubeconfigs and service account tokens keep working.")
 	} else {
-		fmt.Fprintf(w, "The API has a new address. Everybody needs a new kubeconfig: %s\n", m.ExportCommand(""))
+		fmt.Fprintf(w, "The API has a new address. Everybody needs a new kubeconfig: %s\n", m.Shell().ExportKubeconfig())
 	}
 	m.printGossipLeftovers(w, m.findGossipLeftovers(ctx, done, p))
 	m.remindOfSpecChanges(w, done, reconcile.Config{Plan: run.Plan})
 	m.remindOfEtcdPin(ctx, w, done, m.store)
-	fmt.Fprintf(w, "Report: muster report cluster %s -o %s.html\n", m.Args(), m.Name)
+	fmt.Fprintf(w, "Report: %s\n", m.saveReportCommand())
 }
 
 // keepsKubeconfigs reports whether the API has the same address after a plan as before.

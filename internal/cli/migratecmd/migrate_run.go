@@ -35,6 +35,9 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	case unfinished && at.status.Pass.Direction != journal.Forward:
 		view.print(m.s.Out)
 		return console.Refusef("the %s has to end before the cluster can be migrated", at.status.Pass.Direction.Label())
+	case at.unsafe != nil:
+		view.print(m.s.Out)
+		return at.unsafe
 	case !m.mayChange():
 		return m.showWithoutChange(ctx, view)
 	}
@@ -57,7 +60,7 @@ func (m *migration) warnOfPlanFlags(p plan.Problem) {
 	warn("via", ask.Via != was.Via, "")
 	warn("endpoints", ask.Endpoints != was.Endpoints, "")
 	warn("no-bridge", ask.NoTemporaryChanges != was.NoTemporaryChanges, "")
-	warn("max-away", ask.MaxAway != was.MaxAway, fmt.Sprintf("; to change the limit: muster reconcile limit %s --max-away %s", m.Args(), ask.MaxAway))
+	warn("max-away", ask.MaxAway != was.MaxAway, "; to change the limit: "+m.Shell().Muster("reconcile limit").Add("--max-away %s", ask.MaxAway).String())
 }
 
 // showWithoutChange is the dry run of a run that has begun. Its error tells a pipeline what state the run is in.
@@ -132,7 +135,7 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 }
 
 func (m *migration) postponed() error {
-	return console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: muster migrate %s", m.Args())}
+	return console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: %s", m.Shell().Muster("migrate"))}
 }
 
 // askToContinue asks whether a run shall go on, and records a yes as the approval or the end of the pause that the run waits for.

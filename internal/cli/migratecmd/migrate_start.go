@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
@@ -73,7 +72,7 @@ func kopsToStart(last string) []wantedKops {
 
 // check returns the audit's verdict on whether the migration that the flags describe can start.
 func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict.Verdict, err error) {
-	o := verdict.Options{API: m.kubeFlags(), Accepted: m.accepted, Commands: audit.Commands{Kops: m.kopsBefore, State: m.StateArg()}}
+	o := verdict.Options{API: m.kubeFlags(), Accepted: m.accepted, Reader: m.Shell().WithKops(m.kopsBefore)}
 	if m.kopsBefore == "" {
 		o.FindKops = verdict.InstalledKops(ctx)
 	}
@@ -128,7 +127,7 @@ func (m *migration) propose(ctx context.Context, file plan.File, missing []wante
 	case !ready:
 		return console.Refusef("%s", why)
 	case m.isDryRun():
-		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s --yes\n", nothingChanged, m.again())
+		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.again().Add("--yes"))
 		return nil
 	case asks:
 		if agreed, err := m.askForName(ctx); !agreed {

@@ -35,7 +35,7 @@ func NewApprove(s console.Streams) *cobra.Command {
 			case !withdraw:
 				return at.approve(ctx, step, w)
 			case at.hasStarted(step):
-				return "", console.Usagef("step %d has already started; to stop before its next action: muster reconcile pause %s", step.Number, at.hints.Args)
+				return "", console.Usagef("step %d has already started; to stop before its next action: %s", step.Number, at.hints.Muster("reconcile pause"))
 			}
 			return at.withdraw(ctx, []plan.Planned{step})
 		})
@@ -90,9 +90,9 @@ func (at runState) approveCurrent(ctx context.Context, w runstate.Request) (mess
 	var advice string
 	switch {
 	case st.Ended == runstate.EndedStopped:
-		advice = "; it has stopped on a failure, see: " + at.hints.Status()
+		advice = "; it has stopped on a failure, see: " + at.hints.Status().String()
 	case !at.isRunning():
-		advice = "; it is not running, see: " + at.hints.Status()
+		advice = "; it is not running, see: " + at.hints.Status().String()
 	}
 	if later, ok := st.NextUnapproved(); ok {
 		advice += fmt.Sprintf("; to approve step %d (%s%s) ahead of time: %s", later.Number, later.ID, irreversibleNotice(later.Irreversible), at.hints.Approve(later.Number))

@@ -2,6 +2,7 @@ package migratecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -11,22 +12,29 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // runFlags name the cluster of a run, and know how to resume that run.
 type runFlags struct {
 	statestore.RunTarget
 	// resumeArgs are the flags that a printed command needs to resume the run; see [flagMemory.args].
-	resumeArgs string
+	resumeArgs shell.Line
 	// short is set in a top-level command, such as muster status, which suggests its like.
 	short bool
 }
 
 func (f *runFlags) commands() runstate.Commands {
-	return runstate.Commands{Args: f.Args(), Short: f.short}
+	return runstate.Commands{Target: f.Shell(), Short: f.short}
+}
+
+func (f *runFlags) saveReportCommand() shell.Line {
+	return f.Shell().Muster("report cluster").Add("-o %s", f.Name+".html")
 }
 
 // isTopLevel reports whether cmd was typed directly after muster.
@@ -53,6 +61,10 @@ type runState struct {
 	status runstate.Status
 	record runstate.Record
 	hints  runstate.Commands
+	// foreignArgs are the flags that have to be passed again on this machine, as the journal has them.
+	foreignArgs shell.Line
+	// unsafe is why this release would refuse to resume the run; nil if it would not.
+	unsafe *plan.FileError
 }
 
 // updateControl applies change to the run's operator requests (pause, abort, approvals) in the state store.
@@ -79,8 +91,12 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if out.status, err = out.record.Status(l); err != nil {
 		return out, err
 	}
+	if st := out.status; st.Over == "" && st.Pass.Direction == journal.Forward && !l.Alive(time.Now()) {
+		out.unsafe, _ = errors.AsType[*plan.FileError](out.record.Plan.Resumable(ctx, "plan "+st.Run, f.Shell(), st.Pass.Done))
+	}
 	starts, err := out.record.Starts()
-	f.resumeArgs = rememberedArgs(history{status: out.status, starts: starts}, f.short)
+	flags := rememberedFlags(history{status: out.status, starts: starts, local: readLocalFlags(out.record.Plan)})
+	f.resumeArgs, out.foreignArgs = flags.args(f.short), flags.foreignArgs()
 	return out, err
 }
 
@@ -109,10 +125,12 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 				return err
 			}
 			switch {
+			case at.unsafe != nil:
+				message += "; but the run cannot be resumed; see: " + at.hints.Status().String()
 			case !at.status.Lock.Held(time.Now()):
 				message += "; no process is running the plan now"
 				if next, err := f.readRunState(ctx, s); err == nil && next.status.Control.Paused == nil && !next.status.IsAwaitingApproval() {
-					message += "; continue with: " + f.resumeCommand(next.status.Pass.Direction)
+					message += "; continue with: " + f.resumeCommand(next.status.Pass.Direction).String()
 				}
 			case at.status.Lock.OwnerGone():
 				message += "; " + f.unlockAdvice()

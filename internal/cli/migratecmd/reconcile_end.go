@@ -36,7 +36,7 @@ func (o *reconcileOptions) withAdvice(err error) error {
 	case errors.As(err, &locked) && locked.State.OwnerGone():
 		return fmt.Errorf("%s is %w; %s", o.Name, err, o.unlockAdvice())
 	case errors.As(err, &locked):
-		return fmt.Errorf("%s is %w; if that process no longer runs, wait for the lock to expire, or remove it: muster reconcile unlock %s --force", o.Name, err, o.Args())
+		return fmt.Errorf("%s is %w; if that process no longer runs, wait for the lock to expire, or remove it: %s", o.Name, err, o.unlockCommand())
 	}
 	return err
 }
@@ -54,9 +54,9 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, plan.DNSMode(cfg.Plan.Problem.To), humanize.Count(len(cfg.Plan.Steps), "step"))
 		if cfg.Plan.KeepsControlPlane() {
 			fmt.Fprintf(w, "The control plane was not replaced: it is as kOps %s configured it, and still uses gossip.\n", cmp.Or(cfg.Plan.KopsVersion(), "last"))
-			fmt.Fprintf(w, "To migrate to None: muster migrate %s\n", o.Args())
+			fmt.Fprintf(w, "To migrate to None: %s\n", o.Shell().Muster("migrate"))
 		}
-		fmt.Fprintf(w, "To save the report: muster report cluster %s -o %s.html\n", o.Args(), o.Name)
+		fmt.Fprintf(w, "To save the report: %s\n", o.saveReportCommand())
 	case runstate.EndedRolledBack:
 		fmt.Fprintf(w, "Rolled back. %s is in %s.\n", o.Name, reconcile.DescribeTarget(cfg.To))
 		for _, what := range cfg.LeftBehind() {
@@ -67,7 +67,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 		if r.Reached > 0 {
 			var rows runstate.Rows
 			rows.Add("roll back", o.commands().PreviewRollback())
-			rows.Add("plan again", o.replanCommand(cfg.Plan.Problem))
+			rows.AddCommands("plan again", o.replanCommand(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
 		}
 	case runstate.EndedWaiting, runstate.EndedPaused:

@@ -36,6 +36,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // executorFlags configure the executor and the probes. Which of them apply depends on the plan, which names its
@@ -112,16 +113,11 @@ func (x *executorFlags) kubeFlags() kube.Config {
 	return kube.Config{Kubeconfig: x.kubeconfig, Context: x.context}
 }
 
-// kubectl returns the start of a kubectl command for the verified context.
-func (x *executorFlags) kubectl() string {
-	command := "kubectl"
-	if x.kubeconfig != "" {
-		command += " --kubeconfig " + console.Quote(x.kubeconfig)
-	}
-	if x.context != "" {
-		command += " --context " + console.Quote(x.context)
-	}
-	return command
+// verifiedShell returns how printed commands reach the cluster, with the context that [reconcileOptions.verifyCluster] has selected.
+func (o *reconcileOptions) verifiedShell() shell.Target {
+	t := o.Shell()
+	t.Kubeconfig, t.Context, t.Region = o.kubeconfig, o.context, o.region
+	return t
 }
 
 // configure verifies the cluster, and sets the executor and the probe sources in cfg. Warnings go to w.
@@ -167,10 +163,12 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	if err != nil {
 		return err
 	}
-	r := liveCluster{flags: o.executorFlags, state: o.State, clusterArgs: o.Args(), store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun()}
+	o.region = seen.Spec.AWSRegion()
+	cfg.Shell = o.verifiedShell()
+	r := liveCluster{flags: o.executorFlags, state: o.State, shell: cfg.Shell, store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun()}
 	cfg.StepGates = r.hostsGates
 	if o.operatorApplies(via) {
-		cfg.Executor = r.newManualExecutor(cfg.Plan.Steps, o.apiWorks)
+		cfg.Executor = r.newManualExecutor(cfg.Plan.Plan, o.apiWorks)
 	} else {
 		if !r.dryRun {
 			if r.kopsKubeconfig, o.removeAlias, err = r.kubeConfig().Alias(o.Name); err != nil {
@@ -227,7 +225,7 @@ func readStoredCluster(ctx context.Context, st store.Store, name string) (*obser
 type liveCluster struct {
 	flags               executorFlags
 	state               string
-	clusterArgs         string // the arguments that name the cluster in suggested commands
+	shell               shell.Target // for suggested commands
 	store               store.Store
 	spec                *cluster.Cluster
 	previousKopsVersion string // the version of kOps that had updated it when the plan was made
@@ -248,7 +246,7 @@ func (r liveCluster) kubeConfig() kube.Config {
 func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
 		Config: step.Config{
-			Problem: r.problem, Steps: plan.IDs(steps), ClusterArgs: r.clusterArgs, Kubectl: r.flags.kubectl(), Store: r.store, Provider: r.provider,
+			Problem: r.problem, Steps: plan.IDs(steps), Shell: r.shell, Store: r.store, Provider: r.provider,
 			Controllers: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}, JoinWithin: r.flags.join, Poll: r.flags.interval,
 		},
 		Options: replace.Options{
@@ -282,7 +280,7 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 		return nil, err
 	}
 	if r.spec.Cloud == cluster.AWS {
-		operator, err := aws.NewOperator(ctx, aws.Config{Cluster: r.spec.Name, Region: cloudopen.Region(r.spec)})
+		operator, err := aws.NewOperator(ctx, aws.Config{Cluster: r.spec.Name, Region: r.spec.AWSRegion()})
 		if err != nil {
 			return nil, console.UsageError{Err: err}
 		}

@@ -1,8 +1,9 @@
 package migratecmd
 
 import (
+	"cmp"
+	"context"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -16,14 +17,21 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
-// flagMemory keeps the flags of a run in its journal, so that a resume without them behaves like the start. It works on any
-// flag that is added through [flagMemory.add]. A flag whose usage names its value `file`, `binary` or `directory` is a path.
+// flagMemory keeps the flags of a run, so that a resume without them behaves like the start. It works on any flag that is added
+// through [flagMemory.add]. The name that a flag's usage gives to its value says what kind it is.
+//
+// Whoever can write to the state store must not be able to choose what runs. So a flag that names a program, or something that
+// leads to one, takes its value from [localFlags]. The journal's value is only shown.
 type flagMemory struct {
 	flags []*rememberedFlag
+	// unsaved means that the user's cache could not be written.
+	unsaved bool
 }
 
 type rememberedFlag struct {
@@ -31,16 +39,18 @@ type rememberedFlag struct {
 	// oneDirection means that it is not carried over to another direction: a check that stopped a migration must not also
 	// stop its rollback.
 	oneDirection bool
-	restored     bool // its value is from the journal
-	lost         bool // the run had it, but its value is not available on this machine
-	localKey     string
+	restored     bool // its value is from an earlier start
+	lost         bool // the run had it, and it has to be passed again
+	// foreign are the journal's values of a flag that was not given on this machine; none if they may contain a secret.
+	foreign []string
+	// localKey and dir are those of commandFlag: its key in [localFlags], and the directory in which it was given.
+	localKey, dir string
 }
 
 const (
 	// confirmedFlag is a statement about one moment, and is not remembered.
 	confirmedFlag = "confirmed"
-	// commandFlag is kept on this machine only: whoever can write to the state store must not be able to run commands here,
-	// and nothing tells whether an argument is a secret.
+	// commandFlag's values are not in the journal at all, since nothing tells whether an argument is a secret.
 	commandFlag = "gate-exec"
 )
 
@@ -57,33 +67,72 @@ func (m *flagMemory) add(cmd *cobra.Command, addTo func(*cobra.Command), oneDire
 	})
 }
 
-// restore gives the flags that are not on the command line the values that the run last had. A file that this machine lacks
-// is left to the flag's default, with a warning.
+// restore gives the flags that are not on the command line the values that the run last had. Warnings go to w.
 func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error {
 	for _, f := range m.flags {
+		if f.Changed || f.restored {
+			continue
+		}
 		from := h.last()
 		if f.oneDirection {
 			from = h.lastIn(d)
 		}
-		i := slices.IndexFunc(from.Flags, func(r journal.Flag) bool { return r.Name == f.Name })
-		if f.Changed || i < 0 {
+		var saved journal.Flag
+		if i := slices.IndexFunc(from.Flags, func(r journal.Flag) bool { return r.Name == f.Name }); i >= 0 {
+			saved = from.Flags[i]
+		}
+		switch values := f.trustedValues(saved, h); {
+		case len(values) > 0 && f.isMissingFile(values[0]):
+			console.Warnf(w, "the run had --%s %s, which no longer exists; using the default", f.Name, console.Cell(values[0]))
+		case len(values) > 0:
+			if err := f.restoreTo(values); err != nil {
+				return err
+			}
+		case saved.Name == "":
+		case f.hasLocalDefault():
+			console.Warnf(w, "the run had %s, but not on this machine; using the default", f.format(saved.Values))
+		default:
+			f.lost = from.Direction == d || !f.oneDirection
+			if f.Name != commandFlag {
+				f.foreign = saved.Values
+			}
+		}
+	}
+	return nil
+}
+
+// trustedValues returns the values that a flag may take without a question. saved is what the journal has of it.
+func (f *rememberedFlag) trustedValues(saved journal.Flag, h history) []string {
+	own := h.local.flags[f.Name].Values
+	switch {
+	case f.Name == commandFlag:
+		checks := h.local.checks(saved.Local)
+		f.localKey, f.dir = saved.Local, checks.Dir
+		return checks.Values
+	case !f.choosesProgram():
+		return saved.Values
+	case f.hasLocalDefault() && len(h.starts) > 0, f.isPath() && saved.Name != "", slices.Equal(own, saved.Values): // paths differ between machines
+		return own
+	}
+	return nil
+}
+
+// confirmForeign asks whether the flags that the run had on another machine shall be used on this one.
+func (m *flagMemory) confirmForeign(ctx context.Context, s console.Streams) error {
+	args := m.foreignArgs()
+	if args.IsZero() {
+		return nil
+	}
+	fmt.Fprintf(s.Err, "According to the state store, the run had: %s\n", args)
+	if agreed, err := confirm(ctx, s, "These flags choose what Muster runs. Use them on this machine?"); !agreed {
+		return err
+	}
+	for _, f := range m.flags {
+		if len(f.foreign) == 0 {
 			continue
 		}
-		values := from.Flags[i].Values
-		if f.Name == commandFlag {
-			f.localKey = from.Flags[i].Local
-			values = readLocalFlagValues(f.localKey)
-		}
-		switch {
-		case len(values) == 0:
-			f.lost = from.Direction == d
-		case f.isPath() && f.usagePlaceholder() != "directory" && isMissingAbsolutePath(values[0]): // a directory may be written later
-			console.Warnf(w, "the run had --%s %s, which does not exist on this machine; using the default", f.Name, console.Cell(values[0]))
-		default:
-			if err := f.set(values); err != nil {
-				return console.Usagef("--%s from the run's journal: %w; pass the flag again", f.Name, err)
-			}
-			f.restored = true
+		if err := f.restoreTo(f.foreign); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -100,13 +149,16 @@ func (m *flagMemory) changeDirection() (err error) {
 		} else {
 			err = errors.Join(err, f.Value.Set(f.DefValue))
 		}
-		f.Changed, f.restored, f.lost = false, false, false
+		f.Changed, f.restored, f.lost, f.dir = false, false, false, ""
 	}
 	return err
 }
 
 // checkComplete refuses to go on without a flag that the run had, such as one of its checks.
 func (m *flagMemory) checkComplete() error {
+	if args := m.foreignArgs(); !args.IsZero() {
+		return console.Usagef("according to the state store, the run had %s; such flags choose what Muster runs, so check them and pass them again", args)
+	}
 	for _, f := range m.flags {
 		if f.lost {
 			return console.Usagef("the run had --%s, which is not stored in the state store because it may contain a secret; pass it again, or --%[1]s= to continue without it", f.Name)
@@ -115,52 +167,88 @@ func (m *flagMemory) checkComplete() error {
 	return nil
 }
 
-func (m *flagMemory) wasRestoredFromJournal(name string) bool {
-	return slices.ContainsFunc(m.flags, func(f *rememberedFlag) bool { return f.Name == name && f.restored })
+func (m *flagMemory) named(name string) *rememberedFlag {
+	return m.flags[slices.IndexFunc(m.flags, func(f *rememberedFlag) bool { return f.Name == name })]
 }
 
-// save returns the flags for the journal, and stores those that stay on this machine.
-func (m *flagMemory) save() (all []journal.Flag) {
+// save returns the flags for the journal, and stores in local those that choose a program.
+func (m *flagMemory) save(local localFlags) (all []journal.Flag) {
+	own := make(map[string]localFlag)
 	for _, f := range m.flags {
-		values := f.values()
+		saved := journal.Flag{Name: f.Name, Values: f.values()}
 		switch {
-		case len(values) == 0:
-		case !f.isPath() && slices.ContainsFunc(values, func(v string) bool { return redact.FlagMayHaveSecret(f.usagePlaceholder(), v) }):
-			f.lost = true
-			all = append(all, journal.Flag{Name: f.Name})
+		case len(saved.Values) == 0:
+			own[f.Name] = localFlag{}
+			continue
+		case !f.isPath() && slices.ContainsFunc(saved.Values, func(v string) bool { return redact.FlagMayHaveSecret(f.usagePlaceholder(), v) }):
+			f.lost, saved.Values = true, nil
 		case f.Name == commandFlag:
 			if !f.restored {
 				f.localKey = rand.Text()
-				f.lost = writeLocalFlagValues(f.localKey, values) != nil // then it has to be passed again
 			}
-			all = append(all, journal.Flag{Name: f.Name, Local: f.localKey})
-		default:
-			all = append(all, journal.Flag{Name: f.Name, Values: values})
+			dir, _ := filepath.Abs(f.dir) // without a working directory, no relative path works
+			own[f.localKey] = localFlag{saved.Values, dir}
+			saved.Values, saved.Local = nil, f.localKey
+		case f.choosesProgram():
+			own[f.Name] = localFlag{Values: saved.Values}
 		}
+		all = append(all, saved)
+	}
+	if m.unsaved = local.update(own) != nil; m.unsaved && len(m.named(commandFlag).values()) > 0 {
+		m.named(commandFlag).lost = true
 	}
 	return all
 }
 
-// args returns the flags for a printed command, each after a space. A value that the operator has to fill in has its name from
-// the usage. With short it leaves out what the command remembers.
-func (m *flagMemory) args(short bool) string {
-	var b strings.Builder
+// args returns the flags for a printed command. A value that the operator has to fill in has its name from the usage. With short
+// it leaves out what the command remembers.
+func (m *flagMemory) args(short bool) (args shell.Line) {
 	for _, f := range m.flags {
 		switch {
 		case f.lost:
-			fmt.Fprintf(&b, " --%s %s", f.Name, console.Quote(strings.ToUpper(f.usagePlaceholder())))
-		case short, f.Name == commandFlag: // it is restored
-		default:
-			separator := " "
-			if f.NoOptDefVal != "" {
-				separator = "="
-			}
-			for _, v := range f.values() {
-				fmt.Fprintf(&b, " --%s%s%s", f.Name, separator, console.Quote(v))
-			}
+			args = args.Add("--%s %s", f.Name, strings.ToUpper(f.usagePlaceholder()))
+		case f.Name == commandFlag: // it is restored
+		case !short, m.unsaved && f.choosesProgram():
+			args = args.Add("%s", f.format(f.values()))
 		}
 	}
-	return b.String()
+	return args
+}
+
+// foreignArgs returns the flags that the run needs, and that only the journal has. They are for reading, not for a command.
+func (m *flagMemory) foreignArgs() (args shell.Line) {
+	for _, f := range m.flags {
+		args = args.Add("%s", f.format(f.foreign))
+	}
+	return args
+}
+
+// describeRestored returns the flags that were restored, except the context, which is announced once it is verified.
+func (m *flagMemory) describeRestored() string {
+	var all []string
+	for _, f := range m.flags {
+		switch {
+		case !f.restored, f.Name == "context":
+		case f.Name == commandFlag:
+			names := lists.Map(f.values(), func(check string) string { name, _, _ := strings.Cut(check, "="); return name })
+			all = append(all, console.Cell(fmt.Sprintf("--%s (%s, in %s)", f.Name, strings.Join(names, ", "), cmp.Or(f.dir, "this directory"))))
+		default:
+			all = append(all, f.format(f.values()).String())
+		}
+	}
+	return strings.Join(all, " ")
+}
+
+// format returns the flag with each of some values, as it is typed.
+func (f *rememberedFlag) format(values []string) (args shell.Line) {
+	for _, v := range values {
+		if f.NoOptDefVal != "" {
+			args = args.Add("--%s=%s", f.Name, v)
+		} else {
+			args = args.Add("--%s %s", f.Name, v)
+		}
+	}
+	return args
 }
 
 func (f *rememberedFlag) usagePlaceholder() string {
@@ -171,6 +259,17 @@ func (f *rememberedFlag) usagePlaceholder() string {
 func (f *rememberedFlag) isPath() bool {
 	kind := f.usagePlaceholder()
 	return kind == "file" || kind == "directory" || kind == "binary"
+}
+
+// choosesProgram reports whether the flag decides what runs, on this machine or in the cluster. A kubeconfig can name a
+// credential plugin, and a directory has Terraform's providers.
+func (f *rememberedFlag) choosesProgram() bool {
+	return f.isPath() || slices.Contains([]string{"image", "URL", "hash"}, f.usagePlaceholder())
+}
+
+// hasLocalDefault reports whether a run can go on with whatever this machine has in the flag's place.
+func (f *rememberedFlag) hasLocalDefault() bool {
+	return slices.Contains([]string{kopsFlag, kopsBeforeFlag, "kubeconfig", "probe-image"}, f.Name)
 }
 
 // values returns the flag's values, or none for its default. Paths are absolute, except a binary looked up in PATH.
@@ -193,47 +292,24 @@ func (f *rememberedFlag) values() []string {
 	return values
 }
 
-func (f *rememberedFlag) set(values []string) error {
+func (f *rememberedFlag) restoreTo(values []string) (err error) {
 	if list, ok := f.Value.(pflag.SliceValue); ok {
-		return list.Replace(values)
+		err = list.Replace(values)
+	} else {
+		err = f.Value.Set(values[0])
 	}
-	return f.Value.Set(values[0])
-}
-
-func isMissingAbsolutePath(path string) bool {
-	_, err := os.Stat(path)
-	return filepath.IsAbs(path) && errors.Is(err, fs.ErrNotExist)
-}
-
-// localFlagValuesPath returns the file in the user's cache for flag values that must not be saved in the state store.
-func localFlagValuesPath(key string) (string, error) {
-	cache, err := os.UserCacheDir()
-	return filepath.Join(cache, "muster", "flags", filepath.Base(key)+".json"), err
-}
-
-// readLocalFlagValues returns the flag values saved under key; none if this machine and user did not save them.
-func readLocalFlagValues(key string) (values []string) {
-	path, err := localFlagValuesPath(key)
 	if err != nil {
-		return nil
+		return console.Usagef("--%s from the run's journal: %w; pass the flag again", f.Name, err)
 	}
-	if data, err := os.ReadFile(path); err != nil || json.Unmarshal(data, &values) != nil {
-		return nil
-	}
-	return values
+	f.restored, f.lost, f.foreign = true, false, nil
+	return nil
 }
 
-func writeLocalFlagValues(key string, values []string) error {
-	path, err := localFlagValuesPath(key)
-	if err != nil {
-		return err
+// isMissingFile reports whether a value names a file that does not exist. A directory may be written later.
+func (f *rememberedFlag) isMissingFile(value string) bool {
+	if !f.isPath() || f.usagePlaceholder() == "directory" || !filepath.IsAbs(value) {
+		return false
 	}
-	data, err := json.Marshal(values)
-	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
-		return err
-	}
-	return os.WriteFile(path, data, 0o600)
+	_, err := os.Stat(value)
+	return errors.Is(err, fs.ErrNotExist)
 }

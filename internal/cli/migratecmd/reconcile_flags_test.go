@@ -2,6 +2,8 @@ package migratecmd
 
 import (
 	"encoding/json"
+	"errors"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -11,13 +13,16 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// start parses a command line and restores the flags of a run. It returns the warnings, too.
+// start parses a command line and restores the flags of a run. It returns what was printed, too.
 func start(t *testing.T, h history, d journal.Direction, args ...string) (*reconcileOptions, []reconcile.Gate, string, error) {
 	t.Helper()
+	h.local = readLocalFlags(plan.File{ID: "0123"})
 	o, cmd := &reconcileOptions{history: h}, new(cobra.Command)
 	o.addPlanFlags(cmd)
 	o.addExecutorFlags(cmd)
@@ -25,7 +30,7 @@ func start(t *testing.T, h history, d journal.Direction, args ...string) (*recon
 		t.Fatal(err)
 	}
 	var warnings strings.Builder
-	gates, err := o.restoreFlags(&warnings, d)
+	gates, err := o.restoreFlags(t.Context(), console.Streams{Err: &warnings}, d)
 	return o, gates, warnings.String(), err
 }
 
@@ -36,9 +41,15 @@ func startedWith(t *testing.T, args ...string) (history, *reconcileOptions) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save()}}}
+	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save(o.history.local)}}}
 	h.status.Pass.Direction = journal.Forward
 	return h, o
+}
+
+// printedByStatus returns the flags of the command with which status says to resume.
+func printedByStatus(h history) string {
+	h.local = readLocalFlags(plan.File{ID: "0123"})
+	return rememberedFlags(h).args(false).String()
 }
 
 // newMachine gives the test another user's cache directory.
@@ -49,6 +60,7 @@ func newMachine(t *testing.T) {
 }
 
 func TestAResumeHasTheFlagsOfTheStartUnlessOthersAreGiven(t *testing.T) {
+	newMachine(t)
 	dir := t.TempDir()
 	t.Chdir(dir)
 	if err := os.WriteFile("my config", nil, 0o600); err != nil {
@@ -56,18 +68,18 @@ func TestAResumeHasTheFlagsOfTheStartUnlessOthersAreGiven(t *testing.T) {
 	}
 	h, first := startedWith(t, "--kubeconfig=my config", "--context=prod", "--kops=kops-1.36", "--join-timeout=9m", "--drain-timeout=1h", "--cloud-init", "--confirmed=prove")
 	kubeconfig := filepath.Join(dir, "my config")
-	want := " --cloud-init=true --context prod --drain-timeout 1h0m0s --join-timeout 9m0s --kops kops-1.36 --kubeconfig '" + kubeconfig + "'"
-	if got := first.flags.args(false); got != want {
+	want := "--cloud-init=true --context prod --drain-timeout 1h0m0s --join-timeout 9m0s --kops kops-1.36 --kubeconfig '" + kubeconfig + "'"
+	if got := first.flags.args(false).String(); got != want {
 		t.Errorf("the printed command has %q; want %q", got, want)
 	}
-	if got, want := rememberedArgs(h, false), strings.Replace(want, " --context prod", "", 1); got != want {
+	if got, want := printedByStatus(h), strings.Replace(want, " --context prod", "", 1); got != want {
 		t.Errorf("status prints %q; want %q, since the file has no such context", got, want)
 	}
 
 	t.Chdir(t.TempDir())
 	o, _, warnings, err := start(t, h, journal.Back, "--drain-timeout=15m")
-	if err != nil || warnings != "" {
-		t.Fatal(err, warnings)
+	if want := "Remembered: --cloud-init=true --join-timeout 9m0s --kops kops-1.36 --kubeconfig '" + kubeconfig + "'\n"; err != nil || warnings != want {
+		t.Fatalf("%v, printed %q; want %q", err, warnings, want)
 	}
 	if o.kubeconfig != kubeconfig || o.context != "prod" || o.kops != "kops-1.36" || o.join != 9*time.Minute || o.drain != 15*time.Minute || !o.list.Agent.CloudInit || o.confirmed != nil {
 		t.Errorf("resumed with %+v", o.executorFlags)
@@ -75,12 +87,13 @@ func TestAResumeHasTheFlagsOfTheStartUnlessOthersAreGiven(t *testing.T) {
 }
 
 func TestARememberedFileThatThisMachineLacksIsLeftToTheDefault(t *testing.T) {
+	newMachine(t)
 	gone := filepath.Join(t.TempDir(), "kops")
 	h, _ := startedWith(t, "--kops", gone)
-	if o, _, warnings, err := start(t, h, journal.Forward); err != nil || o.kops != "" || !strings.Contains(warnings, "--kops "+gone+", which does not exist") {
+	if o, _, warnings, err := start(t, h, journal.Forward); err != nil || o.kops != "" || !strings.Contains(warnings, "--kops "+gone+", which no longer exists") {
 		t.Errorf("--kops %q, warnings %q, error %v", o.kops, warnings, err)
 	}
-	if got := rememberedArgs(h, false); got != "" {
+	if got := printedByStatus(h); got != "" {
 		t.Errorf("status prints %q; want no flag", got)
 	}
 }
@@ -102,7 +115,7 @@ func TestChecksDoNotStopARollbackInTheSameProcess(t *testing.T) {
 	if err := o.flags.changeDirection(); err != nil {
 		t.Fatal(err)
 	}
-	if gates, err := o.restoreFlags(io.Discard, journal.Back); err != nil || len(gates) > 0 || o.flags.args(false) != " --join-timeout 1h0m0s" {
+	if gates, err := o.restoreFlags(t.Context(), console.Streams{Err: io.Discard}, journal.Back); err != nil || len(gates) > 0 || o.flags.args(false).String() != "--join-timeout 1h0m0s" {
 		t.Errorf("%d checks, flags %q, %v; want only --join-timeout", len(gates), o.flags.args(false), err)
 	}
 }
@@ -110,7 +123,7 @@ func TestChecksDoNotStopARollbackInTheSameProcess(t *testing.T) {
 func TestACheckWhoseNameMentionsATokenIsRemembered(t *testing.T) {
 	newMachine(t)
 	h, first := startedWith(t, "--gate-exec=check-token=true", "--gate-prometheus=secrets-synced=http://prom|up|> 0")
-	if _, gates, _, err := start(t, h, journal.Forward); err != nil || len(gates) != 2 || strings.Contains(first.flags.args(false), "NAME=") {
+	if _, gates, _, err := start(t, h, journal.Forward); err != nil || len(gates) != 2 || strings.Contains(first.flags.args(false).String(), "NAME=") {
 		t.Errorf("%d checks, %v, printed %q; want 2, and no placeholder", len(gates), err, first.flags.args(false))
 	}
 }
@@ -123,14 +136,14 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 	} {
 		newMachine(t)
 		h, first := startedWith(t, tt.flag, tt.value)
-		if journal, err := json.Marshal(h.starts); err != nil || strings.Contains(string(journal)+first.flags.args(false), "sesame") {
+		if journal, err := json.Marshal(h.starts); err != nil || strings.Contains(string(journal)+first.flags.args(false).String(), "sesame") {
 			t.Errorf("journal %s, printed %q, %v; want no secret", journal, first.flags.args(false), err)
 		}
 		newMachine(t)
 		if _, _, _, err := start(t, h, journal.Forward); err == nil || !strings.Contains(err.Error(), "the run had "+tt.flag) {
 			t.Errorf("%s: resumed without it: %v", tt.flag, err)
 		}
-		if got := rememberedArgs(h, false); !strings.HasPrefix(got, " "+tt.flag+" ") || !strings.Contains(got, "NAME=") {
+		if got := printedByStatus(h); !strings.HasPrefix(got, tt.flag+" ") || !strings.Contains(got, "NAME=") {
 			t.Errorf("status prints %q; want %s with a placeholder", got, tt.flag)
 		}
 		if _, gates, _, err := start(t, h, journal.Forward, tt.flag+"="); err != nil || len(gates) != 0 {
@@ -144,5 +157,57 @@ func TestACommandInTheJournalIsNotRun(t *testing.T) {
 	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: []journal.Flag{{Name: "gate-exec", Values: []string{"up=true"}}}}}}
 	if _, gates, _, err := start(t, h, journal.Forward); err == nil || len(gates) > 0 {
 		t.Errorf("%d checks, %v; want a refusal", len(gates), err)
+	}
+}
+
+func TestTheJournalChoosesNoProgram(t *testing.T) {
+	const planted = "/bin/sh"
+	for name, hasDefault := range map[string]bool{
+		"kops": true, "kops-before": true, "kubeconfig": true, "probe-image": true,
+		"terraform": false, "target-dir": false, "terraform-root": false, "agent-url": false, "agent-sha256": false, "agent-mirror": false, "agent-image": false,
+	} {
+		newMachine(t)
+		h, _ := startedWith(t)
+		h.starts[0].Flags = []journal.Flag{{Name: name, Values: []string{planted}}}
+		o, _, warnings, err := start(t, h, journal.Forward)
+		if got := o.flags.named(name).Value.String(); got != "" || (err == nil) != hasDefault || !strings.Contains(fmt.Sprint(warnings, err), "--"+name+" "+planted) {
+			t.Errorf("--%s is %q, printed %q, %v; want it shown and not used", name, got, warnings, err)
+		}
+		if got := printedByStatus(h); strings.Contains(got, planted) || (got == "") != hasDefault {
+			t.Errorf("--%s: status prints %q", name, got)
+		}
+	}
+}
+
+func TestThisMachineKeepsItsOwnPaths(t *testing.T) {
+	newMachine(t)
+	dir := t.TempDir()
+	h, _ := startedWith(t, "--kops=kops-1.36", "--target-dir", dir)
+	h.starts[0].Flags = []journal.Flag{{Name: "kops", Values: []string{"sh"}}, {Name: "target-dir", Values: []string{"/tmp"}}}
+	if o, _, _, err := start(t, h, journal.Forward); err != nil || o.kops != "kops-1.36" || o.targetDir != dir {
+		t.Errorf("--kops %s, --target-dir %s, %v", o.kops, o.targetDir, err)
+	}
+}
+
+func TestARememberedCheckRunsWhereItWasGiven(t *testing.T) {
+	newMachine(t)
+	enterClusterDirectory := func(name string) {
+		t.Chdir(t.TempDir())
+		if err := errors.Join(os.WriteFile("check.sh", []byte("#!/bin/sh\necho "+name+"; cat name\n"), 0o700), os.WriteFile("name", []byte(name), 0o600)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	enterClusterDirectory("prod")
+	h, _ := startedWith(t, "--gate-exec=shop=./check.sh")
+	enterClusterDirectory("staging")
+	for range 2 { // a resume saves it again
+		o, gates, printed, err := start(t, h, journal.Forward)
+		if err != nil || len(gates) != 1 || !strings.Contains(printed, "--gate-exec (shop, in /") {
+			t.Fatalf("%d checks, printed %q, %v", len(gates), printed, err)
+		}
+		if _, why := gates[0].Check(t.Context()); !strings.HasSuffix(why, "prod prod") {
+			t.Errorf("got %q; want the script and the files of prod", why)
+		}
+		h.starts[0].Flags = o.flags.save(o.history.local)
 	}
 }

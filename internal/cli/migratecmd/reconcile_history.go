@@ -15,18 +15,20 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
-// history is the state of a plan's run in the journal, before a command continues it. It is zero if the plan was never
-// started.
+// history is the state of a plan's run in the journal, before a command continues it. It has only local if the plan
+// was never started.
 type history struct {
 	plan   plan.File
 	status runstate.Status
 	starts []journal.BegunDetail
+	local  localFlags
 }
 
-// readHistory reads the status and earlier starts of a plan's run from its journal; zero if it was never started.
+// readHistory reads the status and earlier starts of a plan's run from its journal.
 func readHistory(ctx context.Context, st store.Store, file plan.File) (h history, err error) {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
+	h.local = readLocalFlags(file)
 	r, err := runstate.Read(ctx, st, file.Problem.Cluster, runstate.RunID(file))
 	if errors.Is(err, store.ErrNotFound) {
 		return h, nil
@@ -58,16 +60,6 @@ func (h history) lastIn(d journal.Direction) journal.BegunDetail {
 		}
 	}
 	return journal.BegunDetail{}
-}
-
-// flagValue returns the value that a flag had at the most recent start; empty if it had none.
-func (h history) flagValue(name string) string {
-	for _, f := range h.last().Flags {
-		if f.Name == name && len(f.Values) > 0 {
-			return f.Values[0]
-		}
-	}
-	return ""
 }
 
 // drivesTerraform reports whether the most recent start had --terraform.

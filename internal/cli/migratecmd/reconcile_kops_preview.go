@@ -1,7 +1,6 @@
 package migratecmd
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -65,6 +64,6 @@ func (o *reconcileOptions) kopsRefusesSpecFinding(kopsVersion, reason string) au
 		ID: specRefused, Severity: rule.Severity, Title: rule.Title, Why: rule.Why, Link: rule.Link, Blocks: audit.ToNone, ResolvedBy: audit.Unresolved,
 		Subject:  o.Name,
 		Observed: fmt.Sprintf("kOps %s refuses the spec: %s", kopsVersion, reason),
-		Next:     fmt.Sprintf("fix it with the kOps that last updated the cluster; for a field of the spec: %s edit cluster --name %s", console.Quote(cmp.Or(o.kopsBefore, "kops")), o.Args()),
+		Next:     "fix it with the kOps that last updated the cluster; for a field of the spec: " + o.Shell().WithKops(o.kopsBefore).Kops("edit cluster").String(),
 	}
 }

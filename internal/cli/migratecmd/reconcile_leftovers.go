@@ -54,7 +54,7 @@ func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 		fmt.Fprintln(w, "left over from gossip; kOps no longer uses these, so remove them unless your own workloads do:")
 	}
 	for _, found := range l.Found {
-		fmt.Fprintf(w, "  %s\n    %s\n", found.Object, found.RemovalAdvice(o.kubectl()))
+		fmt.Fprintf(w, "  %s\n    %s\n", found.Object, found.RemovalAdvice(o.verifiedShell()))
 	}
 	if l.Unknown != "" {
 		fmt.Fprintf(w, "could not check for leftovers of gossip (muster explain MU329): %s\n", l.Unknown)

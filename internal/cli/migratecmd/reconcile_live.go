@@ -17,11 +17,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // runLive runs a plan, and shows its progress.
 func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg reconcile.Config) (result reconcile.Result, err error) {
-	cfg.Flags = o.flags.save()
+	cfg.Flags = o.flags.save(o.history.local)
 	o.resumeArgs = o.flags.args(o.short)
 	in, _ := s.In.(*os.File)
 	view := live.New(live.Config{Out: console.Redrawing(s.Err), In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
@@ -34,11 +35,9 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 	end()
 	shown.Wait()
 	if result.Ended == "" { // the journal may not have the plan or the target of a rollback yet
-		if o.plan != "" {
-			o.resumeArgs += " --plan " + console.Quote(o.plan)
-		}
+		o.resumeArgs = o.resumeArgs.Flag("--plan", o.plan)
 		if cfg.Direction == journal.Back {
-			o.resumeArgs += fmt.Sprint(" --to ", cfg.To)
+			o.resumeArgs = o.resumeArgs.Add("--to %s", cfg.To)
 		}
 	}
 	switch {
@@ -54,28 +53,28 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg r
 	return result, err
 }
 
-func (f *runFlags) resumeCommand(d journal.Direction) string {
-	args := f.Args() + f.resumeArgs
+func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
+	t := f.Shell()
+	command := t.Muster("reconcile cluster")
 	switch {
 	case d == journal.Back:
-		return f.commands().Rollback() + f.resumeArgs + " --yes"
+		command = f.commands().Rollback()
 	case d == journal.Abort:
-		return "muster reconcile abort " + args + " --yes"
+		command = t.Muster("reconcile abort")
 	case f.Dir != "":
-		return "muster reconcile lab " + args + " --yes"
+		command = t.Muster("reconcile lab")
 	case f.short:
-		return "muster migrate " + args + " --yes"
-	default:
-		return "muster reconcile cluster " + args + " --yes"
+		command = t.Muster("migrate")
 	}
+	return command.Add("%s", f.resumeArgs).Add("--yes")
 }
 
 // replanCommand returns the command that begins the migration anew, after its run has ended.
-func (f *runFlags) replanCommand(p plan.Problem) string {
+func (f *runFlags) replanCommand(p plan.Problem) shell.Line {
 	if f.short && p.To == cluster.None && p.Via != plan.Lab {
-		return "muster migrate " + f.Args()
+		return f.Shell().Muster("migrate")
 	}
-	return p.ReplanCommand(f.Args())
+	return p.ReplanCommand(f.Shell())
 }
 
 // replacedBefore counts, by instance group, the nodes that the resumed migration or rollback has replaced. It is for

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
 	"path"
 	"slices"
 
@@ -14,7 +13,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
@@ -28,10 +26,10 @@ import (
 
 // newManualExecutor returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
 // cannot see whether a new node is Ready; then only kOps validates that.
-func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manualexec.Executor {
+func (r liveCluster) newManualExecutor(p plan.Plan, hasAPI bool) *manualexec.Executor {
 	w := &manualObserver{liveCluster: r, controllers: &controllerprobe.Cache{Prober: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
 	cfg := manualexec.Config{
-		Problem: r.problem, Steps: plan.IDs(steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
+		Problem: r.problem, Steps: plan.IDs(p.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
 		Prepare: r.prepareManualStep(hasAPI),
 		Within:  r.flags.apply, Every: r.flags.interval,
 	}
@@ -40,6 +38,17 @@ func (r liveCluster) newManualExecutor(steps []plan.Planned, hasAPI bool) *manua
 	}
 	if hasAPI {
 		cfg.NodesReady = w.readinessProblem
+	}
+	if p.Certificate != nil && len(p.Certificate.Excused) == 0 { // otherwise it is a later step that repairs the cluster
+		cfg.StillWorks = func(ctx context.Context) string {
+			if verdict, reason := w.last.CheckNoLinkBroken(ctx); verdict != journal.Pass {
+				return reason
+			}
+			if hasAPI {
+				return w.readinessProblem(ctx)
+			}
+			return ""
+		}
 	}
 	return manualexec.New(cfg)
 }
@@ -127,13 +136,7 @@ func describeUnreadyUpdatedInstance(groups []cloud.Group, nodes []corev1.Node) (
 // workspace returns the directories, binaries, addresses and worker names to fill into the commands printed for a step.
 func (w *manualObserver) workspace() plan.Workspace {
 	f := w.flags
-	ws := plan.Workspace{Dir: f.targetDir, Root: f.terraform.root, Module: f.terraform.module, Kops: f.kops, KopsBefore: f.kopsBefore}
-	if w.state != os.Getenv("KOPS_STATE_STORE") {
-		ws.State = w.state
-	}
-	if w.spec.Cloud == cluster.AWS {
-		ws.Region = cloudopen.Region(w.spec)
-	}
+	ws := plan.Workspace{Target: w.shell.WithKops(f.kops), KopsBefore: f.kopsBefore, Dir: f.targetDir, Root: f.terraform.root, Module: f.terraform.module}
 	if w.last == nil {
 		return ws
 	}

@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"context"
 	"fmt"
 	"io"
 
@@ -31,6 +32,7 @@ type reconcileOptions struct {
 	downloads *kopsDownloads
 	missing   error // what --yes would need and a dry run does not
 
+	region   string           // on AWS
 	apiWorks bool             // the kubeconfig leads to the cluster, and its API answers
 	verdict  *verdict.Verdict // nil unless the run is about to begin
 	upgrade  audit.Upgrade    // zero unless the run is about to begin
@@ -79,15 +81,25 @@ func (o *reconcileOptions) checkFlags() ([]reconcile.Gate, error) {
 }
 
 // restoreFlags adds the flags saved with the run to those given now, and returns the operator's custom checks.
-func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]reconcile.Gate, error) {
-	if err := o.flags.restore(w, o.history, d); err != nil {
+func (o *reconcileOptions) restoreFlags(ctx context.Context, s console.Streams, d journal.Direction) ([]reconcile.Gate, error) {
+	announced := o.flags.describeRestored()
+	if err := o.flags.restore(s.Err, o.history, d); err != nil {
 		return nil, err
 	}
+	if restored := o.flags.describeRestored(); restored != announced {
+		fmt.Fprintf(s.Err, "Remembered: %s\n", restored)
+	}
+	if o.short && canAsk(s) { // muster reconcile never asks
+		if err := o.flags.confirmForeign(ctx, s); err != nil {
+			return nil, err
+		}
+	}
 	if err := o.flags.checkComplete(); err != nil && o.isDryRun() {
-		console.Warnf(w, "%v", err)
+		console.Warnf(s.Err, "%v", err)
 	} else if err != nil {
 		return nil, err
 	}
+	o.gates.Dir = o.flags.named(commandFlag).dir
 	gates, err := o.checkFlags()
 	if err != nil {
 		return nil, fmt.Errorf("%w; the run remembers that flag, so pass it with another value", err)
@@ -95,18 +107,18 @@ func (o *reconcileOptions) restoreFlags(w io.Writer, d journal.Direction) ([]rec
 	return gates, nil
 }
 
-// rememberedArgs returns the flags saved in a run's history, for resuming it on this machine; see [flagMemory.args].
-func rememberedArgs(h history, short bool) string {
+// rememberedFlags returns the flags with which a run would resume on this machine.
+func rememberedFlags(h history) *flagMemory {
 	var o reconcileOptions
 	cmd := new(cobra.Command)
 	o.addCommonFlags(cmd)
 	o.addExecutorFlags(cmd)
 	if o.flags.restore(io.Discard, h, h.status.Pass.Direction) != nil {
-		return "" // the command itself reports it
+		return new(flagMemory) // the command itself reports it
 	}
 	// A context that is passed has to exist, whereas one that is remembered need not.
 	if contexts, _ := kube.ReadContexts(o.kubeconfig); contexts.Servers[o.context] == "" {
 		o.context = ""
 	}
-	return o.flags.args(short)
+	return &o.flags
 }

@@ -27,10 +27,10 @@ func addOutageRows(rows *runstate.Rows, o journal.Outage) {
 // addOutageCommand adds the command that brings the API back: the rollback if that is due, and otherwise the run itself.
 func (f *runFlags) addOutageCommand(rows *runstate.Rows, d journal.Direction, rollBack bool) {
 	if d == journal.Forward && rollBack {
-		rows.Add("roll back", f.commands().Rollback()+" --yes")
+		rows.AddCommands("roll back", f.commands().Rollback().Add("--yes"))
 		return
 	}
-	rows.Add("resume", f.resumeCommand(d))
+	rows.AddCommands("resume", f.resumeCommand(d))
 }
 
 // describeOutage returns the last lines of a run that has ended while the API is down.
@@ -54,12 +54,12 @@ func (v statusView) addOutage(rows *runstate.Rows) {
 	rollback, offered := v.availableRollback()
 	switch {
 	case v.hasLiveOwner() && (direction != journal.Forward || !overdue):
-		rows.Add("follow", v.at.hints.Status())
+		rows.AddCommands("follow", v.at.hints.Status())
 		return
 	case v.hasLiveOwner():
 		rows.Add("first", "interrupt the process")
 	case v.hasStaleLock():
-		rows.Add("first", v.flags.unlockCommand())
+		rows.AddCommands("first", v.flags.unlockCommand())
 	}
 	v.flags.addOutageCommand(rows, direction, overdue && offered && len(rollback.Steps) > 0)
 }
@@ -99,6 +99,6 @@ func (f *runFlags) observeControlPlane(ctx context.Context, s console.Streams) (
 	if seen.Spec.Cloud != cluster.AWS {
 		return seen, nil, nil
 	}
-	operator, err := aws.NewOperator(ctx, aws.Config{Cluster: f.Name, Region: cloudopen.Region(seen.Spec)})
+	operator, err := aws.NewOperator(ctx, aws.Config{Cluster: f.Name, Region: seen.Spec.AWSRegion()})
 	return seen, operator, err
 }

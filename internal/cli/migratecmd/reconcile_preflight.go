@@ -21,12 +21,12 @@ import (
 // verifyCluster verifies that state store, cloud account and kubeconfig are those of the named cluster, and tries their
 // credentials. It sets o.context to the context that it selects, and cfg.Identity. seen has the cloud's observation.
 func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster, provider cloud.Provider) error {
-	c := preflight.Cluster{Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, PreviousIdentity: o.history.last().Identity, ExportCommand: o.ExportCommand(o.kubeconfig)}
+	c := preflight.Cluster{Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, PreviousIdentity: o.history.last().Identity, ExportCommand: o.verifiedShell().ExportKubeconfig()}
 	if err := c.VerifyCloud(cfg.Store.URL()); err != nil {
 		return console.UsageError{Err: err}
 	}
 	given, before := o.kubeFlags(), ""
-	if o.flags.wasRestoredFromJournal("context") {
+	if o.flags.named("context").restored {
 		given.Context, before = "", o.context
 	}
 	api, err := c.SelectContext(ctx, given, before)
@@ -61,7 +61,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 	}
 	if api.Err == nil && expiresWithin(api.Expires, left) {
 		console.Warnf(w, "the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. "+
-			"Renew them first: %s=%dh", o.context, formatWholeMinutes(time.Until(api.Expires)), formatWholeMinutes(left), c.ExportCommand, adminHours(left))
+			"Renew them first: %s", o.context, formatWholeMinutes(time.Until(api.Expires)), formatWholeMinutes(left), o.verifiedShell().ExportKubeconfigFor(adminHours(left)))
 	}
 	warnIfAWSCredentialsMayExpire(ctx, w, provider, left)
 	cfg.Advise = adviseOnExpiry(ctx, o.context, api.Expires, provider)

@@ -167,10 +167,10 @@ func (d dryRun) printReadiness(w io.Writer) {
 		fmt.Fprintf(w, "missing   %s\n", what)
 	}
 	if r := d.Control.Abort; r != nil {
-		fmt.Fprintf(w, "abort     requested %s; withdraw it with: muster reconcile resume %s\n", r, d.cfg.ClusterArgs)
+		fmt.Fprintf(w, "abort     requested %s; withdraw it with: %s\n", r, d.cfg.Shell.Muster("reconcile resume"))
 	}
 	if r := d.Control.Paused; r != nil {
-		fmt.Fprintf(w, "paused    %s; end the pause with: muster reconcile resume %s\n", r, d.cfg.ClusterArgs)
+		fmt.Fprintf(w, "paused    %s; end the pause with: %s\n", r, d.cfg.Shell.Muster("reconcile resume"))
 	}
 }
 

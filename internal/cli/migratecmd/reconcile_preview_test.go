@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // exampleDryRun returns a dry run with nothing against it.
@@ -27,7 +28,7 @@ func exampleDryRun() dryRun {
 		{Number: 3, ID: plan.StepScrub, Title: "delete old versions", NeedsApproval: true, Irreversible: true},
 	}
 	f.Rollbacks = []plan.PlannedRollback{{After: 1}, {After: 2}}
-	d := dryRun{cfg: reconcile.Config{Plan: f, ClusterArgs: "atlas.k8s.local --state s3://state"}}
+	d := dryRun{cfg: reconcile.Config{Plan: f, Shell: shell.Target{Name: "atlas.k8s.local", State: "s3://state"}}}
 	d.Cluster, d.Direction = f.Problem.Cluster, journal.Forward
 	for _, s := range f.Steps {
 		d.Steps = append(d.Steps, reconcile.PreviewStep{Number: s.Number, ID: s.ID, Title: s.Title, NeedsApproval: s.NeedsApproval, Minutes: 10})
@@ -142,7 +143,7 @@ func TestADryRunShowsTheSpecsDiff(t *testing.T) {
 
 func TestALabIsNamedAsAShellTakesIt(t *testing.T) {
 	f := runFlags{RunTarget: statestore.RunTarget{Dir: "my lab"}}
-	if got, want := f.Args(), "--dir 'my lab'"; got != want {
+	if got, want := f.Shell().Args().String(), "--dir 'my lab'"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

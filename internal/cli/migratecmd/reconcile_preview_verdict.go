@@ -87,7 +87,7 @@ func (d dryRun) nextCommand() string {
 	case next.Number == 1 && !next.Begun:
 		return "To start, " + how
 	case next.NeedsApproval && !next.Approved && !next.Begun:
-		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, runstate.Commands{Args: d.cfg.ClusterArgs}.Approve(next.Number))
+		return fmt.Sprintf("Step %d waits for approval: %s", next.Number, runstate.Commands{Target: d.cfg.Shell}.Approve(next.Number))
 	}
 	return "To resume, " + how
 }

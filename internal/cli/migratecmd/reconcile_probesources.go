@@ -60,7 +60,7 @@ func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observa
 	args := probesource.Args(r.internalAPIHostname(), targets, r.flags.probeEvery)
 	membership := &probesource.Membership{Observe: r.observeCloud}
 	for _, g := range r.spec.GroupsOf(cluster.RoleNode) {
-		workers := probesource.NewWorkers(probesource.Config{Client: client, Group: g.Name, Membership: membership, Image: r.flags.probeImage, Args: args, Kubectl: r.flags.kubectl()})
+		workers := probesource.NewWorkers(probesource.Config{Client: client, Group: g.Name, Membership: membership, Image: r.flags.probeImage, Args: args, Shell: r.shell})
 		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
 			all = append(all, workers)
 		} else {

@@ -68,14 +68,14 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 // prepare completes cfg, which has the plan, the store and the direction, for the run in o.history. It verifies the cluster, and
 // changes nothing. The caller calls [reconcileOptions.close].
 func (o *reconcileOptions) prepare(cmd *cobra.Command, s console.Streams, cfg *reconcile.Config) (err error) {
-	if cfg.Gates, err = o.restoreFlags(s.Err, cfg.Direction); err != nil {
+	if cfg.Gates, err = o.restoreFlags(cmd.Context(), s, cfg.Direction); err != nil {
 		return err
 	}
 	// An abort replaces nothing, and a run that was begun has to end somehow.
 	if why := cfg.Plan.Problem.WhyManual(); why != "" && cfg.Direction != journal.Abort {
 		return console.Refusef("%s", why)
 	}
-	cfg.Owner, cfg.BinaryVersion, cfg.ClusterArgs = lock.Self(), daemon.Version(), o.Args()
+	cfg.Owner, cfg.BinaryVersion, cfg.Shell = lock.Self(), daemon.Version(), o.Shell()
 	cfg.Wait = o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err)
 	return o.configure(cmd.Context(), s.Err, cfg)
 }
@@ -120,14 +120,18 @@ func (o *reconcileOptions) planFile(ctx context.Context, s console.Streams, st s
 		if err != nil {
 			return plan.File{}, console.Usagef("--plan: %w", err)
 		}
-		f, err := plan.Read(ctx, o.plan, data, o.Name)
+		where := o.plan
+		if where == console.Stdin {
+			where = "standard input"
+		}
+		f, err := plan.Read(ctx, where, data, o.Name)
 		if err != nil {
 			return f, err
 		}
 		if r, err := o.Current(ctx, st); err == nil && r.Plan.ID == f.ID {
 			return f, nil // it has begun, and can at least be rolled back
 		}
-		return f, f.Recheck(ctx, o.plan)
+		return f, f.Recheck(ctx, where)
 	}
 	r, err := o.Current(ctx, st)
 	return r.Plan, err

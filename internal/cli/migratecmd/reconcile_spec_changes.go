@@ -129,6 +129,6 @@ func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, 
 		return
 	}
 	if cfg.Plan.Problem.Via != plan.Lab && slices.ContainsFunc(steps, func(s plan.Planned) bool { return s.ID.EditsSpec() }) {
-		fmt.Fprintln(w, reconcile.SpecChangeNotice(o.Args()))
+		fmt.Fprintln(w, reconcile.SpecChangeNotice(o.Shell()))
 	}
 }

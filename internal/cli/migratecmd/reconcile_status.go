@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // NewStatus returns the command muster status, which is also muster reconcile status.
@@ -103,14 +104,14 @@ func (v statusView) print(w io.Writer) {
 	v.addRunAndLockRows(&rows)
 	if v.Outage != nil {
 		v.addOutage(&rows)
-	} else if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
+	} else if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval && v.at.unsafe == nil {
 		v.addRequests(&rows)
-		resume := ""
+		var resume shell.Line
 		if !v.hasLiveOwner() {
 			resume = v.resumeCommand()
 		}
 		if v.hasStaleLock() {
-			resume = v.flags.unlockCommand() + " && " + resume
+			resume = shell.Chain(v.flags.unlockCommand(), resume)
 		}
 		rows = append(rows, prompt.Lines(v.at.hints, resume)...)
 	} else {
@@ -143,7 +144,9 @@ func (v statusView) hasLiveOwner() bool { return v.at.status.Lock.Alive(v.AsOf) 
 // hasStaleLock reports whether a process has died with a lock that has not expired yet.
 func (v statusView) hasStaleLock() bool { return v.at.status.Lock.Held(v.AsOf) && !v.hasLiveOwner() }
 
-func (v statusView) resumeCommand() string { return v.flags.resumeCommand(v.at.status.Pass.Direction) }
+func (v statusView) resumeCommand() shell.Line {
+	return v.flags.resumeCommand(v.at.status.Pass.Direction)
+}
 
 func (v statusView) addRunAndLockRows(rows *runstate.Rows) {
 	st, p := v.at.status, v.at.record.Plan.Problem
@@ -155,6 +158,9 @@ func (v statusView) addRunAndLockRows(rows *runstate.Rows) {
 		rows.Add("Process", fmt.Sprintf("none: %s has died, and its lock expires in %s", owner, humanize.Duration(st.Lock.Expires.Sub(v.AsOf).Round(time.Second))))
 	case !v.State.Final():
 		rows.Add("Process", "none")
+	}
+	if args := v.at.foreignArgs; !args.IsZero() && !v.State.Final() && !v.hasLiveOwner() {
+		rows.Add("Flags", args.String(), "not from this machine, and they choose what runs: check them, and pass them again")
 	}
 	var temporary []string
 	for _, s := range v.at.record.Plan.Steps {
@@ -184,6 +190,9 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 		add("Next", v.Step)
 	}
 	add("Reason", v.Reason)
+	if v.at.unsafe != nil {
+		add("Resume", "not possible: "+v.at.unsafe.What)
+	}
 	add("Nodes", v.rollProgress())
 	add("Downtime", v.at.record.Plan.Problem.Downtime(next.ID).Description)
 	add("Last passed", v.lastVerified())
@@ -208,12 +217,12 @@ func (v statusView) addRequests(rows *runstate.Rows) {
 		rows.Add("Pause", "requested "+console.Cell(c.String()))
 	}
 	if c := st.Control.Abort; c != nil && v.State != journal.StateAborting {
-		rows.Add("Abort", "requested "+console.Cell(c.String()), "it takes effect when the run is resumed; to cancel it: muster reconcile resume "+v.at.hints.Args)
+		rows.Add("Abort", "requested "+console.Cell(c.String()), "it takes effect when the run is resumed; to cancel it: "+v.at.hints.Muster("reconcile resume").String())
 	}
 	for _, a := range st.Approvals() {
 		rows.Add("Approved",
 			fmt.Sprintf("step %d (%s%s), at %s %s", a.Step, a.ID, irreversibleNotice(a.Irreversible), v.Ago(a.At), console.Cell(a.String())),
-			"withdraw with: "+v.at.hints.Approve(a.Step)+" --withdraw")
+			"withdraw with: "+v.at.hints.Approve(a.Step).Add("--withdraw").String())
 	}
 	if c := st.Control.MaxAway; c != nil {
 		rows.Add("Limit", console.Cell(fmt.Sprintf("--max-away %s, set %s", c.Value, c.Request)))
@@ -221,27 +230,29 @@ func (v statusView) addRequests(rows *runstate.Rows) {
 }
 
 func (v statusView) addSuggestedCommandRows(rows *runstate.Rows) {
-	st, args := v.at.status, v.at.hints.Args
+	st, t := v.at.status, v.at.hints.Target
 	if v.State == journal.StateStopped {
-		rows.Add("inspect", "muster journal "+args)
+		rows.AddCommands("inspect", t.Muster("journal"))
 	}
-	if st.Control.Paused != nil && !v.State.Final() {
-		rows.Add("end pause", "muster reconcile resume "+args)
+	if st.Control.Paused != nil && !v.State.Final() && v.at.unsafe == nil {
+		rows.AddCommands("end pause", t.Muster("reconcile resume"))
 	}
 	switch {
 	case v.State == journal.StateDone:
-		rows.Add("report", "muster report cluster "+args)
+		rows.AddCommands("report", t.Muster("report cluster"))
 	case v.State.Final():
-		rows.Add("plan again", v.flags.replanCommand(v.at.record.Plan.Problem))
+		rows.AddCommands("plan again", v.flags.replanCommand(v.at.record.Plan.Problem))
+	case v.at.unsafe != nil:
+		rows.AddCommands("abort", t.Muster("reconcile abort").Add("--yes"))
 	case v.State == journal.StatePartlyRolledBack:
-		rows.Add("resume", v.flags.resumeCommand(journal.Forward))
+		rows.AddCommands("resume", v.flags.resumeCommand(journal.Forward))
 	case v.State == journal.StateRunning, v.State == journal.StateRollingBack:
-		rows.Add("pause", "muster reconcile pause "+args)
+		rows.AddCommands("pause", t.Muster("reconcile pause"))
 	case v.hasStaleLock():
-		rows.Add("unlock", v.flags.unlockCommand())
-		rows.Add("then resume", v.resumeCommand())
+		rows.AddCommands("unlock", v.flags.unlockCommand())
+		rows.AddCommands("then resume", v.resumeCommand())
 	case !v.hasLiveOwner():
-		rows.Add("resume", v.resumeCommand())
+		rows.AddCommands("resume", v.resumeCommand())
 	}
 	if rollback, ok := v.availableRollback(); ok && len(rollback.Steps) > 0 {
 		rows.Add("roll back", v.at.hints.PreviewRollback())
@@ -284,9 +295,11 @@ func (v statusView) availableRollback() (plan.PlannedRollback, bool) {
 	return all[i], true
 }
 
-func (f *runFlags) unlockCommand() string { return "muster reconcile unlock " + f.Args() + " --force" }
+func (f *runFlags) unlockCommand() shell.Line {
+	return f.Shell().Muster("reconcile unlock").Add("--force")
+}
 
 // unlockAdvice says what to do about a lock that a process has left behind.
 func (f *runFlags) unlockAdvice() string {
-	return "the process that has the lock no longer runs on this machine; unlock with: " + f.unlockCommand()
+	return "the process that has the lock no longer runs on this machine; unlock with: " + f.unlockCommand().String()
 }

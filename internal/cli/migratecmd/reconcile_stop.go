@@ -12,17 +12,18 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // waitError returns the error of a run that has exited to wait for the operator. Nothing has failed.
 func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) error {
-	resume := strings.TrimSpace(o.resumeCommand(cfg.Direction) + " " + r.Confirm)
+	resume := o.resumeCommand(cfg.Direction).Add("%s", strings.Fields(r.Confirm))
 	if p := r.Prompt; p != nil {
 		why, _, _ := strings.Cut(r.Why, "; ") // the prompt has the rest
 		return console.Findings{Err: fmt.Errorf("%s\n%s", why, p.Lines(o.commands(), resume))}
 	}
 	var rows runstate.Rows
-	rows.Add("then resume", resume)
+	rows.AddCommands("then resume", resume)
 	return console.Findings{Err: fmt.Errorf("%s\n%s", r.Why, rows)}
 }
 
@@ -50,26 +51,27 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 		rows.Add("Fix", "undo that change and resume, or abort and make a new plan")
 	}
 	rows = append(rows, "")
-	rows.Add("inspect", o.inspectCommands(r)...)
-	rows.Add("resume", o.resumeCommand(cfg.Direction))
+	rows.AddCommands("inspect", o.inspectCommands(r)...)
+	rows.AddCommands("resume", o.resumeCommand(cfg.Direction))
 	if r.CanRollBack {
 		rows.Add("roll back", o.commands().PreviewRollback())
 	}
 	if len(r.Changed) > 0 && cfg.Direction != journal.Abort {
-		rows.Add("abort", "muster reconcile abort "+o.Args()+" --yes")
+		rows.AddCommands("abort", o.Shell().Muster("reconcile abort").Add("--yes"))
 	}
 	return errors.New(what + ": " + why + "\n" + rows.String())
 }
 
 // inspectCommands returns commands that show more about a stop, and change nothing.
-func (o *reconcileOptions) inspectCommands(r reconcile.Result) []string {
-	commands := []string{"muster report cluster " + o.Args()}
+func (o *reconcileOptions) inspectCommands(r reconcile.Result) []shell.Line {
+	t := o.verifiedShell()
+	commands := []shell.Line{t.Muster("report cluster")}
 	if o.Dir != "" {
-		return append(commands, "muster lab status "+o.Args())
+		return append(commands, t.Muster("lab status"))
 	}
-	commands = append(commands, o.kubectl()+" get nodes -o wide")
+	commands = append(commands, t.Kubectl("get nodes -o wide"))
 	if r.StepID.Replaces() != "" {
-		commands = append(commands, o.kubectl()+" get pods -A -o wide")
+		commands = append(commands, t.Kubectl("get pods -A -o wide"))
 	}
 	return commands
 }

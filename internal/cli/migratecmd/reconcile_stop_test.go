@@ -10,11 +10,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
 	var o reconcileOptions
-	o.Name, o.context, o.resumeArgs = "atlas.k8s.local", "atlas", " --context atlas"
+	o.Name, o.context, o.resumeArgs = "atlas.k8s.local", "atlas", shell.Command("--context atlas")
 	for name, tt := range map[string]struct {
 		direction journal.Direction
 		result    reconcile.Result
@@ -31,7 +32,7 @@ func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
                kubectl --context atlas get nodes -o wide
                kubectl --context atlas get pods -A -o wide
   resume       muster reconcile cluster atlas.k8s.local --context atlas --yes
-  roll back    muster reconcile rollback atlas.k8s.local   # a dry run`,
+  roll back    dry run: muster reconcile rollback atlas.k8s.local`,
 		},
 		"a change during a rollback": {
 			journal.Back,

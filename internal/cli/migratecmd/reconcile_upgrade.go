@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
@@ -34,6 +35,9 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 		}
 		o.verdict = &v
 		findings.Warn(w, v)
+		if v.Problem.DespiteTerraform != "" { // an earlier release made such plans unasked
+			console.Warnf(w, "%s", v.Problem.TerraformRisk())
+		}
 	}
 	in := o.verdict.Input
 	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
@@ -43,7 +47,7 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 // verdictOptions asks for the verdict on a plan that exists.
 func (o *reconcileOptions) verdictOptions(ctx context.Context, p plan.Plan) verdict.Options {
 	ask := verdict.Options{
-		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Commands: audit.Commands{Kops: o.kopsBefore, State: o.StateArg()},
+		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Reader: o.Shell().WithKops(o.kopsBefore),
 		Find: func(context.Context, plan.Problem) (plan.Plan, error) { return p, nil },
 	}
 	if o.apiWorks {

@@ -104,7 +104,7 @@ func (f *stepFlags) readPlan(ctx context.Context, s console.Streams) (plan.File,
 
 // checkStep refuses a step that is given, and is not one in which the plan or its rollback applies Terraform.
 func checkStep(s terraform.Step) error {
-	steps := slices.DeleteFunc(slices.Clone(s.Plan), func(id plan.StepID) bool { return !terraform.IsApplyStep(id) })
+	steps := slices.DeleteFunc(slices.Clone(s.Plan), func(id plan.StepID) bool { return !id.Applies() })
 	for _, id := range plan.StepIDs() {
 		if id.Restores() != "" && !slices.Contains(steps, id) {
 			steps = append(steps, id)

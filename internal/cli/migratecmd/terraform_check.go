@@ -100,7 +100,7 @@ func currentStep(run *runstate.Status) (plan.StepID, error) {
 	switch {
 	case !ok:
 		return "", console.Refusef("the run has no step left, so there is nothing to check this plan against")
-	case !terraform.IsApplyStep(next.ID):
+	case !next.ID.Applies():
 		return "", console.Refusef("the run is at step %d (%s), which applies no Terraform", next.Number, next.ID)
 	}
 	return next.ID, nil

@@ -195,6 +195,9 @@ func (o *planOptions) findAndPrint(ctx context.Context, s console.Streams, p pla
 // print prints a plan, or the result of --explain, --why-not, --diff or --spec-changes.
 func (o *planOptions) print(ctx context.Context, s console.Streams, found plan.Plan, facts []plan.Fact) error {
 	p := found.Problem
+	if ask, _ := o.plannerOptions(); ask.Via == "" && p.Via == plan.Terraform {
+		fmt.Fprintln(s.Err, "muster: Terraform seems to manage the cluster, so this is a plan --via terraform; if it does not, pass --via kops")
+	}
 	found.BinaryVersion = daemon.Version()
 	file := plan.NewFile(found, facts)
 	changes, err := specchange.Of(found, o.current)

@@ -6,7 +6,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
@@ -55,7 +54,7 @@ muster reconcile refuses to start the plan.
 				return err
 			}
 			v, err := verdict.Of(cmd.Context(), seen, verdict.Options{
-				Ask: ask, API: via, NoProbes: true, Commands: audit.Commands{State: flags.StateArg()}, FindKops: verdict.InstalledKops(cmd.Context()),
+				Ask: ask, API: via, NoProbes: true, Reader: flags.Shell(), FindKops: verdict.InstalledKops(cmd.Context()),
 			})
 			if err = cmp.Or(err, v.PlanErr); errors.Is(err, cloud.ErrUsage) {
 				return console.UsageError{Err: err}

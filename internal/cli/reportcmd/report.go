@@ -22,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/sshsig"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // signatureNamespace is the OpenSSH signature namespace of reports, so that a signature made for another purpose is not
@@ -199,7 +200,7 @@ func readSignKey(ctx context.Context, s console.Streams, file, path string) (ssh
 	key, err := sshsig.ReadKey(data)
 	switch {
 	case errors.Is(err, sshsig.ErrEncrypted):
-		return nil, console.Usagef("--sign-key %s: %w; leave --sign-key out and sign with ssh-keygen -Y sign -f %s -n %s %s", file, err, file, signatureNamespace, path)
+		return nil, console.Usagef("--sign-key %s: %w; leave --sign-key out and sign with %s", file, err, shell.Command("ssh-keygen -Y sign -f %s -n %s %s", file, signatureNamespace, path))
 	case err != nil:
 		return nil, console.Usagef("--sign-key %s: %w", file, err)
 	}

@@ -62,8 +62,8 @@ func TestTheStateStoreIsFoundAsKopsFindsIt(t *testing.T) {
 			newHome(t, tt.files)
 			t.Setenv("KOPS_STATE_STORE", tt.env)
 			f, cmd := parseFlags(t, tt.line)
-			if err := f.ParseName(cmd, []string{"a"}); err != nil || f.State != tt.want || f.Args() != tt.wantArgs {
-				t.Errorf("got %q as %q, %v; want %q as %q", f.State, f.Args(), err, tt.want, tt.wantArgs)
+			if err := f.ParseName(cmd, []string{"a"}); err != nil || f.State != tt.want || f.Shell().Args().String() != tt.wantArgs {
+				t.Errorf("got %q as %q, %v; want %q as %q", f.State, f.Shell().Args().String(), err, tt.want, tt.wantArgs)
 			}
 		})
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Timeout bounds what a command does with the state store, waiting for
@@ -81,30 +82,12 @@ func (f *Flags) ParseName(cmd *cobra.Command, args []string) error {
 	return f.RequireName()
 }
 
-// StateArg returns the state store's URL if a command of Muster or kOps needs it as --state. It is empty for the default.
-func (f *Flags) StateArg() string {
+// Shell returns how a printed command names the same cluster. It leaves out a state store that Muster and kOps find by themselves.
+func (f *Flags) Shell() shell.Target {
 	if f.State == cmp.Or(os.Getenv("KOPS_STATE_STORE"), f.fileState) {
-		return ""
+		return shell.Target{Name: f.Name}
 	}
-	return f.State
-}
-
-// Args returns the arguments that name the same cluster in another command.
-func (f *Flags) Args() string {
-	if state := f.StateArg(); state != "" {
-		return console.Quote(f.Name) + " --state " + console.Quote(state)
-	}
-	return console.Quote(f.Name)
-}
-
-// ExportCommand returns the command with which kOps writes a context of the cluster, with new credentials, into a kubeconfig;
-// into the default one if that is empty.
-func (f *Flags) ExportCommand(kubeconfig string) string {
-	command := "kops export kubeconfig --name " + f.Args()
-	if kubeconfig != "" {
-		command += " --kubeconfig " + console.Quote(kubeconfig)
-	}
-	return command + " --admin"
+	return shell.Target{Name: f.Name, State: f.State}
 }
 
 // RequireName refuses flags without the name of a cluster.

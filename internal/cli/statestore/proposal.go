@@ -55,7 +55,8 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 		before := was.Refusals(was.DNSMode(r), r)
 		accepted = func(f cluster.Refusal) bool {
 			// A group may be without its list for a while: muster install and uninstall go one by one.
-			return slices.Contains(before, f) || f.Code == cluster.CodeNoLoadBalancer && was.UsesNoneDNS() && was.WorkersHaveBoothook()
+			existed := slices.ContainsFunc(before, func(old cluster.Refusal) bool { return old.String() == f.String() })
+			return existed || f.Code == cluster.CodeNoLoadBalancer && was.UsesNoneDNS() && was.WorkersHaveBoothook()
 		}
 		gossiped = was.UsesLegacyGossip(kops.MigrationRelease)
 	}

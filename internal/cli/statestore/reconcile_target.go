@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // RunTarget names the cluster whose plan is carried out: one in a state store, or
@@ -45,7 +46,7 @@ func (f *RunTarget) Resolve(cmd *cobra.Command, args []string) error {
 		name = st.Cluster
 	case name != "": // the journal outlives the lab
 	case errors.Is(err, labctl.ErrNoLab):
-		return console.Usagef("%w --dir %s", err, f.Dir)
+		return console.Usagef("%w %s", err, f.Shell().Args())
 	default:
 		return err
 	}
@@ -53,20 +54,19 @@ func (f *RunTarget) Resolve(cmd *cobra.Command, args []string) error {
 	return os.MkdirAll(labctl.StoreDir(dir), 0o755)
 }
 
-// Args returns the arguments that name the same cluster in another command.
-func (f *RunTarget) Args() string {
-	if f.Dir != "" {
-		return "--dir " + console.Quote(f.Dir)
-	}
-	return f.Flags.Args()
+// Shell is [Flags.Shell], or names the lab.
+func (f *RunTarget) Shell() shell.Target {
+	t := f.Flags.Shell()
+	t.Lab = f.Dir
+	return t
 }
 
 // StartCommand returns the command that starts a run.
-func (f *RunTarget) StartCommand() string {
+func (f *RunTarget) StartCommand() shell.Line {
 	if f.Dir != "" {
-		return "muster reconcile lab " + f.Args() + " --plan FILE"
+		return f.Shell().Muster("reconcile lab").Add("--plan FILE")
 	}
-	return "muster migrate " + f.Args()
+	return f.Shell().Muster("migrate")
 }
 
 // Current reads the run under way, or else the last one.

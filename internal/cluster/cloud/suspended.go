@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // NeededProcesses returns those of some Auto Scaling processes without which a group does not replace an instance that was terminated
@@ -27,15 +28,15 @@ func NeededProcesses(processes []string, role cluster.Role, loadBalanced bool) [
 }
 
 // CheckReplaces returns an error, which says what to do, if suspended processes keep the group from replacing an instance.
-func (g Group) CheckReplaces() error {
+func (g Group) CheckReplaces(t shell.Target) error {
 	if len(g.Suspended) == 0 {
 		return nil
 	}
 	return fmt.Errorf("the Auto Scaling group of %s has %s suspended, so a terminated instance would get no working replacement; "+
-		"check spec.suspendProcesses, and run: %s", g.Name, strings.Join(g.Suspended, ", "), g.ResumeCommand())
+		"check spec.suspendProcesses, and run: %s", g.Name, strings.Join(g.Suspended, ", "), g.ResumeCommand(t))
 }
 
 // ResumeCommand returns the command that resumes the suspended processes.
-func (g Group) ResumeCommand() string {
-	return "aws autoscaling resume-processes --auto-scaling-group-name " + g.ID + " --scaling-processes " + strings.Join(g.Suspended, " ")
+func (g Group) ResumeCommand(t shell.Target) shell.Line {
+	return t.AWS("autoscaling resume-processes --auto-scaling-group-name %s --scaling-processes %s", g.ID, g.Suspended)
 }

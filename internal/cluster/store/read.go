@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // concurrentReads bounds the objects of one cluster that are read at a time.
@@ -77,7 +78,7 @@ func Read(ctx context.Context, s Store, name string) (*Cluster, error) {
 	if errors.Is(err, ErrNotFound) {
 		return nil, &Error{
 			Where: s.URL(), What: fmt.Sprintf("no cluster %q", name),
-			Next: "list the clusters with muster get clusters --state " + s.URL(), Err: ErrNotFound,
+			Next: "list the clusters with " + shell.Command("muster get clusters --state %s", s.URL()).String(), Err: ErrNotFound,
 		}
 	}
 	if err != nil {

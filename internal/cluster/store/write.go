@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Write is one object to be written over the version that was read.
@@ -144,7 +146,7 @@ func rollBack(ctx context.Context, s Store, writes []Write, made []Version, next
 		return cause
 	}
 	cluster, _, _ := strings.Cut(writes[0].Old.Key, "/")
-	e.Next = fmt.Sprintf("review the current state (muster export cluster %s --state %s), then run the command again to finish the change", cluster, s.URL())
+	e.Next = fmt.Sprintf("review the current state (%s), then run the command again to finish the change", shell.Target{Name: cluster, State: s.URL()}.Muster("export cluster"))
 	return e
 }
 

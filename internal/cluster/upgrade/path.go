@@ -7,6 +7,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Start is where an upgrade path begins.
@@ -15,6 +17,8 @@ type Start struct {
 	Spec    kops.Spec
 	// KopsVersion is the kOps that last updated the cluster; empty if unknown.
 	KopsVersion string
+	// Shell is how the commands name the cluster. They name the binary themselves.
+	Shell shell.Target
 	// Systems returns the operating system of each instance group for which it is known. It is called only if there is a path.
 	Systems func() map[string]kops.OS
 }
@@ -28,8 +32,11 @@ func MigrationMinimum() kops.Versions {
 type Path struct {
 	// Assumed lists the assumptions about where the path starts.
 	Assumed []string `json:"assumed,omitempty"`
-	// Stages is empty if the cluster's Kubernetes version is unreadable, or too old for any known path.
-	Stages []Stage `json:"stages"`
+	// Stages is empty if no path is known. WhyNone then says why.
+	Stages  []Stage `json:"stages"`
+	WhyNone string  `json:"whyNone,omitempty"`
+	// Alternatives are other ways to leave gossip, if the path is long or there is none.
+	Alternatives []string `json:"alternatives,omitempty"`
 }
 
 // Stage is one upgrade, which replaces every node.
@@ -40,8 +47,12 @@ type Stage struct {
 	First []Prerequisite `json:"first,omitempty"`
 	// Commands are to be run with this stage's kOps.
 	Commands []string `json:"commands"`
+	// Notes say what to fill into them.
+	Notes []string `json:"notes,omitempty"`
 	// ControlPlaneFirst is true if the commands replace the control plane before they update the workers' launch templates.
 	ControlPlaneFirst bool `json:"controlPlaneFirst"`
+
+	script shell.Script // the commands, with kops named after its version
 }
 
 // String returns "kOps 1.29.2 with Kubernetes 1.29.15" and the like.
@@ -53,7 +64,7 @@ func (s Stage) String() string {
 func (p *Path) Summary() string {
 	switch len(p.Stages) {
 	case 0:
-		return fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", kops.OldestKubernetes(kops.OldestReleaseWithUpgradePath))
+		return p.WhyNone
 	case 1:
 		return fmt.Sprintf("upgrade first to %s", p.Stages[0])
 	}
@@ -70,18 +81,53 @@ func FindPath(start Start, goal kops.Versions) *Path {
 	if (!ok || minor >= goal.Kubernetes) && (err != nil || release >= goal.Kops) {
 		return nil
 	}
-	if !ok || minor < kops.OldestKubernetes(kops.OldestReleaseWithUpgradePath) {
-		return &Path{Stages: []Stage{}}
+	oldest := kops.OldestKubernetes(kops.OldestReleaseWithUpgradePath)
+	path := &Path{Stages: []Stage{}, WhyNone: fmt.Sprintf("an upgrade path is known only from a spec.kubernetesVersion of 1.%d or later", oldest)}
+	if !ok {
+		return path
 	}
-	from, assumed := startingVersions(release, minor)
-	path, pending := &Path{Assumed: assumed}, newChecklist(start)
-	for last := false; !last; {
-		to := start.nextVersions(from, goal)
-		last = to.Kubernetes >= goal.Kubernetes
-		path.Stages = append(path.Stages, start.buildStage(from, to, pending.takeDue(from, to, last)))
-		from = to
+	if minor >= oldest {
+		from, assumed := startingVersions(release, minor)
+		path.Assumed = assumed
+		path.Stages, path.WhyNone = start.stages(from, goal)
+	}
+	if n := len(path.Stages); start.gossips() && (n == 0 || n >= longPath) {
+		path.Alternatives = start.alternatives()
 	}
 	return path
+}
+
+// longPath is the number of stages from which a path has alternatives.
+const longPath = 3
+
+func (s Start) stages(from, goal kops.Versions) (all []Stage, whyNone string) {
+	pending := newChecklist(s)
+	for last := false; !last; {
+		to := s.nextVersions(from, goal)
+		if s.losesWorkersWith(to.Kops) {
+			return []Stage{}, fmt.Sprintf("no upgrade path keeps gossip: Kubernetes 1.%d needs a kOps from %s to %s here, and with those no gossip worker joins on GCE",
+				to.Kubernetes, kops.NoGossipJoinOnGCE.First(), kops.NoGossipJoinOnGCE.Last())
+		}
+		last = to.Kubernetes >= goal.Kubernetes
+		all = append(all, s.buildStage(from, to, pending.takeDue(from, to, last)))
+		from = to
+	}
+	return all, ""
+}
+
+func (s Start) gossips() bool { return s.Cluster.DNSMode(kops.LastGossipOnlyRelease) == cluster.Gossip }
+
+// losesWorkersWith reports whether a new worker would not join with a release's latest patch.
+func (s Start) losesWorkersWith(r kops.Release) bool {
+	return s.Cluster.Cloud == cluster.GCE && s.gossips() && r.Has(kops.NoGossipJoinOnGCE)
+}
+
+func (s Start) alternatives() []string {
+	return []string{
+		fmt.Sprintf("Switch to DNS mode None earlier: on %s, kOps has it from %s on. Muster cannot run that migration, and nothing checks that nodes "+
+			"keep the API meanwhile, so try it on a test cluster.", s.Cluster.Cloud, kops.FirstWithNone(s.Cluster.Cloud)),
+		"Create a new cluster with DNS mode None and today's kOps, and move the workloads to it.",
+	}
 }
 
 // startingVersions returns the versions that a path starts from, and what that assumes. release is 0 if it is not known.
@@ -119,7 +165,10 @@ func (s Start) nextVersions(from, goal kops.Versions) kops.Versions {
 	case release.Has(kops.RefusesFlannel) && s.Spec.Cluster.At("networking", "flannel").IsSet():
 		release = kops.RefusesFlannel.Last() + 1
 	}
-	return kops.Versions{Kops: max(release, from.Kops), Kubernetes: minor}
+	if release = max(release, from.Kops); s.losesWorkersWith(release) && kops.Runs(kops.LastGossipOnlyRelease, minor) {
+		release = kops.LastGossipOnlyRelease
+	}
+	return kops.Versions{Kops: release, Kubernetes: minor}
 }
 
 // buildStage returns one stage of an upgrade path, with its kOps commands. first is what to do before the stage.
@@ -131,9 +180,9 @@ func (s Start) buildStage(from, to kops.Versions, first []Prerequisite) Stage {
 	}
 	if to.Kubernetes != from.Kubernetes {
 		stage.KubernetesVersion = fmt.Sprintf("1.%d.%d", to.Kubernetes, kops.RecommendedPatch(to.Kubernetes))
-		stage.Commands = []string{s.editCommand(to.Kops, stage.KubernetesVersion)}
 	}
-	stage.Commands = append(stage.Commands, s.applyCommands(stage.ControlPlaneFirst)...)
+	stage.script = s.script(s.Shell.WithKops("kops-"+stage.KopsVersion), stage, from, to)
+	stage.Commands, stage.Notes = lists.Map(s.script(s.Shell.WithKops(""), stage, from, to).Commands, shell.Line.String), stage.script.Notes
 	return stage
 }
 

@@ -32,7 +32,7 @@ func newChecklist(start Start) *checklist {
 func (c *checklist) takeDue(from, to kops.Versions, last bool) []Prerequisite {
 	due := c.replaceImages(from.Kops, to, last)
 	minor, _ := c.start.Cluster.KubernetesMinor()
-	cluster := kops.Cluster{Name: c.start.Cluster.Name, Cloud: string(c.start.Cluster.Cloud), Kubernetes: minor, Spec: c.start.Spec}
+	cluster := kops.Cluster{Shell: c.start.Shell.WithKops(""), Cloud: string(c.start.Cluster.Cloud), Kubernetes: minor, Spec: c.start.Spec}
 	c.changes = slices.DeleteFunc(c.changes, func(change kops.Change) bool {
 		if !change.IsDue(from, to) {
 			return false
@@ -42,7 +42,7 @@ func (c *checklist) takeDue(from, to kops.Versions, last bool) []Prerequisite {
 		}
 		return true
 	})
-	return slices.Concat(due, c.recentDifferences(from.Kops, to.Kops), c.skippedCilium(from.Kops, to.Kops))
+	return slices.Concat(due, c.recentDifferences(from.Kops, to.Kops), c.skippedCilium(from.Kops, to.Kops), c.skippedOnGCE(from.Kops, to.Kops))
 }
 
 // recentDifferences returns the spec's problems that [kops.CheckSpec] says block an upgrade from one kOps release to the other.
@@ -135,5 +135,17 @@ func (c *checklist) skippedCilium(from, to kops.Release) []Prerequisite {
 	return []Prerequisite{{
 		Text:   fmt.Sprintf("Try this stage on a test cluster: kOps takes Cilium from 1.%d to 1.%d, and Cilium tests only upgrades by one minor version.", was, will),
 		Source: "https://docs.cilium.io/en/stable/operations/upgrade/",
+	}}
+}
+
+// skippedOnGCE explains the stage that goes past the releases with which no gossip worker joins.
+func (c *checklist) skippedOnGCE(from, to kops.Release) []Prerequisite {
+	broken := kops.NoGossipJoinOnGCE
+	if !c.start.losesWorkersWith(broken.First()) || broken.EndedBefore(from) || !broken.EndedBefore(to) {
+		return nil
+	}
+	return []Prerequisite{{
+		Text:   fmt.Sprintf("Use no kOps from %s up to this one, and try this stage on a test cluster: on GCE no gossip worker joins with %[1]s to 1.34.2, or with 1.35.0.", broken.First()),
+		Source: "https://github.com/kubernetes/kops/pull/18307",
 	}}
 }

@@ -2,40 +2,42 @@ package upgrade
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
-// editCommand returns the command that sets the Kubernetes version.
-func (s Start) editCommand(r kops.Release, version string) string {
-	if !r.Has(kops.EditSetFlag) {
-		return fmt.Sprintf("kops edit cluster --name %s   # set kubernetesVersion: %s", s.Cluster.Name, version)
+// script returns the commands of a stage.
+func (s Start) script(t shell.Target, stage Stage, from, to kops.Versions) (script shell.Script) {
+	switch edit := t.Kops("edit cluster"); {
+	case to.Kubernetes == from.Kubernetes:
+	case to.Kops.Has(kops.EditSetFlag):
+		script.Commands = []shell.Line{edit.Add("--set spec.kubernetesVersion=%s", stage.KubernetesVersion)}
+	default:
+		script = shell.Script{Notes: []string{"In the editor, set kubernetesVersion to " + stage.KubernetesVersion}, Commands: []shell.Line{edit}}
 	}
-	return fmt.Sprintf("kops edit cluster --name %s --set spec.kubernetesVersion=%s", s.Cluster.Name, version)
+	return script.Then(s.applyScript(t, to.Kops, stage.ControlPlaneFirst))
 }
 
-// applyCommands returns the commands that apply the spec and replace the nodes (v1.36.2:docs/tutorial/upgrading-kubernetes.md).
-func (s Start) applyCommands(controlPlaneFirst bool) []string {
-	kops := func(verb, flags string) string {
-		return fmt.Sprintf("kops %s cluster --name %s %s", verb, s.Cluster.Name, flags)
-	}
-	render, roll := kops("update", "--target terraform --out ."), kops("rolling-update", "--yes")
-	switch terraform := s.Spec.UsesTerraform(); {
-	case terraform && controlPlaneFirst: // kops reconcile refuses Terraform
-		return []string{
-			render, "terraform apply -target=RESOURCE   # one -target for each control-plane group in terraform state list",
-			kops("rolling-update", "--instance-group-roles control-plane,apiserver --yes"), "terraform apply", roll,
+// applyScript returns the commands that apply the spec and replace the nodes (v1.36.2:docs/tutorial/upgrading-kubernetes.md).
+func (s Start) applyScript(t shell.Target, r kops.Release, controlPlaneFirst bool) shell.Script {
+	update, roll := s.Spec.UpdateCommands(t, r), t.Kops("rolling-update cluster")
+	switch {
+	case controlPlaneFirst && s.Spec.UsesTerraform(): // kops reconcile refuses Terraform
+		return shell.Script{
+			Notes: []string{"Give one -target for each control-plane group in terraform state list"},
+			Commands: append(slices.Insert(update, len(update)-1,
+				shell.Command("terraform apply -target=RESOURCE"), roll.Add("--instance-group-roles control-plane,apiserver --yes")), roll.Add("--yes")),
 		}
-	case terraform:
-		return []string{render, "terraform apply", roll}
 	case controlPlaneFirst:
-		return []string{kops("reconcile", "--yes")}
+		return shell.Script{Commands: []shell.Line{t.Kops("reconcile cluster").Add("--yes")}}
 	}
-	return []string{kops("update", "--yes"), roll}
+	return shell.Script{Commands: append(update, roll.Add("--yes"))}
 }
 
-// CommandPatterns groups consecutive stages with the same procedure, and yields a heading and the commands of each
-// group's first stage.
+// CommandPatterns groups consecutive stages with the same procedure, and yields a heading and the lines of a script
+// for each group's first stage, in which kops is named after its version.
 func (p *Path) CommandPatterns(yield func(heading string, commands []string) bool) {
 	for first, end := 0, 0; first < len(p.Stages); first = end {
 		for end < len(p.Stages) && p.Stages[end].ControlPlaneFirst == p.Stages[first].ControlPlaneFirst {
@@ -45,7 +47,7 @@ func (p *Path) CommandPatterns(yield func(heading string, commands []string) boo
 		if end > first+1 {
 			heading += fmt.Sprintf(", and likewise up to stage %d", end)
 		}
-		if !yield(heading+":", p.Stages[first].Commands) {
+		if !yield(heading+":", p.Stages[first].script.Lines()) {
 			return
 		}
 	}

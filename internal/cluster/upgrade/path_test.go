@@ -9,6 +9,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // tagBounds is a line of testdata/kops-bounds.txt.
@@ -81,6 +83,7 @@ func startAt(t *testing.T, version, kubernetes, fields string) Start {
 		t.Fatal(err)
 	}
 	return Start{
+		Shell:   shell.Target{Name: "a.k8s.local"},
 		Cluster: &cluster.Cluster{Name: "a.k8s.local", Cloud: cluster.AWS, KubernetesVersion: kubernetes},
 		Spec:    spec, KopsVersion: version, Systems: func() map[string]kops.OS { return nil },
 	}
@@ -175,7 +178,7 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"docker: {logDriver: json-file}", "", "remove spec.docker", "1.24.5"},
 		{"", "containerRuntime: containerd", "containerd replaces Docker", "1.20.3"},
 		{"etcdClusters: [{provider: Legacy}]", "etcdClusters: [{provider: Manager}]", "etcd-manager", "1.23.4"},
-		{"etcdClusters: [{version: 2.2.1}]", "etcdClusters: [{version: 3.4.3}]", "etcd", "1.19.3"},
+		{"etcdClusters: [{version: 2.2.1}]", "etcdClusters: [{version: 3.4.3}]", "etcd 3 by", "1.19.3"},
 		{"kubeAPIServer: {enableAdmissionPlugins: [PodSecurityPolicy]}", "kubeAPIServer: {enableAdmissionPlugins: [NodeRestriction]}", "PodSecurityPolicy", "1.25.4"},
 		{"kubeAPIServer: {auditPolicyFile: /srv/kubernetes/audit.yaml}", "kubeAPIServer: {auditPolicyFile: /srv/kubernetes/kube-apiserver/a.yaml}", "auditPolicyFile", "1.22.6"},
 		{"kubeAPIServer: {authorizationMode: RBAC}, authorization: {rbac: {}}", "kubeAPIServer: {authorizationMode: 'Node,RBAC'}, authorization: {rbac: {}}", "Add Node", "1.19.3"},
@@ -183,9 +186,21 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"api: {loadBalancer: {sslCertificate: arn}}", "api: {loadBalancer: {sslCertificate: arn, class: Network}}", "needs an NLB", "1.19.3"},
 		{"api: {loadBalancer: {class: Network}}", "api: {loadBalancer: {class: Classic}}", "--name a.k8s.local --prune", "1.29.2"},
 		{"nonMasqueradeCIDR: 10.64.0.0/10", "nonMasqueradeCIDR: 100.64.0.0/10", "serviceClusterIPRange", "1.28.7"},
-		{"metricsServer: {enabled: true}", "metricsServer: {enabled: true}, certManager: {enabled: true}", "metricsServer", "1.20.3"},
+		{"metricsServer: {enabled: true}", "metricsServer: {enabled: true}, certManager: {enabled: true}", "metrics-server", "1.20.3"},
 		{"cloudConfig: {awsEBSCSIDriver: {enabled: false}}", "cloudConfig: {awsEBSCSIDriver: {enabled: true}}", "EBS CSI", "1.29.2"},
 		{"kubelet: {podInfraContainerImage: pause}", "kubelet: {}", "podInfraContainerImage", "1.35.2"},
+		{"kubelet: {featureGates: {ExpandPersistentVolumes: 'true'}}", "kubelet: {featureGates: {InPlacePodVerticalScaling: 'true'}}", "feature gate", "1.27.3"},
+		{"kubeProxy: {featureGates: {EndpointSliceProxying: 'false'}}", "", "spec.kubeProxy.featureGates.EndpointSliceProxying", "1.22.6"},
+		{"kubeControllerManager: {podEvictionTimeout: 1m}", "", "podEvictionTimeout", "1.27.3"},
+		{"nodeTerminationHandler: {enabled: true, enableScheduledEventDraining: false}",
+			"nodeTerminationHandler: {enableSQSTerminationDraining: false, enableScheduledEventDraining: false}", "enableScheduledEventDraining", "1.26.6"},
+		{"nodeTerminationHandler: {enableRebalanceMonitoring: true}", "nodeTerminationHandler: {enableRebalanceMonitoring: true, enableRebalanceDraining: true}", "only monitor", "1.26.6"},
+		{"", "nodeTerminationHandler: {enabled: false}", "SQS and EventBridge", "1.28.7"},
+		{"externalDns: {watchNamespace: shop}", "externalDns: {watchNamespace: kube-system}", "watchNamespace", "1.22.6"},
+		{"serviceAccountIssuerDiscovery: {discoveryStore: 's3://a.b/c'}", "serviceAccountIssuerDiscovery: {discoveryStore: 's3://a/b.c'}", "without dots", "1.25.4"},
+		{"api: {loadBalancer: {type: Internal}}", "api: {loadBalancer: {type: Internal}}, subnets: [{type: Private}]", "type Private", "1.25.4"},
+		{"kubeAPIServer: {auditWebhookConfigFile: /a/w, auditPolicyFile: /b/p}", "kubeAPIServer: {auditWebhookConfigFile: /a/w, auditPolicyFile: /a/p}", "same directory", "1.26.6"},
+		{"sysctlParameters: ['# net', a=1]", "sysctlParameters: [a=1]", "without =", "1.28.7"},
 		{"karpenter: {enabled: true}", "karpenter: {enabled: false}", "Uninstall Karpenter", "1.35.2"},
 	} {
 		const other = "etcd's volumes" // the note on launch templates
@@ -266,6 +281,34 @@ func TestTerraformPathsNeverUseKopsReconcile(t *testing.T) {
 	for _, s := range stagesOf(startAt(t, "1.29.0", "1.29.3", "target: {terraform: {}}")) {
 		if all := strings.Join(s.Commands, "\n"); strings.Contains(all, "reconcile") || strings.Contains(all, "-target=") != s.ControlPlaneFirst {
 			t.Errorf("%s: got\n%s", s, all)
+		}
+	}
+}
+
+func TestNoStageOnGCEHasAKopsWithWhichGossipWorkersDoNotJoin(t *testing.T) {
+	for _, tt := range []struct{ kops, kubernetes, fields, want string }{
+		{"1.27.1", "1.27.3", "", "1.28.7 1.35.2 1.35.2 1.35.2"},
+		{"1.30.1", "1.28.3", "", "1.35.2 1.35.2 1.35.2"},
+		{"1.34.0", "1.30.3", "", "1.34.3"},
+		{"1.29.2", "1.26.3", "", ""},
+		{"1.27.1", "1.27.3", "networking: {flannel: {}}", ""},
+	} {
+		start := startAt(t, tt.kops, tt.kubernetes, tt.fields)
+		start.Cluster.Cloud = cluster.GCE
+		path := FindPath(start, MigrationMinimum())
+		if got := strings.Join(lists.Map(path.Stages, func(s Stage) string { return s.KopsVersion }), " "); got != tt.want {
+			t.Errorf("%+v: got %q", tt, got)
+		}
+		if tt.want == "" && (!strings.Contains(path.Summary(), "no gossip worker joins") || len(path.Alternatives) == 0) {
+			t.Errorf("%+v: got %q and %q; want the reason, and alternatives", tt, path.Summary(), path.Alternatives)
+		}
+	}
+}
+
+func TestOnlyALongPathHasAlternatives(t *testing.T) {
+	for kubernetes, want := range map[string]int{"1.8.1": 2, "1.28.1": 2, "1.29.1": 0} {
+		if got := FindPath(startAt(t, "", kubernetes, ""), MigrationMinimum()).Alternatives; len(got) != want {
+			t.Errorf("Kubernetes %s: got %q, want %d", kubernetes, got, want)
 		}
 	}
 }

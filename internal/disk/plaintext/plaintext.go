@@ -19,17 +19,11 @@ const Mark = "\ufeff"
 
 // Decode returns the content of a file as UTF-8. For invalid UTF-8 the error names the line.
 func Decode(data []byte) ([]byte, error) {
-	switch {
-	case bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")), bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")):
+	if bytes.HasPrefix(data, []byte("\xff\xfe\x00\x00")) || bytes.HasPrefix(data, []byte("\x00\x00\xfe\xff")) {
 		return nil, fmt.Errorf("is in UTF-32; save it as UTF-8")
-	case bytes.HasPrefix(data, []byte("\xff\xfe")):
-		return fromUTF16(data[2:], binary.LittleEndian)
-	case bytes.HasPrefix(data, []byte("\xfe\xff")):
-		return fromUTF16(data[2:], binary.BigEndian)
-	case len(data) > 3 && data[0] != 0 && data[1] == 0 && data[2] != 0 && data[3] == 0:
-		return fromUTF16(data, binary.LittleEndian)
-	case len(data) > 3 && data[0] == 0 && data[1] != 0 && data[2] == 0 && data[3] != 0:
-		return fromUTF16(data, binary.BigEndian)
+	}
+	if units, order := cutUTF16(data); order != nil {
+		return fromUTF16(units, order)
 	}
 	text := bytes.TrimPrefix(data, []byte(Mark))
 	if utf8.Valid(text) {
@@ -46,6 +40,27 @@ func Decode(data []byte) ([]byte, error) {
 		}
 		rest = rest[size:]
 	}
+}
+
+// IsUTF16 reports whether a file is in UTF-16, as Windows PowerShell writes them.
+func IsUTF16(data []byte) bool {
+	_, order := cutUTF16(data)
+	return order != nil
+}
+
+// cutUTF16 returns a file without its byte-order mark, and its byte order; nil if it is not in UTF-16.
+func cutUTF16(data []byte) (units []byte, order binary.ByteOrder) {
+	switch {
+	case bytes.HasPrefix(data, []byte("\xff\xfe")):
+		return data[2:], binary.LittleEndian
+	case bytes.HasPrefix(data, []byte("\xfe\xff")):
+		return data[2:], binary.BigEndian
+	case len(data) > 3 && data[0] != 0 && data[1] == 0 && data[2] != 0 && data[3] == 0:
+		return data, binary.LittleEndian
+	case len(data) > 3 && data[0] == 0 && data[1] != 0 && data[2] == 0 && data[3] != 0:
+		return data, binary.BigEndian
+	}
+	return nil, nil
 }
 
 func fromUTF16(data []byte, order binary.ByteOrder) (utf8Text []byte, err error) {

@@ -186,7 +186,7 @@ var errNotSelected = errors.New("the cluster has another DNS mode")
 
 func (t *collector) verdictOptions(st store.Store) verdict.Options {
 	o := verdict.Options{Ask: t.Ask, Accepted: t.Accepted, NoProbes: !t.Probes, Contexts: verdict.NoContext, FindKops: t.FindKops}
-	o.Commands.State = st.URL() // the reader's shell may have another environment
+	o.Reader.State = st.URL() // the reader's shell may have another environment
 	if t.APIs {
 		o.Contexts = verdict.OwnContext
 	}

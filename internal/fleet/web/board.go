@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/inventory"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 const (
@@ -44,8 +45,8 @@ type Config struct {
 	Take func(context.Context, inventory.Config) ([]inventory.Row, error)
 	// Labs are the stores of labs, which have journals and nothing to audit.
 	Labs []store.Store
-	// Args returns the arguments that name a cluster of a store in the commands that pages suggest.
-	Args func(storeURL, name string) string
+	// Shell returns how the commands that pages suggest name a cluster of a store.
+	Shell func(storeURL, name string) shell.Target
 }
 
 // Board has the latest known state of a fleet, and serves it as pages. [Board.Run] keeps it up to date.

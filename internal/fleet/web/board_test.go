@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // scene is a board of the clusters c0, c1 and so on, and the store as the board sees it.
@@ -57,7 +58,7 @@ func (s *scene) Names(ctx context.Context, prefix string) ([]string, error) {
 func play(t *testing.T, clusters int, scenario func(*scene)) {
 	synctest.Test(t, func(t *testing.T) {
 		s := &scene{t: t}
-		cfg := Config{Args: func(_, name string) string { return name }, Labs: []store.Store{s}}
+		cfg := Config{Shell: func(_, name string) shell.Target { return shell.Target{Name: name} }, Labs: []store.Store{s}}
 		if clusters > 0 {
 			cfg.Inventory.Stores, cfg.Labs = cfg.Labs, nil
 		}

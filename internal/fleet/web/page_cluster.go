@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 const (
@@ -22,8 +23,8 @@ const (
 	maxSquares = 60
 )
 
-// clusterPage shows one cluster. args name it in commands.
-func (v view) clusterPage(it item, args string) (html string) {
+// clusterPage shows one cluster.
+func (v view) clusterPage(it item, t shell.Target) (html string) {
 	return v.renderPage(it.title()+": "+it.word, it.word+" "+it.detail, func(p *page.Page) {
 		p.Put(`%s<h1>%s</h1><ul class="facts">`, backLink, it.title())
 		for _, fact := range slices.Concat([]string{it.dnsModeText(), string(it.Cloud), prefixIfNotEmpty("kOps ", it.KopsVersion), it.Store}, it.labels()) {
@@ -32,7 +33,7 @@ func (v view) clusterPage(it item, args string) (html string) {
 			}
 		}
 		p.Put(`</ul>`)
-		it.putCurrentStatus(p, args)
+		it.putCurrentStatus(p, t)
 		if r := it.run; r != nil {
 			p.Put(`<div id="panels" class="panels">`)
 			r.putGroups(p)
@@ -63,7 +64,7 @@ func prefixIfNotEmpty(prefix, text string) string {
 }
 
 // putCurrentStatus shows the cluster's status, what comes next, and the command to run.
-func (it item) putCurrentStatus(p *page.Page, args string) {
+func (it item) putCurrentStatus(p *page.Page, t shell.Target) {
 	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker was found. See what was not checked.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)}[it.kind]
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.statusBadge(), cmp.Or(it.detail, fine))
 	lines := [][2]string{{"Migration", describeMigrationCost(it.Cost)}}
@@ -82,7 +83,7 @@ func (it item) putCurrentStatus(p *page.Page, args string) {
 	p.Put(`</dl>`)
 	if it.next != "" {
 		p.Put(`<code><span>muster</span>`)
-		for word := range strings.SplitSeq(it.next+" "+args, " ") { // lines break between words, not at hyphens
+		for word := range strings.SplitSeq(shell.Command("%s %s", strings.Fields(it.next), t.Args()).String(), " ") { // lines break between words, not at hyphens
 			p.Put(` <span>%s</span>`, word)
 		}
 		p.Put(`</code>`)

@@ -3,7 +3,6 @@ package web
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/fleet/inventory"
 	"github.com/muster-dev/muster/internal/lists"
@@ -79,7 +78,7 @@ func (r *run) phase() phase {
 	p := phase{needsAttention, state.String(), r.migration.Detail(), "status"}
 	switch next, _ := r.Next(); {
 	case r.migration.Outage != nil:
-		p.detail, p.next = r.migration.Outage.Headline(), strings.TrimPrefix(r.migration.OutageSubcommand(), "reconcile ")
+		p.detail, p.next = r.migration.Outage.Headline(), r.migration.OutageVerb()
 	case state.Active():
 		p.kind, p.next = migrating, ""
 	case state == journal.StatePaused:

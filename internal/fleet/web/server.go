@@ -70,5 +70,5 @@ func (b *Board) renderRequestedPage(query url.Values) (html string) {
 		return v.clusterNotFoundPage(wanted)
 	}
 	b.updateCluster(wanted, func(m *clusterState) { m.lastRequest = time.Now() })
-	return v.clusterPage(v.items[at], b.cfg.Args(wanted.store, wanted.name))
+	return v.clusterPage(v.items[at], b.cfg.Shell(wanted.store, wanted.name))
 }

@@ -86,7 +86,8 @@ type Identity struct {
 	LaunchTemplates []string `json:"launchTemplates,omitempty"`
 }
 
-// Flag is a flag of the command line. It has no values if they may hold a secret.
+// Flag is a flag of the command line. It has no values if they may hold a secret. Anybody who can write to the state store may have
+// chosen them.
 type Flag struct {
 	Name   string   `json:"name"`
 	Values []string `json:"values,omitempty"`

@@ -18,10 +18,10 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // releasesPage is where people download kOps.
@@ -133,7 +133,7 @@ func explainLookup(path string, err error) error {
 	inPath := filepath.Base(path) == path
 	switch {
 	case inPath && statErr == nil && !info.IsDir():
-		return fmt.Errorf("%w; for the file in this directory, pass %s", notInPath(path), humanize.Shell("./"+path))
+		return fmt.Errorf("%w; for the file in this directory, pass %s", notInPath(path), shell.Command("%s", "./"+path))
 	case inPath && (path == "kops" || statErr != nil):
 		return notInPath(path)
 	case errors.Is(statErr, fs.ErrPermission):
@@ -143,7 +143,7 @@ func explainLookup(path string, err error) error {
 	case info.IsDir():
 		return fmt.Errorf("%s is a directory; pass the path of the kops binary", path)
 	case info.Mode()&0o111 == 0 && runtime.GOOS != "windows":
-		return fmt.Errorf("%s is not executable; run: chmod +x %s", path, humanize.Shell(path))
+		return fmt.Errorf("%s is not executable; run: %s", path, shell.Command("chmod +x %s", path))
 	}
 	return fmt.Errorf("%s is not executable here (%w); check its owner, and whether its file system is mounted noexec", path, errors.Unwrap(err))
 }

@@ -14,8 +14,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Kops is a kops binary of a known version.
@@ -36,20 +36,16 @@ type Kops struct {
 }
 
 // Command returns a command line as it is typed into a shell. A nil Kops, which a dry run may have, is called kops.
-func (k *Kops) Command(args []string) string {
-	line := "kops"
-	if k != nil {
-		line = humanize.Shell(k.Path)
+func (k *Kops) Command(args []string) shell.Line {
+	if k == nil {
+		return shell.Command("kops %s", args)
 	}
-	for _, arg := range args {
-		line += " " + humanize.Shell(arg)
-	}
-	return line
+	return shell.Command("%s %s", k.Path, args)
 }
 
 // Run runs kops and logs its output line by line, with secrets redacted. A failure is a [*RunError].
 func (k *Kops) Run(ctx context.Context, args []string, logf func(string)) error {
-	logf(k.Command(args) + "   (kOps " + k.Version + ")")
+	logf(fmt.Sprintf("%s   (kOps %s)", k.Command(args), k.Version))
 	running, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	var d diagnosis

@@ -115,7 +115,7 @@ func noneIsDestroyed(t *testing.T, found plan.Plan) {
 				continue
 			}
 			replaced++
-			if !strings.Contains(line, "terraform apply -replace=") || !strings.HasPrefix(s.How[i-2], "kubectl drain NODE") {
+			if !strings.Contains(line, "terraform apply -replace=") || !strings.HasPrefix(s.How[i-2], "  kubectl drain NODE") {
 				t.Errorf("step %d, %s: %q", s.Number, s.ID, s.How)
 			}
 		}

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -25,18 +26,23 @@ func (p Problem) WhyManual() string {
 	if why == "" {
 		return ""
 	}
-	return fmt.Sprintf("muster reconcile cannot run this plan on %s: %s; run the steps yourself, in order: muster plan --explain STEP shows the commands, and muster describe cluster %s shows the result", p.Cloud, why, p.Cluster)
+	return fmt.Sprintf("muster reconcile cannot run this plan on %s: %s; run the steps yourself, in order: muster plan --explain STEP shows the commands, and %s shows the result", p.Cloud, why, p.shell().Muster("describe cluster"))
 }
 
-// BalancerField returns the spec setting that creates a load balancer that workers can use.
+// BalancerField returns the spec settings that create a load balancer that workers can use.
 func (p *Problem) BalancerField() string {
-	if p.Cloud == cluster.AWS || p.Cloud == "" {
-		return "spec.api.loadBalancer.class: Network"
+	const class = "spec.api.loadBalancer.class: Network"
+	kind := "spec.api.loadBalancer.type: " + string(cmp.Or(p.BalancerType, cluster.LoadBalancerPublic))
+	switch p.Cloud {
+	case cluster.AWS, "":
+		if p.BalancerType == "" {
+			return class
+		}
+		return kind + " and " + class
+	case cluster.OpenStack: // the first alone cuts off external clients (pkg/model/openstackmodel/firewall.go:289)
+		return kind + " and spec.cloudConfig.openstack.loadbalancer"
 	}
-	if p.Cloud == cluster.OpenStack { // the first alone cuts off external clients (pkg/model/openstackmodel/firewall.go:289)
-		return "spec.api.loadBalancer.type: Public and spec.cloudConfig.openstack.loadbalancer"
-	}
-	return "spec.api.loadBalancer.type: Public"
+	return kind
 }
 
 // UpdatesAllRoles reports whether each update renders the groups of every role.
@@ -74,7 +80,7 @@ var assumeOutdatedNeedGossip = newPhase("the running workers are outdated, and M
 
 // withAllRoleUpdates adapts the steps to clouds where an update cannot be limited to one role.
 func (p *Problem) withAllRoleUpdates(steps []Step) []Step {
-	deleteInstance := "kops delete instance NODE --name " + p.Cluster + " --surge=false --yes"
+	deleteInstance := p.shell().Kops("delete instance NODE").Add("--surge=false --yes").String()
 	for i := range steps {
 		switch t := &steps[i]; {
 		case t.ID.CreatesLoadBalancer():

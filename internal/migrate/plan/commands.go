@@ -1,10 +1,11 @@
 package plan
 
 import (
-	"strings"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // commands returns a step's commands, with placeholders for the operator's workspace.
@@ -16,24 +17,24 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 		return []string{"the lab simulates this step"}
 	}
 	t, _ := p.stepByID(id) // an unknown step has no commands
-	lines := t.how
+	var confirm shell.Script
+	if p.Via == Terraform && !p.Observable(id) && p.WhyManual() == "" {
+		confirm.Notes = []string{"Muster cannot observe this step. When it is done, resume the run with --confirmed " + string(id)}
+	}
 	switch {
 	case p.Via == Terraform && t.terraform != nil:
-		lines = t.terraform(w.withPlaceholders(p))
+		return t.terraform(w.withPlaceholders(p)).Then(confirm).Lines()
 	case t.updates != nil:
-		lines = lists.Map(t.updates, p.kopsUpdateLine)
-	case lines == nil:
+		return lists.Map(t.updates, p.kopsUpdateLine)
+	case t.how == nil:
 		return []string{"no command to type: muster reconcile cluster runs this step"}
 	}
-	if p.Via == Terraform && !p.Observable(id) && p.WhyManual() == "" {
-		lines = append(lines, "# Muster cannot observe this step. When it is done, resume the run with --confirmed "+string(id))
-	}
-	return lines
+	return slices.Concat(t.how, confirm.Lines())
 }
 
 // kopsUpdateLine returns a kops update as the operator would type it.
 func (p *Problem) kopsUpdateLine(u Update) string {
-	line := "kops " + strings.Join(u.Args(p.Cluster), " ")
+	line := shell.Command("kops %s", u.Args(p.Cluster)).String()
 	if u.Downgrade {
 		return "with your previous kOps (--kops-before): " + line
 	}

@@ -60,7 +60,7 @@ func (p *Problem) classicToNLBSwitchDowntime() Downtime {
 	const minutes = 5
 	return Downtime{Cause: ClassicLoadBalancer, Minutes: minutes, ExternalOnly: true, Description: fmt.Sprintf(
 		"about %d min for kubectl and CI, because kOps deregisters all instances from the Classic Load Balancer before the NLB has targets; "+
-			"afterwards each client needs a new kubeconfig (kops export kubeconfig --name %s); nodes are not affected", minutes, p.Cluster)}
+			"afterwards each client needs a new kubeconfig (%s); nodes are not affected", minutes, p.shell().Kops("export kubeconfig"))}
 }
 
 func (p *Problem) controlPlaneReplacementDowntime() Downtime {

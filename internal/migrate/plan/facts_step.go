@@ -8,45 +8,54 @@ import (
 )
 
 // ChangedByOthers compares the facts from before a step with current ones, and describes the differences that the step cannot
-// have caused, one line each. It ignores what autoscaling changes, and what could not be read either time: an incomplete
-// observation is no evidence of a change.
-func (p Problem) ChangedByOthers(s Planned, then, now []Fact) []string {
-	skip := func(f Fact) bool {
-		finalUpdate := s.Last && p.Via == Kops && f.What == templateFact
-		return finalUpdate || p.mayChange(s.ID, f) || !isReadable(f, then) || !isReadable(f, now)
-	}
+// have caused, one line each. left are that step and those after it. It ignores what autoscaling changes, and what could not be
+// read either time: an incomplete observation is no evidence of a change.
+func (p Problem) ChangedByOthers(left []Planned, then, now []Fact) []string {
+	skip := func(f Fact) bool { return p.mayChange(left, f) || !isReadable(f, then) || !isReadable(f, now) }
 	return Changed(slices.DeleteFunc(slices.Clone(then), skip), slices.DeleteFunc(slices.Clone(now), skip))
 }
 
-// mayChange reports whether a step is expected to change an observed fact, such as the spec or a launch template.
-func (p *Problem) mayChange(step StepID, f Fact) bool {
-	switch f.What {
+// mayChange reports whether the first of the steps left is expected to change an observed fact, such as the spec or a launch template.
+func (p *Problem) mayChange(left []Planned, f Fact) bool {
+	switch step := left[0].ID; f.What {
 	case SpecFact:
 		return step.EditsSpec()
 	case loadBalancerFact:
 		return p.Via == Lab || step.CreatesLoadBalancer() || step.traits().deletes == classicLoadBalancer
 	case templateFact:
-		return !p.keepsTemplate(step, f.Subject)
+		return !p.keepsTemplate(left, f.Subject)
 	}
 	return true
 }
 
-// keepsTemplate reports whether a step is known to leave the launch template of an instance group as it is.
-func (p *Problem) keepsTemplate(step StepID, group string) bool {
+// keepsTemplate reports whether the first of the steps left is known to leave the launch template of an instance group as it is.
+func (p *Problem) keepsTemplate(left []Planned, group string) bool {
 	i := slices.IndexFunc(p.Groups, func(g Group) bool { return g.Name == group })
 	// Outside AWS, `kops delete instance` runs an update of all instance groups.
 	if i < 0 || p.Cloud != cluster.AWS || p.Via == Lab {
 		return false
 	}
-	worker := p.Groups[i].Role == cluster.RoleNode
+	step, role := left[0].ID, p.Groups[i].Role
 	switch {
-	case step.Replaces() != "":
-		return worker == (step.Replaces() == cluster.RoleNode) || p.Via == Kops // a pipeline may already have applied the next step
+	case p.Via == Terraform: // a pipeline may already have applied the next step
+		return step.Replaces() == role || !appliesTemplates(left, role) && !appliesTemplates(left[1:], role)
+	case left[0].Last: // it ends with an update of everything
+		return false
 	case step.ChangesTemplates() != "":
-		isLimited := slices.ContainsFunc(p.Updates(step), func(u Update) bool { return u.Roles != "" })
-		return worker != (step.ChangesTemplates() == cluster.RoleNode) && p.Via == Kops && isLimited
+		return step.ChangesTemplates() != role && slices.ContainsFunc(p.Updates(step), func(u Update) bool { return u.Roles != "" })
 	}
-	return step.traits().keepsTemplates && p.Via == Kops
+	return step.Replaces() != "" || step.traits().keepsTemplates
+}
+
+// appliesTemplates reports whether Terraform may change a role's launch templates in the first of the steps left. The last apply
+// has no targets.
+func appliesTemplates(left []Planned, role cluster.Role) bool {
+	if len(left) == 0 || !left[0].ID.Applies() {
+		return false
+	}
+	step := left[0].ID
+	isLast := !slices.ContainsFunc(left[1:], func(s Planned) bool { return s.ID.Applies() })
+	return isLast || step.ChangesTemplates() == role || step.ChangesTemplates() == "" && !step.traits().keepsTemplates
 }
 
 // isReadable reports whether observed shows that the subject of f, such as a launch template, could be read.

@@ -1,11 +1,13 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 func TestOnlyWhatAStepDoesNotChangeIsComparedWithinIt(t *testing.T) {
@@ -49,13 +51,19 @@ func TestOnlyWhatAStepDoesNotChangeIsComparedWithinIt(t *testing.T) {
 		{"autoscaling", cluster.AWS, Kops, StepRollWorkers, scale, ""},
 		{"the update that kops delete instance runs", cluster.DigitalOcean, Kops, StepRollWorkers, updateWorkers, ""},
 		{"a pipeline that is a step ahead", cluster.AWS, Terraform, StepRollWorkers, updatePlane, ""},
+		{"another role's version in an apply", cluster.AWS, Terraform, StepUpdateWorkers, updatePlane, "control-plane   launch template"},
+		{"another role's version, two steps early", cluster.AWS, Terraform, StepCanary, updatePlane, "control-plane   launch template"},
+		{"a version in a step that applies nothing", cluster.AWS, Terraform, StepProve, updatePlane, "control-plane   launch template"},
+		{"the last apply, which has no targets", cluster.AWS, Terraform, StepDropClassic, updatePlane, ""},
 		{"a pipeline that changes what is being rolled out", cluster.AWS, Terraform, StepRollWorkers, updateWorkers, "nodes   launch template"},
 		{"an unreadable launch template", cluster.AWS, Kops, StepRollWorkers, func(o *observed) { o.workers.Template = cloud.Template{} }, ""},
 		{"an unreadable load balancer", cluster.AWS, Kops, StepRollWorkers, func(o *observed) { o.balancers = nil }, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			p := Problem{Cloud: tt.cloud, Via: tt.via, Groups: []Group{{Name: "control-plane", Role: cluster.RoleControlPlane}, {Name: "nodes", Role: cluster.RoleNode}}}
-			got := p.ChangedByOthers(Planned{ID: tt.step}, facts(func(*observed) {}), facts(tt.change))
+			order := []StepID{StepProve, StepSetNone, StepUpdateWorkers, StepCanary, StepRollWorkers, StepUpdateControlPlane, StepNarrow, StepDropClassic}
+			left := lists.Map(order[slices.Index(order, tt.step):], func(id StepID) Planned { return Planned{ID: id} })
+			got := p.ChangedByOthers(left, facts(func(*observed) {}), facts(tt.change))
 			if len(got) != min(len(tt.want), 1) || !strings.Contains(strings.Join(got, ""), tt.want) {
 				t.Errorf("got %q, want %q", got, tt.want)
 			}

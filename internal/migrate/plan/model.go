@@ -25,7 +25,7 @@ func checkModel(model, binaryVersion string) (what, next string) {
 	}
 	with := "the release that started it"
 	if binaryVersion != "" {
-		with = "muster " + humanize.Short(binaryVersion) + ", which made it"
+		with = "Muster " + humanize.Short(binaryVersion) + ", which made it"
 	}
 	return what, "if a run of it has started, finish the run with " + with + "; otherwise make a new plan with muster plan"
 }

@@ -80,7 +80,7 @@ func TestPlanOfAnotherModelIsReadableButNotUsable(t *testing.T) {
 	for name, test := range map[string]struct{ model, binaryVersion, want string }{
 		"of a later muster": {
 			"0123456789ab", "1.4.0",
-			"plan.yaml: made by an incompatible Muster release (cluster model 0123456789ab, and this release has " + Model + "); if a run of it has started, finish the run with muster 1.4.0, which made it; otherwise make a new plan with muster plan",
+			"plan.yaml: made by an incompatible Muster release (cluster model 0123456789ab, and this release has " + Model + "); if a run of it has started, finish the run with Muster 1.4.0, which made it; otherwise make a new plan with muster plan",
 		},
 		"of one from before models had names": {
 			"", "",

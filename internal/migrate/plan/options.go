@@ -4,12 +4,13 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Options are what a plan is made for. The zero value of a field is its default.
 type Options struct {
 	To                 cluster.DNSMode // default: None
-	Via                Executor        // default: Kops
+	Via                Executor        // default: Terraform if it seems to manage the cluster, else Kops
 	Endpoints          Endpoints       // default: Balancer
 	NoTemporaryChanges bool
 	CreateBalancer     bool // implied where the spec has a load balancer
@@ -19,6 +20,8 @@ type Options struct {
 	Assumed bool
 	// Nodes holds what a running node shows of cloud-init, by instance group.
 	Nodes map[string]cloudinit.Evidence
+	// Shell is how the commands in blockers reach the cluster. Default: by its name alone.
+	Shell shell.Target
 
 	// Planned says that a plan has chosen the groups that get the boothook: those in PreserveHosts.
 	Planned       bool

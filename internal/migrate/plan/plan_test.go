@@ -8,6 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 func TestWithTemporaryChangesEachWorkerIsReplacedOnce(t *testing.T) {
@@ -177,7 +178,7 @@ func TestAgainReturnsTheCommandForTheSamePlan(t *testing.T) {
 		"with all that was asked":    {&Problem{To: cluster.Hybrid, Via: Terraform, Endpoints: Addresses, NoTemporaryChanges: true, MaxAway: 3}, "muster plan cluster atlas --state s3://x --to hybrid --via terraform --endpoints list --no-bridge --max-away 3 -o plan.yaml"},
 		"of a lab from its manifest": {withVia(Gossiping(3, 3), Lab), "muster plan -f MANIFEST --to none --via lab -o plan.yaml"},
 	} {
-		if got := test.problem.ReplanCommand("atlas --state s3://x"); got != test.want {
+		if got := test.problem.ReplanCommand(shell.Target{Name: "atlas", State: "s3://x"}).String(); got != test.want {
 			t.Errorf("%s: got %q, want %q", name, got, test.want)
 		}
 	}

@@ -1,11 +1,11 @@
 package plan
 
 import (
-	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Executor identifies what runs a plan. It determines the side effects of steps.
@@ -55,6 +55,12 @@ type Problem struct {
 	NoTemporaryChanges bool `json:"noBridge,omitempty"`
 	// CreateBalancer allows a load balancer to be created, which costs money.
 	CreateBalancer bool `json:"createBalancer,omitempty"`
+	// BalancerType is the type of that load balancer, if the spec has none.
+	BalancerType cluster.LoadBalancerType `json:"balancerType,omitempty"`
+	// Caveats say what the plan's use of a load balancer exposes or ends.
+	Caveats []string `json:"caveats,omitempty"`
+	// DespiteTerraform is why Terraform seems to manage the cluster, if the operator has asked for kOps all the same.
+	DespiteTerraform string `json:"despiteTerraform,omitempty"`
 	// MaxAway is the number of workers that may be away at once in all groups together, at the sizes that the groups had when
 	// the plan was made. A run uses [Problem.Limit].
 	MaxAway int `json:"maxAway,omitempty"`
@@ -108,30 +114,38 @@ func (p Problem) Options() Options {
 	}
 }
 
-// ReplanCommand returns the command that makes the same plan anew. name identifies the
-// cluster in commands; a lab is planned from its manifest instead.
-func (p Problem) ReplanCommand(name string) string {
-	command := fmt.Sprintf("muster plan cluster %s --to %s", name, p.To)
+// ReplanCommand returns the command that makes the same plan anew. A lab is planned from its manifest.
+func (p Problem) ReplanCommand(t shell.Target) shell.Line {
+	command := t.Muster("plan cluster")
 	if p.Via == Lab {
-		command = fmt.Sprintf("muster plan -f MANIFEST --to %s", p.To)
+		command = shell.Command("muster plan -f MANIFEST")
 	}
-	if p.Via != Kops {
-		command += " --via " + string(p.Via)
+	command = command.Flag("--to", string(p.To))
+	if p.Via != Kops || p.DespiteTerraform != "" {
+		command = command.Flag("--via", string(p.Via))
 	}
 	if p.Endpoints != Balancer {
-		command += " --endpoints " + string(p.Endpoints)
+		command = command.Flag("--endpoints", string(p.Endpoints))
 	}
 	if p.NoTemporaryChanges {
-		command += " --no-bridge"
+		command = command.Add("--no-bridge")
 	}
-	if p.CreateBalancer && len(p.Starts) > 0 && !p.firstStartState().NLBExists && !p.hasClassic() { // otherwise the spec implies it
-		command += " --create-balancer"
+	if p.addsFirstBalancer() { // otherwise the spec implies it
+		command = command.Add("--create-balancer")
 	}
 	if maxAway := p.Limit(); !maxAway.IsZero() {
-		command += " --max-away " + maxAway.String()
+		command = command.Flag("--max-away", maxAway.String())
 	}
-	return command + " -o plan.yaml"
+	return command.Add("-o plan.yaml")
 }
+
+// addsFirstBalancer reports whether the plan may create a load balancer for an API that has none.
+func (p Problem) addsFirstBalancer() bool {
+	return p.CreateBalancer && len(p.Starts) > 0 && !p.firstStartState().NLBExists && !p.hasClassic()
+}
+
+// shell returns how commands name the cluster where nothing is known of the operator's machine.
+func (p Problem) shell() shell.Target { return shell.Target{Name: p.Cluster} }
 
 // Group is an instance group.
 type Group struct {

@@ -3,7 +3,6 @@ package plan
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 )
@@ -64,15 +63,6 @@ func (p *Problem) MovesOffGossip(role cluster.Role) bool {
 		}
 		return role == cluster.RoleControlPlane && p.To == cluster.None && !s.ControlPlaneTemplateNoGossip
 	})
-}
-
-// risks returns the assumptions that nothing confirms.
-func (p *Problem) risks() []string {
-	if len(p.HostsUnknown) == 0 {
-		return nil
-	}
-	return []string{"cloud-init is assumed not to rewrite /etc/hosts in " + strings.Join(p.HostsUnknown, ", ") +
-		"; if it does, a migrated node loses the API at a reboot; to find out, run muster plan cluster with --kubeconfig (muster explain MU506)"}
 }
 
 // withHostsSteps adds the steps that preserve the hosts block, and the checks that put them before the updates.

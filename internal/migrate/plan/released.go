@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // The models of released plans. The current model has all of their steps and packs states the same way, so those plans can be
@@ -29,8 +30,8 @@ func (f *File) completeReleasedStarts() {
 }
 
 // Resumable returns a [*FileError] if an earlier release made the plan, and the steps after the first done ones are not safe by this
-// model. In the error, where names the plan, and called names the cluster in a command.
-func (f File) Resumable(ctx context.Context, where, called string, done int) error {
+// model. In the error, where names the plan.
+func (f File) Resumable(ctx context.Context, where string, t shell.Target, done int) error {
 	if f.Model == Model || done >= len(f.Steps) {
 		return nil
 	}
@@ -50,7 +51,7 @@ func (f File) Resumable(ctx context.Context, where, called string, done int) err
 		return nil
 	}
 	if refused, ok := errors.AsType[*FileError](refusal); ok {
-		refused.Next = fmt.Sprintf("roll the run back (muster reconcile rollback %s) or abort it, then make a new plan with muster plan", called)
+		refused.Next = fmt.Sprintf("roll the run back (%s) or abort it, then make a new plan with muster plan", t.Muster("reconcile rollback"))
 	}
 	return refusal
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Step is one step of a plan: something that an executor does.
@@ -34,10 +35,10 @@ type Step struct {
 	preconditions []condition
 	phases        []transition
 
-	updates   []Update                 // the runs of kops update cluster that it consists of via kOps; nil if there is none
-	how       []string                 // what the operator types, or what Muster does itself; nil if that is the update
-	terraform func(Workspace) []string // its commands via Terraform; nil if how applies there too
-	installs  string                   // what it puts on nodes
+	updates   []Update                     // the runs of kops update cluster that it consists of via kOps; nil if there is none
+	how       []string                     // what the operator types, or what Muster does itself; nil if that is the update
+	terraform func(Workspace) shell.Script // its commands via Terraform; nil if how applies there too
+	installs  string                       // what it puts on nodes
 }
 
 // condition is a precondition of a step.

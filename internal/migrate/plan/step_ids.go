@@ -65,6 +65,7 @@ type stepTraits struct {
 	edit     SpecEdit
 
 	canary         bool // it replaces one node per instance group
+	applies        bool // in a plan via Terraform it is a terraform apply
 	skipsIAM       bool // its update leaves IAM policies as they are
 	keepsTemplates bool // it neither changes a launch template nor runs a kops update that could
 	needsAPI       bool // in a rollback it calls the cluster's API; so does every step that replaces nodes
@@ -107,10 +108,10 @@ const (
 // stepTable has every step, in the order that a plan prefers where several orders are equally safe: a temporary change is made as
 // late, and undone as early, as possible.
 var stepTable = []stepTraits{
-	{id: StepMakeBalancer, usedIn: inMigration, summary: "wait for you to create a load balancer", edit: SpecEdit{Part: SpecLoadBalancer}, leaves: "the load balancer"},
+	{id: StepMakeBalancer, usedIn: inMigration, applies: true, summary: "wait for you to create a load balancer", edit: SpecEdit{Part: SpecLoadBalancer}, leaves: "the load balancer"},
 	{id: StepHoldAddresses, usedIn: inMigration, summary: "reserve floating IPs", needsAPI: true, unobservable: true, leaves: "the floating IPs, and the IAM policy to assign them"},
 	{id: StepServe, usedIn: inMigration, unobservable: true, leaves: "the service on the control plane that answers at the floating IPs"},
-	{id: StepExpose, usedIn: inMigration, summary: "open the load balancer to workers", keepsTemplates: true, leaves: "the listener and target group for port 3988, and the NLB's rule for workers"},
+	{id: StepExpose, usedIn: inMigration, applies: true, summary: "open the load balancer to workers", keepsTemplates: true, leaves: "the listener and target group for port 3988, and the NLB's rule for workers"},
 	{id: StepProve, usedIn: inMigration, summary: "test that workers reach the API without gossip", keepsTemplates: true, unobservable: true},
 
 	{id: StepCanary, usedIn: inAnyPlan, replaces: cluster.RoleNode, canary: true},
@@ -129,17 +130,17 @@ var stepTable = []stepTraits{
 	{id: StepUnsetNone, usedIn: toHybrid | inRollback, edit: SpecEdit{Part: SpecDNSMode, Reverts: true}, keepsTemplates: true},
 	{id: StepReleaseDNSController, usedIn: inRollback, needsAPI: true, keepsTemplates: true},
 
-	{id: StepRestoreWorkers, usedIn: inRollback, restores: cluster.RoleNode},
-	{id: StepUpdateWorkers, usedIn: inMigration, summary: updateSummary + " and IAM policies", updates: cluster.RoleNode},
+	{id: StepRestoreWorkers, usedIn: inRollback, applies: true, restores: cluster.RoleNode},
+	{id: StepUpdateWorkers, usedIn: inMigration, applies: true, summary: updateSummary + " and IAM policies", updates: cluster.RoleNode},
 	{id: StepUpdateWorkersHeld, usedIn: inMigration, summary: updateSummary, updates: cluster.RoleNode, skipsIAM: true},
-	{id: StepRestoreControlPlane, usedIn: inRollback, restores: cluster.RoleControlPlane},
-	{id: StepUpdateControlPlane, usedIn: inMigration, updates: cluster.RoleControlPlane},
+	{id: StepRestoreControlPlane, usedIn: inRollback, applies: true, restores: cluster.RoleControlPlane},
+	{id: StepUpdateControlPlane, usedIn: inMigration, applies: true, updates: cluster.RoleControlPlane},
 	{id: StepRollControlPlane, usedIn: inAnyPlan, replaces: cluster.RoleControlPlane},
 
-	{id: StepRemoveDNSController, usedIn: toNone, summary: "remove dns-controller", keepsTemplates: true},
-	{id: StepNarrow, usedIn: inMigration, summary: "remove IAM permissions", confirm: []string{"no workload relies on the IAM permissions that this step removes"}},
+	{id: StepRemoveDNSController, usedIn: toNone, applies: true, summary: "remove dns-controller", keepsTemplates: true},
+	{id: StepNarrow, usedIn: inMigration, applies: true, summary: "remove IAM permissions", confirm: []string{"no workload relies on the IAM permissions that this step removes"}},
 	{id: StepClosePorts, usedIn: toNone, summary: "close the gossip ports", keepsTemplates: true},
-	{id: StepDropClassic, usedIn: inMigration, summary: "delete " + classicLoadBalancer, keepsTemplates: true, deletes: classicLoadBalancer,
+	{id: StepDropClassic, usedIn: inMigration, applies: true, summary: "delete " + classicLoadBalancer, keepsTemplates: true, deletes: classicLoadBalancer,
 		confirm: []string{"no kubeconfig or DNS record still points at the Classic Load Balancer"}},
 	{id: StepScrub, usedIn: toNone, summary: "delete old launch template versions", deletes: "the old launch template versions",
 		confirm: []string{"every client of the API works, including CI", "nothing outside kOps uses an old launch template version"}},
@@ -205,6 +206,9 @@ func (id StepID) IsCanary() bool { return id.traits().canary }
 
 // ReplacesAll reports whether the step replaces every outdated node of a role.
 func (id StepID) ReplacesAll(role cluster.Role) bool { return id.Replaces() == role && !id.IsCanary() }
+
+// Applies reports whether the step is a terraform apply, in a plan via Terraform.
+func (id StepID) Applies() bool { return id.traits().applies }
 
 // SkipsIAM reports whether the step is an update that leaves IAM policies as they are.
 func (id StepID) SkipsIAM() bool { return id.traits().skipsIAM }

@@ -1,6 +1,9 @@
 package plan
 
-import "github.com/muster-dev/muster/internal/cluster"
+import (
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/shell"
+)
 
 // The steps that remove what only gossip needed, once no node uses it.
 
@@ -55,7 +58,7 @@ func (p *Problem) closeGossipPortsStep() Step {
 		Cost:          Cost{Risk: 1, Minutes: 1},
 		preconditions: []condition{gossipGone},
 
-		how: []string{"# Nothing to do: kOps opens these ports between nodes in every DNS mode, and no node listens on them."},
+		how: []string{"nothing to do: kOps opens these ports between nodes in every DNS mode, and no node listens on them"},
 	}
 	if p.Via == Lab {
 		t.phases = []transition{newPhase("the gossip ports are closed", func(_ *Problem, s *State) { s.GossipPortsOpen = false })}
@@ -102,13 +105,13 @@ func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 		how: p.linesIfOnAWS(
 			"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default",
 			"ec2:DeleteLaunchTemplateVersions: all older versions"),
-		terraform: func(w Workspace) []string {
+		terraform: func(w Workspace) shell.Script {
 			if p.Cloud == cluster.AWS {
-				return p.scrubCommands(w)
+				return p.scrubScript(w)
 			}
-			return []string{
-				"# Delete all but the newest launch template of each instance group. Then rotate any credentials in their user data, which this lists:",
-				"muster audit cluster " + w.cluster,
+			return shell.Script{
+				Notes:    []string{"Delete all but the newest launch template of each instance group. Then rotate any credentials in their user data, which this lists:"},
+				Commands: []shell.Line{w.Muster("audit cluster")},
 			}
 		},
 	}

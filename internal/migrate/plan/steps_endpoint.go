@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // The steps that give workers an API address without gossip, and test it.
@@ -24,10 +26,11 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 			newPhase("the API answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesAPI = true }),
 		},
 
-		how: []string{"you: set " + p.BalancerField() + ", then run with your current kOps, not 1.36: " + p.kopsUpdateLine(Update{})},
-		terraform: func(w Workspace) []string {
-			edit := "# First set " + p.BalancerField() + " with kops edit cluster or kops replace."
-			return slices.Concat([]string{edit}, p.applyCommands(w, StepMakeBalancer, false), p.attachCommands(w))
+		how: append(lists.Map(p.Caveats, func(c string) string { return "note: " + c }),
+			"you: set "+p.BalancerField()+", then run with your current kOps, not 1.36: "+p.kopsUpdateLine(Update{})),
+		terraform: func(w Workspace) shell.Script {
+			edit := shell.Script{Notes: append(slices.Clone(p.Caveats), "First set "+p.BalancerField()+" with kops edit cluster or kops replace.")}
+			return edit.Then(p.applyScript(w, StepMakeBalancer, false)).Then(p.attachScript(w))
 		},
 	}
 	if p.Via == Kops && p.hasClassic() {
@@ -53,9 +56,7 @@ func (p *Problem) addKopsControllerListenerStep() Step {
 			"autoscaling:AttachLoadBalancerTargetGroups: to each Auto Scaling group of the control plane",
 			"elasticloadbalancing:CreateListener: TCP 3988; the same calls for port 4003 if Cilium uses etcd",
 			"elasticloadbalancing:ModifyLoadBalancerAttributes: enables cross-zone load balancing"),
-		terraform: func(w Workspace) []string {
-			return append(p.applyCommands(w, StepExpose, false), p.attachCommands(w)...)
-		},
+		terraform: func(w Workspace) shell.Script { return p.applyScript(w, StepExpose, false).Then(p.attachScript(w)) },
 	}
 }
 
@@ -105,7 +106,7 @@ func (p *Problem) verifyAPIAddressesFromWorkersStep() Step {
 		preconditions: []condition{{"the load balancer serves ports 443 and 3988", func(_ *Problem, s State) bool { return s.balancerServes() && s.NLBServesKopsController }}},
 
 		how:       []string{"temporary pods in kube-system connect to each address and port, from one worker of each instance group"},
-		terraform: p.proveCommands,
+		terraform: p.proveScript,
 	}
 	if p.Endpoints == Addresses {
 		t.Title, t.Why = "test the control plane's addresses from workers", "confirms that workers can reach the API at each of these addresses"

@@ -4,6 +4,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // The steps that change launch templates and replace nodes.
@@ -61,7 +62,7 @@ func (p *Problem) replaceCanaryWorkersStep() Step {
 		}},
 
 		how:       p.replaceWorkersOnAWS(),
-		terraform: func(w Workspace) []string { return p.nodeReplacementCommands(w, StepCanary) },
+		terraform: func(w Workspace) shell.Script { return p.nodeReplacementScript(w, StepCanary) },
 	}
 }
 
@@ -85,7 +86,7 @@ func (p *Problem) rollWorkersStep() Step {
 		phases:        []transition{replaceWorkers()},
 
 		how:       p.replaceWorkersOnAWS(),
-		terraform: func(w Workspace) []string { return p.nodeReplacementCommands(w, StepRollWorkers) },
+		terraform: func(w Workspace) shell.Script { return p.nodeReplacementScript(w, StepRollWorkers) },
 	}
 }
 
@@ -144,7 +145,7 @@ func (p *Problem) rollControlPlaneStep() Step {
 		phases:        []transition{replaceControlPlaneNodes(1)},
 
 		how:       p.replaceControlPlaneOnAWS(),
-		terraform: func(w Workspace) []string { return p.nodeReplacementCommands(w, StepRollControlPlane) },
+		terraform: func(w Workspace) shell.Script { return p.nodeReplacementScript(w, StepRollControlPlane) },
 	}
 }
 

@@ -1,9 +1,11 @@
 package plan
 
 import (
+	"fmt"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // The steps that only edit the spec.
@@ -18,8 +20,8 @@ func (p *Problem) setDNSTypeNoneStep() Step {
 		preconditions: []condition{specUnchanged, acceptsNone},
 		phases:        []transition{newPhase("the spec has DNS mode None", func(_ *Problem, s *State) { s.SpecDNSNone = true })},
 
-		how:       []string{"kops edit cluster --name " + p.Cluster + ": spec.topology.dns.type: None"},
-		terraform: func(w Workspace) []string { return p.setDNSTypeCommands(w, "None") },
+		how:       []string{p.shell().Kops("edit cluster").Add("--set spec.topology.dns.type=None").String()},
+		terraform: func(w Workspace) shell.Script { return p.setDNSTypeScript(w, "None") },
 	}
 }
 
@@ -33,18 +35,20 @@ func (p *Problem) revertDNSTypeToPrivateStep() Step {
 		preconditions: []condition{specUnchanged},
 		phases:        []transition{newPhase("the spec no longer has DNS mode None", func(_ *Problem, s *State) { s.SpecDNSNone = false })},
 
-		how:       []string{"kops edit cluster --name " + p.Cluster + ": spec.topology.dns.type: Private"},
-		terraform: func(w Workspace) []string { return p.setDNSTypeCommands(w, "Private") },
+		how:       []string{p.shell().Kops("edit cluster").Add("--set spec.topology.dns.type=Private").String()},
+		terraform: func(w Workspace) shell.Script { return p.setDNSTypeScript(w, "Private") },
 	}
 }
 
 func (p *Problem) addMusterAgentToSpecStep() Step {
 	groups := "the workers' instance groups"
-	how := "muster install --via kops --name " + p.Cluster + " --program URL --sha256 HASH --server ADDRESS...   " +
-		"(one --server for each floating IP; without a load balancer, this also adds a boothook that gives nodeup the addresses)"
+	how := shell.Script{
+		Notes:    []string{"Give one --server for each floating IP. Without a load balancer, this also adds a boothook that gives nodeup the addresses."},
+		Commands: []shell.Line{shell.Command("muster install --via kops %s --program URL --sha256 HASH --server ADDRESS", p.shell().Flags())},
+	}.Lines()
 	if p.ManagesFloatingIPs() {
 		groups = "the instance groups" // the control plane's too, for its floating IPs
-		how = "state store: adds muster-agent (--agent-url) to every instance group, with the list of floating IPs for workers"
+		how = []string{"state store: adds muster-agent (--agent-url) to every instance group, with the list of floating IPs for workers"}
 	}
 	return Step{
 		ID:            StepAddAgent,
@@ -55,12 +59,12 @@ func (p *Problem) addMusterAgentToSpecStep() Step {
 		preconditions: []condition{specUnchanged, endpointsVerified, agentInstallable},
 		phases:        []transition{newPhase("the instance groups' specs include muster-agent", func(_ *Problem, s *State) { s.SpecHasAgent = true })},
 
-		how: []string{how},
+		how: how,
 	}
 }
 
 func (p *Problem) removeMusterAgentFromSpecStep() Step {
-	how := "muster uninstall --via kops --name " + p.Cluster
+	how := shell.Command("muster uninstall --via kops %s", p.shell().Flags()).String()
 	if p.ManagesFloatingIPs() {
 		how = "state store: removes muster-agent and the list of floating IPs from every instance group"
 	}
@@ -113,15 +117,15 @@ const boothookEntry = "the entry " + cluster.HostsBoothook + " of spec.additiona
 
 // editBoothookCommand tells the operator to make an edit in each instance group that needs the boothook.
 func (p *Problem) editBoothookCommand(edit string) []string {
-	return []string{"for each GROUP of " + strings.Join(p.PreserveHosts, " ") + ": kops edit instancegroup GROUP --name " + p.Cluster + ": " + edit}
+	return []string{fmt.Sprintf("for each GROUP of %s, %s: %s", strings.Join(p.PreserveHosts, " "), edit, p.shell().Kops("edit instancegroup GROUP"))}
 }
 
 // editBoothookForTerraform returns script lines that tell the operator to add or remove the /etc/hosts boothook.
-func (p *Problem) editBoothookForTerraform(edit string) func(Workspace) []string {
-	return func(w Workspace) []string {
-		return []string{
-			"# " + edit + " " + strings.Join(p.PreserveHosts, " ") + ", with kops edit instancegroup or kops replace. This prints it:",
-			"muster reconcile spec-changes " + w.cluster,
+func (p *Problem) editBoothookForTerraform(edit string) func(Workspace) shell.Script {
+	return func(w Workspace) shell.Script {
+		return shell.Script{
+			Notes:    []string{edit + " " + strings.Join(p.PreserveHosts, " ") + ", with kops edit instancegroup or kops replace. This prints it:"},
+			Commands: []shell.Line{specChangesCommand(w)},
 		}
 	}
 }

@@ -1,6 +1,10 @@
 package plan
 
-import "github.com/muster-dev/muster/internal/cluster"
+import (
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
+)
 
 // The steps whose effect lasts only while the plan runs, and those that end it.
 
@@ -123,11 +127,11 @@ func (p *Problem) addTemporaryIAMPolicyStep() Step {
 		},
 
 		how: p.linesIfOnAWS("iam:PutRolePolicy: " + p.temporaryIAMPolicyName() + inEachRole),
-		terraform: func(w Workspace) []string {
-			return []string{
-				"muster iam render --topology gossip --kops-version 1.36 " + w.cluster + " > temporary-policy.json",
-				w.awsCommand() + " iam put-role-policy " + p.temporaryPolicyFlags() + " --policy-document file://temporary-policy.json",
-			}
+		terraform: func(w Workspace) shell.Script {
+			return shell.Script{Commands: []shell.Line{
+				shell.Capture("policy", shell.Command("muster iam render --topology gossip --kops-version %s %s", kops.MigrationRelease, w.Flags())),
+				w.AWS(`iam put-role-policy %s --policy-document "$policy"`, p.temporaryPolicyFlags()),
+			}}
 		},
 	}
 }
@@ -148,8 +152,8 @@ func (p *Problem) removeTemporaryIAMPolicyStep() Step {
 		phases: []transition{newPhase("the temporary IAM policy is deleted", func(_ *Problem, s *State) { s.WorkersTemporaryPolicy, s.ControlPlaneTemporaryPolicy = false, false })},
 
 		how: p.linesIfOnAWS("iam:DeleteRolePolicy: " + p.temporaryIAMPolicyName() + inEachRole),
-		terraform: func(w Workspace) []string {
-			return []string{w.awsCommand() + " iam delete-role-policy " + p.temporaryPolicyFlags()}
+		terraform: func(w Workspace) shell.Script {
+			return shell.Script{Commands: []shell.Line{w.AWS("iam delete-role-policy %s", p.temporaryPolicyFlags())}}
 		},
 	}
 }
@@ -159,6 +163,6 @@ const inEachRole = " in each role that needs it (workers, control plane, API ser
 func (p *Problem) temporaryIAMPolicyName() string { return cluster.TemporaryPolicyName(p.Cluster) }
 
 // temporaryPolicyFlags returns the AWS CLI's flags that name the workers' temporary IAM policy.
-func (p *Problem) temporaryPolicyFlags() string {
-	return "--role-name " + p.workerIAMRoleName() + " --policy-name " + p.temporaryIAMPolicyName()
+func (p *Problem) temporaryPolicyFlags() shell.Line {
+	return shell.Command("--role-name %s --policy-name %s", p.workerIAMRoleName(), p.temporaryIAMPolicyName())
 }

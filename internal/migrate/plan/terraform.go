@@ -6,76 +6,92 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
-// The commands of a plan via Terraform. On AWS those of a step are a shell script once the workspace is known. Comments have no
-// quotes and no parentheses, since an interactive zsh reads them as commands.
-//
-// No resource is named here: muster terraform targets derives them from the files that kOps generates.
+// The commands of a plan via Terraform. No resource is named here: muster terraform targets derives them from the files that
+// kOps generates.
 
-func (p *Problem) setDNSTypeCommands(w Workspace, value string) (shellLines []string) {
-	return []string{
-		w.Kops + " edit cluster " + w.cluster + " --set spec.topology.dns.type=" + value,
-		"# If the spec is kept in git or in terraform-provider-kops, change it there too, or the next kops replace undoes this.",
-		"# For the exact change: muster reconcile spec-changes " + w.cluster,
+func (p *Problem) setDNSTypeScript(w Workspace, value string) shell.Script {
+	return shell.Script{
+		Notes: []string{
+			"If the spec is kept in git or in terraform-provider-kops, change it there too, or the next kops replace undoes this.",
+			"For the exact change: " + specChangesCommand(w).String(),
+		},
+		Commands: []shell.Line{w.Kops("edit cluster").Add("--set spec.topology.dns.type=%s", value)},
 	}
 }
+
+func specChangesCommand(w Workspace) shell.Line { return w.Muster("reconcile spec-changes") }
 
 // applyStep returns the commands that generate kOps's Terraform files, patch them if needed, and apply the step's part.
-func (p *Problem) applyStep(id StepID) func(Workspace) []string {
-	return func(w Workspace) []string {
-		lines := p.applyCommands(w, id, p.needsPatch(id))
+func (p *Problem) applyStep(id StepID) func(Workspace) shell.Script {
+	return func(w Workspace) shell.Script {
+		script := p.applyScript(w, id, p.needsPatch(id))
 		switch {
 		case id.ChangesTemplates() != "" && kops.On(p.Cloud).Applied != kops.Kept:
-			return append([]string{p.machineWarning()}, lines...)
+			return script.Then(shell.Script{Notes: []string{p.machineWarning()}})
 		case id.Restores() == cluster.RoleControlPlane:
-			return append(lines, p.attachCommands(w)...)
+			return script.Then(p.attachScript(w))
 		}
-		return lines
+		return script
 	}
 }
 
-func (p *Problem) nodeReplacementCommands(w Workspace, id StepID) []string {
+func (p *Problem) nodeReplacementScript(w Workspace, id StepID) shell.Script {
 	switch {
 	case kops.On(p.Cloud).Applied != kops.Kept:
-		return p.machineCommands(id)
+		return p.machineScript(w, id)
 	case id.IsCanary():
-		return p.replaceOneWorkerPerGroupCommands(w)
+		return p.canaryScript(w)
 	}
-	return []string{w.Kops + " rolling-update cluster " + w.cluster + " --yes --instance-group-roles=" + p.kopsRoles(id.Replaces())}
+	return shell.Script{Commands: []shell.Line{w.Kops("rolling-update cluster").Add("--yes --instance-group-roles=%s", p.kopsRoles(id.Replaces()))}}
 }
 
-// applyCommands returns the commands that generate, patch if asked to, plan, check and apply a step.
-func (p *Problem) applyCommands(w Workspace, id StepID, patch bool) []string {
-	var lines []string
-	generate := " update cluster " + w.cluster + " --create-kube-config=false --target=terraform --out=" + w.Dir
+// savedPlan is the file of Terraform's plan, in the root module. It can hold secrets.
+const savedPlan = "muster.tfplan"
+
+// applyScript returns the commands that generate, patch if asked to, plan, check and apply a step.
+func (p *Problem) applyScript(w Workspace, id StepID, patch bool) shell.Script {
+	s := generateScript(w, id)
+	if patch {
+		s.Commands = append(s.Commands, shell.Command("muster patch terraform %s --yes", w.Dir))
+	}
+	step := w.Flags().Add("--target-dir %s --step %s", w.Dir, id).Flag("--terraform-module", w.Module)
+	if p.WhyManual() != "" { // there is no run to take it from
+		step = step.Add("--plan plan.yaml")
+	}
+	if strings.Contains(w.Module, " ") {
+		s.Commands = append(s.Commands, shell.KeepSpaces())
+	}
+	terraform := shell.Command("terraform -chdir=%s", w.Root)
+	s.Commands = append(s.Commands,
+		shell.Capture("targets", shell.Command("muster terraform targets %s", step)),
+		terraform.Add("plan -out=%s %s", savedPlan, shell.Fields("targets")),
+		shell.Capture("changes", terraform.Add("show -json %s", savedPlan)),
+		shell.Pipe("changes", shell.Command("muster terraform check - %s", step)),
+		terraform.Add("apply %s", savedPlan))
+	s.Cleanup = shell.Command("rm -f %s", w.Root+"/"+savedPlan)
+	return s
+}
+
+// generateScript returns the command with which kOps writes the files that a step applies.
+func generateScript(w Workspace, id StepID) shell.Script {
+	generate := func(binary string) shell.Line {
+		return w.WithKops(binary).Kops("update cluster").Add("--create-kube-config=false --target=terraform --out=%s", w.Dir)
+	}
 	switch {
 	case id.Restores() != "":
-		lines = append(lines, "# Generate with the kOps version that you used before the migration.", w.KopsBefore+generate+" --allow-kops-downgrade")
+		return shell.Script{
+			Notes:    []string{"Generate with the kOps version that you used before the migration."},
+			Commands: []shell.Line{generate(w.KopsBefore).Add("--allow-kops-downgrade")},
+		}
 	case id.CreatesLoadBalancer():
-		lines = append(lines, "# Generate with the kOps that last updated the cluster.", w.KopsBefore+generate)
-	default:
-		lines = append(lines, w.Kops+generate)
+		return shell.Script{Notes: []string{"Generate with the kOps that last updated the cluster."}, Commands: []shell.Line{generate(w.KopsBefore)}}
 	}
-	if patch {
-		lines = append(lines, "muster patch terraform "+w.Dir+" --yes")
-	}
-	step := w.cluster + " --target-dir " + w.Dir + " --step " + string(id)
-	if w.Module != "" {
-		step += " --terraform-module " + humanize.Shell(w.Module)
-	}
-	if p.WhyManual() != "" { // there is no run to take it from
-		step += " --plan plan.yaml"
-	}
-	const saved = "muster.tfplan"
-	terraform := "terraform -chdir=" + w.Root
-	return append(lines,
-		terraform+" plan -out="+saved+" $(muster terraform targets "+step+")",
-		terraform+" show -json "+saved+" | muster terraform check - "+step+" && "+terraform+" apply "+saved,
-		"rm "+w.Root+"/"+saved)
+	return shell.Script{Commands: []shell.Line{generate(w.KopsBinary)}}
 }
 
 // needsPatch reports whether the files that kOps generates for a step lack the addresses of the load balancer.
@@ -86,40 +102,40 @@ func (p *Problem) needsPatch(id StepID) bool {
 	return id.Restores() == "" || p.From == cluster.Hybrid
 }
 
-// proveCommands returns a command for a worker of each group that fails unless it reaches every address.
-func (p *Problem) proveCommands(w Workspace) []string {
+// proveScript returns a command for a worker of each group that fails unless it reaches every address.
+func (p *Problem) proveScript(w Workspace) (s shell.Script) {
 	ports := w.Ports
 	if p.Endpoints == Addresses {
 		ports = []int{443}
 	} else if len(ports) == 0 {
 		ports = []int{443, kops.ControllerPort}
 	}
-	addresses := []string{"ADDRESS"}
-	lines := []string{"# Run this for one NODE of each worker instance group, and for each private ADDRESS at which workers will reach the API."}
-	if len(w.Addresses) > 0 && len(w.Workers) > 0 {
-		addresses, lines = lists.Map(w.Addresses, netip.Addr.String), nil
-	} else {
-		w.Workers = []Worker{{Node: "NODE"}}
+	addresses := lists.Map(w.Addresses, netip.Addr.String)
+	if len(addresses) == 0 || len(w.Workers) == 0 {
+		s.Notes = []string{"Run this for one NODE of each worker instance group, and for each private ADDRESS at which workers will reach the API."}
+		addresses, w.Workers = []string{"ADDRESS"}, []Worker{{Node: "NODE"}}
 	}
-	var probes []string
+	var probes shell.Line
 	for _, address := range addresses {
 		for _, port := range ports {
-			probes = append(probes, fmt.Sprintf("nc -zw5 %s %d", address, port))
+			probes = shell.Chain(probes, shell.Command("nc -zw5 %s %s", address, port))
 		}
 	}
+	probes = shell.Chain(probes, shell.Command("echo reached"))
 	for _, worker := range w.Workers {
-		lines = append(lines, fmt.Sprintf(`kubectl -n kube-system run muster-prove --image=busybox --restart=Never --rm --attach `+
-			`--overrides='{"spec":{"nodeName":%q,"hostNetwork":true,"tolerations":[{"operator":"Exists"}]}}' -- sh -c '%s && echo reached'`, worker.Node, strings.Join(probes, " && ")))
+		pod := fmt.Sprintf(`{"spec":{"nodeName":%q,"hostNetwork":true,"tolerations":[{"operator":"Exists"}]}}`, worker.Node)
+		s.Commands = append(s.Commands, w.Kubectl("-n kube-system run muster-prove --image=busybox --restart=Never --rm --attach --overrides=%s -- sh -c %s", pod, probes.String()))
 	}
-	return lines
+	return s
 }
 
-func (p *Problem) replaceOneWorkerPerGroupCommands(w Workspace) (lines []string) {
+// canaryScript returns the commands that replace one worker of each group.
+func (p *Problem) canaryScript(w Workspace) (s shell.Script) {
 	if len(w.Workers) == 0 {
-		lines, w.Workers = []string{"# " + p.canaryHint()}, []Worker{{Instance: "NODE"}}
+		s.Notes, w.Workers = []string{p.canaryHint()}, []Worker{{Instance: "NODE"}}
 	}
 	for _, worker := range w.Workers {
-		lines = append(lines, w.Kops+" delete instance "+humanize.Shell(worker.Instance)+" "+w.cluster+" --yes")
+		s.Commands = append(s.Commands, w.Kops("delete instance %s", worker.Instance).Add("--yes"))
 	}
-	return lines
+	return s
 }

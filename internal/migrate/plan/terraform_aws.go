@@ -1,10 +1,9 @@
 package plan
 
 import (
-	"fmt"
-
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // What a plan via Terraform changes with the AWS CLI, because Terraform cannot.
@@ -17,32 +16,35 @@ func (p *Problem) awsName(g Group) string {
 	return g.Name + "." + p.Cluster
 }
 
-// attachCommands attach the load balancer's target groups to the control plane. kOps makes them an argument of the Auto Scaling
+// attachScript attaches the load balancer's target groups to the control plane. kOps makes them an argument of the Auto Scaling
 // groups, which Terraform cannot apply without their launch templates.
-func (p *Problem) attachCommands(w Workspace) []string {
+func (p *Problem) attachScript(w Workspace) shell.Script {
 	if p.Cloud != cluster.AWS || p.Endpoints == Addresses && !p.hasClassic() {
-		return nil
+		return shell.Script{}
 	}
-	lines := []string{
-		"# Attach the target groups here: Terraform would apply the launch templates of the control plane with them.",
-		fmt.Sprintf("NLB=$(%s elbv2 describe-load-balancers --names %s --query 'LoadBalancers[0].LoadBalancerArn' --output text)", w.awsCommand(), kops.AWSName("api", p.Cluster)),
+	s := shell.Script{
+		Notes: []string{"The AWS CLI attaches the target groups: Terraform would apply the launch templates of the control plane with them."},
+		Commands: []shell.Line{
+			shell.Capture("nlb", w.AWS("elbv2 describe-load-balancers --names %s --query %s --output text", kops.AWSName("api", p.Cluster), "LoadBalancers[0].LoadBalancerArn")),
+			shell.Capture("arns", w.AWS(`elbv2 describe-target-groups --load-balancer-arn "$nlb" --query %s --output text`, "TargetGroups[].TargetGroupArn")),
+		},
 	}
 	for _, g := range p.GroupsWithRole(cluster.RoleControlPlane) {
-		lines = append(lines, fmt.Sprintf("%[1]s autoscaling attach-load-balancer-target-groups --auto-scaling-group-name %[2]s --target-group-arns "+
-			"$(%[1]s elbv2 describe-target-groups --load-balancer-arn $NLB --query 'TargetGroups[].TargetGroupArn' --output text)", w.awsCommand(), p.awsName(g)))
+		s.Commands = append(s.Commands, w.AWS("autoscaling attach-load-balancer-target-groups --auto-scaling-group-name %s --target-group-arns %s", p.awsName(g), shell.Fields("arns")))
 	}
-	return lines
+	return s
 }
 
-// scrubCommands delete all launch template versions but the newest, which has to be made the default first.
-func (p *Problem) scrubCommands(w Workspace) (lines []string) {
+// scrubScript deletes all launch template versions but the newest, which has to be made the default first.
+func (p *Problem) scrubScript(w Workspace) shell.Script {
+	s := shell.Script{Notes: []string{"Afterwards, rotate any credentials that were in the user data of the deleted versions. muster audit cluster lists them."}}
 	for _, g := range p.Groups {
-		ec2, name := w.awsCommand()+" ec2", p.awsName(g)
-		lines = append(lines,
-			fmt.Sprintf("%[1]s modify-launch-template --launch-template-name %[2]s --default-version "+
-				"$(%[1]s describe-launch-templates --launch-template-names %[2]s --query 'LaunchTemplates[0].LatestVersionNumber' --output text)", ec2, name),
-			fmt.Sprintf("%[1]s describe-launch-template-versions --launch-template-name %[2]s --query 'LaunchTemplateVersions[?!DefaultVersion].VersionNumber' --output text | "+
-				"xargs -r -n 200 %[1]s delete-launch-template-versions --launch-template-name %[2]s --versions", ec2, name))
+		name := p.awsName(g)
+		s.Commands = append(s.Commands,
+			shell.Capture("latest", w.AWS("ec2 describe-launch-templates --launch-template-names %s --query %s --output text", name, "LaunchTemplates[0].LatestVersionNumber")),
+			w.AWS(`ec2 modify-launch-template --launch-template-name %s --default-version "$latest"`, name),
+			shell.Capture("old", w.AWS("ec2 describe-launch-template-versions --launch-template-name %s --query %s --output text", name, "LaunchTemplateVersions[?!DefaultVersion].VersionNumber")),
+			shell.Pipe("old", shell.Command("xargs -r -n 200 %s", w.AWS("ec2 delete-launch-template-versions --launch-template-name %s --versions", name))))
 	}
-	return append(lines, "# Rotate any credentials that were in the user data of the deleted versions. muster audit cluster lists them.")
+	return s
 }

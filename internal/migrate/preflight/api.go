@@ -188,7 +188,7 @@ func (c Cluster) explainListError(api API, cause error) (down bool, err error) {
 // exportAdvice says how to export a kubeconfig, and names the context that kOps writes if another one is in use.
 func (c Cluster) exportAdvice(config kube.Config) string {
 	if config.Context == c.Name {
-		return "run: " + c.ExportCommand
+		return "run: " + c.ExportCommand.String()
 	}
 	return fmt.Sprintf("use context %q, which this writes: %s", c.Name, c.ExportCommand)
 }

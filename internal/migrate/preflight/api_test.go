@@ -16,6 +16,7 @@ import (
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
@@ -106,7 +107,7 @@ func TestOnlyAContextOfTheNamedClusterIsSelected(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := Cluster{Name: atlas, Authorities: []*x509.Certificate{ca.Cert}, Cloud: observation(), ExportCommand: "EXPORT"}
+			c := Cluster{Name: atlas, Authorities: []*x509.Certificate{ca.Cert}, Cloud: observation(), ExportCommand: shell.Command("EXPORT")}
 			api, err := c.SelectContext(t.Context(), kube.Config{Kubeconfig: writeKubeconfig(t, tt.contexts), Context: tt.given}, tt.before)
 			if wantMismatch(t, err, tt.mismatch); err != nil {
 				return

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Cluster is what is known about the cluster that was named.
@@ -28,7 +29,7 @@ type Cluster struct {
 	// PreviousIdentity is what the run was last verified against; zero before it has begun.
 	PreviousIdentity journal.Identity
 	// ExportCommand is the command that errors suggest for a new context. Required.
-	ExportCommand string
+	ExportCommand shell.Line
 }
 
 // MismatchError reports that something belongs to another cluster, or may. Its text says what to do.

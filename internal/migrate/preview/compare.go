@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // OfPlan has kOps preview the spec c as a plan will leave it. objection is the result of [CheckLimitedUpdates] for a plan via kOps.
@@ -28,6 +29,7 @@ func OfPlan(ctx context.Context, kops *kopsbin.Kops, st store.Store, pl plan.Pla
 // the unlimited update. kOps computes some settings of the whole cluster from the groups that it is given, and the plan skips only
 // those that are known. It returns what else a limited update would do, and what the operator can do about it; "" if nothing.
 func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl plan.Plan, unlimited []Resource) (problem string, _ error) {
+	hybrid := shell.Target{Name: r.Cluster, State: r.Store.URL()}.Muster("plan cluster").Add("--to hybrid")
 	for _, s := range pl.Steps {
 		for _, u := range pl.Problem.Updates(s.ID) {
 			if u.Roles == "" {
@@ -35,7 +37,7 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			}
 			r.Flags = u.Flags()
 			limited, err := Run(ctx, kops, r)
-			would, fix := "", fmt.Sprintf("migrate in two stages, which need no such update: first muster plan cluster %s --to hybrid, then --to none", r.Cluster)
+			would, fix := "", fmt.Sprintf("migrate in two stages, which need no such update: first %s, then --to none", hybrid)
 			switch refused, isRefused := errors.AsType[*RefusedError](err); {
 			case isRefused && strings.Contains(refused.Reason, "detaching subnets"):
 				would, fix = "fail to move the NLB to other subnets", "list the NLB's subnets in spec.api.loadBalancer.subnets, apply that with your current kOps, and plan again"

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -38,7 +39,7 @@ func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
 		"another text":          {modifies + template + policy + hook, "would modify IAMRolePolicy/nodes.atlas.k8s.local (PolicyDocument), unlike"},
 		"another value":         {modifies + strings.Replace(groupSize, "-> 3", "-> 4", 1), "(MaxSize), unlike"},
 	} {
-		got, err := CheckLimitedUpdates(t.Context(), printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local"}, pl, unlimited)
+		got, err := CheckLimitedUpdates(t.Context(), printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local", Store: new(mem.Store)}, pl, unlimited)
 		if err != nil || !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: got %q, %v; want %q", name, got, err, tt.want)
 		}

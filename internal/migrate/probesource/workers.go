@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Config configures the probe source of one group's workers. Fields without a default are required.
@@ -34,8 +35,8 @@ type Config struct {
 	Args []string
 	// Namespace is where the pods are created. Default kube-system, which allows pods with host network everywhere.
 	Namespace string
-	// Kubectl begins a suggested kubectl command, with the flags that select the cluster. Default: kubectl.
-	Kubectl string
+	// Shell is how a suggested command reaches the cluster. Default: kubectl's.
+	Shell shell.Target
 	// PollInterval is how often workers are listed. Default 5 s.
 	PollInterval time.Duration
 	// StartTimeout is how long the first sample may take. Default 2 min, because an image may have to be pulled.
@@ -98,7 +99,7 @@ func (w *Workers) Watch(ctx context.Context, sink func(probe.Path, probe.Sample)
 	cleanupCtx, done := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer done()
 	if err := w.removePods(cleanupCtx); err != nil {
-		return fmt.Errorf("delete the probe pods on %s: %w; run: %s -n %s delete pod -l %s", w.Name(), err, cmp.Or(w.cfg.Kubectl, "kubectl"), w.cfg.Namespace, w.probePodLabelSelector())
+		return fmt.Errorf("delete the probe pods on %s: %w; run: %s", w.Name(), err, w.cfg.Shell.Kubectl("-n %s delete pod -l %s", w.cfg.Namespace, w.probePodLabelSelector()))
 	}
 	if ctx.Err() != nil {
 		return nil

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Config configures a run.
@@ -28,9 +29,8 @@ type Config struct {
 	Owner string
 	// BinaryVersion is Muster's version, for the journal.
 	BinaryVersion string
-	// ClusterArgs names the cluster in suggested commands, with the flags they need.
-	// Default: the cluster's name.
-	ClusterArgs string
+	// Shell is how suggested commands reach the cluster. Default: by its name alone.
+	Shell shell.Target
 	// Identity and Flags are recorded in the journal for the next start; see [runstate.Record.Starts].
 	Identity journal.Identity
 	Flags    []journal.Flag
@@ -174,7 +174,7 @@ func (c *Config) validate() error {
 	if c.Direction == journal.Back && (c.To < 0 || c.To > len(c.Plan.Steps)) {
 		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
-	c.ClusterArgs = cmp.Or(c.ClusterArgs, c.Plan.Problem.Cluster)
+	c.Shell.Name = c.Plan.Problem.Cluster
 	if c.Poll <= 0 {
 		c.Poll = defaultPoll
 	}

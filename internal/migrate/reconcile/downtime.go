@@ -101,5 +101,5 @@ func (d *driver) kubeconfigAdvice(s plan.Planned) string {
 	if d.downtime(s).Cause != plan.ClassicLoadBalancer {
 		return ""
 	}
-	return "; once the NLB has healthy targets, replace your kubeconfig: kops export kubeconfig --name " + d.ClusterArgs + " --admin"
+	return "; once the NLB has healthy targets, replace your kubeconfig: " + d.Shell.ExportKubeconfig().String()
 }

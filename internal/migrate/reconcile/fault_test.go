@@ -220,7 +220,7 @@ func TestAPlanIsRefusedWhenTheClusterHasChangedSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newScene()
 		s.backend.t.Edits++
-		s.cfg.ClusterArgs = "atlas.k8s.local --state file:///srv/state"
+		s.cfg.Shell.State = "file:///srv/state"
 		_, err := Run(t.Context(), s.cfg)
 		var refused *RefusedError
 		if !errors.As(err, &refused) || len(refused.Changed) != 1 {

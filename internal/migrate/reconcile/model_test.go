@@ -63,7 +63,7 @@ func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 		for name, direction := range map[string]journal.Direction{"forward": journal.Forward, "back": journal.Back, "abort": journal.Abort} {
 			cfg.Direction = direction
 			var fileErr *plan.FileError
-			if _, err := Run(t.Context(), cfg); !errors.As(err, &fileErr) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "finish the run with muster 1.4.0") {
+			if _, err := Run(t.Context(), cfg); !errors.As(err, &fileErr) || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "finish the run with Muster 1.4.0") {
 				t.Errorf("%s: %v; want a fault of the plan", name, err)
 			}
 			if _, err := DryRun(t.Context(), cfg, true); !errors.As(err, &fileErr) {

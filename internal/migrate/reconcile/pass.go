@@ -23,7 +23,7 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 		b.Steps = nil
 	}
 	if to == journal.Forward {
-		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.ClusterArgs, d.pos.StepsDone()); err != nil {
+		if err := d.Plan.Resumable(ctx, "plan "+d.id, d.Shell, d.pos.StepsDone()); err != nil {
 			return b, err
 		}
 	}
@@ -44,7 +44,7 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 		if changed := plan.Changed(d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
 			return b, &RefusedError{
 				Why: "the cluster changed since the plan was made", Changed: changed,
-				Next: "make a new plan: " + d.Plan.Problem.ReplanCommand(d.ClusterArgs),
+				Next: "make a new plan: " + d.Plan.Problem.ReplanCommand(d.Shell).String(),
 			}
 		}
 		if b.Pass == 1 {
@@ -63,7 +63,7 @@ func (d *driver) choosePass(ctx context.Context, to journal.Direction, after int
 // checkDirection refuses a change of direction that the run's state does not allow.
 func (d *driver) checkDirection(to journal.Direction) error {
 	pass, over := d.pos.Pass, d.pos.FinalResult()
-	again := "make a new plan: " + d.Plan.Problem.ReplanCommand(d.ClusterArgs)
+	again := "make a new plan: " + d.Plan.Problem.ReplanCommand(d.Shell).String()
 	switch {
 	case to != journal.Forward && pass.Number == 0:
 		return &RefusedError{Why: "the plan has not been started"}
@@ -74,9 +74,9 @@ func (d *driver) checkDirection(to journal.Direction) error {
 	case over == runstate.EndedRolledBack:
 		return &RefusedError{Why: "the run was rolled back", Next: again}
 	case pass.Direction == journal.Back && !d.pos.IsPassDone():
-		return &RefusedError{Why: "a rollback to " + DescribeTarget(pass.After) + " is unfinished", Next: fmt.Sprintf("resume it with: muster reconcile rollback %s --to %d --yes", d.ClusterArgs, pass.After)}
+		return &RefusedError{Why: "a rollback to " + DescribeTarget(pass.After) + " is unfinished", Next: "resume it with: " + d.Shell.Muster("reconcile rollback").Add("--to %s --yes", pass.After).String()}
 	case pass.Direction == journal.Abort:
-		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: muster reconcile abort " + d.ClusterArgs + " --yes"}
+		return &RefusedError{Why: "an abort is unfinished", Next: "resume it with: " + d.Shell.Muster("reconcile abort").Add("--yes").String()}
 	}
 	return nil
 }
@@ -89,7 +89,7 @@ func (d *driver) beginPlan(ctx context.Context) error {
 		return err
 	}
 	if err == nil && !other.IsOver() {
-		next := fmt.Sprintf("finish, roll back or abort that run first; see: muster reconcile status %s", d.ClusterArgs)
+		next := "finish, roll back or abort that run first; see: " + d.Shell.Muster("reconcile status").String()
 		if foreign := other.Plan.Usable("run " + other.ID); foreign != nil {
 			next = foreign.Error()
 		}
@@ -125,7 +125,7 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 	}
 	way, err := d.Plan.FindRollback(ctx, states, d.pos.Reached, to)
 	if err != nil {
-		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: muster reconcile status " + d.ClusterArgs}
+		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: " + d.Shell.Muster("reconcile status").String()}
 	}
 	restores := slices.ContainsFunc(way.Steps, func(s plan.Planned) bool { return s.ID.Restores() != "" })
 	if e, ok := d.Executor.(RollbackChecker); ok && restores {
@@ -167,7 +167,7 @@ func (d *driver) abortSteps() ([]plan.Planned, error) {
 			if n.Met != cloud.Yes {
 				return nil, &RefusedError{
 					Why:  fmt.Sprintf("the temporary change of step %d (%s) cannot be removed yet: precondition %q %s", b.Number, b.ID, n.Description, unmet[n.Met]),
-					Next: fmt.Sprintf("resume the migration, or roll it back: muster reconcile rollback %s", d.ClusterArgs),
+					Next: "resume the migration, or roll it back: " + d.Shell.Muster("reconcile rollback").String(),
 				}
 			}
 		}

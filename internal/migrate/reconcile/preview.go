@@ -167,7 +167,7 @@ func (d *driver) previewPass(ctx context.Context, p *Preview, shadow bool) error
 	}
 	p.Changed = plan.ChangedBetweenSteps(d.pos.Facts, d.snapshot.Facts)
 	if d.pos.Begun {
-		p.Changed = d.Plan.Problem.ChangedByOthers(next, d.pos.Facts, d.snapshot.Facts)
+		p.Changed = d.Plan.Problem.ChangedByOthers(d.pos.Pass.Steps[d.pos.Pass.Done:], d.pos.Facts, d.snapshot.Facts)
 	}
 	v := previewer{driver: d, shadow: shadow, custom: previewGates(ctx, d.Gates, shadow)}
 	for _, s := range d.pos.Pass.Steps[d.pos.Pass.Done:] {

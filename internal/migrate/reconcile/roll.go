@@ -182,7 +182,7 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 	if err := d.observeFor(ctx, d.readTimeout(s.step, true)); err != nil {
 		return err
 	}
-	return d.checkUnchanged(s.step)
+	return d.checkUnchanged()
 }
 
 // checkGates returns a [stop] if one of an action's gates does not pass.

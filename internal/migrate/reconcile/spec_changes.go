@@ -3,12 +3,13 @@ package reconcile
 import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
-// SpecChangeNotice tells an operator that a run has edited the spec. clusterArgs identifies the cluster in commands.
-func SpecChangeNotice(clusterArgs string) string {
+// SpecChangeNotice tells an operator that a run has edited the spec.
+func SpecChangeNotice(t shell.Target) string {
 	return "the spec was changed; if you keep it in git or in terraform-provider-kops, change it there too, " +
-		"or the next kops replace or terraform apply undoes that: muster reconcile spec-changes " + clusterArgs
+		"or the next kops replace or terraform apply undoes that: " + t.Muster("reconcile spec-changes").String()
 }
 
 // checkSpecChangesKept stops a migration whose spec has lost the change of an earlier step. Comparing facts does not suffice:
@@ -18,6 +19,6 @@ func (d *driver) checkSpecChangesKept() error {
 	if len(lost) == 0 || d.pos.Pass.Direction != journal.Forward {
 		return nil
 	}
-	why := "the spec was reverted, perhaps by kops replace; muster reconcile spec-changes " + d.ClusterArgs + " prints the changes that it needs"
+	why := "the spec was reverted, perhaps by kops replace; " + d.Shell.Muster("reconcile spec-changes").String() + " prints the changes that it needs"
 	return stop{Ended: runstate.EndedStopped, Why: why, Changed: lost}
 }

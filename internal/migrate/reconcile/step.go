@@ -58,7 +58,7 @@ func (d *driver) runStep(ctx context.Context, s plan.Planned) error {
 	checked := make(map[string]bool) // actions without Do whose gates have passed
 	rounds := make(map[string]int)
 	for {
-		if err := d.checkUnchanged(s); err != nil {
+		if err := d.checkUnchanged(); err != nil {
 			return err
 		}
 		a, ok, err := d.nextAction(ctx, s, checked, d.readTimeout(s, len(rounds) > 0))
@@ -116,11 +116,11 @@ func (d *driver) runUnlessPaused(ctx context.Context, s plan.Planned, a Action) 
 }
 
 // checkUnchanged stops the run if something has changed that the step does not change itself.
-func (d *driver) checkUnchanged(s plan.Planned) error {
+func (d *driver) checkUnchanged() error {
 	if err := d.checkSpecChangesKept(); err != nil {
 		return err
 	}
-	if changed := d.Plan.Problem.ChangedByOthers(s, d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
+	if changed := d.Plan.Problem.ChangedByOthers(d.pos.Pass.Steps[d.pos.Pass.Done:], d.pos.Facts, d.snapshot.Facts); len(changed) > 0 {
 		return stop{Ended: runstate.EndedStopped, Why: "something else changed the cluster during the step", Changed: changed}
 	}
 	return nil
@@ -214,7 +214,7 @@ func (d *driver) finishStep(ctx context.Context, s plan.Planned) error {
 		}
 	}
 	if s.ID.EditsSpec() && d.Plan.Problem.Via != plan.Lab {
-		d.Progress.Note(SpecChangeNotice(d.ClusterArgs))
+		d.Progress.Note(SpecChangeNotice(d.Shell))
 	}
 	o := journal.OutcomeDetail{Facts: d.snapshot.Facts}
 	if d.pos.Nodes != nil && d.snapshot.Nodes != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // checkControl applies the operators' requests before a step and before each action. An abort ends the pass. For a
@@ -71,7 +72,7 @@ func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, h
 		return err
 	}
 	if p := d.approvalPrompt(ended); p != nil {
-		how = p.Lines(runstate.Commands{Args: d.ClusterArgs}, "").String()
+		how = p.Lines(runstate.Commands{Target: d.Shell}, shell.Line{}).String()
 	}
 	d.Progress.Waiting(why, how)
 	return nil
@@ -125,7 +126,7 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 		return stopUnknown(ctx, err)
 	}
 	if _, ok := c.Approval(d.pos.Pass.Number, s); !ok {
-		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, runstate.Commands{Args: d.ClusterArgs}.Approve(s.Number))
+		why := fmt.Sprintf("the approval of step %d was withdrawn; approve it with: %s", s.Number, runstate.Commands{Target: d.Shell}.Approve(s.Number))
 		return stop{Ended: runstate.EndedWaiting, Why: why, Prompt: d.approvalPrompt(runstate.EndedWaiting)}
 	}
 	return nil
@@ -136,10 +137,10 @@ func (d *driver) waitReason(c runstate.Control, s plan.Planned) (ended, why, how
 	_, approved := c.Approval(d.pos.Pass.Number, s)
 	switch {
 	case c.Paused != nil:
-		return runstate.EndedPaused, "paused " + c.Paused.String(), "end the pause with: muster reconcile resume " + d.ClusterArgs
+		return runstate.EndedPaused, "paused " + c.Paused.String(), "end the pause with: " + d.Shell.Muster("reconcile resume").String()
 	case s.NeedsApproval && !d.pos.Begun && !approved:
 		return runstate.EndedWaiting, fmt.Sprintf("step %d waits for approval: %s%s", s.Number, s.Title, runstate.DowntimeNotice(d.Plan.Problem, s.ID)),
-			"approve it with: " + runstate.Commands{Args: d.ClusterArgs}.Approve(s.Number)
+			"approve it with: " + runstate.Commands{Target: d.Shell}.Approve(s.Number).String()
 	}
 	return "", "", ""
 }

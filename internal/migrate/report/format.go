@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // probeTotals counts the API probes of all paths, and returns the longest time without a response in milliseconds.
@@ -132,16 +133,24 @@ func (m Migration) verdictLines() []string {
 
 // outageCommand returns the command to type during an outage.
 func (m Migration) outageCommand() string {
-	return "muster " + m.OutageSubcommand() + " " + m.Cluster
+	return shell.Command("muster reconcile %s %s", m.OutageVerb(), m.shell().Args()).String()
 }
 
-// OutageSubcommand returns the words of the command to type during an outage, without the cluster. Unless the journal shows that the
-// outage was overdue, that is status, which asks the cloud whether it has ended.
-func (m Migration) OutageSubcommand() string {
-	if !m.Outage.IsOverdue(m.Ended) || slices.ContainsFunc(m.Rollback, func(r Rollback) bool { return r.WhyImpossible != "" }) {
-		return "reconcile status"
+// shell returns how commands name the cluster. A report is read on other machines, too.
+func (m Migration) shell() shell.Target {
+	if m.Via == string(plan.Lab) {
+		return shell.Target{Lab: "DIR"}
 	}
-	return "reconcile rollback"
+	return shell.Target{Name: m.Cluster}
+}
+
+// OutageVerb returns the command of Muster to type during an outage. Unless the journal shows that the
+// outage was overdue, that is status, which asks the cloud whether it has ended.
+func (m Migration) OutageVerb() string {
+	if !m.Outage.IsOverdue(m.Ended) || slices.ContainsFunc(m.Rollback, func(r Rollback) bool { return r.WhyImpossible != "" }) {
+		return "status"
+	}
+	return "rollback"
 }
 
 func (m Migration) describeStepStatus(s MigrationStep) string {

@@ -6,7 +6,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/page"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 func (m Migration) renderReplacedNodes(p *page.Page) {
@@ -70,11 +69,8 @@ func (m Migration) renderRollbacks(p *page.Page) {
 		p.Put("<p class=\"soft\">No step is done.</p>\n")
 		return
 	}
-	whose := m.Cluster
-	if m.Via == string(plan.Lab) {
-		whose = "--dir DIR"
-	}
-	p.Put("<p><code>muster reconcile rollback %s</code> previews a rollback, and <code>--yes</code> runs it. With <code>--to N</code> it keeps steps 1 to N. The planner verified these complete rollbacks:</p>\n", whose)
+	p.Put("<p><code>%s</code> previews a rollback, and <code>--yes</code> runs it. With <code>--to N</code> it keeps steps 1 to N. The planner verified these complete rollbacks:</p>\n",
+		m.shell().Muster("reconcile rollback").String())
 	var rows [][]any
 	for i := 0; i < len(m.Rollback); {
 		first, way := m.Rollback[i], m.Rollback[i].describeStepsOrWhyImpossible()

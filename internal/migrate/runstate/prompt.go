@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // ApprovalPrompt is what an operator needs to know to approve a step. It follows from the plan and the journal alone.
@@ -70,13 +71,17 @@ func CanRollBack(f plan.File, step int) bool {
 	return step > 0 && (first == 0 || step < first)
 }
 
-const validateAdvice = "the cluster validates: kops validate cluster --name "
+const validateAdvice = "the cluster validates: "
+
+func describeValidation(t shell.Target) string {
+	return validateAdvice + t.Kops("validate cluster").String()
+}
 
 // approvalChecklist returns what to check before a step that needs approval.
 func approvalChecklist(p plan.Problem, s plan.Planned) []string {
 	all := []string{"your workloads are healthy"}
 	if p.Via != plan.Lab {
-		all = append(all, validateAdvice+p.Cluster)
+		all = append(all, describeValidation(shell.Target{Name: p.Cluster}))
 	}
 	if !p.Downtime(s.ID).IsZero() {
 		all = append(all, "you have announced the API downtime")
@@ -103,11 +108,11 @@ func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 
 // Lines returns the prompt as text, with the commands that answer it. resume is the command that starts the run again; empty
 // while a process waits.
-func (p ApprovalPrompt) Lines(c Commands, resume string) Rows {
+func (p ApprovalPrompt) Lines(c Commands, resume shell.Line) Rows {
 	rows := append(p.Facts(c), "")
-	rows.Add("approve", c.Approve(p.Step))
-	if resume != "" {
-		rows.Add("then resume", resume)
+	rows.AddCommands("approve", c.Approve(p.Step))
+	if !resume.IsZero() {
+		rows.AddCommands("then resume", resume)
 	}
 	if p.canRollBack {
 		rows.Add("roll back", c.PreviewRollback())
@@ -130,7 +135,7 @@ func (p ApprovalPrompt) Facts(c Commands) Rows {
 	rows.Add("Next", next...)
 	rows.Add("Check first", lists.Map(p.CheckFirst, func(line string) string {
 		if strings.HasPrefix(line, validateAdvice) { // the journal does not say how the operator names the state store
-			return validateAdvice + c.Args
+			return describeValidation(c.Target)
 		}
 		return line
 	})...)
@@ -159,6 +164,11 @@ func (r *Rows) Add(label string, lines ...string) {
 		*r = append(*r, fmt.Sprintf("  %-11s  %s", label, line))
 		label = ""
 	}
+}
+
+// AddCommands is [Rows.Add] for commands.
+func (r *Rows) AddCommands(label string, commands ...shell.Line) {
+	r.Add(label, lists.Map(commands, shell.Line.String)...)
 }
 
 func (r Rows) String() string { return strings.Join(r, "\n") }

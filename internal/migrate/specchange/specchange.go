@@ -149,7 +149,7 @@ func (c *collector) hasNewBalancer() bool {
 
 // addBalancer adds the API load balancer fields of the step make-balancer, which the operator sets and may vary.
 func (c *collector) addBalancer() {
-	kind := cluster.LoadBalancerPublic
+	kind := c.now.Spec.NewBalancerType()
 	if lb := c.now.Spec.API.LoadBalancer; lb != nil && lb.Type != "" {
 		kind = lb.Type
 	}

@@ -33,7 +33,7 @@ func (r Result) Err() error { return summarizeProblems(r.Problems) }
 // Check verifies that a saved plan was made from the directory, and applies all of a step and nothing else. The error
 // means that the directory cannot be read.
 func (d *Dir) Check(p *SavedPlan, s Step) (Result, error) {
-	if !IsApplyStep(s.ID) {
+	if !s.ID.Applies() {
 		return Result{}, fmt.Errorf("step %s applies no Terraform", s.ID)
 	}
 	problems, err := d.findProblems(s)

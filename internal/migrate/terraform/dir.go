@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // maxFile bounds the size of a file, in bytes: kubernetes.tf of a large cluster has
@@ -33,7 +34,7 @@ func Open(path string) (*Dir, error) {
 	defer root.Close()
 	config, err := readFile(root, "kubernetes.tf")
 	if err != nil {
-		return nil, fmt.Errorf("no generated Terraform: %w; want what kops update cluster --target=terraform --out=%s writes", err, path)
+		return nil, fmt.Errorf("no generated Terraform: %w; want what %s writes", err, shell.Command("kops update cluster --target=terraform --out=%s", path))
 	}
 	files, err := fs.ReadDir(root.FS(), "data")
 	if err != nil {

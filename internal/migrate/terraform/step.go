@@ -31,16 +31,6 @@ var stepOf = map[stage]plan.StepID{
 	permissions:  plan.StepNarrow,
 }
 
-// IsApplyStep reports whether a step is a terraform apply.
-func IsApplyStep(id plan.StepID) bool {
-	switch id {
-	case plan.StepMakeBalancer, plan.StepExpose, plan.StepUpdateWorkers, plan.StepUpdateControlPlane, plan.StepRemoveDNSController,
-		plan.StepNarrow, plan.StepDropClassic, plan.StepRestoreWorkers, plan.StepRestoreControlPlane:
-		return true
-	}
-	return false
-}
-
 // ControlPlaneStep returns the step of a migration, or of a rollback, that applies the control plane and the cluster's spec.
 func ControlPlaneStep(rollback bool) plan.StepID {
 	if rollback {
@@ -161,7 +151,7 @@ func (d *Dir) Targets(s Step) ([]string, error) {
 	}
 	var targets []string
 	switch {
-	case !IsApplyStep(s.ID):
+	case !s.ID.Applies():
 		return nil, fmt.Errorf("step %s applies no Terraform", s.ID)
 	case s.ID == s.finalStep() && s.Module == "":
 		return nil, nil

@@ -107,7 +107,7 @@ func checkTargetsOnAWS(t *testing.T, dir string) {
 	steps := append(slices.Clone(toNone), plan.StepDropClassic)
 	owner := owners(t, d, stepOn(cluster.AWS, "", steps...))
 	var targeted []string
-	for _, id := range slices.DeleteFunc(slices.Clone(toNone), func(id plan.StepID) bool { return !IsApplyStep(id) }) {
+	for _, id := range slices.DeleteFunc(slices.Clone(toNone), func(id plan.StepID) bool { return !id.Applies() }) {
 		own, err := d.Targets(stepOn(cluster.AWS, id, steps...))
 		if err != nil && id != plan.StepNarrow { // workers with an instance profile of their own have no policy
 			t.Fatal(err)

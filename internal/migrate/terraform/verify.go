@@ -9,9 +9,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/addons"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Verify returns why a step must not be applied from the directory, in one line; nil if the files are right for it.
@@ -120,7 +120,7 @@ func Remedy(on cluster.Cloud, dir string) string {
 	if on != cluster.AWS {
 		return "once the load balancer exists, run kops update cluster --target=terraform again"
 	}
-	return "run muster patch terraform " + humanize.Shell(dir) + " --yes after each kops update cluster"
+	return fmt.Sprintf("run %s after each kops update cluster", shell.Command("muster patch terraform %s --yes", dir))
 }
 
 // hashProblems finds files that do not have the hash by which another file names them.

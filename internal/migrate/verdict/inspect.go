@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Contexts says which contexts of the default kubeconfig may be contacted, to verify whether they lead to the cluster.
@@ -34,15 +35,16 @@ const (
 func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.Input, api preflight.API, err error) {
 	in = seen.Audit()
 	if o.FindKops != nil {
-		o.Commands.Kops = o.FindKops(in.LastKopsVersion())
+		o.Reader.KopsBinary = o.FindKops(in.LastKopsVersion())
 	}
-	in.Commands = &o.Commands
-	if api, err = selectContext(ctx, seen, o, in.ExportCommand(o.API.Kubeconfig)); err != nil {
+	in.Reader = &o.Reader
+	export := shell.Target{Name: seen.Spec.Name, State: o.Reader.State, KopsBinary: o.Reader.KopsBinary, Kubeconfig: o.API.Kubeconfig}.ExportKubeconfig()
+	if api, err = selectContext(ctx, seen, o, export); err != nil {
 		return in, api, err
 	}
 	var found *audit.Workloads
 	if api.Verified && api.Err == nil {
-		o.Commands.Kubeconfig, o.Commands.Context = api.Config.Kubeconfig, api.Config.Context
+		o.Reader.Kubeconfig, o.Reader.Context = api.Config.Kubeconfig, api.Config.Context
 		found, err = inspectWithAPI(ctx, seen, api.Config)
 	} else {
 		err = seen.Inspect(ctx, nil)
@@ -55,7 +57,7 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 		seen.AddInspectionGap("whether a migration is in progress", humanize.Line(err.Error()))
 	}
 	in = seen.Audit()
-	in.Commands, in.Workloads, in.Run = &o.Commands, found, progress
+	in.Reader, in.Workloads, in.Run = &o.Reader, found, progress
 	if api.Err != nil {
 		in.APIError = humanize.Line(api.Err.Error())
 	}
@@ -63,7 +65,7 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 }
 
 // selectContext returns the context that leads to the cluster. It is zero if none was to be tried.
-func selectContext(ctx context.Context, seen *observe.Cluster, o Options, exportCommand string) (preflight.API, error) {
+func selectContext(ctx context.Context, seen *observe.Cluster, o Options, exportCommand shell.Line) (preflight.API, error) {
 	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, ExportCommand: exportCommand}
 	config, named := o.API, o.API != kube.Config{}
 	noContext := fmt.Errorf("the kubeconfig has no context of the cluster; run: %s", exportCommand)

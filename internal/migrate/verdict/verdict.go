@@ -16,10 +16,10 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Options are the migration that is asked for, and how the cluster is inspected. The zero value asks for a migration to None.
@@ -29,9 +29,9 @@ type Options struct {
 	API kube.Config
 	// Contexts says which contexts are tried if API names none.
 	Contexts Contexts
-	// Commands completes the commands in fixes. Its Kubeconfig and Context are set to those that were verified.
-	Commands audit.Commands
-	// FindKops, if set, gives Commands.Kops for a version of kOps; see [InstalledKops].
+	// Reader is that of the audit's input. Its Kubeconfig and Context are set to those that were verified.
+	Reader shell.Target
+	// FindKops, if set, gives Reader.KopsBinary for a version of kOps; see [InstalledKops].
 	FindKops func(version string) string
 	Accepted []audit.Acceptance
 	// NoProbes skips the DNS lookups and TLS handshakes from this machine.
@@ -118,11 +118,11 @@ func (v *Verdict) audit(seen *observe.Cluster, accepted []audit.Acceptance) {
 
 // findPlan sets the planner's part of the verdict, and adds to the audit's input what the planner has found.
 func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options) {
+	o.Ask.Shell = v.Input.Shell()
 	if v.Problem, v.Facts, v.PlanErr = seen.Problem(o.Ask); v.PlanErr != nil {
 		v.Problem = observe.ProblemOfSpec(v.Input, o.Ask)
 	}
 	outline := observe.Outline(v.Problem)
-	v.Problem.Blocked = lists.Map(v.Problem.Blocked, v.Input.CompleteCommands)
 	v.Upgrade = observe.CheckUpgrade(v.Input, &v.Problem)
 	find := plan.Find
 	if o.Find != nil {

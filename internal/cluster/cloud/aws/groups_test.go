@@ -6,6 +6,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
+
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 func TestSuspendedProcessesThatAReplacementNeedsAreObserved(t *testing.T) {
@@ -33,7 +35,7 @@ func TestSuspendedProcessesThatAReplacementNeedsAreObserved(t *testing.T) {
 		if got := strings.Join(g.Suspended, " "); got != test.want {
 			t.Errorf("%+v: got %q", test, got)
 		}
-		err := g.CheckReplaces()
+		err := g.CheckReplaces(shell.Target{})
 		if (err == nil) != (test.want == "") || err != nil && !strings.HasSuffix(err.Error(), "--auto-scaling-group-name a.b.k8s.local --scaling-processes "+test.want) {
 			t.Errorf("%+v: got %v; want the command that resumes them", test, err)
 		}

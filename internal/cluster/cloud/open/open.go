@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
-	"regexp"
 	"slices"
 	"time"
 
@@ -81,17 +80,3 @@ func GossipClouds() []cluster.Cloud {
 
 // OnNode returns a cloud's client for use on a node, or nil if kOps does not support gossip there.
 func OnNode(c cluster.Cloud) *Node { return vendors[c].node }
-
-// zoneName matches the region at the beginning of an AWS zone's name, which may be a local zone.
-var zoneName = regexp.MustCompile(`^[a-z]{2,}(?:-[a-z]+)+-[0-9]+`)
-
-// Region returns the AWS region of a spec, from the zones of its subnets, as in kOps; empty if they have none. The
-// environment does not matter.
-func Region(spec *cluster.Cluster) string {
-	for _, s := range spec.Subnets {
-		if r := zoneName.FindString(s.Zone); r != "" {
-			return r
-		}
-	}
-	return ""
-}

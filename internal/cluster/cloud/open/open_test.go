@@ -19,7 +19,7 @@ func TestRegionComesFromTheZones(t *testing.T) {
 		"cn-northwest-1a": "cn-northwest-1", "us-isob-east-1a": "us-isob-east-1", "eusc-de-east-1a": "eusc-de-east-1",
 		"ap-southeast-10c": "ap-southeast-10", "": "", "fsn1": "",
 	} {
-		if got := open.Region(&cluster.Cluster{Subnets: []cluster.Subnet{{}, {Zone: zone}}}); got != want {
+		if got := (&cluster.Cluster{Cloud: cluster.AWS, Subnets: []cluster.Subnet{{}, {Zone: zone}}}).AWSRegion(); got != want {
 			t.Errorf("zone %q is in region %q, want %q", zone, got, want)
 		}
 	}

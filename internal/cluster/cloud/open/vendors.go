@@ -86,7 +86,7 @@ func vendorOf[C any, P cloud.GossipProvider](
 }
 
 func openAWSProvider(ctx context.Context, spec *cluster.Cluster, c Config) (cloud.Provider, error) {
-	return asProvider(aws.New(ctx, aws.Config{Cluster: spec.Name, Region: Region(spec), Timeout: c.Timeout}))
+	return asProvider(aws.New(ctx, aws.Config{Cluster: spec.Name, Region: spec.AWSRegion(), Timeout: c.Timeout}))
 }
 
 // nodeOnAWS returns the AWS client with which a node finds itself and its peers, using the instance's role and region.

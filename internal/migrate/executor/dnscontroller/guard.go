@@ -111,14 +111,14 @@ func (k Keeper) availableAndProtectedGate() reconcile.Gate {
 }
 
 func (k Keeper) describeUnavailable() string {
-	return "its Deployment has no available pod; see " + k.env.Kubectl + " -n kube-system describe deployment dns-controller"
+	return "its Deployment has no available pod; see " + k.env.Shell.Kubectl("-n kube-system describe deployment dns-controller").String()
 }
 
 // unprotectedError explains that dns-controller is no longer protected from pruning, and how to fix that.
 func (k Keeper) unprotectedError(status Status) error {
-	next := fmt.Sprintf("to make kOps deploy it again, roll back: muster reconcile rollback %s", k.env.ClusterArgs)
+	next := "to make kOps deploy it again, roll back: " + k.env.Shell.Muster("reconcile rollback").String()
 	if len(status.Missing) == 0 {
-		next = "before you resume, run: " + KeepCommands(k.env.Kubectl)
+		next = "before you resume, run: " + KeepCommands(k.env.Shell).String()
 	}
 	return fmt.Errorf("dns-controller is not protected from pruning (%s), and nodes that use gossip need it to find a new control-plane node; %s", status.WhyUnprotected(), next)
 }

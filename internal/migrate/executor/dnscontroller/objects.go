@@ -23,6 +23,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 const (
@@ -83,10 +84,9 @@ func (s Status) WhyUnprotected() string {
 	return "the annotation " + Annotation + " was removed"
 }
 
-// KeepCommands returns the commands that do what [Keep] does. Each begins with kubectl.
-func KeepCommands(kubectl string) string {
-	all := strings.Join(Objects(), " ")
-	return fmt.Sprintf("%s -n kube-system label %s %s- && %[1]s -n kube-system annotate --overwrite %[2]s %[4]s=true", kubectl, all, managedBy, Annotation)
+// KeepCommands returns the commands that do what [Keep] does.
+func KeepCommands(t shell.Target) shell.Line {
+	return shell.Chain(t.Kubectl("-n kube-system label %s %s-", Objects(), managedBy), t.Kubectl("-n kube-system annotate --overwrite %s %s=true", Objects(), Annotation))
 }
 
 // Observe reads whether dns-controller is available, and which of its objects are missing, prunable or protected.

@@ -101,7 +101,7 @@ func (f manager) startDaemonSet(ctx context.Context, w step.Snapshot, _ plan.Pla
 			if err != nil {
 				return fmt.Errorf("write DaemonSet %s: %w", daemonSetName, err)
 			}
-			logf("to read its logs: " + f.env.Kubectl + " -n kube-system logs daemonset/" + daemonSetName)
+			logf("to read its logs: " + f.env.Shell.Kubectl("-n kube-system logs daemonset/%s", daemonSetName).String())
 			return nil
 		},
 		Gates: []reconcile.Gate{f.env.VerdictGate(assignedCheck, f.env.JoinWithin, f.checkAssigned)},

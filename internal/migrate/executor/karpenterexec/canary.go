@@ -90,7 +90,7 @@ func (k adapter) awaitCanary(ctx context.Context, name string, logf func(string)
 func (k adapter) canaryNode(ctx context.Context, name string) (node, problem string, err error) {
 	var claim karpenter.NodeClaim
 	if err := k.get(ctx, karpenter.NodeClaimsPath+"/"+name, &claim); err != nil {
-		return "", "", fmt.Errorf("%w; see %s -n kube-system logs deployment/karpenter", err, k.env.Kubectl)
+		return "", "", fmt.Errorf("%w; see %s", err, k.env.Shell.Kubectl("-n kube-system logs deployment/karpenter"))
 	}
 	observed, err := k.replacer.Observe(ctx)
 	if err != nil {
@@ -108,5 +108,5 @@ func (k adapter) canaryNode(ctx context.Context, name string) (node, problem str
 			return g.Instances[at].Node.Name, "", nil
 		}
 	}
-	return "", "Karpenter has launched no instance; see " + k.env.Kubectl + " describe nodeclaim " + name, nil
+	return "", "Karpenter has launched no instance; see " + k.env.Shell.Kubectl("describe nodeclaim %s", name).String(), nil
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -140,7 +141,7 @@ func TestTheApprovalPromptSaysWhatWasVerifiedAndWhatIsNext(t *testing.T) {
 			t.Fatalf("%+v, %v; want it to wait for approval", r, err)
 		}
 		anyTime := regexp.MustCompile(`\d\d:\d\d UTC`)
-		prompt := strings.ReplaceAll(r.Prompt.Lines(runstate.Commands{Args: s.name}, "").String(), s.name, "atlas.k8s.local")
+		prompt := strings.ReplaceAll(r.Prompt.Lines(runstate.Commands{Target: shell.Target{Name: s.name}}, shell.Line{}).String(), s.name, "atlas.k8s.local")
 		for _, want := range []string{
 			"Verified     6 workers replaced",
 			"cluster validation (step 8, )",

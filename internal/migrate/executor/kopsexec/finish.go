@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // A run leaves the cluster as kOps would have made it: kops update cluster has nothing to change, and after a migration to None
@@ -70,13 +71,13 @@ func (e *Executor) planUpdates() bool {
 }
 
 func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin.Kops) reconcile.Action {
-	when := "if its preview lists changes"
+	when := "Only if its preview lists changes."
 	if s.Reverts && e.env.OnAWS() {
-		when = "with --prune for port 3988, " + when
+		when += " With --prune for port 3988."
 	}
 	return reconcile.Action{
 		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: step.UpdateTimeout + rollout.Timeout,
-		Commands: []string{k.Command(plan.Update{}.Args(e.env.Problem.Cluster)) + "   # " + when},
+		Commands: shell.Script{Notes: []string{when}, Commands: []shell.Line{k.Command(plan.Update{}.Args(e.env.Problem.Cluster))}}.Lines(),
 		Do: func(ctx context.Context, logf func(string)) (err error) {
 			if e.endsRollbacks(s) {
 				err = e.env.Etcd().Unpin(ctx, logf)

@@ -17,7 +17,7 @@ import (
 func (e *Executor) nothingToReplaceAction() reconcile.Action {
 	return reconcile.Action{
 		ID: "final-nodes", Manual: true,
-		What: "replace the nodes that kOps still lists, if there are any, with: " + e.env.SuggestKops(e.env.Kops, "rolling-update") + " --yes",
+		What: "replace the nodes that kOps still lists, if there are any, with: " + e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--yes").String(),
 		Gates: []reconcile.Gate{e.env.VerdictGate("kops rolling-update cluster has no node to replace", 0, func(ctx context.Context, w step.Snapshot) (journal.Verdict, string) {
 			switch ids, err := e.needUpdate(ctx, w); {
 			case err != nil:
@@ -41,11 +41,11 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	if err == nil {
 		ids, err = e.needUpdate(ctx, w)
 	}
-	switch command := e.env.SuggestKops(e.env.OldKops, "rolling-update"); {
+	switch command := e.env.ShellWith(e.env.OldKops).Kops("rolling-update cluster"); {
 	case err != nil:
 		return fmt.Sprintf("Could not tell whether kOps lists nodes as NeedsUpdate: %s\nTo see them: %s", humanize.FirstLine(err), command)
 	case len(ids) > 0:
-		return fmt.Sprintf("kOps lists %s as NeedsUpdate, which the rollback had no need to replace.\nTo replace them: %s --yes", humanize.Count(len(ids), "node"), command)
+		return fmt.Sprintf("kOps lists %s as NeedsUpdate, which the rollback had no need to replace.\nTo replace them: %s", humanize.Count(len(ids), "node"), command.Add("--yes"))
 	}
 	return ""
 }

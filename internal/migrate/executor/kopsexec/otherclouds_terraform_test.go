@@ -18,7 +18,7 @@ func TestOutsideAWSAPlanViaTerraformIsFollowedManually(t *testing.T) {
 		s := sceneOn(t, gossipOn(t, c, "3"), "1.35.2")
 		switch c {
 		case cluster.OpenStack, cluster.Scaleway:
-			s.checkRefusedFor(via, "leave out --via terraform")
+			s.checkRefusedFor(via, "plan with --via kops")
 			return
 		case cluster.Azure:
 			s.checkRefusedFor(via, "only since 1.36")

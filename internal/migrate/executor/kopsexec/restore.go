@@ -34,7 +34,7 @@ func (up updater) restoreTemplates(role cluster.Role) step.ActionsFunc {
 		}
 		return []reconcile.Action{{
 			ID: "restore", What: s.Title, Timeout: step.UpdateTimeout,
-			Commands: lists.Map(updates, func(u plan.Update) string { return up.env.OldKopsCommand(u.Args(up.env.Problem.Cluster)) }),
+			Commands: lists.Map(updates, func(u plan.Update) string { return up.env.OldKopsCommand(u.Args(up.env.Problem.Cluster)).String() }),
 			Do: func(ctx context.Context, logf func(string)) error {
 				for _, u := range updates {
 					if err := up.runRestore(ctx, u, logf); err != nil {

@@ -31,7 +31,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/migrate/terraform"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
@@ -414,7 +413,7 @@ func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {
 			applies := func(a reconcile.PreviewAction) bool {
 				return strings.Contains(strings.Join(a.Commands, "\n"), " apply SAVED")
 			}
-			if slices.ContainsFunc(step.Actions, applies) != (terraform.IsApplyStep(step.ID) || step.ID == plan.StepScrub) { // which removes the pin of etcd
+			if slices.ContainsFunc(step.Actions, applies) != (step.ID.Applies() || step.ID == plan.StepScrub) { // which removes the pin of etcd
 				t.Errorf("%s has the actions %v; unknown: %s", step.ID, step.Actions, step.Unknown)
 			}
 		}

@@ -56,7 +56,7 @@ func (up updater) steps() step.Table {
 // updateAction returns the action that runs the plan's kops command for a step.
 func (up updater) updateAction(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
 	args := up.env.Problem.Updates(s.ID)[0].Args(up.env.Problem.Cluster)
-	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{up.env.Kops.Command(args)}, Timeout: step.UpdateTimeout, Gates: gates}
+	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{up.env.Kops.Command(args).String()}, Timeout: step.UpdateTimeout, Gates: gates}
 	a.Do = func(ctx context.Context, logf func(string)) error {
 		return up.env.MarkDoneOnSuccess(s, up.env.RunKops(ctx, args, logf))
 	}

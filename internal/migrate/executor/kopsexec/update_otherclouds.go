@@ -34,7 +34,7 @@ func (up updater) restoreAll(_ context.Context, w step.Snapshot, s plan.Planned)
 	}
 	args := up.env.Problem.Updates(s.ID)[0].Args(up.env.Problem.Cluster)
 	return up.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
-		ID: "update", What: s.Title, Timeout: step.UpdateTimeout, Commands: []string{up.env.OldKopsCommand(args)},
+		ID: "update", What: s.Title, Timeout: step.UpdateTimeout, Commands: []string{up.env.OldKopsCommand(args).String()},
 		Do: func(ctx context.Context, logf func(string)) error {
 			return up.env.MarkDoneOnSuccess(s, up.env.RunOldKops(ctx, args, logf))
 		},
@@ -49,7 +49,7 @@ func (up updater) gateFullUpdate(w step.Snapshot, s plan.Planned, mode string, r
 	}
 	runKops := update.Do
 	update.Do = func(ctx context.Context, logf func(string)) error {
-		if why := problem.SurplusBlocker(w.Spec, w.Cloud); why != "" {
+		if why := problem.SurplusBlocker(w.Spec, w.Cloud, up.env.Shell); why != "" {
 			return errors.New(why)
 		}
 		return runKops(ctx, logf)

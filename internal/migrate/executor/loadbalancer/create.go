@@ -6,10 +6,12 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // createOnAWS returns a manual action: a load balancer costs money and changes the network, so the operator creates it
@@ -18,7 +20,7 @@ func (b balancer) createOnAWS(_ context.Context, w step.Snapshot, s plan.Planned
 	made := func(w step.Snapshot) (bool, string) {
 		lb, ok := w.Balancer()
 		if !ok {
-			return false, noBalancer + "; " + b.creationInstructions()
+			return false, noBalancer + "; " + b.creationInstructions(w.Spec)
 		}
 		l, _ := lb.Listener(443)
 		want := w.ControlPlaneSize()
@@ -32,12 +34,14 @@ func (b balancer) createOnAWS(_ context.Context, w step.Snapshot, s plan.Planned
 	return []reconcile.Action{a}, nil
 }
 
-func (b balancer) creationInstructions() string {
+func (b balancer) creationInstructions(c *cluster.Cluster) string {
 	if b.env.ViaTerraform() {
-		return "create it with the commands of this step, which a dry run lists: muster reconcile cluster " + b.env.ClusterArgs
+		return "create it with the commands of this step, which a dry run lists: " + b.env.Shell.Muster("reconcile cluster").String()
 	}
-	return "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster: " +
-		b.env.SuggestKops(b.env.OldKops, "update") + " --create-kube-config=false --yes"
+	t := b.env.ShellWith(b.env.OldKops)
+	edit := t.Kops("edit cluster").Add("%s", c.BalancerEdit())
+	run := "with the kOps version that last updated the cluster, run: " + shell.Chain(edit, t.Kops("update cluster").Add("--create-kube-config=false --yes")).String()
+	return strings.Join(append(c.BalancerCaveats(b.env.Problem.From, true), run), "; ")
 }
 
 // balancerTimeout is how long a new load balancer may take until every target is
@@ -76,7 +80,7 @@ func (b balancer) createOnOtherClouds(_ context.Context, w step.Snapshot, s plan
 	serves := func(w step.Snapshot) (bool, string) {
 		_, made := w.Cloud.APIBalancer()
 		if v, _ := b.env.InAllStates(w, func(s plan.State) bool { return s.NLBExists && s.NLBServesAPI }); v != journal.Pass || !made {
-			return false, "no load balancer serves the API yet; " + strings.Join(s.How, "; ")
+			return false, "no load balancer serves the API yet; " + strings.Join(b.env.Problem.Commands(s.ID, plan.Workspace{}), "; ")
 		}
 		return true, "kOps can write its addresses into the workers' configuration"
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Plans of earlier releases have lists of targets that leave resources out.
@@ -28,7 +29,9 @@ func TestTheCommandsStoredInAPlanAreNotPrinted(t *testing.T) {
 func TestADryRunHasTheCommandsThatTheRunPrints(t *testing.T) {
 	pl := found(t)
 	w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}, nodes: machines(pl.Problem)}
-	e := New(Config{Problem: pl.Problem, Observe: w.observe, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra", Kops: "./kops-1.36"} }})
+	e := New(Config{Problem: pl.Problem, Observe: w.observe, Workspace: func() plan.Workspace {
+		return plan.Workspace{Dir: "my infra", Target: shell.Target{KopsBinary: "./kops-1.36"}}
+	}})
 	p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: plan.NewFile(pl, nil), Store: &mem.Store{}, Executor: e, Owner: "test"}, true)
 	if err != nil || len(p.Steps) != len(pl.Steps) {
 		t.Fatalf("%+v, %v", p, err)
@@ -101,6 +104,20 @@ func TestACanaryThatNeverJoinsStopsTheRun(t *testing.T) {
 		e := New(Config{Problem: pl.Problem, Observe: w.observe, NodesReady: func(context.Context) string { return "i-1 has not joined" }})
 		_, _, _, err := perform(t.Context(), e, step(t, pl, plan.StepCanary), func(string) {})
 		if err == nil || !strings.Contains(err.Error(), "still missing: every new node is Ready (i-1 has not joined)") {
+			t.Errorf("error %v", err)
+		}
+	})
+}
+
+func TestAStepIsNotDoneIfItHasBrokenSomethingElse(t *testing.T) {
+	pl := found(t)
+	synctest.Test(t, func(t *testing.T) {
+		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
+		w.change(each(effects[plan.StepExpose]))
+
+		e := New(Config{Problem: pl.Problem, Observe: w.observe, StillWorks: func(context.Context) string { return "port 443 is closed" }})
+		_, _, _, err := perform(t.Context(), e, step(t, pl, plan.StepExpose), func(string) {})
+		if err == nil || !strings.Contains(err.Error(), "still missing: the cluster still works (port 443 is closed)") {
 			t.Errorf("error %v", err)
 		}
 	})

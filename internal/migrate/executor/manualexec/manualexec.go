@@ -49,6 +49,10 @@ type Config struct {
 	// that replaces nodes is not done until then, since the cloud lists an instance long before it has joined. Default:
 	// not checked.
 	NodesReady func(ctx context.Context) (whyNot string)
+	// StillWorks says what is broken among the nodes, and among what a new one needs; empty if nothing is. It is called after
+	// Observe. No other step of a migration is done until then, since the operator may have changed more than the step. Default:
+	// not checked.
+	StillWorks func(ctx context.Context) (whyNot string)
 	// Prepare does what has to precede the operator's commands for a step that can be observed. Default: nothing.
 	Prepare func(ctx context.Context, s plan.Planned, logf func(string)) error
 	// Gates verify steps that cannot be observed, by step ID, such as by connecting to both ports from a worker for
@@ -215,7 +219,7 @@ func (e *Executor) waitApplied(ctx context.Context, s plan.Planned, logf func(st
 // remainingChanges lists what the operator has yet to apply of a step. Once it seems done, the nodes must work too.
 func (e *Executor) remainingChanges(ctx context.Context, s plan.Planned, w reconcile.Snapshot) (left []string, done cloud.Answer, err error) {
 	left, done, err = e.cfg.Problem.Remaining(s.ID, w.States)
-	condition, check := e.nodeCheck(s.ID)
+	condition, check := e.nodeCheck(s)
 	if err != nil || done != cloud.Yes || check == nil {
 		return left, done, err
 	}
@@ -228,14 +232,16 @@ func (e *Executor) remainingChanges(ctx context.Context, s plan.Planned, w recon
 }
 
 // nodeCheck returns what has to be true of the nodes after a step, and its check; nil if there is none.
-func (e *Executor) nodeCheck(step plan.StepID) (condition string, check func(context.Context) string) {
+func (e *Executor) nodeCheck(s plan.Planned) (condition string, check func(context.Context) string) {
 	switch {
-	case step.Replaces() != "":
+	case s.ID.Replaces() != "":
 		return "every new node is Ready", e.cfg.NodesReady
-	case terraform.ChangesBoot(step), step.Restores() != "":
+	case terraform.ChangesBoot(s.ID), s.ID.Restores() != "":
 		return "a new node would join", e.cfg.NodesJoin
+	case s.Reverts: // what it undoes may have broken the cluster
+		return "", nil
 	}
-	return "", nil
+	return "the cluster still works", e.cfg.StillWorks
 }
 
 // describeMissing lists the changes of a step that the cluster does not show yet; empty if there are none.

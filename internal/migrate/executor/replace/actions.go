@@ -80,7 +80,7 @@ func (r *Replacer) expectedReplacements(w step.Snapshot, g cloud.Group, nodes st
 			a.What += rollbackReason(g, i)
 		}
 		if !r.env.OnAWS() {
-			a.Commands = []string{r.env.LastKops(w).Command(append(r.kopsDeleteInstanceArgs(i), "--yes"))}
+			a.Commands = []string{r.env.LastKops(w).Command(append(r.kopsDeleteInstanceArgs(i), "--yes")).String()}
 		}
 		all = append(all, a)
 	}
@@ -100,7 +100,7 @@ func (r *Replacer) rollingReplacementAction(s plan.Planned, expected []reconcile
 func (r *Replacer) checkTemplateVersionsKnown(g cloud.Group) error {
 	for _, i := range r.env.OutdatedInstances(g) {
 		if i.Generation == cloud.GenerationUnknown && (!r.env.OnAWS() || g.Template.Boot == nil || g.Karpenter) {
-			return fmt.Errorf("cannot tell whether %s of %s is outdated; to see what is unreadable, run: muster describe cluster %s", i.ID, g.Name, r.env.Problem.Cluster)
+			return fmt.Errorf("cannot tell whether %s of %s is outdated; to see what is unreadable, run: %s", i.ID, g.Name, r.env.Shell.Muster("describe cluster"))
 		}
 	}
 	return nil

@@ -81,9 +81,9 @@ func (r *Replacer) Commands(s plan.Planned) []string {
 	}
 	args := append(r.kopsDeleteInstanceArgs(cloud.Instance{ID: "INSTANCE"}), "--yes")
 	if s.Reverts {
-		return []string{r.env.OldKopsCommand(args)}
+		return []string{r.env.OldKopsCommand(args).String()}
 	}
-	return []string{r.env.Kops.Command(args)}
+	return []string{r.env.Kops.Command(args).String()}
 }
 
 // needsRefill reports whether a group lacks instances that only kOps creates, as when kOps was interrupted after
@@ -96,7 +96,7 @@ func (r *Replacer) createMissingInstancesAction(w step.Snapshot, g cloud.Group) 
 	args := kops.UpdateClusterArgs(r.env.Problem.Cluster, "--yes")
 	return reconcile.Action{
 		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Timeout: step.UpdateTimeout,
-		Commands: []string{r.env.LastKops(w).Command(args)},
+		Commands: []string{r.env.LastKops(w).Command(args).String()},
 		Do:       func(ctx context.Context, logf func(string)) error { return r.env.RunLastKops(ctx, w, logf, args...) },
 		Gates: []reconcile.Gate{r.env.BoolGate(g.Name+" has all its instances", 5*time.Minute, func(w step.Snapshot) (bool, string) {
 			g, _ := w.Group(g.Name)

@@ -133,7 +133,7 @@ func (c *downControlPlane) withAdvice(ctx context.Context, err error) error {
 	case !ok || len(stuck.Serving) > 0 || !c.env.OnAWS():
 		return err
 	case len(stuck.Outdated) > 0:
-		return fmt.Errorf("%w; to replace it, run: aws ec2 terminate-instances --instance-ids %s", err, strings.Join(stuck.Outdated, " "))
+		return fmt.Errorf("%w; to replace it, run: %s", err, c.env.Shell.AWS("ec2 terminate-instances --instance-ids %s", stuck.Outdated))
 	}
 	if w, observeErr := c.env.ObserveCloud(ctx); observeErr == nil {
 		groups := w.GroupsOf(cluster.RoleControlPlane)
@@ -144,8 +144,8 @@ func (c *downControlPlane) withAdvice(ctx context.Context, err error) error {
 			}
 		}
 	}
-	return fmt.Errorf("%w; check that the etcd volumes are attached: aws ec2 describe-volumes --filters Name=tag:KubernetesCluster,Values=%s Name=tag-key,Values=k8s.io/etcd/main; "+
-		"then read /var/log/etcd.log on the instance", err, c.env.Problem.Cluster)
+	return fmt.Errorf("%w; check that the etcd volumes are attached: %s; then read /var/log/etcd.log on the instance",
+		err, c.env.Shell.AWS("ec2 describe-volumes --filters Name=tag:KubernetesCluster,Values=%s Name=tag-key,Values=k8s.io/etcd/main", c.env.Problem.Cluster))
 }
 
 // describeSuccessors describes the control plane's instances that have not been seen to work, and the groups that lack one.

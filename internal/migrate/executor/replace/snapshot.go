@@ -216,7 +216,7 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 
 // launchProblem says why a group must not or cannot launch replacements; empty if it can.
 func (c *rollCluster) launchProblem(g cloud.Group) string {
-	if err := g.CheckReplaces(); err != nil {
+	if err := g.CheckReplaces(c.env.Shell); err != nil {
 		return err.Error()
 	}
 	if g.Role != cluster.RoleNode || !c.env.OnAWS() {

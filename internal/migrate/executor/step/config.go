@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Machines replaces instances. Its methods are idempotent.
@@ -53,10 +54,8 @@ type Config struct {
 	Problem plan.Problem
 	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
 	Steps []plan.StepID
-	// ClusterArgs names the cluster in suggested commands, with the flags that they need. Default: the cluster's name.
-	ClusterArgs string
-	// Kubectl begins a suggested kubectl command, with the flags that select the cluster. Default: kubectl.
-	Kubectl string
+	// Shell is how suggested commands reach the cluster. Default: by its name alone.
+	Shell shell.Target
 	// Store is the cluster's state store. Required.
 	Store store.Store
 	// Provider observes the cloud. Required.

@@ -29,8 +29,7 @@ type Env struct {
 
 // NewEnv returns the environment of a configuration, with its defaults. It makes no API calls.
 func NewEnv(c Config) *Env {
-	c.ClusterArgs = cmp.Or(c.ClusterArgs, c.Problem.Cluster)
-	c.Kubectl = cmp.Or(c.Kubectl, "kubectl")
+	c.Shell.Name = c.Problem.Cluster
 	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
 	return &Env{Config: c, controllers: controllerprobe.Cache{Prober: c.Controllers}, completed: map[plan.StepID]bool{}}

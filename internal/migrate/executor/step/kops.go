@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // UpdateTimeout bounds one kops update, which may wait for a load balancer.
@@ -58,14 +59,14 @@ func (e *Env) RunOldKops(ctx context.Context, args []string, logf func(string)) 
 }
 
 // OldKopsCommand returns what [Env.RunOldKops] runs, with a placeholder for a binary that a dry run does not have.
-func (e *Env) OldKopsCommand(args []string) string {
+func (e *Env) OldKopsCommand(args []string) shell.Line {
 	return cmp.Or(e.OldKops, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
 }
 
 // RunLastKops runs the kOps version that last updated the cluster. Creating a machine renders every group again, so any
 // other version would undo that update.
 func (e *Env) RunLastKops(ctx context.Context, w Snapshot, logf func(string), args ...string) error {
-	if why := problem.SurplusBlocker(w.Spec, w.Cloud); why != "" {
+	if why := problem.SurplusBlocker(w.Spec, w.Cloud, e.Shell); why != "" {
 		return errors.New(why)
 	}
 	if k := e.LastKops(w); k != nil {
@@ -85,9 +86,12 @@ func (e *Env) LastKops(w Snapshot) *kopsbin.Kops {
 	return nil
 }
 
-// SuggestKops returns a command of k for the operator to type, with the flags that name the cluster.
-func (e *Env) SuggestKops(k *kopsbin.Kops, verb string) string {
-	return k.Command([]string{verb, "cluster", "--name"}) + " " + e.ClusterArgs
+// ShellWith returns how suggested commands reach the cluster with a binary of kOps, which may be nil.
+func (e *Env) ShellWith(k *kopsbin.Kops) shell.Target {
+	if k == nil {
+		return e.Shell.WithKops("")
+	}
+	return e.Shell.WithKops(k.Path)
 }
 
 // StoreFailureOutput stores the output of a failed kops or Terraform next to the journal, and adds its location to the

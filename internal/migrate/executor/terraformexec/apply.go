@@ -45,7 +45,7 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 		log("no changes: Terraform has nothing left to apply for this step")
 		return nil
 	}
-	log(binary.Command("apply") + "   (the saved plan)")
+	log(binary.Command("apply").String() + "   (the saved plan)")
 	return a.env.StoreFailureOutput(ctx, saved.Apply(ctx, log))
 }
 

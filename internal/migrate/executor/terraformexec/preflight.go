@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // ErrNotInitialized is the error of a dry [Config.Preflight] that could not read the Terraform state.
@@ -98,5 +98,5 @@ func (c *Config) checkManaged(name string, groups, managed []string) error {
 	case modules[0] == "":
 		return fmt.Errorf("the Terraform state of %s has %s in its root module, not in %s; pass --terraform-module=", c.Binary.Root, name, c.Module)
 	}
-	return fmt.Errorf("the Terraform state of %s has %s in a module; pass --terraform-module %s", c.Binary.Root, name, humanize.Shell(modules[0]))
+	return fmt.Errorf("the Terraform state of %s has %s in a module; pass %s", c.Binary.Root, name, shell.Command("--terraform-module %s", modules[0]))
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Timeout bounds a step from generating to the end of its apply.
@@ -26,7 +27,7 @@ func (a *Applier) Wrap(steps step.Table) {
 	steps[plan.StepDropClassic] = step.Step{Actions: a.checkClassicDeleted, Changes: steps[plan.StepDropClassic].Changes}
 	for id, s := range steps {
 		switch {
-		case !terraform.IsApplyStep(id):
+		case !id.Applies():
 			continue
 		case id.CreatesLoadBalancer(): // which the operator does
 			s = s.Amend(a.addCommands, nil)
@@ -93,11 +94,10 @@ func (a *Applier) Commands(s plan.Planned) []string {
 	if errors.Is(missing, step.ErrNoOldKops) {
 		generate = a.env.OldKopsCommand(args)
 	}
-	return []string{
-		generate,
-		a.config.Binary.Command("plan", "-out=SAVED") + "   # limited to this step's resources",
-		a.config.Binary.Command("apply", "SAVED") + "   # only if the plan has no other changes",
-	}
+	return shell.Script{
+		Notes:    []string{"The plan is limited to the resources of this step, and is applied only if it has no other changes."},
+		Commands: []shell.Line{generate, a.config.Binary.Command("plan", "-out=SAVED"), a.config.Binary.Command("apply", "SAVED")},
+	}.Lines()
 }
 
 // addCommands adds the plan's commands to a step that the operator carries out.
@@ -110,7 +110,7 @@ func (a *Applier) addCommands(_ context.Context, _ step.Snapshot, s plan.Planned
 
 func (a *Applier) workspace() plan.Workspace {
 	t := a.config
-	w := plan.Workspace{Dir: t.Dir, Root: t.Binary.Root, Module: t.Module, State: a.env.Store.URL()}
+	w := plan.Workspace{Target: a.env.ShellWith(a.env.Kops), Dir: t.Dir, Root: t.Binary.Root, Module: t.Module}
 	if a.env.OldKops != nil {
 		w.KopsBefore = a.env.OldKops.Path
 	}

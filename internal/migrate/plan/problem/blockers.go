@@ -6,6 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // blockers returns why no order of steps can work: parts of the spec that kOps 1.36 refuses, or a release r that cannot
@@ -28,7 +29,7 @@ func (p builder) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	}
 	oldest := kops.OldestKubernetes(kops.MigrationRelease)
 	if minor, ok := c.KubernetesMinor(); ok && minor < oldest && p.From != p.To && p.Via != plan.Lab && !p.Options().LeavesGossip(p.From) {
-		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; muster audit cluster --ready-for %[1]s prints the upgrade path", kops.MigrationRelease, oldest))
+		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; %s prints the upgrade path", kops.MigrationRelease, oldest, p.shell.Muster("audit cluster").Add("--ready-for %s", kops.MigrationRelease)))
 	}
 	for _, f := range c.Refusals(p.To, kops.MigrationRelease) {
 		switch f.Code {
@@ -46,11 +47,11 @@ func (p builder) cloudBlocker(c *cluster.Cluster) string {
 	switch {
 	case p.Via == plan.Lab || p.To == cluster.Gossip:
 	case p.Via == plan.Terraform && on.TerraformResource == "":
-		return fmt.Sprintf("kOps writes no Terraform for %s; leave out --via terraform", p.Cloud)
+		return fmt.Sprintf("kOps writes no Terraform for %s; plan with --via kops", p.Cloud)
 	case p.Via == plan.Terraform && p.Cloud == cluster.Azure && p.From == cluster.Gossip && c.API.LoadBalancer != nil: // 1.36 would have made it hybrid
-		return "kOps writes Terraform for azure only since 1.36, and an older one configured this cluster; leave out --via terraform (plan -f: or name the release with --kops-version)"
+		return "kOps writes Terraform for azure only since 1.36, and an older one configured this cluster; plan with --via kops (plan -f: or name the release with --kops-version)"
 	case p.Via == plan.Terraform && on.Applied == kops.MayLoseVolumes:
-		return fmt.Sprintf("on %s Terraform may delete etcd's volumes when it replaces a machine, whereas kOps detaches them first; leave out --via terraform", p.Cloud)
+		return fmt.Sprintf("on %s Terraform may delete etcd's volumes when it replaces a machine, whereas kOps detaches them first; plan with --via kops", p.Cloud)
 	case p.Endpoints == plan.Balancer && on.DirectConfigServer && !p.CreateBalancer && !c.UsesNoneDNS():
 		return fmt.Sprintf("on %s the update to None closes the gossip ports at once, so workers have to be migrated first, which kOps does only if the spec has a load balancer; set %s, or plan with --create-balancer", p.Cloud, p.BalancerField())
 	}
@@ -64,8 +65,10 @@ func (p builder) healthzBlockers() []string {
 	if p.Cloud != cluster.Azure || p.To == cluster.Gossip {
 		return nil
 	}
+	t := p.shell.WithKops("kops-" + kops.MigrationRelease.String())
+	fix := shell.Chain(t.Kops("update cluster").Add("--yes"), t.Kops("rolling-update cluster").Add("--instance-group-roles=control-plane --force --yes"))
 	return []string{fmt.Sprintf("on azure, kOps 1.36 makes the load balancer check kops-controller's /healthz, which older versions lack, so no new worker could join; "+
-		"with kOps 1.36 and the DNS mode unchanged, run: kops-1.36 update cluster --name %s --yes && kops-1.36 rolling-update cluster --name %[1]s --instance-group-roles=control-plane --force --yes; then plan again", p.Cluster)}
+		"with kOps 1.36 and the DNS mode unchanged, run: %s; then plan again", fix)}
 }
 
 // karpenterBlockers names the groups that Karpenter manages, unless the plan can migrate them: that takes a run which changes
@@ -85,7 +88,7 @@ func (p builder) karpenterBlockers(c *cluster.Cluster) (all []string) {
 	for _, g := range c.Groups {
 		if g.Karpenter {
 			all = append(all, fmt.Sprintf("Karpenter manages instance group %s, which %s; move its pods to another instance group, delete its NodePools "+
-				"and the group: kops delete instancegroup %[1]s --name %[3]s --yes. Create them again after the migration", g.Name, why, p.Cluster))
+				"and the group: %s. Create them again after the migration", g.Name, why, p.shell.Kops("delete instancegroup %s", g.Name).Add("--yes")))
 		}
 	}
 	return all

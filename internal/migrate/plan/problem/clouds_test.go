@@ -55,9 +55,9 @@ func TestTerraformOnAzureLeavesLiveMachinesAlone(t *testing.T) {
 	reported := false
 	for _, s := range found.Steps {
 		for _, line := range s.How {
-			reported = reported || strings.Contains(line, "roll_instances_when_required = false")
+			reported = reported || strings.Contains(line, "roll_instances_when_required of the provider azurerm to false")
 			if strings.Contains(line, "-target=azurerm_linux_virtual_machine_scale_set") && !reported ||
-				strings.HasPrefix(line, "az ") && !strings.Contains(line, "--resource-group shared ") {
+				strings.HasPrefix(line, "  az ") && !strings.Contains(line, "--resource-group shared ") {
 				t.Errorf("step %s: %q", s.ID, s.How)
 			}
 		}
@@ -75,7 +75,7 @@ func TestTerraformOnDigitalOceanNamesTheDropletsOfEachStep(t *testing.T) {
 		plan.StepRollControlPlane: "digitalocean_droplet.masters-masters-vega-k8s-local",
 	}
 	for _, s := range find(t, vegaOn(t, cluster.DigitalOcean), plan.Options{Via: plan.Terraform}).Steps {
-		if strings.Contains(strings.Join(s.How, "\n"), "-replace=DROPLET -target=DROPLET   (DROPLET: one of "+want[s.ID]+",") {
+		if strings.Contains(strings.Join(s.How, "\n"), "DROPLET: the one of "+want[s.ID]+" for") {
 			delete(want, s.ID)
 		}
 	}
@@ -87,7 +87,7 @@ func TestTerraformOnDigitalOceanNamesTheDropletsOfEachStep(t *testing.T) {
 func TestOnOpenStackWorkersLeaveGossipBeforeItsPortsClose(t *testing.T) {
 	c := vegaOn(t, cluster.OpenStack, "  api: {loadBalancer: {type: Public}}\n", "")
 	for want, o := range map[string]plan.Options{
-		"set spec.api.loadBalancer": {}, "leave out --via terraform": {Via: plan.Terraform, Endpoints: plan.Addresses},
+		"set spec.api.loadBalancer": {}, "plan with --via kops": {Via: plan.Terraform, Endpoints: plan.Addresses},
 	} {
 		if found := find(t, c, o); found.Refused == nil || !strings.Contains(found.Refused.Why, want) {
 			t.Errorf("%+v: %+v, want a refusal that says %q", o, found.Refused, want)

@@ -102,7 +102,7 @@ func TestTemplatesWithoutTheBoothookAreUpdatedAgainBeforeTheRoll(t *testing.T) {
 	p := new(FromSpec(imageSpec(""), kops.Release135, plan.Options{To: cluster.Hybrid}))
 	s := &p.Starts[0].State
 	s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController = plan.ClassSet(plan.Hybrid), plan.ClassSet(plan.Gossip, plan.Hybrid), true
-	builder{p}.observeHosts(imageSpec(debian11), &cloud.Observation{Groups: []cloud.Group{{Name: "blue", Template: cloud.Template{Boot: &cloud.BootConfig{}}}}}, plan.Options{})
+	builder{Problem: p}.observeHosts(imageSpec(debian11), &cloud.Observation{Groups: []cloud.Group{{Name: "blue", Template: cloud.Template{Boot: &cloud.BootConfig{}}}}}, plan.Options{})
 	steps := plan.IDs(mustPlan(t, p).Steps)
 	update := slices.IndexFunc(steps, func(id plan.StepID) bool { return id.Updates() != "" })
 	if at := slices.Index(steps, plan.StepPreserveHosts); at < 0 || at > update || update > slices.Index(steps, plan.StepRollWorkers) {

@@ -37,7 +37,7 @@ type branch struct {
 // FromObservation returns the problem of a cluster as it was observed. What could
 // not be observed becomes several starts.
 func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *cloud.Observation, a plan.Options) (plan.Problem, error) {
-	p := newBuilder(c, r, a)
+	p := newBuilder(c, r, o, a)
 	w := &observer{p: p, spec: c, o: o, stored: stored}
 	w.state.SpecDNSNone = c.UsesNoneDNS()
 	if gap, ok := lists.Find(o.Gaps, hidesNodes); ok {
@@ -50,7 +50,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 		case cluster.RoleControlPlane:
 			w.recordControlPlaneGossipUse(g)
 		case "":
-			return *p.Problem, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see muster describe cluster %[1]s", p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"))
+			return *p.Problem, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see %s", p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"), p.shell.Muster("describe cluster"))
 		}
 	}
 	w.observeBalancers(c)
@@ -75,7 +75,7 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 		return *p.Problem, fmt.Errorf("plan %s: too much is unknown about the cluster (%d possible states, and the limit is %d): %s", p.Cluster, n, plan.MaxStarts, w.describeUnreadableResources())
 	}
 	if w.state.ControlPlane.Total() == 0 {
-		return *p.Problem, fmt.Errorf("plan %s: no control-plane node was found; see muster describe cluster %s", p.Cluster, p.Cluster)
+		return *p.Problem, fmt.Errorf("plan %s: no control-plane node was found; see %s", p.Cluster, p.shell.Muster("describe cluster"))
 	}
 	return *p.Problem, nil
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // storedClass returns how a group's next worker finds the API on a cloud without launch templates, by the node
@@ -50,11 +51,12 @@ func (w *observer) machineBlockers() (all []string) {
 	if !w.p.UpdatesAllRoles() || w.p.IsGoal(w.state) {
 		return all
 	}
-	if why := SurplusBlocker(w.spec, w.o); why != "" {
+	if why := SurplusBlocker(w.spec, w.o, w.p.shell); why != "" {
 		all = append(all, why)
 	}
 	if w.p.To == cluster.None && w.state.NoneWouldCutOffWorkers() {
-		all = append(all, fmt.Sprintf("the spec has DNS mode None while workers may need gossip, and on %s the next update would cut them off; set spec.topology.dns.type back to Private (kops edit cluster --name %s), and plan again", w.p.Cloud, w.p.Cluster))
+		all = append(all, fmt.Sprintf("the spec has DNS mode None while workers may need gossip, and on %s the next update would cut them off; set it back: %s; then plan again",
+			w.p.Cloud, w.p.shell.Kops("edit cluster").Add("--set spec.topology.dns.type=Private")))
 	}
 	if !slices.ContainsFunc(w.o.Groups, cloud.Group.ServesHealthz) {
 		all = append(all, w.p.healthzBlockers()...)
@@ -86,15 +88,15 @@ func (w *observer) stoppedBlockers() (all []string) {
 // minSize machines. It deletes others undrained on Scaleway (v1.36.2:upup/pkg/fi/cloudup/scalewaytasks/instance.go:288)
 // and Azure (azuretasks/vmscaleset.go:361), fails on DigitalOcean (dotasks/droplet.go:149), and elsewhere does not
 // replace them (hetznertasks/servergroup.go:133).
-func SurplusBlocker(c *cluster.Cluster, o *cloud.Observation) string {
+func SurplusBlocker(c *cluster.Cluster, o *cloud.Observation, t shell.Target) string {
 	if !kops.On(c.Cloud).UpdatesAfterDelete {
 		return ""
 	}
 	for _, g := range o.Groups {
 		at := slices.IndexFunc(c.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
 		if n := len(g.Existing()); at >= 0 && n > c.Groups[at].MinSize {
-			return fmt.Sprintf("%s has %s, and on %s kOps keeps only its minSize of %d; stop the autoscaler, set minSize and maxSize to %d (kops edit instancegroup %[1]s --name %[6]s), and plan again",
-				g.Name, humanize.Count(n, "machine"), c.Cloud, c.Groups[at].MinSize, n, c.Name)
+			return fmt.Sprintf("%s has %s, and on %s kOps keeps only its minSize of %d; stop the autoscaler, and keep them all: %s; then plan again",
+				g.Name, humanize.Count(n, "machine"), c.Cloud, c.Groups[at].MinSize, t.Kops("edit instancegroup %s", g.Name).Add("--set spec.minSize=%s --set spec.maxSize=%s", n, n))
 		}
 	}
 	return ""
@@ -107,7 +109,7 @@ func (w *observer) suspendedBlockers() (all []string) {
 		return nil
 	}
 	for _, g := range w.o.Groups {
-		if err := g.CheckReplaces(); err != nil && roleOf(w.spec, g) != cluster.RoleBastion && g.Desired+len(g.Living()) > 0 {
+		if err := g.CheckReplaces(w.p.shell); err != nil && roleOf(w.spec, g) != cluster.RoleBastion && g.Desired+len(g.Living()) > 0 {
 			all = append(all, err.Error())
 		}
 	}

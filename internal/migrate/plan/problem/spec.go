@@ -4,27 +4,40 @@ import (
 	"cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // builder is a problem that is being derived.
-type builder struct{ *plan.Problem }
+type builder struct {
+	*plan.Problem
+	shell shell.Target // for the commands in blockers
+}
 
-// newBuilder returns the part of the problem that follows from spec and options alone.
-func newBuilder(c *cluster.Cluster, r kops.Release, a plan.Options) builder {
-	p := builder{&plan.Problem{
+// newBuilder returns the part of the problem that follows from the spec and the options. o, which may be nil, only affects the tool.
+func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan.Options) builder {
+	a.Shell.Name = c.Name
+	p := builder{shell: a.Shell, Problem: &plan.Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
-		To: cmp.Or(a.To, cluster.None), Via: cmp.Or(a.Via, plan.Kops), Endpoints: cmp.Or(a.Endpoints, plan.Balancer), NoTemporaryChanges: a.NoTemporaryChanges,
+		To: cmp.Or(a.To, cluster.None), Endpoints: cmp.Or(a.Endpoints, plan.Balancer), NoTemporaryChanges: a.NoTemporaryChanges,
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).AlwaysLoadBalancer,
 		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
 	}}
+	p.chooseTool(a.Via, SignOfTerraform(c, o))
+	if c.API.LoadBalancer == nil && p.From != cluster.None && p.Via != plan.Lab && p.Endpoints == plan.Balancer {
+		p.BalancerType = c.NewBalancerType()
+	}
 	if c.WorkersHaveBoothook() && !p.CreateBalancer {
 		p.Endpoints = plan.Addresses // the cluster already uses an address list
 	}
 	if a.Assumed {
 		p.Assumed = r.String()
+	}
+	if p.Options().LeavesGossip(p.From) {
+		p.Caveats = c.BalancerCaveats(p.From, p.CreateBalancer)
 	}
 	p.Blocked = p.blockers(c, r)
 	p.UpdateHazards = updateHazards(c, p.From)
@@ -34,7 +47,7 @@ func newBuilder(c *cluster.Cluster, r kops.Release, a plan.Options) builder {
 // FromSpec returns the problem of a cluster that is assumed to be as its spec says:
 // for the lab, and for a first estimate.
 func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
-	p := newBuilder(c, r, a)
+	p := newBuilder(c, r, nil, a)
 	lb := c.API.LoadBalancer
 	s := plan.State{
 		SpecDNSNone:             c.UsesNoneDNS(),

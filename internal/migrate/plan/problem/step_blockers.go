@@ -8,11 +8,12 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // FloatingIPBlockers returns why the control plane cannot have floating IPs, or its workers a list of them. o is nil for a problem that
 // is made from a spec alone.
-func FloatingIPBlockers(c *cluster.Cluster, o *cloud.Observation) (all []string) {
+func FloatingIPBlockers(c *cluster.Cluster, o *cloud.Observation, t shell.Target) (all []string) {
 	if c.VPCPodNetwork != "" {
 		all = append(all, c.VPCPodNetwork+" would give a control-plane node's floating IP to a pod")
 	}
@@ -36,23 +37,23 @@ func FloatingIPBlockers(c *cluster.Cluster, o *cloud.Observation) (all []string)
 		}
 	}
 	if o != nil {
-		all = append(all, untaggedInterfaces(c, o)...)
+		all = append(all, untaggedInterfaces(o, t)...)
 	}
 	return all
 }
 
 // untaggedInterfaces names the control-plane instances that would be denied their floating IP: the IAM policy requires the
 // cluster's tags on the network interface.
-func untaggedInterfaces(c *cluster.Cluster, o *cloud.Observation) (all []string) {
+func untaggedInterfaces(o *cloud.Observation, t shell.Target) (all []string) {
 	for _, g := range o.Groups {
 		if g.Role != cluster.RoleControlPlane {
 			continue
 		}
 		for _, i := range g.Living() {
 			if version := i.LaunchedWith(g); !kops.TagsInterfaces(version) {
-				all = append(all, fmt.Sprintf("kOps %s launched %s of %s without tags on its network interface, so it would be denied its floating IP "+
-					"(to fix that, update the cluster with kOps 1.34.2 or a later 1.34 or 1.35, and run: kops rolling-update cluster --name %s --instance-group %[3]s --yes)",
-					version, i.ID, g.Name, c.Name))
+				all = append(all, fmt.Sprintf("kOps %s launched %s of %s without tags on its network interface, so it would be denied its floating IP; "+
+					"update the cluster with kOps 1.34.2 or a later 1.34 or 1.35, and run: %s",
+					version, i.ID, g.Name, t.Kops("rolling-update cluster").Add("--instance-group %s --yes", g.Name)))
 			}
 		}
 	}
@@ -71,7 +72,7 @@ func (p builder) addStepBlockers(c *cluster.Cluster, o *cloud.Observation) {
 	if p.Cloud != cluster.AWS || p.Via != plan.Kops || p.To == cluster.Gossip || c.WorkersHaveBoothook() {
 		return
 	}
-	p.FloatingIPBlockers = FloatingIPBlockers(c, o)
+	p.FloatingIPBlockers = FloatingIPBlockers(c, o, p.shell)
 	if p.ManagesFloatingIPs() && len(p.FloatingIPBlockers) > 0 {
 		p.Blocked = append(append(p.Blocked, p.FloatingIPBlockers...), FloatingIPAdvice)
 	}

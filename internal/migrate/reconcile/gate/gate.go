@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"strings"
 	"time"
 	"unicode"
@@ -33,9 +34,9 @@ const (
 )
 
 // Exec parses a gate from NAME=COMMAND. The command is split at spaces, with quotes as
-// in a shell, and run without one. Exit code 0 passes, 1 fails, and anything else is
-// unknown.
-func Exec(text string) (reconcile.Gate, error) {
+// in a shell, and run without one in dir, or in the working directory if that is empty. Exit code 0
+// passes, 1 fails, and anything else is unknown.
+func Exec(text, dir string) (reconcile.Gate, error) {
 	name, command, ok := strings.Cut(text, "=")
 	if !ok || name == "" {
 		return reconcile.Gate{}, fmt.Errorf("%q; want NAME=COMMAND", redact.Text(text))
@@ -47,21 +48,24 @@ func Exec(text string) (reconcile.Gate, error) {
 	if len(argv) == 0 {
 		return reconcile.Gate{}, fmt.Errorf("check %s: no command", name)
 	}
+	if program := argv[0]; dir != "" && filepath.Base(program) != program && !filepath.IsAbs(program) {
+		argv[0] = filepath.Join(dir, program)
+	}
 	if _, err := exec.LookPath(argv[0]); err != nil {
 		return reconcile.Gate{}, fmt.Errorf("check %s: %w", name, err)
 	}
 	return reconcile.Gate{Name: name, Within: defaultWithin, Every: defaultEvery, Check: func(ctx context.Context) (journal.Verdict, string) {
-		return runCommand(ctx, argv)
+		return runCommand(ctx, argv, dir)
 	}}, nil
 }
 
 // runCommand runs an operator's check: exit code 0 passes, 1 fails, anything else is unknown. The text is why.
-func runCommand(ctx context.Context, argv []string) (journal.Verdict, string) {
+func runCommand(ctx context.Context, argv []string, dir string) (journal.Verdict, string) {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
 	cmd := exec.Command(argv[0], argv[1:]...)
 	var out tailBuffer
-	cmd.Stdout, cmd.Stderr = &out, &out
+	cmd.Dir, cmd.Stdout, cmd.Stderr = dir, &out, &out
 	err := subprocess.Run(ctx, cmd, time.Second)
 	var exit *exec.ExitError
 	switch {

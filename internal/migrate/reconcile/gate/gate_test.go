@@ -26,7 +26,7 @@ func TestACommandAnswersByItsExitCode(t *testing.T) {
 		{"no shell looks at it", `plain=echo $HOME '; rm -rf x'`, journal.Pass, "exit code 0: $HOME ; rm -rf x"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			g, err := Exec(tt.text)
+			g, err := Exec(tt.text, "")
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -38,7 +38,7 @@ func TestACommandAnswersByItsExitCode(t *testing.T) {
 }
 
 func TestOnlyTheEndOfCommandOutputIsKept(t *testing.T) {
-	g, err := Exec(`loud=sh -c "seq 1 100000"`)
+	g, err := Exec(`loud=sh -c "seq 1 100000"`, "")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -49,7 +49,7 @@ func TestOnlyTheEndOfCommandOutputIsKept(t *testing.T) {
 
 func TestACommandThatCannotBeRunIsRefused(t *testing.T) {
 	for _, text := range []string{"", "name", "=true", "name=", "name=  ", "name=no-such-program-anywhere", `name=echo "open`, `name=echo \`} {
-		if _, err := Exec(text); err == nil || strings.Contains(err.Error(), "\n") {
+		if _, err := Exec(text, ""); err == nil || strings.Contains(err.Error(), "\n") {
 			t.Errorf("%q: %v; want one line", text, err)
 		}
 	}

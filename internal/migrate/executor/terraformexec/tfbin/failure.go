@@ -53,7 +53,7 @@ var (
 func (b *Binary) describeCause(out *output) string {
 	first, all := out.firstError(), strings.Join(slices.Concat(out.errors, out.text), " ")
 	if strings.Contains(all, "errored.tfstate") {
-		return "the Terraform state could not be saved; before you resume, run: " + b.Command("state", "push", "errored.tfstate")
+		return "the Terraform state could not be saved; before you resume, run: " + b.Command("state", "push", "errored.tfstate").String()
 	}
 	if m := lockInfo.FindStringSubmatch(first); m != nil {
 		return fmt.Sprintf("the Terraform state is locked by %s; wait for that process to finish or, if it is no longer running, run: %s", m[2], b.Command("force-unlock", m[1]))

@@ -20,6 +20,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Binary is terraform or tofu, and the root module that it runs in.
@@ -62,8 +63,8 @@ func Find(ctx context.Context, given, root string) (*Binary, error) {
 }
 
 // Command returns a command line in the root module, for display.
-func (b *Binary) Command(args ...string) string {
-	return humanize.Shell(b.Path) + " -chdir=" + humanize.Shell(b.Root) + " " + strings.Join(args, " ")
+func (b *Binary) Command(args ...string) shell.Line {
+	return shell.Command("%s -chdir=%s %s", b.Path, b.Root, args)
 }
 
 // Initialized reports whether init has been run in the root module.

@@ -98,7 +98,7 @@ func TestAFailureIsOneLineWithWhatToDoAndNoSecret(t *testing.T) {
 		if !errors.As(err, &failed) {
 			t.Fatalf("%v; want a RunError", err)
 		}
-		if want := "tofu plan: exit status 1: " + strings.ReplaceAll(c.want, "TOFU ", b.Command()); err.Error() != want {
+		if want := "tofu plan: exit status 1: " + strings.ReplaceAll(c.want, "TOFU", b.Command().String()); err.Error() != want {
 			t.Errorf("%v\nwant %s", err, want)
 		}
 		if strings.Contains(failed.Output, "user-data") || strings.Contains(failed.Output, "hunter2") {

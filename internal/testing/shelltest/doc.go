@@ -1,0 +1,2 @@
+// Package shelltest runs printed commands in the shells that operators use.
+package shelltest
