@@ -33,6 +33,7 @@ import (
 	"github.com/muster-dev/muster/internal/fleet/web"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -150,7 +151,7 @@ func (d *sampleDesk) webPage(row inventory.Row) string {
 		_ = web.New(web.Config{
 			Inventory: inventory.Config{Stores: []store.Store{d.store}},
 			Take:      func(context.Context, inventory.Config) ([]inventory.Row, error) { return []inventory.Row{row}, nil },
-			Args:      func(state, name string) string { return name + " --state " + state },
+			Shell:     func(state, name string) shell.Target { return shell.Target{Name: name, State: state} },
 		}).Serve(ctx, l) // the page shows whether it has served
 	})
 	for ; ; time.Sleep(20 * time.Millisecond) {

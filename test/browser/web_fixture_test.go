@@ -24,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // estate is a state store with audited clusters.
@@ -163,7 +164,7 @@ func (e *estate) serve(browser context.Context) (s sheet, stop func()) {
 	board := web.New(web.Config{
 		Inventory: inventory.Config{Stores: []store.Store{e.store}},
 		Take:      func(context.Context, inventory.Config) ([]inventory.Row, error) { return e.rows, nil },
-		Args:      func(url, name string) string { return name + " --state " + url },
+		Shell:     func(state, name string) shell.Target { return shell.Target{Name: name, State: state} },
 	})
 	ctx, stop := context.WithCancel(e.t.Context())
 	var serving sync.WaitGroup
