@@ -109,8 +109,17 @@ func checkGossipPorts(in Input, r *Report) {
 }
 
 func checkKopsControllerOpenToInternet(in Input, r *Report) {
-	if in.Cloud != nil && in.Cloud.Network.Allows(cloud.PartyAnyone, partyControl, "tcp", kops.ControllerPort) == cloud.Yes {
+	if in.Cloud == nil {
+		return
+	}
+	isOpen := func(party string) bool {
+		return in.Cloud.Network.Allows(cloud.PartyAnyone, party, "tcp", kops.ControllerPort) == cloud.Yes
+	}
+	switch lb, _ := in.Cloud.APIBalancer(); {
+	case isOpen(partyControl):
 		r.addFinding("MU315", in.Spec.Name, "the control plane's port %d (kops-controller) is open to every address", kops.ControllerPort)
+	case in.Spec.Cloud == cluster.AWS && lb.Scheme == "public" && len(lb.SecurityGroups) > 0 && isOpen(partyLB): // without any, the control plane's rules decide
+		r.addFinding("MU315", in.Spec.Name, "a security group of %s opens port %d to every address, and without gossip kops-controller answers there", lb.Name, kops.ControllerPort)
 	}
 }
 

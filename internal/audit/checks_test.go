@@ -219,3 +219,14 @@ func TestAMeshWithoutTheAPILetsNoWorkerJoin(t *testing.T) {
 		}
 	}
 }
+
+func TestAPublicNLBThatIsOpenOnKopsControllersPortIsAWarningBeforeTheStart(t *testing.T) {
+	for scheme, want := range map[string]bool{"public": true, "internal": false} {
+		in := healthy()
+		in.Cloud.LoadBalancers[0].Scheme, in.Cloud.LoadBalancers[0].SecurityGroups = scheme, []string{"sg-1"}
+		in.Cloud.Network.Rules = append(in.Cloud.Network.Rules, cloud.Rule{From: cloud.PartyAnyone, To: partyLB, Protocol: "all", High: 65535})
+		if got := slices.ContainsFunc(Run(in, nil).Warnings(), func(f Finding) bool { return f.ID == "MU315" }); got != want {
+			t.Errorf("%s: warned %t", scheme, got)
+		}
+	}
+}

@@ -287,9 +287,9 @@ func TestAWSPrintedFixesRunTheRightKopsAndContext(t *testing.T) {
 	d.install("kubectl", `[ "$1 $2" = "--context `+d.name+`" ]`)
 	_, out := d.audit()
 	blockers, _, _ := strings.Cut(out, "WHAT TO EXPECT")
-	commands := printedCommand.FindAllStringSubmatch(blockers, -1)
-	if len(commands) != 5 {
-		t.Errorf("%d commands; want 3 for the image and 2 for the budget:\n%s", len(commands), blockers)
+	commands := printedCommand.FindAllStringSubmatch(strings.ReplaceAll(blockers, "&&\n", "&&"), -1)
+	if len(commands) != 3 {
+		t.Errorf("%d commands; want a chain for the image, and 2 for the budget:\n%s", len(commands), blockers)
 	}
 	for _, match := range commands {
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", match[1]).CombinedOutput(); err != nil {

@@ -174,7 +174,7 @@ func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
 		term := s.inTerminal("migrate", "--dry-run")
 		term.Answer(`^Which tool`, "terraform")
 		term.Answer(`^Which directory`, ".")
-		for strings.HasPrefix(term.Expect(`^Shall Muster run|--via=terraform`), "Shall") { // once for each binary in PATH
+		for strings.HasPrefix(term.Expect(`^Shall Muster run|--via terraform`), "Shall") { // once for each binary in PATH
 			term.Type("no\n")
 		}
 		term.WantExit(0)

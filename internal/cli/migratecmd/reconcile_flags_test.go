@@ -139,6 +139,9 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 		if journal, err := json.Marshal(h.starts); err != nil || strings.Contains(string(journal)+first.flags.args(false).String(), "sesame") {
 			t.Errorf("journal %s, printed %q, %v; want no secret", journal, first.flags.args(false), err)
 		}
+		if err := first.flags.checkComplete(); err != nil {
+			t.Errorf("%s: the same process cannot go on after an approval: %v", tt.flag, err)
+		}
 		newMachine(t)
 		if _, _, _, err := start(t, h, journal.Forward); err == nil || !strings.Contains(err.Error(), "the run had "+tt.flag) {
 			t.Errorf("%s: resumed without it: %v", tt.flag, err)
@@ -209,5 +212,19 @@ func TestARememberedCheckRunsWhereItWasGiven(t *testing.T) {
 			t.Errorf("got %q; want the script and the files of prod", why)
 		}
 		h.starts[0].Flags = o.flags.save(o.history.local)
+	}
+}
+
+func TestAPathFromTheJournalIsUsedOnceItIsConfirmed(t *testing.T) {
+	for answer, want := range map[string]string{"yes\n": "/srv/out", "no\n": ""} {
+		newMachine(t)
+		h, _ := startedWith(t)
+		h.starts[0].Flags = []journal.Flag{{Name: "target-dir", Values: []string{"/srv/out"}}}
+		o, _, _, _ := start(t, h, journal.Forward)
+		var asked strings.Builder
+		err := o.flags.confirmForeign(t.Context(), console.Streams{In: strings.NewReader(answer), Err: &asked})
+		if err != nil || o.targetDir != want || (o.flags.checkComplete() == nil) != (want != "") || !strings.Contains(asked.String(), "--target-dir /srv/out") {
+			t.Errorf("%q to %q: --target-dir %q, %v", answer, &asked, o.targetDir, err)
+		}
 	}
 }
