@@ -52,7 +52,7 @@ func recoverWhereNoRollbackHelps(c *cluster) {
 	c.replaceFirstNodeInVain()
 	out, _ := c.reconcile("rollback", "--kops-before", kops135, "--join-timeout=1m").CombinedOutput()
 	c.logf("%s", out)
-	c.wantMatches("the rollback", string(out), "no rollback can help", "aws ec2 describe-volumes", `muster reconcile rollback .*--yes$`)
+	c.wantMatches("the rollback", string(out), "no rollback can help", `aws --region \S+ ec2 describe-volumes`, `muster reconcile rollback .*--yes$`)
 	c.cloud.SetFaults(aws.Faults{})
 	c.follow(c.reconcile("rollback", "--join-timeout=15m"), c.noteKeptNodes)
 	c.wantRecovered()

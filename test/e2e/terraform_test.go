@@ -35,7 +35,7 @@ func migrateDrivingTerraform(c *cluster) {
 	marked := 0
 	m := c.measure("none", func() {
 		c.migrateReacting("none", func(line string) {
-			if strings.Contains(line, "waiting for you") && strings.Contains(line, "kops rolling-update cluster") {
+			if strings.HasPrefix(line, "waiting for you") && strings.Contains(line, " rolling-update cluster ") {
 				marked += c.replaceMarkedNodes()
 			}
 		})

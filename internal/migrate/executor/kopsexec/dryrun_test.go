@@ -51,7 +51,10 @@ func (s *scene) recordKops() *[]string {
 func announced(p reconcile.Preview) (commands, instances []string) {
 	for _, step := range p.Steps {
 		for _, command := range step.Commands {
-			if strings.Contains(command, " --name ") && !strings.HasSuffix(command, "if its preview lists changes") {
+			if strings.HasPrefix(command, "# Only if its preview lists changes") {
+				break
+			}
+			if strings.Contains(command, " --name ") {
 				commands = append(commands, command)
 			}
 		}

@@ -66,6 +66,6 @@ func TestElsewhereAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 var refusedHalfWay = map[string]string{
 	"azure: update":                 "--instance-group-roles=control-plane --force",
 	"azure: worker":                 "--instance-group-roles=control-plane --force",
-	"azure: member worker none":     "back to Private",
-	"openstack: member worker none": "back to Private",
+	"azure: member worker none":     "--set spec.topology.dns.type=Private",
+	"openstack: member worker none": "--set spec.topology.dns.type=Private",
 }

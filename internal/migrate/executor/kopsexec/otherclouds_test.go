@@ -150,6 +150,6 @@ func TestElsewhereNoneIsNotAppliedWhileWorkersNeedGossip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := sceneOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
 		s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")
-		s.checkRefused("set spec.topology.dns.type back to Private")
+		s.checkRefused("--set spec.topology.dns.type=Private")
 	})
 }

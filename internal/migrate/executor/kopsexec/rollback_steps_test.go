@@ -157,7 +157,7 @@ const networkSpec = "    loadBalancer:\n      class: Network\n      type: Public
 // makesBalancer plays the operator who follows the instructions of the make-balancer step.
 func makesBalancer(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool {
 	return func(r reconcile.Result) bool {
-		if !strings.Contains(r.Why, "waiting for you: create an NLB for the API: the API has no Network Load Balancer; set spec.api.loadBalancer.class to Network") {
+		if !strings.Contains(r.Why, "waiting for you: create an NLB for the API: the API has no Network Load Balancer; ") || !strings.Contains(r.Why, "--set=spec.api.loadBalancer.class=Network") {
 			return false
 		}
 		_, err := store.Update(s.t.Context(), s.store, store.Paths(s.name).Config(), func(old []byte) ([]byte, error) {

@@ -243,15 +243,16 @@ func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
 		s := newTerraformScene(t)
 		s.plans(map[string]string{listenerAddress: "create"})
 		expose := s.dryRun(s.file, journal.Forward, s.newProcess()).Steps[0]
+		expose.Commands = slices.DeleteFunc(expose.Commands, func(line string) bool { return !strings.HasPrefix(line, "  ") })
 		if len(expose.Commands) != 3 || len(expose.Changes) == 0 || len(s.generated) > 0 || s.calls() != "" {
 			t.Fatalf("the dry run has %+v, and ran kops %q", expose, s.generated)
 		}
 		s.runUntil(plan.StepProve, s.newProcess())
-		if want := "kops" + strings.TrimPrefix(s.generated[0], "1.36.2"); expose.Commands[0] != want || s.calls() != "plan show apply" {
+		if want := "  kops" + strings.TrimPrefix(s.generated[0], "1.36.2") + " &&"; expose.Commands[0] != want || s.calls() != "plan show apply" {
 			t.Errorf("the dry run has %q; the run used %q", expose.Commands[0], want)
 		}
 		for n, verb := range []string{"plan", "apply"} {
-			if want := s.config.Binary.Path + " -chdir=" + s.config.Dir + " " + verb; !strings.HasPrefix(expose.Commands[n+1], want) {
+			if want := "  " + s.config.Binary.Path + " -chdir=" + s.config.Dir + " " + verb; !strings.HasPrefix(expose.Commands[n+1], want) {
 				t.Errorf("the dry run has %q; want %s", expose.Commands[n+1], want)
 			}
 		}
