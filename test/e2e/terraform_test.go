@@ -77,7 +77,7 @@ func migrateByPrintedCommands(c *cluster) {
 
 // removeEtcdPin does what docs/guides/terraform.md leaves to an operator who runs Terraform.
 func (c *cluster) removeEtcdPin() {
-	manifest := c.documents([]byte(c.output(kops136, "get", "cluster", clusterName, "--output=yaml")))[0]
+	manifest := c.documents([]byte(c.output(kops136, "get", "cluster", "--output=yaml")))[0]
 	delete(manifest["metadata"].(object), "annotations")
 	for _, etcd := range manifest["spec"].(object)["etcdClusters"].([]any) {
 		delete(etcd.(object), "version")
