@@ -99,7 +99,7 @@ func (s *realScene) replaceClassic() {
 	run := func() *command { return s.reconcile(nil) }
 	s.wantExit(3, run, "muster: step 1 waits for approval")
 	s.do(0, "reconcile", "release")
-	s.wantExit(3, run, "set spec.api.loadBalancer.class to Network, then run with the kOps version that last updated the cluster")
+	s.wantExit(3, run, "with the kOps version that last updated the cluster", "--set=spec.api.loadBalancer.class=Network")
 	s.do(0, "edit", "cluster", "--set", "spec.api.loadBalancer.class=Network", "--yes")
 	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
 	s.exportKubeconfig()
