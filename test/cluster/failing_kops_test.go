@@ -31,7 +31,7 @@ func (s *realScene) kopsPanics() {
 	node := s.living(cluster.RoleControlPlane)[0].ID
 	label := func(value string) {
 		patch := fmt.Appendf(nil, `{"metadata": {"labels": {"node-role.kubernetes.io/control-plane": %s}}, "status": {"nodeInfo": {"kubeletVersion": ""}}}`, value)
-		if _, err := s.kube.client.CoreV1().Nodes().Patch(s.Context(), node, types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
+		if _, err := s.kube.Client.CoreV1().Nodes().Patch(s.Context(), node, types.MergePatchType, patch, metav1.PatchOptions{}, "status"); err != nil {
 			s.Fatal(err)
 		}
 	}

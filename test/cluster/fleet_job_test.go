@@ -27,16 +27,18 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/muster-dev/muster/internal/fleet"
+	"github.com/muster-dev/muster/internal/testing/apitest"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Three labs migrate as an Indexed Job, in a namespace that admits only restricted pods.
 func TestFleetAsAnIndexedJob(t *testing.T) {
-	host := startControlPlane(t, "host", nil)
-	run(t, "kube-controller-manager", "--kubeconfig="+host.admin, "--controllers=job-controller", "--leader-elect=false", "--secure-port=0")
+	host := apitest.Start(t, "host", nil)
+	apitest.Run(t, fixture.Env(t, "KUBE_CONTROLLER_MANAGER"), "--kubeconfig="+host.Admin, "--controllers=job-controller", "--leader-elect=false", "--secure-port=0")
 	f := newLabFleet(t, 3, "--max-clusters=2")
 	f.must("release", "--plan=waves.yaml", "--wave=1,2")
 	k := startKubelet(f, host)
-	job := []string{"--via=kubernetes", "--image=muster-fleet", "--kubeconfig=" + host.admin, "--job-context=host"}
+	job := []string{"--via=kubernetes", "--image=muster-fleet", "--kubeconfig=" + host.Admin, "--job-context=host"}
 
 	if code := f.reconcile(t.Context(), append(job, "--service-account=nobody")...); code != 1 {
 		t.Errorf("exit code %d without a service account, want 1", code)
@@ -78,8 +80,8 @@ type kubelet struct {
 
 const jobNamespace = "muster"
 
-func startKubelet(f *labFleet, host *controlPlane) *kubelet {
-	config, err := clientcmd.BuildConfigFromFlags("", host.admin)
+func startKubelet(f *labFleet, host *apitest.ControlPlane) *kubelet {
+	config, err := clientcmd.BuildConfigFromFlags("", host.Admin)
 	if err != nil {
 		f.Fatal(err)
 	}
@@ -168,7 +170,7 @@ func (k *kubelet) runPod(alive context.Context, pod corev1.Pod) {
 // are expanded as the comment of [corev1.Container.Args] says.
 func (k *kubelet) container(alive context.Context, pod corev1.Pod) *exec.Cmd {
 	c := pod.Spec.Containers[0]
-	cmd, replace := exec.CommandContext(alive, binaryPath(k.T, "muster")), []string{"$$", "$"}
+	cmd, replace := exec.CommandContext(alive, binaryPath("muster")), []string{"$$", "$"}
 	for _, e := range c.Env {
 		if e.ValueFrom != nil { // metadata.labels['KEY'], which the controller adds
 			e.Value = pod.Labels[strings.Split(e.ValueFrom.FieldRef.FieldPath, "'")[1]]

@@ -75,7 +75,7 @@ func (f *labFleet) keepUp(from, to int) {
 		if f.isUp[i] = want; want {
 			args = []string{"lab", "up", "--dir", lab.Dir, "-f", f.file(fmt.Sprint(i))}
 		}
-		if out, err := exec.Command(binaryPath(f.T, "muster"), args...).CombinedOutput(); err != nil {
+		if out, err := exec.Command(binaryPath("muster"), args...).CombinedOutput(); err != nil {
 			f.Errorf("muster %s: %v\n%s", args, err, out)
 		}
 		os.MkdirAll(labctl.StoreDir(lab.Dir), 0o755) // lab up clears its directory
@@ -91,7 +91,7 @@ func (f *labFleet) muster(ctx context.Context, args ...string) (code int, output
 		ctx, cancel = context.WithDeadline(ctx, end.Add(-time.Minute))
 		defer cancel()
 	}
-	cmd := exec.CommandContext(ctx, binaryPath(f.T, "muster"), append([]string{"fleet"}, args...)...)
+	cmd := exec.CommandContext(ctx, binaryPath("muster"), append([]string{"fleet"}, args...)...)
 	cmd.Dir = f.dir
 	out, _ := cmd.CombinedOutput()
 	return cmd.ProcessState.ExitCode(), string(out)
@@ -253,7 +253,7 @@ func TestFleetOfEightLabsWithAFailureAndTwentyKills(t *testing.T) {
 // A cluster of a state store is moved through the context of its name, whichever is the current one, and hears a pause.
 func TestFleetMovesAStoredClusterThroughItsOwnContext(t *testing.T) {
 	s := newScene(t, "gossip-1.35")
-	admin, err := os.ReadFile(s.kube.admin)
+	admin, err := os.ReadFile(s.kube.Admin)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/testing/apitest"
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 	"github.com/muster-dev/muster/internal/testing/porttest"
 )
@@ -60,7 +61,7 @@ func (s *scene) startMesh() *gossipMesh {
 				args = append(args, "--seeds="+seeds)
 			}
 			seeds = mesh
-			run(s.T, "muster-peer", args...)
+			apitest.Run(s.T, binaryPath("muster-peer"), args...)
 			if g.Role == cluster.RoleControlPlane {
 				o.at[i.ID] = map[string]string{meshPort: mesh, memberlistPort: memberlist}
 			} else {

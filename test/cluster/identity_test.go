@@ -13,27 +13,28 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/muster-dev/muster/internal/testing/apitest"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // Whichever context is current, a run acts only on the cluster that was named, and the command that it prints resumes it.
 func TestClusterReconcileActsOnTheClusterThatWasNamed(t *testing.T) {
 	s, ca := loadScene(t, "gossip-1.35"), testca.New(t)
-	s.kube = startControlPlane(t, s.name, ca)
+	s.kube = apitest.Start(t, s.name, ca)
 	s.environ()
 	s.mesh = s.startMesh()
 	s.play(nil)
-	other := startControlPlane(t, "other.k8s.local", nil)
+	other := apitest.Start(t, "other.k8s.local", nil)
 	s.do(0, "plan", "cluster", "--to", "none", "-o", "plan.yaml")
 	s.do(0, "fleet", "plan", "--no-probes", "-o", "waves.yaml")
 	with := func(kubeconfig string, args ...string) func() *command {
 		return func() *command { return s.muster([]string{"KUBECONFIG=" + kubeconfig}, args...) }
 	}
 	dryRun, start := []string{"reconcile", "cluster", "--plan", "plan.yaml"}, s.acting("cluster", "--plan", "plan.yaml")
-	both := other.admin + string(filepath.ListSeparator) + s.kube.admin // the first one's context is current
+	both := other.Admin + string(filepath.ListSeparator) + s.kube.Admin // the first one's context is current
 	const mismatch = `context "other.k8s.local" leads to other.k8s.local, not to `
 
-	s.wantExit(2, with(other.admin, dryRun...), mismatch)
+	s.wantExit(2, with(other.Admin, dryRun...), mismatch)
 	s.wantExit(2, with(both, append(start, "--context", "other.k8s.local")...), mismatch)
 	s.wantExit(2, with(both, "fleet", "reconcile", "--plan=waves.yaml", "--yes", "--context", s.name+"=other.k8s.local"), mismatch)
 	s.wantExit(0, with(both, dryRun...), "Cluster: context "+s.name+" (verified), AWS account ")
@@ -48,24 +49,24 @@ func TestClusterReconcileActsOnTheClusterThatWasNamed(t *testing.T) {
 
 	// A check of the operator's stops the run before step 1.
 	own := s.editKubeconfig(func(*clientcmdapi.AuthInfo) {})
-	stopped := s.wantStop(with(other.admin, append(start, "--kubeconfig", own, "--gate-exec", "freeze=false", "--gate-timeout", "1s")...), `check "freeze" failed`)
+	stopped := s.wantStop(with(other.Admin, append(start, "--kubeconfig", own, "--gate-exec", "freeze=false", "--gate-timeout", "1s")...), `check "freeze" failed`)
 	printed := regexp.MustCompile(`muster (reconcile cluster .* --yes)`).FindStringSubmatch(stopped.output())
 	if printed == nil || !strings.Contains(printed[1], "--kubeconfig "+own) || !strings.Contains(s.do(0, "reconcile", "status"), printed[0]) {
 		t.Fatalf("the run printed %q; want a command with --kubeconfig, and the same from status", printed)
 	}
-	s.wantStop(with(other.admin, strings.Fields(printed[1])...), `check "freeze" failed`)
-	s.wantStop(with(other.admin, "reconcile", "cluster", "--yes"), `check "freeze" failed`)
+	s.wantStop(with(other.Admin, strings.Fields(printed[1])...), `check "freeze" failed`)
+	s.wantStop(with(other.Admin, "reconcile", "cluster", "--yes"), `check "freeze" failed`)
 
 	rejected := s.editKubeconfig(func(user *clientcmdapi.AuthInfo) { user.Token = "revoked" })
-	s.wantExit(2, with(other.admin, "reconcile", "cluster", "--yes", "--kubeconfig", rejected), "rejects the credentials", "kops export kubeconfig --name "+s.name+" --kubeconfig "+rejected+" --admin")
-	s.wantExit(0, with(other.admin, "reconcile", "cluster", "--shadow", "--kubeconfig", rejected), "missing   the API server rejects the credentials")
-	s.wantExit(2, with(other.admin, "reconcile", "abort", "--yes", "--kubeconfig", other.admin), mismatch)
+	s.wantExit(2, with(other.Admin, "reconcile", "cluster", "--yes", "--kubeconfig", rejected), "rejects the credentials", "kops export kubeconfig --name "+s.name+" --kubeconfig "+rejected+" --admin")
+	s.wantExit(0, with(other.Admin, "reconcile", "cluster", "--shadow", "--kubeconfig", rejected), "missing   the API server rejects the credentials")
+	s.wantExit(2, with(other.Admin, "reconcile", "abort", "--yes", "--kubeconfig", other.Admin), mismatch)
 }
 
 // editKubeconfig writes a copy of the administrator's kubeconfig.
 func (s *scene) editKubeconfig(edit func(*clientcmdapi.AuthInfo)) string {
 	s.Helper()
-	config, err := clientcmd.LoadFromFile(s.kube.admin)
+	config, err := clientcmd.LoadFromFile(s.kube.Admin)
 	if err != nil {
 		s.Fatal(err)
 	}

@@ -180,7 +180,7 @@ func (l *listSite) bootControlPlane(ctx context.Context, m *machine, g cloud.Gro
 }
 
 func (l *listSite) runDaemonSet(ctx context.Context, m *machine) error {
-	set, err := l.scene.kube.client.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "muster-address", metav1.GetOptions{})
+	set, err := l.scene.kube.Client.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(ctx, "muster-address", metav1.GetOptions{})
 	switch {
 	case apierrors.IsNotFound(err):
 		if m.stopPod != nil {

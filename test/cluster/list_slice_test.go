@@ -34,7 +34,7 @@ func (l *listSite) writeKubeconfig(dir, node string) error {
 func (l *listSite) workersFollowTheSlice() {
 	s := l.scene
 	member := s.living(cluster.RoleControlPlane)[0]
-	_, err := s.kube.client.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).Create(s.Context(), &discoveryv1.EndpointSlice{
+	_, err := s.kube.Client.DiscoveryV1().EndpointSlices(metav1.NamespaceDefault).Create(s.Context(), &discoveryv1.EndpointSlice{
 		ObjectMeta:  metav1.ObjectMeta{Name: "kubernetes", Labels: map[string]string{discoveryv1.LabelServiceName: "kubernetes"}},
 		AddressType: discoveryv1.AddressTypeIPv4, Endpoints: []discoveryv1.Endpoint{{Addresses: []string{member.Addr.String()}}},
 		Ports: []discoveryv1.EndpointPort{{Name: new("https"), Port: new(int32(443))}},
@@ -43,7 +43,7 @@ func (l *listSite) workersFollowTheSlice() {
 		s.Fatal(err)
 	}
 	l.eachWorker("has heard of the node's own address", func(dir string) error {
-		return shell(fmt.Sprintf("%s status --config %s/node.yaml | grep '%s:443 *standby *up'", binaryPath(s.T, "muster-agent"), dir, member.Addr))
+		return shell(fmt.Sprintf("%s status --config %s/node.yaml | grep '%s:443 *standby *up'", binaryPath("muster-agent"), dir, member.Addr))
 	})
 	l.wantHosts(member.FloatingIPs[0])
 	l.floatingIP.Load().send()

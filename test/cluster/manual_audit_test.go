@@ -15,6 +15,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/testing/apitest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/test/manual"
 )
@@ -92,22 +94,22 @@ func TestManualMigratesAFleet(t *testing.T) {
 
 	const image = "registry.example/muster-fleet"
 	r.Want(r.Run(0, "muster fleet reconcile --plan waves.yaml --via kubernetes --image registry.example/muster-fleet -o yaml"), "kind: Job", image)
-	tools := startControlPlane(t, "tools", nil)
-	t.Setenv("KUBECONFIG", os.Getenv("KUBECONFIG")+":"+tools.admin)
+	tools := apitest.Start(t, "tools", nil)
+	t.Setenv("KUBECONFIG", os.Getenv("KUBECONFIG")+":"+tools.Admin)
 	namespace := &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "muster"}}
-	if _, err := tools.client.CoreV1().Namespaces().Create(t.Context(), namespace, metav1.CreateOptions{}); err != nil {
+	if _, err := tools.Client.CoreV1().Namespaces().Create(t.Context(), namespace, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	account := &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "muster"}}
-	if _, err := tools.client.CoreV1().ServiceAccounts(namespace.Name).Create(t.Context(), account, metav1.CreateOptions{}); err != nil {
+	if _, err := tools.Client.CoreV1().ServiceAccounts(namespace.Name).Create(t.Context(), account, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	secret := &corev1.Secret{ObjectMeta: metav1.ObjectMeta{Name: "muster-kubeconfig"}, StringData: map[string]string{"config": "no pod reads it"}}
-	if _, err := tools.client.CoreV1().Secrets(namespace.Name).Create(t.Context(), secret, metav1.CreateOptions{}); err != nil {
+	if _, err := tools.Client.CoreV1().Secrets(namespace.Name).Create(t.Context(), secret, metav1.CreateOptions{}); err != nil {
 		t.Fatal(err)
 	}
 	r.Run(0, "muster fleet reconcile --plan waves.yaml --via kubernetes --image registry.example/muster-fleet --job-context tools --yes")
-	jobs, err := tools.client.BatchV1().Jobs(namespace.Name).List(t.Context(), metav1.ListOptions{})
+	jobs, err := tools.Client.BatchV1().Jobs(namespace.Name).List(t.Context(), metav1.ListOptions{})
 	if err != nil || len(jobs.Items) != 1 || jobs.Items[0].Spec.Template.Spec.Containers[0].Image != image {
 		t.Errorf("the Jobs are %v, %v; want one of %s", jobs, err, image)
 	}

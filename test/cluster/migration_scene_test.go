@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/gossip"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/apitest"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
@@ -37,10 +38,10 @@ func (s *realScene) stand() { s.standWith(func() kopstest.Environment { return s
 // standWith is stand with machines that boot in an environment which builds on the site.
 func (s *realScene) standWith(environment func() kopstest.Environment) {
 	s.Helper()
-	ca := s.clusterCA()
-	s.kube = startControlPlane(s.T, s.name, ca)
-	s.Setenv("KUBECONFIG", s.kube.admin)
-	s.site = newSite(s.T, s.name, s.kube.addr, ca, func(ctx context.Context, group string) ([]byte, error) {
+	ca := kopstest.ClusterCA(s, s.store, s.name)
+	s.kube = apitest.Start(s.T, s.name, ca)
+	s.Setenv("KUBECONFIG", s.kube.Admin)
+	s.site = newSite(s.T, s.name, s.kube.Addr, ca, func(ctx context.Context, group string) ([]byte, error) {
 		o, err := s.store.Get(ctx, store.Paths(s.name).NodeConfig("node", group))
 		return o.Data, err
 	})

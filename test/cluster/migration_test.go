@@ -15,13 +15,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/testing/apitest"
 )
 
 // onlyReads runs a command with read-only credentials, and checks that it needs no others.
 func (s *scene) onlyReads(args ...string) {
 	s.Helper()
 	l := startDenyingAWS(s.T, s.aws, func(call string) bool { return !reads.MatchString(call) })
-	c := s.muster(append(l.environ(), "KUBECONFIG="+s.kube.readOnly), args...)
+	c := s.muster(append(l.environ(), "KUBECONFIG="+s.kube.ReadOnly), args...)
 	if code := c.wait(); code != 0 {
 		s.Errorf("muster %s exits %d with credentials that may only read", strings.Join(args, " "), code)
 	}
@@ -101,7 +102,7 @@ func (s *scene) nothingGossips() {
 // checkKubernetes checks that the nodes are the instances and schedulable, and that nothing of muster's was left.
 func (s *scene) checkKubernetes() {
 	s.Helper()
-	nodes, err := s.kube.client.CoreV1().Nodes().List(s.Context(), metav1.ListOptions{})
+	nodes, err := s.kube.Client.CoreV1().Nodes().List(s.Context(), metav1.ListOptions{})
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -120,7 +121,7 @@ func (s *scene) checkKubernetes() {
 	if diff := cmp.Diff(want, got); diff != "" {
 		s.Errorf("nodes are not the instances (-instances +nodes):\n%s", diff)
 	}
-	pods, err := s.kube.client.CoreV1().Pods("").List(s.Context(), metav1.ListOptions{})
+	pods, err := s.kube.Client.CoreV1().Pods("").List(s.Context(), metav1.ListOptions{})
 	if err != nil {
 		s.Fatal(err)
 	}
@@ -136,7 +137,7 @@ func (s *scene) report() (m report.Migration) {
 	s.Helper()
 	key := filepath.Join(s.dir, "key.pem")
 	if _, err := os.Stat(key); err != nil {
-		writeKey(s.T, key)
+		apitest.WriteKey(s.T, key)
 	}
 	s.do(0, "report", "cluster")
 	s.do(0, "report", "cluster", "-o", "report.html", "--sign-key", "key.pem")

@@ -134,7 +134,7 @@ func (s *scene) secondOperator() *command {
 // blockedForEver: a PodDisruptionBudget allows no disruption, by the real disruption controller, when a paused run resumes.
 func (s *scene) blockedForEver(c *command) {
 	s.Helper()
-	budgets := s.kube.client.PolicyV1().PodDisruptionBudgets("shop")
+	budgets := s.kube.Client.PolicyV1().PodDisruptionBudgets("shop")
 	all, some := intstr.FromInt32(99), intstr.FromInt32(1)
 	budget := &policyv1.PodDisruptionBudget{
 		ObjectMeta: metav1.ObjectMeta{Name: "web"},
@@ -162,7 +162,7 @@ func (s *scene) blockedForEver(c *command) {
 // noCordon checks that a stopped run left no node cordoned.
 func (s *scene) noCordon() {
 	s.Helper()
-	nodes, err := s.kube.client.CoreV1().Nodes().List(s.Context(), metav1.ListOptions{})
+	nodes, err := s.kube.Client.CoreV1().Nodes().List(s.Context(), metav1.ListOptions{})
 	if err != nil {
 		s.Fatal(err)
 	}

@@ -23,7 +23,7 @@ const probeImage = "registry.example.com/muster"
 // runProbePod implements a kubelet's /containerLogs for pods of probeImage. The container is a process on the pod's worker,
 // which runs while its log is followed.
 func (s *realScene) runProbePod(w http.ResponseWriter, r *http.Request) {
-	pod, err := s.kube.client.CoreV1().Pods(r.PathValue("namespace")).Get(r.Context(), r.PathValue("pod"), metav1.GetOptions{})
+	pod, err := s.kube.Client.CoreV1().Pods(r.PathValue("namespace")).Get(r.Context(), r.PathValue("pod"), metav1.GetOptions{})
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusNotFound)
 		return
@@ -43,7 +43,7 @@ func (s *realScene) runProbePod(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(node.alive, cancel)()
-	cmd := exec.CommandContext(ctx, binaryPath(s.T, "muster"), args...)
+	cmd := exec.CommandContext(ctx, binaryPath("muster"), args...)
 	cmd.Stdout = flushing{w}
 	cmd.Stderr = cmd.Stdout
 	_ = cmd.Run() // until it is killed; one that ends sooner has measured nothing, which stops the run
@@ -98,7 +98,7 @@ func (s *realScene) wantMeasuredEverywhere(m report.Migration) {
 			s.Errorf("the report has no probe of %s: %+v", v, m.Availability)
 		}
 	}
-	left, err := s.kube.client.CoreV1().Pods("").List(s.Context(), metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=muster-probe"})
+	left, err := s.kube.Client.CoreV1().Pods("").List(s.Context(), metav1.ListOptions{LabelSelector: "app.kubernetes.io/name=muster-probe"})
 	if err != nil || len(left.Items) > 0 {
 		s.Errorf("pods that probe are left: %v, %v", left, err)
 	}

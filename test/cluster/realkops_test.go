@@ -3,21 +3,15 @@ package cluster
 import (
 	"crypto/rand"
 	"crypto/rsa"
-	"crypto/x509"
-	"encoding/base64"
-	"encoding/pem"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 
-	"go.yaml.in/yaml/v3"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/offline"
-	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // askTargets is the variable with the path of a file: while it is there, the emulated AWS asks targets for their health.
@@ -79,53 +73,4 @@ func sshKey(s *scene) []byte {
 		s.Fatal(err)
 	}
 	return ssh.MarshalAuthorizedKey(public)
-}
-
-// clusterCA reads the cluster's certificate authority from where kOps keeps it.
-func (s *scene) clusterCA() *testca.Authority {
-	s.Helper()
-	must := func(err error) {
-		s.Helper()
-		if err != nil {
-			s.Fatalf("read the cluster's certificate authority: %v", err)
-		}
-	}
-	o, err := s.store.Get(s.Context(), string(store.Paths(s.name))+"/pki/private/kubernetes-ca/keyset.yaml")
-	must(err)
-	var keyset struct {
-		Spec struct {
-			PrimaryID string `yaml:"primaryId"`
-			Keys      []struct {
-				ID      string `yaml:"id"`
-				Public  string `yaml:"publicMaterial"`
-				Private string `yaml:"privateMaterial"`
-			}
-		}
-	}
-	must(yaml.Unmarshal(o.Data, &keyset))
-	for _, k := range keyset.Spec.Keys {
-		if k.ID != keyset.Spec.PrimaryID {
-			continue
-		}
-		cert, err := x509.ParseCertificate(decodePEM(s, k.Public))
-		must(err)
-		key, err := x509.ParsePKCS1PrivateKey(decodePEM(s, k.Private))
-		must(err)
-		return &testca.Authority{Cert: cert, Key: key}
-	}
-	s.Fatal("the keyset has no primary key")
-	return nil
-}
-
-func decodePEM(s *scene, text string) []byte {
-	s.Helper()
-	data, err := base64.StdEncoding.DecodeString(text)
-	if err != nil {
-		s.Fatal(err)
-	}
-	block, _ := pem.Decode(data)
-	if block == nil {
-		s.Fatal("no PEM block")
-	}
-	return block.Bytes
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/testing/apitest"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -44,7 +45,7 @@ type scene struct {
 	name     string // of the cluster
 	dir      string // the operator's working directory
 	aws      string // address of the emulator
-	kube     *controlPlane
+	kube     *apitest.ControlPlane
 	store    store.Store
 	provider *aws.Provider
 	mesh     *gossipMesh
@@ -60,7 +61,7 @@ const stateStore = "s3://kops-state"
 func newScene(t *testing.T, sample string) *scene {
 	t.Helper()
 	s := loadScene(t, sample)
-	s.kube = startControlPlane(t, s.name, nil)
+	s.kube = apitest.Start(t, s.name, nil)
 	s.environ()
 	s.mesh = s.startMesh()
 	s.play(nil)
@@ -89,7 +90,7 @@ func loadScene(t *testing.T, sample string) *scene {
 // play makes machines boot and kubelets work, until the test ends. Without a site a model of nodeup decides who joins.
 func (s *scene) play(at kopstest.Environment) {
 	s.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.typed, Kubelets: s.mesh.kubelet, Environment: at}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed, Kubelets: s.mesh.kubelet, Environment: at}
 	ctx, stop := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })
@@ -104,7 +105,7 @@ func (s *scene) play(at kopstest.Environment) {
 
 // environ sets the environment of the operator's shell.
 func (s *scene) environ() {
-	s.Setenv("KUBECONFIG", s.kube.admin)
+	s.Setenv("KUBECONFIG", s.kube.Admin)
 	s.Setenv("KOPS_STATE_STORE", stateStore)
 	s.Setenv("KOPS_CLUSTER_NAME", s.name)
 	if os.Getenv("KOPS") != "" {

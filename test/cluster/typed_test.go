@@ -10,12 +10,13 @@ import (
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	"github.com/muster-dev/muster/internal/testing/apitest"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
 // Fakes answer in JSON; a real server speaks protobuf, errors included.
 func TestClusterUnderstandsTheTypedClients(t *testing.T) {
-	c, ctx := startControlPlane(t, "a.k8s.local", testca.New(t)).typed, t.Context()
+	c, ctx := apitest.Start(t, "a.k8s.local", testca.New(t)).Typed, t.Context()
 	must := func(_ any, err error) {
 		t.Helper()
 		if err != nil {

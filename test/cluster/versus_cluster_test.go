@@ -55,7 +55,7 @@ func newVersus(t *testing.T, workers, maxSurge int) *versus {
 	t.Helper()
 	s := &realScene{scene: loadScene(t, "gossip-1.35")}
 	s.realKops()
-	s.standWith(func() kopstest.Environment { return &machines{site: s.site, kube: s.kube.client} })
+	s.standWith(func() kopstest.Environment { return &machines{site: s.site, kube: s.kube.Client} })
 	v := &versus{
 		scene: s.scene, site: s.site, scaling: autoscaling.NewFromConfig(s.awsConfig()),
 		startingPoint: &startingPoint{root: t, workers: workers, oldVersion: s.group(workerGroup).Template.Version},
@@ -92,7 +92,7 @@ func (v *versus) must(err error) {
 
 // addCNI creates the DaemonSet that owns the CNI pods, so that a drain leaves them alone. No controller acts on it.
 func (v *versus) addCNI() {
-	_, err := v.kube.client.AppsV1().DaemonSets(metav1.NamespaceSystem).Create(v.Context(), &appsv1.DaemonSet{
+	_, err := v.kube.Client.AppsV1().DaemonSets(metav1.NamespaceSystem).Create(v.Context(), &appsv1.DaemonSet{
 		ObjectMeta: metav1.ObjectMeta{Name: cniName},
 		Spec: appsv1.DaemonSetSpec{
 			Selector: &metav1.LabelSelector{MatchLabels: cniLabels},
@@ -152,7 +152,7 @@ func (v *versus) reset(ms *machines) {
 	v.nodes.stopPlaying()
 
 	v.restoreWorkers()
-	core := v.kube.client.CoreV1()
+	core := v.kube.Client.CoreV1()
 	v.must(core.Nodes().DeleteCollection(ctx, metav1.DeleteOptions{}, metav1.ListOptions{}))
 	for _, namespace := range []string{metav1.NamespaceSystem, "shop"} {
 		v.must(core.Pods(namespace).DeleteCollection(ctx, *metav1.NewDeleteOptions(0), metav1.ListOptions{}))
@@ -160,7 +160,7 @@ func (v *versus) reset(ms *machines) {
 
 	v.restoreRun()
 
-	ms.site, ms.kube, v.machines = v.site, v.kube.client, ms
+	ms.site, ms.kube, v.machines = v.site, v.kube.Client, ms
 	v.nodes.play(ms)
 	v.booter = v.nodes.booter
 	v.must(ms.settle(ctx))
@@ -230,7 +230,7 @@ type damage struct{ drained, terminated int }
 func (v *versus) damage() (d damage) {
 	v.Helper()
 	v.must(v.machines.settle(v.Context()))
-	pods, err := v.kube.client.CoreV1().Pods("shop").List(v.Context(), metav1.ListOptions{})
+	pods, err := v.kube.Client.CoreV1().Pods("shop").List(v.Context(), metav1.ListOptions{})
 	v.must(err)
 	for _, m := range v.machines.list() {
 		if m.registered.IsZero() {

@@ -101,14 +101,14 @@ func (v *versus) inject(f fault) {
 }
 
 func removeScheduler(v *versus) {
-	v.must(v.kube.client.CoreV1().Pods(metav1.NamespaceSystem).Delete(v.Context(), "kube-scheduler-"+v.machines.faultyInstance(), *metav1.NewDeleteOptions(0)))
+	v.must(v.kube.Client.CoreV1().Pods(metav1.NamespaceSystem).Delete(v.Context(), "kube-scheduler-"+v.machines.faultyInstance(), *metav1.NewDeleteOptions(0)))
 }
 
 // addPendingCoreDNS adds a pod without a node. There is no scheduler to give it one.
 func addPendingCoreDNS(v *versus) {
 	pod := kubetest.RunningPod(metav1.NamespaceSystem, "coredns-0", "", "coredns", map[string]string{"k8s-app": "kube-dns"})
 	pod.Spec.PriorityClassName, pod.Status = "system-cluster-critical", corev1.PodStatus{}
-	_, err := v.kube.client.CoreV1().Pods(pod.Namespace).Create(v.Context(), &pod, metav1.CreateOptions{})
+	_, err := v.kube.Client.CoreV1().Pods(pod.Namespace).Create(v.Context(), &pod, metav1.CreateOptions{})
 	v.must(err)
 }
 
@@ -128,7 +128,7 @@ func loseAnInstance(v *versus) {
 }
 
 func addBlockingBudget(v *versus) {
-	ctx, budgets := context.WithoutCancel(v.Context()), v.kube.client.PolicyV1().PodDisruptionBudgets("shop")
+	ctx, budgets := context.WithoutCancel(v.Context()), v.kube.Client.PolicyV1().PodDisruptionBudgets("shop")
 	_, err := budgets.Create(ctx, &policyv1.PodDisruptionBudget{
 		ObjectMeta: metav1.ObjectMeta{Name: "web"},
 		Spec:       policyv1.PodDisruptionBudgetSpec{MinAvailable: new(intstr.FromInt32(99)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},

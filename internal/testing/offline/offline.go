@@ -17,8 +17,12 @@ import (
 // dirVariable tells the test binary that it runs in the namespace.
 const dirVariable = "MUSTER_TEST_OFFLINE"
 
-// clusterNetwork is kOps's default network. In the namespace its addresses are local, so that tests can serve there.
-const clusterNetwork = "172.20.0.0/16"
+// In the namespace, the addresses of these networks are local, so that tests can serve there.
+const (
+	clusterNetwork = "172.20.0.0/16" // kOps's default on AWS
+	PrivateNetwork = "10.0.0.0/8"
+	PublicNetwork  = "198.18.0.0/16"
+)
 
 // Inside reports whether this process runs in the namespace.
 func Inside() bool { return Dir() != "" }
@@ -57,7 +61,11 @@ func run() error {
 	if err := os.WriteFile(hosts, []byte("127.0.0.1\tlocalhost\n"+downloadAddress+"\t"+strings.Join(DownloadHosts, " ")+"\n"), 0o644); err != nil {
 		return err
 	}
-	setup := "mount --make-rprivate / && mount --bind " + hosts + " /etc/hosts && ip link set lo up && ip route add local " + clusterNetwork + ` dev lo && exec "$0" "$@"`
+	setup := "mount --make-rprivate / && mount --bind " + hosts + " /etc/hosts && ip link set lo up"
+	for _, network := range []string{clusterNetwork, PrivateNetwork, PublicNetwork} {
+		setup += " && ip route add local " + network + " dev lo"
+	}
+	setup += ` && exec "$0" "$@"`
 	cmd := exec.Command("/bin/sh", append([]string{"-c", setup, self}, os.Args[1:]...)...)
 	cmd.Env = append(os.Environ(), dirVariable+"="+dir)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr

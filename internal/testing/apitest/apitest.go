@@ -1,4 +1,7 @@
-package cluster
+//go:build linux
+
+// Package apitest runs the real etcd, kube-apiserver and kube-controller-manager on loopback.
+package apitest
 
 import (
 	"context"
@@ -29,34 +32,21 @@ import (
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
-// controlPlane is a cluster's API on loopback: etcd, kube-apiserver, and the controllers that affect a roll. There is no
+// ControlPlane is a cluster's API on loopback: etcd, kube-apiserver, and the controllers that affect a roll. There is no
 // scheduler and no kubelet; the booter emulates nodes.
-type controlPlane struct {
-	addr     string // of the API server
-	admin    string // kubeconfig of an administrator
-	readOnly string // kubeconfig of a read-only user
-	client   kubernetes.Interface
-	typed    typed.Client
+type ControlPlane struct {
+	Addr     string // of the API server
+	Admin    string // kubeconfig of an administrator
+	ReadOnly string // kubeconfig of a read-only user
+	Client   kubernetes.Interface
+	Typed    typed.Client
 }
 
-// binaries are the binaries of a control plane and the environment variables with their paths.
-var binaries = map[string]string{"etcd": "ETCD", "kube-apiserver": "KUBE_APISERVER", "kube-controller-manager": "KUBE_CONTROLLER_MANAGER"}
-
-func binaryPath(t *testing.T, name string) string {
-	t.Helper()
-	if binaries[name] == "" { // it is one of ours
-		return filepath.Join(os.Getenv("MUSTER_BIN"), name)
-	}
-	return fixture.Env(t, binaries[name])
-}
-
-// startControlPlane starts the API of a cluster, until the test ends. Its certificate is signed by ca, or by one of its own
+// Start starts the API of a cluster, until the test ends. Its certificate is signed by ca, or by one of its own
 // if that is nil.
-func startControlPlane(t *testing.T, cluster string, ca *testca.Authority) *controlPlane {
+func Start(t *testing.T, cluster string, ca *testca.Authority) *ControlPlane {
 	t.Helper()
-	for name := range binaries {
-		binaryPath(t, name)
-	}
+	etcdBinary, apiServer, controllerManager := fixture.Env(t, "ETCD"), fixture.Env(t, "KUBE_APISERVER"), fixture.Env(t, "KUBE_CONTROLLER_MANAGER")
 	dir := t.TempDir()
 	file := func(name string) string { return filepath.Join(dir, name) }
 	server := "api.internal." + cluster
@@ -64,16 +54,16 @@ func startControlPlane(t *testing.T, cluster string, ca *testca.Authority) *cont
 		ca = testca.New(t)
 	}
 	ca.Write(t, dir, server)
-	writeKey(t, file("accounts.key"))
+	WriteKey(t, file("accounts.key"))
 	write(t, file("tokens"), "admin-token,admin,1,\"system:masters\"\nreader-token,reader,2,\"readers\"\n")
 	etcd, peers, api := porttest.Loopback(t).String(), porttest.Loopback(t).String(), porttest.Loopback(t).String()
-	c := &controlPlane{addr: api, admin: kubeconfig(t, dir, cluster, api, "admin"), readOnly: kubeconfig(t, dir, cluster, api, "reader")}
+	c := &ControlPlane{Addr: api, Admin: kubeconfig(t, dir, cluster, api, "admin"), ReadOnly: kubeconfig(t, dir, cluster, api, "reader")}
 
-	run(t, "etcd", "--name=one", "--data-dir="+file("etcd"), "--unsafe-no-fsync", "--log-level=error",
+	Run(t, etcdBinary, "--name=one", "--data-dir="+file("etcd"), "--unsafe-no-fsync", "--log-level=error",
 		"--listen-client-urls=http://"+etcd, "--advertise-client-urls=http://"+etcd,
 		"--listen-peer-urls=http://"+peers, "--initial-advertise-peer-urls=http://"+peers, "--initial-cluster=one=http://"+peers)
 	_, port, _ := strings.Cut(api, ":")
-	run(t, "kube-apiserver", "--etcd-servers=http://"+etcd, "--bind-address=127.0.0.1", "--secure-port="+port,
+	Run(t, apiServer, "--etcd-servers=http://"+etcd, "--bind-address=127.0.0.1", "--secure-port="+port,
 		"--advertise-address=192.0.2.1", // for the kubernetes service, which nobody here asks
 		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/16", "--profiling=false",
 		"--tls-cert-file="+file(testca.Cert), "--tls-private-key-file="+file(testca.Key), "--cert-dir="+file("certs"),
@@ -81,35 +71,46 @@ func startControlPlane(t *testing.T, cluster string, ca *testca.Authority) *cont
 		"--token-auth-file="+file("tokens"), "--client-ca-file="+file(testca.CA), "--authorization-mode=RBAC",
 		// There are no controllers to create accounts and to remove the taint of a new node.
 		"--disable-admission-plugins=ServiceAccount,TaintNodesByCondition")
-	config, err := clientcmd.BuildConfigFromFlags("", c.admin)
+	config, err := clientcmd.BuildConfigFromFlags("", c.Admin)
 	if err != nil {
 		t.Fatal(err)
 	}
 	config.QPS = -1
-	if c.client, err = kubernetes.NewForConfig(config); err != nil {
+	if c.Client, err = kubernetes.NewForConfig(config); err != nil {
 		t.Fatal(err)
 	}
-	if c.typed, err = typed.New(config); err != nil {
+	if c.Typed, err = typed.New(config); err != nil {
 		t.Fatal(err)
 	}
-	eventually(t, 2*time.Minute, "the API server is ready", func(ctx context.Context) error {
-		_, err := c.client.Discovery().RESTClient().Get().AbsPath("/readyz").DoRaw(ctx)
-		return err
-	})
-	run(t, "kube-controller-manager", "--kubeconfig="+c.admin, "--controllers=disruption-controller,node-lifecycle-controller",
+	c.awaitReady(t)
+	Run(t, controllerManager, "--kubeconfig="+c.Admin, "--controllers=disruption-controller,node-lifecycle-controller",
 		"--leader-elect=false", "--secure-port=0", "--node-monitor-grace-period=2m")
 	c.prepare(t)
 	return c
 }
 
-// prepare creates a namespace and a read-only user.
-func (c *controlPlane) prepare(t *testing.T) {
+func (c *ControlPlane) awaitReady(t *testing.T) {
 	t.Helper()
-	_, err := c.client.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	for ; ; time.Sleep(100 * time.Millisecond) {
+		switch _, err := c.Client.Discovery().RESTClient().Get().AbsPath("/readyz").DoRaw(ctx); {
+		case err == nil:
+			return
+		case ctx.Err() != nil:
+			t.Fatalf("the API server is not ready: %v", err)
+		}
+	}
+}
+
+// prepare creates a namespace and a read-only user.
+func (c *ControlPlane) prepare(t *testing.T) {
+	t.Helper()
+	_, err := c.Client.CoreV1().Namespaces().Create(t.Context(), &corev1.Namespace{ObjectMeta: metav1.ObjectMeta{Name: "shop"}}, metav1.CreateOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.client.RbacV1().ClusterRoles().Create(t.Context(), &rbacv1.ClusterRole{
+	_, err = c.Client.RbacV1().ClusterRoles().Create(t.Context(), &rbacv1.ClusterRole{
 		ObjectMeta: metav1.ObjectMeta{Name: "readers"},
 		Rules: []rbacv1.PolicyRule{
 			{APIGroups: []string{"*"}, Resources: []string{"*"}, Verbs: []string{"get", "list", "watch"}},
@@ -119,7 +120,7 @@ func (c *controlPlane) prepare(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, err = c.client.RbacV1().ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{
+	_, err = c.Client.RbacV1().ClusterRoleBindings().Create(t.Context(), &rbacv1.ClusterRoleBinding{
 		ObjectMeta: metav1.ObjectMeta{Name: "readers"},
 		Subjects:   []rbacv1.Subject{{Kind: rbacv1.GroupKind, APIGroup: rbacv1.GroupName, Name: "readers"}},
 		RoleRef:    rbacv1.RoleRef{APIGroup: rbacv1.GroupName, Kind: "ClusterRole", Name: "readers"},
@@ -147,14 +148,15 @@ clusters: [{name: %[1]s, cluster: {server: "https://%[3]s", tls-server-name: api
 	return path
 }
 
-// run starts a program, until the test ends.
-func run(t *testing.T, name string, args ...string) {
+// Run starts a program, until the test ends.
+func Run(t *testing.T, program string, args ...string) {
 	t.Helper()
+	name := filepath.Base(program)
 	log, err := os.Create(filepath.Join(t.TempDir(), name+".log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := exec.Command(binaryPath(t, name), args...)
+	cmd := exec.Command(program, args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
@@ -176,8 +178,8 @@ func run(t *testing.T, name string, args ...string) {
 	})
 }
 
-// writeKey writes a private key, and its public key to path.pub.
-func writeKey(t *testing.T, path string) {
+// WriteKey writes a private key, and its public key to path.pub.
+func WriteKey(t *testing.T, path string) {
 	t.Helper()
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err != nil {
@@ -199,23 +201,5 @@ func write(t *testing.T, path, text string) {
 	t.Helper()
 	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
 		t.Fatal(err)
-	}
-}
-
-// eventually repeats a check until it succeeds.
-func eventually(t *testing.T, timeout time.Duration, what string, check func(context.Context) error) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), timeout)
-	defer cancel()
-	for {
-		err := check(ctx)
-		if err == nil {
-			return
-		}
-		select {
-		case <-ctx.Done():
-			t.Fatalf("not within %v: %s: %v", timeout, what, err)
-		case <-time.After(100 * time.Millisecond):
-		}
 	}
 }
