@@ -12,8 +12,10 @@ type history struct {
 	replacements []*replacement
 	// tainting holds the groups whose nodes are being tainted, and tainted the Nodes for which that has been tried.
 	tainting, tainted map[string]bool
-	// outdatedInARow counts, by group, the latest new instances that were outdated from the start.
-	outdatedInARow map[string]int
+	// vacated holds, by group, when the roll first detached or terminated an instance, and so had another launched.
+	vacated map[string]time.Time
+	// launchedOutdated counts, by group, the new instances that were outdated from the start.
+	launchedOutdated map[string]int
 
 	running    int       // actions in progress
 	observed   bool      // there has been a complete snapshot
@@ -24,7 +26,9 @@ type history struct {
 // instanceHistory is what a roll remembers about one instance. Times are zero while they do not apply.
 type instanceHistory struct {
 	// fresh instances were launched so recently that they may still be booting.
-	fresh        bool
+	fresh bool
+	// own instances were launched after the roll had made room in their group.
+	own          bool
 	registered   bool // it has had a Node
 	wasAvailable bool
 	healthySince time.Time
@@ -54,8 +58,8 @@ type replacement struct {
 // newHistory returns a rolling update's memory between snapshots, with the replacements left by an earlier process.
 func newHistory(now time.Time, unfinished []Replacement) *history {
 	h := &history{
-		instances: map[string]*instanceHistory{}, tainting: map[string]bool{}, tainted: map[string]bool{}, outdatedInARow: map[string]int{},
-		progressed: now,
+		instances: map[string]*instanceHistory{}, tainting: map[string]bool{}, tainted: map[string]bool{}, vacated: map[string]time.Time{},
+		launchedOutdated: map[string]int{}, progressed: now,
 	}
 	for _, r := range unfinished {
 		h.replacements = append(h.replacements, &replacement{Replacement: r})
@@ -79,6 +83,9 @@ func (h *history) observe(s Snapshot, o Options) {
 	h.observed = true
 }
 
+// maxClockSkew is how far the cloud's clock may be behind this machine's.
+const maxClockSkew = time.Minute
+
 // recordOf returns the record of an instance, and creates one for a new instance.
 func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *instanceHistory {
 	// Some clouds give a new instance the ID of the one that it replaces.
@@ -86,16 +93,17 @@ func (h *history) recordOf(g Group, i Instance, now time.Time, o Options) *insta
 		return r
 	}
 	r := &instanceHistory{fresh: h.observed || now.Sub(i.Launched) < o.JoinTimeout, done: map[verb]time.Time{}}
+	if since, ok := h.vacated[g.Name]; ok {
+		r.own = i.Launched.IsZero() || i.Launched.After(since.Add(-maxClockSkew))
+	}
 	h.instances[i.ID] = r
 	switch {
 	case !h.observed && len(h.replacements) == 0:
 		// As in kOps, one successful validation is enough for a cluster in which nothing is being replaced.
 		r.healthySince = now.Add(-o.MinReady)
 	case h.observed && i.Outdated:
-		h.outdatedInARow[g.Name]++
+		h.launchedOutdated[g.Name]++
 		h.progressed = now // it gets its time to register, and is replaced if it does not
-	case h.observed:
-		h.outdatedInARow[g.Name] = 0
 	}
 	return r
 }
@@ -150,6 +158,9 @@ func (h *history) beginAction(a action, now time.Time) {
 			h.tainted[node] = true
 		}
 		return
+	}
+	if _, ok := h.vacated[a.group]; !ok && (a.verb == detach || a.verb == terminate) {
+		h.vacated[a.group] = now
 	}
 	id := a.instance.ID
 	h.instances[id].running = a.verb

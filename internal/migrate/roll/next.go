@@ -23,10 +23,6 @@ type decision struct {
 	done, paused bool
 }
 
-// maxOutdatedInARow is how many new instances of a group in a row may be outdated. One or two can have been requested
-// before the launch template changed; with more the roll would never end.
-const maxOutdatedInARow = 2
-
 // decideNext decides what a roll does next. It is a pure function of the view.
 func decideNext(v *view) decision {
 	idle := !v.history.hasRunningActions()
@@ -45,10 +41,8 @@ func decideNext(v *view) decision {
 	if overdue := v.overdueFailures(); len(overdue) > 0 {
 		return timedOut(overdue)
 	}
-	for _, g := range v.groups {
-		if g.rolled && v.history.outdatedInARow[g.Name] > maxOutdatedInARow {
-			return decision{stop: g.Name + " keeps launching outdated instances, so the replacement would never end; check which launch template version it uses"}
-		}
+	if why := v.whyEndless(); why != "" {
+		return decision{stop: why}
 	}
 	blockers := v.blockers()
 	if finished := v.finishedReplacements(len(blockers) > 0); len(finished) > 0 {
@@ -69,6 +63,20 @@ func decideNext(v *view) decision {
 		return timedOut(pending)
 	}
 	return decision{waiting: v.describeFailures(pending)}
+}
+
+// whyEndless names an outdated instance that the roll itself has had launched; empty if there is none. Its successor would be no better.
+// A single one that is no node yet may be an autoscaler's, from before the launch template changed, and never become one.
+func (v *view) whyEndless() string {
+	for _, g := range v.Groups {
+		for _, i := range g.Instances {
+			if r := v.history.instances[i.ID]; i.Outdated && r.own && (r.registered || v.history.launchedOutdated[g.Name] > 1) {
+				return fmt.Sprintf("%s of %s is outdated although it was launched during this step, so the replacement might never end; "+
+					"find out what changes the instance group, or marks its instances", i.ID, g.Name)
+			}
+		}
+	}
+	return ""
 }
 
 // finishedReplacements returns the replacements that are complete: the old instance is gone, another is available in its place, and
