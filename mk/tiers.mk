@@ -46,7 +46,7 @@ ifeq ($(RUN),)
 endif
 
 test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade),bin/kops-1.37)
-test-kops: #> the real kOps, API server and OpenTofu on an emulated AWS, with fake nodes (root)
+test-kops: #> the real kOps, API server and OpenTofu on emulated clouds, with fake nodes (root)
 	$(PROGRAMS) $(TIER) -tag kops $(FOLDERS) -- -timeout 4h | $(FIGURES)
 
 # One package at a time, since many of these tests measure time.

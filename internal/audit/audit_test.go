@@ -194,6 +194,9 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU740": {dnsTypeReverted, none},
 		"MU609": {func(in *Input) { in.Spec.API.LoadBalancer.EndsTLS = true }, none},
 		"MU707": {func(in *Input) { in.Spec.Groups[0].Image = "ubuntu/" + focalAMI }, none},
+		"MU708": {func(in *Input) {
+			in.Inspection.Launches = map[string]cloud.LaunchCheck{in.Spec.Groups[0].Name: {Problems: []string{"server type cx22 can no longer be ordered in fsn1"}}}
+		}, none},
 		"MU607": {func(in *Input) { in.Spec.ExternalDNSProvider = "external-dns" }, none},
 		"MU608": {both(gossiping, func(in *Input) { in.Spec.Cloud, in.Spec.API.LoadBalancer = cluster.Hetzner, nil }),
 			both(gossiping, func(in *Input) { in.Spec.Cloud = cluster.Hetzner })},

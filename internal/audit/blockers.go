@@ -93,6 +93,9 @@ const (
 	NoLoadBalancer = "MU602"
 )
 
+// isDecidableJoin reports whether f says that it is unknown whether a node would join, and more access would settle that.
+func (f Finding) isDecidableJoin() bool { return f.ID == joinUnknown && f.Severity != Low }
+
 // putsNodesAtRisk reports whether f says that a node lacks the API, or may lack it when new or after a reboot.
 func (f Finding) putsNodesAtRisk() bool {
 	return slices.Contains([]string{"MU327", "MU501", joinUnknown, "MU503", objectMissing}, f.ID)

@@ -94,7 +94,7 @@ func checkMigrationBlockers(in Input, r *Report) {
 	}
 	for _, f := range spec.Refusals(cluster.Gossip, kops.MigrationRelease) {
 		if f.Code == cluster.CodeWorkersStripped && in.usesGossip() {
-			r.addFinding("MU608", spec.Name, "%s", f.Why)
+			r.addFinding("MU608", spec.Name, "%s", f.Why).Next = "before you upgrade kOps: " + shell.Chain(in.editCluster(spec.BalancerEdit()...), in.update()).String()
 		}
 	}
 	checkLeftoverClassicBalancers(in, r)

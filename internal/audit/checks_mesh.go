@@ -294,7 +294,10 @@ func checkJoinability(in Input, r *Report) {
 		case Unknown:
 			if in.Cloud != nil { // else every group has the same reason, listed in Unknown
 				l := g.undecidedLink()
-				r.addFinding("MU502", g.Name, "%s: %s", l.Name, l.Detail)
+				if f := r.addFinding("MU502", g.Name, "%s: %s", l.Name, l.Detail); l.Name == LinkBoot && kops.On(in.Spec.Cloud).HidesUserData {
+					// On OpenStack an administrator would see it, but kOps would copy that login into the cluster.
+					f.Severity, f.Next = Low, "nothing: this cloud does not show user data, so a migration finds out with one worker of each instance group"
+				}
 			}
 		}
 	}

@@ -91,7 +91,11 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 				out.addBlocker("%s: %s (MU506)", f.Subject, f.Observed)
 			}
 		case "MU502":
-			out.Unknown = append(out.Unknown, f.Subject+": "+f.Observed)
+			if f.isDecidableJoin() {
+				out.Unknown = append(out.Unknown, f.Subject+": "+f.Observed)
+			} else {
+				out.NotChecked = append(out.NotChecked, "whether a new node of "+f.Subject+" would join: "+f.Observed)
+			}
 		}
 	}
 	if in.Cloud == nil {
@@ -161,7 +165,7 @@ func (in Input) checkCloudReadiness(out *Readiness, target cluster.DNSMode) {
 		case len(seen.LoadBalancers) == 0:
 			if why, missing := in.readFailureReason(cloud.GapLoadBalancers, ""); missing {
 				out.Unknown = append(out.Unknown, "load balancers: "+why)
-			} else if in.Spec.API.LoadBalancer != nil {
+			} else if in.Spec.GetsBalancer() {
 				out.addBlocker("the spec has a load balancer that does not exist in the cloud, so workers would get no API address")
 			}
 		case len(addrs) == 0 && !known:

@@ -14,6 +14,7 @@ const (
 	GapServices   = "Services"
 	GapBudgets    = "PodDisruptionBudgets and cluster validation"
 	GapBackups    = "etcd backups"
+	GapLaunches   = "whether the cloud can create new machines"
 	GapController = "version of kops-controller"
 )
 
@@ -61,7 +62,7 @@ func noteUndecidedChecks(in Input, r *Report) {
 	var gaps []cloud.Gap
 	if in.Cloud != nil && in.Store != nil {
 		gaps = slices.DeleteFunc(slices.Concat(in.Cloud.Gaps, in.Store.Gaps), func(g cloud.Gap) bool {
-			return g.Absent || !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.ID == joinUnknown && strings.Contains(f.Observed, g.Why) })
+			return g.Absent || !slices.ContainsFunc(r.Findings, func(f Finding) bool { return f.isDecidableJoin() && strings.Contains(f.Observed, g.Why) })
 		})
 	}
 	if in.Workloads != nil {

@@ -20,6 +20,7 @@ var upgradeChecks = []func(Input, *Report){
 	checkPendingKubernetesVersion,
 	checkUnappliedChanges,
 	checkImages,
+	checkLaunches,
 	checkBootObjects,
 	checkAddonManifests,
 	checkStaleAddons,
@@ -34,6 +35,8 @@ type Inspection struct {
 	Boot       BootChain
 	// Images are the AMIs of the spec and of the launch templates, by ID.
 	Images map[string]cloud.Image
+	// Launches holds whether the cloud would create a machine, by instance group. It is not read on AWS.
+	Launches map[string]cloud.LaunchCheck
 	// OSImages holds status.nodeInfo.osImage of the Nodes, by instance ID.
 	OSImages map[string]string
 	// Run shows whether the rolling replacements can complete.

@@ -73,3 +73,8 @@ func (c *Cluster) hasPrivateControlPlane() bool {
 func (c *Cluster) isAPIOpenToAnyone() bool {
 	return len(c.API.Access)+len(c.API.AccessLists) == 0 || slices.ContainsFunc(c.API.Access, func(p netip.Prefix) bool { return p.Bits() == 0 })
 }
+
+// GetsBalancer reports whether kOps creates an API load balancer. On OpenStack without Octavia it does not, whatever spec.api says.
+func (c *Cluster) GetsBalancer() bool {
+	return c.API.LoadBalancer != nil && (c.Cloud != OpenStack || c.Place.Octavia)
+}

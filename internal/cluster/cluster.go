@@ -109,6 +109,7 @@ type Place struct {
 	Subscription  string // spec.cloudConfig.azure.subscriptionId
 	ResourceGroup string // spec.cloudConfig.azure.resourceGroupName
 	Unverified    bool   // spec.cloudConfig.openstack.insecureSkipVerify
+	Octavia       bool   // spec.cloudConfig.openstack.loadbalancer is set
 }
 
 // API says how the API server is reached from outside.
@@ -249,8 +250,8 @@ type Group struct {
 	// Listed is true when spec.additionalUserData has the [Boothook].
 	Listed bool
 
-	// Image is spec.image; empty if kOps chooses.
-	Image string
+	// Image is spec.image, and MachineType spec.machineType; empty if kOps chooses.
+	Image, MachineType string
 	// Hosts is what cloud-config in spec.additionalUserData has cloud-init do to /etc/hosts; unknown if it is silent.
 	Hosts cloudinit.Hosts
 	// PreservesHosts is true when spec.additionalUserData has a boothook that keeps the hosts block across reboots.

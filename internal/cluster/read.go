@@ -165,7 +165,8 @@ func (r *reader) readCluster(root field) *Cluster {
 	}
 	azure := spec.at("cloudConfig").at("azure")
 	c.Place = Place{Project: spec.at("project").text(), Subscription: azure.at("subscriptionId").text(), ResourceGroup: azure.at("resourceGroupName").text()}
-	c.Place.Unverified = spec.at("cloudConfig").at("openstack").at("insecureSkipVerify").boolean()
+	openStack := spec.at("cloudConfig").at("openstack")
+	c.Place.Unverified, c.Place.Octavia = openStack.at("insecureSkipVerify").boolean(), openStack.at("loadbalancer").present()
 	c.VPCPodNetwork, c.StartupScript = cniWithVPCPodAddresses(networking), spec.at("cloudConfig").at("gceUseStartupScript").boolean()
 	c.Name, c.Line = r.readName(root, "Cluster")
 	if p := eitherSpelling(spec.at("networkCIDR"), networking.at("networkCIDR")).prefix(); p.IsValid() {
@@ -318,6 +319,7 @@ func (r *reader) readGroup(root field, clusterName string, byDefault RollingUpda
 	}
 	spec := root.at("spec")
 	g.Role = r.readRole(root, spec.at("role"), g.Name)
+	g.MachineType = spec.at("machineType").text()
 	g.MinSize, g.MaxSize = readSizes(spec.at("minSize"), spec.at("maxSize"), g.Role)
 	for _, f := range spec.at("subnets").list() {
 		g.Subnets = append(g.Subnets, f.text())

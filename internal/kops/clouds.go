@@ -1,6 +1,9 @@
 package kops
 
-import "time"
+import (
+	"strconv"
+	"time"
+)
 
 // The values of spec.cloudProvider.
 const aws, azure, digitalOcean, gce, hetzner, openStack, scaleway = "aws", "azure", "digitalocean", "gce", "hetzner", "openstack", "scaleway"
@@ -10,8 +13,8 @@ type Facts struct {
 	// HasTemplates: the cloud creates a group's machines from a template, and running machines are left unchanged.
 	// Elsewhere kOps creates each machine itself, and there is no template to inspect.
 	HasTemplates bool
-	// KeepsOldTemplates: earlier templates remain until they are deleted explicitly.
-	KeepsOldTemplates bool
+	// HidesUserData: the cloud does not show an operator what a machine boots with.
+	HidesUserData bool
 	// UpdatesAllRoles: an update cannot be limited to the groups of one role.
 	UpdatesAllRoles bool
 	// UpdatesAfterDelete: after deleting a machine, kOps runs a full update to create its replacement.
@@ -74,12 +77,12 @@ const (
 //     nodes need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates
 //     3 clusters.
 var factsByCloud = map[string]Facts{
-	aws:          {HasTemplates: true, KeepsOldTemplates: true, NoHairpin: true, TerraformResource: "aws_autoscaling_group", Applied: Kept},
-	gce:          {HasTemplates: true, KeepsOldTemplates: true, UpdatesAllRoles: true, ReusesNames: true, TerraformResource: "google_compute_instance_group_manager", Applied: Kept},
+	aws:          {HasTemplates: true, NoHairpin: true, TerraformResource: "aws_autoscaling_group", Applied: Kept},
+	gce:          {HasTemplates: true, UpdatesAllRoles: true, ReusesNames: true, TerraformResource: "google_compute_instance_group_manager", Applied: Kept},
 	azure:        {HasTemplates: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersGetPublicIPs: true, HealthCheckDelay: time.Minute, TerraformResource: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
-	digitalOcean: {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, HealthCheckDelay: 6 * time.Minute, TerraformResource: "digitalocean_droplet", Applied: Replaced},
-	hetzner:      {UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, AlwaysLoadBalancer: true, TerraformResource: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
-	openStack:    {UpdatesAllRoles: true, UpdatesAfterDelete: true, DirectConfigServer: true},
+	digitalOcean: {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, HealthCheckDelay: 6 * time.Minute, TerraformResource: "digitalocean_droplet", Applied: Replaced},
+	hetzner:      {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, AlwaysLoadBalancer: true, TerraformResource: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
+	openStack:    {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, DirectConfigServer: true},
 	scaleway:     {UpdatesAllRoles: true, UpdatesAfterDelete: true, ReusesNames: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, TerraformResource: "scaleway_instance_server", Applied: MayLoseVolumes},
 }
 
@@ -90,3 +93,15 @@ func On[Cloud ~string](c Cloud) Facts {
 	}
 	return factsByCloud[aws]
 }
+
+// MarksEveryServer reports whether each update by a version of kOps labels all servers of an instance group as needing an update, also
+// new ones. On Hetzner it compares the name of the image, which a snapshot lacks (v1.36.2:upup/pkg/fi/cloudup/hetznertasks/servergroup.go:119),
+// and before 1.36.2 a field that the API no longer has (https://github.com/kubernetes/kops/pull/18638).
+func MarksEveryServer[Cloud ~string](c Cloud, version, image string) bool {
+	_, notAnID := strconv.ParseUint(image, 10, 64)
+	release, err := ParseAnyRelease(version)
+	return c == hetzner && (notAnID == nil || err == nil && release <= MigrationRelease && migrationPatch(version) < hetznerLocationPatch)
+}
+
+// hetznerLocationPatch is the patch of [MigrationRelease] from which kOps reads a server's location from the field that has it.
+const hetznerLocationPatch = 2

@@ -18,11 +18,19 @@ type regression struct {
 var regressions = []regression{
 	{1, findAuthenticatorSettings, "leaves those settings out of the authenticator's add-on, so users who sign in with IAM can lose access", "https://github.com/kubernetes/kops/issues/18619"},
 	{2, findENIsWithNetworkd, "can make systemd-networkd ignore the primary network interface, which leaves Graviton4 nodes without DNS", "https://github.com/kubernetes/kops/pull/18642"},
+	{hetznerLocationPatch, findHetzner, "marks every server for a rolling update, also new ones", "https://github.com/kubernetes/kops/pull/18638"},
 }
 
 func findAuthenticatorSettings(s Spec) string {
 	for range s.Cluster.At("authentication", "aws").Entries() {
 		return "the spec has settings in authentication.aws"
+	}
+	return ""
+}
+
+func findHetzner(s Spec) string {
+	if s.Cluster.At("cloudProvider").Text() == hetzner {
+		return "the cluster is on Hetzner"
 	}
 	return ""
 }

@@ -63,7 +63,7 @@ var notMechanical = map[string]string{
 	"the cause is in the cloud, and has to be found first":    "MU203 MU207 MU314 MU315 MU322 MU501 MU505 MU712",
 	"the cause is on a node or in the API, not in the spec":   "MU320 MU321 MU323 MU324 MU325 MU327 MU329 MU503 MU710 MU714 MU715",
 	"the cause is an object that kOps writes, not the spec":   "MU730 MU731 MU732",
-	"the operator has to decide, or to move workloads first":  "MU326 MU328 MU603 MU604 MU705 MU720 MU721 kopeio",
+	"the operator has to decide, or to move workloads first":  "MU326 MU328 MU603 MU604 MU705 MU708 MU720 MU721 kopeio",
 	"its fixes are those of the differences between releases": "MU701 MU702",
 	"the fake has no other cloud than AWS":                    "MU608 gce-zones azure-calico azure-store-url",
 	"the new value is the operator's":                         "kubernetes-too-new file-repository etcd-version containerd-additions containerd-registry-tls eviction-list karpenter-disabled karpenter-range karpenter-excluded-types image-volume",

@@ -16,7 +16,7 @@ var flagGroups = []struct {
 }{
 	{"Common flags", []string{"state", "name", "plan", "dry-run", "yes", "to", "why", "context", "kubeconfig", "wait", "shadow", "output", "verbose"}},
 	{"Plan", append([]string{"accept"}, cmdflags.PlanFlags...)},
-	{"kOps", []string{kopsFlag, kopsBeforeFlag, "download-kops", "kops-mirror"}},
+	{"kOps", []string{kopsFlag, kopsBeforeFlag, "download-kops", "kops-mirror", replaceCredentialsFlag}},
 	{"Timeouts", []string{"join-timeout", "drain-timeout", "min-ready", "post-drain-delay", "interval"}},
 	{"Checks", []string{"ignore-pod", "probe-image", "probe-interval", commandFlag, "gate-prometheus", "gate-timeout"}},
 	{"Terraform", []string{"target-dir", terraformFlag, "terraform-root", "terraform-module", allowChangeFlag, confirmedFlag, "apply-timeout"}},

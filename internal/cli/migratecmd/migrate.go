@@ -153,6 +153,6 @@ func (m *migration) prepareAndPreview(ctx context.Context, file plan.File, direc
 
 // again returns the command that the operator types to go on. It names what a new process cannot find by itself.
 func (m *migration) again() shell.Line {
-	names := slices.Concat([]string{"kubeconfig", "context", "accept", "target-dir", terraformFlag}, cmdflags.PlanFlags)
+	names := slices.Concat([]string{"kubeconfig", "context", "accept", "target-dir", terraformFlag, replaceCredentialsFlag}, cmdflags.PlanFlags)
 	return m.Shell().Muster("migrate").Add("%s", cmdflags.Given(m.cmd, names...))
 }

@@ -94,7 +94,6 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record) {
 // keepsKubeconfigs reports whether the API has the same address after a plan as before.
 func keepsKubeconfigs(file plan.File) bool {
 	return file.Problem.Endpoints == plan.Balancer && !slices.ContainsFunc(file.Steps, func(s plan.Planned) bool {
-		cause := file.DowntimeOf(s).Cause
-		return s.ID.CreatesLoadBalancer() || cause == plan.ClassicLoadBalancer || cause == plan.NoLoadBalancer
+		return s.ID.CreatesLoadBalancer() && !file.Problem.ClientsUseNodes
 	})
 }

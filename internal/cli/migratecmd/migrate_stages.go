@@ -81,6 +81,7 @@ func (m *migration) printPlan(file plan.File) {
 	for _, d := range h.Downtime {
 		fmt.Fprintf(w, "API downtime: %s.\n", d.Description)
 	}
+	fmt.Fprintln(w, file.Problem.DescribeTesting())
 	fmt.Fprintln(w, "Every pod restarts. Do not run kops update or your pipelines until the end.")
 	if !m.verbose || !m.isDryRun() {
 		fmt.Fprintf(w, "Every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",

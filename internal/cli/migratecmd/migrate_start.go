@@ -130,11 +130,25 @@ func (m *migration) propose(ctx context.Context, file plan.File, missing []wante
 		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.again().Add("--yes"))
 		return nil
 	case asks:
+		if agreed, err := m.askDespiteUntestedCloud(ctx, file.Problem); !agreed {
+			return err
+		}
 		if agreed, err := m.askForName(ctx); !agreed {
 			return err
 		}
 	}
 	return m.proceed(ctx, d.cfg)
+}
+
+// askDespiteUntestedCloud reports whether the operator goes on, on a cloud where Muster has never met the real kOps.
+func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem) (agreed bool, err error) {
+	if p.IsTestedWithKops() {
+		return true, nil
+	}
+	if agreed, err = confirm(ctx, m.s, fmt.Sprintf("Migrate although the real kOps has never run with Muster on %s?", p.Cloud)); !agreed && err == nil {
+		fmt.Fprintln(m.s.Out, nothingChanged)
+	}
+	return agreed, err
 }
 
 // askForName reports whether the operator wants to start.

@@ -123,6 +123,7 @@ func (o *reconcileOptions) verifiedShell() shell.Target {
 // configure verifies the cluster, and sets the executor and the probe sources in cfg. Warnings go to w.
 func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reconcile.Config) error {
 	via, st := cfg.Plan.Problem.Via, cfg.Store
+	o.missing = nil
 	if err := cmp.Or(o.checkTerraformFlags(cfg.Plan.Problem), o.checkHandover(via)); err != nil {
 		return err
 	}
@@ -165,11 +166,14 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	}
 	o.region = seen.Spec.AWSRegion()
 	cfg.Shell = o.verifiedShell()
-	r := liveCluster{flags: o.executorFlags, state: o.State, shell: cfg.Shell, store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun()}
+	r := liveCluster{flags: o.executorFlags, state: o.State, shell: cfg.Shell, store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun(), began: o.history.began}
 	cfg.StepGates = r.hostsGates
 	if o.operatorApplies(via) {
 		cfg.Executor = r.newManualExecutor(cfg.Plan.Plan, o.apiWorks)
 	} else {
+		if err := o.checkCredentials(ctx, *cfg, seen); err != nil {
+			return err
+		}
 		if !r.dryRun {
 			if r.kopsKubeconfig, o.removeAlias, err = r.kubeConfig().Alias(o.Name); err != nil {
 				return err
@@ -231,6 +235,7 @@ type liveCluster struct {
 	previousKopsVersion string // the version of kOps that had updated it when the plan was made
 	provider            cloud.Provider
 	problem             plan.Problem
+	began               time.Time // of the run
 	dryRun              bool
 	// kopsKubeconfig is $KUBECONFIG for kops, in which the verified context has the cluster's name.
 	kopsKubeconfig string
@@ -247,7 +252,7 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 	cfg := kopsexec.Config{
 		Config: step.Config{
 			Problem: r.problem, Steps: plan.IDs(steps), Shell: r.shell, Store: r.store, Provider: r.provider,
-			Controllers: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}, JoinWithin: r.flags.join, Poll: r.flags.interval,
+			Controllers: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}, JoinWithin: r.flags.join, Poll: r.flags.interval, Began: r.began,
 		},
 		Options: replace.Options{
 			Etcd: etcdguard.PortForward{Via: r.kubeConfig()}, DrainWithin: r.flags.drain,

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -21,6 +22,7 @@ type history struct {
 	plan   plan.File
 	status runstate.Status
 	starts []journal.BegunDetail
+	began  time.Time // zero if the run has no journal
 	local  localFlags
 }
 
@@ -37,6 +39,9 @@ func readHistory(ctx context.Context, st store.Store, file plan.File) (h history
 		return h, err
 	}
 	h.plan = r.Plan
+	if len(r.Entries) > 0 {
+		h.began = r.Entries[0].Time
+	}
 	if h.status, err = r.Status(lock.State{}); err != nil {
 		return h, err
 	}

@@ -30,7 +30,9 @@ type reconcileOptions struct {
 	gates   cmdflags.Gates
 	// downloads is nil in a command that uses only the kops binaries that it is given.
 	downloads *kopsDownloads
-	missing   error // what --yes would need and a dry run does not
+	missing   []string // what --yes would need and a dry run does not
+
+	replaceCredentials bool
 
 	region   string           // on AWS
 	apiWorks bool             // the kubeconfig leads to the cluster, and its API answers
@@ -51,6 +53,7 @@ func (o *reconcileOptions) isDryRun() bool { return !o.yes || o.shadow }
 // addExecutorFlags adds the flags for running kops, Terraform and API probes, which a resumed run remembers.
 func (o *reconcileOptions) addExecutorFlags(cmd *cobra.Command) {
 	o.flags.add(cmd, o.executorFlags.addTo, false)
+	cmd.Flags().BoolVar(&o.replaceCredentials, replaceCredentialsFlag, false, "let kOps copy this shell's cloud credentials into the cluster although it has others")
 }
 
 func (o *reconcileOptions) addCommonFlags(cmd *cobra.Command) {

@@ -52,7 +52,7 @@ func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *
 			fmt.Fprintln(w, "The rollback restores the control plane's launch templates, replaces instances that never worked, and waits for the API.")
 		}
 	case o.isDryRun():
-		o.missing = api.Err
+		o.missing = append(o.missing, api.Err.Error())
 	default:
 		return console.UsageError{Err: api.Err}
 	}

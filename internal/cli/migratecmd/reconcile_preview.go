@@ -50,9 +50,7 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 	if err := addSpecDiffs(ctx, &p, cfg); err != nil {
 		return dryRun{}, err
 	}
-	if o.missing != nil {
-		p.Missing = append(p.Missing, o.missing.Error())
-	}
+	p.Missing = append(p.Missing, o.missing...)
 	if p.Refused == "" && o.isBlocked() {
 		p.Refused = o.describeBlockers()
 	}

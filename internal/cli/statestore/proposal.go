@@ -98,9 +98,25 @@ func (p Proposal) writeDiff(w io.Writer) error {
 	return nil
 }
 
+func (p Proposal) raiseGenerations() error {
+	now, err := p.Now.Parse()
+	if err != nil {
+		return console.FirstError(err)
+	}
+	for i, w := range p.Writes {
+		if p.Writes[i].Data, err = store.WithNextGeneration(now.Cloud, w.Old.Data, w.Data); err != nil {
+			return console.Usagef("%s: %w", store.Where(p.Store, w.Old.Key), err)
+		}
+	}
+	return nil
+}
+
 // Apply shows the change, asks for confirmation unless yes is true, and writes it. settled is true if nothing is left
 // to write.
 func (p Proposal) Apply(ctx context.Context, s console.Streams, yes bool) (settled bool, err error) {
+	if err := p.raiseGenerations(); err != nil {
+		return false, err
+	}
 	p.Writes = slices.DeleteFunc(p.Writes, func(w store.Write) bool {
 		return w.Old.Version != store.Absent && string(w.Old.Data) == string(w.Data)
 	})

@@ -28,6 +28,7 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectLastRun,
 	(*Cluster).inspectBootChain,
 	(*Cluster).inspectImages,
+	(*Cluster).inspectLaunches,
 	(*Cluster).inspectOperatingSystems,
 	(*Cluster).inspectEtcdBackups,
 	(*Cluster).inspectSubnets,

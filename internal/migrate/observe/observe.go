@@ -12,7 +12,9 @@ import (
 	"fmt"
 	"path"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"golang.org/x/sync/errgroup"
 
@@ -23,6 +25,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -40,8 +43,8 @@ type Cluster struct {
 	Configs map[string]describe.NodeConfig
 	// rawConfigs are the node configurations undecoded, by group. A missing one does not exist, unless there is a gap about it.
 	rawConfigs map[string][]byte
-	// configVersions has the hash and write time of each of Configs, to compare instances with.
-	configVersions map[string]survey.NodeConfig
+	// lastUpdate is what instances are compared with.
+	lastUpdate survey.LastUpdate
 	// scripts are the nodeup scripts of the groups that Karpenter manages.
 	scripts map[string]nodeupScript
 	// readOnly is true of a state store in Swift.
@@ -85,6 +88,9 @@ func ReadStore(ctx context.Context, st store.Store, name string) (*Cluster, erro
 	if err := c.readNodeConfigs(ctx, st); err != nil {
 		return nil, err
 	}
+	if err := c.readAppliedGeneration(ctx, st); err != nil {
+		return nil, err
+	}
 	c.readChannel(ctx, st)
 	c.readKarpenterGroupNodeupScripts(ctx, st)
 	return c, nil
@@ -109,7 +115,7 @@ func (c *Cluster) Observe(ctx context.Context, p cloud.Provider) error {
 
 // SetObservation stores in c what provider p has already read from the cloud, completed from the spec and state store.
 func (c *Cluster) SetObservation(p cloud.Provider, observation *cloud.Observation) {
-	survey.ApplySpec(c.Spec, c.configVersions, observation)
+	survey.ApplySpec(c.Spec, c.lastUpdate, observation)
 	c.addKarpenterGroups(observation)
 	c.Cloud, c.CloudError, c.provider = observation, "", p
 }
@@ -137,7 +143,7 @@ func (c *Cluster) readNodeConfigs(ctx context.Context, st store.Store) error {
 	if err := g.Wait(); err != nil {
 		return fmt.Errorf("read node configurations of %s: %w", c.Spec.Name, err)
 	}
-	c.configVersions = map[string]survey.NodeConfig{}
+	c.lastUpdate = survey.LastUpdate{KopsVersion: c.Version, Configs: map[string]survey.NodeConfig{}}
 	for i, key := range keys {
 		group := path.Base(path.Dir(key)) // igconfig/ROLE/GROUP/nodeupconfig.yaml
 		if errs[i] != nil {
@@ -147,10 +153,41 @@ func (c *Cluster) readNodeConfigs(ctx context.Context, st store.Store) error {
 		c.rawConfigs[group] = objects[i].Data
 		if config, err := describe.ReadNodeConfig(objects[i].Data); err == nil {
 			c.Configs[group] = config
-			c.configVersions[group] = survey.NodeConfig{Hash: config.Hash, Written: objects[i].Modified}
+			c.lastUpdate.Configs[group] = survey.NodeConfig{Hash: config.Hash, Written: objects[i].Modified}
 		}
 	}
 	return nil
+}
+
+// readAppliedGeneration reads the generation of the spec that kOps last applied, which servers on OpenStack record. An edit alone makes
+// none of them outdated: a new one would be no different.
+func (c *Cluster) readAppliedGeneration(ctx context.Context, st store.Store) error {
+	if c.lastUpdate.Generation = c.Spec.Generation; c.Spec.Cloud != cluster.OpenStack {
+		return nil
+	}
+	key := store.Paths(c.Spec.Name).CompletedSpec()
+	var completed struct{ Metadata struct{ Generation string } }
+	object, err := st.Get(ctx, key)
+	if errors.Is(err, store.ErrNotFound) {
+		return nil
+	}
+	if err == nil {
+		err = spec.Decode(object.Data, &completed)
+	}
+	if err != nil {
+		return fmt.Errorf("read %s: %w", store.Where(st, key), err)
+	}
+	c.lastUpdate.Generation = completed.Metadata.Generation
+	return nil
+}
+
+// MarkRestoredTo tells later observations that a rollback has restored the node configurations of an earlier time.
+func (c *Cluster) MarkRestoredTo(t time.Time) { c.lastUpdate.RestoredTo = t }
+
+// GenerationBeforeOnlyEdit returns the generation that servers on OpenStack record, if the spec has had exactly one edit since.
+func (c *Cluster) GenerationBeforeOnlyEdit() (applied int64, ok bool) {
+	applied, _ = strconv.ParseInt(c.lastUpdate.Generation, 10, 64) // empty means 0
+	return applied, c.Spec.Generation == strconv.FormatInt(applied+1, 10)
 }
 
 // nodeConfiguration is the What of gaps about boot configurations.

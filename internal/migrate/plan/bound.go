@@ -44,7 +44,7 @@ func (p *Problem) remainingCost(s State) (c Cost) {
 		add(p.keepsVersions() && (s.OldTemplateVersionsExist || s.WorkerTemplates != want || !s.ControlPlaneTemplateNoGossip), 2, 2)
 		if n := int(s.ControlPlane.WithGossip()); n > 0 {
 			c.Replaced += n
-			add(true, 2, minutesPerControlPlaneNode*n)
+			add(true, 2, p.minutesPerControlPlaneNode()*n)
 		}
 	}
 	return c

@@ -33,26 +33,38 @@ func (p Problem) WhyManual() string {
 func (p *Problem) BalancerField() string {
 	const class = "spec.api.loadBalancer.class: Network"
 	kind := "spec.api.loadBalancer.type: " + string(cmp.Or(p.BalancerType, cluster.LoadBalancerPublic))
-	switch p.Cloud {
-	case cluster.AWS, "":
-		if p.BalancerType == "" {
-			return class
-		}
-		return kind + " and " + class
-	case cluster.OpenStack: // the first alone cuts off external clients (pkg/model/openstackmodel/firewall.go:289)
-		return kind + " and spec.cloudConfig.openstack.loadbalancer"
+	switch {
+	case p.Cloud != cluster.AWS && p.Cloud != "": // OpenStack needs no Octavia for it (v1.36.2:pkg/model/openstackmodel/servergroup.go:137)
+		return kind
+	case p.BalancerType == "":
+		return class
 	}
-	return kind
+	return kind + " and " + class
+}
+
+// IsTestedWithKops reports whether Muster's tests run the real kOps on the problem's cloud.
+func (p Problem) IsTestedWithKops() bool {
+	return slices.Contains([]cluster.Cloud{cluster.AWS, cluster.DigitalOcean, cluster.GCE, cluster.Hetzner, cluster.OpenStack}, p.Cloud)
+}
+
+// DescribeTesting returns a sentence that says how far Muster is tested on the problem's cloud.
+func (p Problem) DescribeTesting() string {
+	with := "a fake kOps and fake nodes"
+	switch {
+	case p.Cloud == cluster.AWS:
+		with = "the real kOps and real nodes"
+	case p.IsTestedWithKops() && p.Via == Kops:
+		with = "the real kOps and fake nodes"
+	}
+	return "Muster is tested on an emulation of this cloud, with " + with + "."
 }
 
 // UpdatesAllRoles reports whether each update renders the groups of every role.
 func (p *Problem) UpdatesAllRoles() bool { return p.Via == Kops && kops.On(p.Cloud).UpdatesAllRoles }
 
-// keepsVersions reports whether an update keeps the previous launch template versions.
-func (p *Problem) keepsVersions() bool {
-	on := kops.On(p.Cloud)
-	return p.Via == Lab || !on.UpdatesAllRoles || on.KeepsOldTemplates
-}
+// keepsVersions reports whether an update leaves launch template versions that the plan deletes. GCE keeps its instance templates too,
+// but they have no credentials, and a rollback makes new ones.
+func (p *Problem) keepsVersions() bool { return p.Via == Lab || !kops.On(p.Cloud).UpdatesAllRoles }
 
 // specApplied is a precondition on clouds where kOps updates the cluster whenever it creates a machine.
 var specApplied = condition{"kOps has applied the current spec", func(_ *Problem, s State) bool {
@@ -85,6 +97,8 @@ func (p *Problem) withAllRoleUpdates(steps []Step) []Step {
 		switch t := &steps[i]; {
 		case t.ID.CreatesLoadBalancer():
 			t.phases = append(t.phases, p.addKopsControllerListenerStep().phases...)
+		case t.byHand != nil:
+			t.how = slices.Concat(t.how, []string{"to do that yourself:"}, t.byHand(Workspace{}.withPlaceholders(p)).Lines())
 		case t.ID.Updates() != "":
 			t.updates = []Update{{}}
 			t.Title, t.Why = "update the configuration of all instance groups", "on this cloud, kOps cannot update only the workers or the control plane; no node is replaced"

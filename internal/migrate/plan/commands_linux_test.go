@@ -17,7 +17,7 @@ import (
 // fakeProgram logs its call with the arguments, prints two lines, and fails with code 7 if it is call number $FAIL_AT.
 const fakeProgram = `#!/bin/sh
 [ "${0##*/}" != rm ] || exec echo "removed <$2>" >&3
-[ "$2" != check ] || read -r input
+[ "$2" != check ] && [ "${0##*/}" != xargs ] || while read -r _; do :; done
 read -r n <calls; n=$((n + 1)); echo $n >calls
 printf '<%s>' "${0##*/}" "$@" >&3; echo >&3
 [ $n != "$FAIL_AT" ] || exit 7

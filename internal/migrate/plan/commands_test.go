@@ -53,7 +53,7 @@ func TestEveryStepViaTerraformListsItsCommands(t *testing.T) {
 			for _, step := range append(p.steps(), p.rollbackSteps()...) {
 				how := strings.Join(p.commands(step.ID), "\n")
 				typed := slices.ContainsFunc([]string{"kops ", "terraform ", "aws ", "kubectl ", "muster "}, func(c string) bool { return strings.Contains(how, c) })
-				if byHand := strings.HasPrefix(how, "you: ") || step.ID == StepClosePorts; !typed && !byHand {
+				if byHand := strings.HasPrefix(how, "you: ") || step.ID == StepClosePorts; !typed && !byHand && (step.ID != StepScrub || p.keepsVersions()) {
 					t.Errorf("%s on %s says %q, and nothing to type", step.ID, on, how)
 				}
 				if confirmed := strings.Contains(how, "--confirmed "+string(step.ID)); confirmed == p.Observable(step.ID) {
@@ -74,5 +74,16 @@ func TestAPlanThatReplacesTheControlPlaneBeforeItsAddOnsIsRefused(t *testing.T) 
 	f.Steps[at], f.Steps[at+1] = f.Steps[at+1], f.Steps[at]
 	if err := f.Recheck(t.Context(), "plan.yaml"); err == nil || !strings.Contains(err.Error(), "this check would fail: the add-ons are those of kOps 1.36") {
 		t.Errorf("error %v", err)
+	}
+}
+
+// With a state store in Swift, the operator runs all of them.
+func TestStepsThatMusterDoesItselfHaveCommandsOnOpenStack(t *testing.T) {
+	p := viaTerraform(cluster.OpenStack, Balancer)
+	p.Via = Kops
+	for _, id := range []StepID{StepProve, StepRemoveDNSController} {
+		if how := strings.Join(p.commands(id), "\n"); !strings.Contains(how, "kubectl ") {
+			t.Errorf("%s says %q, and nothing to type", id, how)
+		}
 	}
 }

@@ -69,11 +69,12 @@ func (p *Problem) controlPlaneReplacementDowntime() Downtime {
 	case p.LaunchesSuccessorFirst():
 		return p.handoverDowntime()
 	case p.controlPlaneNodeCount() == 1:
-		return Downtime{Cause: SingleControlPlaneNode, Minutes: controlPlaneBootMinutes, Description: fmt.Sprintf(
-			"about %d min, while the only control-plane node is replaced; pods on workers keep running", controlPlaneBootMinutes)}
+		minutes := controlPlaneBootMinutes + p.healthCheckMinutes()
+		return Downtime{Cause: SingleControlPlaneNode, Minutes: minutes, Description: fmt.Sprintf(
+			"about %d min, while the only control-plane node is replaced; pods on workers keep running", minutes)}
 	case p.Via == Lab:
 		return Downtime{}
-	case p.Endpoints == Addresses && !slices.ContainsFunc(p.Starts, hasLoadBalancer):
+	case p.ClientsUseNodes, p.Endpoints == Addresses && !slices.ContainsFunc(p.Starts, hasLoadBalancer):
 		return Downtime{Cause: NoLoadBalancer, Minutes: controlPlaneBootMinutes, ExternalOnly: true, Description: fmt.Sprintf(
 			"about %d min for kubectl and CI, while the control-plane node that their kubeconfig names is replaced; nodes are not affected", controlPlaneBootMinutes)}
 	case p.Cloud == cluster.AWS || p.Cloud == "":

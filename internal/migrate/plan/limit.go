@@ -137,7 +137,11 @@ func (p *Problem) describeLimitWithTerraform() string {
 }
 
 // minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.
-const minutesPerControlPlaneNode = 10
+func (p *Problem) minutesPerControlPlaneNode() int { return 10 + p.healthCheckMinutes() }
+
+func (p *Problem) healthCheckMinutes() int {
+	return int(kops.On(p.Cloud).HealthCheckDelay / time.Minute)
+}
 
 // rollMinutes estimates the time to replace the workers of some classes: the canaries, and the rest.
 func (p *Problem) rollMinutes(old Classes) (canaries, rest int) {

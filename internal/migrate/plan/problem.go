@@ -57,6 +57,8 @@ type Problem struct {
 	CreateBalancer bool `json:"createBalancer,omitempty"`
 	// BalancerType is the type of that load balancer, if the spec has none.
 	BalancerType cluster.LoadBalancerType `json:"balancerType,omitempty"`
+	// ClientsUseNodes means that a kubeconfig names one control-plane node, whatever the spec says of a load balancer.
+	ClientsUseNodes bool `json:"clientsUseNodes,omitempty"`
 	// Caveats say what the plan's use of a load balancer exposes or ends.
 	Caveats []string `json:"caveats,omitempty"`
 	// DespiteTerraform is why Terraform seems to manage the cluster, if the operator has asked for kOps all the same.

@@ -140,7 +140,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 		c.Replaced, c.Risk = p.outdatedWorkers(t), 1
 	}
 	if n := int(s.ControlPlane.WithoutGossip()); n > 0 && origin.ControlPlane.WithoutGossip() == 0 {
-		c = c.plus(Cost{n, 2, minutesPerControlPlaneNode * n})
+		c = c.plus(Cost{n, 2, p.minutesPerControlPlaneNode() * n})
 	}
 	workers, controlPlane := s.WorkerTemplates != origin.WorkerTemplates, !controlPlaneRestored(origin, s)
 	for _, updates := range []bool{workers || controlPlane, workers && controlPlane && p.Via != Kops} { // via kOps, one update may restore both

@@ -259,7 +259,7 @@ func (p *Problem) stepCost(t Step, from State) Cost {
 		if !from.ControlPlaneTemplateNoGossip {
 			old = from.ControlPlane.WithoutGossip()
 		}
-		c.Replaced, c.Minutes = int(old), minutesPerControlPlaneNode*int(old)
+		c.Replaced, c.Minutes = int(old), p.minutesPerControlPlaneNode()*int(old)
 	}
 	return c
 }

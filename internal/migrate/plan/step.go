@@ -38,6 +38,7 @@ type Step struct {
 	updates   []Update                     // the runs of kops update cluster that it consists of via kOps; nil if there is none
 	how       []string                     // what the operator types, or what Muster does itself; nil if that is the update
 	terraform func(Workspace) shell.Script // its commands via Terraform; nil if how applies there too
+	byHand    func(Workspace) shell.Script // what takes the place of Muster's own work, on the clouds where a plan may be manual
 	installs  string                       // what it puts on nodes
 }
 

@@ -26,11 +26,11 @@ func (p *Problem) steps() []Step {
 	if p.Via == Kops && !p.UpdatesAllRoles() {
 		all = append(all, p.updateWorkersSkipIAMStep())
 	}
+	cleanup := []Step{p.removeDNSControllerStep(), p.removeGossipIAMPermissionsStep(), p.closeGossipPortsStep(), p.deleteClassicLoadBalancerStep(), p.deleteOldLaunchTemplateVersionsStep()}
 	if p.UpdatesAllRoles() {
-		all = p.withAllRoleUpdates(all)
+		all, cleanup = p.withAllRoleUpdates(all), p.withAllRoleUpdates(cleanup)
 	}
-	all = p.withHostsSteps(all)
-	return append(all, p.removeDNSControllerStep(), p.removeGossipIAMPermissionsStep(), p.closeGossipPortsStep(), p.deleteClassicLoadBalancerStep(), p.deleteOldLaunchTemplateVersionsStep())
+	return append(p.withHostsSteps(all), cleanup...)
 }
 
 // forwardSteps returns the steps that a plan for the problem may consist of; a detour

@@ -28,6 +28,10 @@ func (p *Problem) removeDNSControllerStep() Step {
 
 		how:       []string{dnsControllerObjects + " are deleted, unless kOps has pruned them"},
 		terraform: p.applyStep(StepRemoveDNSController),
+		byHand: func(w Workspace) shell.Script {
+			return shell.Script{Commands: []shell.Line{w.Kubectl("-n kube-system delete --ignore-not-found deployment/dns-controller " +
+				"serviceaccount/dns-controller clusterrole/kops:dns-controller clusterrolebinding/kops:dns-controller")}}
+		},
 	}
 }
 
@@ -90,7 +94,7 @@ func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 	if p.ManagesFloatingIPs() {
 		title += " and the temporary DaemonSet"
 	}
-	return Step{
+	t := Step{
 		ID:            StepScrub,
 		Title:         title,
 		Why:           "only a rollback needs the old versions, and their user data can contain credentials",
@@ -102,17 +106,11 @@ func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 		}}},
 		phases: []transition{newPhase("the old launch template versions are deleted", func(_ *Problem, s *State) { s.OldTemplateVersionsExist = false })},
 
-		how: p.linesIfOnAWS(
-			"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default",
-			"ec2:DeleteLaunchTemplateVersions: all older versions"),
-		terraform: func(w Workspace) shell.Script {
-			if p.Cloud == cluster.AWS {
-				return p.scrubScript(w)
-			}
-			return shell.Script{
-				Notes:    []string{"Delete all but the newest launch template of each instance group. Then rotate any credentials in their user data, which this lists:"},
-				Commands: []shell.Line{w.Muster("audit cluster")},
-			}
-		},
+		how: []string{"nothing to do on this cloud"}, // where only plans of earlier releases have the step
 	}
+	if p.Cloud == cluster.AWS {
+		t.how = []string{"ec2:ModifyLaunchTemplate: makes the current version of each launch template the default", "ec2:DeleteLaunchTemplateVersions: all older versions"}
+		t.terraform = p.scrubScript
+	}
+	return t
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/kops"
@@ -42,7 +43,7 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 }
 
 func (p *Problem) addKopsControllerListenerStep() Step {
-	return Step{
+	t := Step{
 		ID:            StepExpose,
 		Title:         "add port 3988 to the " + p.loadBalancerNoun(),
 		Why:           "without gossip, a new worker gets its configuration from kops-controller on this port",
@@ -58,6 +59,16 @@ func (p *Problem) addKopsControllerListenerStep() Step {
 			"elasticloadbalancing:ModifyLoadBalancerAttributes: enables cross-zone load balancing"),
 		terraform: func(w Workspace) shell.Script { return p.applyScript(w, StepExpose, false).Then(p.attachScript(w)) },
 	}
+	if p.UpdatesAllRoles() {
+		t.how = []string{"you: " + p.ExposeAdvice()}
+	}
+	return t
+}
+
+// ExposeAdvice says how the load balancer gets kops-controller's port outside AWS, where only kOps changes it. On GCE, the patches
+// before those named leave it out (https://github.com/kubernetes/kops/pull/18307).
+func (p *Problem) ExposeAdvice() string {
+	return fmt.Sprintf("add port %d with your current release of kOps, at least 1.34.3 or 1.35.1: %s", kops.ControllerPort, p.kopsUpdateLine(Update{}))
 }
 
 func (p *Problem) reserveFloatingIPsStep() Step {
@@ -107,6 +118,7 @@ func (p *Problem) verifyAPIAddressesFromWorkersStep() Step {
 
 		how:       []string{"temporary pods in kube-system connect to each address and port, from one worker of each instance group"},
 		terraform: p.proveScript,
+		byHand:    p.proveScript,
 	}
 	if p.Endpoints == Addresses {
 		t.Title, t.Why = "test the control plane's addresses from workers", "confirms that workers can reach the API at each of these addresses"

@@ -140,7 +140,7 @@ func (p *Problem) rollControlPlaneStep() Step {
 		Title:         p.replaceControlPlaneNodesStepTitle(n),
 		Why:           why + p.describeAddonRollout(Terraform),
 		NeedsApproval: true,
-		Cost:          Cost{Replaced: n, Risk: 2, Minutes: minutesPerControlPlaneNode * n},
+		Cost:          Cost{Replaced: n, Risk: 2, Minutes: p.minutesPerControlPlaneNode() * n},
 		preconditions: []condition{controlPlaneUp, dnsController},
 		phases:        []transition{replaceControlPlaneNodes(1)},
 

@@ -88,7 +88,7 @@ func (s *Site) adopt(ctx context.Context, version string) error {
 		return err
 	}
 	s.version = version
-	return nil
+	return s.put(ctx, "cluster-completed.spec", string(stored.Spec.Data))
 }
 
 func (s *Site) putAddons(ctx context.Context) error {
@@ -119,16 +119,6 @@ func (s *Site) updateGroup(ctx context.Context, g cluster.Group) error {
 		}
 	}
 	return s.put(ctx, configFolder(g)+g.Name+"/nodeupconfig.yaml", r.config)
-}
-
-// DropTemplates deletes all templates but the current ones.
-func (s *Site) DropTemplates() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.api = nil
-	for group := range s.templates {
-		s.templates[group] = []*rendering{s.template(group)}
-	}
 }
 
 func configFolder(g cluster.Group) string {

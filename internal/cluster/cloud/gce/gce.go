@@ -79,6 +79,9 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/targetPools/*", Action: "compute.targetPools.get", Permission: "compute.targetPools.get"},
 	{Method: "POST", Path: "/targetPools/*/getHealth", Action: "compute.targetPools.getHealth", Permission: "compute.targetPools.get"},
 	{Method: "GET", Path: "/*ealthChecks/*", Action: "compute.healthChecks.get", Permission: "compute.healthChecks.get"},
+	{Method: "GET", Path: "/global/images/*", Action: "compute.images.get", Permission: "compute.images.get"},
+	{Method: "GET", Path: "/machineTypes/*", Action: "compute.machineTypes.get", Permission: "compute.machineTypes.get"},
+	{Method: "GET", Path: "/regions/*", Action: "compute.regions.get", Permission: "compute.regions.get"},
 	{Method: "POST", Path: "/projects/*:getIamPolicy", Action: "resourcemanager.projects.getIamPolicy", Permission: "resourcemanager.projects.getIamPolicy"},
 	{Method: "GET", Path: "/b/*/iam", Action: "storage.buckets.getIamPolicy", Permission: "storage.buckets.getIamPolicy"},
 }

@@ -82,11 +82,11 @@ func (j judged) Observe(ctx context.Context) (*cloud.Observation, error) {
 	if err != nil {
 		return nil, err
 	}
-	spec := &cluster.Cluster{Generation: "5"}
+	spec := &cluster.Cluster{}
 	for _, g := range o.Groups {
 		spec.Groups = append(spec.Groups, cluster.Group{Name: g.Name, Generation: "2"})
 	}
-	survey.ApplySpec(spec, nil, o)
+	survey.ApplySpec(spec, survey.LastUpdate{Generation: "5"}, o)
 	return o, nil
 }
 

@@ -17,10 +17,20 @@ type NodeConfig struct {
 	Written time.Time // zero if the store does not say
 }
 
+// LastUpdate is what the last kops update cluster has left in the state store.
+type LastUpdate struct {
+	KopsVersion string
+	// Generation is that of the cluster's spec which it applied; empty means 0.
+	Generation string
+	Configs    map[string]NodeConfig // by group
+	// RestoredTo is the time whose configurations it has written again; usually zero. Machines of that time are not outdated.
+	RestoredTo time.Time
+}
+
 // ApplySpec corrects an observation with the state store, on clouds where kOps creates each machine itself. Such a
 // cloud knows neither how many machines a group should have nor what the next one would boot with: the newest may be as
 // outdated as the others. On those clouds, Azure and GCE, it adds to o.Gaps each group that the spec lacks.
-func ApplySpec(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Observation) {
+func ApplySpec(spec *cluster.Cluster, last LastUpdate, o *cloud.Observation) {
 	on := kops.On(o.Cloud)
 	if on.UpdatesAllRoles {
 		addOrphanedGroupGaps(spec, o)
@@ -40,14 +50,22 @@ func ApplySpec(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Ob
 		g := &o.Groups[at]
 		g.Min, g.Max, g.Desired = want.MinSize, want.MaxSize, max(g.Desired, want.MinSize)
 		// The generations that kOps records on an OpenStack server (upup/pkg/fi/cloudup/openstack/server_group.go:109).
-		specs := cmp.Or(spec.Generation, "0") + "-" + cmp.Or(want.Generation, "0")
+		specs := cmp.Or(last.Generation, "0") + "-" + cmp.Or(want.Generation, "0")
+		config := last.Configs[g.Name]
+		ageDecides := kops.MarksEveryServer(o.Cloud, last.KopsVersion, want.Image) && !config.Written.IsZero()
 		for k := range g.Instances {
 			in := &g.Instances[k]
+			if ageDecides && in.Version == g.Template.Version {
+				in.Generation = cloud.GenerationNew
+			}
 			boot := in.Boot
 			if in.Generation == cloud.GenerationNew {
 				boot = g.Template.Boot
 			}
-			in.Generation = configs[g.Name].generationOf(*in, boot)
+			in.Generation = config.generationOf(*in, boot)
+			if on.HidesUserData && in.Boot == nil && last.restoresConfigOf(*in, config) {
+				in.Generation = cloud.GenerationNew
+			}
 			if o.Cloud == cluster.OpenStack && in.Version != specs {
 				in.Generation = cloud.GenerationOld
 			}
@@ -60,6 +78,10 @@ func ApplySpec(spec *cluster.Cluster, configs map[string]NodeConfig, o *cloud.Ob
 			o.Gaps = append(o.Gaps, cloud.Gap{What: cloud.GapBoot, Subject: g.Name, Why: "all its machines are outdated, and this cloud has no launch template that shows how a new one would boot"})
 		}
 	}
+}
+
+func (u LastUpdate) restoresConfigOf(in cloud.Instance, c NodeConfig) bool {
+	return !in.Launched.IsZero() && in.Launched.Before(u.RestoredTo) && c.Written.After(u.RestoredTo)
 }
 
 // addOrphanedGroupGaps lists in o.Gaps, the observation's problems, each group that has machines but is not in the

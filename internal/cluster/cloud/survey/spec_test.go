@@ -32,7 +32,7 @@ func TestOnOpenStackTheSpecDecidesWhatIsCurrent(t *testing.T) {
 			first := Machine{Instance: cloud.Instance{ID: "1"}, Group: "nodes", Fingerprint: "3-1", UserData: gossips}
 			tt.second.ID, tt.second.Group, tt.second.Launched = "2", "nodes", first.Launched.AddDate(0, 0, 1)
 			o := s.Finish(cloud.Observation{Groups: s.Groups([]Machine{first, tt.second}, "why")})
-			ApplySpec(&cluster.Cluster{Generation: tt.spec, Groups: []cluster.Group{{Name: "nodes", Generation: "1"}}}, nil, o)
+			ApplySpec(&cluster.Cluster{Groups: []cluster.Group{{Name: "nodes", Generation: "1"}}}, LastUpdate{Generation: tt.spec}, o)
 			g := o.Groups[0]
 			for i, want := range tt.want {
 				if g.Instances[i].Generation != want {

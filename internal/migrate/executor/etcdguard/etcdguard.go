@@ -130,7 +130,8 @@ func (g Guard) Unpin(ctx context.Context, logf func(string)) error {
 	return err
 }
 
-// editSpec edits the cluster's spec with compare-and-swap. It writes nothing if the edit changes nothing.
+// editSpec edits the cluster's spec with compare-and-swap. It writes nothing if the edit changes nothing. The generation stays: no node
+// depends on the pin, and on OpenStack kOps would otherwise replace all of them after its removal.
 func (g Guard) editSpec(ctx context.Context, edit func([]byte) ([]byte, error)) (changed bool, _ error) {
 	key := store.Paths(g.Cluster).Config()
 	object, err := g.Store.Get(ctx, key)

@@ -28,6 +28,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/scaleway"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -59,6 +60,7 @@ func sceneOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 	if err != nil {
 		t.Fatal(err)
 	}
+	provider = struct{ cloud.Provider }{provider} // a site has no machine types, images or quotas; test/clouds does
 	s := &elsewhere{site: site, scene: &scene{
 		t: t, name: g.Spec.Name, store: site.Store, provider: provider, kube: kubetest.New(), mesh: &fakeMesh{}, poll: 2 * time.Minute, create: true,
 	}}
@@ -129,11 +131,14 @@ func (s *elsewhere) runPlan(f plan.File, c reconcile.Config, want string) reconc
 		switch {
 		case err == nil && r.Ended == want:
 			return r
-		case turn < 2 && strings.Contains(r.Why, "delete the old launch template versions"):
-			s.site.DropTemplates()
 		case turn < 2 && strings.Contains(r.Why, "set spec.api.loadBalancer"):
 			s.edit("config", "    dns: {}\n", "    loadBalancer: {type: Public}\n")
 			if err := s.runKops(s.t.Context(), f.KopsVersion(), []string{"update", "cluster", "--yes"}); err != nil {
+				s.t.Fatal(err)
+			}
+		case turn < 2 && strings.Contains(r.Why, "that kOps still lists"): // on OpenStack, an edit of the spec makes a bastion outdated too
+			bastions, _ := lists.Find(s.see().Cloud.Groups, func(g cloud.Group) bool { return g.Role == cluster.RoleBastion })
+			if err := s.site.Kops(s.t.Context(), "1.36.2", "delete", "instance", bastions.Instances[0].ID, "--cloudonly", "--surge=false", "--yes"); err != nil {
 				s.t.Fatal(err)
 			}
 		default:

@@ -78,8 +78,6 @@ func (s *elsewhere) follow(step plan.StepID) {
 		s.replace(cluster.RoleControlPlane, 3)
 	case plan.StepRemoveDNSController:
 		err = s.site.ApplyAddons(s.t.Context())
-	case plan.StepScrub:
-		s.site.DropTemplates()
 	default:
 		s.t.Fatalf("nobody knows how to do %s", step)
 	}

@@ -22,11 +22,10 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot,
 		if g.Template.Older == 0 && !w.IncludeDone || g.Template.ID == "" || g.Karpenter {
 			continue
 		}
-		if !e.env.OnAWS() {
-			all = append(all, reconcile.Action{
-				ID: "templates/" + g.Name, What: "delete the old launch template versions of " + g.Name, Manual: true,
-				Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name, 0)},
-			})
+		if !e.env.OnAWS() { // an earlier release may have begun this action, and waited for the operator
+			if w.IncludeDone {
+				all = append(all, reconcile.Action{ID: "templates/" + g.Name})
+			}
 			continue
 		}
 		all = append(all, reconcile.Action{
@@ -42,14 +41,14 @@ func (e *Executor) deleteOldTemplateVersions(_ context.Context, w step.Snapshot,
 				}
 				return err
 			},
-			Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name, time.Minute)},
+			Gates: []reconcile.Gate{e.noOldLaunchTemplateVersionsGate(g.Name)},
 		})
 	}
 	return all, nil
 }
 
-func (e *Executor) noOldLaunchTemplateVersionsGate(group string, within time.Duration) reconcile.Gate {
-	return e.env.VerdictGate("the launch template of "+group+" has no old versions", within, func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
+func (e *Executor) noOldLaunchTemplateVersionsGate(group string) reconcile.Gate {
+	return e.env.VerdictGate("the launch template of "+group+" has no old versions", time.Minute, func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
 		switch g, _ := w.Group(group); {
 		case g.Template.ID == "":
 			return journal.Unknown, "the launch template could not be read"
@@ -63,7 +62,7 @@ func (e *Executor) noOldLaunchTemplateVersionsGate(group string, within time.Dur
 // scrubChanges lists, for a dry run, the old launch template versions to be deleted.
 func (e *Executor) scrubChanges(_ context.Context, w step.Snapshot, s plan.Planned) (all []reconcile.Change, _ error) {
 	for _, g := range slices.Concat(w.GroupsOf(cluster.RoleControlPlane), w.GroupsOf(cluster.RoleNode)) {
-		if g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" })) {
+		if e.env.OnAWS() && g.Template.ID != "" && !g.Karpenter && (g.Template.Older > 0 || e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" })) {
 			all = append(all, step.NewChange(reconcile.Delete, "launch template version", g.ID, "all but the latest"))
 		}
 	}

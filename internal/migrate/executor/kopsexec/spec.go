@@ -36,7 +36,14 @@ func (e *Executor) setDNSType(none bool) step.ActionsFunc {
 			Do: func(ctx context.Context, logf func(string)) error {
 				key := store.Paths(e.env.Problem.Cluster).Config()
 				_, err := store.Update(ctx, e.env.Store, key, func(old []byte) ([]byte, error) {
-					return spec.Edit(old, spec.Set(path, value))
+					edited, err := spec.Edit(old, spec.Set(path, value))
+					if err != nil {
+						return nil, err
+					}
+					if applied, ok := w.GenerationBeforeOnlyEdit(); ok && !none {
+						return store.WithGeneration(edited, applied) // or kOps would list every server as outdated
+					}
+					return store.WithNextGeneration(w.Spec.Cloud, old, edited)
 				})
 				if err != nil {
 					return fmt.Errorf("change %s: %w", store.Where(e.env.Store, key), err)

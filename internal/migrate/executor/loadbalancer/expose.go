@@ -31,7 +31,7 @@ func (b balancer) exposePorts(_ context.Context, w step.Snapshot, s plan.Planned
 	}
 	check := "every control-plane node is a working target of the load balancer on " + step.DescribePorts(ports)
 	if !b.env.OnAWS() {
-		return []reconcile.Action{b.env.ManualAction("listener", s.Title, check, answers)}, nil
+		return []reconcile.Action{b.env.ManualAction("listener", b.env.Problem.ExposeAdvice(), check, answers)}, nil
 	}
 	return []reconcile.Action{{
 		ID: "listener", What: s.Title,

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -34,9 +35,12 @@ func (kopsDelete) Attach(context.Context, string, []string, []string, func(conte
 	return errNoSurge
 }
 
-// Deregister only runs kOps without --yes, so that no node is drained that kOps could not delete. The instance leaves
-// its load balancers when it is deleted.
+// Deregister only makes the checks of Terminate, so that no node is drained that could not be replaced. The instance leaves its load
+// balancers when it is deleted.
 func (k kopsDelete) Deregister(ctx context.Context, i roll.Instance, log func(string)) error {
+	if err := k.checkSuccessor(ctx, i.ID, log); err != nil {
+		return err
+	}
 	return k.deleteInstance(ctx, i.ID, log)
 }
 
@@ -46,6 +50,9 @@ func (kopsDelete) Register(context.Context, roll.Instance) error { return nil }
 func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
 	if !slices.Equal(k.first.Load().Manifest, k.last.Load().Manifest) {
 		return fmt.Errorf("%s was not terminated: the spec was changed during the run, and kOps would apply that change", i.ID)
+	}
+	if err := k.checkSuccessor(ctx, i.ID, log); err != nil {
+		return err
 	}
 	if i.Node != nil && kops.On(k.env.Problem.Cloud).ReusesNames {
 		deleting, cancel := context.WithTimeout(ctx, step.RequestTimeout)
@@ -57,14 +64,34 @@ func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(str
 	return k.deleteInstance(ctx, i.ID, log, "--yes")
 }
 
+// checkSuccessor fails if the cloud would not create a machine in place of an instance.
+func (k kopsDelete) checkSuccessor(ctx context.Context, id string, log func(string)) error {
+	w := *k.last.Load()
+	g, _, found := w.Instance(id)
+	if !found {
+		return nil
+	}
+	check, err := w.CheckLaunch(ctx, g)
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s was not deleted, because it is unknown whether its successor can be created: %w", id, err)
+	case len(check.Problems) > 0:
+		return fmt.Errorf("%s of %s was not deleted, because its successor could not be created: %s; see: muster explain MU708", id, g.Name, strings.Join(check.Problems, "; "))
+	}
+	for _, what := range check.NotChecked {
+		if _, logged := k.notChecked.LoadOrStore(what, true); !logged {
+			log("not checked for new machines: " + what)
+		}
+	}
+	return nil
+}
+
 func (k kopsDelete) deleteInstance(ctx context.Context, id string, log func(string), flags ...string) error {
 	ctx, cancel := context.WithTimeout(ctx, step.UpdateTimeout)
 	defer cancel()
 	w := *k.last.Load()
-	for _, g := range w.Cloud.Groups {
-		if at := slices.IndexFunc(g.Instances, func(i cloud.Instance) bool { return i.ID == id }); at >= 0 {
-			return k.env.RunLastKops(ctx, w, log, append(k.kopsDeleteInstanceArgs(g.Instances[at]), flags...)...)
-		}
+	if _, i, found := w.Instance(id); found {
+		return k.env.RunLastKops(ctx, w, log, append(k.kopsDeleteInstanceArgs(i), flags...)...)
 	}
 	return nil
 }

@@ -26,7 +26,7 @@ func rollbackReason(g cloud.Group, i cloud.Instance) string {
 	switch {
 	case g.Karpenter:
 		return ", whose user data differs from the restored nodeup script"
-	case g.Template.Version == "":
+	case g.Template.Version == "", g.Template.Version == i.Version:
 		return ""
 	case i.Generation == cloud.GenerationOld && i.Version != "":
 		return fmt.Sprintf(", whose launch template version %s differs from version %s", i.Version, g.Template.Version)

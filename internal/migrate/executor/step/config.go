@@ -68,6 +68,8 @@ type Config struct {
 	// OldKops runs the kOps that created the cluster. If nil, a pass that restores that version's configuration does
 	// not start.
 	OldKops *kopsbin.Kops
+	// Began is when the run was first started; zero if that is now.
+	Began time.Time
 	// Machines and Infrastructure change AWS. Both nil on other clouds, where kOps replaces machines.
 	Machines       Machines
 	Infrastructure Infrastructure

@@ -37,6 +37,9 @@ func (e *Env) ObserveCloud(ctx context.Context) (Snapshot, error) {
 	if err != nil {
 		return Snapshot{}, err
 	}
+	if e.OldKops != nil && e.Kops != nil && seen.Version == e.OldKops.Version && seen.Version != e.Kops.Version {
+		seen.MarkRestoredTo(e.Began)
+	}
 	if err = seen.Observe(ctx, e.Provider); err != nil {
 		return Snapshot{}, err
 	}

@@ -25,6 +25,16 @@ func (w Snapshot) Group(name string) (cloud.Group, bool) {
 	return lists.Find(w.Cloud.Groups, func(g cloud.Group) bool { return g.Name == name })
 }
 
+// Instance returns the observed instance with this ID, and its group.
+func (w Snapshot) Instance(id string) (cloud.Group, cloud.Instance, bool) {
+	for _, g := range w.Cloud.Groups {
+		if i, found := lists.Find(g.Instances, func(i cloud.Instance) bool { return i.ID == id }); found {
+			return g, i, true
+		}
+	}
+	return cloud.Group{}, cloud.Instance{}, false
+}
+
 // GroupsOf returns the observed groups of a role sorted by name, as kOps does.
 func (w Snapshot) GroupsOf(role cluster.Role) (all []cloud.Group) {
 	for _, g := range w.Cloud.Groups {

@@ -56,6 +56,9 @@ func (e *Env) PendingEdits(ctx context.Context, w Snapshot, edit ManifestEdit) (
 		if err == nil {
 			data, err = edit(o.Data, g)
 		}
+		if err == nil {
+			data, err = store.WithNextGeneration(w.Spec.Cloud, o.Data, data)
+		}
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", store.Where(e.Store, key), err)
 		}

@@ -44,6 +44,9 @@ func Plan(f plan.File) string {
 	for _, d := range h.Downtime {
 		fmt.Fprintf(&b, "API downtime in step %d: %s.\n", d.Step, d.Description)
 	}
+	if p.Via != plan.Lab {
+		fmt.Fprintln(&b, p.DescribeTesting())
+	}
 	writeSection(&b, "RISKS", f.Certificate.Risks)
 	writeSection(&b, "ASSUMPTIONS", assumptions(f))
 	return b.String()

@@ -139,7 +139,7 @@ func (w *observer) recordWorkerGroupBootConfigs(g cloud.Group) {
 	default:
 		w.state.WorkerTemplates |= plan.ClassSet(template)
 	}
-	w.state.OldTemplateVersionsExist = w.state.OldTemplateVersionsExist || g.Template.Older > 0
+	w.observeOldTemplates(g)
 	group := plan.Group{Name: g.Name, Role: g.Role, Live: map[string]int{}}
 	for _, i := range g.Living() {
 		c, known := classOf(i.Boot, false) // an older generation was rendered before None
@@ -186,7 +186,7 @@ func (w *observer) recordControlPlaneGossipUse(g cloud.Group) {
 			branch{"the control plane's launch templates no longer use gossip", func(s *plan.State) { s.ControlPlaneTemplateNoGossip = true }})
 	}
 	w.state.ControlPlaneTemplateNoGossip = w.state.ControlPlaneTemplateNoGossip || quiet
-	w.state.OldTemplateVersionsExist = w.state.OldTemplateVersionsExist || g.Template.Older > 0
+	w.observeOldTemplates(g)
 	group := plan.Group{Name: g.Name, Role: g.Role, Live: map[string]int{}}
 	for _, i := range g.Living() {
 		c := plan.Gossip
@@ -275,4 +275,9 @@ func roleOf(c *cluster.Cluster, g cloud.Group) cluster.Role {
 // hidesNodes reports whether some nodes may be missing from an observation because the resource in g was unreadable.
 func hidesNodes(g cloud.Gap) bool {
 	return g.What == cloud.GapInstances || g.What == cloud.GapGroups || g.What == cloud.GapScalingGroups
+}
+
+// observeOldTemplates records whether a group has old launch template versions. Those of other clouds than AWS stay.
+func (w *observer) observeOldTemplates(g cloud.Group) {
+	w.state.OldTemplateVersionsExist = w.state.OldTemplateVersionsExist || g.Template.Older > 0 && !kops.On(w.p.Cloud).UpdatesAllRoles
 }

@@ -58,6 +58,11 @@ func (w *observer) machineBlockers() (all []string) {
 		all = append(all, fmt.Sprintf("the spec has DNS mode None while workers may need gossip, and on %s the next update would cut them off; set it back: %s; then plan again",
 			w.p.Cloud, w.p.shell.Kops("edit cluster").Add("--set spec.topology.dns.type=Private")))
 	}
+	if lb, ok := w.o.APIBalancer(); ok && w.p.Cloud == cluster.GCE && w.p.To != cluster.Gossip {
+		if _, listens := lb.Listener(kops.ControllerPort); !listens {
+			all = append(all, "new workers cannot reach kops-controller through the load balancer; "+w.p.ExposeAdvice())
+		}
+	}
 	if !slices.ContainsFunc(w.o.Groups, cloud.Group.ServesHealthz) {
 		all = append(all, w.p.healthzBlockers()...)
 	}

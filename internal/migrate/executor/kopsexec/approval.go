@@ -1,0 +1,63 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups, and what
+// is known about the successors.
+func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []string) {
+	if s.ID.Replaces() != cluster.RoleControlPlane {
+		return nil
+	}
+	seen, err := e.env.Observe(ctx)
+	if err != nil {
+		return []string{"not checked: etcd backups: " + err.Error()}
+	}
+	if !s.Reverts && e.env.OldKops == nil && e.env.Problem.LaunchesSuccessorFirst() {
+		lines = append(lines, "have your previous kOps at hand: if the API does not come back, a rollback needs it (--kops-before)")
+	}
+	lines = append(lines, e.describeBackups(ctx, seen, s)...)
+	if !e.env.OnAWS() {
+		lines = append(lines, describeSuccessors(ctx, seen)...)
+	}
+	return lines
+}
+
+func (e *Executor) describeBackups(ctx context.Context, seen step.Snapshot, s plan.Planned) (lines []string) {
+	var laterKops []string
+	if s.Reverts && e.env.OldKops != nil {
+		laterKops = append(laterKops, e.env.OldKops.Version)
+	}
+	backups, gaps := seen.Backups(ctx, e.env.Store, laterKops...)
+	switch text, usable := audit.DescribeBackups(backups); {
+	case !usable:
+		lines = append(lines, "warning: "+text+"; see muster explain MU712")
+	case text != "":
+		lines = append(lines, text)
+	}
+	for _, gap := range gaps {
+		lines = append(lines, "not checked: "+gap.String())
+	}
+	return lines
+}
+
+// describeSuccessors says what would keep the cloud from creating new control-plane nodes, and what it could not be asked.
+func describeSuccessors(ctx context.Context, seen step.Snapshot) (lines []string) {
+	for _, g := range seen.GroupsOf(cluster.RoleControlPlane) {
+		check, err := seen.CheckLaunch(ctx, g)
+		if err != nil {
+			return append(lines, fmt.Sprintf("not checked: %s: %v", audit.GapLaunches, err))
+		}
+		lines = lists.Union(lines, lists.Map(check.Problems, func(problem string) string { return "warning: the step will stop, because the " + problem }))
+		lines = lists.Union(lines, lists.Map(check.NotChecked, func(what string) string { return "not checked for new machines: " + what }))
+	}
+	return lines
+}

@@ -1,0 +1,49 @@
+package observe
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/spec"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
+)
+
+// ChangedCredentials names the variables of [kops.CredentialVariables] that an update from this environment would add to the cluster, change
+// or remove. A static pod of etcd-manager shows those of the last update.
+func (c *Cluster) ChangedCredentials(ctx context.Context, getenv func(string) string) ([]string, error) {
+	for _, g := range c.Spec.GroupsOf(cluster.RoleControlPlane) {
+		key := store.Paths(c.Spec.Name).EtcdManifest("main", g.Name)
+		manifest, err := c.store.Get(ctx, key)
+		if errors.Is(err, store.ErrNotFound) { // a group need not have a member
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", store.Where(c.store, key), err)
+		}
+		return changedCredentials(manifest.Data, getenv), nil
+	}
+	return changedCredentials(nil, getenv), nil
+}
+
+// changedCredentials takes a pod that it cannot read for one without credentials.
+func changedCredentials(pod []byte, getenv func(string) string) []string {
+	var parsed struct {
+		Spec struct {
+			Containers []struct {
+				Env []struct{ Name, Value string }
+			}
+		}
+	}
+	_ = spec.Decode(pod, &parsed) // its error could quote a secret
+	stored := map[string]string{}
+	for _, container := range parsed.Spec.Containers {
+		for _, variable := range container.Env {
+			stored[variable.Name] = variable.Value
+		}
+	}
+	return slices.DeleteFunc(kops.CredentialVariables(getenv), func(name string) bool { return getenv(name) == stored[name] })
+}
