@@ -15,7 +15,6 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/testing/apitest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/test/manual"
