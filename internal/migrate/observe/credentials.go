@@ -26,7 +26,7 @@ func (c *Cluster) ChangedCredentials(ctx context.Context, getenv func(string) st
 		}
 		return changedCredentials(manifest.Data, getenv), nil
 	}
-	return changedCredentials(nil, getenv), nil
+	return nil, nil // a partial copy of a state store; the audit reports what a real one lacks
 }
 
 // changedCredentials takes a pod that it cannot read for one without credentials.
