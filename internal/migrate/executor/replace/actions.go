@@ -77,7 +77,7 @@ func (r *Replacer) expectedReplacements(w step.Snapshot, g cloud.Group, nodes st
 	for _, i := range left {
 		a := reconcile.ReplacementAction(roll.Replacement{Group: g.Name, ID: i.ID}, canary)
 		if s.Reverts {
-			a.What += rollbackReason(g, i)
+			a.What += r.rollbackReason(g, i)
 		}
 		if !r.env.OnAWS() {
 			a.Commands = []string{r.env.LastKops(w).Command(append(r.kopsDeleteInstanceArgs(i), "--yes")).String()}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -22,11 +23,11 @@ func describeUnchanged(g cloud.Group, i cloud.Instance) string {
 }
 
 // rollbackReason explains why a rollback replaces an instance, since the migration may not have touched every node.
-func rollbackReason(g cloud.Group, i cloud.Instance) string {
+func (r *Replacer) rollbackReason(g cloud.Group, i cloud.Instance) string {
 	switch {
 	case g.Karpenter:
 		return ", whose user data differs from the restored nodeup script"
-	case g.Template.Version == "", g.Template.Version == i.Version:
+	case g.Template.Version == "", !kops.On(r.env.Problem.Cloud).HasTemplates:
 		return ""
 	case i.Generation == cloud.GenerationOld && i.Version != "":
 		return fmt.Sprintf(", whose launch template version %s differs from version %s", i.Version, g.Template.Version)
@@ -46,7 +47,7 @@ func (r *Replacer) CheckRestored(w step.Snapshot, role cluster.Role) (journal.Ve
 		for _, i := range g.Living() {
 			switch {
 			case step.IsOutdated(i):
-				descriptions = append(descriptions, "to be replaced: "+i.ID+rollbackReason(g, i))
+				descriptions = append(descriptions, "to be replaced: "+i.ID+r.rollbackReason(g, i))
 			case i.Version != "" && i.Version != g.Template.Version:
 				descriptions = append(descriptions, describeUnchanged(g, i))
 			}
