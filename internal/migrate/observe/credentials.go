@@ -29,7 +29,7 @@ func (c *Cluster) ChangedCredentials(ctx context.Context, getenv func(string) st
 	return nil, nil // a partial copy of a state store; the audit reports what a real one lacks
 }
 
-// changedCredentials takes a pod that it cannot read for one without credentials.
+// changedCredentials finds none if the manifest is no pod, and so not what kOps wrote.
 func changedCredentials(pod []byte, getenv func(string) string) []string {
 	var parsed struct {
 		Spec struct {
@@ -38,7 +38,9 @@ func changedCredentials(pod []byte, getenv func(string) string) []string {
 			}
 		}
 	}
-	_ = spec.Decode(pod, &parsed) // its error could quote a secret
+	if spec.Decode(pod, &parsed) != nil || len(parsed.Spec.Containers) == 0 {
+		return nil
+	}
 	stored := map[string]string{}
 	for _, container := range parsed.Spec.Containers {
 		for _, variable := range container.Env {

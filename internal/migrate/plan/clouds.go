@@ -56,7 +56,7 @@ func (p Problem) DescribeTesting() string {
 	case p.IsTestedWithKops() && p.Via == Kops:
 		with = "the real kOps and fake nodes"
 	}
-	return "Muster is tested on an emulation of this cloud, with " + with + "."
+	return "Tested on an emulation of this cloud, with " + with + "."
 }
 
 // UpdatesAllRoles reports whether each update renders the groups of every role.
