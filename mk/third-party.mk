@@ -42,7 +42,7 @@ bin/kops-%: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ k8s.io/kops/cmd/kops
 
 # Its module needs a newer Go, which the go command downloads.
-bin/kops-1.37: export GOTOOLCHAIN := auto
+bin/kops-1.37 bin/e2e/kops-1.37/stable: export GOTOOLCHAIN := auto
 
 # What a release of kOps runs on nodes, and its channel.
 kops-programs: bin/e2e/kops-1.35/stable bin/e2e/kops-1.36/stable
@@ -50,16 +50,20 @@ bin/e2e/kops-%/stable: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$(@D)/ $$(go list tool | grep -v /kops$$) && \
 	  install -m 644 $$(go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable $(CURDIR)/$@
 
+# Nodes of kOps 1.37 download it compressed.
+bin/e2e/kops-1.37/nodeup.xz: bin/e2e/kops-1.37/stable
+	xz -0 --keep --force $(@D)/nodeup && touch $@
+
 # protokube as a kOps release compiles it, for the benchmark of test/peers.
 bin/optimized/protokube: test/cluster/kops-1.35/go.mod
 	cd $(<D) && go build $(KOPSTAGS) -ldflags='-s -w' -o $(CURDIR)/$@ k8s.io/kops/protokube/cmd/protokube
 
-# What else runs on real nodes, as kOps 1.35 asks for it. These modules require the same versions as its own where they can, and are compiled with its
+# What else runs on real nodes, as kOps asks for it. These modules require the same versions as kOps 1.35 where they can, and are compiled with its
 # flags, so that most of their packages are in the build cache already.
 bin/e2e/etcd-v%: test/cluster/etcd-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ tool
 
-bin/e2e/containerd/containerd: test/cluster/containerd/go.mod
+bin/e2e/containerd-%/containerd: test/cluster/containerd-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -tags=no_btrfs,no_devmapper,no_zfs -o $(CURDIR)/$(@D)/ tool && touch $(CURDIR)/$@
 
 bin/e2e/coredns: test/cluster/coredns/go.mod test/cluster/coredns/main.go
@@ -81,7 +85,7 @@ bin/e2e/_clang:
 	$(CONDA) create --quiet --yes --prefix $(CURDIR)/$@ --override-channels --channel conda-forge clang-19=19.1.7 || { rm -rf $@; exit 1; }
 
 # The nodes' operating system. Its name keeps go list out of it.
-ROOTFS := systemd,systemd-sysv,dbus,cloud-init,python3-cffi-backend,curl,ca-certificates,iproute2,iptables,nftables,procps,kmod,logrotate,libapparmor1,netbase,busybox-static,runc,containernetworking-plugins
+ROOTFS := systemd,systemd-sysv,dbus,cloud-init,python3-cffi-backend,curl,ca-certificates,iproute2,iptables,nftables,procps,kmod,logrotate,libapparmor1,netbase,xz-utils,busybox-static,runc,containernetworking-plugins
 bin/e2e/_rootfs:
 	@[ "$$(id -u)" = 0 ] || { echo 'make: real nodes need root'; exit 1; }
 	@command -v debootstrap >/dev/null || { echo 'make: real nodes need the Debian package debootstrap'; exit 1; }
@@ -103,9 +107,10 @@ E2E ?= $(if $(FULL),.,^default-3$$)
 # selected returns those scenarios that E2E selects whose lines in the table match grep's arguments.
 selected = $(shell grep '^[[:space:]]{"' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
 E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
-  bin/e2e/containerd/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager \
+  bin/e2e/containerd-2.2/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager \
   $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu $(CLIENTS)) \
-  $(if $(call selected,'"migrate-'),bin/kops-1.37)
+  $(if $(call selected,-E '"migrate-|1\.37'),bin/kops-1.37) \
+  $(if $(call selected,-F 1.37),bin/e2e/kops-1.37/nodeup.xz bin/e2e/etcd-v3.6.16 bin/e2e/containerd-2.3/containerd)
 
 e2e-programs: bin/e2e/_rootfs bin/kubelet $(E2EPROGRAMS)
 	go build -buildvcs=false -ldflags='-s -w' -o bin/e2e/ ./test/e2e/fake

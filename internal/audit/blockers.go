@@ -6,7 +6,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
 )
 
 // PlanOutline is what the planner knows of a migration to None before it searches.
@@ -133,7 +132,7 @@ func reportPlanEffects(in Input, r *Report) {
 		r.addExpectation("API downtime", "none")
 	}
 	r.addExpectation("Nodes replaced", "%s, workers first", humanize.Thousands(in.Plan.Replaced))
-	if release, _ := in.AppliedRelease(); release.Has(kops.WorkersAlwaysGossip) {
-		r.addExpectation("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; muster migrate --dry-run -v lists them", kops.MigrationRelease)
+	if release, _ := in.AppliedRelease(); release < in.migrationRelease() {
+		r.addExpectation("Also upgraded", "kOps %s, with its versions of containerd, etcd and the add-ons, and its IAM policies; muster migrate --dry-run -v lists them", in.migrationRelease())
 	}
 }

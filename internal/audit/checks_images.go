@@ -103,7 +103,7 @@ func (c imageCheck) addFindingIfOSUnsupported() (added bool) {
 	case !c.os.SupportedBy(kops.MigrationRelease) && (!c.os.SupportedBy(c.last) || c.in.reachedDNSMode() != cluster.None):
 		c.addFinding(c.changeImageAdvice(), "kOps 1.36 cannot boot %s (%s)", c.os.OS, c.os.source)
 	case !c.os.SupportedBy(c.last):
-		c.addFinding(c.changeImageAdvice(), "kOps 1.37 cannot boot %s (%s)", c.os.OS, c.os.source).Blocks = ToKops137
+		c.addFinding(c.changeImageAdvice(), "kOps 1.37 cannot boot %s (%s)", c.os.OS, c.os.source).Blocks = c.in.stageOfNextKops()
 	default:
 		return false
 	}
@@ -125,7 +125,7 @@ func (c imageCheck) addFindingIfGlibcTooOld() (added bool) {
 	case c.installsContainerd21(kops.MigrationRelease):
 		c.addFinding(c.changeImageAdvice(), text, kops.MigrationRelease, c.os.OS, c.os.source)
 	case c.last.Has(kops.RequiresContainerd21):
-		c.addFinding(c.changeImageAdvice(), text, kops.FirstReleaseWithoutGossip, c.os.OS, c.os.source).Blocks = ToKops137
+		c.addFinding(c.changeImageAdvice(), text, kops.FirstReleaseWithoutGossip, c.os.OS, c.os.source).Blocks = c.in.stageOfNextKops()
 	default:
 		return false
 	}

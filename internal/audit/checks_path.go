@@ -24,7 +24,7 @@ func checkOldVersions(in Input, r *Report) {
 	case !ok:
 		r.addNotChecked("whether Kubernetes is new enough: spec.kubernetesVersion %q is not a version number", humanize.Short(in.Spec.KubernetesVersion))
 	case minor < kops.OldestKubernetes(next):
-		r.addExpectation("Kubernetes version", "kOps %s needs Kubernetes 1.%d. The migration does not upgrade Kubernetes, so that takes one more replacement of every node", next, kops.OldestKubernetes(next))
+		r.addExpectation(kubernetesTopic, "kOps %s needs Kubernetes 1.%d. The migration does not upgrade Kubernetes, so that takes one more replacement of every node", next, kops.OldestKubernetes(next))
 	}
 	goal := upgrade.MigrationMinimum()
 	if r.UpgradePath = in.upgradePathTo(goal); r.UpgradePath == nil {

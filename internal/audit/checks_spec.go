@@ -17,16 +17,17 @@ const (
 	specBreaks  = "MU702"
 )
 
-// checkSpecCompatibility reports what kOps 1.36, with which a cluster migrates, and kOps 1.37 do with the spec apart from DNS.
+// checkSpecCompatibility reports what the kOps that migrates, and kOps 1.37, do with the spec apart from DNS.
 func checkSpecCompatibility(in Input, r *Report) {
 	var first []kops.SpecProblem
 	if in.reachedDNSMode() != cluster.None {
-		first = in.specProblems(kops.MigrationRelease)
+		first = in.specProblems(in.migrationRelease())
 		in.reportProblems(r, first, in.nextStage(migrationStages))
-		in.describeUpgrade(r, first, kops.MigrationRelease)
+		in.describeUpgrade(r, first, in.migrationRelease())
+		in.describeRemovedPermissions(r, in.migrationRelease())
 	}
 	later := slices.DeleteFunc(in.specProblems(kops.FirstReleaseWithoutGossip), func(p kops.SpecProblem) bool { return slices.ContainsFunc(first, p.Same) })
-	in.reportProblems(r, later, ToKops137)
+	in.reportProblems(r, later, in.stageOfNextKops())
 }
 
 // specProblems returns the problems that the spec has under a kOps release; nil if there is no manifest.

@@ -26,6 +26,9 @@ type Input struct {
 	// kops-version.txt in the state store; empty if unknown.
 	Version string
 
+	// ToKops is the release that is to migrate the cluster. Default: [kops.MigrationRelease].
+	ToKops kops.Release
+
 	Cloud  *cloud.Observation
 	Store  *Store
 	Probes *Probes

@@ -95,7 +95,7 @@ func RuleOf(id string) (Rule, bool) {
 
 var rules = []Rule{
 	{"MU101", Medium, kops137, cluster.None, "the cluster uses gossip DNS",
-		"kOps 1.37 does not support gossip, and only kOps 1.36 can migrate a cluster to DNS mode None", kopsRepo + "issues/18240",
+		"kOps 1.37 does not support gossip, and kOps documents the migration to DNS mode None only for 1.36", kopsRepo + "issues/18240",
 		"migrate to None while kOps 1.36 is supported: muster migrate NAME"},
 	{"MU102", Info, nil, cluster.Hybrid, "kOps 1.36 changes how workers boot",
 		"the first update with kOps 1.36 switches this cluster to hybrid: it removes IAM permissions that running workers need, and every worker has to be replaced", kopsRepo + "pull/18245",

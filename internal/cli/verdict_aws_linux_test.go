@@ -38,7 +38,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-var cachedKops = "my cache/muster/kops/kops-" + kops.LatestMigrationVersion()
+var cachedKops = "my cache/muster/kops/kops-" + kops.MigrationRelease.LatestVersion()
 
 // sampleDesk is an operator's machine with one sample in an emulated AWS, and a default kubeconfig that leads to a fake API.
 type sampleDesk struct {
@@ -76,7 +76,7 @@ func newSampleDesk(t *testing.T, sample string) *sampleDesk {
 
 // downloadKops puts a kOps 1.36 into the cache, whose previews list no change, apart from these cases of its arguments.
 func (d *sampleDesk) downloadKops(cases string) {
-	d.install(cachedKops, `case "$*" in version*) echo `+kops.LatestMigrationVersion()+`;; `+cases+` *) echo No changes need to be applied; esac`)
+	d.install(cachedKops, `case "$*" in version*) echo `+kops.MigrationRelease.LatestVersion()+`;; `+cases+` *) echo No changes need to be applied; esac`)
 }
 
 func (d *sampleDesk) must(err error) {

@@ -100,7 +100,7 @@ func On[Cloud ~string](c Cloud) Facts {
 func MarksEveryServer[Cloud ~string](c Cloud, version, image string) bool {
 	_, notAnID := strconv.ParseUint(image, 10, 64)
 	release, err := ParseAnyRelease(version)
-	return c == hetzner && (notAnID == nil || err == nil && release <= MigrationRelease && migrationPatch(version) < hetznerLocationPatch)
+	return c == hetzner && (notAnID == nil || err == nil && release <= MigrationRelease && MigrationRelease.patchOf(version) < hetznerLocationPatch)
 }
 
 // hetznerLocationPatch is the patch of [MigrationRelease] from which kOps reads a server's location from the field that has it.

@@ -6,8 +6,7 @@ import (
 	"strings"
 )
 
-// newestEtcd has the newest etcd 3.5 and 3.6 of each kOps that a rollback may use and that lacks those of kOps 1.36
-// (pkg/model/components/etcd.go at each tag).
+// newestEtcd has the newest etcd 3.5 and 3.6 of each kOps that a rollback may use (pkg/model/components/etcd.go at each tag).
 var newestEtcd = map[string][]string{
 	"1.34.0": {"3.5.23", "3.6.5"},
 	"1.34.1": {"3.5.24", "3.6.5"},
@@ -15,6 +14,10 @@ var newestEtcd = map[string][]string{
 	"1.34.3": {"3.5.30", "3.6.11"},
 	"1.35.0": {"3.5.25", "3.6.6"},
 	"1.35.1": {"3.5.30", "3.6.11"},
+	"1.35.2": {"3.5.31", "3.6.12"},
+	"1.36.0": {"3.5.31", "3.6.12"},
+	"1.36.1": {"3.5.31", "3.6.12"},
+	"1.36.2": {"3.5.31", "3.6.12"},
 }
 
 // LacksEtcd reports whether a version of etcd is known to be newer than those of a kOps version.

@@ -18,9 +18,12 @@ func After(f Feature) Feature { return featureSince(f.last + 1) }
 var (
 	// DNS modes and load balancers.
 	Gossip              = featureUntil(Release136)        // runs gossip clusters; later releases refuse them and their spec fields
-	Hybrid              = Feature{Release136, Release136} // workers behind a suitable load balancer do not gossip; Muster migrates with it
+	Hybrid              = Feature{Release136, Release136} // workers behind a suitable load balancer do not gossip
 	WorkersAlwaysGossip = featureUntil(Release135)        // the DNS mode hybrid does not exist yet
 	ClassicLoadBalancer = featureUntil(Release136)        // AWS clusters may have a classic load balancer
+
+	// TerraformHasAddresses: the generated user data has the NLB's addresses, if that exists (pull request 18789).
+	TerraformHasAddresses = featureSince(Release137)
 
 	// Nodes.
 	ControlPlaneSeedsOnly   = featureSince(Release136) // protokube uses only control-plane nodes as gossip seeds

@@ -50,50 +50,22 @@ func findENIsWithNetworkd(s Spec) string {
 	return ""
 }
 
-// LatestMigrationVersion returns the latest patch of [MigrationRelease] that Muster knows, such as 1.36.2.
-func LatestMigrationVersion() string {
-	return fmt.Sprintf("%s.%d", MigrationRelease, LatestPatch(MigrationRelease))
+// isIn reports whether a version has the defect. 1.37.0-alpha.1 has none of the fixes.
+func (r regression) isIn(version string) bool {
+	release, _ := ParseRelease(version)
+	return release == MigrationRelease && release.patchOf(version) < r.fixedIn
 }
 
-// MigrationVersionAfter returns the version with which to migrate a cluster that kOps last has updated: [LatestMigrationVersion],
-// or last if that is a later patch, since kOps refuses a downgrade.
-func MigrationVersionAfter(last string) string {
-	if IsEarlierPatch(LatestMigrationVersion(), last) {
-		return last
-	}
-	return LatestMigrationVersion()
-}
-
-// CanMigrate reports whether a version can take the place of the one that [MigrationVersionAfter] returns.
-func CanMigrate(version, last string) bool {
-	release, err := ParseRelease(version)
-	return err == nil && release == MigrationRelease && !IsEarlierPatch(version, MigrationVersionAfter(last))
-}
-
-// IsEarlierPatch reports whether a version of [MigrationRelease] came before another one.
-func IsEarlierPatch(version, other string) bool {
-	return migrationPatch(version) < migrationPatch(other)
-}
-
-// migrationPatch returns the patch number of a version of [MigrationRelease]; -1 for what came before its first patch. That
-// includes 1.37.0-alpha.1, which has none of the fixes.
-func migrationPatch(version string) int {
-	if v := parseSemver(version); v != nil && Release(v[1]) == MigrationRelease {
-		return v[2]
-	}
-	return -1
-}
-
-// HasKnownRegressions reports whether a version of [MigrationRelease] has defects that a later patch has fixed.
+// HasKnownRegressions reports whether a version has defects that a later patch has fixed.
 func HasKnownRegressions(version string) bool {
-	return slices.ContainsFunc(regressions, func(r regression) bool { return migrationPatch(version) < r.fixedIn })
+	return slices.ContainsFunc(regressions, func(r regression) bool { return r.isIn(version) })
 }
 
-// DescribeRegressions says how a version of [MigrationRelease] would harm a cluster; empty if no known regression applies to it.
+// DescribeRegressions says how a version would harm a cluster; empty if no known regression applies to it.
 func DescribeRegressions(version string, s Spec) string {
 	var all []string
 	for _, r := range regressions {
-		if cause := r.cause(s); cause != "" && migrationPatch(version) < r.fixedIn {
+		if cause := r.cause(s); cause != "" && r.isIn(version) {
 			all = append(all, fmt.Sprintf("%s, and this version %s (%s)", cause, r.effect, r.link))
 		}
 	}

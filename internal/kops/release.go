@@ -27,9 +27,9 @@ const (
 const (
 	// LastGossipOnlyRelease is the last release in which all workers gossip. A migration usually starts from it.
 	LastGossipOnlyRelease = Release135
-	// MigrationRelease is the only release that runs hybrid clusters, and the last that runs gossip.
+	// MigrationRelease is the only release that runs hybrid clusters, and the last that runs gossip. It migrates by default.
 	MigrationRelease = Release136
-	// FirstReleaseWithoutGossip refuses gossip and hybrid clusters.
+	// FirstReleaseWithoutGossip refuses gossip and hybrid clusters, but looks only at the spec. So it can migrate once that has None.
 	FirstReleaseWithoutGossip = Release137
 	// GossipDeprecatedRelease is the first release that calls gossip deprecated.
 	GossipDeprecatedRelease Release = 29
@@ -57,6 +57,12 @@ func (r Release) String() string { return "1." + strconv.Itoa(int(r)) }
 
 // MarshalText writes what String returns, so that JSON has "1.36".
 func (r Release) MarshalText() ([]byte, error) { return []byte(r.String()), nil }
+
+// UnmarshalText reads one of [Releases].
+func (r *Release) UnmarshalText(text []byte) (err error) {
+	*r, err = ParseRelease(string(text))
+	return err
+}
 
 // TooOld reports whether the release is older than all of [Releases].
 func (r Release) TooOld() bool { return r < OldestKnownRelease }

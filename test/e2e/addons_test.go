@@ -18,12 +18,12 @@ import (
 // addonTimeout allows for two rounds of kops-channels, which runs once a minute, and a rollout.
 const addonTimeout = 3 * time.Minute
 
-// wantAddonsOf checks that the cluster runs the add-ons of a kOps. Only kOps 1.35's gossip cluster has dns-controller.
+// wantAddonsOf checks that the cluster runs the add-ons of a kOps. Only a cluster that gossips has dns-controller.
 func (c *cluster) wantAddonsOf(kops string) {
 	c.Helper()
 	version := strings.TrimSpace(c.output(kops, "version", "--short"))
 	err := c.poll(addonTimeout, func() error {
-		return errors.Join(c.checkChannelApplied(), c.checkControllers(version, kops == kops135))
+		return errors.Join(c.checkChannelApplied(), c.checkControllers(version, !strings.Contains(c.stored("config"), "type: None")))
 	})
 	if err != nil {
 		c.Errorf("the add-ons are not those of kOps %s: %v", version, err)

@@ -40,6 +40,7 @@ type clusterSpec struct {
 	usesTerraform     bool     // kOps generates Terraform, and OpenTofu applies it
 	dnsNone           bool     // kOps 1.36 creates the cluster, without gossip
 	hybrid            bool     // kOps 1.36 creates the cluster, with gossip on the control plane
+	direct            bool     // kOps 1.37 migrates it
 	fakeCilium        bool     // see [light]
 	flags             []string // of kops create cluster
 	warmPool          object   // of each group of workers; may be nil
@@ -47,6 +48,33 @@ type clusterSpec struct {
 	editManifest func(c *cluster, manifest []byte) []byte
 	// beforeLaunch runs when the spec is in the state store, and no instance exists yet; may be nil.
 	beforeLaunch func(*cluster)
+}
+
+// oldKops returns the kOps that creates the cluster.
+func (s clusterSpec) oldKops() string {
+	if s.dnsNone || s.hybrid {
+		return kops136
+	}
+	return kops135
+}
+
+// newKops returns the kOps that migrates the cluster.
+func (s clusterSpec) newKops() string {
+	if s.direct {
+		return kops137
+	}
+	return kops136
+}
+
+// planFlags returns the flags with which Muster plans its migration.
+func (s clusterSpec) planFlags() (flags []string) {
+	if s.usesTerraform {
+		flags = append(flags, "--via", "terraform")
+	}
+	if s.direct {
+		flags = append(flags, "--to-kops", "1.37")
+	}
+	return flags
 }
 
 // cluster is the cluster of a scenario, and the test that runs it.

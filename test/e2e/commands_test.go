@@ -17,6 +17,7 @@ import (
 var (
 	kops135 = scratch("kops-1.35")
 	kops136 = scratch("kops-1.36")
+	kops137 = scratch("kops-1.37")
 	muster  = bin("muster")
 )
 

@@ -30,11 +30,11 @@ func (c *cluster) create() {
 	}
 	c.installKops(kops135)
 	c.installKops(kops136)
-
-	kops := kops135
-	if c.dnsNone || c.hybrid {
-		kops = kops136
+	if c.direct {
+		c.installKops(kops137)
 	}
+
+	kops := c.oldKops()
 	manifest := c.customize(c.output(kops, append([]string{"create", "cluster", "--dry-run", "--output=yaml"}, c.createFlags()...)...))
 	if c.editManifest != nil {
 		manifest = c.editManifest(c, manifest)

@@ -21,7 +21,7 @@ func (c *cluster) rememberCredentials() (check func()) {
 	c.must(err)
 	old := c.newToken()
 	return func() {
-		c.run(kops136, "validate", "cluster", "--wait=5m", "--kubeconfig="+c.writeFile("old-kubeconfig", kubeconfig))
+		c.run(c.newKops(), "validate", "cluster", "--wait=5m", "--kubeconfig="+c.writeFile("old-kubeconfig", kubeconfig))
 		review := authenticationv1.TokenReview{Spec: authenticationv1.TokenReviewSpec{Token: old}}
 		c.post("apis/authentication.k8s.io/v1/tokenreviews", &review)
 		if !review.Status.Authenticated {

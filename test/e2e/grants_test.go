@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/url"
 	"os"
 	"reflect"
@@ -22,10 +23,11 @@ import (
 // for workers that kOps 1.36 would create too.
 func (c *cluster) wantNoExtraGrants(kops string) {
 	c.Helper()
-	rules := c.generatedRules(kops136)
-	for rule := range c.generatedRules(kops) {
-		rules[rule] = true
+	rules := map[string]bool{}
+	if kops == kops135 {
+		rules = c.generatedRules(kops136)
 	}
+	maps.Copy(rules, c.generatedRules(kops))
 	for _, rule := range c.ingressRules() {
 		if !rules[rule] {
 			c.Errorf("a new cluster does not have the rule %s", rule)

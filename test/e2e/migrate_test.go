@@ -29,11 +29,7 @@ func migrateThroughHybrid(c *cluster) {
 
 // plan writes plan.yaml, and returns the IDs of its steps.
 func (c *cluster) plan(to string) (steps []string) {
-	args := []string{"plan", "cluster", "--to", to, "-o", "plan.yaml"}
-	if c.usesTerraform {
-		args = append(args, "--via", "terraform")
-	}
-	c.run(muster, args...)
+	c.run(muster, append([]string{"plan", "cluster", "--to", to, "-o", "plan.yaml"}, c.planFlags()...)...)
 	data, err := os.ReadFile(scratch("plan.yaml"))
 	c.must(err)
 	for _, step := range c.documents(data)[0]["steps"].([]any) {
@@ -65,7 +61,7 @@ func (c *cluster) reconcile(args ...string) *exec.Cmd {
 	if c.usesTerraform {
 		args = append(args, "--terraform", openTofu, "--target-dir", terraformDir)
 	}
-	return c.command(muster, slices.Concat([]string{"reconcile"}, args, []string{"--yes", "--kops", kops136}, checkFlags())...)
+	return c.command(muster, slices.Concat([]string{"reconcile"}, args, []string{"--yes", "--kops", c.newKops()}, checkFlags())...)
 }
 
 // checkFlags make a run measure from the workers, and stop after any action that leaves an instance group unable to launch a node.
@@ -105,12 +101,14 @@ func checkAudit() error {
 	return nil
 }
 
-// wantMigrated checks that the cluster works without gossip, and is as kOps 1.36 would have made it.
-func (c *cluster) wantMigrated() {
-	c.awaitHealthy(kops136)
+// wantMigrated checks that the cluster works without gossip, and is as the kOps that migrated it would have made it.
+func (c *cluster) wantMigrated() { c.wantMigratedBy(c.newKops()) }
+
+func (c *cluster) wantMigratedBy(kops string) {
+	c.awaitHealthy(kops)
 	c.wantProtokubeOn()
 	c.run(muster, "audit", "cluster", "--ready-for", "1.37")
-	c.wantConverged(kops136)
+	c.wantConverged(kops)
 }
 
 // wantProtokubeOn checks that exactly the nodes of some roles take part in the gossip mesh.

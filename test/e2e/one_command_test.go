@@ -21,14 +21,30 @@ import (
 
 func migrateWithOneCommand(c *cluster) {
 	laptop, stillWorks := c.newDesk("laptop"), c.rememberCredentials()
-	c.wantUndisturbed(c.measure("migrate", func() {
-		term := laptop.migrate()
-		term.Answer(`^Type the cluster's name`, clusterName)
-		laptop.approveToTheEnd(term)
-		c.savePicture(term.Lines())
-	}), c.controlPlaneNodes, len(c.workerImages))
+	laptop.migrateToTheEnd()
 	stillWorks()
 	c.wantMigrated()
+}
+
+// migrateAndUpgrade then upgrades to kOps 1.37 with the command on Muster's last screen. What the nodes experience meanwhile is
+// kOps's doing, and is reported and not judged.
+func migrateAndUpgrade(c *cluster) {
+	laptop := c.newDesk("laptop")
+	upgrade := laptop.migrateToTheEnd()
+	laptop.paste(upgrade)
+	c.measure("upgrade", func() { laptop.paste(upgrade + " --yes") })
+	c.wantMigratedBy(kops137)
+}
+
+// migrateToTheEnd returns what [desk.approveToTheEnd] does.
+func (d desk) migrateToTheEnd() (upgrade string) {
+	d.wantUndisturbed(d.measure("migrate", func() {
+		term := d.migrate()
+		term.Answer(`^Type the cluster's name`, clusterName)
+		upgrade = d.approveToTheEnd(term)
+		d.savePicture(term.Lines())
+	}), d.controlPlaneNodes, len(d.workerImages))
+	return upgrade
 }
 
 // migrateOnTwoMachines interrupts the run while its canary boots. The run then removes the canary, which is one instance more to
@@ -57,8 +73,9 @@ func migrateOnTwoMachines(c *cluster) {
 	c.wantMigrated()
 }
 
-// approveToTheEnd checks what each approval says to check, and approves. The last screen has to say that kOps 1.37 can follow.
-func (d desk) approveToTheEnd(term *ptytest.Session) {
+// approveToTheEnd checks what each approval says to check, and approves. Unless kOps 1.37 has migrated the cluster, the last screen
+// has to say that it can follow, and upgrade is the command for that.
+func (d desk) approveToTheEnd(term *ptytest.Session) (upgrade string) {
 	for {
 		line := term.Expect(`^ +kops validate |^Done: `)
 		if strings.HasPrefix(line, "Done") {
@@ -67,9 +84,13 @@ func (d desk) approveToTheEnd(term *ptytest.Session) {
 		d.paste(line + " --wait 2m") // once is not enough on a busy machine
 		term.Answer(`^Approve step`, "yes")
 	}
-	term.Expect(`^Ready for kOps 1\.37`)
-	d.paste(term.Expect(`^ +muster audit `))
+	if !d.direct {
+		term.Expect(`^Ready for kOps 1\.37`)
+		d.paste(term.Expect(`^ +muster audit `))
+		upgrade = term.Expect(`^ +kops reconcile `)
+	}
 	term.WantExit(0)
+	return upgrade
 }
 
 // paste runs a command line, which has to succeed.
@@ -89,7 +110,8 @@ type desk struct {
 func (c *cluster) newDesk(name string) desk {
 	d := desk{cluster: c, home: scratch(name)}
 	c.must(os.MkdirAll(d.home+"/bin", 0o755))
-	c.must(os.Symlink(bin("kops-1.37"), d.home+"/bin/kops"))
+	c.installKops(kops137)
+	c.must(os.Symlink(kops137, d.home+"/bin/kops"))
 	d.env = append(os.Environ(), "HOME="+d.home, "PATH="+d.home+"/bin", "KOPS_CLUSTER_NAME=", "MUSTER_KOPS_MIRROR="+d.serveKopsReleases())
 	d.paste("kops export kubeconfig " + clusterName + " --admin")
 	return d
@@ -120,11 +142,11 @@ func (d desk) serveKopsReleases() string {
 
 // migrate types the command, and agrees to the download.
 func (d desk) migrate() *ptytest.Session {
-	cmd := d.command(d.home+"/bin/muster", "migrate")
+	cmd := d.command(d.home+"/bin/muster", append([]string{"migrate"}, d.planFlags()...)...)
 	cmd.Env, cmd.Dir = d.env, d.home
-	d.logf("$ muster migrate")
+	d.logf("$ muster %s", strings.Join(cmd.Args[1:], " "))
 	term := ptytest.Start(d.T, cmd)
 	term.Answer(`\[yes/no\]$`, "yes")
-	term.Expect(`^Downloaded kOps 1\.36`)
+	term.Expect(`^Downloaded kOps `)
 	return term
 }

@@ -29,7 +29,7 @@ func (c *cluster) rollBackAfter(steps, controlPlaneNodes int) {
 }
 
 func (c *cluster) rollBack() {
-	c.follow(c.reconcile("rollback", "--wait", "--kops-before", kops135), func(line string) {
+	c.follow(c.reconcile("rollback", "--wait", "--kops-before", c.oldKops()), func(line string) {
 		c.approveAll(line)
 		c.noteKeptNodes(line)
 	})
@@ -55,20 +55,24 @@ func (c *cluster) noteKeptNodes(line string) {
 
 // replaceKeptNodes checks that kOps lists as many nodes as the rollback has said, and pastes its command.
 func (c *cluster) replaceKeptNodes() {
-	c.wantNeedUpdate(kops135, c.kept.count)
+	c.wantNeedUpdate(c.oldKops(), c.kept.count)
 	c.figure("kept", "%d", c.kept.count)
 	if c.kept.count > 0 {
 		c.run("sh", "-c", c.kept.command)
-		c.awaitHealthy(kops135)
+		c.awaitHealthy(c.oldKops())
 	}
 }
 
-// wantRolledBack checks that the cluster is kOps 1.35's again, and that its gossip works: the workers find a new control-plane node.
+// wantRolledBack checks that the cluster is that of its first kOps again, and that its gossip works: the workers find a new control-plane node.
 func (c *cluster) wantRolledBack() {
-	c.awaitHealthy(kops135)
-	c.wantProtokubeOn(controlPlane, worker)
+	c.awaitHealthy(c.oldKops())
+	if c.hybrid {
+		c.wantProtokubeOn(controlPlane)
+	} else {
+		c.wantProtokubeOn(controlPlane, worker)
+	}
 	c.replaceKeptNodes()
-	c.wantConverged(kops135)
+	c.wantConverged(c.oldKops())
 	if err := c.replaceControlPlaneNode(); err != nil {
 		c.Errorf("after the rollback: %v", err)
 	}

@@ -10,7 +10,7 @@ type scenario struct {
 }
 
 // scenarios has one line for each. make reads them: it builds Cilium only for those that are not light, installs OpenTofu only for
-// those that name Terraform, and builds kOps 1.37 only for those that begin with migrate-.
+// those that name Terraform, and builds kOps 1.37 only for those that name it, or begin with migrate-.
 var scenarios = []scenario{
 	{"default-1", oneControlPlaneNode, rollBackFromTheLastStep},
 	{"default-3", threeControlPlaneNodes, rollBackFromTheLastStep},
@@ -20,8 +20,20 @@ var scenarios = []scenario{
 	{"none-3", threeControlPlaneNodes, migrateToNone},
 	{"migrate-1", oneControlPlaneNode, migrateWithOneCommand},
 	{"migrate-elsewhere-1", oneControlPlaneNode, migrateOnTwoMachines},
-	{"migrate-hybrid-1", bornHybrid, migrateWithOneCommand},
+	{"migrate-hybrid-1", hybrid(oneControlPlaneNode), migrateWithOneCommand},
 	{"guide-3", threeControlPlaneNodes, followKopsGuide},
+	{"guide-1.37-3", threeControlPlaneNodes, followKopsGuideTo137},
+	{"then-1.37-3", threeControlPlaneNodes, migrateAndUpgrade},
+	{"direct-1.37-1", direct(oneControlPlaneNode), migrateWithOneCommand},
+	{"direct-1.37-3", direct(threeControlPlaneNodes), migrateWithOneCommand},
+	{"direct-1.37-rollback-1", direct(oneControlPlaneNode), rollBackFromTheLastStep},
+	{"direct-1.37-rollback-3", direct(threeControlPlaneNodes), rollBackFromTheLastStep},
+	{"direct-1.37-hybrid-1", direct(hybrid(oneControlPlaneNode)), migrateWithOneCommand},
+	{"direct-1.37-hybrid-3", direct(hybrid(threeControlPlaneNodes)), migrateWithOneCommand},
+	{"direct-1.37-hybrid-rollback-1", direct(hybrid(oneControlPlaneNode)), rollBackFromTheLastStep},
+	{"direct-1.37-hybrid-rollback-3", direct(hybrid(threeControlPlaneNodes)), rollBackFromTheLastStep},
+	{"direct-1.37-terraform-1", direct(withTerraform), migrateDrivingTerraform},
+	{"direct-1.37-sweep-1", direct(light(clusterSpec{controlPlaneNodes: 1, workerImages: bothImages})), sweep},
 	{"terraform-driven-1", withTerraform, migrateDrivingTerraform},
 	{"terraform-printed-1", withTerraform, migrateByPrintedCommands},
 	{"terraform-hybrid-1", withTerraform, migrateDrivingTerraformThroughHybrid},
@@ -56,7 +68,6 @@ var (
 	smallest               = clusterSpec{controlPlaneNodes: 1, workerImages: []image{debian12}}
 	oneControlPlaneNode    = clusterSpec{controlPlaneNodes: 1, workerImages: twoWorkers}
 	threeControlPlaneNodes = clusterSpec{controlPlaneNodes: 3, workerImages: twoWorkers}
-	bornHybrid             = clusterSpec{controlPlaneNodes: 1, workerImages: twoWorkers, hybrid: true}
 	// withAutoscaler has only one worker, to keep CI short.
 	withAutoscaler = clusterSpec{controlPlaneNodes: 3, workerImages: []image{debian12}, flags: []string{enableAutoscaler}}
 
@@ -78,5 +89,17 @@ const (
 // compiles its programs anew on each node.
 func light(s clusterSpec) clusterSpec {
 	s.fakeCilium = true
+	return s
+}
+
+// hybrid returns a cluster that kOps 1.36 creates.
+func hybrid(s clusterSpec) clusterSpec {
+	s.hybrid = true
+	return s
+}
+
+// direct returns a cluster that kOps 1.37 migrates.
+func direct(s clusterSpec) clusterSpec {
+	s.direct = true
 	return s
 }

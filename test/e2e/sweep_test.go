@@ -37,7 +37,7 @@ func sweep(c *cluster) {
 			break
 		}
 		// Until the plan removes it, dns-controller crashes on a control-plane node that no longer gossips.
-		c.awaitHealthy(kops136, "kube-system/dns-controller-")
+		c.awaitHealthy(c.newKops(), "kube-system/dns-controller-")
 	}
 	c.figure("after", "%s", strings.Join(selected, ","))
 	c.figure("recovered", "%d/%d", recovered, injected)

@@ -48,7 +48,7 @@ func migrateDrivingTerraform(c *cluster) {
 // after the workers were replaced (docs/guides/terraform.md).
 func (c *cluster) replaceMarkedNodes() int {
 	before := len(c.cloud.Instances())
-	c.run(kops136, "rolling-update", "cluster", "--yes")
+	c.run(c.newKops(), "rolling-update", "cluster", "--yes")
 	marked := len(c.cloud.Instances()) - before
 	c.figure("replaced-by-kops", "%d", marked)
 	return marked
@@ -140,9 +140,9 @@ func (c *cluster) generateTerraform(kops string) {
 // wantMigratedWithTerraform checks that the migration has left nothing for the next apply to do, and then as [cluster.wantMigrated].
 func (c *cluster) wantMigratedWithTerraform() {
 	c.wantTerraformPlan("after the migration", nil)
-	c.generateTerraform(kops136)
+	c.generateTerraform(c.newKops())
 	c.output(muster, "patch", "terraform", terraformDir, "--yes")
-	c.wantTerraformPlan("after kOps 1.36 has generated its files again", nil)
+	c.wantTerraformPlan("after kOps has generated its files again", nil)
 	c.wantMigrated()
 }
 

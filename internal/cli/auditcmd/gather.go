@@ -72,9 +72,9 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 
 // preparePreview finds the binary that muster migrate would use, unless k is set. It downloads none.
 func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, seen *observe.Cluster, k *kopsbin.Kops) (*verdict.Preview, error) {
-	wanted := kops.MigrationVersionAfter(seen.Version)
+	wanted := kops.MigrationRelease.VersionAfter(seen.Version)
 	if k == nil {
-		k = verdict.FindKops(ctx, o.State, wanted, func(version string) bool { return kops.CanMigrate(version, seen.Version) })
+		k = verdict.FindKops(ctx, o.State, wanted, func(version string) bool { return kops.MigrationRelease.CanMigrate(version, seen.Version) })
 	} else if _, err := k.CheckPatch(seen.Features.Spec); err != nil {
 		return nil, console.UsageError{Err: err}
 	}

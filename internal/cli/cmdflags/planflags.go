@@ -21,11 +21,12 @@ type Plan struct {
 	via, endpoints                     string
 	noTemporaryChanges, createBalancer bool
 	maxAway                            limit.Amount
+	toKops                             ToKops
 	viaFlag                            *pflag.Flag
 }
 
 // PlanFlags are the names of the flags that [Plan.AddTo] adds.
-var PlanFlags = []string{"via", "max-away", "create-balancer", "endpoints", "no-bridge"}
+var PlanFlags = []string{ToKopsFlag, "via", "max-away", "create-balancer", "endpoints", "no-bridge"}
 
 // AddTo adds the flags that shape a migration plan to cmd, such as --via, --endpoints and --max-away.
 func (f *Plan) AddTo(cmd *cobra.Command) {
@@ -35,6 +36,7 @@ func (f *Plan) AddTo(cmd *cobra.Command) {
 	set.StringVar(&f.endpoints, "endpoints", string(plan.Balancer), "how workers reach the API: load-balancer, or list (the control plane's floating IPs, in each worker's hosts file)")
 	set.BoolVar(&f.noTemporaryChanges, "no-bridge", false, "make no temporary changes; workers may have to be replaced twice")
 	set.BoolVar(&f.createBalancer, "create-balancer", false, "add a step that creates a load balancer, if the spec has none")
+	f.toKops.AddTo(cmd, "`release` of kOps that migrates the cluster, and that it has afterwards")
 	AddMaxAway(cmd, &f.maxAway)
 	console.CompleteFlag(cmd, "via", string(plan.Kops), string(plan.Terraform), string(plan.Lab))
 	console.CompleteFlag(cmd, "endpoints", string(plan.Balancer), string(plan.Addresses))
@@ -47,7 +49,12 @@ func (f *Plan) Options(to cluster.DNSMode) (plan.Options, error) {
 		To: cluster.DNSMode(strings.ToLower(string(to))), Via: plan.Executor(strings.ToLower(f.via)), Endpoints: plan.Endpoints(f.endpoints),
 		NoTemporaryChanges: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
 	}
+	if kops.Release(f.toKops) != kops.MigrationRelease {
+		a.ToKops = kops.Release(f.toKops)
+	}
 	switch {
+	case a.ToKops != 0 && a.To != cluster.None:
+		return a, console.Usagef("--%s %s needs --to none, since that kOps refuses gossip and hybrid clusters", ToKopsFlag, a.ToKops)
 	case !slices.Contains(plan.Executors(), a.Via):
 		return a, console.Usagef("--via %q; want kops, terraform or lab", f.via)
 	case a.Endpoints != plan.Balancer && a.Endpoints != plan.Addresses:

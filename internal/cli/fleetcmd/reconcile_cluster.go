@@ -21,6 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/fleet/wave"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -112,7 +113,7 @@ func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[stri
 	if members[0].Lab != "" {
 		return nil
 	}
-	if _, err := kopsbin.Find(ctx, o.kops, members[0].State); err != nil {
+	if _, err := kopsbin.Find(ctx, o.kops, members[0].State, kops.MigrationRelease); err != nil {
 		all = append(all, err)
 	}
 	contexts, err := kube.ReadContexts(o.kubeconfig)

@@ -51,9 +51,9 @@ type wantedKops struct {
 	accepts func(version string) bool
 }
 
-// kopsToMigrate wants a kOps 1.36 without known regressions, and no older than the version that last updated the cluster.
-func kopsToMigrate(last string) wantedKops {
-	return wantedKops{kopsFlag, kops.MigrationVersionAfter(last), "to migrate", func(version string) bool { return kops.CanMigrate(version, last) }}
+// kopsToMigrate wants a release without known regressions, and no older than the version that last updated the cluster.
+func kopsToMigrate(r kops.Release, last string) wantedKops {
+	return wantedKops{kopsFlag, r.VersionAfter(last), "to migrate", func(version string) bool { return r.CanMigrate(version, last) }}
 }
 
 // kopsToRollBack wants the very version that last updated the cluster, since another patch has other add-ons.

@@ -36,7 +36,7 @@ func TestABinaryThatIsNamedNeedsNoCacheDirectory(t *testing.T) {
 }
 
 func TestFindKops(t *testing.T) {
-	latest := kops.LatestMigrationVersion()
+	latest := kops.MigrationRelease.LatestVersion()
 	mirror := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch body := printsVersion(unpinned); {
 		case strings.HasSuffix(r.URL.Path, ".sha256"):
@@ -92,7 +92,7 @@ func TestFindKops(t *testing.T) {
 				o.history.local.flags = map[string]localFlag{kopsFlag: {Values: []string{filepath.Join(home, tt.remembered)}}}
 			}
 			var said strings.Builder
-			missing, err := o.findKops(cmd, console.Streams{Err: &said}, kopsToStart(tt.last)...)
+			missing, err := o.findKops(cmd, console.Streams{Err: &said}, kopsToStart(kops.MigrationRelease, tt.last)...)
 			got := strings.ReplaceAll(o.kops+" "+o.kopsBefore, home+"/", "")
 			if got != tt.want || len(missing) != tt.missing || (err != nil) != (tt.err != "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("found %q, missing %v, %v; want %q, %d missing, error %q", got, missing, err, tt.want, tt.missing, tt.err)

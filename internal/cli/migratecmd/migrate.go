@@ -71,10 +71,10 @@ func (m *migration) addFlags() {
 	f.StringVar(&m.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
 	f.Lookup("yes").Usage = "start or continue without asking; it approves no step"
 	f.Lookup("verbose").Usage = "print more"
-	f.Lookup(kopsFlag).Usage = "the kOps 1.36 `binary` (default: found, or downloaded)"
+	f.Lookup(kopsFlag).Usage = "the kOps `binary` that migrates (default: found, or downloaded)"
 	f.Lookup(kopsBeforeFlag).Usage = "the kOps `binary` that a rollback needs (default: found, or downloaded)"
 	groupFlags(m.cmd)
-	console.ShortHelp(m.cmd, "state", "dry-run", "yes", "max-away", "download-kops", "verbose")
+	console.ShortHelp(m.cmd, "state", "dry-run", "yes", "to-kops", "max-away", "download-kops", "verbose")
 }
 
 // parse checks the command line, before any request.

@@ -75,7 +75,7 @@ func hasMigratedToNone(run *runstate.Record) bool {
 // printRun prints what a finished migration has done, and what it has left to the operator.
 func (m *migration) printRun(ctx context.Context, run runstate.Record) {
 	w, p, done := m.s.Out, run.Plan.Problem, reconcile.Result{Ended: runstate.EndedDone}
-	fmt.Fprintf(w, "Done: %s uses DNS mode None.", m.Name)
+	fmt.Fprintf(w, "Done: %s uses DNS mode %s.", m.Name, p.DescribeTarget())
 	if r, err := report.FromJournal(run.Plan, run.Entries); err == nil {
 		fmt.Fprintf(w, " %s replaced in %s.", humanize.Count(r.Replacements.Total, "node"), humanize.Minutes(max(int(r.Took/time.Minute), 1)))
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
@@ -50,7 +51,7 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 
 // warnOfPlanFlags warns of flags that ask for another plan than that of the run.
 func (m *migration) warnOfPlanFlags(p plan.Problem) {
-	ask, _ := m.planFlags.Options(p.To) // parse has checked them
+	ask, _ := m.planFlags.Options(cluster.None) // parse has checked them
 	was := p.Options()
 	warn := func(flag string, differs bool, advice string) {
 		if differs && m.cmd.Flags().Changed(flag) {
@@ -58,6 +59,7 @@ func (m *migration) warnOfPlanFlags(p plan.Problem) {
 		}
 	}
 	warn("via", ask.Via != was.Via, "")
+	warn(cmdflags.ToKopsFlag, ask.ToKops != was.ToKops, "")
 	warn("endpoints", ask.Endpoints != was.Endpoints, "")
 	warn("no-bridge", ask.NoTemporaryChanges != was.NoTemporaryChanges, "")
 	warn("max-away", ask.MaxAway != was.MaxAway, "; to change the limit: "+m.Shell().Muster("reconcile limit").Add("--max-away %s", ask.MaxAway).String())
@@ -94,7 +96,7 @@ func (m *migration) findKopsToResume(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	wanted := []wantedKops{kopsToMigrate(seen.Version)}
+	wanted := []wantedKops{kopsToMigrate(file.Problem.Release(), seen.Version)}
 	if noRollback := file.Headline().NoRollback; file.KopsVersion() != "" && (noRollback == 0 || m.history.status.Reached < noRollback) {
 		wanted = append(wanted, kopsToRollBack(file.KopsVersion()))
 	}

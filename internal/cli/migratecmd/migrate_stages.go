@@ -1,13 +1,17 @@
 package migratecmd
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -35,7 +39,7 @@ func endOfReplacement(steps []plan.Planned, from int, role cluster.Role) int {
 }
 
 // summary says what a stage does. noRollback is the plan's first step that cannot be rolled back.
-func (s stage) summary(noRollback int) string {
+func (s stage) summary(p plan.Problem, noRollback int) string {
 	var phrases []string
 	add := func(applies bool, phrase string) {
 		if applies && phrase != "" {
@@ -45,7 +49,7 @@ func (s stage) summary(noRollback int) string {
 	replaced := 0
 	for _, step := range s.steps {
 		add(step.NeedsApproval, "wait for your approval")
-		add(true, step.ID.Summary())
+		add(true, p.Summary(step.ID))
 		replaced += step.Cost.Replaced
 		if step.ID.Replaces() != "" && !step.ID.IsCanary() {
 			add(replaced > 0, "replace "+humanize.Count(replaced, "node"))
@@ -75,7 +79,7 @@ func (m *migration) printPlan(file plan.File) {
 	fmt.Fprintf(w, "\nPLAN  %s, about %s, %s\n", h.DescribeModes(), humanize.Minutes(max(h.Minutes, 1)), h.DescribeDowntime())
 	var rows [][]string
 	for i, s := range stagesOf(file.StepsToRun()) {
-		rows = append(rows, []string{fmt.Sprintf("%d. %s", i+1, s.name), humanize.Minutes(s.minutes()), s.summary(h.NoRollback)})
+		rows = append(rows, []string{fmt.Sprintf("%d. %s", i+1, s.name), humanize.Minutes(s.minutes()), s.summary(file.Problem, h.NoRollback)})
 	}
 	console.FoldRowsTo(w, rows, m.s.Width())
 	for _, d := range h.Downtime {
@@ -87,5 +91,20 @@ func (m *migration) printPlan(file plan.File) {
 		fmt.Fprintf(w, "Every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
 			humanize.Count(len(m.upgrade.Expect), "note"), humanize.Count(len(m.upgrade.NotChecked), "thing"), m.again())
 	}
-	fmt.Fprintln(w)
+}
+
+// printWayToNextKops says, before a migration that stops short of the first kOps without gossip, what else that one needs. If there
+// is nothing, it offers the direct way.
+func (m *migration) printWayToNextKops(ctx context.Context, seen *observe.Cluster) {
+	const next = kops.FirstReleaseWithoutGossip
+	switch needs := m.verdict.Report.NeededForNextKops(); {
+	case m.verdict.Problem.IsDirect():
+	case len(needs) > 0:
+		fmt.Fprintf(m.s.Out, "\nAFTERWARDS, FOR kOps %s\n", next)
+		for _, text := range needs {
+			console.PrintAdvice(m.s.Out, m.s.Width(), "-", text)
+		}
+	case m.verdict.CanStartWith(ctx, seen, next, m.accepted):
+		fmt.Fprintf(m.s.Out, "kOps %s replaces every node again. To go straight to it, add --%s %[1]s;\n%[3]s.\n", next, cmdflags.ToKopsFlag, plan.DirectWayCaveat)
+	}
 }

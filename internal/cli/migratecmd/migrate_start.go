@@ -42,7 +42,7 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 	if err != nil {
 		return err
 	}
-	missing, err := m.findKops(m.cmd, m.s, kopsToStart(seen.Version)...)
+	missing, err := m.findKops(m.cmd, m.s, kopsToStart(v.Problem.Release(), seen.Version)...)
 	if err != nil {
 		return err
 	}
@@ -55,19 +55,19 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 		return m.refuse(v)
 	}
 	v.Plan.BinaryVersion, m.verdict = daemon.Version(), &v
-	return m.propose(ctx, plan.NewFile(v.Plan, v.Facts), missing)
+	return m.propose(ctx, seen, missing)
 }
 
 // kopsToStart returns the binaries that the migration of a cluster needs, which kOps last has updated. A cluster that is too old
 // needs none yet.
-func kopsToStart(last string) []wantedKops {
+func kopsToStart(with kops.Release, last string) []wantedKops {
 	switch release, err := kops.ParseAnyRelease(last); {
 	case err != nil:
-		return []wantedKops{kopsToMigrate(last)}
+		return []wantedKops{kopsToMigrate(with, last)}
 	case release.TooOld():
 		return nil
 	}
-	return []wantedKops{kopsToMigrate(last), kopsToRollBack(last)}
+	return []wantedKops{kopsToMigrate(with, last), kopsToRollBack(last)}
 }
 
 // check returns the audit's verdict on whether the migration that the flags describe can start.
@@ -105,7 +105,8 @@ func (m *migration) refuse(v verdict.Verdict) error {
 }
 
 // propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
-func (m *migration) propose(ctx context.Context, file plan.File, missing []wantedKops) error {
+func (m *migration) propose(ctx context.Context, seen *observe.Cluster, missing []wantedKops) error {
+	file := plan.NewFile(m.verdict.Plan, m.verdict.Facts)
 	asks := !m.yes && m.mayChange()
 	m.yes = m.mayChange() && len(missing) == 0 // prepare checks what a run needs; only proceed changes anything
 	d, err := m.prepareAndPreview(ctx, file, journal.Forward)
@@ -117,6 +118,8 @@ func (m *migration) propose(ctx context.Context, file plan.File, missing []wante
 	}
 	findings.PrintWarnings(m.s.Out, m.s.Width(), m.verdict.Report, m.verdict.Warnings())
 	m.printPlan(file)
+	m.printWayToNextKops(ctx, seen)
+	fmt.Fprintln(m.s.Out)
 	if len(missing) > 0 {
 		return console.Usagef("%s", describeMissingKops(missing))
 	}

@@ -37,11 +37,11 @@ func newPatchTerraform(s console.Streams) *cobra.Command {
 mode hybrid or None. The workers of such a cluster need the addresses of the API's
 load balancer to boot. If Terraform manages the VPC that kOps defined, kOps up to
 1.36.2 leaves these addresses out, and new workers never join. Files that already
-have the addresses are not changed.
+have the addresses, as those of kOps 1.37 do, are not changed.
 
 It reads the addresses from AWS, and adds them to the workers' user data and to the
 names in the API server's certificate. It updates the hashes of those files, and
-changes nothing else. It refuses files that kOps 1.36 did not generate. It shows a
+changes nothing else. It refuses files that an older kOps generated. It shows a
 diff first, and writes only with --yes or after you confirm on the terminal.
 
 kOps leaves the addresses out again each time: run this after every

@@ -10,7 +10,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
@@ -51,7 +50,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 	case runstate.EndedNothing:
 		fmt.Fprintf(w, "nothing to do: %s\n", r.Why)
 	case runstate.EndedDone:
-		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, plan.DNSMode(cfg.Plan.Problem.To), humanize.Count(len(cfg.Plan.Steps), "step"))
+		fmt.Fprintf(w, "Done. %s is in DNS mode %s, after %s.\n", o.Name, cfg.Plan.Problem.DescribeTarget(), humanize.Count(len(cfg.Plan.Steps), "step"))
 		if cfg.Plan.KeepsControlPlane() {
 			fmt.Fprintf(w, "The control plane was not replaced: it is as kOps %s configured it, and still uses gossip.\n", cmp.Or(cfg.Plan.KopsVersion(), "last"))
 			fmt.Fprintf(w, "To migrate to None: %s\n", o.Shell().Muster("migrate"))

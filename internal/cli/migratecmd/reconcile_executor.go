@@ -67,7 +67,7 @@ func (x *executorFlags) addTo(cmd *cobra.Command) {
 	x.list.addTo(cmd)
 	x.terraform.addTo(cmd)
 	f := cmd.Flags()
-	f.StringVar(&x.kops, kopsFlag, "", "the kOps 1.36 `binary` that updates the cluster; a wrapper script must exec it, or kops keeps running if muster is killed (default: $KOPS, then PATH)")
+	f.StringVar(&x.kops, kopsFlag, "", "the `binary` of the kOps that the plan is for; a wrapper script must exec it, or kops keeps running if muster is killed (default: $KOPS, then PATH)")
 	f.StringVar(&x.kopsBefore, kopsBeforeFlag, "", "the kOps `binary` that managed the cluster before the migration; a rollback needs it")
 	f.StringVar(&x.kubeconfig, "kubeconfig", "", "kubeconfig `file` of the cluster (default: $KUBECONFIG, else ~/.kube/config)")
 	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context; it must belong to the cluster (default: the current one if it does, else the one with the cluster's name)")
@@ -264,7 +264,7 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 		return nil, err
 	}
 	cfg.FloatingIPs.Mesh = floatingip.Gossip{Spec: r.spec, Via: r.kubeConfig()}
-	cfg.Kops, cfg.NoKops = kopsbin.Find(ctx, r.flags.kops, r.state)
+	cfg.Kops, cfg.NoKops = kopsbin.Find(ctx, r.flags.kops, r.state, r.problem.Release())
 	if cfg.NoKops != nil && r.flags.kops != "" {
 		return nil, console.UsageError{Err: cfg.NoKops}
 	}

@@ -22,6 +22,7 @@ type reconcileOptions struct {
 	runFlags
 	executorFlags
 	plan    string
+	toKops  cmdflags.ToKops
 	yes     bool
 	shadow  bool
 	wait    bool

@@ -6,9 +6,11 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -33,6 +35,9 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	file, err := o.planFile(ctx, s, st)
 	if err != nil {
 		return err
+	}
+	if want := kops.Release(o.toKops); want != 0 && want != file.Problem.Release() {
+		return console.Usagef("--%s %s, but the plan is for kOps %s; pass that flag to muster plan, and run its plan", cmdflags.ToKopsFlag, want, file.Problem.Release())
 	}
 	if o.history, err = readHistory(ctx, st, file); err != nil {
 		return err

@@ -31,9 +31,8 @@ const releasesPage = "https://github.com/kubernetes/kops/releases"
 var ErrNotFound = errors.New("no kops")
 
 // Find finds the binary: the given path, then $KOPS, then kops in PATH. Its
-// version must be of the release that plans are made for. Errors say what to do.
-func Find(ctx context.Context, given, state string) (*Kops, error) {
-	release := kops.MigrationRelease
+// version must be of the release that the plan is made for. Errors say what to do.
+func Find(ctx context.Context, given, state string, release kops.Release) (*Kops, error) {
 	k, is, err := Open(ctx, cmp.Or(given, os.Getenv("KOPS"), "kops"), state)
 	switch {
 	case errors.Is(err, ErrNotFound):

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // It is run as package subprocess runs commands, and so ends with us.
@@ -14,7 +16,7 @@ func TestKopsIsAProcessGroupOfItsOwn(t *testing.T) {
 	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	k, err := Find(t.Context(), path, "s3://x")
+	k, err := Find(t.Context(), path, "s3://x", kops.MigrationRelease)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestKopsGetsTheKubeconfigOfTheRun(t *testing.T) {
@@ -13,7 +15,7 @@ func TestKopsGetsTheKubeconfigOfTheRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("KUBECONFIG", "staging")
-	k, err := Find(t.Context(), path, "s3://state")
+	k, err := Find(t.Context(), path, "s3://state", kops.MigrationRelease)
 	if err != nil {
 		t.Fatal(err)
 	}

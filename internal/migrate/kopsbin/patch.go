@@ -9,7 +9,7 @@ import (
 // CheckPatch fails if the binary, which [Find] has returned, has a known regression that applies to a cluster. If it has only
 // others, CheckPatch returns a warning.
 func (k *Kops) CheckPatch(s kops.Spec) (warning string, err error) {
-	latest := kops.LatestMigrationVersion()
+	latest := kops.MigrationRelease.LatestVersion()
 	if harm := kops.DescribeRegressions(k.Version, s); harm != "" {
 		return "", fmt.Errorf("%s is kOps %s: %s; pass kOps %s or a later patch with --kops", k.Path, k.Version, harm, latest)
 	}

@@ -16,7 +16,7 @@ func CheckUpgrade(in audit.Input, p *plan.Problem) audit.Upgrade {
 	if !p.Migrates() {
 		return audit.Upgrade{}
 	}
-	in.Now = time.Now()
+	in.Now, in.ToKops = time.Now(), p.ToKops
 	u := audit.CheckUpgrade(in, p.To)
 	for _, f := range u.Blockers {
 		p.Blocked = append(p.Blocked, f.Summary(in.Spec.Name))

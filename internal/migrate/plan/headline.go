@@ -9,12 +9,14 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Headline is what a plan does to a cluster, as it would go into a change ticket. Every view of a plan takes its summary from here.
 type Headline struct {
 	From, To       cluster.DNSMode
+	ToKops         kops.Release // 0 for the usual one
 	Steps, Minutes int
 	Replaced       Replacements
 	// Downtime has an element for each step that causes API downtime.
@@ -39,7 +41,7 @@ type StepDowntime struct {
 // Headline derives the summary from the steps. It uses none of the totals that a file stores beside them, except how often a worker
 // is replaced, which the steps do not tell.
 func (f File) Headline() Headline {
-	h := Headline{From: f.Problem.StartMode(), To: f.Problem.To, Steps: len(f.Steps), Installs: f.softwareInstalledOnNodes()}
+	h := Headline{From: f.Problem.StartMode(), To: f.Problem.To, ToKops: f.Problem.ToKops, Steps: len(f.Steps), Installs: f.softwareInstalledOnNodes()}
 	h.Replaced.MaxPerWorker = f.Replaced.MaxPerWorker
 	for _, s := range f.StepsToRun() {
 		h.Minutes += s.Cost.Minutes
@@ -66,7 +68,7 @@ func (f File) Headline() Headline {
 
 // DescribeModes returns the DNS modes of the nodes before and after the plan: "gossip -> None".
 func (p Problem) DescribeModes() string {
-	return Headline{From: p.StartMode(), To: p.To}.DescribeModes()
+	return Headline{From: p.StartMode(), To: p.To, ToKops: p.ToKops}.DescribeModes()
 }
 
 // StartMode returns the DNS mode of the nodes before the plan, for display. From is that of the spec, in which None may be set
@@ -109,7 +111,9 @@ func (h Headline) String() string {
 }
 
 // DescribeModes returns the DNS modes before and after the plan: "gossip -> None".
-func (h Headline) DescribeModes() string { return DNSMode(h.From) + " -> " + DNSMode(h.To) }
+func (h Headline) DescribeModes() string {
+	return DNSMode(h.From) + " -> " + describeTarget(h.To, h.ToKops)
+}
 
 // DowntimeMinutes estimates the API downtime of all steps together.
 func (h Headline) DowntimeMinutes() (minutes int) {

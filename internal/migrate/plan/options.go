@@ -3,6 +3,7 @@ package plan
 import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloudinit"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -12,6 +13,7 @@ type Options struct {
 	To                 cluster.DNSMode // default: None
 	Via                Executor        // default: Terraform if it seems to manage the cluster, else Kops
 	Endpoints          Endpoints       // default: Balancer
+	ToKops             kops.Release    // default: kops.MigrationRelease
 	NoTemporaryChanges bool
 	CreateBalancer     bool // implied where the spec has a load balancer
 	// MaxAway limits the workers that are away at once in all groups together. Default: the spec's rollingUpdate.

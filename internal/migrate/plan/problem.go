@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -13,9 +14,9 @@ type Executor string
 
 // The executors.
 const (
-	// Kops: kOps 1.36 with the cloud's API. Its update is one large step.
+	// Kops: kOps with the cloud's API. Its update is one large step.
 	Kops Executor = "kops"
-	// Terraform: the files that kOps 1.36 generates are applied target by target.
+	// Terraform: the files that kOps generates are applied target by target.
 	Terraform Executor = "terraform"
 	// Lab: steps have no side effects.
 	Lab Executor = "lab"
@@ -44,6 +45,9 @@ type Problem struct {
 	To        cluster.DNSMode `json:"to"` // Gossip, Hybrid or None
 	Via       Executor        `json:"via"`
 	Endpoints Endpoints       `json:"endpoints"`
+
+	// ToKops is the release that migrates, unless that is [kops.MigrationRelease]. See [Problem.Release].
+	ToKops kops.Release `json:"toKops,omitempty"`
 
 	// ResourceGroup is the cluster's on Azure, if the spec names one.
 	ResourceGroup string `json:"resourceGroup,omitempty"`
@@ -111,7 +115,7 @@ type Problem struct {
 // Options returns the options that the plan was made with, so that a later observation is modeled the same way.
 func (p Problem) Options() Options {
 	return Options{
-		To: p.To, Via: p.Via, Endpoints: p.Endpoints, NoTemporaryChanges: p.NoTemporaryChanges, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
+		To: p.To, ToKops: p.ToKops, Via: p.Via, Endpoints: p.Endpoints, NoTemporaryChanges: p.NoTemporaryChanges, CreateBalancer: p.CreateBalancer, MaxAway: p.Limit(),
 		Planned: true, PreserveHosts: p.PreserveHosts,
 	}
 }
@@ -123,6 +127,9 @@ func (p Problem) ReplanCommand(t shell.Target) shell.Line {
 		command = shell.Command("muster plan -f MANIFEST")
 	}
 	command = command.Flag("--to", string(p.To))
+	if p.IsDirect() {
+		command = command.Flag("--to-kops", p.ToKops.String())
+	}
 	if p.Via != Kops || p.DespiteTerraform != "" {
 		command = command.Flag("--via", string(p.Via))
 	}

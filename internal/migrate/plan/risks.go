@@ -8,6 +8,9 @@ import (
 // risks returns what the operator accepts with the plan, and its proof does not cover.
 func (p *Problem) risks() []string {
 	all := slices.Clone(p.Caveats)
+	if p.IsDirect() {
+		all = append(all, DirectWayCaveat)
+	}
 	if p.DespiteTerraform != "" {
 		all = append(all, p.TerraformRisk())
 	}

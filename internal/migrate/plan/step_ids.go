@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -59,7 +58,7 @@ type stepTraits struct {
 	// summary is a few words for the overview of a plan; empty for temporary changes and replacements.
 	summary string
 
-	updates  cluster.Role // the role whose launch templates it updates with kOps 1.36
+	updates  cluster.Role // the role whose launch templates it updates with the kOps that migrates
 	restores cluster.Role // the role whose launch templates it restores with the previous kOps
 	replaces cluster.Role // the role whose nodes it replaces
 	edit     SpecEdit
@@ -131,8 +130,8 @@ var stepTable = []stepTraits{
 	{id: StepReleaseDNSController, usedIn: inRollback, needsAPI: true, keepsTemplates: true},
 
 	{id: StepRestoreWorkers, usedIn: inRollback, applies: true, restores: cluster.RoleNode},
-	{id: StepUpdateWorkers, usedIn: inMigration, applies: true, summary: updateSummary + " and IAM policies", updates: cluster.RoleNode},
-	{id: StepUpdateWorkersHeld, usedIn: inMigration, summary: updateSummary, updates: cluster.RoleNode, skipsIAM: true},
+	{id: StepUpdateWorkers, usedIn: inMigration, applies: true, summary: "with its add-ons and IAM policies", updates: cluster.RoleNode},
+	{id: StepUpdateWorkersHeld, usedIn: inMigration, summary: "with its add-ons", updates: cluster.RoleNode, skipsIAM: true},
 	{id: StepRestoreControlPlane, usedIn: inRollback, applies: true, restores: cluster.RoleControlPlane},
 	{id: StepUpdateControlPlane, usedIn: inMigration, applies: true, updates: cluster.RoleControlPlane},
 	{id: StepRollControlPlane, usedIn: inAnyPlan, replaces: cluster.RoleControlPlane},
@@ -147,8 +146,6 @@ var stepTable = []stepTraits{
 }
 
 const classicLoadBalancer = "the Classic Load Balancer"
-
-var updateSummary = "update to kOps " + kops.MigrationRelease.String() + ", with its add-ons"
 
 // StepIDs returns the ID of every step.
 func StepIDs() []StepID {
@@ -183,10 +180,16 @@ func (id StepID) traits() stepTraits {
 	return stepTraits{}
 }
 
-// Summary returns a few words on what the step does, for the overview of a plan; empty if that does not mention it.
-func (id StepID) Summary() string { return id.traits().summary }
+// Summary returns a few words on what a step does, for the overview of a plan; empty if that does not mention it.
+func (p Problem) Summary(id StepID) string {
+	t := id.traits()
+	if t.updates == cluster.RoleNode {
+		return "update to kOps " + p.Release().String() + ", " + t.summary
+	}
+	return t.summary
+}
 
-// Updates returns the role whose launch templates the step updates with kOps 1.36, or "".
+// Updates returns the role whose launch templates the step updates with the kOps that migrates, or "".
 func (id StepID) Updates() cluster.Role { return id.traits().updates }
 
 // Restores returns the role whose launch templates the step restores with the previous kOps, or "".

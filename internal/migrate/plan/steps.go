@@ -30,7 +30,10 @@ func (p *Problem) steps() []Step {
 	if p.UpdatesAllRoles() {
 		all, cleanup = p.withAllRoleUpdates(all), p.withAllRoleUpdates(cleanup)
 	}
-	return append(p.withHostsSteps(all), cleanup...)
+	if all = append(p.withHostsSteps(all), cleanup...); p.IsDirect() {
+		return p.withDirectPreconditions(all)
+	}
+	return all
 }
 
 // forwardSteps returns the steps that a plan for the problem may consist of; a detour

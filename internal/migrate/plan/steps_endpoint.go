@@ -28,7 +28,7 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 		},
 
 		how: append(lists.Map(p.Caveats, func(c string) string { return "note: " + c }),
-			"you: set "+p.BalancerField()+", then run with your current kOps, not 1.36: "+p.kopsUpdateLine(Update{})),
+			"you: set "+p.BalancerField()+", then run with your current kOps, not "+p.Release().String()+": "+p.kopsUpdateLine(Update{})),
 		terraform: func(w Workspace) shell.Script {
 			edit := shell.Script{Notes: append(slices.Clone(p.Caveats), "First set "+p.BalancerField()+" with kops edit cluster or kops replace.")}
 			return edit.Then(p.applyScript(w, StepMakeBalancer, false)).Then(p.attachScript(w))

@@ -114,7 +114,7 @@ func (p *Problem) updateControlPlaneTemplatesStep() Step {
 		t.Why = "the old launch templates need IAM permissions that kOps 1.36 removes; no node is replaced"
 	}
 	if p.Via == Kops {
-		t.Title, t.Why = "update all launch templates", "new nodes of every role get the configuration of kOps 1.36; no node is replaced"
+		t.Title, t.Why = "update all launch templates", "new nodes of every role get the configuration of kOps "+p.Release().String()+"; no node is replaced"
 		t.preconditions = []condition{specUnchanged, endpointsVerified, hasAPIAddress}
 		t.phases = append(t.phases, renderWorkerTemplates((*Problem).RenderedClass))
 	}

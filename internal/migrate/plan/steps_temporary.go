@@ -111,7 +111,7 @@ func (p *Problem) addTemporaryIAMPolicyStep() Step {
 	return Step{
 		ID:        StepAddPolicy,
 		Title:     "add a temporary IAM policy to the nodes' roles",
-		Why:       "the first update by kOps 1.36 removes IAM permissions that old nodes need to boot",
+		Why:       "the first update by kOps " + p.Release().String() + " removes IAM permissions that old nodes need to boot",
 		Undo:      StepRemovePolicy,
 		Temporary: true,
 		Cost:      Cost{Risk: 1, Minutes: 1},

@@ -99,7 +99,10 @@ func (p *Problem) needsPatch(id StepID) bool {
 	if p.Cloud != cluster.AWS || p.Endpoints != Balancer || p.To == cluster.Gossip {
 		return false
 	}
-	return id.Restores() == "" || p.From == cluster.Hybrid
+	if id.Restores() != "" {
+		return p.From == cluster.Hybrid
+	}
+	return !p.Release().Has(kops.TerraformHasAddresses)
 }
 
 // proveScript returns a command for a worker of each group that fails unless it reaches every address.

@@ -19,7 +19,7 @@ type Update struct {
 	SecurityOnly bool
 	// Prune also deletes what kOps otherwise leaves for a later update.
 	Prune bool
-	// Downgrade means that the previous kOps runs it, after kOps 1.36 has updated the cluster.
+	// Downgrade means that the previous kOps runs it, after a newer one has updated the cluster.
 	Downgrade bool
 }
 

@@ -11,7 +11,7 @@ import (
 // running cluster shows. A field that is not set is printed as a placeholder in capitals, or as the binary's usual
 // name.
 type Workspace struct {
-	// Target has kOps 1.36 as its binary.
+	// Target has the kOps that migrates as its binary.
 	shell.Target
 	// KopsBefore is the binary of the kOps that a rollback restores with.
 	KopsBefore string

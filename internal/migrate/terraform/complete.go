@@ -42,14 +42,14 @@ func BalancerOf(seen *cloud.Observation) (Balancer, error) {
 }
 
 // Cluster returns the cluster that the directory is for, by the spec that kOps
-// completed. It fails if another release than 1.36 wrote it, and if kOps leaves no
+// completed. It fails if a release before 1.36 wrote it, and if kOps leaves no
 // address out: on another cloud, or where workers do not boot with addresses.
 func (d *Dir) Cluster() (*cluster.Cluster, error) {
 	switch r, version, err := d.release(); {
 	case err != nil:
 		return nil, err
-	case !r.Has(kops.Hybrid):
-		return nil, fmt.Errorf("%s was written by kOps %s; Muster patches only files that kOps 1.36 generated", d.Path, version)
+	case r < kops.MigrationRelease:
+		return nil, fmt.Errorf("%s was written by kOps %s; generate it with kOps %s or later", d.Path, version, kops.MigrationRelease)
 	}
 	spec, err := d.spec()
 	if err != nil {
@@ -76,6 +76,9 @@ func (d *Dir) Complete(lb Balancer) ([]Change, error) {
 	if err != nil {
 		return nil, err
 	}
+	if r, version, _ := d.release(); r.Has(kops.TerraformHasAddresses) { // Cluster has read it
+		return nil, d.checkHasAddresses(groups, version)
+	}
 	w := desiredAddresses{spec: spec}
 	if err := w.resolve(lb); err != nil {
 		return nil, err
@@ -91,6 +94,14 @@ func (d *Dir) Complete(lb Balancer) ([]Change, error) {
 	// Scripts come first: a script that has the hash of what is still to be written is
 	// recognized, a configuration whose old hash is lost is not.
 	return slices.DeleteFunc(append(scripts, configs...), func(c Change) bool { return bytes.Equal(c.Old, c.New) }), nil
+}
+
+// checkHasAddresses fails if a kOps that writes the addresses itself has found none.
+func (d *Dir) checkHasAddresses(groups []group, version string) error {
+	if slices.ContainsFunc(groups, func(g group) bool { return g.Role == cluster.RoleNode && len(g.APIServerIPs) == 0 }) {
+		return fmt.Errorf("%s was generated before the load balancer existed; generate it again, and kOps %s writes the addresses itself", d.Path, version)
+	}
+	return nil
 }
 
 // desiredAddresses are the values that kOps generates when it knows the load balancer's addresses.

@@ -66,11 +66,14 @@ func AnyRelease(p plan.Problem) Step { return Step{ID: plan.StepMakeBalancer, Pr
 
 func (s Step) restoresPreMigrationTemplates() bool { return s.ID.Restores() != "" }
 
-// exposes reports whether the step adds kops-controller's port to the load balancer, which happens before the spec is changed.
+// exposes reports whether the step adds kops-controller's port to the load balancer, which can happen before the spec is changed.
 func (s Step) exposes() bool { return s.ID == plan.StepExpose }
 
 // ownsDeletion reports whether deleting a resource is the purpose of a step.
 func (d *Dir) ownsDeletion(s Step, address, resource string) bool {
+	if slices.Contains(d.emptiedPolicies(s), address) {
+		return s.ID == plan.StepNarrow || s.ID == s.finalStep()
+	}
 	switch s.ID {
 	case plan.StepDropClassic:
 		return slices.Contains(d.classicBalancers(s), address)
@@ -159,6 +162,8 @@ func (d *Dir) Targets(s Step) ([]string, error) {
 		return []string{s.Module}, nil
 	case s.ID == plan.StepDropClassic:
 		targets = d.classicBalancers(s)
+	case s.ID == plan.StepNarrow:
+		targets = d.emptiedPolicies(s)
 	}
 	for _, r := range d.selectResources(s, st) {
 		targets = append(targets, s.address(r))
@@ -175,6 +180,20 @@ func (d *Dir) classicBalancers(s Step) (addresses []string) {
 	for _, r := range d.resources {
 		if name, ok := strings.CutPrefix(r.address, "aws_lb.api-"); ok {
 			addresses = append(addresses, s.address(&resource{address: "aws_elb.api-" + name}))
+		}
+	}
+	return addresses
+}
+
+// emptiedPolicies returns the addresses in Terraform's state of the inline policies of workers and bastions that the files no longer
+// have. kOps leaves out a policy without statements (v1.37.0:pkg/model/iam/iam_builder.go, AsJSON).
+func (d *Dir) emptiedPolicies(s Step) (addresses []string) {
+	for _, r := range d.resources {
+		name, isRole := strings.CutPrefix(r.address, "aws_iam_role.")
+		policy := &resource{address: "aws_iam_role_policy." + name}
+		if isRole && (strings.HasPrefix(name, "nodes-") || strings.HasPrefix(name, "bastions-")) &&
+			!slices.ContainsFunc(d.resources, func(r *resource) bool { return r.address == policy.address }) {
+			addresses = append(addresses, s.address(policy))
 		}
 	}
 	return addresses

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit/probe"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -65,11 +66,21 @@ type Verdict struct {
 	Unread []string
 	// API is the context that was tried. Unless it was used, its Err says why not.
 	API preflight.API
+
+	ask plan.Options
 }
 
 // CanStart reports whether there is a plan with steps that Muster can run, and nothing is known or could be hidden that forbids running it.
 func (v Verdict) CanStart() bool {
 	return len(v.Plan.Steps) > 0 && v.PlanErr == nil && len(v.Blockers)+len(v.Unread) == 0 && v.Report.Run == nil && !v.Report.ByHand
+}
+
+// CanStartWith reports whether the same migration could start with another release of kOps. It does not read the cluster again.
+func (v Verdict) CanStartWith(ctx context.Context, seen *observe.Cluster, r kops.Release, accepted []audit.Acceptance) bool {
+	v.ask.ToKops = r
+	v.findPlan(ctx, seen, Options{Ask: v.ask})
+	v.audit(seen, accepted)
+	return v.CanStart()
 }
 
 // Warnings returns the findings that do not block the migration, and that the operator should act on before it starts.
@@ -118,7 +129,8 @@ func (v *Verdict) audit(seen *observe.Cluster, accepted []audit.Acceptance) {
 
 // findPlan sets the planner's part of the verdict, and adds to the audit's input what the planner has found.
 func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options) {
-	o.Ask.Shell = v.Input.Shell()
+	o.Ask.Shell, v.Input.ToKops = v.Input.Shell(), o.Ask.ToKops
+	v.ask = o.Ask
 	if v.Problem, v.Facts, v.PlanErr = seen.Problem(o.Ask); v.PlanErr != nil {
 		v.Problem = observe.ProblemOfSpec(v.Input, o.Ask)
 	}

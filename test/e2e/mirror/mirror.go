@@ -110,7 +110,7 @@ func (m *Mirror) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-var kopsBinary = regexp.MustCompile(`^/binaries/kops/(\d+\.\d+)\.\d+/linux/\w+/([\w-]+)$`)
+var kopsBinary = regexp.MustCompile(`^/binaries/kops/(\d+\.\d+)\.\d+/linux/\w+/([\w.-]+)$`)
 
 // download returns what writes the file at a URL's path, or nil if there is none.
 func (m *Mirror) download(file string) func(io.Writer) error {
@@ -128,11 +128,11 @@ func (m *Mirror) download(file string) func(io.Writer) error {
 	case name == "runc.amd64":
 		return copyFile(m.e2e("fake"))
 	case strings.HasPrefix(name, "containerd-"):
-		return gzipped(archive{copies: map[string]string{
-			"bin/containerd":              m.e2e("containerd/containerd"),
-			"bin/containerd-shim-runc-v2": m.e2e("containerd/containerd-shim-runc-v2"),
-			"bin/ctr":                     m.e2e("containerd/ctr"),
-		}}.write)
+		copies := map[string]string{}
+		for _, program := range []string{"containerd", "containerd-shim-runc-v2", "ctr"} {
+			copies["bin/"+program] = m.e2e("containerd-" + minorRelease.FindString(name) + "/" + program)
+		}
+		return gzipped(archive{copies: copies}.write)
 	}
 	return nil
 }

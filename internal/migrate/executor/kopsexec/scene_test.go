@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
@@ -94,7 +95,7 @@ func newScene(t *testing.T, name, state string) *scene {
 	err = os.WriteFile(before, []byte("#!/bin/sh\nMUSTER_KOPS_VERSION=1.35.2 exec "+s.kops+" \"$@\"\n"), 0o700)
 	must()
 	s.find = func(version string) *kopsbin.Kops {
-		k, err := kopsbin.Find(t.Context(), s.kops, state)
+		k, err := kopsbin.Find(t.Context(), s.kops, state, kops.MigrationRelease)
 		if version != "1.36.2" {
 			k, err = kopsbin.FindForRollback(t.Context(), before, state, plan.Problem{}, nil, version)
 		}

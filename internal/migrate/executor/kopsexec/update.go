@@ -112,12 +112,13 @@ func (up updater) newNodesJoinGate() reconcile.Gate {
 }
 
 func (up updater) updateControlPlane(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
-	none, name := up.rendersNone(w, s), "the control plane's launch templates are from kOps 1.36"
+	release := up.env.Problem.Release()
+	none, name := up.rendersNone(w, s), "the control plane's launch templates are from kOps "+release.String()
 	if none {
 		name += " and do not use gossip"
 	}
 	rendered := func(_ context.Context, w step.Snapshot) (journal.Verdict, string) {
-		return checkControlPlaneTemplates(w, none)
+		return checkControlPlaneTemplates(w, release, none)
 	}
 	if v, _ := rendered(ctx, w); v == journal.Pass && up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
 		return nil, nil
@@ -129,9 +130,9 @@ func (up updater) updateControlPlane(ctx context.Context, w step.Snapshot, s pla
 	return []reconcile.Action{up.updateAction(s, append(gates, up.newNodesJoinGate())...)}, nil
 }
 
-// checkControlPlaneTemplates checks that kOps 1.36 has rendered the control plane's launch templates and, if none is
+// checkControlPlaneTemplates checks that a release has rendered the control plane's launch templates and, if none is
 // set, that they do not use gossip.
-func checkControlPlaneTemplates(w step.Snapshot, none bool) (journal.Verdict, string) {
+func checkControlPlaneTemplates(w step.Snapshot, release kops.Release, none bool) (journal.Verdict, string) {
 	groups, old := w.GroupsOf(cluster.RoleControlPlane), problem.OldNodeupGroups(w.Spec, w.Cloud)
 	for _, g := range groups {
 		config, known := w.Configs[g.Name]
@@ -144,12 +145,12 @@ func checkControlPlaneTemplates(w step.Snapshot, none bool) (journal.Verdict, st
 			return journal.Unknown, "the user data of " + g.Name + " could not be read"
 		}
 		// OldNodeupGroups leaves out the groups that have their own instance profile.
-		if r, err := kops.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r.Has(kops.OldNodeup) {
+		if r, err := kops.ParseRelease(cmp.Or(g.Template.Boot.KopsVersion, w.Version)); err == nil && r < release {
 			old = append(old, g)
 		}
 	}
 	if len(old) > 0 {
-		return journal.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps 1.36"
+		return journal.Fail, "the launch template of " + old[0].Name + " does not run nodeup of kOps " + release.String()
 	}
 	return journal.Pass, "in " + humanize.Count(len(groups), "instance group")
 }

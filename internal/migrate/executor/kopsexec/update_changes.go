@@ -36,10 +36,10 @@ func (up updater) rewrittenRoles(w step.Snapshot, s plan.Planned, updated []clus
 	if s.Reverts {
 		return roleChanges(w, "restore its policy, if that differs", every...)
 	}
-	const detail = "policy of kOps 1.36"
+	detail := "policy of kOps " + up.env.Problem.Release().String()
 	hasOldPolicy := func(s plan.Start) bool { return s.State.ControlPlaneOldNodeup || s.State.WorkersCanListInstances }
 	switch {
-	case !slices.ContainsFunc(up.env.Problem.Starts, hasOldPolicy), s.ID.SkipsIAM():
+	case !slices.ContainsFunc(up.env.Problem.Starts, hasOldPolicy) && !up.env.Problem.IsDirect(), s.ID.SkipsIAM():
 	case up.env.ViaTerraform() && s.ID.Updates() == cluster.RoleControlPlane:
 		return roleChanges(w, detail, updated...)
 	case !up.env.ViaTerraform() && !up.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" && !id.SkipsIAM() }):

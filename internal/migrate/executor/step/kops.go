@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec/tfbin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
@@ -73,7 +72,7 @@ func (e *Env) RunLastKops(ctx context.Context, w Snapshot, logf func(string), ar
 		return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf))
 	}
 	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
-		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, kops.MigrationRelease)
+		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, e.Problem.Release())
 }
 
 // LastKops returns the kOps that last updated the cluster, or nil if it is not available.

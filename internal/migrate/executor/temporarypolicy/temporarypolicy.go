@@ -1,4 +1,4 @@
-// Package temporarypolicy has the steps that keep the IAM permissions with which old nodes boot, while kOps 1.36 has removed them.
+// Package temporarypolicy has the steps that keep the IAM permissions with which old nodes boot, while a newer kOps has removed them.
 package temporarypolicy
 
 import (
@@ -53,7 +53,7 @@ func Find(env *step.Env, w step.Snapshot) (workers, controlPlane bool) {
 	return workers, controlPlane
 }
 
-// rolesNeedingPolicy returns the IAM roles from which kOps 1.36 removes a permission that a node needs to boot, with the kind of node.
+// rolesNeedingPolicy returns the IAM roles from which the new kOps removes a permission that a node needs to boot, with the kind of node.
 func (p temporaryPolicy) rolesNeedingPolicy(w step.Snapshot) (map[string]cluster.Role, error) {
 	roles := map[string]cluster.Role{}
 	noneGossips, _ := p.env.InAllStates(w, func(s plan.State) bool { return !(s.RunningWorkers | s.WorkerTemplates).Has(plan.Gossip) })
@@ -75,7 +75,7 @@ func (p temporaryPolicy) rolesNeedingPolicy(w step.Snapshot) (map[string]cluster
 }
 
 // document returns the permissions that a node of kOps 1.35 in a gossip cluster needs to boot and that
-// kOps 1.36 no longer grants.
+// the new kOps no longer grants.
 func (p temporaryPolicy) document(w step.Snapshot, role cluster.Role) (string, error) {
 	state := ""
 	for _, g := range w.Cloud.Groups {
@@ -93,10 +93,10 @@ func (p temporaryPolicy) document(w step.Snapshot, role cluster.Role) (string, e
 	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
 	before := iam.Terms{Role: role, DNSMode: cluster.Gossip, Release: kops.LastGossipOnlyRelease, Cluster: p.env.Problem.Cluster, Partition: partition, State: state}
 	after := before
-	after.DNSMode, after.Release = cluster.None, kops.MigrationRelease
+	after.DNSMode, after.Release = cluster.None, p.env.Problem.Release()
 	kept := iam.Needs(after)
 	needs := slices.DeleteFunc(iam.Needs(before), func(n iam.Need) bool {
-		return n.Caller != "nodeup" && !n.Boot || slices.ContainsFunc(kept, func(k iam.Need) bool { return k.Name == n.Name })
+		return n.Caller != "nodeup" && n.Caller != "etcd-manager" && !n.Boot || slices.ContainsFunc(kept, func(k iam.Need) bool { return k.Name == n.Name })
 	})
 	document, err := iam.JSON(iam.PolicyOf(needs))
 	return string(document), err

@@ -9,12 +9,12 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// blockers returns why no order of steps can work: parts of the spec that kOps 1.36 refuses, or a release r that cannot
+// blockers returns why no order of steps can work: parts of the spec that kOps refuses, or a release r that cannot
 // have produced the cluster.
 func (p builder) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	gossips := func(t cluster.DNSMode) bool { return t == cluster.Gossip || t == cluster.Hybrid }
 	switch {
-	case r.Has(kops.Gossip):
+	case r.Has(kops.Gossip), r == p.Release():
 	case gossips(p.From):
 		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, kops.MigrationRelease)}
 	case gossips(p.To):
@@ -22,6 +22,9 @@ func (p builder) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	}
 	if p.From == cluster.Public || p.From == cluster.Private {
 		return []string{fmt.Sprintf("the cluster uses a %s DNS zone, not gossip, and Muster does not migrate such clusters", p.From)}
+	}
+	if all = p.directBlockers(c); len(all) > 0 {
+		return all
 	}
 	all = p.karpenterBlockers(c)
 	if why := p.cloudBlocker(c); why != "" {
@@ -31,7 +34,7 @@ func (p builder) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	if minor, ok := c.KubernetesMinor(); ok && minor < oldest && p.From != p.To && p.Via != plan.Lab && !p.Options().LeavesGossip(p.From) {
 		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; %s prints the upgrade path", kops.MigrationRelease, oldest, p.shell.Muster("audit cluster").Add("--ready-for %s", kops.MigrationRelease)))
 	}
-	for _, f := range c.Refusals(p.To, kops.MigrationRelease) {
+	for _, f := range c.Refusals(p.To, p.Release()) {
 		switch f.Code {
 		case cluster.CodeNoLoadBalancer, cluster.CodeLoadBalancerClass, cluster.CodeBecomesHybrid, cluster.CodeWorkersStripped:
 			continue // the search decides these more precisely

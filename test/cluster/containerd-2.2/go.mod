@@ -1,4 +1,4 @@
-module github.com/muster-dev/muster/test/cluster/containerd
+module github.com/muster-dev/muster/test/cluster/containerd-2.2
 
 go 1.26.3
 

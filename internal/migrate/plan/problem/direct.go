@@ -1,0 +1,38 @@
+package problem
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+// directBlockers returns why a cluster cannot go the direct way, if the problem asks for that.
+func (p builder) directBlockers(c *cluster.Cluster) (all []string) {
+	r := p.Release()
+	block := func(applies bool, format string, args ...any) {
+		if applies && p.IsDirect() {
+			all = append(all, fmt.Sprintf(format, args...)+"; leave out --to-kops, and upgrade kOps after the migration")
+		}
+	}
+	block(c.Cloud != cluster.AWS, "Muster migrates with kOps %s only on AWS", r)
+	block(p.Endpoints == plan.Addresses, "Muster migrates with kOps %s only to a load balancer, not to floating IPs", r)
+	block(slices.ContainsFunc(c.Groups, func(g cluster.Group) bool { return g.Karpenter }), "Muster does not migrate Karpenter's nodes with kOps %s", r)
+	minor, known := c.KubernetesMinor()
+	block(known && minor < kops.OldestKubernetes(r), "kOps %s needs at least Kubernetes 1.%d", r, kops.OldestKubernetes(r))
+	for _, f := range c.Refusals(cluster.None, r) {
+		block(f.Code == cluster.CodeGossipFields, "kOps %s refuses %s, which nodes need in order to gossip after a rollback", r, f.Path)
+	}
+	return all
+}
+
+// blockDowngrade blocks a plan that has to update the control plane, if a newer kOps than its own has updated the workers. An aborted
+// run of the direct way leaves that behind.
+func (p builder) blockDowngrade(last kops.Release) {
+	mayBeUpdated := slices.ContainsFunc(p.Starts, func(s plan.Start) bool { return s.State.ControlPlaneTemplateNoGossip })
+	if last > p.Release() && p.From == cluster.None && !mayBeUpdated {
+		p.Blocked = append(p.Blocked, fmt.Sprintf("kOps %s has updated the cluster, so kOps %s refuses it; pass --to-kops %[1]s", last, p.Release()))
+	}
+}
