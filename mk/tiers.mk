@@ -45,7 +45,7 @@ ifeq ($(RUN),)
 	$(if $(FULL),$(RACE) -tag race_sample -- $(RACEFLAGS))
 endif
 
-test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade),bin/kops-1.37)
+test-kops: build kubernetes kops samples $(if $(call in-full,test/terraform),opentofu) $(if $(call in-full,test/upgrade test/order test/terraform),bin/kops-1.37)
 test-kops: #> the real kOps, API server and OpenTofu on emulated clouds, with fake nodes (root)
 	$(PROGRAMS) $(TIER) -tag kops $(FOLDERS) -- -timeout 4h | $(FIGURES)
 

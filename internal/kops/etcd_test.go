@@ -13,6 +13,7 @@ func TestLacksEtcd(t *testing.T) {
 		{"1.35.1", "3.6.11", false},
 		{"1.35.1", "3.6.12", true},
 		{"1.35.2", "3.6.12", false},
+		{"1.36.2", "3.6.16", true},
 	} {
 		if got := LacksEtcd(tt.kops, tt.etcd); got != tt.want {
 			t.Errorf("LacksEtcd(%s, %s) = %t", tt.kops, tt.etcd, got)

@@ -263,6 +263,12 @@ func differencesIntroducedIn137() []difference {
 			source: "v1.37.0:pkg/model/components/etcdmanager/model.go:283",
 		},
 		{
+			id: "containerd-server-additions", since: Release137, impact: Breaks, find: inEachGroup(additionsOfVersion3),
+			why:    "writes containerd 2.3's configuration in a newer format, in which containerd ignores these settings of its sockets and metrics",
+			fix:    "keep the old keys until the upgrade is over, and add these with the same values: ",
+			source: "v1.37.0:nodeup/pkg/model/containerd.go, containerdConfigVersion",
+		},
+		{
 			id: "containerd-2.1-of-image", since: Release137, impact: MayBreak, find: inEachGroup(containerdOfImage),
 			why:    "needs containerd 2.1 or newer in the image",
 			fix:    "check the nodes' CONTAINER-RUNTIME in kubectl get nodes -o wide",

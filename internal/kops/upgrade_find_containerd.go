@@ -159,22 +159,53 @@ func (k tomlKey) inVersion3() tomlKey {
 	return append(tomlKey{"plugins", runtimePlugin}, rest...)
 }
 
+// inVersion4 returns the key that a setting of configuration version 3 has in version 4, in which containerd's servers are plugins
+// (serviceMigrate in containerd v2.3.6:cmd/containerd/server/config/config.go).
+func (k tomlKey) inVersion4() tomlKey {
+	if len(k) != 2 {
+		return k
+	}
+	const server = "io.containerd.server.v1."
+	switch table, field := k[0], k[1]; {
+	case table == "metrics" && field == "grpc_histogram":
+		return tomlKey{"plugins", "io.containerd.metrics.v1.grpc-prometheus", field}
+	case table == "grpc" && strings.HasPrefix(field, "tcp_"):
+		return tomlKey{"plugins", server + "grpc-tcp", strings.TrimPrefix(field, "tcp_")}
+	case table == "metrics", table == "grpc", table == "ttrpc", table == "debug" && slices.Contains([]string{"address", "uid", "gid"}, field):
+		return tomlKey{"plugins", server + table, field}
+	}
+	return k
+}
+
 // configAdditions returns the two places from which a group's nodes get configAdditions.
 func (s subject) configAdditions(g InstanceGroup) []match {
 	return []match{s.field("containerd", "configAdditions"), g.field("containerd", "configAdditions")}
 }
 
-// additionsOfVersion2 finds the keys that have moved, unless the spec has the new key too.
-func additionsOfVersion2(s subject, g InstanceGroup) (all []match) {
+func additionsOfVersion2(s subject, g InstanceGroup) []match {
 	if generates, forContainerd2 := s.generatesConfig(g); !generates || !forContainerd2 {
 		return nil
 	}
+	return s.movedAdditions(g, tomlKey.inVersion3)
+}
+
+// additionsOfVersion3 concerns the groups that get containerd 2.3 or later from kOps, which is its default.
+func additionsOfVersion3(s subject, g InstanceGroup) []match {
+	generates, _ := s.generatesConfig(g)
+	if !generates || s.usesImageContainerd(g) || parseSemver(s.effectiveField(g, "containerd", "version").Text()).before(2, 3) {
+		return nil
+	}
+	return s.movedAdditions(g, tomlKey.inVersion4)
+}
+
+// movedAdditions finds the keys that have moved, unless the spec has the new key too.
+func (s subject) movedAdditions(g InstanceGroup, move func(tomlKey) tomlKey) (all []match) {
 	places := s.configAdditions(g)
 	present := append(additionKeys(places[0].Field), additionKeys(places[1].Field)...)
 	for _, m := range places {
 		var missing []string
 		for _, key := range additionKeys(m.Field) {
-			if moved := key.inVersion3(); !slices.ContainsFunc(present, func(k tomlKey) bool { return slices.Equal(k, moved) }) {
+			if moved := move(key); !slices.ContainsFunc(present, func(k tomlKey) bool { return slices.Equal(k, moved) }) {
 				missing = append(missing, moved.String())
 			}
 		}

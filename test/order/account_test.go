@@ -46,10 +46,10 @@ const kopsTimeout = 4 * time.Minute
 // account is the emulated AWS account, with one cluster.
 type account struct {
 	*testing.T
-	cluster          string
-	config           aws.Config
-	store            store.Store
-	kops135, kops136 *kopsbin.Kops
+	cluster            string
+	config             aws.Config
+	store              store.Store
+	kops135, kopsAfter *kopsbin.Kops
 }
 
 // create empties the account, and has kOps 1.35 create a cluster.
@@ -66,7 +66,7 @@ func create(t *testing.T, emulator string, v variant) *account {
 	must(t, err)
 	a.store, err = open.Store(t.Context(), "s3://"+stateBucket, open.Config{Getenv: os.Getenv})
 	must(t, err)
-	a.kops135, a.kops136 = a.findKops("KOPS_BEFORE", kops.Release135), a.findKops("KOPS", kops.Release136)
+	a.kops135, a.kopsAfter = a.findKops(kops.Release135), a.findKops(v.release())
 
 	var manifest []byte
 	a.cluster, manifest = v.manifest(t)
@@ -76,8 +76,8 @@ func create(t *testing.T, emulator string, v variant) *account {
 	return a
 }
 
-func (a *account) findKops(variable string, r kops.Release) *kopsbin.Kops {
-	k, err := kopsbin.FindRelease(a.Context(), fixture.Env(a.T, variable), "s3://"+stateBucket, r)
+func (a *account) findKops(r kops.Release) *kopsbin.Kops {
+	k, err := kopsbin.FindRelease(a.Context(), filepath.Join(fixture.Env(a.T, "KOPS_BINARIES"), "kops-"+r.String()), "s3://"+stateBucket, r)
 	must(a.T, err)
 	return k
 }

@@ -60,7 +60,7 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 				results = append(results, "order "+v.name+" "+result)
 			})
 			a := create(t, emulator, v)
-			pl := a.plan()
+			pl := a.plan(v.toKops)
 			if refusal := a.checkLimitedUpdates(pl); refusal != "" || v.refusal != "" {
 				if result = "refused"; v.refusal == "" || !strings.Contains(refusal, v.refusal) {
 					t.Errorf("the refusal is %q, want %q", refusal, v.refusal)
@@ -71,7 +71,7 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 
 			reference := create(t, emulator, v)
 			reference.setDNSType("None")
-			reference.update(reference.kops136, plan.Update{})
+			reference.update(reference.kopsAfter, plan.Update{})
 			if diff := cmp.Diff(reference.describe(), got); diff != "" {
 				t.Errorf("(-one unlimited update +the plan's updates):\n%s", diff)
 			}
@@ -80,12 +80,12 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 }
 
 // plan returns the plan from gossip to None that follows from the spec.
-func (a *account) plan() plan.Plan {
+func (a *account) plan(toKops kops.Release) plan.Plan {
 	stored, err := store.Read(a.Context(), a.store, a.cluster)
 	must(a.T, err)
 	c, err := stored.Parse()
 	must(a.T, err)
-	p := problem.FromSpec(c, kops.Release135, plan.Options{To: cluster.None})
+	p := problem.FromSpec(c, kops.Release135, plan.Options{To: cluster.None, ToKops: toKops})
 	p.Blocked = nil // those are about nodes, which do not run here
 	pl, err := plan.Find(a.Context(), p)
 	must(a.T, err)
@@ -98,12 +98,12 @@ func (a *account) plan() plan.Plan {
 // checkLimitedUpdates makes the check that precedes step 1.
 func (a *account) checkLimitedUpdates(pl plan.Plan) (refusal string) {
 	request := preview.Request{Store: a.store, Cluster: a.cluster, Edits: preview.Edits{Set: []string{"spec.topology.dns.type=None"}}}
-	unlimited, err := preview.Run(a.Context(), a.kops136, request)
+	unlimited, err := preview.Run(a.Context(), a.kopsAfter, request)
 	if refused, ok := errors.AsType[*preview.RefusedError](err); ok {
 		return refused.Error()
 	}
 	must(a.T, err)
-	refusal, err = preview.CheckLimitedUpdates(a.Context(), a.kops136, request, pl, unlimited)
+	refusal, err = preview.CheckLimitedUpdates(a.Context(), a.kopsAfter, request, pl, unlimited)
 	must(a.T, err)
 	return refusal
 }
@@ -118,13 +118,13 @@ func (a *account) migrate(pl plan.Plan) map[string]string {
 	var between []map[string]string
 	for _, s := range pl.Steps {
 		for _, u := range pl.Problem.Updates(s.ID) {
-			a.update(a.kops136, u)
+			a.update(a.kopsAfter, u)
 			between = append(between, a.describe())
 		}
 	}
 
 	must(a.T, etcd.Unpin(a.Context(), func(string) {}))
-	a.update(a.kops136, plan.Update{})
+	a.update(a.kopsAfter, plan.Update{})
 	for name, version := range a.templateVersions() {
 		if version > versions[name]+1 {
 			a.Errorf("launch template %s has changed more than once, so its nodes would be replaced twice", name)

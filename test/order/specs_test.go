@@ -14,6 +14,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -28,7 +30,10 @@ type variant struct {
 	edit func(spec object, groups []object) []object
 	// refusal is a part of the reason for which Muster has to refuse the cluster.
 	refusal string
+	toKops  kops.Release // as in a plan
 }
+
+func (v variant) release() kops.Release { return plan.Problem{ToKops: v.toKops}.Release() }
 
 // loadedVariant is the only one that runs with -short.
 const loadedVariant = "bastion-autoscaler-warm-pool"
@@ -40,6 +45,9 @@ func variants() []variant {
 		{name: "two-subnets-in-a-zone", of: "privatecilium", edit: addWorkerSubnet, refusal: "spec.api.loadBalancer.subnets"},
 		{name: "two-subnets-and-the-fix", of: "privatecilium", edit: addWorkerSubnetAndNameTheNLBs},
 		{name: loadedVariant, of: "privatecilium", edit: addAutoscalerAndWarmPool},
+		{name: "direct-" + loadedVariant, of: "privatecilium", edit: addAutoscalerAndWarmPool, toKops: kops.Release137},
+		{name: "direct-minimal_gossip_irsa", of: "minimal_gossip_irsa", toKops: kops.Release137},
+		{name: "direct-many-addons-ccm-irsa", of: "many-addons-ccm-irsa", toKops: kops.Release137},
 		{name: "apiservernodes", refusal: "APIServer cannot be used"},
 		{name: "privatekindnet", refusal: "kubernetes upgrade is required"},
 		{name: "public-jwks-apiserver", refusal: "kubernetes upgrade is required"},

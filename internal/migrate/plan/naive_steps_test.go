@@ -142,7 +142,7 @@ func (t naiveCluster) gateOpen(id StepID) bool {
 	case "set-none":
 		return !t.foreign
 	case "update-control-plane":
-		return !t.foreign && (t.none || t.proven)
+		return !t.foreign && t.proven
 	case "update-workers":
 		return !t.foreign && t.proven && t.memberJoins()
 	case "roll-workers":

@@ -229,7 +229,8 @@ func TestWhatKopsDidNotWriteSoIsRefused(t *testing.T) {
 		addr           netip.Addr
 		want           string
 	}{
-		"another release":                {"aws_s3_object_kops-version.txt_content", "1.36.2", "1.35.2", inside, "was written by kOps 1.35.2; Muster patches only files that kOps 1.36 generated"},
+		"another release":                {"aws_s3_object_kops-version.txt_content", "1.36.2", "1.35.2", inside, "was written by kOps 1.35.2; generate it with kOps 1.36 or later"},
+		"kOps 1.37 without addresses":    {"aws_s3_object_kops-version.txt_content", "1.36.2", "1.37.0", inside, "was generated before the load balancer existed"},
 		"no release":                     {"aws_s3_object_kops-version.txt_content", "1.36.2", "latest", inside, `kOps version "latest" is not of the form`},
 		"an edited configuration":        {config, "kube-proxy:v1", "kube-proxy:v2", inside, "no node would accept that file; generate both again"},
 		"a boot configuration cut short": {script, "\n__EOF_KUBE_ENV\n", "\n", inside, "is truncated"},

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
@@ -41,7 +42,7 @@ func (k *run) controlPlane(ctx context.Context, group, config string) (string, e
 		config += fmt.Sprintf(controlPlaneConfig, k.base, group)
 	}
 	channels := "channels:\n- s3://" + k.base + "/addons/bootstrap-channel.yaml"
-	if strings.HasPrefix(k.Version, "1.36") {
+	if k.release() >= kops.Release136 {
 		channels = "channelsManifest: s3://" + k.base + "/manifests/channels/kops-channels.yaml"
 	}
 	config = channelsLines.ReplaceAllLiteralString(config, channels)

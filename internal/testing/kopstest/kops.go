@@ -6,7 +6,7 @@
 // # What the fake kops does
 //
 // [Main] behaves as kOps 1.36.2 does for `version` and `update cluster`,
-// or as 1.35.2 with MUSTER_KOPS_VERSION=1.35.2:
+// or as 1.35.2 or 1.37.0 if MUSTER_KOPS_VERSION says so:
 //
 //   - --instance-group-roles limits launch templates and node configurations, and
 //     nothing else.
@@ -24,6 +24,8 @@
 //   - The control plane's node configurations name manifests and keysets, which are written with them.
 //   - It refuses a cluster that a newer kOps has updated, unless
 //     --allow-kops-downgrade is given.
+//   - 1.37 refuses a spec without DNS type None, and also removes ec2:DescribeInstanceTypes
+//     from the workers' role and ec2:DescribeRegions from the control plane's.
 //   - It writes a kubeconfig unless --create-kube-config=false; a test has none to
 //     lose, so the fake refuses instead.
 //   - A flag that kOps does not know is an error; so is a role.
@@ -195,14 +197,22 @@ func (k *run) observe(ctx context.Context) error {
 // gossips is kOps's decision on who gossips.
 func (k *run) gossips() bool { return !k.spec.UsesNoneDNS() }
 
+func (k Kops) release() kops.Release {
+	r, _ := kops.ParseAnyRelease(k.Version)
+	return r
+}
+
 // balancer returns the network load balancer, if kops-controller is behind it.
 func (k *run) balancer() (lb cloud.LoadBalancer, uses bool) {
 	lb, uses = k.seen.APIBalancer()
-	return lb, uses && (!k.gossips() || strings.HasPrefix(k.Version, "1.36"))
+	return lb, uses && (!k.gossips() || k.release() == kops.Release136)
 }
 
-// mayUpdate refuses what a newer kOps has updated.
+// mayUpdate refuses what a newer kOps has updated, and what this one does not support.
 func (k *run) mayUpdate(ctx context.Context, downgrade bool) error {
+	if k.gossips() && k.release() >= kops.Release137 { // v1.37.0:pkg/apis/kops/validation/validation.go:569
+		return errors.New("gossip DNS support was removed")
+	}
 	last, err := k.Store.Get(ctx, store.Paths(k.name).KopsVersion())
 	if errors.Is(err, store.ErrNotFound) || downgrade {
 		return nil
@@ -270,17 +280,19 @@ func (k *run) put(ctx context.Context, key string, data []byte) error {
 	return err
 }
 
-// The workers' policies of two releases, as far as gossip is concerned.
+// The workers' policies of three releases, as far as gossip is concerned.
 const (
-	reducedPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
-	broad         = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:Get*"],"Resource":["arn:aws:s3:::%[1]s/cluster-completed.spec","arn:aws:s3:::%[1]s/igconfig/node/*"]},{"Effect":"Allow","Action":["ec2:DescribeInstances","ec2:DescribeInstanceTypes","kms:GenerateRandom"],"Resource":"*"}]}`
+	registryPolicy = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ecr:BatchGetImage"],"Resource":"*"}]}`
+	reducedPolicy  = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["ec2:DescribeInstanceTypes"],"Resource":"*"}]}`
+	broad          = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":["s3:Get*"],"Resource":["arn:aws:s3:::%[1]s/cluster-completed.spec","arn:aws:s3:::%[1]s/igconfig/node/*"]},{"Effect":"Allow","Action":["ec2:DescribeInstances","ec2:DescribeInstanceTypes","kms:GenerateRandom"],"Resource":"*"}]}`
 )
 
 // The control plane's policies, as far as they differ in what nodeup needs (tests/integration/update_cluster/minimal_gossip of
-// v1.35.1 and v1.36.2).
+// v1.35.1 and v1.36.2, and addEtcdManagerPermissions in v1.37.0:pkg/model/iam/iam_builder.go).
 const (
 	controlPlane135 = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"}]}`
 	controlPlane136 = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","NotAction":"kms:GenerateRandom","Resource":"*"}]}`
+	controlPlane137 = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","NotAction":["ec2:DescribeRegions","kms:GenerateRandom"],"Resource":"*"}]}`
 )
 
 func (k *run) role(ctx context.Context, uses, keep bool) error {
@@ -290,12 +302,16 @@ func (k *run) role(ctx context.Context, uses, keep bool) error {
 	for _, r := range k.seen.Roles {
 		var policy string
 		switch {
-		case r.Name == "masters."+k.name && strings.HasPrefix(k.Version, "1.36"):
+		case r.Name == "masters."+k.name && k.release() >= kops.Release137:
+			policy = controlPlane137
+		case r.Name == "masters."+k.name && k.release() == kops.Release136:
 			policy = controlPlane136
 		case r.Name == "masters."+k.name:
 			policy = controlPlane135
 		case r.Name != "nodes."+k.name:
 			continue
+		case k.release() >= kops.Release137:
+			policy = registryPolicy
 		case uses:
 			policy = reducedPolicy
 		default:

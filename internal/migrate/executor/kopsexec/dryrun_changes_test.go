@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -178,6 +179,10 @@ func TestADryRunNamesTheResourcesThatEachStepChanges(t *testing.T) {
 		"load balancer": func(t *testing.T) (*scene, plan.File, http.RoundTripper) {
 			s, _ := fakeScene(t, nil, "")
 			return s, s.plan(cluster.None), s.kube
+		},
+		"kOps 1.37": func(t *testing.T) (*scene, plan.File, http.RoundTripper) {
+			s, _ := fakeScene(t, nil, "")
+			return s, s.planFor(plan.Options{ToKops: kops.Release137}), s.kube
 		},
 		"Karpenter": func(t *testing.T) (*scene, plan.File, http.RoundTripper) {
 			k := karpenterScene(t, 2)

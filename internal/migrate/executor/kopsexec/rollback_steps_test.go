@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -137,6 +138,7 @@ var shapes = []struct {
 	change func(*kopstest.FakeState)
 	spec   string // of the load balancer, in place of lyra's
 	hybrid bool
+	toKops kops.Release
 	by     func(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool
 	to     []cluster.DNSMode
 }{
@@ -150,6 +152,8 @@ var shapes = []struct {
 	{name: "without a load balancer", to: []cluster.DNSMode{cluster.None}, by: makesBalancer, spec: "    dns: {}\n",
 		change: func(s *kopstest.FakeState) { s.Balancers, s.Groups[0].Balancers = nil, nil }},
 	{name: "hybrid already", to: []cluster.DNSMode{cluster.None}, hybrid: true},
+	{name: "with kOps 1.37", to: []cluster.DNSMode{cluster.None}, toKops: kops.Release137},
+	{name: "hybrid with kOps 1.37", to: []cluster.DNSMode{cluster.None}, hybrid: true, toKops: kops.Release137},
 }
 
 const networkSpec = "    loadBalancer:\n      class: Network\n      type: Public\n"
@@ -189,7 +193,7 @@ func migrateAndRollBack(t *testing.T, stride int) {
 			t.Run(fmt.Sprintf("%s to %s", shape.name, to), func(t *testing.T) {
 				begin := func(t *testing.T) (*scene, kopstest.FakeAWS, plan.File, func(reconcile.Result) bool) {
 					s, p := fakeScene(t, shape.change, shape.spec)
-					s.create = shape.by != nil
+					s.create, s.toKops = shape.by != nil, shape.toKops
 					if shape.hybrid {
 						f := s.plan(cluster.Hybrid)
 						s.release(f)

@@ -57,6 +57,7 @@ type scene struct {
 	mesh       *fakeMesh
 	kops       string                             // the binary; empty where it is not a process
 	create     bool                               // plans may ask for a load balancer
+	toKops     kops.Release                       // of plans to None
 	find       func(version string) *kopsbin.Kops // one of a release
 	list       floatingip.Config
 	roles      *roleKeeper   // in front of kube; nil where no roles are written
@@ -137,7 +138,11 @@ func (s *scene) see() *observe.Cluster {
 // plan finds a plan for the cluster as it is.
 func (s *scene) plan(to cluster.DNSMode) plan.File {
 	s.t.Helper()
-	return s.planFor(plan.Options{To: to, CreateBalancer: s.create})
+	ask := plan.Options{To: to, CreateBalancer: s.create}
+	if to == cluster.None {
+		ask.ToKops = s.toKops
+	}
+	return s.planFor(ask)
 }
 
 func (s *scene) planFor(a plan.Options) plan.File {
@@ -169,7 +174,7 @@ func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 	s.t.Helper()
 	c := kopsexec.Config{
 		Config: step.Config{
-			Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find("1.36.2"), OldKops: s.find(madeBy(f)),
+			Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(f.Problem.Release().LatestVersion()), OldKops: s.find(madeBy(f)),
 			Machines: s.operator, Infrastructure: s.operator, JoinWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
 		},
 		Options: replace.Options{Etcd: fakeEtcd(nil), DrainWithin: time.Minute}, FloatingIPs: s.list,
