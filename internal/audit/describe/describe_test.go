@@ -319,7 +319,7 @@ func TestKeysOfTheControlPlaneAreNeeded(t *testing.T) {
 }
 
 func TestReadNodeConfig(t *testing.T) {
-	for data, want := range map[string]bool{"usesLegacyGossip: true\n": true, "usesLegacyGossip: false\n": false} {
+	for data, want := range map[string]bool{"usesLegacyGossip: true\n": true, "usesLegacyGossip: false\n": false, "usesNoneDNS: true\n": false} {
 		if c, err := describe.ReadNodeConfig([]byte(data)); err != nil || c.Gossip != want {
 			t.Errorf("%q gives %+v, %v; want gossip %v", data, c, err, want)
 		}

@@ -20,14 +20,15 @@ func ReadNodeConfig(data []byte) (c NodeConfig, err error) {
 	}()
 	var doc struct {
 		UsesLegacyGossip *bool `yaml:"usesLegacyGossip"`
+		UsesNoneDNS      *bool `yaml:"usesNoneDNS"` // kOps 1.37 writes only this one, since it has no gossip
 	}
 	if err := yaml.Unmarshal(data, &doc); err != nil {
 		return NodeConfig{}, fmt.Errorf("not YAML: %w", err)
 	}
-	if doc.UsesLegacyGossip == nil {
+	if doc.UsesLegacyGossip == nil && doc.UsesNoneDNS == nil {
 		return NodeConfig{}, errors.New("it has no field usesLegacyGossip")
 	}
 	// What nodeup compares: the SHA-256 of the file as it is (kOps 1.36.2, upup/pkg/fi/nodeup/command.go:154).
 	sum := sha256.Sum256(data)
-	return NodeConfig{Gossip: *doc.UsesLegacyGossip, Hash: base64.StdEncoding.EncodeToString(sum[:])}, nil
+	return NodeConfig{Gossip: doc.UsesLegacyGossip != nil && *doc.UsesLegacyGossip, Hash: base64.StdEncoding.EncodeToString(sum[:])}, nil
 }

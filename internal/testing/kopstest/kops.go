@@ -19,7 +19,7 @@
 //     known they get the name, which nothing resolves.
 //   - With DNS type None the add-on dns-controller becomes an empty manifest that
 //     prunes; otherwise it is there.
-//   - The node configuration says usesLegacyGossip and usesNoneDNS, and a template
+//   - The node configuration says usesNoneDNS and, before 1.37, usesLegacyGossip, and a template
 //     pins its hash, so that a change of topology alone is a new generation.
 //   - The control plane's node configurations name manifests and keysets, which are written with them.
 //   - It refuses a cluster that a newer kOps has updated, unless
@@ -365,7 +365,11 @@ func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, u
 			return err
 		}
 	}
-	text = strings.TrimRight(text, "\n") + fmt.Sprintf("\nusesLegacyGossip: %v\nusesNoneDNS: %v\n", k.gossips(), !k.gossips())
+	text = strings.TrimRight(text, "\n")
+	if k.release() < kops.Release137 {
+		text += fmt.Sprintf("\nusesLegacyGossip: %v", k.gossips())
+	}
+	text += fmt.Sprintf("\nusesNoneDNS: %v\n", !k.gossips())
 	if err := k.put(ctx, key, []byte(text)); err != nil {
 		return err
 	}
