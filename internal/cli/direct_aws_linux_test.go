@@ -33,12 +33,10 @@ func TestAWSMigrateSaysHowToGetToKops137BeforeItStarts(t *testing.T) {
 			says := func(out, text string) bool { return strings.Contains(strings.Join(strings.Fields(out), " "), text) }
 
 			_, out := d.run(args...)
-			t.Log(out)
 			if !says(out, "PLAN gossip -> None,") || !says(out, tt.says) || says(out, offer) != (tt.direct == cli.ExitOK) {
 				t.Errorf("without the flag, want a plan and %q:\n%s", tt.says, out)
 			}
 			code, out := d.run(append(args, "--to-kops", "1.37")...)
-			t.Log(out)
 			if says(out, "PLAN gossip -> None with kOps 1.37") != (tt.direct == cli.ExitOK) || tt.direct != cli.ExitOK && code != tt.direct || !says(out, tt.says) || says(out, offer) {
 				t.Errorf("with the flag, exit %d, want %d and %q:\n%s", code, tt.direct, tt.says, out)
 			}

@@ -100,7 +100,7 @@ func (m *migration) printWayToNextKops(ctx context.Context, seen *observe.Cluste
 	switch needs := m.verdict.Report.NeededForNextKops(); {
 	case m.verdict.Problem.IsDirect():
 	case len(needs) > 0:
-		fmt.Fprintf(m.s.Out, "\nAFTERWARDS, FOR kOps %s\n", next)
+		fmt.Fprintf(m.s.Out, "\nALSO NEEDED FOR kOps %s\n", next)
 		for _, text := range needs {
 			console.PrintAdvice(m.s.Out, m.s.Width(), "-", text)
 		}

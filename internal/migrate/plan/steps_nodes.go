@@ -72,7 +72,7 @@ func (p *Problem) describeAddonRollout(via Executor) string {
 	if p.Via != via || p.controlPlaneNodeCount() != 1 {
 		return ""
 	}
-	return "; first, Muster stops each old add-on pod whose host ports its successor needs"
+	return "; first, Muster stops each old add-on pod that keeps its successor from being scheduled"
 }
 
 func (p *Problem) rollWorkersStep() Step {

@@ -37,8 +37,9 @@ func (a Addons) advanceDeployments(ctx context.Context, logf func(string)) (pend
 }
 
 // makeRoom stops an old pod of a Deployment whose new pod cannot be scheduled beside it. With the default strategy the Deployment keeps the
-// old pod until the new one is ready, which is for ever if it has the host ports on the only control-plane node
-// (https://github.com/kubernetes/kops/issues/16870), or if the pods have to spread over more workers than there are.
+// old pod until the new one is ready, which is for ever on the only control-plane node if it has host ports
+// (https://github.com/kubernetes/kops/issues/16870) or, as Cilium's operator, an anti-affinity. The same goes for pods that have to
+// spread over more workers than there are.
 //
 // It scales the old ReplicaSet down, as the Deployment's controller would, so that nothing is left to undo. A deleted pod would be
 // created again, and could take the place first.
@@ -100,8 +101,8 @@ func isReady(p corev1.Pod) bool {
 }
 
 // keptOutByPods matches the reasons for which the scheduler rejects a node because of other pods (Kubernetes 1.34,
-// pkg/scheduler/framework/plugins: nodeports and podtopologyspread).
-var keptOutByPods = regexp.MustCompile(`didn't have free ports|spread constraints[,.]`)
+// pkg/scheduler/framework/plugins: nodeports, interpodaffinity and podtopologyspread).
+var keptOutByPods = regexp.MustCompile(`didn't have free ports|anti-affinity rules|spread constraints[,.]`)
 
 func isKeptOutByPods(p corev1.Pod) bool {
 	return slices.ContainsFunc(p.Status.Conditions, func(c corev1.PodCondition) bool {

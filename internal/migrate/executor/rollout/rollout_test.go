@@ -138,6 +138,15 @@ func TestAPodThatHasToSpreadKeepsItsSuccessorOut(t *testing.T) {
 	}
 }
 
+// The message is the scheduler's for Cilium's operator, whose image changes with kOps 1.37.
+func TestAnAntiAffinityKeepsASuccessorOutToo(t *testing.T) {
+	s := newStuck()
+	s.pods[1].Status.Conditions[0].Message = "0/3 nodes are available: 1 node(s) didn't match pod anti-affinity rules, 2 node(s) didn't match Pod's node affinity/selector."
+	if set := blockingReplicaSet(s.deployment, s.sets, s.pods); set == nil || set.Name != "old" {
+		t.Errorf("got %v, want the old ReplicaSet", set)
+	}
+}
+
 func TestAStuckRolloutIsFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, server := newAddons(t)
