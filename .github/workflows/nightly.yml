@@ -26,6 +26,9 @@ jobs:
           - test-e2e E2E=^loaded-
           - test-e2e E2E=^none-
           - test-e2e E2E=^migrate-
+          - test-e2e E2E=^then-
+          - test-e2e E2E=^direct-.*-1
+          - test-e2e E2E=^direct-.*-3
           - test-e2e E2E=^successor-
           - test-e2e E2E=^outage-
           - test-e2e E2E=^recover-

@@ -1,13 +1,13 @@
 // Package e2e migrates whole kOps clusters of real nodes. `make test-e2e` runs it, as root.
 //
 // The real kOps 1.35 creates its default cluster on an emulated AWS, each instance boots from the user data that kOps rendered,
-// and the muster binary migrates the cluster with the real kOps 1.36. Each scenario has a sandbox of its own.
+// and the muster binary migrates the cluster with the real kOps 1.36 or 1.37. Each scenario has a sandbox of its own.
 // In the terraform scenarios kOps generates Terraform, which the real OpenTofu applies with the real AWS provider.
 // departures_test.go lists how a cluster differs from the default, and why.
 //
 // Real: Debian 12 with systemd and cloud-init, nodeup, protokube, channels, containerd 2, runc, the kubelet, the control plane's
-// static pods, kops-controller, dns-controller, CoreDNS, AWS's cloud controller manager, Cilium, and etcd in the version that each
-// kOps asks for. containerd, CoreDNS and the cloud controller manager have one version, whichever kOps asks for them.
+// static pods, kops-controller, dns-controller, CoreDNS, AWS's cloud controller manager, Cilium, and etcd. etcd and containerd have
+// the version that each kOps asks for. Cilium, CoreDNS and the cloud controller manager have one version, whatever their images' tags.
 //
 // Every add-on is applied from kOps's own manifest. The processes of these only answer their probes (command fake): the node termination
 // handler, the EBS CSI driver, Cluster Autoscaler, CoreDNS's autoscaler, and in a light cluster Cilium. A light cluster has the real
@@ -18,5 +18,41 @@
 // With E2E_LOGS=DIRECTORY, each node's journal and pod logs are kept there, and the report of each migration.
 //
 // With E2E_ETCD=DIRECTORY, the real etcd-manager runs instead of the fake. The directory has static binaries that are named after the
-// tags of kOps's images: etcd-manager-v3.0.20260512, etcd-manager-v3.0.20260707, etcd-v3.6.11 and etcd-v3.6.12.
+// tags of kOps's images: etcd-manager-v3.0.20260512, etcd-manager-v3.0.20260707, etcd-v3.6.11 and etcd-v3.6.12; for kOps 1.37
+// also etcd-manager-v3.0.20261022 and etcd-v3.6.16.
+//
+// # Scenarios
+//
+// A name ends with the number of control-plane nodes. These run the real Cilium:
+//
+//   - default: gossip to None up to the last step that allows a rollback, and that rollback.
+//   - loaded: the same with private subnets, a bastion, Cluster Autoscaler, a warm pool with its lifecycle hook, and IAM roles for
+//     service accounts.
+//   - none: gossip to None. guide is kOps's own procedure, for comparison.
+//   - migrate, migrate-hybrid: with only kOps 1.37 in PATH, muster migrate on a terminal migrates from gossip, or from hybrid.
+//     migrate-elsewhere has a Ctrl-C during the canary, and continues on another machine.
+//   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide and that upgrade.
+//   - direct-1.37: migrate with --to-kops 1.37. Its variants start from hybrid, roll back as default does, use Terraform, or are a sweep.
+//   - terraform-driven: OpenTofu creates the cluster; gossip to None with --terraform, and kOps's rolling update. Afterwards tofu plan
+//     is empty. terraform-hybrid goes through hybrid.
+//   - terraform-printed: the same without --terraform. Every command that muster reconcile prints goes unchanged to bash -e.
+//   - terraform-rollback: a rollback after the canary, and then the applies that remove port 3988.
+//
+// The others have a light cluster:
+//
+//   - light: default with Cluster Autoscaler and one worker.
+//   - successor: the successor of the only control-plane node cannot boot, in five ways. The run stops, and the API stays up.
+//   - outage: Muster and then kops rolling-update replace that node.
+//   - recover: a successor breaks after the old node is gone, and the commands of docs/guides/troubleshooting.md roll back from another
+//     machine. In recover-stuck no volume attaches to any instance, and the rollback says that it cannot help.
+//   - hybrid: gossip to hybrid, then to None.
+//   - rollback-middle: a rollback after the workers are replaced.
+//   - blockers: two blockers are refused with nothing changed, and fixed by the printed commands; then gossip to None.
+//   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.
+//   - sweep: after a step, workers reboot, one is added, and a control-plane instance is terminated. E2E_SWEEP selects the steps: all,
+//     a list of IDs, or a seed for two (default: random). guide-faults has the same faults during kOps's own procedure.
+//   - node-failover, node-join: an API address goes silent for running workers, or for joining ones.
+//   - agent-image: a node's containerd runs the agent's image. none ends with the same check.
+//   - versus-kops: kops rolling-update and Muster each run into a pending critical pod, a CNI pod that crashes on new nodes, and a
+//     blocking PodDisruptionBudget.
 package e2e

@@ -59,9 +59,12 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runs
 	fmt.Fprintf(m.s.Out, "  %s\nThen, with kOps %s:\n", m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release), r.Release)
 	if last != nil && last.Plan.Problem.Via == plan.Terraform || v.Input.Spec.Terraform {
 		fmt.Fprintln(m.s.Out, "  generate and apply the Terraform as usual, the control plane before the workers")
-		return
+	} else {
+		fmt.Fprintf(m.s.Out, "  %s\nThat is a preview. To apply it, add --yes.\n", m.Shell().Kops("reconcile cluster"))
 	}
-	fmt.Fprintf(m.s.Out, "  %s\nThat is a preview. To apply it, add --yes.\n", m.Shell().Kops("reconcile cluster"))
+	if v.Input.Spec.Size(cluster.RoleControlPlane) == 1 { // see package rollout
+		fmt.Fprintln(m.s.Out, "If kOps waits for a Pending pod, such as Cilium's operator, scale its old ReplicaSet to 0.")
+	}
 }
 
 func hasMigratedToNone(run *runstate.Record) bool {
