@@ -324,7 +324,7 @@ func TestReadNodeConfig(t *testing.T) {
 			t.Errorf("%q gives %+v, %v; want gossip %v", data, c, err, want)
 		}
 	}
-	for _, bad := range []string{"", "a: [", "usesNoneDNS: true\n"} {
+	for _, bad := range []string{"", "a: [", "KubeletConfig: {}\n"} {
 		if c, err := describe.ReadNodeConfig([]byte(bad)); err == nil {
 			t.Errorf("%q gives %+v", bad, c)
 		}

@@ -26,7 +26,7 @@ func ReadNodeConfig(data []byte) (c NodeConfig, err error) {
 		return NodeConfig{}, fmt.Errorf("not YAML: %w", err)
 	}
 	if doc.UsesLegacyGossip == nil && doc.UsesNoneDNS == nil {
-		return NodeConfig{}, errors.New("it has no field usesLegacyGossip")
+		return NodeConfig{}, errors.New("it has neither usesLegacyGossip nor usesNoneDNS")
 	}
 	// What nodeup compares: the SHA-256 of the file as it is (kOps 1.36.2, upup/pkg/fi/nodeup/command.go:154).
 	sum := sha256.Sum256(data)

@@ -49,8 +49,8 @@ func (f *Plan) Options(to cluster.DNSMode) (plan.Options, error) {
 		To: cluster.DNSMode(strings.ToLower(string(to))), Via: plan.Executor(strings.ToLower(f.via)), Endpoints: plan.Endpoints(f.endpoints),
 		NoTemporaryChanges: f.noTemporaryChanges, CreateBalancer: f.createBalancer, MaxAway: f.maxAway,
 	}
-	if kops.Release(f.toKops) != kops.MigrationRelease {
-		a.ToKops = kops.Release(f.toKops)
+	if r := kops.Release(f.toKops); !r.Has(kops.Gossip) { // a plan does not record the default
+		a.ToKops = r
 	}
 	switch {
 	case a.ToKops != 0 && a.To != cluster.None:

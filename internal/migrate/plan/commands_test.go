@@ -72,7 +72,7 @@ func TestAPlanThatReplacesTheControlPlaneBeforeItsAddOnsIsRefused(t *testing.T) 
 	f := NewFile(MustPlan(t, With(Gossiping(3, 3), func(p *Problem) { p.Via = Terraform })), nil)
 	at := slices.IndexFunc(f.Steps, func(s Planned) bool { return s.ID == StepRemoveDNSController })
 	f.Steps[at], f.Steps[at+1] = f.Steps[at+1], f.Steps[at]
-	if err := f.Recheck(t.Context(), "plan.yaml"); err == nil || !strings.Contains(err.Error(), "this check would fail: the add-ons are updated") {
+	if err := f.Recheck(t.Context(), "plan.yaml"); err == nil || !strings.Contains(err.Error(), "this check would fail: the add-ons are those of kOps 1.36") {
 		t.Errorf("error %v", err)
 	}
 }

@@ -9,7 +9,11 @@ import (
 
 // addOnsApplied keeps a control plane without gossip from starting with the add-ons of the old kOps. With Terraform they all change
 // in the step that removes dns-controller.
-var addOnsApplied = condition{"the add-ons are updated, and have no dns-controller", func(_ *Problem, s State) bool { return !s.ControlPlaneTemplateNoGossip || !s.DNSControllerDeployed }}
+func (p *Problem) addOnsApplied() condition {
+	return condition{"the add-ons are those of kOps " + p.Release().String() + ", without dns-controller", func(_ *Problem, s State) bool {
+		return !s.ControlPlaneTemplateNoGossip || !s.DNSControllerDeployed
+	}}
+}
 
 func (p *Problem) removeDNSControllerStep() Step {
 	title := "delete dns-controller"

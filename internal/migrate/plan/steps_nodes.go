@@ -129,7 +129,7 @@ func (p *Problem) controlPlaneUpdatePhases() []transition {
 func (p *Problem) rollControlPlaneStep() Step {
 	n, dnsController := p.controlPlaneNodeCount(), dnsControllerNotKept
 	if p.Via == Terraform {
-		dnsController = addOnsApplied
+		dnsController = p.addOnsApplied()
 	}
 	why := "a control-plane node keeps using gossip until it is replaced"
 	if p.To != cluster.None {

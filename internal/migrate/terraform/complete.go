@@ -48,7 +48,7 @@ func (d *Dir) Cluster() (*cluster.Cluster, error) {
 	switch r, version, err := d.release(); {
 	case err != nil:
 		return nil, err
-	case r < kops.MigrationRelease:
+	case r.Has(kops.WorkersAlwaysGossip):
 		return nil, fmt.Errorf("%s was written by kOps %s; generate it with kOps %s or later", d.Path, version, kops.MigrationRelease)
 	}
 	spec, err := d.spec()

@@ -36,7 +36,7 @@ func TestAClusterThatKops137HasUpdatedInPartNeedsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := stopDirectWayBefore(t, plan.StepUpdateControlPlane)
 		p, _, err := s.see().Problem(plan.Options{})
-		if blocked := strings.Join(p.Blocked, "; "); err != nil || !strings.Contains(blocked, "pass --to-kops 1.37") {
+		if blocked := strings.Join(p.Blocked, "; "); err != nil || !strings.Contains(blocked, "--to-kops 1.37") {
 			t.Errorf("blocked by %q, %v", blocked, err)
 		}
 		if f := s.planFor(plan.Options{ToKops: kops.Release137}); numberOf(f, plan.StepUpdateControlPlane) == 0 {

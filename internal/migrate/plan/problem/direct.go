@@ -33,6 +33,7 @@ func (p builder) directBlockers(c *cluster.Cluster) (all []string) {
 func (p builder) blockDowngrade(last kops.Release) {
 	mayBeUpdated := slices.ContainsFunc(p.Starts, func(s plan.Start) bool { return s.State.ControlPlaneTemplateNoGossip })
 	if last > p.Release() && p.From == cluster.None && !mayBeUpdated {
-		p.Blocked = append(p.Blocked, fmt.Sprintf("kOps %s has updated the cluster, so kOps %s refuses it; pass --to-kops %[1]s", last, p.Release()))
+		p.Blocked = append(p.Blocked, fmt.Sprintf("kOps %s has updated the cluster, so kOps %s refuses it; run: %s",
+			last, p.Release(), p.shell.Muster("migrate").Add("--to-kops %s", last)))
 	}
 }
