@@ -9,12 +9,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
+const takeTheUsualWay = "; leave out --to-kops, and upgrade kOps after the migration"
+
 // directBlockers returns why a cluster cannot go the direct way, if the problem asks for that.
 func (p builder) directBlockers(c *cluster.Cluster) (all []string) {
 	r := p.Release()
 	block := func(applies bool, format string, args ...any) {
 		if applies && p.IsDirect() {
-			all = append(all, fmt.Sprintf(format, args...)+"; leave out --to-kops, and upgrade kOps after the migration")
+			all = append(all, fmt.Sprintf(format, args...)+takeTheUsualWay)
 		}
 	}
 	block(c.Cloud != cluster.AWS, "Muster migrates with kOps %s only on AWS", r)
@@ -28,12 +30,20 @@ func (p builder) directBlockers(c *cluster.Cluster) (all []string) {
 	return all
 }
 
-// blockDowngrade blocks a plan that has to update the control plane, if a newer kOps than its own has updated the workers. An aborted
-// run of the direct way leaves that behind.
-func (p builder) blockDowngrade(last kops.Release) {
-	mayBeUpdated := slices.ContainsFunc(p.Starts, func(s plan.Start) bool { return s.State.ControlPlaneTemplateNoGossip })
-	if last > p.Release() && p.From == cluster.None && !mayBeUpdated {
+// blockChangeOfRelease blocks a plan with another release than the one that has begun to apply None, as in an aborted run. last is
+// the release that last updated the cluster.
+func (p builder) blockChangeOfRelease(last kops.Release) {
+	may := func(holds func(plan.State) bool) bool {
+		return slices.ContainsFunc(p.Starts, func(s plan.Start) bool { return holds(s.State) })
+	}
+	controlPlaneUpdated := may(func(s plan.State) bool { return s.ControlPlaneTemplateNoGossip })
+	workersUpdated := may(func(s plan.State) bool { return s.WorkerTemplates.Has(plan.None) })
+	switch {
+	case p.From != cluster.None:
+	case last > p.Release() && !controlPlaneUpdated:
 		p.Blocked = append(p.Blocked, fmt.Sprintf("kOps %s has updated the cluster, so kOps %s refuses it; run: %s",
 			last, p.Release(), p.shell.Muster("migrate").Add("--to-kops %s", last)))
+	case last < p.Release() && p.IsDirect() && (controlPlaneUpdated || workersUpdated): // the model would take those nodes for done
+		p.Blocked = append(p.Blocked, fmt.Sprintf("kOps %s has already applied DNS mode None%s", last, takeTheUsualWay))
 	}
 }

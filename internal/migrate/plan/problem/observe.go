@@ -68,7 +68,9 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 	w.state = p.withControlPlaneAddresses(c, w.state)
 	p.Blocked = append(p.Blocked, w.machineBlockers()...)
 	p.Starts = w.starts()
-	p.blockDowngrade(r)
+	if !a.Planned {
+		p.blockChangeOfRelease(r)
+	}
 	p.observeHosts(c, o, a)
 	p.addStepBlockers(c, o)
 	p.SetLimit(c, a.MaxAway)
