@@ -65,11 +65,11 @@ func renderControlPlaneTemplates() transition {
 		s.ControlPlaneTemplateNoGossip, s.OldTemplateVersionsExist = s.SpecDNSNone, p.keepsVersions()
 		s.ControlPlaneOldNodeup, s.ControlPlaneRoleLacksRandom = false, false
 	})
-	c.text = func(p *Problem, _, to State) string {
+	c.text = func(_ *Problem, _, to State) string {
 		if to.ControlPlaneTemplateNoGossip {
 			return controlPlaneTemplatesWithoutGossip.text
 		}
-		return "the control plane's launch templates are those of kOps " + p.Release().String()
+		return "the control plane's launch templates are those of kOps 1.36"
 	}
 	return c
 }
