@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/karpenter"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/dnscontroller"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
@@ -137,6 +138,10 @@ var surveyedClusters = map[string]func(*testing.T, survey){
 		v.look(k.scene, f, withKarpenter)
 		k.updateWorkersToNone()
 		v.look(k.scene, f, withKarpenter)
+	},
+	"a migration with kOps 1.37": func(t *testing.T, v survey) {
+		s, _ := fakeScene(t, nil, "")
+		v.migrate(s, s.planFor(plan.Options{ToKops: kops.Release137}), nil, nil)
 	},
 	"someone applies None too early": func(t *testing.T, v survey) {
 		s, _ := fakeScene(t, nil, "")
