@@ -103,6 +103,9 @@ func (f Finding) putsNodesAtRisk() bool {
 // IsAboutUpgrade reports whether a finding is about the upgrade that comes with a migration, and not about DNS.
 func (f Finding) IsAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }
 
+// IsPlanRefusal reports whether the finding is a reason for which the planner refuses the migration.
+func (f Finding) IsPlanRefusal() bool { return f.ID == "MU700" }
+
 // checkPlanRefusals keeps the audit from calling a cluster ready that the planner refuses. It runs last: most of the planner's
 // reasons have a finding of their own.
 func checkPlanRefusals(in Input, r *Report) {

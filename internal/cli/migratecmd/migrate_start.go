@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
@@ -101,6 +102,9 @@ func (m *migration) refuse(v verdict.Verdict) error {
 		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
 	}
 	fmt.Fprintln(m.s.Out)
+	if r := v.KopsInstead(); r != 0 {
+		cmdflags.ReplaceToKops(m.cmd, r)
+	}
 	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), m.again())
 }
 

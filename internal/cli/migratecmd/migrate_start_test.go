@@ -1,12 +1,18 @@
 package migratecmd
 
 import (
+	"io"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 func TestMigrateAsksOnceMoreWhereTheRealKopsHasNotRun(t *testing.T) {
@@ -26,6 +32,29 @@ func TestMigrateAsksOnceMoreWhereTheRealKopsHasNotRun(t *testing.T) {
 		agreed, err := m.askDespiteUntestedCloud(t.Context(), plan.Problem{Cloud: tt.cloud, Via: plan.Kops})
 		if asks := strings.Contains(screen.String(), "the real kOps has never run"); err != nil || asks != tt.asks || agreed != tt.agreed {
 			t.Errorf("%+v: agreed %v, %v, after %q", tt, agreed, err, &screen)
+		}
+	}
+}
+
+func TestTheCommandAfterABlockerHasTheReleaseThatItsFixAsksFor(t *testing.T) {
+	for _, tt := range []struct {
+		flag, blocker string
+		instead       kops.Release
+		want          string
+	}{
+		{"--to-kops=1.37", "MU700", kops.Release136, "--max-away 2"},
+		{"--to-kops=1.36", "MU700", kops.Release137, "--to-kops 1.37 --max-away 2"},
+		{"--to-kops=1.37", "MU701", kops.Release136, "--to-kops 1.37 --max-away 2"}, // its fix is not the planner's
+	} {
+		m := migration{s: console.Streams{Out: io.Discard}, cmd: new(cobra.Command)}
+		m.downloads = new(kopsDownloads)
+		m.addFlags()
+		if err := m.cmd.ParseFlags([]string{"--name=lyra.k8s.local", tt.flag, "--max-away=2"}); err != nil {
+			t.Fatal(err)
+		}
+		err := m.refuse(verdict.Verdict{Blockers: []audit.Finding{{ID: tt.blocker}}, Problem: plan.Problem{KopsInstead: tt.instead}})
+		if err == nil || !strings.HasSuffix(err.Error(), "muster migrate lyra.k8s.local "+tt.want) {
+			t.Errorf("%+v: %v", tt, err)
 		}
 	}
 }

@@ -108,6 +108,8 @@ type Problem struct {
 	UpdateHazards []string `json:"-"`
 	// FloatingIPBlockers lists why the control plane cannot have floating IPs.
 	FloatingIPBlockers []string `json:"-"`
+	// KopsInstead is the release that a blocker asks for in place of [Problem.Release], if one does.
+	KopsInstead kops.Release `json:"-"`
 
 	visitLimit int // most visits of an explorer; 0 means maxVisits
 }

@@ -83,6 +83,14 @@ func (v Verdict) CanStartWith(ctx context.Context, seen *observe.Cluster, r kops
 	return v.CanStart()
 }
 
+// KopsInstead returns the release of kOps to which the fix of a blocker changes, or 0.
+func (v Verdict) KopsInstead() kops.Release {
+	if !slices.ContainsFunc(v.Blockers, audit.Finding.IsPlanRefusal) {
+		return 0
+	}
+	return v.Problem.KopsInstead
+}
+
 // Warnings returns the findings that do not block the migration, and that the operator should act on before it starts.
 func (v Verdict) Warnings() []audit.Finding { return v.Report.Warnings() }
 

@@ -17,6 +17,7 @@ func (p builder) directBlockers(c *cluster.Cluster) (all []string) {
 	block := func(applies bool, format string, args ...any) {
 		if applies && p.IsDirect() {
 			all = append(all, fmt.Sprintf(format, args...)+takeTheUsualWay)
+			p.KopsInstead = kops.MigrationRelease
 		}
 	}
 	block(c.Cloud != cluster.AWS, "Muster migrates with kOps %s only on AWS", r)
@@ -43,7 +44,9 @@ func (p builder) blockChangeOfRelease(last kops.Release) {
 	case last > p.Release() && !controlPlaneUpdated:
 		p.Blocked = append(p.Blocked, fmt.Sprintf("kOps %s has updated the cluster, so kOps %s refuses it; run: %s",
 			last, p.Release(), p.shell.Muster("migrate").Add("--to-kops %s", last)))
+		p.KopsInstead = last
 	case last < p.Release() && p.IsDirect() && (controlPlaneUpdated || workersUpdated): // the model would take those nodes for done
 		p.Blocked = append(p.Blocked, fmt.Sprintf("kOps %s has already applied DNS mode None%s", last, takeTheUsualWay))
+		p.KopsInstead = kops.MigrationRelease
 	}
 }

@@ -24,6 +24,9 @@ func TestWhichClustersCanGoTheDirectWay(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			p := FromSpec(lyraSpec(t, tt.edit...), kops.Release135, plan.Options{ToKops: kops.Release137, Endpoints: tt.endpoints})
 			wantBlocked(t, p, tt.want)
+			if (p.KopsInstead == kops.Release136) != (tt.want != "") {
+				t.Errorf("it asks for kOps %v instead", p.KopsInstead)
+			}
 		})
 	}
 }
