@@ -50,6 +50,7 @@ func (c *cluster) create() {
 	}
 
 	c.connect()
+	c.background(favorMeasuredRequests)
 	c.background(c.watchNodes)
 	c.background(c.receiveProbes)
 	c.background(c.watchEtcdVersions)

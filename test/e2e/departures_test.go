@@ -4,8 +4,11 @@ package e2e
 
 import (
 	"bytes"
+	"context"
 	"os"
 	"strings"
+
+	"github.com/muster-dev/muster/test/e2e/sandbox"
 )
 
 // This file has every way in which a scenario's cluster departs from what `kops create cluster` makes, each with its reason. A default
@@ -57,6 +60,12 @@ func (c *cluster) installKops(kops string) {
 	data, err := os.ReadFile(bin(strings.TrimPrefix(kops, scratch())))
 	c.must(err)
 	c.must(os.WriteFile(kops, bytes.ReplaceAll(data, []byte("filestores:\n"), []byte("overlooked:\n")), 0o755))
+}
+
+// favorMeasuredRequests runs first what makes and answers the requests whose time is judged. Instances have processors of their own, but here
+// a node that boots would hold up the API servers of the others.
+func favorMeasuredRequests(ctx context.Context) error {
+	return sandbox.Favor(ctx, "node-probe", "kube-apiserver", "etcd")
 }
 
 // Two departures are not in the spec, because a machine's cgroup may have no controllers: the kubelet creates no cgroups for QoS

@@ -7,8 +7,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -96,16 +94,13 @@ func (c *cluster) receiveProbes(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		fields := strings.SplitN(strings.TrimSpace(string(packet[:n])), " ", 3)
-		milliseconds, err := strconv.Atoi(fields[1])
-		if err != nil {
+		var target, failure string
+		var began, ended int64
+		if _, err := fmt.Sscanf(string(packet[:n]), "%s %d %d %q", &target, &began, &ended, &failure); err != nil {
 			return err
 		}
-		s := sample{began: time.Now().Add(-time.Duration(milliseconds) * time.Millisecond), ended: time.Now()}
-		if fields[2] != "ok" {
-			s.failure = fields[2]
-		}
-		c.timeline.with(c.cloud.InstanceAt(from.Addr()), func(h *nodeHistory) { h.samples[fields[0]] = append(h.samples[fields[0]], s) })
+		s := sample{began: time.UnixMilli(began), ended: time.UnixMilli(ended), failure: failure}
+		c.timeline.with(c.cloud.InstanceAt(from.Addr()), func(h *nodeHistory) { h.samples[target] = append(h.samples[target], s) })
 	}
 }
 

@@ -23,7 +23,7 @@ const (
 
 // runNodeProbe calls the API by its name, as a CNI's agent does, and the workload by its cluster IP. Each request has a
 // new connection and does not wait for the one before. Each result goes to the test as a datagram:
-// TARGET MILLISECONDS ok|ERROR.
+// TARGET BEGAN ENDED "FAILURE", with times in Unix milliseconds. Nodes have the test's clock.
 func runNodeProbe(ctx context.Context, args []string) error {
 	flags := flag.NewFlagSet("node-probe", flag.ExitOnError)
 	api, web, report := flags.String("api", "", "URL"), flags.String("web", "", "TCP address"), flags.String("report", "", "UDP address")
@@ -51,12 +51,12 @@ func runNodeProbe(ctx context.Context, args []string) error {
 	probe := func(target, url string) {
 		for tick := time.Tick(probeInterval); ctx.Err() == nil; <-tick {
 			requests.Go(func() {
-				start, result := time.Now(), "ok"
+				began, failure := time.Now(), ""
 				if err := get(ctx, client, url); err != nil {
-					result = err.Error()
+					failure = err.Error()
 				}
 				if ctx.Err() == nil {
-					fmt.Fprintln(results, target, time.Since(start).Milliseconds(), result)
+					fmt.Fprintf(results, "%s %d %d %q", target, began.UnixMilli(), time.Now().UnixMilli(), failure)
 				}
 			})
 		}

@@ -111,6 +111,8 @@ func Setup(files map[string]string) error {
 	if err := unix.Mount("tmpfs", Dir, "tmpfs", 0, "size=100g,mode=755"); err != nil {
 		return fmt.Errorf("mount %s: %w", Dir, err)
 	}
+	// Huge pages make unpacking and starting large programs cheaper. A kernel without them refuses the option.
+	_ = unix.Mount("", Dir, "", unix.MS_REMOUNT, "huge=within_size")
 	if err := errors.Join(os.Mkdir(Disk, 0o755), unix.Mount(os.Getenv(diskVariable), Disk, "", unix.MS_BIND, "")); err != nil {
 		return fmt.Errorf("mount %s: %w", Disk, err)
 	}
