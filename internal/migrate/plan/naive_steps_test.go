@@ -15,6 +15,7 @@ func (t naiveCluster) phase(id StepID, phase int) (next []naiveCluster, ok bool)
 		}
 		return []naiveCluster{u}
 	}
+	updateWorkers := append(t.kopsSideEffects(once), func() []naiveCluster { return t.nextTemplate(once) })
 	phases := map[StepID][]func() []naiveCluster{
 		"expose":              {func() []naiveCluster { return once(func(u *naiveCluster) { u.conf = true }) }},
 		"prove":               {func() []naiveCluster { return once(func(u *naiveCluster) { u.proven = true }) }},
@@ -33,10 +34,13 @@ func (t naiveCluster) phase(id StepID, phase int) (next []naiveCluster, ok bool)
 		"remove-dns-controller": {func() []naiveCluster {
 			return once(func(u *naiveCluster) { u.publisher, u.pruning, u.kept = false, false, false })
 		}},
-		"update-workers": append(t.kopsSideEffects(once), func() []naiveCluster { return t.nextTemplate(once) }),
-		"update-control-plane": append([]func() []naiveCluster{
-			func() []naiveCluster { return once(func(u *naiveCluster) { u.newQuiet, u.oldNodeup = u.none, false }) },
-		}, t.kopsSideEffects(once)...),
+		"update-workers": updateWorkers,
+		"update-control-plane": slices.Concat( // an update of all instance groups
+			[]func() []naiveCluster{
+				func() []naiveCluster { return once(func(u *naiveCluster) { u.newQuiet, u.oldNodeup = u.none, false }) },
+			},
+			updateWorkers,
+		),
 		"canary":             {func() []naiveCluster { return t.roll(true) }},
 		"roll-workers":       {func() []naiveCluster { return t.roll(false) }},
 		"roll-control-plane": {t.rollMembers},

@@ -350,19 +350,26 @@ func TestTheNaiveExplorerAgrees(t *testing.T) {
 			i, j := rapid.IntRange(0, n-1).Draw(t, "i"), rapid.IntRange(0, n-1).Draw(t, "j")
 			steps[i], steps[j] = steps[j], steps[i]
 		}
-		steps = steps[:min(len(steps), 10)]
-
-		p := Gossiping(members, workers[0]+workers[1])
-		p.BalancerAddresses = 1 // the naive load balancer keeps its address
-		real := pickByID(p, steps)
-		if !gated {
-			real = ungate(real)
-		}
-		want, got := exploreNaively(newNaiveCluster(members, workers), steps, gated), exploreModel(p, real)
-		if fmt.Sprint(want) != fmt.Sprint(got) {
-			t.Fatalf("%v\nnaive %v\nmodel %v", steps, want, got)
-		}
+		wantExplorersToAgree(t, members, workers, steps[:min(len(steps), 10)], gated)
 	})
+}
+
+// Few random sequences depend on that.
+func TestBothExplorersKnowThatAnUnlimitedUpdateReachesTheWorkers(t *testing.T) {
+	wantExplorersToAgree(t, 1, [2]int{1, 0}, []StepID{"expose", "update-control-plane", "roll-workers", "remove-dns-controller"}, false)
+}
+
+func wantExplorersToAgree(t rapid.TB, members int, workers [2]int, steps []StepID, gated bool) {
+	p := Gossiping(members, workers[0]+workers[1])
+	p.BalancerAddresses = 1 // the naive load balancer keeps its address
+	real := pickByID(p, steps)
+	if !gated {
+		real = ungate(real)
+	}
+	want, got := exploreNaively(newNaiveCluster(members, workers), steps, gated), exploreModel(p, real)
+	if fmt.Sprint(want) != fmt.Sprint(got) {
+		t.Fatalf("%v\nnaive %v\nmodel %v", steps, want, got)
+	}
 }
 
 func pickByID(p *Problem, ids []StepID) (steps []Step) {
