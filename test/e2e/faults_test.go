@@ -83,7 +83,8 @@ func (c *cluster) reboot(i *aws.Instance, slow bool) error {
 
 // addWorker scales a group out, as Cluster Autoscaler would, and in again once the new worker works and is in service.
 func (c *cluster) addWorker() error {
-	api, name := autoscaling.NewFromConfig(c.operator), c.running(worker)[0].Tags[autoScalingGroupTag]
+	inGroups := slices.DeleteFunc(c.running(worker), func(i *aws.Instance) bool { return i.Tags[autoScalingGroupTag] == "" }) // not Karpenter's
+	api, name := autoscaling.NewFromConfig(c.operator), inGroups[0].Tags[autoScalingGroupTag]
 	groups, err := api.DescribeAutoScalingGroups(c.Context(), &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
 	if err != nil {
 		return err
