@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"reflect"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/s3"
@@ -83,7 +82,7 @@ func migrateWithKarpenter(c *cluster) {
 			c.Errorf("NodePool %s has the spec %v, want %v", name, after[name], spec)
 		}
 	}
-	k.wantGeneratedNodePoolsKept()
+	k.wantGeneratedNodePools()
 }
 
 // rollBackWithKarpenter rolls back once all workers are replaced.
@@ -92,6 +91,8 @@ func rollBackWithKarpenter(c *cluster) {
 	pools, classes := k.specs(nodePools), k.specs(nodeClasses)
 	steps := slices.Index(c.plan("none"), "roll-workers") + 1
 	c.wantUndisturbed(c.measure("forward", func() { c.runUntil(steps) }), 0, karpenterReplacements)
+	k.wantGeneratedNodePools()
+	c.wantLimitedUpdateToDropNodePools()
 	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, karpenterReplacements-1)
 	c.awaitHealthy(kops135)
 	c.wantProtokubeOn(controlPlane, worker)
@@ -109,17 +110,20 @@ func (k *fakeKarpenter) wantNoDisruption() {
 	}
 }
 
-// wantGeneratedNodePoolsKept checks that kOps's NodePools exist, although the update of the control plane took them out of the add-on.
-func (k *fakeKarpenter) wantGeneratedNodePoolsKept() {
-	if strings.Contains(k.c.stored("addons/karpenter.sh/k8s-1.19.yaml"), "\nkind: NodePool\n") {
-		k.c.Error("kOps no longer drops its NodePools in an update of the control plane, so Muster need not exempt them from pruning")
-	}
+// wantGeneratedNodePools checks that the NodePools exist that kOps 1.36 generates.
+func (k *fakeKarpenter) wantGeneratedNodePools() {
 	pools := k.specs(nodePools)
 	for _, group := range karpenterGroups {
 		if pools[group] == nil {
-			k.c.Errorf("kOps's NodePool %s was pruned", group)
+			k.c.Errorf("kOps's NodePool %s is missing", group)
 		}
 	}
+}
+
+// wantLimitedUpdateToDropNodePools checks the reason why a rollback with kOps 1.36 exempts them from pruning.
+func (c *cluster) wantLimitedUpdateToDropNodePools() {
+	preview := c.output(kops136, "update", "cluster", "--instance-group-roles=control-plane", "--create-kube-config=false")
+	c.wantMatches("the preview of an update of the control plane", preview, `- kind: NodePool\b`)
 }
 
 // stored returns an object of the cluster's state store.
