@@ -3,8 +3,10 @@ package kopsexec
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -45,9 +47,20 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	case err != nil:
 		return fmt.Sprintf("Could not tell whether kOps lists nodes as NeedsUpdate: %s\nTo see them: %s", humanize.FirstLine(err), command)
 	case len(ids) > 0:
-		return fmt.Sprintf("kOps lists %s as NeedsUpdate, which the rollback had no need to replace.\nTo replace them: %s", humanize.Count(len(ids), "node"), command.Add("--yes"))
+		text := fmt.Sprintf("kOps lists %s as NeedsUpdate, which the rollback had no need to replace.\n", humanize.Count(len(ids), "node"))
+		if includesOnlyControlPlaneNode(w, ids) {
+			text += "The API will be down for some minutes when kOps replaces the only control-plane node.\n"
+		}
+		return text + "To clear that list: " + command.Add("--yes").String()
 	}
 	return ""
+}
+
+func includesOnlyControlPlaneNode(w step.Snapshot, ids []string) bool {
+	return w.DesiredControlPlaneSize() == 1 && slices.ContainsFunc(ids, func(id string) bool {
+		g, _, _ := w.Instance(id)
+		return g.Role == cluster.RoleControlPlane
+	})
 }
 
 // needsUpdateAnnotation is how an add-on asks for the replacement of a Node.
