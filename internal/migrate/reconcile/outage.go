@@ -16,7 +16,7 @@ import (
 
 // This file has what a run does while the API is down: it records the outage, and a rollback ends it.
 
-// Supervisor is a [roll.Supervisor] that is also told about the API. APIDown and APIUp are not called concurrently with Begin,
+// Supervisor is a [roll.Supervisor] that is also told about the API. Its own methods are not called concurrently with Begin,
 // Terminating or Finish.
 type Supervisor interface {
 	roll.Supervisor
@@ -24,6 +24,8 @@ type Supervisor interface {
 	APIDown(describe func() []journal.Successor) error
 	// APIUp records that it works.
 	APIUp() error
+	// IsTerminating reports whether the termination of an instance has begun, and has not failed.
+	IsTerminating(id string) bool
 }
 
 // Recoverer is an executor that can bring the API back in a rollback.

@@ -50,6 +50,8 @@ type supervisor struct {
 	replacements map[string]Action
 	// begun are the ones that this process has begun and not finished.
 	begun []Action
+	// terminating has the IDs of the instances that this process is terminating. Others that the journal names may have kept running.
+	terminating []string
 	// checked is true once the common gates have passed.
 	checked bool
 }
@@ -102,6 +104,8 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		}
 		if e.Result, out.Error = runstate.EndedStopped, stopped.Why; ctx.Err() != nil {
 			e.Result, out.Error = runstate.EndedInterrupted, "interrupted"
+		} else {
+			sup.terminating = nil // a termination may be what has failed
 		}
 		d.Progress.Outcome(a, out.Error)
 		out.Evidence = d.cleanUp(roller.CleanUp, rollCleanupTimeout)
@@ -155,9 +159,12 @@ func (s *supervisor) Terminating(id, reason string) error {
 	if err := s.d.appendEntry(e, journal.NoteDetail{What: what, Instance: id}); err != nil {
 		return err
 	}
+	s.terminating = append(s.terminating, id)
 	s.d.Progress.Note(what)
 	return nil
 }
+
+func (s *supervisor) IsTerminating(id string) bool { return slices.Contains(s.terminating, id) }
 
 // Finish runs the checks after node replacements, journals them as done, and fails if others have changed the cluster.
 func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll.Progress) error {

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -52,6 +53,20 @@ type quorumScene struct {
 	size     int
 	original []string
 	sources  []probe.ProbeSource
+	// beforeRetiring runs when a handover is about to terminate an instance, and can make that fail.
+	beforeRetiring func(id string) error
+}
+
+type hookedMachines struct {
+	step.Machines
+	beforeRetiring func(id string) error
+}
+
+func (m hookedMachines) Retire(ctx context.Context, group, id string) error {
+	if err := m.beforeRetiring(id); err != nil {
+		return err
+	}
+	return m.Machines.Retire(ctx, group, id)
 }
 
 func newQuorumScene(t *testing.T, size int) *quorumScene {
@@ -103,6 +118,9 @@ func (s *quorumScene) run(d journal.Direction, fuse *killtest.Fuse) (reconcile.R
 	executor := s.executor(s.plan, func(c *kopsexec.Config) {
 		s.killable(fuse)(c)
 		c.Kube = kubetest.ClientBy(s.t, "", killableAPI{s, fuse})
+		if s.beforeRetiring != nil {
+			c.Machines = hookedMachines{c.Machines, s.beforeRetiring}
+		}
 		observing(func(o *cloud.Observation) {
 			for _, i := range o.Groups[0].Instances {
 				if s.kube.Node(i.ID) == nil || !s.apiWorks() {
@@ -265,6 +283,38 @@ func TestEveryViewTellsOfTheOutage(t *testing.T) {
 				t.Errorf("the %s does not name the termination and the successor:\n%s\n%s", view, text, r.Why)
 			}
 		}
+	})
+}
+
+// An outage without its termination has no expected end, so the operator would be told to roll back a handover that is on time.
+func TestTheLastAnswersOfTheOldNodeDoNotEndItsOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newQuorumScene(t, 1)
+		s.beforeRetiring = func(string) error {
+			time.Sleep(3 * s.poll)
+			return nil
+		}
+		s.breakMigratedNodes()
+		o := s.want(journal.Forward, runstate.EndedStopped).Outage
+		if o == nil || o.Terminated != s.original[0] || o.IsOverdue(o.Since.Add(2*time.Minute)) {
+			t.Errorf("%+v; want the announced outage after the termination of %s", o, s.original[0])
+		}
+	})
+}
+
+func TestAFailedTerminationIsNoOutage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newQuorumScene(t, 1)
+		s.beforeRetiring = func(id string) error {
+			if id == s.original[0] {
+				return cloud.ErrDenied
+			}
+			return nil
+		}
+		if r := s.want(journal.Forward, runstate.EndedStopped, "terminating "+s.original[0]); r.Outage != nil {
+			t.Errorf("%+v; want no outage, since the old node serves", r.Outage)
+		}
+		s.wantSettled("after the stop")
 	})
 }
 

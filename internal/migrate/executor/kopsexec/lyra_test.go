@@ -197,6 +197,7 @@ func (*follower) CheckLock(context.Context) error                 { return nil }
 func (*follower) Terminating(string, string) error                { return nil }
 func (*follower) APIDown(func() []journal.Successor) error        { return nil }
 func (*follower) APIUp() error                                    { return nil }
+func (*follower) IsTerminating(string) bool                       { return false }
 
 func (f *follower) Begin(r roll.Replacement) error {
 	f.acted = append(f.acted, "replace/"+r.ID)

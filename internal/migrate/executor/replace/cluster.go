@@ -61,11 +61,11 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	return s, nil
 }
 
-// reportAPI tells the supervisor of a control plane's replacement whether the API works. The answers of an instance that is shutting
-// down do not count.
+// reportAPI tells the supervisor of a control plane's replacement whether the API works. The answers of an instance that is being
+// terminated do not count, also while the cloud still lists it as running.
 func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Snapshot, api recovery.API) error {
 	hasNode := func(g roll.Group) bool {
-		return g.ControlPlane && slices.ContainsFunc(g.Instances, func(i roll.Instance) bool { return i.Node != nil })
+		return g.ControlPlane && slices.ContainsFunc(g.Instances, func(i roll.Instance) bool { return i.Node != nil && !c.sup.IsTerminating(i.ID) })
 	}
 	switch {
 	case c.step.ID.Replaces() != cluster.RoleControlPlane || ctx.Err() != nil:
