@@ -48,7 +48,7 @@ func (c *cluster) noteKeptNodes(line string) {
 	if match := keptNodesLine.FindStringSubmatch(line); match != nil {
 		c.kept.count, _ = strconv.Atoi(match[1])
 	}
-	if command, ok := strings.CutPrefix(line, "To clear that list: "); ok {
+	if command, ok := strings.CutPrefix(line, "To replace each anyway: "); ok {
 		c.kept.command = command
 	}
 }

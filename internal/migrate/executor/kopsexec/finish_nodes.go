@@ -49,9 +49,9 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	case len(ids) > 0:
 		text := fmt.Sprintf("kOps lists %s as NeedsUpdate, which the rollback had no need to replace.\n", humanize.Count(len(ids), "node"))
 		if includesOnlyControlPlaneNode(w, ids) {
-			text += "The API will be down for some minutes when kOps replaces the only control-plane node.\n"
+			text += "Replacing the only control-plane node takes the API down for some minutes.\n"
 		}
-		return text + "To clear that list: " + command.Add("--yes").String()
+		return text + "To replace each anyway: " + command.Add("--yes").String()
 	}
 	return ""
 }

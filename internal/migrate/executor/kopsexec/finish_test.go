@@ -118,7 +118,7 @@ func TestAMigrationIsNotDoneWhileKopsWouldReplaceANode(t *testing.T) {
 func TestARollbackNamesTheNodesThatKopsStillLists(t *testing.T) {
 	const (
 		command = "kops rolling-update cluster --name lyra.k8s.local --yes"
-		outage  = "The API will be down"
+		outage  = "takes the API down"
 	)
 	for _, c := range []struct {
 		controlPlaneNodes int
