@@ -110,13 +110,25 @@ func Open(ctx context.Context, s store.Store, dir string) (*Journal, error) {
 	}
 	j := &Journal{store: s, dir: dir}
 	for i, key := range keys {
-		e, err := j.decodeNext(key, objects[i].Data)
-		if err != nil {
+		if err := j.readUpTo(ctx, key); err != nil { // Swift's listings lag behind its writes
 			return nil, err
 		}
-		j.entries, j.last = append(j.entries, e), sha256Hex(objects[i].Data)
+		if err := j.add(key, objects[i].Data); err != nil {
+			return nil, err
+		}
+	}
+	if err := j.Refresh(ctx); err != nil {
+		return nil, err
 	}
 	return j, nil
+}
+
+func (j *Journal) add(key string, data []byte) error {
+	e, err := j.decodeNext(key, data)
+	if err == nil {
+		j.entries, j.last = append(j.entries, e), sha256Hex(data)
+	}
+	return err
 }
 
 // maxConcurrentReads bounds concurrent reads: the journal of a thousand nodes has ten thousand entries, each a round trip.

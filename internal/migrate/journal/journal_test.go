@@ -179,3 +179,20 @@ func TestSecretsAreRedactedBeforeAnEntryIsStored(t *testing.T) {
 		}
 	}
 }
+
+// listingOne lists only the second object.
+type listingOne struct{ store.Store }
+
+func (s listingOne) List(ctx context.Context, prefix string) ([]string, error) {
+	keys, err := s.Store.List(ctx, prefix)
+	return keys[1:2], err
+}
+
+func TestEntriesThatAreNotListedYetAreRead(t *testing.T) {
+	s := &mem.Store{}
+	j := opened(t, s)
+	appended(t, j, writer, Entry{Kind: Begun}, Entry{Kind: Intent}, Entry{Kind: Outcome}, Entry{Kind: Ended})
+	if diff := cmp.Diff(j.Entries(), opened(t, listingOne{s}).Entries()); diff != "" {
+		t.Errorf("entries (-written +read):\n%s", diff)
+	}
+}

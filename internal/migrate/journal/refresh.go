@@ -13,19 +13,25 @@ import (
 func (j *Journal) Refresh(ctx context.Context) error {
 	j.mu.Lock()
 	defer j.mu.Unlock()
+	return j.readUpTo(ctx, "")
+}
+
+// readUpTo reads the next entries by their numbers, up to a key or the first that does not exist.
+func (j *Journal) readUpTo(ctx context.Context, end string) error {
 	for {
 		key := j.key(uint64(len(j.entries)) + 1)
-		object, err := j.store.Get(ctx, key)
+		if key == end {
+			return nil
+		}
+		o, err := j.store.Get(ctx, key)
 		if errors.Is(err, store.ErrNotFound) {
 			return nil
 		}
 		if err != nil {
 			return fmt.Errorf("read journal entry %s: %w", key, err)
 		}
-		e, err := j.decodeNext(key, object.Data)
-		if err != nil {
+		if err := j.add(key, o.Data); err != nil {
 			return err
 		}
-		j.entries, j.last = append(j.entries, e), sha256Hex(object.Data)
 	}
 }

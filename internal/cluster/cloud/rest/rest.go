@@ -87,7 +87,7 @@ func (t *Transport) retry(req *http.Request, route Route) (*http.Response, error
 		if failure == nil {
 			return resp, nil
 		}
-		if !errors.Is(failure, cloud.ErrTransient) {
+		if !errors.Is(failure, cloud.ErrTransient) || route.Once && failure.Status != http.StatusTooManyRequests {
 			return nil, failure
 		}
 		timer := time.NewTimer(max(wait, t.backoffAfter(attempt)))

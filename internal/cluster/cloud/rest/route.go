@@ -19,6 +19,8 @@ type Route struct {
 	Permission string
 	// Login marks calls that fetch a token: their failure means wrong credentials, whatever the status.
 	Login bool
+	// Once marks calls that are not retried if they may have had their effect.
+	Once bool
 }
 
 // matchRoute returns the entry of t.Routes for req, or else false and one named after the method and path.

@@ -40,15 +40,9 @@ type observation struct {
 	since   time.Time
 }
 
-// withLock runs do with other writers of the cluster excluded. do's deadline is half the expiry after the last renewal, by
+// withTicket runs do with other writers of the cluster excluded. do's deadline is half the expiry after the last renewal, by
 // when the ticket is certain to be valid still.
-func (s *Store) withLock(ctx context.Context, cluster store.Paths, do func(context.Context) error) error {
-	select {
-	case s.writing <- struct{}{}:
-		defer func() { <-s.writing }()
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+func (s *Store) withTicket(ctx context.Context, cluster store.Paths, do func(context.Context) error) error {
 	w := &waiter{Store: s, prefix: cluster.Muster("writers"), id: rand.Text(), seen: map[string]observation{}}
 	w.ticket.Owner = s.owner
 	defer w.deleteTicket(ctx)

@@ -9,7 +9,7 @@
 // all that it sees, and waits for smaller ones. It requires of the server only that what was written can be read and
 // listed at once. A ticket has an owner and an expiry; one that has not changed for that long, by the waiting writer's own
 // clock, belongs to a dead writer and is removed. A write that the server carries out after its writer's ticket expired
-// cannot be prevented by such a lock.
+// cannot be prevented by such a lock. Where listings lag, a [claim] takes its place, which is slow if writers meet.
 package guard
 
 import (
@@ -33,6 +33,8 @@ type Config struct {
 	Expiry time.Duration
 	// Poll is the interval at which a waiting writer checks the queue. Zero means 200 ms.
 	Poll time.Duration
+	// ListingsLag says that an object may be missing from listings for a while, as in Swift.
+	ListingsLag bool
 }
 
 // Store guards another store. Make one with [New].
@@ -71,7 +73,7 @@ func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Vers
 		return s.Store.Put(ctx, key, data, old)
 	}
 	var version store.Version
-	err = s.withLock(ctx, clusterOf(key), func(ctx context.Context) error {
+	err = s.withLock(ctx, key, func(ctx context.Context) error {
 		if err := s.checkVersion(ctx, "write", key, old); err != nil {
 			return err
 		}
@@ -93,7 +95,7 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 	if trusted || old == store.Any {
 		return s.Store.Delete(ctx, key, old)
 	}
-	return s.withLock(ctx, clusterOf(key), func(ctx context.Context) error {
+	return s.withLock(ctx, key, func(ctx context.Context) error {
 		if _, err := s.Store.Get(ctx, key); err != nil {
 			return err
 		}
@@ -102,6 +104,20 @@ func (s *Store) Delete(ctx context.Context, key string, old store.Version) error
 		}
 		return s.Store.Delete(ctx, key, store.Any)
 	})
+}
+
+// withLock runs do with other writers of an object excluded.
+func (s *Store) withLock(ctx context.Context, key string, do func(context.Context) error) error {
+	select {
+	case s.writing <- struct{}{}:
+		defer func() { <-s.writing }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if s.config.ListingsLag {
+		return s.withClaim(ctx, key, do)
+	}
+	return s.withTicket(ctx, clusterOf(key), do)
 }
 
 // checkVersion checks the precondition. The lock is held.

@@ -41,7 +41,11 @@ func remote(ctx context.Context, scheme, rest string, c Config) (store.Store, er
 		}
 		return azureblob.Open(ctx, azureblob.Config{Account: bucket, Container: container, Prefix: prefix})
 	case "swift":
-		return swift.Open(ctx, swift.Config{Container: bucket, Prefix: prefix, Login: openstack.FromEnv("", c.Getenv)})
+		st, err := swift.Open(ctx, swift.Config{Container: bucket, Prefix: prefix, Login: openstack.FromEnv("", c.Getenv)})
+		if err != nil {
+			return nil, err
+		}
+		return guard.New(st, guard.Config{ListingsLag: true}), nil
 	default:
 		return nil, &store.Error{Where: where, What: fmt.Sprintf("scheme %q is not one that muster knows", scheme), Next: "use one of " + knownSchemes}
 	}

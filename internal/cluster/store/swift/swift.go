@@ -1,14 +1,16 @@
-// Package swift reads a state store in a container of OpenStack's object store.
+// Package swift is a state store in a container of OpenStack's object store.
 //
-// It does not write. Swift has no conditional overwrite and its listings lag behind its writes, so neither the server
-// nor a lock made of plain objects could keep two writers apart. kOps writes there without such protection.
+// Swift has no conditional overwrite, so writes with a precondition need package guard. Reads ask for the newest of an object's replicas.
+// Listings may lag behind writes even so.
 package swift
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/url"
 	"slices"
@@ -20,6 +22,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/openstack"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // requestTimeout bounds each request with its retries, if the caller's context has no earlier deadline.
@@ -73,11 +76,7 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 	if err := store.CheckKey(key); err != nil {
 		return store.Object{}, err
 	}
-	parts := strings.Split(s.prefix+key, "/")
-	for i, p := range parts {
-		parts[i] = url.PathEscape(p)
-	}
-	data, header, err := s.read(ctx, strings.Join(parts, "/"), nil)
+	data, header, err := s.send(ctx, http.MethodGet, s.pathOf(key), nil)
 	switch {
 	case err != nil:
 		return store.Object{}, s.classifyError(ctx, "read", key, err)
@@ -85,27 +84,42 @@ func (s *Store) Get(ctx context.Context, key string) (store.Object, error) {
 		return store.Object{}, fmt.Errorf("read %s: the response has no ETag; a proxy may be removing headers", store.Where(s, key))
 	}
 	modified, _ := http.ParseTime(header.Get("Last-Modified")) // zero without one
-	return store.Object{Key: key, Data: data, Version: store.Version(header.Get("Etag")), Modified: modified}, nil
+	return store.Object{Key: key, Data: data, Version: versionIn(header), Modified: modified}, nil
 }
 
-// Put always returns an error: Muster only reads state stores on Swift.
-func (s *Store) Put(_ context.Context, key string, _ []byte, _ store.Version) (store.Version, error) {
-	return "", s.errReadOnly("write", key)
+// Put writes an object. Any precondition is [store.ErrUnsupported].
+func (s *Store) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
+	header, err := s.change(ctx, "write", http.MethodPut, key, bytes.NewReader(data), old)
+	return versionIn(header), err
 }
 
-// Delete always returns an error: Muster only reads state stores on Swift.
-func (s *Store) Delete(_ context.Context, key string, _ store.Version) error {
-	return s.errReadOnly("delete", key)
+// Delete removes an object. Any precondition is [store.ErrUnsupported].
+func (s *Store) Delete(ctx context.Context, key string, old store.Version) error {
+	_, err := s.change(ctx, "delete", http.MethodDelete, key, nil, old)
+	return err
 }
 
-func (s *Store) errReadOnly(verb, key string) error {
+func (s *Store) change(ctx context.Context, verb, method, key string, body io.Reader, old store.Version) (http.Header, error) {
 	if err := store.CheckKey(key); err != nil {
-		return err
+		return nil, err
 	}
-	return &store.Error{
-		Where: store.Where(s, key), What: "muster does not " + verb + " in Swift, because it cannot prevent concurrent writes there",
-		Next: "change the cluster with kops", Err: store.ErrUnsupported,
+	if old != store.Any {
+		return nil, fmt.Errorf("%s %s with a precondition: %w", verb, store.Where(s, key), store.ErrUnsupported)
 	}
+	_, header, err := s.send(ctx, method, s.pathOf(key), body)
+	if err != nil {
+		return nil, s.classifyError(ctx, verb, key, err)
+	}
+	return header, nil
+}
+
+// versionIn returns the ETag without the quotes that some servers add in some responses.
+func versionIn(header http.Header) store.Version {
+	return store.Version(strings.Trim(header.Get("Etag"), `"`))
+}
+
+func (s *Store) pathOf(key string) string {
+	return "/" + strings.Join(lists.Map(strings.Split(s.prefix+key, "/"), url.PathEscape), "/")
 }
 
 // List returns the keys of all objects below prefix, at any depth.
@@ -157,7 +171,7 @@ func (s *Store) list(ctx context.Context, prefix, cut, delimiter string) ([]stri
 
 func (s *Store) listPage(ctx context.Context, q url.Values) (page []entry, err error) {
 	q.Set("format", "json")
-	data, _, err := s.read(ctx, "", q)
+	data, _, err := s.send(ctx, http.MethodGet, "?"+q.Encode(), nil)
 	if err != nil || len(data) == 0 { // an empty list may have no content
 		return nil, err
 	}
@@ -167,19 +181,13 @@ func (s *Store) listPage(ctx context.Context, q url.Values) (page []entry, err e
 	return page, nil
 }
 
-// read gets what is at an escaped path in the container.
-func (s *Store) read(ctx context.Context, path string, q url.Values) ([]byte, http.Header, error) {
+// send makes a request for an escaped path or query in the container.
+func (s *Store) send(ctx context.Context, method, path string, body io.Reader) ([]byte, http.Header, error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	at := s.client.ServiceURL(url.PathEscape(s.container))
-	if path != "" {
-		at += "/" + path
-	}
-	if len(q) > 0 {
-		at += "?" + q.Encode()
-	}
-	resp, err := s.client.Request(ctx, http.MethodGet, at, &gophercloud.RequestOpts{
-		KeepResponseBody: true, OkCodes: []int{http.StatusOK, http.StatusNoContent}, MoreHeaders: map[string]string{"Accept": "*/*"},
+	resp, err := s.client.Request(ctx, method, s.client.ServiceURL(url.PathEscape(s.container))+path, &gophercloud.RequestOpts{
+		RawBody: body, KeepResponseBody: true, MoreHeaders: map[string]string{"Accept": "*/*", "X-Newest": "true"},
+		OkCodes: []int{http.StatusOK, http.StatusCreated, http.StatusAccepted, http.StatusNoContent}, // 202: a later write has overtaken it
 	})
 	if err != nil {
 		return nil, nil, err

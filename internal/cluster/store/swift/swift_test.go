@@ -1,21 +1,21 @@
 package swift_test
 
 import (
-	"context"
 	"crypto/md5"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud/openstack"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/store/guard"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/cluster/store/swift"
 	"github.com/muster-dev/muster/internal/testing/storetest"
@@ -43,20 +43,36 @@ func newFake(t *testing.T) *fake {
 		}})
 	})
 	mux.HandleFunc("GET /v1/AUTH_7/kops", f.list)
-	mux.HandleFunc("GET /v1/AUTH_7/kops/", func(w http.ResponseWriter, r *http.Request) {
-		o, err := f.Get(r.Context(), strings.TrimPrefix(r.URL.Path, "/v1/AUTH_7/kops/state/"))
-		if err != nil {
-			w.WriteHeader(http.StatusNotFound)
-			return
-		}
-		w.Header().Set("Etag", etag(o.Data))
-		w.Header().Set("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
-		w.Write(o.Data)
-	})
+	mux.HandleFunc("/v1/AUTH_7/kops/state/{key...}", f.serveObject)
 	srv := httptest.NewServer(mux)
 	t.Cleanup(srv.Close)
 	f.url = srv.URL
 	return f
+}
+
+// unanswered is the object whose deletion succeeds, and is answered by a gateway's error.
+const unanswered = "atlas/unanswered"
+
+// serveObject has a replica that lacks all objects, which answers unless it is asked for the newest.
+func (f *fake) serveObject(w http.ResponseWriter, r *http.Request) {
+	key := r.PathValue("key")
+	switch o, err := f.Get(r.Context(), key); {
+	case r.Method == http.MethodPut:
+		data, _ := io.ReadAll(r.Body)
+		f.Put(r.Context(), key, data, store.Any)
+		w.Header().Set("Etag", etag(data))
+		w.WriteHeader(http.StatusCreated)
+	case err != nil, r.Method == http.MethodGet && r.Header.Get("X-Newest") != "true":
+		w.WriteHeader(http.StatusNotFound)
+	case r.Method == http.MethodDelete:
+		if f.Delete(r.Context(), key, store.Any); key == unanswered {
+			w.WriteHeader(http.StatusBadGateway)
+		}
+	default:
+		w.Header().Set("Etag", etag(o.Data))
+		w.Header().Set("Last-Modified", o.Modified.UTC().Format(http.TimeFormat))
+		w.Write(o.Data)
+	}
 }
 
 func etag(data []byte) string { return fmt.Sprintf("%x", md5.Sum(data)) }
@@ -98,73 +114,26 @@ func (f *fake) open(t *testing.T, container string) (*swift.Store, error) {
 	return swift.Open(t.Context(), swift.Config{Container: container, Prefix: "state", Login: openstack.FromEnv("", func(k string) string { return env[k] })})
 }
 
-// written pairs the store with a separate writer that reports the same versions.
-type written struct {
-	*swift.Store
-	f  *fake
-	mu *sync.Mutex
-}
-
-// Put implements store.Store.
-func (s written) Put(ctx context.Context, key string, data []byte, old store.Version) (store.Version, error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := s.compare(ctx, key, old); err != nil {
-		return "", err
-	}
-	_, err := s.f.Put(ctx, key, data, store.Any)
-	return store.Version(etag(data)), err
-}
-
-// Delete implements store.Store.
-func (s written) Delete(ctx context.Context, key string, old store.Version) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if _, err := s.f.Get(ctx, key); err != nil {
-		return err
-	}
-	if err := s.compare(ctx, key, old); err != nil {
-		return err
-	}
-	return s.f.Delete(ctx, key, store.Any)
-}
-
-func (s written) compare(ctx context.Context, key string, old store.Version) error {
-	if old == store.Any {
-		return nil
-	}
-	o, err := s.f.Get(ctx, key)
-	if is := store.Version(etag(o.Data)); err == nil && is != old || err != nil && old != store.Absent {
-		return store.ErrConflict
-	}
-	return nil
-}
-
-func TestWhatOthersWroteIsRead(t *testing.T) {
+func TestGuardedItIsAStore(t *testing.T) {
 	storetest.Run(t, storetest.Knobs{Editors: 20}, func(t *testing.T) store.Store {
-		f := newFake(t)
-		s, err := f.open(t, "kops")
+		s, err := newFake(t).open(t, "kops")
 		if err != nil {
 			t.Fatal(err)
 		}
-		return written{s, f, &sync.Mutex{}}
+		return guard.New(s, guard.Config{ListingsLag: true})
 	})
 }
 
-func TestWritesFailAsUnsupported(t *testing.T) {
-	f := newFake(t)
-	s, err := f.open(t, "kops")
-	if err != nil {
-		t.Fatal(err)
+func TestADeletionWhoseAnswerIsLostIsNotRepeated(t *testing.T) {
+	s, err := newFake(t).open(t, "kops")
+	if err == nil {
+		_, err = s.Put(t.Context(), unanswered, nil, store.Any)
 	}
-	if s.URL() != "swift://kops/state" {
-		t.Errorf("it calls itself %s", s.URL())
+	if err == nil {
+		err = s.Delete(t.Context(), unanswered, store.Any)
 	}
-	_, err = s.Put(t.Context(), "a/config", []byte("x"), store.Any)
-	for _, err := range []error{err, s.Delete(t.Context(), "a/config", store.Any)} {
-		if !errors.Is(err, store.ErrUnsupported) || !strings.Contains(err.Error(), "change the cluster with kops") {
-			t.Errorf("got %v", err)
-		}
+	if !errors.Is(err, store.ErrTransient) {
+		t.Errorf("got %v", err)
 	}
 }
 
