@@ -30,7 +30,14 @@ func AWSName(what, cluster string) string {
 
 // The names of add-ons in the bootstrap channel.
 const (
+	ControllerAddon    = "kops-controller.addons.k8s.io"
 	DNSControllerAddon = "dns-controller.addons.k8s.io"
 	// AutoscalerAddon lists only the node groups that an update is limited to (v1.36.2:upup/pkg/fi/cloudup/template_functions.go:1124).
 	AutoscalerAddon = "cluster-autoscaler.addons.k8s.io"
 )
+
+// ChangesSelectors reports whether an add-on's Deployments and DaemonSets have other selectors in kOps 1.36 than before, so that neither release
+// can apply it over the other's. From kOps 1.34.0 to 1.36.2, no others have (upup/models/cloudup/resources/addons).
+func ChangesSelectors(addon string) bool {
+	return addon == "hcloud-cloud-controller.addons.k8s.io" || addon == "hcloud-csi-driver.addons.k8s.io"
+}

@@ -84,7 +84,7 @@ var checkCases = []struct{ cluster, group, under136, under137 string }{
 	{"authorization: {}", "", "authorization", "authorization"},
 	{"awsLoadBalancerController: {enabled: true, version: v2.4.0}", "", "pinned-addon load-balancer-controller", "pinned-addon load-balancer-controller"},
 	{"hooks: [{manifest: ExecStart=/opt/kops/bin/channels apply}]", "", "channels-binary", "channels-binary"},
-	{"cloudProvider: hetzner", "", "hetzner-min-size", "hetzner-min-size"},
+	{"cloudProvider: hetzner", "", "hetzner-addons hetzner-min-size", "hetzner-addons hetzner-min-size"},
 }
 
 func TestCheckFindsEachDifferenceAndNotItsNearMisses(t *testing.T) {

@@ -204,6 +204,12 @@ func differencesIntroducedIn136() []difference {
 			source: "v1.36.2:docs/releases/1.36-NOTES.md",
 		},
 		{
+			id: "hetzner-addons", since: Release136, impact: Changes, find: everyClusterOn(hetzner),
+			why:    "cannot update Hetzner's cloud controller manager and CSI driver in place, because their selectors have changed",
+			fix:    "muster migrate deletes their Deployments and DaemonSet, and no volume attaches until kOps has created them again",
+			source: "v1.36.2:upup/models/cloudup/resources/addons/hcloud-csi-driver.addons.k8s.io",
+		},
+		{
 			id: "hetzner-min-size", since: Release136, impact: Changes, find: everyClusterOn(hetzner),
 			why:    "no longer deletes servers on Hetzner when minSize is lowered",
 			fix:    "use kops delete instance",

@@ -1,6 +1,8 @@
 package plan
 
 import (
+	"strings"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
@@ -66,13 +68,20 @@ func (p *Problem) replaceCanaryWorkersStep() Step {
 	}
 }
 
-// describeAddonRollout announces what Muster does for add-ons on the only control-plane node, in the first replacement after the
+// describeAddonRollout announces what Muster does for add-ons that cannot finish their own rollout, in the first replacement after the
 // add-ons change. Which step that is depends on the executor.
 func (p *Problem) describeAddonRollout(via Executor) string {
-	if p.Via != via || p.controlPlaneNodeCount() != 1 {
+	var all []string
+	if p.controlPlaneNodeCount() == 1 {
+		all = append(all, "stops each old add-on pod that keeps its successor from being scheduled")
+	}
+	if p.Cloud == cluster.Hetzner && via == Kops {
+		all = append(all, "has the cloud controller manager and the CSI driver created anew if kOps cannot update them")
+	}
+	if p.Via != via || all == nil {
 		return ""
 	}
-	return "; first, Muster stops each old add-on pod that keeps its successor from being scheduled"
+	return "; first, Muster " + strings.Join(all, ", and ")
 }
 
 func (p *Problem) rollWorkersStep() Step {

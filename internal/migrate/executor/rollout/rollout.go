@@ -22,8 +22,8 @@ import (
 )
 
 const (
-	// Timeout bounds the wait for an add-on that marks Nodes. The control plane applies add-ons once a minute, and records one only
-	// when its objects are healthy.
+	// Timeout bounds the wait for an add-on that marks Nodes or is created anew. The control plane applies add-ons once a minute, and records
+	// one only when its objects are healthy.
 	Timeout = 15 * time.Minute
 	// patience bounds the wait for everything else. Such an add-on may have been unhealthy before, and validation judges its pods.
 	patience = 3 * time.Minute
@@ -43,19 +43,19 @@ type Addons struct {
 	Optional bool
 }
 
-// Await returns when the add-ons are applied and rolled out. It gives up on those that do not mark Nodes, and logs that.
+// Await returns when the add-ons are applied and rolled out. It gives up on those that new nodes do not depend on, and logs that.
 func (a Addons) Await(ctx context.Context, logf func(string)) error {
 	logged := ""
 	for began := time.Now(); ; {
-		pending, marksNodes := a.advance(ctx, logf)
+		pending, required := a.advance(ctx, logf)
 		switch waited := time.Since(began); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case pending == "":
 			return nil
 		case waited >= Timeout:
-			return fmt.Errorf("%s after %s, so new nodes might have to be replaced again", pending, humanize.Duration(Timeout))
-		case waited >= patience && (a.Optional || !marksNodes):
+			return fmt.Errorf("%s after %s, so new nodes might fail or have to be replaced again", pending, humanize.Duration(Timeout))
+		case waited >= patience && (a.Optional || !required):
 			logf("continuing, although " + pending)
 			return nil
 		case pending != logged:
@@ -70,22 +70,25 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 }
 
 // advance observes once, and helps rollouts that are stuck. It describes the most important thing that is pending, or returns "".
-func (a Addons) advance(ctx context.Context, logf func(string)) (pending string, marksNodes bool) {
+func (a Addons) advance(ctx context.Context, logf func(string)) (pending string, required bool) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	unapplied, err := a.unapplied(ctx)
 	if err != nil {
 		return "it is unknown whether the add-ons are applied: " + humanize.Line(err.Error()), true
 	}
+	if err := a.deleteWorkloadsWithOtherSelectors(ctx, unapplied, logf); err != nil {
+		return "could not " + humanize.Line(err.Error()), true
+	}
 	if pending, err = a.advanceDeployments(ctx, logf); err != nil {
 		pending = "it is unknown whether the add-ons are rolled out: " + humanize.Line(err.Error())
 	}
 	for _, addon := range unapplied {
-		if !marksNodes {
-			pending, marksNodes = "the control plane has not applied the add-on "+humanize.Line(addon.Name), addon.NeedsRollingUpdate != ""
+		if !required {
+			pending, required = "the control plane has not applied the add-on "+humanize.Line(addon.Name), addon.NeedsRollingUpdate != "" || kops.ChangesSelectors(addon.Name)
 		}
 	}
-	return pending, marksNodes
+	return pending, required
 }
 
 // unapplied returns the installed add-ons whose manifest has changed (v1.36.2:channels/pkg/channels/channel_version.go:118). A first
