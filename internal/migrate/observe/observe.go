@@ -288,3 +288,11 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 	}
 	return problem, plan.Facts(c.Spec.Name, c.Manifest, c.Version, stored, c.Cloud), nil
 }
+
+// Deregisterer returns what takes a machine out of its load balancers outside AWS; nil if the cloud cannot, or the cluster has none.
+func (c *Cluster) Deregisterer() cloud.Deregisterer {
+	if d, ok := c.provider.(cloud.Deregisterer); ok && c.Spec.GetsBalancer() {
+		return d
+	}
+	return nil
+}

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/roll/handover"
 )
 
@@ -29,7 +30,7 @@ const (
 	SingleControlPlaneNode DowntimeCause = "single-control-plane-node"
 	// ClassicLoadBalancer: kOps empties the Classic Load Balancer before the NLB has targets.
 	ClassicLoadBalancer DowntimeCause = "classic-load-balancer"
-	// NoDeregistration: a control-plane node is deleted while the load balancer still sends connections to it.
+	// NoDeregistration: a control-plane node is deleted while the load balancer or workers still send connections to it.
 	NoDeregistration DowntimeCause = "no-deregistration"
 	// NoLoadBalancer: a kubeconfig names the address of one control-plane node, and that node is replaced.
 	NoLoadBalancer DowntimeCause = "no-load-balancer"
@@ -79,9 +80,13 @@ func (p *Problem) controlPlaneReplacementDowntime() Downtime {
 			"about %d min for kubectl and CI, while the control-plane node that their kubeconfig names is replaced; nodes are not affected", controlPlaneBootMinutes)}
 	case p.Cloud == cluster.AWS || p.Cloud == "":
 		return Downtime{} // each node is deregistered first
+	case kops.On(p.Cloud).DirectConfigServer:
+		return Downtime{Cause: NoDeregistration, Minutes: controlPlaneBootMinutes, Description: fmt.Sprintf(
+			"some requests fail or are slow for about %d min after each control-plane node is deleted, because on %s workers keep trying its address until its successor is ready",
+			controlPlaneBootMinutes, p.Cloud)}
 	}
-	// Health checks fail after 3 × 60 s on DigitalOcean (v1.36.2:upup/pkg/fi/cloudup/dotasks/loadbalancer.go:151), 4 × 15 s on
-	// Azure (pkg/model/azuremodel/api_loadbalancer.go:69) and 3 × 10 s on OpenStack (openstacktasks/poolmonitor.go:109).
+	// Health checks fail after 3 × 60 s on DigitalOcean (v1.36.2:upup/pkg/fi/cloudup/dotasks/loadbalancer.go:151) and 4 × 15 s on
+	// Azure (pkg/model/azuremodel/api_loadbalancer.go:69).
 	minutes := 1
 	if p.Cloud == cluster.DigitalOcean {
 		minutes = 3

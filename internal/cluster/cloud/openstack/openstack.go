@@ -4,7 +4,7 @@
 // their specs. Nova returns user-data to administrators only, so for others boot configurations and the credentials in them
 // are gaps. The load balancer is Octavia's, with a listener for the API and none for the configuration server.
 //
-// It is read-only, and logs in for each observation.
+// It changes nothing but the weight of pool members, and logs in for each observation.
 package openstack
 
 import (
@@ -83,12 +83,14 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/floatingips", Action: "network floating-ips list", Permission: "get_floatingip"},
 	{Method: "GET", Path: "/lbaas/loadbalancers", Action: "load-balancer list", Permission: "os_load-balancer_api:loadbalancer:get_all"},
 	{Method: "GET", Path: "/lbaas/listeners", Action: "load-balancer listeners list", Permission: "os_load-balancer_api:listener:get_all"},
+	{Method: "GET", Path: "/lbaas/pools", Action: "load-balancer pools list", Permission: "os_load-balancer_api:pool:get_all"},
+	{Method: "PUT", Path: "/lbaas/pools/*/members/*", Action: "load-balancer member set", Permission: "os_load-balancer_api:member:put"},
 	{Method: "GET", Path: "/lbaas/pools/*/members", Action: "load-balancer members list", Permission: "os_load-balancer_api:member:get_all"},
 	{Method: "GET", Path: "/lbaas/healthmonitors", Action: "load-balancer monitors list", Permission: "os_load-balancer_api:healthmonitor:get_all"},
 	{Method: "GET", Path: "*", Action: "service versions list"},
 }
 
-// New returns a read-only client for a cluster's OpenStack resources. It makes no call.
+// New returns a client for a cluster's OpenStack resources. It makes no call.
 func New(c Config) (*Provider, error) {
 	switch a := c.Auth; {
 	case c.Cluster == "":

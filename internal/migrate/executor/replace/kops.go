@@ -35,17 +35,39 @@ func (kopsDelete) Attach(context.Context, string, []string, []string, func(conte
 	return errNoSurge
 }
 
-// Deregister only makes the checks of Terminate, so that no node is drained that could not be replaced. The instance leaves its load
-// balancers when it is deleted.
+// Deregister first makes the checks of Terminate, so that no node is drained that could not be replaced. On most clouds the instance
+// leaves its load balancers only when it is deleted.
 func (k kopsDelete) Deregister(ctx context.Context, i roll.Instance, log func(string)) error {
 	if err := k.checkSuccessor(ctx, i.ID, log); err != nil {
 		return err
 	}
-	return k.deleteInstance(ctx, i.ID, log)
+	if err := k.deleteInstance(ctx, i.ID, log); err != nil || i.StaysRegistered {
+		return err
+	}
+	return k.changeRegistration(ctx, i.ID, cloud.Deregisterer.Deregister)
 }
 
-// Register does nothing, because no instance is taken out of its load balancers before kOps deletes it.
-func (kopsDelete) Register(context.Context, roll.Instance) error { return nil }
+// Register puts a deregistered instance back into its load balancers.
+func (k kopsDelete) Register(ctx context.Context, i roll.Instance) error {
+	return k.changeRegistration(ctx, i.ID, cloud.Deregisterer.Register)
+}
+
+func (k kopsDelete) changeRegistration(ctx context.Context, id string, change func(cloud.Deregisterer, context.Context, string, cloud.Instance) error) error {
+	ctx, cancel := context.WithTimeout(ctx, deregisterTimeout)
+	defer cancel()
+	w := k.last.Load()
+	if w == nil { // in a cleanup while the API is down
+		seen, err := k.env.ObserveCloud(ctx)
+		if err != nil {
+			return err
+		}
+		w = &seen
+	}
+	if g, i, found := w.Instance(id); found && w.Deregisterer() != nil {
+		return change(w.Deregisterer(), ctx, g.Name, i)
+	}
+	return nil
+}
 
 func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(string)) error {
 	if !slices.Equal(k.first.Load().Manifest, k.last.Load().Manifest) {

@@ -188,6 +188,7 @@ func (c *rollCluster) addGroups(s *roll.Snapshot, inv *inventory) error {
 func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Policy, rolled bool) roll.Group {
 	group := roll.Group{Name: g.Name, ControlPlane: g.Role == cluster.RoleControlPlane, Desired: inv.DesiredSize(g)}
 	group.Budget = p.Budget(group.Desired, c.env.OnAWS())
+	deregisters := c.env.OnAWS() || inv.Deregisterer() != nil
 	running := map[string]bool{}
 	for _, i := range g.Living() {
 		running[i.ID] = true
@@ -195,7 +196,7 @@ func (c *rollCluster) buildRollGroup(inv *inventory, g cloud.Group, p limit.Poli
 	for _, i := range c.env.RollableInstances(g) {
 		instance := roll.Instance{
 			ID: i.ID, Addr: i.Addr.String(), Launched: i.Launched, Outdated: rolled && c.env.IsOutdated(g, i), Detached: i.Detached, Stopped: !running[i.ID],
-			Karpenter: g.Karpenter, StaysRegistered: !c.env.OnAWS() || group.ControlPlane && inv.DesiredControlPlaneSize() == 1,
+			Karpenter: g.Karpenter, StaysRegistered: !deregisters || group.ControlPlane && inv.DesiredControlPlaneSize() == 1,
 		}
 		if n := inv.nodes[i.ID]; n != nil {
 			instance.Node = &roll.Node{
