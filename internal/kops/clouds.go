@@ -1,7 +1,6 @@
 package kops
 
 import (
-	"strconv"
 	"time"
 )
 
@@ -93,15 +92,3 @@ func On[Cloud ~string](c Cloud) Facts {
 	}
 	return factsByCloud[aws]
 }
-
-// MarksEveryServer reports whether each update by a version of kOps labels all servers of an instance group as needing an update, also
-// new ones. On Hetzner it compares the name of the image, which a snapshot lacks (v1.36.2:upup/pkg/fi/cloudup/hetznertasks/servergroup.go:119),
-// and before 1.36.2 a field that the API no longer has (https://github.com/kubernetes/kops/pull/18638).
-func MarksEveryServer[Cloud ~string](c Cloud, version, image string) bool {
-	_, notAnID := strconv.ParseUint(image, 10, 64)
-	release, err := ParseAnyRelease(version)
-	return c == hetzner && (notAnID == nil || err == nil && release <= MigrationRelease && MigrationRelease.patchOf(version) < hetznerLocationPatch)
-}
-
-// hetznerLocationPatch is the patch of [MigrationRelease] from which kOps reads a server's location from the field that has it.
-const hetznerLocationPatch = 2

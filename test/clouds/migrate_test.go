@@ -16,9 +16,9 @@ const (
 	atApproval            = `waits for approval`
 )
 
-// There, kOps 1.35 marks each server that a rollback creates as outdated.
+// There, kOps 1.35 marks each server that a rollback creates as outdated, and cannot launch a control-plane node.
 func TestHetznerIsRolledBackAndMigrated(t *testing.T) {
-	createCluster(t, cluster.Hetzner, 1).rollBackAndMigrate(atNewControlPlaneNode, 2*(workers+1), workers+1)
+	createCluster(t, cluster.Hetzner, 1).rollBackAndMigrate(atApproval, 2*workers, workers+1)
 }
 
 // rollBackAndMigrate migrates up to a moment, rolls back, and migrates to the end. Each of the three runs is killed once on its way. The

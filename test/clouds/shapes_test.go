@@ -11,11 +11,11 @@ import (
 
 func TestEachCloudIsRolledBackAndMigrated(t *testing.T) {
 	t.Parallel()
-	for _, cloud := range []cluster.Cloud{cluster.DigitalOcean, cluster.GCE, cluster.Hetzner} {
+	t.Run("hetzner-3", func(t *testing.T) {
+		createCluster(t, cluster.Hetzner, 3).rollBackAndMigrate(atApproval, 2*workers, workers+3)
+	})
+	for _, cloud := range []cluster.Cloud{cluster.DigitalOcean, cluster.GCE} {
 		for _, n := range []int{1, 3} {
-			if cloud == cluster.Hetzner && n == 1 {
-				continue // in CI
-			}
 			t.Run(fmt.Sprint(cloud, "-", n), func(t *testing.T) {
 				createCluster(t, cloud, n).rollBackAndMigrate(atNewControlPlaneNode, 2*(workers+1), workers+n)
 			})

@@ -32,7 +32,7 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 	switch {
 	case err != nil:
 		return err
-	case len(v.Unread) > 0 && len(v.Blockers) == 0, v.Problem.ReadOnly: // no answer and no binary would help
+	case len(v.Unread) > 0 && len(v.Blockers) == 0: // no answer and no binary would help
 		return m.refuse(v)
 	case !v.Report.NeedsMigration && (len(v.Plan.Steps) == 0 || hasMigratedToNone(last)):
 		m.printDone(ctx, v, last)

@@ -286,7 +286,7 @@ func (v statusView) rollProgress() string {
 
 // availableRollback returns the plan's rollback from the step that the run has reached; false if none applies.
 func (v statusView) availableRollback() (plan.PlannedRollback, bool) {
-	st, all := v.at.status, v.at.record.Plan.Rollbacks
+	st, all := v.at.status, v.at.record.Plan.RollbacksToOffer()
 	_, unfinished := st.Next()
 	i := slices.IndexFunc(all, func(w plan.PlannedRollback) bool { return w.After == st.Reached })
 	if i < 0 || st.Pass.Direction == journal.Back && unfinished || v.State == journal.StateDone {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/open"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/explain"
@@ -82,23 +81,6 @@ func TestPlansForWhatKopsMakesElsewhere(t *testing.T) {
 				}
 			})
 		}
-	}
-}
-
-// inSwift is a store that calls itself one in Swift.
-type inSwift struct{ store.Store }
-
-func (inSwift) URL() string { return "swift://kops" }
-
-func TestAPlanReportsFirstThatASwiftStoreIsReadOnly(t *testing.T) {
-	site := cloudtest.ReadGolden(t, "1.35/minimal_openstack").Build(t, "1.35.2")
-	c, err := observe.ReadStore(t.Context(), inSwift{site.Store}, site.Spec.Name)
-	if err != nil {
-		t.Fatal(err)
-	}
-	c.Cloud = site.Inside()
-	if p, _, err := c.Problem(plan.Options{CreateBalancer: true}); err != nil || !strings.Contains(p.WhyManual(), "only reads a state store in Swift") {
-		t.Errorf("by hand: %q, %v", p.WhyManual(), err)
 	}
 }
 

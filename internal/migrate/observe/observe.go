@@ -13,7 +13,6 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,8 +46,6 @@ type Cluster struct {
 	lastUpdate survey.LastUpdate
 	// scripts are the nodeup scripts of the groups that Karpenter manages.
 	scripts map[string]nodeupScript
-	// readOnly is true of a state store in Swift.
-	readOnly bool
 	// Addons are those of the bootstrap channel; nil if it could not be read.
 	Addons []audit.Addon
 	// channelAddons are the same in full; channelErr is why they could not be read.
@@ -78,7 +75,6 @@ func ReadStore(ctx context.Context, st store.Store, name string) (*Cluster, erro
 		return nil, err
 	}
 	c := &Cluster{Version: stored.KopsVersion, Manifest: stored.Manifest(), Configs: map[string]describe.NodeConfig{}, rawConfigs: map[string][]byte{}, store: st}
-	c.readOnly = strings.HasPrefix(st.URL(), "swift://")
 	if c.Spec, err = stored.Parse(); err != nil {
 		return nil, err
 	}
@@ -279,7 +275,8 @@ func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) 
 	if err != nil {
 		return problem, nil, err
 	}
-	problem.ReadOnly = c.readOnly
+	problem.PreviousKops = c.Version
+	problem.OwnCloudController = kops.InitializesNoNode(c.Spec.Cloud, c.Version) && c.Features.Spec.Cluster.At("cloudControllerManager", "image").IsSet()
 	if len(problem.Groups) == 0 {
 		return problem, nil, errors.New("no instance group of the cluster was found in the cloud")
 	}

@@ -14,8 +14,6 @@ import (
 func (p Problem) WhyManual() string {
 	on, why := kops.On(p.Cloud), ""
 	switch {
-	case p.ReadOnly:
-		why = "Muster only reads a state store in Swift, and a run has to write a lock and a journal"
 	case p.UpdatesAllRoles() && p.Endpoints == Addresses:
 		why = "Muster cannot set up floating IPs on this cloud, or read which addresses a worker has"
 	case p.Cloud == cluster.AWS && p.Via == Kops && p.Endpoints == Addresses && !p.ManagesFloatingIPs():
@@ -51,7 +49,7 @@ func (p Problem) IsTestedWithKops() bool {
 func (p Problem) DescribeTesting() string {
 	with := "a fake kOps and fake nodes"
 	switch {
-	case p.Cloud == cluster.AWS:
+	case p.Cloud == cluster.AWS, p.Via == Kops && (p.Cloud == cluster.Hetzner || p.Cloud == cluster.OpenStack && !p.ClientsUseNodes):
 		with = "the real kOps and real nodes"
 	case p.IsTestedWithKops() && p.Via == Kops:
 		with = "the real kOps and fake nodes"

@@ -77,7 +77,6 @@ func TestAPlanThatReplacesTheControlPlaneBeforeItsAddOnsIsRefused(t *testing.T) 
 	}
 }
 
-// With a state store in Swift, the operator runs all of them.
 func TestStepsThatMusterDoesItselfHaveCommandsOnOpenStack(t *testing.T) {
 	p := viaTerraform(cluster.OpenStack, Balancer)
 	p.Via = Kops

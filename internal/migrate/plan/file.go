@@ -190,6 +190,7 @@ func decode(data []byte) (File, error) {
 	if e := f.Problem.Endpoints; e != Balancer && e != Addresses {
 		return f, fmt.Errorf("endpoints %q; want %s or %s", humanize.Short(string(e)), Balancer, Addresses)
 	}
+	f.Problem.PreviousKops = f.KopsVersion()
 	if !isKnownModel(f.Model) {
 		return f, nil // its states are packed in another way
 	}

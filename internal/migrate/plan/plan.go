@@ -138,6 +138,7 @@ func (p *Problem) buildPlan(ctx context.Context, steps []Step) (Plan, error) {
 	}
 	p.countCanaries(pl.Steps)
 	pl.Rollbacks = p.findRollbacks(ctx, steps, w)
+	pl.Rollbacks = pl.RollbacksToOffer()
 	pl.Steps = pl.StepsToRun()
 	return pl, nil
 }

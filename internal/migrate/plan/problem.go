@@ -52,7 +52,7 @@ type Problem struct {
 	// ResourceGroup is the cluster's on Azure, if the spec names one.
 	ResourceGroup string `json:"resourceGroup,omitempty"`
 
-	// ReadOnly says that the state store is of a kind that Muster only reads.
+	// ReadOnly has no effect. Plans of earlier releases have it for a state store in Swift, and their checksum covers it.
 	ReadOnly bool `json:"readOnly,omitempty"`
 
 	// NoTemporaryChanges forbids steps whose effect lasts only while the plan runs.
@@ -83,6 +83,11 @@ type Problem struct {
 
 	// Assumed is the kOps release that is assumed to have configured the cluster, if the real one is unknown.
 	Assumed string `json:"assumed,omitempty"`
+
+	// PreviousKops is the version of kOps that a rollback returns to; empty if unknown. A file has it among its facts.
+	PreviousKops string `json:"-"`
+	// OwnCloudController says that the spec replaces a cloud controller manager of that version that no longer works.
+	OwnCloudController bool `json:"ownCloudController,omitempty"`
 
 	// PreserveHosts are the instance groups that get a boothook, since cloud-init rewrites their /etc/hosts at boot, or may.
 	PreserveHosts []string `json:"preserveHosts,omitempty"`

@@ -1,9 +1,11 @@
 package plan
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
@@ -45,6 +47,9 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 	if err != nil {
 		return Rollback{}, err
 	}
+	if why := p.whyNodesCannotReturn(now, target); why != "" {
+		return Rollback{}, fmt.Errorf("%s: %s", cannotRollBackMessage(to), why)
+	}
 	begin, err := p.rollbackRoot(ctx, now)
 	if err != nil {
 		return Rollback{}, fmt.Errorf("%s: %w", cannotRollBackMessage(to), err)
@@ -58,6 +63,20 @@ func (pl Plan) FindRollback(ctx context.Context, now []State, reached, to int) (
 		w.Excused = append(w.Excused, b.invariant.String())
 	}
 	return w, nil
+}
+
+// whyNodesCannotReturn is [Problem.whyNoPreviousNodes] for the nodes that target has, and the cluster may lack. It includes one that was
+// deleted and has no successor yet, which the rollback's update would create.
+func (p *Problem) whyNodesCannotReturn(now []State, target State) (why string) {
+	for _, s := range now {
+		if s.ControlPlane.WithGossip() < target.ControlPlane.WithGossip() {
+			why = cmp.Or(why, p.whyNoPreviousNodes(cluster.RoleControlPlane))
+		}
+		if s.RunningWorkers != target.RunningWorkers {
+			why = cmp.Or(why, p.whyNoPreviousNodes(cluster.RoleNode))
+		}
+	}
+	return why
 }
 
 func cannotRollBackMessage(toStep int) string {

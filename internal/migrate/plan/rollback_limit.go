@@ -1,10 +1,12 @@
 package plan
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // StepsToRun returns the steps, with the first one that has no rollback marked as irreversible and as needing approval,
@@ -22,9 +24,39 @@ func (pl Plan) StepsToRun() []Planned {
 	return steps
 }
 
+// RollbacksToOffer returns the rollback after each step, with those marked as impossible whose new nodes would not work. As with
+// [Plan.StepsToRun], a new plan stores them like that.
+func (pl Plan) RollbacksToOffer() []PlannedRollback {
+	all, why := slices.Clone(pl.Rollbacks), ""
+	for i := range min(len(all), len(pl.Steps)) {
+		if why = cmp.Or(why, pl.Problem.whyNoPreviousNodes(pl.Steps[i].ID.Replaces())); why != "" && all[i].WhyImpossible == "" {
+			all[i] = PlannedRollback{After: all[i].After, Steps: []StepID{}, WhyImpossible: why}
+		}
+	}
+	return all
+}
+
+// whyNoPreviousNodes says why the nodes of a role that a rollback launches would not work; empty if they would.
+func (p *Problem) whyNoPreviousNodes(role cluster.Role) string {
+	return p.WhyNoNewNodes(role, p.PreviousKops)
+}
+
+// WhyNoNewNodes says why a node of a role that a version of kOps launches today would not work; empty if it would.
+func (p *Problem) WhyNoNewNodes(role cluster.Role, version string) string {
+	const cause = "on Hetzner, whose API has changed"
+	switch {
+	case p.Via == Lab, role == "":
+	case role == cluster.RoleControlPlane && kops.StartsNoControlPlane(p.Cloud, version):
+		return fmt.Sprintf("a new control-plane node of kOps %s does not start %s", cmp.Or(version, "before 1.36.2"), cause)
+	case kops.InitializesNoNode(p.Cloud, version) && !p.OwnCloudController:
+		return fmt.Sprintf("the cloud controller manager of kOps %s initializes no new node %s", version, cause)
+	}
+	return ""
+}
+
 // firstWithoutRollback returns the number of the first step after which the search found no rollback; 0 if there is none.
 func (pl Plan) firstWithoutRollback() int {
-	for _, w := range pl.Rollbacks {
+	for _, w := range pl.RollbacksToOffer() {
 		if w.WhyImpossible != "" {
 			return w.After
 		}
@@ -40,6 +72,8 @@ func (p *Problem) whyNoRollback(stepID StepID) string {
 	switch {
 	case p.To == cluster.Gossip:
 		return fmt.Sprintf("this plan is itself a return to gossip; to go to %s again, make a new plan", DNSMode(p.From))
+	case p.whyNoPreviousNodes(stepID.Replaces()) != "":
+		return p.whyNoPreviousNodes(stepID.Replaces())
 	case len(p.Starts) == 0: // only in a damaged file
 	case p.firstStartState().WorkerTemplates.Has(Unresolved):
 		return "the workers' previous launch templates have no API address, so workers launched from them would never join"

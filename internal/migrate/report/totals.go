@@ -58,7 +58,7 @@ func (b *builder) finish(entries []journal.Entry) {
 			m.Verdict, m.Why = journal.Unknown, fmt.Sprintf("the run ended without an error, but the journal does not record step %d (%s) as done", s.Number, s.ID)
 		}
 	}
-	for _, w := range b.file.Rollbacks {
+	for _, w := range b.file.RollbacksToOffer() {
 		if w.After > done {
 			continue
 		}

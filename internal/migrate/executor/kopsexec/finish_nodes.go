@@ -38,6 +38,9 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	if e.env.OldKops == nil { // the rollback has made no update
 		return ""
 	}
+	if why := e.env.Problem.WhyNoNewNodes(cluster.RoleControlPlane, e.env.OldKops.Version); why != "" {
+		return "Do not run kops rolling-update, which lists every node as NeedsUpdate:\n" + why + "."
+	}
 	var ids []string
 	w, err := e.env.ObserveCloud(ctx)
 	if err == nil {

@@ -1,6 +1,7 @@
 package kopsexec_test
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -47,6 +48,7 @@ type elsewhere struct {
 	*scene
 	site    *cloudtest.Site
 	deleted int
+	began   time.Time // of the first run
 	// stranded is how many workers a person had left without a path.
 	stranded int
 	// deleting is called before kOps deletes a machine. If it returns false, kOps dies right after.
@@ -122,9 +124,10 @@ func (s *elsewhere) checkSpare(id string) {
 // runPlan runs a plan in a new process, and plays the operator for its manual actions.
 func (s *elsewhere) runPlan(f plan.File, c reconcile.Config, want string) reconcile.Result {
 	s.t.Helper()
+	s.began = cmp.Or(s.began, time.Now())
 	progress := &trace{t: s.t, afterStep: s.checkLaunches}
 	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", progress
-	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.JoinWithin, c.DrainWithin = 0, 0 })
+	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.JoinWithin, c.DrainWithin, c.Began = 0, 0, s.began })
 	s.release(f)
 	for turn := 0; ; turn++ {
 		r, err := reconcile.Run(s.t.Context(), c)

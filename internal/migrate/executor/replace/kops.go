@@ -86,12 +86,15 @@ func (k kopsDelete) Terminate(ctx context.Context, i roll.Instance, log func(str
 	return k.deleteInstance(ctx, i.ID, log, "--yes")
 }
 
-// checkSuccessor fails if the cloud would not create a machine in place of an instance.
+// checkSuccessor fails if the cloud would not create a machine in place of an instance, or that machine would not work.
 func (k kopsDelete) checkSuccessor(ctx context.Context, id string, log func(string)) error {
 	w := *k.last.Load()
 	g, _, found := w.Instance(id)
 	if !found {
 		return nil
+	}
+	if why := k.env.Problem.WhyNoNewNodes(g.Role, w.Version); why != "" {
+		return fmt.Errorf("%s of %s was not deleted, because %s", id, g.Name, why)
 	}
 	check, err := w.CheckLaunch(ctx, g)
 	switch {

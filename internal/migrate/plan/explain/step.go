@@ -64,11 +64,12 @@ func details(f plan.File, s plan.Planned) (all []detail) {
 }
 
 func describeRollbackAfterStep(f plan.File, s plan.Planned) []string {
-	i := slices.IndexFunc(f.Rollbacks, func(w plan.PlannedRollback) bool { return w.After == s.Number })
+	all := f.RollbacksToOffer()
+	i := slices.IndexFunc(all, func(w plan.PlannedRollback) bool { return w.After == s.Number })
 	if i < 0 {
 		return []string{"unknown, because the search for it was interrupted"}
 	}
-	switch w := f.Rollbacks[i]; {
+	switch w := all[i]; {
 	case w.WhyImpossible != "":
 		return []string{"not possible afterwards: " + w.WhyImpossible}
 	case len(w.Steps) == 0:

@@ -26,6 +26,7 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
 	}}
+	p.PreviousKops = r.String()
 	p.ClientsUseNodes = c.Cloud == cluster.OpenStack && !c.GetsBalancer()
 	p.chooseTool(a.Via, SignOfTerraform(c, o))
 	if c.API.LoadBalancer == nil && p.From != cluster.None && p.Via != plan.Lab && p.Endpoints == plan.Balancer {
