@@ -57,7 +57,7 @@ test-binaries: #> Muster's binaries in labs, under systemd, among real protokube
 	$(if $(call in-full,test/browser),cd test/browser && go test -count=1 -timeout 15m ./...)
 
 # Nodes run the test binary, so it stays below bin/.
-test-e2e: build moto e2e-programs #> real nodes on an emulated AWS; E2E=PATTERN selects scenarios (root)
+test-e2e: build moto e2e-programs #> real nodes on emulated clouds; E2E=PATTERN selects scenarios (root)
 	@go test -c -vet=off -tags e2e -o bin/e2e/ ./test/e2e
 	@cd test/e2e && E2E='$(E2E)' MUSTER_BIN=$(CURDIR)/bin $(CURDIR)/bin/e2e/e2e.test -test.v -test.run '^TestE2E$$'
 

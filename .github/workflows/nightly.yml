@@ -36,6 +36,8 @@ jobs:
           - test-e2e E2E=^rollback-
           - test-e2e E2E=^terraform-
           - test-e2e E2E=^karpenter-
+          - test-e2e E2E=^hetzner-
+          - test-e2e E2E=^openstack-
           - test-e2e E2E=^node-
           - test-e2e E2E=^blockers-
           - test-e2e E2E=^sweep-1

@@ -3,8 +3,6 @@
 package clouds
 
 import (
-	"crypto/rand"
-	"crypto/rsa"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,8 +13,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
-
-	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/testing/apitest"
@@ -70,9 +66,9 @@ func createCluster(t *testing.T, cloud cluster.Cloud, controlPlaneNodes int, fla
 		"GOOGLE_APPLICATION_CREDENTIALS=" + c.writeFile("google.json", []byte(mock.GCELogin)),
 	})
 	c.kops(kops135, slices.Concat([]string{
-		"create", "cluster", "--cloud=" + string(cloud), "--dns=private", "--kubernetes-version=1.34.3", "--ssh-public-key=" + c.writeSSHKey(),
+		"create", "cluster", "--dns=private", "--kubernetes-version=1.34.3", "--ssh-public-key=" + c.writeFile("id_rsa.pub", mock.NewSSHKey()),
 		"--control-plane-count=" + strconv.Itoa(controlPlaneNodes), "--node-count=" + strconv.Itoa(workers), "--yes",
-	}, c.cloudFlags(cloud), flags)...)
+	}, c.account.CreateFlags(), flags)...)
 	c.api = apitest.Start(t, clusterName, kopstest.ClusterCA(t, c.account.Store, clusterName))
 	c.startNodes()
 	c.kops(kops135, "export", "kubeconfig", "--admin")
@@ -81,27 +77,6 @@ func createCluster(t *testing.T, cloud cluster.Cloud, controlPlaneNodes int, fla
 		c.flags = []string{"--accept=" + c.writeFile("accept.yaml", []byte("accept: [{id: MU314, reason: the migration closes the ports, until: 2099-01-01}]"))}
 	}
 	return c
-}
-
-// cloudFlags returns the flags without which kOps creates no cluster on a cloud.
-func (c *testCluster) cloudFlags(cloud cluster.Cloud) []string {
-	return map[cluster.Cloud][]string{
-		cluster.DigitalOcean: {"--zones=fra1"},
-		cluster.GCE:          {"--zones=" + mock.GCEZone, "--project=" + mock.GCEProject, "--set=spec.networking.subnets[0].cidr=" + c.account.CIDR()},
-		cluster.Hetzner:      {"--zones=fsn1", "--network-cidr=" + c.account.CIDR()},
-		cluster.OpenStack: {
-			"--zones=nova", "--network-cidr=" + c.account.CIDR(), "--os-ext-net=public", "--etcd-storage-type=default",
-			"--image=" + mock.OpenStackImage, "--node-size=" + mock.OpenStackFlavor, "--control-plane-size=" + mock.OpenStackFlavor,
-		},
-	}[cloud]
-}
-
-func (c *testCluster) writeSSHKey() (path string) {
-	key, err := rsa.GenerateKey(rand.Reader, 2048)
-	c.must(err)
-	public, err := ssh.NewPublicKey(&key.PublicKey)
-	c.must(err)
-	return c.writeFile("id_rsa.pub", ssh.MarshalAuthorizedKey(public))
 }
 
 func (c *testCluster) writeFile(name string, data []byte) (path string) {

@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"os"
 
-	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/mirror"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // installAgent adds muster-agent to the cluster's spec, for the workers that are launched after the next kops update.
@@ -22,14 +22,14 @@ func (c *cluster) installAgent(flags ...string) {
 }
 
 // drop silently drops the packets between an instance and an address, until restore is called.
-func (c *cluster) drop(i *aws.Instance, addr netip.Addr) (restore func()) {
-	undo, err := c.cloud.Drop(c.Context(), netip.PrefixFrom(i.Addr, i.Addr.BitLen()), addr)
+func (c *cluster) drop(i *vpc.Instance, addr netip.Addr) (restore func()) {
+	undo, err := c.network.Drop(c.Context(), netip.PrefixFrom(i.Addr, i.Addr.BitLen()), addr)
 	c.must(err)
 	return func() { c.must(undo()) }
 }
 
 // shell runs a script on an instance. It has to succeed.
-func (c *cluster) shell(i *aws.Instance, script string) string {
+func (c *cluster) shell(i *vpc.Instance, script string) string {
 	c.Helper()
 	out, err := i.Run(c.Context(), "sh", "-ec", script)
 	if err != nil {

@@ -47,7 +47,7 @@ func (c *cluster) replaceSpecFields(fields object) {
 
 // wantRefused checks that plan and run refuse with a finding, and write neither to the state store nor to the cloud.
 func (c *cluster) wantRefused(id string) {
-	before := len(c.cloud.OperatorWrites())
+	before := len(c.aws.OperatorWrites())
 	for _, args := range [][]string{
 		{"plan", "cluster", "--to", "none", "-o", "refused.yaml"},
 		{"reconcile", "cluster", "--plan", "plan.yaml", "--kops", kops136, "--yes"},
@@ -58,7 +58,7 @@ func (c *cluster) wantRefused(id string) {
 			c.Errorf("muster %s: exit code %d, names %s: %t; want a refusal that names it", args[0], code, id, named)
 		}
 	}
-	if writes := c.cloud.OperatorWrites()[before:]; len(writes) > 0 {
+	if writes := c.aws.OperatorWrites()[before:]; len(writes) > 0 {
 		c.Errorf("the refusals changed something: %v", writes)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/json"
+	"io"
 	"log"
 	"net/http"
 	"os"
@@ -17,6 +18,7 @@ import (
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
+	"github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
@@ -25,6 +27,7 @@ import (
 	"github.com/muster-dev/muster/test/e2e/machine"
 	"github.com/muster-dev/muster/test/e2e/mirror"
 	"github.com/muster-dev/muster/test/e2e/sandbox"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // An image is an AMI. All are the same Debian 12.
@@ -56,26 +59,20 @@ func scratch(elements ...string) string {
 	return filepath.Join(append([]string{sandbox.Dir}, elements...)...)
 }
 
-// startCloud starts an empty AWS account and the mirror, and sets the environment of an operator who uses them.
+// startCloud starts an empty account and the mirror, and sets the environment of an operator who uses them.
 func (c *cluster) startCloud() {
 	c.Setenv("TMPDIR", sandbox.Dir)
 	ca := testca.New(c.T)
 	site, rootFS := aws.Site(ca.PEM()), bin("e2e", "_rootfs")
 	layers := c.registerImages(site, rootFS)
-	c.must(machine.IP("link set lo up"))
-	python, err := fixture.Python()
-	c.must(err)
-	emulator, err := awstest.NewEmulatorWithRules(python, aws.EmulatorRules, "MUSTER_NLB_INTERFACES=1")
-	c.must(err)
-	c.Cleanup(emulator.Close)
-
 	c.mirror = mirror.New(mirror.Config{
 		Bin: bin(), RootFS: rootFS, Etcd: os.Getenv("E2E_ETCD"), FakeCilium: c.fakeCilium,
 		Env: []string{site.MetadataVariable()}, Files: map[string]string{machine.CABundle: string(ca.PEM())},
 	})
 	var certificates sync.Map
-	c.cloud, err = aws.New(aws.Config{
-		Emulator: emulator.URL, RootFS: rootFS, Images: layers, RoutePods: c.fakeCilium,
+	var err error
+	c.network, err = vpc.New(vpc.Config{
+		RootFS: rootFS, RoutePods: c.fakeCilium,
 		Internet: c.mirror,
 		InternetHosts: []string{
 			"artifacts.k8s.io", "dl.k8s.io", "github.com", "raw.githubusercontent.com",
@@ -85,12 +82,17 @@ func (c *cluster) startCloud() {
 			issue, _ := certificates.LoadOrStore(host, sync.OnceValue(func() tls.Certificate { return ca.Issue(c.T, host) }))
 			return issue.(func() tls.Certificate)()
 		},
-		BeforeTerminate: c.keepLogs,
-		Log:             log.New(logWriter{c, "aws"}, "", 0),
+		BeforeDelete: c.keepLogs,
+		Log:          log.New(logWriter{c, "cloud"}, "", 0),
 	})
 	c.must(err)
+	start := c.startAWS
+	if c.otherCloud != "" {
+		start = c.startOtherCloud
+	}
+	cloud, environ := start(layers)
 	listening := make(chan struct{})
-	c.background(func(ctx context.Context) error { return c.cloud.Run(ctx, func() { close(listening) }) })
+	c.background(func(ctx context.Context) error { return c.network.Serve(ctx, cloud, func() { close(listening) }) })
 	c.Cleanup(func() {
 		for _, i := range c.running("") {
 			c.keepLogs(i)
@@ -104,20 +106,42 @@ func (c *cluster) startCloud() {
 			c.must(os.Unsetenv(name))
 		}
 	}
-	for name, value := range map[string]string{
-		"HOME": scratch("home"), "TMPDIR": sandbox.Dir, "USER": "operator", "SSL_CERT_FILE": c.writeFile("ca.pem", ca.PEM()),
-		"AWS_ACCESS_KEY_ID": aws.OperatorKey, "AWS_SECRET_ACCESS_KEY": "none", "AWS_REGION": aws.Region, "AWS_EC2_METADATA_DISABLED": "true",
-		"AWS_RESPONSE_CHECKSUM_VALIDATION": "when_required", // or kOps warns of each answer of the emulator
-		"KOPS_STATE_STORE":                 "s3://" + stateBucket, "KOPS_CLUSTER_NAME": clusterName,
-		"KOPS_FEATURE_FLAGS": featureFlags,
-	} {
+	for _, variable := range append(environ,
+		"HOME="+scratch("home"), "TMPDIR="+sandbox.Dir, "USER=operator", "SSL_CERT_FILE="+c.writeFile("ca.pem", ca.PEM()),
+		"KOPS_CLUSTER_NAME="+clusterName, "KOPS_FEATURE_FLAGS="+featureFlags, "AWS_EC2_METADATA_DISABLED=true",
+		"AWS_RESPONSE_CHECKSUM_VALIDATION=when_required", // or kOps warns of each answer of the emulator
+	) {
+		name, value, _ := strings.Cut(variable, "=")
 		c.Setenv(name, value)
 	}
+	if c.aws != nil {
+		c.createBuckets(ca.Cert)
+	}
+}
+
+// startAWS returns an empty account, and the variables with which an operator uses it.
+func (c *cluster) startAWS(images map[string][]string) (vpc.Cloud, []string) {
+	python, err := fixture.Python()
+	c.must(err)
+	emulator, err := awstest.NewEmulatorWithRules(python, aws.EmulatorRules, "MUSTER_NLB_INTERFACES=1")
+	c.must(err)
+	c.Cleanup(emulator.Close)
+	c.aws = aws.New(aws.Config{Emulator: emulator.URL, Network: c.network, Images: images})
+	c.background(c.watchEtcdVersions)
+	return c.aws, []string{"AWS_ACCESS_KEY_ID=" + aws.OperatorKey, "AWS_SECRET_ACCESS_KEY=none", "AWS_REGION=" + aws.Region, "KOPS_STATE_STORE=s3://" + stateBucket}
+}
+
+// createBuckets signs the test in as the operator, and creates what kOps needs first.
+func (c *cluster) createBuckets(ca *x509.Certificate) {
 	roots := x509.NewCertPool()
-	roots.AddCert(ca.Cert)
+	roots.AddCert(ca)
 	c.operator = sdk.Config{
 		Region: aws.Region, Credentials: credentials.NewStaticCredentialsProvider(aws.OperatorKey, "none", ""),
 		HTTPClient: &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}},
+	}
+	for _, bucket := range []string{stateBucket, discoveryBucket} {
+		_, err := s3.NewFromConfig(c.operator).CreateBucket(c.Context(), &s3.CreateBucketInput{Bucket: &bucket})
+		c.must(err)
 	}
 }
 
@@ -154,7 +178,7 @@ func (c *cluster) registerImages(site machine.Site, rootFS string) map[string][]
 }
 
 // keepLogs copies an instance's logs to $E2E_LOGS, if that is set.
-func (c *cluster) keepLogs(i *aws.Instance) {
+func (c *cluster) keepLogs(i *vpc.Instance) {
 	if os.Getenv("E2E_LOGS") == "" {
 		return
 	}
@@ -177,4 +201,19 @@ type logWriter struct {
 func (w logWriter) Write(line []byte) (int, error) {
 	w.c.logf("%s: %s", w.source, strings.TrimRight(string(line), "\n"))
 	return len(line), nil
+}
+
+// stored returns an object of the cluster's state store.
+func (c *cluster) stored(key string) string {
+	if c.account != nil {
+		o, err := c.account.Store.Get(c.Context(), clusterName+"/"+key)
+		c.must(err)
+		return string(o.Data)
+	}
+	o, err := s3.NewFromConfig(c.operator).GetObject(c.Context(), &s3.GetObjectInput{Bucket: new(stateBucket), Key: new(clusterName + "/" + key)})
+	c.must(err)
+	defer o.Body.Close()
+	data, err := io.ReadAll(o.Body)
+	c.must(err)
+	return string(data)
 }

@@ -15,9 +15,12 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"k8s.io/client-go/rest"
 
+	kopscluster "github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/test/clouds/mock"
 	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/mirror"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 const (
@@ -26,24 +29,22 @@ const (
 	// discoveryBucket has the OIDC documents of a cluster with IAM roles for service accounts.
 	discoveryBucket = "discovery"
 
-	// The tags by which kOps marks an instance's role and group.
-	controlPlane = "k8s.io/role/control-plane"
-	worker       = "k8s.io/role/node"
-	groupTag     = "kops.k8s.io/instancegroup"
+	controlPlane, worker = vpc.ControlPlane, vpc.Worker
 )
 
 // clusterSpec is what varies between clusters. Each has kOps's defaults otherwise, but for those in departures_test.go.
 type clusterSpec struct {
-	controlPlaneNodes int      // each in a zone of its own
-	workerImages      []image  // one worker for each; those of an image form an instance group
-	zones             int      // if more than controlPlaneNodes; the load balancer has an address in each
-	usesTerraform     bool     // kOps generates Terraform, and OpenTofu applies it
-	dnsNone           bool     // kOps 1.36 creates the cluster, without gossip
-	hybrid            bool     // kOps 1.36 creates the cluster, with gossip on the control plane
-	direct            bool     // kOps 1.37 migrates it
-	fakeCilium        bool     // see [light]
-	flags             []string // of kops create cluster
-	warmPool          object   // of each group of workers; may be nil
+	otherCloud        kopscluster.Cloud // empty for AWS
+	controlPlaneNodes int               // on AWS, each in a zone of its own
+	workerImages      []image           // one worker for each; those of an image form an instance group
+	zones             int               // if more than controlPlaneNodes; the load balancer has an address in each
+	usesTerraform     bool              // kOps generates Terraform, and OpenTofu applies it
+	dnsNone           bool              // kOps 1.36 creates the cluster, without gossip
+	hybrid            bool              // kOps 1.36 creates the cluster, with gossip on the control plane
+	direct            bool              // kOps 1.37 migrates it
+	fakeCilium        bool              // see [light]
+	flags             []string          // of kops create cluster
+	warmPool          object            // of each group of workers; may be nil
 	// editManifest changes the manifest before kOps creates the cluster from it; may be nil.
 	editManifest func(c *cluster, manifest []byte) []byte
 	// beforeLaunch runs when the spec is in the state store, and no instance exists yet; may be nil.
@@ -85,7 +86,9 @@ type cluster struct {
 	began    time.Time
 	figures  io.Writer
 
-	cloud    *aws.Cloud
+	network  *vpc.Network
+	aws      *aws.Cloud    // nil on another cloud
+	account  *mock.Account // nil on AWS
 	mirror   *mirror.Mirror
 	operator sdk.Config
 	api      *rest.Config // leads to any API server directly
@@ -93,6 +96,8 @@ type cluster struct {
 	timeline timeline
 	ledger   ledger
 	kept     keptNodes
+	// announced is for how long requests may fail after a control-plane instance is deleted, by the plan.
+	announced time.Duration
 }
 
 func (c *cluster) must(err error) {
@@ -159,10 +164,10 @@ func (c *cluster) await(what string, within time.Duration, check func() error) {
 	}
 }
 
-// running returns the instances that have a tag, or all for the empty one, oldest first.
-func (c *cluster) running(tag string) []*aws.Instance {
-	return slices.DeleteFunc(c.cloud.Instances(), func(i *aws.Instance) bool {
-		_, tagged := i.Tags[tag]
-		return !i.Running() || tag != "" && !tagged
-	})
+// running returns the instances that have a role, or all for the empty one, oldest first.
+func (c *cluster) running(role vpc.Role) []*vpc.Instance {
+	return slices.DeleteFunc(c.network.Instances(), func(i *vpc.Instance) bool { return !i.Running() || role != "" && i.Role != role })
 }
+
+// ec2 returns what only AWS knows about an instance.
+func (c *cluster) ec2(i *vpc.Instance) *aws.Instance { return c.aws.Instance(i.ID) }

@@ -10,7 +10,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
-	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // controlPlaneGroup returns the Auto Scaling group of the first control-plane node.
@@ -23,7 +23,7 @@ func (c *cluster) controlPlaneGroup() asgtypes.AutoScalingGroup {
 }
 
 // checkControlPlane returns an error unless exactly some instances run, and their group has the settings that it had.
-func (c *cluster) checkControlPlane(instances []*aws.Instance, before asgtypes.AutoScalingGroup) error {
+func (c *cluster) checkControlPlane(instances []*vpc.Instance, before asgtypes.AutoScalingGroup) error {
 	describe := func(g asgtypes.AutoScalingGroup) string {
 		ours := slices.ContainsFunc(g.Tags, func(t asgtypes.TagDescription) bool { return strings.HasPrefix(*t.Key, "muster.dev/") })
 		return fmt.Sprintf("sizes %d, %d and %d; takes the newest instance first: %t; has a tag of Muster's: %t",

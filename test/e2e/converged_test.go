@@ -18,8 +18,12 @@ func (c *cluster) wantConverged(kops string) {
 	if config := c.stored("config"); strings.Contains(config, "muster.dev/") {
 		c.Errorf("the spec has an annotation of Muster's:\n%s", config)
 	}
-	c.wantNoExtraGrants(kops)
-	if err := c.addWorker(); err != nil {
+	newWorker := func() error { return c.replaceWorker(kops) }
+	if c.aws != nil {
+		c.wantNoExtraGrants(kops)
+		newWorker = c.addWorker
+	}
+	if err := newWorker(); err != nil {
 		c.Errorf("a new worker: %v", err)
 	}
 }

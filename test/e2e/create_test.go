@@ -13,9 +13,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"go.yaml.in/yaml/v3"
 	"k8s.io/client-go/rest"
+
+	"github.com/muster-dev/muster/test/clouds/mock"
 )
 
 const bootTimeout = 10 * time.Minute
@@ -24,10 +25,6 @@ type object = map[string]any
 
 // create has kOps create the cluster, deploys the workload, and waits until all of it works.
 func (c *cluster) create() {
-	for _, bucket := range []string{stateBucket, discoveryBucket} {
-		_, err := s3.NewFromConfig(c.operator).CreateBucket(c.Context(), &s3.CreateBucketInput{Bucket: &bucket})
-		c.must(err)
-	}
 	c.installKops(kops135)
 	c.installKops(kops136)
 	if c.direct {
@@ -40,6 +37,9 @@ func (c *cluster) create() {
 		manifest = c.editManifest(c, manifest)
 	}
 	c.run(kops, "create", "--filename="+c.writeFile("cluster.yaml", manifest))
+	if c.account != nil {
+		c.addSSHKey()
+	}
 	if c.beforeLaunch != nil {
 		c.beforeLaunch(c)
 	}
@@ -53,11 +53,13 @@ func (c *cluster) create() {
 	c.background(favorMeasuredRequests)
 	c.background(c.watchNodes)
 	c.background(c.receiveProbes)
-	c.background(c.watchEtcdVersions)
 	c.background(c.writeLedger)
 	c.await("the nodes", bootTimeout, c.nodesReady)
 	c.deploy("testdata/workload.yaml")
 	c.awaitHealthy(kops)
+	if c.account != nil {
+		c.account.Break(mock.Faults{})
+	}
 	c.logf("the cluster is up")
 }
 

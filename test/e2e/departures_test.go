@@ -5,7 +5,9 @@ package e2e
 import (
 	"bytes"
 	"context"
+	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/test/e2e/sandbox"
@@ -21,11 +23,12 @@ func (c *cluster) createFlags() []string {
 	if c.dnsNone {
 		dns = "none"
 	}
-	return append([]string{
-		"--dns=" + dns, "--zones=" + zones(max(c.zones, c.controlPlaneNodes)), "--control-plane-zones=" + zones(c.controlPlaneNodes),
-		// The mirror has one release of Kubernetes, and the cloud has only Debian's images.
-		"--kubernetes-version=" + strings.Fields(c.output(bin("kubelet"), "--version"))[1], "--image=" + debian12.id,
-	}, c.flags...)
+	where := []string{"--zones=" + zones(max(c.zones, c.controlPlaneNodes)), "--control-plane-zones=" + zones(c.controlPlaneNodes), "--image=" + debian12.id}
+	if c.account != nil { // which has one zone
+		where = append(c.account.CreateFlags(), fmt.Sprint("--control-plane-count=", c.controlPlaneNodes), "--image="+debian.id)
+	}
+	// The mirror has one release of Kubernetes, and the cloud has only Debian's images.
+	return slices.Concat(where, []string{"--dns=" + dns, "--kubernetes-version=" + strings.Fields(c.output(bin("kubelet"), "--version"))[1]}, c.flags)
 }
 
 // sandboxFields are merged into the spec of every cluster.

@@ -15,10 +15,12 @@
 //
 // Fake: AWS (package aws), etcd-manager (package etcdmanager), BusyBox's nc, and Karpenter's controller (karpenter_controller_test.go).
 //
+// Outside AWS, the cloud is a mock whose servers package servers boots. The cloud controller manager and the CSI driver are fakes there.
+//
 // With E2E_LOGS=DIRECTORY, each node's journal and pod logs are kept there, and the report of each migration.
 //
-// With E2E_ETCD=DIRECTORY, the real etcd-manager runs instead of the fake. The directory has static binaries that are named after the
-// tags of kOps's images: etcd-manager-v3.0.20260512, etcd-manager-v3.0.20260707, etcd-v3.6.11 and etcd-v3.6.12; for kOps 1.37
+// With E2E_ETCD=DIRECTORY, the real etcd-manager runs instead of the fake, on AWS. The directory has static binaries that are named after
+// the tags of kOps's images: etcd-manager-v3.0.20260512, etcd-manager-v3.0.20260707, etcd-v3.6.11 and etcd-v3.6.12; for kOps 1.37
 // also etcd-manager-v3.0.20261022 and etcd-v3.6.16.
 //
 // # Verdicts
@@ -62,6 +64,7 @@
 //   - sweep: after a step, workers reboot, one is added, and a control-plane instance is terminated. E2E_SWEEP selects the steps: all,
 //     a list of IDs, or a seed for two (default: random). guide-faults has the same faults during kOps's own procedure.
 //   - node-failover, node-join: an API address goes silent for running workers, or for joining ones.
+//   - hetzner, openstack: a rollback from the last step that allows one, and then gossip to None.
 //   - agent-image: a node's containerd runs the agent's image. none ends with the same check.
 //   - versus-kops: kops rolling-update and Muster each run into a pending critical pod, a CNI pod that crashes on new nodes, and a
 //     blocking PodDisruptionBudget.

@@ -17,7 +17,7 @@ var etcdVersion = regexp.MustCompile(`3\.\d\.\d+`)
 // watchEtcdVersions logs the version that etcd-manager has recorded on each volume. It starts only that version there.
 func (c *cluster) watchEtcdVersions(ctx context.Context) error {
 	for known := map[string]string{}; ctx.Err() == nil; time.Sleep(time.Second) {
-		for _, v := range c.cloud.Volumes() {
+		for _, v := range c.aws.Volumes() {
 			state, _ := os.ReadFile(filepath.Join(v.Dir(), "state")) // missing until the member has joined
 			if version := string(etcdVersion.Find(state)); version != "" && version != known[v.ID] {
 				known[v.ID] = version

@@ -18,7 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/node/status"
-	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // The instance groups of failoverCluster, each with one worker.
@@ -48,9 +48,9 @@ const (
 // failOver drops the packets between each worker and the API address that its kubelet uses, and measures how long the
 // kubelet and kube-proxy take to work again.
 func failOver(c *cluster) {
-	workers := map[string]*aws.Instance{}
+	workers := map[string]*vpc.Instance{}
 	for _, i := range c.running(worker) {
-		workers[i.Tags[groupTag]] = i
+		workers[i.Group] = i
 	}
 	c.shell(workers[proxiedGroup], `sed -i 's|server: .*|server: https://127.0.0.1:7443|' /var/lib/kubelet/kubeconfig; systemctl restart kubelet`)
 	c.awaitHealthy(kops136)
@@ -78,7 +78,7 @@ func failOver(c *cluster) {
 }
 
 // failOverWithoutAgent kills the agents for good. The worker then has to do as well as one that never had an agent.
-func (c *cluster) failOverWithoutAgent(workers map[string]*aws.Instance) {
+func (c *cluster) failOverWithoutAgent(workers map[string]*vpc.Instance) {
 	killed := time.Now()
 	for _, group := range []string{agentGroup, proxiedGroup} {
 		c.shell(workers[group], "rm /etc/muster/start-agent.sh; systemctl kill --signal=KILL muster-agent") // it now fails at every restart
@@ -111,7 +111,7 @@ type failover struct{ kubelet, kubeProxy time.Duration }
 
 // failoverRound creates a pod for each worker, and a Service, just after the packets are dropped. A kubelet works again
 // when it has rejected its pod, which takes a read and a write, and kube-proxy when the Service's node port is open.
-func (c *cluster) failoverRound(round int, workers map[string]*aws.Instance) map[string]*failover {
+func (c *cluster) failoverRound(round int, workers map[string]*vpc.Instance) map[string]*failover {
 	addrs := map[string]netip.Addr{}
 	for group, i := range workers {
 		addrs[group] = c.kubeletAPIAddress(i)
@@ -143,8 +143,8 @@ func (c *cluster) failoverRound(round int, workers map[string]*aws.Instance) map
 var kubeletConnection = regexp.MustCompile(`([\d.]+):443 +users:\(\("kubelet"`)
 
 // kubeletAPIAddress returns the address of the load balancer to which a worker's kubelet is connected.
-func (c *cluster) kubeletAPIAddress(i *aws.Instance) netip.Addr {
-	if i.Tags[groupTag] == proxiedGroup {
+func (c *cluster) kubeletAPIAddress(i *vpc.Instance) netip.Addr {
+	if i.Group == proxiedGroup {
 		var report status.Report
 		c.must(json.Unmarshal([]byte(c.shell(i, "curl -sS http://127.0.0.1:7948/status")), &report))
 		return slices.MaxFunc(report.Services[0].Known, func(a, b status.Server) int { return a.Connections - b.Connections }).Addr.Addr()
@@ -158,7 +158,7 @@ func (c *cluster) kubeletAPIAddress(i *aws.Instance) netip.Addr {
 }
 
 // createUnfitPod binds a pod to a Node that its selector does not match.
-func (c *cluster) createUnfitPod(name string, i *aws.Instance) *corev1.Pod {
+func (c *cluster) createUnfitPod(name string, i *vpc.Instance) *corev1.Pod {
 	pod, err := c.kube.CoreV1().Pods("default").Create(c.Context(), &corev1.Pod{
 		ObjectMeta: metav1.ObjectMeta{Name: name},
 		Spec: corev1.PodSpec{
@@ -198,7 +198,7 @@ func (c *cluster) timeUntil(from time.Time, check func() error) time.Duration {
 	return time.Since(from)
 }
 
-func (c *cluster) timesNotReady(i *aws.Instance, since time.Time) (n int) {
+func (c *cluster) timesNotReady(i *vpc.Instance, since time.Time) (n int) {
 	c.timeline.with(i, func(h *nodeHistory) {
 		for _, at := range h.lostReady {
 			if at.After(since) {

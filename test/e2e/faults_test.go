@@ -13,7 +13,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
-	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // How long a node may take to work again. An undisturbed worker joins in a quarter of a minute, a control-plane node in one.
@@ -43,10 +43,10 @@ func (c *cluster) injectFaults() (outcomes []outcome) {
 		outcomes = append(outcomes, outcome{fault, time.Since(began), err})
 	}
 	var faults sync.WaitGroup
-	groups := map[string]*aws.Instance{}
+	groups := map[string]*vpc.Instance{}
 	for _, i := range c.running(worker) {
-		if groups[i.Tags[groupTag]] == nil { // the oldest, which is the last to be replaced
-			groups[i.Tags[groupTag]] = i
+		if groups[i.Group] == nil { // the oldest, which is the last to be replaced
+			groups[i.Group] = i
 		}
 	}
 	for name, i := range groups {
@@ -64,8 +64,8 @@ func (c *cluster) injectFaults() (outcomes []outcome) {
 
 // reboot reboots a worker. After a fast reboot its Node is still Ready, so kops-controller refuses its nodeup; a slow
 // one lasts until the Node is NotReady.
-func (c *cluster) reboot(i *aws.Instance, slow bool) error {
-	c.logf("rebooting %s of %s", i.ID, i.Tags[groupTag])
+func (c *cluster) reboot(i *vpc.Instance, slow bool) error {
+	c.logf("rebooting %s of %s", i.ID, i.Group)
 	if err := i.Stop(); err != nil {
 		return err
 	}
@@ -83,8 +83,8 @@ func (c *cluster) reboot(i *aws.Instance, slow bool) error {
 
 // addWorker scales a group out, as Cluster Autoscaler would, and in again once the new worker works and is in service.
 func (c *cluster) addWorker() error {
-	inGroups := slices.DeleteFunc(c.running(worker), func(i *aws.Instance) bool { return i.Tags[autoScalingGroupTag] == "" }) // not Karpenter's
-	api, name := autoscaling.NewFromConfig(c.operator), inGroups[0].Tags[autoScalingGroupTag]
+	inGroups := slices.DeleteFunc(c.running(worker), func(i *vpc.Instance) bool { return c.ec2(i).Tags[autoScalingGroupTag] == "" }) // not Karpenter's
+	api, name := autoscaling.NewFromConfig(c.operator), c.ec2(inGroups[0]).Tags[autoScalingGroupTag]
 	groups, err := api.DescribeAutoScalingGroups(c.Context(), &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
 	if err != nil {
 		return err
@@ -112,7 +112,7 @@ func (c *cluster) addWorker() error {
 }
 
 // checkInService returns an error unless an instance is InService. One that does not complete its launch hook is abandoned later.
-func (c *cluster) checkInService(i *aws.Instance) error {
+func (c *cluster) checkInService(i *vpc.Instance) error {
 	described, err := autoscaling.NewFromConfig(c.operator).DescribeAutoScalingInstances(c.Context(), &autoscaling.DescribeAutoScalingInstancesInput{
 		InstanceIds: []string{i.ID},
 	})
@@ -144,13 +144,13 @@ func (c *cluster) replaceControlPlaneNode() error {
 }
 
 // launchedBy returns the instance that a change makes Auto Scaling launch.
-func (c *cluster) launchedBy(change func() error) (launched *aws.Instance, err error) {
-	before := len(c.cloud.Instances())
+func (c *cluster) launchedBy(change func() error) (launched *vpc.Instance, err error) {
+	before := len(c.network.Instances())
 	if err := change(); err != nil {
 		return nil, err
 	}
 	err = c.poll(time.Minute, func() error {
-		all := c.cloud.Instances()
+		all := c.network.Instances()
 		if len(all) == before {
 			return errors.New("no instance was launched")
 		}
@@ -161,7 +161,7 @@ func (c *cluster) launchedBy(change func() error) (launched *aws.Instance, err e
 }
 
 // awaitWorking waits until instances are Ready Nodes that reach the API and the workload. Its error names what IAM denied them.
-func (c *cluster) awaitWorking(within time.Duration, instances ...*aws.Instance) error {
+func (c *cluster) awaitWorking(within time.Duration, instances ...*vpc.Instance) error {
 	since := time.Now()
 	return c.poll(within, func() error {
 		for _, i := range instances {
@@ -177,9 +177,12 @@ func (c *cluster) awaitWorking(within time.Duration, instances ...*aws.Instance)
 	})
 }
 
-func (c *cluster) lastDenial(i *aws.Instance) string {
-	for _, d := range slices.Backward(c.cloud.Denials()) {
-		if d.Instance == i {
+func (c *cluster) lastDenial(i *vpc.Instance) string {
+	if c.aws == nil {
+		return ""
+	}
+	for _, d := range slices.Backward(c.aws.Denials()) {
+		if d.Instance.ID == i.ID {
 			return fmt.Sprintf(" (IAM last denied it %s on %s)", d.Action, d.Resource)
 		}
 	}

@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
-	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 const (
@@ -74,7 +74,7 @@ func joinWithSilentAddress(c *cluster) {
 	var usual, silent []time.Duration
 	for range joinRounds {
 		usual = append(usual, c.timeJoin(addressList))
-		restore, err := c.cloud.Drop(c.Context(), vpcNetwork, addressList[0])
+		restore, err := c.network.Drop(c.Context(), vpcNetwork, addressList[0])
 		c.must(err)
 		silent = append(silent, c.timeJoin(addressList[1:]))
 		c.must(restore())
@@ -94,10 +94,10 @@ func joinWithSilentAddress(c *cluster) {
 
 // rebootWithSilentAddress checks that a worker comes back if the first address of its hosts file went silent while it was
 // off. The boothook leaves an existing block alone, so this depends on muster-agent.
-func (c *cluster) rebootWithSilentAddress(i *aws.Instance) {
+func (c *cluster) rebootWithSilentAddress(i *vpc.Instance) {
 	first := c.apiAddresses(i, "/etc/hosts")[0]
 	c.must(i.Stop())
-	restore, err := c.cloud.Drop(c.Context(), netip.PrefixFrom(i.Addr, i.Addr.BitLen()), first)
+	restore, err := c.network.Drop(c.Context(), netip.PrefixFrom(i.Addr, i.Addr.BitLen()), first)
 	c.must(err)
 	start := time.Now()
 	c.must(i.Start())
@@ -112,7 +112,7 @@ func (c *cluster) timeJoin(working []netip.Addr) time.Duration {
 	api := autoscaling.NewFromConfig(c.operator)
 	added, err := c.launchedBy(func() error {
 		_, err := api.SetDesiredCapacity(c.Context(), &autoscaling.SetDesiredCapacityInput{
-			AutoScalingGroupName: new(c.running(worker)[0].Tags[autoScalingGroupTag]), DesiredCapacity: new(int32(len(c.workerImages) + 1)),
+			AutoScalingGroupName: new(c.ec2(c.running(worker)[0]).Tags[autoScalingGroupTag]), DesiredCapacity: new(int32(len(c.workerImages) + 1)),
 		})
 		return err
 	})
@@ -137,7 +137,7 @@ func (c *cluster) timeJoin(working []netip.Addr) time.Duration {
 }
 
 // timeUntilReady polls more often than watchNodes, since the allowed difference can be under two seconds.
-func (c *cluster) timeUntilReady(i *aws.Instance) time.Duration {
+func (c *cluster) timeUntilReady(i *vpc.Instance) time.Duration {
 	const interval = 100 * time.Millisecond
 	for ; time.Since(i.Launched) < bootTimeout; time.Sleep(interval) {
 		if node, err := c.kube.CoreV1().Nodes().Get(c.Context(), i.ID, metav1.GetOptions{}); err == nil && isReady(*node) {
@@ -150,7 +150,7 @@ func (c *cluster) timeUntilReady(i *aws.Instance) time.Duration {
 
 // checkHostsFiles checks that the node's hosts file and kube-proxy's copy, which never changes, both have the whole list
 // and start with a working address.
-func (c *cluster) checkHostsFiles(i *aws.Instance, working []netip.Addr) {
+func (c *cluster) checkHostsFiles(i *vpc.Instance, working []netip.Addr) {
 	for _, file := range []string{"/etc/hosts", "$(dirname /var/lib/kubelet/pods/*/containers/kube-proxy)/../etc-hosts"} {
 		got := c.apiAddresses(i, file)
 		if !slices.Equal(slices.SortedFunc(slices.Values(got), netip.Addr.Compare), addressList) || !slices.Contains(working, got[0]) {
@@ -160,7 +160,7 @@ func (c *cluster) checkHostsFiles(i *aws.Instance, working []netip.Addr) {
 }
 
 // apiAddresses returns the addresses of the API in a hosts file of an instance, in the order of the file.
-func (c *cluster) apiAddresses(i *aws.Instance, file string) (addrs []netip.Addr) {
+func (c *cluster) apiAddresses(i *vpc.Instance, file string) (addrs []netip.Addr) {
 	for line := range strings.Lines(c.shell(i, "grep -F api.internal. "+file)) {
 		addrs = append(addrs, netip.MustParseAddr(strings.Fields(line)[0]))
 	}

@@ -221,7 +221,7 @@ func (k *fakeKarpenter) runInstance(ctx context.Context, claim, class unstructur
 	}
 	// It takes subnet and security groups from a worker of the Auto Scaling group, which has those that the class selects.
 	workers, err := k.ec2.DescribeInstances(ctx, &ec2.DescribeInstancesInput{Filters: []ec2types.Filter{
-		{Name: new("tag:" + worker), Values: []string{"1"}}, {Name: new("instance-state-name"), Values: []string{"running"}},
+		{Name: new("tag:k8s.io/role/node"), Values: []string{"1"}}, {Name: new("instance-state-name"), Values: []string{"running"}},
 	}})
 	if err != nil || len(workers.Reservations) == 0 {
 		return "", errors.Join(err, errors.New("no worker runs"))

@@ -6,14 +6,12 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"reflect"
 	"slices"
 	"time"
 
-	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/google/go-cmp/cmp"
 	"go.yaml.in/yaml/v3"
 
@@ -126,22 +124,12 @@ func (c *cluster) wantLimitedUpdateToDropNodePools() {
 	c.wantMatches("the preview of an update of the control plane", preview, `- kind: NodePool\b`)
 }
 
-// stored returns an object of the cluster's state store.
-func (c *cluster) stored(key string) string {
-	o, err := s3.NewFromConfig(c.operator).GetObject(c.Context(), &s3.GetObjectInput{Bucket: new(stateBucket), Key: new(clusterName + "/" + key)})
-	c.must(err)
-	defer o.Body.Close()
-	data, err := io.ReadAll(o.Body)
-	c.must(err)
-	return string(data)
-}
-
 // createNodePool does for a group what v1.35.2:docs/operations/karpenter.md tells the operator to do.
 func (k *fakeKarpenter) createNodePool(group string) {
 	metadata := object{"name": "own-" + group}
 	class := object{"apiVersion": "karpenter.k8s.aws/v1", "kind": "EC2NodeClass", "metadata": metadata, "spec": object{
 		"amiFamily": "Custom", "amiSelectorTerms": []object{{"id": debian12.id}}, "instanceProfile": "nodes." + clusterName,
-		"tags":                       object{"KubernetesCluster": clusterName, groupTag: group, worker: "1"},
+		"tags":                       object{"KubernetesCluster": clusterName, "kops.k8s.io/instancegroup": group, "k8s.io/role/node": "1"},
 		"subnetSelectorTerms":        []object{{"tags": object{"KubernetesCluster": clusterName}}},
 		"securityGroupSelectorTerms": []object{{"tags": object{"Name": "nodes." + clusterName}}},
 		"userData":                   k.c.stored(fmt.Sprintf("igconfig/node/%s/nodeupscript.sh", group)),

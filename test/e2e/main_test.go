@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/machine"
 	"github.com/muster-dev/muster/test/e2e/sandbox"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // results are the last lines of the output: e2e NAME ok|FAIL FIGURES...
@@ -61,7 +61,7 @@ const figuresFile = 3
 
 func runScenario(t *testing.T, s scenario) {
 	err := sandbox.Setup(map[string]string{
-		"/etc/resolv.conf": fmt.Sprintf("nameserver %s\n", aws.Services),
+		"/etc/resolv.conf": fmt.Sprintf("nameserver %s\n", vpc.Services),
 		"/etc/hosts":       "127.0.0.1 localhost\n",
 	})
 	if err != nil {

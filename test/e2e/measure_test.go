@@ -27,6 +27,8 @@ type measurement struct {
 	// The longest time that a node was without the API.
 	workerOutage, controlPlaneOutage time.Duration
 	longOutages                      int // that exceed [cluster.allowedOutage]
+	// failingFor is the longest of [cluster.failingFor], where the plan has announced failures.
+	failingFor time.Duration
 }
 
 // measure runs an operation, logs what went wrong on any node meanwhile, and adds the figures to the result line.
@@ -35,7 +37,7 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	operation()
 	to := time.Now()
 	m.took = to.Sub(from)
-	for _, i := range c.cloud.Instances() {
+	for _, i := range c.network.Instances() {
 		end := cmp.Or(i.Terminated(), to)
 		if end.Before(from) {
 			continue
@@ -44,13 +46,16 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 			m.replaced++
 		}
 		c.timeline.with(i, func(h *nodeHistory) {
-			node := i.ID + " of " + i.Tags[groupTag]
+			node := i.ID + " of " + i.Group
 			api, web := summarize(h.samples[apiTarget], from, end), summarize(h.samples[webTarget], from, end)
 			for _, o := range api.long {
 				m.longOutages += count(o.length > c.allowedOutage(o))
 				c.logf("%s was without the API for %.1f s from %s: %s", node, o.length.Seconds(), c.clock(o.began), cmp.Or(o.failure, "no answer"))
 			}
-			if _, isWorker := i.Tags[worker]; isWorker {
+			if c.announced > 0 {
+				m.failingFor = max(m.failingFor, c.failingFor(node, api.failed))
+			}
+			if i.Role == worker {
 				m.workerOutage = max(m.workerOutage, api.longest.length)
 			} else {
 				m.controlPlaneOutage = max(m.controlPlaneOutage, api.longest.length)
@@ -74,15 +79,44 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	c.figure(name+".worker-outage", "%.1fs", m.workerOutage.Seconds())
 	c.figure(name+".control-plane-outage", "%.1fs", m.controlPlaneOutage.Seconds())
 	c.figure(name+".write-outage", "%.1fs", c.ledger.longestGap(from, to).Seconds())
+	if c.announced > 0 {
+		c.figure(name+".api-failing-for", "%.0fs", m.failingFor.Seconds())
+	}
 	c.wantNoLostWrites(name + ".lost-writes")
 	return m
 }
 
-// allowedOutage returns how long an outage may last, by whether it could include an election of etcd's.
+// failingFor returns the longest time from the latest termination of a control-plane instance to the start of a failed request.
+func (c *cluster) failingFor(node string, failed []sample) (longest time.Duration) {
+	var last sample
+	for _, s := range failed {
+		since := s.began.Sub(c.began)
+		for _, i := range c.network.Instances() {
+			if i.Role == controlPlane && !i.Running() && i.Terminated().Before(s.ended) {
+				since = min(since, s.began.Sub(i.Terminated()))
+			}
+		}
+		if since > longest {
+			longest, last = since, s
+		}
+	}
+	if longest > 0 {
+		c.logf("%s: %d requests to the API failed, one at %s: %s", node, len(failed), c.clock(last.began), last.failure)
+	}
+	return longest
+}
+
+// allowedOutage returns how long an outage may last, by whether the plan has announced it, or it could include an election of etcd's.
 func (c *cluster) allowedOutage(o outage) time.Duration {
-	for _, i := range c.cloud.Instances() {
+	for _, i := range c.network.Instances() {
 		shutdown := i.Terminated()
-		if i.Tags[controlPlane] != "" && !i.Running() && o.began.Add(o.length).After(shutdown) && o.began.Before(shutdown.Add(machine.ShutdownTimeout)) {
+		if i.Role != controlPlane || i.Running() || !o.began.Add(o.length).After(shutdown) {
+			continue
+		}
+		if left := shutdown.Add(c.announced).Sub(o.began); c.announced > 0 && left > 0 {
+			return max(left, maxAPIOutage)
+		}
+		if o.began.Before(shutdown.Add(machine.ShutdownTimeout)) {
 			return maxAPIOutage + etcdElection
 		}
 	}
@@ -101,6 +135,9 @@ func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int)
 	}
 	if c.controlPlaneNodes == 1 && controlPlaneNodes == 1 {
 		return
+	}
+	if m.failingFor > c.announced {
+		c.Errorf("requests to the API failed until %.0f s after a control-plane instance was deleted; the plan has announced %v", m.failingFor.Seconds(), c.announced)
 	}
 	if m.notReady > 0 {
 		c.Errorf("Nodes that were not being replaced became NotReady %d times", m.notReady)

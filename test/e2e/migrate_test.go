@@ -10,8 +10,10 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/test/e2e/mirror"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 func migrateToNone(c *cluster) {
@@ -34,8 +36,11 @@ func (c *cluster) plan(to string) (steps []string) {
 	c.must(err)
 	for _, step := range c.documents(data)[0]["steps"].([]any) {
 		steps = append(steps, step.(object)["id"].(string))
+		if d, ok := step.(object)["downtime"].(object); ok && d["cause"] == "no-deregistration" {
+			c.announced = time.Duration(d["minutes"].(int)) * time.Minute
+		}
 	}
-	if slices.Contains(steps, "preserve-hosts") && !slices.Contains(c.workerImages, managedHosts) {
+	if c.aws != nil && slices.Contains(steps, "preserve-hosts") && !slices.Contains(c.workerImages, managedHosts) {
 		c.Error("the plan adds a boothook, though the nodes' logs show that cloud-init leaves /etc/hosts alone")
 	}
 	return steps
@@ -112,13 +117,13 @@ func (c *cluster) wantMigratedBy(kops string) {
 }
 
 // wantProtokubeOn checks that exactly the nodes of some roles take part in the gossip mesh.
-func (c *cluster) wantProtokubeOn(roles ...string) {
+func (c *cluster) wantProtokubeOn(roles ...vpc.Role) {
 	for _, i := range c.running("") {
 		sockets, err := i.Run(c.Context(), "ss", "--listening", "--tcp", "--numeric")
 		c.must(err)
-		want := slices.ContainsFunc(roles, func(role string) bool { return i.Tags[role] != "" })
+		want := slices.Contains(roles, i.Role)
 		if got := strings.Contains(sockets, ":3999 "); got != want {
-			c.Errorf("%s of %s: gossips is %t, want %t", i.ID, i.Tags[groupTag], got, want)
+			c.Errorf("%s of %s: gossips is %t, want %t", i.ID, i.Group, got, want)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // connect makes the test's own client, with the credentials that kOps exported. It does not depend on the load balancer.
@@ -31,7 +32,8 @@ func (c *cluster) connect() {
 		if len(servers) == 0 {
 			return nil, errors.New("no control-plane instance is running")
 		}
-		return (&net.Dialer{Timeout: time.Second}).DialContext(ctx, network, net.JoinHostPort(servers[rand.N(len(servers))].Addr.String(), "443"))
+		dialer := net.Dialer{Timeout: time.Second, LocalAddr: &net.TCPAddr{IP: vpc.Services.AsSlice()}} // which every firewall admits
+		return dialer.DialContext(ctx, network, net.JoinHostPort(servers[rand.N(len(servers))].Addr.String(), "443"))
 	}
 	c.kube, err = typed.New(c.api)
 	c.must(err)
@@ -50,7 +52,7 @@ func (c *cluster) watchNodes(ctx context.Context) error {
 			continue // the node probes measure the API
 		}
 		for _, node := range nodes.Items {
-			i := c.cloud.Instance(node.Name)
+			i := c.network.Instance(node.Name)
 			if c.timeline.recordReadiness(i, isReady(node)) {
 				c.logf("node %s: Ready is %t, %.0f s after its launch", node.Name, isReady(node), time.Since(i.Launched).Seconds())
 			}
@@ -72,7 +74,7 @@ func (c *cluster) nodesReady() error {
 	}
 	for _, i := range instances {
 		if !c.timeline.ready(i) {
-			return fmt.Errorf("%s of %s is not a Ready Node", i.ID, i.Tags[groupTag])
+			return fmt.Errorf("%s of %s is not a Ready Node", i.ID, i.Group)
 		}
 	}
 	return nil

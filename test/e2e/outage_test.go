@@ -18,7 +18,7 @@ const maxOutageRatio = 0.4
 // compareOutages replaces the only control-plane node with Muster, and then with kops rolling-update.
 func compareOutages(c *cluster) {
 	c.migrateWorkers()
-	c.cloud.SetFaults(slowCloud)
+	c.aws.SetFaults(slowCloud)
 	group := c.controlPlaneGroup()
 	ours := c.measureOutage("muster", func() {
 		if code := c.exitCode(c.reconcile("cluster"), func(string) {}); code != exitYourTurn {
@@ -41,7 +41,7 @@ func (c *cluster) measureOutage(name string, replace func()) time.Duration {
 	old, began := c.running(controlPlane)[0], time.Now()
 	replace()
 	last, next := c.ledger.longestGapBetween(began, time.Now())
-	released, requested := old.VolumeTimes().Released, c.running(controlPlane)[0].VolumeTimes().Requested
+	released, requested := c.ec2(old).VolumeTimes().Released, c.ec2(c.running(controlPlane)[0]).VolumeTimes().Requested
 	for _, part := range []struct {
 		name     string
 		from, to time.Time

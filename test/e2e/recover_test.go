@@ -12,6 +12,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
 	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // The successors of these scenarios break only after the old node is gone.
@@ -48,26 +49,26 @@ func recoverFromALostQuorum(c *cluster) {
 // recoverWhereNoRollbackHelps has volumes that attach to no instance, until the operator has done something about that.
 func recoverWhereNoRollbackHelps(c *cluster) {
 	c.migrateWorkers()
-	c.cloud.SetFaults(aws.Faults{RefusesVolumes: func(*aws.Instance) bool { return true }})
+	c.aws.SetFaults(aws.Faults{RefusesVolumes: func(*aws.Instance) bool { return true }})
 	c.replaceFirstNodeInVain()
 	out, _ := c.reconcile("rollback", "--kops-before", kops135, "--join-timeout=1m").CombinedOutput()
 	c.logf("%s", out)
 	c.wantMatches("the rollback", string(out), "no rollback can help", `aws --region \S+ ec2 describe-volumes`, `muster reconcile rollback .*--yes$`)
-	c.cloud.SetFaults(aws.Faults{})
+	c.aws.SetFaults(aws.Faults{})
 	c.follow(c.reconcile("rollback", "--join-timeout=15m"), c.noteKeptNodes)
 	c.wantRecovered()
 }
 
 func (c *cluster) refuseVolumesToMigratedNodes() {
-	c.cloud.SetFaults(aws.Faults{RefusesVolumes: func(i *aws.Instance) bool { return i.TemplateVersion() == "2" }})
+	c.aws.SetFaults(aws.Faults{RefusesVolumes: func(i *aws.Instance) bool { return i.TemplateVersion() == "2" }})
 }
 
 // replaceFirstNodeInVain resumes the migration, and interrupts it once it has waited in vain for the successor of a node.
-func (c *cluster) replaceFirstNodeInVain() (old *aws.Instance) {
+func (c *cluster) replaceFirstNodeInVain() (old *vpc.Instance) {
 	before, cmd := c.running(controlPlane), c.reconcile("cluster")
 	waits := regexp.MustCompile(`the outage lasts longer than expected|waiting: instance i-\w+ has not registered`)
 	code := c.exitCode(cmd, func(line string) {
-		if at := slices.IndexFunc(before, func(i *aws.Instance) bool { return !i.Running() }); old == nil && at >= 0 && waits.MatchString(line) {
+		if at := slices.IndexFunc(before, func(i *vpc.Instance) bool { return !i.Running() }); old == nil && at >= 0 && waits.MatchString(line) {
 			old = before[at]
 			c.must(cmd.Process.Signal(os.Interrupt))
 		}
@@ -79,7 +80,7 @@ func (c *cluster) replaceFirstNodeInVain() (old *aws.Instance) {
 }
 
 // wantOutageShown checks that status and the report name the node that Muster terminated, and show its successor.
-func (c *cluster) wantOutageShown(old *aws.Instance) {
+func (c *cluster) wantOutageShown(old *vpc.Instance) {
 	successor := c.running(controlPlane)[0]
 	for _, args := range [][]string{{"reconcile", "status"}, {"report", "cluster"}} {
 		out, _ := c.command(muster, args...).Output() // a report on an unfinished run has an exit code of its own
@@ -112,13 +113,13 @@ func (c *cluster) followTheManual() {
 		return cmd
 	}
 	c.follow(elsewhere(c.command(kops135, "export", "kubeconfig", "--admin")), func(string) {})
-	kept := slices.DeleteFunc(c.running(controlPlane), func(i *aws.Instance) bool { return i.TemplateVersion() != "1" })
+	kept := slices.DeleteFunc(c.running(controlPlane), func(i *vpc.Instance) bool { return c.ec2(i).TemplateVersion() != "1" })
 	c.measure("rollback", func() {
 		for _, command := range commands {
 			c.follow(elsewhere(c.command("sh", "-c", command[1])), c.noteKeptNodes)
 		}
 	})
-	if slices.ContainsFunc(kept, func(i *aws.Instance) bool { return !i.Running() }) {
+	if slices.ContainsFunc(kept, func(i *vpc.Instance) bool { return !i.Running() }) {
 		c.Error("the rollback terminated a control-plane node that worked")
 	}
 	c.wantRecovered()

@@ -55,6 +55,8 @@ var scenarios = []scenario{
 	{"guide-faults-1", light(clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}), injectFaultsIntoKopsGuide},
 	{"karpenter-1", light(withKarpenter), migrateWithKarpenter},
 	{"karpenter-rollback-1", light(withKarpenter), rollBackWithKarpenter},
+	{"hetzner-3", light(onHetzner), rollBackAndMigrate},
+	{"openstack-3", light(onOpenStack), rollBackAndMigrate},
 	{"agent-image-1", light(oneControlPlaneNode), runAgentImage},
 	{"node-failover", light(failoverCluster), failOver},
 	{"versus-kops-1", light(oneControlPlaneNode), compareWithKops},

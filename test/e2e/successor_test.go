@@ -40,7 +40,7 @@ var successorFaults = []successorFault{
 		}
 	}},
 	{"iam", `could not boot.*ec2:AttachVolume`, func(c *cluster) func() {
-		api, role, name := iam.NewFromConfig(c.operator), &c.running(controlPlane)[0].Role, new("no-volumes")
+		api, role, name := iam.NewFromConfig(c.operator), &c.ec2(c.running(controlPlane)[0]).IAMRole, new("no-volumes")
 		_, err := api.PutRolePolicy(c.Context(), &iam.PutRolePolicyInput{
 			RoleName: role, PolicyName: name, PolicyDocument: new(`{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", "Action": "ec2:AttachVolume", "Resource": "*"}]}`),
 		})

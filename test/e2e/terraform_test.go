@@ -47,9 +47,9 @@ func migrateDrivingTerraform(c *cluster) {
 // replaceMarkedNodes has kOps replace the nodes that Cilium's add-on has marked, and returns their number. Terraform applies the add-ons
 // after the workers were replaced (docs/guides/terraform.md).
 func (c *cluster) replaceMarkedNodes() int {
-	before := len(c.cloud.Instances())
+	before := len(c.network.Instances())
 	c.run(c.newKops(), "rolling-update", "cluster", "--yes")
-	marked := len(c.cloud.Instances()) - before
+	marked := len(c.network.Instances()) - before
 	c.figure("replaced-by-kops", "%d", marked)
 	return marked
 }

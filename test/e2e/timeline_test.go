@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // What the node probes call.
@@ -20,7 +20,7 @@ const (
 )
 
 // probeAddress is where the node probes report, as testdata/workload.yaml has it.
-var probeAddress = netip.AddrPortFrom(aws.Services, 9000)
+var probeAddress = netip.AddrPortFrom(vpc.Services, 9000)
 
 // A sample is the outcome of one request of a node probe.
 type sample struct {
@@ -37,15 +37,15 @@ type nodeHistory struct {
 // timeline is what the test has observed of each instance, by its own means and not by Muster's.
 type timeline struct {
 	mu    sync.Mutex
-	nodes map[*aws.Instance]*nodeHistory
+	nodes map[*vpc.Instance]*nodeHistory
 }
 
 // with calls use under the lock.
-func (t *timeline) with(i *aws.Instance, use func(*nodeHistory)) {
+func (t *timeline) with(i *vpc.Instance, use func(*nodeHistory)) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.nodes == nil {
-		t.nodes = map[*aws.Instance]*nodeHistory{}
+		t.nodes = map[*vpc.Instance]*nodeHistory{}
 	}
 	if t.nodes[i] == nil {
 		t.nodes[i] = &nodeHistory{samples: map[string][]sample{}}
@@ -53,7 +53,7 @@ func (t *timeline) with(i *aws.Instance, use func(*nodeHistory)) {
 	use(t.nodes[i])
 }
 
-func (t *timeline) recordReadiness(i *aws.Instance, ready bool) (changed bool) {
+func (t *timeline) recordReadiness(i *vpc.Instance, ready bool) (changed bool) {
 	t.with(i, func(h *nodeHistory) {
 		if changed, h.isReady = h.isReady != ready, ready; changed && !ready {
 			h.lostReady = append(h.lostReady, time.Now())
@@ -62,20 +62,20 @@ func (t *timeline) recordReadiness(i *aws.Instance, ready bool) (changed bool) {
 	return changed
 }
 
-func (t *timeline) ready(i *aws.Instance) (ready bool) {
+func (t *timeline) ready(i *vpc.Instance) (ready bool) {
 	t.with(i, func(h *nodeHistory) { ready = h.isReady })
 	return ready
 }
 
 // works returns an error unless the node's latest requests to the API and the workload began after a time, and succeeded.
-func (t *timeline) works(i *aws.Instance, since time.Time) (err error) {
+func (t *timeline) works(i *vpc.Instance, since time.Time) (err error) {
 	t.with(i, func(h *nodeHistory) {
 		for _, target := range []string{webTarget, apiTarget} {
 			switch all := h.samples[target]; {
 			case len(all) == 0 || all[len(all)-1].began.Before(since):
-				err = fmt.Errorf("%s of %s has completed no %s request", i.ID, i.Tags[groupTag], target)
+				err = fmt.Errorf("%s of %s has completed no %s request", i.ID, i.Group, target)
 			case all[len(all)-1].failure != "":
-				err = fmt.Errorf("%s of %s: %s", i.ID, i.Tags[groupTag], all[len(all)-1].failure)
+				err = fmt.Errorf("%s of %s: %s", i.ID, i.Group, all[len(all)-1].failure)
 			}
 		}
 	})
@@ -100,7 +100,7 @@ func (c *cluster) receiveProbes(ctx context.Context) error {
 			return err
 		}
 		s := sample{began: time.UnixMilli(began), ended: time.UnixMilli(ended), failure: failure}
-		c.timeline.with(c.cloud.InstanceAt(from.Addr()), func(h *nodeHistory) { h.samples[target] = append(h.samples[target], s) })
+		c.timeline.with(c.network.InstanceAt(from.Addr()), func(h *nodeHistory) { h.samples[target] = append(h.samples[target], s) })
 	}
 }
 

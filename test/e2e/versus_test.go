@@ -18,7 +18,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 
-	"github.com/muster-dev/muster/test/e2e/aws"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // A rollFault is a manifest in testdata that has to stop the replacement of the workers.
@@ -93,7 +93,7 @@ func (c *cluster) wantCause(tool, message, pattern string) {
 
 // runIntoFault runs a command that has to fail before it terminates an old worker, and restores the workers afterwards. A
 // worker that lost a pod of the workload counts as drained.
-func (c *cluster) runIntoFault(old []*aws.Instance, cmd *exec.Cmd) (drained int, output string) {
+func (c *cluster) runIntoFault(old []*vpc.Instance, cmd *exec.Cmd) (drained int, output string) {
 	before := c.workloadPods()
 	var lines []string
 	if code := c.exitCode(cmd, func(line string) { lines = append(lines, line) }); code != 1 {
@@ -126,10 +126,10 @@ func (c *cluster) workloadPods() map[string][]string {
 }
 
 // restoreWorkers undoes a surge: it attaches and uncordons the old workers, and removes the new ones.
-func (c *cluster) restoreWorkers(old []*aws.Instance) {
+func (c *cluster) restoreWorkers(old []*vpc.Instance) {
 	api := autoscaling.NewFromConfig(c.operator)
 	groups, err := api.DescribeAutoScalingGroups(c.Context(), &autoscaling.DescribeAutoScalingGroupsInput{
-		AutoScalingGroupNames: []string{c.running(worker)[0].Tags[groupTag] + "." + clusterName},
+		AutoScalingGroupNames: []string{c.running(worker)[0].Group + "." + clusterName},
 	})
 	c.must(err)
 	group, attached := groups.AutoScalingGroups[0], map[string]bool{}
@@ -157,7 +157,7 @@ func (c *cluster) restoreWorkers(old []*aws.Instance) {
 
 // removeNode deletes the Node and the pods of a terminated instance, which would otherwise take two minutes to go.
 func (c *cluster) removeNode(id string) error {
-	if c.cloud.Instance(id).Running() {
+	if c.network.Instance(id).Running() {
 		return errors.New("it is still running")
 	}
 	_ = c.kube.CoreV1().Nodes().Delete(c.Context(), id, metav1.DeleteOptions{}) // or the cloud controller has
@@ -171,7 +171,7 @@ func (c *cluster) removeNode(id string) error {
 	return errors.New("it still had pods")
 }
 
-func (c *cluster) patchNode(i *aws.Instance, patch object) {
+func (c *cluster) patchNode(i *vpc.Instance, patch object) {
 	data, err := json.Marshal(patch)
 	c.must(err)
 	_, err = c.kube.CoreV1().Nodes().Patch(c.Context(), i.ID, types.MergePatchType, data, metav1.PatchOptions{})

@@ -92,6 +92,13 @@ func (h *hetzner) route(r request, kind string, path []string) response {
 	case r.Method == http.MethodDelete:
 		h.remove(kind, "id", path[0])
 		h.terminate(path[0])
+		for _, volume := range h.where("volumes", func(v object) bool { return v.text("server") == path[0] }) {
+			volume["server"] = nil
+		}
+	case verb == "attach" && o["server"] != nil:
+		return hetznerError(http.StatusUnprocessableEntity, "volume_already_attached", "the volume is attached to a server")
+	case verb == "attach":
+		o["server"] = r.body["server"]
 	case r.Method == http.MethodPut, verb == "set_rules":
 		maps.Copy(o, r.body)
 	case verb == "add_subnet":
@@ -99,6 +106,7 @@ func (h *hetzner) route(r request, kind string, path []string) response {
 	case verb == "shutdown":
 		o["status"] = "off"
 		h.terminate(path[0])
+		h.deleted[len(h.deleted)-1].ShutDown = true
 	}
 	return h.one(http.StatusOK, kind, o)
 }
@@ -132,17 +140,20 @@ func hasLabels(o object, selector string) bool {
 
 // view resolves a load balancer's label selectors to servers.
 func (h *hetzner) view(kind string, o object) object {
+	if kind == "servers" && h.faults.HasDatacenters {
+		return o.with(object{"datacenter": object{"id": 1, "name": "fsn1-dc14", "location": o["location"]}})
+	}
 	if kind != "load_balancers" {
 		return o
 	}
 	target := func(server object) object {
-		status := map[bool]string{true: "healthy", false: "unhealthy"}[h.isHealthy(server.text("id"))]
-		health := lists.Map(o.objects("services"), func(s object) object { return object{"listen_port": s["listen_port"], "status": status} })
+		health := lists.Map(o.objects("services"), func(s object) object {
+			return object{"listen_port": s["listen_port"], "status": map[bool]string{true: "healthy", false: "unhealthy"}[h.isTargetHealthy(hetznerTarget(server, s))]}
+		})
 		return object{"type": "server", "server": object{"id": server["id"]}, "use_private_ip": true, "health_status": health}
 	}
 	return o.with(object{"targets": lists.Map(o.objects("targets"), func(t object) object {
-		servers := h.where("servers", func(s object) bool { return hasLabels(s, t.object("label_selector").text("selector")) })
-		return t.with(object{"targets": lists.Map(servers, target)})
+		return t.with(object{"targets": lists.Map(h.selectedBy(t), target)})
 	})})
 }
 

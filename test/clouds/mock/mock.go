@@ -1,15 +1,19 @@
 // Package mock has the APIs of Hetzner, OpenStack, GCE and DigitalOcean, as far as kOps and Muster call them, and the buckets of their
-// state stores. Nothing boots: a [Machine] is a record.
+// state stores. A [Machine] is a record; test/e2e/servers boots those of Hetzner and OpenStack.
 //
 // Requests and answers have the fields of the vendors' SDKs, in the versions of go.mod. A rule that those do not show names its source.
 package mock
 
 import (
+	"crypto/rand"
+	"crypto/rsa"
 	"fmt"
 	"net/netip"
 	"slices"
 	"sync"
 	"time"
+
+	"golang.org/x/crypto/ssh"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -21,6 +25,7 @@ type Account struct {
 	// Store is the bucket of the state store.
 	Store store.Store
 
+	cloud   cluster.Cloud
 	vendor  vendor
 	network byte
 	mu      sync.Mutex // guards what follows, and the vendor
@@ -30,6 +35,7 @@ type Account struct {
 	bucket  bucket
 	running []Machine
 	deleted []Machine
+	health  map[netip.AddrPort]bool
 }
 
 // A vendor is one cloud's API.
@@ -53,6 +59,8 @@ type Machine struct {
 	Created          time.Time
 	// Joined is set by [Account.Join]. Such a machine passes health checks.
 	Joined bool
+	// ShutDown is set if it was shut down before it was deleted.
+	ShutDown bool
 }
 
 // An Endpoint is an address at which the control plane answers.
@@ -71,13 +79,15 @@ type Faults struct {
 	Quota int
 	// Throttled is how many of the next requests exceed the rate limit.
 	Throttled int
+	// HasDatacenters gives Hetzner's servers the field that they had until July 2026.
+	HasDatacenters bool
 }
 
 const defaultQuota = 25
 
 // New returns an empty account. Its private addresses are in 10.NETWORK.0.0/16, and its public ones in 198.18.NETWORK.0/24.
 func New(c cluster.Cloud, network byte) *Account {
-	a := &Account{Store: &mem.Store{Name: string(c)}, network: network}
+	a := &Account{Store: &mem.Store{Name: string(c)}, cloud: c, network: network, health: map[netip.AddrPort]bool{}}
 	a.vendor = map[cluster.Cloud]func(*Account) vendor{
 		cluster.DigitalOcean: newDigitalOcean, cluster.GCE: newGCE, cluster.Hetzner: newHetzner, cluster.OpenStack: newOpenStack,
 	}[c](a)
@@ -174,4 +184,24 @@ func (a *Account) isThrottled(limit int, period time.Duration) (throttled bool, 
 	}
 	b.used++
 	return false, limit - int(b.used)
+}
+
+// CreateFlags returns the flags without which kops create cluster makes no cluster in the account.
+func (a *Account) CreateFlags() []string {
+	return append([]string{"--cloud=" + string(a.cloud)}, map[cluster.Cloud][]string{
+		cluster.DigitalOcean: {"--zones=fra1"},
+		cluster.GCE:          {"--zones=" + GCEZone, "--project=" + GCEProject, "--set=spec.networking.subnets[0].cidr=" + a.CIDR()},
+		cluster.Hetzner:      {"--zones=fsn1", "--network-cidr=" + a.CIDR()},
+		cluster.OpenStack: {
+			"--zones=nova", "--network-cidr=" + a.CIDR(), "--os-ext-net=public", "--etcd-storage-type=default",
+			"--image=" + OpenStackImage, "--node-size=" + OpenStackFlavor, "--control-plane-size=" + OpenStackFlavor,
+		},
+	}[a.cloud]...)
+}
+
+// NewSSHKey returns a public key as in authorized_keys.
+func NewSSHKey() []byte {
+	key, _ := rsa.GenerateKey(rand.Reader, 2048)  // fails only for a size that is too small
+	public, _ := ssh.NewPublicKey(&key.PublicKey) // and this for an unknown type
+	return ssh.MarshalAuthorizedKey(public)
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 )
 
-// openStack is Keystone, Nova, Neutron, Cinder, Glance and Octavia, for a user who is no administrator. They have no rate limit of their
+// openStack is Keystone, Nova, Neutron, Cinder, Glance, Swift and Octavia, for a user who is no administrator. They have no rate limit of their
 // own; [Faults.Throttled] stands for that of a proxy in front of them.
 type openStack struct {
 	*Account
@@ -26,6 +26,7 @@ const openStackHost = "openstack.cloud.test"
 const (
 	OpenStackFlavor = "m1.large"
 	OpenStackImage  = "ubuntu-24.04"
+	DebianImage     = "debian-12" // Hetzner has the same name
 	flavorCores     = 4
 	flavorRAM       = 8192
 )
@@ -35,16 +36,17 @@ func newOpenStack(a *Account) vendor {
 	s.add("networks", object{"id": "public", "name": "public", "router:external": true})
 	s.add("flavors", object{"id": "1", "name": OpenStackFlavor, "vcpus": flavorCores, "ram": flavorRAM, "disk": 40})
 	s.add("images", object{"id": "1", "name": OpenStackImage, "status": "active", "min_disk": 10})
+	s.add("images", object{"id": "2", "name": DebianImage, "status": "active", "min_disk": 10})
 	return s
 }
 
 func (s *openStack) handles(host string) bool { return host == openStackHost }
 
 func (s *openStack) environ() []string {
-	return append([]string{
+	return []string{
 		"OS_AUTH_URL=https://" + openStackHost + "/identity/v3", "OS_USERNAME=kops", "OS_PASSWORD=password-of-kops",
-		"OS_PROJECT_NAME=project", "OS_DOMAIN_NAME=domain", "OS_REGION_NAME=region",
-	}, s3Environ...)
+		"OS_PROJECT_NAME=project", "OS_DOMAIN_NAME=domain", "OS_REGION_NAME=region", "KOPS_STATE_STORE=swift://state",
+	}
 }
 
 func (s *openStack) endpoints() (all []Endpoint) {
@@ -87,6 +89,8 @@ func (s *openStack) serve(r request) response {
 		return listVersions(service)
 	case r.Header.Get("X-Auth-Token") != "token":
 		return openStackError(http.StatusUnauthorized, "error", "authentication required")
+	case service == "object-store":
+		return s.serveSwift(r, strings.Join(r.path[3:], "/"))
 	case path[0] == "os-availability-zone":
 		return reply(http.StatusOK, object{"availabilityZoneInfo": []any{object{"zoneName": "nova", "zoneState": object{"available": true}}}})
 	case path[0] == "limits":
@@ -103,7 +107,7 @@ func (s *openStack) serve(r request) response {
 
 func issueToken() response {
 	var catalog []object
-	for service, version := range map[string]string{"compute": "v2.1/", "network": "", "volumev3": "v3/", "image": "", "load-balancer": "", "dns": ""} {
+	for service, version := range map[string]string{"compute": "v2.1/", "network": "", "volumev3": "v3/", "image": "", "load-balancer": "", "dns": "", "object-store": "v1/"} {
 		endpoint := object{"interface": "public", "region": "region", "region_id": "region", "url": fmt.Sprintf("https://%s/%s/%s", openStackHost, service, version)}
 		catalog = append(catalog, object{"type": service, "name": service, "endpoints": []any{endpoint}})
 	}
@@ -111,7 +115,7 @@ func issueToken() response {
 }
 
 func listVersions(service string) response {
-	ids, ok := map[string][]string{"load-balancer": {"v2.0", "v2.27"}, "volumev3": {"v3.0"}, "compute": {"v2.1"}}[service]
+	ids, ok := map[string][]string{"load-balancer": {"v2.0", "v2.27"}, "volumev3": {"v3.0"}, "compute": {"v2.1"}, "object-store": {"v1.0"}}[service]
 	if !ok {
 		ids = []string{"v2.0"}
 	}
@@ -141,11 +145,15 @@ func (s *openStack) route(r request, kind string, path []string) response {
 	switch {
 	case o == nil:
 		return openStackError(http.StatusNotFound, "itemNotFound", "not found")
+	case path[len(path)-1] == "stats":
+		return reply(http.StatusOK, object{"stats": object{}})
 	case r.Method == http.MethodGet:
 	case r.Method == http.MethodDelete:
 		return s.delete(kind, path[0])
 	case len(path) == 1:
 		maps.Copy(o, r.body.object(one))
+	case path[1] == "os-volume_attachments":
+		return s.attach(r.body.object("volumeAttachment").text("volumeId"), path[0])
 	case path[1] == "tags":
 		o["tags"] = append(o.list("tags"), path[2])
 		return reply(http.StatusCreated, nil)
@@ -184,7 +192,7 @@ func matchesFilters(kind string, o object, r request) bool {
 			matches, _ = regexp.MatchString(want, o.text(name))
 		case name == "metadata":
 			matches = !slices.ContainsFunc(metadataFilter.FindAllStringSubmatch(want, -1), func(m []string) bool { return o.object(name).text(m[1]) != m[2] })
-		case !slices.Contains([]string{"limit", "marker", "all_tenants", "tags"}, name):
+		case !slices.Contains([]string{"limit", "marker", "all_tenants", "tenant_id", "tags"}, name):
 			matches = strings.EqualFold(o.text(name), want)
 		}
 		if !matches {
@@ -200,6 +208,11 @@ func (s *openStack) delete(kind, id string) response {
 	}
 	s.remove(kind, "id", id)
 	s.terminate(id)
+	for _, volume := range s.collections["volumes"] {
+		if slices.ContainsFunc(volume.objects("attachments"), func(a object) bool { return a["server_id"] == id }) {
+			volume["status"], volume["attachments"] = "available", nil
+		}
+	}
 	if port := s.find("ports", "device_id", id); port != nil { // a port that Nova was given outlives its server
 		port["device_id"] = ""
 	}

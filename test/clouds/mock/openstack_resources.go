@@ -3,6 +3,7 @@ package mock
 import (
 	"encoding/base64"
 	"fmt"
+	"net/http"
 
 	"github.com/muster-dev/muster/internal/lists"
 )
@@ -57,7 +58,10 @@ func (s *openStack) view(kind string, o object) object {
 	case "pools":
 		return o.with(object{"members": lists.Map(referring("members", "pool_id"), func(m object) object { return object{"id": m["id"]} })})
 	case "members":
-		return o.with(object{"operating_status": map[bool]string{true: "ONLINE", false: "ERROR"}[s.isHealthy(o.text("address"))]})
+		if o.number("weight") == 0 {
+			return o.with(object{"operating_status": "DRAINING"})
+		}
+		return o.with(object{"operating_status": map[bool]string{true: "ONLINE", false: "ERROR"}[s.isTargetHealthy(memberTarget(o))]})
 	case "servers":
 		return o.with(s.describePort(referring("ports", "device_id")[0]))
 	}
@@ -74,4 +78,13 @@ func (s *openStack) describePort(port object) object {
 		"addresses":       object{s.find("networks", "id", port.text("network_id")).text("name"): addresses},
 		"security_groups": lists.Map(port.texts("security_groups"), func(id string) object { return object{"name": s.find("security-groups", "id", id)["name"]} }),
 	}
+}
+
+func (s *openStack) attach(volumeID, server string) response {
+	volume := s.find("volumes", "id", volumeID)
+	if volume.text("status") != "available" {
+		return openStackError(http.StatusBadRequest, "badRequest", "the volume is not available")
+	}
+	volume["status"], volume["attachments"] = "in-use", []any{object{"server_id": server}}
+	return reply(http.StatusOK, object{"volumeAttachment": object{"volumeId": volumeID, "serverId": server}})
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 )
 
-// s3Host serves the state store of the clouds for which kOps has no store of their own that Muster can write.
+// s3Host serves the state store of Hetzner and DigitalOcean.
 const s3Host = "s3.cloud.test"
 
 var s3Environ = []string{

@@ -116,11 +116,18 @@ func (c *Cloud) OperatorWrites() []string {
 	return slices.Clone(c.writes)
 }
 
-func (c *Cloud) serveHTTPS(w http.ResponseWriter, r *http.Request) {
-	if !isEndpoint(r.Host) {
-		c.Internet.ServeHTTP(w, r)
-		return
-	}
+// Handler implements [vpc.Cloud].
+func (c *Cloud) Handler(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if isEndpoint(r.Host) {
+			c.serveCall(w, r)
+		} else {
+			next.ServeHTTP(w, r)
+		}
+	})
+}
+
+func (c *Cloud) serveCall(w http.ResponseWriter, r *http.Request) {
 	call, err := parseCall(r)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusBadRequest)
@@ -175,7 +182,7 @@ func (c *Cloud) interceptSessionCall(w http.ResponseWriter, r *http.Request, cal
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	case !allowed:
-		c.Log.Printf("denied %s on %s to %s with role %s", call.action, call.resource, s.instance.ID, s.role)
+		c.Network.Log.Printf("denied %s on %s to %s with role %s", call.action, call.resource, s.instance.ID, s.role)
 		c.mu.Lock()
 		c.denials = append(c.denials, Denial{At: time.Now(), Instance: s.instance, Action: call.action, Resource: call.resource})
 		c.mu.Unlock()

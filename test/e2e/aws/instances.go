@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"os"
 	"path"
-	"slices"
 	"sync"
 	"time"
 
@@ -22,6 +21,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 
 	"github.com/muster-dev/muster/test/e2e/machine"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // resyncInterval covers changes that the emulator makes by itself.
@@ -32,55 +32,24 @@ const bastionTag = "k8s.io/role/bastion"
 
 // Instance is an EC2 instance that was launched.
 type Instance struct {
-	*machine.Machine
-	ID, Zone, Type, Role string
-	Tags                 map[string]string
-	Launched             time.Time
+	*vpc.Instance
+	Zone, Type, IAMRole string
+	Tags                map[string]string
 
 	userData []byte
 
-	mu         sync.Mutex
-	terminated time.Time
-	volumes    VolumeTimes
-}
-
-// Terminated returns when the instance began to shut down for good, or the zero time.
-func (i *Instance) Terminated() time.Time {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.terminated
+	mu      sync.Mutex
+	volumes VolumeTimes
 }
 
 // TemplateVersion returns the version of the launch template that the instance was launched from.
 func (i *Instance) TemplateVersion() string { return i.Tags["aws:ec2launchtemplate:version"] }
 
-// Running reports whether the instance has not been terminated.
-func (i *Instance) Running() bool { return i.Terminated().IsZero() }
-
-// Instances returns every instance that was ever launched, oldest first.
-func (c *Cloud) Instances() []*Instance {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.instances)
-}
-
 // Instance returns the instance with an ID, or nil.
 func (c *Cloud) Instance(id string) *Instance {
-	return c.findInstance(func(i *Instance) bool { return i.ID == id })
-}
-
-// InstanceAt returns the latest instance with an address, or nil.
-func (c *Cloud) InstanceAt(addr netip.Addr) *Instance {
-	return c.findInstance(func(i *Instance) bool { return i.Addr == addr })
-}
-
-func (c *Cloud) findInstance(matches func(*Instance) bool) *Instance {
-	for _, i := range slices.Backward(c.Instances()) {
-		if matches(i) {
-			return i
-		}
-	}
-	return nil
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.instances[id]
 }
 
 // runInstances launches and terminates machines as the emulator's instances come and go.
@@ -106,12 +75,10 @@ func (c *Cloud) runInstances(ctx context.Context) error {
 				}
 			}
 		}
-		for _, i := range c.Instances() {
+		for _, i := range c.Network.Instances() {
 			if i.Running() && !running[i.ID] {
-				i.mu.Lock()
-				i.terminated = time.Now()
-				i.mu.Unlock()
-				transitions.Go(func() { c.terminate(i) })
+				c.Network.MarkTerminated(i)
+				transitions.Go(func() { c.terminate(c.Instance(i.ID)) })
 			}
 		}
 		select {
@@ -124,7 +91,11 @@ func (c *Cloud) runInstances(ctx context.Context) error {
 }
 
 func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *sync.WaitGroup) error {
-	i := &Instance{ID: *record.InstanceId, Zone: *record.Placement.AvailabilityZone, Type: string(record.InstanceType), Tags: tagMap(record.Tags), Launched: time.Now()}
+	i := &Instance{Zone: *record.Placement.AvailabilityZone, Type: string(record.InstanceType), Tags: tagMap(record.Tags)}
+	i.Instance = &vpc.Instance{ID: *record.InstanceId, Group: i.Tags["kops.k8s.io/instancegroup"], Role: vpc.Worker}
+	if i.Tags["k8s.io/role/control-plane"] != "" {
+		i.Role = vpc.ControlPlane
+	}
 	version := i.TemplateVersion()
 	versions, err := c.ec2.DescribeLaunchTemplateVersions(ctx, &ec2.DescribeLaunchTemplateVersionsInput{
 		LaunchTemplateId: new(i.Tags["aws:ec2launchtemplate:id"]), Versions: []string{version},
@@ -142,7 +113,7 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 	if err != nil {
 		return err
 	}
-	i.Role = *profile.InstanceProfile.Roles[0].RoleName
+	i.IAMRole = *profile.InstanceProfile.Roles[0].RoleName
 	mounts, err := c.volumeMounts(ctx, i.Zone)
 	if err != nil {
 		return err
@@ -152,22 +123,15 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 	if err != nil {
 		return err
 	}
-	n := len(c.Instances())
-	i.Machine = machine.New(machine.Config{
-		Name: i.ID, Image: c.Images[*template.ImageId], Volumes: mounts,
-		Addr: addr, MAC: fmt.Sprintf("02:00:00:00:%02x:%02x", n>>8, n&0xff), Gateway: Gateway,
-	})
-	if c.RoutePods {
-		i.Pods = netip.PrefixFrom(netip.AddrFrom4([4]byte{100, 96 + byte(n>>8), byte(n), 0}), 24) // within kOps's default podCIDR
-		if err := i.WriteFile("/etc/cni/net.d/10-routed.conflist", fmt.Sprintf(cniConfig, i.Pods)); err != nil {
-			return err
-		}
-	}
 	c.mu.Lock()
-	c.instances = append(c.instances, i)
+	c.instances[i.ID] = i
+	err = c.Network.Add(i.Instance, machine.Config{Image: c.Images[*template.ImageId], Volumes: mounts, Addr: addr})
 	c.mu.Unlock()
+	if err != nil {
+		return err
+	}
 	wake(c.balancersChanged) // it may be a target
-	c.Log.Printf("launching %s (%s) in %s from launch template version %s", i.ID, addr, i.Tags["aws:autoscaling:groupName"], version)
+	c.Network.Log.Printf("launching %s (%s) in %s from launch template version %s", i.ID, addr, i.Tags["aws:autoscaling:groupName"], version)
 	delay := c.currentFaults().BootDelay
 	if delay == 0 {
 		return i.Start()
@@ -180,27 +144,20 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 		}
 		if i.Running() {
 			if err := i.Start(); err != nil {
-				c.Log.Print(err)
+				c.Network.Log.Print(err)
 			}
 		}
 	})
 	return nil
 }
 
-// cniConfig gives pods addresses that the VPC routes to their node, as kubenet does.
-const cniConfig = `{"cniVersion": "0.4.0", "name": "routed", "plugins": [
-	{"type": "ptp", "ipam": {"type": "host-local", "subnet": "%s", "dataDir": "/run/cni", "routes": [{"dst": "0.0.0.0/0"}]}}
-]}`
-
 // terminate presses the power button, as EC2 does (EC2 User Guide, "What happens when you terminate an instance"). The
 // guide does not say how long EC2 waits for the operating system; the machine's limit is this package's choice.
 func (c *Cloud) terminate(i *Instance) {
-	c.Log.Printf("terminating %s", i.ID)
 	err := i.Stop()
 	c.detachVolumes(i)
-	c.BeforeTerminate(i)
-	if err := errors.Join(err, i.Delete()); err != nil {
-		c.Log.Printf("terminate %s: %v", i.ID, err)
+	if err := errors.Join(err, c.Network.Delete(i.Instance)); err != nil {
+		c.Network.Log.Printf("terminate %s: %v", i.ID, err)
 	}
 }
 

@@ -56,7 +56,7 @@ func (i *Instance) metadata() map[string]string {
 		"dynamic/instance-identity/document": encode(map[string]string{
 			"accountId": account, "region": Region, "availabilityZone": i.Zone, "instanceId": i.ID, "privateIp": i.Addr.String(),
 		}),
-		"meta-data/iam/security-credentials/" + i.Role: encode(map[string]string{
+		"meta-data/iam/security-credentials/" + i.IAMRole: encode(map[string]string{
 			"Code": "Success", "Type": "AWS-HMAC", "AccessKeyId": instanceKeyPrefix + i.ID, "SecretAccessKey": "none", "Token": "none",
 			"Expiration": time.Now().Add(6 * time.Hour).UTC().Format(time.RFC3339),
 		}),

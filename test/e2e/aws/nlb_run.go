@@ -23,7 +23,7 @@ import (
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
 
-	"github.com/muster-dev/muster/test/e2e/machine"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 const healthCheckTimeout = 10 * time.Second // the default for TCP and HTTPS
@@ -45,7 +45,7 @@ func (c *Cloud) runBalancers(ctx context.Context) error {
 			return ctx.Err()
 		}
 		if err != nil { // such as a target group that was deleted between two calls
-			c.Log.Printf("read the load balancers: %v", err)
+			c.Network.Log.Printf("read the load balancers: %v", err)
 		}
 
 		c.mu.Lock()
@@ -64,7 +64,7 @@ func (c *Cloud) runBalancers(ctx context.Context) error {
 		c.mu.Unlock()
 
 		if rules != applied {
-			if err := c.nft(ctx, rules); err != nil {
+			if err := c.Network.Nft(ctx, rules); err != nil {
 				return fmt.Errorf("apply the load balancers' rules: %w", err)
 			}
 			applied = rules
@@ -77,7 +77,7 @@ func (c *Cloud) recordHealth(g *targetGroup, id string, t *target, passed bool) 
 	defer c.mu.Unlock()
 	before := t.state
 	if g.record(t, passed); t.state != before {
-		c.Log.Printf("target %s:%d is %s", id, g.port, t.state)
+		c.Network.Log.Printf("target %s:%d is %s", id, g.port, t.state)
 	}
 }
 
@@ -159,7 +159,7 @@ func (c *Cloud) readBalancer(ctx context.Context, record types.LoadBalancer) (ba
 			return b, err
 		}
 		// Without a route, the router's own clients fail before the rules can translate the address.
-		if err := machine.IP(fmt.Sprintf("route replace local %s dev lo src %s", *nic.PrivateIpAddress, Gateway)); err != nil {
+		if err := vpc.Claim(b.nodes[*nic.AvailabilityZone]); err != nil {
 			return b, err
 		}
 	}

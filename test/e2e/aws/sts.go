@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"fmt"
 	"net/http"
-	"net/netip"
 	"net/url"
 	"path"
 	"strings"
@@ -35,15 +34,17 @@ func (c *Cloud) findSession(accessKey string, r *http.Request) (s session) {
 		return session{role: string(role), instance: c.caller(r)}
 	}
 	if s.instance = c.Instance(strings.TrimPrefix(accessKey, instanceKeyPrefix)); s.instance != nil {
-		s.role = s.instance.Role
+		s.role = s.instance.IAMRole
 	}
 	return s
 }
 
 // caller returns the instance that has sent a request, or nil.
 func (c *Cloud) caller(r *http.Request) *Instance {
-	from, _ := netip.ParseAddrPort(r.RemoteAddr) // no instance has the zero address
-	return c.InstanceAt(from.Addr())
+	if i := c.Network.Caller(r); i != nil {
+		return c.Instance(i.ID)
+	}
+	return nil
 }
 
 // assumeRole answers AssumeRoleWithWebIdentity (STS API Reference). It verifies neither the token nor the role's trust policy.

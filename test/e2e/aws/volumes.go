@@ -17,10 +17,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 
-	"github.com/muster-dev/muster/test/e2e/sandbox"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
-
-const volumesDir = sandbox.Dir + "/volumes"
 
 // Volume is an EBS volume, which is kept as a directory.
 type Volume struct {
@@ -29,7 +27,7 @@ type Volume struct {
 }
 
 // Dir returns the directory with the volume's files.
-func (v Volume) Dir() string { return filepath.Join(volumesDir, v.ID) }
+func (v Volume) Dir() string { return filepath.Join(vpc.VolumesDir, v.ID) }
 
 // An attachment lasts until its instance has shut down, as on EC2. The emulator would end it when the termination is requested.
 type attachment struct {
@@ -103,7 +101,7 @@ func (c *Cloud) attachVolume(w http.ResponseWriter, form url.Values) {
 	i.mu.Lock()
 	i.volumes.Requested = time.Now()
 	i.mu.Unlock()
-	c.Log.Printf("attached %s to %s", c.volumes[id].Tags["Name"], i.ID)
+	c.Network.Log.Printf("attached %s to %s", c.volumes[id].Tags["Name"], i.ID)
 	fmt.Fprintf(w, "<AttachVolumeResponse><volumeId>%s</volumeId><status>attaching</status></AttachVolumeResponse>", id)
 }
 

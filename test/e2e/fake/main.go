@@ -11,6 +11,7 @@ import (
 	"os/signal"
 	"path"
 	"slices"
+	"strings"
 	"syscall"
 	"time"
 
@@ -25,7 +26,7 @@ var probeAddresses = map[string]string{
 	"cluster-autoscaler":           ":8085",
 	"csi-node-driver-registrar":    ":9809",
 	"karpenter":                    ":8081", // the test itself does its work
-	"livenessprobe":                ":9808", // for the EBS CSI driver
+	"livenessprobe":                ":9808", // for the CSI drivers
 }
 
 // briefCommands are names and arguments by which kOps's manifests call init containers, hooks and probes. They succeed at once.
@@ -54,6 +55,8 @@ func run(name string, args []string) error {
 	switch {
 	case name == "node-probe":
 		return runNodeProbe(ctx, args)
+	case strings.HasSuffix(name, "-cloud-controller-manager"):
+		return runCloudController(ctx, strings.Split(name, "-")[0])
 	case name == "web":
 		// It serves on after SIGTERM, until it is removed from its Service on all nodes.
 		return serve(ctx, 5*time.Second, ":8080")

@@ -29,12 +29,10 @@ func runNodeProbe(ctx context.Context, args []string) error {
 	api, web, report := flags.String("api", "", "URL"), flags.String("web", "", "TCP address"), flags.String("report", "", "UDP address")
 	_ = flags.Parse(args) // exits on error
 
-	ca, err := os.ReadFile(serviceAccount + "ca.crt")
+	roots, err := clusterCA()
 	if err != nil {
 		return err
 	}
-	roots := x509.NewCertPool()
-	roots.AppendCertsFromPEM(ca)
 	results, err := net.Dial("udp", *report)
 	if err != nil {
 		return err
@@ -104,4 +102,11 @@ func get(ctx context.Context, client *http.Client, url string) error {
 		return errors.New(response.Status)
 	}
 	return nil
+}
+
+func clusterCA() (*x509.CertPool, error) {
+	ca, err := os.ReadFile(serviceAccount + "ca.crt")
+	roots := x509.NewCertPool()
+	roots.AppendCertsFromPEM(ca)
+	return roots, err
 }

@@ -29,12 +29,12 @@ import (
 
 // Config describes a machine.
 type Config struct {
-	Name    string            // unique; its last 15 characters name the router's end of the veth
+	Name    string            // unique
 	Image   []string          // directories that make up the root file system, topmost first
 	Volumes map[string]string // directories that outlive the machine, by mount point
 
 	Addr    netip.Addr
-	MAC     string
+	MAC     string       // unique; names the router's end of the veth
 	Gateway netip.Addr   // an address of the caller's network namespace
 	Pods    netip.Prefix // is routed to the machine; may be zero
 }
@@ -128,13 +128,18 @@ func (m *Machine) start() error {
 }
 
 // Stop shuts the machine down as its power button does, and keeps its disk. Afterwards packets to it are dropped.
-func (m *Machine) Stop() error {
+func (m *Machine) Stop() error { return m.stop(true) }
+
+// CutPower is [Machine.Stop] without a shutdown.
+func (m *Machine) CutPower() error { return m.stop(false) }
+
+func (m *Machine) stop(shutDown bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.init == nil {
 		return nil
 	}
-	if m.init.Signal(sigPowerOff) == nil {
+	if shutDown && m.init.Signal(sigPowerOff) == nil {
 		select {
 		case <-m.exited:
 		case <-time.After(ShutdownTimeout):
@@ -165,7 +170,7 @@ func (m *Machine) Run(ctx context.Context, args ...string) (string, error) {
 	return string(out), err
 }
 
-func (m *Machine) link() string   { return m.Name[max(0, len(m.Name)-(unix.IFNAMSIZ-1)):] }
+func (m *Machine) link() string   { return "to" + strings.ReplaceAll(m.MAC, ":", "") }
 func (m *Machine) cgroup() string { return filepath.Join(sandbox.Cgroup(), m.Name) }
 
 // IP runs commands of ip(8) in the caller's network namespace.

@@ -51,8 +51,10 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 		return m.ciliumOperatorImage(), true
 	case "busybox": // Debian's BusyBox has no nc -z, and its shell prefers its own nc to that in PATH
 		return image{archive: archive{copies: map[string]string{"/bin/sh": m.debian("usr/bin/dash")}, links: map[string]string{"/bin/nc": "/fake"}}}, true
-	case "aws-ebs-csi-driver":
+	case "aws-ebs-csi-driver", "cinder-csi-plugin", "hcloud-cloud-controller-manager", "openstack-cloud-controller-manager":
 		return fakeImage("/bin/" + name), true
+	case "hcloud-csi-driver":
+		return fakeImage("/bin/"+name, "/bin/"+name+"-node", "/bin/"+name+"-controller"), true
 	case "pause", "cluster-proportional-autoscaler", "aws-node-termination-handler", "cluster-autoscaler", "karpenter",
 		"csi-node-driver-registrar", "csi-provisioner", "csi-attacher", "csi-resizer", "livenessprobe", "node-probe", "web":
 		return fakeImage("/" + name), true
@@ -76,6 +78,7 @@ func fakeImage(paths ...string) image {
 func (m *Mirror) etcdManagerImage(tag string) image {
 	const at = "/ko-app/etcd-manager"
 	i := fakeImage(at)
+	i.texts = map[string]string{"/tag": tag} // the fake behaves as that release
 	if m.Etcd != "" {
 		i = binaryImage(at, filepath.Join(m.Etcd, "etcd-manager-"+tag))
 		i.copies["/usr/bin/nsenter"] = m.debian("usr/bin/nsenter") // that of kOps 1.35 calls it

@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"slices"
+
+	"github.com/muster-dev/muster/test/e2e/fake/cloudapi"
 )
 
 // A leader changes the members' versions, while its own member has the lowest name of those that answer (pkg/controller/controller.go:210).
@@ -77,12 +79,7 @@ func (l *leader) address(member string) string {
 
 // ask sends a request without a body to a member or its etcd.
 func ask(ctx context.Context, method, url string) ([]byte, error) {
-	ctx, cancel := context.WithTimeout(ctx, cycle)
-	defer cancel()
-	request, err := http.NewRequestWithContext(ctx, method, url, nil)
-	if err != nil {
-		return nil, err
-	}
-	request.Close = true // the name may lead to another instance next time
-	return send(request)
+	// The name may lead to another instance next time.
+	data, _, err := cloudapi.Request{Method: method, URL: url, Header: http.Header{"Connection": {"close"}}}.Send(ctx)
+	return data, err
 }

@@ -15,7 +15,6 @@ import (
 	"maps"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"slices"
 	"strings"
@@ -27,7 +26,7 @@ import (
 // members' addresses and compares their versions (pkg/controller/controller.go:51).
 const cycle = 10 * time.Second
 
-// flags are those of the command line, by name.
+// flags are those of the command line, by name. The values of a repeated flag are separated by spaces.
 type flags map[string]string
 
 func (f flags) host(member string) string { return f["cluster-name"] + "-" + member + f["dns-suffix"] }
@@ -41,13 +40,9 @@ func Run(ctx context.Context, args []string) error {
 	f := flags{}
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimPrefix(arg, "--"), "=")
-		f[name] = value
+		f[name] = strings.TrimSpace(f[name] + " " + value)
 	}
-	store, err := url.Parse(f["backup-store"])
-	if err != nil {
-		return err
-	}
-	c, err := newCloud(ctx, f["volume-name-tag"], store)
+	c, err := newCloud(ctx, f)
 	if err != nil {
 		return err
 	}
@@ -64,9 +59,9 @@ func Run(ctx context.Context, args []string) error {
 	defer loops.Wait()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	l := &leader{flags: f, cloud: c, self: v.member()}
+	l := &leader{flags: f, cloud: c, self: v.member}
 	loops.Go(func() { repeat(ctx, func() error { return errors.Join(publishPeers(ctx, f, c), m.ensureRunning()) }) })
-	loops.Go(func() { repeat(ctx, func() error { return l.reconcile(ctx, v.members()) }) })
+	loops.Go(func() { repeat(ctx, func() error { return l.reconcile(ctx, v.members) }) })
 	server := &http.Server{Addr: net.JoinHostPort("", f["grpc-port"]), Handler: m, ReadHeaderTimeout: cycle}
 	return server.ListenAndServe()
 }

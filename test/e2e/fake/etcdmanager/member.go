@@ -103,11 +103,11 @@ func (m *member) start() error {
 		return err
 	}
 	var peers []string
-	for _, peer := range m.volume.members() {
+	for _, peer := range m.volume.members {
 		peers = append(peers, peer+"="+m.plainURL("peer-urls", m.host(peer)))
 	}
-	self := m.host(m.volume.member())
-	etcd := exec.Command(binary, "--name="+m.volume.member(), "--data-dir="+filepath.Join(m.volume.dir(), "data"), "--log-level=warn",
+	self := m.host(m.volume.member)
+	etcd := exec.Command(binary, "--name="+m.volume.member, "--data-dir="+filepath.Join(m.volume.dir(), "data"), "--log-level=warn",
 		"--initial-cluster="+strings.Join(peers, ","), "--initial-cluster-token="+m.flags["cluster-name"],
 		"--listen-peer-urls="+m.plainURL("peer-urls", "0.0.0.0"), "--initial-advertise-peer-urls="+m.plainURL("peer-urls", self),
 		"--listen-client-urls="+m.url("client-urls", "0.0.0.0"), "--advertise-client-urls="+m.url("client-urls", self),

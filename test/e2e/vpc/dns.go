@@ -1,6 +1,6 @@
 //go:build linux
 
-package aws
+package vpc
 
 import (
 	"net"
@@ -11,19 +11,23 @@ import (
 	"golang.org/x/net/dns/dnsmessage"
 )
 
-// serveDNS is the VPC's resolver.
-func (c *Cloud) serveDNS(conn net.PacketConn) error {
+// serveDNS is the network's resolver.
+func (n *Network) serveDNS(conn net.PacketConn, cloud Cloud) error {
 	for packet := make([]byte, 1500); ; {
-		n, client, err := conn.ReadFrom(packet)
+		size, client, err := conn.ReadFrom(packet)
 		if err != nil {
 			return err
 		}
 		var m dnsmessage.Message
-		if m.Unpack(packet[:n]) != nil || len(m.Questions) != 1 {
+		if m.Unpack(packet[:size]) != nil || len(m.Questions) != 1 {
 			continue
 		}
 		question := m.Questions[0]
-		addrs := c.resolve(strings.ToLower(strings.TrimSuffix(question.Name.String(), ".")))
+		name := strings.ToLower(strings.TrimSuffix(question.Name.String(), "."))
+		addrs := cloud.Resolve(name)
+		if slices.Contains(n.InternetHosts, name) {
+			addrs = []netip.Addr{Services}
+		}
 		m.Response, m.RecursionAvailable, m.Additionals = true, true, nil
 		if len(addrs) == 0 {
 			m.RCode = dnsmessage.RCodeNameError
@@ -39,16 +43,4 @@ func (c *Cloud) serveDNS(conn net.PacketConn) error {
 			_, _ = conn.WriteTo(answer, client) // the client asks again
 		}
 	}
-}
-
-func (c *Cloud) resolve(name string) []netip.Addr {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if addrs := c.balancers.resolve(name); addrs != nil {
-		return addrs
-	}
-	if isEndpoint(name) || slices.Contains(c.InternetHosts, name) {
-		return []netip.Addr{Services}
-	}
-	return nil
 }
