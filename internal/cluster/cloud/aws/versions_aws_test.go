@@ -27,17 +27,24 @@ func restoredGroup(t *testing.T) (*awstest.Cluster, func() cloud.Group) {
 }
 
 func TestAWSAGroupNeverFallsBackToTheMigrationsVersion(t *testing.T) {
-	t.Run("kOps", func(t *testing.T) { revertWithKills(t, "$Latest") })
-	t.Run("Terraform", func(t *testing.T) { revertWithKills(t, "3") })
+	t.Run("kOps", func(t *testing.T) { revertWithKills(t, "$Latest", false) })
+	t.Run("Terraform", func(t *testing.T) { revertWithKills(t, "3", false) })
+	t.Run("kOps, mixed instances", func(t *testing.T) { revertWithKills(t, "$Latest", true) })
+	t.Run("Terraform, mixed instances", func(t *testing.T) { revertWithKills(t, "3", true) })
 }
 
-func revertWithKills(t *testing.T, version string) {
+func revertWithKills(t *testing.T, version string, mixed bool) {
 	emulator := awstest.Start(t)
 	w, group := restoredGroup(t)
 	before := group()
-	if _, err := w.ASG.UpdateAutoScalingGroup(t.Context(), &autoscaling.UpdateAutoScalingGroupInput{
-		AutoScalingGroupName: &before.ID, LaunchTemplate: &types.LaunchTemplateSpecification{LaunchTemplateId: &before.Template.ID, Version: &version},
-	}); err != nil {
+	uses := &types.LaunchTemplateSpecification{LaunchTemplateId: &before.Template.ID, Version: &version}
+	update := &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: &before.ID, LaunchTemplate: uses}
+	if mixed {
+		update.LaunchTemplate, update.MixedInstancesPolicy = nil, &types.MixedInstancesPolicy{LaunchTemplate: &types.LaunchTemplate{
+			LaunchTemplateSpecification: uses, Overrides: []types.LaunchTemplateOverrides{{InstanceType: new("m5.large")}, {InstanceType: new("m6i.large")}},
+		}}
+	}
+	if _, err := w.ASG.UpdateAutoScalingGroup(t.Context(), update); err != nil {
 		t.Fatal(err)
 	}
 	for n := int32(1); operateUntil(t, emulator, w.Cluster, n).RevertTemplate(t.Context(), before.ID, "1", time.Time{}) != nil; n++ {
