@@ -42,7 +42,7 @@ func (e *Executor) settleKeptNodes(ctx context.Context, s plan.Planned, logf fun
 	e.revertTemplates(ctx, func(g cloud.Group) bool { return !hasOutdated(g) }, logf)
 	unmarked, err := e.unmarkNodes(ctx, s, logf)
 	if unmarked > 0 {
-		logf(fmt.Sprintf("removed the annotation %s, which the migration had caused, from %s", kops.NeedsUpdateAnnotation, humanize.Count(unmarked, "kept Node")))
+		logf(fmt.Sprintf("removed %s from %s", kops.NeedsUpdateAnnotation, humanize.Count(unmarked, "kept Node")))
 	}
 	if err != nil {
 		logf("Nodes stay marked for replacement: " + humanize.Line(err.Error()))
@@ -79,7 +79,7 @@ func (e *Executor) revertTemplates(ctx context.Context, matches func(cloud.Group
 		if err := e.env.Infrastructure.RevertTemplate(ctx, g.ID, version, e.env.Began); err != nil {
 			logf("could not " + humanize.Line(err.Error()))
 		} else {
-			logf(fmt.Sprintf("%s uses launch template version %s again, as its kept nodes do; deleted the later versions", g.Name, version))
+			logf(fmt.Sprintf("deleted the launch template versions of %s after %s", g.Name, version))
 		}
 	}
 }

@@ -87,7 +87,7 @@ func checkCanariesAlone(t *testing.T, first int, want map[string]int, before rec
 	}
 	for _, descriptions := range []string{
 		fmt.Sprintf("is not replaced: its launch template version %d has the same contents as version %d", first, first+2),
-		fmt.Sprintf("whose launch template version %d differs from version %d", first+1, first+2),
+		fmt.Sprintf("whose launch template version %d differs from the restored one", first+1),
 	} {
 		if !strings.Contains(progress.String(), descriptions) {
 			t.Errorf("nothing says %q\n%s", descriptions, progress)

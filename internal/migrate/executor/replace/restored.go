@@ -30,7 +30,7 @@ func (r *Replacer) rollbackReason(g cloud.Group, i cloud.Instance) string {
 	case g.Template.Version == "", !kops.On(r.env.Problem.Cloud).HasTemplates:
 		return ""
 	case i.Generation == cloud.GenerationOld && i.Version != "":
-		return fmt.Sprintf(", whose launch template version %s differs from version %s", i.Version, g.Template.Version)
+		return fmt.Sprintf(", whose launch template version %s differs from the restored one", i.Version)
 	}
 	return ", because it cannot be compared with the current launch template"
 }
