@@ -16,6 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/test/e2e/mirror"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // withKarpenter has two groups that Karpenter manages: "busy" gets one node, and "idle" stays at zero.
@@ -56,7 +57,7 @@ func (c *cluster) setUpKarpenter() *fakeKarpenter {
 	}
 	c.deploy("testdata/karpenter.yaml")
 	c.await("Karpenter's node", bootTimeout, func() error {
-		if len(c.running(nodePoolKey)) == 0 {
+		if !slices.ContainsFunc(c.running(worker), func(i *vpc.Instance) bool { return c.ec2(i).Tags[nodePoolKey] != "" }) {
 			return errors.New("no instance was launched")
 		}
 		return nil
@@ -94,7 +95,6 @@ func rollBackWithKarpenter(c *cluster) {
 	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, karpenterReplacements-1)
 	c.awaitHealthy(kops135)
 	c.wantProtokubeOn(controlPlane, worker)
-	c.replaceKeptNodes()
 	c.wantConverged(kops135)
 	k.wantNoDisruption()
 	if diff := cmp.Diff(pools, k.specs(nodePools)) + cmp.Diff(classes, k.specs(nodeClasses)); diff != "" {

@@ -131,7 +131,7 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 		return err
 	}
 	wake(c.balancersChanged) // it may be a target
-	c.Network.Log.Printf("launching %s (%s) in %s from launch template version %s", i.ID, addr, i.Tags["aws:autoscaling:groupName"], version)
+	c.Network.Log.Printf("launching %s (%s) of %s from launch template version %s", i.ID, addr, i.Group, version)
 	delay := c.currentFaults().BootDelay
 	if delay == 0 {
 		return i.Start()
