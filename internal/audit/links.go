@@ -293,7 +293,8 @@ func (c *bootCheck) evaluatePort(link string, port int, balancers []cloud.LoadBa
 		if c.in.Run != nil { // which tests the port from the workers
 			state = Unobservable
 		}
-		c.addLink(link, state, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all", len(best.Targets), port, best.Check)
+		c.addLink(link, state, "none of %d targets passes the health check on port %d (%s), which is expected before kOps 1.36; the load balancer then sends traffic to all",
+			len(best.Targets), port, best.Check)
 	default:
 		c.addLink(link, Broken, "none of %d targets is healthy on port %d", len(best.Targets), port)
 	}
@@ -325,6 +326,7 @@ func (c *bootCheck) evaluateConfigHash() {
 	case config.Hash == c.boot.ConfigHash:
 		c.addLink(LinkHash, Satisfied, "%s", config.Hash)
 	default:
-		c.addLink(LinkHash, Broken, "the node configuration has hash %s, but the launch template expects %s, so nodeup rejects it and retries forever; update the cluster with kOps", config.Hash, c.boot.ConfigHash)
+		c.addLink(LinkHash, Broken, "the node configuration has hash %s, but the launch template expects %s, so nodeup rejects it and retries forever; "+
+			"update the cluster with kOps", config.Hash, c.boot.ConfigHash)
 	}
 }

@@ -122,7 +122,8 @@ func (c *bootCheck) evaluateAddressCertificate(want string) {
 		c.addLink(LinkCertificate, Broken, "the node expects a certificate for the address %s, but the certificates of a kOps 1.36 control plane contain no addresses", want)
 		return
 	case without && slices.Contains(generations, cloud.GenerationUnknown):
-		c.addLink(LinkCertificate, Undecided, "the node expects a certificate for the address %s, and it is unknown whether the control plane already runs kOps 1.36, whose certificates contain no addresses", want)
+		c.addLink(LinkCertificate, Undecided, "the node expects a certificate for the address %s, "+
+			"and it is unknown whether the control plane already runs kOps 1.36, whose certificates contain no addresses", want)
 		return
 	}
 	c.addLink(LinkCertificate, Unobservable, "whether the certificate contains the address %s can be checked only from inside the cluster's network", want)

@@ -167,7 +167,8 @@ func exitCode(err error) int {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // the path was good
 		return ExitFailed
 	case hasErrorType[console.UsageError](err), hasErrorType[console.CommandLineError](err), hasErrorType[*cluster.SpecError](err), hasErrorType[*config.ConfigError](err),
-		hasErrorType[*lab.UsageError](err), hasErrorType[*plan.FileError](err), hasErrorType[*plan.SizeError](err), hasErrorType[*policy.SyntaxError](err), isKubeconfigError(err), hasErrorType[*store.Error](err):
+		hasErrorType[*lab.UsageError](err), hasErrorType[*plan.FileError](err), hasErrorType[*plan.SizeError](err),
+		hasErrorType[*policy.SyntaxError](err), isKubeconfigError(err), hasErrorType[*store.Error](err):
 		return ExitUsage
 	default:
 		return ExitFailed

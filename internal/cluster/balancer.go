@@ -45,11 +45,13 @@ func (c *Cluster) BalancerCaveats(from DNSMode, create bool) (all []string) {
 	switch isNew := lb == nil && create && !kops.On(c.Cloud).AlwaysLoadBalancer; {
 	case isNew && c.NewBalancerType() == LoadBalancerInternal:
 	case isNew && c.hasPrivateControlPlane():
-		all = append(all, "the API is private now, and kOps can give this cluster only a public load balancer, which puts the API on the internet. First limit spec.kubernetesApiAccess, or use --endpoints list")
+		all = append(all, "the API is private now, and kOps can give this cluster only a public load balancer, which puts the API on the internet. "+
+			"First limit spec.kubernetesApiAccess, or use --endpoints list")
 	case isNew && !c.isAPIOpenToAnyone() && slices.Contains([]Cloud{DigitalOcean, Hetzner, Scaleway}, c.Cloud):
 		all = append(all, fmt.Sprintf("on %s the load balancer ignores spec.kubernetesApiAccess, so it opens the API to every address. Restrict it in the cloud", c.Cloud))
 	case c.hasClassicAccessLog():
-		all = append(all, "an NLB needs another bucket policy for spec.api.loadBalancer.accessLog, or the update fails. It logs only TLS listeners, so the access log of the API ends. Remove accessLog when you set the class")
+		all = append(all, "an NLB needs another bucket policy for spec.api.loadBalancer.accessLog, or the update fails. "+
+			"It logs only TLS listeners, so the access log of the API ends. Remove accessLog when you set the class")
 	}
 	// v1.36.2:pkg/model/gcemodel/api_loadbalancer.go:118
 	if c.Cloud == GCE && from == Gossip && (lb != nil || create) && c.isAPIOpenToAnyone() && !c.hasPrivateControlPlane() {

@@ -12,7 +12,8 @@ func (c *Cluster) GossipNotice(r kops.Release) string {
 	if c.UsesNoneDNS() || !IsGossipName(c.Name) {
 		return ""
 	}
-	common := fmt.Sprintf("%s uses gossip, which is deprecated since kOps %s and not supported by kOps %s; migrate with kOps %s", c.Name, kops.GossipDeprecatedRelease, kops.FirstReleaseWithoutGossip, kops.MigrationRelease)
+	common := fmt.Sprintf("%s uses gossip, which is deprecated since kOps %s and not supported by kOps %s; migrate with kOps %s",
+		c.Name, kops.GossipDeprecatedRelease, kops.FirstReleaseWithoutGossip, kops.MigrationRelease)
 	switch {
 	case r == 0:
 		return fmt.Sprintf("%s. Its kOps version is unknown or older than %s: run muster plan for the steps", common, kops.OldestKnownRelease)

@@ -246,7 +246,8 @@ func (g *maintainedRecord) noteReplaced(now time.Time, r legacy.Record, known bo
 	}
 	if first && g.replacements == conflictAfter {
 		a.events = append(a.events, Event{Kind: WriteConflict, To: e.To,
-			Note: fmt.Sprintf("conflict: another writer has replaced this record %d times. Rewrites are slowing down to one every %s. Stop one of the two writers", g.replacements, humanize.Duration(maxBackoff))})
+			Note: fmt.Sprintf("conflict: another writer has replaced this record %d times. Rewrites are slowing down to one every %s. Stop one of the two writers",
+				g.replacements, humanize.Duration(maxBackoff))})
 	}
 }
 

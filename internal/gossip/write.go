@@ -143,7 +143,8 @@ func awaitArrival(ctx context.Context, s Connector, changes []Change, within tim
 		case <-time.After(wait):
 		case <-ctx.Done():
 			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
-				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect", s.Mesh, humanize.Duration(within), humanize.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))
+				return a, fmt.Errorf("written to %s, but after %s only %s had the record (missing on: %s); check with muster gossip inspect",
+					s.Mesh, humanize.Duration(within), humanize.Count(len(a.Have), "peer"), textOrNothing(strings.Join(a.Lack, ", ")))
 			}
 			return a, ctx.Err()
 		}

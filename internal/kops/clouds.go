@@ -76,13 +76,17 @@ const (
 //     nodes need its cloud controller, which shares them. An observation takes 3 requests or more, and a fleet migrates
 //     3 clusters.
 var factsByCloud = map[string]Facts{
-	aws:          {HasTemplates: true, NoHairpin: true, TerraformResource: "aws_autoscaling_group", Applied: Kept},
-	gce:          {HasTemplates: true, UpdatesAllRoles: true, ReusesNames: true, TerraformResource: "google_compute_instance_group_manager", Applied: Kept},
-	azure:        {HasTemplates: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersGetPublicIPs: true, HealthCheckDelay: time.Minute, TerraformResource: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
-	digitalOcean: {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, HealthCheckDelay: 6 * time.Minute, TerraformResource: "digitalocean_droplet", Applied: Replaced},
-	hetzner:      {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, AlwaysLoadBalancer: true, TerraformResource: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
-	openStack:    {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, DirectConfigServer: true},
-	scaleway:     {UpdatesAllRoles: true, UpdatesAfterDelete: true, ReusesNames: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true, TerraformResource: "scaleway_instance_server", Applied: MayLoseVolumes},
+	aws: {HasTemplates: true, NoHairpin: true, TerraformResource: "aws_autoscaling_group", Applied: Kept},
+	gce: {HasTemplates: true, UpdatesAllRoles: true, ReusesNames: true, TerraformResource: "google_compute_instance_group_manager", Applied: Kept},
+	azure: {HasTemplates: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersGetPublicIPs: true, HealthCheckDelay: time.Minute,
+		TerraformResource: "azurerm_linux_virtual_machine_scale_set", Applied: Reimaged},
+	digitalOcean: {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true,
+		HealthCheckDelay: 6 * time.Minute, TerraformResource: "digitalocean_droplet", Applied: Replaced},
+	hetzner: {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, WorkersHadAddresses: true, AlwaysLoadBalancer: true,
+		TerraformResource: "hcloud_server", Applied: Replaced, Poll: 30 * time.Second},
+	openStack: {HidesUserData: true, UpdatesAllRoles: true, UpdatesAfterDelete: true, DirectConfigServer: true},
+	scaleway: {UpdatesAllRoles: true, UpdatesAfterDelete: true, ReusesNames: true, WorkersHadAddresses: true, WorkersGetPublicIPs: true,
+		TerraformResource: "scaleway_instance_server", Applied: MayLoseVolumes},
 }
 
 // On returns how kOps behaves on a cloud. A cluster without a cloud, as in a lab, is treated as one on AWS.

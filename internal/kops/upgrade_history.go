@@ -136,7 +136,8 @@ func requiredChanges() []Change {
 
 		// kOps itself
 		{kops: 27, once: true, when: onClouds(openStack), source: notesOf + "1.27-NOTES.md:38",
-			text: "If the state store is in S3, switch to DNS mode None with kOps 1.26, or give workers S3_* variables that can only read, through cloud-init: kOps no longer does, and gossip workers do not join without them."},
+			text: "If the state store is in S3, switch to DNS mode None with kOps 1.26, or give workers S3_* variables that can only read, through cloud-init: " +
+				"kOps no longer does, and gossip workers do not join without them."},
 		{kubernetes: 10, once: true, when: onClouds(), source: "v1.36.2:channels/stable:199",
 			text: "Export KOPS_RUN_OBSOLETE_VERSION=1 for this stage only: kOps's stable channel requires Kubernetes 1.11."},
 	}
@@ -191,7 +192,8 @@ func changedBehavior() []Change {
 			text: "Set spec.kubeDNS.nodeLocalDNS.forwardToKubeDNS to true to keep today's behaviour: the default becomes false."},
 		{kops: 22, when: whenFieldSet("target.terraform"), source: notesOf + "1.22-NOTES.md:99", text: "Upgrade to Terraform 0.15 or later."},
 		{kops: 22, when: whenFieldSet("target.terraform"), source: notesOf + "1.22-NOTES.md:102",
-			text: "Terraform now writes the state store's objects. If the cluster's name begins with a digit, first move resources as https://kops.sigs.k8s.io/releases/1.22-notes/ says, or Terraform destroys them."},
+			text: "Terraform now writes the state store's objects. " +
+				"If the cluster's name begins with a digit, first move resources as https://kops.sigs.k8s.io/releases/1.22-notes/ says, or Terraform destroys them."},
 		{kops: 22, when: whenFieldSet("networking.cilium"), source: notesOf + "1.22-NOTES.md:93", text: "If nodes run RHEL 8, move them to a newer kernel: Cilium no longer supports it."},
 		{kops: 23, when: whenFieldSet("networking.cilium"), source: notesOf + "1.23-NOTES.md:31", text: "Check that nothing reads the status of CiliumNetworkPolicies: Cilium stops updating it."},
 		{kubernetes: 23, when: whenFieldSet("addons"), source: notesOf + "1.22-NOTES.md:85",
@@ -208,7 +210,10 @@ func changedBehavior() []Change {
 		{kops: 24, when: whenFieldTrue("clusterAutoscaler.enabled"), source: notesOf + "1.24-NOTES.md:82",
 			text: "Keep a node that is no Spot Instance: the cluster autoscaler no longer runs on those."},
 		{kops: 25, when: onClouds(openStack), source: notesOf + "1.25-NOTES.md:17", text: "If you take volume snapshots, set spec.snapshotController.enabled to true: Cinder's snapshotter now needs it."},
-		{kops: 26, when: groupsWhere("role", equalTo("Bastion"), aws), source: notesOf + "1.26-NOTES.md:22", text: "Give SSH clients the bastion's new address afterwards: an NLB replaces its load balancer."},
+		{
+			kops: 26, when: groupsWhere("role", equalTo("Bastion"), aws), source: notesOf + "1.26-NOTES.md:22",
+			text: "Give SSH clients the bastion's new address afterwards: an NLB replaces its load balancer.",
+		},
 		{kubernetes: 26, when: whenFieldTrue("iam.useServiceAccountExternalPermissions"), source: notesOf + "1.26-NOTES.md:28",
 			text: "Give pods on the control plane IAM roles of their own: only those on the host's network still reach the metadata service."},
 		{kops: 26, when: groupsWhere("image", func(f Field) bool { return strings.Contains(f.Text(), "Flatcar") }), source: notesOf + "1.26-NOTES.md:72",

@@ -143,7 +143,10 @@ func daemonManPage(name, short string, texts ...string) []byte {
 		p.verbatim(text)
 	}
 	p.section("FILES")
-	p.verbatim("/etc/muster/node.yaml   the node's configuration\n/var/lib/muster         certificate, last good addresses, journal of the hosts block\n/etc/hosts              contains the block of entries that the daemon maintains\n/usr/share/doc/muster-agent   guide (agent.md), every field of node.yaml (node.md), examples")
+	p.verbatim(`/etc/muster/node.yaml   the node's configuration
+/var/lib/muster         certificate, last good addresses, journal of the hosts block
+/etc/hosts              contains the block of entries that the daemon maintains
+/usr/share/doc/muster-agent   guide (agent.md), every field of node.yaml (node.md), examples`)
 	p.section("SEE ALSO")
 	p.writeEscapedLine("muster(1), systemd.service(5), hosts(5)")
 	return p.Bytes()

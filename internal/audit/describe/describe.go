@@ -247,10 +247,11 @@ func routeOf(role cluster.Role, b *cloud.BootConfig, f Facts, decision modeDecis
 		}
 	case cloud.BootAddresses:
 		r.leads = strings.Join(serverIPAddresses(b), " ")
+		unread := func(what string) bool { return hasFailedReadOfKind(f.Seen.Gaps, what) }
 		switch owner, stale := ownerOf(serverIPAddresses(b), f); {
 		case len(stale) == 0:
 			r.leads += " (" + owner + ")"
-		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, func(what string) bool { return hasFailedReadOfKind(f.Seen.Gaps, what) }):
+		case f.Seen == nil, slices.ContainsFunc([]string{cloud.GapAddresses, cloud.GapLoadBalancers, cloud.GapInstances, cloud.GapGroups}, unread):
 			r.leads += " (owner unknown)"
 		case owner != "":
 			r.leads += " (" + owner + "; stale: " + strings.Join(stale, " ") + ")"

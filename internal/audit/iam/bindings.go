@@ -130,11 +130,13 @@ var cloudRoles = map[cluster.Cloud][]cloudRole{
 	},
 	cluster.Azure: {
 		{names: []string{"8e3af657-a8ff-443c-a75c-2fe8c4bcb635", "owner"}, needed: usesGossip, enough: "Reader on the resource group, or Contributor for the control plane", caller: "protokube",
-			why: "lists scale sets and their network interfaces as gossip seeds", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; remove it with az role assignment delete"},
+			why:          "lists scale sets and their network interfaces as gossip seeds",
+			notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; remove it with az role assignment delete"},
 		{names: []string{"b24988ac-6180-42a0-ab88-20f7382dd24c", "contributor"}, needed: isControlPlane, caller: "cloud-controller-manager",
 			why: "runs load balancers and disks", notNeededWhy: "only the control plane needs it"},
 		{names: []string{"ba92f5b4-2d11-453d-a403-e96b0029c9fe", "storage blob data contributor"}, needed: func(t Terms) bool { return isControlPlane(t) || usesGossip(t) }, caller: "nodeup, etcd-manager",
-			why: "reads the state store, and on the control plane writes backups", notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; it allows overwriting the state store"},
+			why:          "reads the state store, and on the control plane writes backups",
+			notNeededWhy: "kOps up to 1.35 assigns it to every scale set and kOps 1.36 does not revoke it; it allows overwriting the state store"},
 	},
 }
 

@@ -47,8 +47,14 @@ var addOnRows = slices.Concat(ccmRows, diskRows, []row{
 	}},
 	{roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},
-	{roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange")},
-	{roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted, need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource")},
+	{
+		roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted,
+		need: hostedZonePermission("arn:{partition}:route53:::change/*", "AwaitNames", "route53:GetChange"),
+	},
+	{
+		roles: control, addOn: true, releases: kops.After(kops.ControlPlaneEditsHostedZone), dnsModes: hosted,
+		need: hostedZonePermission("*", "FindZones", "route53:ListHostedZones", "route53:ListTagsForResource"),
+	},
 	// Up to 1.36 the role keeps them beside roles of the add-ons' own (lines 431-432).
 	{roles: control, releases: kops.ControlPlaneEditsHostedZone, dnsModes: hosted, need: hostedZonePermission("arn:{partition}:route53:::hostedzone/{zone}", "ChangeNames",
 		"route53:ChangeResourceRecordSets", "route53:GetHostedZone", "route53:ListResourceRecordSets")},

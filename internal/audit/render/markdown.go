@@ -28,7 +28,8 @@ func Markdown(r audit.Report) string {
 		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", escapeTableCell(g.Name), g.Joinable, g.Path, escapeTableCell(g.DecidingReason()))
 		for _, re := range g.Reboots {
 			fmt.Fprintf(&b, "| %s | after a reboot: %s | %s | %s |\n",
-				escapeTableCell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))), re.Joinable, re.Path, escapeTableCell(re.DecidingReason()))
+				escapeTableCell(fmt.Sprintf("%s of launch template version %s", humanize.Count(len(re.Instances), "node"), cmp.Or(re.Version, "unknown"))),
+				re.Joinable, re.Path, escapeTableCell(re.DecidingReason()))
 		}
 	}
 	b.WriteString("\n## Findings\n\n")
@@ -45,7 +46,8 @@ func Markdown(r audit.Report) string {
 		if f.Accepted != nil {
 			severity += ", accepted until " + f.Accepted.LastDay() + ": " + f.Accepted.Reason
 		}
-		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, escapeTableCell(severity), escapeTableCell(f.Subject), escapeTableCell(f.Observed), escapeTableCell(f.Why), f.Blocks, removed, escapeTableCell(f.Next))
+		fmt.Fprintf(&b, "| [%s](%s) | %s | %s | %s. %s. | %s | %s | %s |\n", f.ID, f.Link, escapeTableCell(severity), escapeTableCell(f.Subject),
+			escapeTableCell(f.Observed), escapeTableCell(f.Why), f.Blocks, removed, escapeTableCell(f.Next))
 	}
 	b.WriteString("\n")
 	writeSectionUnlessEmpty(&b, "Assumptions", r.Assumed)

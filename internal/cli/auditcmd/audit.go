@@ -122,7 +122,8 @@ With --fail-on blocker, the exit code is 0 exactly when a migration can start. L
 muster migrate, the audit then has kOps 1.36 preview the plan. The code is 1 if that kOps
 is missing, or if something that may hide a blocker could not be read. It is 3 if there
 is a blocker, an unfinished run, or nothing to migrate.`,
-		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
+		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n" +
+			"  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if len(o.files) > 0 && len(args) > 0 {
 				return console.Usagef("a cluster name cannot be used with -f: the manifest has the name")

@@ -248,8 +248,9 @@ no IP address.
 
 Without --partition, ARNs are in the partition of the manifest's zones, else of --region,
 else of AWS_REGION or the AWS profile.`,
-		Example: "  muster iam render --spec atlas.yaml --kops-version 1.36 --state s3://kops-state -o terraform\n  muster iam render --topology none --kops-version 1.36 --name atlas.k8s.local --state s3://kops-state",
-		Args:    console.NoArgs,
+		Example: "  muster iam render --spec atlas.yaml --kops-version 1.36 --state s3://kops-state -o terraform\n" +
+			"  muster iam render --topology none --kops-version 1.36 --name atlas.k8s.local --state s3://kops-state",
+		Args: console.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := console.CheckOutput(o.output, "json", "terraform"); err != nil {
 				return err

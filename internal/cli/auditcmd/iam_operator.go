@@ -84,7 +84,8 @@ func (o operatorOptions) policy() (policy.Policy, error) {
 	}
 	if o.addresses {
 		role := "arn:" + o.partition + ":iam::*:role/" + roleNamePattern("masters."+cmp.Or(o.name, "*"))
-		p.Statements = append(p.Statements, allowStatement("ReserveAddresses", aws.ReservePermissions(), "*"), allowStatement("PermitHolders", []string{"iam:DeleteRolePolicy", "iam:GetRole", "iam:PutRolePolicy"}, role))
+		p.Statements = append(p.Statements, allowStatement("ReserveAddresses", aws.ReservePermissions(), "*"),
+			allowStatement("PermitHolders", []string{"iam:DeleteRolePolicy", "iam:GetRole", "iam:PutRolePolicy"}, role))
 	}
 	bucket, ok := strings.CutPrefix(o.state, "s3://")
 	if !ok && o.state != "" {

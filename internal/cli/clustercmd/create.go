@@ -89,7 +89,8 @@ func (o createOptions) config(base string) (manifest.Config, error) {
 	switch dns := strings.ToLower(o.dns); {
 	case dns == "none" || dns == "":
 	case dns == "gossip" || (dns == "public" || dns == "private") && cluster.IsGossipName(o.Flags.Name):
-		return c, console.Refusef("--dns %s would make %q a gossip cluster, which kOps %s does not support; omit --dns: in DNS mode None a cluster can have any name, including one in .k8s.local", o.dns, o.Flags.Name, kops.FirstReleaseWithoutGossip)
+		return c, console.Refusef("--dns %s would make %q a gossip cluster, which kOps %s does not support; "+
+			"omit --dns: in DNS mode None a cluster can have any name, including one in .k8s.local", o.dns, o.Flags.Name, kops.FirstReleaseWithoutGossip)
 	case dns == "public" || dns == "private":
 		return c, console.Usagef("--dns %s: muster creates clusters only in DNS mode None; omit --dns, or use kops create cluster", o.dns)
 	default:

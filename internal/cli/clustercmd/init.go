@@ -179,7 +179,8 @@ func writeCAAndNodeConfigs(s console.Streams, o initOptions) error {
 	}
 	fmt.Fprintf(s.Out, "%s: wrote the CA, the gossip keyring and %s to %s\n", c.Cluster, humanize.Count(len(nodes), "control-plane configuration"), out)
 	first := filepath.Join("nodes", c.ControlPlane[0].Node)
-	fmt.Fprint(s.Out, console.Next(shell.Command("muster-peer --config %s", filepath.Join(out, first, "node.yaml")), shell.Command("muster token create --dir %s --node WORKER", filepath.Join(o.out, first))))
+	fmt.Fprint(s.Out, console.Next(shell.Command("muster-peer --config %s", filepath.Join(out, first, "node.yaml")),
+		shell.Command("muster token create --dir %s --node WORKER", filepath.Join(o.out, first))))
 	return nil
 }
 

@@ -76,7 +76,8 @@ func (o *installOptions) checkAgentFits(stored *store.Cluster, c *cluster.Cluste
 		return console.Usagef("kOps gives the workers of %s no API address, because the DNS mode is None and there is no spec.api.loadBalancer; pass each fixed control-plane address with --server", o.Name)
 	}
 	if startup, err := kopshook.UsesStartupScript(stored.Spec.Data); err != nil || startup {
-		return console.Usagef("nodes of %s boot with a startup script (spec.cloudConfig.gceUseStartupScript), which a boothook would break; remove that field, or add spec.api.loadBalancer so that no boothook is needed", o.Name)
+		return console.Usagef("nodes of %s boot with a startup script (spec.cloudConfig.gceUseStartupScript), which a boothook would break; "+
+			"remove that field, or add spec.api.loadBalancer so that no boothook is needed", o.Name)
 	}
 	return nil
 }
@@ -87,7 +88,8 @@ func checkWorkersGetAddresses(c *cluster.Cluster, r kops.Release) error {
 	case cluster.None, cluster.Hybrid:
 		return nil
 	case cluster.Gossip:
-		return console.Refusef("%s uses gossip, so protokube and muster-agent would overwrite each other's entries in the workers' hosts files; migrate to hybrid or None first (muster plan), or replace protokube with --program muster-peer", c.Name)
+		return console.Refusef("%s uses gossip, so protokube and muster-agent would overwrite each other's entries in the workers' hosts files; "+
+			"migrate to hybrid or None first (muster plan), or replace protokube with --program muster-peer", c.Name)
 	default:
 		return console.Usagef("%s uses %s DNS, so kOps writes no API addresses to its workers' hosts files; install the muster-agent package with your own node.yaml instead", c.Name, t)
 	}

@@ -65,7 +65,8 @@ func (o *reconcileOptions) kubernetesJobManifest(s console.Streams, f wave.File)
 		cfg.Args = append(cfg.Args, "--context="+name+"="+o.each.contexts[name])
 	}
 	if name, ok := o.each.gates.WithSecret(); ok {
-		return job.Manifest{}, console.Usagef("check %q contains a secret, which anybody who can read the Job would see; put it into --env-secret, and have a --gate-exec command read it from the environment", name)
+		return job.Manifest{}, console.Usagef("check %q contains a secret, which anybody who can read the Job would see; "+
+			"put it into --env-secret, and have a --gate-exec command read it from the environment", name)
 	}
 	if slices.ContainsFunc(f.Clusters(), func(m wave.Cluster) bool { return strings.HasPrefix(m.State, "file://") }) {
 		fmt.Fprintln(s.Err, "muster: the fleet has file:// state stores, which the pods can read only if you mount them at the same paths")

@@ -59,7 +59,8 @@ Gossip is deprecated: kOps ` + kops.FirstReleaseWithoutGossip.String() + ` does 
 
 func (o *gossipFlags) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
-	f.StringVar(&o.protocol, "overlay", "", "gossip `protocol`: weave, kops-memberlist or both; for one address, write PROTOCOL=HOST:PORT (default: weave on ports 3998 and 3999, kops-memberlist on 3993 and 4000; without a port, from the spec, else weave)")
+	f.StringVar(&o.protocol, "overlay", "", "gossip `protocol`: weave, kops-memberlist or both; "+
+		"for one address, write PROTOCOL=HOST:PORT (default: weave on ports 3998 and 3999, kops-memberlist on 3993 and 4000; without a port, from the spec, else weave)")
 	f.StringVar(&o.cluster, "cluster", "", "`name` of the cluster; records with other names are shown as not accepted (default: from the spec, else $KOPS_CLUSTER_NAME)")
 	f.StringSliceVar(&o.networks, "network", nil, "`CIDR` that contains the cluster's addresses; repeatable (default: from the spec, else all private networks)")
 	console.AddFileFlag(cmd, &o.file, "kOps `manifest` with the cluster's name, networks and gossipConfig, or - for standard input")

@@ -186,7 +186,8 @@ func newLabDir(dir string) (string, error) {
 		}
 	}
 	if name := labctl.StoredCluster(base); name != "" {
-		return "", console.Refusef("--dir %s contains the journal of a migration of %s in an earlier lab, which a new lab would delete; use another --dir, or save its report (%s) and remove the directory: %s",
+		return "", console.Refusef("--dir %s contains the journal of a migration of %s in an earlier lab, which a new lab would delete; "+
+			"use another --dir, or save its report (%s) and remove the directory: %s",
 			dir, name, shell.Target{Lab: dir}.Muster("report cluster").Add("-o FILE.html"), shell.Command("rm -r %s", dir))
 	}
 	for _, e := range entries {

@@ -166,7 +166,10 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	}
 	o.region = seen.Spec.AWSRegion()
 	cfg.Shell = o.verifiedShell()
-	r := liveCluster{flags: o.executorFlags, state: o.State, shell: cfg.Shell, store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(), provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun(), began: o.history.began}
+	r := liveCluster{
+		flags: o.executorFlags, state: o.State, shell: cfg.Shell, store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(),
+		provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun(), began: o.history.began,
+	}
 	cfg.StepGates = r.hostsGates
 	if o.operatorApplies(via) {
 		cfg.Executor = r.newManualExecutor(cfg.Plan.Plan, o.apiWorks)

@@ -72,7 +72,8 @@ func (w *manualObserver) observe(ctx context.Context) (reconcile.Snapshot, error
 		return reconcile.Snapshot{}, err
 	}
 	if err := w.controllers.MarkAnswering(ctx, seen.Cloud); err != nil {
-		return reconcile.Snapshot{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, and kops-controller cannot be reached through the API server (check --kubeconfig): %w", err)
+		return reconcile.Snapshot{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, "+
+			"and kops-controller cannot be reached through the API server (check --kubeconfig): %w", err)
 	}
 	now, facts, err := seen.Problem(w.problem.Options())
 	if err != nil {

@@ -21,7 +21,10 @@ import (
 // verifyCluster verifies that state store, cloud account and kubeconfig are those of the named cluster, and tries their
 // credentials. It sets o.context to the context that it selects, and cfg.Identity. seen has the cloud's observation.
 func (o *reconcileOptions) verifyCluster(ctx context.Context, w io.Writer, cfg *reconcile.Config, seen *observe.Cluster, provider cloud.Provider) error {
-	c := preflight.Cluster{Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, PreviousIdentity: o.history.last().Identity, ExportCommand: o.verifiedShell().ExportKubeconfig()}
+	c := preflight.Cluster{
+		Name: o.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, PreviousIdentity: o.history.last().Identity,
+		ExportCommand: o.verifiedShell().ExportKubeconfig(),
+	}
 	if err := c.VerifyCloud(cfg.Store.URL()); err != nil {
 		return console.UsageError{Err: err}
 	}

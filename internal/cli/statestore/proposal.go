@@ -61,7 +61,8 @@ func (p Proposal) Check() (*cluster.Cluster, error) {
 		gossiped = was.UsesLegacyGossip(kops.MigrationRelease)
 	}
 	if now.UsesLegacyGossip(kops.MigrationRelease) && !gossiped {
-		return nil, console.Refusef("%s would use gossip, which kOps %s does not support; set spec.topology.dns.type to None, which also works with names that end in .k8s.local", now.Name, kops.FirstReleaseWithoutGossip)
+		return nil, console.Refusef("%s would use gossip, which kOps %s does not support; "+
+			"set spec.topology.dns.type to None, which also works with names that end in .k8s.local", now.Name, kops.FirstReleaseWithoutGossip)
 	}
 	for _, f := range now.Refusals(now.DNSMode(r), r) {
 		if !accepted(f) && (p.Was != nil || !f.KopsAccepts) {

@@ -137,9 +137,11 @@ func startingVersions(release kops.Release, minor int) (_ kops.Versions, assumed
 	case release == 0:
 		return matching, []string{fmt.Sprintf("kOps %s last updated the cluster. If it was a newer kOps, do not downgrade; pass --kops-version to get the upgrade path from there", matching.Kops)}
 	case minor+1 < kops.OldestKubernetes(min(release, kops.NewestKnownRelease)):
-		return matching, []string{fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec. kOps %s does not run that, so the path starts from kOps %s, and its first update needs --allow-kops-downgrade", minor, release, matching.Kops)}
+		return matching, []string{fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec. "+
+			"kOps %s does not run that, so the path starts from kOps %s, and its first update needs --allow-kops-downgrade", minor, release, matching.Kops)}
 	case minor > int(release):
-		assumed = append(assumed, fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec, although kOps %s refuses that. If kubectl version shows an older one, put that into the spec and audit again", minor, release))
+		assumed = append(assumed, fmt.Sprintf("the nodes run Kubernetes 1.%d, as in the spec, although kOps %s refuses that. "+
+			"If kubectl version shows an older one, put that into the spec and audit again", minor, release))
 	}
 	if release < kops.OldestReleaseWithUpgradePath {
 		assumed = append(assumed, fmt.Sprintf("nothing has to change between kOps %s and %s; check that in kOps's release notes", release, kops.OldestReleaseWithUpgradePath))

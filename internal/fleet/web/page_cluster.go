@@ -65,7 +65,13 @@ func prefixIfNotEmpty(prefix, text string) string {
 
 // putCurrentStatus shows the cluster's status, what comes next, and the command to run.
 func (it item) putCurrentStatus(p *page.Page, t shell.Target) {
-	fine := map[kind]string{readyToMigrate: "There is a plan, and no blocker was found. See what was not checked.", ready: fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)}[it.kind]
+	var fine string
+	switch it.kind {
+	case readyToMigrate:
+		fine = "There is a plan, and no blocker was found. See what was not checked."
+	case ready:
+		fine = fmt.Sprintf("You can upgrade to kOps %s now.", kops.FirstReleaseWithoutGossip)
+	}
 	p.Put(`<section id="now" class="card %s" aria-label="Now"><p class="lead">%s <bdi>%s</bdi></p>`, it.kind.class(), it.statusBadge(), cmp.Or(it.detail, fine))
 	lines := [][2]string{{"Migration", describeMigrationCost(it.Cost)}}
 	if r := it.run; it.isInProgress() {

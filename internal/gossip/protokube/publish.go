@@ -156,7 +156,9 @@ func (p *publisher) reconcile(now time.Time) {
 		return // it has nothing to publish, and must not publish for others
 	}
 	if ahead := p.versionLead(state, now); ahead > maxAhead {
-		if err := fmt.Errorf("the record's version is %s ahead of this node's clock, so this node cannot replace it; check this node's clock and the writer's", humanize.Duration(ahead)); p.lastErr.set(err) {
+		err := fmt.Errorf("the record's version is %s ahead of this node's clock, so this node cannot replace it; check this node's clock and the writer's",
+			humanize.Duration(ahead))
+		if p.lastErr.set(err) {
 			p.log.Error("cannot publish", "value", text, "err", err)
 		}
 		return

@@ -110,7 +110,8 @@ func Boothook(manifest []byte, c Config) (with []byte, kept string, err error) {
 func (c Config) checkBoothookSupport(image string) error {
 	switch {
 	case cloudinit.IsFlatcar(image):
-		return fmt.Errorf("image %s is Flatcar, whose nodes do not come up with a boothook (spec.additionalUserData); add spec.api.loadBalancer to the cluster, or use another distribution for this instance group", image)
+		return fmt.Errorf("image %s is Flatcar, whose nodes do not come up with a boothook (spec.additionalUserData); "+
+			"add spec.api.loadBalancer to the cluster, or use another distribution for this instance group", image)
 	case image == "": // kOps chooses Ubuntu
 	case c.CloudInit:
 	case !cloudinit.HasDistributionName(image):

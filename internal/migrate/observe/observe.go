@@ -220,7 +220,10 @@ func (c *Cluster) Facts() describe.Facts {
 		}
 	}
 	in := c.Audit()
-	return describe.Facts{Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.CloudError, NodeConfigs: c.Configs, Verdicts: in.Verdicts(), Gaps: gaps}
+	return describe.Facts{
+		Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.CloudError, NodeConfigs: c.Configs,
+		Verdicts: in.Verdicts(), Gaps: gaps,
+	}
 }
 
 // Audit returns what was read from the state store, cloud and nodes as input for the audit, without probe results.

@@ -39,7 +39,8 @@ func (p *Problem) describeAlternatives(ctx context.Context) (lines []string, err
 			return nil, err
 		}
 		if n != nil {
-			lines = append(lines, fmt.Sprintf("%s: %s, about %s, %s replaced; %s", way.flag, humanize.Count(len(n.path()), "step"), humanize.Minutes(n.cost.Minutes), humanize.Count(n.cost.Replaced, "node"), way.price))
+			lines = append(lines, fmt.Sprintf("%s: %s, about %s, %s replaced; %s", way.flag, humanize.Count(len(n.path()), "step"),
+				humanize.Minutes(n.cost.Minutes), humanize.Count(n.cost.Replaced, "node"), way.price))
 		}
 	}
 	return lines, nil

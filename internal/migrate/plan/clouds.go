@@ -24,7 +24,8 @@ func (p Problem) WhyManual() string {
 	if why == "" {
 		return ""
 	}
-	return fmt.Sprintf("muster reconcile cannot run this plan on %s: %s; run the steps yourself, in order: muster plan --explain STEP shows the commands, and %s shows the result", p.Cloud, why, p.shell().Muster("describe cluster"))
+	return fmt.Sprintf("muster reconcile cannot run this plan on %s: %s; "+
+		"run the steps yourself, in order: muster plan --explain STEP shows the commands, and %s shows the result", p.Cloud, why, p.shell().Muster("describe cluster"))
 }
 
 // BalancerField returns the spec settings that create a load balancer that workers can use.

@@ -40,7 +40,10 @@ func (p *Problem) permissionRemovalIsImmediate() bool {
 // kopsUpdate is `kops update cluster`, for the control plane's groups or for all;
 // kOps itself has no gates.
 func (p *Problem) kopsUpdate(all bool) Step {
-	t := Step{ID: "kops-update-control-plane", Title: "kops update cluster --instance-group-roles=control-plane,apiserver --yes", phases: p.controlPlaneUpdatePhases(), Cost: p.updateControlPlaneTemplatesStep().Cost}
+	t := Step{
+		ID: "kops-update-control-plane", Title: "kops update cluster --instance-group-roles=control-plane,apiserver --yes",
+		phases: p.controlPlaneUpdatePhases(), Cost: p.updateControlPlaneTemplatesStep().Cost,
+	}
 	if all {
 		t.ID, t.Title = "kops-update", "kops update cluster --yes"
 		t.phases = append(t.phases[:len(t.phases):len(t.phases)], renderWorkerTemplates((*Problem).RenderedClass))
@@ -50,7 +53,10 @@ func (p *Problem) kopsUpdate(all bool) Step {
 
 // kopsRoll is `kops rolling-update cluster`.
 func (p *Problem) kopsRoll(all bool) Step {
-	t := Step{ID: "kops-roll-control-plane", Title: "kops rolling-update cluster --instance-group-roles=control-plane,apiserver --yes", phases: []transition{replaceControlPlaneNodes(1)}, Cost: p.rollControlPlaneStep().Cost}
+	t := Step{
+		ID: "kops-roll-control-plane", Title: "kops rolling-update cluster --instance-group-roles=control-plane,apiserver --yes",
+		phases: []transition{replaceControlPlaneNodes(1)}, Cost: p.rollControlPlaneStep().Cost,
+	}
 	if all {
 		t.ID, t.Title = "kops-roll", "kops rolling-update cluster --yes"
 		t.phases = append(t.phases, replaceWorkers())

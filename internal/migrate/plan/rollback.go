@@ -143,7 +143,10 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 			c = c.plus(Cost{0, 4, 3})
 		}
 	}
-	for _, differs := range []bool{s.SpecDNSNone != origin.SpecDNSNone, s.SpecHasAgent != origin.SpecHasAgent, s.TemporaryRecord != origin.TemporaryRecord, s.anyRoleHasTemporaryIAMPolicy() != origin.anyRoleHasTemporaryIAMPolicy(), s.DNSControllerProtected != origin.DNSControllerProtected} {
+	for _, differs := range []bool{
+		s.SpecDNSNone != origin.SpecDNSNone, s.SpecHasAgent != origin.SpecHasAgent, s.TemporaryRecord != origin.TemporaryRecord,
+		s.anyRoleHasTemporaryIAMPolicy() != origin.anyRoleHasTemporaryIAMPolicy(), s.DNSControllerProtected != origin.DNSControllerProtected,
+	} {
 		if differs {
 			c = c.plus(Cost{0, 1, 1})
 		}

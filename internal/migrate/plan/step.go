@@ -137,7 +137,10 @@ var (
 	nlbServesAPI     = condition{"the API answers through the NLB", func(_ *Problem, s State) bool { return s.balancerServes() }}
 
 	// dns-controller connects to protokube on its own node, which a control-plane node without gossip does not run.
-	dnsControllerNotKept = condition{"Muster is not keeping dns-controller for a control plane without gossip", func(_ *Problem, s State) bool { return !s.DNSControllerProtected || !s.ControlPlaneTemplateNoGossip }}
+	dnsControllerNotKept = condition{
+		"Muster is not keeping dns-controller for a control plane without gossip",
+		func(_ *Problem, s State) bool { return !s.DNSControllerProtected || !s.ControlPlaneTemplateNoGossip },
+	}
 
 	// An update of a gossip cluster adds port 3988 to the load balancer, and must not take the place of the steps that verify it.
 	verifiedUnlessNone = condition{"the spec has DNS mode None, or " + endpointsVerified.text, func(_ *Problem, s State) bool { return s.SpecDNSNone || s.EndpointsVerified }}

@@ -110,7 +110,10 @@ var stepTable = []stepTraits{
 	{id: StepMakeBalancer, usedIn: inMigration, applies: true, summary: "wait for you to create a load balancer", edit: SpecEdit{Part: SpecLoadBalancer}, leaves: "the load balancer"},
 	{id: StepHoldAddresses, usedIn: inMigration, summary: "reserve floating IPs", needsAPI: true, unobservable: true, leaves: "the floating IPs, and the IAM policy to assign them"},
 	{id: StepServe, usedIn: inMigration, unobservable: true, leaves: "the service on the control plane that answers at the floating IPs"},
-	{id: StepExpose, usedIn: inMigration, applies: true, summary: "open the load balancer to workers", keepsTemplates: true, leaves: "the listener and target group for port 3988, and the NLB's rule for workers"},
+	{
+		id: StepExpose, usedIn: inMigration, applies: true, summary: "open the load balancer to workers", keepsTemplates: true,
+		leaves: "the listener and target group for port 3988, and the NLB's rule for workers",
+	},
 	{id: StepProve, usedIn: inMigration, summary: "test that workers reach the API without gossip", keepsTemplates: true, unobservable: true},
 
 	{id: StepCanary, usedIn: inAnyPlan, replaces: cluster.RoleNode, canary: true},

@@ -137,7 +137,8 @@ func (r barRun) draw(p *page.Page, s span) {
 		height, fill = okHeight+float64(r.failed)/float64(r.sent)*(rowHeight-okHeight-baseline), "var(--no)"
 	}
 	p.Put("<rect x=\"%s\" y=\"%s\" width=\"%s\" height=\"%s\" fill=\"%s\"><title>%s: %s sent, %s failed</title></rect>\n",
-		formatSVGCoordinate(x), formatSVGCoordinate(rowHeight-height-baseline), formatSVGCoordinate(width), formatSVGCoordinate(height), fill, formatUTCTimeOfDay(r.from), humanize.Thousands(r.sent), humanize.Thousands(r.failed))
+		formatSVGCoordinate(x), formatSVGCoordinate(rowHeight-height-baseline), formatSVGCoordinate(width), formatSVGCoordinate(height), fill,
+		formatUTCTimeOfDay(r.from), humanize.Thousands(r.sent), humanize.Thousands(r.failed))
 }
 
 func formatSVGCoordinate(f float64) string { return fmt.Sprintf("%.2f", f) }

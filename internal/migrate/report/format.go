@@ -52,7 +52,8 @@ func describePath(paths []probe.Availability) (name, figures string) {
 	if !ok {
 		name = "path " + string(paths[0].Path)
 	}
-	return name, fmt.Sprintf("from %s, %s sent, %s failed, longest gap %s", humanize.Count(len(paths), "probe source"), humanize.Thousands(sum.Sent), humanize.Thousands(sum.Failed), FormatGap(sum.Longest))
+	return name, fmt.Sprintf("from %s, %s sent, %s failed, longest gap %s", humanize.Count(len(paths), "probe source"),
+		humanize.Thousands(sum.Sent), humanize.Thousands(sum.Failed), FormatGap(sum.Longest))
 }
 
 // lastProbe returns when the newest recorded probe was sent, to within [probe.CellTime]; zero if that is not recorded.

@@ -49,7 +49,10 @@ func FromRecord(r runstate.Record, l lock.State, now time.Time) (Migration, erro
 
 func (b *builder) appendSteps(d journal.Direction, steps []plan.Planned) {
 	for _, s := range steps {
-		b.m.Steps = append(b.m.Steps, MigrationStep{Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepNotBegun, NeedsApproval: s.NeedsApproval, Irreversible: s.Irreversible, Actions: []MigrationAction{}})
+		b.m.Steps = append(b.m.Steps, MigrationStep{
+			Direction: d, Number: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Status: StepNotBegun, NeedsApproval: s.NeedsApproval,
+			Irreversible: s.Irreversible, Actions: []MigrationAction{},
+		})
 	}
 }
 

@@ -85,7 +85,10 @@ func NewServer(cfg ServerConfig) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	s := &Server{cfg: cfg, anonymousLimiter: newPerSourceRateLimiter[netip.Prefix](cfg.Rate, cfg.Burst), authenticatedLimiter: newPerSourceRateLimiter[string](authenticatedRate, authenticatedBurst), mux: http.NewServeMux()}
+	s := &Server{
+		cfg: cfg, anonymousLimiter: newPerSourceRateLimiter[netip.Prefix](cfg.Rate, cfg.Burst),
+		authenticatedLimiter: newPerSourceRateLimiter[string](authenticatedRate, authenticatedBurst), mux: http.NewServeMux(),
+	}
 	s.logLimiter = rate.NewLimiter(rate.Every(refusalLogInterval), refusalLogBurst)
 	s.mux.HandleFunc("POST "+EnrolPath, s.handle("enrol", s.decideEnrollment))
 	s.mux.HandleFunc("POST "+RenewPath, s.handle("renew", s.decideRenewal))

@@ -153,7 +153,8 @@ func reportsAPIEndpoint(r status.Report, addr netip.AddrPort) bool {
 // endpointsGate checks that a worker can reach the API and the worker-facing service at each address that it will be
 // given.
 func (g gates) endpointsGate(n lab.Node) reconcile.Gate {
-	return reconcile.Gate{Name: n.Name + " can reach the API and the bootstrap port at every address", Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
+	name := n.Name + " can reach the API and the bootstrap port at every address"
+	return reconcile.Gate{Name: name, Within: gateTimeout, Every: pollInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
 		layout := g.observer.Layout()
 		hosts := []netip.Addr{}
 		if layout.LoadBalancer.IsValid() {

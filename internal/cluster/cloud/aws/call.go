@@ -96,14 +96,14 @@ type attemptKey struct{}
 
 // recordAttempts adds a middleware to a client, inside the retry loop, that records the error of each attempt.
 func recordAttempts(stack *middleware.Stack) error {
-	step := middleware.FinalizeMiddlewareFunc("RememberFaults", func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
+	record := func(ctx context.Context, in middleware.FinalizeInput, next middleware.FinalizeHandler) (middleware.FinalizeOutput, middleware.Metadata, error) {
 		out, meta, err := next.HandleFinalize(ctx, in)
 		if last, ok := ctx.Value(attemptKey{}).(*attempt); ok && err != nil && ctx.Err() == nil {
 			last.err = err
 		}
 		return out, meta, err
-	})
-	return stack.Finalize.Insert(step, "Retry", middleware.After)
+	}
+	return stack.Finalize.Insert(middleware.FinalizeMiddlewareFunc("RememberFaults", record), "Retry", middleware.After)
 }
 
 // call makes one API call, records it, and returns its error as one line with a kind of package cloud. All calls go

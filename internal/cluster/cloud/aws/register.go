@@ -131,7 +131,8 @@ func (o *Operator) deregisterTarget(ctx context.Context, targetGroupARN, instanc
 	if err != nil || state == "" || state == types.TargetHealthStateEnumDraining {
 		return err
 	}
-	_, err = callUnrecorded(ctx, deregisterTargets, targetGroupARN, o.elbv2.DeregisterTargets, &elbv2.DeregisterTargetsInput{TargetGroupArn: &targetGroupARN, Targets: []types.TargetDescription{{Id: &instanceID}}})
+	_, err = callUnrecorded(ctx, deregisterTargets, targetGroupARN, o.elbv2.DeregisterTargets,
+		&elbv2.DeregisterTargetsInput{TargetGroupArn: &targetGroupARN, Targets: []types.TargetDescription{{Id: &instanceID}}})
 	return err
 }
 

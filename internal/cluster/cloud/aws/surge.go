@@ -236,11 +236,12 @@ func (o *Operator) restoreMin(ctx context.Context, g types.AutoScalingGroup) err
 	if !saved || err != nil {
 		return nil
 	}
-	least := int32(size)
-	if _, err := callUnrecorded(ctx, updateGroup, aws.ToString(g.AutoScalingGroupName), o.autoscaling.UpdateAutoScalingGroup, &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: g.AutoScalingGroupName, MinSize: &least}); err != nil {
+	name := aws.ToString(g.AutoScalingGroupName)
+	update := &autoscaling.UpdateAutoScalingGroupInput{AutoScalingGroupName: &name, MinSize: new(int32(size))}
+	if _, err := callUnrecorded(ctx, updateGroup, name, o.autoscaling.UpdateAutoScalingGroup, update); err != nil {
 		return err
 	}
-	_, err = callUnrecorded(ctx, deleteTags, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{newScalingGroupTag(aws.ToString(g.AutoScalingGroupName), tagMin, value)}})
+	_, err = callUnrecorded(ctx, deleteTags, name, o.autoscaling.DeleteTags, &autoscaling.DeleteTagsInput{Tags: []types.Tag{newScalingGroupTag(name, tagMin, value)}})
 	return err
 }
 

@@ -73,9 +73,18 @@ var _ cloud.Provider = (*Provider)(nil)
 var routes = []rest.Route{
 	{Method: "GET", Path: "/Microsoft.Compute/virtualMachineScaleSets", Action: "virtualMachineScaleSets list", Permission: "Microsoft.Compute/virtualMachineScaleSets/read"},
 	{Method: "GET", Path: "/virtualMachineScaleSets/*", Action: "virtualMachineScaleSets get", Permission: "Microsoft.Compute/virtualMachineScaleSets/read"},
-	{Method: "GET", Path: "/virtualMachineScaleSets/*/virtualMachines", Action: "virtualMachineScaleSets/virtualMachines list", Permission: "Microsoft.Compute/virtualMachineScaleSets/virtualMachines/read"},
-	{Method: "GET", Path: "/virtualMachineScaleSets/*/virtualMachines/*", Action: "virtualMachineScaleSets/virtualMachines get", Permission: "Microsoft.Compute/virtualMachineScaleSets/virtualMachines/read"},
-	{Method: "GET", Path: "/virtualMachineScaleSets/*/networkInterfaces", Action: "virtualMachineScaleSets/networkInterfaces list", Permission: "Microsoft.Compute/virtualMachineScaleSets/networkInterfaces/read"},
+	{
+		Method: "GET", Path: "/virtualMachineScaleSets/*/virtualMachines", Action: "virtualMachineScaleSets/virtualMachines list",
+		Permission: "Microsoft.Compute/virtualMachineScaleSets/virtualMachines/read",
+	},
+	{
+		Method: "GET", Path: "/virtualMachineScaleSets/*/virtualMachines/*", Action: "virtualMachineScaleSets/virtualMachines get",
+		Permission: "Microsoft.Compute/virtualMachineScaleSets/virtualMachines/read",
+	},
+	{
+		Method: "GET", Path: "/virtualMachineScaleSets/*/networkInterfaces", Action: "virtualMachineScaleSets/networkInterfaces list",
+		Permission: "Microsoft.Compute/virtualMachineScaleSets/networkInterfaces/read",
+	},
 	{Method: "GET", Path: "/Microsoft.Compute/skus", Action: "skus list", Permission: "Microsoft.Compute/skus/read"},
 	{Method: "GET", Path: "/locations/*/usages", Action: "usages list", Permission: "Microsoft.Compute/locations/usages/read"},
 	{Method: "GET", Path: "/skus/*/versions", Action: "virtualMachineImages list"},

@@ -262,7 +262,10 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 		where = store.Where(s, key)
 	}
 	if expired, ok := errors.AsType[*oauth2.RetrieveError](err); ok {
-		return &store.Error{Where: s.url, What: "Google issues no token for these credentials" + quoteInParentheses(expired.ErrorCode), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{
+			Where: s.url, What: "Google issues no token for these credentials" + quoteInParentheses(expired.ErrorCode),
+			Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied,
+		}
 	}
 	var a *statusError
 	if !errors.As(err, &a) {
@@ -273,7 +276,10 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	}
 	switch {
 	case a.status == http.StatusUnauthorized:
-		return &store.Error{Where: s.url, What: "the credentials are not accepted" + quoteInParentheses(a.message), Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied}
+		return &store.Error{
+			Where: s.url, What: "the credentials are not accepted" + quoteInParentheses(a.message),
+			Next: "run gcloud auth application-default login, then repeat the command", Err: store.ErrDenied,
+		}
 	case a.status == http.StatusForbidden:
 		return &store.Error{Where: where, What: verb + " is denied", Next: "give these credentials roles/storage.objectAdmin on the bucket (objectViewer to read)", Err: store.ErrDenied}
 	case a.status == http.StatusNotFound && strings.Contains(a.message, "bucket does not exist"):

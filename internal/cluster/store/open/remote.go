@@ -33,7 +33,10 @@ func remote(ctx context.Context, scheme, rest string, c Config) (store.Store, er
 		// If the container's name were treated as an account, the user's token would go to whoever owns an account of
 		// that name.
 		if account := c.Getenv("AZURE_STORAGE_ACCOUNT"); account != "" && account != bucket {
-			return nil, &store.Error{Where: where, What: "AZURE_STORAGE_ACCOUNT is set, so this URL has the format used before kOps 1.36, without an account", Next: "unset the variable, and write the URL as azureblob://" + account + "/" + rest}
+			return nil, &store.Error{
+				Where: where, What: "AZURE_STORAGE_ACCOUNT is set, so this URL has the format used before kOps 1.36, without an account",
+				Next: "unset the variable, and write the URL as azureblob://" + account + "/" + rest,
+			}
 		}
 		container, prefix, _ := strings.Cut(prefix, "/")
 		if container == "" {

@@ -32,11 +32,18 @@ func (s *Store) classifyError(ctx context.Context, verb, key string, err error) 
 	case "ExpiredToken", "ExpiredTokenException", "RequestExpired", "TokenRefreshRequired":
 		return &store.Error{Where: s.url, What: "the credentials have expired", Next: "log in again (aws sso login, or a new session), then repeat the command", Err: store.ErrDenied}
 	case "InvalidAccessKeyId", "SignatureDoesNotMatch", "InvalidToken", "UnrecognizedClientException":
-		return &store.Error{Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code), Next: "check AWS_PROFILE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY with S3_ENDPOINT" + s.partitionHint(), Err: store.ErrDenied}
+		return &store.Error{
+			Where: s.url, What: fmt.Sprintf("the server does not know these credentials (%s)", code),
+			Next: "check AWS_PROFILE, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or S3_ACCESS_KEY_ID and S3_SECRET_ACCESS_KEY with S3_ENDPOINT" + s.partitionHint(),
+			Err:  store.ErrDenied,
+		}
 	case "RequestTimeTooSkewed":
 		return &store.Error{Where: s.url, What: "this machine's clock is wrong", Next: "correct the clock, then repeat the command", Err: store.ErrDenied}
 	case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException":
-		return &store.Error{Where: s.url, What: fmt.Sprintf("the bucket is not in region %s%s", s.region, regionHint(message)), Next: "set AWS_REGION, or S3_REGION with S3_ENDPOINT, to the bucket's region", Err: err}
+		return &store.Error{
+			Where: s.url, What: fmt.Sprintf("the bucket is not in region %s%s", s.region, regionHint(message)),
+			Next: "set AWS_REGION, or S3_REGION with S3_ENDPOINT, to the bucket's region", Err: err,
+		}
 	case "NotImplemented":
 		return fmt.Errorf("%s %s: %w: %s", verb, where, store.ErrUnsupported, message)
 	}

@@ -98,7 +98,8 @@ func checkTargets(w step.Snapshot, ports []int) (ok bool, why string) {
 		case working < want:
 			return false, fmt.Sprintf("%d of %d control-plane nodes answer on port %d", working, want, port)
 		case l.Healthy() == 0:
-			descriptions = append(descriptions, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s; their health checks fail, which is normal before kOps 1.36, and the load balancer then sends traffic to all targets", working, want, port, lb.Name))
+			descriptions = append(descriptions, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s; "+
+				"their health checks fail, which is normal before kOps 1.36, and the load balancer then sends traffic to all targets", working, want, port, lb.Name))
 		default:
 			descriptions = append(descriptions, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s (health check: %s)", working, want, port, lb.Name, l.Check))
 		}

@@ -24,7 +24,8 @@ const preflightTimeout = 10 * time.Minute
 // cluster. Unless dry is set, it initializes the root module if necessary.
 func (c *Config) Preflight(ctx context.Context, p plan.Problem, dry bool) error {
 	if !managesFiles(os.Getenv("KOPS_FEATURE_FLAGS")) {
-		return errors.New("KOPS_FEATURE_FLAGS has -TerraformManagedFiles, with which kOps writes to the state store at once instead of step by step; remove that flag, then generate and apply with the kOps version that last updated the cluster")
+		return errors.New("KOPS_FEATURE_FLAGS has -TerraformManagedFiles, with which kOps writes to the state store at once instead of step by step; " +
+			"remove that flag, then generate and apply with the kOps version that last updated the cluster")
 	}
 	groups, err := c.generatedGroups(p)
 	if err != nil {

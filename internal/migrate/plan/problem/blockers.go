@@ -16,7 +16,9 @@ func (p builder) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	switch {
 	case r.Has(kops.Gossip), r == p.Release():
 	case gossips(p.From):
-		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster", c.Name, r, kops.MigrationRelease)}
+		return []string{fmt.Sprintf("%s uses gossip, and kOps %s refuses gossip clusters; "+
+			"plan for the kOps version that configured its nodes (plan -f: --kops-version %s), and return to kOps %[3]s if a newer version has updated the cluster",
+			c.Name, r, kops.MigrationRelease)}
 	case gossips(p.To):
 		return []string{fmt.Sprintf("kOps %s refuses gossip and hybrid clusters; you need kOps %s to change the DNS mode to %s", r, kops.MigrationRelease, p.To)}
 	}
@@ -32,7 +34,8 @@ func (p builder) blockers(c *cluster.Cluster, r kops.Release) (all []string) {
 	}
 	oldest := kops.OldestKubernetes(kops.MigrationRelease)
 	if minor, ok := c.KubernetesMinor(); ok && minor < oldest && p.From != p.To && p.Via != plan.Lab && !p.Options().LeavesGossip(p.From) {
-		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; %s prints the upgrade path", kops.MigrationRelease, oldest, p.shell.Muster("audit cluster").Add("--ready-for %s", kops.MigrationRelease)))
+		all = append(all, fmt.Sprintf("kOps %s needs at least Kubernetes 1.%d; %s prints the upgrade path", kops.MigrationRelease, oldest,
+			p.shell.Muster("audit cluster").Add("--ready-for %s", kops.MigrationRelease)))
 	}
 	for _, f := range c.Refusals(p.To, p.Release()) {
 		switch f.Code {
@@ -56,7 +59,8 @@ func (p builder) cloudBlocker(c *cluster.Cluster) string {
 	case p.Via == plan.Terraform && on.Applied == kops.MayLoseVolumes:
 		return fmt.Sprintf("on %s Terraform may delete etcd's volumes when it replaces a machine, whereas kOps detaches them first; plan with --via kops", p.Cloud)
 	case p.Endpoints == plan.Balancer && on.DirectConfigServer && !p.CreateBalancer && !c.UsesNoneDNS():
-		return fmt.Sprintf("on %s the update to None closes the gossip ports at once, so workers have to be migrated first, which kOps does only if the spec has a load balancer; set %s, or plan with --create-balancer", p.Cloud, p.BalancerField())
+		return fmt.Sprintf("on %s the update to None closes the gossip ports at once, so workers have to be migrated first, "+
+			"which kOps does only if the spec has a load balancer; set %s, or plan with --create-balancer", p.Cloud, p.BalancerField())
 	}
 	return ""
 }

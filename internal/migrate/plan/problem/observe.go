@@ -50,7 +50,8 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 		case cluster.RoleControlPlane:
 			w.recordControlPlaneGossipUse(g)
 		case "":
-			return *p.Problem, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see %s", p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"), p.shell.Muster("describe cluster"))
+			return *p.Problem, fmt.Errorf("plan %s: instance group %s (%s) has no role in the cloud or in the spec; see %s",
+				p.Cluster, g.Name, humanize.Count(len(g.Instances), "machine"), p.shell.Muster("describe cluster"))
 		}
 	}
 	w.observeBalancers(c)
@@ -59,7 +60,8 @@ func FromObservation(c *cluster.Cluster, r kops.Release, stored plan.Stored, o *
 	w.recordWhetherDNSControllerIsDeployed()
 	w.observeAddressList(c)
 	w.state.GossipPortsOpen = !w.state.SpecDNSNone || o.Network.Allows(cloud.PartyWorkers, cloud.PartyControlPlane, "tcp", kops.ProtokubeWeavePort) != cloud.No
-	if w.state.SpecDNSNone && !w.state.OldTemplateVersionsExist && w.state.ControlPlane.WithGossip() == 0 && (w.state.RunningWorkers == plan.ClassSet(plan.None) || w.state.RunningWorkers == plan.ClassSet(plan.List)) {
+	workersMigrated := w.state.RunningWorkers == plan.ClassSet(plan.None) || w.state.RunningWorkers == plan.ClassSet(plan.List)
+	if w.state.SpecDNSNone && !w.state.OldTemplateVersionsExist && w.state.ControlPlane.WithGossip() == 0 && workersMigrated {
 		w.state.GossipPortsOpen = false // kOps's own rules keep them open for good; the migration is complete
 	}
 	if p.UpdatesAllRoles() {
