@@ -80,7 +80,7 @@ func TestWouldANewWorkerJoin(t *testing.T) {
 		{"only a dead one", func(in *Input) { nodes(in).Template.Boot.APIServerIPs = []string{nowhere.String()} }, DoesNotJoin, LinkNames},
 		{"a server name that kOps does not issue", func(in *Input) { nodes(in).Template.Boot.TLSServerName, in.Probes = "api."+name, nil }, DoesNotJoin, LinkCertificate},
 		{"no URL at all", server("kops"), DoesNotJoin, LinkBoot},
-		{"the load balancer was made anew", server("https://10.0.0.99:3988/"), DoesNotJoin, LinkEndpoints},
+		{"the load balancer was recreated", server("https://10.0.0.99:3988/"), DoesNotJoin, LinkEndpoints},
 		{"its addresses could not be read", both(server("https://10.0.0.99:3988/"), func(in *Input) { in.Cloud.LoadBalancers[0].Addresses = nil }), Unknown, ""},
 		{"an address that may be that of an instance which could not be read", both(server("https://10.0.0.99:3988/"), gap("instances", "")), Unknown, ""},
 		{"the first of two addresses is dead", func(in *Input) {
@@ -363,7 +363,7 @@ func TestReadyFor(t *testing.T) {
 				t.Errorf("ready %v; want %v: %q, unknown %q", got.Ready, tt.want, got.Blockers, got.Unknown)
 			}
 			if !got.Ready && len(got.Blockers)+len(got.Unknown) == 0 {
-				t.Error("not ready, and nothing is in the way")
+				t.Error("not ready, and there is no blocker")
 			}
 		})
 	}

@@ -26,7 +26,7 @@ func TestReadyForKnowsTheVersionsThatNothingStartsFrom(t *testing.T) {
 		tt.change(&in)
 		got := ReadyFor(in, Run(in, nil), tt.release)
 		if got.Ready != (tt.want == "") || !strings.Contains(strings.Join(got.Blockers, "\n"), tt.want) || got.Plan != "" || strings.Contains(got.Becomes, "muster plan") {
-			t.Errorf("%s: got %+v; want %q in the way, and no word of a plan", name, got, tt.want)
+			t.Errorf("%s: got %+v; want the blocker %q, and no mention of a plan", name, got, tt.want)
 		}
 	}
 }

@@ -258,7 +258,7 @@ func variants() []variant {
 		{name: "the first address is nobody's", sample: h, dump: userData(first, "https://172.20.0.9:3988/"), joinable: DoesNotJoin, broken: LinkEndpoints, finds: lost, fails: true},
 		{name: "the second address is nobody's", sample: n, dump: userData(second, "https://172.20.0.9:3988/"), joinable: Joins},
 		{name: "one address of api.internal is dead", sample: n, dump: userData("APIServerIPs:\n- 172.20.0.250", "APIServerIPs:\n- 172.20.0.9"), joinable: Joins, finds: []string{"MU322 high"}, fails: true},
-		{name: "the load balancer was made anew", sample: n, in: func(in *Input) {
+		{name: "the load balancer was recreated", sample: n, in: func(in *Input) {
 			in.Cloud.LoadBalancers[0].Addresses = []netip.Addr{netip.MustParseAddr("172.20.0.77")}
 		}, joinable: DoesNotJoin, broken: LinkEndpoints, finds: []string{"MU322 high", "MU501 critical"}, fails: true},
 		{name: "the load balancer has no address yet", sample: n, in: func(in *Input) { in.Cloud.LoadBalancers[0].Addresses = nil }, joinable: Unknown, finds: []string{"MU502 high"}, fails: true},

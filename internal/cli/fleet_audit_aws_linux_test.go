@@ -139,7 +139,7 @@ func TestAWSFleetAuditMatchesSingleAudits(t *testing.T) {
 }
 
 // BenchmarkAWSFleetAudit runs the program on fleets of which a fifth has machines. Most of the time that passes is the
-// emulator's; processor time and memory are the program's own. Both fleets are in one account, since the emulator goes through
+// emulator's; CPU time and memory are the program's own. Both fleets are in one account, since the emulator goes through
 // all that it has for each call.
 func BenchmarkAWSFleetAudit(b *testing.B) {
 	standings := emulateFleet(b, 20, 80)
@@ -155,7 +155,7 @@ func BenchmarkAWSFleetAudit(b *testing.B) {
 				if json.Unmarshal(out, &got) != nil {
 					b.Fatalf("%v\n%.2000s", err, out)
 				}
-				b.ReportMetric((cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), "processor-s")
+				b.ReportMetric((cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds(), "cpu-s")
 				b.ReportMetric(float64(cmd.ProcessState.SysUsage().(*syscall.Rusage).Maxrss)/1024, "resident-MiB")
 			}
 			got.compareWithSingleAudits(b, n, standings)

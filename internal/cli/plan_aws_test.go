@@ -61,7 +61,7 @@ func TestAWSPlanSamples(t *testing.T) {
 			case test.refused == "" && got.Refused != nil:
 				t.Errorf("refused: %+v", got.Refused)
 			case test.refused != "" && (got.Refused == nil || !strings.HasPrefix(got.Refused.Why, test.refused) || len(got.Refused.Story) == 0):
-				t.Errorf("refused %+v, want %q and a story", got.Refused, test.refused)
+				t.Errorf("refused %+v, want %q and a trace", got.Refused, test.refused)
 			case test.refused == "" && (got.Certificate == nil || got.Certificate.States == 0):
 				t.Error("no certificate")
 			}
@@ -73,7 +73,7 @@ func TestAWSPlanSamples(t *testing.T) {
 			if sample == "gossip-1.35-classic-lb" {
 				list := planCluster(t, cli.ExitOK, name, "--endpoints", "list")
 				if len(list.Steps) == 0 || list.Steps[0].ID != "make-balancer" {
-					t.Errorf("steps %+v; want another load balancer for people before the classic one goes", list.Steps)
+					t.Errorf("steps %+v; want another load balancer for external clients before the classic one goes", list.Steps)
 				}
 			}
 			if sample == "gossip-1.35-no-lb" {

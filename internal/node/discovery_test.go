@@ -31,14 +31,14 @@ func TestEnrolmentBeginsWhenTheCAsKeyCanBeRead(t *testing.T) {
 		go n.retryRegisterEnrollment(t.Context(), mux)
 		time.Sleep(3*identityPollInterval + time.Second)
 		if offered() || len(n.conditions.list()) != 1 {
-			t.Errorf("without the key: offered %v, troubles %q", offered(), n.conditions.list())
+			t.Errorf("without the key: offered %v, conditions %q", offered(), n.conditions.list())
 		}
 		if err := os.Rename(dir+"/ca.key", n.cfg.Discovery.CAKey); err != nil {
 			t.Fatal(err)
 		}
 		time.Sleep(identityPollInterval)
 		if !offered() || len(n.conditions.list()) != 0 {
-			t.Errorf("with it: offered %v, troubles %q", offered(), n.conditions.list())
+			t.Errorf("with it: offered %v, conditions %q", offered(), n.conditions.list())
 		}
 	})
 }

@@ -41,7 +41,7 @@ func TestRenewalThatCouldNotBeginBeginsLater(t *testing.T) {
 		go n.keepRenewed(ctx, creds)
 		synctest.Wait()
 		if got := strings.Join(n.conditions.list(), "\n"); !strings.Contains(got, "certificate renewal") {
-			t.Fatalf("without the CA's file the troubles are %q", got)
+			t.Fatalf("without the CA's file the conditions are %q", got)
 		}
 		if err := os.WriteFile(n.cfg.CA, e.ca.PEM(), 0o644); err != nil {
 			t.Fatal(err)

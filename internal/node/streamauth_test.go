@@ -88,7 +88,7 @@ func TestAnUnreadableLedgerIsReportedUntilItIsFixed(t *testing.T) {
 			}
 			time.Sleep(revocationCheckInterval + time.Second)
 			if got := strings.Join(n.conditions.list(), "\n"); !strings.Contains(got, tt.want) || tt.want == "" && got != "" {
-				t.Errorf("with %s: troubles %q, want %q", tt.content, got, tt.want)
+				t.Errorf("with %s: conditions %q, want %q", tt.content, got, tt.want)
 			}
 		}
 	})

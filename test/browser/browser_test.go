@@ -124,8 +124,8 @@ func (s sheet) picture(name string) {
 	}
 }
 
-// overheard is what a page asked for, and what the browser had to complain of.
-func (s sheet) overheard(during func()) (requests, complaints []string) {
+// recordTraffic returns what a page asked for, and the errors that the browser logged.
+func (s sheet) recordTraffic(during func()) (requests, complaints []string) {
 	s.t.Helper()
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
 	defer cancel()

@@ -43,7 +43,7 @@ func TestAPlanIsReadableEverywhereAndFetchesNothing(t *testing.T) {
 			t.Run(fmt.Sprintf("%d wide, %s", width, scheme), func(t *testing.T) {
 				s := open(t, b, explain.HTML(f, trace))
 				s.setScreen(width, scheme, "screen")
-				requests, complaints := s.overheard(func() { s.do(chromedp.Navigate(s.url)) })
+				requests, complaints := s.recordTraffic(func() { s.do(chromedp.Navigate(s.url)) })
 				if len(requests) != 1 || len(complaints) > 0 {
 					t.Errorf("it asked for %q, and the browser says %q; want nothing but itself, and nothing", requests, complaints)
 				}
@@ -61,7 +61,7 @@ func TestAPlanIsReadableEverywhereAndFetchesNothing(t *testing.T) {
 				if got := eval[[]string](s, reaches); len(got) > 0 {
 					t.Errorf("what does not fit: %q", got)
 				}
-				if got := eval[[]string](s, faint); len(got) > 0 {
+				if got := eval[[]string](s, lowContrast); len(got) > 0 {
 					t.Errorf("hard to read:\n%s", strings.Join(got, "\n"))
 				}
 			})

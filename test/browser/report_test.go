@@ -17,7 +17,7 @@ const opened = `document.querySelectorAll('details').forEach(d => d.open = true)
 
 func TestAReportFetchesNothingAndNothingIsWrongWithIt(t *testing.T) {
 	s := open(t, start(t), migrated(t).HTML())
-	requests, complaints := s.overheard(func() {
+	requests, complaints := s.recordTraffic(func() {
 		s.do(chromedp.Navigate(s.url))
 		eval[any](s, opened)
 	})
@@ -47,21 +47,21 @@ func TestAReportShowsEveryStepGateAndChart(t *testing.T) {
 			}
 			gates := 0
 			shown := eval[string](s, `document.querySelector('main').innerText`)
-			texts := func(text string) {
+			wantShown := func(text string) {
 				if !strings.Contains(shown, text) {
 					t.Errorf("%q is not shown", text)
 				}
 			}
 			for _, step := range m.Steps {
-				texts(step.Title)
+				wantShown(step.Title)
 				gates += len(step.Preconditions)
 				for _, a := range step.Actions {
-					texts(a.What)
-					texts(a.Evidence)
+					wantShown(a.What)
+					wantShown(a.Evidence)
 					gates += len(a.Gates)
 					for _, g := range a.Gates {
-						texts(g.Name)
-						texts(g.Reason)
+						wantShown(g.Name)
+						wantShown(g.Reason)
 					}
 				}
 			}
@@ -73,8 +73,10 @@ func TestAReportShowsEveryStepGateAndChart(t *testing.T) {
 			if got := eval[int](s, charts); got != len(m.Availability) {
 				t.Errorf("%d charts; want %d, one a path and place", got, len(m.Availability))
 			}
-			texts("ec2:DescribeInstances on *") // what workers might do, and may not when it is done
-			texts("grace@bastion.example"[:len("grace@bastion.example")*map[bool]int{true: 1}[name == "done"]])
+			wantShown("ec2:DescribeInstances on *") // what workers might do, and may not when it is done
+			if name == "done" {
+				wantShown("grace@bastion.example")
+			}
 		})
 	}
 }
@@ -119,9 +121,9 @@ func TestALongReasonBreaksNoNameBesideIt(t *testing.T) {
 	}
 }
 
-// faint are texts whose contrast to what is behind them is below 4.5 to 1, as WCAG 2
+// lowContrast are texts whose contrast to what is behind them is below 4.5 to 1, as WCAG 2
 // counts it. Colours that let through are laid over what is below them.
-const faint = `(() => {
+const lowContrast = `(() => {
 	const parse = c => { const v = c.match(/[\d.]+/g).map(Number); return {rgb: v.slice(0, 3), a: v.length > 3 ? v[3] : 1} };
 	const over = (top, below) => top.rgb.map((v, i) => v * top.a + below[i] * (1 - top.a));
 	const light = rgb => { const [r, g, b] = rgb.map(v => { v /= 255; return v <= .04045 ? v / 12.92 : ((v + .055) / 1.055) ** 2.4 }); return .2126 * r + .7152 * g + .0722 * b };
@@ -159,7 +161,7 @@ func TestAReportIsReadableInLightAndInDark(t *testing.T) {
 				if got := eval[string](s, `getComputedStyle(document.body).backgroundColor`); (got == "rgb(19, 21, 25)") != (scheme == "dark") {
 					t.Errorf("the page is %s in %s", got, scheme)
 				}
-				if got := eval[[]string](s, faint); len(got) > 0 {
+				if got := eval[[]string](s, lowContrast); len(got) > 0 {
 					t.Errorf("hard to read:\n%s", strings.Join(got, "\n"))
 				}
 			})
@@ -205,7 +207,7 @@ func TestAReportIsPrintedWithAllItsEvidence(t *testing.T) {
 	if got := eval[string](s, `getComputedStyle(document.body).backgroundColor`); got != "rgb(255, 255, 255)" {
 		t.Errorf("paper is %s; want white, however dark the screen is", got)
 	}
-	if got := eval[[]string](s, faint); len(got) > 0 {
+	if got := eval[[]string](s, lowContrast); len(got) > 0 {
 		t.Errorf("hard to read:\n%s", strings.Join(got, "\n"))
 	}
 }

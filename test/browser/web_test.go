@@ -94,7 +94,7 @@ func (s sheet) checkLayout(name string) {
 			if got := eval[int64](s, `document.documentElement.scrollWidth`); got > width {
 				s.t.Errorf("%s is %d wide: %q", at, got, eval[[]string](s, reaches))
 			}
-			if got := eval[[]string](s, faint); len(got) > 0 {
+			if got := eval[[]string](s, lowContrast); len(got) > 0 {
 				s.t.Errorf("%s is hard to read: %q", at, got)
 			}
 		}
@@ -130,7 +130,7 @@ func TestWebShowsHostileNamesAsTextAndFetchesNothingElse(t *testing.T) {
 	b := start(t)
 	s, _ := e.serve(b)
 	const clean = `document.images.length === 0 && document.scripts.length === 1`
-	requests, complaints := s.overheard(func() {
+	requests, complaints := s.recordTraffic(func() {
 		s.visit("", hostile, "Paused by "+closing)
 		run.replace(closing).stop(closing)
 		s.wantText("check of " + closing)

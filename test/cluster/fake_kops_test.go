@@ -19,13 +19,13 @@ import (
 // The fake that quick tests use makes the same difference to a cluster as the real kOps, by each update that plans have.
 func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
 	fixture.UseRealKops(t)
-	trace := func(name string, kops func(*scene, ...string)) (worlds []string) {
+	trace := func(name string, kops func(*scene, ...string)) (states []string) {
 		t.Run(name, func(t *testing.T) {
 			s := loadScene(t, "gossip-1.35")
 			s.realKops()
 			update := func(flags ...string) {
 				kops(s, append([]string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes"}, flags...)...)
-				worlds = append(worlds, fmt.Sprintln(flags)+s.discovery())
+				states = append(states, fmt.Sprintln(flags)+s.discovery())
 			}
 			if err := s.operator().Expose(s.Context(), cloud.Exposure{Balancer: s.observe().Cloud.LoadBalancers[0].ID}); err != nil {
 				t.Fatal(err)
@@ -36,16 +36,16 @@ func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
 			update("--instance-group-roles=control-plane")
 			update()
 		})
-		return worlds
+		return states
 	}
 	want := trace("real", func(s *scene, args ...string) { s.kops(args...) })
-	got := trace("stand-in", func(s *scene, args ...string) {
+	got := trace("fake", func(s *scene, args ...string) {
 		if out := new(strings.Builder); kopstest.Main(args, out, out) != 0 {
 			s.Fatal(out)
 		}
 	})
 	if diff := cmp.Diff(want, got); diff != "" {
-		t.Errorf("(-real +stand-in):\n%s", diff)
+		t.Errorf("(-real +fake):\n%s", diff)
 	}
 }
 

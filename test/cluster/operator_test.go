@@ -27,9 +27,9 @@ func (s *realScene) exportKubeconfig() {
 		s.Fatal(err)
 	}
 	if got := config.Clusters[s.name].Server; got != "https://"+lb.DNSName {
-		s.Fatalf("kOps sends people to %s; want %s", got, lb.DNSName)
+		s.Fatalf("kOps sends external clients to %s; want %s", got, lb.DNSName)
 	}
-	eventually(s.T, time.Minute, "people reach the API by what kOps exports", func(ctx context.Context) error {
+	eventually(s.T, time.Minute, "external clients reach the API with the kubeconfig that kOps exports", func(ctx context.Context) error {
 		errs := []error{fmt.Errorf("none of %v answers", lb.Addresses)}
 		for _, addr := range lb.Addresses {
 			config.Clusters[s.name].Server = "https://" + addr.String()

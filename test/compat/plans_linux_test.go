@@ -19,7 +19,7 @@ var planFlags = map[string]string{
 }
 
 // refusedPlans returns the plans of a release that were wrong, each with the reason for which muster reconcile refuses to start
-// it. CHANGELOG.md tells operators to make them anew.
+// it. CHANGELOG.md tells operators to make them again.
 func refusedPlans(release string) map[string]string {
 	if slices.Contains(sinceB1a2529, release) {
 		return nil

@@ -66,7 +66,7 @@ func (l *ledger) longestGapBetween(from, to time.Time) (last, next time.Time) {
 	return last, next
 }
 
-// writeLedger creates numbered ConfigMaps as an external client, one after the other. After a failure it connects anew.
+// writeLedger creates numbered ConfigMaps as an external client, one after the other. After a failure it reconnects.
 func (c *cluster) writeLedger(ctx context.Context) error {
 	config := rest.CopyConfig(c.api)
 	// A client with a dialer of its own shares no connection.

@@ -96,7 +96,7 @@ func (c *cluster) awaitHealthy(kops string, ignored ...string) {
 		}
 		err := c.validate(kops, ignored)
 		if err != nil {
-			time.Sleep(5 * time.Second) // kops takes processor time from the nodes
+			time.Sleep(5 * time.Second) // kops takes CPU time from the nodes
 		}
 		return err
 	})

@@ -89,7 +89,7 @@ const (
 )
 
 // light returns a cluster that has Cilium's manifest with fake processes. Compiling Cilium takes longer than a scenario, and its agent
-// compiles its programs anew on each node.
+// compiles its programs again on each node.
 func light(s clusterSpec) clusterSpec {
 	s.fakeCilium = true
 	return s

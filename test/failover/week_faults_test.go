@@ -39,8 +39,8 @@ func (w *week) mishaps() []mishap {
 		{"control_plane_expired", w.controlPlane, w.expireControlPlane},
 		{"no_descriptors", w.nodes, w.takeDescriptors},
 		{"too_many_clients", w.workers, w.crowdBalancer},
-		{"strangers", w.controlPlane, w.sendUnauthenticatedClients},
-		{"strangers", w.workers, w.sendUnauthenticatedClients},
+		{"unauthenticated clients", w.controlPlane, w.sendUnauthenticatedClients},
+		{"unauthenticated clients", w.workers, w.sendUnauthenticatedClients},
 	}
 	if err := w.workers[0].alone(func() error { return setClock(w.workers[0].daemon.PID(), 0) }); err != nil {
 		fmt.Println("SKIPPED: no clock jumps:", err)

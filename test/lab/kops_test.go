@@ -97,7 +97,7 @@ func TestLabAReplacedWorkerIsLaunchedFromItsTemplate(t *testing.T) {
 		}
 		for _, r := range running {
 			if r.Gossips() || r.Component != lab.Kubelet {
-				t.Errorf("%s runs %s; want the kubelet stand-in alone", worker, r.Component)
+				t.Errorf("%s runs %s; want only the fake kubelet", worker, r.Component)
 			}
 		}
 		return nil

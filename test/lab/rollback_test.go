@@ -39,7 +39,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 	var ways []string
 	for _, way := range file.Rollbacks {
 		if way.WhyImpossible != "" {
-			t.Logf("after step %d there is no way back, as the plan says: %s", way.After, way.WhyImpossible)
+			t.Logf("after step %d there is no rollback, as the plan says: %s", way.After, way.WhyImpossible)
 			continue
 		}
 		began := time.Now()
@@ -51,7 +51,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 		back.Progress = follower
 		result, err := labtest.Drive(t, t.Context(), back)
 		if err != nil || result.Ended != runstate.EndedRolledBack {
-			t.Fatalf("the way back from step %d ended %+v, %v", way.After, result, err)
+			t.Fatalf("the rollback from step %d ended %+v, %v", way.After, result, err)
 		}
 		w, err := executor.ObserveCluster(t.Context())
 		if err != nil {
@@ -66,7 +66,7 @@ func TestLabRollsBackFromEveryStep(t *testing.T) {
 		if m := labtest.Measure(t, client); len(m.Losses) > 0 {
 			t.Fatalf("on the way to step %d and back workers had no working path: %+v", way.After, m.Losses)
 		}
-		ways = append(ways, fmt.Sprintf("step %d (%s): %d workers replaced on the way back, %v there and back",
+		ways = append(ways, fmt.Sprintf("step %d (%s): %d workers replaced in the rollback, %v there and back",
 			way.After, file.Steps[way.After-1].ID, len(follower.Left), time.Since(began).Round(time.Second)))
 	}
 	m := labtest.Measure(t, client)

@@ -61,7 +61,7 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 		}
 	}
 	if ready := audit.ReadyFor(in, audited, kops.Release137); len(ready.Blockers) == 0 && len(found.Steps) > 0 {
-		t.Errorf("nothing is in the way of 1.37, and the plan has %d steps", len(found.Steps))
+		t.Errorf("nothing blocks 1.37, and the plan has %d steps", len(found.Steps))
 	}
 	ready := audit.ReadyFor(in, audited, kops.Release136)
 	if ready.Plan != "" {
@@ -80,6 +80,6 @@ func compareVerdicts(t *testing.T, m console.Manifest, version string) {
 	}
 	aboutOrder := slices.DeleteFunc(ready.Blockers, func(line string) bool { return strings.Contains(line, "MU707") || isTooOld(line) })
 	if plain.Safe() != (len(aboutOrder) == 0) {
-		t.Errorf("in the way of 1.36: %q; of a plain update plan says: %s", aboutOrder, explain.Proposal(plain))
+		t.Errorf("blockers of 1.36: %q; of a plain update plan says: %s", aboutOrder, explain.Proposal(plain))
 	}
 }

@@ -69,7 +69,7 @@ func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
 	return command.Add("%s", f.resumeArgs).Add("--yes")
 }
 
-// replanCommand returns the command that begins the migration anew, after its run has ended.
+// replanCommand returns the command that begins the migration again, after its run has ended.
 func (f *runFlags) replanCommand(p plan.Problem) shell.Line {
 	if f.short && p.To == cluster.None && p.Via != plan.Lab {
 		return f.Shell().Muster("migrate")

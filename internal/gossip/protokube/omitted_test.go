@@ -36,7 +36,7 @@ func TestAServerThatTheRecordLacksStaysWhileItAnswers(t *testing.T) {
 			{"10.0.0.9", 2 * time.Second, []string{"10.0.0.1", "10.0.0.2", "10.0.0.9"}},
 			{"10.0.0.9", maxRetention / 2, []string{"10.0.0.1", "10.0.0.2", "10.0.0.9"}},
 			{"10.0.0.1", maxRetention / 2, []string{"10.0.0.1"}},
-			{"10.0.0.9", maxRetention - 2*time.Second, []string{"10.0.0.1", "10.0.0.9"}}, // its hour began anew
+			{"10.0.0.9", maxRetention - 2*time.Second, []string{"10.0.0.1", "10.0.0.9"}}, // its hour began again
 			{"10.0.0.9", 4 * time.Second, []string{"10.0.0.9"}},
 		} {
 			if err := writer.Publish(testKey.String(), step.record); err != nil {

@@ -98,7 +98,7 @@ func TestTheControlPlaneFirstLosesWorkersInTheEnd(t *testing.T) {
 	}
 	last := all[i].Trace[len(all[i].Trace)-1]
 	if want := "still resolves the API to addresses that no longer exist -> it has lost the API"; !strings.HasSuffix(last, want) {
-		t.Errorf("the story ends %q, want %q", last, want)
+		t.Errorf("the trace ends %q, want %q", last, want)
 	}
 }
 

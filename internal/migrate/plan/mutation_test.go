@@ -126,7 +126,7 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 			}
 			for _, v := range all {
 				if len(v.Trace) == 0 {
-					t.Errorf("no story for %+v", v)
+					t.Errorf("no trace for %+v", v)
 				}
 			}
 		})

@@ -47,6 +47,6 @@ func TestAnAnnouncedOutageEndsWithItsStep(t *testing.T) {
 	steps[0].phases = steps[0].phases[:2] // the API never answers
 	v := mustCheck(t, p, ungate(steps))
 	if len(v) == 0 || v[0].Invariant != ExternalClients.String() || v[0].Step != 1 || len(v[0].Trace) < 2 {
-		t.Errorf("got %+v, want that people are left without at the end of step 1", v)
+		t.Errorf("got %+v, want that external clients lose the API at the end of step 1", v)
 	}
 }

@@ -89,7 +89,7 @@ func TestPlans(t *testing.T) {
 			problem: With(WithoutBalancer(1, 2), func(p *Problem) { p.Endpoints = Addresses }),
 			want:    "hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub",
 		},
-		"a list beside a classic load balancer gives people another before the classic one goes": {
+		"a list beside a classic load balancer gives external clients another before the classic one goes": {
 			problem: WithClassic(Kops),
 			want:    "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane drop-classic scrub",
 		},
@@ -97,7 +97,7 @@ func TestPlans(t *testing.T) {
 			problem: With(WithClassic(Kops), func(p *Problem) { p.CreateBalancer = false }),
 			want:    "refused: kOps refuses None with a Classic Load Balancer; add an NLB",
 		},
-		"a list in a lab leaves people the classic load balancer": {
+		"a list in a lab leaves external clients the classic load balancer": {
 			problem: WithClassic(Lab),
 			want:    "hold-addresses serve prove set-none add-agent update-workers canary roll-workers update-control-plane roll-control-plane remove-dns-controller narrow close-ports scrub",
 		},
@@ -124,7 +124,7 @@ func TestPlans(t *testing.T) {
 			}),
 			want: "refused: gossip needs cloud permissions that the workers do not have",
 		},
-		"half-way to hybrid the way back to gossip is open": {
+		"half-way to hybrid a rollback to gossip is possible": {
 			problem: With(Gossiping(3, 3), func(p *Problem) { p.To = cluster.Gossip }).Starting(func(s *State) {
 				s.WorkerTemplates, s.RunningWorkers, s.NLBServesKopsController, s.OldTemplateVersionsExist = ClassSet(Hybrid), ClassSet(Gossip, Hybrid), true, true
 			}),
@@ -155,7 +155,7 @@ func TestLostLoadBalancerStillAllowsRollback(t *testing.T) {
 		t.Fatal(err)
 	}
 	if !slices.Contains(way.Excused, ExternalClients.String()) {
-		t.Errorf("excused %q; want it said that people have no address", way.Excused)
+		t.Errorf("excused %q; want it said that external clients have no address", way.Excused)
 	}
 }
 
@@ -194,7 +194,7 @@ func TestARefusalTellsWhereTheDirectWayLosesANode(t *testing.T) {
 	}
 	last := r.Trace[len(r.Trace)-1]
 	if want := "from a name that does not resolve -> it never joins"; !strings.HasSuffix(last, want) {
-		t.Errorf("the story ends %q, want %q", last, want)
+		t.Errorf("the trace ends %q, want %q", last, want)
 	}
 }
 
@@ -243,11 +243,11 @@ func TestEveryRollbackEndsInTheInitialState(t *testing.T) {
 		all := append(IDs(pl.Steps)[:i+1:i+1], b.Steps...)
 		steps := p.stepsOf(t, all)
 		if v := mustCheck(t, p, steps); len(v) > 0 {
-			t.Errorf("after step %d the way back %q violates %+v", i+1, b.Steps, v[0])
+			t.Errorf("after step %d the rollback %q violates %+v", i+1, b.Steps, v[0])
 		}
 		w := p.walkSteps(t.Context(), steps, true)
 		if !isRestored(p.firstStartState(), w.end.runs[0].nominal) {
-			t.Errorf("after step %d the way back %q ends in %+v", i+1, b.Steps, w.end.runs[0].nominal)
+			t.Errorf("after step %d the rollback %q ends in %+v", i+1, b.Steps, w.end.runs[0].nominal)
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (p Problem) Options() Options {
 	}
 }
 
-// ReplanCommand returns the command that makes the same plan anew. A lab is planned from its manifest.
+// ReplanCommand returns the command that makes the same plan again. A lab is planned from its manifest.
 func (p Problem) ReplanCommand(t shell.Target) shell.Line {
 	command := t.Muster("plan cluster")
 	if p.Via == Lab {

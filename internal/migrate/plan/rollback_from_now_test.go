@@ -41,7 +41,7 @@ func TestFindRollbackFindsThePlannedRollback(t *testing.T) {
 				for _, s := range way.Steps {
 					got = append(got, s.ID)
 					if s.NeedsApproval {
-						t.Errorf("after step %d: %s is a hold on the way back", promised.After, s.ID)
+						t.Errorf("after step %d: %s needs approval in the rollback", promised.After, s.ID)
 					}
 				}
 				if diff := cmp.Diff(promised.Steps, got); diff != "" {

@@ -173,7 +173,7 @@ func TestNoPlanTakesThePeoplesLastAddress(t *testing.T) {
 						was, _ := plan.CarriedOut(t, pl, i)
 						is, _ := plan.CarriedOut(t, pl, i+1)
 						if (was.ClassicLBExists || was.NLBExists && was.NLBServesAPI) && !is.ClassicLBExists && !(is.NLBExists && is.NLBServesAPI) {
-							t.Errorf("step %d (%s) leaves people without an address: %s", step.Number, step.ID, is)
+							t.Errorf("step %d (%s) leaves external clients without an address: %s", step.Number, step.ID, is)
 						}
 					}
 				})
@@ -204,7 +204,7 @@ func TestAClassicLoadBalancerWithoutTargetsServesNobody(t *testing.T) {
 				t.Fatal(err)
 			}
 			if got := p.Starts[0].State; !got.ClassicLBExists || plan.ServesExternalClients(got) != tt.want {
-				t.Errorf("people are served: %v, want %v, by %s", plan.ServesExternalClients(got), tt.want, got)
+				t.Errorf("external clients are served: %v, want %v, by %s", plan.ServesExternalClients(got), tt.want, got)
 			}
 		})
 	}

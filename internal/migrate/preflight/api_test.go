@@ -87,7 +87,7 @@ func TestOnlyAContextOfTheNamedClusterIsSelected(t *testing.T) {
 		{name: "the one of before", contexts: contexts{"current": other, "prod": own}, before: "prod", want: "prod"},
 		{name: "not the one of before if it has changed", contexts: contexts{"current": own, "prod": other}, before: "prod", want: "current"},
 		{name: "an access proxy with its own CA", contexts: contexts{"current": proxied}, want: "current"},
-		{name: "one that was exported anew", contexts: contexts{"current": {server: own.server, ca: ca, token: expired}, atlas: own}, want: atlas},
+		{name: "one that was exported again", contexts: contexts{"current": {server: own.server, ca: ca, token: expired}, atlas: own}, want: atlas},
 
 		{name: "only another cluster", contexts: contexts{"current": other}, mismatch: `context "current" does not lead to atlas.k8s.local`},
 		{name: "a given one is not replaced", contexts: contexts{"current": other, atlas: own}, given: "current", mismatch: "does not lead to"},

@@ -40,8 +40,8 @@ func TestWhatCountsAsAnswered(t *testing.T) {
 		err    string // part of it; empty if it is answered
 	}{
 		"a ready server":                          {200, ""},
-		"a server that lets no stranger ask":      {401, ""},
-		"a server that lets no stranger see this": {403, ""},
+		"a server that requires authentication":   {401, ""},
+		"a server that forbids anonymous clients": {403, ""},
 		"a server that is not ready":              {500, "readyz answered 500"},
 		"a balancer without a server":             {503, "readyz answered 503"},
 	} {

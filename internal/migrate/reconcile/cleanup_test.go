@@ -79,7 +79,7 @@ func TestNoPassBeginsUntilPreviousOneIsCleanedUp(t *testing.T) {
 			t.Errorf("%v; want what could not be tidied up", err)
 		}
 		if p := s.position(t); p.Pass.Direction != journal.Forward || len(p.Open) != 1 {
-			t.Errorf("leg %s with %d open actions; want the one that died, to be tidied up the next time", p.Pass.Direction, len(p.Open))
+			t.Errorf("pass %s with %d open actions; want the one that died, to be cleaned up the next time", p.Pass.Direction, len(p.Open))
 		}
 	})
 }

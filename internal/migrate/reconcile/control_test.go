@@ -45,7 +45,7 @@ func TestAPauseStopsBeforeTheNextActionAndAResumeGoesOn(t *testing.T) {
 			t.Errorf("ended %+v; want paused by bob", r)
 		}
 		if n := len(s.backend.t.Replaced); n != 3 {
-			t.Errorf("%d places filled anew; want two canaries and the one under way", n)
+			t.Errorf("%d nodes replaced; want two canaries and the one under way", n)
 		}
 		s.executor.hook = nil
 		if r := s.run(t); r.Ended != runstate.EndedPaused {
@@ -152,7 +152,7 @@ func TestAnAbortIsRefusedWhileATemporaryChangeIsNeeded(t *testing.T) {
 		}
 		s.cfg.Direction = journal.Back
 		if r := s.run(t); r.Ended != runstate.EndedRolledBack {
-			t.Errorf("the way back ended %+v", r)
+			t.Errorf("the rollback ended %+v", r)
 		}
 	})
 }
@@ -169,14 +169,14 @@ func TestARollbackThatIsKilledResumes(t *testing.T) {
 		s.executor.fuse, s.cfg.Store = &killtest.Fuse{}, s.store
 		s.cfg.Direction = journal.Forward
 		if _, err := Run(t.Context(), s.cfg); !isRefused(err) {
-			t.Errorf("forward in the middle of a way back: %v; want a refusal", err)
+			t.Errorf("forward in the middle of a rollback: %v; want a refusal", err)
 		}
 		s.cfg.Direction = journal.Back
 		if r := s.run(t); r.Ended != runstate.EndedRolledBack {
 			t.Errorf("ended %+v", r)
 		}
 		if pass := s.position(t).Pass; pass.Number != 2 {
-			t.Errorf("it took %d legs; want the second gone on with", pass.Number)
+			t.Errorf("it took %d passes; want the second resumed", pass.Number)
 		}
 		if is := s.backend.t.state(); is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.DNSControllerProtected || is.WorkersTemporaryPolicy {
 			t.Errorf("the cluster is %v", is)

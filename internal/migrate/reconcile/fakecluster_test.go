@@ -28,7 +28,7 @@ type fakeCluster struct {
 	Half     map[string]string // old node -> its running replacement, or "away"
 	Serial   int
 	Edits    int            // how often somebody else edited the spec
-	Replaced map[string]int // how often each place of the beginning was filled anew
+	Replaced map[string]int // how often each of the first nodes was replaced
 	Lowest   int            // fewest control-plane nodes ever up
 	Trace    []string       // every change, in order
 }

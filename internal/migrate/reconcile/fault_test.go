@@ -61,7 +61,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			ended: runstate.EndedStopped, why: "it asked a gossip seed",
 			after: func(t *testing.T, s *scene) {
 				if n := len(s.backend.t.Replaced); n != 1 {
-					t.Errorf("%d places filled anew; want the canary's", n)
+					t.Errorf("%d nodes replaced; want the canary's", n)
 				}
 			},
 		},
@@ -103,7 +103,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			ended: runstate.EndedStopped, why: "something else changed the cluster during the step",
 			after: func(t *testing.T, s *scene) {
 				if n := len(s.backend.t.Replaced); n != 3 { // two canaries, and the one during which it was edited
-					t.Errorf("%d places filled anew; want 3", n)
+					t.Errorf("%d nodes replaced; want 3", n)
 				}
 				if r := s.run(t); r.Ended != runstate.EndedStopped || len(r.Changed) != 1 {
 					t.Errorf("another run ended %+v; want that it says what changed", r)
@@ -133,7 +133,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 			},
 		},
 		{
-			name: "an action that the world undoes again and again stops",
+			name: "an action that is undone again and again stops the run",
 			spoil: func(_ *testing.T, s *scene) {
 				s.during("expose", func(a *Action) { a.Do = func(context.Context, func(string)) error { return nil } })
 			},

@@ -58,7 +58,7 @@ func killAndResume(t *testing.T, stride int) {
 			sameEnd(t, fmt.Sprint("killed at ", at), trace, want, s)
 		})
 	}
-	t.Logf("%d points, before and after every write to the state store and every change of the world; killed at each %d", points, stride)
+	t.Logf("%d points, before and after every write to the state store and every change of the cluster; killed at each %d", points, stride)
 }
 
 // sameEnd compares two clusters and the traces of their journals.
@@ -74,7 +74,7 @@ func sameEnd(t testing.TB, what string, trace []string, want, got *scene) {
 		t.Errorf("%s: only %d control-plane nodes were up at once", what, got.backend.t.Lowest)
 	}
 	if diff := cmp.Diff(trace, killtest.Ended(killtest.Trace(got.record(t).Entries))); diff != "" {
-		t.Errorf("%s: the journal's story (-want +got):\n%s", what, diff)
+		t.Errorf("%s: the journal (-want +got):\n%s", what, diff)
 	}
 }
 

@@ -162,7 +162,7 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 				s.cfg.Gates = nil
 				s.cfg.Direction, s.cfg.To = journal.Back, 0
 				if r := s.run(t); r.Ended != runstate.EndedRolledBack {
-					t.Fatalf("way back ended %+v", r)
+					t.Fatalf("rollback ended %+v", r)
 				}
 				is := s.backend.t.state()
 				if is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.ControlPlane.NoGossipKnown > 0 || is.SpecDNSNone || is.DNSControllerProtected || is.WorkersTemporaryPolicy || !is.WorkersCanListInstances || !is.DNSControllerDeployed {

@@ -138,7 +138,7 @@ func TestMigrate(t *testing.T) {
 			},
 			want{journal.Unknown, "holding", []string{StepDone, StepNotBegun}, 1, 1, 1, 1},
 		},
-		"a way back follows the plan's steps": {
+		"a rollback follows the plan's steps": {
 			func(d *journalWriter) {
 				d.begun().action(roll, "i-1", journal.Pass).done(roll).ended("aborted", "")
 				d.beginPass(journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
@@ -146,7 +146,7 @@ func TestMigrate(t *testing.T) {
 			},
 			want{journal.Fail, "returned", []string{StepRolledBack, StepNotBegun, StepDone}, 2, 1, 2, 0},
 		},
-		"after a way back it goes forward again": {
+		"after a rollback it goes forward again": {
 			func(d *journalWriter) {
 				d.begun().action(roll, "i-1", journal.Pass).done(roll).action(removePermissions, "role", journal.Fail).ended("stopped", "")
 				d.beginPass(journal.BegunDetail{Pass: 2, Direction: journal.Back, After: 1, Steps: []plan.Planned{{Number: 1, ID: "restore-workers", Title: "restore"}}})
@@ -332,7 +332,7 @@ func TestReplacedOnTheWay(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(map[string]int{"nodes-a": 1}, m.ReplacedInLastPass(journal.Back)); diff != "" {
-		t.Errorf("on the way back (-want +got):\n%s", diff)
+		t.Errorf("in the rollback (-want +got):\n%s", diff)
 	}
 }
 
@@ -341,9 +341,9 @@ func TestMigrateRefusesWhatItCannotRead(t *testing.T) {
 		"another muster's kind": {Seq: 7, Kind: "dream"},
 		"a torn detail":         {Seq: 7, Kind: journal.Intent, Step: roll, Detail: json.RawMessage(`{"what":`)},
 		"another plan's run":    {Seq: 7, Kind: journal.Begun, Detail: json.RawMessage(`{"plan":"0000"}`)},
-		"a step of no leg":      {Seq: 7, Kind: journal.Outcome, Step: "9 dance", Result: "done"},
-		"a gate of no leg":      {Seq: 7, Kind: journal.Gate, Step: "9 dance", Result: "pass"},
-		"an action of no leg":   {Seq: 7, Kind: journal.Intent, Step: "9 dance", Action: "a"},
+		"a step of no pass":     {Seq: 7, Kind: journal.Outcome, Step: "9 dance", Result: "done"},
+		"a gate of no pass":     {Seq: 7, Kind: journal.Gate, Step: "9 dance", Result: "pass"},
+		"an action of no pass":  {Seq: 7, Kind: journal.Intent, Step: "9 dance", Action: "a"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			if _, err := FromJournal(planned(), []journal.Entry{e}); err == nil || !strings.Contains(err.Error(), "journal entry 7") {

@@ -20,9 +20,9 @@ var (
 	errDenied = errors.New("elasticloadbalancing:DeregisterTargets is denied")
 )
 
-// worlds are the clusters that the transcripts begin with. The control plane is i-01 to i-03, and the workers follow. Files named kops-* check what
+// startingClusters are what the transcripts begin with. The control plane is i-01 to i-03, and the workers follow. Files named kops-* check what
 // kops rolling-update does too; see the package's documentation.
-var worlds = map[string]struct {
+var startingClusters = map[string]struct {
 	budget limit.Budget
 	sizes  []int
 	setup  func(w *fakeCluster)
@@ -168,7 +168,7 @@ var worlds = map[string]struct {
 func TestTranscripts(t *testing.T) {
 	rolls := map[string]roll.Options{"canary": {Canary: true}, "workers": {}, "back": {Rollback: true}, "control-plane": {ControlPlane: true}}
 	transcript.Each(t, func(t *testing.T, trace transcript.Path) {
-		begin := worlds[path.Base(t.Name())]
+		begin := startingClusters[path.Base(t.Name())]
 		synctest.Test(t, func(t *testing.T) {
 			w := newFakeCluster(t, begin.budget, begin.sizes...)
 			if begin.setup != nil {

@@ -34,7 +34,7 @@ func TestWhichConnectionsEndWithTheirServer(t *testing.T) {
 		{name: "nothing has come for a while", left: s, machine: 1900 * ms, process: 1900 * ms, knocking: s, other: ms},
 		{name: "its program hangs", left: s, process: 3300 * ms, knocking: s, other: ms, all: true},
 		{name: "its program may have been stopped for a moment", left: s, process: 3 * s, knocking: s, other: ms, most: 100},
-		{name: "the knock has had no time for an answer", left: s, machine: 9 * s, process: 9 * s, knocking: 200 * ms, other: ms},
+		{name: "the TCP probe has had no time for an answer", left: s, machine: 9 * s, process: 9 * s, knocking: 200 * ms, other: ms},
 		{name: "nobody has knocked yet", left: s, machine: 9 * s, process: 9 * s, other: ms},
 		{name: "no other server has been heard of late", left: s, machine: 9 * s, process: 9 * s, knocking: s, other: 600 * ms},
 	}

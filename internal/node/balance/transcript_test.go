@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
-var rewrite = flag.Bool("update", false, "rewrite what follows each step of the stories; commit only what you understand")
+var rewrite = flag.Bool("update", false, "rewrite what follows each step of the transcripts; commit only what you understand")
 
 // TestTranscripts plays the transcripts in testdata, on each data path. Each begins with two servers that are up, and three
 // clients of A: one asks every 400 ms, one always waits for an answer of six seconds, one is idle. A step is one of
@@ -36,7 +36,7 @@ var rewrite = flag.Bool("update", false, "rewrite what follows each step of the 
 func TestTranscripts(t *testing.T) {
 	files, err := filepath.Glob("testdata/*.txt")
 	if err != nil || len(files) == 0 {
-		t.Fatalf("no stories: %v", err)
+		t.Fatalf("no transcripts: %v", err)
 	}
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {

@@ -76,7 +76,7 @@ func TestUnauthenticatedClientsAreLimitedAndANodeGetsThrough(t *testing.T) {
 	for i := range 2 * maxAnonymousPerSource {
 		conn, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
-			t.Fatalf("stranger %d: %v", i, err)
+			t.Fatalf("unauthenticated client %d: %v", i, err)
 		}
 		if i%8 == 0 {
 			fmt.Fprint(conn, "hello\r\n\r\n") // no TLS
@@ -93,7 +93,7 @@ func TestUnauthenticatedClientsAreLimitedAndANodeGetsThrough(t *testing.T) {
 	// All unauthenticated clients were accepted before it.
 	g.mu.Lock()
 	if len(g.anonymous) == 0 || len(g.anonymous) > maxAnonymousPerSource {
-		t.Errorf("%d strangers of one address have a connection, want 1 to %d", len(g.anonymous), maxAnonymousPerSource)
+		t.Errorf("%d unauthenticated clients of one address have a connection, want 1 to %d", len(g.anonymous), maxAnonymousPerSource)
 	}
 	g.mu.Unlock()
 	for _, c := range anonymous {
@@ -105,7 +105,7 @@ func TestUnauthenticatedClientsAreLimitedAndANodeGetsThrough(t *testing.T) {
 		t.Error(err)
 	}
 	if n := strings.Count(logged.String(), "\n"); n > 1 || n == 1 && !strings.HasPrefix(logged.String(), "{") {
-		t.Errorf("%d lines about strangers, want one of JSON at most:\n%.500s", n, logged.String())
+		t.Errorf("%d lines about unauthenticated clients, want one of JSON at most:\n%.500s", n, logged.String())
 	}
 }
 

@@ -26,7 +26,7 @@ func TestJournalLinesHaveAPriority(t *testing.T) {
 	}
 }
 
-func TestElsewhereLinesHaveNoPriorityAndJSONAlwaysHasItsTime(t *testing.T) {
+func TestOutsideTheJournalLinesHaveNoPriorityAndJSONAlwaysHasItsTime(t *testing.T) {
 	var out strings.Builder
 	newLogger(config.Log{Format: "json", Level: "info"}, &out, false).Info("up")
 	if !strings.HasPrefix(out.String(), `{"time":`) {

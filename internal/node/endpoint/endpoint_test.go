@@ -148,7 +148,7 @@ func TestObserve(t *testing.T) {
 		{"down again is no news", at, Down, false},
 		{"IPv4 dressed up as IPv6 is the same address", netip.MustParseAddrPort("[::ffff:172.20.0.4]:443"), Down, false},
 		{"up is news", at, Up, true},
-		{"a stranger is ignored", netip.MustParseAddrPort(d), Down, false},
+		{"an unknown address is ignored", netip.MustParseAddrPort(d), Down, false},
 	} {
 		if got := table.Observe(step.addr, step.h); got != step.want {
 			t.Errorf("step %d, %s: got %v, want %v", i, step.name, got, step.want)

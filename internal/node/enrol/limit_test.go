@@ -121,7 +121,7 @@ func TestAuthenticatedClientsHaveTheirOwnRateLimit(t *testing.T) {
 		unknownToken := `{"apiVersion": "` + APIVersion + `", "token": "aaaaaa.` + strings.Repeat("a", 32) + `"}`
 		send(unknownToken, nil)
 		if got := send(unknownToken, nil); got != http.StatusTooManyRequests {
-			t.Fatalf("a stranger's second request: %d", got)
+			t.Fatalf("an unauthenticated client's second request: %d", got)
 		}
 		for range 3 {
 			if got := send(strings.Replace(unknownToken, "aaaaaa."+strings.Repeat("a", 32), n.token(t, "").Text(), 1), nil); got != http.StatusBadRequest { // it has no CSR
@@ -191,7 +191,7 @@ func TestUnauthenticatedClientsNeitherFillTheLogNorKeepNodesOutOfIt(t *testing.T
 		token := n.token(t, "n1")
 		send(body(t, request{APIVersion: APIVersion, Token: token.Text(), CSR: csrFor(t, mustKey(t), worker("n2").String())}))
 		if got := logs.String(); strings.Count(got, "certificate refused") != refusalLogBurst+1 || !strings.Contains(got, token.ID) {
-			t.Errorf("want %d strangers and the token %s in the log:\n%s", refusalLogBurst, token.ID, got)
+			t.Errorf("want %d unauthenticated clients and the token %s in the log:\n%s", refusalLogBurst, token.ID, got)
 		}
 	})
 }

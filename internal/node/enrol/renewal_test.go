@@ -138,7 +138,7 @@ func TestAnExpiredCertificateIsLoggedOnceAndAReplacementLoaded(t *testing.T) {
 		if got := strings.Count(logs.String(), "certificate has expired and cannot be renewed"); got != 1 {
 			t.Errorf("said %d times, want once", got)
 		}
-		// Somebody enrols the node anew; the daemon goes on with that.
+		// Somebody enrolls the node again; the daemon goes on with that.
 		writeState(t, string(creds.state), n.ca, certFor(t, n.ca, worker("n1"), IssueOptions{}))
 		time.Sleep(2 * expiredPoll)
 		if left := time.Until(creds.Current().Leaf.NotAfter); left < 0 {

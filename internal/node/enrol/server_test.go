@@ -219,7 +219,7 @@ func TestALostAnswerIsGivenAgain(t *testing.T) {
 	addr := n.listen(t)
 	key := mustKey(t)
 	token := n.token(t, "").Text()
-	// A second CSR of the same key, as after a crash: signed anew, DER in base64.
+	// A second CSR of the same key, as after a crash: signed again, DER in base64.
 	block, _ := pem.Decode([]byte(csrFor(t, key, worker("n1").String())))
 	for i, csr := range []string{csrFor(t, key, worker("n1").String()), base64.StdEncoding.EncodeToString(block.Bytes)} {
 		status, bad, _ := post(t, n, addr, EnrolPath, body(t, request{APIVersion: APIVersion, Token: token, CSR: csr}), nil)

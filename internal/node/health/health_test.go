@@ -187,7 +187,7 @@ func TestVerdicts(t *testing.T) {
 				t.Errorf("got %s because %q; want %s because %q", got.Health, got.Reason, tt.health, tt.reason)
 			}
 			if len(got.Reason) > 250 {
-				t.Errorf("the reason has %d bytes; a stranger wrote it", len(got.Reason))
+				t.Errorf("the reason has %d bytes; it comes from an untrusted server", len(got.Reason))
 			}
 			if got.Health == endpoint.Up && got.RTT <= 0 {
 				t.Errorf("up with a round trip of %s", got.RTT)

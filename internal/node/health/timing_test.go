@@ -495,6 +495,6 @@ func TestTargetsComeAndGo(t *testing.T) {
 				t.Errorf("a server that is no target was asked %d times", s.requests-before)
 			}
 		})
-		c.Report(first, errors.New("late news of a stranger"))
+		c.Report(first, errors.New("a late report"))
 	})
 }

@@ -99,7 +99,7 @@ func TestALockFileThatWasRemovedDoesNotCount(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := checkSameFile(held.file, path); !errors.Is(err, ErrLocked) {
-		t.Errorf("got error %v for a lock file made anew, want ErrLocked", err)
+		t.Errorf("got error %v for a recreated lock file, want ErrLocked", err)
 	}
 	if err := held.Close(); err != nil {
 		t.Error(err)

@@ -118,7 +118,7 @@ func TestALegacyPeerKeepsItsFlags(t *testing.T) {
 		t.Fatal(err)
 	}
 	if again, err = l.peerFlags(m); err != nil || slices.Equal(first, again) {
-		t.Errorf("made anew with the old flags: %v", err)
+		t.Errorf("recreated with the old flags: %v", err)
 	}
 }
 

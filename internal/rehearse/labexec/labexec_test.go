@@ -225,7 +225,7 @@ func TestEachStepIsLaidOut(t *testing.T) {
 			agents(f)
 			f.status.Nodes[3].Name, f.status.Nodes[3].LaunchedWith = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join blue-2-g2", "leave blue-2", "join red-1-g2", "leave red-1"}},
-		{name: "who is replaced on the way back is of a later generation", step: "roll-workers", now: func(f *fakeLab) {
+		{name: "a node that a rollback replaces is of a later generation", step: "roll-workers", now: func(f *fakeLab) {
 			f.status.Nodes[3].Name, f.status.Nodes[3].LaunchedWith = "blue-1-g2", lab.TemplateNone
 		}, want: []string{"join blue-1-g3", "leave blue-1-g2"}},
 		{name: "a successor is not called like another group", step: "roll-workers", now: func(f *fakeLab) {
@@ -334,7 +334,7 @@ func TestWhatIsDeclaredComesBack(t *testing.T) {
 	got := f.declared
 	got.Before = nil
 	if diff := cmp.Diff(before, got); diff != "" {
-		t.Errorf("after the way back (-want +got):\n%s", diff)
+		t.Errorf("after the rollback (-want +got):\n%s", diff)
 	}
 	carry(t, e, "scrub")
 	if f.declared.Before != nil {

@@ -24,7 +24,7 @@ func (e *Executor) Verify(ctx context.Context, _ plan.Planned, begun []reconcile
 		a := reconcile.Action{ID: b.ID, What: b.What, Group: b.Group, Node: b.Node, Canary: b.Canary, Replaces: b.Replaces}
 		if strings.HasPrefix(b.ID, "join ") {
 			if !v.hasBooted(b.Node) {
-				continue // it was removed again; Actions returns the join anew
+				continue // it was removed since; Actions returns the join again
 			}
 			a.Abort = l.removeUnjoined(b.Node)
 		}

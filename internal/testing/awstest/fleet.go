@@ -44,7 +44,7 @@ func rename(t testing.TB, sample *fixture.Cluster, label string) *fixture.Cluste
 	return convert[*fixture.Cluster](t, json.RawMessage(strings.NewReplacer(renames...).Replace(string(data))))
 }
 
-// Forget makes the emulator of the environment work its answers out anew, as any call does that is no question.
+// Forget makes the emulator of the environment discard its cached answers, as any call does that changes something.
 func Forget(t testing.TB) {
 	t.Helper()
 	cfg, err := config.LoadDefaultConfig(t.Context())

@@ -99,7 +99,7 @@ func (v Vendor) bootOfOld(t *testing.T) {
 		for _, in := range g.Instances {
 			old := in.Generation == cloud.GenerationOld
 			if gossips := in.Boot != nil && in.Boot.ConfigBase != ""; gossips != old {
-				t.Errorf("%s is %s and was born with %+v", in.Name, in.Generation, in.Boot)
+				t.Errorf("%s is %s and was launched with %+v", in.Name, in.Generation, in.Boot)
 			}
 		}
 	}

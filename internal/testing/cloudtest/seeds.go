@@ -63,7 +63,7 @@ func (v Vendor) everyZone(t *testing.T) {
 func (v Vendor) everySeed(t *testing.T) {
 	w := Large(101, 0)
 	if len(seedsOf(w)) != 101 {
-		t.Fatalf("the world has %d seeds", len(seedsOf(w)))
+		t.Fatalf("the cluster has %d seeds", len(seedsOf(w)))
 	}
 	v.wantSeeds(t, w)
 }
@@ -120,7 +120,7 @@ func (v Vendor) eventually(t *testing.T) {
 	t.Errorf("the machine %s is in no group", newest.Name)
 }
 
-// seedsOf returns the seeds that a world must have.
+// seedsOf returns the seeds that a scenario must have.
 func seedsOf(w Scenario) (seeds []netip.Addr) {
 	for _, m := range w.Own() {
 		if m.Role == cluster.RoleControlPlane && m.State != Stopped && m.Addr.IsValid() {

@@ -27,7 +27,7 @@ func (s *Site) ApplyAddons(ctx context.Context) error {
 	return s.putAddons(ctx)
 }
 
-// Replace makes the machine of a node anew, and changes nothing else.
+// Replace recreates the machine of a node, and changes nothing else.
 func (s *Site) Replace(node string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -20,7 +20,7 @@ import (
 // Vendor is a fake of a vendor's API and what the API reveals.
 type Vendor struct {
 	Cloud cluster.Cloud
-	// Serve returns the API of a world.
+	// Serve returns the API of a scenario.
 	Serve func(testing.TB, Scenario) http.Handler
 	// Connect returns a provider of [Name] for the server at url, with fast retries.
 	Connect func(t testing.TB, url string) cloud.Provider

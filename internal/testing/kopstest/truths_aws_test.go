@@ -43,6 +43,6 @@ func TestAWSKeepsTheRulesOfTheFake(t *testing.T) {
 		*musteraws.Provider
 		*musteraws.Operator
 	}{p, o}
-	follow(t, h)
+	checkRules(t, h)
 	checkHealth(t, h, os.Getenv(TrueHealth) != "")
 }

@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
 
-// hands are what both emulations of AWS are asked through.
-type hands interface {
+// cloudOperator is what the fake and the emulator of AWS both implement.
+type cloudOperator interface {
 	cloud.Provider
 	Detach(ctx context.Context, id string) error
 	UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error
@@ -30,55 +30,55 @@ var (
 	members = awstest.UserData{Release: "1.35.2", Group: "control-plane-a", Role: "ControlPlane"}
 )
 
-// rules are what AWS does, step by step, to a group of two instances and one in its warm pool, whose template has just changed.
-// Where each comes from stands in package awstest, truths.py.
+// rules are what AWS does, step by step, to a group of two instances and one in its warm pool, whose launch template has just changed.
+// truths.py in package awstest has the source of each.
 var rules = []struct {
 	name string
-	do   func(context.Context, hands, cloud.Group, map[string]string) error
-	want string // generations: of members, in the warm pool, outside
+	do   func(context.Context, cloudOperator, cloud.Group, map[string]string) error
+	want string // the generations of the instances in the group, in its warm pool, and detached
 }{
-	{"a new template changes nothing that lives", nil, "old old | old |"},
-	{"what leaves its group is replaced from the warm pool, as that was made", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
+	{"a new launch template version changes no instance", nil, "old old | old |"},
+	{"a detached instance is replaced from the warm pool, with an old version", func(ctx context.Context, aws cloudOperator, g cloud.Group, ids map[string]string) error {
 		ids["first"], ids["second"], ids["warm"] = g.Living()[0].ID, g.Living()[1].ID, g.Warm()[0].ID
-		return h.Detach(ctx, ids["first"])
+		return aws.Detach(ctx, ids["first"])
 	}, "old old | new | old"},
-	{"to leave again is nothing", func(ctx context.Context, h hands, _ cloud.Group, ids map[string]string) error {
-		return h.Detach(ctx, ids["first"])
+	{"a second detachment changes nothing", func(ctx context.Context, aws cloudOperator, _ cloud.Group, ids map[string]string) error {
+		return aws.Detach(ctx, ids["first"])
 	}, "old old | new | old"},
-	{"it stays out if its replacement must not go", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
-		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]}, func(context.Context, string) (bool, error) { return false, nil })
+	{"it stays detached if its replacement must not be terminated", func(ctx context.Context, aws cloudOperator, g cloud.Group, ids map[string]string) error {
+		return aws.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]}, func(context.Context, string) (bool, error) { return false, nil })
 	}, "old old | new | old"},
-	{"it comes back, and its replacement goes", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
-		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]}, confirmed)
+	{"it is attached again, and its replacement is terminated", func(ctx context.Context, aws cloudOperator, g cloud.Group, ids map[string]string) error {
+		return aws.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["warm"]}, confirmed)
 	}, "old old | new |"},
-	{"what ends in the warm pool is made anew", func(ctx context.Context, h hands, g cloud.Group, _ map[string]string) error {
-		return h.Terminate(ctx, g.Warm()[0].ID)
+	{"a terminated instance of the warm pool is replaced", func(ctx context.Context, aws cloudOperator, g cloud.Group, _ map[string]string) error {
+		return aws.Terminate(ctx, g.Warm()[0].ID)
 	}, "old old | new |"},
-	{"what ends in the group is replaced from the warm pool", func(ctx context.Context, h hands, _ cloud.Group, ids map[string]string) error {
-		return h.Terminate(ctx, ids["first"])
+	{"a terminated instance of the group is replaced from the warm pool", func(ctx context.Context, aws cloudOperator, _ cloud.Group, ids map[string]string) error {
+		return aws.Terminate(ctx, ids["first"])
 	}, "new old | new |"},
-	{"to end again is nothing", func(ctx context.Context, h hands, _ cloud.Group, ids map[string]string) error {
-		return h.Terminate(ctx, ids["first"])
+	{"a second termination changes nothing", func(ctx context.Context, aws cloudOperator, _ cloud.Group, ids map[string]string) error {
+		return aws.Terminate(ctx, ids["first"])
 	}, "new old | new |"},
-	{"what has ended cannot leave", func(ctx context.Context, h hands, _ cloud.Group, ids map[string]string) error {
-		return h.Detach(ctx, ids["first"])
+	{"a terminated instance cannot be detached", func(ctx context.Context, aws cloudOperator, _ cloud.Group, ids map[string]string) error {
+		return aws.Detach(ctx, ids["first"])
 	}, "new old | new | not found"},
-	{"nor come back, and then nothing goes for it", func(ctx context.Context, h hands, g cloud.Group, ids map[string]string) error {
-		return h.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["second"]}, confirmed)
+	{"it cannot be attached either, and no other instance is terminated for it", func(ctx context.Context, aws cloudOperator, g cloud.Group, ids map[string]string) error {
+		return aws.UndoSurge(ctx, g.ID, []string{ids["first"]}, []string{ids["second"]}, confirmed)
 	}, "new old | new | not found"},
 }
 
-// follow puts the rules to an emulation.
-func follow(t *testing.T, h hands) {
+// checkRules checks that an emulation follows the rules.
+func checkRules(t *testing.T, aws cloudOperator) {
 	t.Helper()
 	ids := map[string]string{}
 	for _, r := range rules {
 		var err error
 		if r.do != nil {
-			err = r.do(t.Context(), h, workersOf(t, h), ids)
+			err = r.do(t.Context(), aws, workersOf(t, aws), ids)
 		}
 		var in, warm, out []string
-		g := workersOf(t, h)
+		g := workersOf(t, aws)
 		for _, i := range g.Living() {
 			if i.Detached {
 				out = append(out, string(i.Generation))
@@ -100,9 +100,9 @@ func follow(t *testing.T, h hands) {
 	}
 }
 
-func workersOf(t *testing.T, h hands) cloud.Group {
+func workersOf(t *testing.T, aws cloudOperator) cloud.Group {
 	t.Helper()
-	o, err := h.Observe(t.Context())
+	o, err := aws.Observe(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -133,7 +133,7 @@ func fakeAWS(t *testing.T, trueHealth bool) FakeAWS {
 	return p
 }
 
-func TestTheFakeKeepsTheRulesOfAWS(t *testing.T) { follow(t, fakeAWS(t, false)) }
+func TestTheFakeKeepsTheRulesOfAWS(t *testing.T) { checkRules(t, fakeAWS(t, false)) }
 
 // Before 1.36 kops-controller says 404 to the health check of port 3988.
 func TestTheFakesTargetsAreAsHealthyAsTheyAnswer(t *testing.T) {
@@ -144,21 +144,21 @@ func TestTheFakesTargetsAreAsHealthyAsTheyAnswer(t *testing.T) {
 }
 
 // checkHealth looks at the targets of a control-plane node that has just taken another's place.
-func checkHealth(t *testing.T, h hands, truly bool) {
+func checkHealth(t *testing.T, aws cloudOperator, truly bool) {
 	t.Helper()
-	o, err := h.Observe(t.Context())
+	o, err := aws.Observe(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, g := range o.Groups {
 		if g.Role == cluster.RoleControlPlane {
-			err = h.Terminate(t.Context(), g.Living()[0].ID)
+			err = aws.Terminate(t.Context(), g.Living()[0].ID)
 		}
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if o, err = h.Observe(t.Context()); err != nil {
+	if o, err = aws.Observe(t.Context()); err != nil {
 		t.Fatal(err)
 	}
 	lb, _ := o.APIBalancer()

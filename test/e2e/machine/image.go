@@ -24,7 +24,7 @@ const CABundle = "/etc/ssl/certs/ca-certificates.crt"
 // MetadataVariable returns the environment variable that points the AWS SDK at the site's metadata service.
 func (s Site) MetadataVariable() string { return "AWS_EC2_METADATA_SERVICE_ENDPOINT=" + s.Metadata }
 
-// maskedUnits need hardware or a kernel of their own, or would only use processor time.
+// maskedUnits need hardware or a kernel of their own, or would only use CPU time.
 const maskedUnits = `
 	systemd-firstboot.service systemd-pstore.service systemd-binfmt.service systemd-random-seed.service systemd-modules-load.service
 	console-getty.service getty-static.service cron.service e2scrub_reap.service nftables.service

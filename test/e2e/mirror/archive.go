@@ -47,7 +47,7 @@ func (a archive) write(w io.Writer) error {
 	return errors.Join(append(errs, t.Close())...)
 }
 
-// gzipped wraps content in gzip's format without compressing it, which saves the nodes' processor time.
+// gzipped wraps content in gzip's format without compressing it, which saves the nodes' CPU time.
 func gzipped(write func(io.Writer) error) func(io.Writer) error {
 	return func(w io.Writer) error {
 		z, err := gzip.NewWriterLevel(w, gzip.NoCompression)

@@ -55,7 +55,7 @@ func has(set *sync.Map, name string) bool {
 // New returns a mirror.
 func New(c Config) *Mirror { return &Mirror{Config: c} }
 
-// A blob is content that is produced anew for each request, so that no copy of it takes memory.
+// A blob is content that is produced again for each request, so that no copy of it takes memory.
 type blob struct {
 	write  func(io.Writer) error
 	sha256 string

@@ -111,7 +111,7 @@ func TestExposeOpensKopssOwnSecurityGroupAlone(t *testing.T) {
 }
 
 // kOps finds a target group by its Name tag, and takes it only with the load balancer's revision (v1.36.2,
-// upup/pkg/fi/cloudup/awstasks/targetgroup.go:118 and 149); else it makes listener and target group anew.
+// upup/pkg/fi/cloudup/awstasks/targetgroup.go:118 and 149); otherwise it recreates the listener and the target group.
 func TestExposeMakesWhatKopsAdopts(t *testing.T) {
 	for revision, name := range map[string]string{"": "kops-controller-lyra-k8s--3ru5o4", "1754000000": "kops-controller-lyra-k8s--slj2ci"} {
 		t.Run("revision "+revision, func(t *testing.T) {

@@ -39,7 +39,7 @@ func TestOnOpenStackTheSpecDecidesWhatIsCurrent(t *testing.T) {
 					t.Errorf("machine %d is %s, want %s", i+1, g.Instances[i].Generation, want)
 				}
 				if old := want == cloud.GenerationOld; old != (g.Instances[i].Boot != nil) {
-					t.Errorf("machine %d is %s and was born with %+v", i+1, want, g.Instances[i].Boot)
+					t.Errorf("machine %d is %s and was launched with %+v", i+1, want, g.Instances[i].Boot)
 				}
 			}
 			if (g.Template.Boot != nil) != tt.known || len(o.Gaps) == 0 != tt.known {

@@ -31,7 +31,7 @@ type Config struct {
 	Channels []string
 	// Node is the name in Kubernetes of the node that gets the control plane's labels; empty for none.
 	Node string
-	// Kubeconfig is the file with the API server's address and a certificate for it. It is read anew each time. Required.
+	// Kubeconfig is the file with the API server's address and a certificate for it. It is read again each time. Required.
 	Kubeconfig string
 	// Binary is the path of kOps's channels. Required with Channels.
 	Binary string

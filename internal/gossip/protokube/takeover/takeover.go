@@ -51,7 +51,7 @@ type Installer struct {
 type Systemd interface {
 	// Unit returns the unit's present state.
 	Unit(context.Context) (Unit, error)
-	// Restart makes systemd read its files, and starts the unit anew.
+	// Restart makes systemd read its files, and restarts the unit.
 	Restart(context.Context) error
 }
 

@@ -67,7 +67,7 @@ func TestWhatIsNotTakenOver(t *testing.T) {
 				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "10.0.0.2", Version: 1}}}, nil
 			}
 		}, 4, `"10.0.0.1" would become "10.0.0.2"`},
-		{"a node that would believe no record", nil, func(p *Installer, _ *fakeSystemd) {
+		{"a node that would trust no record", nil, func(p *Installer, _ *fakeSystemd) {
 			p.Read = func(context.Context, protokube.Config) ([]legacy.Entry, error) {
 				return []legacy.Entry{{Key: "dns/local/A/" + apiName, Record: legacy.Record{Value: "192.0.2.1", Version: 1}}}, nil
 			}

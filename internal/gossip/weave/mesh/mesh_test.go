@@ -28,8 +28,8 @@ func TestRegistrationIsCheckedInOrder(t *testing.T) { // A3 step 5, A9
 		want  error
 		evict bool
 	}{
-		{"a stranger who dials us is welcome", Config{}, nil, hello("a", 7, 1), nil, false},
-		{"a stranger at an address that the mesh told us is not", Config{}, nil, dialed(hello("a", 7, 1)), ErrUnknownPeer, false},
+		{"an unknown peer that dials us is accepted", Config{}, nil, hello("a", 7, 1), nil, false},
+		{"an unknown peer at an address from the mesh is refused", Config{}, nil, dialed(hello("a", 7, 1)), ErrUnknownPeer, false},
 		{"our own name with our own UID is ourselves", Config{}, nil, hello("self", 100, 1), ErrSelf, false},
 		{"our own name with another UID is a collision", Config{}, nil, hello("self", 101, 1), ErrCollision, false},
 		{"the connection with the lower number survives, the new one", Config{}, ptr(hello("a", 7, 9)), hello("a", 7, 1), nil, true},

@@ -153,7 +153,7 @@ func Delete(ctx context.Context, c typed.Client, log func(string)) error {
 	})
 }
 
-// Restart replaces the pod, which then writes its gossip records anew. found is false if there is no Deployment.
+// Restart replaces the pod, which then rewrites its gossip records. found is false if there is no Deployment.
 func Restart(ctx context.Context, c typed.Client) (found bool, err error) {
 	patch := fmt.Sprintf(`{"spec":{"template":{"metadata":{"annotations":{"kubectl.kubernetes.io/restartedAt":%q}}}}}`, time.Now().UTC().Format(time.RFC3339))
 	err = mergePatch(ctx, c, objects[0].path, patch)

@@ -88,7 +88,7 @@ func TestADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 	})
 }
 
-func TestElsewhereADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
+func TestOutsideAWSADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := hybridOn(t, cluster.Hetzner)
 		ran := s.recordKops()

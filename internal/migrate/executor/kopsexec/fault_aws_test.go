@@ -195,7 +195,7 @@ func TestAWSOutdatedNodeLaunchedDuringRollIsReplaced(t *testing.T) {
 }
 
 // hangingDeregister simulates a load balancer that never finishes deregistering.
-type hangingDeregister struct{ hands }
+type hangingDeregister struct{ cloudOperator }
 
 func (hangingDeregister) Deregister(context.Context, string) error {
 	return errors.New("elasticloadbalancing:DeregisterTargets: throttled")

@@ -77,19 +77,19 @@ func killAtAndRollBack(t *testing.T, at int) (back int) {
 // dying machines are those of a cluster another control-plane node of which dies while
 // one leaves the load balancer.
 type dying struct {
-	hands
+	cloudOperator
 	die   func(but string)
 	ended []string
 }
 
 func (d *dying) Deregister(ctx context.Context, id string) error {
 	d.die(id)
-	return d.hands.Deregister(ctx, id)
+	return d.cloudOperator.Deregister(ctx, id)
 }
 
 func (d *dying) Terminate(ctx context.Context, id string) error {
 	d.ended = append(d.ended, id)
-	return d.hands.Terminate(ctx, id)
+	return d.cloudOperator.Terminate(ctx, id)
 }
 
 // A drain may take a quarter of an hour, and the node that is drained still counts for
@@ -101,7 +101,7 @@ func TestAControlPlaneNodeIsNotEndedOnceAnotherHasDied(t *testing.T) {
 		s.release(f)
 		members := s.group("control-plane-a").Instances
 		var leaving string
-		d := &dying{hands: s.operator, die: func(but string) {
+		d := &dying{cloudOperator: s.operator, die: func(but string) {
 			if !slices.ContainsFunc(members, func(i cloud.Instance) bool { return i.ID == but }) {
 				return // a worker
 			}

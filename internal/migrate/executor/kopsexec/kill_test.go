@@ -29,72 +29,72 @@ import (
 // killableMachines change a cloud for a process that may be killed before and after
 // each change.
 type killableMachines struct {
-	hands
+	cloudOperator
 	fuse *killtest.Fuse
 }
 
 func (m killableMachines) Detach(ctx context.Context, id string) error {
-	return m.fuse.Around(func() error { return m.hands.Detach(ctx, id) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Detach(ctx, id) })
 }
 
 func (m killableMachines) UndoSurge(ctx context.Context, group string, old, remove []string, confirm func(context.Context, string) (bool, error)) error {
-	return m.fuse.Around(func() error { return m.hands.UndoSurge(ctx, group, old, remove, confirm) })
+	return m.fuse.Around(func() error { return m.cloudOperator.UndoSurge(ctx, group, old, remove, confirm) })
 }
 
 func (m killableMachines) Deregister(ctx context.Context, id string) error {
-	return m.fuse.Around(func() error { return m.hands.Deregister(ctx, id) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Deregister(ctx, id) })
 }
 
 func (m killableMachines) Register(ctx context.Context, id string) error {
-	return m.fuse.Around(func() error { return m.hands.Register(ctx, id) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Register(ctx, id) })
 }
 
 func (m killableMachines) Terminate(ctx context.Context, id string) error {
-	return m.fuse.Around(func() error { return m.hands.Terminate(ctx, id) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Terminate(ctx, id) })
 }
 
 func (m killableMachines) StopTraffic(ctx context.Context, id string) error {
-	return m.fuse.Around(func() error { return m.hands.StopTraffic(ctx, id) })
+	return m.fuse.Around(func() error { return m.cloudOperator.StopTraffic(ctx, id) })
 }
 
 func (m killableMachines) Enlarge(ctx context.Context, group string) error {
-	return m.fuse.Around(func() error { return m.hands.Enlarge(ctx, group) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Enlarge(ctx, group) })
 }
 
 func (m killableMachines) Retire(ctx context.Context, group, id string) error {
-	return m.fuse.Around(func() error { return m.hands.Retire(ctx, group, id) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Retire(ctx, group, id) })
 }
 
 func (m killableMachines) Shrink(ctx context.Context, group string) error {
-	return m.fuse.Around(func() error { return m.hands.Shrink(ctx, group) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Shrink(ctx, group) })
 }
 
 func (m killableMachines) Expose(ctx context.Context, want cloud.Exposure) error {
-	return m.fuse.Around(func() error { return m.hands.Expose(ctx, want) })
+	return m.fuse.Around(func() error { return m.cloudOperator.Expose(ctx, want) })
 }
 
 func (m killableMachines) PutPolicy(ctx context.Context, role, name, document string) error {
-	return m.fuse.Around(func() error { return m.hands.PutPolicy(ctx, role, name, document) })
+	return m.fuse.Around(func() error { return m.cloudOperator.PutPolicy(ctx, role, name, document) })
 }
 
 func (m killableMachines) DeletePolicy(ctx context.Context, role, name string) error {
-	return m.fuse.Around(func() error { return m.hands.DeletePolicy(ctx, role, name) })
+	return m.fuse.Around(func() error { return m.cloudOperator.DeletePolicy(ctx, role, name) })
 }
 
 func (m killableMachines) DropVersions(ctx context.Context, template, keep string) (n int, err error) {
 	err = m.fuse.Around(func() (err error) {
-		n, err = m.hands.DropVersions(ctx, template, keep)
+		n, err = m.cloudOperator.DropVersions(ctx, template, keep)
 		return err
 	})
 	return n, err
 }
 
 func (m killableMachines) RevertTemplate(ctx context.Context, group, to string, since time.Time) error {
-	return m.fuse.Around(func() error { return m.hands.RevertTemplate(ctx, group, to, since) })
+	return m.fuse.Around(func() error { return m.cloudOperator.RevertTemplate(ctx, group, to, since) })
 }
 
 func (m killableMachines) DeleteClassic(ctx context.Context, name string) error {
-	return m.fuse.Around(func() error { return m.hands.DeleteClassic(ctx, name) })
+	return m.fuse.Around(func() error { return m.cloudOperator.DeleteClassic(ctx, name) })
 }
 
 // killableAPI is the way to the cluster's API: each call that changes something is
@@ -229,7 +229,7 @@ func (u unkilled) compare(t *testing.T, s *scene, p kopstest.FakeAWS, what strin
 		t.Errorf("%s: what is left (-want +got):\n%s\n%s", what, diff, progress)
 	}
 	if diff := cmp.Diff(u.trace, s.journal()); diff != "" {
-		t.Errorf("%s: the journal's story (-want +got):\n%s", what, diff)
+		t.Errorf("%s: the journal (-want +got):\n%s", what, diff)
 	}
 }
 

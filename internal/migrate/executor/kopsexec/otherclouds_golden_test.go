@@ -28,7 +28,7 @@ var updateGoldens = flag.Bool("update-goldens", false, "rewrite testdata/goldens
 
 // Each golden file has the output of describe, audit and plan for a cluster from kOps's own tests, given its cloud's
 // API responses.
-func TestElsewhereEveryGoldenIsDescribedAuditedAndPlanned(t *testing.T) {
+func TestOutsideAWSEveryGoldenIsDescribedAuditedAndPlanned(t *testing.T) {
 	for _, name := range cloudtest.Goldens(t) {
 		t.Run(name, func(t *testing.T) {
 			// Findings depend on the patch version (MU324), and the transcripts must not change with the pin.

@@ -14,7 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
-func TestElsewhereAClusterOfManyGroupsLeavesGossip(t *testing.T) { onEveryCloud(t, migrateManyGroups) }
+func TestOutsideAWSAClusterOfManyGroupsLeavesGossip(t *testing.T) { onEveryCloud(t, migrateManyGroups) }
 
 // stopWorker shuts the last worker down, and returns its node's name.
 func (s *elsewhere) stopWorker() (node string) {
@@ -27,7 +27,7 @@ func (s *elsewhere) stopWorker() (node string) {
 	return node
 }
 
-func TestElsewhereAStoppedWorkerIsReplacedWithTheOthers(t *testing.T) {
+func TestOutsideAWSAStoppedWorkerIsReplacedWithTheOthers(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		s := hybridOn(t, c)
 		s.kube.RemoveNode(s.stopWorker())
@@ -36,7 +36,7 @@ func TestElsewhereAStoppedWorkerIsReplacedWithTheOthers(t *testing.T) {
 	})
 }
 
-func TestElsewhereAStoppedWorkerThatARollLeftOutIsNotForgotten(t *testing.T) {
+func TestOutsideAWSAStoppedWorkerThatARollLeftOutIsNotForgotten(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		s := hybridOn(t, c)
 		s.stopWorker()
@@ -51,7 +51,7 @@ func TestElsewhereAStoppedWorkerThatARollLeftOutIsNotForgotten(t *testing.T) {
 }
 
 // kOps neither renders anything for them nor finds them to delete.
-func TestElsewhereMachinesOfAGroupThatTheSpecLacksAreAGap(t *testing.T) {
+func TestOutsideAWSMachinesOfAGroupThatTheSpecLacksAreAGap(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		s := sceneOn(t, gossipOn(t, c, "1").WithGroup(t, "batch", cluster.RoleNode, 1), "1.35.2")
 		if err := s.store.Delete(t.Context(), s.name+"/instancegroup/batch", store.Any); err != nil {

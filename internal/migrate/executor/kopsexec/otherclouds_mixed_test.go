@@ -15,7 +15,7 @@ import (
 )
 
 // A person has taken a cluster of kOps 1.35 some way with 1.36: update; replace a worker or a member of the control plane; set none.
-func TestElsewhereAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
+func TestOutsideAWSAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 	histories := []string{
 		"member worker", "update", "worker", "member worker worker",
 		"member worker none", "member worker worker none update", "member worker worker none worker",

@@ -264,7 +264,7 @@ func (s *elsewhere) checkArrived(deleted int) {
 		s.t.Errorf("there is more to do:\n%s", explain.Plan(f))
 	}
 	if in := s.blockersFor137(); len(in) > 0 {
-		s.t.Errorf("in the way of kOps 1.37: %q", in)
+		s.t.Errorf("blockers of kOps 1.37: %q", in)
 	}
 }
 

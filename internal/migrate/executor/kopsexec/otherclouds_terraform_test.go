@@ -87,7 +87,7 @@ func (s *elsewhere) follow(step plan.StepID) {
 	time.Sleep(2 * time.Minute)
 }
 
-// replace makes the n oldest machines of a role anew, one after the other.
+// replace recreates the n oldest machines of a role, one after the other.
 func (s *elsewhere) replace(role cluster.Role, n int) {
 	for _, g := range s.site.Inside().Groups {
 		if g.Role != role {

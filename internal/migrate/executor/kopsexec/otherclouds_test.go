@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/cloudtest"
 )
 
-func TestElsewhereEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
+func TestOutsideAWSEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 	for _, name := range cloudtest.Goldens(t) {
 		g := cloudtest.ReadGolden(t, name)
 		if g.Spec.Cloud == cluster.AWS || g.Spec.UsesNoneDNS() {
@@ -39,7 +39,7 @@ func TestElsewhereEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 }
 
 // Any kops edit cluster raises the generation, and so outdates every server; what they boot with is hidden.
-func TestElsewhereOnOpenStackAnOutdatedWorkerIsNoCanary(t *testing.T) {
+func TestOnOpenStackAnOutdatedWorkerIsNoCanary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := sceneOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
 		s.edit("config", "    dns: {}\n", "    loadBalancer: {type: Public}\n", "\nmetadata:\n", "\nmetadata:\n  generation: 1\n")
@@ -51,7 +51,7 @@ func TestElsewhereOnOpenStackAnOutdatedWorkerIsNoCanary(t *testing.T) {
 	})
 }
 
-func TestElsewhereAClusterWithNoneHasNothingToDo(t *testing.T) {
+func TestOutsideAWSAClusterWithNoneHasNothingToDo(t *testing.T) {
 	for _, name := range []string{
 		"1.35/minimal_gce_dns-none", "1.36/minimal_gce_dns-none", "1.35/minimal_hetzner", "1.36/minimal_hetzner", "1.36/minimal_azure",
 	} {
@@ -82,7 +82,7 @@ func TestOutsideAWSARollThatTheOperatorBeganIsFinished(t *testing.T) {
 	}
 }
 
-func TestElsewhereARunGoesOnAfterKopsDiedBetweenDeletingAndMaking(t *testing.T) {
+func TestOutsideAWSARunGoesOnAfterKopsDiedBetweenDeletingAndMaking(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		s := hybridOn(t, c)
 		s.deleting = func() bool { return s.deleted > 2 }
@@ -94,7 +94,7 @@ func TestElsewhereARunGoesOnAfterKopsDiedBetweenDeletingAndMaking(t *testing.T) 
 	})
 }
 
-func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing.T) {
+func TestOutsideAWSACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		var s *elsewhere
 		if c == cluster.Azure || c == cluster.OpenStack {
@@ -120,7 +120,7 @@ func TestElsewhereACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testing
 	})
 }
 
-func TestElsewhereMachinesThatKopsWouldNotKeepStopAPlan(t *testing.T) {
+func TestOutsideAWSMachinesThatKopsWouldNotKeepStopAPlan(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := hybridOn(t, cluster.Scaleway)
 		s.edit("instancegroup/nodes-fr-par-1", "minSize: 2", "minSize: 1")
@@ -128,7 +128,7 @@ func TestElsewhereMachinesThatKopsWouldNotKeepStopAPlan(t *testing.T) {
 	})
 }
 
-func TestElsewhereNoneIsNotAppliedWhileWorkersNeedGossip(t *testing.T) {
+func TestOutsideAWSNoneIsNotAppliedWhileWorkersNeedGossip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := sceneOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
 		s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")

@@ -64,7 +64,7 @@ func (up updater) runRestore(ctx context.Context, u plan.Update, logf func(strin
 
 // keepingAutoscaler runs an update that leaves out the workers, and then puts Cluster Autoscaler's add-on back as it was. kOps
 // renders it without node groups then, and no flag excludes one add-on. The update of all instance groups that follows in every
-// rollback writes it anew.
+// rollback rewrites it.
 func (up updater) keepingAutoscaler(ctx context.Context, logf func(string), update func() error) error {
 	_, before, found, err := up.readAddon(ctx, kops.AutoscalerAddon)
 	if err != nil {

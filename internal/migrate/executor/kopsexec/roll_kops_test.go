@@ -18,7 +18,7 @@ import (
 
 // Where `kops delete instance` replaces the nodes, the roll validates, waits and taints as it does on AWS.
 
-func TestElsewhereAPendingCriticalPodStopsTheRoll(t *testing.T) {
+func TestOutsideAWSAPendingCriticalPodStopsTheRoll(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		s := sceneOn(t, gossipOn(t, c, "1"), "1.35.2")
 		if c == cluster.Azure { // its plans begin with kOps 1.36
@@ -36,7 +36,7 @@ func TestElsewhereAPendingCriticalPodStopsTheRoll(t *testing.T) {
 	})
 }
 
-func TestElsewhereOutdatedNodesAreTaintedAndSlowOnesAreWaitedFor(t *testing.T) {
+func TestOutsideAWSOutdatedNodesAreTaintedAndSlowOnesAreWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := sceneOn(t, gossipOn(t, cluster.GCE, "1"), "1.35.2")
 		s.slowBoots(10 * time.Minute)

@@ -50,7 +50,7 @@ type scene struct {
 	state      string
 	store      store.Store
 	provider   cloud.Provider
-	operator   hands
+	operator   cloudOperator
 	kube       *kubetest.Server
 	booter     *kopstest.Booter
 	stopBooter func()
@@ -64,8 +64,8 @@ type scene struct {
 	poll       time.Duration // of executors; 0 means 250 ms, the time that one observation of the emulator takes
 }
 
-// hands are what changes a cloud.
-type hands interface {
+// cloudOperator changes a cloud.
+type cloudOperator interface {
 	step.Machines
 	step.Infrastructure
 }

@@ -122,18 +122,18 @@ func TestAMigrationSucceedsOnAThrottlingStore(t *testing.T) {
 
 // lockBreaker breaks the lock in the middle of an action.
 type lockBreaker struct {
-	hands
+	cloudOperator
 	steal func(ctx context.Context)
 }
 
 func (h lockBreaker) Detach(ctx context.Context, id string) error {
 	h.steal(ctx)
-	return h.hands.Detach(ctx, id)
+	return h.cloudOperator.Detach(ctx, id)
 }
 
 func (h lockBreaker) Deregister(ctx context.Context, id string) error {
 	h.steal(ctx)
-	return h.hands.Deregister(ctx, id)
+	return h.cloudOperator.Deregister(ctx, id)
 }
 
 func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 )
 
 const (
-	// Timeout bounds the wait for an add-on that marks Nodes or is created anew. The control plane applies add-ons once a minute, and records
+	// Timeout bounds the wait for an add-on that marks Nodes or is recreated. The control plane applies add-ons once a minute, and records
 	// one only when its objects are healthy.
 	Timeout = 15 * time.Minute
 	// patience bounds the wait for everything else. Such an add-on may have been unhealthy before, and validation judges its pods.

@@ -29,7 +29,7 @@ type workload struct {
 	}
 }
 
-// deleteWorkloadsWithOtherSelectors lets the control plane apply an add-on whose selectors have changed, which it then creates anew. Selectors are
+// deleteWorkloadsWithOtherSelectors lets the control plane apply an add-on whose selectors have changed, which it then recreates. Selectors are
 // immutable. While an add-on cannot be applied, kops-channels is not ready, and no new control-plane node passes validation.
 //
 // It deletes nothing until the control plane has applied kops-controller, which changes with every version: that shows that it applies add-ons.

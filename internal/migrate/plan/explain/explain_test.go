@@ -62,7 +62,7 @@ func TestDrawingsShowThePlanAndEscapeForeignText(t *testing.T) {
 
 func TestThePageOfARefusalShowsItsCounterexample(t *testing.T) {
 	if got := HTML(planned(t, false), nil); !strings.Contains(got, `<ol class="lost">`) {
-		t.Errorf("no story in:\n%s", got)
+		t.Errorf("no trace in:\n%s", got)
 	}
 }
 

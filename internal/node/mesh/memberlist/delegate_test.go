@@ -38,7 +38,7 @@ func checkAllVerified(t *testing.T, o, other *Mesh) {
 	t.Helper()
 	for _, s := range o.Records().All() {
 		if err := o.cfg.Verifier.Verify(s, time.Now()); err != nil {
-			t.Errorf("holds what it does not believe: %v", err)
+			t.Errorf("keeps a record that it does not trust: %v", err)
 		}
 	}
 	other.records = record.Set{}

@@ -30,7 +30,7 @@ func TestUnauthenticatedNodesAreRejectedAndCounted(t *testing.T) {
 				outsider := c.start(cfg)
 				time.Sleep(time.Minute - time.Second)
 				if got := outsider.Stats(); got.Members != 1 || got.Records != 0 {
-					t.Errorf("the stranger sees %d members and holds %d records, want itself alone", got.Members, got.Records)
+					t.Errorf("the unauthenticated node sees %d members and holds %d records, want itself alone", got.Members, got.Records)
 				}
 				var counted uint64
 				for _, p := range peers {

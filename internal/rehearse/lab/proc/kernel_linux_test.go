@@ -17,7 +17,7 @@ func TestUsageIsWhatTheProcessUses(t *testing.T) {
 	p := start(t, s, child(t, "burn"))
 	awaitLog(t, p, "ready")
 	var usage proc.Usage
-	eventually(t, "the process has used 50 ms of processor time", func() bool {
+	eventually(t, "the process has used 50 ms of CPU time", func() bool {
 		var err error
 		if usage, err = p.Usage(); err != nil {
 			t.Fatal(err)

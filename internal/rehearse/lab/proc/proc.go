@@ -1,5 +1,5 @@
 // Package proc supervises the real processes of a lab, and reads from the kernel what a process does: its memory, its
-// processor time and the ports that it listens on.
+// CPU time and the ports that it listens on.
 //
 // Invariants:
 //

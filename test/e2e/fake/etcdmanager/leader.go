@@ -38,7 +38,7 @@ func (l *leader) reconcile(ctx context.Context, members []string) error {
 	if len(answering) == 0 || answering[0] != l.self {
 		return nil
 	}
-	// The spec is read only by a new leader (cmd/etcd-manager/main.go:265). A leader is elected anew when a member answers that has not
+	// The spec is read only by a new leader (cmd/etcd-manager/main.go:265). A new leader is elected when a member answers that has not
 	// acknowledged it (pkg/controller/controller.go:284).
 	if slices.ContainsFunc(answering, func(member string) bool { _, known := l.followers[member]; return !known }) {
 		wanted, err := l.cloud.wantedVersion(ctx)
