@@ -179,6 +179,11 @@ func (d *drainer) listEvictablePods(ctx context.Context) ([]corev1.Pod, error) {
 	return slices.DeleteFunc(pods, func(p corev1.Pod) bool { return !Evicts(&p) }), err
 }
 
+// isProbe reports whether a pod is one of Muster's own, which it creates again where it needs them.
+func isProbe(p corev1.Pod) bool {
+	return p.Namespace == metav1.NamespaceSystem && strings.HasPrefix(p.Name, "muster-")
+}
+
 // evictAll evicts all pods in parallel and waits until they are gone.
 func (d *drainer) evictAll(ctx context.Context) error {
 	pods, err := d.listEvictablePods(ctx)
@@ -188,7 +193,7 @@ func (d *drainer) evictAll(ctx context.Context) error {
 	errs := make([]error, len(pods))
 	var evictions sync.WaitGroup
 	for n, p := range pods {
-		if metav1.GetControllerOf(&p) == nil {
+		if metav1.GetControllerOf(&p) == nil && !isProbe(p) {
 			d.logf("pod %s/%s has no controller, so it will not be recreated after its eviction", p.Namespace, p.Name)
 		}
 		evictions.Go(func() { errs[n] = d.evictPod(ctx, p) })

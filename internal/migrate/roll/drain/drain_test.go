@@ -45,20 +45,22 @@ func config(t *testing.T, s *kubetest.Server) drain.Config {
 func TestADrainEvictsAllButStaticPods(t *testing.T) {
 	s := cluster(t)
 	s.PutBudget(budget(1), 0)
+	s.PutPod(kubetest.RunningPod("kube-system", "muster-probe-1", node, "", nil))
 	var logged []string
 	if err := drain.Node(t.Context(), config(t, s), node, func(l string) { logged = append(logged, l) }); err != nil {
 		t.Fatal(err)
 	}
 	evicted := s.Evicted()
 	slices.Sort(evicted)
-	if diff := cmp.Diff([]string{"shop/lonely", "shop/web-1"}, evicted); diff != "" {
+	if diff := cmp.Diff([]string{"kube-system/muster-probe-1", "shop/lonely", "shop/web-1"}, evicted); diff != "" {
 		t.Errorf("evicted (-want +got):\n%s", diff)
 	}
 	if !s.Node(node).Spec.Unschedulable {
 		t.Error("the node takes pods while it is drained")
 	}
-	if all := strings.Join(logged, "\n"); !strings.Contains(all, "evicted shop/web-1") || !strings.Contains(all, "pod shop/lonely has no controller") {
-		t.Errorf("said:\n%s", all)
+	all := strings.Join(logged, "\n")
+	if !strings.Contains(all, "evicted shop/web-1") || !strings.Contains(all, "pod shop/lonely has no controller") || strings.Count(all, "has no controller") != 1 {
+		t.Errorf("logged:\n%s", all)
 	}
 }
 
