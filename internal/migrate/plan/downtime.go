@@ -82,8 +82,8 @@ func (p *Problem) controlPlaneReplacementDowntime() Downtime {
 		return Downtime{} // each node is deregistered first
 	case kops.On(p.Cloud).DirectConfigServer:
 		return Downtime{Cause: NoDeregistration, Minutes: controlPlaneBootMinutes, Description: fmt.Sprintf(
-			"some requests fail or are slow for about %d min after each control-plane node is deleted, because on %s workers keep trying its address until its successor is ready",
-			controlPlaneBootMinutes, p.Cloud)}
+			"some requests fail or are slow for about %d min after each control-plane node is deleted, because workers keep trying its address until its successor is ready",
+			controlPlaneBootMinutes)}
 	}
 	// Health checks fail after 3 × 60 s on DigitalOcean (v1.36.2:upup/pkg/fi/cloudup/dotasks/loadbalancer.go:151) and 4 × 15 s on
 	// Azure (pkg/model/azuremodel/api_loadbalancer.go:69).
@@ -92,7 +92,7 @@ func (p *Problem) controlPlaneReplacementDowntime() Downtime {
 		minutes = 3
 	}
 	return Downtime{Cause: NoDeregistration, Minutes: minutes, Description: fmt.Sprintf(
-		"some requests fail for about %d min after each control-plane node is deleted, because on %s the load balancer keeps sending to it until its health checks fail", minutes, p.Cloud)}
+		"some requests fail for about %d min after each control-plane node is deleted, because the load balancer keeps sending to it until its health checks fail", minutes)}
 }
 
 // LaunchesSuccessorFirst reports whether Muster launches the successor of the only control-plane node while that still serves.
