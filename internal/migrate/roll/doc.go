@@ -27,7 +27,7 @@
 //   - It validates at each observation and after each of its changes, where kOps does every 30 s.
 //   - It remembers that a node is terminated while the Node still looks Ready, so it needs no sleep of 15 s.
 //   - It replaces some broken instances that would fail kOps's validation: a stopped one, an outdated one that was launched during
-//     the run and never joined, and a broken new node in a rollback.
+//     the run and never joined, and in a rollback a new node that keeps failing. That one too gets its replacement first, if the group can surge.
 //   - On an unreachable node it waits for evicted pods only until their grace period ends.
 //   - It checks dns-controller only while workers gossip. On a migrated control-plane node dns-controller cannot work.
 //

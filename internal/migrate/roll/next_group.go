@@ -76,7 +76,7 @@ func (s *groupScheduler) tryBeginReplacement(i *instanceView) bool {
 		return false
 	}
 	switch {
-	case i.status == available && s.unmatched <= 0 && s.freeSurge > 0:
+	case i.mayRunPods() && s.unmatched <= 0 && s.freeSurge > 0:
 		s.freeSurge--
 		s.addAction(detach, i)
 	case s.tryTakeOutOfService(i):
@@ -149,7 +149,7 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 	switch {
 	case i.status == leaving:
 		return broken || !s.all.isBlocked(i) && s.spare >= 0
-	case s.all.freeDrains <= 0:
+	case s.all.freeDrains <= 0, broken && s.awaitsReplacement(i):
 		return false
 	case broken:
 	case s.all.blocked || s.spare <= 0 || i.status != available:
@@ -159,6 +159,12 @@ func (s *groupScheduler) tryTakeOutOfService(i *instanceView) bool {
 	}
 	s.all.freeDrains--
 	return true
+}
+
+// awaitsReplacement reports whether a node was detached, and the group has yet to get the node that takes its pods.
+func (s *groupScheduler) awaitsReplacement(i *instanceView) bool {
+	isJoining := func(o *instanceView) bool { return !o.Outdated && o.status == joining }
+	return i.mayRunPods() && i.isDetached() && (!i.Detached || s.missingCount() > 0 || s.count(isJoining) > 0)
 }
 
 func (s *groupScheduler) scheduleTermination(i *instanceView) {

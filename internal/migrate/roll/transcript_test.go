@@ -154,14 +154,23 @@ var startingClusters = map[string]struct {
 	"rollback-of-two-broken-workers": {noSurge, []int{2}, func(w *fakeCluster) {
 		clear(w.journal.Original) // the migration has launched them
 		w.machine("i-04").problem, w.machine("i-05").problem, w.failures = cniCrash, cniCrash, []roll.Failure{coreDNS}
-		w.at(6*time.Minute+time.Second, "CoreDNS runs again", func() { w.failures = nil })
+		w.at(8*time.Minute+time.Second, "CoreDNS runs again", func() { w.failures = nil })
+	}},
+	"rollback-of-the-only-worker-that-is-broken": {surge, []int{1}, func(w *fakeCluster) {
+		clear(w.journal.Original)
+		w.machine("i-04").problem = cniCrash
+	}},
+	"rollback-while-a-daemonset-restarts": {noSurge, []int{2}, func(w *fakeCluster) {
+		clear(w.journal.Original)
+		w.machine("i-05").problem = "has a system-node-critical pod kube-system/ebs-csi-node that is pending"
+		w.at(41*time.Second, "the pod runs again", func() { w.machine("i-05").problem = "" })
 	}},
 	"rollback-of-a-broken-canary": {surge, []int{2}, func(w *fakeCluster) {
 		w.machine("i-04").Outdated, w.machine("i-04").Detached, w.machine("i-05").Outdated = false, true, false
 		broken := w.newMachine(w.groups[3])
 		broken.Outdated, broken.joins, broken.problem = true, time.Now(), cniCrash
 		w.failures = []roll.Failure{coreDNS}
-		w.at(61*time.Second, "CoreDNS has moved to a working node", func() { w.failures = nil })
+		w.at(3*time.Minute+time.Second, "CoreDNS has moved to a working node", func() { w.failures = nil })
 	}},
 }
 

@@ -1,6 +1,8 @@
 package roll
 
 import (
+	"time"
+
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
@@ -32,6 +34,9 @@ type instanceView struct {
 
 // isDetached reports whether the instance is detached from its group, or this process has begun to detach it.
 func (i *instanceView) isDetached() bool { return i.Detached || i.hasBegun(detach) }
+
+// mayRunPods reports whether the instance is a running node. Its pods may work although it fails validation.
+func (i *instanceView) mayRunPods() bool { return i.Node != nil && !i.Stopped }
 
 // inProgress reports whether the instance's replacement has begun.
 func (i *instanceView) inProgress() bool {
@@ -142,7 +147,7 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 		return available
 	case ours && i.Stopped:
 		return disposable
-	case ours && v.Rollback && v.Journal.launchedByRun(i.ID) && !i.isHealthy() && (i.Node != nil || g.ControlPlane || !v.mayBeBooting(i)):
+	case ours && v.Rollback && v.Journal.launchedByRun(i.ID) && v.isBroken(g, i):
 		return disposable
 	case v.mayBeBooting(i):
 		return joining
@@ -150,6 +155,23 @@ func (v *view) statusOf(g *groupView, i *instanceView) status {
 		return disposable // an instance of the old launch template may be unable to boot after the update
 	}
 	return failing
+}
+
+// brokenAfter is how long a rollback gives a node of the migration to pass validation again. The rollback itself restores the add-ons, and
+// each node fails validation while its DaemonSets' pods restart.
+const brokenAfter = 2 * time.Minute
+
+// isBroken reports whether an instance fails validation, and waiting for it is of no use.
+func (v *view) isBroken(g *groupView, i *instanceView) bool {
+	switch {
+	case i.isHealthy():
+		return false
+	case i.Node == nil:
+		return g.ControlPlane || !v.mayBeBooting(i)
+	case g.ControlPlane && v.Journal.IsUnproven(i.ID):
+		return true
+	}
+	return v.Time.Sub(i.failingSince) >= min(brokenAfter, v.JoinTimeout/2)
 }
 
 // mayBeBooting reports whether a recently launched instance has never been available, and still has time to join.
