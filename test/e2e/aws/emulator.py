@@ -5,6 +5,7 @@ import contextlib
 import datetime
 
 from moto.core.responses import EmptyResult
+from moto.ec2.exceptions import InvalidParameterValueError
 
 HEALTH_CHECK_SECONDS = 20  # until a group notices that EC2 has terminated its instance
 DETACHING_SECONDS = 5
@@ -189,3 +190,18 @@ def at_a_free_address(known, self, subnet, private_ip_address, *args, **kwargs):
 @rule(EC2Backend, "get_reservations_by_instance_ids")
 def each_once(known, self, instance_ids, *args, **kwargs):
     return known(self, list(dict.fromkeys(instance_ids)), *args, **kwargs)
+
+
+# An address that another interface has is moved only with AllowReassignment (EC2 API Reference, AssignPrivateIpAddresses). The interface of
+# a terminated instance is deleted with it, as kOps's launch templates say.
+@rule(EC2Response, "assign_private_ip_addresses")
+def reassigned(known: Callable[..., ActionResult], self: EC2Response) -> ActionResult:
+    wanted = self._get_param("PrivateIpAddresses", [])
+    for interface in self.ec2_backend.enis.values():
+        kept = [a for a in interface.private_ip_addresses if a["PrivateIpAddress"] not in wanted]
+        if interface.id == self._get_param("NetworkInterfaceId") or kept == interface.private_ip_addresses:
+            continue
+        if interface.instance and interface.instance.state == "running" and not self._get_bool_param("AllowReassignment"):
+            raise InvalidParameterValueError(wanted[0])
+        interface.private_ip_addresses = kept
+    return known(self)

@@ -26,7 +26,7 @@ func isEndpoint(host string) bool {
 type call struct {
 	accessKey string
 	action    string // as IAM names it, such as ec2:DescribeInstances
-	resource  string // an ARN for S3, otherwise *
+	resource  string // an ARN for S3 and for a network interface, otherwise *
 	form      url.Values
 }
 
@@ -64,6 +64,9 @@ func parseCall(r *http.Request) (call, error) {
 			c.form, err = url.ParseQuery(string(body))
 		}
 		c.action = service + ":" + c.form.Get("Action")
+		if id := c.form.Get("NetworkInterfaceId"); id != "" {
+			c.resource = ec2ARN + "network-interface/" + id
+		}
 	}
 	return c, err
 }
@@ -135,6 +138,10 @@ func (c *Cloud) serveCall(w http.ResponseWriter, r *http.Request) {
 	}
 	if call.action == assumeRoleWithWebIdentity {
 		assumeRole(w, call.form)
+		return
+	}
+	if denies := c.currentFaults().Denies; denies != nil && denies(call.form) {
+		deny(w, call, "the caller is not authorized to perform "+call.action)
 		return
 	}
 	if call.accessKey != OperatorKey && c.interceptSessionCall(w, r, call) {

@@ -2,7 +2,10 @@
 
 package aws
 
-import "time"
+import (
+	"net/url"
+	"time"
+)
 
 // NoCapacityTag makes EC2 refuse every launch of the Auto Scaling group that has it (emulator.py).
 const NoCapacityTag = "e2e/no-capacity"
@@ -15,6 +18,8 @@ type Faults struct {
 	AttachDelay time.Duration
 	// RefusesVolumes selects the instances to which no volume attaches; may be nil.
 	RefusesVolumes func(*Instance) bool
+	// Denies selects calls, by their parameters, that nobody is allowed; may be nil.
+	Denies func(url.Values) bool
 }
 
 // SetFaults replaces the faults.

@@ -30,16 +30,25 @@ func (c *Cloud) roleAllows(ctx context.Context, role string, call call) (bool, e
 	return iamtest.Allows(policies, iamtest.Call{Action: call.action, Resource: call.resource, Context: c.conditionKeys(call)})
 }
 
-// conditionKeys returns the tags of the resource, for the two calls of a node that kOps allows on a condition. They are taken from the
-// instance that the call names: kOps gives its volumes and its Auto Scaling group the same tags for cluster and role. For any other call
-// the keys are unknown, and every condition counts against the caller.
+// conditionKeys returns what IAM knows about the resource, for the calls of a node that are allowed on a condition. kOps gives volumes and
+// Auto Scaling groups the same tags for cluster and role as the instance that a call names. For any other call the keys are unknown, and
+// every condition counts against the caller.
 func (c *Cloud) conditionKeys(call call) map[string]string {
-	i := c.Instance(call.form.Get("InstanceId"))
-	if i == nil || call.action != "ec2:AttachVolume" && call.action != "autoscaling:CompleteLifecycleAction" {
-		return nil
+	switch i := c.Instance(call.form.Get("InstanceId")); {
+	case call.action == "ec2:AssignPrivateIpAddresses":
+		n := c.findInterface(call.form.Get("NetworkInterfaceId"))
+		keys := resourceTags(n.tags)
+		keys["ec2:Subnet"] = ec2ARN + "subnet/" + n.subnetID
+		return keys
+	case i != nil && (call.action == "ec2:AttachVolume" || call.action == "autoscaling:CompleteLifecycleAction"):
+		return resourceTags(i.Tags)
 	}
+	return nil
+}
+
+func resourceTags(tags map[string]string) map[string]string {
 	keys := map[string]string{}
-	for key, value := range i.Tags {
+	for key, value := range tags {
 		keys["aws:ResourceTag/"+key] = value
 	}
 	return keys

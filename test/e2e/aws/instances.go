@@ -37,9 +37,11 @@ type Instance struct {
 	Tags                map[string]string
 
 	userData []byte
+	eni      networkInterface
 
-	mu      sync.Mutex
-	volumes VolumeTimes
+	mu        sync.Mutex
+	volumes   VolumeTimes
+	secondary []netip.Addr
 }
 
 // TemplateVersion returns the version of the launch template that the instance was launched from.
@@ -67,7 +69,11 @@ func (c *Cloud) runInstances(ctx context.Context) error {
 		for _, reservation := range described.Reservations {
 			for _, record := range reservation.Instances {
 				running[*record.InstanceId] = true
-				if c.Instance(*record.InstanceId) != nil || tagMap(record.Tags)[bastionTag] != "" {
+				if i := c.Instance(*record.InstanceId); i != nil {
+					i.routeSecondaryAddresses(record)
+					continue
+				}
+				if tagMap(record.Tags)[bastionTag] != "" {
 					continue
 				}
 				if err := c.launch(ctx, record, &transitions); err != nil {
@@ -114,6 +120,9 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 		return err
 	}
 	i.IAMRole = *profile.InstanceProfile.Roles[0].RoleName
+	if i.eni, err = c.describeInterface(ctx, record, template); err != nil {
+		return err
+	}
 	mounts, err := c.volumeMounts(ctx, i.Zone)
 	if err != nil {
 		return err
@@ -125,7 +134,7 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 	}
 	c.mu.Lock()
 	c.instances[i.ID] = i
-	err = c.Network.Add(i.Instance, machine.Config{Image: c.Images[*template.ImageId], Volumes: mounts, Addr: addr})
+	err = c.Network.Add(i.Instance, machine.Config{Image: c.Images[*template.ImageId], Volumes: mounts, Addr: addr, SubnetBits: i.eni.subnet.Bits()})
 	c.mu.Unlock()
 	if err != nil {
 		return err

@@ -51,6 +51,10 @@ func (i *Instance) metadata() map[string]string {
 		return string(data)
 	}
 	hostname, nic := i.ID+".ec2.internal", "meta-data/network/interfaces/macs/"+i.MAC
+	addrs := i.Addr.String()
+	for _, addr := range i.SecondaryAddresses() {
+		addrs += "\n" + addr.String()
+	}
 	return map[string]string{
 		"user-data": string(i.userData),
 		"dynamic/instance-identity/document": encode(map[string]string{
@@ -71,6 +75,7 @@ func (i *Instance) metadata() map[string]string {
 		"meta-data/services/domain":                    "amazonaws.com",
 		"meta-data/autoscaling/target-lifecycle-state": "InService",
 		nic + "/device-number":                         "0",
-		nic + "/local-ipv4s":                           i.Addr.String(),
+		nic + "/interface-id":                          i.eni.id,
+		nic + "/local-ipv4s":                           addrs,
 	}
 }

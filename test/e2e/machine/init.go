@@ -3,6 +3,7 @@
 package machine
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -34,7 +35,7 @@ func boot() error {
 	if err := json.NewDecoder(os.Stdin).Decode(&c); err != nil {
 		return err
 	}
-	err := IP("link set lo up", "link set eth0 up", fmt.Sprintf("address add %s/32 dev eth0", c.Addr),
+	err := IP("link set lo up", "link set eth0 up", fmt.Sprintf("address add %s/%d dev eth0 noprefixroute", c.Addr, cmp.Or(c.SubnetBits, 32)),
 		fmt.Sprintf("route add default via %s dev eth0 onlink", c.Gateway))
 	if err != nil {
 		return err

@@ -33,10 +33,11 @@ type Config struct {
 	Image   []string          // directories that make up the root file system, topmost first
 	Volumes map[string]string // directories that outlive the machine, by mount point
 
-	Addr    netip.Addr
-	MAC     string       // unique; names the router's end of the veth
-	Gateway netip.Addr   // an address of the caller's network namespace
-	Pods    netip.Prefix // is routed to the machine; may be zero
+	Addr       netip.Addr
+	SubnetBits int          // the length of Addr's prefix, by default 32; the subnet too is reached through Gateway
+	MAC        string       // unique; names the router's end of the veth
+	Gateway    netip.Addr   // an address of the caller's network namespace
+	Pods       netip.Prefix // is routed to the machine; may be zero
 }
 
 // ShutdownTimeout is how long systemd may take to stop before the power is cut.

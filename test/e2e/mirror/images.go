@@ -39,8 +39,8 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 		return i, true
 	case "coredns", "cloud-controller-manager":
 		return binaryImage("/"+name, m.e2e(name)), true
-	case "muster":
-		return binaryImage("/usr/bin/muster", filepath.Join(m.Bin, name)), true
+	case "muster", "muster-agent":
+		return binaryImage("/usr/bin/"+name, filepath.Join(m.Bin, name)), true
 	case "etcd-manager-slim":
 		return m.etcdManagerImage(tag), true
 	case "etcd":

@@ -51,6 +51,11 @@ func (i *Instance) AssignAddress(ctx context.Context, addr netip.Addr) error {
 	if out, err := i.Run(ctx, "ip", "address", "replace", addr.String(), "dev", "lo"); err != nil {
 		return fmt.Errorf("add %s to %s: %w: %s", addr, i.ID, err, out)
 	}
+	return i.Route(addr)
+}
+
+// Route delivers the packets for another address to an instance, until it is off.
+func (i *Instance) Route(addr netip.Addr) error {
 	return machine.IP(fmt.Sprintf("route replace %s via %s", addr, i.Addr))
 }
 
