@@ -40,6 +40,8 @@ jobs:
           - test-e2e E2E=^openstack-
           - test-e2e E2E=^node-
           - test-e2e E2E=^blockers-
+          - test-e2e E2E=^killed-
+          - test-e2e E2E=^floating-ips-
           - test-e2e E2E=^sweep-1
           - test-e2e E2E=^versus-kops-
     steps:

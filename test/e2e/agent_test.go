@@ -14,11 +14,15 @@ import (
 
 // installAgent adds muster-agent to the cluster's spec, for the workers that are launched after the next kops update.
 func (c *cluster) installAgent(flags ...string) {
+	c.run(muster, append([]string{"install", "--via", "kops", "--yes", "--program", agentURL, "--sha256", c.agentChecksum()}, flags...)...)
+}
+
+const agentURL = "https://" + mirror.Host + "/muster-agent"
+
+func (c *cluster) agentChecksum() string {
 	binary, err := os.ReadFile(bin("muster-agent"))
 	c.must(err)
-	c.run(muster, append([]string{
-		"install", "--via", "kops", "--yes", "--program", "https://" + mirror.Host + "/muster-agent", "--sha256", fmt.Sprintf("%x", sha256.Sum256(binary)),
-	}, flags...)...)
+	return fmt.Sprintf("%x", sha256.Sum256(binary))
 }
 
 // drop silently drops the packets between an instance and an address, until restore is called.

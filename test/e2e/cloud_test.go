@@ -91,6 +91,9 @@ func (c *cluster) startCloud() {
 		start = c.startOtherCloud
 	}
 	cloud, environ := start(layers)
+	if c.floatingIPs {
+		cloud = publicName{cloud, c}
+	}
 	listening := make(chan struct{})
 	c.background(func(ctx context.Context) error { return c.network.Serve(ctx, cloud, func() { close(listening) }) })
 	c.Cleanup(func() {

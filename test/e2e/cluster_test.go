@@ -42,6 +42,7 @@ type clusterSpec struct {
 	dnsNone           bool              // kOps 1.36 creates the cluster, without gossip
 	hybrid            bool              // kOps 1.36 creates the cluster, with gossip on the control plane
 	direct            bool              // kOps 1.37 migrates it
+	floatingIPs       bool              // see [withFloatingIPs]
 	fakeCilium        bool              // see [light]
 	flags             []string          // of kops create cluster
 	warmPool          object            // of each group of workers; may be nil
@@ -74,6 +75,9 @@ func (s clusterSpec) planFlags() (flags []string) {
 	}
 	if s.direct {
 		flags = append(flags, "--to-kops", "1.37")
+	}
+	if s.floatingIPs {
+		flags = append(flags, "--endpoints", "list")
 	}
 	return flags
 }

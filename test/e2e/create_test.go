@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"strings"
@@ -93,6 +94,21 @@ func (c *cluster) customize(manifest string) []byte {
 		c.must(encoder.Encode(document))
 	}
 	return out.Bytes()
+}
+
+// setFields returns an edit of a manifest that replaces fields of the cluster's spec.
+func setFields(fields object) func(*cluster, []byte) []byte {
+	return func(c *cluster, manifest []byte) []byte {
+		var out bytes.Buffer
+		encoder := yaml.NewEncoder(&out)
+		for _, document := range c.documents(manifest) {
+			if document["kind"] == "Cluster" {
+				maps.Copy(document["spec"].(object), fields)
+			}
+			c.must(encoder.Encode(document))
+		}
+		return out.Bytes()
+	}
 }
 
 // merge sets fields, and keeps the other fields of nested objects.

@@ -59,6 +59,8 @@
 //     machine. In recover-stuck no volume attaches to any instance, and the rollback says that it cannot help.
 //   - hybrid: gossip to hybrid, then to None.
 //   - rollback-canary, rollback-middle: a rollback after the first worker is replaced, or all of them.
+//   - killed: the run is killed in the middle of each update and each replacement, and continued.
+//   - floating-ips, floating-ips-rollback: a cluster without a load balancer migrates with --endpoints list, or rolls back as default does.
 //   - blockers: two blockers are refused with nothing changed, and fixed by the printed commands; then gossip to None.
 //   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.
 //   - sweep: after a step, workers reboot, one is added, and a control-plane instance is terminated. E2E_SWEEP selects the steps: all,
@@ -66,6 +68,5 @@
 //   - node-failover, node-join: an API address goes silent for running workers, or for joining ones.
 //   - hetzner, openstack: a rollback from the last step that allows one, and then gossip to None.
 //   - agent-image: a node's containerd runs the agent's image. none ends with the same check.
-//   - versus-kops: kops rolling-update and Muster each run into a pending critical pod, a CNI pod that crashes on new nodes, and a
-//     blocking PodDisruptionBudget.
+//   - versus-kops: kops rolling-update and Muster each run into the faults of versus_faults_test.go.
 package e2e

@@ -69,16 +69,31 @@ func (c *cluster) reboot(i *vpc.Instance, slow bool) error {
 	if err := i.Stop(); err != nil {
 		return err
 	}
-	err := c.poll(workerRecovery, func() error {
-		if slow && c.timeline.ready(i) {
-			return errors.New("the Node stays Ready while its machine is off")
-		}
-		return nil
-	})
+	var err error
+	if slow {
+		err = c.awaitNotReady(i)
+	}
 	if err := errors.Join(err, i.Start()); err != nil {
 		return err
 	}
 	return c.awaitWorking(workerRecovery, i)
+}
+
+func (c *cluster) awaitNotReady(i *vpc.Instance) error {
+	return c.poll(workerRecovery, func() error {
+		if c.timeline.ready(i) {
+			return errors.New("the Node stays Ready without its kubelet")
+		}
+		return nil
+	})
+}
+
+// terminate has EC2 terminate an instance, and returns the successor that Auto Scaling launches.
+func (c *cluster) terminate(i *vpc.Instance) (*vpc.Instance, error) {
+	return c.launchedBy(func() error {
+		_, err := ec2.NewFromConfig(c.operator).TerminateInstances(c.Context(), &ec2.TerminateInstancesInput{InstanceIds: []string{i.ID}})
+		return err
+	})
 }
 
 // addWorker scales a group out, as Cluster Autoscaler would, and in again once the new worker works and is in service.
@@ -130,10 +145,7 @@ func (c *cluster) checkInService(i *vpc.Instance) error {
 
 // replaceControlPlaneNode terminates the oldest control-plane instance, and waits until all nodes work with its successor.
 func (c *cluster) replaceControlPlaneNode() error {
-	successor, err := c.launchedBy(func() error {
-		_, err := ec2.NewFromConfig(c.operator).TerminateInstances(c.Context(), &ec2.TerminateInstancesInput{InstanceIds: []string{c.running(controlPlane)[0].ID}})
-		return err
-	})
+	successor, err := c.terminate(c.running(controlPlane)[0])
 	if err != nil {
 		return err
 	}

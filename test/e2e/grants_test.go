@@ -20,7 +20,7 @@ import (
 
 // wantNoExtraGrants compares the security groups and IAM roles with those of a new cluster. What kOps would create from the spec is read
 // from the Terraform that it generates, which does not depend on what exists. After a rollback the load balancer keeps the rule
-// for workers that kOps 1.36 would create too.
+// for workers that kOps 1.36 would create too. Floating IPs need a policy for good, which [cluster.wantFloatingIPPermissionNeeded] checks.
 func (c *cluster) wantNoExtraGrants(kops string) {
 	c.Helper()
 	rules := map[string]bool{}
@@ -33,7 +33,11 @@ func (c *cluster) wantNoExtraGrants(kops string) {
 			c.Errorf("a new cluster does not have the rule %s", rule)
 		}
 	}
-	for name, document := range c.inlinePolicies() {
+	policies := c.inlinePolicies()
+	if c.floatingIPs && kops == c.newKops() {
+		delete(policies, "muster-address."+clusterName)
+	}
+	for name, document := range policies {
 		var got, want any
 		generated, err := os.ReadFile(scratch(grantsDir, "data", "aws_iam_role_policy_"+name+"_policy"))
 		if err = cmp.Or(err, json.Unmarshal(generated, &want), json.Unmarshal([]byte(document), &got)); err != nil || !reflect.DeepEqual(got, want) {

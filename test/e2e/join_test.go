@@ -3,7 +3,6 @@
 package e2e
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -13,7 +12,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
-	"go.yaml.in/yaml/v3"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/test/e2e/vpc"
@@ -33,22 +31,10 @@ var (
 
 	withAddressList = clusterSpec{
 		controlPlaneNodes: 1, workerImages: []image{debian12}, dnsNone: true,
-		editManifest: removeLoadBalancer, beforeLaunch: installAddressList,
+		// It has no load balancer. The operator's kubeconfig uses the second address of the list.
+		editManifest: setFields(object{"api": object{"dns": object{}}, "masterPublicName": addressList[1].String()}), beforeLaunch: installAddressList,
 	}
 )
-
-// removeLoadBalancer has the operator's kubeconfig use the second address of the list instead.
-func removeLoadBalancer(c *cluster, manifest []byte) []byte {
-	var out bytes.Buffer
-	encoder := yaml.NewEncoder(&out)
-	for _, document := range c.documents(manifest) {
-		if spec := document["spec"].(object); document["kind"] == "Cluster" {
-			spec["api"], spec["masterPublicName"] = object{"dns": object{}}, addressList[1].String()
-		}
-		c.must(encoder.Encode(document))
-	}
-	return out.Bytes()
-}
 
 // installAddressList gives workers the list, and assigns its addresses to the control-plane node once that is launched.
 func installAddressList(c *cluster) {

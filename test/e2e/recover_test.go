@@ -9,8 +9,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/aws/aws-sdk-go-v2/service/ec2"
-
 	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/vpc"
 )
@@ -38,10 +36,7 @@ func recoverFromALostQuorum(c *cluster) {
 	c.migrateWorkers()
 	c.refuseVolumesToMigratedNodes()
 	c.replaceFirstNodeInVain()
-	_, err := c.launchedBy(func() error {
-		_, err := ec2.NewFromConfig(c.operator).TerminateInstances(c.Context(), &ec2.TerminateInstancesInput{InstanceIds: []string{c.running(controlPlane)[0].ID}})
-		return err
-	})
+	_, err := c.terminate(c.running(controlPlane)[0])
 	c.must(err)
 	c.followTheManual()
 }

@@ -3,10 +3,10 @@
 package e2e
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -21,40 +21,6 @@ import (
 	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
-// A rollFault is a manifest in testdata that has to stop the replacement of the workers.
-type rollFault struct {
-	name   string
-	remove func(*cluster) error
-	// timeout is how long each tool waits for a new node and for validation.
-	timeout time.Duration
-	// kops and muster are the patterns of the cause in each tool's output.
-	kops, muster string
-}
-
-var rollFaults = []rollFault{
-	{
-		name: "pending-critical-pod", timeout: 15 * time.Second,
-		kops: `system-cluster-critical pod "unschedulable" is pending`, muster: `kube-system/unschedulable`,
-		remove: func(c *cluster) error {
-			return c.kube.CoreV1().Pods(metav1.NamespaceSystem).Delete(c.Context(), "unschedulable", metav1.DeleteOptions{})
-		},
-	},
-	{
-		name: "crashing-cni", timeout: time.Minute,
-		kops: `system-node-critical pod "crashing-cni-\w+" is not ready`, muster: `kube-system/crashing-cni-\w+`,
-		remove: func(c *cluster) error {
-			return c.kube.AppsV1().DaemonSets(metav1.NamespaceSystem).Delete(c.Context(), "crashing-cni", metav1.DeleteOptions{})
-		},
-	},
-	{
-		name: "blocked-budget", timeout: workerRecovery,
-		kops: `violate the pod's disruption budget`, muster: `PodDisruptionBudget default/web`,
-		remove: func(c *cluster) error {
-			return c.kube.PolicyV1().PodDisruptionBudgets(metav1.NamespaceDefault).Delete(c.Context(), "web", metav1.DeleteOptions{})
-		},
-	},
-}
-
 // compareWithKops migrates until the canary is next. From there it runs kops rolling-update and Muster into each fault:
 // Muster has to stop too, with no node terminated and no more drained, and name the cause.
 func compareWithKops(c *cluster) {
@@ -65,29 +31,24 @@ func compareWithKops(c *cluster) {
 		c.patchNode(i, object{"metadata": object{"labels": object{"e2e/old": "true"}}})
 	}
 	for _, f := range rollFaults {
-		c.deploy("testdata/" + f.name + ".yaml")
+		c.awaitHealthy(kops136)
+		repair, timeout := f.inject(c), cmp.Or(f.timeout, 15*time.Second).String()
 
 		// --fail-on-drain-error keeps its default, which is true (v1.36.2:cmd/kops/rolling-update_cluster.go).
 		byKops, output := c.runIntoFault(old, c.command(kops136, "rolling-update", "cluster", "--yes", "--instance-group-roles=node",
-			"--validate-count=1", "--node-interval=25s", "--validation-timeout="+f.timeout.String(), drainTimeout))
-		c.wantCause("kops", output, f.kops)
+			"--validate-count=1", "--node-interval=25s", "--validation-timeout="+timeout, drainTimeout))
+		c.wantMatches("kops", output, f.kops)
 
-		byMuster, output := c.runIntoFault(old, c.reconcile("cluster", "--interval=2s", "--join-timeout="+f.timeout.String(), drainTimeout))
+		byMuster, output := c.runIntoFault(old, c.reconcile("cluster", "--interval=2s", "--join-timeout="+timeout, drainTimeout))
 		_, message, _ := strings.Cut(output, "muster: stopped in step")
-		c.wantCause("muster", message, f.muster)
+		c.wantMatches("muster", message, f.muster)
 
 		c.figure(f.name+".drained-by-kops", "%d", byKops)
 		c.figure(f.name+".drained-by-muster", "%d", byMuster)
 		if byMuster > byKops {
 			c.Errorf("%s: Muster drained %d workers, and kOps %d", f.name, byMuster, byKops)
 		}
-		c.must(f.remove(c))
-	}
-}
-
-func (c *cluster) wantCause(tool, message, pattern string) {
-	if !regexp.MustCompile(pattern).MatchString(message) {
-		c.Errorf("the message of %s does not match %q", tool, pattern)
+		repair()
 	}
 }
 
@@ -129,7 +90,7 @@ func (c *cluster) workloadPods() map[string][]string {
 func (c *cluster) restoreWorkers(old []*vpc.Instance) {
 	api := autoscaling.NewFromConfig(c.operator)
 	groups, err := api.DescribeAutoScalingGroups(c.Context(), &autoscaling.DescribeAutoScalingGroupsInput{
-		AutoScalingGroupNames: []string{c.running(worker)[0].Group + "." + clusterName},
+		AutoScalingGroupNames: []string{c.workerGroup()},
 	})
 	c.must(err)
 	group, attached := groups.AutoScalingGroups[0], map[string]bool{}
