@@ -61,7 +61,7 @@ test-e2e: build moto e2e-programs #> real nodes on emulated clouds; E2E=PATTERN 
 	@go test -c -vet=off -tags e2e -o bin/e2e/ ./test/e2e
 	@cd test/e2e && E2E='$(E2E)' MUSTER_BIN=$(CURDIR)/bin $(CURDIR)/bin/e2e/e2e.test -test.v -test.run '^TestE2E$$'
 
-bench: build $(if $(call in,test/bench),moto) $(if $(call in,test/cluster),kubernetes kops samples)
+bench: build $(if $(call in,test/bench),moto)
 bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protokube) #> the benchmarks of docs/figures.md (root, a quiet machine)
 	$(PROGRAMS) $(TIER) -full -v -tag bench $(FOLDERS) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES)
 

@@ -55,7 +55,11 @@ type scene struct {
 	probePods   bool   // muster measures from workers, too
 }
 
-const stateStore = "s3://kops-state"
+const (
+	stateStore = "s3://kops-state"
+	// workerGroup is the one instance group of workers in the samples.
+	workerGroup = "nodes-us-east-1a"
+)
 
 // newScene loads a sample. muster runs $KOPS if it is set; else a fake is on PATH.
 func newScene(t *testing.T, sample string) *scene {
