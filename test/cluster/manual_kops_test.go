@@ -8,31 +8,29 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/cluster"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/testing/fixture"
-	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/test/manual"
 )
 
-// The run is interrupted once a node has its floating IP. TestMigrationAlongAList has the other steps.
+// The run is interrupted once it waits for a node to take its floating IP. The scenario floating-ips-1 of test/e2e has the other steps.
 func TestManualMigratesToFloatingIPs(t *testing.T) {
 	fixture.UseRealKops(t)
-	s := &realScene{scene: loadScene(t, "gossip-1.35-no-lb")}
-	s.realKops()
-	var site *listSite
-	s.standWith(func() kopstest.Environment { site = newListSite(s); return site })
+	s := newMigration(t, "gossip-1.35-no-lb")
 	r := reader{manual.NewShell(t, s.dir), s.scene}
 
 	r.linkPreviousKops()
 	// Only a release knows where its agent is, and the name of the sample's image does not tell its distribution.
 	agent := manual.Append("--cloud-init --agent-image registry.example.com/muster-agent --agent-url https://downloads.example.com/muster-agent --agent-sha256 " + strings.Repeat("0", 64))
 	run := r.Start("muster migrate --endpoints list", withoutQuestions, previousKops, agent, shortWaits)
-	run.Await("the API is served at a floating IP", func() bool { return site.floatingIP.Load() != nil })
+	run.Await("the DaemonSet that assigns floating IPs exists", func() bool {
+		_, err := s.kube.Client.AppsV1().DaemonSets(metav1.NamespaceSystem).Get(t.Context(), "muster-address", metav1.GetOptions{})
+		return err == nil
+	})
 	run.Interrupt()
-	if node := s.living(cluster.RoleControlPlane)[0]; len(node.FloatingIPs) != 1 {
-		t.Errorf("the control-plane node has the floating IPs %v, want one", node.FloatingIPs)
-	}
+	r.wantWaiting("serve", false)
 }
 
 func TestManualRehearsesFloatingIPs(t *testing.T) {
