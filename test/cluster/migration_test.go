@@ -13,7 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/testing/apitest"
 )
@@ -155,47 +154,16 @@ func (s *scene) report() (m report.Migration) {
 	return m
 }
 
-// checkReport checks the report of a completed run: how many workers and control-plane nodes were replaced, and that
-// availability was measured.
-func (s *scene) checkReport(m report.Migration, workers, members int) {
+// wantTemporaryPolicy checks whether a role has a policy of muster's.
+func (s *scene) wantTemporaryPolicy(want bool) {
 	s.Helper()
-	if m.Verdict != journal.Pass || m.Status != "done" {
-		s.Errorf("the report says %s, %s: %s", m.Verdict, m.Status, m.Why)
-	}
-	for _, step := range m.Steps {
-		if step.Status != report.StepDone {
-			s.Errorf("the report says of step %d, %s: %s", step.Number, step.ID, step.Status)
+	got := false
+	for _, r := range s.observe().Cloud.Roles {
+		for name := range r.Policies {
+			got = got || strings.HasPrefix(name, "muster-")
 		}
 	}
-	r := m.Replacements
-	if r.Workers != workers || r.ControlPlane != members || r.Total != workers+members || len(r.Nodes) != r.Total {
-		s.Errorf("the report has %+v replaced; want %d workers and %d control-plane nodes", r, workers, members)
-	}
-	seen := make(map[string]bool)
-	for _, n := range r.Nodes {
-		if seen[n.Name] {
-			s.Errorf("the report has %s replaced twice", n.Name)
-		}
-		seen[n.Name] = true
-	}
-	var wire struct {
-		Availability []struct {
-			Vantage, Path string
-			Sent, Failed  int
-			LongestGapMs  *float64
-		}
-	}
-	data, err := os.ReadFile(filepath.Join(s.dir, "report.json"))
-	if err != nil {
-		s.Fatal(err)
-	}
-	if err := json.Unmarshal(data, &wire); err != nil {
-		s.Fatal(err)
-	}
-	if len(wire.Availability) != 1 {
-		s.Fatalf("the report has %d ways to the API; want the kubeconfig's", len(wire.Availability))
-	}
-	if a := wire.Availability[0]; a.Vantage != "operator" || a.Path != "kubeconfig" || a.Sent == 0 || a.LongestGapMs == nil {
-		s.Errorf("the report says of availability: %+v", a)
+	if got != want {
+		s.Errorf("a role has the temporary policy: %v; want %v", got, want)
 	}
 }
