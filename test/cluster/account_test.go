@@ -35,13 +35,13 @@ func (s *scene) awsConfig() sdk.Config {
 }
 
 // emptyAccount is a scene with a state store, and no cluster yet.
-func emptyAccount(t *testing.T, name string) *realScene {
+func emptyAccount(t *testing.T, name string) *scene {
 	t.Helper()
 	fixture.Env(t, "KOPS")
 	if !offline.Inside() {
 		fixture.Missing(t, "network namespaces need root")
 	}
-	s := &realScene{scene: &scene{T: t, name: name, dir: t.TempDir(), aws: awstest.Start(t)}}
+	s := &scene{T: t, name: name, dir: t.TempDir(), aws: awstest.Start(t)}
 	s.environKops()
 	bucket := "kops-state"
 	if _, err := s3.NewFromConfig(s.awsConfig(), func(o *s3.Options) { o.UsePathStyle = true }).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
@@ -51,11 +51,11 @@ func emptyAccount(t *testing.T, name string) *realScene {
 }
 
 // createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups.
-func (s *realScene) createByKops(fields map[string]string) {
+func (s *scene) createByKops(fields map[string]string) {
 	s.Helper()
 	t, name := s.T, s.name
 	key := filepath.Join(t.TempDir(), "id.pub")
-	write(t, key, string(sshKey(s.scene)))
+	write(t, key, string(sshKey(s)))
 	const image = "ami-1e749f67" // one that the emulator knows
 	s.kopsBefore("create", "cluster", "--name", name, "--cloud=aws", "--zones=us-east-1a,us-east-1b", "--dns=private", "--networking=cilium",
 		"--control-plane-zones=us-east-1a", "--control-plane-count=1", "--control-plane-size=m5.large", "--node-count=4", "--node-size=m5.large",
@@ -71,5 +71,5 @@ func (s *realScene) createByKops(fields map[string]string) {
 	if s.provider, err = aws.New(t.Context(), aws.Config{Cluster: name, Backoff: 20 * time.Millisecond}); err != nil {
 		t.Fatal(err)
 	}
-	s.stand()
+	s.startWithClusterCA()
 }

@@ -3,6 +3,8 @@ package cluster
 import (
 	"regexp"
 	"strings"
+
+	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 )
 
 // standingDifference matches a resource in which a dry run finds one field to change, with or without a migration:
@@ -19,7 +21,7 @@ var change = regexp.MustCompile(`(?m)^  \S.*`)
 
 // belongsToKops checks that kOps goes on as if muster had never been there: it has nothing to
 // update or to replace, the cluster is ready for 1.37, and can be deleted.
-func (s *realScene) belongsToKops() {
+func (s *scene) belongsToKops() {
 	s.Helper()
 	s.do(0, "audit", "cluster", "--ready-for", "1.37")
 	update := s.kops("update", "cluster")
@@ -29,9 +31,9 @@ func (s *realScene) belongsToKops() {
 	if out := s.kops("rolling-update", "cluster", "--cloudonly"); !strings.Contains(out, "No rolling-update required") {
 		s.Errorf("kops rolling-update cluster finds something to do:\n%s", out)
 	}
-	s.stopPlaying()
+	s.stopNodes()
 	s.kops("delete", "cluster", "--interval=1s", "--wait=2m", "--yes")
-	if left, err := s.site.elb.DescribeTargetGroups(s.Context(), nil); err != nil || len(left.TargetGroups) > 0 {
+	if left, err := elbv2.NewFromConfig(s.awsConfig()).DescribeTargetGroups(s.Context(), nil); err != nil || len(left.TargetGroups) > 0 {
 		s.Errorf("kops delete cluster left target groups: %+v, %v", left, err)
 	}
 	if left, err := s.store.List(s.Context(), s.name); err != nil || len(left) > 0 {

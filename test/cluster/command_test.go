@@ -1,16 +1,6 @@
 package cluster
 
-import (
-	"strings"
-
-	"github.com/muster-dev/muster/internal/cluster/store"
-)
-
-// linger keeps a run at one worker while the test acts. Each of the three workers is needed for another disruption.
-const linger = "--post-drain-delay=8s"
-
-// kopsUpdateStarts matches the line that a run logs before it runs kops update cluster, and no advice that names that command.
-const kopsUpdateStarts = ` update cluster .* \(kOps .*\n`
+import "strings"
 
 // reconcile starts the command that begins or resumes a migration.
 func (s *scene) reconcile(env []string, more ...string) *command {
@@ -54,11 +44,4 @@ func (s *scene) wantExit(want int, start func() *command, texts ...string) *comm
 	}
 	s.Fatal("this machine is too slow")
 	return nil
-}
-
-func (s *scene) put(key string, data []byte) {
-	s.Helper()
-	if _, err := s.store.Put(s.Context(), key, data, store.Any); err != nil {
-		s.Fatal(err)
-	}
 }

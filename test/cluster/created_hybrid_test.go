@@ -14,6 +14,6 @@ import (
 func TestMigrationOfAClusterThatWasCreatedHybrid(t *testing.T) {
 	fixture.UseRealKops(t)
 	s := newMigration(t, "hybrid-1.36")
-	s.migrate("hybrid", cluster.None)
+	s.migrate(cluster.None)
 	s.belongsToKops()
 }

@@ -20,13 +20,13 @@ import (
 func TestMigrationByHybridWithAKopsThatFails(t *testing.T) {
 	fixture.UseRealKops(t)
 	s := newMigration(t, "gossip-1.35")
-	s.migrate("gossip-by-hybrid", cluster.Hybrid, s.kopsPanics, s.kopsIsDenied)
-	s.migrate("gossip-by-hybrid", cluster.None)
+	s.migrate(cluster.Hybrid, s.kopsPanics, s.kopsIsDenied)
+	s.migrate(cluster.None)
 	s.belongsToKops()
 }
 
 // kopsPanics: a control-plane node reports a version that kOps cannot read (v1.36.2, cmd/kops/update_cluster.go:659).
-func (s *realScene) kopsPanics() {
+func (s *scene) kopsPanics() {
 	s.Helper()
 	node := s.living(cluster.RoleControlPlane)[0].ID
 	label := func(value string) {
@@ -45,7 +45,7 @@ func (s *realScene) kopsPanics() {
 }
 
 // kopsIsDenied: kOps narrows the workers' role and may not write their template.
-func (s *realScene) kopsIsDenied() {
+func (s *scene) kopsIsDenied() {
 	s.Helper()
 	denying := startDenyingAWS(s.T, s.aws, func(call string) bool { return call == "CreateLaunchTemplateVersion" })
 	s.wantStop(func() *command { return s.reconcile(denying.environ()) },

@@ -17,16 +17,16 @@ import (
 )
 
 // eachWay has a cluster migrate directly, and another one by way of hybrid. begin returns it, and what happens on its first pass.
-func eachWay(t *testing.T, name string, begin func(*testing.T) (*realScene, func())) {
+func eachWay(t *testing.T, begin func(*testing.T) (*scene, func())) {
 	t.Run("at once", func(t *testing.T) {
 		s, mishap := begin(t)
-		s.migrate(name, cluster.None, mishap)
+		s.migrate(cluster.None, mishap)
 		s.belongsToKops()
 	})
 	t.Run("by hybrid", func(t *testing.T) {
 		s, mishap := begin(t)
-		s.migrate(name+"-by-hybrid", cluster.Hybrid, mishap)
-		s.migrate(name+"-by-hybrid", cluster.None)
+		s.migrate(cluster.Hybrid, mishap)
+		s.migrate(cluster.None)
 		s.belongsToKops()
 	})
 }
@@ -36,7 +36,7 @@ func eachWay(t *testing.T, name string, begin func(*testing.T) (*realScene, func
 func TestMigrationOfAClusterThatKops135Makes(t *testing.T) {
 	fixture.UseRealKops(t)
 	const warm, spot = "nodes-us-east-1a", "nodes-us-east-1b"
-	eachWay(t, "prod-warm-spot", func(t *testing.T) (*realScene, func()) {
+	eachWay(t, func(t *testing.T) (*scene, func()) {
 		s := emptyAccount(t, "prod.k8s.local")
 		s.createByKops(map[string]string{warm: "spec.warmPool.minSize=1", spot: "spec.maxPrice=0.10,spec.iam.profile=" + s.companyProfile()})
 		if n := len(s.group(warm).Warm()); n != 1 {
@@ -47,7 +47,7 @@ func TestMigrationOfAClusterThatKops135Makes(t *testing.T) {
 }
 
 // companyProfile makes an instance profile whose role allows what gossip needs, and which nobody may change. It returns its ARN.
-func (s *realScene) companyProfile() string {
+func (s *scene) companyProfile() string {
 	s.Helper()
 	name, ctx, api := "company", context.WithoutCancel(s.Context()), iam.NewFromConfig(s.awsConfig())
 	policy := `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Resource": "*",
@@ -70,14 +70,14 @@ func (s *realScene) companyProfile() string {
 }
 
 // spotEnds: EC2 takes all old instances of a group away while the first is being replaced. The run goes on to its hold or its end.
-func (s *realScene) spotEnds(group string) {
+func (s *scene) spotEnds(group string) {
 	s.Helper()
 	var ids []string
 	for _, i := range s.group(group).Living() {
 		ids = append(ids, i.ID)
 	}
 	c := s.runUntil(`(?m)^ +replace i-\w+ of ` + group)
-	if _, err := s.site.ec2.TerminateInstances(s.Context(), &ec2.TerminateInstancesInput{InstanceIds: ids}); err != nil {
+	if _, err := ec2.NewFromConfig(s.awsConfig()).TerminateInstances(s.Context(), &ec2.TerminateInstancesInput{InstanceIds: ids}); err != nil {
 		s.Fatal(err)
 	}
 	if code := c.wait(); code != 0 && code != 3 && !c.starved() {
@@ -87,22 +87,21 @@ func (s *realScene) spotEnds(group string) {
 
 func TestMigrationWithAClassicLoadBalancer(t *testing.T) {
 	fixture.UseRealKops(t)
-	eachWay(t, "classic", func(t *testing.T) (*realScene, func()) {
+	eachWay(t, func(t *testing.T) (*scene, func()) {
 		s := newMigration(t, "gossip-1.35-classic-lb")
 		return s, s.replaceClassic
 	})
 }
 
 // replaceClassic: the operator has the previous kOps put a network load balancer in the place of the classic one, when the
-// run asks for it, and gets in again before any control-plane node is replaced.
-func (s *realScene) replaceClassic() {
+// run asks for it.
+func (s *scene) replaceClassic() {
 	run := func() *command { return s.reconcile(nil) }
 	s.wantExit(3, run, "muster: step 1 waits for approval")
 	s.do(0, "reconcile", "release")
 	s.wantExit(3, run, "with the kOps version that last updated the cluster", "--set=spec.api.loadBalancer.class=Network")
 	s.do(0, "edit", "cluster", "--set", "spec.api.loadBalancer.class=Network", "--yes")
 	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
-	s.exportKubeconfig()
 	s.runPlan("plan.yaml")
 	if all := s.observe().Cloud.LoadBalancers; len(all) != 1 || all[0].Class != "network" {
 		s.Errorf("load balancers: %+v; want the network one alone", all)

@@ -23,7 +23,7 @@ import (
 func TestManualAuditsACluster(t *testing.T) {
 	fixture.UseRealKops(t)
 	r := newReader(t)
-	r.s.stopPlaying() // nothing has to boot
+	r.s.stopNodes() // nothing has to boot
 
 	// Gossip itself causes findings of high severity.
 	r.Want(r.Run(3, "muster audit cluster"), r.s.name)
@@ -89,7 +89,7 @@ func TestManualMigratesAFleet(t *testing.T) {
 	r.Want(r.Run(0, "muster fleet status --plan waves.yaml"), r.s.name)
 	r.Run(0, "muster fleet approve --plan waves.yaml")
 	r.wantWaiting("roll-control-plane", false)
-	r.s.stopPlaying()
+	r.s.stopNodes()
 
 	const image = "registry.example/muster-fleet"
 	r.Want(r.Run(0, "muster fleet reconcile --plan waves.yaml --via kubernetes --image registry.example/muster-fleet -o yaml"), "kind: Job", image)

@@ -19,7 +19,7 @@ import (
 func TestManualMigratesToFloatingIPs(t *testing.T) {
 	fixture.UseRealKops(t)
 	s := newMigration(t, "gossip-1.35-no-lb")
-	r := reader{manual.NewShell(t, s.dir), s.scene}
+	r := reader{manual.NewShell(t, s.dir), s}
 
 	r.linkPreviousKops()
 	// Only a release knows where its agent is, and the name of the sample's image does not tell its distribution.
@@ -75,7 +75,7 @@ func TestManualMigratesWithTerraform(t *testing.T) {
 		controlPlane = "aws_launch_template.control-plane-us-east-1a-masters-atlas-k8s-local"
 	)
 	s := newMigration(t, "gossip-1.35")
-	r := reader{manual.NewShell(t, s.dir), s.scene}
+	r := reader{manual.NewShell(t, s.dir), s}
 	r.Write("bin/terraform", fakeTerraform)
 	r.linkPreviousKops()
 	wantApplied := func(want, unwanted string) {

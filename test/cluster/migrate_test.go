@@ -21,9 +21,6 @@ import (
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
-// quickly are flags that shorten a run's pauses.
-var quickly = []string{"--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s", "--probe-interval", "100ms"}
-
 // newMigrateScene is newScene on a machine that has kOps 1.36 in PATH, and the sample's kOps in Muster's cache.
 func newMigrateScene(t *testing.T, sample string) *scene {
 	s := newScene(t, sample)

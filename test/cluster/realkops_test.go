@@ -3,7 +3,6 @@ package cluster
 import (
 	"crypto/rand"
 	"crypto/rsa"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -13,9 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/offline"
 )
-
-// askTargets is the variable with the path of a file: while it is there, the emulated AWS asks targets for their health.
-const askTargets = "MUSTER_ASK_TARGETS"
 
 // realKops makes the real kOps ready: muster runs $KOPS.
 func (s *scene) realKops() {
@@ -29,7 +25,7 @@ func (s *scene) realKops() {
 	s.kops("create", "keypair", "kubernetes-ca", "--primary")
 }
 
-// environKops sets the environment of the real kOps, and makes the emulated AWS as truthful as it can be.
+// environKops sets the environment of the real kOps.
 func (s *scene) environKops() {
 	s.Helper()
 	offline.ServeDownloads(s.T)
@@ -37,8 +33,6 @@ func (s *scene) environKops() {
 	s.Setenv("KOPS_CLUSTER_NAME", s.name)
 	s.Setenv("KOPS_FEATURE_FLAGS", "-ImageDigest") // digests of images come from registries
 	s.Setenv("HOME", s.TempDir())
-	write(s.T, os.Getenv(askTargets), "")
-	s.Cleanup(func() { os.Remove(os.Getenv(askTargets)) })
 }
 
 // kops runs the real kOps 1.36.

@@ -32,9 +32,8 @@ func TestMain(m *testing.M) {
 	if filepath.Base(os.Args[0]) == "kops" {
 		os.Exit(kopstest.Main(os.Args[1:], os.Stdout, os.Stderr))
 	}
-	if offline.Enter(); offline.Inside() {
-		os.Setenv(askTargets, filepath.Join(offline.Dir(), "ask"))
-	}
+	offline.Enter()
+	os.Setenv("MUSTER_NLB_INTERFACES", "1")
 	os.Exit(m.Run())
 }
 
@@ -42,17 +41,14 @@ func TestMain(m *testing.M) {
 // through the command line of the built muster only.
 type scene struct {
 	*testing.T
-	name     string // of the cluster
-	dir      string // the operator's working directory
-	aws      string // address of the emulator
-	kube     *apitest.ControlPlane
-	store    store.Store
-	provider *aws.Provider
-	mesh     *gossipMesh
-	booter   *kopstest.Booter
-
-	stopPlaying func() // ends what play began
-	probePods   bool   // muster measures from workers, too
+	name      string // of the cluster
+	dir       string // the operator's working directory
+	aws       string // address of the emulator
+	kube      *apitest.ControlPlane
+	store     store.Store
+	provider  *aws.Provider
+	booter    *kopstest.Booter
+	stopNodes func()
 }
 
 const (
@@ -67,8 +63,7 @@ func newScene(t *testing.T, sample string) *scene {
 	s := loadScene(t, sample)
 	s.kube = apitest.Start(t, s.name, nil)
 	s.environ()
-	s.mesh = s.startMesh()
-	s.play(nil)
+	s.startNodes()
 	return s
 }
 
@@ -91,15 +86,15 @@ func loadScene(t *testing.T, sample string) *scene {
 	return s
 }
 
-// play makes machines boot and kubelets work, until the test ends. Without a site a model of nodeup decides who joins.
-func (s *scene) play(at kopstest.Environment) {
+// startNodes makes machines boot and kubelets work, until the test ends.
+func (s *scene) startNodes() {
 	s.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed, Kubelets: s.mesh.kubelet, Environment: at}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed}
 	ctx, stop := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })
-	s.stopPlaying = func() { stop(); running.Wait() }
-	s.Cleanup(s.stopPlaying)
+	s.stopNodes = func() { stop(); running.Wait() }
+	s.Cleanup(s.stopNodes)
 	settling, cancel := context.WithTimeout(s.Context(), time.Minute)
 	defer cancel()
 	if err := s.booter.Settled(settling); err != nil {
@@ -126,15 +121,14 @@ func (s *scene) environ() {
 	s.Setenv("PATH", binaries+":"+os.Getenv("PATH"))
 }
 
+// quickly are flags that shorten a run's pauses.
+var quickly = []string{"--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s", "--probe-interval", "100ms"}
+
 // acting returns the arguments of a muster reconcile that changes the cluster.
 func (s *scene) acting(args ...string) []string {
-	probing := []string{"--probe-interval", "100ms"}
-	if s.probePods {
-		probing = []string{"--probe-image", probeImage}
-	}
 	// A run would remember the short ones that some commands add.
 	timeouts := []string{"--join-timeout", "5m", "--drain-timeout", "15m", "--apply-timeout", "2h"}
-	return slices.Concat([]string{"reconcile"}, args[:1], timeouts, args[1:], []string{"--yes", "--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s"}, probing)
+	return slices.Concat([]string{"reconcile"}, args[:1], timeouts, args[1:], []string{"--yes"}, quickly)
 }
 
 // command is a running or finished muster.

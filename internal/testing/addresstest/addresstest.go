@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net/http"
 	"net/url"
 	"strings"
@@ -20,9 +19,6 @@ import (
 
 // VPC knows which interface has which address. The zero value is ready to use; it is safe for concurrent use.
 type VPC struct {
-	// Permit is asked before an address is assigned. The text of its error is EC2's code. Nil permits all.
-	Permit func(device, addr string) error
-
 	mu     sync.Mutex        // guards what follows
 	owners map[string]string // interfaces by address
 }
@@ -30,13 +26,6 @@ type VPC struct {
 // Environ returns the variables that lead a holder to a [VPC.Instance] at a URL, and nowhere else.
 func Environ(url string) []string {
 	return []string{"AWS_EC2_METADATA_SERVICE_ENDPOINT=" + url, "AWS_ENDPOINT_URL_EC2=" + url}
-}
-
-// Delete frees an interface's addresses, as the end of its instance does.
-func (v *VPC) Delete(device string) {
-	v.mu.Lock()
-	defer v.mu.Unlock()
-	maps.DeleteFunc(v.owners, func(_, owner string) bool { return owner == device })
 }
 
 const region, session = "us-east-1", "metadata-session"
@@ -96,11 +85,6 @@ func (v *VPC) call(r *http.Request) error {
 	defer v.mu.Unlock()
 	if v.owners[addr] != "" && form.Get("AllowReassignment") != "true" {
 		return errors.New("InvalidParameterValue")
-	}
-	if v.Permit != nil {
-		if err := v.Permit(device, addr); err != nil {
-			return err
-		}
 	}
 	if v.owners == nil {
 		v.owners = map[string]string{}

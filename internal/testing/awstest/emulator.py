@@ -127,7 +127,7 @@ def alone(self, *args, known=S3Response.key_response, **kwargs):
 S3Response.key_response = alone
 
 
-QUESTION = re.compile(rb"(?:^|&)Action=(Describe|Get|List)(TargetHealth)?")
+QUESTION = re.compile(rb"(?:^|&)Action=(Describe|Get|List)")
 
 
 made = {}  # answers to changes, by the SDK's id of the call
@@ -146,17 +146,14 @@ def once(app, request):
 
 def unchanged(app):
     """Tests look at the cloud again and again: a question gets its last answer until anything else is called. S3 has no part
-    in that, and targets are asked anew."""
+    in that."""
     @Request.application
     def serve(request):
         scope = request.headers.get("Authorization", "").partition(",")[0]  # key, region and service
         body = request.get_data()
         request.environ["wsgi.input"] = io.BytesIO(body)
-        question = QUESTION.search(body)
-        if not question:
+        if not QUESTION.search(body):
             return change(once, app, request)
-        if question[2]:
-            return Response.from_app(app, request.environ, True)
         with world:
             if (scope, body) not in answered:
                 answer = Response.from_app(app, request.environ, True)

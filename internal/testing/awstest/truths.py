@@ -6,8 +6,6 @@ import base64
 import ipaddress
 import os
 import re
-import socket
-import ssl
 import threading
 from collections.abc import Callable
 
@@ -268,43 +266,12 @@ if os.environ.get("MUSTER_TRUE_HEALTH"):
         return health
 
 
-def answers(at, protocol, path):
-    """Whether a target passes a health check: any connection over TCP, a status of 200 to 399 over HTTPS (ELB guide,
-    "Health checks for Network Load Balancer target groups")."""
-    try:
-        with socket.create_connection(at, timeout=5) as connection:
-            if protocol != "HTTPS":
-                return True
-            trusting = ssl.create_default_context()
-            trusting.check_hostname, trusting.verify_mode = False, ssl.CERT_NONE
-            with trusting.wrap_socket(connection) as tls:
-                tls.sendall(f"GET {path} HTTP/1.0\r\n\r\n".encode())
-                return 200 <= int(tls.recv(64).split()[1]) < 400
-    except (OSError, ValueError, IndexError):
-        return False
-
-
-# While the file of MUSTER_ASK_TARGETS is there, a target is as healthy as it answers at its instance's address, and the load
-# balancer does not say why it is not.
-@rule(FakeTargetGroup, "health_for")
-def asked(known, self, target, ec2_backend):
-    health = known(self, target, ec2_backend)
-    if health.status != "healthy" or not os.path.exists(os.environ.get("MUSTER_ASK_TARGETS", "")):
-        return health
-    at = (ec2_backend.get_instance_by_id(target["Id"]).private_ip, int(target.get("Port") or self.port))
-    if answers(at, str(self.health_check_protocol), self.health_check_path):
-        return health
-    return FakeHealthStatus(health.instance_id, health.port, health.health_check_port, "unhealthy",
-                            "Target.FailedHealthChecks", "Health checks failed")
-
-
 # A network load balancer has an interface in each of its subnets (ELB guide, "Network Load Balancers", IP addresses). Tests
-# that build their own load balancers bring these along, so only while targets are asked, or with MUSTER_NLB_INTERFACES.
+# that build their own load balancers bring these along, so only with MUSTER_NLB_INTERFACES.
 @rule(moto.elbv2.models.ELBv2Backend, "create_load_balancer")
 def with_interfaces(known, self, *args, **kwargs):
     balancer = known(self, *args, **kwargs)
-    wanted = os.environ.get("MUSTER_NLB_INTERFACES") or os.path.exists(os.environ.get("MUSTER_ASK_TARGETS", ""))
-    if balancer.type == "network" and wanted:
+    if balancer.type == "network" and os.environ.get("MUSTER_NLB_INTERFACES"):
         for subnet in balancer.subnets:
             self.ec2_backend.create_network_interface(subnet.id, str(ipaddress.ip_network(subnet.cidr_block)[250]),
                                                       description=f"ELB net/{balancer.name}/{balancer.arn.rsplit('/', 1)[1]}")

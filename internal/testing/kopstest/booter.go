@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -38,9 +37,6 @@ type Booter struct {
 	Provider cloud.Provider
 	// Kube is the API that nodes register with, package kubetest's or a real one.
 	Kube typed.Client
-	// Kubelets is where the kubelets of all nodes listen, for what the API asks of
-	// them. The zero value: nowhere.
-	Kubelets netip.AddrPort
 	// Every is the pause between two observations. 0: half a second.
 	Every time.Duration
 	// Environment plays machines and the network between them in more detail. If nil, a model
@@ -53,7 +49,7 @@ type Booter struct {
 
 	mu           sync.Mutex // guards what follows
 	nodes        int
-	births       int // nodes that joined since the first observation
+	joined       int // nodes that joined since the first observation
 	observations int
 	lastErr      error // of the last observation
 }
@@ -75,11 +71,11 @@ type NodeEditor interface {
 // Run boots machines until ctx ends. What cannot be seen is looked at again.
 func (b *Booter) Run(ctx context.Context) {
 	for {
-		nodes, births, err := b.observe(ctx)
+		nodes, joined, err := b.observe(ctx)
 		b.mu.Lock()
 		if b.lastErr = err; err == nil {
 			if b.nodes = nodes; b.observations > 0 {
-				b.births += births
+				b.joined += joined
 			}
 			b.observations++
 		}
@@ -124,11 +120,18 @@ func (b *Booter) Settled(ctx context.Context) error {
 	}
 }
 
+// Joined returns how many nodes have joined since the first ones.
+func (b *Booter) Joined() int {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.joined
+}
+
 // String says how many nodes there are, for messages of tests.
 func (b *Booter) String() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	text := fmt.Sprintf("%d nodes, %d of them born meanwhile", b.nodes, b.births)
+	text := fmt.Sprintf("%d nodes, %d of them joined meanwhile", b.nodes, b.joined)
 	if b.lastErr != nil {
 		text += "; the last look: " + b.lastErr.Error()
 	}
@@ -144,7 +147,7 @@ type place struct {
 
 // observe does once what machines do: it boots those that would join, and lets each
 // node's kubelet work.
-func (b *Booter) observe(ctx context.Context) (nodes, births int, err error) {
+func (b *Booter) observe(ctx context.Context) (nodes, joined int, err error) {
 	seen, err := observe.ReadStore(ctx, b.Store, b.Cluster)
 	if err != nil {
 		return 0, 0, err
@@ -189,7 +192,7 @@ func (b *Booter) observe(ctx context.Context) (nodes, births int, err error) {
 				if at.node, err = b.join(ctx, seen, g, i, config); err != nil {
 					return 0, 0, fmt.Errorf("boot %s: %w", i.ID, err)
 				}
-				births++
+				joined++
 			}
 			there[i.ID] = at
 		}
@@ -201,7 +204,7 @@ func (b *Booter) observe(ctx context.Context) (nodes, births int, err error) {
 			}
 		}
 	}
-	return len(there), births, errors.Join(b.kubelets(ctx, seen.Cloud, there, booted), b.prune(ctx, seen, there))
+	return len(there), joined, errors.Join(b.kubelets(ctx, seen.Cloud, there, booted), b.prune(ctx, seen, there))
 }
 
 // gossipAnnotation marks the Node of a control-plane instance that runs protokube.
@@ -249,10 +252,6 @@ func (b *Booter) join(ctx context.Context, seen *observe.Cluster, g cloud.Group,
 	node.Labels = config.Kubelet.NodeLabels
 	if g.Role == cluster.RoleControlPlane && (config.Gossip || i.Generation != cloud.GenerationNew) {
 		node.Annotations = map[string]string{gossipAnnotation: "true"}
-	}
-	if b.Kubelets.IsValid() {
-		node.Status.Addresses = []corev1.NodeAddress{{Type: corev1.NodeInternalIP, Address: b.Kubelets.Addr().String()}}
-		node.Status.DaemonEndpoints.KubeletEndpoint.Port = int32(b.Kubelets.Port())
 	}
 	if editor, ok := b.Environment.(NodeEditor); ok {
 		editor.EditNode(&node)

@@ -14,8 +14,8 @@ import (
 	"syscall"
 )
 
-// dirVariable tells the test binary that it runs in the namespace.
-const dirVariable = "MUSTER_TEST_OFFLINE"
+// insideVariable tells the test binary that it runs in the namespace.
+const insideVariable = "MUSTER_TEST_OFFLINE"
 
 // In the namespace, the addresses of these networks are local, so that tests can serve there.
 const (
@@ -25,10 +25,7 @@ const (
 )
 
 // Inside reports whether this process runs in the namespace.
-func Inside() bool { return Dir() != "" }
-
-// Dir returns a directory that is removed with the namespace.
-func Dir() string { return os.Getenv(dirVariable) }
+func Inside() bool { return os.Getenv(insideVariable) != "" }
 
 // Enter runs the test binary again in the namespace, and exits with its exit code. It returns in that second process, and
 // without root. TestMain calls it.
@@ -67,7 +64,7 @@ func run() error {
 	}
 	setup += ` && exec "$0" "$@"`
 	cmd := exec.Command("/bin/sh", append([]string{"-c", setup, self}, os.Args[1:]...)...)
-	cmd.Env = append(os.Environ(), dirVariable+"="+dir)
+	cmd.Env = append(os.Environ(), insideVariable+"=yes")
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: syscall.CLONE_NEWNET | syscall.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	return cmd.Run()

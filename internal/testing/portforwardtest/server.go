@@ -112,14 +112,6 @@ func (s *Server) dial(port string) (net.Conn, error) {
 	return net.Dial("tcp", net.JoinHostPort("127.0.0.1", port))
 }
 
-// Forward handles a port-forward request like an API server or a kubelet, and returns when the forward ends. dial connects,
-// by TCP, to the requested port of the pod.
-func Forward(w http.ResponseWriter, r *http.Request, dial func(port string) (net.Conn, error)) {
-	if tunnel, streams := accept(w, r, true); tunnel != nil {
-		serve(tunnel, streams, dial)
-	}
-}
-
 // accept opens the requested tunnel: SPDY, plain or over a WebSocket. If it returns none, it has responded with an error.
 func accept(w http.ResponseWriter, r *http.Request, webSockets bool) (httpstream.Connection, <-chan httpstream.Stream) {
 	streams := make(chan httpstream.Stream, 2)
