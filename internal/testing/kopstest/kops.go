@@ -34,9 +34,6 @@
 //     None as well.
 //   - Without --yes it changes nothing, and prints a preview.
 //   - Everything is in place when it ends, and running it again changes nothing.
-//
-// MUSTER_KOPS_FAIL=half makes an update exit 1 between the role and the templates,
-// after it has printed a secret as kOps does when it shows differences.
 package kopstest
 
 import (
@@ -83,8 +80,6 @@ type Kops struct {
 	Store   store.Store
 	// Open leads to a cluster's cloud.
 	Open func(ctx context.Context, cluster string) (Site, error)
-	// Half makes an update fail between the role and the templates.
-	Half bool
 }
 
 // Main is the fake's main function: arguments without the program's name, and
@@ -92,7 +87,7 @@ type Kops struct {
 func Main(args []string, stdout, stderr io.Writer) int {
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Minute)
 	defer cancel()
-	k := Kops{Version: cmp.Or(os.Getenv("MUSTER_KOPS_VERSION"), "1.36.2"), Open: openAWS, Half: os.Getenv("MUSTER_KOPS_FAIL") == "half"}
+	k := Kops{Version: cmp.Or(os.Getenv("MUSTER_KOPS_VERSION"), "1.36.2"), Open: openAWS}
 	var err error
 	if len(args) == 0 || args[0] != "version" {
 		k.Store, err = open.Store(ctx, os.Getenv("KOPS_STATE_STORE"), open.Config{Getenv: os.Getenv})
@@ -255,10 +250,6 @@ func (k *run) update(ctx context.Context, roles string, keepRole bool) error {
 	}
 	if err := k.addons(ctx); err != nil {
 		return err
-	}
-	if k.Half {
-		fmt.Fprintln(k.out, "  UserData:  export S3_SECRET_ACCESS_KEY=kept-from-everybody")
-		return errors.New("error running tasks: deadline exceeded executing task LaunchTemplate")
 	}
 	for _, g := range k.seen.Groups {
 		if (g.Role == cluster.RoleNode || g.Role == cluster.RoleControlPlane) && isChosen(g.Role, roles) {

@@ -28,7 +28,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
@@ -497,7 +496,7 @@ func TestALargeGroupIsNeitherSlowToBeginNorToCleanUp(t *testing.T) {
 			t.Fatal(err)
 		}
 		began := time.Now()
-		e := s.executor(s.problem(), func(c *kopsexec.Config) {
+		roller := s.newRoller(plan.StepRollWorkers, func(c *kopsexec.Config) {
 			c.Kube, c.Poll = limited, 20*time.Second
 			spyOn(func(call, _ string) {
 				if call == "detach" && time.Since(began) > time.Second {
@@ -505,11 +504,6 @@ func TestALargeGroupIsNeitherSlowToBeginNorToCleanUp(t *testing.T) {
 				}
 			})(c)
 		})
-		actions, err := e.Actions(t.Context(), rollWorkers)
-		if err != nil {
-			t.Fatal(err)
-		}
-		roller := actions[0].Roll.New(&follower{outcome: &outcome{}}, roll.Journal{Original: map[string]bool{}})
 		if err := roller.Run(t.Context()); err == nil || !strings.Contains(err.Error(), "has not registered") {
 			t.Fatal(err)
 		}
@@ -525,5 +519,3 @@ func TestALargeGroupIsNeitherSlowToBeginNorToCleanUp(t *testing.T) {
 		}
 	})
 }
-
-var canary, rollWorkers = plan.Planned{ID: "canary"}, plan.Planned{ID: "roll-workers"}

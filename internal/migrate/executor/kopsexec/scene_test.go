@@ -5,8 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/netip"
-	"os"
-	"path/filepath"
 	"strings"
 	"sync"
 	"testing"
@@ -15,9 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
@@ -35,15 +31,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// The test binary acts as the fake kops when it is invoked under that name.
-func TestMain(m *testing.M) {
-	if filepath.Base(os.Args[0]) == "kops" {
-		os.Exit(kopstest.Main(os.Args[1:], os.Stdout, os.Stderr))
-	}
-	os.Exit(m.Run())
-}
-
-// scene is a cluster in an emulated AWS, with a Kubernetes API, machines that boot and a fake kops.
+// scene is a cluster in a fake cloud, with a Kubernetes API, machines that boot and a fake kops.
 type scene struct {
 	t          *testing.T
 	name       string
@@ -55,58 +43,18 @@ type scene struct {
 	booter     *kopstest.Booter
 	stopBooter func()
 	mesh       *fakeMesh
-	kops       string                             // the binary; empty where it is not a process
 	create     bool                               // plans may ask for a load balancer
 	toKops     kops.Release                       // of plans to None
 	find       func(version string) *kopsbin.Kops // one of a release
 	list       floatingip.Config
 	roles      *roleKeeper   // in front of kube; nil where no roles are written
-	poll       time.Duration // of executors; 0 means 250 ms, the time that one observation of the emulator takes
+	poll       time.Duration // of executors; 0 means 250 ms
 }
 
 // cloudOperator changes a cloud.
 type cloudOperator interface {
 	step.Machines
 	step.Infrastructure
-}
-
-func newScene(t *testing.T, name, state string) *scene {
-	t.Helper()
-	s := &scene{t: t, name: name, state: state, kube: kubetest.Start(t), mesh: &fakeMesh{}}
-	var err error
-	must := func() {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	s.store, err = open.Store(t.Context(), state, open.Config{Getenv: os.Getenv})
-	must()
-	c := aws.Config{Cluster: name, Backoff: 20 * time.Millisecond}
-	s.provider, err = aws.New(t.Context(), c)
-	must()
-	s.operator, err = aws.NewOperator(t.Context(), c)
-	must()
-	self, err := os.Executable()
-	must()
-	s.kops = filepath.Join(t.TempDir(), "kops")
-	err = os.Symlink(self, s.kops)
-	must()
-	before := filepath.Join(filepath.Dir(s.kops), "kops-before")
-	err = os.WriteFile(before, []byte("#!/bin/sh\nMUSTER_KOPS_VERSION=1.35.2 exec "+s.kops+" \"$@\"\n"), 0o700)
-	must()
-	s.find = func(version string) *kopsbin.Kops {
-		k, err := kopsbin.Find(t.Context(), s.kops, state, kops.MigrationRelease)
-		if version != "1.36.2" {
-			k, err = kopsbin.FindForRollback(t.Context(), before, state, plan.Problem{}, nil, version)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		return k
-	}
-	s.boot(0)
-	return s
 }
 
 // boot starts the machines.
