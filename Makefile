@@ -6,6 +6,9 @@ MAKEFLAGS += --no-print-directory
 export CGO_ENABLED := 0
 export GOFLAGS := $(strip $(filter-out -trimpath,$(shell go env GOFLAGS)) -trimpath)
 
+# Saves up to a third of the CPU time of the compiler, the linter and tests that only compute. Other tests measure the memory of what they start.
+LESSGC := GOGC=400 GOMEMLIMIT=4GiB
+
 # Without a VERSION, binaries report the commit that they were built from.
 VERSION ?=
 GOFLAGS_BUILD = -ldflags='-s -w$(if $(VERSION), -X github.com/muster-dev/muster/internal/node/daemon.version=v$(VERSION:v%=%))'
@@ -19,7 +22,7 @@ help: ## show this list
 	@awk -F ':.*## ' '/^[a-z0-9-]+:.*## /{printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 build: ## build muster, muster-peer and muster-agent into bin/
-	go build $(GOFLAGS_BUILD) -o bin/ ./cmd/...
+	$(LESSGC) go build $(GOFLAGS_BUILD) -o bin/ ./cmd/...
 
 demo: ## rehearse the migration of an example cluster on this machine
 	go build -tags demo $(GOFLAGS_BUILD) -o bin/demo/ ./cmd/...
@@ -27,7 +30,7 @@ demo: ## rehearse the migration of an example cluster on this machine
 
 lint: ## run gofmt and golangci-lint, which includes go vet
 	@test -z "$$(gofmt -l cmd internal packaging test)" || { gofmt -l cmd internal packaging test; echo 'gofmt: run gofmt -w on these'; exit 1; }
-	go tool -modfile=tools/go.mod golangci-lint run
+	$(LESSGC) go tool -modfile=tools/go.mod golangci-lint run
 	cd test/browser && go vet ./...
 
 lint-scripts: ## run shellcheck, pyflakes3 and actionlint

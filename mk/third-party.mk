@@ -14,7 +14,7 @@ bin/kubelet: test/cluster/kubernetes/go.mod
 	rm -rf bin/_conda
 
 bin/etcd: test/cluster/etcd/go.mod
-	cd $(<D) && go build -ldflags='-s -w' -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
+	cd $(<D) && $(LESSGC) go build -ldflags='-s -w' -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
 
 TOFU := 1.11.5
 TOFUAWS := 6.46.0
@@ -37,7 +37,7 @@ kops: bin/kops-1.35 bin/kops-1.36
 # kOps waits for its cloud, so optimizing it would only make the build longer. Without the tags, which kOps's own build has,
 # protokube and dns-controller cannot use weave gossip.
 KOPSTAGS := -tags=peer_name_alternative,peer_name_hash
-KOPSBUILD := go build $(KOPSTAGS) -gcflags='all=-N -l -dwarf=false' -gcflags=std= -ldflags='-s -w'
+KOPSBUILD := $(LESSGC) go build $(KOPSTAGS) -gcflags='all=-N -l -dwarf=false' -gcflags=std= -ldflags='-s -w'
 bin/kops-%: test/cluster/kops-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ k8s.io/kops/cmd/kops
 

@@ -9,8 +9,6 @@ in = $(filter $1 all,$(or $(IN),all))
 in-full = $(and $(FULL),$(call in,$1))
 # FIGURES keeps the lines that tests print, and drops those in which go test -v names each test.
 FIGURES := grep --line-buffered -vE '^=== |^ *--- PASS'
-# Saves a quarter of the CPU time of tests that only compute. Others measure the memory of what they start.
-LESSGC := GOGC=400
 # Where tests find other projects' programs.
 PROGRAMS = ETCD=$(CURDIR)/bin/etcd KUBE_APISERVER=$(CURDIR)/bin/kube-apiserver KUBE_CONTROLLER_MANAGER=$(CURDIR)/bin/kube-controller-manager \
   KOPS_BINARIES=$(CURDIR)/bin KOPS_CHANNEL=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable \
