@@ -17,7 +17,7 @@ var killPoints = []*regexp.Regexp{
 	regexp.MustCompile(`Tasks: [7-9]\d done`),
 	regexp.MustCompile(`detaching i-`),
 	regexp.MustCompile(`evicted \S+/`),
-	regexp.MustCompile(`stays out of the load balancer while it boots`),
+	regexp.MustCompile(`gets no traffic while it boots`),
 	regexp.MustCompile(`terminating i-\w+: it was drained`),
 }
 

@@ -25,7 +25,7 @@ type Successor struct {
 	// ID is empty if the group has launched no instance. Why is then the cloud's reason, if it gives one.
 	ID  string `json:"id,omitempty"`
 	Why string `json:"why,omitempty"`
-	// State is the instance's, and Health that of its target in the API's load balancer.
+	// State is the instance's, and Health that of its target in the API's load balancer, if there is one.
 	State  string `json:"state,omitempty"`
 	Health string `json:"health,omitempty"`
 	// Console is the end of its console output.
@@ -42,7 +42,10 @@ func (s Successor) String() string {
 	if s.ID == "" {
 		return fmt.Sprintf("%s has no instance: %s", s.Group, cmp.Or(s.Why, "none has been launched yet"))
 	}
-	text := fmt.Sprintf("%s of %s is %s; target health: %s", s.ID, s.Group, s.State, s.Health)
+	text := fmt.Sprintf("%s of %s is %s", s.ID, s.Group, s.State)
+	if s.Health != "" {
+		text += "; target health: " + s.Health
+	}
 	if s.Health == "healthy" {
 		text += ", which shows only an open port"
 	}

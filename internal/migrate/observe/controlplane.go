@@ -31,7 +31,7 @@ const (
 // DescribeControlPlane describes each running instance of the control plane, and each group that has none. It does not need the API.
 // d may be nil.
 func (c *Cluster) DescribeControlPlane(ctx context.Context, d Diagnostics) (all []journal.Successor) {
-	lb, _ := c.Cloud.APIBalancer()
+	lb, balanced := c.Cloud.APIBalancer()
 	listener, _ := lb.Listener(kops.APIPort)
 	for _, g := range c.Cloud.Groups {
 		if g.Role != cluster.RoleControlPlane {
@@ -41,9 +41,11 @@ func (c *Cluster) DescribeControlPlane(ctx context.Context, d Diagnostics) (all 
 			all = append(all, journal.Successor{Group: g.Name, Why: launchFailure(ctx, d, g.ID)})
 		}
 		for _, i := range g.Living() {
-			s := journal.Successor{Group: g.Name, ID: i.ID, State: i.State, Health: "not registered", Console: console(ctx, d, i.ID)}
+			s := journal.Successor{Group: g.Name, ID: i.ID, State: i.State, Console: console(ctx, d, i.ID)}
 			if t, ok := lists.Find(listener.Targets, func(t cloud.Target) bool { return t.ID == i.ID || t.ID == i.Name }); ok {
 				s.Health = string(t.Health)
+			} else if balanced {
+				s.Health = "not registered"
 			}
 			all = append(all, s)
 		}

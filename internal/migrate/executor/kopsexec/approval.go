@@ -6,13 +6,15 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
-// AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups, and what
-// is known about the successors.
+// AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups, what
+// is known about the successors, and an address of the API that outlasts the nodes.
 func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []string) {
 	if s.ID.Replaces() != cluster.RoleControlPlane {
 		return nil
@@ -23,6 +25,10 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	}
 	if !s.Reverts && e.env.OldKops == nil && e.env.Problem.LaunchesSuccessorFirst() {
 		lines = append(lines, "have your previous kOps at hand: if the API does not come back, a rollback needs it (--kops-before)")
+	}
+	if addrs, err := floatingip.Addresses(ctx, e.env); err == nil && len(addrs) > 0 {
+		lines = append(lines, fmt.Sprintf("if your kubeconfig names a node, set its server to https://%s and its tls-server-name to %s, and restart Muster",
+			addrs[0], kops.APIInternalPrefix+e.env.Problem.Cluster))
 	}
 	lines = append(lines, e.describeBackups(ctx, seen, s)...)
 	if !e.env.OnAWS() {

@@ -108,6 +108,21 @@ func (s *scene) planList() plan.File {
 	return f
 }
 
+func TestWithoutALoadBalancerMusterNamesAFloatingIPAndNoTargets(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := listScene(t)
+		f := s.planList()
+		s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepServe))}, nil)
+		advice := strings.Join(s.executor(f, nil).AdviseApproval(t.Context(), plan.Planned{ID: plan.StepRollControlPlane}), "\n")
+		if want := "server to https://10.9.97.254 and its tls-server-name to api.internal.lyra.k8s.local"; !strings.Contains(advice, want) {
+			t.Errorf("the approval of the control plane lacks %q:\n%s", want, advice)
+		}
+		if got := s.see().DescribeControlPlane(t.Context(), nil)[0].String(); !strings.HasSuffix(got, " is running") {
+			t.Errorf("an outage would show: %s", got)
+		}
+	})
+}
+
 func TestAClusterGoesAlongAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, h := listScene(t)

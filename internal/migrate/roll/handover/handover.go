@@ -180,7 +180,7 @@ func (h *Handover) followLaunch(ctx context.Context, old, earlierFailure string)
 		}
 		return err
 	case h.successor.ID == "":
-		h.Log("launched " + successor.ID + "; it stays out of the load balancer while it boots")
+		h.Log("launched " + successor.ID + "; it gets no traffic while it boots")
 	}
 	h.successor = successor
 	return h.Cloud.StopTraffic(ctx, successor.ID)
