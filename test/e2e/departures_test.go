@@ -66,7 +66,7 @@ func (c *cluster) installKops(kops string) {
 }
 
 // favorMeasuredRequests runs first what makes and answers the requests whose time is judged. Instances have processors of their own, but here
-// a node that boots would hold up the API servers of the others.
+// a node that boots would hold up the API servers of the others, the emulated cloud and the operator's commands.
 func favorMeasuredRequests(ctx context.Context) error {
 	return sandbox.Favor(ctx, "node-probe", "kube-apiserver", "etcd")
 }

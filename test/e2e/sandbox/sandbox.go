@@ -91,6 +91,7 @@ func Run(cmd *exec.Cmd) (err error) {
 	cmd.SysProcAttr = &syscall.SysProcAttr{
 		Cloneflags:  unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWPID,
 		UseCgroupFD: true, CgroupFD: int(dir.Fd()),
+		Setsid: true, // for [Favor]; after Ctrl-C, the janitor ends it
 	}
 	return cmd.Run()
 }
