@@ -30,8 +30,10 @@ func compareWithKops(c *cluster) {
 	for _, i := range old {
 		c.patchNode(i, object{"metadata": object{"labels": object{"e2e/old": "true"}}})
 	}
-	for _, f := range rollFaults {
-		c.awaitHealthy(kops136)
+	for n, f := range rollFaults {
+		if n > 0 { // before that, an add-on may wait for Muster to finish its rollout
+			c.awaitHealthy(kops136)
+		}
 		repair, timeout := f.inject(c), cmp.Or(f.timeout, 15*time.Second).String()
 
 		// --fail-on-drain-error keeps its default, which is true (v1.36.2:cmd/kops/rolling-update_cluster.go).
