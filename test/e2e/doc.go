@@ -60,7 +60,7 @@
 //   - hybrid: gossip to hybrid, then to None.
 //   - rollback-canary, rollback-middle: a rollback after the first worker is replaced, or all of them.
 //   - killed: the run is killed in the middle of each update and each replacement, and continued.
-//   - floating-ips, floating-ips-rollback: a cluster without a load balancer migrates with --endpoints list, or rolls back as default does.
+//   - floating-ips: a cluster without a load balancer migrates with --endpoints list, and then loses a worker and its control-plane node.
 //   - blockers: two blockers are refused with nothing changed, and fixed by the printed commands; then gossip to None.
 //   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.
 //   - sweep: after a step, workers reboot, one is added, and a control-plane instance is terminated. E2E_SWEEP selects the steps: all,

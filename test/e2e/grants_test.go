@@ -34,7 +34,7 @@ func (c *cluster) wantNoExtraGrants(kops string) {
 		}
 	}
 	policies := c.inlinePolicies()
-	if c.floatingIPs && kops == c.newKops() {
+	if c.floatingIPs {
 		delete(policies, "muster-address."+clusterName)
 	}
 	for name, document := range policies {

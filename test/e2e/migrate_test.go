@@ -66,7 +66,7 @@ func (c *cluster) reconcile(args ...string) *exec.Cmd {
 	if c.usesTerraform {
 		args = append(args, "--terraform", openTofu, "--target-dir", terraformDir)
 	}
-	if c.floatingIPs && args[0] == "cluster" {
+	if c.floatingIPs {
 		args = append(args, c.agentFlags()...)
 	}
 	return c.command(muster, slices.Concat([]string{"reconcile"}, args, []string{"--yes", "--kops", c.newKops()}, checkFlags())...)

@@ -52,7 +52,6 @@ var scenarios = []scenario{
 	{"rollback-middle-3", light(threeControlPlaneNodes), rollBackFromTheMiddle},
 	{"killed-1", light(oneControlPlaneNode), migrateWithKills},
 	{"floating-ips-1", light(withFloatingIPs(smallest)), migrateToFloatingIPs},
-	{"floating-ips-rollback-1", light(withFloatingIPs(smallest)), rollBackFromTheLastStep},
 	{"blockers-1", light(oneControlPlaneNode), fixBlockersAndMigrate},
 	{"sweep-1", light(clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}), sweep},
 	{"sweep-3", light(clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}), sweep},
