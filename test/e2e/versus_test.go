@@ -97,7 +97,12 @@ func (c *cluster) restoreWorkers(old []*vpc.Instance) {
 	c.must(err)
 	group, attached := groups.AutoScalingGroups[0], map[string]bool{}
 	for _, i := range group.Instances {
-		attached[*i.InstanceId] = true
+		if i.LifecycleState == "InService" { // terminating another one again would shrink the group twice
+			attached[*i.InstanceId] = true
+		}
+	}
+	if got := int(*group.DesiredCapacity); got < len(old) {
+		c.Fatalf("the group was left with a desired capacity of %d, for %d workers", got, len(old))
 	}
 	for _, i := range old {
 		c.patchNode(i, object{"spec": object{"unschedulable": nil, "taints": nil}, "metadata": object{"labels": object{corev1.LabelNodeExcludeBalancers: nil}}})
