@@ -58,7 +58,7 @@ var rollFaults = []rollFault{
 		kops: `machine "i-\w+" has not yet joined`, muster: `i-\w+ has not registered`,
 	},
 	{
-		name: "crashing-cni", inject: deployFault("crashing-cni", "/apis/apps/v1/namespaces/kube-system/daemonsets/crashing-cni"), timeout: time.Minute,
+		name: "crashing-cni", inject: deployFault("crashing-cni", "/apis/apps/v1/namespaces/kube-system/daemonsets/crashing-cni"), timeout: workerRecovery,
 		kops: `system-node-critical pod "crashing-cni-\w+" is not ready`, muster: `kube-system/crashing-cni-\w+`,
 	},
 	{
