@@ -66,7 +66,7 @@ func (c *cluster) startCloud() {
 	site, rootFS := aws.Site(ca.PEM()), bin("e2e", "_rootfs")
 	layers := c.registerImages(site, rootFS)
 	c.mirror = mirror.New(mirror.Config{
-		Bin: bin(), RootFS: rootFS, Etcd: os.Getenv("E2E_ETCD"), FakeCilium: c.fakeCilium,
+		Bin: bin(), RootFS: rootFS, Etcd: os.Getenv("E2E_ETCD"), FakeCilium: c.fakeCilium, Shared: machine.SharedDir, SharedMount: machine.SharedMount,
 		Env: []string{site.MetadataVariable()}, Files: map[string]string{machine.CABundle: string(ca.PEM())},
 	})
 	var certificates sync.Map

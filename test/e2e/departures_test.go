@@ -72,4 +72,5 @@ func favorMeasuredRequests(ctx context.Context) error {
 }
 
 // Two departures are not in the spec, because a machine's cgroup may have no controllers: the kubelet creates no cgroups for QoS
-// classes (machine/image.go), and containers have no limits (fake/runc.go).
+// classes (machine/image.go), and containers have no limits (fake/runc.go). Pulls are also quicker than on a real node, because
+// images share their large files (mirror/shared.go).

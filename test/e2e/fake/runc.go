@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"syscall"
+
+	"github.com/muster-dev/muster/test/e2e/machine"
 )
 
 // realRunc is where a machine has Debian's runc. nodeup overwrites /usr/sbin/runc with what it downloads, which is this program.
@@ -23,7 +25,7 @@ func runRunc(args []string) error {
 		var err error
 		switch args[i-1] {
 		case "--bundle":
-			err = editJSON(filepath.Join(args[i], "config.json"), restrictContainer)
+			err = editJSON(filepath.Join(args[i], "config.json"), restrictContainer, mountSharedFiles)
 		case "--process":
 			err = editJSON(args[i], restrictProcess)
 		}
@@ -55,7 +57,14 @@ func restrictProcess(process object) {
 	}
 }
 
-func editJSON(file string, edit func(object)) error {
+// mountSharedFiles adds the directory that the images' links lead to; see mirror/shared.go.
+func mountSharedFiles(config object) {
+	config["mounts"] = append(config["mounts"].([]any), object{
+		"type": "bind", "source": machine.SharedMount, "destination": machine.SharedMount, "options": []string{"bind", "ro"},
+	})
+}
+
+func editJSON(file string, edits ...func(object)) error {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return err
@@ -66,7 +75,9 @@ func editJSON(file string, edit func(object)) error {
 	if err := decoder.Decode(&document); err != nil {
 		return err
 	}
-	edit(document)
+	for _, edit := range edits {
+		edit(document)
+	}
 	if data, err = json.Marshal(document); err != nil {
 		return err
 	}

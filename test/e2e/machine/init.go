@@ -112,6 +112,8 @@ func (s *steps) mountDisk(c Config) {
 		s.mkdir(filepath.Join(c.memoryDir(), name))
 		s.bind(filepath.Join(c.memoryDir(), name), "var/lib/"+name)
 	}
+	s.mkdir(SharedDir)
+	s.bind(SharedDir, "."+SharedMount)
 	for target, source := range c.Volumes {
 		s.bind(source, filepath.Join(".", target))
 	}

@@ -40,6 +40,12 @@ type Config struct {
 	Pods       netip.Prefix // is routed to the machine; may be zero
 }
 
+// Every machine has SharedDir at SharedMount.
+const (
+	SharedDir   = sandbox.Dir + "/shared"
+	SharedMount = "/.shared"
+)
+
 // ShutdownTimeout is how long systemd may take to stop before the power is cut.
 const ShutdownTimeout = 20 * time.Second
 

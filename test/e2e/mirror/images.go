@@ -89,7 +89,7 @@ func (m *Mirror) etcdManagerImage(tag string) image {
 
 // etcdImage is empty for a version that was not built. etcd-manager's pod mounts one image for each minor version, and starts only one.
 func (m *Mirror) etcdImage(tag string) image {
-	i := image{archive: archive{dirs: []string{"/usr/local/bin"}}}
+	i := image{archive: archive{dirs: []string{"/usr/local/bin"}, links: map[string]string{}}}
 	etcd := filepath.Join(cmp.Or(m.Etcd, m.e2e("")), "etcd-"+tag)
 	if _, err := os.Stat(etcd); err == nil {
 		i.copies = map[string]string{"/usr/local/bin/etcd": etcd}

@@ -24,6 +24,8 @@ type Config struct {
 	Etcd string
 	// FakeCilium puts the fake into Cilium's images.
 	FakeCilium bool
+	// Shared is a directory for the images' large files. Every container must have it at SharedMount.
+	Shared, SharedMount string
 	// Env and Files, by path, are added to every image.
 	Env   []string
 	Files map[string]string
@@ -34,6 +36,7 @@ type Mirror struct {
 	Config
 	blobs   sync.Map // name -> func() (*blob, error)
 	digests sync.Map // digest -> *blob, of the images that were asked for
+	shared  sync.Map // file -> func() error, which copies it to Shared once
 	// missing and empty hold the files and images, as NAME:TAG, that are not found, and that have no program.
 	missing, empty sync.Map
 }

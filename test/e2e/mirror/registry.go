@@ -79,6 +79,9 @@ func (m *Mirror) publish(name string, i image) (manifest descriptor, err error) 
 	layer := m.baseLayer()
 	layer.addLibraries(m.RootFS, nil)
 	i.addLibraries(m.RootFS, i.libraries)
+	if err := m.shareLargeFiles(i.archive); err != nil {
+		return descriptor{}, err
+	}
 	base, own := add("base", "layer.v1.tar", layer.write), add(name+" layer", "layer.v1.tar", i.write)
 	config := add(name+" config", "config.v1+json", encode(object{
 		"architecture": "amd64", "os": "linux",
