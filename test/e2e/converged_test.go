@@ -21,7 +21,7 @@ func (c *cluster) wantConverged(kops string) {
 	newWorker := func() error { return c.replaceWorker(kops) }
 	if c.aws != nil {
 		c.wantNoExtraGrants(kops)
-		newWorker = c.addWorker
+		newWorker = func() error { return c.addWorker(bootTimeout) }
 	}
 	if err := newWorker(); err != nil {
 		c.Errorf("a new worker: %v", err)

@@ -16,7 +16,7 @@ import (
 	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
-// How long a node may take to work again. An undisturbed worker joins in a quarter of a minute, a control-plane node in one.
+// How long a node may take to work again. In a light cluster, an undisturbed worker joins in under a minute.
 const (
 	workerRecovery       = 3 * time.Minute
 	controlPlaneRecovery = 6 * time.Minute
@@ -55,7 +55,7 @@ func (c *cluster) injectFaults() (outcomes []outcome) {
 			try("slow reboot in "+name, func() error { return c.reboot(i, true) })
 		})
 	}
-	try("new worker", c.addWorker)
+	try("new worker", func() error { return c.addWorker(workerRecovery) })
 	faults.Wait()
 	try("control-plane instance terminated", c.replaceControlPlaneNode)
 	slices.SortFunc(outcomes, func(a, b outcome) int { return strings.Compare(a.fault, b.fault) })
@@ -97,7 +97,7 @@ func (c *cluster) terminate(i *vpc.Instance) (*vpc.Instance, error) {
 }
 
 // addWorker scales a group out, as Cluster Autoscaler would, and in again once the new worker works and is in service.
-func (c *cluster) addWorker() error {
+func (c *cluster) addWorker(timeout time.Duration) error {
 	inGroups := slices.DeleteFunc(c.running(worker), func(i *vpc.Instance) bool { return c.ec2(i).Tags[autoScalingGroupTag] == "" }) // not Karpenter's
 	api, name := autoscaling.NewFromConfig(c.operator), c.ec2(inGroups[0]).Tags[autoScalingGroupTag]
 	groups, err := api.DescribeAutoScalingGroups(c.Context(), &autoscaling.DescribeAutoScalingGroupsInput{AutoScalingGroupNames: []string{name}})
@@ -113,7 +113,7 @@ func (c *cluster) addWorker() error {
 	if err != nil {
 		return err
 	}
-	joined := c.awaitWorking(workerRecovery, added)
+	joined := c.awaitWorking(timeout, added)
 	if joined == nil {
 		joined = c.poll(time.Minute, func() error { return c.checkInService(added) })
 	}
