@@ -69,8 +69,26 @@ func (l *lookup) listGroupsWithInstances(ctx context.Context) ([]*group, error) 
 		l.addGap(cloud.GapInstances, "", ecErr)
 	case len(groups) == 0 && len(machines) == 0:
 		return nil, fmt.Errorf("no Auto Scaling group and no instance is tagged %s=%s; is the region right? %w", tagCluster, l.cluster, cloud.ErrNotFound)
+	default:
+		markTerminated(groups, machines)
 	}
 	return l.assignToGroups(groups, machines), nil
+}
+
+// markTerminated corrects the state of the instances that Auto Scaling is terminating, and that EC2 no longer has. A group lists such an
+// instance until its lifecycle hook is completed or times out.
+func markTerminated(groups []*group, live []machine) {
+	exists := make(map[string]bool, len(live))
+	for _, m := range live {
+		exists[m.ID] = true
+	}
+	for _, g := range groups {
+		for n, m := range g.machines {
+			if strings.HasPrefix(m.State, "terminating") && !exists[m.ID] {
+				g.machines[n].State = string(ec2types.InstanceStateNameTerminated)
+			}
+		}
+	}
 }
 
 func (l *lookup) scalingGroups(ctx context.Context) ([]*group, error) {

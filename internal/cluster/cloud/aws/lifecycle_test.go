@@ -113,6 +113,27 @@ func TestInstancesAreObservedInTheStateThatTheirGroupKnows(t *testing.T) {
 	}
 }
 
+func TestALifecycleHookOutlastsItsInstance(t *testing.T) {
+	for name, c := range map[string]struct {
+		ec2  answer
+		want string
+	}{
+		"running":       {instancesPage("", machine("i-1", "running", "2", asgName)), "terminating:wait"},
+		"shutting down": {instancesPage("", machine("i-1", "shutting-down", "2", asgName)), "terminating:wait"},
+		"unknown":       {queryError(http.StatusForbidden, "UnauthorizedOperation", "no"), "terminating:wait"},
+		"gone":          {instancesPage(""), "terminated"},
+	} {
+		f := &fakeAWS{answers: map[string][]answer{"DescribeAutoScalingGroups": {groupOf("", "", "i-1 Terminating:Wait 2")}, "DescribeInstances": {c.ec2}}}
+		o, err := provider(t, f).Observe(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := groupNamed(t, o, "nodes-a").Instances[0].State; got != c.want {
+			t.Errorf("%s in EC2: the state is %s, want %s", name, got, c.want)
+		}
+	}
+}
+
 func TestAnInstanceThatEndsBetweenTwoListsIsNotLiving(t *testing.T) {
 	stays := machine("i-1", "running", "3", asgName)
 	before := &fakeAWS{answers: map[string][]answer{

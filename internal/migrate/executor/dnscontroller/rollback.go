@@ -105,7 +105,7 @@ func (k Keeper) unpinAction() reconcile.Action {
 func (k Keeper) place(ctx context.Context, logf func(string)) error {
 	ctx, cancel := context.WithTimeout(ctx, replace.ControlPlaneTimeout)
 	defer cancel()
-	return k.env.PollUntilDone(ctx, "pin dns-controller to a control-plane node that uses gossip", func(ctx context.Context) (string, error) {
+	return k.env.Await(ctx, "pin dns-controller to a control-plane node that uses gossip", logf, func(ctx context.Context) (string, error) {
 		gossiping, oldLeft, err := k.restoredControlPlaneNodes(ctx)
 		pinned, pinErr := PinnedTo(ctx, k.env.Kube)
 		switch err = errors.Join(err, pinErr); {

@@ -30,7 +30,7 @@ func (f manager) rollBack(ctx context.Context, w step.Snapshot, s plan.Planned) 
 		Do: func(ctx context.Context, logf func(string)) error {
 			waiting, cancel := context.WithTimeout(ctx, 5*time.Minute)
 			defer cancel()
-			if err := f.env.PollUntilDone(waiting, "wait until no worker needs a floating IP", f.whyNeeded); err != nil {
+			if err := f.env.Await(waiting, "wait until no worker needs a floating IP", logf, f.whyNeeded); err != nil {
 				return err
 			}
 			return f.deleteResources(ctx, w, logf)

@@ -69,7 +69,7 @@ func (k adapter) awaitCanary(ctx context.Context, name string, logf func(string)
 	ctx, cancel := context.WithTimeout(ctx, k.env.JoinWithin+k.replacer.MinReady)
 	defer cancel()
 	var healthySince time.Time
-	return k.env.PollUntilDone(ctx, "wait for the node of NodeClaim "+name, func(ctx context.Context) (string, error) {
+	return k.env.Await(ctx, "wait for the node of NodeClaim "+name, logf, func(ctx context.Context) (string, error) {
 		node, problem, err := k.canaryNode(ctx, name)
 		switch {
 		case err != nil || problem != "":

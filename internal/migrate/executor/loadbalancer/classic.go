@@ -37,7 +37,7 @@ func DeleteClassicAction(env *step.Env, name string) reconcile.Action {
 		Do: func(ctx context.Context, logf func(string)) error {
 			// Only workers matter: the control plane never uses it, and in a plan to hybrid stays outdated by the new
 			// load balancer's name.
-			if err := env.RequireReplaced(ctx, cluster.RoleNode); err != nil {
+			if err := env.RequireReplaced(ctx, logf, cluster.RoleNode); err != nil {
 				return err
 			}
 			logf("deleting " + name)

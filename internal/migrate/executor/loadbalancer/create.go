@@ -53,8 +53,7 @@ const balancerTimeout = 10 * time.Minute
 func (b balancer) awaitHealthy(ctx context.Context, made func(step.Snapshot) (bool, string), logf func(string)) error {
 	waiting, cancel := context.WithTimeout(ctx, balancerTimeout)
 	defer cancel()
-	reported := ""
-	err := b.env.PollUntilDone(waiting, "wait for the load balancer", func(ctx context.Context) (string, error) {
+	err := b.env.Await(waiting, "wait for the load balancer", logf, func(ctx context.Context) (string, error) {
 		w, err := b.env.Observe(ctx)
 		if err != nil {
 			return "", err
@@ -62,10 +61,6 @@ func (b balancer) awaitHealthy(ctx context.Context, made func(step.Snapshot) (bo
 		ok, pending := made(w)
 		if _, there := w.Balancer(); ok || !there {
 			return "", nil
-		}
-		if pending != reported {
-			logf(pending)
-			reported = pending
 		}
 		return pending, nil
 	})

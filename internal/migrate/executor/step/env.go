@@ -109,3 +109,16 @@ func (e *Env) PollUntilDone(ctx context.Context, what string, check func(context
 		}
 	}
 }
+
+// Await is [Env.PollUntilDone] for a wait that can be long. It logs what is pending whenever that changes.
+func (e *Env) Await(ctx context.Context, what string, logf func(string), check func(context.Context) (pending string, err error)) error {
+	logged := ""
+	return e.PollUntilDone(ctx, what, func(ctx context.Context) (string, error) {
+		pending, err := check(ctx)
+		if err == nil && pending != "" && pending != logged {
+			logf("waiting: " + pending)
+			logged = pending
+		}
+		return pending, err
+	})
+}

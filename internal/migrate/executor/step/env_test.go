@@ -1,7 +1,10 @@
 package step
 
 import (
+	"context"
+	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -22,4 +25,18 @@ func TestHetznerIsObservedLessOftenByDefault(t *testing.T) {
 			t.Errorf("on %s with --interval %v: every %v, want %v", test.cloud, test.asked, e.Poll, test.want)
 		}
 	}
+}
+
+func TestAwaitLogsEachChangeOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		answers := []string{"a", "a", "b", ""}
+		var logged []string
+		err := NewEnv(Config{}).Await(t.Context(), "wait", func(line string) { logged = append(logged, line) }, func(context.Context) (pending string, _ error) {
+			pending, answers = answers[0], answers[1:]
+			return pending, nil
+		})
+		if want := []string{"waiting: a", "waiting: b"}; err != nil || !slices.Equal(logged, want) {
+			t.Errorf("logged %q, %v; want %q", logged, err, want)
+		}
+	})
 }

@@ -54,7 +54,7 @@ const terminationTimeout = 6 * time.Minute
 
 // RequireReplaced fails if one of the roles still has an outdated node, and waits for outdated nodes that are
 // terminating.
-func (e *Env) RequireReplaced(ctx context.Context, roles ...cluster.Role) error {
+func (e *Env) RequireReplaced(ctx context.Context, logf func(string), roles ...cluster.Role) error {
 	left := ""
 	check := func(ctx context.Context) (pending string, err error) {
 		w, err := e.Observe(ctx)
@@ -70,7 +70,7 @@ func (e *Env) RequireReplaced(ctx context.Context, roles ...cluster.Role) error 
 	if err == nil && pending != "" {
 		waiting, cancel := context.WithTimeout(ctx, terminationTimeout)
 		defer cancel()
-		err = e.PollUntilDone(waiting, "wait until the old instances are terminated", check)
+		err = e.Await(waiting, "wait until the old instances are terminated", logf, check)
 	}
 	if err == nil && left != "" {
 		return fmt.Errorf("this step removes something that old nodes need, and one may still exist: %s", left)

@@ -76,7 +76,7 @@ func (a *Applier) applyInstead(viaKops step.Step) step.ActionsFunc {
 // Apply applies a step, with what has to precede or follow that.
 func (a *Applier) Apply(ctx context.Context, s plan.Planned, log func(string)) error {
 	if terraform.CutsOffOldWorkers(s.ID) {
-		if err := a.env.RequireReplaced(ctx, cluster.RoleNode); err != nil {
+		if err := a.env.RequireReplaced(ctx, log, cluster.RoleNode); err != nil {
 			return err
 		}
 	}
