@@ -18,14 +18,15 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	"github.com/aws/aws-sdk-go-v2/service/ec2/types"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/lists"
 )
 
 // maxSingleReads is the number of launch templates up to which each is read by itself with all its versions. With more,
-// the latest and default versions of all the account's templates are listed, and only templates with instances of an older
-// version are read again.
+// the latest and default versions of all the account's templates are listed, and a template is read again only for the
+// versions that [templateSet.missingVersions] returns.
 const maxSingleReads = 8
 
 // templateRef names a launch template by id, by name, or both.
@@ -266,14 +267,24 @@ func wantedTemplates(groups []*group) []templateRequest {
 	return lists.Map(order, func(w *templateRequest) templateRequest { return *w })
 }
 
-// missingVersions returns the versions of w that have not been read.
+// missingVersions returns the versions of w that have not been read. If there is none, and it is in doubt whether the template has old
+// versions, it returns the one before the latest.
 func (s *templateSet) missingVersions(w templateRequest) (missing []string) {
 	for _, v := range w.versions {
 		if _, err := s.find(w.ref, v); err != nil {
 			missing = append(missing, v)
 		}
 	}
+	if latest, err := s.find(w.ref, "$Latest"); err == nil && len(missing) == 0 && latest.mayBeTheOnlyOneLeft() {
+		return []string{strconv.FormatInt(latest.number-1, 10)}
+	}
 	return missing
+}
+
+// mayBeTheOnlyOneLeft reports whether a migration may have deleted all earlier versions. None has while workers still boot by gossip.
+func (v *version) mayBeTheOnlyOneLeft() bool {
+	gossips := bootconfig.Path(v.boot) == cloud.BootGossip && v.boot.Role == cluster.RoleNode
+	return v.number > 1 && len(v.template.versions) == 1 && !gossips
 }
 
 func (l *lookup) readAllTemplateVersions(ctx context.Context, set *templateSet, ref templateRef) {
@@ -310,10 +321,14 @@ func (l *lookup) readLatestAndDefault(ctx context.Context, set *templateSet, wan
 func (l *lookup) readVersions(ctx context.Context, set *templateSet, w templateRequest) {
 	in := &ec2.DescribeLaunchTemplateVersionsInput{Versions: w.versions}
 	in.LaunchTemplateId, in.LaunchTemplateName = w.ref.idOrName()
-	err := l.forEachTemplateVersion(ctx, in, w.ref.String(), func(v types.LaunchTemplateVersion) { set.add(v, false) })
+	read := 0
+	err := l.forEachTemplateVersion(ctx, in, w.ref.String(), func(v types.LaunchTemplateVersion) {
+		set.add(v, false)
+		read++
+	})
 	switch {
-	case errors.Is(err, cloud.ErrNotFound):
-		// One deleted version fails the call for the others, too.
+	case errors.Is(err, cloud.ErrNotFound), err == nil && read < len(w.versions):
+		// A version is deleted, which can fail the call for the others, too.
 		l.readAllTemplateVersions(ctx, set, w.ref)
 	case err != nil:
 		set.mu.Lock()

@@ -3,6 +3,7 @@
 package aws_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -78,5 +79,30 @@ func TestAWSOnlyTheMigrationsVersionsAreReverted(t *testing.T) {
 	}
 	if got := group().Template; got.Version != "3" || got.Older != 2 {
 		t.Errorf("got %+v", got)
+	}
+}
+
+// Of many launch templates, not all versions are read. The last step of a migration still has to see that the old ones are gone.
+func TestAWSDropsTheVersionsOfManyTemplates(t *testing.T) {
+	awstest.Start(t)
+	w := awstest.NewCluster(t, "lyra.k8s.local", awstest.NetworkBalancer)
+	for n := range 9 {
+		before, after := gossiping, addressed
+		if n == 0 {
+			before = awstest.UserData{Release: "1.36.2", Role: "ControlPlane"}
+			after = before
+		}
+		before.Group = fmt.Sprint("group-", n)
+		after.Group = before.Group
+		w.AddGroup(before, 0)
+		w.Update(after)
+	}
+	for _, want := range []int{1, 0} {
+		for _, g := range observe(t, w.Cluster).Groups {
+			dropped, err := operate(t, w.Cluster).DropVersions(t.Context(), g.Template.ID, g.Template.Version)
+			if g.Template.Older != want || dropped != want || err != nil {
+				t.Errorf("%s: %d old versions observed and %d dropped, %v; want %d", g.Name, g.Template.Older, dropped, err, want)
+			}
+		}
 	}
 }
