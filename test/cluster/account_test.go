@@ -50,16 +50,18 @@ func emptyAccount(t *testing.T, name string) *scene {
 	return s
 }
 
-// createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups.
-func (s *scene) createByKops(fields map[string]string) {
+// createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups. Zones in flags are added to its own.
+func (s *scene) createByKops(fields map[string]string, flags ...string) {
 	s.Helper()
 	t, name := s.T, s.name
 	key := filepath.Join(t.TempDir(), "id.pub")
 	write(t, key, string(sshKey(s)))
 	const image = "ami-1e749f67" // one that the emulator knows
-	s.kopsBefore("create", "cluster", "--name", name, "--cloud=aws", "--zones=us-east-1a,us-east-1b", "--dns=private", "--networking=cilium",
-		"--control-plane-zones=us-east-1a", "--control-plane-count=1", "--control-plane-size=m5.large", "--node-count=4", "--node-size=m5.large",
-		"--kubernetes-version=1.34.2", "--image="+image, "--ssh-public-key", key)
+	s.kopsBefore(append([]string{
+		"create", "cluster", "--name", name, "--cloud=aws", "--zones=us-east-1a,us-east-1b", "--dns=private", "--networking=cilium",
+		"--control-plane-zones=us-east-1a", "--control-plane-size=m5.large", "--node-count=4", "--node-size=m5.large",
+		"--kubernetes-version=1.34.2", "--image=" + image, "--ssh-public-key", key,
+	}, flags...)...)
 	for group, field := range fields {
 		s.kopsBefore("edit", "instancegroup", group, "--set", field)
 	}

@@ -46,6 +46,18 @@ func TestMigrationOfAClusterThatKops135Makes(t *testing.T) {
 	})
 }
 
+// From nine on, launch templates are read in another way. Two of these groups are empty.
+func TestMigrationOfNineInstanceGroups(t *testing.T) {
+	fixture.UseRealKops(t)
+	s := emptyAccount(t, "prod.k8s.local")
+	s.createByKops(nil, "--zones=us-east-1c,us-east-1d,us-east-1e,us-east-1f", "--control-plane-zones=us-east-1b,us-east-1c")
+	if n := len(s.observe().Cloud.Groups); n != 9 {
+		t.Fatalf("%d instance groups", n)
+	}
+	s.migrate(cluster.None)
+	s.belongsToKops()
+}
+
 // companyProfile makes an instance profile whose role allows what gossip needs, and which nobody may change. It returns its ARN.
 func (s *scene) companyProfile() string {
 	s.Helper()
