@@ -127,6 +127,10 @@ func (b *Booter) pulls(p corev1.Pod) corev1.PodStatus {
 
 // runProbePod starts a pod that has readiness probes, if its image can be pulled, and runs them once.
 func (b *Booter) runProbePod(ctx context.Context, o *cloud.Observation, at place, p corev1.Pod) error {
+	if room, limited := at.node.Status.Allocatable[corev1.ResourcePods]; limited && room.IsZero() { // as in kubernetes/test-infra#31282
+		message := "Pod was rejected: Node didn't have enough resource: pods, requested: 1, used: 0, capacity: 0"
+		return b.report(ctx, p, corev1.PodStatus{Phase: corev1.PodFailed, Reason: "OutOfpods", Message: message})
+	}
 	if registry := b.registry.Load(); registry != nil && !strings.HasPrefix(p.Spec.Containers[0].Image, *registry+"/") {
 		status := corev1.PodStatus{Phase: corev1.PodPending}
 		for _, c := range p.Spec.Containers { // kubernetes:pkg/kubelet/images/image_manager.go

@@ -3,10 +3,13 @@ package endpointcheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
 	"time"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -119,7 +122,7 @@ func (c Checker) verifyEndpoints(ctx context.Context, w step.Snapshot, s plan.Pl
 	}
 	ports := append([]int{443}, step.ExposedPorts(want)...)
 	return []reconcile.Action{{
-		ID: "prove", What: s.Title, Timeout: 10 * time.Minute,
+		ID: "prove", What: s.Title, Timeout: Timeout(w),
 		Do: func(ctx context.Context, logf func(string)) error {
 			return c.ProbeFromEachGroup(ctx, addrs, ports, logf)
 		},
@@ -137,6 +140,11 @@ func (c Checker) verifyEndpoints(ctx context.Context, w step.Snapshot, s plan.Pl
 	}}, nil
 }
 
+// Timeout bounds an action that calls [Checker.ProbeFromEachGroup].
+func Timeout(w step.Snapshot) time.Duration {
+	return reconcile.DefaultActionTimeout + time.Duration(len(w.GroupsOf(cluster.RoleNode)))*probeTimeout
+}
+
 // ProbeFromEachGroup probes the ports of the addresses from one worker of each group, and stores the result.
 func (c Checker) ProbeFromEachGroup(ctx context.Context, addrs []netip.Addr, ports []int, logf func(string)) error {
 	w, err := c.env.Observe(ctx)
@@ -149,23 +157,36 @@ func (c Checker) ProbeFromEachGroup(ctx context.Context, addrs []netip.Addr, por
 		return err
 	}
 	for _, g := range w.GroupsOf(cluster.RoleNode) {
-		living := g.Living()
-		if len(living) == 0 {
+		if len(g.Living()) == 0 {
 			continue // an empty group has no node to lose
 		}
-		at := slices.IndexFunc(living, func(i cloud.Instance) bool {
-			n := nodes.ForInstance(i)
-			return n != nil && health.NodeProblem(n) == "" && !n.Spec.Unschedulable
-		})
-		if at < 0 {
-			return fmt.Errorf("no worker of %s is Ready and schedulable, so the probe pods cannot run there", g.Name)
+		node, err := fromFirstWorkerWithRoom(g, nodes, func(n *corev1.Node) error { return c.probeFrom(ctx, n.Name, w.PauseImage(g.Name, n), addrs, ports) })
+		if err != nil {
+			return err
 		}
-		node := nodes.ForInstance(living[at])
-		if err := c.probeFrom(ctx, node.Name, w.PauseImage(g.Name, node), addrs, ports); err != nil {
-			return fmt.Errorf("from %s of %s: %w", node.Name, g.Name, err)
-		}
-		logf(fmt.Sprintf("%s of %s reached %s at %s", node.Name, g.Name, step.DescribePorts(ports), lists.Join(addrs, netip.Addr.String)))
-		p.From = append(p.From, node.Name)
+		logf(fmt.Sprintf("%s of %s reached %s at %s", node, g.Name, step.DescribePorts(ports), lists.Join(addrs, netip.Addr.String)))
+		p.From = append(p.From, node)
 	}
 	return c.env.WriteJSON(ctx, c.recordKey(), p)
+}
+
+// fromFirstWorkerWithRoom calls probe with a group's workers until one admits the pods, and returns that one's name. The pods
+// have no priority, with which they would evict others.
+func fromFirstWorkerWithRoom(g cloud.Group, nodes step.NodeIndex, probe func(*corev1.Node) error) (string, error) {
+	none := fmt.Errorf("no worker of %s is Ready and schedulable, so the probe pods cannot run there", g.Name)
+	for _, i := range g.Living() {
+		n := nodes.ForInstance(i)
+		if n == nil || health.NodeProblem(n) != "" || n.Spec.Unschedulable {
+			continue
+		}
+		err := probe(n)
+		if err == nil {
+			return n.Name, nil
+		}
+		if _, rejected := errors.AsType[rejectedError](err); !rejected {
+			return "", fmt.Errorf("from %s of %s: %w", n.Name, g.Name, err)
+		}
+		none = fmt.Errorf("no worker of %s has room for the probe pods (%s: %w); add one", g.Name, n.Name, err)
+	}
+	return "", none
 }

@@ -2,6 +2,7 @@ package endpointcheck
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -41,7 +42,12 @@ type addressProbe struct {
 	unanswered string // the ports that did not answer when the pod last ran
 }
 
-// probeFrom waits until a node has reached the ports of all addresses.
+// rejectedError is why a kubelet has refused or evicted a probe pod, as it does when its node is full.
+type rejectedError string
+
+func (e rejectedError) Error() string { return string(e) }
+
+// probeFrom waits until a node has reached the ports of all addresses. It returns a [rejectedError] at once.
 func (c Checker) probeFrom(ctx context.Context, node, image string, addrs []netip.Addr, ports []int) error {
 	probes := make([]*addressProbe, len(addrs))
 	for i, addr := range addrs {
@@ -57,13 +63,18 @@ func (c Checker) probeFrom(ctx context.Context, node, image string, addrs []neti
 	}()
 	waiting, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	return c.env.PollUntilDone(waiting, "run the probe pods", func(ctx context.Context) (string, error) {
+	var rejection error
+	err := c.env.PollUntilDone(waiting, "run the probe pods", func(ctx context.Context) (string, error) {
 		var pending []string
 		for _, p := range probes {
 			if p.passed {
 				continue
 			}
 			why, err := c.pollProbe(ctx, p)
+			if _, rejected := errors.AsType[rejectedError](err); rejected {
+				rejection = err
+				return "", nil
+			}
 			if err != nil {
 				return "", err
 			}
@@ -73,6 +84,7 @@ func (c Checker) probeFrom(ctx context.Context, node, image string, addrs []neti
 		}
 		return strings.Join(pending, "; "), nil
 	})
+	return errors.Join(err, rejection)
 }
 
 // pollProbe creates a probe's pod if there is none, and returns why the probe has not passed yet; empty if it has.
@@ -84,6 +96,9 @@ func (c Checker) pollProbe(ctx context.Context, p *addressProbe) (pending string
 	}
 	if err != nil {
 		return "", err
+	}
+	if pod.Status.Phase == corev1.PodFailed && pod.Status.Reason != "" && pod.DeletionTimestamp == nil {
+		return "", rejectedError(describe(pod.Status.Reason, pod.Status.Message))
 	}
 	if why := whyNotRunning(pod); why != "" {
 		if p.unanswered != "" {
@@ -104,15 +119,14 @@ func (c Checker) pollProbe(ctx context.Context, p *addressProbe) (pending string
 	return p.unanswered, nil
 }
 
+func describe(reason, message string) string {
+	return humanize.Line(strings.TrimSuffix(reason+": "+message, ": "))
+}
+
 func whyNotRunning(pod *corev1.Pod) (reasonOrEmpty string) {
-	describe := func(reason, message string) string {
-		return humanize.Line(strings.TrimSuffix(reason+": "+message, ": "))
-	}
 	switch {
 	case pod.DeletionTimestamp != nil:
 		return "it is terminating"
-	case pod.Status.Phase == corev1.PodFailed && pod.Status.Reason != "": // the kubelet rejected it
-		return describe(pod.Status.Reason, pod.Status.Message)
 	case len(pod.Status.ContainerStatuses) < len(pod.Spec.Containers):
 		return "the kubelet has not started it"
 	}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/executor/endpointcheck"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
@@ -152,6 +153,7 @@ func (f manager) handOver(ctx context.Context, w step.Snapshot, _ plan.Planned) 
 	}
 	return []reconcile.Action{{
 		ID: "holders", What: "hand the floating IPs over to the nodes' systemd service, and delete DaemonSet " + daemonSetName,
+		Timeout: endpointcheck.Timeout(w),
 		Do: func(ctx context.Context, logf func(string)) error {
 			list, err := f.endpoints.RequireAddresses(ctx, w)
 			if err != nil {

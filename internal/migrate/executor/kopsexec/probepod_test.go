@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -69,6 +71,23 @@ func TestProbePodThatCannotStartIsNotBlamedOnTheLoadBalancer(t *testing.T) {
 			t.Error(why)
 		}
 	})
+}
+
+func TestProbePodsRunOnAWorkerThatHasRoom(t *testing.T) {
+	for withRoom, want := range []string{"no worker of nodes-a has room for the probe pods", ""} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _, f := proveScene(t, "")
+			workers := s.group("nodes-a").Living()
+			for _, i := range workers[:len(workers)-withRoom] {
+				node := s.kube.Node(i.ID)
+				node.Status.Allocatable = corev1.ResourceList{corev1.ResourcePods: {}}
+				s.kube.PutNode(*node)
+			}
+			if why := s.runThrough(f, numberOf(f, plan.StepProve)); !strings.Contains(why, want) || (why == "") != (want == "") {
+				t.Errorf("%d of %d workers have room: stopped with %q, want %q", withRoom, len(workers), why, want)
+			}
+		})
+	}
 }
 
 func TestKubeletEventLimitHidesNoProbeResult(t *testing.T) {
