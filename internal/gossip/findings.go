@@ -14,6 +14,9 @@ import (
 // NodePrefix begins the node names that Muster uses to read a mesh.
 const NodePrefix = "muster-gossip-"
 
+// isCommand reports whether a peer is a muster gossip command, and so no part of the cluster.
+func isCommand(nickName string) bool { return strings.HasPrefix(nickName, NodePrefix) }
+
 // findings returns the problems in a report's gossip records and peers, worst first.
 func findings(e Expectations, r Report, now time.Time) []Finding {
 	out := []Finding{}
@@ -49,7 +52,7 @@ func findings(e Expectations, r Report, now time.Time) []Finding {
 		add(CodeMeshesDiffer, Medium, "", "%s is %s in weave, but %s in kops-memberlist; kOps reads only the primary mesh", d.Key, textOrNothing(d.Weave), textOrNothing(d.Memberlist))
 	}
 	for _, p := range r.Peers {
-		if p.State.Gone() && !strings.HasPrefix(p.NickName, NodePrefix) {
+		if p.State.Gone() && !isCommand(p.NickName) {
 			add(CodeDeadPeer, Medium, p.Mesh, "%s is %s: it is still a known peer, but no other peer can reach it", p.Label(), p.State)
 		}
 	}

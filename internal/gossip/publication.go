@@ -122,7 +122,7 @@ func (p Publication) Changes(o Mesh, state []legacy.Entry, now time.Time) (chang
 func classifyPeers(peers []Peer) (nodes, controllers []string) {
 	for _, p := range peers {
 		switch {
-		case p.State.Gone() || p.State == Left || strings.HasPrefix(p.NickName, NodePrefix):
+		case p.State.Gone() || p.State == Left || isCommand(p.NickName):
 		case strings.HasPrefix(p.NickName, "dns-controller."):
 			controllers = append(controllers, p.NickName)
 		default:

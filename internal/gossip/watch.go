@@ -123,9 +123,9 @@ func hasConnectedPeer(peers []Peer) bool {
 	return slices.ContainsFunc(peers, func(p Peer) bool { return p.State == Connected || p.State == Alive })
 }
 
-// peerEvents returns events for peers that joined or went, and for losing and regaining all connections.
+// peerEvents returns events for the cluster's peers that joined or went, and for losing and regaining all connections.
 func peerEvents(before, after []Peer) (found []Event) {
-	present := func(p Peer) bool { return !p.State.Gone() && p.State != Left }
+	present := func(p Peer) bool { return !p.State.Gone() && p.State != Left && !isCommand(p.NickName) }
 	old := make(map[string]Peer, len(before))
 	for _, p := range before {
 		old[p.ID] = p

@@ -21,7 +21,8 @@ func TestWatchReportsChangedRecordsAndPeers(t *testing.T) {
 		w.write(apiKey, legacy.Record{Value: "10.0.0.1"})
 		a := gossip.Peer{ID: "1", NickName: "a", State: gossip.Connected}
 		b := gossip.Peer{ID: "2", NickName: "b", State: gossip.Reachable}
-		w.setPeers(a)
+		earlierRead := gossip.Peer{ID: "3", NickName: gossip.NodePrefix + "laptop", State: gossip.Reachable}
+		w.setPeers(a, earlierRead)
 		var seen recorder
 		stop := running(t, func(ctx context.Context) error {
 			return gossip.Watch(ctx, []gossip.Connector{w.side()}, time.Second, seen.emit)

@@ -117,7 +117,7 @@ func awaitArrival(ctx context.Context, s Connector, changes []Change, within tim
 	}
 	for _, v := range seeds {
 		for _, p := range v.Peers {
-			if p.State.Gone() || p.State == Left || strings.HasPrefix(p.NickName, NodePrefix) {
+			if p.State.Gone() || p.State == Left || isCommand(p.NickName) {
 				continue
 			}
 			known[p.ID] = true
