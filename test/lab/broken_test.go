@@ -101,8 +101,8 @@ var brokenClusters = []struct {
 	{name: "no rule for port 3988", damage: inAnswers(`(from|to)Port>3988<`, "${1}Port>3989<"), wantPrefix: audit.LinkNetwork, meets: refused},
 	{name: "a workers' role that is too narrow", damage: inAnswers(`DescribeInstanceTypes`, "DescribeImages"), wantPrefix: audit.LinkPermissions},
 	{name: "a role that attaches no volumes", damage: inAnswers(`AttachVolume`, "DescribeVolumes"), wantPrefix: audit.LinkPermissions},
-	{name: "a hosts file without the API", hosts: "127.0.0.1 localhost\n", wantPrefix: "the hosts file has no address"},
-	{name: "a hosts file with a dead address", hosts: "10.0.0.1 api.internal.atlas.k8s.local\n", wantPrefix: "the hosts file has only"},
+	{name: "a hosts file without the API", hosts: "127.0.0.1 localhost\n", wantPrefix: "/etc/hosts has no address"},
+	{name: "a hosts file with a dead address", hosts: "10.0.0.1 api.internal.atlas.k8s.local\n", wantPrefix: "/etc/hosts has only"},
 }
 
 func TestBrokenClustersFailWhereAuditPredicts(t *testing.T) {
