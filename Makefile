@@ -13,6 +13,8 @@ LESSGC := GOGC=400 GOMEMLIMIT=4GiB
 VERSION ?=
 GOFLAGS_BUILD = -ldflags='-s -w$(if $(VERSION), -X github.com/muster-dev/muster/internal/node/daemon.version=v$(VERSION:v%=%))'
 
+# GOLANGCI_LINT may name a binary of your own.
+GOLANGCI_LINT ?= bin/tools/golangci-lint/2.12.2
 ACTIONLINT := go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12
 GOVULNCHECK := go run golang.org/x/vuln/cmd/govulncheck@v1.7.0
 ARCH := $(shell go env GOARCH)
@@ -28,9 +30,9 @@ demo: ## rehearse the migration of an example cluster on this machine
 	go build -tags demo $(GOFLAGS_BUILD) -o bin/demo/ ./cmd/...
 	bin/demo/muster rehearse -f examples/atlas.k8s.local.yaml --to none
 
-lint: ## run gofmt and golangci-lint, which includes go vet
+lint: $(filter bin/tools/%,$(GOLANGCI_LINT)) ## run gofmt and golangci-lint, which includes go vet
 	@test -z "$$(gofmt -l cmd internal packaging test)" || { gofmt -l cmd internal packaging test; echo 'gofmt: run gofmt -w on these'; exit 1; }
-	$(LESSGC) go tool -modfile=tools/go.mod golangci-lint run
+	$(LESSGC) $(GOLANGCI_LINT) run
 	cd test/browser && go vet ./...
 
 lint-scripts: ## run shellcheck, pyflakes3 and actionlint

@@ -1,9 +1,7 @@
 # Releases. .goreleaser.yaml says which files a release has; the same commit and the same Go give the same bytes.
 
-GORELEASER_VERSION := 2.11.2
-CONDA_GORELEASER := bin/goreleaser-$(GORELEASER_VERSION)
 # GORELEASER may name a binary of your own.
-GORELEASER ?= $(CONDA_GORELEASER)
+GORELEASER ?= bin/tools/goreleaser/2.11.2
 # The same as Registry in internal/cli/release.
 REGISTRY := ghcr.io/muster-dev
 # Where the files go, and a list of platforms to build instead of all.
@@ -24,7 +22,7 @@ goreleaser = sed -e 's|^dist: .*|dist: $1|' $(if $(DIST_PLATFORMS),-e 's|targets
   $(GORELEASER) $2 --config $(DIST_WORK)/goreleaser.yaml --clean --parallelism 1 --timeout 2h
 
 # The first pass builds the node binaries. The second links their checksums into muster, and fails if they have changed.
-dist packages: $(filter $(CONDA_GORELEASER),$(GORELEASER)) dist-tool
+dist packages: $(filter bin/tools/%,$(GORELEASER)) dist-tool
 	rm -rf $(DIST_WORK)/manual && go run ./packaging/manual $(DIST_WORK)/manual
 	@: >$(DIST_WORK)/checksums
 	@$(call goreleaser,$(DIST_WORK)/nodes,build --snapshot --id muster-agent --id muster-peer)
@@ -62,13 +60,5 @@ fleet-image: dist-tool $(FLEET_KOPS)
 
 dist-tool:
 	go build -o $(DIST_WORK)/ ./packaging/dist
-
-$(CONDA_GORELEASER):
-	@command -v $(CONDA) >/dev/null || \
-	  { echo 'make: GoReleaser is installed from conda-forge: install micromamba, or set GORELEASER to its path'; exit 2; }
-	rm -rf bin/_goreleaser
-	$(CONDA) create --quiet --yes --no-deps --prefix '$(CURDIR)/bin/_goreleaser' --override-channels --channel conda-forge \
-	  goreleaser=$(GORELEASER_VERSION)
-	cp bin/_goreleaser/bin/goreleaser $@ && rm -rf bin/_goreleaser
 
 .PHONY: dist packages cross release release-check fleet-image dist-tool

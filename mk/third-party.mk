@@ -1,20 +1,30 @@
 # Other projects' binaries that tests run. Each is pinned, and goes below bin/.
 
+CONDA ?= micromamba
+# $(call conda,DIRECTORY,PACKAGES) installs packages of conda-forge into a new directory.
+conda = (command -v $(CONDA) >/dev/null || { echo 'make: $@ comes from conda-forge: install micromamba, or set CONDA to conda or mamba'; exit 2; }; \
+  rm -rf $1; $(CONDA) create --quiet --yes --prefix '$(CURDIR)/$1' --override-channels --channel conda-forge $2 || { rm -rf $1; exit 1; })
+
+# A package that is one binary, such as bin/tools/goreleaser/2.11.2.
+bin/tools/%:
+	@$(call conda,bin/_$(*D),--no-deps $(*D)=$(*F))
+	install -D bin/_$(*D)/bin/$(*D) $@ && rm -rf bin/_$(*D)
+
 kubernetes: bin/kubelet bin/etcd ## put Kubernetes and etcd into bin/, for muster lab up --apiserver real
 
 K8SVERSION = $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2}' test/cluster/kubernetes/go.mod)
 # conda-forge's build of the pinned release saves a quarter of an hour. With CONDA=false, or without micromamba, it is compiled.
-CONDA ?= micromamba
 KUBERNETES := kube-apiserver kube-controller-manager kube-scheduler kube-proxy kube-log-runner kubelet
 bin/kubelet: test/cluster/kubernetes/go.mod
-	rm -rf bin/_conda
-	if $(CONDA) create --quiet --yes --no-deps --prefix $(CURDIR)/bin/_conda --override-channels --channel conda-forge \
-	  kubernetes-server=$(K8SVERSION:v%=%) kubernetes-node=$(K8SVERSION:v%=%); then cp $(KUBERNETES:%=bin/_conda/bin/%) bin/; \
-	else cd $(<D) && go build -ldflags='-s -w -X k8s.io/component-base/version.gitVersion=$(K8SVERSION)' -o $(CURDIR)/bin/ tool; fi
+	@if $(call conda,bin/_conda,--no-deps kubernetes-server=$(K8SVERSION:v%=%) kubernetes-node=$(K8SVERSION:v%=%)); \
+	then cp $(KUBERNETES:%=bin/_conda/bin/%) bin/; \
+	else echo 'make: compiling Kubernetes instead'; cd $(<D) && \
+	  go build -ldflags='-s -w -X k8s.io/component-base/version.gitVersion=$(K8SVERSION)' -o $(CURDIR)/bin/ tool; fi
 	rm -rf bin/_conda
 
-bin/etcd: test/cluster/etcd/go.mod
-	cd $(<D) && $(LESSGC) go build -ldflags='-s -w' -o $(CURDIR)/$@ go.etcd.io/etcd/server/v3
+# The version that kOps 1.36 runs.
+bin/etcd: bin/e2e/etcd-v3.6.12
+	ln -f $< $@
 
 TOFU := 1.11.5
 TOFUAWS := 6.46.0
@@ -24,11 +34,8 @@ AWSPROVIDER := bin/_terraform-providers/registry.opentofu.org/hashicorp/aws/$(TO
 opentofu: $(AWSPROVIDER)
 
 $(AWSPROVIDER):
-	@command -v $(CONDA) >/dev/null || { echo 'make: OpenTofu is installed from conda-forge: install micromamba, or set CONDA to conda or mamba'; exit 1; }
-	rm -rf bin/_tofu bin/_terraform-providers
-	$(CONDA) create --quiet --yes --no-deps --prefix $(CURDIR)/bin/_tofu --override-channels --channel conda-forge \
-	  opentofu=$(TOFU) terraform-provider-aws=$(TOFUAWS)
-	rm -f bin/tofu && mv bin/_tofu/bin/tofu bin/
+	@$(call conda,bin/_tofu,--no-deps opentofu=$(TOFU) terraform-provider-aws=$(TOFUAWS))
+	rm -rf bin/tofu bin/_terraform-providers && mv bin/_tofu/bin/tofu bin/
 	mkdir -p $(@D) && mv bin/_tofu/plugins/registry.terraform.io/hashicorp/aws/$(TOFUAWS) $@
 	rm -rf bin/_tofu
 
@@ -81,8 +88,7 @@ bin/e2e/_cilium/bpf: test/cluster/cilium/go.mod
 	  images/cilium/init-container.sh plugins/cilium-cni/install-plugin.sh plugins/cilium-cni/cni-uninstall.sh bpf $(CURDIR)/$(@D)/
 
 bin/e2e/_clang:
-	@command -v $(CONDA) >/dev/null || { echo 'make: Cilium needs clang from conda-forge: install micromamba, or set CONDA to conda or mamba'; exit 1; }
-	$(CONDA) create --quiet --yes --prefix $(CURDIR)/$@ --override-channels --channel conda-forge clang-19=19.1.7 || { rm -rf $@; exit 1; }
+	@$(call conda,$@,clang-19=19.1.7)
 
 # The nodes' operating system. Its name keeps go list out of it.
 ROOTFS := systemd,systemd-sysv,dbus,cloud-init,python3-cffi-backend,curl,ca-certificates,iproute2,iptables,nftables,procps,kmod,logrotate,libapparmor1,netbase,xz-utils,busybox-static,runc,containernetworking-plugins
@@ -98,9 +104,7 @@ bin/e2e/_rootfs:
 AWSCLI := 2.36.47
 CLIENTS := bin/e2e/_clients/awscli-$(AWSCLI)-kubectl-$(K8SVERSION)
 $(CLIENTS): | opentofu
-	rm -rf bin/e2e/_clients
-	$(CONDA) create --quiet --yes --prefix $(CURDIR)/bin/e2e/_clients --override-channels --channel conda-forge \
-	  awscli=$(AWSCLI) kubernetes-client=$(K8SVERSION:v%=%)
+	@$(call conda,$(@D),awscli=$(AWSCLI) kubernetes-client=$(K8SVERSION:v%=%))
 	touch $@
 
 E2E ?= $(if $(FULL),.,^default-3$$)
