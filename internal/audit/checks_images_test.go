@@ -16,8 +16,8 @@ const (
 	nobleAMI = "ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-20260714"
 )
 
-// imageScene is a gossip cluster whose workers' launch template and instances have the AMI ami-1.
-type imageScene struct {
+// imageSetup is a gossip cluster whose workers' launch template and instances have the AMI ami-1.
+type imageSetup struct {
 	image      string       // spec.image of the workers
 	ami        *cloud.Image // what EC2 says of ami-1; nil if it was not asked
 	osImage    string       // what the workers' Nodes report
@@ -26,7 +26,7 @@ type imageScene struct {
 	spec       string       // of the cluster, as a YAML flow mapping's content
 }
 
-func (s imageScene) input(t *testing.T) Input {
+func (s imageSetup) input(t *testing.T) Input {
 	t.Helper()
 	in := healthy()
 	gossiping(&in)
@@ -57,40 +57,40 @@ func TestAnImageThatKopsCannotBootBlocks(t *testing.T) {
 	gone := &cloud.Image{Unusable: "does not exist"}
 	for _, tc := range []struct {
 		name       string
-		scene      imageScene
+		setup      imageSetup
 		blocks     Stage
 		text       string // in the finding and its advice, or else in what is not checked
 		notChecked bool
 	}{
-		{name: "by spec.image", scene: imageScene{image: "099720109477/" + focalAMI}, blocks: ToHybrid, text: "kOps 1.36 cannot boot Ubuntu 20.04"},
-		{name: "by the AMI's name", scene: imageScene{image: "ami-1", ami: focal}, blocks: ToHybrid, text: "ami-1 is named"},
-		{name: "by the AMI's description", scene: imageScene{image: "ami-1", ami: &cloud.Image{Name: "base", Description: "Amazon Linux 2 AMI 2.0.20230418.0"}}, blocks: ToHybrid, text: "Amazon Linux 2"},
-		{name: "by a Node", scene: imageScene{image: "ami-1", osImage: focalNode}, blocks: ToHybrid, text: focalNode},
-		{name: "by the AMI behind an SSM parameter", scene: imageScene{image: "ssm:/acme/node", ami: focal}, blocks: ToHybrid, text: "Ubuntu 20.04"},
-		{name: "a Node outranks a bad name", scene: imageScene{image: "acme/" + focalAMI, ami: focal, osImage: nobleNode}},
-		{name: "a Node outranks a good name", scene: imageScene{image: "ami-1", ami: &cloud.Image{Name: nobleAMI}, osImage: focalNode}, blocks: ToHybrid, text: focalNode},
-		{name: "Nodes of the previous image do not count", scene: imageScene{image: "ubuntu/" + nobleAMI, ami: focal, osImage: focalNode}},
-		{name: "nor do they vouch for the next", scene: imageScene{image: "acme/golden-2027", ami: golden, osImage: nobleNode}, notChecked: true, text: "acme/golden-2027"},
-		{name: "nothing tells", scene: imageScene{image: "ami-1", ami: golden}, notChecked: true, text: "--kubeconfig"},
-		{name: "DescribeImages is denied", scene: imageScene{image: "ami-1"}, notChecked: true, text: "the name of ami-1 was not read"},
-		{name: "a name that running instances contradict", scene: imageScene{image: "ami-1", ami: &cloud.Image{Name: "ubuntu-trusty-14.04"}}, notChecked: true, text: "Ubuntu 14.04"},
-		{name: "a system that kOps never had", scene: imageScene{image: "ubuntu/ubuntu-plucky-25.04"}, blocks: ToHybrid, text: "Ubuntu 25.04"},
-		{name: "the default of today", scene: imageScene{ami: focal, osImage: focalNode}},
-		{name: "the default of Kubernetes 1.26", scene: imageScene{kops: "1.26.6", kubernetes: "1.26.15"}, blocks: ToHybrid, text: "upgrade path"},
-		{name: "the default of a custom channel", scene: imageScene{spec: "channel: s3://acme/channel"}, notChecked: true, text: "the default image"},
-		{name: "deregistered", scene: imageScene{image: "ami-1", ami: gone, osImage: nobleNode}, blocks: ToHybrid, text: "spec.image ami-1 does not exist"},
-		{name: "deregistered behind an SSM parameter", scene: imageScene{image: "ssm:/acme/node", ami: gone}, blocks: ToHybrid, text: "update the launch template"},
-		{name: "deprecated and named", scene: imageScene{image: "ubuntu/" + nobleAMI, ami: &cloud.Image{Name: nobleAMI, Unlisted: true}}, blocks: ToHybrid, text: "--set spec.image=ami-1"},
-		{name: "deprecated and pinned by ID", scene: imageScene{image: "ami-1", ami: &cloud.Image{Name: nobleAMI, Unlisted: true}}},
-		{name: "ARM stays ARM", scene: imageScene{image: "ami-1", ami: &cloud.Image{Name: "amzn2-ami-hvm", ARM: true}}, blocks: ToHybrid, text: "/current/arm64/"},
-		{name: "containerd 2 comes with 1.36", scene: imageScene{image: "debian/debian-11-amd64", kops: "1.33.2", kubernetes: "1.33.4"}, blocks: ToHybrid, text: "kOps 1.36 installs containerd"},
-		{name: "containerd 2 comes with 1.37", scene: imageScene{image: "redhat/RHEL-8.10.0", spec: "containerd: {version: 1.7.28}"}, blocks: ToKops137, text: "kOps 1.37 installs containerd"},
-		{name: "containerd 2 is there already", scene: imageScene{image: "debian/debian-11-amd64"}, notChecked: true, text: "glibc"},
-		{name: "containerd is the image's own", scene: imageScene{image: "debian/debian-11-amd64", spec: "containerd: {skipInstall: true}"}},
-		{name: "cgroup v1", scene: imageScene{image: "rocky/Rocky-8-EC2", kubernetes: "1.35.1", spec: "containerd: {skipInstall: true}"}, notChecked: true, text: "cgroup v1"},
+		{name: "by spec.image", setup: imageSetup{image: "099720109477/" + focalAMI}, blocks: ToHybrid, text: "kOps 1.36 cannot boot Ubuntu 20.04"},
+		{name: "by the AMI's name", setup: imageSetup{image: "ami-1", ami: focal}, blocks: ToHybrid, text: "ami-1 is named"},
+		{name: "by the AMI's description", setup: imageSetup{image: "ami-1", ami: &cloud.Image{Name: "base", Description: "Amazon Linux 2 AMI 2.0.20230418.0"}}, blocks: ToHybrid, text: "Amazon Linux 2"},
+		{name: "by a Node", setup: imageSetup{image: "ami-1", osImage: focalNode}, blocks: ToHybrid, text: focalNode},
+		{name: "by the AMI behind an SSM parameter", setup: imageSetup{image: "ssm:/acme/node", ami: focal}, blocks: ToHybrid, text: "Ubuntu 20.04"},
+		{name: "a Node outranks a bad name", setup: imageSetup{image: "acme/" + focalAMI, ami: focal, osImage: nobleNode}},
+		{name: "a Node outranks a good name", setup: imageSetup{image: "ami-1", ami: &cloud.Image{Name: nobleAMI}, osImage: focalNode}, blocks: ToHybrid, text: focalNode},
+		{name: "Nodes of the previous image do not count", setup: imageSetup{image: "ubuntu/" + nobleAMI, ami: focal, osImage: focalNode}},
+		{name: "nor do they vouch for the next", setup: imageSetup{image: "acme/golden-2027", ami: golden, osImage: nobleNode}, notChecked: true, text: "acme/golden-2027"},
+		{name: "nothing tells", setup: imageSetup{image: "ami-1", ami: golden}, notChecked: true, text: "--kubeconfig"},
+		{name: "DescribeImages is denied", setup: imageSetup{image: "ami-1"}, notChecked: true, text: "the name of ami-1 was not read"},
+		{name: "a name that running instances contradict", setup: imageSetup{image: "ami-1", ami: &cloud.Image{Name: "ubuntu-trusty-14.04"}}, notChecked: true, text: "Ubuntu 14.04"},
+		{name: "a system that kOps never had", setup: imageSetup{image: "ubuntu/ubuntu-plucky-25.04"}, blocks: ToHybrid, text: "Ubuntu 25.04"},
+		{name: "the default of today", setup: imageSetup{ami: focal, osImage: focalNode}},
+		{name: "the default of Kubernetes 1.26", setup: imageSetup{kops: "1.26.6", kubernetes: "1.26.15"}, blocks: ToHybrid, text: "upgrade path"},
+		{name: "the default of a custom channel", setup: imageSetup{spec: "channel: s3://acme/channel"}, notChecked: true, text: "the default image"},
+		{name: "deregistered", setup: imageSetup{image: "ami-1", ami: gone, osImage: nobleNode}, blocks: ToHybrid, text: "spec.image ami-1 does not exist"},
+		{name: "deregistered behind an SSM parameter", setup: imageSetup{image: "ssm:/acme/node", ami: gone}, blocks: ToHybrid, text: "update the launch template"},
+		{name: "deprecated and named", setup: imageSetup{image: "ubuntu/" + nobleAMI, ami: &cloud.Image{Name: nobleAMI, Unlisted: true}}, blocks: ToHybrid, text: "--set spec.image=ami-1"},
+		{name: "deprecated and pinned by ID", setup: imageSetup{image: "ami-1", ami: &cloud.Image{Name: nobleAMI, Unlisted: true}}},
+		{name: "ARM stays ARM", setup: imageSetup{image: "ami-1", ami: &cloud.Image{Name: "amzn2-ami-hvm", ARM: true}}, blocks: ToHybrid, text: "/current/arm64/"},
+		{name: "containerd 2 comes with 1.36", setup: imageSetup{image: "debian/debian-11-amd64", kops: "1.33.2", kubernetes: "1.33.4"}, blocks: ToHybrid, text: "kOps 1.36 installs containerd"},
+		{name: "containerd 2 comes with 1.37", setup: imageSetup{image: "redhat/RHEL-8.10.0", spec: "containerd: {version: 1.7.28}"}, blocks: ToKops137, text: "kOps 1.37 installs containerd"},
+		{name: "containerd 2 is there already", setup: imageSetup{image: "debian/debian-11-amd64"}, notChecked: true, text: "glibc"},
+		{name: "containerd is the image's own", setup: imageSetup{image: "debian/debian-11-amd64", spec: "containerd: {skipInstall: true}"}},
+		{name: "cgroup v1", setup: imageSetup{image: "rocky/Rocky-8-EC2", kubernetes: "1.35.1", spec: "containerd: {skipInstall: true}"}, notChecked: true, text: "cgroup v1"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
-			r := imageReport(tc.scene.input(t))
+			r := imageReport(tc.setup.input(t))
 			text, blocks := strings.Join(r.NotChecked, "\n"), Stage("")
 			for _, f := range r.Findings {
 				text, blocks = f.Observed+"\n"+f.Next, f.Blocks
@@ -103,7 +103,7 @@ func TestAnImageThatKopsCannotBootBlocks(t *testing.T) {
 }
 
 func TestImagesAreCheckedForEveryRoleThatRunsNodeup(t *testing.T) {
-	in := imageScene{}.input(t)
+	in := imageSetup{}.input(t)
 	in.Spec.Groups = nil
 	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleAPIServer, cluster.RoleNode, cluster.RoleBastion} {
 		in.Spec.Groups = append(in.Spec.Groups, cluster.Group{Name: string(role), Role: role, Image: "ubuntu/" + focalAMI})

@@ -41,7 +41,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 		back     = journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: undo}
 		partly   = journal.BegunDetail{Pass: 2, Direction: journal.Back, Steps: undo, After: 1}
 		abort    = journal.BegunDetail{Pass: 2, Direction: journal.Abort, Steps: undo}
-		inStep3  = func(s *runScene) { s.past(forward, 2, true) }
+		inStep3  = func(s *runSetup) { s.past(forward, 2, true) }
 		onward   reconcile.Config
 		nothing  reconcile.Action
 		failing  = reconcile.Action{Do: func(context.Context, func(string)) error { return errors.New("the cloud refused") }}
@@ -53,72 +53,72 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 		name    string
 		state   journal.State
 		command string // that status suggests
-		setUp   func(*runScene)
+		setUp   func(*runSetup)
 	}{
-		{"in an action", journal.StateRunning, "reconcile pause", func(s *runScene) { inStep3(s); s.startBusy(onward) }},
-		{"a process waits for approval", journal.StateAwaitingApproval, "reconcile approve", func(s *runScene) {
+		{"in an action", journal.StateRunning, "reconcile pause", func(s *runSetup) { inStep3(s); s.startBusy(onward) }},
+		{"a process waits for approval", journal.StateAwaitingApproval, "reconcile approve", func(s *runSetup) {
 			s.past(forward, approval, false)
 			s.start(onward, nothing)
 			s.await("the process waits", func() bool { return strings.Contains(s.muster("journal"), "waits for approval") })
 		}},
-		{"exited to wait for approval", journal.StateAwaitingApproval, "reconcile cluster", func(s *runScene) { s.past(forward, approval, false); s.run(onward, nothing) }},
-		{"exited, and approved since", journal.StateNotRunning, "reconcile cluster", func(s *runScene) {
+		{"exited to wait for approval", journal.StateAwaitingApproval, "reconcile cluster", func(s *runSetup) { s.past(forward, approval, false); s.run(onward, nothing) }},
+		{"exited, and approved since", journal.StateNotRunning, "reconcile cluster", func(s *runSetup) {
 			s.past(forward, approval, false)
 			s.run(onward, nothing)
 			s.muster("reconcile approve")
 		}},
-		{"a process waits for a manual step", journal.StateAwaitingManual, "", func(s *runScene) { inStep3(s); s.start(onward, manual) }},
-		{"exited for a manual step", journal.StateAwaitingManual, "reconcile cluster", func(s *runScene) { inStep3(s); s.run(onward, manual) }},
-		{"paused during an action", journal.StatePausing, "reconcile resume", func(s *runScene) { inStep3(s); s.startBusy(onward); s.muster("reconcile pause") }},
-		{"a process is paused", journal.StatePaused, "reconcile resume", func(s *runScene) {
+		{"a process waits for a manual step", journal.StateAwaitingManual, "", func(s *runSetup) { inStep3(s); s.start(onward, manual) }},
+		{"exited for a manual step", journal.StateAwaitingManual, "reconcile cluster", func(s *runSetup) { inStep3(s); s.run(onward, manual) }},
+		{"paused during an action", journal.StatePausing, "reconcile resume", func(s *runSetup) { inStep3(s); s.startBusy(onward); s.muster("reconcile pause") }},
+		{"a process is paused", journal.StatePaused, "reconcile resume", func(s *runSetup) {
 			inStep3(s)
 			s.muster("reconcile pause")
 			s.start(onward, nothing)
 			s.await("the process is paused", func() bool { return strings.Contains(s.muster("journal"), "paused") })
 		}},
-		{"exited at a pause", journal.StatePaused, "reconcile resume", func(s *runScene) { inStep3(s); s.muster("reconcile pause"); s.run(onward, nothing) }},
-		{"an action failed", journal.StateStopped, "reconcile cluster", func(s *runScene) { inStep3(s); s.run(onward, failing) }},
-		{"interrupted", journal.StateInterrupted, "reconcile cluster", func(s *runScene) { inStep3(s); s.startBusy(onward)() }},
+		{"exited at a pause", journal.StatePaused, "reconcile resume", func(s *runSetup) { inStep3(s); s.muster("reconcile pause"); s.run(onward, nothing) }},
+		{"an action failed", journal.StateStopped, "reconcile cluster", func(s *runSetup) { inStep3(s); s.run(onward, failing) }},
+		{"interrupted", journal.StateInterrupted, "reconcile cluster", func(s *runSetup) { inStep3(s); s.startBusy(onward)() }},
 		{"killed", journal.StateNotRunning, "reconcile cluster", inStep3},
-		{"killed, and still locked", journal.StateNotRunning, "reconcile unlock", func(s *runScene) {
+		{"killed, and still locked", journal.StateNotRunning, "reconcile unlock", func(s *runSetup) {
 			inStep3(s)
 			dead := regexp.MustCompile(`\d+$`).ReplaceAllString(lock.Self(), "99999999")
 			_, err := lock.Acquire(s.t.Context(), s.store, runstate.LockKey(s.name()), dead, "a test")
 			s.must(err)
 		}},
-		{"in a rollback", journal.StateRollingBack, "reconcile pause", func(s *runScene) {
+		{"in a rollback", journal.StateRollingBack, "reconcile pause", func(s *runSetup) {
 			inStep3(s)
 			s.past(back, 0, true)
 			s.startBusy(reconcile.Config{Direction: journal.Back})
 		}},
-		{"asked to abort", journal.StateAborting, "", func(s *runScene) { inStep3(s); s.startBusy(onward); s.muster("reconcile abort --yes") }},
-		{"in an abort", journal.StateAborting, "", func(s *runScene) {
+		{"asked to abort", journal.StateAborting, "", func(s *runSetup) { inStep3(s); s.startBusy(onward); s.muster("reconcile abort --yes") }},
+		{"in an abort", journal.StateAborting, "", func(s *runSetup) {
 			inStep3(s)
 			s.past(abort, 0, true)
 			s.startBusy(reconcile.Config{Direction: journal.Abort})
 		}},
-		{"rolled back to step 1", journal.StatePartlyRolledBack, "reconcile cluster", func(s *runScene) {
+		{"rolled back to step 1", journal.StatePartlyRolledBack, "reconcile cluster", func(s *runSetup) {
 			inStep3(s)
 			s.past(partly, 0, true)
 			s.run(reconcile.Config{Direction: journal.Back, To: 1}, nothing)
 		}},
-		{"rolled back", journal.StateRolledBack, "plan", func(s *runScene) {
+		{"rolled back", journal.StateRolledBack, "plan", func(s *runSetup) {
 			inStep3(s)
 			s.past(back, 0, true)
 			s.run(reconcile.Config{Direction: journal.Back}, nothing)
 		}},
-		{"aborted", journal.StateAborted, "plan", func(s *runScene) {
+		{"aborted", journal.StateAborted, "plan", func(s *runSetup) {
 			inStep3(s)
 			s.past(abort, 0, true)
 			s.run(reconcile.Config{Direction: journal.Abort}, nothing)
 		}},
-		{"done", journal.StateDone, "report cluster", func(s *runScene) { s.past(forward, len(file.Steps)-1, true); s.run(onward, nothing) }},
+		{"done", journal.StateDone, "report cluster", func(s *runSetup) { s.past(forward, len(file.Steps)-1, true); s.run(onward, nothing) }},
 	}
 	covered := map[journal.State]bool{journal.StateNotStarted: true} // see below
 	for _, tt := range cases {
 		covered[tt.state] = true
 		t.Run(tt.name, func(t *testing.T) {
-			s := newRunScene(t, file)
+			s := newRunSetup(t, file)
 			tt.setUp(s)
 			s.compareViews(tt.state)
 			if text := s.muster("reconcile status"); !strings.Contains(text, " muster "+tt.command) {
@@ -132,7 +132,7 @@ func TestAllViewsShowTheSameStateOfARun(t *testing.T) {
 		}
 	}
 	t.Run("not started", func(t *testing.T) { // status and web show no run before the journal's first entry
-		s := newRunScene(t, file)
+		s := newRunSetup(t, file)
 		inReport, inFleet := s.stateIn("report cluster --run "+runstate.RunID(file)), s.stateIn("fleet status")
 		if inReport.State != journal.StateNotStarted || inFleet != inReport {
 			t.Errorf("the report has %+v, and fleet status %+v", inReport, inFleet)
@@ -149,7 +149,7 @@ func TestStatusDoesNotAdviseAResumeThatWouldBeRefused(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newRunScene(t, file)
+	s := newRunSetup(t, file)
 	s.past(journal.BegunDetail{Pass: 1, Direction: journal.Forward}, 1, true)
 	text := s.muster("reconcile status")
 	if strings.Contains(text, "muster reconcile cluster") || !strings.Contains(text, "muster reconcile abort") || !strings.Contains(text, "finds the plan unsafe") {
@@ -177,7 +177,7 @@ func examplePlan(t *testing.T) plan.File {
 // ages grow while the views are read one after the other.
 var ages = regexp.MustCompile(` \((less than )?\d+ min( ago)?\)`)
 
-func (s *runScene) compareViews(want journal.State) {
+func (s *runSetup) compareViews(want journal.State) {
 	var state journal.RunState
 	s.await("status has the state "+want.String(), func() bool { state = s.stateIn("reconcile status"); return state.State == want })
 	if state.Since.IsZero() {
@@ -210,7 +210,7 @@ func (s *runScene) compareViews(want journal.State) {
 }
 
 // stateIn returns the state in the JSON of a command.
-func (s *runScene) stateIn(command string) journal.RunState {
+func (s *runSetup) stateIn(command string) journal.RunState {
 	var out struct {
 		journal.RunState
 		Clusters []journal.RunState
@@ -223,7 +223,7 @@ func (s *runScene) stateIn(command string) journal.RunState {
 }
 
 // webPage returns the cluster's page, once it shows the run.
-func (s *runScene) webPage() (page string) {
+func (s *runSetup) webPage() (page string) {
 	board := web.New(web.Config{
 		Inventory: inventory.Config{Stores: []store.Store{s.store}},
 		Shell:     func(_, name string) shell.Target { return shell.Target{Name: name} },
@@ -246,7 +246,7 @@ func (s *runScene) webPage() (page string) {
 	return page
 }
 
-func (s *runScene) await(what string, isMet func() bool) {
+func (s *runSetup) await(what string, isMet func() bool) {
 	s.t.Helper()
 	for deadline := time.Now().Add(time.Minute); !isMet(); time.Sleep(20 * time.Millisecond) {
 		if time.Now().After(deadline) {

@@ -14,7 +14,7 @@ import (
 )
 
 func TestAClusterWaitingForApprovalKeepsItsPlace(t *testing.T) {
-	play(t, wave.Options{}, func(s *scene) {
+	play(t, wave.Options{}, func(s *setup) {
 		for _, phases := range []string{"hwwwwwww", "dhhwwwww", "dddhwwww", "ddddhhww", "ddddddhh"} {
 			s.ends(AwaitingApproval, phases)
 			s.release(false)
@@ -37,7 +37,7 @@ func TestAFailureStandsUntilItIsRetried(t *testing.T) {
 		{"b", 0, Halted, "dfdwwwww"},
 		{"b", 1, Incomplete, "dfdddddd"},
 	} {
-		play(t, wave.Options{Tolerate: tt.tolerate}, func(s *scene) {
+		play(t, wave.Options{Tolerate: tt.tolerate}, func(s *setup) {
 			s.release(true)
 			s.failing = tt.failing
 			s.ends(tt.state, tt.phases)
@@ -53,7 +53,7 @@ func TestAFailureStandsUntilItIsRetried(t *testing.T) {
 
 func TestAFailureWithoutAJournalIsRemembered(t *testing.T) {
 	for err, starts := range map[error]int{errors.New("the cluster changed"): 1, ErrKilled: maxKills + 1} {
-		play(t, wave.Options{}, func(s *scene) {
+		play(t, wave.Options{}, func(s *setup) {
 			s.release(true)
 			s.refused = map[string]error{"d": err}
 			s.ends(Halted, "dddfwwww")
@@ -69,7 +69,7 @@ func TestAFailureWithoutAJournalIsRemembered(t *testing.T) {
 
 func TestARunThatIsCutOffAnywhereEndsTheSame(t *testing.T) {
 	for after := time.Second; after < 7*stepTime; after += 9 * time.Second {
-		play(t, wave.Options{}, func(s *scene) {
+		play(t, wave.Options{}, func(s *setup) {
 			s.release(true)
 			s.failing = "b"
 			ctx, cancel := context.WithTimeout(s.t.Context(), after)
@@ -81,7 +81,7 @@ func TestARunThatIsCutOffAnywhereEndsTheSame(t *testing.T) {
 }
 
 func TestProcessesThatKnowNothingOfOneAnotherKeepTheBudget(t *testing.T) {
-	play(t, wave.Options{}, func(s *scene) {
+	play(t, wave.Options{}, func(s *setup) {
 		s.release(true)
 		var all sync.WaitGroup
 		for i, only := range []string{"h", "g", "f", "e", "d", "c", "b", "a", ""} {
@@ -102,7 +102,7 @@ func TestProcessesThatKnowNothingOfOneAnotherKeepTheBudget(t *testing.T) {
 }
 
 func TestAPauseReachesClustersAndLeavesTheirOwnAlone(t *testing.T) {
-	play(t, wave.Options{}, func(s *scene) {
+	play(t, wave.Options{}, func(s *setup) {
 		ctx, ann := s.t.Context(), runstate.Request{By: "ann"}
 		s.release(true)
 		time.AfterFunc(3*stepTime+time.Second, func() {
@@ -116,7 +116,7 @@ func TestAPauseReachesClustersAndLeavesTheirOwnAlone(t *testing.T) {
 }
 
 func TestWorkKeepsToTheHours(t *testing.T) {
-	play(t, wave.Options{Budget: wave.Budget{Hours: "00:10-00:12"}}, func(s *scene) { // a bubble begins at midnight
+	play(t, wave.Options{Budget: wave.Budget{Hours: "00:10-00:12"}}, func(s *setup) { // a bubble begins at midnight
 		s.release(true)
 		s.ends(OutOfHours, "wwwwwwww")
 		time.Sleep(10*time.Minute + 30*time.Second)
@@ -130,7 +130,7 @@ func TestWorkKeepsToTheHours(t *testing.T) {
 }
 
 func TestNoWavePassesWithAJournalThatCannotBeRead(t *testing.T) {
-	play(t, wave.Options{Tolerate: 2}, func(s *scene) {
+	play(t, wave.Options{Tolerate: 2}, func(s *setup) {
 		s.release(true)
 		b := s.Clusters()[1]
 		must(s.Stores[b.State].Put(s.t.Context(), journalOf(b)+"/0000001.json", []byte("{"), store.Any))
@@ -139,7 +139,7 @@ func TestNoWavePassesWithAJournalThatCannotBeRead(t *testing.T) {
 }
 
 func TestAClusterRecordsItsShareOfTheNodeBudget(t *testing.T) {
-	play(t, wave.Options{Budget: wave.Budget{NodesAway: 2}}, func(s *scene) {
+	play(t, wave.Options{Budget: wave.Budget{NodesAway: 2}}, func(s *setup) {
 		s.ends(AwaitingApproval, "hwwwwwww")
 		want := runstate.FleetShare{ID: s.Short(), Workers: 1}
 		if got := s.status().Clusters[0].run.Control.Fleet; got == nil || *got != want {

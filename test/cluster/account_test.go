@@ -19,13 +19,13 @@ import (
 	"github.com/muster-dev/muster/internal/testing/offline"
 )
 
-func (s *scene) group(name string) cloud.Group {
+func (s *setup) group(name string) cloud.Group {
 	s.Helper()
 	groups := s.observe().Cloud.Groups
 	return groups[slices.IndexFunc(groups, func(g cloud.Group) bool { return g.Name == name })]
 }
 
-func (s *scene) awsConfig() sdk.Config {
+func (s *setup) awsConfig() sdk.Config {
 	s.Helper()
 	c, err := config.LoadDefaultConfig(s.Context())
 	if err != nil {
@@ -34,14 +34,14 @@ func (s *scene) awsConfig() sdk.Config {
 	return c
 }
 
-// emptyAccount is a scene with a state store, and no cluster yet.
-func emptyAccount(t *testing.T, name string) *scene {
+// emptyAccount is a setup with a state store, and no cluster yet.
+func emptyAccount(t *testing.T, name string) *setup {
 	t.Helper()
 	fixture.Env(t, "KOPS")
 	if !offline.Inside() {
 		fixture.Missing(t, "network namespaces need root")
 	}
-	s := &scene{T: t, name: name, dir: t.TempDir(), aws: awstest.Start(t)}
+	s := &setup{T: t, name: name, dir: t.TempDir(), aws: awstest.Start(t)}
 	s.environKops()
 	bucket := "kops-state"
 	if _, err := s3.NewFromConfig(s.awsConfig(), func(o *s3.Options) { o.UsePathStyle = true }).CreateBucket(t.Context(), &s3.CreateBucketInput{Bucket: &bucket}); err != nil {
@@ -51,7 +51,7 @@ func emptyAccount(t *testing.T, name string) *scene {
 }
 
 // createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups. Zones in flags are added to its own.
-func (s *scene) createByKops(fields map[string]string, flags ...string) {
+func (s *setup) createByKops(fields map[string]string, flags ...string) {
 	s.Helper()
 	t, name := s.T, s.name
 	key := filepath.Join(t.TempDir(), "id.pub")

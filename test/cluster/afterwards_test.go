@@ -21,7 +21,7 @@ var change = regexp.MustCompile(`(?m)^  \S.*`)
 
 // belongsToKops checks that kOps goes on as if muster had never been there: it has nothing to
 // update or to replace, the cluster is ready for 1.37, and can be deleted.
-func (s *scene) belongsToKops() {
+func (s *setup) belongsToKops() {
 	s.Helper()
 	s.do(0, "audit", "cluster", "--ready-for", "1.37")
 	update := s.kops("update", "cluster")

@@ -18,7 +18,7 @@ import (
 
 // The other broken clusters are in test/lab. This one needs a server at the address of its load balancer.
 func TestBrokenClustersIncludeOneWhoseClockIsAhead(t *testing.T) {
-	s := loadScene(t, "none-1.36")
+	s := loadSetup(t, "none-1.36")
 	ca := testca.New(t)
 	ca.Ahead = 3 * time.Hour
 	lb, _ := s.observe().Cloud.APIBalancer()

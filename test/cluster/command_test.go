@@ -3,13 +3,13 @@ package cluster
 import "strings"
 
 // reconcile starts the command that begins or resumes a migration.
-func (s *scene) reconcile(env []string, more ...string) *command {
+func (s *setup) reconcile(env []string, more ...string) *command {
 	s.Helper()
 	return s.muster(env, append(s.acting("cluster", "--plan", "plan.yaml"), more...)...)
 }
 
 // runUntil starts it and waits for a pattern in its output.
-func (s *scene) runUntil(pattern string, more ...string) *command {
+func (s *setup) runUntil(pattern string, more ...string) *command {
 	s.Helper()
 	for range 3 {
 		if c := s.reconcile(nil, more...); c.waitOutput(pattern) {
@@ -21,13 +21,13 @@ func (s *scene) runUntil(pattern string, more ...string) *command {
 }
 
 // wantStop checks that a command exits with 1 and texts in its output, and returns it.
-func (s *scene) wantStop(start func() *command, texts ...string) *command {
+func (s *setup) wantStop(start func() *command, texts ...string) *command {
 	s.Helper()
 	return s.wantExit(1, start, texts...)
 }
 
 // wantExit checks a command's exit code and texts in its output, and returns it.
-func (s *scene) wantExit(want int, start func() *command, texts ...string) *command {
+func (s *setup) wantExit(want int, start func() *command, texts ...string) *command {
 	s.Helper()
 	for range 3 {
 		c := start()

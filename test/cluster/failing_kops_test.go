@@ -26,7 +26,7 @@ func TestMigrationByHybridWithAKopsThatFails(t *testing.T) {
 }
 
 // kopsPanics: a control-plane node reports a version that kOps cannot read (v1.36.2, cmd/kops/update_cluster.go:659).
-func (s *scene) kopsPanics() {
+func (s *setup) kopsPanics() {
 	s.Helper()
 	node := s.living(cluster.RoleControlPlane)[0].ID
 	label := func(value string) {
@@ -45,7 +45,7 @@ func (s *scene) kopsPanics() {
 }
 
 // kopsIsDenied: kOps narrows the workers' role and may not write their template.
-func (s *scene) kopsIsDenied() {
+func (s *setup) kopsIsDenied() {
 	s.Helper()
 	denying := startDenyingAWS(s.T, s.aws, func(call string) bool { return call == "CreateLaunchTemplateVersion" })
 	s.wantStop(func() *command { return s.reconcile(denying.environ()) },

@@ -19,9 +19,9 @@ import (
 // The fake that quick tests use makes the same difference to a cluster as the real kOps, by each update that plans have.
 func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
 	fixture.UseRealKops(t)
-	trace := func(name string, kops func(*scene, ...string)) (states []string) {
+	trace := func(name string, kops func(*setup, ...string)) (states []string) {
 		t.Run(name, func(t *testing.T) {
-			s := loadScene(t, "gossip-1.35")
+			s := loadSetup(t, "gossip-1.35")
 			s.realKops()
 			update := func(flags ...string) {
 				kops(s, append([]string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes"}, flags...)...)
@@ -38,8 +38,8 @@ func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
 		})
 		return states
 	}
-	want := trace("real", func(s *scene, args ...string) { s.kops(args...) })
-	got := trace("fake", func(s *scene, args ...string) {
+	want := trace("real", func(s *setup, args ...string) { s.kops(args...) })
+	got := trace("fake", func(s *setup, args ...string) {
 		if out := new(strings.Builder); kopstest.Main(args, out, out) != 0 {
 			s.Fatal(out)
 		}
@@ -50,7 +50,7 @@ func TestMigrationUpdatesAreTheSameWithTheFake(t *testing.T) {
 }
 
 // discovery describes what decides how a cluster's nodes find their control plane.
-func (s *scene) discovery() string {
+func (s *setup) discovery() string {
 	s.Helper()
 	seen := s.observe()
 	var b strings.Builder

@@ -252,7 +252,7 @@ func TestFleetOfEightLabsWithAFailureAndTwentyKills(t *testing.T) {
 
 // A cluster of a state store is moved through the context of its name, whichever is the current one, and hears a pause.
 func TestFleetMovesAStoredClusterThroughItsOwnContext(t *testing.T) {
-	s := newScene(t, "gossip-1.35")
+	s := newSetup(t, "gossip-1.35")
 	admin, err := os.ReadFile(s.kube.Admin)
 	if err != nil {
 		t.Fatal(err)

@@ -37,7 +37,7 @@ func eventually(t *testing.T, timeout time.Duration, what string, check func(con
 }
 
 // script writes an executable shell script.
-func (s *scene) script(name, text string) string {
+func (s *setup) script(name, text string) string {
 	s.Helper()
 	path := filepath.Join(s.TempDir(), name)
 	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+text+"\n"), 0o700); err != nil {

@@ -19,7 +19,7 @@ import (
 
 // Whichever context is current, a run acts only on the cluster that was named, and the command that it prints resumes it.
 func TestClusterReconcileActsOnTheClusterThatWasNamed(t *testing.T) {
-	s, ca := loadScene(t, "gossip-1.35"), testca.New(t)
+	s, ca := loadSetup(t, "gossip-1.35"), testca.New(t)
 	s.kube = apitest.Start(t, s.name, ca)
 	s.environ()
 	s.startNodes()
@@ -63,7 +63,7 @@ func TestClusterReconcileActsOnTheClusterThatWasNamed(t *testing.T) {
 }
 
 // editKubeconfig writes a copy of the administrator's kubeconfig.
-func (s *scene) editKubeconfig(edit func(*clientcmdapi.AuthInfo)) string {
+func (s *setup) editKubeconfig(edit func(*clientcmdapi.AuthInfo)) string {
 	s.Helper()
 	config, err := clientcmd.LoadFromFile(s.kube.Admin)
 	if err != nil {

@@ -11,6 +11,6 @@ import (
 
 func TestMigrationPutOffByAPeerThatKops135Installs(t *testing.T) {
 	fixture.UseRealKops(t)
-	s := loadScene(t, "gossip-1.35")
+	s := loadSetup(t, "gossip-1.35")
 	s.installPeer(cluster.RoleNode, "node", s.kopsBefore)
 }

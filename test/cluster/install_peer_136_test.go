@@ -11,6 +11,6 @@ import (
 
 func TestMigrationPutOffByAPeerOnTheControlPlane(t *testing.T) {
 	fixture.UseRealKops(t)
-	s := loadScene(t, "hybrid-1.36")
+	s := loadSetup(t, "hybrid-1.36")
 	s.installPeer(cluster.RoleControlPlane, "control-plane", s.kops)
 }

@@ -24,7 +24,7 @@ type (
 
 // installPeer checks that the real kOps hands what muster install writes, unchanged, to the next nodes of one group and of no other, and
 // that uninstall undoes it. What a node does with it is tested on systemd, in package takeover.
-func (s *scene) installPeer(role cluster.Role, folder string, kops func(...string) string) {
+func (s *setup) installPeer(role cluster.Role, folder string, kops func(...string) string) {
 	s.realKops()
 	// update returns the hash of the configuration that each group's next node accepts.
 	update := func() map[string]string {
@@ -60,7 +60,7 @@ func (s *scene) installPeer(role cluster.Role, folder string, kops func(...strin
 }
 
 // handedOn returns a group's node configuration, which must have the one hook and the one file of its spec.
-func (s *scene) handedOn(folder, group string) []byte {
+func (s *setup) handedOn(folder, group string) []byte {
 	read := func(key string, into any) []byte {
 		o, err := s.store.Get(s.Context(), key)
 		if err == nil {

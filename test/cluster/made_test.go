@@ -17,7 +17,7 @@ import (
 )
 
 // eachWay has a cluster migrate directly, and another one by way of hybrid. begin returns it, and what happens on its first pass.
-func eachWay(t *testing.T, begin func(*testing.T) (*scene, func())) {
+func eachWay(t *testing.T, begin func(*testing.T) (*setup, func())) {
 	t.Run("at once", func(t *testing.T) {
 		s, mishap := begin(t)
 		s.migrate(cluster.None, mishap)
@@ -36,7 +36,7 @@ func eachWay(t *testing.T, begin func(*testing.T) (*scene, func())) {
 func TestMigrationOfAClusterThatKops135Makes(t *testing.T) {
 	fixture.UseRealKops(t)
 	const warm, spot = "nodes-us-east-1a", "nodes-us-east-1b"
-	eachWay(t, func(t *testing.T) (*scene, func()) {
+	eachWay(t, func(t *testing.T) (*setup, func()) {
 		s := emptyAccount(t, "prod.k8s.local")
 		s.createByKops(map[string]string{warm: "spec.warmPool.minSize=1", spot: "spec.maxPrice=0.10,spec.iam.profile=" + s.companyProfile()})
 		if n := len(s.group(warm).Warm()); n != 1 {
@@ -59,7 +59,7 @@ func TestMigrationOfNineInstanceGroups(t *testing.T) {
 }
 
 // companyProfile makes an instance profile whose role allows what gossip needs, and which nobody may change. It returns its ARN.
-func (s *scene) companyProfile() string {
+func (s *setup) companyProfile() string {
 	s.Helper()
 	name, ctx, api := "company", context.WithoutCancel(s.Context()), iam.NewFromConfig(s.awsConfig())
 	policy := `{"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Resource": "*",
@@ -82,7 +82,7 @@ func (s *scene) companyProfile() string {
 }
 
 // spotEnds: EC2 takes all old instances of a group away while the first is being replaced. The run goes on to its hold or its end.
-func (s *scene) spotEnds(group string) {
+func (s *setup) spotEnds(group string) {
 	s.Helper()
 	var ids []string
 	for _, i := range s.group(group).Living() {
@@ -99,7 +99,7 @@ func (s *scene) spotEnds(group string) {
 
 func TestMigrationWithAClassicLoadBalancer(t *testing.T) {
 	fixture.UseRealKops(t)
-	eachWay(t, func(t *testing.T) (*scene, func()) {
+	eachWay(t, func(t *testing.T) (*setup, func()) {
 		s := newMigration(t, "gossip-1.35-classic-lb")
 		return s, s.replaceClassic
 	})
@@ -107,7 +107,7 @@ func TestMigrationWithAClassicLoadBalancer(t *testing.T) {
 
 // replaceClassic: the operator has the previous kOps put a network load balancer in the place of the classic one, when the
 // run asks for it.
-func (s *scene) replaceClassic() {
+func (s *setup) replaceClassic() {
 	run := func() *command { return s.reconcile(nil) }
 	s.wantExit(3, run, "muster: step 1 waits for approval")
 	s.do(0, "reconcile", "release")

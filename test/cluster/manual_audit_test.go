@@ -65,7 +65,7 @@ func TestManualAuditsACluster(t *testing.T) {
 
 func TestManualRehearsesACluster(t *testing.T) {
 	fixture.UseRealKops(t)
-	s := loadScene(t, "gossip-1.35")
+	s := loadSetup(t, "gossip-1.35")
 	t.Setenv("KOPS_STATE_STORE", stateStore)
 	t.Setenv("KOPS_CLUSTER_NAME", s.name)
 	sh := manual.NewShell(t, s.dir)

@@ -35,7 +35,7 @@ func TestManualMigratesToFloatingIPs(t *testing.T) {
 
 func TestManualRehearsesFloatingIPs(t *testing.T) {
 	fixture.UseRealKops(t)
-	s := loadScene(t, "gossip-1.35-no-lb")
+	s := loadSetup(t, "gossip-1.35-no-lb")
 	t.Setenv("KOPS_STATE_STORE", stateStore)
 	t.Setenv("KOPS_CLUSTER_NAME", s.name)
 	sh := manual.NewShell(t, s.dir)

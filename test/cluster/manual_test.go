@@ -20,10 +20,10 @@ var (
 	previousKops     = manual.Append("--kops-before ./kops-1.35")
 )
 
-// reader is an operator who types the manual's lines into the shell of a scene.
+// reader is an operator who types the manual's lines into the shell of a setup.
 type reader struct {
 	*manual.Shell
-	s *scene
+	s *setup
 }
 
 // versionedKops is the fake kops as a minor version. While $UPDATE_FAILS is set, an update fails after its last change.
@@ -36,7 +36,7 @@ case $* in *--yes*) test -z "$UPDATE_FAILS" ;; esac
 func newReader(t *testing.T) reader {
 	t.Helper()
 	t.Setenv("KOPS", "")
-	s := newScene(t, "gossip-1.35")
+	s := newSetup(t, "gossip-1.35")
 	r := reader{manual.NewShell(t, s.dir), s}
 	fake, err := exec.LookPath("kops")
 	if err != nil {

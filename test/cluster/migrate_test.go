@@ -21,9 +21,9 @@ import (
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
-// newMigrateScene is newScene on a machine that has kOps 1.36 in PATH, and the sample's kOps in Muster's cache.
-func newMigrateScene(t *testing.T, sample string) *scene {
-	s := newScene(t, sample)
+// newMigrateSetup is newSetup on a machine that has kOps 1.36 in PATH, and the sample's kOps in Muster's cache.
+func newMigrateSetup(t *testing.T, sample string) *setup {
+	s := newSetup(t, sample)
 	cache := t.TempDir()
 	s.Setenv("XDG_CACHE_HOME", cache)
 	s.Setenv("MUSTER_KOPS_MIRROR", "http://"+s.aws) // which has no kOps
@@ -39,14 +39,14 @@ func newMigrateScene(t *testing.T, sample string) *scene {
 	return s
 }
 
-func (s *scene) inTerminal(args ...string) *ptytest.Session {
+func (s *setup) inTerminal(args ...string) *ptytest.Session {
 	cmd := exec.Command(filepath.Join(os.Getenv("MUSTER_BIN"), "muster"), args...)
 	cmd.Dir = s.dir
 	return ptytest.Start(s.T, cmd)
 }
 
 // paste runs the last command in an output that matches a pattern, as it was printed, and returns what it prints.
-func (s *scene) paste(code int, output, pattern string) string {
+func (s *setup) paste(code int, output, pattern string) string {
 	s.Helper()
 	found := regexp.MustCompile(pattern+".*").FindAllString(output, -1)
 	if len(found) == 0 {
@@ -56,7 +56,7 @@ func (s *scene) paste(code int, output, pattern string) string {
 }
 
 // typeLine runs a command line in a shell, again if the machine was too busy for the check of availability.
-func (s *scene) typeLine(code int, line string) string {
+func (s *setup) typeLine(code int, line string) string {
 	s.Helper()
 	for attempt := 1; ; attempt++ {
 		cmd := exec.CommandContext(s.Context(), "sh", "-c", line)
@@ -74,7 +74,7 @@ func (s *scene) typeLine(code int, line string) string {
 
 // A pipeline that only pastes what it is told migrates the cluster, and migrate and reconcile continue each other's run.
 func TestMigrateInAPipeline(t *testing.T) {
-	s := newMigrateScene(t, "gossip-1.35")
+	s := newMigrateSetup(t, "gossip-1.35")
 	before := instances(s.observe().Cloud)
 	s.onlyReads("migrate")
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
@@ -100,7 +100,7 @@ func TestMigrateInAPipeline(t *testing.T) {
 }
 
 func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
-	s := newMigrateScene(t, "gossip-1.35")
+	s := newMigrateSetup(t, "gossip-1.35")
 	before := instances(s.observe().Cloud)
 	for answer, code := range map[string]int{ptytest.CtrlD: 0, "yes\n": 2} {
 		term := s.inTerminal("migrate")
@@ -153,7 +153,7 @@ func wantOneScreen(t *testing.T, lines []string) {
 
 func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
 	t.Run("no load balancer", func(t *testing.T) {
-		s := newMigrateScene(t, "gossip-1.35-no-lb")
+		s := newMigrateSetup(t, "gossip-1.35-no-lb")
 		s.wantOutput(s.do(4, "migrate"), "MU602", "--create-balancer")
 		term := s.inTerminal("migrate", "--dry-run")
 		term.Answer(`^Add one to the plan\?`, "yes")
@@ -162,7 +162,7 @@ func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
 		term.WantExit(0)
 	})
 	t.Run("Terraform", func(t *testing.T) {
-		s := newMigrateScene(t, "gossip-1.35")
+		s := newMigrateSetup(t, "gossip-1.35")
 		s.pinLaunchTemplateVersions()
 		s.wantExit(4, func() *command { return s.muster(nil, "migrate", "--yes") }, "--via terraform", "--via kops")
 		if err := os.WriteFile(filepath.Join(s.dir, "kubernetes.tf"), nil, 0o644); err != nil {
@@ -177,14 +177,14 @@ func TestMigrateAsksWhereThereIsAChoice(t *testing.T) {
 		term.WantExit(0)
 	})
 	t.Run("None is only set", func(t *testing.T) {
-		s := newMigrateScene(t, "gossip-1.35")
+		s := newMigrateSetup(t, "gossip-1.35")
 		s.do(0, "edit", "cluster", "--set", "spec.topology.dns.type=None", "--yes")
 		s.wantOutput(s.do(0, "migrate"), "DNS mode gossip", "MU104", "gossip -> None")
 	})
 }
 
 // pinLaunchTemplateVersions sets the Auto Scaling groups as kOps's Terraform does.
-func (s *scene) pinLaunchTemplateVersions() {
+func (s *setup) pinLaunchTemplateVersions() {
 	c, err := config.LoadDefaultConfig(s.Context())
 	if err != nil {
 		s.Fatal(err)
@@ -198,7 +198,7 @@ func (s *scene) pinLaunchTemplateVersions() {
 	}
 }
 
-func (s *scene) wantOutput(output string, texts ...string) {
+func (s *setup) wantOutput(output string, texts ...string) {
 	s.Helper()
 	for _, text := range texts {
 		if !strings.Contains(output, text) {

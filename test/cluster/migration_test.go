@@ -18,7 +18,7 @@ import (
 )
 
 // onlyReads runs a command with read-only credentials, and checks that it needs no others.
-func (s *scene) onlyReads(args ...string) {
+func (s *setup) onlyReads(args ...string) {
 	s.Helper()
 	l := startDenyingAWS(s.T, s.aws, func(call string) bool { return !reads.MatchString(call) })
 	c := s.muster(append(l.environ(), "KUBECONFIG="+s.kube.ReadOnly), args...)
@@ -33,7 +33,7 @@ func (s *scene) onlyReads(args ...string) {
 }
 
 // runPlan carries out a plan to its end, and releases each hold.
-func (s *scene) runPlan(plan string, flags ...string) {
+func (s *setup) runPlan(plan string, flags ...string) {
 	s.Helper()
 	args := s.acting("cluster", "--plan", plan)
 	for range 8 {
@@ -54,7 +54,7 @@ func (s *scene) runPlan(plan string, flags ...string) {
 }
 
 // wantReplaced checks that each instance of a role was replaced once.
-func (s *scene) wantReplaced(before map[string][]string, role cluster.Role) {
+func (s *setup) wantReplaced(before map[string][]string, role cluster.Role) {
 	s.Helper()
 	for _, g := range s.observe().Cloud.Groups {
 		if g.Role != role {
@@ -79,7 +79,7 @@ func (s *scene) wantReplaced(before map[string][]string, role cluster.Role) {
 }
 
 // nothingGossips checks the state after a migration to none.
-func (s *scene) nothingGossips() {
+func (s *setup) nothingGossips() {
 	s.Helper()
 	seen := s.observe()
 	if !seen.Spec.UsesNoneDNS() {
@@ -99,7 +99,7 @@ func (s *scene) nothingGossips() {
 }
 
 // checkKubernetes checks that the nodes are the instances and schedulable, and that nothing of muster's was left.
-func (s *scene) checkKubernetes() {
+func (s *setup) checkKubernetes() {
 	s.Helper()
 	nodes, err := s.kube.Client.CoreV1().Nodes().List(s.Context(), metav1.ListOptions{})
 	if err != nil {
@@ -132,7 +132,7 @@ func (s *scene) checkKubernetes() {
 }
 
 // report writes the report of the last run in each format, and verifies its signature.
-func (s *scene) report() (m report.Migration) {
+func (s *setup) report() (m report.Migration) {
 	s.Helper()
 	key := filepath.Join(s.dir, "key.pem")
 	if _, err := os.Stat(key); err != nil {
@@ -155,7 +155,7 @@ func (s *scene) report() (m report.Migration) {
 }
 
 // wantTemporaryPolicy checks whether a role has a policy of muster's.
-func (s *scene) wantTemporaryPolicy(want bool) {
+func (s *setup) wantTemporaryPolicy(want bool) {
 	s.Helper()
 	got := false
 	for _, r := range s.observe().Cloud.Roles {

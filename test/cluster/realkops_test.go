@@ -14,7 +14,7 @@ import (
 )
 
 // realKops makes the real kOps ready: muster runs $KOPS.
-func (s *scene) realKops() {
+func (s *setup) realKops() {
 	s.Helper()
 	fixture.Env(s, "KOPS")
 	s.environKops()
@@ -26,7 +26,7 @@ func (s *scene) realKops() {
 }
 
 // environKops sets the environment of the real kOps.
-func (s *scene) environKops() {
+func (s *setup) environKops() {
 	s.Helper()
 	offline.ServeDownloads(s.T)
 	s.Setenv("KOPS_STATE_STORE", stateStore)
@@ -36,18 +36,18 @@ func (s *scene) environKops() {
 }
 
 // kops runs the real kOps 1.36.
-func (s *scene) kops(args ...string) string {
+func (s *setup) kops(args ...string) string {
 	s.Helper()
 	return s.runKops("KOPS", args)
 }
 
 // kopsBefore runs the real kOps 1.35.
-func (s *scene) kopsBefore(args ...string) string {
+func (s *setup) kopsBefore(args ...string) string {
 	s.Helper()
 	return s.runKops("KOPS_BEFORE", args)
 }
 
-func (s *scene) runKops(variable string, args []string) string {
+func (s *setup) runKops(variable string, args []string) string {
 	s.Helper()
 	out, err := exec.CommandContext(s.Context(), fixture.Env(s, variable), args...).CombinedOutput()
 	if err != nil {
@@ -56,7 +56,7 @@ func (s *scene) runKops(variable string, args []string) string {
 	return string(out)
 }
 
-func sshKey(s *scene) []byte {
+func sshKey(s *setup) []byte {
 	s.Helper()
 	key, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {

@@ -24,8 +24,8 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// scene is a board of the clusters c0, c1 and so on, and the store as the board sees it.
-type scene struct {
+// setup is a board of the clusters c0, c1 and so on, and the store as the board sees it.
+type setup struct {
 	store.Store // nil, so that a write panics
 	real        mem.Store
 	t           *testing.T
@@ -35,19 +35,19 @@ type scene struct {
 	ready       atomic.Bool // the audits' results
 }
 
-func (s *scene) URL() string { return "s3://state" }
+func (s *setup) URL() string { return "s3://state" }
 
-func (s *scene) Get(ctx context.Context, key string) (store.Object, error) {
+func (s *setup) Get(ctx context.Context, key string) (store.Object, error) {
 	s.reads.Add(1)
 	return s.real.Get(ctx, key)
 }
 
-func (s *scene) List(ctx context.Context, prefix string) ([]string, error) {
+func (s *setup) List(ctx context.Context, prefix string) ([]string, error) {
 	s.reads.Add(1)
 	return s.real.List(ctx, prefix)
 }
 
-func (s *scene) Names(ctx context.Context, prefix string) ([]string, error) {
+func (s *setup) Names(ctx context.Context, prefix string) ([]string, error) {
 	if s.reads.Add(1); s.denied.Load() {
 		return nil, store.ErrDenied
 	}
@@ -55,9 +55,9 @@ func (s *scene) Names(ctx context.Context, prefix string) ([]string, error) {
 }
 
 // play runs a scenario in a synctest bubble. Without clusters the store is a lab's.
-func play(t *testing.T, clusters int, scenario func(*scene)) {
+func play(t *testing.T, clusters int, scenario func(*setup)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{t: t}
+		s := &setup{t: t}
 		cfg := Config{Shell: func(_, name string) shell.Target { return shell.Target{Name: name} }, Labs: []store.Store{s}}
 		if clusters > 0 {
 			cfg.Inventory.Stores, cfg.Labs = cfg.Labs, nil
@@ -79,14 +79,14 @@ func play(t *testing.T, clusters int, scenario func(*scene)) {
 	})
 }
 
-func (s *scene) must(err error) {
+func (s *setup) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func (s *scene) ask(method, url, version string) *httptest.ResponseRecorder {
+func (s *setup) ask(method, url, version string) *httptest.ResponseRecorder {
 	w, r := httptest.NewRecorder(), httptest.NewRequest(method, url, nil)
 	r.Header.Set("If-None-Match", version)
 	s.board.ServeHTTP(w, r)
@@ -94,7 +94,7 @@ func (s *scene) ask(method, url, version string) *httptest.ResponseRecorder {
 }
 
 // shows checks what the page of c0 says after two polls.
-func (s *scene) shows(texts ...string) {
+func (s *setup) shows(texts ...string) {
 	s.t.Helper()
 	url := "http://localhost/" + id{s.URL(), "c0"}.href()
 	s.ask("GET", url, "")
@@ -110,18 +110,18 @@ func (s *scene) shows(texts ...string) {
 
 // process writes the journal of a run of c0.
 type process struct {
-	*scene
+	*setup
 	id      string
 	lock    *lock.Lock
 	journal *journal.Journal
 }
 
-func (s *scene) begin(steps ...plan.Planned) process {
+func (s *setup) begin(steps ...plan.Planned) process {
 	f := plan.NewFile(plan.Plan{Problem: plan.Problem{
 		Cluster: "c0", To: "none", Via: plan.Kops, Endpoints: plan.Balancer, Starts: []plan.Start{{}},
 		Groups: []plan.Group{{Name: "nodes", Live: map[string]int{"gossip": 2}}, {Name: "empty"}},
 	}, Steps: steps}, nil)
-	ctx, p := s.t.Context(), process{scene: s, id: runstate.RunID(f)}
+	ctx, p := s.t.Context(), process{setup: s, id: runstate.RunID(f)}
 	dir := store.Paths("c0").Muster("runs", p.id)
 	data, err := f.JSON()
 	s.must(err)
@@ -154,7 +154,7 @@ var (
 )
 
 func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
-	play(t, 1, func(s *scene) {
+	play(t, 1, func(s *setup) {
 		s.shows(">ready to migrate<", "muster migrate c0")
 		p := s.begin(roll, removePermissions)
 		p.write(journal.Intent, "1 roll", "", "", nil)
@@ -179,7 +179,7 @@ func TestAClusterIsFollowedFromItsAuditToTheNext(t *testing.T) {
 }
 
 func TestAPageShowsTheAgeOfItsProbes(t *testing.T) {
-	play(t, 1, func(s *scene) {
+	play(t, 1, func(s *setup) {
 		p := s.begin(roll, removePermissions)
 		probes := probe.Availability{Path: "name", ProbeSource: "operator", Sent: 5400, Timeline: []probe.Cell{{At: time.Now().Unix(), Sent: 5400}}}
 		p.write(journal.Outcome, "1 roll", "", "done", journal.OutcomeDetail{Availability: []probe.Availability{probes}})
@@ -189,7 +189,7 @@ func TestAPageShowsTheAgeOfItsProbes(t *testing.T) {
 }
 
 func TestWhatIsNoLongerKnownIsNotShownAsMoving(t *testing.T) {
-	play(t, 0, func(s *scene) {
+	play(t, 0, func(s *setup) {
 		s.shows("No such cluster")
 		s.begin(roll)
 		s.shows(">running<")
@@ -202,7 +202,7 @@ func TestWhatIsNoLongerKnownIsNotShownAsMoving(t *testing.T) {
 }
 
 func TestReadsGrowNeitherWithTheFleetNorWithAJournalAndStopWithoutReaders(t *testing.T) {
-	play(t, 500, func(s *scene) {
+	play(t, 500, func(s *setup) {
 		p := s.begin(roll)
 		for range 100 {
 			p.write(journal.Gate, "1 roll", "", "pass", nil)
@@ -229,7 +229,7 @@ func TestReadsGrowNeitherWithTheFleetNorWithAJournalAndStopWithoutReaders(t *tes
 }
 
 func TestAnswers(t *testing.T) {
-	play(t, 30, func(s *scene) {
+	play(t, 30, func(s *setup) {
 		version := s.ask("GET", "http://localhost/", "").Header().Get("ETag")
 		time.Sleep(3 * pollInterval)
 		for _, tt := range []struct {

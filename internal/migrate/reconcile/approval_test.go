@@ -13,7 +13,7 @@ import (
 
 func TestAnApprovalWithdrawnDuringTheChecksBeforeItsStepStopsTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.cfg.StepGates = func(step plan.Planned) []Gate {
 			return []Gate{{Name: "slow", Check: func(context.Context) (journal.Verdict, string) {
@@ -31,7 +31,7 @@ func TestAnApprovalWithdrawnDuringTheChecksBeforeItsStepStopsTheRun(t *testing.T
 
 func TestTheJournalNamesWhoApprovedAStepAheadOfTime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.run(t)
 		var steps []string

@@ -16,10 +16,10 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-// killedDuring returns a scene whose run died in the middle of an action of a step.
-func killedDuring(t *testing.T, step plan.StepID) *scene {
+// killedDuring returns a setup whose run died in the middle of an action of a step.
+func killedDuring(t *testing.T, step plan.StepID) *setup {
 	t.Helper()
-	s := newScene()
+	s := newSetup()
 	s.release(t)
 	s.during(step, func(a *Action) {
 		a.Do = func(context.Context, func(string)) error {

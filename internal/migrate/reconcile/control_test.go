@@ -21,8 +21,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-// updateControl sends a request to the scene's run.
-func (s *scene) updateControl(t testing.TB, change func(*runstate.Control)) {
+// updateControl sends a request to the setup's run.
+func (s *setup) updateControl(t testing.TB, change func(*runstate.Control)) {
 	t.Helper()
 	if err := runstate.UpdateControl(context.Background(), s.store, "atlas.k8s.local", runstate.RunID(s.plan), change); err != nil {
 		t.Fatal(err)
@@ -31,7 +31,7 @@ func (s *scene) updateControl(t testing.TB, change func(*runstate.Control)) {
 
 func TestAPauseStopsBeforeTheNextActionAndAResumeGoesOn(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.during("roll-workers", func(a *Action) {
 			do := a.Do
@@ -60,7 +60,7 @@ func TestAPauseStopsBeforeTheNextActionAndAResumeGoesOn(t *testing.T) {
 
 func TestARunThatWaitsContinuesOnceItIsReleasedOrResumed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.cfg.Wait = true
 		ended := make(chan Result)
 		go func() {
@@ -100,7 +100,7 @@ func TestAbortRemovesTemporaryChangesAndEndsRun(t *testing.T) {
 	for name, live := range map[string]bool{"asked of a run under way": true, "of one that has stopped": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				s.during("set-none", func(a *Action) {
 					do := a.Do
@@ -139,7 +139,7 @@ func TestAbortRemovesTemporaryChangesAndEndsRun(t *testing.T) {
 // not remove those.
 func TestAnAbortIsRefusedWhileATemporaryChangeIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.stopBefore(8)
 		s.run(t)
@@ -159,7 +159,7 @@ func TestAnAbortIsRefusedWhileATemporaryChangeIsNeeded(t *testing.T) {
 
 func TestARollbackThatIsKilledResumes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.stopBefore(9)
 		s.run(t)
@@ -186,7 +186,7 @@ func TestARollbackThatIsKilledResumes(t *testing.T) {
 
 func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.stopBefore(9)
 		s.run(t)
@@ -209,7 +209,7 @@ func TestAPlanContinuesForwardAfterAPartialRollback(t *testing.T) {
 
 func TestOnlyEndedRunsOfTheSameClusterAreCounted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		want := func(when string, facts []plan.Fact, want int) {
 			if n, err := runstate.CountEnded(t.Context(), s.store, s.plan.Problem.Cluster, facts); n != want || err != nil {
 				t.Errorf("%s: %d, %v; want %d", when, n, err, want)
@@ -228,7 +228,7 @@ func TestOnlyEndedRunsOfTheSameClusterAreCounted(t *testing.T) {
 // A position follows from the order of entries. That clocks jump changes nothing.
 func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.run(t)
 		entries := s.record(t).Entries
 		want, err := runstate.Replay(s.plan, entries)
@@ -250,7 +250,7 @@ func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 
 func TestDryRunChangesNothingAndListsActions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.executor.hook = func(_ plan.StepID, a *Action) {
 			a.Do = func(context.Context, func(string)) error { t.Error("a dry run acted"); return nil }
 			a.Abort = func(context.Context) (string, error) { t.Error("a dry run tidied up"); return "", nil }
@@ -312,7 +312,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				var until atomic.Int64 // when the API is back, in nanoseconds
 				s.cfg.ProbeSources = []probe.ProbeSource{watcher{every: 100 * time.Millisecond, gives: tt.gives, sees: func() string {
@@ -365,7 +365,7 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 
 func TestStatusReportsProgress(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		if _, err := runstate.Current(t.Context(), s.store, "atlas.k8s.local"); !errors.Is(err, runstate.ErrNoRun) {
 			t.Errorf("before anything began: %v; want ErrNoRun", err)
 		}

@@ -19,9 +19,9 @@ import (
 // Whatever fails whenever: no two writers, no step before its needs, and in the
 // end the same.
 func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
-	var want *scene
+	var want *setup
 	synctest.Test(t, func(t *testing.T) {
-		want = newScene()
+		want = newSetup()
 		want.release(t)
 		want.run(t)
 	})
@@ -31,7 +31,7 @@ func TestRandomFaultsLeadToTheSameEnd(t *testing.T) {
 		fails := rapid.SliceOfN(rapid.IntRange(0, 40), 0, 4).Draw(rt, "actions that fail")
 		slow := rapid.IntRange(1, 200).Draw(rt, "first write without an answer")
 		synctest.Test(t, func(t *testing.T) {
-			s := newScene()
+			s := newSetup()
 			s.release(t)
 			s.cfg.Store = faulty{s.store, slow, slow + 3, new(int)}
 			gates, actions := 0, 0

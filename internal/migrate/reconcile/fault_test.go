@@ -14,7 +14,7 @@ import (
 )
 
 // during breaks the actions of one step.
-func (s *scene) during(step plan.StepID, f func(a *Action)) {
+func (s *setup) during(step plan.StepID, f func(a *Action)) {
 	s.executor.hook = func(id plan.StepID, a *Action) {
 		if id == step {
 			f(a)
@@ -31,21 +31,21 @@ func answers(name string, within time.Duration, f func() (journal.Verdict, strin
 func TestFaultsEndAsPredicted(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
-		spoil func(t *testing.T, s *scene)
+		spoil func(t *testing.T, s *setup)
 		ended string
 		why   string // part of the message
-		after func(t *testing.T, s *scene)
+		after func(t *testing.T, s *setup)
 	}{
 		{
 			name: "a canary that never joins stops the roll before any other worker is touched, and is tidied up",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("canary", func(a *Action) {
 					a.Do = func(context.Context, func(string)) error { return nil }
 					a.Gates = []Gate{answers("the canary is a node", 5*time.Minute, func() (journal.Verdict, string) { return journal.Fail, "no node after 5 min" })}
 				})
 			},
 			ended: runstate.EndedStopped, why: `check "the canary is a node" failed: no node after 5 min`,
-			after: func(t *testing.T, s *scene) {
+			after: func(t *testing.T, s *setup) {
 				if len(s.executor.aborted) != 1 || len(s.backend.t.Replaced) != 0 {
 					t.Errorf("tidied up %v, replaced %v; want the canary alone tidied up, and nothing replaced", s.executor.aborted, s.backend.t.Replaced)
 				}
@@ -53,13 +53,13 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		},
 		{
 			name: "a canary that joins by the old path stops the roll",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("canary", func(a *Action) {
 					a.Gates = append(a.Gates, answers("it joined through the load balancer", time.Minute, func() (journal.Verdict, string) { return journal.Fail, "it asked a gossip seed" }))
 				})
 			},
 			ended: runstate.EndedStopped, why: "it asked a gossip seed",
-			after: func(t *testing.T, s *scene) {
+			after: func(t *testing.T, s *setup) {
 				if n := len(s.backend.t.Replaced); n != 1 {
 					t.Errorf("%d nodes replaced; want the canary's", n)
 				}
@@ -67,7 +67,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		},
 		{
 			name: "an API that flaps is waited for",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("roll-workers", func(a *Action) {
 					began := time.Now()
 					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (journal.Verdict, string) {
@@ -82,7 +82,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		},
 		{
 			name: "an API that does not come back is unknown, and unknown stops",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("roll-workers", func(a *Action) {
 					a.Gates = append(a.Gates, answers("the API answers", time.Minute, func() (journal.Verdict, string) { return journal.Unknown, "connection refused" }))
 				})
@@ -91,7 +91,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		},
 		{
 			name: "a spec that is edited in the middle of a step stops it between two actions",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("roll-workers", func(a *Action) {
 					do := a.Do
 					a.Do = func(ctx context.Context, logf func(string)) error {
@@ -101,7 +101,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 				})
 			},
 			ended: runstate.EndedStopped, why: "something else changed the cluster during the step",
-			after: func(t *testing.T, s *scene) {
+			after: func(t *testing.T, s *setup) {
 				if n := len(s.backend.t.Replaced); n != 3 { // two canaries, and the one during which it was edited
 					t.Errorf("%d nodes replaced; want 3", n)
 				}
@@ -112,7 +112,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		},
 		{
 			name: "a node of before that the autoscaler adds during the roll is replaced, too",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				added := false
 				s.during("roll-workers", func(a *Action) {
 					do := a.Do
@@ -126,7 +126,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 				})
 			},
 			ended: runstate.EndedDone,
-			after: func(t *testing.T, s *scene) {
+			after: func(t *testing.T, s *setup) {
 				if s.backend.t.Replaced["scaled"] != 1 {
 					t.Errorf("replaced %v; want the added one among them", s.backend.t.Replaced)
 				}
@@ -134,14 +134,14 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		},
 		{
 			name: "an action that is undone again and again stops the run",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("expose", func(a *Action) { a.Do = func(context.Context, func(string)) error { return nil } })
 			},
 			ended: runstate.EndedStopped, why: "had no lasting effect after 3 attempts",
 		},
 		{
 			name: "an action that does not end is ended, and stops",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("expose", func(a *Action) {
 					a.Timeout = time.Minute
 					a.Do = func(ctx context.Context, _ func(string)) error { <-ctx.Done(); return ctx.Err() }
@@ -151,7 +151,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 		},
 		{
 			name: "a cluster that cannot be seen stops",
-			spoil: func(_ *testing.T, s *scene) {
+			spoil: func(_ *testing.T, s *setup) {
 				s.during("canary", func(a *Action) {
 					a.Gates = append(a.Gates, answers("blinds the executor", 0, func() (journal.Verdict, string) {
 						s.executor.observeErr = errors.New("503 Service Unavailable")
@@ -164,7 +164,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				tt.spoil(t, s)
 				r := s.run(t)
@@ -185,7 +185,7 @@ func TestFaultsEndAsPredicted(t *testing.T) {
 
 func TestAnInterruptionEndsTheActionCleansUpAndIsJournalled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		ctx, interrupt := context.WithCancel(t.Context())
 		s.during("canary", func(a *Action) {
@@ -218,7 +218,7 @@ func TestAnInterruptionEndsTheActionCleansUpAndIsJournalled(t *testing.T) {
 
 func TestAPlanIsRefusedWhenTheClusterHasChangedSince(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.backend.t.Edits++
 		s.cfg.Shell.State = "file:///srv/state"
 		_, err := Run(t.Context(), s.cfg)
@@ -237,7 +237,7 @@ func TestAPlanIsRefusedWhenTheClusterHasChangedSince(t *testing.T) {
 
 func TestAPlanIsRefusedWhileAnotherIsUnderWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.run(t) // up to the first approval
 		other := s.cfg
 		other.Plan = plan.NewFile(other.Plan.Plan, s.backend.t.facts())
@@ -249,7 +249,7 @@ func TestAPlanIsRefusedWhileAnotherIsUnderWay(t *testing.T) {
 
 func TestGatesThatStoppedARunAreCheckedAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		verdict := journal.Fail
 		s.during("canary", func(a *Action) {
@@ -269,7 +269,7 @@ func TestGatesThatStoppedARunAreCheckedAgain(t *testing.T) {
 
 // needsHeld reads from the journal that every step began after its needs had
 // passed, and ended before the next one began.
-func needsHeld(t *testing.T, s *scene) {
+func needsHeld(t *testing.T, s *setup) {
 	t.Helper()
 	passed := map[string]bool{}
 	for _, e := range s.record(t).Entries {

@@ -26,7 +26,7 @@ func isRefused(err error) bool {
 }
 
 // stopBefore lets the run stop once it has come to a step of the plan.
-func (s *scene) stopBefore(n int) {
+func (s *setup) stopBefore(n int) {
 	s.cfg.Gates = []Gate{{Name: "far enough", Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := runstate.Read(ctx, s.store, "atlas.k8s.local", runstate.RunID(s.plan))
 		if err != nil {

@@ -15,10 +15,10 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-// migrate runs a scene's plan in a process that is killed at a point, 0 for never, and returns the number of points.
+// migrate runs a setup's plan in a process that is killed at a point, 0 for never, and returns the number of points.
 // The kill is simulated by disconnecting the store and the cluster permanently, so that nothing that the driver does
 // afterwards has any effect.
-func (s *scene) migrate(t *testing.T, at int) (points int) {
+func (s *setup) migrate(t *testing.T, at int) (points int) {
 	f := &killtest.Fuse{At: at}
 	s.executor.fuse = f
 	s.cfg.Store = killtest.Store{Store: s.store, Fuse: f}
@@ -30,7 +30,7 @@ func (s *scene) migrate(t *testing.T, at int) (points int) {
 }
 
 // resume lets the lock of the dead run out and goes on.
-func (s *scene) resume(t *testing.T) Result {
+func (s *setup) resume(t *testing.T) Result {
 	time.Sleep(lock.LeaseDuration + time.Second)
 	s.executor.fuse = &killtest.Fuse{}
 	s.cfg.Store = s.store
@@ -39,17 +39,17 @@ func (s *scene) resume(t *testing.T) Result {
 
 // killAndResume kills a run at each stride-th point. It must end like one that is not killed.
 func killAndResume(t *testing.T, stride int) {
-	var want *scene
+	var want *setup
 	points := 0
 	synctest.Test(t, func(t *testing.T) {
-		want = newScene()
+		want = newSetup()
 		want.release(t)
 		points = want.migrate(t, 0)
 	})
 	trace := killtest.Trace(want.record(t).Entries)
 	for at := 1; at <= points; at += stride {
 		synctest.Test(t, func(t *testing.T) {
-			s := newScene()
+			s := newSetup()
 			s.release(t)
 			s.migrate(t, at)
 			if r := s.resume(t); r.Ended != runstate.EndedDone && r.Ended != runstate.EndedNothing {
@@ -62,7 +62,7 @@ func killAndResume(t *testing.T, stride int) {
 }
 
 // sameEnd compares two clusters and the traces of their journals.
-func sameEnd(t testing.TB, what string, trace []string, want, got *scene) {
+func sameEnd(t testing.TB, what string, trace []string, want, got *setup) {
 	t.Helper()
 	if diff := cmp.Diff(want.backend.t.state(), got.backend.t.state()); diff != "" {
 		t.Errorf("%s: end state (-want +got):\n%s", what, diff)
@@ -80,9 +80,9 @@ func sameEnd(t testing.TB, what string, trace []string, want, got *scene) {
 
 // Whoever is killed again and again, at any points, gets there.
 func TestARunThatIsKilledManyTimesEndsLikeOneThatIsNot(t *testing.T) {
-	var want *scene
+	var want *setup
 	synctest.Test(t, func(t *testing.T) {
-		want = newScene()
+		want = newSetup()
 		want.release(t)
 		want.migrate(t, 0)
 	})
@@ -90,7 +90,7 @@ func TestARunThatIsKilledManyTimesEndsLikeOneThatIsNot(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		deaths := rapid.SliceOfN(rapid.IntRange(1, 120), 1, 8).Draw(rt, "deaths")
 		synctest.Test(t, func(t *testing.T) {
-			s := newScene()
+			s := newSetup()
 			s.release(t)
 			for _, at := range deaths {
 				s.migrate(t, at)

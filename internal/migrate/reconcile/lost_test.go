@@ -17,7 +17,7 @@ import (
 
 func TestSecondOperatorSeesLockOwner(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		var second error
 		s.during("roll-workers", func(a *Action) {
@@ -41,7 +41,7 @@ func TestSecondOperatorSeesLockOwner(t *testing.T) {
 // lock it was finds out at its next entry, and does nothing more.
 func TestOnlyOneOfTwoLockHoldersCanWrite(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		taken := false
 		var second Result
@@ -83,7 +83,7 @@ func TestOnlyOneOfTwoLockHoldersCanWrite(t *testing.T) {
 // Losing the lock during an action ends the action without cleanup, since another process now owns the cluster.
 func TestLosingTheLockEndsTheActionWithoutCleanup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.during("canary", func(a *Action) {
 			a.Timeout = time.Hour
@@ -117,7 +117,7 @@ func TestNeitherAnActionNorACleanupBeginsOnceTheLockIsBroken(t *testing.T) {
 	for name, result := range map[string]error{"the action succeeds": nil, "the action fails": errors.New("refused")} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				done := 0
 				s.during("canary", func(a *Action) {
@@ -170,7 +170,7 @@ func TestAThrottlingStoreIsRetriedAndAFailingOneStopsTheRun(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				s.cfg.Store = faulty{s.store, 50, tt.until, new(int)}
 				r, err := Run(t.Context(), s.cfg)
@@ -212,7 +212,7 @@ func (e expiring) Put(ctx context.Context, key string, data []byte, old store.Ve
 func TestAnErrorAfterAChangeIsAStopWithOneReason(t *testing.T) {
 	for _, changed := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			s, expired := newScene(), !changed
+			s, expired := newSetup(), !changed
 			s.cfg.Store = expiring{s.store, &expired}
 			s.during("canary", func(a *Action) {
 				a.Do = func(context.Context, func(string)) error { expired = true; return nil }

@@ -15,7 +15,7 @@ import (
 
 // manually makes the step expose one that a person carries out. The function
 // returned does it.
-func (s *scene) manually(t *testing.T) func() {
+func (s *setup) manually(t *testing.T) func() {
 	var done atomic.Bool
 	s.during("expose", func(a *Action) {
 		a.Manual, a.Do = true, nil
@@ -37,7 +37,7 @@ func (s *scene) manually(t *testing.T) func() {
 
 func TestManualActionMakesRunWaitInsteadOfFail(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		do := s.manually(t)
 		for range 2 {
@@ -59,7 +59,7 @@ func TestAnActionThatNeedsConfirmationEndsTheRun(t *testing.T) {
 	for name, wait := range map[string]bool{"one that waits": true, "one that does not": false} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				s.cfg.Wait = wait
 				do := s.manually(t)
@@ -90,7 +90,7 @@ func TestAWaitingRunContinuesAfterTheManualAction(t *testing.T) {
 	for name, abort := range map[string]bool{"and goes on": false, "and may be aborted meanwhile": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				s.cfg.Wait = true
 				do := s.manually(t)

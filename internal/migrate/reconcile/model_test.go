@@ -33,7 +33,7 @@ func ofAnotherModel(t *testing.T, f plan.File) plan.File {
 // states are never used.
 func TestARunOfAnotherModelIsSeenAndLeftToTheMusterThatBeganIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		foreign := ofAnotherModel(t, s.plan)
 		data, err := foreign.JSON()
 		if err != nil {

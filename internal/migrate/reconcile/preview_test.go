@@ -13,7 +13,7 @@ import (
 
 func TestShadowModeTellsNotYetFromFailed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, calls := newScene(), 0
+		s, calls := newSetup(), 0
 		always := func(name string, v journal.Verdict) Gate {
 			return answers(name, 0, func() (journal.Verdict, string) { return v, "" })
 		}

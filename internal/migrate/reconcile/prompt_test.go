@@ -23,7 +23,7 @@ func (advisingExecutor) AdviseApproval(_ context.Context, s plan.Planned) []stri
 }
 
 // addCheck gives the actions of steps a check that passes.
-func (s *scene) addCheck(names map[plan.StepID]string) {
+func (s *setup) addCheck(names map[plan.StepID]string) {
 	s.executor.hook = func(step plan.StepID, a *Action) {
 		a.Gates = nil
 		if name, ok := names[step]; ok {
@@ -34,7 +34,7 @@ func (s *scene) addCheck(names map[plan.StepID]string) {
 
 func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.addCheck(map[plan.StepID]string{
 			plan.StepAddPolicy: "the policy exists", plan.StepRollWorkers: "the node is Ready", plan.StepUpdateControlPlane: "a new node would join",
 		})
@@ -87,7 +87,7 @@ func (p waitingProgress) Waiting(_, how string) { p.how <- how }
 
 func TestARunThatWaitsShowsThePrompt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, shown := newScene(), waitingProgress{how: make(chan string, 1)}
+		s, shown := newSetup(), waitingProgress{how: make(chan string, 1)}
 		s.cfg.Wait, s.cfg.Progress = true, shown
 		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 		defer cancel()
@@ -115,7 +115,7 @@ func TestStopDescribesClusterState(t *testing.T) {
 	} {
 		t.Run(string(step), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				s.during(step, func(a *Action) {
 					a.Gates = []Gate{answers("it works", 0, func() (journal.Verdict, string) { return journal.Fail, "no" })}

@@ -39,7 +39,7 @@ func TestASecretInAnErrorIsNeitherShownNorJournalled(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newScene()
+			s := newSetup()
 			if err := s.cfg.validate(); err != nil {
 				t.Fatal(err)
 			}

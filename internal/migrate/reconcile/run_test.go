@@ -16,8 +16,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
-// scene is a cluster with a plan for it and a store.
-type scene struct {
+// setup is a cluster with a plan for it and a store.
+type setup struct {
 	backend  *memoryBackend
 	executor *fakeExecutor
 	store    store.Store
@@ -25,15 +25,15 @@ type scene struct {
 	cfg      Config
 }
 
-func newScene() *scene {
-	s := &scene{backend: &memoryBackend{t: newFakeCluster()}, store: &mem.Store{}}
+func newSetup() *setup {
+	s := &setup{backend: &memoryBackend{t: newFakeCluster()}, store: &mem.Store{}}
 	s.plan = planned()
 	s.executor = &fakeExecutor{backend: s.backend, fuse: &killtest.Fuse{}}
 	s.cfg = Config{Plan: s.plan, Store: s.store, Executor: s.executor, Owner: "ann@laptop 7", Wait: false}
 	return s
 }
 
-func (s *scene) run(t *testing.T) Result {
+func (s *setup) run(t *testing.T) Result {
 	t.Helper()
 	r, err := Run(t.Context(), s.cfg)
 	if err != nil {
@@ -42,7 +42,7 @@ func (s *scene) run(t *testing.T) Result {
 	return r
 }
 
-func (s *scene) record(t testing.TB) runstate.Record {
+func (s *setup) record(t testing.TB) runstate.Record {
 	t.Helper()
 	r, err := runstate.Current(context.Background(), s.store, "atlas.k8s.local")
 	if err != nil {
@@ -51,7 +51,7 @@ func (s *scene) record(t testing.TB) runstate.Record {
 	return r
 }
 
-func (s *scene) position(t testing.TB) runstate.Position {
+func (s *setup) position(t testing.TB) runstate.Position {
 	t.Helper()
 	p, err := runstate.Replay(s.plan, s.record(t).Entries)
 	if err != nil {
@@ -61,7 +61,7 @@ func (s *scene) position(t testing.TB) runstate.Position {
 }
 
 // release approves every step of the plan.
-func (s *scene) release(t testing.TB) {
+func (s *setup) release(t testing.TB) {
 	t.Helper()
 	err := runstate.UpdateControl(context.Background(), s.store, "atlas.k8s.local", runstate.RunID(s.plan), func(c *runstate.Control) {
 		for pass := 1; pass < 9; pass++ {
@@ -77,7 +77,7 @@ func (s *scene) release(t testing.TB) {
 
 func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		if r := s.run(t); r.Ended != runstate.EndedDone {
 			t.Fatalf("ended %+v", r)
@@ -105,7 +105,7 @@ func TestAPlanIsCarriedOutFromEndToEnd(t *testing.T) {
 
 func TestAPlanThatIsDoneHasNothingLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		s.release(t)
 		s.run(t)
 		before, trace := len(s.record(t).Entries), len(s.backend.t.Trace)
@@ -120,7 +120,7 @@ func TestAPlanThatIsDoneHasNothingLeft(t *testing.T) {
 
 func TestARunWaitsForApprovalAndThenContinues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newScene()
+		s := newSetup()
 		var approvals []string
 		for {
 			r := s.run(t)
@@ -153,7 +153,7 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 	for n := 1; n < len(planned().Steps); n++ {
 		t.Run(fmt.Sprint("after step ", n), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newScene()
+				s := newSetup()
 				s.release(t)
 				s.stopBefore(n + 1)
 				if r := s.run(t); r.Ended != runstate.EndedStopped {

@@ -67,15 +67,15 @@ func killableMain(dir string, at int) error {
 	return err
 }
 
-// diskScene is a scene that outlives processes.
-func diskScene(t *testing.T) (*scene, fileBackend) {
+// diskSetup is a setup that outlives processes.
+func diskSetup(t *testing.T) (*setup, fileBackend) {
 	t.Helper()
 	dir := t.TempDir()
 	st, err := file.Open(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := newScene()
+	s := newSetup()
 	s.store = st
 	home := fileBackend(filepath.Join(dir, ".town"))
 	if err := home.put(*s.backend.t); err != nil {
@@ -116,7 +116,7 @@ func process(t *testing.T, home fileBackend, at int) (out string, killed bool) {
 
 // sigkillAndResume is killAndResume with real processes, real SIGKILLs and files.
 func sigkillAndResume(t *testing.T, stride int) {
-	want, home := diskScene(t)
+	want, home := diskSetup(t)
 	out, _ := process(t, home, 0)
 	var ended string
 	var points int
@@ -130,7 +130,7 @@ func sigkillAndResume(t *testing.T, stride int) {
 		for at := 1; at <= points; at += stride {
 			t.Run(fmt.Sprint(at), func(t *testing.T) {
 				t.Parallel()
-				s, home := diskScene(t)
+				s, home := diskSetup(t)
 				if _, killed := process(t, home, at); !killed {
 					return // the last points come after the end
 				}
@@ -152,7 +152,7 @@ func sigkillAndResume(t *testing.T, stride int) {
 }
 
 // settleAt takes a cluster over from its file.
-func (s *scene) settleAt(t *testing.T, home fileBackend) {
+func (s *setup) settleAt(t *testing.T, home fileBackend) {
 	t.Helper()
 	at, err := home.observe()
 	if err != nil {

@@ -17,7 +17,7 @@ func TestAStepGateStopsTheRunButNeitherAnAbortNorARollback(t *testing.T) {
 		want   string
 	}{{1, journal.Abort, runstate.EndedAborted}, {8, journal.Back, runstate.EndedRolledBack}} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newScene()
+			s := newSetup()
 			s.release(t)
 			s.cfg.StepGates = func(step plan.Planned) []Gate {
 				if step.Number != tt.before && !step.Reverts {

@@ -23,7 +23,7 @@ import (
 func TestTranscripts(t *testing.T) {
 	transcript.Each(t, func(t *testing.T, trace transcript.Path) {
 		synctest.Test(t, func(t *testing.T) {
-			s := newScene()
+			s := newSetup()
 			trace.Play(t, map[string]transcript.Command{
 				"run":      s.runCommand(t, journal.Forward),
 				"rollback": s.runCommand(t, journal.Back),
@@ -50,7 +50,7 @@ func TestTranscripts(t *testing.T) {
 }
 
 // runCommand returns the transcript command that runs in a direction.
-func (s *scene) runCommand(t *testing.T, direction journal.Direction) transcript.Command {
+func (s *setup) runCommand(t *testing.T, direction journal.Direction) transcript.Command {
 	return func(string) (string, error) {
 		before := len(s.backend.t.Trace)
 		s.cfg.Direction = direction

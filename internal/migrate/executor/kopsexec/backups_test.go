@@ -16,7 +16,7 @@ import (
 
 func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.editObject("config", "  subnets:", "  etcdClusters: [{name: main}]\n  subnets:")
 		e := s.executor(s.planFor(plan.Options{}), nil)
 		want := func(step plan.StepID, text string) {
@@ -35,7 +35,7 @@ func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
 }
 
 // backUpEtcd gives the cluster the etcd cluster main, with a backup.
-func (s *scene) backUpEtcd() {
+func (s *setup) backUpEtcd() {
 	s.editObject("config", "  subnets:", "  etcdClusters: [{name: main}]\n  subnets:")
 	s.editObject("backups/etcd/main/"+time.Now().UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "", "{}")
 }
@@ -44,7 +44,7 @@ const cannotRestore = "warning: no backup of etcd cluster main can be restored: 
 
 func TestTheApprovalJudgesTheEtcdManagerThatStillRuns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 1)
+		s, _ := slowSetup(t, 1)
 		s.backUpEtcd()
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		e := s.executor(f, func(c *kopsexec.Config) {
@@ -58,7 +58,7 @@ func TestTheApprovalJudgesTheEtcdManagerThatStillRuns(t *testing.T) {
 
 func TestARollbackOfTheControlPlaneWarnsBeforeItsFirstStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 1)
+		s, _ := slowSetup(t, 1)
 		s.backUpEtcd()
 		f := s.runToEndOf(plan.StepRollControlPlane)
 		oldKops := func(c *kopsexec.Config) { c.OldKops.Version = "1.35.0" }

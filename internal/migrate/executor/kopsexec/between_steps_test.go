@@ -25,7 +25,7 @@ import (
 )
 
 // runUpTo runs a plan, and stops it before a step.
-func (s *scene) runUpTo(f plan.File, stepID plan.StepID) {
+func (s *setup) runUpTo(f plan.File, stepID plan.StepID) {
 	s.t.Helper()
 	stopBefore := func(step plan.Planned) []reconcile.Gate {
 		if step.ID != stepID {
@@ -39,20 +39,20 @@ func (s *scene) runUpTo(f plan.File, stepID plan.StepID) {
 }
 
 func TestARunResumesAfterAutoScalingBetweenSteps(t *testing.T) {
-	resize := func(n int) func(*scene, kopstest.FakeAWS) {
-		return func(s *scene, p kopstest.FakeAWS) { s.resizeWorkers(p, n) }
+	resize := func(n int) func(*setup, kopstest.FakeAWS) {
+		return func(s *setup, p kopstest.FakeAWS) { s.resizeWorkers(p, n) }
 	}
 	for name, tt := range map[string]struct {
 		before plan.StepID
-		event  func(*scene, kopstest.FakeAWS)
+		event  func(*setup, kopstest.FakeAWS)
 	}{
 		"a worker launches before the canary": {plan.StepCanary, resize(3)},
 		"a group scales to zero":              {plan.StepUpdateControlPlane, resize(0)},
-		"a group scales to zero and back": {plan.StepCanary, func(s *scene, p kopstest.FakeAWS) {
+		"a group scales to zero and back": {plan.StepCanary, func(s *setup, p kopstest.FakeAWS) {
 			s.resizeWorkers(p, 0)
 			s.resizeWorkers(p, 2)
 		}},
-		"a control-plane node is replaced before the approval": {plan.StepRollControlPlane, func(s *scene, p kopstest.FakeAWS) {
+		"a control-plane node is replaced before the approval": {plan.StepRollControlPlane, func(s *setup, p kopstest.FakeAWS) {
 			if err := p.Terminate(s.t.Context(), running(s.group("control-plane-a"))[0]); err != nil {
 				s.t.Fatal(err)
 			}
@@ -60,7 +60,7 @@ func TestARunResumesAfterAutoScalingBetweenSteps(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, p := slowScene(t, 2)
+				s, p := slowSetup(t, 2)
 				f := s.plan(cluster.None)
 				s.runUpTo(f, tt.before)
 				tt.event(s, p)
@@ -88,7 +88,7 @@ func TestARunResumesAfterAutoScalingBetweenSteps(t *testing.T) {
 
 func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 3)
+		s, _ := slowSetup(t, 3)
 		f := s.plan(cluster.None)
 		p, err := reconcile.DryRun(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: s.executor(f, nil)}, false)
 		if err != nil {
@@ -132,7 +132,7 @@ func TestADryRunNamesTheInstancesThatTheRunReplaces(t *testing.T) {
 
 func TestTheApprovalPromptSaysWhatWasVerifiedAndWhatIsNext(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 6)
+		s, _ := slowSetup(t, 6)
 		f := s.plan(cluster.None)
 		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: s.executor(f, func(c *kopsexec.Config) {
 			c.JoinWithin, c.DrainWithin = 0, 0

@@ -17,7 +17,7 @@ import (
 
 func TestALaunchTemplateVersionMadeWhileARollIsStoppedIsNamedAtTheResume(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
 		stopWithinCanary := reconcile.Gate{Name: "not yet", Check: func(ctx context.Context) (journal.Verdict, string) {

@@ -28,7 +28,7 @@ import (
 type survey map[string]bool
 
 // look evaluates the preconditions and the gates of every step that there is, whether or not the plan has it.
-func (v survey) look(s *scene, f plan.File, change func(*kopsexec.Config)) {
+func (v survey) look(s *setup, f plan.File, change func(*kopsexec.Config)) {
 	s.t.Helper()
 	e, ctx := s.executor(f, change), s.t.Context()
 	seen, err := e.ObserveCluster(ctx)
@@ -61,7 +61,7 @@ func (v survey) look(s *scene, f plan.File, change func(*kopsexec.Config)) {
 }
 
 // lookAsARun evaluates the preconditions of the plan's remaining steps as the engine does, which also knows the journal.
-func (v survey) lookAsARun(s *scene, f plan.File, change func(*kopsexec.Config)) {
+func (v survey) lookAsARun(s *setup, f plan.File, change func(*kopsexec.Config)) {
 	s.t.Helper()
 	preview, err := reconcile.DryRun(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, change), Owner: "test", Direction: journal.Forward}, false)
 	if err != nil {
@@ -79,7 +79,7 @@ func (v survey) addPreconditions(needs []plan.Precondition) {
 }
 
 // migrate runs a plan, and looks before each step and at the end. operator does the manual actions, and may be nil.
-func (v survey) migrate(s *scene, f plan.File, change func(*kopsexec.Config), operator func(reconcile.Result) bool) {
+func (v survey) migrate(s *setup, f plan.File, change func(*kopsexec.Config), operator func(reconcile.Result) bool) {
 	s.t.Helper()
 	s.release(f)
 	look := func(*trace) { v.look(s, f, change) }
@@ -101,8 +101,8 @@ func observing(edit func(*cloud.Observation)) func(*kopsexec.Config) {
 	return func(c *kopsexec.Config) { c.Provider = editedProvider{c.Provider, edit} }
 }
 
-func classicScene(t *testing.T) (*scene, kopstest.FakeAWS) {
-	s, p := fakeScene(t, func(s *kopstest.FakeState) {
+func classicSetup(t *testing.T) (*setup, kopstest.FakeAWS) {
+	s, p := fakeSetup(t, func(s *kopstest.FakeState) {
 		s.Balancers = []kopstest.FakeBalancer{{Name: "classic-lyra", Class: "classic", Ports: []int{443}}}
 		s.Groups[0].Balancers = []string{"classic-lyra"}
 	}, "    loadBalancer:\n      class: Classic\n      type: Public\n")
@@ -111,7 +111,7 @@ func classicScene(t *testing.T) (*scene, kopstest.FakeAWS) {
 }
 
 // updateWorkersToNone does what a pipeline might: it applies None with kOps 1.36, with no preparation.
-func (s *scene) updateWorkersToNone() {
+func (s *setup) updateWorkersToNone() {
 	s.t.Helper()
 	s.editObject("config", "type: Private", "type: None")
 	args := []string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--instance-group-roles=node", "--yes"}
@@ -123,28 +123,28 @@ func (s *scene) updateWorkersToNone() {
 // surveyedClusters make checks fail. Most checks fail on a sound cluster until their step has run, and need nothing here.
 var surveyedClusters = map[string]func(*testing.T, survey){
 	"a migration from a Classic Load Balancer, with the boothook": func(t *testing.T, v survey) {
-		s, p := classicScene(t)
+		s, p := classicSetup(t)
 		s.useDebian11()
 		v.migrate(s, s.plan(cluster.None), nil, makesBalancer(s, p))
 	},
 	"a migration to floating IPs": func(t *testing.T, v survey) {
-		s, _ := listScene(t)
+		s, _ := listSetup(t)
 		v.migrate(s, s.planList(), nil, nil)
 	},
 	"Karpenter is paused, and then kOps writes another nodeup script": func(t *testing.T, v survey) {
-		k := karpenterScene(t, 1)
+		k := karpenterSetup(t, 1)
 		f, withKarpenter := k.start(), func(c *kopsexec.Config) { c.Kube = kubetest.ClientBy(t, "", k) }
 		k.apply(karpenter.NodePoolsPath+"/own", jsonObject{"metadata": jsonObject{"annotations": jsonObject{karpenter.PausedAnnotation: "true"}}})
-		v.look(k.scene, f, withKarpenter)
+		v.look(k.setup, f, withKarpenter)
 		k.updateWorkersToNone()
-		v.look(k.scene, f, withKarpenter)
+		v.look(k.setup, f, withKarpenter)
 	},
 	"a migration with kOps 1.37": func(t *testing.T, v survey) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		v.migrate(s, s.planFor(plan.Options{ToKops: kops.Release137}), nil, nil)
 	},
 	"someone applies None too early": func(t *testing.T, v survey) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.useDebian11()
 		s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {drainAndTerminate: false}\n  role:")
 		f := s.plan(cluster.None)
@@ -152,22 +152,22 @@ var surveyedClusters = map[string]func(*testing.T, survey){
 		v.look(s, f, nil)
 	},
 	"Terraform has applied nothing but the control plane's launch templates": func(t *testing.T, v survey) {
-		s, _ := classicScene(t)
+		s, _ := classicSetup(t)
 		f := s.planFor(plan.Options{To: cluster.None, Via: plan.Terraform, CreateBalancer: true})
 		s.editObject("igconfig/control-plane/control-plane-a/nodeupconfig.yaml", "usesLegacyGossip: true", "usesLegacyGossip: false")
 		v.look(s, f, func(c *kopsexec.Config) { c.Terraform = &terraformexec.Config{Binary: &tfbin.Binary{}} })
 	},
 	"an earlier release has left its gossip record": func(t *testing.T, v survey) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.editObject("backups/muster/kops/bridge.json", "", `{"names": ["api.internal.lyra.k8s.local"]}`)
 		v.look(s, f, nil)
 	},
 	"on OpenStack, None is set too early, and a worker is gone": func(t *testing.T, v survey) {
-		s := sceneOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
 		f := s.planFor(plan.Options{To: cluster.None, CreateBalancer: true})
 		s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")
-		v.look(s.scene, f, observing(func(o *cloud.Observation) {
+		v.look(s.setup, f, observing(func(o *cloud.Observation) {
 			workers := &o.Groups[slices.IndexFunc(o.Groups, func(g cloud.Group) bool { return g.Role == cluster.RoleNode })]
 			workers.Instances = workers.Instances[1:]
 		}))
@@ -175,11 +175,11 @@ var surveyedClusters = map[string]func(*testing.T, survey){
 	"a migration on Hetzner, after which the load balancer has no working target, and an add-on is deleted": func(t *testing.T, v survey) {
 		s := hybridOn(t, cluster.Hetzner)
 		f := s.plan(cluster.None)
-		v.migrate(s.scene, f, nil, nil)
+		v.migrate(s.setup, f, nil, nil)
 		if err := s.store.Delete(t.Context(), s.name+"/addons/coredns.addons.k8s.io/k8s-1.12.yaml", store.Any); err != nil {
 			t.Fatal(err)
 		}
-		v.look(s.scene, f, observing(func(o *cloud.Observation) {
+		v.look(s.setup, f, observing(func(o *cloud.Observation) {
 			for _, l := range o.LoadBalancers[0].Listeners {
 				for n := range l.Targets {
 					l.Targets[n].Health = cloud.TargetUnhealthy
@@ -188,13 +188,13 @@ var surveyedClusters = map[string]func(*testing.T, survey){
 		}))
 	},
 	"a control-plane node is missing, and someone edits the spec": func(t *testing.T, v survey) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepSetNone)
 		s.editObject("config", "  subnets:", "  sshAccess: [10.0.0.0/8]\n  subnets:")
 		v.lookAsARun(s, f, observing(func(o *cloud.Observation) { o.Groups[0].Instances = o.Groups[0].Instances[1:] }))
 	},
 	"a rollback has pinned dns-controller": func(t *testing.T, v survey) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		if err := dnscontroller.Pin(t.Context(), s.kube.Client(t), s.group("control-plane-a").Instances[0].ID, func(string) {}); err != nil {
 			t.Fatal(err)

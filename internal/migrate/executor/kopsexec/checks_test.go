@@ -63,18 +63,18 @@ func TestOnlyChecksThatAreTruePassOnAnUntouchedCluster(t *testing.T) {
 	lyra := append(noOldVersions("control-plane-a", "nodes-a"), joins, noPolicy)
 	for name, test := range map[string]func(*testing.T){
 		"gossip": func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			f := s.plan(cluster.None)
 			wantPassing(t, s.executor(f, nil), f, lyra...)
 		},
 		"gossip to hybrid, with the control plane's own instance profile": func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			f := s.plan(cluster.Hybrid)
 			s.editObject("instancegroup/control-plane-a", "spec:\n", "spec:\n  iam: {profile: 'arn:aws:iam::123456789012:instance-profile/own'}\n")
 			wantPassing(t, s.executor(f, nil), f, joins, noPolicy)
 		},
 		"hybrid": func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			f := s.plan(cluster.Hybrid)
 			s.release(f)
 			s.wantDone(f, nil)
@@ -82,12 +82,12 @@ func TestOnlyChecksThatAreTruePassOnAnUntouchedCluster(t *testing.T) {
 			wantPassing(t, s.executor(f, nil), f, joins, "the workers' launch templates have IP addresses for the API", "workers have reached every address of the load balancer")
 		},
 		"floating IPs": func(t *testing.T) {
-			s, _ := listScene(t)
+			s, _ := listSetup(t)
 			f := s.planList()
 			wantPassing(t, s.executor(f, nil), f, append(noOldVersions("control-plane-b", "control-plane-c"), append(lyra, "the state store lists no temporary gossip record")...)...)
 		},
 		"Karpenter": func(t *testing.T) {
-			k := karpenterScene(t, 1)
+			k := karpenterSetup(t, 1)
 			f := k.start()
 			wantPassing(t, k.config(f, reconcile.Config{}).Executor.(*kopsexec.Executor), f, append(lyra,
 				"the EC2NodeClasses in use are Ready and have the state store's nodeup script", "Karpenter's disruption is not paused in instance groups that are up to date")...)
@@ -104,7 +104,7 @@ func TestOnlyChecksThatAreTruePassOnAnUntouchedCluster(t *testing.T) {
 
 func TestTheChecksOfARollbackDoNotPassBeforeIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		var back plan.File
 		for _, id := range []plan.StepID{plan.StepUnsetNone, plan.StepRestoreWorkers, plan.StepRestoreControlPlane, plan.StepRemovePolicy, plan.StepReleaseDNSController} {
@@ -116,7 +116,7 @@ func TestTheChecksOfARollbackDoNotPassBeforeIt(t *testing.T) {
 
 func TestWhatIsUnreadableIsNotReportedAsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f, denied := s.plan(cluster.None), false
 		e := s.executor(f, func(c *kopsexec.Config) {
 			c.Provider = editedProvider{c.Provider, func(o *cloud.Observation) {

@@ -33,7 +33,7 @@ func targetHealth(id string, health cloud.TargetHealth) func(*cloud.Observation)
 
 func TestTheRollbackIsNotGivenUpWhileAControlPlaneNodeIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 1)
+		s, _ := slowSetup(t, 1)
 		f := s.plan(cluster.None)
 		s.release(f)
 		s.reconcileOnce(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepScrub)-1)}, nil)
@@ -53,7 +53,7 @@ func TestTheRollbackIsNotGivenUpWhileAControlPlaneNodeIsDown(t *testing.T) {
 
 func TestARollbackReplacesAControlPlaneNodeThatIsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 1)
+		s, _ := slowSetup(t, 1)
 		f := s.runToEndOf(plan.StepRollControlPlane)
 		broken := s.group("control-plane-a").Instances[0].ID
 		r, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, observing(targetHealth(broken, cloud.TargetUnhealthy)))
@@ -68,7 +68,7 @@ func TestARollbackReplacesAControlPlaneNodeThatIsDown(t *testing.T) {
 
 func TestARunResumesWhileTheControlPlaneNodeThatItTerminatedIsAway(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 1)
+		s, _ := slowSetup(t, 1)
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		s.slowBoots(10 * time.Minute) // longer than a precondition is waited for
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -92,7 +92,7 @@ func TestARunResumesWhileTheControlPlaneNodeThatItTerminatedIsAway(t *testing.T)
 
 func TestAMissingControlPlaneNodeIsNoWorkingTarget(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepExpose)
 		e := s.executor(f, observing(func(o *cloud.Observation) {
 			o.Groups[0].Instances = o.Groups[0].Instances[1:]

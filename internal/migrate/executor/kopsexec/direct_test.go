@@ -13,8 +13,8 @@ import (
 )
 
 // stopBefore runs a plan until it is about to begin a step.
-func stopBefore(t *testing.T, a plan.Options, id plan.StepID) *scene {
-	s, _ := fakeScene(t, nil, "")
+func stopBefore(t *testing.T, a plan.Options, id plan.StepID) *setup {
+	s, _ := fakeSetup(t, nil, "")
 	f := s.planFor(a)
 	s.release(f)
 	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, id)-1)}, nil); r.StepID != id {

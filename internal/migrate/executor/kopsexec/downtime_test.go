@@ -72,30 +72,30 @@ func (p fakeProber) Watch(ctx context.Context, sink func(probe.Path, probe.Sampl
 	}
 }
 
-// outageScene is a cluster whose API is down for 4 minutes whenever a control-plane node is terminated.
-type outageScene struct {
-	*scene
+// outageSetup is a cluster whose API is down for 4 minutes whenever a control-plane node is terminated.
+type outageSetup struct {
+	*setup
 	step.Machines
 	outage       apiOutage
 	onTerminated func()
 }
 
-func newOutageScene(t *testing.T, controlPlaneNodes int) *outageScene {
-	base, _ := controlPlaneScene(t, controlPlaneNodes)
-	s := &outageScene{scene: base, Machines: base.operator, outage: apiOutage{length: 4 * time.Minute}, onTerminated: func() {}}
+func newOutageSetup(t *testing.T, controlPlaneNodes int) *outageSetup {
+	base, _ := controlPlaneSetup(t, controlPlaneNodes)
+	s := &outageSetup{setup: base, Machines: base.operator, outage: apiOutage{length: 4 * time.Minute}, onTerminated: func() {}}
 	s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return s.outage.active() })
 	return s
 }
 
-func (s *outageScene) Terminate(ctx context.Context, id string) error {
+func (s *outageSetup) Terminate(ctx context.Context, id string) error {
 	return s.ending(id, func() error { return s.Machines.Terminate(ctx, id) })
 }
 
-func (s *outageScene) Retire(ctx context.Context, group, id string) error {
+func (s *outageSetup) Retire(ctx context.Context, group, id string) error {
 	return s.ending(id, func() error { return s.Machines.Retire(ctx, group, id) })
 }
 
-func (s *outageScene) ending(id string, end func() error) error {
+func (s *outageSetup) ending(id string, end func() error) error {
 	controlPlane := slices.Contains(running(s.group("control-plane-a")), id)
 	err := end()
 	if controlPlane {
@@ -105,7 +105,7 @@ func (s *outageScene) ending(id string, end func() error) error {
 	return err
 }
 
-func (s *outageScene) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s *outageSetup) RoundTrip(r *http.Request) (*http.Response, error) {
 	if s.outage.active() {
 		return nil, errors.New("connection refused")
 	}
@@ -113,7 +113,7 @@ func (s *outageScene) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // reconcile is one `muster reconcile --yes`, measured from the operator's machine and from workers.
-func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Config) (reconcile.Result, *trace, error) {
+func (s *outageSetup) reconcile(ctx context.Context, f plan.File, c reconcile.Config) (reconcile.Result, *trace, error) {
 	progress := &trace{t: s.t}
 	c.Plan, c.Store, c.Owner, c.Progress = f, s.store, "test", progress
 	c.Executor = s.executor(f, func(c *kopsexec.Config) { c.Machines, c.Kube = s, kubetest.ClientBy(s.t, "", s) })
@@ -125,7 +125,7 @@ func (s *outageScene) reconcile(ctx context.Context, f plan.File, c reconcile.Co
 	return r, progress, err
 }
 
-func (s *outageScene) mustEnd(f plan.File, c reconcile.Config, want string) reconcile.Result {
+func (s *outageSetup) mustEnd(f plan.File, c reconcile.Config, want string) reconcile.Result {
 	s.t.Helper()
 	r, progress, err := s.reconcile(s.t.Context(), f, c)
 	if err != nil || r.Ended != want {
@@ -136,7 +136,7 @@ func (s *outageScene) mustEnd(f plan.File, c reconcile.Config, want string) reco
 
 // checkReportedDowntime checks that the report lists the outage from both probe sources, in each of the given
 // directions.
-func (s *outageScene) checkReportedDowntime(directions ...journal.Direction) {
+func (s *outageSetup) checkReportedDowntime(directions ...journal.Direction) {
 	s.t.Helper()
 	record, err := runstate.Current(s.t.Context(), s.store, s.name)
 	if err != nil {
@@ -165,7 +165,7 @@ func (s *outageScene) checkReportedDowntime(directions ...journal.Direction) {
 
 func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOutageScene(t, 1)
+		s := newOutageSetup(t, 1)
 		f := s.plan(cluster.None)
 		if r := s.mustEnd(f, reconcile.Config{}, runstate.EndedWaiting); !strings.Contains(r.Why, "API downtime: about 1 to 3 min") {
 			t.Errorf("the approval does not announce the downtime: %s", r.Why)
@@ -181,7 +181,7 @@ func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing
 
 func TestPlanWithoutAnnouncementDoesNotStopOnUnavoidableDowntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOutageScene(t, 1)
+		s := newOutageSetup(t, 1)
 		f := s.plan(cluster.None)
 		f.Certificate.Outages = nil
 		for i := range f.Steps {
@@ -196,7 +196,7 @@ func TestPlanWithoutAnnouncementDoesNotStopOnUnavoidableDowntime(t *testing.T) {
 
 func TestRunResumesDuringAnnouncedDowntime(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOutageScene(t, 1)
+		s := newOutageSetup(t, 1)
 		f := s.plan(cluster.None)
 		s.release(f)
 		ctx, interrupt := context.WithCancel(t.Context())
@@ -211,7 +211,7 @@ func TestRunResumesDuringAnnouncedDowntime(t *testing.T) {
 
 func TestRunStopsIfAnnouncedDowntimeDoesNotEnd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOutageScene(t, 1)
+		s := newOutageSetup(t, 1)
 		s.outage.length = time.Hour
 		f := s.plan(cluster.None)
 		s.release(f)
@@ -223,7 +223,7 @@ func TestRunStopsIfAnnouncedDowntimeDoesNotEnd(t *testing.T) {
 
 func TestUnannouncedDowntimeStopsTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newOutageScene(t, 3)
+		s := newOutageSetup(t, 3)
 		f := s.plan(cluster.None)
 		s.release(f)
 		r := s.mustEnd(f, reconcile.Config{}, runstate.EndedStopped)
@@ -236,7 +236,7 @@ func TestUnannouncedDowntimeStopsTheRun(t *testing.T) {
 // Until its health checks have failed, the load balancer sends every third connection to the deleted machine.
 func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sceneOn(t, gossipOn(t, cluster.DigitalOcean, "3"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.DigitalOcean, "3"), "1.35.2")
 		f := s.plan(cluster.None)
 		s.runPlan(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, runstate.EndedStopped)
 		outage, probes := apiOutage{length: 3 * time.Minute}, 0
@@ -249,7 +249,7 @@ func TestControlPlaneIsReplacedInOneRunWhereNodesAreNotDeregistered(t *testing.T
 func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
 	for source, want := range map[string]string{probe.OperatorProbeSource: runstate.EndedDone, "workers": runstate.EndedStopped} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := listScene(t)
+			s, _ := listSetup(t)
 			f := s.alongTo(plan.StepRemoveDNSController)
 			outage := apiOutage{length: time.Minute}
 			time.AfterFunc(12*time.Second, outage.begin) // after the baseline
@@ -264,7 +264,7 @@ func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
 // A process that waited would go on with a kubeconfig that names the Classic Load Balancer.
 func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, aws := fakeScene(t, func(s *kopstest.FakeState) {
+		s, aws := fakeSetup(t, func(s *kopstest.FakeState) {
 			s.Balancers = []kopstest.FakeBalancer{{Name: "classic-lyra", Class: "classic", Ports: []int{443}}}
 			s.Groups[0].Balancers = []string{"classic-lyra"}
 		}, "    loadBalancer:\n      class: Classic\n      type: Public\n")

@@ -30,7 +30,7 @@ import (
 // changeRecorder finds out what each step of a run changes: from its requests to the API and to AWS, and from observations.
 type changeRecorder struct {
 	*trace
-	scene *scene
+	setup *setup
 	api   http.RoundTripper
 	step.Infrastructure
 
@@ -49,7 +49,7 @@ func (r *changeRecorder) record(verb reconcile.Verb, what string) {
 // Step ends the step before s.
 func (r *changeRecorder) Step(s plan.Planned) {
 	r.trace.Step(s)
-	after := resources(r.scene.see().Cloud)
+	after := resources(r.setup.see().Cloud)
 	for name, is := range after {
 		if was, existed := r.before[name]; !existed {
 			r.record(reconcile.Create, name)
@@ -141,10 +141,10 @@ func describeChange(c reconcile.Change) string {
 
 // compareWithDryRun runs a pass, up to the step end if that is set. Each step may change only what its dry run has listed, and
 // the pass has to make every change that is listed without a condition.
-func (s *scene) compareWithDryRun(f plan.File, api http.RoundTripper, d journal.Direction, end plan.StepID) {
+func (s *setup) compareWithDryRun(f plan.File, api http.RoundTripper, d journal.Direction, end plan.StepID) {
 	s.t.Helper()
 	r := &changeRecorder{
-		trace: &trace{t: s.t}, scene: s, api: api, Infrastructure: s.operator, before: resources(s.see().Cloud), changes: map[plan.StepID][]string{},
+		trace: &trace{t: s.t}, setup: s, api: api, Infrastructure: s.operator, before: resources(s.see().Cloud), changes: map[plan.StepID][]string{},
 	}
 	executor := s.executor(f, func(c *kopsexec.Config) {
 		c.Kube, c.Infrastructure, c.JoinWithin = kubetest.ClientBy(s.t, "", r), r, 5*time.Minute
@@ -175,21 +175,21 @@ func (s *scene) compareWithDryRun(f plan.File, api http.RoundTripper, d journal.
 }
 
 func TestADryRunNamesTheResourcesThatEachStepChanges(t *testing.T) {
-	for name, start := range map[string]func(*testing.T) (*scene, plan.File, http.RoundTripper){
-		"load balancer": func(t *testing.T) (*scene, plan.File, http.RoundTripper) {
-			s, _ := fakeScene(t, nil, "")
+	for name, start := range map[string]func(*testing.T) (*setup, plan.File, http.RoundTripper){
+		"load balancer": func(t *testing.T) (*setup, plan.File, http.RoundTripper) {
+			s, _ := fakeSetup(t, nil, "")
 			return s, s.plan(cluster.None), s.kube
 		},
-		"kOps 1.37": func(t *testing.T) (*scene, plan.File, http.RoundTripper) {
-			s, _ := fakeScene(t, nil, "")
+		"kOps 1.37": func(t *testing.T) (*setup, plan.File, http.RoundTripper) {
+			s, _ := fakeSetup(t, nil, "")
 			return s, s.planFor(plan.Options{ToKops: kops.Release137}), s.kube
 		},
-		"Karpenter": func(t *testing.T) (*scene, plan.File, http.RoundTripper) {
-			k := karpenterScene(t, 2)
-			return k.scene, k.plan(cluster.None), k
+		"Karpenter": func(t *testing.T) (*setup, plan.File, http.RoundTripper) {
+			k := karpenterSetup(t, 2)
+			return k.setup, k.plan(cluster.None), k
 		},
-		"floating IPs": func(t *testing.T) (*scene, plan.File, http.RoundTripper) {
-			s, _ := listScene(t)
+		"floating IPs": func(t *testing.T) (*setup, plan.File, http.RoundTripper) {
+			s, _ := listSetup(t)
 			return s, s.planFor(plan.Options{Endpoints: plan.Addresses}), s.roles
 		},
 	} {

@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
-func (s *scene) dryRun(f plan.File, d journal.Direction, e reconcile.Executor) reconcile.Preview {
+func (s *setup) dryRun(f plan.File, d journal.Direction, e reconcile.Executor) reconcile.Preview {
 	s.t.Helper()
 	p, err := reconcile.DryRun(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: d, Executor: e}, false)
 	if err != nil || len(p.Steps) == 0 {
@@ -29,7 +29,7 @@ func (s *scene) dryRun(f plan.File, d journal.Direction, e reconcile.Executor) r
 }
 
 // recordKops gives each kOps release a path of its own, and collects the commands that change something.
-func (s *scene) recordKops() *[]string {
+func (s *setup) recordKops() *[]string {
 	var ran []string
 	find := s.find
 	s.find = func(version string) *kopsbin.Kops {
@@ -67,7 +67,7 @@ func announced(p reconcile.Preview) (commands, instances []string) {
 
 func TestADryRunNamesTheCommandsAndInstancesOfTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		ran := s.recordKops()
 		f := s.plan(cluster.None)
 		s.release(f)

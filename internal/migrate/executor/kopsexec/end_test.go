@@ -10,7 +10,7 @@ import (
 )
 
 // What every migration leaves behind, however it got there.
-func (s *scene) checkEnd(f plan.File, progress *trace) {
+func (s *setup) checkEnd(f plan.File, progress *trace) {
 	s.t.Helper()
 	seen := s.see()
 	if n := generations(seen.Cloud); n[cloud.GenerationOld]+n[cloud.GenerationUnknown] > 0 {

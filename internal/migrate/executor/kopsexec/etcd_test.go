@@ -30,8 +30,8 @@ import (
 // defaultEtcd is the version that each release gives to the cluster minimal_gossip of its integration tests.
 var defaultEtcd = map[string]string{"1.35": "3.5.30", "1.36": "3.5.31"}
 
-// afterEachUpdate has the scene's kops binaries call a function when they have updated the cluster.
-func (s *scene) afterEachUpdate(then func(release string, args []string)) {
+// afterEachUpdate has the setup's kops binaries call a function when they have updated the cluster.
+func (s *setup) afterEachUpdate(then func(release string, args []string)) {
 	find := s.find
 	s.find = func(version string) *kopsbin.Kops {
 		k := find(version)
@@ -47,7 +47,7 @@ func (s *scene) afterEachUpdate(then func(release string, args []string)) {
 	}
 }
 
-func (s *scene) read(key string) []byte {
+func (s *setup) read(key string) []byte {
 	object, err := s.store.Get(s.t.Context(), key)
 	if err != nil {
 		s.t.Error(err)
@@ -55,22 +55,22 @@ func (s *scene) read(key string) []byte {
 	return object.Data
 }
 
-func (s *scene) write(key string, data []byte) {
+func (s *setup) write(key string, data []byte) {
 	if _, err := s.store.Put(s.t.Context(), key, data, store.Any); err != nil {
 		s.t.Error(err)
 	}
 }
 
-// etcdScene is a cluster of kOps 1.35.1, whose updates write the real manifests of etcd-manager.
-type etcdScene struct {
-	*scene
+// etcdSetup is a cluster of kOps 1.35.1, whose updates write the real manifests of etcd-manager.
+type etcdSetup struct {
+	*setup
 	ignoresPin bool     // as a run of Muster at b1a2529 looks
 	asked      []string // the version that each update has asked etcd-manager for
 }
 
-func newEtcdScene(t *testing.T) *etcdScene {
-	base, _ := fakeScene(t, nil, "")
-	s := &etcdScene{scene: base}
+func newEtcdSetup(t *testing.T) *etcdSetup {
+	base, _ := fakeSetup(t, nil, "")
+	s := &etcdSetup{setup: base}
 	s.editObject("config", "spec:\n", "spec:\n  etcdClusters:\n  - name: main\n")
 	s.write(store.Paths(s.name).KopsVersion(), []byte("1.35.1"))
 	s.render("1.35", nil)
@@ -79,7 +79,7 @@ func newEtcdScene(t *testing.T) *etcdScene {
 	return s
 }
 
-func (s *etcdScene) manifest(release string) []byte {
+func (s *etcdSetup) manifest(release string) []byte {
 	data, err := os.ReadFile(filepath.Join(fixture.KopsSource(s.t, release).Dir,
 		"tests/integration/update_cluster/minimal_gossip/data/aws_s3_object_manifests-etcdmanager-main-master-us-test-1a_content"))
 	if err != nil {
@@ -88,7 +88,7 @@ func (s *etcdScene) manifest(release string) []byte {
 	return data
 }
 
-func (s *etcdScene) render(release string, _ []string) {
+func (s *etcdSetup) render(release string, _ []string) {
 	paths := store.Paths(s.name)
 	if s.ignoresPin {
 		unpinned, _ := etcdpin.Unpin(s.read(paths.Config()))
@@ -104,7 +104,7 @@ func (s *etcdScene) render(release string, _ []string) {
 }
 
 // runEtcdManager adds the pod of a node that was launched with a release's manifest.
-func (s *etcdScene) runEtcdManager(release string) {
+func (s *etcdSetup) runEtcdManager(release string) {
 	var pod corev1.Pod
 	if err := yaml.Unmarshal(s.manifest(release), &pod); err != nil {
 		s.t.Fatal(err)
@@ -114,7 +114,7 @@ func (s *etcdScene) runEtcdManager(release string) {
 }
 
 // runUntil runs a plan up to a step.
-func (s *scene) runUntil(f plan.File, id plan.StepID) {
+func (s *setup) runUntil(f plan.File, id plan.StepID) {
 	s.t.Helper()
 	s.release(f)
 	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, id)-1)}, nil); r.StepID != id {
@@ -122,7 +122,7 @@ func (s *scene) runUntil(f plan.File, id plan.StepID) {
 	}
 }
 
-func (s *scene) wantEnd(f plan.File, d journal.Direction, want string) *trace {
+func (s *setup) wantEnd(f plan.File, d journal.Direction, want string) *trace {
 	s.t.Helper()
 	r, progress := s.runPass(f, reconcile.Config{Direction: d}, nil)
 	if r.Ended != want {
@@ -134,7 +134,7 @@ func (s *scene) wantEnd(f plan.File, d journal.Direction, want string) *trace {
 func TestEtcdKeepsItsVersionWhileARollbackIsOffered(t *testing.T) {
 	for direction, end := range map[journal.Direction]string{journal.Forward: runstate.EndedDone, journal.Back: runstate.EndedRolledBack} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newEtcdScene(t)
+			s := newEtcdSetup(t)
 			f := s.plan(cluster.None)
 			s.runUntil(f, plan.StepScrub)
 			s.runEtcdManager("1.36")
@@ -151,7 +151,7 @@ func TestEtcdKeepsItsVersionWhileARollbackIsOffered(t *testing.T) {
 
 func TestARunThatBeganWithoutThePinGetsItBeforeTheControlPlaneIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newEtcdScene(t)
+		s := newEtcdSetup(t)
 		f := s.plan(cluster.None)
 		s.ignoresPin = true
 		s.runUntil(f, plan.StepRollControlPlane)
@@ -165,7 +165,7 @@ func TestARunThatBeganWithoutThePinGetsItBeforeTheControlPlaneIsReplaced(t *test
 
 func TestNoRollbackLaunchesANodeThatCannotStartEtcd(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newEtcdScene(t)
+		s := newEtcdSetup(t)
 		f := s.plan(cluster.None)
 		s.ignoresPin = true
 		s.runUntil(f, plan.StepScrub)

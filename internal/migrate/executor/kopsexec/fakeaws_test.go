@@ -24,9 +24,9 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// fakeScene returns the cluster lyra on an in-process fake AWS: three control-plane nodes and two workers, with kOps
+// fakeSetup returns the cluster lyra on an in-process fake AWS: three control-plane nodes and two workers, with kOps
 // 1.35 and gossip. change may alter the API's load balancer, and balancer its spec.
-func fakeScene(t *testing.T, change func(*kopstest.FakeState), balancer string) (*scene, kopstest.FakeAWS) {
+func fakeSetup(t *testing.T, change func(*kopstest.FakeState), balancer string) (*setup, kopstest.FakeAWS) {
 	t.Helper()
 	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), change, balancer)
 	s.poll = time.Second
@@ -35,7 +35,7 @@ func fakeScene(t *testing.T, change func(*kopstest.FakeState), balancer string) 
 }
 
 // paperIn is the same, with its state in a store and without machines that boot.
-func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*kopstest.FakeState), balancer string) (*scene, kopstest.FakeAWS) {
+func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*kopstest.FakeState), balancer string) (*setup, kopstest.FakeAWS) {
 	t.Helper()
 	const name = "lyra.k8s.local"
 	layout := store.Paths(name)
@@ -67,7 +67,7 @@ func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*k
 	if change != nil {
 		change(&state)
 	}
-	s := scenery(t, st, kube, p)
+	s := setupWithoutBoots(t, st, kube, p)
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -86,9 +86,9 @@ func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*k
 	return s, p
 }
 
-// scenery is a scene of a fake AWS without machines that boot.
-func scenery(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.FakeAWS) *scene {
-	s := &scene{t: t, name: "lyra.k8s.local", state: st.URL(), store: st, provider: p, operator: p, kube: kube, mesh: &fakeMesh{}}
+// setupWithoutBoots is a setup of a fake AWS without machines that boot.
+func setupWithoutBoots(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.FakeAWS) *setup {
+	s := &setup{t: t, name: "lyra.k8s.local", state: st.URL(), store: st, provider: p, operator: p, kube: kube, mesh: &fakeMesh{}}
 	s.find = func(version string) *kopsbin.Kops {
 		k := kopstest.Kops{Version: version, Store: st, Open: func(context.Context, string) (kopstest.Site, error) { return p, nil }}
 		return &kopsbin.Kops{Path: "kops", Version: version, State: st.URL(), Start: func(ctx context.Context, args []string, out io.Writer) error {
@@ -99,7 +99,7 @@ func scenery(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.Fak
 }
 
 // release approves every step of a plan, in every pass.
-func (s *scene) release(f plan.File) {
+func (s *setup) release(f plan.File) {
 	s.t.Helper()
 	err := runstate.UpdateControl(s.t.Context(), s.store, s.name, runstate.RunID(f), func(c *runstate.Control) {
 		for pass := 1; pass < 9; pass++ {
@@ -140,7 +140,7 @@ type remains struct {
 	Kept      bool // dns-controller, wholly or in part
 }
 
-func (s *scene) remains(p kopstest.FakeAWS) remains {
+func (s *setup) remains(p kopstest.FakeAWS) remains {
 	s.t.Helper()
 	state, err := p.Read(s.t.Context())
 	if err != nil {
@@ -179,7 +179,7 @@ func (s *scene) remains(p kopstest.FakeAWS) remains {
 	return r
 }
 
-func (s *scene) dnsController() dnscontroller.Status {
+func (s *setup) dnsController() dnscontroller.Status {
 	s.t.Helper()
 	status, err := dnscontroller.Observe(s.t.Context(), s.kube.Client(s.t))
 	if err != nil {

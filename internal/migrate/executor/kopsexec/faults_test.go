@@ -23,7 +23,7 @@ import (
 )
 
 // wantUntouched checks that a group has the instances and the size that it had, all in service.
-func (s *scene) wantUntouched(before cloud.Group) {
+func (s *setup) wantUntouched(before cloud.Group) {
 	s.t.Helper()
 	now := s.group(before.Name)
 	if !slices.Equal(running(now), running(before)) || now.Desired != before.Desired {
@@ -38,7 +38,7 @@ func (s *scene) wantUntouched(before cloud.Group) {
 
 func TestACanaryThatNeverJoinsIsDiagnosedAndRemoved(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 2)
+		s, _ := slowSetup(t, 2)
 		before := s.group("nodes-a")
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
 		s.wantStopWithoutLoss(s.plan(cluster.None), nil,
@@ -83,7 +83,7 @@ func kopsOn(site faultySite) func(*kopsexec.Config) {
 
 func TestNoCanaryIsLaunchedWithoutTheAddressesOfTheAPI(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := slowScene(t, 2)
+		s, p := slowSetup(t, 2)
 		s.wantStopWithoutLoss(s.plan(cluster.None), kopsOn(faultySite{FakeAWS: p, noAddresses: true}), "the launch template of nodes-a has no addresses (boot path: name)")
 		if launched := s.remains(p).Launched; launched != 5 {
 			t.Errorf("%d instances were launched in all, want only the first 5", launched)
@@ -94,7 +94,7 @@ func TestNoCanaryIsLaunchedWithoutTheAddressesOfTheAPI(t *testing.T) {
 // The roll looks for itself, since a launch template may change after the step's preconditions were checked.
 func TestNoCanaryIsLaunchedFromATemplateThatGossips(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := slowScene(t, 2)
+		s, p := slowSetup(t, 2)
 		before, another := s.group("nodes-a"), workers
 		another.Cluster, another.Hash = s.name, "another"
 		if err := p.Render(t.Context(), before, another.String()); err != nil {
@@ -109,7 +109,7 @@ func TestNoCanaryIsLaunchedFromATemplateThatGossips(t *testing.T) {
 
 func TestAKopsThatFailsHalfWayIsRunAgain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := slowScene(t, 2)
+		s, p := slowSetup(t, 2)
 		f := s.plan(cluster.None)
 		progress := s.wantStopWithoutLoss(f, kopsOn(faultySite{FakeAWS: p, readOnly: true}), "error running tasks").String()
 		if strings.Contains(progress, "kept-from-everybody") || !strings.Contains(progress, "S3_SECRET_ACCESS_KEY=(secret)") {
@@ -119,7 +119,7 @@ func TestAKopsThatFailsHalfWayIsRunAgain(t *testing.T) {
 	})
 }
 
-func (s *scene) blockEvictions() {
+func (s *setup) blockEvictions() {
 	s.kube.PutBudget(policyv1.PodDisruptionBudget{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
 		Spec:       policyv1.PodDisruptionBudgetSpec{Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
@@ -128,7 +128,7 @@ func (s *scene) blockEvictions() {
 
 func TestADisruptionBudgetStopsTheRollUntilItIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 2)
+		s, _ := slowSetup(t, 2)
 		f, first := s.plan(cluster.None), running(s.group("nodes-a"))[0]
 		s.blockEvictions()
 		s.wantStopWithoutLoss(f, nil, "PodDisruptionBudget shop/web", "shop/web-"+first, "replacements have registered: "+first)
@@ -142,7 +142,7 @@ func TestADisruptionBudgetStopsTheRollUntilItIsGone(t *testing.T) {
 
 func TestAnInstanceThatVanishesDuringItsDrainIsReplacedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := slowScene(t, 2)
+		s, p := slowSetup(t, 2)
 		f, first := s.plan(cluster.None), running(s.group("nodes-a"))[0]
 		s.blockEvictions()
 		s.wantDone(f, spyOn(func(call, id string) {
@@ -164,7 +164,7 @@ func TestAnInstanceThatVanishesDuringItsDrainIsReplacedOnce(t *testing.T) {
 
 func TestAnOutdatedInstanceThatArrivesDuringTheRollIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := slowScene(t, 2)
+		s, p := slowSetup(t, 2)
 		last := running(s.group("nodes-a"))[1]
 		s.wantDone(s.plan(cluster.None), spyOn(func(call, id string) {
 			if call != "detach" || id != last {
@@ -198,7 +198,7 @@ func (t throttledDeregistration) StopTraffic(ctx context.Context, id string) err
 
 func TestAControlPlaneNodeStaysIfItCannotBeDeregistered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		before := s.group("control-plane-a")
 		s.wantStopWithoutLoss(s.runToEndOf(plan.StepRollWorkers), func(c *kopsexec.Config) { c.Machines = throttledDeregistration{c.Machines} }, "DeregisterTargets: throttled")
 		s.wantUntouched(before)

@@ -37,7 +37,7 @@ func TestARunEndsWhenKopsHasNothingToUpdate(t *testing.T) {
 		"something else appears":         {[]string{"WarmPool/nodes", "IAMRolePolicy/nodes"}, 1, runstate.EndedStopped},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			f := s.plan(cluster.None)
 			s.runUntil(f, plan.StepScrub)
 			updates := 0
@@ -72,7 +72,7 @@ func TestARollbackPrunesOnlyWhatTheMigrationHasAdded(t *testing.T) {
 		ours + "  ClassicLoadBalancer  api-lyra\n":                                              false,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			f := s.plan(cluster.None)
 			s.runUntil(f, plan.StepCanary)
 			pruned := false
@@ -100,7 +100,7 @@ func TestARollbackPrunesOnlyWhatTheMigrationHasAdded(t *testing.T) {
 
 func TestAMigrationIsNotDoneWhileKopsWouldReplaceANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.runUntil(f, plan.StepScrub)
 		node := s.kube.Node(s.kube.Nodes()[0])
@@ -116,7 +116,7 @@ func TestAMigrationIsNotDoneWhileKopsWouldReplaceANode(t *testing.T) {
 }
 
 // putAddon writes an add-on's manifest and its entry of the channel, and returns its hash.
-func (s *scene) putAddon(name, manifest, needsRollingUpdate string) (hash string) {
+func (s *setup) putAddon(name, manifest, needsRollingUpdate string) (hash string) {
 	paths := store.Paths(s.name)
 	hash = fmt.Sprintf("%x", sha256.Sum256([]byte(manifest)))
 	channel := regexp.MustCompile(`(?m)^  - \{name: `+name+`.*\n`).ReplaceAll(s.read(paths.BootstrapChannel()), nil)
@@ -129,7 +129,7 @@ func (s *scene) putAddon(name, manifest, needsRollingUpdate string) (hash string
 }
 
 // recordAddon annotates the namespace as kOps's channels does when it has applied an add-on.
-func (s *scene) recordAddon(name, hash string) {
+func (s *setup) recordAddon(name, hash string) {
 	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{"addons.k8s.io/%s":%q}}}`, name, `{"manifestHash":"`+hash+`"}`)
 	if _, err := s.kube.Client(s.t).CoreV1().RESTClient().Patch(types.MergePatchType).AbsPath("/api/v1/namespaces/kube-system").Body(patch).DoRaw(s.t.Context()); err != nil {
 		s.t.Error(err)
@@ -138,7 +138,7 @@ func (s *scene) recordAddon(name, hash string) {
 
 func TestTheCanaryIsLaunchedAfterTheAddonThatMarksNodes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.runUntil(f, plan.StepCanary)
 		const cilium = "networking.cilium.io"
@@ -158,7 +158,7 @@ func TestTheCanaryIsLaunchedAfterTheAddonThatMarksNodes(t *testing.T) {
 
 func TestClusterAutoscalerKeepsItsNodeGroupsDuringARollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		var seen []string // by each update that follows another
 		key := store.Paths(s.name).Addons() + "/" + kops.AutoscalerAddon + "/v1.yaml"
 		s.putAddon(kops.AutoscalerAddon, "--nodes=2:3:nodes-a", "")

@@ -51,7 +51,7 @@ func (k *roleKeeper) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // alongTo carries a plan along a list out as far as a step.
-func (s *scene) alongTo(step plan.StepID) plan.File {
+func (s *setup) alongTo(step plan.StepID) plan.File {
 	s.t.Helper()
 	f := s.planList()
 	if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, step))}, nil); !strings.Contains(r.Why, "the test stops here") {
@@ -63,7 +63,7 @@ func (s *scene) alongTo(step plan.StepID) plan.File {
 func TestRollbackFromFloatingIPs(t *testing.T) {
 	for _, step := range []plan.StepID{"hold-addresses", "serve", "add-agent", "canary", "remove-policy", "roll-control-plane"} {
 		synctest.Test(t, func(t *testing.T) {
-			s, h := listScene(t)
+			s, h := listSetup(t)
 			before := s.remains(h.FakeAWS)
 			r, progress := s.runPass(s.alongTo(step), reconcile.Config{Direction: journal.Back}, nil)
 			if r.Ended != runstate.EndedRolledBack || h.daemonSet(t.Context()) || len(s.roles.writers) > 0 {
@@ -76,7 +76,7 @@ func TestRollbackFromFloatingIPs(t *testing.T) {
 
 func TestFloatingIPsAreKeptUntilMeshHasNodeAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, h := listScene(t)
+		s, h := listSetup(t)
 		s.roles.writers["roles/muster-agent"] = []string{"kubectl"}
 		s.mesh.stale = true
 		f := s.alongTo("add-agent")
@@ -95,7 +95,7 @@ func TestFloatingIPsAreKeptUntilMeshHasNodeAddresses(t *testing.T) {
 
 func TestAPartialRollbackKeepsTheFloatingIPs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, h := listScene(t)
+		s, h := listSetup(t)
 		f := s.alongTo("add-agent")
 		if r, progress := s.runPass(f, reconcile.Config{Direction: journal.Back, To: numberOf(f, "serve")}, nil); r.Ended != runstate.EndedRolledBack || !h.daemonSet(t.Context()) {
 			t.Fatalf("%+v; want the end, with the DaemonSet\n%s", r, progress)

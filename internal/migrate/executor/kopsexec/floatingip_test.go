@@ -56,7 +56,7 @@ func (h *floatingIPCloud) Observe(ctx context.Context) (*cloud.Observation, erro
 }
 
 // editObject replaces a text in an object of the cluster, or makes the object.
-func (s *scene) editObject(key, old, text string) {
+func (s *setup) editObject(key, old, text string) {
 	s.t.Helper()
 	_, err := store.Update(s.t.Context(), s.store, s.name+"/"+key, func(data []byte) ([]byte, error) {
 		return []byte(strings.Replace(string(data), old, text, 1)), nil
@@ -66,8 +66,8 @@ func (s *scene) editObject(key, old, text string) {
 	}
 }
 
-// listScene is lyra without a load balancer, and with a group and a subnet for each of its three control-plane nodes.
-func listScene(t *testing.T) (*scene, *floatingIPCloud) {
+// listSetup is lyra without a load balancer, and with a group and a subnet for each of its three control-plane nodes.
+func listSetup(t *testing.T) (*setup, *floatingIPCloud) {
 	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), func(s *kopstest.FakeState) { s.Balancers = nil }, "")
 	s.editObject("config", "    loadBalancer:\n      class: Network\n      type: Public\n", "    dns: {}\n")
 	s.editObject("instancegroup/control-plane-a", "  maxSize: 3\n  minSize: 2\n", "")
@@ -102,7 +102,7 @@ func listScene(t *testing.T) (*scene, *floatingIPCloud) {
 	return s, h
 }
 
-func (s *scene) planList() plan.File {
+func (s *setup) planList() plan.File {
 	f := s.planFor(plan.Options{Endpoints: plan.Addresses})
 	s.release(f)
 	return f
@@ -110,7 +110,7 @@ func (s *scene) planList() plan.File {
 
 func TestWithoutALoadBalancerMusterNamesAFloatingIPAndNoTargets(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := listScene(t)
+		s, _ := listSetup(t)
 		f := s.planList()
 		s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepServe))}, nil)
 		advice := strings.Join(s.executor(f, nil).AdviseApproval(t.Context(), plan.Planned{ID: plan.StepRollControlPlane}), "\n")
@@ -125,7 +125,7 @@ func TestWithoutALoadBalancerMusterNamesAFloatingIPAndNoTargets(t *testing.T) {
 
 func TestAClusterGoesAlongAList(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, h := listScene(t)
+		s, h := listSetup(t)
 		r, progress := s.runPass(s.planList(), reconcile.Config{}, nil)
 		if r.Ended != runstate.EndedDone || len(replacedBy(progress)) != 5 || h.daemonSet(t.Context()) {
 			t.Fatalf("%+v, replaced %v\n%s", r, replacedBy(progress), progress)
@@ -145,7 +145,7 @@ func TestAClusterGoesAlongAList(t *testing.T) {
 
 func TestANodeThatDoesNotTakeItsAddressStopsTheRoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, h := listScene(t)
+		s, h := listSetup(t)
 		h.broken.Store(true)
 		r, progress := s.runPass(s.planList(), reconcile.Config{}, nil)
 		if !strings.Contains(r.Why, "does not have its floating IP 10.9.97.254") || len(replacedBy(progress)) != 3 {
@@ -164,7 +164,7 @@ func TestWhatCannotGoAlongAListIsRefusedFirst(t *testing.T) {
 		"is Flatcar":              {"instancegroup/nodes-a", "  role:", "  image: flatcar-stable\n  role:"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := listScene(t)
+			s, _ := listSetup(t)
 			f := s.planList()
 			s.editObject(edit[0], edit[1], edit[2])
 			if _, err := s.executor(f, nil).Actions(t.Context(), f.Steps[0]); err == nil || !strings.Contains(err.Error(), want) {

@@ -16,7 +16,7 @@ import (
 )
 
 // migrateWithout carries a plan to none out, which must not have some steps.
-func (s *scene) migrateWithout(steps ...plan.StepID) *trace {
+func (s *setup) migrateWithout(steps ...plan.StepID) *trace {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)
@@ -32,7 +32,7 @@ func (s *scene) migrateWithout(steps ...plan.StepID) *trace {
 
 func TestExternalLoadBalancersOfAnyClassStay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, func(st *kopstest.FakeState) {
+		s, p := fakeSetup(t, func(st *kopstest.FakeState) {
 			for _, class := range []string{"classic", "application"} {
 				st.Balancers = append(st.Balancers, kopstest.FakeBalancer{Name: "office-" + class, Class: class, Ports: []int{443}, External: true})
 				st.Groups[0].Balancers = append(st.Groups[0].Balancers, "office-"+class)
@@ -48,7 +48,7 @@ func TestExternalLoadBalancersOfAnyClassStay(t *testing.T) {
 
 func TestARoleThatWorkersBringAlongIsNotChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, func(st *kopstest.FakeState) {
+		s, p := fakeSetup(t, func(st *kopstest.FakeState) {
 			st.Groups[1].OwnRole, st.Roles[1].Name, st.Roles[1].Policies = "company", "company", st.Roles[0].Policies
 		}, "")
 		s.editObject("instancegroup/nodes-a", "  role:", "  iam: {profile: 'arn:aws:iam::123456789012:instance-profile/company'}\n  role:")
@@ -66,7 +66,7 @@ func TestARoleThatWorkersBringAlongIsNotChanged(t *testing.T) {
 // The spec has lost its sslCertificate, and kOps has not updated the cluster since.
 func TestNoPlanSendsWorkersToAListenerThatStillEndsTLS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		seen := s.see()
 		seen.Cloud.LoadBalancers[0].Listeners[0].Protocol = "TLS"
 		p, _, err := seen.Problem(plan.Options{})

@@ -30,9 +30,9 @@ import (
 
 const controlPlaneGroup = "control-plane-a"
 
-// controlPlaneScene is a [fakeScene] with up to three control-plane nodes.
-func controlPlaneScene(t *testing.T, nodes int) (*scene, kopstest.FakeAWS) {
-	s, aws := fakeScene(t, nil, "")
+// controlPlaneSetup is a [fakeSetup] with up to three control-plane nodes.
+func controlPlaneSetup(t *testing.T, nodes int) (*setup, kopstest.FakeAWS) {
+	s, aws := fakeSetup(t, nil, "")
 	if err := aws.Change(t.Context(), func(st *kopstest.FakeState) error {
 		st.Groups[0].Size, st.Instances = nodes, st.Instances[3-nodes:]
 		return nil
@@ -44,10 +44,10 @@ func controlPlaneScene(t *testing.T, nodes int) (*scene, kopstest.FakeAWS) {
 	return s, aws
 }
 
-// quorumScene is a cluster that waits for the replacement of its control plane. Its API works only while most control-plane instances
+// quorumSetup is a cluster that waits for the replacement of its control plane. Its API works only while most control-plane instances
 // are Nodes, and its load balancer finds only those healthy.
-type quorumScene struct {
-	*scene
+type quorumSetup struct {
+	*setup
 	aws      kopstest.FakeAWS
 	plan     plan.File
 	size     int
@@ -69,8 +69,8 @@ func (m hookedMachines) Retire(ctx context.Context, group, id string) error {
 	return m.Machines.Retire(ctx, group, id)
 }
 
-func newQuorumScene(t *testing.T, size int) *quorumScene {
-	base, aws := controlPlaneScene(t, size)
+func newQuorumSetup(t *testing.T, size int) *quorumSetup {
+	base, aws := controlPlaneSetup(t, size)
 	base.stopBooter()
 	base.poll = 5 * time.Second
 	base.boot(base.poll)
@@ -78,10 +78,10 @@ func newQuorumScene(t *testing.T, size int) *quorumScene {
 	if r, progress := base.reconcileOnce(f, reconcile.Config{Gates: base.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, nil); !strings.Contains(r.Why, farEnough) {
 		t.Fatalf("%+v\n%s", r, progress)
 	}
-	return &quorumScene{scene: base, aws: aws, plan: f, size: size, original: running(base.group(controlPlaneGroup))}
+	return &quorumSetup{setup: base, aws: aws, plan: f, size: size, original: running(base.group(controlPlaneGroup))}
 }
 
-func (s *quorumScene) must(err error) {
+func (s *quorumSetup) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
@@ -89,19 +89,19 @@ func (s *quorumScene) must(err error) {
 }
 
 // controlPlane returns the control plane's group and its instances.
-func (s *quorumScene) controlPlane() (kopstest.FakeGroup, []kopstest.FakeInstance) {
+func (s *quorumSetup) controlPlane() (kopstest.FakeGroup, []kopstest.FakeInstance) {
 	state, err := s.aws.Read(context.WithoutCancel(s.t.Context()))
 	s.must(err)
 	return state.Groups[0], slices.DeleteFunc(state.Instances, func(i kopstest.FakeInstance) bool { return i.Group != controlPlaneGroup })
 }
 
-func (s *quorumScene) apiWorks() bool {
+func (s *quorumSetup) apiWorks() bool {
 	_, instances := s.controlPlane()
 	nodes := slices.DeleteFunc(instances, func(i kopstest.FakeInstance) bool { return s.kube.Node(i.ID) == nil })
 	return len(nodes) > s.size/2 && slices.ContainsFunc(nodes, func(i kopstest.FakeInstance) bool { return !i.Out })
 }
 
-func (s *quorumScene) RoundTrip(r *http.Request) (*http.Response, error) {
+func (s *quorumSetup) RoundTrip(r *http.Request) (*http.Response, error) {
 	if !s.apiWorks() {
 		return nil, errors.New("connection refused")
 	}
@@ -109,7 +109,7 @@ func (s *quorumScene) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // run is one process, which a fuse may kill.
-func (s *quorumScene) run(d journal.Direction, fuse *killtest.Fuse) (reconcile.Result, *trace) {
+func (s *quorumSetup) run(d journal.Direction, fuse *killtest.Fuse) (reconcile.Result, *trace) {
 	s.t.Helper()
 	ctx, die := context.WithCancel(s.t.Context())
 	defer die()
@@ -143,7 +143,7 @@ func (s *quorumScene) run(d journal.Direction, fuse *killtest.Fuse) (reconcile.R
 }
 
 // want runs a process that has to end in a way, and to have some texts in its reason or its output.
-func (s *quorumScene) want(d journal.Direction, ended string, texts ...string) reconcile.Result {
+func (s *quorumSetup) want(d journal.Direction, ended string, texts ...string) reconcile.Result {
 	s.t.Helper()
 	r, progress := s.run(d, &killtest.Fuse{})
 	for _, text := range append(texts, "") {
@@ -158,7 +158,7 @@ func (s *quorumScene) want(d journal.Direction, ended string, texts ...string) r
 const farEnough = "the test stops here"
 
 // wantSettled checks that the control plane has its size, and nothing of a handover is left.
-func (s *quorumScene) wantSettled(when string) {
+func (s *quorumSetup) wantSettled(when string) {
 	s.t.Helper()
 	time.Sleep(2 * s.poll) // until the Nodes of terminated instances are gone
 	g, instances := s.controlPlane()
@@ -171,19 +171,19 @@ func (s *quorumScene) wantSettled(when string) {
 }
 
 // breakMigratedNodes keeps the control plane's new instances from joining, once the first old one is gone.
-func (s *quorumScene) breakMigratedNodes() {
+func (s *quorumSetup) breakMigratedNodes() {
 	s.booter.Refuse(func(g cloud.Group, i cloud.Instance) bool {
 		return g.Name == controlPlaneGroup && strings.HasPrefix(i.LaunchedWith(g), "1.36") && !g.Enlarged
 	})
 }
 
 func TestASuccessorThatCannotBootCausesNoOutage(t *testing.T) {
-	for cause, fault := range map[string]func(*quorumScene){
-		"nodeup has not finished on i-": func(s *quorumScene) {
+	for cause, fault := range map[string]func(*quorumSetup){
+		"nodeup has not finished on i-": func(s *quorumSetup) {
 			s.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Name == controlPlaneGroup })
 		},
-		"could not launch an instance: no capacity": func(s *quorumScene) { s.must(s.aws.FailLaunches(s.t.Context(), controlPlaneGroup, "no capacity")) },
-		"cannot pull registry.k8s.io/etcd:v3.6.12: not found": func(s *quorumScene) {
+		"could not launch an instance: no capacity": func(s *quorumSetup) { s.must(s.aws.FailLaunches(s.t.Context(), controlPlaneGroup, "no capacity")) },
+		"cannot pull registry.k8s.io/etcd:v3.6.12: not found": func(s *quorumSetup) {
 			_, err := s.store.Put(s.t.Context(), store.Paths(s.name).EtcdManifest("events", controlPlaneGroup), []byte("    image: registry.k8s.io/etcd:v3.6.12\n"), store.Any)
 			s.must(err)
 			s.booter.RestrictPulls("registry.test")
@@ -191,7 +191,7 @@ func TestASuccessorThatCannotBootCausesNoOutage(t *testing.T) {
 	} {
 		t.Run(cause, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newQuorumScene(t, 1)
+				s := newQuorumSetup(t, 1)
 				evicted := len(s.kube.Evicted())
 				fault(s)
 				r := s.want(journal.Forward, runstate.EndedStopped, cause)
@@ -214,7 +214,7 @@ func TestARollbackBringsTheAPIBack(t *testing.T) {
 	for _, c := range []struct{ size, down int }{{1, 1}, {3, 1}, {3, 2}} {
 		t.Run(fmt.Sprintf("%d of %d down", c.down, c.size), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newQuorumScene(t, c.size)
+				s := newQuorumSetup(t, c.size)
 				s.breakMigratedNodes()
 				s.want(journal.Forward, runstate.EndedStopped)
 				survivors := slices.DeleteFunc(running(s.group(controlPlaneGroup)), func(id string) bool { return !slices.Contains(s.original, id) })
@@ -249,7 +249,7 @@ func TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newQuorumScene(t, 3)
+				s := newQuorumSetup(t, 3)
 				s.breakMigratedNodes()
 				s.want(journal.Forward, runstate.EndedStopped)
 				_, instances := s.controlPlane()
@@ -269,7 +269,7 @@ func TestARollbackExcusesOnlyTheGapsOfABrokenSuccessor(t *testing.T) {
 
 func TestEveryViewTellsOfTheOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newQuorumScene(t, 1)
+		s := newQuorumSetup(t, 1)
 		s.breakMigratedNodes()
 		terminated := "Muster terminated the control-plane node " + s.original[0]
 		r := s.want(journal.Forward, runstate.EndedStopped, terminated, "the outage lasts longer than expected")
@@ -289,7 +289,7 @@ func TestEveryViewTellsOfTheOutage(t *testing.T) {
 // An outage without its termination has no expected end, so the operator would be told to roll back a handover that is on time.
 func TestTheLastAnswersOfTheOldNodeDoNotEndItsOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newQuorumScene(t, 1)
+		s := newQuorumSetup(t, 1)
 		s.beforeRetiring = func(string) error {
 			time.Sleep(3 * s.poll)
 			return nil
@@ -304,7 +304,7 @@ func TestTheLastAnswersOfTheOldNodeDoNotEndItsOutage(t *testing.T) {
 
 func TestAFailedTerminationIsNoOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newQuorumScene(t, 1)
+		s := newQuorumSetup(t, 1)
 		s.beforeRetiring = func(id string) error {
 			if id == s.original[0] {
 				return cloud.ErrDenied
@@ -320,7 +320,7 @@ func TestAFailedTerminationIsNoOutage(t *testing.T) {
 
 func TestARollbackThatCannotHelpSaysWhatDoes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newQuorumScene(t, 1)
+		s := newQuorumSetup(t, 1)
 		s.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Name == controlPlaneGroup && !g.Enlarged })
 		s.want(journal.Forward, runstate.EndedStopped)
 		if r := s.want(journal.Back, runstate.EndedStopped, "no rollback can help", "aws ec2 describe-volumes"); r.Outage == nil {
@@ -337,7 +337,7 @@ func killHandover(t *testing.T, stride int) {
 	for at, killed := 1, true; killed; at += stride {
 		for _, d := range []journal.Direction{journal.Forward, journal.Back} {
 			synctest.Test(t, func(t *testing.T) {
-				s, fuse := newQuorumScene(t, 1), &killtest.Fuse{At: at}
+				s, fuse := newQuorumSetup(t, 1), &killtest.Fuse{At: at}
 				s.run(journal.Forward, fuse)
 				if killed = fuse.Dead() != nil; !killed {
 					t.Logf("%d points; killed at each %dth", fuse.Passed(), stride)
@@ -357,7 +357,7 @@ func killHandover(t *testing.T, stride int) {
 func killRecovery(t *testing.T, stride int) {
 	for at, down := 1, true; down; at += stride {
 		synctest.Test(t, func(t *testing.T) {
-			s := newQuorumScene(t, 1)
+			s := newQuorumSetup(t, 1)
 			s.breakMigratedNodes()
 			s.want(journal.Forward, runstate.EndedStopped)
 			s.run(journal.Back, &killtest.Fuse{At: at})

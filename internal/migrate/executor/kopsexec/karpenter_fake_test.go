@@ -30,10 +30,10 @@ const burst = "burst"
 
 type jsonObject = map[string]any
 
-// fakeKarpenter is Karpenter's API in front of a scene's, with a controller that acts at once. It follows the same rules as that
+// fakeKarpenter is Karpenter's API in front of a setup's, with a controller that acts at once. It follows the same rules as that
 // of test/e2e, which has their sources.
 type fakeKarpenter struct {
-	*scene
+	*setup
 	aws kopstest.FakeAWS
 
 	mu      sync.Mutex
@@ -46,8 +46,8 @@ type fakeKarpenter struct {
 	down       bool
 }
 
-// karpenterScene is [fakeScene] with the group burst, the operator's EC2NodeClass and NodePool "own", and some nodes of it.
-func karpenterScene(t *testing.T, nodes int) *fakeKarpenter {
+// karpenterSetup is [fakeSetup] with the group burst, the operator's EC2NodeClass and NodePool "own", and some nodes of it.
+func karpenterSetup(t *testing.T, nodes int) *fakeKarpenter {
 	t.Helper()
 	st := &mem.Store{Name: "kops-state"}
 	manifest := strings.Replace(instanceGroup(burst, "Node"), "  maxSize: 3\n  minSize: 2\n", "  manager: Karpenter\n", 1)
@@ -55,7 +55,7 @@ func karpenterScene(t *testing.T, nodes int) *fakeKarpenter {
 		t.Fatal(err)
 	}
 	s, p := paperIn(t, st, kubetest.New(), nil, "")
-	k := &fakeKarpenter{scene: s, aws: p, objects: map[string]jsonObject{}, afterWrite: func() {}}
+	k := &fakeKarpenter{setup: s, aws: p, objects: map[string]jsonObject{}, afterWrite: func() {}}
 	k.must(p.Change(t.Context(), func(s *kopstest.FakeState) error {
 		s.Groups = slices.Insert(s.Groups, 0, kopstest.FakeGroup{Name: burst, ID: burst, Role: cluster.RoleNode, First: 1, Versions: s.Groups[1].Versions})
 		return nil

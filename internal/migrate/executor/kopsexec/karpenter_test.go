@@ -84,7 +84,7 @@ func TestAKarpenterGroupIsMigrated(t *testing.T) {
 	for _, nodes := range []int{0, 3} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				k := karpenterScene(t, nodes)
+				k := karpenterSetup(t, nodes)
 				k.wantJoins()
 				f := k.start()
 				if len(f.Problem.Starts) != 1 {
@@ -107,7 +107,7 @@ func TestAKarpenterGroupIsMigrated(t *testing.T) {
 
 func TestAStaticNodePoolIsMigratedWithoutSurge(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := karpenterScene(t, 2)
+		k := karpenterSetup(t, 2)
 		k.apply(karpenter.NodePoolsPath+"/own", jsonObject{"spec": jsonObject{"replicas": 2}})
 		k.want(runstate.EndedDone, k.start(), reconcile.Config{})
 		k.wantSettled(2)
@@ -116,7 +116,7 @@ func TestAStaticNodePoolIsMigratedWithoutSurge(t *testing.T) {
 
 func TestADryRunShowsTheChangeOfEachEC2NodeClass(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := karpenterScene(t, 1)
+		k := karpenterSetup(t, 1)
 		preview, err := reconcile.DryRun(t.Context(), k.config(k.plan(cluster.None), reconcile.Config{}), false)
 		const want = "ec2nodeclass/own: the nodeup script in spec.userData becomes lyra.k8s.local/igconfig/node/burst/nodeupscript.sh"
 		if shown := fmt.Sprintf("%+v", preview); err != nil || k.writes > 0 || !strings.Contains(shown, want) {
@@ -129,7 +129,7 @@ func TestAKarpenterCanaryThatDoesNotJoinCostsNoNode(t *testing.T) {
 	for _, nodes := range []int{0, 2} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				k := karpenterScene(t, nodes)
+				k := karpenterSetup(t, nodes)
 				k.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Karpenter })
 				f := k.start()
 				if result, _ := k.want(runstate.EndedStopped, f, reconcile.Config{}); !strings.Contains(result.Why, "has not registered as a Node") {
@@ -147,7 +147,7 @@ func TestAKarpenterCanaryThatDoesNotJoinCostsNoNode(t *testing.T) {
 
 func TestARevertedEC2NodeClassStopsTheRoll(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := karpenterScene(t, 2)
+		k := karpenterSetup(t, 2)
 		original := k.script()
 		k.afterWrite = func() {
 			if len(k.list(karpenter.NodeClaimsPath)) > 2 {
@@ -191,7 +191,7 @@ func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 		for _, n := range changes {
 			t.Run(fmt.Sprint(direction, " after change ", n), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
-					k := karpenterScene(t, 1)
+					k := karpenterSetup(t, 1)
 					before := [][]jsonObject{k.list(karpenter.NodeClassesPath), k.list(karpenter.NodePoolsPath)}
 					f := k.start()
 					k.interruptAt(f, n)
@@ -209,7 +209,7 @@ func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 
 func TestAKarpenterGroupIsMigratedThroughHybrid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := karpenterScene(t, 1)
+		k := karpenterSetup(t, 1)
 		f := k.plan(cluster.Hybrid)
 		k.release(f)
 		k.want(runstate.EndedDone, f, reconcile.Config{})
@@ -220,7 +220,7 @@ func TestAKarpenterGroupIsMigratedThroughHybrid(t *testing.T) {
 
 func TestOnlyAPlanViaKopsWithALoadBalancerMigratesKarpenter(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		k := karpenterScene(t, 1)
+		k := karpenterSetup(t, 1)
 		for _, options := range []plan.Options{{Via: plan.Terraform}, {Endpoints: plan.Addresses}} {
 			problem, _, err := k.see().Problem(options)
 			if err != nil || !strings.Contains(strings.Join(problem.Blocked, "\n"), "Karpenter manages instance group burst") {

@@ -21,7 +21,7 @@ import (
 )
 
 // startCilium starts a pod of Cilium's add-on on each node, and creates deleted ones again with a readiness. stop returns how many those were.
-func (s *scene) startCilium(ready corev1.ConditionStatus) (stop func() (restarts int)) {
+func (s *setup) startCilium(ready corev1.ConditionStatus) (stop func() (restarts int)) {
 	const addon = "networking.cilium.io"
 	labels := map[string]string{"addon.kops.k8s.io/name": addon}
 	set := &appsv1.DaemonSet{ObjectMeta: metav1.ObjectMeta{Name: "cilium", UID: "cilium", Labels: labels}, Spec: appsv1.DaemonSetSpec{Selector: metav1.SetAsLabelSelector(labels)}}
@@ -73,7 +73,7 @@ func TestARollbackRestartsTheAddonsOfControlPlaneNodes(t *testing.T) {
 		"not unless the cluster validates":   {corev1.PodSpec{PriorityClassName: "system-cluster-critical"}, corev1.ConditionTrue, 0, 5, runstate.EndedRolledBack, "is pending"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := controlPlaneScene(t, 3)
+			s, _ := controlPlaneSetup(t, 3)
 			f := s.migrateAndMark(plan.StepCanary)
 			s.kube.PutPod(corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "other"}, Spec: tt.other, Status: corev1.PodStatus{Phase: corev1.PodPending}})
 			stop := s.startCilium(tt.successors)

@@ -21,7 +21,7 @@ import (
 )
 
 // migrateAndMark migrates until a step is next, and marks every Node as an add-on does.
-func (s *scene) migrateAndMark(next plan.StepID) plan.File {
+func (s *setup) migrateAndMark(next plan.StepID) plan.File {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.reconcileOnce(f, reconcile.Config{Gates: s.until(f, numberOf(f, next)-1)}, nil)
@@ -35,7 +35,7 @@ func (s *scene) migrateAndMark(next plan.StepID) plan.File {
 }
 
 // rollBackBefore then rolls back. It returns what the last screen says about kept nodes.
-func (s *scene) rollBackBefore(next plan.StepID, configure func(*kopsexec.Config)) (string, *trace) {
+func (s *setup) rollBackBefore(next plan.StepID, configure func(*kopsexec.Config)) (string, *trace) {
 	s.t.Helper()
 	f := s.migrateAndMark(next)
 	r, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, configure)
@@ -50,7 +50,7 @@ func TestARollbackLeavesKopsNoNodeToReplace(t *testing.T) {
 		plan.StepCanary: 0, plan.StepRollWorkers: 1, plan.StepUpdateControlPlane: 2, plan.StepRollControlPlane: 2, plan.StepScrub: 5,
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := controlPlaneScene(t, 3)
+			s, _ := controlPlaneSetup(t, 3)
 			if kept, progress := s.rollBackBefore(next, nil); kept != "" || len(replacedBy(progress)) != replaces {
 				t.Errorf("before %s: replaced %v, want %d; %s\n%s", next, replacedBy(progress), replaces, kept, progress)
 			}
@@ -67,7 +67,7 @@ func (refusingReverts) RevertTemplate(context.Context, string, string, time.Time
 func TestARollbackNamesTheNodesThatKopsStillLists(t *testing.T) {
 	for _, controlPlaneNodes := range []int{1, 3} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := controlPlaneScene(t, controlPlaneNodes)
+			s, _ := controlPlaneSetup(t, controlPlaneNodes)
 			kept, progress := s.rollBackBefore(plan.StepRollControlPlane, func(c *kopsexec.Config) { c.Infrastructure = refusingReverts{c.Infrastructure} })
 			if !strings.HasSuffix(kept, "kops rolling-update cluster --name lyra.k8s.local --yes") || strings.Contains(kept, "takes the API down") != (controlPlaneNodes == 1) ||
 				!strings.Contains(progress.String(), "access denied") {

@@ -38,7 +38,7 @@ func killAndRollBack(t *testing.T, stride int) {
 // killAtAndRollBack kills a migration at a point and rolls it back. It returns 0 where no rollback is possible: before
 // anything has started, and after something was deleted.
 func killAtAndRollBack(t *testing.T, at int) (back int) {
-	s, p := fakeScene(t, nil, "")
+	s, p := fakeSetup(t, nil, "")
 	before := s.remains(p)
 	f := s.plan(cluster.None)
 	s.release(f)
@@ -96,7 +96,7 @@ func (d *dying) Terminate(ctx context.Context, id string) error {
 // etcd's quorum: it is not ended if it has become one of the last two.
 func TestAControlPlaneNodeIsNotEndedOnceAnotherHasDied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
 		members := s.group("control-plane-a").Instances

@@ -137,7 +137,7 @@ func (m killableProvider) Observe(ctx context.Context) (*cloud.Observation, erro
 
 // killable makes an executor's every way out one that may be cut off. The kops
 // that it runs is two points, too.
-func (s *scene) killable(f *killtest.Fuse) func(*kopsexec.Config) {
+func (s *setup) killable(f *killtest.Fuse) func(*kopsexec.Config) {
 	return func(c *kopsexec.Config) {
 		c.JoinWithin, c.DrainWithin = 5*time.Minute, 5*time.Minute
 		c.Store = killtest.Store{Store: s.store, Fuse: f}
@@ -164,7 +164,7 @@ func (s *scene) killable(f *killtest.Fuse) func(*kopsexec.Config) {
 }
 
 // migrate carries a plan out in a process that a fuse may kill.
-func (s *scene) migrate(f plan.File, fuse *killtest.Fuse) (reconcile.Result, *trace, error) {
+func (s *setup) migrate(f plan.File, fuse *killtest.Fuse) (reconcile.Result, *trace, error) {
 	ctx, die := context.WithCancel(s.t.Context())
 	defer die()
 	if fuse.Kill == nil {
@@ -178,7 +178,7 @@ func (s *scene) migrate(f plan.File, fuse *killtest.Fuse) (reconcile.Result, *tr
 }
 
 // resume lets the lock of the dead run out and goes on to the end.
-func (s *scene) resume(f plan.File) *trace {
+func (s *setup) resume(f plan.File) *trace {
 	s.t.Helper()
 	if _, err := lock.Break(s.t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 		s.t.Fatal(err)
@@ -190,7 +190,7 @@ func (s *scene) resume(f plan.File) *trace {
 	return progress
 }
 
-func (s *scene) journal() []string {
+func (s *setup) journal() []string {
 	s.t.Helper()
 	r, err := runstate.Current(s.t.Context(), s.store, s.name)
 	if err != nil {
@@ -208,7 +208,7 @@ type unkilled struct {
 
 func undisturbed(t *testing.T) (u unkilled) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
 		fuse := &killtest.Fuse{}
@@ -223,7 +223,7 @@ func undisturbed(t *testing.T) (u unkilled) {
 	return u
 }
 
-func (u unkilled) compare(t *testing.T, s *scene, p kopstest.FakeAWS, what string, progress *trace) {
+func (u unkilled) compare(t *testing.T, s *setup, p kopstest.FakeAWS, what string, progress *trace) {
 	t.Helper()
 	if diff := cmp.Diff(u.remains, s.remains(p), cmpopts.EquateComparable(netip.Addr{}, netip.Prefix{})); diff != "" {
 		t.Errorf("%s: what is left (-want +got):\n%s\n%s", what, diff, progress)
@@ -238,7 +238,7 @@ func killAndResume(t *testing.T, stride int) {
 	want := undisturbed(t)
 	for at := 1; at <= want.points; at += stride {
 		synctest.Test(t, func(t *testing.T) {
-			s, p := fakeScene(t, nil, "")
+			s, p := fakeSetup(t, nil, "")
 			f := s.plan(cluster.None)
 			s.release(f)
 			fuse := &killtest.Fuse{At: at}
@@ -255,7 +255,7 @@ func killAndResume(t *testing.T, stride int) {
 // again kills one migration again and again, each process a point later in its
 // life than the one before, from shortest on, until one of them gets to the end. A
 // process needs about ten points to find its place and to finish an action.
-func (s *scene) again(f plan.File, shortest int) (deaths int) {
+func (s *setup) again(f plan.File, shortest int) (deaths int) {
 	s.t.Helper()
 	const longest = 40
 	for at := shortest; ; at++ {
@@ -282,7 +282,7 @@ func (s *scene) again(f plan.File, shortest int) (deaths int) {
 func TestAMigrationByKopsThatIsKilledAgainAndAgainEndsLikeOneThatIsNot(t *testing.T) {
 	want := undisturbed(t)
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
 		deaths := s.again(f, 5)

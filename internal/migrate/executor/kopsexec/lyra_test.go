@@ -49,7 +49,7 @@ var (
 )
 
 // settle waits until there are so many nodes.
-func (s *scene) settle(nodes int) {
+func (s *setup) settle(nodes int) {
 	s.t.Helper()
 	deadline := time.Now().Add(time.Minute)
 	for len(s.kube.Nodes()) != nodes {
@@ -60,7 +60,7 @@ func (s *scene) settle(nodes int) {
 	}
 }
 
-func (s *scene) group(name string) cloud.Group {
+func (s *setup) group(name string) cloud.Group {
 	s.t.Helper()
 	for _, g := range s.see().Cloud.Groups {
 		if g.Name == name {
@@ -81,7 +81,7 @@ func running(g cloud.Group) (ids []string) {
 }
 
 // newRoller returns the roll of a step to hybrid, outside a run. No instance is original, so each counts as launched by the run.
-func (s *scene) newRoller(id plan.StepID, change func(*kopsexec.Config)) reconcile.Roller {
+func (s *setup) newRoller(id plan.StepID, change func(*kopsexec.Config)) reconcile.Roller {
 	s.t.Helper()
 	p, facts, err := s.see().Problem(plan.Options{To: "hybrid"})
 	if err != nil {

@@ -30,7 +30,7 @@ func (d *deregistering) Register(_ context.Context, _ string, i cloud.Instance) 
 
 func TestOutsideAWSAMachineLeavesItsLoadBalancersFirstIfTheCloudCanDoThat(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sceneOn(t, gossipOn(t, cluster.Hetzner, "3"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.Hetzner, "3"), "1.35.2")
 		balancers := &deregistering{Provider: s.provider, out: map[string]bool{}, err: cloud.ErrDenied}
 		s.provider = balancers
 		f := s.plan(cluster.None)

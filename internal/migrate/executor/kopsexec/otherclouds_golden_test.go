@@ -84,7 +84,7 @@ func TestOtherCloudsDocumentationMatchesObservationAndPlan(t *testing.T) {
 func seeGolden(t *testing.T, g cloudtest.Golden, version string) *observe.Cluster {
 	t.Helper()
 	site := g.Build(t, version)
-	s := &scene{t: t, name: site.Spec.Name, store: site.Store}
+	s := &setup{t: t, name: site.Spec.Name, store: site.Store}
 	var err error
 	if site.Spec.Cloud == cluster.AWS {
 		srv := httptest.NewServer(site)

@@ -53,7 +53,7 @@ func TestOutsideAWSAStoppedWorkerThatARollLeftOutIsNotForgotten(t *testing.T) {
 // kOps neither renders anything for them nor finds them to delete.
 func TestOutsideAWSMachinesOfAGroupThatTheSpecLacksAreAGap(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
-		s := sceneOn(t, gossipOn(t, c, "1").WithGroup(t, "batch", cluster.RoleNode, 1), "1.35.2")
+		s := setupOn(t, gossipOn(t, c, "1").WithGroup(t, "batch", cluster.RoleNode, 1), "1.35.2")
 		if err := s.store.Delete(t.Context(), s.name+"/instancegroup/batch", store.Any); err != nil {
 			t.Fatal(err)
 		}

@@ -26,7 +26,7 @@ func TestOnHetznerAPlanOffersNoRollbackThatNeedsNodesWhichDoNotStart(t *testing.
 		{"1.36.2", "", ""},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := sceneOn(t, gossipOn(t, cluster.Hetzner, "3"), tt.version)
+			s := setupOn(t, gossipOn(t, cluster.Hetzner, "3"), tt.version)
 			s.edit("config", "\nspec:\n", "\nspec:\n"+tt.spec)
 			got, _ := lists.Find(s.plan(cluster.None).Steps, func(s plan.Planned) bool { return s.Irreversible })
 			if got.ID != tt.want || tt.want != "" && (!got.NeedsApproval || !strings.Contains(got.Why, "of kOps "+tt.version)) {
@@ -40,7 +40,7 @@ func TestOnHetznerAPlanOffersNoRollbackThatNeedsNodesWhichDoNotStart(t *testing.
 func TestOnHetznerNoRollbackLaunchesAControlPlaneNodeOfKops135(t *testing.T) {
 	for name, diesAt := range map[string]int{"one is deleted": 3, "one is replaced": 4} {
 		synctest.Test(t, func(t *testing.T) {
-			s := sceneOn(t, gossipOn(t, cluster.Hetzner, "3"), "1.35.2")
+			s := setupOn(t, gossipOn(t, cluster.Hetzner, "3"), "1.35.2")
 			f := s.plan(cluster.None)
 			f.Problem.PreviousKops = "1.36.2"
 			unaware, findErr := plan.Find(t.Context(), f.Problem)
@@ -66,7 +66,7 @@ func TestOnHetznerNoRollbackLaunchesAControlPlaneNodeOfKops135(t *testing.T) {
 
 func TestOnHetznerARollbackWarnsOfKopssRollingUpdate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sceneOn(t, gossipOn(t, cluster.Hetzner, "1"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.Hetzner, "1"), "1.35.2")
 		if got := s.executor(s.plan(cluster.None), nil).DescribeKeptNodes(t.Context()); !strings.HasPrefix(got, "Do not run kops rolling-update") {
 			t.Errorf("got %q", got)
 		}
@@ -76,7 +76,7 @@ func TestOnHetznerARollbackWarnsOfKopssRollingUpdate(t *testing.T) {
 // User data is hidden there, so the rollback has a step for the control plane although the migration has not reached it.
 func TestARollbackAnnouncesNoDowntimeForAStepThatReplacesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sceneOn(t, gossipOn(t, cluster.Hetzner, "3"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.Hetzner, "3"), "1.35.2")
 		f := s.plan(cluster.None)
 		s.runPlan(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollWorkers))}, runstate.EndedStopped)
 		progress := &trace{t: t}

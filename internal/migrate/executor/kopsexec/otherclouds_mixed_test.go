@@ -25,7 +25,7 @@ func TestOutsideAWSAnyStateHalfWayIsSeenAsItIsAndFinished(t *testing.T) {
 	for _, history := range histories {
 		t.Run(history, func(t *testing.T) {
 			onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
-				s := sceneOn(t, gossipOn(t, c, "3"), "1.35.2")
+				s := setupOn(t, gossipOn(t, c, "3"), "1.35.2")
 				if c == cluster.OpenStack {
 					s.edit("config", "    dns: {}\n", "    loadBalancer: {type: Public}\n")
 				}

@@ -15,14 +15,14 @@ import (
 func TestOutsideAWSAPlanViaTerraformIsFollowedManually(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
 		via := plan.Options{Via: plan.Terraform}
-		s := sceneOn(t, gossipOn(t, c, "3"), "1.35.2")
+		s := setupOn(t, gossipOn(t, c, "3"), "1.35.2")
 		switch c {
 		case cluster.OpenStack, cluster.Scaleway:
 			s.checkRefusedFor(via, "plan with --via kops")
 			return
 		case cluster.Azure:
 			s.checkRefusedFor(via, "only since 1.36")
-			s = sceneOn(t, gossipOn(t, c, "3"), "1.36.2")
+			s = setupOn(t, gossipOn(t, c, "3"), "1.36.2")
 		}
 		f := s.planFor(via)
 		for _, step := range f.Steps {

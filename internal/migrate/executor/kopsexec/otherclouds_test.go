@@ -26,7 +26,7 @@ func TestOutsideAWSEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 		}
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := sceneOn(t, g, g.Version)
+				s := setupOn(t, g, g.Version)
 				want := g.Spec.Size(cluster.RoleNode) + g.Spec.Size(cluster.RoleControlPlane)
 				if g.Spec.Cloud == cluster.OpenStack {
 					want += g.Spec.Size(cluster.RoleNode) // by way of hybrid
@@ -41,7 +41,7 @@ func TestOutsideAWSEveryGoldenThatGossipsLeavesGossip(t *testing.T) {
 // Any kops edit cluster raises the generation, and so outdates every server; what they boot with is hidden.
 func TestOnOpenStackAnOutdatedWorkerIsNoCanary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sceneOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
 		s.edit("config", "    dns: {}\n", "    loadBalancer: {type: Public}\n", "\nmetadata:\n", "\nmetadata:\n  generation: 1\n")
 		if err := s.site.Kops(t.Context(), "1.35.2", "update", "cluster", "--yes"); err != nil {
 			t.Fatal(err)
@@ -57,7 +57,7 @@ func TestOutsideAWSAClusterWithNoneHasNothingToDo(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := cloudtest.ReadGolden(t, name)
-			synctest.Test(t, func(t *testing.T) { sceneOn(t, g, g.Version).checkArrived(0) })
+			synctest.Test(t, func(t *testing.T) { setupOn(t, g, g.Version).checkArrived(0) })
 		})
 	}
 }
@@ -100,7 +100,7 @@ func TestOutsideAWSACanaryThatDoesNotJoinCostsOneWorkerAndIsRolledBack(t *testin
 		if c == cluster.Azure || c == cluster.OpenStack {
 			s = hybridOn(t, c)
 		} else {
-			s = sceneOn(t, gossipOn(t, c, "1"), "1.35.2")
+			s = setupOn(t, gossipOn(t, c, "1"), "1.35.2")
 		}
 		f := s.plan(cluster.None)
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
@@ -130,7 +130,7 @@ func TestOutsideAWSMachinesThatKopsWouldNotKeepStopAPlan(t *testing.T) {
 
 func TestOutsideAWSNoneIsNotAppliedWhileWorkersNeedGossip(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sceneOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.OpenStack, "1"), "1.35.2")
 		s.edit("config", "dns:\n      type: Private", "dns:\n      type: None")
 		s.checkRefused("--set spec.topology.dns.type=Private")
 	})

@@ -14,7 +14,7 @@ import (
 )
 
 // useDebian11 gives every instance group an image whose cloud-init rewrites /etc/hosts.
-func (s *scene) useDebian11() {
+func (s *setup) useDebian11() {
 	s.t.Helper()
 	for _, g := range s.see().Spec.Groups {
 		_, err := store.Update(s.t.Context(), s.store, store.Paths(s.name).Group(g.Name), func(old []byte) ([]byte, error) {
@@ -28,7 +28,7 @@ func (s *scene) useDebian11() {
 
 func TestEveryMigratedNodeHasTheBoothookAndIsReplacedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.useDebian11()
 		f := s.plan(cluster.None)
 		s.release(f)
@@ -46,7 +46,7 @@ func TestEveryMigratedNodeHasTheBoothookAndIsReplacedOnce(t *testing.T) {
 
 func TestARollbackRemovesTheBoothookAndReplacesOnlyTheCanary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.useDebian11()
 		f := s.toCanaries()
 		want := canaries(s.see().Cloud)

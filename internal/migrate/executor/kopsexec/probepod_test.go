@@ -16,10 +16,10 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
-// proveScene returns a cluster in six zones whose kops-controllers answer /healthz with 404, and a plan of which the steps before
+// proveSetup returns a cluster in six zones whose kops-controllers answer /healthz with 404, and a plan of which the steps before
 // prove are done.
-func proveScene(t *testing.T, nodeConfig string) (*scene, kopstest.FakeAWS, plan.File) {
-	s, aws := fakeScene(t, func(st *kopstest.FakeState) {
+func proveSetup(t *testing.T, nodeConfig string) (*setup, kopstest.FakeAWS, plan.File) {
+	s, aws := fakeSetup(t, func(st *kopstest.FakeState) {
 		st.TrueHealth = true
 		for zone := range byte(5) {
 			st.Balancers[0].Addrs = append(st.Balancers[0].Addrs, netip.AddrFrom4([4]byte{10, 9, 200 + zone, 1}))
@@ -32,7 +32,7 @@ func proveScene(t *testing.T, nodeConfig string) (*scene, kopstest.FakeAWS, plan
 }
 
 // runThrough runs a plan through a step, and returns why it stopped earlier; empty if it did not.
-func (s *scene) runThrough(f plan.File, step int) string {
+func (s *setup) runThrough(f plan.File, step int) string {
 	s.t.Helper()
 	r, err := reconcile.Run(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, nil), Owner: "test", Gates: s.until(f, step)})
 	if err != nil {
@@ -53,7 +53,7 @@ func TestProbePodsUseTheSandboxImageOfTheNodeConfiguration(t *testing.T) {
 		"KubeletConfig:\n  podInfraContainerImage: mirror.example.com/pause:3.9\n",
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _, f := proveScene(t, config)
+			s, _, f := proveSetup(t, config)
 			s.booter.RestrictPulls("mirror.example.com")
 			if why := s.runThrough(f, numberOf(f, plan.StepProve)); why != "" {
 				t.Errorf("with %q: %s", config, why)
@@ -64,7 +64,7 @@ func TestProbePodsUseTheSandboxImageOfTheNodeConfiguration(t *testing.T) {
 
 func TestProbePodThatCannotStartIsNotBlamedOnTheLoadBalancer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _, f := proveScene(t, "")
+		s, _, f := proveSetup(t, "")
 		s.booter.RestrictPulls("mirror.example.com")
 		why := s.runThrough(f, numberOf(f, plan.StepProve))
 		if !strings.Contains(why, `is not running: ImagePullBackOff: Back-off pulling image "registry.k8s.io/pause`) || strings.Contains(why, "load balancer") {
@@ -76,7 +76,7 @@ func TestProbePodThatCannotStartIsNotBlamedOnTheLoadBalancer(t *testing.T) {
 func TestProbePodsRunOnAWorkerThatHasRoom(t *testing.T) {
 	for withRoom, want := range []string{"no worker of nodes-a has room for the probe pods", ""} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _, f := proveScene(t, "")
+			s, _, f := proveSetup(t, "")
 			workers := s.group("nodes-a").Living()
 			for _, i := range workers[:len(workers)-withRoom] {
 				node := s.kube.Node(i.ID)
@@ -101,7 +101,7 @@ func TestKubeletEventLimitHidesNoProbeResult(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, aws, f := proveScene(t, "")
+				s, aws, f := proveSetup(t, "")
 				setPorts := func(ports ...int) {
 					if err := aws.Change(t.Context(), func(st *kopstest.FakeState) error { st.Balancers[0].Ports = slices.Clone(ports); return nil }); err != nil {
 						t.Error(err)

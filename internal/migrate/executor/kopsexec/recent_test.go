@@ -30,7 +30,7 @@ func (c *slowCloud) Observe(ctx context.Context) (*cloud.Observation, error) {
 
 func TestAnObservationIsReusedUntilItIsOldOrAnActionFollows(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f, slow := s.plan(cluster.None), &slowCloud{Provider: s.provider}
 		e := s.executor(f, func(c *kopsexec.Config) { c.Provider = slow })
 		check := func() error { _, err := e.ObserveCluster(t.Context()); return err }
@@ -58,7 +58,7 @@ func TestAMigrationWithSlowObservationsTakesTheSameActions(t *testing.T) {
 	var actions []int
 	for _, slow := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			f := s.plan(cluster.None)
 			result, progress := s.run(f, s.executor(f, func(c *kopsexec.Config) {
 				if slow {

@@ -20,7 +20,7 @@ import (
 )
 
 // replaceDNSType writes the cluster's spec as kops replace does: with a new generation.
-func (s *scene) replaceDNSType(value string) {
+func (s *setup) replaceDNSType(value string) {
 	s.t.Helper()
 	_, err := store.Update(s.t.Context(), s.store, store.Paths(s.name).Config(), func(old []byte) ([]byte, error) {
 		return spec.Edit(old,
@@ -33,7 +33,7 @@ func (s *scene) replaceDNSType(value string) {
 }
 
 // onceAt returns a gate that calls do once: before a step begins, or else after an action of it.
-func (s *scene) onceAt(step plan.StepID, begun bool, do func()) []reconcile.Gate {
+func (s *setup) onceAt(step plan.StepID, begun bool, do func()) []reconcile.Gate {
 	return []reconcile.Gate{{Name: "meanwhile", Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := runstate.Current(ctx, s.store, s.name)
 		if err != nil {
@@ -49,7 +49,7 @@ func (s *scene) onceAt(step plan.StepID, begun bool, do func()) []reconcile.Gate
 }
 
 // checkStoppedBeforeUpdate fails unless a run has stopped at a reverted spec, and the workers have their first launch template.
-func (s *scene) checkStoppedBeforeUpdate(r reconcile.Result, progress *trace) {
+func (s *setup) checkStoppedBeforeUpdate(r reconcile.Result, progress *trace) {
 	s.t.Helper()
 	if r.Ended != runstate.EndedStopped || !strings.HasPrefix(r.Why, "the spec was reverted") || s.group("nodes-a").Template.Older > 0 {
 		s.t.Fatalf("%+v\n%s", r, progress)
@@ -58,7 +58,7 @@ func (s *scene) checkStoppedBeforeUpdate(r reconcile.Result, progress *trace) {
 
 func TestARunStopsIfTheSpecIsRevertedDuringAnotherEditOfIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.useDebian11()
 		f := s.plan(cluster.None)
 		s.release(f)
@@ -75,7 +75,7 @@ func TestARunStopsIfTheSpecIsRevertedDuringAnotherEditOfIt(t *testing.T) {
 
 func TestARunStopsIfTheSpecIsRevertedDuringAPauseAndResumesOnceItIsRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
 		pause := func(request *runstate.Request) {
@@ -103,7 +103,7 @@ func TestARunStopsIfTheSpecIsRevertedDuringAPauseAndResumesOnceItIsRestored(t *t
 	})
 }
 
-func (s *scene) auditFindsRevert() bool {
+func (s *setup) auditFindsRevert() bool {
 	seen := s.see()
 	if err := seen.Inspect(s.t.Context(), nil); err != nil {
 		s.t.Error(err)
@@ -113,7 +113,7 @@ func (s *scene) auditFindsRevert() bool {
 
 func TestTheAuditFindsNoRevertedSpecDuringAMigrationOrItsRollback(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.useDebian11()
 		f := s.plan(cluster.None)
 		s.release(f)

@@ -20,7 +20,7 @@ import (
 
 // slowControlPlane is a cluster whose new API servers accept connections after a minute, and answer after two.
 type slowControlPlane struct {
-	*scene
+	*setup
 	step.Machines
 	booting       apiOutage
 	registered    atomic.Bool // the new instance is a target
@@ -56,8 +56,8 @@ func TestANewAPIServerGetsNoConnectionsBeforeItIsReady(t *testing.T) {
 	for name, interrupted := range map[string]bool{"undisturbed": false, "a run ends before it registers the instance": true} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				base, _ := fakeScene(t, nil, "")
-				s := &slowControlPlane{scene: base, Machines: base.operator, booting: apiOutage{length: 2 * time.Minute}}
+				base, _ := fakeSetup(t, nil, "")
+				s := &slowControlPlane{setup: base, Machines: base.operator, booting: apiOutage{length: 2 * time.Minute}}
 				s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return s.booting.active() })
 				f := s.plan(cluster.None)
 				s.release(f)

@@ -20,7 +20,7 @@ import (
 // after the migration.
 func TestNothingOldWaitsInAWarmPool(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, func(st *kopstest.FakeState) { st.Groups[1].Warm = 2 }, "")
+		s, p := fakeSetup(t, func(st *kopstest.FakeState) { st.Groups[1].Warm = 2 }, "")
 		before, err := p.Read(t.Context())
 		if err != nil {
 			t.Fatal(err)
@@ -58,7 +58,7 @@ func TestNothingOldWaitsInAWarmPool(t *testing.T) {
 // Pods avoid the nodes that are drained next, by kOps's own taint (v1.36.2:pkg/instancegroups/instancegroups.go:344).
 func TestWorkersThatAreStillToGoHaveKopssTaint(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		if r, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepCanary))}, nil); !strings.Contains(r.Why, "the test stops here") {
 			t.Fatalf("%+v\n%s", r, progress)
@@ -78,7 +78,7 @@ func TestWorkersThatAreStillToGoHaveKopssTaint(t *testing.T) {
 // Detaching deregisters an instance (Auto Scaling API Reference, DetachInstances).
 func TestCanaryReportsThatOldNodeLeavesItsLoadBalancers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		_, progress := s.runPass(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepCanary))}, nil)
 		if want := "the group's load balancers stop sending traffic to"; !strings.Contains(progress.String(), want) {

@@ -34,12 +34,12 @@ import (
 
 const benchDrain = time.Minute
 
-// largeGroup replaces the workers of a scene by many, which cost little to observe. New ones boot in 2 to 4 minutes, and an
+// largeGroup replaces the workers of a setup by many, which cost little to observe. New ones boot in 2 to 4 minutes, and an
 // evicted pod takes a minute to stop.
 type largeGroup struct {
 	cloud.Provider
 	step.Machines
-	s *scene
+	s *setup
 
 	apiRequests, cloudCalls atomic.Int64
 
@@ -50,7 +50,7 @@ type largeGroup struct {
 	boots     []time.Duration // in the order of the launches
 }
 
-// fill makes the group's instances, which are like the scene's first worker.
+// fill makes the group's instances, which are like the setup's first worker.
 func (g *largeGroup) fill() {
 	g.instances = nil
 	first := g.s.group("nodes-a").Instances[0]
@@ -170,7 +170,7 @@ type rollFigures struct {
 // measureRoll runs the steps canary and roll-workers in virtual time, at a limit of 10 % and with the command's defaults.
 func measureRoll(t *testing.T, workers int) (f rollFigures) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		g := &largeGroup{Provider: s.provider, Machines: s.operator, s: s, size: workers, rand: rand.New(rand.NewPCG(30, 4))}
 		options := plan.Options{To: cluster.None, MaxAway: limit.Amount{N: 10, Percent: true}}
 		small, large := s.planFor(options), *s

@@ -80,7 +80,7 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 		on := test.on
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := sceneOn(t, gossipOn(t, on, "1").WithGroup(t, "second", cluster.RoleControlPlane, 1).WithGroup(t, "third", cluster.RoleControlPlane, 1), "1.35.2")
+				s := setupOn(t, gossipOn(t, on, "1").WithGroup(t, "second", cluster.RoleControlPlane, 1).WithGroup(t, "third", cluster.RoleControlPlane, 1), "1.35.2")
 				f := s.plan(cluster.None)
 				s.reconcileOnce(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepRollControlPlane)-1)}, nil)
 
@@ -144,7 +144,7 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 
 func TestAControlPlaneGroupThatTheCloudDoesNotListCountsAsDown(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepCanary)
 		var detached atomic.Bool
 		s.wantStopWithoutLoss(f, func(c *kopsexec.Config) {
@@ -173,7 +173,7 @@ func TestNoNodeIsDrainedWhileAWSLeavesPartOfTheClusterUnobserved(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, _ := slowScene(t, 2)
+				s, _ := slowSetup(t, 2)
 				f := s.runToEndOf(plan.StepCanary)
 				test.gap.Why = "the call failed"
 				var detached atomic.Bool

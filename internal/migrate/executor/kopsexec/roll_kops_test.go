@@ -20,7 +20,7 @@ import (
 
 func TestOutsideAWSAPendingCriticalPodStopsTheRoll(t *testing.T) {
 	onEveryCloud(t, func(t *testing.T, c cluster.Cloud) {
-		s := sceneOn(t, gossipOn(t, c, "1"), "1.35.2")
+		s := setupOn(t, gossipOn(t, c, "1"), "1.35.2")
 		if c == cluster.Azure { // its plans begin with kOps 1.36
 			s.byHand(cluster.RoleControlPlane, 1)
 		}
@@ -38,7 +38,7 @@ func TestOutsideAWSAPendingCriticalPodStopsTheRoll(t *testing.T) {
 
 func TestOutsideAWSOutdatedNodesAreTaintedAndSlowOnesAreWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := sceneOn(t, gossipOn(t, cluster.GCE, "1"), "1.35.2")
+		s := setupOn(t, gossipOn(t, cluster.GCE, "1"), "1.35.2")
 		s.slowBoots(10 * time.Minute)
 		s.deleting = func() bool {
 			tainted := slices.ContainsFunc(s.kube.Nodes(), func(name string) bool { return drain.IsScheduled(s.kube.Node(name)) })

@@ -39,7 +39,7 @@ func withImage(image cloud.Image, err error) func(*kopsexec.Config) {
 }
 
 // removeObject deletes an object of the cluster, and returns a function that puts it back.
-func (s *scene) removeObject(key string) (restore func()) {
+func (s *setup) removeObject(key string) (restore func()) {
 	key = s.name + "/" + key
 	o, err := s.store.Get(s.t.Context(), key)
 	if err == nil {
@@ -67,7 +67,7 @@ func (s unlistable) List(ctx context.Context, prefix string) ([]string, error) {
 
 func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorsBootFilesCannotBeListed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 1)
+		s, _ := slowSetup(t, 1)
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		before := running(s.group("control-plane-a"))
 		s.wantStopWithoutLoss(f, func(c *kopsexec.Config) { c.Store = unlistable{c.Store} },
@@ -81,7 +81,7 @@ func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorsBootFilesCannotBeListed(t 
 
 func TestNoControlPlaneNodeIsTerminatedIfItsSuccessorCannotBoot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 1)
+		s, _ := slowSetup(t, 1)
 		f := s.runToEndOf(plan.StepUpdateControlPlane)
 		before := running(s.group("control-plane-a"))
 		wantStop := func(change func(*kopsexec.Config), reason string) {

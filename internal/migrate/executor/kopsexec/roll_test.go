@@ -37,7 +37,7 @@ import (
 // Package roll tests the decisions. These tests cover the way from the cloud's and the API server's answers to them.
 
 // reconcileOnce is one `muster reconcile --yes` with the default timeouts, in which every step is approved.
-func (s *scene) reconcileOnce(f plan.File, c reconcile.Config, change func(*kopsexec.Config)) (reconcile.Result, *trace) {
+func (s *setup) reconcileOnce(f plan.File, c reconcile.Config, change func(*kopsexec.Config)) (reconcile.Result, *trace) {
 	s.t.Helper()
 	s.release(f)
 	progress := &trace{t: s.t}
@@ -55,7 +55,7 @@ func (s *scene) reconcileOnce(f plan.File, c reconcile.Config, change func(*kops
 	return r, progress
 }
 
-func (s *scene) wantDone(f plan.File, change func(*kopsexec.Config)) *trace {
+func (s *setup) wantDone(f plan.File, change func(*kopsexec.Config)) *trace {
 	s.t.Helper()
 	r, progress := s.reconcileOnce(f, reconcile.Config{}, change)
 	if r.Ended != runstate.EndedDone {
@@ -65,7 +65,7 @@ func (s *scene) wantDone(f plan.File, change func(*kopsexec.Config)) *trace {
 }
 
 // wantStopWithoutLoss runs a plan, and expects a stop for a reason, with no pod evicted and no instance terminated.
-func (s *scene) wantStopWithoutLoss(f plan.File, change func(*kopsexec.Config), reasons ...string) *trace {
+func (s *setup) wantStopWithoutLoss(f plan.File, change func(*kopsexec.Config), reasons ...string) *trace {
 	s.t.Helper()
 	before, evicted := running(s.group("nodes-a")), len(s.kube.Evicted())
 	r, progress := s.reconcileOnce(f, reconcile.Config{}, change)
@@ -81,7 +81,7 @@ func (s *scene) wantStopWithoutLoss(f plan.File, change func(*kopsexec.Config), 
 	return progress
 }
 
-func (s *scene) resizeWorkers(p kopstest.FakeAWS, n int) {
+func (s *setup) resizeWorkers(p kopstest.FakeAWS, n int) {
 	s.t.Helper()
 	if err := p.Resize(s.t.Context(), "nodes-a", n); err != nil {
 		s.t.Fatal(err)
@@ -89,8 +89,8 @@ func (s *scene) resizeWorkers(p kopstest.FakeAWS, n int) {
 	time.Sleep(5 * time.Second)
 }
 
-// slowScene is a [fakeScene] with some workers whose instances register only every 20 s, which makes long waits cheap.
-func slowScene(t *testing.T, workers int) (*scene, kopstest.FakeAWS) {
+// slowSetup is a [fakeSetup] with some workers whose instances register only every 20 s, which makes long waits cheap.
+func slowSetup(t *testing.T, workers int) (*setup, kopstest.FakeAWS) {
 	t.Helper()
 	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), nil, "")
 	s.resizeWorkers(p, workers)
@@ -99,7 +99,7 @@ func slowScene(t *testing.T, workers int) (*scene, kopstest.FakeAWS) {
 	return s, p
 }
 
-func (s *scene) cordon(name string) {
+func (s *setup) cordon(name string) {
 	n := s.kube.Node(name)
 	n.Spec.Unschedulable = true
 	s.kube.PutNode(*n)
@@ -138,11 +138,11 @@ func (s spy) Terminate(ctx context.Context, id string) error {
 }
 
 func TestNewWorkersWithoutAPodNetworkStopTheCanary(t *testing.T) {
-	for want, fail := range map[string]func(*scene, *corev1.Node){
-		"has the condition NetworkUnavailable": func(_ *scene, n *corev1.Node) {
+	for want, fail := range map[string]func(*setup, *corev1.Node){
+		"has the condition NetworkUnavailable": func(_ *setup, n *corev1.Node) {
 			n.Status.Conditions = append(n.Status.Conditions, corev1.NodeCondition{Type: corev1.NodeNetworkUnavailable, Status: corev1.ConditionTrue})
 		},
-		"pod kube-system/calico-node that is not ready (main: CrashLoopBackOff)": func(s *scene, n *corev1.Node) {
+		"pod kube-system/calico-node that is not ready (main: CrashLoopBackOff)": func(s *setup, n *corev1.Node) {
 			cni := kubetest.RunningPod("kube-system", "calico-node", n.Name, "calico-node", nil)
 			cni.OwnerReferences[0].Kind, cni.Spec.PriorityClassName = "DaemonSet", "system-node-critical"
 			cni.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "main", State: corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}}}
@@ -150,7 +150,7 @@ func TestNewWorkersWithoutAPodNetworkStopTheCanary(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := slowScene(t, 6)
+			s, _ := slowSetup(t, 6)
 			s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool {
 				n := kubetest.ReadyNode(i.ID, i.Zone)
 				fail(s, &n)
@@ -164,7 +164,7 @@ func TestNewWorkersWithoutAPodNetworkStopTheCanary(t *testing.T) {
 
 func TestAPendingCriticalPodIsNamedBeforeStep1AndStopsTheRollUnlessIgnored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.kube.PutPod(corev1.Pod{
 			ObjectMeta: metav1.ObjectMeta{Namespace: "kube-system", Name: "coredns-0"},
 			Spec:       corev1.PodSpec{PriorityClassName: "system-cluster-critical"},
@@ -186,7 +186,7 @@ func TestAPendingCriticalPodIsNamedBeforeStep1AndStopsTheRollUnlessIgnored(t *te
 
 func TestValidationIsNotJournaledAsPassedWhileItFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := slowScene(t, 2)
+		s, _ := slowSetup(t, 2)
 		f := s.runToEndOf(plan.StepRollWorkers)
 		for _, i := range s.group("nodes-a").Instances {
 			n := s.kube.Node(i.ID)
@@ -232,7 +232,7 @@ func TestARollResumedWithAnotherClustersAPIServerTerminatesNothing(t *testing.T)
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, p := slowScene(t, 4)
+				s, p := slowSetup(t, 4)
 				if test.fromHybrid {
 					s.wantDone(s.plan(cluster.Hybrid), nil)
 				}
@@ -253,7 +253,7 @@ func TestARollResumedWithAnotherClustersAPIServerTerminatesNothing(t *testing.T)
 
 func TestCordonedNodesAreDrainedOrLeftAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		s.resizeWorkers(p, 3)
 		old := running(s.group("nodes-a"))
 		s.cordon(old[2])
@@ -278,7 +278,7 @@ func TestCordonedNodesAreDrainedOrLeftAlone(t *testing.T) {
 func TestEveryTerminationIsPrecededByDeregistrationAndJournaled(t *testing.T) {
 	for surge, want := range map[string]string{"0": "deregister terminate", "1": "detach deregister terminate"} {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {maxSurge: "+surge+"}\n  externalLoadBalancers: [{targetGroupArn: 'arn:shop'}]\n  role:")
 			old, calls := running(s.group("nodes-a")), map[string][]string{}
 			progress := s.wantDone(s.plan(cluster.None), spyOn(func(call, id string) { calls[id] = append(calls[id], call) }))
@@ -299,7 +299,7 @@ func TestEveryTerminationIsPrecededByDeregistrationAndJournaled(t *testing.T) {
 
 func TestAGroupWithoutDrainAndTerminateIsLeftToTheOperator(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.editObject("instancegroup/nodes-a", "  role:", "  rollingUpdate: {drainAndTerminate: false}\n  role:")
 		r, progress := s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, spyOn(func(call, id string) { t.Errorf("%s %s", call, id) }))
 		if r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "replace the nodes of nodes-a yourself, because rollingUpdate.drainAndTerminate is false") {
@@ -309,7 +309,7 @@ func TestAGroupWithoutDrainAndTerminateIsLeftToTheOperator(t *testing.T) {
 }
 
 // slowBoots makes every new instance take some time to register.
-func (s *scene) slowBoots(d time.Duration) {
+func (s *setup) slowBoots(d time.Duration) {
 	launched := map[string]time.Time{}
 	s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool {
 		if launched[i.ID].IsZero() {
@@ -321,7 +321,7 @@ func (s *scene) slowBoots(d time.Duration) {
 
 func TestANodeHasFifteenMinutesToJoin(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := slowScene(t, 2)
+		s, p := slowSetup(t, 2)
 		s.slowBoots(14 * time.Minute)
 		s.wantDone(s.plan(cluster.None), nil)
 		if launched := s.remains(p).Launched; launched != 10 {
@@ -332,7 +332,7 @@ func TestANodeHasFifteenMinutesToJoin(t *testing.T) {
 
 func TestAControlPlaneNodeThatDoesNotJoinIsDiagnosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		s.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Role == cluster.RoleControlPlane })
 		r, _ := s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, nil)
 		if !strings.Contains(r.Why, "has not registered as a Node") || !strings.Contains(r.Why, "boot configuration: state store s3://") {
@@ -354,7 +354,7 @@ func TestARunReplacesAsManyWorkersAtOnceAsItsLimitAllows(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, p := fakeScene(t, nil, "")
+				s, p := fakeSetup(t, nil, "")
 				s.editObject("instancegroup/nodes-a", "  role:", test.spec+"  role:")
 				s.resizeWorkers(p, 9)
 				f := s.planFor(plan.Options{To: cluster.None, MaxAway: limit.Amount{N: test.maxAway}})
@@ -379,7 +379,7 @@ func TestARunReplacesAsManyWorkersAtOnceAsItsLimitAllows(t *testing.T) {
 	}
 }
 
-func (s *scene) steer(f plan.File, change func(*runstate.Control)) {
+func (s *setup) steer(f plan.File, change func(*runstate.Control)) {
 	if err := runstate.UpdateControl(s.t.Context(), s.store, s.name, runstate.RunID(f), change); err != nil {
 		s.t.Error(err)
 	}
@@ -387,7 +387,7 @@ func (s *scene) steer(f plan.File, change func(*runstate.Control)) {
 
 func TestAPauseLetsTheReplacementInProgressFinish(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		s.resizeWorkers(p, 3)
 		f := s.runToEndOf(plan.StepCanary)
 		r, progress := s.reconcileOnce(f, reconcile.Config{}, spyOn(func(string, string) {
@@ -404,7 +404,7 @@ func TestAPauseLetsTheReplacementInProgressFinish(t *testing.T) {
 // Renewal would notice a broken lock only up to 40 s later.
 func TestNothingIsDrainedOnceTheLockIsBroken(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		var calls []string
 		s.reconcileOnce(s.plan(cluster.None), reconcile.Config{}, func(c *kopsexec.Config) {
 			c.Poll = time.Second
@@ -437,7 +437,7 @@ func (p editedProvider) Observe(ctx context.Context) (*cloud.Observation, error)
 
 func TestARollStopsAtOnceIfAutoScalingWouldLaunchNoReplacement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepCanary)
 		var detached atomic.Bool
 		s.wantStopWithoutLoss(f, func(c *kopsexec.Config) {
@@ -467,7 +467,7 @@ func (m interruptedUndo) UndoSurge(ctx context.Context, _ string, old, _ []strin
 
 func TestAResumedRollRestoresTheSizeOfAGroupWhoseCleanupWasInterrupted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := slowScene(t, 2)
+		s, p := slowSetup(t, 2)
 		f := s.plan(cluster.None)
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return true })
 		s.wantStopWithoutLoss(f, func(c *kopsexec.Config) { c.Machines = interruptedUndo{p} }, "has not registered as a Node")

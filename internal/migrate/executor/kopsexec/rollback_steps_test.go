@@ -25,7 +25,7 @@ import (
 )
 
 // until stops a run once so many steps of the plan are over.
-func (s *scene) until(f plan.File, steps int) []reconcile.Gate {
+func (s *setup) until(f plan.File, steps int) []reconcile.Gate {
 	return []reconcile.Gate{{Name: "far enough", Check: func(ctx context.Context) (journal.Verdict, string) {
 		r, err := runstate.Current(ctx, s.store, s.name)
 		if err != nil {
@@ -46,7 +46,7 @@ func (s *scene) until(f plan.File, steps int) []reconcile.Gate {
 // a new node of each group would join.
 type checkingTrace struct {
 	*trace
-	s      *scene
+	s      *setup
 	lost   string
 	lowest int // nodes
 }
@@ -66,7 +66,7 @@ func (w *checkingTrace) Observed(reconcile.Snapshot) {
 
 // runPass runs a plan in one direction. by plays the operator: it is called when the run stops, and reports whether to
 // resume.
-func (s *scene) runPass(f plan.File, c reconcile.Config, by func(reconcile.Result) bool) (reconcile.Result, *trace) {
+func (s *setup) runPass(f plan.File, c reconcile.Config, by func(reconcile.Result) bool) (reconcile.Result, *trace) {
 	s.t.Helper()
 	progress := &trace{t: s.t}
 	watching := &checkingTrace{trace: progress, s: s, lowest: 5}
@@ -90,7 +90,7 @@ func (s *scene) runPass(f plan.File, c reconcile.Config, by func(reconcile.Resul
 
 // checkRestored checks that a cluster is what it was before a plan was begun, nodes and
 // all, but for which instances they are.
-func (s *scene) checkRestored(before remains, p kopstest.FakeAWS, what string, progress *trace) {
+func (s *setup) checkRestored(before remains, p kopstest.FakeAWS, what string, progress *trace) {
 	s.t.Helper()
 	now := s.remains(p)
 	errorf := func(format string, args ...any) {
@@ -139,7 +139,7 @@ var shapes = []struct {
 	spec   string // of the load balancer, in place of lyra's
 	hybrid bool
 	toKops kops.Release
-	by     func(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool
+	by     func(s *setup, p kopstest.FakeAWS) func(reconcile.Result) bool
 	to     []cluster.DNSMode
 }{
 	{name: "with a network load balancer", to: []cluster.DNSMode{cluster.Hybrid, cluster.None}},
@@ -159,7 +159,7 @@ var shapes = []struct {
 const networkSpec = "    loadBalancer:\n      class: Network\n      type: Public\n"
 
 // makesBalancer plays the operator who follows the instructions of the make-balancer step.
-func makesBalancer(s *scene, p kopstest.FakeAWS) func(reconcile.Result) bool {
+func makesBalancer(s *setup, p kopstest.FakeAWS) func(reconcile.Result) bool {
 	return func(r reconcile.Result) bool {
 		if !strings.Contains(r.Why, "waiting for you: create an NLB for the API: the API has no Network Load Balancer; ") || !strings.Contains(r.Why, "--set=spec.api.loadBalancer.class=Network") {
 			return false
@@ -191,8 +191,8 @@ func migrateAndRollBack(t *testing.T, stride int) {
 	for _, shape := range shapes {
 		for _, to := range shape.to {
 			t.Run(fmt.Sprintf("%s to %s", shape.name, to), func(t *testing.T) {
-				begin := func(t *testing.T) (*scene, kopstest.FakeAWS, plan.File, func(reconcile.Result) bool) {
-					s, p := fakeScene(t, shape.change, shape.spec)
+				begin := func(t *testing.T) (*setup, kopstest.FakeAWS, plan.File, func(reconcile.Result) bool) {
+					s, p := fakeSetup(t, shape.change, shape.spec)
 					s.create, s.toKops = shape.by != nil, shape.toKops
 					if shape.hybrid {
 						f := s.plan(cluster.Hybrid)
@@ -234,7 +234,7 @@ func migrateAndRollBack(t *testing.T, stride int) {
 	}
 }
 
-func goesBack(t *testing.T, after int, begin func(*testing.T) (*scene, kopstest.FakeAWS, plan.File, func(reconcile.Result) bool)) {
+func goesBack(t *testing.T, after int, begin func(*testing.T) (*setup, kopstest.FakeAWS, plan.File, func(reconcile.Result) bool)) {
 	s, p, f, by := begin(t)
 	before := s.remains(p)
 	gates := s.until(f, after)

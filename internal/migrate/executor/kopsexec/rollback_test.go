@@ -24,7 +24,7 @@ func numberOf(f plan.File, id plan.StepID) int {
 }
 
 // toCanaries plans for None and carries it out as far as a canary in each group.
-func (s *scene) toCanaries() plan.File {
+func (s *setup) toCanaries() plan.File {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)
@@ -35,7 +35,7 @@ func (s *scene) toCanaries() plan.File {
 }
 
 // previewBack is what a rollback would do, without --yes.
-func (s *scene) previewBack(f plan.File) reconcile.Preview {
+func (s *setup) previewBack(f plan.File) reconcile.Preview {
 	s.t.Helper()
 	p, err := reconcile.DryRun(s.t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Direction: journal.Back, Executor: s.executor(f, nil)}, false)
 	if err != nil {
@@ -97,7 +97,7 @@ func checkCanariesAlone(t *testing.T, first int, want map[string]int, before rec
 
 func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		before := s.remains(p)
 		f := s.toCanaries()
 		want, shown := canaries(s.see().Cloud), s.previewBack(f)
@@ -117,7 +117,7 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 // node was made from was deleted by somebody else.
 func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		f := s.toCanaries()
 		err := p.Change(t.Context(), func(state *kopstest.FakeState) error {
 			for n, i := range state.Instances {
@@ -144,7 +144,7 @@ func TestARollbackReplacesInstancesItCannotCompare(t *testing.T) {
 // is replaced.
 func TestARollbackByAnotherKopsReplacesEveryWorker(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.toCanaries()
 		find := s.find
 		s.find = func(version string) *kopsbin.Kops {

@@ -45,7 +45,7 @@ func TestHelperProcess(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := scenery(t, st, &kubetest.Server{URL: os.Getenv(dieAPI)}, kopstest.FakeAWS{Store: st})
+	s := setupWithoutBoots(t, st, &kubetest.Server{URL: os.Getenv(dieAPI)}, kopstest.FakeAWS{Store: st})
 	r, err := runstate.Read(t.Context(), st, s.name, os.Getenv(dieRun))
 	if err != nil {
 		t.Fatal(err)
@@ -58,8 +58,8 @@ func TestHelperProcess(t *testing.T) {
 	fmt.Println("points", fuse.Passed())
 }
 
-// inFiles returns a scene on the fake AWS that is stored in files with its plan, so that it outlives processes.
-func inFiles(t *testing.T) (s *scene, p kopstest.FakeAWS, f plan.File, dir string) {
+// inFiles returns a setup on the fake AWS that is stored in files with its plan, so that it outlives processes.
+func inFiles(t *testing.T) (s *setup, p kopstest.FakeAWS, f plan.File, dir string) {
 	t.Helper()
 	dir = t.TempDir()
 	st, err := file.Open(dir)
@@ -82,7 +82,7 @@ func inFiles(t *testing.T) (s *scene, p kopstest.FakeAWS, f plan.File, dir strin
 }
 
 // process carries the plan out in a process of its own that is killed at a point.
-func (s *scene) process(f plan.File, dir string, at int) (points int, killed bool) {
+func (s *setup) process(f plan.File, dir string, at int) (points int, killed bool) {
 	s.t.Helper()
 	self, err := os.Executable()
 	if err != nil {

@@ -52,7 +52,7 @@ func (w failingStore) Put(ctx context.Context, key string, data []byte, old stor
 
 // through carries a plan out with a store that may fail, and returns what stopped
 // it, in one line; empty if nothing did.
-func (s *scene) through(f plan.File, st store.Store) (why string) {
+func (s *setup) through(f plan.File, st store.Store) (why string) {
 	s.t.Helper()
 	progress := &trace{t: s.t}
 	result, err := reconcile.Run(s.t.Context(), reconcile.Config{Plan: f, Store: st, Owner: "test", Progress: progress, Executor: s.executor(f, func(c *kopsexec.Config) {
@@ -80,7 +80,7 @@ func TestAFailingStoreStopsARunWhichThenResumes(t *testing.T) {
 	stopped := 0
 	for from, over := int64(20), false; !over; from += 300 {
 		synctest.Test(t, func(t *testing.T) {
-			s, _ := fakeScene(t, nil, "")
+			s, _ := fakeSetup(t, nil, "")
 			f := s.plan(cluster.None)
 			s.release(f)
 			why := s.through(f, failingStore{s.store, new(atomic.Int64), func(n int64) bool { return n >= from }})
@@ -102,7 +102,7 @@ func TestAFailingStoreStopsARunWhichThenResumes(t *testing.T) {
 
 func TestAMigrationSucceedsOnAThrottlingStore(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.plan(cluster.None)
 		s.release(f)
 		stopped := 0
@@ -139,7 +139,7 @@ func (h lockBreaker) Deregister(ctx context.Context, id string) error {
 func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {
 	for _, which := range []int{1, 2, 3, 4} { // of the actions that begin with taking a node out of something
 		synctest.Test(t, func(t *testing.T) {
-			s, p := fakeScene(t, nil, "")
+			s, p := fakeSetup(t, nil, "")
 			f := s.plan(cluster.None)
 			s.release(f)
 			n := 0
@@ -195,7 +195,7 @@ func TestARunThatLosesItsLockDuringAnActionDoesNothingMore(t *testing.T) {
 func TestAbortRemovesTemporaryResources(t *testing.T) {
 	for after := 1; after <= 6; after++ {
 		synctest.Test(t, func(t *testing.T) {
-			s, p := fakeScene(t, nil, "")
+			s, p := fakeSetup(t, nil, "")
 			before := s.remains(p)
 			f := s.plan(cluster.None)
 			s.release(f)

@@ -24,7 +24,7 @@ import (
 )
 
 // runToEndOf carries out a new plan to None up to the end of one step, and gives kOps's channels time to apply what changed.
-func (s *scene) runToEndOf(step plan.StepID) plan.File {
+func (s *setup) runToEndOf(step plan.StepID) plan.File {
 	s.t.Helper()
 	f := s.plan(cluster.None)
 	s.release(f)
@@ -37,7 +37,7 @@ func (s *scene) runToEndOf(step plan.StepID) plan.File {
 
 func TestAControlPlaneNodeThatDiesAfterTheWorkersUpdateIsReplaced(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepUpdateWorkers)
 		if err := p.Terminate(t.Context(), s.group("control-plane-a").Living()[0].ID); err != nil {
 			t.Fatal(err)
@@ -59,7 +59,7 @@ func TestAControlPlaneNodeThatDiesAfterTheWorkersUpdateIsReplaced(t *testing.T) 
 
 func TestAnUpdateThatLeavesAnotherRoleUnableToJoinStopsTheRun(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepSetNone)
 		if err := p.DeletePolicy(t.Context(), "masters."+s.name, "muster-bridge."+s.name); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func TestAnUpdateThatLeavesAnotherRoleUnableToJoinStopsTheRun(t *testing.T) {
 
 func TestHybridLeavesNoPolicyAndNoneThenReplacesTheControlPlaneOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		for _, pass := range []struct {
 			to       cluster.DNSMode
 			replaced int
@@ -95,18 +95,18 @@ func TestHybridLeavesNoPolicyAndNoneThenReplacesTheControlPlaneOnce(t *testing.T
 }
 
 func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
-	relabel := func(s *scene) error {
+	relabel := func(s *setup) error {
 		patch := []byte(`{"metadata":{"labels":{"app.kubernetes.io/managed-by":"kops"}}}`)
 		_, err := s.kube.Client(s.t).AppsV1().Deployments(metav1.NamespaceSystem).Patch(s.t.Context(), "dns-controller", types.MergePatchType, patch, metav1.PatchOptions{})
 		return err
 	}
-	remove := func(s *scene) error {
+	remove := func(s *setup) error {
 		return s.kube.Client(s.t).AppsV1().Deployments(metav1.NamespaceSystem).Delete(s.t.Context(), "dns-controller", metav1.DeleteOptions{})
 	}
 	for name, test := range map[string]struct {
 		after  plan.StepID
 		advice string
-		lose   func(*scene) error
+		lose   func(*setup) error
 	}{
 		"labelled again before the update": {plan.StepSetNone, "kubectl -n kube-system label deployment/dns-controller", relabel},
 		"deleted before the update":        {plan.StepSetNone, "muster reconcile rollback", remove},
@@ -115,7 +115,7 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, p := fakeScene(t, nil, "")
+				s, p := fakeSetup(t, nil, "")
 				before := s.remains(p)
 				f := s.runToEndOf(test.after)
 				stopped := s.remains(p)
@@ -144,7 +144,7 @@ func TestARunStopsWhenDNSControllerIsNoLongerKept(t *testing.T) {
 
 func TestARunWaitsForDNSControllerToBeRescheduled(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepCanary)
 		cordon := func(on bool) {
 			for _, i := range s.group("control-plane-a").Living() {
@@ -165,7 +165,7 @@ func TestARunWaitsForDNSControllerToBeRescheduled(t *testing.T) {
 // earlierRelease carries out the step publish as far as a later release can see it.
 type earlierRelease struct {
 	*kopsexec.Executor
-	scene *scene
+	setup *setup
 }
 
 func (e *earlierRelease) Actions(ctx context.Context, s plan.Planned) ([]reconcile.Action, error) {
@@ -173,19 +173,19 @@ func (e *earlierRelease) Actions(ctx context.Context, s plan.Planned) ([]reconci
 		return e.Executor.Actions(ctx, s)
 	}
 	record := `{"names":["api.internal.lyra.k8s.local","kops-controller.internal.lyra.k8s.local"],"addresses":["10.9.0.250"]}`
-	_, err := e.scene.store.Put(ctx, store.Paths(e.scene.name).Muster("kops", "bridge.json"), []byte(record), store.Any)
+	_, err := e.setup.store.Put(ctx, store.Paths(e.setup.name).Muster("kops", "bridge.json"), []byte(record), store.Any)
 	return nil, err
 }
 
 func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := fakeScene(t, nil, "")
+		s, p := fakeSetup(t, nil, "")
 		before := s.remains(p)
 		f := s.plan(cluster.None)
 		at := numberOf(f, plan.StepKeepDNSController) - 1
 		f.Steps[at].ID, f.Steps[at].Undo = plan.StepPublish, plan.StepWithdraw
 		f = plan.NewFile(f.Plan, f.Observed)
-		earlier := &earlierRelease{scene: s, Executor: s.executor(f, func(c *kopsexec.Config) { c.Problem.NoTemporaryChanges = true })} // it knows no kept dns-controller
+		earlier := &earlierRelease{setup: s, Executor: s.executor(f, func(c *kopsexec.Config) { c.Problem.NoTemporaryChanges = true })} // it knows no kept dns-controller
 		r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Owner: "test", Executor: earlier, Gates: s.until(f, numberOf(f, plan.StepCanary))})
 		if err != nil || !strings.Contains(r.Why, "the test stops here") || len(s.dnsController().Missing) != 4 {
 			t.Fatalf("%+v, %v, dns-controller %+v; want it pruned", r, err, s.dnsController())
@@ -201,7 +201,7 @@ func TestARunThatAnEarlierReleaseLeftWithItsRecordPublishedIsRolledBack(t *testi
 // kOps skips an add-on whose manifest is the one that it applied last, so it would not notice that the objects are gone.
 func TestKopsCreatesADeletedDNSControllerAgainEvenIfItsManifestNeverChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		client, quiet := s.kube.Client(t), func(string) {}
 		time.Sleep(time.Second / 2) // between two runs of kOps's channels
 		if err := dnscontroller.Keep(t.Context(), client, quiet); err != nil {
@@ -219,7 +219,7 @@ func TestKopsCreatesADeletedDNSControllerAgainEvenIfItsManifestNeverChanged(t *t
 
 func TestARollbackRunsDNSControllerOnAControlPlaneNodeThatGossips(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.runToEndOf(plan.StepRollControlPlane)
 		mixed := 0
 		placed := reconcile.Gate{Name: "dns-controller can publish", Check: func(ctx context.Context) (journal.Verdict, string) {

@@ -51,9 +51,9 @@ const (
 	workersAddress  = "aws_autoscaling_group.nodes-a-lyra-k8s-local"
 )
 
-// terraformScene is lyra with a plan via Terraform, a kOps that generates a few files, and fakeTofu.
-type terraformScene struct {
-	*scene
+// terraformSetup is lyra with a plan via Terraform, a kOps that generates a few files, and fakeTofu.
+type terraformSetup struct {
+	*setup
 	file      plan.File
 	config    terraformexec.Config
 	addresses []string // of the generated resources
@@ -61,10 +61,10 @@ type terraformScene struct {
 	attached  int
 }
 
-func newTerraformScene(t *testing.T) *terraformScene {
+func newTerraformSetup(t *testing.T) *terraformSetup {
 	t.Helper()
-	base, _ := fakeScene(t, nil, "")
-	s := &terraformScene{scene: base, file: base.planFor(plan.Options{To: cluster.None, Via: plan.Terraform})}
+	base, _ := fakeSetup(t, nil, "")
+	s := &terraformSetup{setup: base, file: base.planFor(plan.Options{To: cluster.None, Via: plan.Terraform})}
 	dir := t.TempDir()
 	s.config = terraformexec.Config{Binary: &tfbin.Binary{Path: filepath.Join(dir, "tofu"), Root: dir}, Dir: dir, Plan: plan.IDs(s.file.Steps), TargetGroups: s}
 	s.find = func(version string) *kopsbin.Kops {
@@ -84,25 +84,25 @@ func newTerraformScene(t *testing.T) *terraformScene {
 }
 
 // AttachTargetGroups also stands for the listener that fakeTofu does not create.
-func (s *terraformScene) AttachTargetGroups(ctx context.Context, balancer string) error {
+func (s *terraformSetup) AttachTargetGroups(ctx context.Context, balancer string) error {
 	s.attached++
 	return s.operator.Expose(ctx, cloud.Exposure{Balancer: balancer})
 }
 
-func (s *terraformScene) write(name, text string) {
+func (s *terraformSetup) write(name, text string) {
 	path := filepath.Join(s.config.Dir, name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o700)); err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func (s *terraformScene) read(name string) string {
+func (s *terraformSetup) read(name string) string {
 	data, _ := os.ReadFile(filepath.Join(s.config.Dir, name))
 	return string(data)
 }
 
 // generate writes files from the stored spec. As with the real kOps 1.36, workers get no addresses.
-func (s *terraformScene) generate(version string) {
+func (s *terraformSetup) generate(version string) {
 	var config strings.Builder
 	s.addresses = nil
 	resource := func(address, body string) {
@@ -136,7 +136,7 @@ func (s *terraformScene) generate(version string) {
 }
 
 // plans sets what Terraform's next plans do, by address.
-func (s *terraformScene) plans(actions map[string]string) {
+func (s *terraformSetup) plans(actions map[string]string) {
 	var changes []any
 	for _, address := range s.addresses {
 		typ, name, _ := strings.Cut(address, ".")
@@ -151,7 +151,7 @@ func (s *terraformScene) plans(actions map[string]string) {
 }
 
 // calls returns Terraform's subcommands since it was last called.
-func (s *terraformScene) calls() string {
+func (s *terraformSetup) calls() string {
 	var all []string
 	for line := range strings.Lines(s.read("calls")) {
 		all = append(all, strings.Fields(line)[0])
@@ -161,12 +161,12 @@ func (s *terraformScene) calls() string {
 }
 
 // newProcess returns the executor of a new process.
-func (s *terraformScene) newProcess() *kopsexec.Executor {
+func (s *terraformSetup) newProcess() *kopsexec.Executor {
 	return s.executor(s.file, func(c *kopsexec.Config) { c.Terraform = &s.config })
 }
 
 // action returns the one action of a step, as a new process sees it.
-func (s *terraformScene) action(id plan.StepID) reconcile.Action {
+func (s *terraformSetup) action(id plan.StepID) reconcile.Action {
 	s.t.Helper()
 	actions, err := s.newProcess().Actions(s.t.Context(), plan.Planned{ID: id})
 	if err != nil || len(actions) != 1 {
@@ -176,7 +176,7 @@ func (s *terraformScene) action(id plan.StepID) reconcile.Action {
 }
 
 // runUntil runs the plan until a step begins or something stops it.
-func (s *terraformScene) runUntil(id plan.StepID, e reconcile.Executor) (reconcile.Result, *trace) {
+func (s *terraformSetup) runUntil(id plan.StepID, e reconcile.Executor) (reconcile.Result, *trace) {
 	ctx, interrupt := context.WithCancel(s.t.Context())
 	defer interrupt()
 	progress := &trace{t: s.t}
@@ -198,7 +198,7 @@ func (p interruptAt) Step(s plan.Planned) {
 
 func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		s.plans(map[string]string{listenerAddress: "create", workersAddress: "update"})
 		result, progress := s.runUntil(plan.StepProve, s.newProcess())
 		for _, want := range []string{"nothing was applied", workersAddress + " belongs to the later step update-workers", "--allow-change"} {
@@ -222,7 +222,7 @@ func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
 
 func TestAStepWhoseApplyFailedIsAppliedAgainAlthoughTheClusterShowsIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		s.plans(map[string]string{listenerAddress: "create"})
 		s.write("fail", "")
 		if result, _ := s.runUntil(plan.StepProve, s.newProcess()); !strings.Contains(result.Why, "tofu apply: exit status 1: creating Listener: AccessDenied") {
@@ -240,7 +240,7 @@ func TestAStepWhoseApplyFailedIsAppliedAgainAlthoughTheClusterShowsIt(t *testing
 
 func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		s.plans(map[string]string{listenerAddress: "create"})
 		expose := s.dryRun(s.file, journal.Forward, s.newProcess()).Steps[0]
 		expose.Commands = slices.DeleteFunc(expose.Commands, func(line string) bool { return !strings.HasPrefix(line, "  ") })
@@ -262,7 +262,7 @@ func TestADryRunNamesTheCommandsOfATerraformStep(t *testing.T) {
 // The same is left by a crash between the apply and the attachment.
 func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		waiting := manualexec.New(manualexec.Config{Problem: s.file.Problem, Observe: s.newProcess().ObserveCluster, Within: time.Minute})
 		if result, _ := s.runUntil(plan.StepProve, waiting); result.Ended != runstate.EndedStopped {
 			t.Fatalf("without --terraform it ended %s: %s", result.Ended, result.Why)
@@ -276,7 +276,7 @@ func TestMusterTakesOverAStepThatTheOperatorHasHalfDone(t *testing.T) {
 
 func TestWorkersAreAppliedFromPatchedFilesAndAlone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		for _, id := range []plan.StepID{plan.StepSetNone, plan.StepUpdateWorkers} {
 			if err := s.action(id).Do(t.Context(), func(string) {}); err != nil {
 				t.Fatal(err)
@@ -293,7 +293,7 @@ func TestWorkersAreAppliedFromPatchedFilesAndAlone(t *testing.T) {
 
 func TestARollbackGeneratesWithTheOldKopsAndAttachesAgainEvenIfItFails(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		s.plans(map[string]string{"aws_autoscaling_group.control-plane-a-lyra-k8s-local": "update"})
 		s.write("fail", "")
 		a := s.action(plan.StepRestoreControlPlane)
@@ -318,7 +318,7 @@ func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
 		generator, calls string // Terraform is called if it has applied the pin
 	}{{false, "1.36.2", "plan show apply"}, {true, "1.35.2", "plan show apply"}, {true, "1.35.2", ""}} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newTerraformScene(t)
+			s := newTerraformSetup(t)
 			s.editObject("config", "spec:\n", "spec:\n  etcdClusters:\n  - name: main\n")
 			if !tt.reverts {
 				if err := s.action(plan.StepSetNone).Do(t.Context(), func(string) {}); err != nil {
@@ -326,14 +326,14 @@ func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
 				}
 			}
 			paths := store.Paths(s.name)
-			pinned, err := etcdpin.Pin(s.scene.read(paths.Config()), map[string]string{"main": "3.5.30"})
+			pinned, err := etcdpin.Pin(s.setup.read(paths.Config()), map[string]string{"main": "3.5.30"})
 			if err != nil {
 				t.Fatal(err)
 			}
-			s.scene.write(paths.Config(), pinned)
+			s.setup.write(paths.Config(), pinned)
 			s.generate(tt.generator)
 			if tt.calls != "" {
-				s.scene.write(paths.CompletedSpec(), pinned)
+				s.setup.write(paths.CompletedSpec(), pinned)
 			}
 			s.plans(map[string]string{"aws_s3_object.cluster-completed-spec": "update"})
 
@@ -353,7 +353,7 @@ func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
 
 func TestARollbackRestoresWhatAFailedApplyMayHaveChanged(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		s.runUntil(plan.StepUpdateWorkers, s.newProcess())
 		s.plans(map[string]string{workersAddress: "update"})
 		s.write("fail", "")
@@ -376,7 +376,7 @@ func TestADryRunNamesTheLaunchTemplatesThatTerraformApplies(t *testing.T) {
 		{ID: plan.StepRestoreControlPlane, Reverts: true}, {ID: plan.StepRestoreWorkers, Reverts: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newTerraformScene(t)
+			s := newTerraformSetup(t)
 			if p.ID.Updates() != "" {
 				s.editObject("config", "type: Private", "type: None")
 			}
@@ -402,7 +402,7 @@ func TestADryRunNamesTheLaunchTemplatesThatTerraformApplies(t *testing.T) {
 
 func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newTerraformScene(t)
+		s := newTerraformSetup(t)
 		if err := s.config.Preflight(t.Context(), s.file.Problem, true); !errors.Is(err, terraformexec.ErrNotInitialized) {
 			t.Errorf("the preflight: %v", err)
 		}
@@ -422,17 +422,17 @@ func TestADryRunNamesTerraformsCommandsAndRunsNone(t *testing.T) {
 }
 
 func TestNoRunBeginsWithFilesOrAStateThatAreNotTheClusters(t *testing.T) {
-	for want, change := range map[string]func(*terraformScene){
-		"": func(*terraformScene) {},
-		"KOPS_FEATURE_FLAGS has -TerraformManagedFiles": func(s *terraformScene) { s.t.Setenv("KOPS_FEATURE_FLAGS", "Spotinst, -TerraformManagedFiles") },
-		"did not generate the state store's files":      func(s *terraformScene) { os.Remove(filepath.Join(s.config.Dir, completedSpecFile)) },
-		"generated for cluster vega.k8s.local":          func(s *terraformScene) { s.write(completedSpecFile, strings.ReplaceAll(lyra, "lyra", "vega")) },
-		"would create the cluster again":                func(s *terraformScene) { s.write("state", "aws_autoscaling_group.nodes-a-vega-k8s-local\n") },
-		"pass --terraform-module module.kops":           func(s *terraformScene) { s.write("state", "module.kops."+workersAddress+"\n") },
-		"in its root module, not in module.kops":        func(s *terraformScene) { s.config.Module = "module.kops" },
+	for want, change := range map[string]func(*terraformSetup){
+		"": func(*terraformSetup) {},
+		"KOPS_FEATURE_FLAGS has -TerraformManagedFiles": func(s *terraformSetup) { s.t.Setenv("KOPS_FEATURE_FLAGS", "Spotinst, -TerraformManagedFiles") },
+		"did not generate the state store's files":      func(s *terraformSetup) { os.Remove(filepath.Join(s.config.Dir, completedSpecFile)) },
+		"generated for cluster vega.k8s.local":          func(s *terraformSetup) { s.write(completedSpecFile, strings.ReplaceAll(lyra, "lyra", "vega")) },
+		"would create the cluster again":                func(s *terraformSetup) { s.write("state", "aws_autoscaling_group.nodes-a-vega-k8s-local\n") },
+		"pass --terraform-module module.kops":           func(s *terraformSetup) { s.write("state", "module.kops."+workersAddress+"\n") },
+		"in its root module, not in module.kops":        func(s *terraformSetup) { s.config.Module = "module.kops" },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newTerraformScene(t)
+			s := newTerraformSetup(t)
 			change(s)
 			s.config.Unusable = s.config.Preflight(t.Context(), s.file.Problem, false)
 			lacks := strings.Join(s.newProcess().MissingInputs(s.file.Steps), "; ")

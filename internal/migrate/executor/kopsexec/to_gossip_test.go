@@ -18,7 +18,7 @@ import (
 )
 
 // givenUp carries a plan out as far as one of its steps and aborts it.
-func (s *scene) givenUp(a plan.Options, after plan.StepID) {
+func (s *setup) givenUp(a plan.Options, after plan.StepID) {
 	s.t.Helper()
 	f := s.planFor(a)
 	s.release(f)
@@ -43,7 +43,7 @@ func TestAPlanToGossipIsCarriedOut(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, p := fakeScene(t, nil, "")
+				s, p := fakeSetup(t, nil, "")
 				before := s.remains(p)
 				s.givenUp(from.ask, from.after)
 				f := s.plan(cluster.Gossip)
@@ -110,7 +110,7 @@ func TestARollbackNeedsAKopsThatRendersTheOriginal(t *testing.T) {
 // A pass does not start if a kOps binary that it needs is missing.
 func TestAPassWithoutItsKopsBinaryDoesNotStart(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, _ := fakeScene(t, nil, "")
+		s, _ := fakeSetup(t, nil, "")
 		f := s.toCanaries()
 		entries := len(s.journal())
 		without := s.executor(f, func(c *kopsexec.Config) { c.Kops, c.OldKops = nil, nil })

@@ -19,7 +19,7 @@ import (
 // auditingTrace is a trace that audits the cluster before each action of a run.
 type auditingTrace struct {
 	*trace
-	s *scene
+	s *setup
 	// known are the IDs of the warnings before the run, and of those that were reported since.
 	known []string
 	step  plan.Planned
@@ -63,7 +63,7 @@ func TestARunCausesNoFindingThatAsksForAction(t *testing.T) {
 	for _, shape := range shapes[:2] {
 		t.Run(shape.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, p := fakeScene(t, shape.change, shape.spec)
+				s, p := fakeSetup(t, shape.change, shape.spec)
 				s.create = shape.by != nil
 				f := s.plan(cluster.None)
 				s.release(f)

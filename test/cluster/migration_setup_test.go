@@ -9,17 +9,17 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
-// newMigration is newScene with the real kOps.
-func newMigration(t *testing.T, sample string) *scene {
+// newMigration is newSetup with the real kOps.
+func newMigration(t *testing.T, sample string) *setup {
 	t.Helper()
-	s := loadScene(t, sample)
+	s := loadSetup(t, sample)
 	s.realKops()
 	s.startWithClusterCA()
 	return s
 }
 
 // startWithClusterCA starts the nodes, and an API server with the certificate authority that kOps has stored.
-func (s *scene) startWithClusterCA() {
+func (s *setup) startWithClusterCA() {
 	s.Helper()
 	s.kube = apitest.Start(s.T, s.name, kopstest.ClusterCA(s, s.store, s.name))
 	s.Setenv("KUBECONFIG", s.kube.Admin)
@@ -27,7 +27,7 @@ func (s *scene) startWithClusterCA() {
 }
 
 // migrate makes a plan and carries it out, through mishaps if there are any. Each node has to be replaced once.
-func (s *scene) migrate(to cluster.DNSMode, mishaps ...func()) {
+func (s *setup) migrate(to cluster.DNSMode, mishaps ...func()) {
 	s.Helper()
 	before, joined := instances(s.observe().Cloud), s.booter.Joined()
 	s.do(0, "plan", "cluster", "--to", string(to), "-o", "plan.yaml")

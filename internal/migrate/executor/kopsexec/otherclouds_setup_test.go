@@ -42,10 +42,10 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// elsewhere is a scene on another cloud than AWS, for a synctest bubble. It fails the test if a worker is ever without a path,
+// elsewhere is a setup on another cloud than AWS, for a synctest bubble. It fails the test if a worker is ever without a path,
 // if a machine is deleted undrained, or while another is away.
 type elsewhere struct {
-	*scene
+	*setup
 	site    *cloudtest.Site
 	deleted int
 	began   time.Time // of the first run
@@ -55,7 +55,7 @@ type elsewhere struct {
 	deleting func() bool
 }
 
-func sceneOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
+func setupOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 	t.Helper()
 	site := g.Build(t, version)
 	provider, err := providerOf(site)
@@ -63,7 +63,7 @@ func sceneOn(t *testing.T, g cloudtest.Golden, version string) *elsewhere {
 		t.Fatal(err)
 	}
 	provider = struct{ cloud.Provider }{provider} // a site has no machine types, images or quotas; test/clouds does
-	s := &elsewhere{site: site, scene: &scene{
+	s := &elsewhere{site: site, setup: &setup{
 		t: t, name: g.Spec.Name, store: site.Store, provider: provider, kube: kubetest.New(), mesh: &fakeMesh{}, poll: 2 * time.Minute, create: true,
 	}}
 	s.find = func(version string) *kopsbin.Kops {
@@ -239,13 +239,13 @@ func onEveryCloud(t *testing.T, test func(t *testing.T, c cluster.Cloud)) {
 	}
 }
 
-// hybridOn is a scene of a cluster that kOps 1.36 made.
+// hybridOn is a setup of a cluster that kOps 1.36 made.
 func hybridOn(t *testing.T, c cluster.Cloud) *elsewhere {
 	t.Helper()
 	if c == cluster.OpenStack {
-		return sceneOn(t, cloudtest.ReadGolden(t, "1.36/openstack_floatingip", "    dns: {}\n", "    loadBalancer: {type: Public}\n"), "1.36.2")
+		return setupOn(t, cloudtest.ReadGolden(t, "1.36/openstack_floatingip", "    dns: {}\n", "    loadBalancer: {type: Public}\n"), "1.36.2")
 	}
-	return sceneOn(t, gossipOn(t, c, "1"), "1.36.2")
+	return setupOn(t, gossipOn(t, c, "1"), "1.36.2")
 }
 
 func (s *elsewhere) checkArrived(deleted int) {
@@ -298,7 +298,7 @@ func migrateManyGroups(t *testing.T, c cluster.Cloud) {
 	if c == cluster.OpenStack {
 		g = g.WithGroup(t, "bastions", cluster.RoleBastion, 1)
 	}
-	s := sceneOn(t, g, "1.35.2")
+	s := setupOn(t, g, "1.35.2")
 	for _, g := range describe.Describe(s.see().Facts()).Groups {
 		if g.Generations != (describe.Generations{New: g.Desired}) {
 			t.Errorf("%s is described as %+v of %d", g.Name, g.Generations, g.Desired)

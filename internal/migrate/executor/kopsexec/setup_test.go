@@ -31,8 +31,8 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
-// scene is a cluster in a fake cloud, with a Kubernetes API, machines that boot and a fake kops.
-type scene struct {
+// setup is a cluster in a fake cloud, with a Kubernetes API, machines that boot and a fake kops.
+type setup struct {
 	t          *testing.T
 	name       string
 	state      string
@@ -58,7 +58,7 @@ type cloudOperator interface {
 }
 
 // boot starts the machines.
-func (s *scene) boot(every time.Duration) {
+func (s *setup) boot(every time.Duration) {
 	s.t.Helper()
 	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Every: every}
 	ctx, stop := context.WithCancel(s.t.Context())
@@ -71,7 +71,7 @@ func (s *scene) boot(every time.Duration) {
 	}
 }
 
-func (s *scene) see() *observe.Cluster {
+func (s *setup) see() *observe.Cluster {
 	s.t.Helper()
 	seen, err := observe.ReadStore(s.t.Context(), s.store, s.name)
 	if err != nil {
@@ -84,7 +84,7 @@ func (s *scene) see() *observe.Cluster {
 }
 
 // plan finds a plan for the cluster as it is.
-func (s *scene) plan(to cluster.DNSMode) plan.File {
+func (s *setup) plan(to cluster.DNSMode) plan.File {
 	s.t.Helper()
 	ask := plan.Options{To: to, CreateBalancer: s.create}
 	if to == cluster.None {
@@ -93,7 +93,7 @@ func (s *scene) plan(to cluster.DNSMode) plan.File {
 	return s.planFor(ask)
 }
 
-func (s *scene) planFor(a plan.Options) plan.File {
+func (s *setup) planFor(a plan.Options) plan.File {
 	s.t.Helper()
 	problem, facts, err := s.see().Problem(a)
 	if err != nil {
@@ -118,7 +118,7 @@ func madeBy(f plan.File) string {
 }
 
 // executor returns an executor for a plan. change may alter its configuration.
-func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.Executor {
+func (s *setup) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.Executor {
 	s.t.Helper()
 	c := kopsexec.Config{
 		Config: step.Config{
@@ -139,7 +139,7 @@ func (s *scene) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 }
 
 // run runs a plan until it finishes or stops, approving every step.
-func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace) {
+func (s *setup) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace) {
 	s.t.Helper()
 	ctx, stop := context.WithTimeout(s.t.Context(), 10*time.Minute)
 	defer stop()
@@ -168,7 +168,7 @@ func (s *scene) run(f plan.File, e *kopsexec.Executor) (reconcile.Result, *trace
 }
 
 // checkLaunches fails the test if the audit finds a group, of any role, that could not launch a node.
-func (s *scene) checkLaunches(progress *trace) {
+func (s *setup) checkLaunches(progress *trace) {
 	in := s.see().Audit()
 	in.Now = time.Now()
 	for _, g := range audit.Run(in, nil).Groups {

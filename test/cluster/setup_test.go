@@ -37,9 +37,9 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// scene is a cluster that kOps built, in an emulated AWS, with a real control plane, and machines that boot. It is changed
+// setup is a cluster that kOps built, in an emulated AWS, with a real control plane, and machines that boot. It is changed
 // through the command line of the built muster only.
-type scene struct {
+type setup struct {
 	*testing.T
 	name      string // of the cluster
 	dir       string // the operator's working directory
@@ -57,24 +57,24 @@ const (
 	workerGroup = "nodes-us-east-1a"
 )
 
-// newScene loads a sample. muster runs $KOPS if it is set; else a fake is on PATH.
-func newScene(t *testing.T, sample string) *scene {
+// newSetup loads a sample. muster runs $KOPS if it is set; else a fake is on PATH.
+func newSetup(t *testing.T, sample string) *setup {
 	t.Helper()
-	s := loadScene(t, sample)
+	s := loadSetup(t, sample)
 	s.kube = apitest.Start(t, s.name, nil)
 	s.environ()
 	s.startNodes()
 	return s
 }
 
-// loadScene loads a sample into the emulated AWS, and nothing runs yet.
-func loadScene(t *testing.T, sample string) *scene {
+// loadSetup loads a sample into the emulated AWS, and nothing runs yet.
+func loadSetup(t *testing.T, sample string) *setup {
 	t.Helper()
 	fixture.Env(t, "MUSTER_BIN")
 	if !offline.Inside() { // a sample's addresses may be somebody's on this machine's network
 		fixture.Missing(t, "network namespaces need root")
 	}
-	s := &scene{T: t, dir: t.TempDir(), aws: awstest.Start(t)}
+	s := &setup{T: t, dir: t.TempDir(), aws: awstest.Start(t)}
 	s.name = awstest.LoadSample(t, s.aws, sample).Name
 	var err error
 	if s.store, err = open.Store(t.Context(), stateStore, open.Config{Getenv: os.Getenv}); err != nil {
@@ -87,7 +87,7 @@ func loadScene(t *testing.T, sample string) *scene {
 }
 
 // startNodes makes machines boot and kubelets work, until the test ends.
-func (s *scene) startNodes() {
+func (s *setup) startNodes() {
 	s.Helper()
 	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed}
 	ctx, stop := context.WithCancel(s.Context())
@@ -103,7 +103,7 @@ func (s *scene) startNodes() {
 }
 
 // environ sets the environment of the operator's shell.
-func (s *scene) environ() {
+func (s *setup) environ() {
 	s.Setenv("KUBECONFIG", s.kube.Admin)
 	s.Setenv("KOPS_STATE_STORE", stateStore)
 	s.Setenv("KOPS_CLUSTER_NAME", s.name)
@@ -125,7 +125,7 @@ func (s *scene) environ() {
 var quickly = []string{"--interval", "1s", "--min-ready", "1s", "--post-drain-delay", "0s", "--probe-interval", "100ms"}
 
 // acting returns the arguments of a muster reconcile that changes the cluster.
-func (s *scene) acting(args ...string) []string {
+func (s *setup) acting(args ...string) []string {
 	// A run would remember the short ones that some commands add.
 	timeouts := []string{"--join-timeout", "5m", "--drain-timeout", "15m", "--apply-timeout", "2h"}
 	return slices.Concat([]string{"reconcile"}, args[:1], timeouts, args[1:], []string{"--yes"}, quickly)
@@ -133,7 +133,7 @@ func (s *scene) acting(args ...string) []string {
 
 // command is a running or finished muster.
 type command struct {
-	s    *scene
+	s    *setup
 	args []string
 	cmd  *exec.Cmd
 
@@ -143,7 +143,7 @@ type command struct {
 }
 
 // muster starts a command with additional environment variables.
-func (s *scene) muster(env []string, args ...string) *command {
+func (s *setup) muster(env []string, args ...string) *command {
 	s.Helper()
 	c := &command{s: s, args: args, ended: make(chan struct{})}
 	c.cmd = exec.CommandContext(s.Context(), filepath.Join(os.Getenv("MUSTER_BIN"), "muster"), args...)
@@ -240,7 +240,7 @@ func (c *command) wait() int {
 }
 
 // do runs a command, checks its exit code, and returns its standard output.
-func (s *scene) do(code int, args ...string) string {
+func (s *setup) do(code int, args ...string) string {
 	s.Helper()
 	c := s.muster(nil, args...)
 	if got := c.wait(); got != code {
@@ -249,7 +249,7 @@ func (s *scene) do(code int, args ...string) string {
 	return c.stdout()
 }
 
-func (s *scene) observe() *observe.Cluster {
+func (s *setup) observe() *observe.Cluster {
 	s.Helper()
 	seen, err := observe.ReadStore(s.Context(), s.store, s.name)
 	if err != nil {
@@ -276,7 +276,7 @@ func instances(o *cloud.Observation) map[string][]string {
 }
 
 // living returns the instances of a role that run.
-func (s *scene) living(role cluster.Role) (all []cloud.Instance) {
+func (s *setup) living(role cluster.Role) (all []cloud.Instance) {
 	s.Helper()
 	for _, g := range s.observe().Cloud.Groups {
 		if g.Role == role {
@@ -287,7 +287,7 @@ func (s *scene) living(role cluster.Role) (all []cloud.Instance) {
 }
 
 // operator changes the cloud behind muster's back.
-func (s *scene) operator() *aws.Operator {
+func (s *setup) operator() *aws.Operator {
 	s.Helper()
 	o, err := aws.NewOperator(s.Context(), aws.Config{Cluster: s.name, Backoff: 20 * time.Millisecond})
 	if err != nil {

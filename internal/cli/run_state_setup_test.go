@@ -22,17 +22,17 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
-// runScene is a run in a state store, and a wave file with its plan. The test writes the run's past into the journal; the real
+// runSetup is a run in a state store, and a wave file with its plan. The test writes the run's past into the journal; the real
 // driver takes it from there, with an executor that has one action.
-type runScene struct {
+type runSetup struct {
 	t     *testing.T
 	file  plan.File
 	store store.Store
 	waves string
 }
 
-func newRunScene(t *testing.T, file plan.File) *runScene {
-	s := &runScene{t: t, file: file, waves: filepath.Join(t.TempDir(), "waves.yaml")}
+func newRunSetup(t *testing.T, file plan.File) *runSetup {
+	s := &runSetup{t: t, file: file, waves: filepath.Join(t.TempDir(), "waves.yaml")}
 	var err error
 	s.store, err = open.Store(t.Context(), "file://"+t.TempDir(), open.Config{Getenv: os.Getenv})
 	s.must(err)
@@ -48,21 +48,21 @@ func newRunScene(t *testing.T, file plan.File) *runScene {
 	return s
 }
 
-func (s *runScene) must(err error) {
+func (s *runSetup) must(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Fatal(err)
 	}
 }
 
-func (s *runScene) name() string { return s.file.Problem.Cluster }
+func (s *runSetup) name() string { return s.file.Problem.Cluster }
 
-func (s *runScene) key(part string) string {
+func (s *runSetup) key(part string) string {
 	return store.Paths(s.name()).Muster("runs", runstate.RunID(s.file), part)
 }
 
 // past journals a process that finished the first steps of a pass, optionally started the next one, and was killed.
-func (s *runScene) past(pass journal.BegunDetail, done int, started bool) {
+func (s *runSetup) past(pass journal.BegunDetail, done int, started bool) {
 	ctx := s.t.Context()
 	held, err := lock.Acquire(ctx, s.store, runstate.LockKey(s.name()), "ada", "a test")
 	s.must(err)
@@ -103,7 +103,7 @@ func (e oneAction) Actions(context.Context, plan.Planned) ([]reconcile.Action, e
 }
 
 // start starts a process, and returns a function that interrupts it and waits for its end.
-func (s *runScene) start(cfg reconcile.Config, action reconcile.Action) (interrupt func()) {
+func (s *runSetup) start(cfg reconcile.Config, action reconcile.Action) (interrupt func()) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	var process sync.WaitGroup
 	cfg.Wait = true
@@ -118,7 +118,7 @@ func (s *runScene) start(cfg reconcile.Config, action reconcile.Action) (interru
 }
 
 // startBusy starts a process, and returns once it is in an action that does not end.
-func (s *runScene) startBusy(cfg reconcile.Config) (interrupt func()) {
+func (s *runSetup) startBusy(cfg reconcile.Config) (interrupt func()) {
 	busy := make(chan struct{})
 	interrupt = s.start(cfg, reconcile.Action{Do: func(ctx context.Context, _ func(string)) error {
 		close(busy)
@@ -134,18 +134,18 @@ func (s *runScene) startBusy(cfg reconcile.Config) (interrupt func()) {
 }
 
 // run runs a process that does not wait, to its end.
-func (s *runScene) run(cfg reconcile.Config, action reconcile.Action) {
+func (s *runSetup) run(cfg reconcile.Config, action reconcile.Action) {
 	_, err := reconcile.Run(s.t.Context(), s.config(cfg, action))
 	s.must(err)
 }
 
-func (s *runScene) config(cfg reconcile.Config, action reconcile.Action) reconcile.Config {
+func (s *runSetup) config(cfg reconcile.Config, action reconcile.Action) reconcile.Config {
 	cfg.Plan, cfg.Store, cfg.Executor, cfg.Owner, cfg.Poll = s.file, s.store, oneAction{action}, lock.Self(), 50*time.Millisecond
 	return cfg
 }
 
 // muster runs a command about the cluster, and returns its output.
-func (s *runScene) muster(command string) string {
+func (s *runSetup) muster(command string) string {
 	s.t.Helper()
 	args := strings.Fields(command)
 	if args[0] == "fleet" {

@@ -19,9 +19,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
-// scene is a fleet with the waves a, bcd and efgh, in two stores, two clusters at once. Each takes three steps, and
+// setup is a fleet with the waves a, bcd and efgh, in two stores, two clusters at once. Each takes three steps, and
 // waits for approval before the last. test/cluster has the same with real runs.
-type scene struct {
+type setup struct {
 	Fleet
 	t       *testing.T
 	failing string           // the cluster whose second step does not pass
@@ -34,9 +34,9 @@ type scene struct {
 
 const stepTime = 20 * time.Second
 
-func play(t *testing.T, o wave.Options, scenario func(*scene)) {
+func play(t *testing.T, o wave.Options, scenario func(*setup)) {
 	synctest.Test(t, func(t *testing.T) {
-		s := &scene{t: t, started: map[string]int{}}
+		s := &setup{t: t, started: map[string]int{}}
 		s.Stores = map[string]store.Store{"east": &mem.Store{}, "west": &mem.Store{}}
 		steps := []plan.Planned{{Number: 1, ID: "one"}, {Number: 2, ID: "two"}, {Number: 3, ID: "three", NeedsApproval: true}}
 		var members []wave.Cluster
@@ -57,31 +57,31 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func (s *scene) ok(err error) {
+func (s *setup) ok(err error) {
 	s.t.Helper()
 	if err != nil {
 		s.t.Error(err)
 	}
 }
 
-func (*scene) Changed(ClusterStatus) {}
-func (*scene) Note(string)           {}
+func (*setup) Changed(ClusterStatus) {}
+func (*setup) Note(string)           {}
 
-func (s *scene) run(ctx context.Context, cfg Config) error {
+func (s *setup) run(ctx context.Context, cfg Config) error {
 	cfg.Migrate, cfg.Poll, cfg.Progress = s.migrate, 7*time.Second, s
 	return s.Run(ctx, cfg)
 }
 
-func (s *scene) status() Status { return must(s.Status(s.t.Context())) }
+func (s *setup) status() Status { return must(s.Status(s.t.Context())) }
 
-func (s *scene) release(ahead bool) {
+func (s *setup) release(ahead bool) {
 	for _, c := range s.status().Clusters {
 		must(s.Approve(s.t.Context(), c, ahead, runstate.Request{By: "ann"}))
 	}
 }
 
 // want checks the fleet's state, and the first letter of each cluster's phase.
-func (s *scene) want(state State, phases string) {
+func (s *setup) want(state State, phases string) {
 	s.t.Helper()
 	at, got := s.status(), ""
 	for _, c := range at.Clusters {
@@ -93,7 +93,7 @@ func (s *scene) want(state State, phases string) {
 }
 
 // ends runs the fleet without waiting, and checks where it ends.
-func (s *scene) ends(state State, phases string) {
+func (s *setup) ends(state State, phases string) {
 	s.t.Helper()
 	if err := s.run(s.t.Context(), Config{}); state != Halted || !errors.Is(err, ErrHalted) {
 		s.ok(err)
@@ -101,7 +101,7 @@ func (s *scene) ends(state State, phases string) {
 	s.want(state, phases)
 }
 
-func (s *scene) count(change func()) {
+func (s *setup) count(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	change()
@@ -113,7 +113,7 @@ func journalOf(m wave.Cluster) string {
 }
 
 // migrate takes the lock and writes the journal as a run without --wait does.
-func (s *scene) migrate(alive context.Context, m wave.Cluster) error {
+func (s *setup) migrate(alive context.Context, m wave.Cluster) error {
 	s.count(func() { s.started[m.Name]++ })
 	if err := s.refused[m.Name]; err != nil {
 		return err
