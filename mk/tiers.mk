@@ -64,6 +64,11 @@ bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protoku
 	$(PROGRAMS) $(TIER) -full -v -tag bench $(FOLDERS) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES)
 
 full-run: ## run all five tiers in full, which takes many hours (root)
-	$(MAKE) --keep-going FULL=1 test test-engine test-kops test-binaries test-e2e
+	$(MAKE) --keep-going FULL=1 samples test test-engine test-kops test-binaries test-e2e
 
-.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e bench full-run
+# The same run in parts, as one line of make's arguments each. The nightly workflow has a job for each.
+parts: E2E = .
+parts:
+	@printf '%s\n' 'samples test' test-engine test-kops test-binaries $(foreach s,$(call selected,.),'test-e2e E2E=^$s')
+
+.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e bench full-run parts

@@ -9,41 +9,26 @@ permissions:
   contents: read
 
 jobs:
+  list:
+    runs-on: ubuntu-24.04
+    outputs:
+      targets: ${{ steps.parts.outputs.targets }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - id: parts
+        shell: bash
+        run: make --silent parts | jq -Rnr '"targets=\([inputs, "vulncheck", "fuzz"])"' >>"$GITHUB_OUTPUT"
+
   make:
+    needs: list
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     strategy:
       fail-fast: false
       matrix:
-        targets:
-          - samples test
-          - vulncheck
-          - fuzz
-          - test-engine
-          - test-kops
-          - test-binaries
-          - test-e2e E2E=^default-
-          - test-e2e E2E=^loaded-
-          - test-e2e E2E=^none-
-          - test-e2e E2E=^migrate-
-          - test-e2e E2E=^then-
-          - test-e2e E2E=^direct-.*-1
-          - test-e2e E2E=^direct-.*-3
-          - test-e2e E2E=^successor-
-          - test-e2e E2E=^outage-
-          - test-e2e E2E=^recover-
-          - test-e2e E2E=^hybrid-
-          - test-e2e E2E=^rollback-
-          - test-e2e E2E=^terraform-
-          - test-e2e E2E=^karpenter-
-          - test-e2e E2E=^hetzner-
-          - test-e2e E2E=^openstack-
-          - test-e2e E2E=^node-
-          - test-e2e E2E=^blockers-
-          - test-e2e E2E=^killed-
-          - test-e2e E2E=^floating-ips-
-          - test-e2e E2E=^sweep-1
-          - test-e2e E2E=^versus-kops-
+        targets: ${{ fromJSON(needs.list.outputs.targets) }}
     steps:
       - uses: actions/checkout@v5
         with:
