@@ -70,13 +70,19 @@ type NodeEditor interface {
 
 // Run boots machines until ctx ends. What cannot be seen is looked at again.
 func (b *Booter) Run(ctx context.Context) {
+	// An instance counts once. It registers again if its Node is deleted after the cloud was read.
+	counted := map[string]bool{}
 	for {
-		nodes, joined, err := b.observe(ctx)
+		nodes, err := b.observe(ctx)
 		b.mu.Lock()
 		if b.lastErr = err; err == nil {
-			if b.nodes = nodes; b.observations > 0 {
-				b.joined += joined
+			for id := range nodes {
+				if b.observations > 0 && !counted[id] {
+					b.joined++
+				}
+				counted[id] = true
 			}
+			b.nodes = len(nodes)
 			b.observations++
 		}
 		b.mu.Unlock()
@@ -146,21 +152,21 @@ type place struct {
 }
 
 // observe does once what machines do: it boots those that would join, and lets each
-// node's kubelet work.
-func (b *Booter) observe(ctx context.Context) (nodes, joined int, err error) {
+// node's kubelet work. It returns the nodes by instance ID.
+func (b *Booter) observe(ctx context.Context) (map[string]place, error) {
 	seen, err := observe.ReadStore(ctx, b.Store, b.Cluster)
 	if err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	if err := seen.Observe(ctx, b.Provider); err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	if seen.Cloud == nil {
-		return 0, 0, errors.New(seen.CloudError)
+		return nil, errors.New(seen.CloudError)
 	}
 	list, err := b.Kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	registered := make(map[string]*corev1.Node)
 	for i := range list.Items {
@@ -168,7 +174,7 @@ func (b *Booter) observe(ctx context.Context) (nodes, joined int, err error) {
 	}
 	boots, err := b.whoBoots(ctx, seen, list.Items)
 	if err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	there, booted := make(map[string]place), map[string]bool{}
 	for _, g := range seen.Cloud.Groups {
@@ -180,7 +186,7 @@ func (b *Booter) observe(ctx context.Context) (nodes, joined int, err error) {
 			if at.node == nil {
 				config, err := b.readNodeConfig(ctx, g)
 				if err != nil {
-					return 0, 0, err
+					return nil, err
 				}
 				if b.refuses(g, i) || !boots(g, i, config) {
 					continue
@@ -190,9 +196,8 @@ func (b *Booter) observe(ctx context.Context) (nodes, joined int, err error) {
 					continue
 				}
 				if at.node, err = b.join(ctx, seen, g, i, config); err != nil {
-					return 0, 0, fmt.Errorf("boot %s: %w", i.ID, err)
+					return nil, fmt.Errorf("boot %s: %w", i.ID, err)
 				}
-				joined++
 			}
 			there[i.ID] = at
 		}
@@ -200,11 +205,11 @@ func (b *Booter) observe(ctx context.Context) (nodes, joined int, err error) {
 	for name := range registered {
 		if _, ok := there[name]; !ok {
 			if err := b.Kube.CoreV1().Nodes().Delete(ctx, name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-				return 0, 0, err
+				return nil, err
 			}
 		}
 	}
-	return len(there), joined, errors.Join(b.kubelets(ctx, seen.Cloud, there, booted), b.prune(ctx, seen, there))
+	return there, errors.Join(b.kubelets(ctx, seen.Cloud, there, booted), b.prune(ctx, seen, there))
 }
 
 // gossipAnnotation marks the Node of a control-plane instance that runs protokube.
