@@ -39,6 +39,7 @@ RACEFLAGS := -race -timeout 40m -shuffle=on $(foreach p,github.com/aws/... githu
 test-engine: engine-migrations $(if $(RUN),,engine-race) #> whole migrations in virtual time, on fake clouds; the race detector
 engine-migrations: kops-sources
 	$(LESSGC) $(TIER) ./$(ENGINE) -- -timeout 1h -shuffle=on
+	$(if $(RUN),,$(LESSGC) $(TIER) -full ./internal/migrate/roll -- -timeout 1h)
 engine-race: kops-sources $(if $(FULL),moto)
 	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/reconcile migrate/roll))) -- $(RACEFLAGS)
 	$(if $(FULL),$(RACE) -tag race_sample -- $(RACEFLAGS))

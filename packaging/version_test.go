@@ -1,3 +1,5 @@
+//go:build binaries
+
 package packaging_test
 
 import (

@@ -25,6 +25,7 @@ func TestScripts(t *testing.T) {
 				return err
 			}
 			env.Setenv("SELF", self)
+			env.Setenv("GOGC", os.Getenv("GOGC")) // make raises it, to save CPU time
 			return nil
 		},
 		Cmds: map[string]func(*testscript.TestScript, bool, []string){

@@ -3,16 +3,19 @@
 package arch
 
 import (
-	"encoding/json"
+	"errors"
 	"go/ast"
+	"go/build"
 	"go/parser"
 	"go/token"
 	"io/fs"
+	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 )
 
@@ -129,14 +132,8 @@ func TestPurePackagesDoNoIO(t *testing.T) {
 	}
 	never := []string{"os", "net/http", "os/exec", "io/fs", "syscall"}
 	for _, p := range pure {
-		cmd := exec.Command("go", "list", "-json=Imports", "./internal/"+p)
-		cmd.Dir = "../.."
-		out, err := cmd.Output()
+		list, err := build.ImportDir("../../internal/"+p, 0)
 		if err != nil {
-			t.Fatal(err)
-		}
-		var list struct{ Imports []string }
-		if err := json.Unmarshal(out, &list); err != nil {
 			t.Fatal(err)
 		}
 		if len(list.Imports) == 0 {
@@ -166,25 +163,22 @@ func TestEveryPackageHasAComment(t *testing.T) {
 // eachFile visits every Go file of the product that is no test.
 func eachFile(t *testing.T, visit func(path string, file *ast.File)) {
 	t.Helper()
-	seen := 0
-	for _, root := range []string{"../../cmd", "../../internal"} {
-		err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-			if err != nil || d.IsDir() || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") {
-				return err
-			}
-			file, err := parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
-			if err != nil {
-				return err
-			}
-			seen++
-			visit(path, file)
-			return nil
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
+	files, err := parsedFiles()
+	if err != nil || len(files) < 20 {
+		t.Fatalf("parsed %d files: %v", len(files), err)
 	}
-	if seen < 20 {
-		t.Fatalf("visited %d files; the walk is broken", seen)
+	for _, path := range slices.Sorted(maps.Keys(files)) {
+		visit(path, files[path])
 	}
 }
+
+var parsedFiles = sync.OnceValues(func() (map[string]*ast.File, error) {
+	files := map[string]*ast.File{}
+	parse := func(path string, _ fs.DirEntry, err error) error {
+		if err == nil && strings.HasSuffix(path, ".go") && !strings.HasSuffix(path, "_test.go") {
+			files[path], err = parser.ParseFile(token.NewFileSet(), path, nil, parser.ParseComments)
+		}
+		return err
+	}
+	return files, errors.Join(filepath.WalkDir("../../cmd", parse), filepath.WalkDir("../../internal", parse))
+})

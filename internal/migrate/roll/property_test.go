@@ -26,6 +26,9 @@ var (
 // its quorum, and no more nodes are away than the limit. Once the injected faults have ended, the roll must complete.
 func TestRandomFaultsBreakNoInvariant(t *testing.T) {
 	first, last := uint64(1), *runs
+	if testing.Short() {
+		last /= 10 // make test-engine runs all
+	}
 	if *seed != 0 {
 		first, last = *seed, *seed
 	}

@@ -21,7 +21,11 @@ func TestNoProberSeesItsOwnNodeLosePower(t *testing.T) {
 	if err := syscall.Mkfifo(pipe, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	for round := range 100 {
+	rounds := 100
+	if testing.Short() {
+		rounds = 20
+	}
+	for round := range rounds {
 		scripts := map[Component]string{
 			Agent:   `exec sleep 600 >"$0"`,
 			Kubelet: `exec <"$0"; echo connected; read line; echo refused`,
