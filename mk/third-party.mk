@@ -12,15 +12,13 @@ bin/tools/%:
 
 kubernetes: bin/kubelet bin/etcd ## put Kubernetes and etcd into bin/, for muster lab up --apiserver real
 
-K8SVERSION = $(shell awk '$$1 == "k8s.io/kubernetes" {print $$2}' test/cluster/kubernetes/go.mod)
-# conda-forge's build of the pinned release saves a quarter of an hour. With CONDA=false, or without micromamba, it is compiled.
+K8SVERSION := v1.34.3
 KUBERNETES := kube-apiserver kube-controller-manager kube-scheduler kube-proxy kube-log-runner kubelet
-bin/kubelet: test/cluster/kubernetes/go.mod
-	@if $(call conda,bin/_conda,--no-deps kubernetes-server=$(K8SVERSION:v%=%) kubernetes-node=$(K8SVERSION:v%=%)); \
-	then cp $(KUBERNETES:%=bin/_conda/bin/%) bin/; \
-	else echo 'make: compiling Kubernetes instead'; cd $(<D) && \
-	  go build -ldflags='-s -w -X k8s.io/component-base/version.gitVersion=$(K8SVERSION)' -o $(CURDIR)/bin/ tool; fi
-	rm -rf bin/_conda
+bin/kubelet: bin/_kubernetes-$(K8SVERSION)
+	ln -f $(KUBERNETES:%=$</bin/%) bin/ && touch $@
+
+bin/_kubernetes-v%:
+	@$(call conda,$@,--no-deps --copy kubernetes-server=$* kubernetes-node=$*)
 
 # The version that kOps 1.36 runs.
 bin/etcd: bin/e2e/etcd-v3.6.12

@@ -61,7 +61,7 @@ func findBinary(name, flag, given, env string) (string, error) {
 		path, err = filepath.Abs(path)
 	}
 	if err != nil {
-		return "", &UsageError{fmt.Errorf("--apiserver real: no %s (%s: %w); give %s PATH or set %s; make kubernetes builds it into bin/", name, source, err, flag, env)}
+		return "", &UsageError{fmt.Errorf("--apiserver real: no %s (%s: %w); give %s PATH or set %s; make kubernetes installs it into bin/", name, source, err, flag, env)}
 	}
 	return path, nil
 }
