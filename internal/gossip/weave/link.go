@@ -233,12 +233,10 @@ func (n *Node) sendFrame(l *link, frame []byte) error {
 	if err := l.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 		return err
 	}
-	size, err := l.session.Write(frame)
-	if err != nil {
+	if _, err := l.session.Write(frame); err != nil {
 		l.conn.Close() // the reader ends the link
 		return err
 	}
-	n.bytesSent.Add(uint64(size))
 	return nil
 }
 

@@ -43,8 +43,6 @@ type Node struct {
 	lastLinkLost chan struct{}   // signals that the last connection has ended
 	reseed       chan struct{}   // signals that the seeds have changed
 
-	bytesSent atomic.Uint64 // to all sockets
-
 	mu       sync.Mutex // guards the fields below
 	mesh     *mesh.Mesh
 	links    map[mesh.LinkID]*link
