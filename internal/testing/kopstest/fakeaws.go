@@ -18,9 +18,7 @@ import (
 )
 
 // FakeAWS is a fake AWS with one cluster, kept as an object in a store, for tests that
-// carry out hundreds of migrations. A migration, a kops that it runs and machines
-// that boot may be processes of their own, each killed at any time: every change
-// is one write.
+// carry out hundreds of migrations. Every change is one write.
 //
 // It keeps the rules of package awstest's emulation as far as a migration asks: a
 // group that lost an instance has taken or started another when the call returns,
@@ -31,7 +29,7 @@ type FakeAWS struct {
 	Store store.Store
 }
 
-const fakeAWSKey = "paper/aws.json"
+const fakeAWSKey = "fake/aws.json"
 
 // TrueHealth is the environment variable that makes targets as healthy as they would
 // answer, here and in package awstest's emulation: kops-controller before 1.36 says
@@ -231,7 +229,7 @@ func (p FakeAWS) Seeds(ctx context.Context) (all []netip.Addr, err error) {
 func (p FakeAWS) Observe(ctx context.Context) (*cloud.Observation, error) {
 	s, err := p.Read(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("read the paper: %w: %w", cloud.ErrTransient, err)
+		return nil, fmt.Errorf("read the fake AWS: %w: %w", cloud.ErrTransient, err)
 	}
 	o := &cloud.Observation{Cluster: s.Cluster, Cloud: cluster.AWS, Roles: s.Roles, Network: cloud.Network{Rules: s.Rules}}
 	for _, g := range s.Groups {

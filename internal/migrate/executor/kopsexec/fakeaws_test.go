@@ -28,14 +28,14 @@ import (
 // 1.35 and gossip. change may alter the API's load balancer, and balancer its spec.
 func fakeSetup(t *testing.T, change func(*kopstest.FakeState), balancer string) (*setup, kopstest.FakeAWS) {
 	t.Helper()
-	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), change, balancer)
+	s, p := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, change, balancer)
 	s.poll = time.Second
 	s.boot(time.Second)
 	return s, p
 }
 
-// paperIn is the same, with its state in a store and without machines that boot.
-func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*kopstest.FakeState), balancer string) (*setup, kopstest.FakeAWS) {
+// setupWithoutBoots is the same, with its state in a store and without machines that boot.
+func setupWithoutBoots(t *testing.T, st store.Store, change func(*kopstest.FakeState), balancer string) (*setup, kopstest.FakeAWS) {
 	t.Helper()
 	const name = "lyra.k8s.local"
 	layout := store.Paths(name)
@@ -67,7 +67,13 @@ func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*k
 	if change != nil {
 		change(&state)
 	}
-	s := setupWithoutBoots(t, st, kube, p)
+	s := &setup{t: t, name: name, store: st, provider: p, operator: p, kube: kubetest.New(), mesh: &fakeMesh{}}
+	s.find = func(version string) *kopsbin.Kops {
+		k := kopstest.Kops{Version: version, Store: st, Open: func(context.Context, string) (kopstest.Site, error) { return p, nil }}
+		return &kopsbin.Kops{Path: "kops", Version: version, State: st.URL(), Start: func(ctx context.Context, args []string, out io.Writer) error {
+			return k.Run(ctx, args, out)
+		}}
+	}
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -84,18 +90,6 @@ func paperIn(t *testing.T, st store.Store, kube *kubetest.Server, change func(*k
 		must(p.Resize(t.Context(), g.Name, 3-n))
 	}
 	return s, p
-}
-
-// setupWithoutBoots is a setup of a fake AWS without machines that boot.
-func setupWithoutBoots(t *testing.T, st store.Store, kube *kubetest.Server, p kopstest.FakeAWS) *setup {
-	s := &setup{t: t, name: "lyra.k8s.local", state: st.URL(), store: st, provider: p, operator: p, kube: kube, mesh: &fakeMesh{}}
-	s.find = func(version string) *kopsbin.Kops {
-		k := kopstest.Kops{Version: version, Store: st, Open: func(context.Context, string) (kopstest.Site, error) { return p, nil }}
-		return &kopsbin.Kops{Path: "kops", Version: version, State: st.URL(), Start: func(ctx context.Context, args []string, out io.Writer) error {
-			return k.Run(ctx, args, out)
-		}}
-	}
-	return s
 }
 
 // release approves every step of a plan, in every pass.

@@ -23,7 +23,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
-	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // floatingIPCloud is a fake AWS in which a control-plane node has its group's floating IP while the DaemonSet exists,
@@ -68,7 +67,7 @@ func (s *setup) editObject(key, old, text string) {
 
 // listSetup is lyra without a load balancer, and with a group and a subnet for each of its three control-plane nodes.
 func listSetup(t *testing.T) (*setup, *floatingIPCloud) {
-	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), func(s *kopstest.FakeState) { s.Balancers = nil }, "")
+	s, p := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, func(s *kopstest.FakeState) { s.Balancers = nil }, "")
 	s.editObject("config", "    loadBalancer:\n      class: Network\n      type: Public\n", "    dns: {}\n")
 	s.editObject("instancegroup/control-plane-a", "  maxSize: 3\n  minSize: 2\n", "")
 	config, err := s.store.Get(t.Context(), store.Paths(s.name).NodeConfig("control-plane", "control-plane-a"))

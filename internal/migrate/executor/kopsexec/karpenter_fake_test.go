@@ -22,7 +22,6 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/testing/kopstest"
-	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
 // burst is the instance group that Karpenter manages. In the fake AWS it is a group of size 0, whose template is the script.
@@ -54,7 +53,7 @@ func karpenterSetup(t *testing.T, nodes int) *fakeKarpenter {
 	if _, err := st.Put(t.Context(), store.Paths("lyra.k8s.local").Group(burst), []byte(manifest), store.Absent); err != nil {
 		t.Fatal(err)
 	}
-	s, p := paperIn(t, st, kubetest.New(), nil, "")
+	s, p := setupWithoutBoots(t, st, nil, "")
 	k := &fakeKarpenter{setup: s, aws: p, objects: map[string]jsonObject{}, afterWrite: func() {}}
 	k.must(p.Change(t.Context(), func(s *kopstest.FakeState) error {
 		s.Groups = slices.Insert(s.Groups, 0, kopstest.FakeGroup{Name: burst, ID: burst, Role: cluster.RoleNode, First: 1, Versions: s.Groups[1].Versions})

@@ -2,7 +2,6 @@ package kopsexec_test
 
 import (
 	"context"
-	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
@@ -47,18 +46,6 @@ var (
 	members = awstest.UserData{State: "kops-state/lyra.k8s.local", Release: "1.35.2", Group: "control-plane-a", Role: "ControlPlane"}
 	workers = awstest.UserData{State: "kops-state/lyra.k8s.local", Release: "1.35.2", Group: "nodes-a", Role: "Node"}
 )
-
-// settle waits until there are so many nodes.
-func (s *setup) settle(nodes int) {
-	s.t.Helper()
-	deadline := time.Now().Add(time.Minute)
-	for len(s.kube.Nodes()) != nodes {
-		if time.Now().After(deadline) {
-			s.t.Fatalf("nodes %v, want %d; %s", s.kube.Nodes(), nodes, s.booter)
-		}
-		time.Sleep(20 * time.Millisecond)
-	}
-}
 
 func (s *setup) group(name string) cloud.Group {
 	s.t.Helper()

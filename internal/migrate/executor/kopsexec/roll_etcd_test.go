@@ -26,7 +26,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/testing/kubetest"
 	"github.com/muster-dev/muster/internal/testing/portforwardtest"
 )
 
@@ -80,7 +79,7 @@ func TestNoControlPlaneNodeIsTerminatedWhileAnEtcdClusterLacksAMember(t *testing
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s, _ := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), nil, "")
+				s, _ := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, nil, "")
 				s.editObject("config", "  kubernetesVersion: 1.34.2\n", "  kubernetesVersion: "+tt.kubernetes+"\n  etcdClusters: [{name: main}, {name: "+tt.etcd+"}]\n"+tt.fields)
 				s.poll = 20 * time.Second
 				s.boot(s.poll)

@@ -92,7 +92,7 @@ func (s *setup) resizeWorkers(p kopstest.FakeAWS, n int) {
 // slowSetup is a [fakeSetup] with some workers whose instances register only every 20 s, which makes long waits cheap.
 func slowSetup(t *testing.T, workers int) (*setup, kopstest.FakeAWS) {
 	t.Helper()
-	s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), nil, "")
+	s, p := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, nil, "")
 	s.resizeWorkers(p, workers)
 	s.poll = 20 * time.Second
 	s.boot(s.poll)
@@ -485,7 +485,7 @@ func TestAResumedRollRestoresTheSizeOfAGroupWhoseCleanupWasInterrupted(t *testin
 // The client has the product's rate limit, which that of the other tests lacks.
 func TestALargeGroupIsNeitherSlowToBeginNorToCleanUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s, p := paperIn(t, &mem.Store{Name: "kops-state"}, kubetest.New(), nil, "")
+		s, p := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, nil, "")
 		s.resizeWorkers(p, 520) // more than a page
 		s.boot(time.Hour)       // so no new instance joins
 		if err := s.find("1.36.2").Run(t.Context(), []string{"update", "cluster", "--name", s.name, "--create-kube-config=false", "--yes"}, func(string) {}); err != nil {

@@ -35,7 +35,6 @@ import (
 type setup struct {
 	t          *testing.T
 	name       string
-	state      string
 	store      store.Store
 	provider   cloud.Provider
 	operator   cloudOperator
@@ -186,7 +185,6 @@ type trace struct {
 	mu       sync.Mutex
 	lines    []string
 	replaced map[string]int // by node
-	canaries int
 }
 
 func (p *trace) add(format string, args ...any) {
@@ -226,9 +224,6 @@ func (p *trace) Acting(a reconcile.Action) {
 		p.replaced = map[string]int{}
 	}
 	p.replaced[a.Node] += a.Replaces
-	if a.Canary {
-		p.canaries++
-	}
 }
 
 func (p *trace) Outcome(_ reconcile.Action, failure string) {
