@@ -26,10 +26,6 @@ type Config struct {
 	// 0750 if missing. Default /var/lib/muster. All writers of one hosts file must use the same directory: its lock
 	// keeps them apart, and through its record one program takes the block over from another.
 	StateDir string
-	// Create allows Write to create a hosts file that does not exist, mode 0644, with nothing but the block. By
-	// default that is an error: a node without a hosts file also lacks localhost, and creating it silently would hide
-	// that.
-	Create bool
 	// OpenFile, if set, opens the hosts file for writing instead of this process, which may lack the right to.
 	OpenFile func() (*os.File, error)
 	// Watch lets a Keeper notice at once that another program has replaced or written the file, where the system
@@ -170,11 +166,12 @@ func (f *File) Close() error {
 // Write makes entries the content of the block, in the order given (see Render), and reports what it found. A
 // file that already has them is not written. When Write returns nil the block is durable.
 //
-// Invalid entries and an empty list (ErrEmpty) leave the file alone. So does a file that is missing (unless
-// Config.Create is set), larger than MaxSize, or not a regular file. If writing fails, the old content is restored;
-// if that fails too, the next call tries to complete the write. An error with Result.Changed set means that the file
-// has the new block and only its journal or record could not be stored; the next call tries that again. ctx is checked before the file is touched: a change that
-// has begun is completed.
+// Invalid entries and an empty list (ErrEmpty) leave the file alone. So does a file that is larger than MaxSize, not a
+// regular file, or missing: creating it would hide that the node lacks localhost.
+//
+// If writing fails, the old content is restored; if that fails too, the next call tries to complete the write. An error
+// with Result.Changed set means that the file has the new block and only its journal or record could not be stored; the
+// next call tries that again. ctx is checked before the file is touched: a change that has begun is completed.
 func (f *File) Write(ctx context.Context, entries []Entry) (Result, error) {
 	lines, err := blockLines(entries)
 	if err != nil {

@@ -218,7 +218,7 @@ func TestRemoveWithoutAHostsFileDeletesTheRecord(t *testing.T) {
 	wantState(t, cfg, "hosts.lock")
 }
 
-func TestAMissingFileIsAnErrorUnlessItMayBeCreated(t *testing.T) {
+func TestAMissingFileIsAnError(t *testing.T) {
 	cfg := newHosts(t, "")
 	if err := os.Remove(cfg.Path); err != nil {
 		t.Fatal(err)
@@ -231,28 +231,18 @@ func TestAMissingFileIsAnErrorUnlessItMayBeCreated(t *testing.T) {
 	if _, err := os.Stat(cfg.Path); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the file was created: %v", err)
 	}
-	closeFile(t, f)
 
-	cfg.Create = true
-	f = mustOpen(t, cfg)
-	old := syscall.Umask(0o077)
-	res, err := f.Write(t.Context(), apiEntries)
-	syscall.Umask(old)
-	if err != nil || !res.Changed {
-		t.Fatalf("got %+v, error %v; want a change", res, err)
+	if err := os.WriteFile(cfg.Path, nil, 0o644); err != nil {
+		t.Fatal(err)
 	}
+	mustWrite(t, f, apiEntries)
 	wantContent(t, cfg, block)
-	if mode := stat(t, cfg.Path).Mode(); mode != 0o644 {
-		t.Errorf("got mode %v, want 0644 whatever the umask", mode)
-	}
 	if err := os.Remove(cfg.Path); err != nil {
 		t.Fatal(err)
 	}
 	if !mustCheck(t, f) {
 		t.Error("the loss of the file is not seen")
 	}
-	mustWrite(t, f, apiEntries)
-	wantContent(t, cfg, block)
 }
 
 func TestAFileReplacedByAnotherInodeIsFollowed(t *testing.T) {

@@ -16,9 +16,8 @@ import (
 // scenario is one change of a hosts file.
 type scenario struct {
 	name string
-	// before is the file as found; missing says that there is none.
-	before  string
-	missing bool
+	// before is the file as found.
+	before string
 	// earlier are written without any fault first, unless nil.
 	earlier []Entry
 	// entries are written; nil stands for Remove.
@@ -39,7 +38,6 @@ var (
 		{name: "a block of the same size", before: outsideText + begin + end + "tail\n", earlier: apiEntries, entries: []Entry{apiEntries[1], apiEntries[0]}},
 		{name: "a block of kOps", before: outsideText + block + "tail\n", entries: manyEntries},
 		{name: "a block that is right but not recorded", before: outsideText + block + "tail\n", entries: apiEntries},
-		{name: "a file that is created", missing: true, entries: apiEntries},
 	}...)
 )
 
@@ -72,7 +70,7 @@ type testEnv struct {
 
 func (s scenario) inMemory(t *testing.T) testEnv {
 	m := newMemFS()
-	w := testEnv{t, m, Config{Create: s.missing}.withDefaults()}
+	w := testEnv{t, m, Config{}.withDefaults()}
 	s.prepare(w)
 	m.syncAll()
 	return w
@@ -81,10 +79,6 @@ func (s scenario) inMemory(t *testing.T) testEnv {
 // onDisk is slower, but it is the real thing.
 func (s scenario) onDisk(t *testing.T) testEnv {
 	w := testEnv{t, osFS{}, newHosts(t, "")}
-	w.cfg.Create = s.missing
-	if err := os.Remove(w.cfg.Path); err != nil {
-		t.Fatal(err)
-	}
 	if err := os.Mkdir(w.cfg.StateDir, 0o750); err != nil {
 		t.Fatal(err)
 	}
@@ -93,9 +87,7 @@ func (s scenario) onDisk(t *testing.T) testEnv {
 }
 
 func (s scenario) prepare(w testEnv) {
-	if !s.missing {
-		w.set(s.before)
-	}
+	w.set(s.before)
 	if s.earlier != nil {
 		f := w.mustOpen(w.base)
 		mustWrite(w.t, f, s.earlier)
@@ -131,7 +123,7 @@ func (w testEnv) run(s scenario, fsys fileSystem) error {
 func (w testEnv) content() string {
 	w.t.Helper()
 	got, err := readFile(w.base, w.cfg.Path, MaxSize)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		w.t.Fatal(err)
 	}
 	return string(got)

@@ -8,7 +8,6 @@ import (
 	"io/fs"
 	"maps"
 	"os"
-	"path/filepath"
 )
 
 var (
@@ -24,7 +23,7 @@ var (
 type missingError struct{ path string }
 
 func (e missingError) Error() string {
-	return fmt.Sprintf("%s does not exist; create it, for example with the line \"127.0.0.1 localhost\", or allow it to be created", e.path)
+	return fmt.Sprintf("%s does not exist; create it, for example with the line \"127.0.0.1 localhost\"", e.path)
 }
 
 func (e missingError) Is(target error) bool { return target == fs.ErrNotExist }
@@ -67,7 +66,7 @@ func (f *File) update(ctx context.Context, lines []string, entries []Entry) (Res
 		if err := ctx.Err(); err != nil {
 			return Result{}, context.Cause(ctx)
 		}
-		old, err := f.readOrCreate(len(lines) > 0)
+		old, err := f.read()
 		if err != nil {
 			return Result{}, err
 		}
@@ -122,25 +121,6 @@ func (f *File) read() ([]byte, error) {
 		return nil, fmt.Errorf("%w; a hosts file of that size slows down every lookup, so find out what writes to it", err)
 	}
 	return content, err
-}
-
-// readOrCreate returns the hosts file. It creates a missing one, empty, if wanted is set and Config.Create allows it.
-func (f *File) readOrCreate(wanted bool) ([]byte, error) {
-	content, err := f.read()
-	if !isHostsFileMissing(err) || !wanted || !f.cfg.Create {
-		return content, err
-	}
-	h, err := f.fsys.OpenFile(f.cfg.Path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o644)
-	if errors.Is(err, fs.ErrExist) {
-		return f.read()
-	}
-	if err != nil {
-		return nil, err
-	}
-	if err := h.Close(); err != nil {
-		return nil, err
-	}
-	return nil, f.fsys.SyncDir(filepath.Dir(f.cfg.Path))
 }
 
 // replace journals c and overwrites the hosts file. applied says that it has the new content, even if updating the
