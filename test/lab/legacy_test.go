@@ -4,7 +4,6 @@ package lab
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
@@ -17,7 +16,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/node/hosts"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
-	"github.com/muster-dev/muster/internal/rehearse/labgate"
 )
 
 func TestLabAClusterOnKopsMeshesLosesNobody(t *testing.T) {
@@ -160,26 +158,4 @@ func TestLabLegacyHostsBlocksFollowTheControlPlane(t *testing.T) {
 			})
 		})
 	}
-}
-
-func TestLabAnAgentTakesAWorkerOverFromItsPeer(t *testing.T) {
-	cfg := lab.Config{Start: cluster.Hybrid, Mesh: lab.Weave, LaunchedWith: map[string][]lab.Template{"nodes": {lab.TemplateGossip}}}
-	run(t, "testdata/three.yaml", cfg, func(ctx context.Context, l *lab.Lab) error {
-		worker := l.Layout().Workers()[0].Name
-		await := func(kind labgate.Kind) error {
-			gate, err := labgate.New(l, l.Layout().Cluster.Name, kind, worker)
-			if err != nil {
-				return err
-			}
-			if got := gate.Await(ctx); got.Verdict != journal.Pass {
-				return fmt.Errorf("%s: %s", got.Name, got.Reason)
-			}
-			return nil
-		}
-		err := errors.Join(l.StartAgent(ctx, worker), await(labgate.ReachesAPI), l.StopPeer(ctx, worker), await(labgate.OwnsHosts), await(labgate.ReachesAPI))
-		if o, _ := l.Observe(worker); len(o.Losses) > 0 {
-			t.Errorf("it was without a path: %+v", o.Losses)
-		}
-		return err
-	})
 }

@@ -83,26 +83,6 @@ func (l *Lab) Command(name string, argv ...string) ([]string, error) {
 	return argv, nil
 }
 
-// StartAgent starts muster-agent on a worker, next to its predecessor: it gets its boot configuration and a one-time
-// token, and takes over the hosts block when the predecessor releases it. The agent becomes part of the node's
-// template.
-func (l *Lab) StartAgent(ctx context.Context, name string) error {
-	m, err := l.machine(name)
-	if err != nil {
-		return err
-	}
-	if err := l.writeToken(m); err != nil {
-		return err
-	}
-	if err := l.addAgent(ctx, m); err != nil {
-		return err
-	}
-	if err := m.awaitDaemons(ctx); err != nil {
-		return err
-	}
-	return l.restart(ctx, m, Kubelet) // it has one more path to probe
-}
-
 // writeToken writes a one-time enrolment token for a worker.
 func (l *Lab) writeToken(m *machine) error {
 	tokens := enrol.TokenStore{Path: l.path("tokens.json")}
