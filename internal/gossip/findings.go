@@ -75,7 +75,7 @@ func addFindingsForRecord(e Expectations, rec Record, now time.Time, add func(st
 	switch {
 	case isUnbeatableVersion(rec.Version, now):
 		add(CodeUnbeatable, High, rec.Mesh, "%s has version %d, which no writer can exceed; to remove the record, stop all peers at the same time", rec.Key, rec.Version)
-	case rec.Version > uint64(now.Add(legacy.DefaultMaxAhead).Unix()):
+	case rec.Version > uint64(now.Add(legacy.MaxAhead).Unix()):
 		add(CodeFuture, Medium, rec.Mesh, "%s: %s; until that time, a writer with a correct clock cannot replace the record", rec.Key, rec.Why)
 	}
 	if len(rec.MissingOn) > 0 {

@@ -81,9 +81,8 @@ type meshRunner struct {
 // Status is the status of one mesh.
 type Status struct {
 	Name     string
-	Err      error     // nil while it runs
-	Since    time.Time // when Err took its value
-	Failures int       // since the start
+	Err      error // nil while it runs
+	Failures int   // since the start
 }
 
 // New creates the primary and the optional secondary gossip mesh, which do nothing until Run but may be written to.
@@ -103,7 +102,7 @@ func New(cfg Config) (*Pair, error) {
 			errs = append(errs, fmt.Errorf("%s mesh: %w", s.Name, err))
 			continue
 		}
-		p.runners = append(p.runners, &meshRunner{MeshFactory: s, secondary: i > 0, mesh: mesh, status: Status{Name: s.Name, Since: time.Now()}})
+		p.runners = append(p.runners, &meshRunner{MeshFactory: s, secondary: i > 0, mesh: mesh, status: Status{Name: s.Name}})
 	}
 	return p, errors.Join(errs...)
 }
@@ -231,9 +230,7 @@ func (p *Pair) notify() {
 func (p *Pair) recordFailure(s *meshRunner, err error, wait time.Duration) {
 	p.mu.Lock()
 	level := slog.LevelWarn
-	if before := s.status.Err; before == nil {
-		s.status.Since = time.Now()
-	} else if before.Error() == err.Error() {
+	if before := s.status.Err; before != nil && before.Error() == err.Error() {
 		level = slog.LevelDebug
 	}
 	s.hasRun = s.hasRun || !errors.Is(err, syscall.EADDRINUSE)
@@ -255,7 +252,7 @@ func (p *Pair) recreate(s *meshRunner) (Mesh, error) {
 		return nil, fmt.Errorf("restore the received records: %w", err)
 	}
 	s.mesh = mesh
-	s.status.Err, s.status.Since = nil, time.Now()
+	s.status.Err = nil
 	p.log.Info("gossip mesh restarted", "overlay", s.Name, "secondary", s.secondary)
 	return mesh, nil
 }

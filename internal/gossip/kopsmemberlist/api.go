@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
-	"time"
 
 	"github.com/muster-dev/muster/internal/gossip/kopsmemberlist/wire"
 	"github.com/muster-dev/muster/internal/gossip/legacy"
@@ -19,18 +18,15 @@ type Status = wire.Status
 
 // The statuses.
 const (
-	Alive   = wire.Alive
-	Suspect = wire.Suspect
-	Dead    = wire.Dead
-	Left    = wire.Left
+	Alive = wire.Alive
+	Dead  = wire.Dead
 )
 
 // Peer is a member as seen by this one.
 type Peer struct {
 	Name   string
 	Addr   netip.AddrPort
-	Status Status    // Alive, or Dead for members that left or failed in the last six hours
-	Since  time.Time // of Status
+	Status Status // Alive, or Dead for members that left or failed in the last six hours
 	Self   bool
 }
 
@@ -38,11 +34,8 @@ type Peer struct {
 type Stats struct {
 	Members   int    // alive now, including this one
 	Messages  uint64 // messages received after changes
-	States    uint64 // full states received
-	Malformed uint64 // of both, those that could not be used
-	Refused   uint64 // records left out because of the bounds of package legacy
-	Sent      uint64 // successful sends of our state after a change
-	Unsent    uint64 // failed ones
+	Malformed uint64 // messages and full states that could not be used
+	Unsent    uint64 // failed sends of our state after a change
 }
 
 // Publish writes value at key, with a version that exceeds the current one. It returns before the value is sent: see
@@ -125,7 +118,7 @@ func (n *Node) Peers() []Peer {
 	defer n.mu.Unlock()
 	peers := make([]Peer, 0, len(n.members))
 	for name, m := range n.members {
-		p := Peer{Name: name, Addr: m.addr, Since: m.since, Self: name == n.cfg.NodeName}
+		p := Peer{Name: name, Addr: m.addr, Self: name == n.cfg.NodeName}
 		if m.gone {
 			p.Status = Dead
 		}

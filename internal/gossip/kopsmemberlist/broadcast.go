@@ -120,14 +120,10 @@ func (n *Node) finishSend(m member, revision uint64, giveUp bool) bool {
 }
 
 func (n *Node) countSendResult(m member, err error) {
-	n.mu.Lock()
-	if err == nil {
-		n.shared.stats.Sent++
-	} else {
-		n.shared.stats.Unsent++
-	}
-	n.mu.Unlock()
 	if err != nil {
+		n.mu.Lock()
+		n.shared.stats.Unsent++
+		n.mu.Unlock()
 		n.log.Debug("cannot send a change to a member; the next state exchange will deliver it", "member", m.node.Name, "addr", m.addr, "error", err)
 	}
 }

@@ -80,7 +80,6 @@ func (b *sharedState) receiveMessage(message []byte) outcome {
 // receiveState handles a member's full state. alone says that there is no other member: then a seed has led back to
 // us.
 func (b *sharedState) receiveState(now time.Time, message []byte, alone bool) outcome {
-	b.stats.States++
 	var out outcome
 	found := false
 	err := wire.ScanFullState(message, func(p wire.Part) error {
@@ -118,7 +117,6 @@ func (b *sharedState) merge(data []byte) (outcome, error) {
 	if err != nil {
 		return outcome{}, err
 	}
-	b.stats.Refused += uint64(merged.Refused)
 	if b.ties == nil {
 		b.ties = make(map[string]legacy.Tie)
 	}

@@ -1,7 +1,6 @@
 package legacy
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"net/netip"
@@ -12,10 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 )
 
-// DefaultMaxAhead is how far a version may be ahead of the reader's clock if Policy.MaxAhead is zero. Synchronised
-// machines are off by far less, but writers that increment an existing version, as ours do, get ahead by a second
-// with each write.
-const DefaultMaxAhead = 5 * time.Minute
+// MaxAhead is how far a version may be ahead of the reader's clock. A record beyond it is refused until its time has come.
+// Synchronised machines are off by far less, but writers that increment an existing version, as ours do, get ahead by a
+// second with each write.
+const MaxAhead = 5 * time.Minute
 
 // maxAddrs bounds the addresses accepted from one record: nobody needs more, and they all end up in a file that every
 // program on the node reads.
@@ -37,9 +36,6 @@ type Policy struct {
 	Domain string
 	// Networks must contain an address for it to be accepted.
 	Networks []netip.Prefix
-	// MaxAhead bounds how far a version may be in the future; zero means DefaultMaxAhead. A record beyond it is
-	// refused until its time has come.
-	MaxAhead time.Duration
 }
 
 // PrivateNetworks returns the default networks of a cluster: RFC 1918, RFC 6598 and unique local addresses.
@@ -154,7 +150,6 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 		return v
 	}
 	v.Name, v.Type = k.Name, k.Type
-	ahead := cmp.Or(p.MaxAhead, DefaultMaxAhead)
 	var rejected []string
 	switch {
 	case e.Key == MarkerKey && e.Value == MarkerValue && !e.Tombstone:
@@ -166,8 +161,8 @@ func (p Policy) evaluate(allowed map[string]bool, e Entry, now time.Time) Verdic
 		v.Why = fmt.Sprintf("type %q is not an address record", k.Type)
 	case !allowed[v.Name] && !p.isInDomain(v.Name):
 		v.Why = "name does not belong to the cluster"
-	case e.Version > uint64(max(now.Add(ahead).Unix(), 0)):
-		v.Why = describeFutureVersion(e.Version, now, ahead)
+	case e.Version > uint64(max(now.Add(MaxAhead).Unix(), 0)):
+		v.Why = describeFutureVersion(e.Version, now, MaxAhead)
 	case e.Tombstone:
 		v.Why = "withdrawn"
 	case e.Value == "":

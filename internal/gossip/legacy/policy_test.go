@@ -152,7 +152,7 @@ func TestAcceptedAddressesHoldForAnyInput(t *testing.T) {
 				}
 			}
 			for k, g := range after {
-				if k.Name != api || len(g.Addrs) == 0 || g.Version > uint64(now.Add(legacy.DefaultMaxAhead).Unix()) {
+				if k.Name != api || len(g.Addrs) == 0 || g.Version > uint64(now.Add(legacy.MaxAhead).Unix()) {
 					t.Fatalf("accepted %v: %v", k, g)
 				}
 				for _, a := range g.Addrs {

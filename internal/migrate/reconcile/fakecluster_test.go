@@ -181,7 +181,6 @@ type fakeExecutor struct {
 	// observeErr, if set, fails every observation.
 	observeErr error
 	aborted    []string
-	calls      int
 }
 
 // act makes one change to the cluster, before and after which a process may be killed.
@@ -273,7 +272,6 @@ func (m *fakeExecutor) Actions(ctx context.Context, s plan.Planned) ([]Action, e
 		}
 	}
 	m.decorate(s.ID, all)
-	m.calls++
 	return all, nil
 }
 

@@ -26,7 +26,6 @@ type fakeCluster struct {
 	groups   []*group
 	launched int
 	failures []roll.Failure
-	etcd     string
 	// pinned is a group whose nodes are the only ones that can run a critical pod.
 	pinned *group
 	orders roll.Controls
@@ -238,7 +237,7 @@ func (w *fakeCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	if w.launchesSuccessorFirst && !w.onlyNodeServes() {
 		return roll.Snapshot{}, errors.New("the API is down")
 	}
-	s := roll.Snapshot{Failures: w.failures, Etcd: w.etcd}
+	s := roll.Snapshot{Failures: w.failures}
 	if w.pinned != nil && w.pinned.count(func(m *machine) bool { return m.works() && m.cordonedBy == "" }) == 0 {
 		s.Failures = append(slices.Clone(s.Failures), roll.Failure{Subject: "system-cluster-critical pod kube-system/controller-0", Reason: "is pending"})
 	}

@@ -49,7 +49,7 @@ type Balancer struct {
 	cfg  settings
 	dial func(context.Context, time.Time, netip.AddrPort) (net.Conn, error)
 
-	accepted, failed, bytesIn, bytesOut atomic.Uint64
+	accepted, failed atomic.Uint64
 
 	mu            sync.Mutex // guards all below, and the servers' fields
 	set           endpoint.Set
@@ -85,7 +85,6 @@ type server struct {
 	answered    time.Time // when it last answered a client's hello
 	failures    uint64
 	failing     bool // the last dial failed
-	lastError   string
 	lastErrorAt time.Time
 
 	bytesIn, bytesOut atomic.Uint64

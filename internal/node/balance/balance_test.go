@@ -331,13 +331,13 @@ func testHalfClose(t *testing.T, hello string, size int) {
 		t.Errorf("server: %v", err)
 	}
 	eventually(t, "the books are closed", func() bool { return b.Stats().Active == 0 })
-	s := b.Stats()
+	s := b.Stats().Servers[0]
 	// The hello is not counted, because it may be sent to several servers.
 	if s.BytesIn != uint64(len(request)) || s.BytesOut != uint64(len(answer)+sha256.Size) {
 		t.Errorf("counted %d bytes in and %d out; want %d and %d", s.BytesIn, s.BytesOut, len(request), len(answer)+sha256.Size)
 	}
-	if s.Servers[0].BytesIn != s.BytesIn || s.Servers[0].BytesOut != s.BytesOut || s.Servers[0].Total != 1 {
-		t.Errorf("the server's counters differ: %+v", s.Servers[0])
+	if s.Total != 1 {
+		t.Errorf("counted %d connections; want 1", s.Total)
 	}
 }
 

@@ -115,5 +115,5 @@ func (h *loopHandler) Relay(s eventloop.Server, l link, j eventloop.Joined) link
 
 func (h *loopHandler) CountAccepted()                        { h.b.accepted.Add(1) }
 func (h *loopHandler) CountFailed()                          { h.b.failed.Add(1) }
-func (h *loopHandler) CountIn(s eventloop.Server, n uint64)  { h.b.countBytesToServer(s.(*server), n) }
-func (h *loopHandler) CountOut(s eventloop.Server, n uint64) { h.b.countBytesToClient(s.(*server), n) }
+func (h *loopHandler) CountIn(s eventloop.Server, n uint64)  { s.(*server).bytesIn.Add(n) }
+func (h *loopHandler) CountOut(s eventloop.Server, n uint64) { s.(*server).bytesOut.Add(n) }

@@ -193,7 +193,7 @@ func (b *Balancer) recordDialFailure(a attempt, err error) {
 	was := s.failing
 	s.failing = true
 	s.failures++
-	s.lastError, s.lastErrorAt = err.Error(), time.Now()
+	s.lastErrorAt = time.Now()
 	b.failures++
 	b.mu.Unlock()
 	if !was {

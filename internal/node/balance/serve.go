@@ -185,15 +185,12 @@ func (b *Balancer) runRelay(s *server, r *relay) {
 	defer tuning.Stop()
 	t := r.traffic
 	r.run(
-		meter{func() { t.FromClient(b.clock(time.Now())) }, func(n uint64) { b.countBytesToServer(s, n) }},
+		meter{func() { t.FromClient(b.clock(time.Now())) }, func(n uint64) { s.bytesIn.Add(n) }},
 		meter{func() {
 			t.Delivering.Store(true)
 			t.FromServer(b.clock(time.Now()))
 		}, func(n uint64) {
 			t.Delivering.Store(false)
-			b.countBytesToClient(s, n)
+			s.bytesOut.Add(n)
 		}})
 }
-
-func (b *Balancer) countBytesToServer(s *server, n uint64) { b.bytesIn.Add(n); s.bytesIn.Add(n) }
-func (b *Balancer) countBytesToClient(s *server, n uint64) { b.bytesOut.Add(n); s.bytesOut.Add(n) }

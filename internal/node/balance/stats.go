@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"time"
 )
 
 // Stats is what a Balancer has done since it was made.
@@ -17,8 +16,6 @@ type Stats struct {
 	Accepted     uint64 // connections from clients
 	Failed       uint64 // clients for whom no server was found
 	DialFailures uint64 // dials that failed or were overtaken after hanging
-	BytesIn      uint64 // from clients to servers; see ServerStats
-	BytesOut     uint64 // from servers to clients; see ServerStats
 }
 
 // ServerStats is one server's part of Stats.
@@ -29,8 +26,6 @@ type ServerStats struct {
 	DialFailures uint64
 	// BytesIn and BytesOut are counted as they are passed on.
 	BytesIn, BytesOut uint64
-	LastError         string // of the last dial that failed; "" for none
-	LastErrorAt       time.Time
 }
 
 // Stats returns the balancer's counts of connections, dial failures and bytes, in total and for each server.
@@ -41,8 +36,6 @@ func (b *Balancer) Stats() Stats {
 		Accepted:     b.accepted.Load(),
 		Failed:       b.failed.Load(),
 		DialFailures: b.failures,
-		BytesIn:      b.bytesIn.Load(),
-		BytesOut:     b.bytesOut.Load(),
 	}
 	for _, s := range b.servers {
 		out.Active += len(s.links)
@@ -53,8 +46,6 @@ func (b *Balancer) Stats() Stats {
 			DialFailures: s.failures,
 			BytesIn:      s.bytesIn.Load(),
 			BytesOut:     s.bytesOut.Load(),
-			LastError:    s.lastError,
-			LastErrorAt:  s.lastErrorAt,
 		})
 	}
 	place := make(map[netip.AddrPort]int)

@@ -153,7 +153,6 @@ func (l *Lab) RunningComponents(name string) (alive []Component, err error) {
 
 // Running is one process on a node, according to the kernel.
 type Running struct {
-	Node      string
 	Component Component
 	PID       int
 	Usage     proc.Usage
@@ -193,7 +192,7 @@ func (l *Lab) Running(name string) ([]Running, error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, Running{Node: name, Component: p, PID: process.PID(), Usage: usage, Sockets: sockets})
+		all = append(all, Running{Component: p, PID: process.PID(), Usage: usage, Sockets: sockets})
 	}
 	slices.SortFunc(all, func(a, b Running) int { return a.PID - b.PID })
 	space, addr := m.network()
@@ -202,7 +201,7 @@ func (l *Lab) Running(name string) ([]Running, error) {
 		return !ours || !slices.Contains(gossipPorts, s.Local.Port()) || slices.ContainsFunc(all, func(r Running) bool { return slices.Contains(r.Sockets, s) })
 	})
 	if len(unknownListeners) > 0 {
-		all = append(all, Running{Node: name, Component: UnknownProcess, Sockets: unknownListeners})
+		all = append(all, Running{Component: UnknownProcess, Sockets: unknownListeners})
 	}
 	return all, nil
 }

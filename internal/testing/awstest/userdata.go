@@ -16,8 +16,7 @@ type UserData struct {
 	// Addresses are those of the configuration server. With none, ByName uses its name; otherwise the state store is read.
 	Addresses []string
 	ByName    bool
-	Hash      string   // NodeupConfigHash
-	Exports   []string // lines of the script
+	Hash      string // NodeupConfigHash
 }
 
 // String returns the script.
@@ -26,9 +25,6 @@ func (u UserData) String() string {
 	line := func(format string, args ...any) { fmt.Fprintf(&b, format+"\n", args...) }
 	line("#!/bin/bash")
 	line("NODEUP_URL_AMD64=https://artifacts.example.net/binaries/kops/%s/linux/amd64/nodeup", u.Release)
-	for _, e := range u.Exports {
-		line("export %s", e)
-	}
 	line("cat > conf/kube_env.yaml << '__EOF_KUBE_ENV'")
 	if len(u.Addresses) > 0 {
 		line("APIServerIPs:")

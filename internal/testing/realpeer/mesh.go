@@ -134,12 +134,6 @@ func (m *Mesh) Put(key, value string) {
 	m.tellAll(nil, wire.Broadcast, m.self.Name, m.encoded())
 }
 
-// Withdraw writes a tombstone.
-func (m *Mesh) Withdraw(key string) {
-	m.overwrite(key, legacy.Record{Tombstone: true})
-	m.tellAll(nil, wire.Broadcast, m.self.Name, m.encoded())
-}
-
 func (m *Mesh) connections() []*meshConn {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -20,7 +20,6 @@ import (
 
 	sdk "github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/credentials"
-	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
@@ -62,10 +61,9 @@ type Config struct {
 // Cloud is one account with one VPC.
 type Cloud struct {
 	Config
-	ec2         *ec2.Client
-	autoscaling *autoscaling.Client
-	elb         *elb.Client
-	iam         *iam.Client
+	ec2 *ec2.Client
+	elb *elb.Client
+	iam *iam.Client
 
 	// These wake the loops that follow the emulator's records.
 	instancesChanged, balancersChanged chan struct{}
@@ -87,7 +85,7 @@ func New(c Config) *Cloud {
 	return &Cloud{
 		Config: c, balancers: balancers{groups: map[string]*targetGroup{}}, volumes: map[string]Volume{}, attachments: map[string]attachment{},
 		instances: map[string]*Instance{}, instancesChanged: make(chan struct{}, 1), balancersChanged: make(chan struct{}, 1),
-		ec2: ec2.NewFromConfig(emulator), autoscaling: autoscaling.NewFromConfig(emulator), elb: elb.NewFromConfig(emulator), iam: iam.NewFromConfig(emulator),
+		ec2: ec2.NewFromConfig(emulator), elb: elb.NewFromConfig(emulator), iam: iam.NewFromConfig(emulator),
 	}
 }
 

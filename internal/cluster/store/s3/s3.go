@@ -60,9 +60,6 @@ type Config struct {
 	// AccessKey and SecretKey are static credentials. Empty means the SDK's credential chain.
 	AccessKey string
 	SecretKey string
-	// ACL is the canned ACL that written objects get. Empty means KOPS_STATE_S3_ACL, as for kOps: in a bucket that accounts
-	// share, its owner cannot read what another account wrote without bucket-owner-full-control. Without either, none is asked for.
-	ACL string
 }
 
 // Store is a store in a bucket. Make one with [Open].
@@ -91,7 +88,8 @@ func Open(ctx context.Context, c Config) (*Store, error) {
 		s.prefix = c.Prefix + "/"
 		s.url += "/" + c.Prefix
 	}
-	s.acl = types.ObjectCannedACL(cmp.Or(c.ACL, strings.TrimSpace(os.Getenv("KOPS_STATE_S3_ACL"))))
+	// As for kOps. In a bucket that accounts share, the owner cannot read what another account wrote without bucket-owner-full-control.
+	s.acl = types.ObjectCannedACL(strings.TrimSpace(os.Getenv("KOPS_STATE_S3_ACL")))
 	if known := s.acl.Values(); s.acl != "" && !slices.Contains(known, s.acl) {
 		return nil, &store.Error{Where: s.url, What: fmt.Sprintf("KOPS_STATE_S3_ACL %.40q is not an S3 object ACL", s.acl), Next: "set bucket-owner-full-control, or unset it"}
 	}

@@ -165,7 +165,6 @@ func (m *Mesh) markReady(l *link) {
 func (m *Mesh) currentRoutes(now time.Time) *routes {
 	if m.routes == nil || !m.routesDue.IsZero() && !now.Before(m.routesDue) {
 		m.routes, m.routesDue = newRoutes(m.table), time.Time{}
-		m.stats.Routes++
 	}
 	return m.routes
 }

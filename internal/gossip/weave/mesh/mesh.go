@@ -146,7 +146,6 @@ type RecordSource struct {
 	// broadcast carries all that its sender has, so its origin need not have written the record.
 	From   wire.Name
 	Origin bool
-	At     time.Time
 }
 
 // Effects is what the caller has to do.
@@ -169,7 +168,6 @@ type Closing struct {
 type Stats struct {
 	Messages  map[string]uint64 // received, by channel; "other" for unknown ones and tags
 	Updates   uint64            // topology updates with changes
-	Routes    uint64            // route computations
 	Collected uint64            // peers dropped as unreachable
 	Refused   uint64            // peers or records left out because of a bound
 	// Settled says that there are connections to all wanted peers and seeds, as far as the topology is known.

@@ -317,8 +317,8 @@ func TestWhereARecordComesFromIsRemembered(t *testing.T) {
 	h.mustReceive(left, dns(wire.Broadcast, "x", rec("b", "v", 1)))
 	h.mustReceive(left, dns(wire.Gossip, "a", rec("b", "w", 1)))
 	for key, want := range map[string]RecordSource{
-		"g": {From: wire.NameOf("a"), At: h.now},
-		"b": {From: wire.NameOf("x"), Origin: true, At: h.now},
+		"g": {From: wire.NameOf("a")},
+		"b": {From: wire.NameOf("x"), Origin: true},
 	} {
 		if got, _ := h.m.RecordSource(key); got != want {
 			t.Errorf("%s heard from %v, want %v", key, got, want)

@@ -22,7 +22,7 @@ func (m *Mesh) Delete(now time.Time, key string) error {
 func (m *Mesh) Renew(now time.Time, key string) error {
 	changed, err := m.state.Renew(key, now)
 	if err == nil && changed {
-		m.recordChanged(key, RecordSource{From: m.table.self.name, Origin: true, At: now})
+		m.recordChanged(key, RecordSource{From: m.table.self.name, Origin: true})
 		m.sendOwn(now, key)
 	}
 	return err
@@ -48,7 +48,7 @@ func (m *Mesh) write(now time.Time, key string, r legacy.Record) error {
 	if !changed {
 		return nil
 	}
-	m.recordChanged(key, RecordSource{From: m.table.self.name, Origin: true, At: now})
+	m.recordChanged(key, RecordSource{From: m.table.self.name, Origin: true})
 	m.sendOwn(now, key)
 	return nil
 }

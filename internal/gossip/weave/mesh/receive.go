@@ -146,7 +146,7 @@ func (m *Mesh) receiveState(now time.Time, l *link, msg wire.Message) error {
 		return err
 	}
 	m.stats.Refused += uint64(merged.Refused)
-	m.recordSources(now, l, msg, merged)
+	m.recordSources(l, msg, merged)
 	if msg.Tag == wire.Gossip && !m.synced {
 		m.synced, m.effects.Synced = true, true
 		m.rewriteAfterSync(now)
@@ -186,7 +186,7 @@ func (m *Mesh) echoLater(now time.Time, keys []string) {
 }
 
 // recordSources records where changed records came from, and which records cannot converge.
-func (m *Mesh) recordSources(now time.Time, l *link, msg wire.Message, merged legacy.MergeResult) {
+func (m *Mesh) recordSources(l *link, msg wire.Message, merged legacy.MergeResult) {
 	for _, tie := range merged.Ties {
 		if len(m.ties) < maxTies {
 			m.ties[tie.Local.Key] = tie
@@ -195,7 +195,7 @@ func (m *Mesh) recordSources(now time.Time, l *link, msg wire.Message, merged le
 	if len(merged.Changed) == 0 {
 		return
 	}
-	source := RecordSource{From: l.peer.name, At: now}
+	source := RecordSource{From: l.peer.name}
 	if msg.Tag != wire.Gossip {
 		source.From, source.Origin = msg.From, true
 	}

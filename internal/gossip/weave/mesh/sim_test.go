@@ -24,7 +24,6 @@ type simulation struct {
 	listen map[netip.AddrPort]*node
 	frames int
 	bytes  int
-	tap    func([]byte)
 }
 
 // node is a peer with its connections.
@@ -174,9 +173,6 @@ func (n *node) send(id LinkID) {
 			return
 		}
 		n.w.frames++
-		if n.w.tap != nil {
-			n.w.tap(frame)
-		}
 		n.w.bytes += len(frame) + 20
 		conn.carry(func(to *end) { to.arrive(frame) })
 	}

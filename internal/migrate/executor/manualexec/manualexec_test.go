@@ -40,17 +40,15 @@ func found(t *testing.T) plan.Plan {
 
 // fakeCluster is a cluster that the operator changes, and whose observation can fail.
 type fakeCluster struct {
-	mu           sync.Mutex // guards what follows
-	states       []plan.State
-	nodes        []journal.Machine
-	err          error
-	observations int
+	mu     sync.Mutex // guards what follows
+	states []plan.State
+	nodes  []journal.Machine
+	err    error
 }
 
 func (w *fakeCluster) observe(context.Context) (reconcile.Snapshot, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.observations++
 	return reconcile.Snapshot{States: append([]plan.State(nil), w.states...), Nodes: append([]journal.Machine(nil), w.nodes...)}, w.err
 }
 

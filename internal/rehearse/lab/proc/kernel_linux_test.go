@@ -30,9 +30,6 @@ func TestUsageIsWhatTheProcessUses(t *testing.T) {
 	if usage.PeakRSS < 48<<20 {
 		t.Errorf("peak resident memory %d, want at least 48 MiB", usage.PeakRSS)
 	}
-	if usage.Threads < 2 {
-		t.Errorf("%d threads, want those of a Go program", usage.Threads)
-	}
 
 	if err := p.Stop(t.Context(), 0); err != nil {
 		t.Fatal(err)

@@ -16,10 +16,9 @@ type Usage struct {
 	RSS     int64         // resident memory in bytes
 	PeakRSS int64         // maximum of RSS so far, in bytes
 	CPU     time.Duration // user and system time since the start, in steps of 10 ms
-	Threads int
 }
 
-// Usage returns the memory, threads and CPU time of the process. If it has ended, the error is [os.ErrProcessDone].
+// Usage returns the memory and CPU time of the process. If it has ended, the error is [os.ErrProcessDone].
 func (p *Process) Usage() (Usage, error) {
 	usage, err := ReadUsage(p.pid)
 	select {
@@ -61,7 +60,7 @@ func readUsage(pid int) (Usage, error) {
 		return Usage{}, os.ErrProcessDone // its memory goes first
 	}
 	return Usage{
-		RSS: int64(stat.ResidentMemory()), PeakRSS: int64(status.VmHWM), Threads: stat.NumThreads,
+		RSS: int64(stat.ResidentMemory()), PeakRSS: int64(status.VmHWM),
 		CPU: time.Duration(stat.CPUTime() * float64(time.Second)),
 	}, nil
 }
