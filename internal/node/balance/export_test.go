@@ -63,3 +63,10 @@ func (b *Balancer) EndLinks() (end func()) {
 		}
 	}
 }
+
+// NewClientsWait reports whether there is an outage in which enough clients search already.
+func (b *Balancer) NewClientsWait() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.outage.active && len(b.outage.halfOpen) >= maxHalfOpenDials
+}

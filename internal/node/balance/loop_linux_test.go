@@ -288,6 +288,9 @@ func TestClientsOfAnOutageAreServedWhenItIsOver(t *testing.T) {
 	lb := start(t, b)
 	var conns []net.Conn
 	for i := range clients {
+		if i == clients-quitters { // only an event loop notices that a client has quit
+			eventually(t, "new clients wait", b.NewClientsWait)
+		}
 		conns = append(conns, dialAndSend(t, lb, hello))
 		eventually(t, "accepted", func() bool { return b.Stats().Accepted == uint64(i+1) })
 	}
