@@ -25,7 +25,7 @@ type watched struct {
 }
 
 func watch(t *testing.T, c *cluster, change ...func(*Config)) *watched {
-	cfg := Config{Client: c.client(), Group: "nodes-a", Membership: &Membership{Observe: c.observe}, Image: "registry.example.com/muster:1", Args: Args("api.internal.atlas.k8s.local", []probe.Target{{Path: probe.ByName, Port: 443}}, DefaultInterval), PollInterval: 5 * time.Millisecond, StartTimeout: 20 * time.Second}
+	cfg := Config{Client: c.Client(t), Group: "nodes-a", Membership: &Membership{Observe: c.observe}, Image: "registry.example.com/muster:1", Args: Args("api.internal.atlas.k8s.local", []probe.Target{{Path: probe.ByName, Port: 443}}, DefaultInterval), PollInterval: 5 * time.Millisecond, StartTimeout: 20 * time.Second}
 	for _, f := range change {
 		f(&cfg)
 	}
@@ -80,7 +80,7 @@ func TestTheOldestAndTheNewestWorkerMeasure(t *testing.T) {
 	c.node("older-and-of-another-group", 20)
 	// A run that was killed has left a pod.
 	left := NewWorkers(Config{Group: "nodes-a"}).buildPod("w3")
-	c.with(func() { c.pods[left.Name] = left })
+	c.PutPod(*left)
 
 	w := watch(t, c)
 	w.until("two of them measure", func() bool { return slices.Equal(c.measuring(), []string{"w1", "w4"}) && len(w.seen()) > 4 })
@@ -133,10 +133,10 @@ func TestAnAPIThatDoesNotAnswerForAWhileDoesNotEndTheWatch(t *testing.T) {
 	c.node("w1", 1)
 	w := watch(t, c)
 	w.until("it measures", func() bool { return len(w.seen()) > 0 })
-	c.with(func() { c.broken, c.cut = 503, 1 })
+	c.Break(true)
 	c.node("w2", 0)
 	time.Sleep(50 * time.Millisecond) // a few polls without a result; the exact number does not matter
-	c.with(func() { c.broken, c.cut = 0, 0 })
+	c.Break(false)
 	w.until("both measure", func() bool { return slices.Equal(c.measuring(), []string{"w1", "w2"}) })
 	w.end()
 	if err := w.over(); err != nil {
@@ -147,10 +147,10 @@ func TestAnAPIThatDoesNotAnswerForAWhileDoesNotEndTheWatch(t *testing.T) {
 func TestWatchWaitsForAnAPIThatIsDownAtTheStart(t *testing.T) {
 	c := start(t)
 	c.node("w1", 1)
-	c.with(func() { c.broken = 503 })
+	c.Break(true)
 	w := watch(t, c)
 	time.Sleep(50 * time.Millisecond) // a few attempts; more or fewer change nothing
-	c.with(func() { c.broken = 0 })
+	c.Break(false)
 	w.until("it measures", func() bool { return len(w.seen()) > 0 })
 	w.end()
 	if err := w.over(); err != nil {
@@ -185,16 +185,16 @@ func TestReasonsForMeasuringNothing(t *testing.T) {
 		start  time.Duration
 		want   string
 	}{
-		"nobody may create pods":     {func(c *cluster) { c.forbid = true }, time.Minute, "ada may not create pods"},
+		"nobody may create pods":     {func(c *cluster) { c.admissionErr = errors.New("no pods here") }, time.Minute, "no pods here"},
 		"the image cannot be pulled": {func(c *cluster) { c.pulls = "no such image" }, 2 * time.Second, "w1: ImagePullBackOff no such image"},
-		"the group has no worker":    {func(c *cluster) { c.nodes = nil }, 2 * time.Second, "the instance group has no node that is Ready"},
+		"the group has no worker":    {func(c *cluster) { c.RemoveNode("w1") }, 2 * time.Second, "the instance group has no node that is Ready"},
 		"the cloud denies access":    {func(c *cluster) { c.cloudErr = errors.New("denied") }, 2 * time.Second, "list the instances of nodes-a: denied"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			c := start(t)
 			c.node("w1", 1)
-			c.with(func() { tt.change(c) })
+			tt.change(c)
 			w := watch(t, c, func(cfg *Config) { cfg.StartTimeout = tt.start })
 			err := w.over()
 			if err == nil || !strings.Contains(err.Error(), tt.want) || !strings.HasPrefix(err.Error(), "probe the API from workers of nodes-a: ") {
@@ -212,11 +212,9 @@ func TestAPodThatEndedIsReplaced(t *testing.T) {
 	c.node("w1", 1)
 	w := watch(t, c)
 	w.until("it measures", func() bool { return len(w.seen()) > 0 })
-	c.with(func() {
-		for _, p := range c.pods {
-			p.Status.Phase = corev1.PodFailed
-		}
-	})
+	pod := c.Pods("")[0]
+	pod.Status.Phase = corev1.PodFailed
+	c.PutPod(pod)
 	w.until("another pod is there", func() bool {
 		c.mu.Lock()
 		defer c.mu.Unlock()

@@ -26,8 +26,10 @@ import (
 // Server is a cluster's API. It is safe for concurrent use, and an [http.RoundTripper] that needs no network.
 type Server struct {
 	URL string // empty for one that does not listen
-
-	handler http.Handler
+	// Mux takes a test's own routes.
+	Mux *http.ServeMux
+	// Admit may change or refuse a new pod, and must not call the server. Set it before the first request.
+	Admit func(*corev1.Pod) error
 
 	mu         sync.Mutex // guards the fields below
 	version    int
@@ -46,7 +48,7 @@ type Server struct {
 func Start(t testing.TB) *Server {
 	t.Helper()
 	s := New()
-	h := httptest.NewServer(s.handler)
+	h := httptest.NewServer(s.Mux)
 	t.Cleanup(h.Close)
 	s.URL = h.URL
 	return s
@@ -56,7 +58,7 @@ func Start(t testing.TB) *Server {
 func New() *Server {
 	s := &Server{nodes: map[string]*corev1.Node{}, pods: map[string]*corev1.Pod{}, restarts: map[string]int{}}
 	s.objects = map[string]map[string]any{"/api/v1/namespaces/kube-system": {}}
-	s.handler = s.routes()
+	s.Mux, s.Admit = s.routes(), func(*corev1.Pod) error { return nil }
 	return s
 }
 
@@ -66,7 +68,7 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 		r.Body = http.NoBody
 	}
 	w := httptest.NewRecorder()
-	s.handler.ServeHTTP(w, r)
+	s.Mux.ServeHTTP(w, r)
 	return w.Result(), nil
 }
 

@@ -19,14 +19,15 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 )
 
-func (s *Server) routes() http.Handler {
+func (s *Server) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	handle := func(pattern string, f func(r *http.Request) (any, *metav1.Status)) {
 		mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
 			s.mu.Lock()
-			body, failure := f(r)
-			if s.broken {
-				failure = status(http.StatusInternalServerError, "InternalError", "the API server is broken")
+			var body any
+			failure := status(http.StatusInternalServerError, "InternalError", "the API server is broken")
+			if !s.broken {
+				body, failure = f(r)
 			}
 			retryAfter := s.retryAfter
 			s.mu.Unlock()
@@ -110,9 +111,15 @@ func (s *Server) discovery(handle handleFunc) {
 
 func (s *Server) nodeRoutes(handle handleFunc) {
 	handle("GET /api/v1/nodes", func(r *http.Request) (any, *metav1.Status) {
+		selector, err := labels.Parse(r.URL.Query().Get("labelSelector"))
+		if err != nil {
+			return nil, status(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error())
+		}
 		list := corev1.NodeList{}
 		for _, name := range page(r, &list.ListMeta, slices.Collect(maps.Keys(s.nodes))) {
-			list.Items = append(list.Items, *s.nodes[name])
+			if n := s.nodes[name]; selector.Matches(labels.Set(n.Labels)) {
+				list.Items = append(list.Items, *n)
+			}
 		}
 		return list, nil
 	})
@@ -235,13 +242,12 @@ func merge(target, patch any) any {
 }
 
 func (s *Server) podRoutes(handle handleFunc) {
-	list := func(r *http.Request, ns string) (any, *metav1.Status) {
+	list := func(r *http.Request, ns string) (out corev1.PodList, failure *metav1.Status) {
 		selector, err := labels.Parse(r.URL.Query().Get("labelSelector"))
 		if err != nil {
-			return nil, status(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error())
+			return out, status(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error())
 		}
 		node, byNode := strings.CutPrefix(r.URL.Query().Get("fieldSelector"), "spec.nodeName=")
-		out := corev1.PodList{}
 		var keys []string
 		for k, p := range s.pods {
 			if (ns == "" || p.Namespace == ns) && (!byNode || p.Spec.NodeName == node) && selector.Matches(labels.Set(p.Labels)) {
@@ -255,6 +261,13 @@ func (s *Server) podRoutes(handle handleFunc) {
 	}
 	handle("GET /api/v1/pods", func(r *http.Request) (any, *metav1.Status) { return list(r, "") })
 	handle("GET /api/v1/namespaces/{ns}/pods", func(r *http.Request) (any, *metav1.Status) { return list(r, r.PathValue("ns")) })
+	handle("DELETE /api/v1/namespaces/{ns}/pods", func(r *http.Request) (any, *metav1.Status) {
+		selected, failure := list(r, r.PathValue("ns"))
+		for _, p := range selected.Items {
+			delete(s.pods, p.Namespace+"/"+p.Name)
+		}
+		return selected, failure
+	})
 	handle("GET /api/v1/namespaces/{ns}/pods/{name}", func(r *http.Request) (any, *metav1.Status) {
 		if p := s.pods[r.PathValue("ns")+"/"+r.PathValue("name")]; p != nil {
 			return p, nil
@@ -270,6 +283,9 @@ func (s *Server) podRoutes(handle handleFunc) {
 		key := p.Namespace + "/" + p.Name
 		if s.pods[key] != nil {
 			return nil, status(http.StatusConflict, metav1.StatusReasonAlreadyExists, "there is one")
+		}
+		if err := s.Admit(p); err != nil {
+			return nil, status(http.StatusForbidden, metav1.StatusReasonForbidden, err.Error())
 		}
 		s.version++
 		p.UID = types.UID("uid-" + strconv.Itoa(s.version))
