@@ -57,7 +57,11 @@ func (c *cluster) injectFaults() (outcomes []outcome) {
 	}
 	try("new worker", func() error { return c.addWorker(workerRecovery) })
 	faults.Wait()
-	try("control-plane instance terminated", c.replaceControlPlaneNode)
+	var lost []*vpc.Instance
+	if slices.ContainsFunc(outcomes, func(o outcome) bool { return o.err != nil }) {
+		lost = slices.DeleteFunc(c.running(worker), c.timeline.ready)
+	}
+	try("control-plane instance terminated", func() error { return c.replaceControlPlaneNode(lost...) })
 	slices.SortFunc(outcomes, func(a, b outcome) int { return strings.Compare(a.fault, b.fault) })
 	return outcomes
 }
@@ -143,8 +147,9 @@ func (c *cluster) checkInService(i *vpc.Instance) error {
 	return nil
 }
 
-// replaceControlPlaneNode terminates the oldest control-plane instance, and waits until all nodes work with its successor.
-func (c *cluster) replaceControlPlaneNode() error {
+// replaceControlPlaneNode terminates the oldest control-plane instance, and waits until the nodes work with its successor.
+// It leaves out those that an earlier fault has cost.
+func (c *cluster) replaceControlPlaneNode(lost ...*vpc.Instance) error {
 	successor, err := c.terminate(c.running(controlPlane)[0])
 	if err != nil {
 		return err
@@ -152,7 +157,8 @@ func (c *cluster) replaceControlPlaneNode() error {
 	if err := c.awaitWorking(controlPlaneRecovery, successor); err != nil {
 		return err
 	}
-	return c.awaitWorking(controlPlaneRecovery, c.running("")...)
+	others := slices.DeleteFunc(c.running(""), func(i *vpc.Instance) bool { return slices.Contains(lost, i) })
+	return c.awaitWorking(controlPlaneRecovery, others...)
 }
 
 // launchedBy returns the instance that a change makes Auto Scaling launch.
