@@ -1,6 +1,10 @@
 package roll
 
-import "testing"
+import (
+	"context"
+	"errors"
+	"testing"
+)
 
 func TestAMissingNodeAloneIsNoEvidenceThatNoPodRuns(t *testing.T) {
 	original := map[string]bool{"i-old": true}
@@ -23,5 +27,18 @@ func TestAMissingNodeAloneIsNoEvidenceThatNoPodRuns(t *testing.T) {
 		if reason := v.whySafeToTerminate(i); (reason != "") != tt.want {
 			t.Errorf("%s: the evidence is %q", name, reason)
 		}
+	}
+}
+
+type unreachableCluster struct{ Cluster }
+
+func (unreachableCluster) Observe(context.Context) (Snapshot, error) {
+	return Snapshot{}, errors.New("the API is down")
+}
+
+func TestASurplusInstanceStaysIfTheClusterCannotBeObserved(t *testing.T) {
+	ok, err := New(Config{Cluster: unreachableCluster{}}).confirmTermination(t.Context(), "i-new")
+	if ok || err == nil || err.Error() != "i-new was not terminated: the API is down" {
+		t.Errorf("confirmed: %t, %v", ok, err)
 	}
 }

@@ -207,3 +207,13 @@ func TestAControlPlaneNodeStaysIfItCannotBeDeregistered(t *testing.T) {
 		}
 	})
 }
+
+func TestAControlPlaneNodeWithoutAReadyStaticPodStopsTheRoll(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := slowSetup(t, 2)
+		scheduler := s.kube.Pods("kube-scheduler")[0]
+		scheduler.Status.Conditions = nil
+		s.kube.PutPod(scheduler)
+		s.wantStopWithoutLoss(s.plan(cluster.None), nil, "has no ready kube-scheduler pod")
+	})
+}

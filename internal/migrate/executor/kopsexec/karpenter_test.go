@@ -3,6 +3,7 @@ package kopsexec_test
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -145,23 +146,26 @@ func TestAKarpenterCanaryThatDoesNotJoinCostsNoNode(t *testing.T) {
 	}
 }
 
-func TestARevertedEC2NodeClassStopsTheRoll(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		k := karpenterSetup(t, 2)
-		original := k.script()
-		k.afterWrite = func() {
-			if len(k.list(karpenter.NodeClaimsPath)) > 2 {
-				k.apply(karpenter.NodeClassesPath+"/own", jsonObject{"spec": jsonObject{"userData": original}})
+func TestARevertedKarpenterObjectStopsTheRoll(t *testing.T) {
+	for kind, collection := range map[string]string{"EC2NodeClass": karpenter.NodeClassesPath, "NodePool": karpenter.NodePoolsPath} {
+		synctest.Test(t, func(t *testing.T) {
+			k := karpenterSetup(t, 2)
+			original := jsonObject{"spec": k.objects[collection+"/own"]["spec"]}
+			k.afterWrite = func() {
+				if len(k.list(karpenter.NodeClaimsPath)) > 2 {
+					k.apply(collection+"/own", original)
+				}
+				k.violations = slices.DeleteFunc(k.violations, func(v string) bool { return strings.Contains(v, "has drifted") }) // by the sync
 			}
-		}
-		f := k.start()
-		if result, _ := k.want(runstate.EndedStopped, f, reconcile.Config{}); !strings.Contains(result.Why, "GitOps") {
-			t.Errorf("stopped for %s", result.Why)
-		}
-		k.afterWrite = func() {}
-		k.want(runstate.EndedDone, f, reconcile.Config{})
-		k.wantSettled(2)
-	})
+			f := k.start()
+			if r, _ := k.want(runstate.EndedStopped, f, reconcile.Config{}); !strings.Contains(r.Why, kind+" own") || !strings.Contains(r.Why, "GitOps") {
+				t.Errorf("stopped for %s; want the reverted %s", r.Why, kind)
+			}
+			k.afterWrite = func() {}
+			k.want(runstate.EndedDone, f, reconcile.Config{})
+			k.wantSettled(2)
+		})
+	}
 }
 
 // interruptAt runs a plan until its nth change of a Karpenter object, and keeps it from cleaning up after that.
@@ -207,12 +211,17 @@ func TestKarpenterIsRestoredAfterAnInterruption(t *testing.T) {
 	}
 }
 
+// In the rollback to hybrid, kOps 1.36 updates only the control plane, which would prune its NodePool.
 func TestAKarpenterGroupIsMigratedThroughHybrid(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		k := karpenterSetup(t, 1)
 		f := k.plan(cluster.Hybrid)
 		k.release(f)
 		k.want(runstate.EndedDone, f, reconcile.Config{})
+		f = k.start()
+		reversible := slices.IndexFunc(f.Steps, func(s plan.Planned) bool { return s.Irreversible })
+		k.want(runstate.EndedStopped, f, reconcile.Config{Gates: k.until(f, reversible)})
+		k.want(runstate.EndedRolledBack, f, reconcile.Config{Direction: journal.Back})
 		k.want(runstate.EndedDone, k.start(), reconcile.Config{})
 		k.wantSettled(1)
 	})
