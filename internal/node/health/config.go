@@ -53,9 +53,6 @@ type Config struct {
 	// thousand clients have just returned makes a probe wait its turn. It must not block.
 	Answered func(netip.AddrPort) time.Time
 
-	// Rise is how many checks in a row a server that was down or draining must pass before it is up. Default 1.
-	Rise int
-
 	// ClientCertificate returns the certificate to present to servers that request one. Nil presents none: an API
 	// server without anonymous access then returns 401 even while it is not ready, and counts as up. It is called for
 	// each connection; if set, each check after a 401 uses a new connection.
@@ -73,7 +70,6 @@ func (c Config) withDefaults() Config {
 	c.Interval = cmp.Or(c.Interval, time.Second)
 	c.Timeout = cmp.Or(c.Timeout, time.Second)
 	c.Fall = cmp.Or(c.Fall, 2)
-	c.Rise = cmp.Or(c.Rise, 1)
 	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	if c.Dial == nil {
 		c.Dial = func(ctx context.Context, addr netip.AddrPort) (net.Conn, error) {
@@ -97,6 +93,5 @@ func (c Config) validate() error {
 	failIf(c.Interval < 0, "interval %s is negative", c.Interval)
 	failIf(c.Timeout < 0, "timeout %s is negative", c.Timeout)
 	failIf(c.Fall < 0, "fall %d is negative", c.Fall)
-	failIf(c.Rise < 0, "rise %d is negative", c.Rise)
 	return errors.Join(errs...)
 }

@@ -172,7 +172,7 @@ func (c *Checker) SetTargets(addrs []netip.AddrPort) {
 			continue
 		}
 		if c.targets[a] == nil {
-			c.targets[a] = newTarget(a, c.cfg.Fall, c.cfg.Rise)
+			c.targets[a] = newTarget(a, c.cfg.Fall)
 			c.results[a] = Result{Reason: "not checked yet", Since: time.Now()}
 		}
 	}

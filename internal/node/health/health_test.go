@@ -308,11 +308,11 @@ func TestTargetsMayChangeAtAnyTime(t *testing.T) {
 }
 
 func TestConfigErrorsAreReportedTogether(t *testing.T) {
-	_, err := health.New(health.Config{Path: "readyz", Interval: -1, Timeout: -1, Fall: -1, Rise: -1})
+	_, err := health.New(health.Config{Path: "readyz", Interval: -1, Timeout: -1, Fall: -1})
 	if err == nil {
 		t.Fatal("accepted")
 	}
-	for _, want := range []string{"server name", "certificate authority", `path "readyz"`, "interval", "timeout", "fall", "rise"} {
+	for _, want := range []string{"server name", "certificate authority", `path "readyz"`, "interval", "timeout", "fall"} {
 		if !strings.Contains(err.Error(), want) {
 			t.Errorf("got %q; want something about %q", err, want)
 		}

@@ -26,13 +26,13 @@ type target struct {
 	silentSince time.Time  // start of the first probe without any response; zero if the last had one
 }
 
-// newTarget returns the state of a server that is down after fall failed checks in a row, and up after rise passes.
-func newTarget(addr netip.AddrPort, fall, rise int) *target {
+// newTarget returns the state of a server that is down after fall failed checks in a row.
+func newTarget(addr netip.AddrPort, fall int) *target {
 	return &target{
 		addr:     addr,
 		reported: make(chan struct{}, 1),
 		due:      make(chan struct{}, 1),
-		tracker:  healthTracker{fall: fall, rise: rise},
+		tracker:  healthTracker{fall: fall},
 	}
 }
 

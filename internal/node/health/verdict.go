@@ -45,26 +45,21 @@ const (
 // The probes before the deciding one have a shorter timeout, so that a server that vanished is detected in less than
 // two timeouts. The deciding one always has the full timeout.
 type healthTracker struct {
-	fall, rise int
+	fall int
 
 	health endpoint.Health
 	reason string
 	fails  int // silent in a row
-	rises  int // answered in a row
 }
 
 // observe updates the health with the outcome of a probe and returns what to do next.
 func (j *healthTracker) observe(o outcome) step {
 	if o.kind == answered {
 		j.fails = 0
-		j.rises++
-		if !j.health.IsOutOfRotation() || j.rises >= j.rise {
-			j.health, j.reason = endpoint.Up, o.reason
-		}
+		j.health, j.reason = endpoint.Up, o.reason
 		return stepPublish
 	}
 
-	j.rises = 0
 	switch {
 	case o.kept && (!o.timedOut || j.fails+1 >= j.fall):
 		return stepReconnect

@@ -6,8 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/muster-dev/muster/internal/node/endpoint"
 	"pgregory.net/rapid"
+
+	"github.com/muster-dev/muster/internal/node/endpoint"
 )
 
 var (
@@ -29,75 +30,71 @@ func TestJudge(t *testing.T) {
 		health  endpoint.Health
 	}
 	tests := []struct {
-		name       string
-		fall, rise int
-		seen       []seen
+		name string
+		fall int
+		seen []seen
 	}{
-		{"the first answer makes a server up", 2, 1, []seen{
+		{"the first answer makes a server up", 2, []seen{
 			{up, stepPublish, endpoint.Up},
 		}},
-		{"one refusal leaves a doubt, the second makes it down", 2, 1, []seen{
+		{"one refusal leaves a doubt, the second makes it down", 2, []seen{
 			{up, stepPublish, endpoint.Up},
 			{refused, stepRetry, endpoint.Up},
 			{refused, stepPublish, endpoint.Down},
 		}},
-		{"a server never seen up needs as many failures as any other", 2, 1, []seen{
+		{"a server never seen up needs as many failures as any other", 2, []seen{
 			{timeout, stepRetry, endpoint.Unknown},
 			{timeout, stepPublish, endpoint.Down},
 		}},
-		{"an answer ends a doubt", 2, 1, []seen{
+		{"an answer ends a doubt", 2, []seen{
 			{up, stepPublish, endpoint.Up},
 			{timeout, stepRetry, endpoint.Up},
 			{up, stepPublish, endpoint.Up},
 			{timeout, stepRetry, endpoint.Up},
 		}},
-		{"a server that says no is draining at once", 2, 1, []seen{
+		{"a server that says no is draining at once", 2, []seen{
 			{up, stepPublish, endpoint.Up},
 			{no, stepPublish, endpoint.Draining},
 		}},
-		{"who does not prove to be the server is down at once", 2, 1, []seen{
+		{"who does not prove to be the server is down at once", 2, []seen{
 			{up, stepPublish, endpoint.Up},
 			{wrongCertificate, stepPublish, endpoint.Down},
 		}},
-		{"a server that drains and then falls silent is down", 2, 1, []seen{
+		{"a server that drains and then falls silent is down", 2, []seen{
 			{no, stepPublish, endpoint.Draining},
 			{refused, stepRetry, endpoint.Draining},
 			{refused, stepPublish, endpoint.Down},
 		}},
-		{"a kept connection that says no is asked again over a new one", 2, 1, []seen{
+		{"a kept connection that says no is asked again over a new one", 2, []seen{
 			{up, stepPublish, endpoint.Up},
 			{noKept, stepReconnect, endpoint.Up},
 			{up, stepPublish, endpoint.Up},
 		}},
-		{"a kept connection that broke is no failure", 2, 1, []seen{
+		{"a kept connection that broke is no failure", 2, []seen{
 			{upKept, stepPublish, endpoint.Up},
 			{broken, stepReconnect, endpoint.Up},
 			{refused, stepRetry, endpoint.Up},
 			{refused, stepPublish, endpoint.Down},
 		}},
-		{"a kept connection that hangs counts, and a new one decides", 2, 1, []seen{
+		{"a kept connection that hangs counts, and a new one decides", 2, []seen{
 			{upKept, stepPublish, endpoint.Up},
 			{hungKept, stepRetry, endpoint.Up},
 			{timeout, stepPublish, endpoint.Down},
 		}},
-		{"a kept connection never decides even where one failure does", 1, 1, []seen{
+		{"a kept connection never decides even where one failure does", 1, []seen{
 			{upKept, stepPublish, endpoint.Up},
 			{hungKept, stepReconnect, endpoint.Up},
 			{timeout, stepPublish, endpoint.Down},
 		}},
-		{"a server that is down stays so until it has answered often enough", 2, 3, []seen{
+		{"a server that is down is up at its first answer", 2, []seen{
 			{wrongCertificate, stepPublish, endpoint.Down},
-			{up, stepPublish, endpoint.Down},
-			{upKept, stepPublish, endpoint.Down},
 			{refused, stepPublish, endpoint.Down},
-			{up, stepPublish, endpoint.Down},
-			{up, stepPublish, endpoint.Down},
 			{up, stepPublish, endpoint.Up},
 		}},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			j := healthTracker{fall: tt.fall, rise: tt.rise}
+			j := healthTracker{fall: tt.fall}
 			for i, s := range tt.seen {
 				if got := j.observe(s.outcome); got != s.step || j.health != s.health {
 					t.Fatalf("outcome %d (%+v): got step %d, health %s; want %d, %s", i, s.outcome, got, j.health, s.step, s.health)
@@ -111,9 +108,9 @@ func TestJudge(t *testing.T) {
 // the probe before it was answered, as in the real loop.
 func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		j := healthTracker{fall: rapid.IntRange(1, 4).Draw(t, "fall"), rise: rapid.IntRange(1, 4).Draw(t, "rise")}
+		j := healthTracker{fall: rapid.IntRange(1, 4).Draw(t, "fall")}
 		canKeep := false
-		unanswered, answers, inRound := 0, 0, 0
+		unanswered, inRound := 0, 0
 		for range rapid.IntRange(1, 60).Draw(t, "probes") {
 			o := outcome{
 				kind: rapid.SampledFrom([]outcomeKind{answered, notReady, wrongServer, silent}).Draw(t, "kind"),
@@ -122,9 +119,9 @@ func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 			o.timedOut = o.kind == silent && rapid.Bool().Draw(t, "timed out")
 			canKeep = o.kind == answered
 			if o.kind == answered {
-				unanswered, answers = 0, answers+1
+				unanswered = 0
 			} else {
-				unanswered, answers = unanswered+1, 0
+				unanswered++
 			}
 			was := j.health
 			next := j.observe(o)
@@ -145,8 +142,8 @@ func TestJudgeNeedsEvidenceForEveryVerdict(t *testing.T) {
 					t.Fatal("an answer made the server down")
 				case j.health == endpoint.Draining && o.kind != notReady:
 					t.Fatalf("outcome %d made the server draining", o.kind)
-				case j.health == endpoint.Up && was.IsOutOfRotation() && answers < j.rise:
-					t.Fatalf("%d answers made the server up; want %d", answers, j.rise)
+				case j.health == endpoint.Up && o.kind != answered:
+					t.Fatalf("outcome %d made the server up", o.kind)
 				}
 			}
 			if next != stepPublish {

@@ -59,10 +59,7 @@ type Config struct {
 	// NeedUpdate returns the instances that kops rolling-update cluster would replace. It is called after Observe, and needs
 	// NodesReady. A migration to None is not done while there are any. Default: the operator is told to check.
 	NeedUpdate func(ctx context.Context) (ids []string, _ error)
-	// Gates verify steps that cannot be observed, by step ID, such as by connecting to both ports from a worker for
-	// "prove".
-	Gates map[plan.StepID]reconcile.Gate
-	// Confirmed has the IDs of unobservable steps without a gate that the operator confirms are done.
+	// Confirmed has the IDs of unobservable steps that the operator confirms are done.
 	Confirmed []plan.StepID
 	// Within is how long a step may take to be applied. Default 2 h. Then the run
 	// stops; started again, it resumes at the same step.
@@ -149,31 +146,24 @@ const confirmedCheck = "the operator has confirmed the step"
 func (e *Executor) unobservableAction(s plan.Planned) reconcile.Action {
 	a := e.baseAction(s)
 	a.What = s.Title
+	confirmation := "--confirmed " + string(s.ID)
+	confirmed := slices.Contains(e.cfg.Confirmed, s.ID)
+	if !confirmed {
+		a.Manual, a.Confirm = true, confirmation
+	}
 	a.Do = func(_ context.Context, logf func(string)) error {
-		e.stepTask(s).print(logf)
+		if !confirmed {
+			e.stepTask(s).print(logf)
+		}
 		return nil
 	}
-	gate, ok := e.cfg.Gates[s.ID]
-	switch {
-	case ok:
-	case slices.Contains(e.cfg.Confirmed, s.ID):
-		a.Do = func(context.Context, func(string)) error { return nil } // the operator has run its commands
-		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
-			return journal.Pass, "with --confirmed " + string(s.ID) + "; Muster has not verified the result"
-		}}
-	default:
-		a.Manual, a.Confirm = true, "--confirmed "+string(s.ID)
-		gate = reconcile.Gate{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
+	a.Gates = []reconcile.Gate{{Name: confirmedCheck, Check: func(context.Context) (journal.Verdict, string) {
+		if !confirmed {
 			return journal.Unknown, "Muster cannot see the result of this step, and you have not confirmed it yet"
-		}}
-	}
-	check := gate.Check
-	gate.Check = func(ctx context.Context) (journal.Verdict, string) {
-		verdict, reason := check(ctx)
-		e.passed[journal.StepKey(s)] = verdict == journal.Pass
-		return verdict, reason
-	}
-	a.Gates = []reconcile.Gate{gate}
+		}
+		e.passed[journal.StepKey(s)] = true
+		return journal.Pass, "with " + confirmation + "; Muster has not verified the result"
+	}}}
 	return a
 }
 

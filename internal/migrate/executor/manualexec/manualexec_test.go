@@ -10,8 +10,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -326,20 +324,6 @@ func TestAnInterruptedWaitEndsAtOnce(t *testing.T) {
 			t.Errorf("error %v after %v; want it cancelled after 7 minutes", err, time.Since(began))
 		}
 	})
-}
-
-// A step that cannot be observed may have its own gate.
-func TestAGateReplacesTheOperatorsConfirmation(t *testing.T) {
-	pl := found(t)
-	gate := reconcile.Gate{Name: "both ports answer from a worker", Check: func(context.Context) (journal.Verdict, string) { return journal.Pass, "seen" }}
-	e := New(Config{Problem: pl.Problem, Observe: (&fakeCluster{}).observe, Gates: map[plan.StepID]reconcile.Gate{"prove": gate}})
-	actions, err := e.Actions(t.Context(), step(t, pl, "prove"))
-	if err != nil || len(actions) != 1 {
-		t.Fatalf("%d actions, %v", len(actions), err)
-	}
-	if diff := cmp.Diff(gate.Name, actions[0].Gates[0].Name); diff != "" {
-		t.Errorf("gate (-want +got):\n%s", diff)
-	}
 }
 
 func TestAHangingObservationIsAbandonedAndRepeated(t *testing.T) {
