@@ -77,7 +77,7 @@ func adoptableAddrs(content []byte, name string, port uint16) (addrs []netip.Add
 // addrsInHostsBlock returns the addresses that the block of a hosts file has for any of names,
 // without those that no other machine can have.
 func addrsInHostsBlock(content []byte, names ...string) (addrs []netip.Addr) {
-	for _, e := range hosts.Parse(content).Entries {
+	for _, e := range hosts.BlockEntries(content) {
 		named := slices.ContainsFunc(e.Names, func(n string) bool {
 			return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(n, name) })
 		})

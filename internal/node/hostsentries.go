@@ -165,7 +165,7 @@ func (n *Node) inHostsBlock() bool {
 	if err != nil {
 		return false // the hosts file writer logs the error
 	}
-	entries := hosts.Parse(content).Entries
+	entries := hosts.BlockEntries(content)
 	return !slices.ContainsFunc(n.cfg.Services, func(s config.Service) bool {
 		name := n.cfg.FullName(s.Name)
 		return !slices.ContainsFunc(entries, func(e hosts.Entry) bool { return slices.Contains(e.Names, name) })

@@ -38,7 +38,7 @@ func isHostsFile(text []byte) bool { return slices.ContainsFunc(hostsLines(text)
 // readHosts parses a node's /etc/hosts for an audit; api is the cluster's api.internal hostname.
 func readHosts(text []byte, api string) audit.HostsFile {
 	f := audit.HostsFile{Block: make(map[string][]netip.Addr), API: hosts.Lookup(text, api), AtBoot: cloudinit.FromHostsFile(text)}
-	for _, e := range hosts.Parse(text).Entries {
+	for _, e := range hosts.BlockEntries(text) {
 		for _, name := range e.Names {
 			name = strings.ToLower(name)
 			f.Block[name] = append(f.Block[name], e.Addr)

@@ -87,7 +87,7 @@ func (t *addressTable) loadHostsBlock() {
 	}
 	heard := t.accepted.Hosts()
 	inFile := make(map[string][]netip.Addr)
-	for _, e := range hosts.Parse(content).Entries {
+	for _, e := range hosts.BlockEntries(content) {
 		for _, name := range e.Names {
 			name = strings.ToLower(name)
 			// One entry that cannot be written would keep all others from the file.

@@ -227,7 +227,7 @@ func TestTheBoothookPutsBothNamesWhereTheAgentReadsThem(t *testing.T) {
 					t.Errorf("%s (-want +got):\n%s\nin\n%s", name, diff, first)
 				}
 			}
-			if len(hosts.Parse([]byte(first)).Entries) < len(testConfig.Servers) {
+			if len(hosts.BlockEntries([]byte(first))) < len(testConfig.Servers) {
 				t.Errorf("the agent finds nothing to adopt in\n%s", first)
 			}
 		})

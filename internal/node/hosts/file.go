@@ -95,7 +95,7 @@ func blockOf(content []byte) *writtenBlock {
 	if raw == nil {
 		return nil
 	}
-	return &writtenBlock{raw: slices.Clone(raw), lines: lay.lines, names: lowercaseNameSet(Parse(raw).Entries)}
+	return &writtenBlock{raw: slices.Clone(raw), lines: lay.lines, names: lowercaseNameSet(BlockEntries(raw))}
 }
 
 // Result says what a Write found and did.

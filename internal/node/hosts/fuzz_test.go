@@ -46,11 +46,11 @@ func FuzzRender(f *testing.F) {
 		if err != nil || repaired != "" || !bytes.Equal(again, out) {
 			t.Fatalf("rendering again is not the same: repaired %q, error %v\n%q\n%q", repaired, err, out, again)
 		}
-		b := Parse(out)
-		if !b.Present || b.Problem != "" {
-			t.Fatalf("block present %v, fault %q in %q", b.Present, b.Problem, out)
+		b := parseSections(out, nil)
+		if b.blocks != 1 {
+			t.Fatalf("%d blocks in %q", b.blocks, out)
 		}
-		inBlock := []byte(strings.Join(b.Lines, "\n"))
+		inBlock := []byte(strings.Join(b.lines, "\n"))
 		for _, e := range entries {
 			for _, name := range e.Names {
 				want := preference(entries, name)

@@ -30,7 +30,7 @@ func (k *Keeper) Overrides() []Override {
 }
 
 func findOverridingLinesAboveBlock(path string, content []byte) (found []Override) {
-	block := Parse(content).Entries
+	block := BlockEntries(content)
 	if len(block) == 0 {
 		return nil
 	}

@@ -28,28 +28,14 @@ func Strip(content []byte) (out []byte, repaired string) {
 	return lay.rewrite(content, nil), lay.describeProblems()
 }
 
-// Block is the content of a hosts file between the guards.
-type Block struct {
-	// Present says that there is at least one well-formed block.
-	Present bool
-	// Lines are the lines between the guards of all blocks, in file order, without line ends.
-	Lines []string
-	// Entries are those of Lines that a resolver understands.
-	Entries []Entry
-	// Problem says what is broken ("" if nothing): more than one block, a guard without its partner.
-	Problem string
-}
-
-// Parse reads the block of a hosts file.
-func Parse(content []byte) Block {
-	lay := parseSections(content, nil)
-	b := Block{Present: lay.blocks > 0, Lines: lay.lines, Problem: lay.describeProblems()}
-	for _, line := range lay.lines {
+// BlockEntries returns the lines between the guards of all well-formed blocks that a resolver understands, in file order.
+func BlockEntries(content []byte) (entries []Entry) {
+	for _, line := range parseSections(content, nil).lines {
 		if e, ok := parseLine(line); ok {
-			b.Entries = append(b.Entries, e)
+			entries = append(entries, e)
 		}
 	}
-	return b
+	return entries
 }
 
 // Lookup resolves name as glibc's "files" source does: it returns the addresses of all lines with the name, in file

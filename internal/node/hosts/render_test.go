@@ -162,41 +162,20 @@ func TestStripTakesTheBlockOutAndNothingElse(t *testing.T) {
 	}
 }
 
-func TestParse(t *testing.T) {
+func TestBlockEntries(t *testing.T) {
 	tests := []struct {
 		name    string
 		content string
-		want    Block
+		want    []Entry
 	}{
-		{"a file without a block", "127.0.0.1 localhost\n", Block{}},
-		{
-			"a block with a comment and a bad line",
-			"a\n" + begin + "10.0.0.2\tapi.x kops.x\r\n# note\nnonsense\n" + end,
-			Block{
-				Present: true,
-				Lines:   []string{"10.0.0.2\tapi.x kops.x", "# note", "nonsense"},
-				Entries: []Entry{entry("10.0.0.2", "api.x", "kops.x")},
-			},
-		},
-		{
-			"two blocks",
-			begin + "10.0.0.2\tapi.x\n" + end + begin + "10.0.0.1\tapi.x\n" + end,
-			Block{
-				Present: true,
-				Lines:   []string{"10.0.0.2\tapi.x", "10.0.0.1\tapi.x"},
-				Entries: apiEntries,
-				Problem: "line 4: another block; only the first one is kept",
-			},
-		},
-		{
-			"a begin without an end",
-			begin + "10.0.0.2\tapi.x\n",
-			Block{Problem: "line 1: removed a begin marker that has no end marker, and 0 managed entries below it"},
-		},
+		{"a file without a block", "127.0.0.1 localhost\n", nil},
+		{"a block with a comment and a bad line", "a\n" + begin + "10.0.0.2\tapi.x kops.x\r\n# note\nnonsense\n" + end, []Entry{entry("10.0.0.2", "api.x", "kops.x")}},
+		{"two blocks", begin + "10.0.0.2\tapi.x\n" + end + begin + "10.0.0.1\tapi.x\n" + end, apiEntries},
+		{"a begin without an end", begin + "10.0.0.2\tapi.x\n", nil},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
-			got := Parse([]byte(tt.content))
+			got := BlockEntries([]byte(tt.content))
 			if diff := cmp.Diff(tt.want, got, cmp.Comparer(func(a, b netip.Addr) bool { return a == b })); diff != "" {
 				t.Errorf("block differs (-want +got):\n%s", diff)
 			}

@@ -102,7 +102,7 @@ func (p Installer) awaitSameBlock(ctx context.Context, preview protokube.Preview
 			return err
 		}
 		now := make(map[string][]netip.Addr)
-		for _, e := range hosts.Parse(content).Entries {
+		for _, e := range hosts.BlockEntries(content) {
 			for _, name := range e.Names {
 				now[name] = append(now[name], e.Addr)
 			}
