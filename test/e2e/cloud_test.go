@@ -22,11 +22,11 @@ import (
 
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 	"github.com/muster-dev/muster/internal/testing/testca"
 	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/machine"
 	"github.com/muster-dev/muster/test/e2e/mirror"
-	"github.com/muster-dev/muster/test/e2e/sandbox"
 	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 

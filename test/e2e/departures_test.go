@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/test/e2e/sandbox"
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 )
 
 // This file has every way in which a scenario's cluster departs from what `kops create cluster` makes, each with its reason. A default

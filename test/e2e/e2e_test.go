@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/testing/fixture"
-	"github.com/muster-dev/muster/test/e2e/sandbox"
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 )
 
 // TestE2E runs the scenarios whose names match $E2E.

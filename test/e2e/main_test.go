@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 	"github.com/muster-dev/muster/test/e2e/machine"
-	"github.com/muster-dev/muster/test/e2e/sandbox"
 	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 

@@ -15,6 +15,7 @@ import (
 
 	"github.com/prometheus/procfs"
 
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 	"github.com/muster-dev/muster/internal/testing/systemdtest"
 )
 
@@ -62,7 +63,7 @@ func (c *cluster) newNode(r role) *node {
 	c.Helper()
 	c.launched++
 	n := &node{cluster: c, role: r, id: fmt.Sprintf("i-%d-%d", c.number, c.launched), addr: fmt.Sprintf("10.%d.0.%d", c.number, c.launched)}
-	n.dir = filepath.Join(sandboxDir, n.id)
+	n.dir = filepath.Join(sandbox.Dir, n.id)
 	n.env = slices.Concat(awsEnv, []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "KUBECONFIG=/var/lib/kops/kubeconfig"})
 	writeFile(c.T, n.dir+"/net", "")
 	for path, content := range n.files() {

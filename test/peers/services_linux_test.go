@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
@@ -53,8 +54,8 @@ func startServices(t *testing.T) *services {
 	roots := x509.NewCertPool()
 	roots.AddCert(s.ca.Cert)
 	s.client = &http.Client{Transport: &http.Transport{TLSClientConfig: &tls.Config{RootCAs: roots}}, Timeout: time.Minute}
-	s.ca.Write(t, sandboxDir, router)
-	writeFile(t, sandboxDir+"/tokens", token+",admin,1,system:masters\n")
+	s.ca.Write(t, sandbox.Dir, router)
+	writeFile(t, sandbox.Dir+"/tokens", token+",admin,1,system:masters\n")
 	etcd := startService(t, "etcd", "--data-dir=etcd --unsafe-no-fsync --log-level=error")
 	apiServer := startService(t, "kube-apiserver", fmt.Sprintf(`--etcd-servers=http://127.0.0.1:2379
 		--bind-address=%s --advertise-address=%[1]s --secure-port=%s --service-cluster-ip-range=100.64.0.0/16
@@ -70,8 +71,8 @@ func startServices(t *testing.T) *services {
 
 func startService(t *testing.T, name, flags string) *process {
 	cmd := exec.Command(binary(name), strings.Fields(flags)...)
-	cmd.Dir, cmd.Env = sandboxDir, []string{}
-	return startProcess(t, cmd, sandboxDir, name)
+	cmd.Dir, cmd.Env = sandbox.Dir, []string{}
+	return startProcess(t, cmd, sandbox.Dir, name)
 }
 
 // request calls the core API group of Kubernetes.

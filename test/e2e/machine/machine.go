@@ -24,7 +24,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/muster-dev/muster/test/e2e/sandbox"
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 )
 
 // Config describes a machine.

@@ -23,8 +23,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 	"github.com/muster-dev/muster/test/e2e/machine"
-	"github.com/muster-dev/muster/test/e2e/sandbox"
 )
 
 // The router's addresses. AWS reserves them in kOps's default network, 172.20.0.0/16.
