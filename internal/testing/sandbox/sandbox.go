@@ -60,7 +60,7 @@ func Run(cmd *exec.Cmd) (err error) {
 	if self, _ := os.Executable(); strings.HasPrefix(self, Dir+"/") {
 		return fmt.Errorf("the sandbox mounts a tmpfs on %s, which would hide %s; move the clone out of %[1]s", Dir, self)
 	}
-	root, err := cgroupRoot()
+	root, err := CgroupRoot()
 	if err != nil {
 		return err
 	}
@@ -129,7 +129,8 @@ func Setup(files map[string]string) error {
 	return nil
 }
 
-func cgroupRoot() (string, error) {
+// CgroupRoot returns where the cgroup v2 hierarchy is mounted.
+func CgroupRoot() (string, error) {
 	for _, root := range []string{"/sys/fs/cgroup/unified", "/sys/fs/cgroup"} {
 		if _, err := os.Stat(filepath.Join(root, "cgroup.controllers")); err == nil {
 			return root, nil

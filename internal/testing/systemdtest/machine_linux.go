@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/internal/testing/sandbox"
 )
 
 //go:embed boot.sh
@@ -41,29 +42,19 @@ func New(t *testing.T) *Machine {
 		}
 	}
 	m := &Machine{dir: t.TempDir()}
-	for _, hierarchy := range []string{"/sys/fs/cgroup/unified", "/sys/fs/cgroup"} {
-		if _, err := os.Stat(filepath.Join(hierarchy, "cgroup.controllers")); err == nil {
-			m.cgroup = filepath.Join(hierarchy, "muster-test-"+rand.Text())
-			break
-		}
+	root, err := sandbox.CgroupRoot()
+	if err != nil {
+		fixture.Missing(t, "systemd: %v", err)
 	}
-	if m.cgroup == "" {
-		fixture.Missing(t, "no cgroup v2 for a systemd")
-	}
+	m.cgroup = filepath.Join(root, "muster-test-"+rand.Text())
 	if err := os.Mkdir(m.cgroup, 0o755); err != nil {
 		fixture.Missing(t, "%v", err)
 	}
 	t.Cleanup(func() {
 		m.Halt()
-		// Its services' groups, the deepest first, once the last process has gone.
-		for range 600 {
-			_ = exec.Command("find", m.cgroup, "-depth", "-type", "d", "-exec", "rmdir", "{}", ";").Run()
-			if _, err := os.Stat(m.cgroup); errors.Is(err, os.ErrNotExist) {
-				return
-			}
-			time.Sleep(100 * time.Millisecond)
+		if err := sandbox.RemoveCgroup(m.cgroup); err != nil {
+			t.Error(err)
 		}
-		t.Errorf("%s stays", m.cgroup)
 	})
 	return m
 }
