@@ -143,6 +143,12 @@ func (n *Node) ownAddr() netip.AddrPort {
 	return n.members[n.cfg.NodeName].addr
 }
 
+func (n *Node) isSynced() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.shared.synced
+}
+
 // applyOutcome wakes the waiters, and requests the relay or broadcast, that a state change needs. The caller holds mu.
 func (n *Node) applyOutcome(out outcome) {
 	if out.changed {

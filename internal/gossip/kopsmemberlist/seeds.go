@@ -14,7 +14,7 @@ import (
 
 const (
 	rejoinInterval     = 10 * time.Second
-	minRejoinInterval  = time.Second // while there is no other member; doubled each time
+	minRejoinInterval  = time.Second // until there is another member and its state; doubled each time
 	seedsInterval      = time.Hour
 	seedsRetryInterval = time.Minute
 	seedsTimeout       = 10 * time.Second
@@ -37,7 +37,13 @@ func (s *joiner) joinLoop(ctx context.Context, ml *hashicorp.Memberlist) {
 	wait := minRejoinInterval
 	for {
 		s.joinMissing(ctx, ml)
-		if len(s.node.otherMembers()) > 0 {
+		others := s.node.otherMembers()
+		if len(others) > 0 && !s.node.isSynced() && ctx.Err() == nil {
+			// They are known from gossip alone, as after joining a seed that was still starting. Upstream would take
+			// pushPullInterval or longer to exchange states.
+			s.join(ml, others[rand.N(len(others))].addr)
+		}
+		if len(others) > 0 && s.node.isSynced() {
 			wait = rejoinInterval
 		}
 		select {

@@ -2,10 +2,13 @@ package kopsmemberlist
 
 import (
 	"context"
+	"net"
 	"net/netip"
 	"sync/atomic"
 	"testing"
 	"time"
+
+	hashicorp "github.com/hashicorp/memberlist"
 )
 
 func TestANewMemberFindsTheOthersAmongManyDeadSeeds(t *testing.T) {
@@ -71,5 +74,23 @@ func TestReseedJoinsNewSeedsAtOnce(t *testing.T) {
 		seed.Store(4)
 		w.Reseed()
 		lab.until(time.Second, "it reaches the new seed", func() bool { return w.Reaches(isControlPlane) })
+	})
+}
+
+// slowStart prolongs the moment in which upstream already answers joins, but does not list its own member yet.
+type slowStart struct{ hashicorp.Transport }
+
+func (s slowStart) FinalAdvertiseAddr(ip string, port int) (net.IP, int, error) {
+	time.Sleep(time.Second) // once before it listens, and once after
+	return s.Transport.FinalAdvertiseAddr(ip, port)
+}
+
+func TestAMemberThatJoinsAStartingSeedGetsItsState(t *testing.T) {
+	inLab(t, func(t *testing.T, lab *lab) {
+		seed := lab.config(0)
+		seed.Transport = slowStart{seed.Transport}
+		lab.start(seed)
+		time.Sleep(1500 * time.Millisecond)
+		lab.until(2*time.Second, "it has the seed's state", lab.start(lab.config(1)).isSynced)
 	})
 }
