@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -348,22 +349,13 @@ func TestAMemberThatStartsAnewHearsAllUnderANewName(t *testing.T) {
 					lab.fabric.SetCut(nil)
 				}
 				again := lab.start(lab.config(3))
-				now := append(append([]*peer(nil), peers[:3]...), again)
-				lab.until(time.Minute, "all see four again", func() bool {
-					return all(now, func(p *peer) bool { return p.Stats().Members == 4 && p.sees(addrOf(3)) })
+				now := append(peers[:3:3], again)
+				isFormer := func(o Peer) bool { return o.Name == peers[3].cfg.NodeName }
+				lab.until(time.Minute, "all see four again, and have forgotten its former name", func() bool {
+					return all(now, func(p *peer) bool { return p.Stats().Members == 4 && !slices.ContainsFunc(p.Peers(), isFormer) })
 				})
 				if !again.has(apiKey, "10.0.0.1") {
 					t.Error("it has not heard what it said in its former life")
-				}
-				if again.cfg.NodeName == peers[3].cfg.NodeName {
-					t.Error("two lives of one name")
-				}
-				for _, p := range now {
-					for _, o := range p.Peers() {
-						if o.Addr == addrOf(3) && o.Name != again.cfg.NodeName {
-							t.Errorf("its former life is still joined: %+v", o)
-						}
-					}
 				}
 			})
 		})

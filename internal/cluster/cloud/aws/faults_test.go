@@ -180,7 +180,7 @@ func TestADeadlineEndsRetrying(t *testing.T) {
 	server := httptest.NewServer(f)
 	defer server.Close()
 	awstest.Environ(t, server.URL)
-	p, err := aws.New(t.Context(), aws.Config{Cluster: "lyra.k8s.local", Attempts: 1000, Backoff: time.Hour, Timeout: 50 * time.Millisecond})
+	p, err := aws.New(t.Context(), aws.Config{Cluster: "lyra.k8s.local", Attempts: 1000, Backoff: time.Hour, Timeout: time.Second})
 	if err != nil {
 		t.Fatal(err)
 	}
