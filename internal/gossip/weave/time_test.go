@@ -221,11 +221,11 @@ func TestSeedsAreAskedForAgain(t *testing.T) {
 		name string
 		err  error
 		peer bool // there is one to connect with
-		want []time.Duration
+		want time.Duration
 	}{
-		{"after an hour if all is well", nil, true, []time.Duration{0, time.Minute, time.Minute + time.Hour}},
-		{"after a minute as long as we are alone", nil, false, []time.Duration{0, time.Minute, 2 * time.Minute}},
-		{"after a minute if it fails", errors.New("throttled"), true, []time.Duration{0, time.Minute, 2 * time.Minute}},
+		{"after an hour if all is well", nil, true, time.Hour},
+		{"after a minute as long as we are alone", nil, false, time.Minute},
+		{"after a minute if it fails", errors.New("throttled"), true, time.Minute},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			inFakeTime(t, Config{NodeName: "a", Listen: pipeAddr(1)}, func(t *testing.T, _ *Node, network *pipeNet) {
@@ -240,10 +240,9 @@ func TestSeedsAreAskedForAgain(t *testing.T) {
 					}
 					return []netip.AddrPort{pipeAddr(9)}, tc.err
 				}})
-				for i, want := range tc.want {
-					if got := <-asked; got != want {
-						t.Errorf("asked for the time number %d after %v, want %v", i, got, want)
-					}
+				// The first interval depends on whether the connection is made before the node counts its connections.
+				if first, second, third := <-asked, <-asked, <-asked; first != 0 || second > tc.want || third-second != tc.want {
+					t.Errorf("asked after %v, %v and %v; want at once, and then every %v", first, second, third, tc.want)
 				}
 			})
 		})
