@@ -20,6 +20,8 @@ import (
 const (
 	workerRecovery       = 3 * time.Minute
 	controlPlaneRecovery = 6 * time.Minute
+	// With gossip, a Cilium agent dials a terminated control-plane node until its liveness probe has failed ten times, 30 s apart.
+	ciliumRestart = 5 * time.Minute
 )
 
 const autoScalingGroupTag = "aws:autoscaling:groupName"
@@ -154,7 +156,11 @@ func (c *cluster) replaceControlPlaneNode(lost ...*vpc.Instance) error {
 	if err != nil {
 		return err
 	}
-	if err := c.awaitWorking(controlPlaneRecovery, successor); err != nil {
+	within := controlPlaneRecovery
+	if !c.fakeCilium {
+		within += ciliumRestart // until then, no worker has a route to the successor
+	}
+	if err := c.awaitWorking(within, successor); err != nil {
 		return err
 	}
 	others := slices.DeleteFunc(c.running(""), func(i *vpc.Instance) bool { return slices.Contains(lost, i) })
@@ -192,6 +198,22 @@ func (c *cluster) awaitWorking(within time.Duration, instances ...*vpc.Instance)
 			}
 		}
 		return nil
+	})
+}
+
+// awaitSteady waits until no request to the workload fails. A node can reach one of its pods long before the others.
+func (c *cluster) awaitSteady() {
+	c.await("a minute without a failed request", ciliumRestart, func() (err error) {
+		from := time.Now()
+		time.Sleep(time.Minute) // twice the timeout of a probe's connection
+		for _, i := range c.running("") {
+			c.timeline.with(i, func(h *nodeHistory) {
+				if failed := summarize(h.samples[webTarget], from, time.Now()).failed; len(failed) > 0 {
+					err = fmt.Errorf("%s of %s: %s", i.ID, i.Group, failed[0].failure)
+				}
+			})
+		}
+		return err
 	})
 }
 

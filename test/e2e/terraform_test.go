@@ -79,6 +79,7 @@ func rollBackDrivingTerraform(c *cluster) {
 	c.wantUndisturbed(c.measure("rollback", c.rollBack), 0, canaries)
 	c.wantTerraformPlan("after the rollback", afterRollback)
 	c.wantRolledBack()
+	c.awaitSteady()
 
 	c.generateTerraform(kops135)
 	c.wantTerraformPlan("after kOps 1.35 has generated its files again", afterRollback)
