@@ -40,12 +40,7 @@ func killAndRollBack(t *testing.T, stride int) {
 func killAtAndRollBack(t *testing.T, at int) (back int) {
 	s, p := fakeSetup(t, nil, "")
 	before := s.remains(p)
-	f := s.plan(cluster.None)
-	s.release(f)
-	fuse := &killtest.Fuse{At: at}
-	if _, progress, err := s.migrate(f, fuse); fuse.Dead() == nil {
-		t.Fatalf("not killed at %d: %v\n%s", at, err, progress)
-	}
+	f := s.killAt(at)
 	if _, err := lock.Break(t.Context(), s.store, runstate.LockKey(s.name)); err != nil {
 		t.Fatal(err)
 	}

@@ -233,20 +233,24 @@ func (u unkilled) compare(t *testing.T, s *setup, p kopstest.FakeAWS, what strin
 	}
 }
 
+// killAt starts a migration, kills it at a point, and returns its plan. The migration may finish first: the number of points varies,
+// because a new control-plane node is deregistered only if the roll sees it before its API server is ready.
+func (s *setup) killAt(at int) plan.File {
+	f, fuse := s.plan(cluster.None), &killtest.Fuse{At: at}
+	s.release(f)
+	if result, output, err := s.migrate(f, fuse); fuse.Dead() == nil && (err != nil || result.Ended != runstate.EndedDone) {
+		s.t.Fatalf("before point %d it ended %+v, %v\n%s", at, result, err, output)
+	}
+	return f
+}
+
 // killAndResume kills a whole migration at each stride-th point, each in a run of its own. It must end like one that is not killed.
 func killAndResume(t *testing.T, stride int) {
 	want := undisturbed(t)
 	for at := 1; at <= want.points; at += stride {
 		synctest.Test(t, func(t *testing.T) {
 			s, p := fakeSetup(t, nil, "")
-			f := s.plan(cluster.None)
-			s.release(f)
-			fuse := &killtest.Fuse{At: at}
-			if _, output, err := s.migrate(f, fuse); fuse.Dead() == nil {
-				t.Fatalf("not killed at %d, after %d points: %v\n%s", at, fuse.Passed(), err, output)
-			}
-			progress := s.resume(f)
-			want.compare(t, s, p, fmt.Sprint("killed at ", at), progress)
+			want.compare(t, s, p, fmt.Sprint("killed at ", at), s.resume(s.killAt(at)))
 		})
 	}
 	t.Logf("%d points, before and after every write to the state store, every change of the cloud and of the cluster, and every kops; killed at each %dth", want.points, stride)
