@@ -234,7 +234,7 @@ func (u unkilled) compare(t *testing.T, s *setup, p kopstest.FakeAWS, what strin
 }
 
 // killAt starts a migration, kills it at a point, and returns its plan. The migration may finish first: the number of points varies,
-// because a new control-plane node is deregistered only if the roll sees it before its API server is ready.
+// because a Node is tainted and cordoned concurrently, and a patch that conflicts is retried.
 func (s *setup) killAt(at int) plan.File {
 	f, fuse := s.plan(cluster.None), &killtest.Fuse{At: at}
 	s.release(f)
