@@ -238,8 +238,8 @@ func (u unkilled) compare(t *testing.T, s *setup, p kopstest.FakeAWS, what strin
 func (s *setup) killAt(at int) plan.File {
 	f, fuse := s.plan(cluster.None), &killtest.Fuse{At: at}
 	s.release(f)
-	if result, output, err := s.migrate(f, fuse); fuse.Dead() == nil && (err != nil || result.Ended != runstate.EndedDone) {
-		s.t.Fatalf("before point %d it ended %+v, %v\n%s", at, result, err, output)
+	if result, output, err := s.migrate(f, fuse); fuse.Dead() == nil && (fuse.Passed() >= at || err != nil || result.Ended != runstate.EndedDone) {
+		s.t.Fatalf("not killed at %d; after %d points it ended %+v, %v\n%s", at, fuse.Passed(), result, err, output)
 	}
 	return f
 }
