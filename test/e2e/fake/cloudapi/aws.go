@@ -78,6 +78,12 @@ func (a *AWS) ReadObject(ctx context.Context, path string) ([]byte, error) {
 	return a.call(ctx, "s3", http.MethodGet, path, "")
 }
 
+// WriteObject writes JSON to BUCKET/KEY.
+func (a *AWS) WriteObject(ctx context.Context, path, text string) error {
+	_, err := a.call(ctx, "s3", http.MethodPut, path, text)
+	return err
+}
+
 func (a *AWS) ec2(ctx context.Context, action string, form url.Values, answer any) error {
 	form.Set("Action", action)
 	form.Set("Version", "2016-11-15")
@@ -88,10 +94,14 @@ func (a *AWS) ec2(ctx context.Context, action string, form url.Values, answer an
 	return xml.Unmarshal(data, answer)
 }
 
-func (a *AWS) call(ctx context.Context, service, method, path, form string) ([]byte, error) {
+func (a *AWS) call(ctx context.Context, service, method, path, body string) ([]byte, error) {
+	contentType := "application/x-www-form-urlencoded"
+	if method == http.MethodPut {
+		contentType = "application/json"
+	}
 	data, _, err := Request{
 		Method: method, URL: fmt.Sprintf("https://%s.%s.amazonaws.com/%s", service, a.identity.Region, path),
-		Header: http.Header{"Content-Type": {"application/x-www-form-urlencoded"}}, Body: form,
+		Header: http.Header{"Content-Type": {contentType}}, Body: body,
 		sign: func(r *http.Request) error {
 			credentials, err := a.credentials.Retrieve(r.Context())
 			if err != nil {

@@ -74,6 +74,12 @@ func (Hetzner) ReadObject(ctx context.Context, path string) ([]byte, error) {
 	return data, err
 }
 
+// WriteObject writes BUCKET/KEY there.
+func (Hetzner) WriteObject(ctx context.Context, path, text string) error {
+	_, _, err := Request{Method: http.MethodPut, URL: os.Getenv("S3_ENDPOINT") + "/" + path, Body: text}.Send(ctx)
+	return err
+}
+
 func (Hetzner) request(method, path string, body any) Request {
 	return Request{Method: method, URL: "https://api.hetzner.cloud/v1/" + path, Header: http.Header{"Authorization": {"Bearer " + os.Getenv("HCLOUD_TOKEN")}}, Body: body}
 }

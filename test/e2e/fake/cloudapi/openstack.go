@@ -116,6 +116,12 @@ func (o *OpenStack) ReadObject(ctx context.Context, path string) ([]byte, error)
 	return data, err
 }
 
+// WriteObject writes CONTAINER/KEY.
+func (o *OpenStack) WriteObject(ctx context.Context, path, text string) error {
+	_, _, err := o.request(http.MethodPut, "object-store", path, text).Send(ctx)
+	return err
+}
+
 func (o *OpenStack) request(method, service, path string, body any) Request {
 	return Request{Method: method, URL: o.endpoints[service] + path, Header: http.Header{"X-Auth-Token": {o.token}}, Body: body}
 }

@@ -22,6 +22,7 @@ type provider interface {
 	Volumes(ctx context.Context) ([]cloudapi.Volume, error)
 	Attach(ctx context.Context, volume, server string) error
 	ReadObject(ctx context.Context, path string) ([]byte, error)
+	WriteObject(ctx context.Context, path, text string) error
 }
 
 // cloud finds the volumes and the servers of one etcd cluster.
@@ -151,8 +152,7 @@ func (c *cloud) memberAddresses(ctx context.Context) (map[string]string, error) 
 
 // wantedVersion returns the version of etcd that kOps has written into the backup store (pkg/commands/vfs.go:34).
 func (c *cloud) wantedVersion(ctx context.Context) (string, error) {
-	_, store, _ := strings.Cut(c.flags["backup-store"], "://")
-	data, err := c.ReadObject(ctx, store+"/control/etcd-cluster-spec")
+	data, err := c.ReadObject(ctx, c.controlFile(specFile))
 	if err != nil {
 		return "", err
 	}

@@ -15,7 +15,7 @@ import (
 	"github.com/muster-dev/muster/test/e2e/fake/cloudapi"
 )
 
-// A leader changes the members' versions, while its own member has the lowest name of those that answer (pkg/controller/controller.go:210).
+// A leader acts on the backup store's control files, while its own member has the lowest name of those that answer (pkg/controller/controller.go:210).
 type leader struct {
 	flags
 	cloud *cloud
@@ -25,7 +25,7 @@ type leader struct {
 	followers map[string]status // that answered when wanted was read
 }
 
-// reconcile restarts at most one member.
+// reconcile creates a new cluster if the marker is missing. Otherwise it restarts at most one member.
 func (l *leader) reconcile(ctx context.Context, members []string) error {
 	statuses := map[string]status{}
 	for _, member := range members {
@@ -37,6 +37,9 @@ func (l *leader) reconcile(ctx context.Context, members []string) error {
 	answering := slices.Sorted(maps.Keys(statuses))
 	if len(answering) == 0 || answering[0] != l.self {
 		return nil
+	}
+	if err := l.cloud.createClusterIfUnmarked(ctx, func() error { return l.discardData(ctx, answering) }); err != nil {
+		return err
 	}
 	// The spec is read only by a new leader (cmd/etcd-manager/main.go:265). A new leader is elected when a member answers that has not
 	// acknowledged it (pkg/controller/controller.go:284).
@@ -54,6 +57,15 @@ func (l *leader) reconcile(ctx context.Context, members []string) error {
 	log.Printf("changing member %s from %s to %s", member, statuses[member].Version, l.wanted)
 	_, err := ask(ctx, http.MethodPost, l.address(member)+"?version="+l.wanted)
 	return err
+}
+
+func (l *leader) discardData(ctx context.Context, members []string) error {
+	for _, member := range members {
+		if _, err := ask(ctx, http.MethodDelete, l.address(member)); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // nextToRestart returns any member with another version than the wanted one, provided that all are healthy; otherwise ""

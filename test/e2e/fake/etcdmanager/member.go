@@ -32,7 +32,8 @@ type member struct {
 // stateFile records the member's version (pkg/etcd/etcdserver.go:59). The real one has more in it.
 func (m *member) stateFile() string { return filepath.Join(m.volume.dir(), "state") }
 
-// initialize reads the version from the volume. A new volume gets that of the spec.
+// initialize reads the version from the volume. A new volume gets that of the spec. Its member starts without being told to by a
+// leader, so it writes the marker itself.
 func (m *member) initialize(ctx context.Context, c *cloud) error {
 	if err := issueServerCertificate(serverCertificate); err != nil {
 		return err
@@ -42,6 +43,9 @@ func (m *member) initialize(ctx context.Context, c *cloud) error {
 		return err
 	}
 	if m.version, err = c.wantedVersion(ctx); err != nil {
+		return err
+	}
+	if err := c.markCreated(ctx); err != nil {
 		return err
 	}
 	return os.WriteFile(m.stateFile(), []byte(m.version), 0o644)
@@ -69,15 +73,27 @@ func (m *member) setVersion(version string) error {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.process != nil {
-		_ = m.process.Kill() // or it has exited
-		<-m.exited
-	}
+	m.kill()
 	m.version = version
 	if err := os.WriteFile(m.stateFile(), []byte(version), 0o644); err != nil {
 		return err
 	}
 	return m.start()
+}
+
+// discard kills etcd, and discards its data. The next cycle starts it empty.
+func (m *member) discard() error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.kill()
+	return moveToTrashcan(m.volume.dir())
+}
+
+func (m *member) kill() {
+	if m.process != nil {
+		_ = m.process.Kill() // or it has exited
+		<-m.exited
+	}
 }
 
 // findEtcd looks where kOps's init containers copy a version, and where it mounts its image (pkg/etcd/etcdprocess.go:131).
@@ -134,16 +150,25 @@ type status struct {
 	Healthy bool
 }
 
-// ServeHTTP answers a GET with the member's [status], and changes its version on a POST.
+// ServeHTTP answers a GET with the member's [status]. A POST changes its version, and a DELETE discards its data.
 func (m *member) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	if r.Method == http.MethodPost {
-		if err := m.setVersion(r.FormValue("version")); err != nil {
-			http.Error(w, err.Error(), http.StatusConflict)
-		}
-		return
+	var err error
+	switch r.Method {
+	case http.MethodPost:
+		err = m.setVersion(r.FormValue("version"))
+	case http.MethodDelete:
+		err = m.discard()
+	default:
+		json.NewEncoder(w).Encode(m.status(r.Context()))
 	}
-	_, err := ask(r.Context(), http.MethodGet, m.healthURL()+"/health")
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusConflict)
+	}
+}
+
+func (m *member) status(ctx context.Context) status {
+	_, err := ask(ctx, http.MethodGet, m.healthURL()+"/health")
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	json.NewEncoder(w).Encode(status{Version: m.version, Healthy: err == nil})
+	return status{Version: m.version, Healthy: err == nil}
 }
