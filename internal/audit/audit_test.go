@@ -184,6 +184,8 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU713": {both(gossiping, func(in *Input) { nodes(in).Suspended = []string{"Launch"} }), gossiping},
 		"MU714": {withRun(RunInspection{Health: &Health{Failures: []string{"node a is not Ready"}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU715": {withRun(RunInspection{Health: &Health{Cordoned: []string{workers}}}), withRun(RunInspection{Health: &Health{}})},
+		"MU716": {withRun(RunInspection{EtcdControl: []EtcdControl{{Etcd: "main"}}}), withRun(RunInspection{EtcdControl: []EtcdControl{{Etcd: "main", HasMarker: true}}})},
+		"MU717": {withVolumes(t, liveVolume, spareVolume), withVolumes(t, liveVolume)},
 		"MU605": {func(in *Input) { in.Spec.DNSControllerGossip = &cluster.GossipConfig{} }, none},
 		"MU606": {func(in *Input) { in.Spec.Terraform = true }, none},
 		"MU720": {both(gossiping, legacyKarpenterGroup), gossiping},

@@ -17,6 +17,11 @@ type RunInspection struct {
 	Capacity *Capacity
 	Health   *Health
 	Budgets  []Budget
+
+	EtcdControl []EtcdControl
+	// EtcdElsewhere names the etcd clusters whose backup store Muster cannot open.
+	EtcdElsewhere []string
+	EtcdVolumes   []cloud.EtcdVolume
 }
 
 // Health is what the cluster's API shows of its nodes and critical pods.
@@ -33,7 +38,8 @@ func checkRunPreconditions(in Input, r *Report) {
 		return
 	}
 	for _, check := range []func(Input, *Report){
-		checkEtcdBackups, checkDisruptionBudgets, checkFreeSubnetAddresses, checkSuspendedProcesses, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
+		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkFreeSubnetAddresses, checkSuspendedProcesses,
+		checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
 	} {
 		check(in, r)
 	}
@@ -64,7 +70,7 @@ func (r *Report) warn(topic, text string) {
 // reportSkippedRunChecks lists the checks that need more than a manifest. A failed read is reported as a gap instead.
 func reportSkippedRunChecks(in Input, r *Report) {
 	if in.Store == nil {
-		r.addNotChecked("etcd backups, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run %s", in.Shell().Muster("audit cluster"))
+		r.addNotChecked("etcd's backups and volumes, free IP addresses, PodDisruptionBudgets and cluster validation: a manifest does not show them; run %s", in.Shell().Muster("audit cluster"))
 	}
 }
 

@@ -273,6 +273,12 @@ var rules = []Rule{
 		"a migration runs a pod on one schedulable node of each worker instance group to verify that it can reach the API",
 		"https://kubernetes.io/docs/concepts/architecture/nodes/#manual-node-administration",
 		"uncordon one of its nodes with kubectl uncordon, or scale the group to zero"},
+	{etcdWouldBeReplaced, Critical, migrationStages, Unresolved, "etcd-manager would replace etcd's data",
+		"etcd-manager discards the data if its marker is missing after an update, or if a new leader finds a queued restore", kopsRepo + "issues/16416",
+		"write the marker before any update, or cancel the restore"},
+	{etcdVolumeUncertain, High, []Stage{ToNone}, Unresolved, "a new control-plane node could attach the wrong etcd volume",
+		"etcd-manager attaches the first free volume with the right tags, so a copy takes the cluster back to the time when it was made", kopsRepo + "issues/8069",
+		"leave the tags of each member on exactly one volume"},
 
 	{"MU720", High, migrationStages, Unresolved, "a Karpenter group cannot be migrated as it is",
 		"Karpenter launches nodes from a copy of kOps's nodeup script; unless Muster can replace that copy, new nodes do not join after the update", kopsDocs + "operations/karpenter/",

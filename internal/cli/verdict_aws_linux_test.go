@@ -124,6 +124,12 @@ func (d *sampleDesk) blockDrain() {
 	}, 0)
 }
 
+func (d *sampleDesk) expireEtcdMarker() {
+	d.must(d.store.Delete(d.t.Context(), d.name+"/backups/etcd/main/control/etcd-cluster-created", store.Any))
+}
+
+func (d *sampleDesk) copyEtcdVolume() { awstest.CopyEtcdVolume(d.t, "a.etcd-main."+d.name) }
+
 func (d *sampleDesk) useOldImage() {
 	d.edit(store.Paths(d.name).Group(d.workers().Name), `image: .*`, "image: 099720109477/ubuntu/images/hvm-ssd/ubuntu-focal-20.04-amd64-server-20240411")
 }
@@ -208,6 +214,8 @@ func TestAWSAuditPlanFleetAndWebGiveOneVerdict(t *testing.T) {
 		{"no balancer", "gossip-1.35-no-lb", nil, cli.ExitFindings, cli.ExitRefused, inventory.Blocked, "--create-balancer"},
 		{"no endpoints", "hybrid-1.36-empty-endpoints", nil, cli.ExitFindings, cli.ExitOK, inventory.Blocked, "Not ready to migrate: 1 blocker."},
 		{"budget", "gossip-1.35", (*sampleDesk).blockDrain, cli.ExitFindings, cli.ExitRefused, inventory.Blocked, "MU710"},
+		{"expired marker", "gossip-1.35", (*sampleDesk).expireEtcdMarker, cli.ExitFindings, cli.ExitRefused, inventory.Blocked, "MU716"},
+		{"spare volume", "gossip-1.35", (*sampleDesk).copyEtcdVolume, cli.ExitFindings, cli.ExitRefused, inventory.Blocked, "MU717"},
 		{"no kubeconfig", "gossip-1.35", func(d *sampleDesk) { d.t.Setenv("KUBECONFIG", os.DevNull) }, cli.ExitFailed, cli.ExitOK, inventory.ReadyToMigrate, "the kubeconfig has no context"},
 		{"None is only set", "gossip-1.35", func(d *sampleDesk) { d.edit(store.Paths(d.name).Config(), `(dns:\s+type:) Private`, "$1 None") },
 			cli.ExitOK, cli.ExitOK, inventory.ReadyToMigrate, "None is set but not applied. Do not run kops update."},

@@ -26,3 +26,25 @@ func (s Spec) EtcdOutsideReadiness() (clusters []EtcdCluster) {
 	}
 	return clusters
 }
+
+// EtcdVolumeTagPrefix and the name of an etcd cluster are the key of a tag on its volumes on AWS. The value is MEMBER/ALL-MEMBERS
+// (v1.36.2:pkg/model/master_volumes.go:170).
+const EtcdVolumeTagPrefix = "k8s.io/etcd/"
+
+// EtcdMember is a member of an etcd cluster. Each has one volume.
+type EtcdMember struct{ Etcd, Name string }
+
+// VolumeName returns the name by which kOps finds the member's volume on AWS (v1.36.2:pkg/model/master_volumes.go:68).
+func (m EtcdMember) VolumeName(cluster string) string {
+	return m.Name + ".etcd-" + m.Etcd + "." + cluster
+}
+
+// EtcdMembers returns the members of all etcd clusters.
+func (s Spec) EtcdMembers() (all []EtcdMember) {
+	for _, etcd := range s.Cluster.At("etcdClusters").Items() {
+		for _, m := range etcd.At("etcdMembers").Items() {
+			all = append(all, EtcdMember{Etcd: etcd.At("name").Text(), Name: m.At("name").Text()})
+		}
+	}
+	return all
+}

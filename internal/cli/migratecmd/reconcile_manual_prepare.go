@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
@@ -38,7 +39,8 @@ func (r liveCluster) prepareManualStep(hasAPI bool) func(context.Context, plan.P
 	}
 }
 
-// guardEtcd pins the version of etcd before an update, and returns an error if a step would lead to nodes that cannot start etcd.
+// guardEtcd pins the version of etcd before an update, and returns an error if a step would lose etcd's data, or lead to nodes that
+// cannot start etcd.
 func (r liveCluster) guardEtcd(ctx context.Context, etcd etcdguard.Guard, s plan.Planned, logf func(string)) (err error) {
 	replaces, problem := s.ID.Replaces() == cluster.RoleControlPlane, ""
 	if s.ID.Updates() != "" || replaces && !s.Reverts {
@@ -53,6 +55,9 @@ func (r liveCluster) guardEtcd(ctx context.Context, etcd etcdguard.Guard, s plan
 	switch {
 	case replaces:
 		problem, err = etcd.SuccessorProblem(ctx, lists.Map(r.spec.GroupsOf(cluster.RoleControlPlane), func(g cluster.Group) string { return g.Name }))
+		if problem == "" && err == nil {
+			problem, err = r.etcdDataProblem(ctx)
+		}
 	case s.ID.Restores() != "":
 		version := r.previousKopsVersion
 		if k, err := kopsbin.FindForRollback(ctx, r.flags.kopsBefore, r.state, r.problem, r.spec, version); err == nil { // the flag is optional here
@@ -64,4 +69,16 @@ func (r liveCluster) guardEtcd(ctx context.Context, etcd etcdguard.Guard, s plan
 		return errors.New(problem)
 	}
 	return err
+}
+
+// etcdDataProblem says why a new control-plane node could get other data for etcd. The operator may be replacing one already.
+func (r liveCluster) etcdDataProblem(ctx context.Context) (string, error) {
+	seen, err := observe.ReadStore(ctx, r.store, r.spec.Name)
+	if err == nil {
+		err = seen.Observe(ctx, r.provider)
+	}
+	if err != nil {
+		return "", err
+	}
+	return etcdguard.DataProblem(ctx, seen, false)
 }

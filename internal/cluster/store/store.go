@@ -64,6 +64,12 @@ type Store interface {
 	Names(ctx context.Context, prefix string) ([]string, error)
 }
 
+// BucketOpener is a [Store] that can open other buckets of its own service, with its own credentials.
+type BucketOpener interface {
+	// OpenBucket returns the store with a base URL. It returns [ErrUnsupported] for a URL of another service.
+	OpenBucket(ctx context.Context, url string) (Store, error)
+}
+
 // The kinds of error that callers tell apart. Drivers wrap them.
 var (
 	ErrNotFound  = errors.New("not found")

@@ -31,6 +31,8 @@ var inspectors = []func(c *Cluster, ctx context.Context, from Sources){
 	(*Cluster).inspectLaunches,
 	(*Cluster).inspectOperatingSystems,
 	(*Cluster).inspectEtcdBackups,
+	(*Cluster).inspectEtcdControl,
+	(*Cluster).inspectEtcdVolumes,
 	(*Cluster).inspectSubnets,
 	(*Cluster).noteUnreadableWorkloads,
 }

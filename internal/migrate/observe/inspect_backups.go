@@ -3,7 +3,9 @@ package observe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -37,15 +39,15 @@ func (c *Cluster) inspectEtcdBackups(ctx context.Context, from Sources) {
 // is going to have, whose etcd-manager must be able to restore the backups too.
 func (c *Cluster) Backups(ctx context.Context, st store.Store, laterKops ...string) (backups []audit.Backup, gaps []cloud.Gap) {
 	kopsVersions := append(c.controlPlaneKopsVersions(), laterKops...)
-	for _, etcd := range c.Features.Spec.Cluster.At("etcdClusters").Items() {
+	for _, etcd := range c.etcdClusters() {
 		b := audit.Backup{Etcd: etcd.At("name").Text(), Interval: defaultBackupInterval, Obstacles: c.Features.Spec.RestoreObstacles(etcd, kopsVersions)}
 		if interval, err := time.ParseDuration(etcd.At("manager", "backupInterval").Text()); err == nil {
 			b.Interval = interval
 		}
 		var latest time.Time
-		prefix, err := c.backupPrefix(st, etcd)
+		backupStore, prefix, err := c.openBackupStore(ctx, st, etcd)
 		if err == nil {
-			latest, err = latestBackup(ctx, st, prefix)
+			latest, err = latestBackup(ctx, backupStore, prefix)
 		}
 		if err != nil {
 			gaps = append(gaps, cloud.Gap{What: audit.GapBackups, Subject: b.Etcd, Why: err.Error()})
@@ -54,7 +56,7 @@ func (c *Cluster) Backups(ctx context.Context, st store.Store, laterKops ...stri
 			}
 			continue
 		}
-		if b.Store, b.Found = store.Where(st, prefix), !latest.IsZero(); b.Found {
+		if b.Store, b.Found = store.Where(backupStore, prefix), !latest.IsZero(); b.Found {
 			b.Age = time.Since(latest)
 		}
 		backups = append(backups, b)
@@ -77,21 +79,32 @@ func (c *Cluster) controlPlaneKopsVersions() (versions []string) {
 	return append(versions, c.Version)
 }
 
-// backupPrefix returns the key of an etcd cluster's backupStore (v1.36.2:pkg/model/components/etcdmanager/options.go:62).
-func (c *Cluster) backupPrefix(st store.Store, etcd kops.Field) (string, error) {
-	root := store.Where(st, "")
+// unreachableError reports a backup store that Muster cannot open with any credentials.
+type unreachableError struct{ why string }
+
+func (e *unreachableError) Error() string { return e.why }
+
+// openBackupStore returns the store that has an etcd cluster's backupStore, and its key there
+// (v1.36.2:pkg/model/components/etcdmanager/options.go:62).
+func (c *Cluster) openBackupStore(ctx context.Context, state store.Store, etcd kops.Field) (_ store.Store, prefix string, _ error) {
+	root := store.Where(state, "")
 	base := strings.TrimRight(cmp.Or(c.Features.Spec.Cluster.At("configBase").Text(), root+c.Spec.Name), "/")
 	url := strings.TrimRight(etcd.At("backups", "backupStore").Text(), "/")
 	if url == "" && strings.HasPrefix(root, "file://") && !strings.HasPrefix(base, "file://") {
-		return "", fmt.Errorf("this state store is a copy; etcd-manager writes the backups to %s", base)
+		return nil, "", &unreachableError{"this state store is a copy; etcd-manager writes the backups to " + base}
 	}
 	if url == "" {
-		return c.Spec.Name + "/backups/etcd/" + etcd.At("name").Text(), nil
+		return state, c.Spec.Name + "/backups/etcd/" + etcd.At("name").Text(), nil
 	}
 	if prefix, ok := strings.CutPrefix(url, root); ok {
-		return prefix, nil
+		return state, prefix, nil
 	}
-	return "", fmt.Errorf("they are outside the state store; check them with: etcd-manager-ctl --backup-store=%s list-backups", url)
+	if opener, ok := state.(store.BucketOpener); ok {
+		if other, err := opener.OpenBucket(ctx, url); !errors.Is(err, store.ErrUnsupported) {
+			return other, "", err
+		}
+	}
+	return nil, "", &unreachableError{fmt.Sprintf("they are outside the state store; check them with: etcd-manager-ctl --backup-store=%s list-backups", url)}
 }
 
 // latestBackup returns the time of the latest complete backup; zero if there is none.
@@ -107,7 +120,7 @@ func latestBackup(ctx context.Context, st store.Store, prefix string) (time.Time
 		if err != nil {
 			continue // such as the folder "control"
 		}
-		files, err := st.Names(ctx, prefix+"/"+name)
+		files, err := st.Names(ctx, path.Join(prefix, name))
 		if err != nil || slices.Contains(files, backupMetaFile) {
 			return taken, err
 		}

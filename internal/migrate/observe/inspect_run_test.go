@@ -37,6 +37,7 @@ type liveCluster struct {
 	nodes   []corev1.Node
 	pods    []corev1.Pod
 	budgets []policyv1.PodDisruptionBudget
+	volumes []cloud.EtcdVolume
 	free    int
 	denied  string // the collection that cannot be listed
 }

@@ -23,8 +23,10 @@ import (
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// truths are what AWS does and moto does not; emulator serves it.
+// truths are what AWS does and moto does not, and etcdManager is what a cluster's etcd-manager does in AWS; emulator serves both.
 var (
+	//go:embed etcdmanager.py
+	etcdManager string
 	//go:embed truths.py
 	truths string
 	//go:embed emulator.py
@@ -70,10 +72,10 @@ type Emulator struct {
 
 // NewEmulator starts an emulator with the interpreter of [fixture.Python] and additional environment variables. Tests use [Start].
 func NewEmulator(python string, env ...string) (*Emulator, error) {
-	return NewEmulatorWithRules(python, "", env...)
+	return NewEmulatorWithRules(python, etcdManager, env...)
 }
 
-// NewEmulatorWithRules is [NewEmulator] with Python code that runs after truths.py.
+// NewEmulatorWithRules is [NewEmulator] with other Python code in place of etcdmanager.py.
 func NewEmulatorWithRules(python, rules string, env ...string) (*Emulator, error) {
 	cmd := exec.Command(python, "-c", truths+rules+emulator)
 	cmd.Env, cmd.Stderr = append(os.Environ(), env...), os.Stderr

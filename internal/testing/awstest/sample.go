@@ -57,6 +57,7 @@ func load(t testing.TB, url string, sample *fixture.Cluster) {
 	l.replaceInterfaces()
 	l.createLaunchTemplates()
 	l.createAutoScalingGroups()
+	l.createEtcdVolumes()
 	l.createStateStore()
 }
 

@@ -236,6 +236,9 @@ func (b *Booter) join(ctx context.Context, seen *observe.Cluster, g cloud.Group,
 	var pods []corev1.Pod
 	switch g.Role {
 	case cluster.RoleControlPlane:
+		if err := b.markEtcdCreated(ctx, seen); err != nil {
+			return nil, err
+		}
 		for _, part := range staticParts {
 			pods = append(pods, kubetest.StaticPod(part, i.ID))
 		}

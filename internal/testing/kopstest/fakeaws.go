@@ -46,6 +46,10 @@ type FakeState struct {
 	Rules     []cloud.Rule
 	Launched  int // number of instances launched so far
 
+	// Volumes are those of etcd. RefusesVolumes keeps instances from attaching them. Only a test sets either.
+	Volumes        []cloud.EtcdVolume `json:",omitempty"`
+	RefusesVolumes bool               `json:",omitempty"`
+
 	TrueHealth bool `json:",omitempty"` // as the variable [TrueHealth]
 }
 
@@ -134,6 +138,7 @@ func (p FakeAWS) Change(ctx context.Context, change func(*FakeState) error) erro
 		if err := change(&s); err != nil {
 			return nil, err
 		}
+		s.attachVolumes()
 		return json.Marshal(s)
 	})
 	return err

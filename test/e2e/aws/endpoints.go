@@ -159,6 +159,11 @@ func (c *Cloud) serveCall(w http.ResponseWriter, r *http.Request) {
 	case "ec2:GetConsoleOutput":
 		c.getConsoleOutput(w, call.form)
 		return
+	case "ec2:DescribeVolumes":
+		if usesEtcdManagersFilter(call.form) { // kOps and Terraform need the emulator's other fields, and no attachments
+			c.describeCurrentVolumes(w, r, call.form)
+			return
+		}
 	}
 	c.forward(w, r)
 	if !readOnlyAction.MatchString(call.action) && !strings.HasPrefix(call.action, "s3:") {

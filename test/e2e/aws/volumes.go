@@ -53,25 +53,36 @@ func (c *Cloud) Volumes() []Volume {
 	return slices.Collect(maps.Values(c.volumes))
 }
 
-// volumeMounts creates the emulator's volumes, and returns the directories of those in a zone, by mount point. Each is already where
-// etcd-manager would mount it, so that no block device is needed. etcd-manager uses it only after AttachVolume has succeeded.
-func (c *Cloud) volumeMounts(ctx context.Context, zone string) (map[string]string, error) {
+// loadVolumes creates the emulator's volumes, and takes over their tags.
+func (c *Cloud) loadVolumes(ctx context.Context) error {
 	described, err := c.ec2.DescribeVolumes(ctx, &ec2.DescribeVolumesInput{})
 	if err != nil {
-		return nil, err
+		return err
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	mounts := map[string]string{}
 	for _, record := range described.Volumes {
 		v := Volume{ID: *record.VolumeId, Zone: *record.AvailabilityZone, Tags: tagMap(record.Tags)}
 		if len(v.Tags) == 0 {
 			continue // a root volume
 		}
 		if err := os.MkdirAll(v.Dir(), 0o755); err != nil {
-			return nil, err
+			return err
 		}
-		if c.volumes[v.ID] = v; v.Zone == zone {
+		c.volumes[v.ID] = v
+	}
+	return nil
+}
+
+// volumeMounts returns the directories of the volumes in a zone, by mount point. Each is already where etcd-manager would mount it, so
+// that no block device is needed. etcd-manager uses it only after AttachVolume has succeeded.
+func (c *Cloud) volumeMounts(ctx context.Context, zone string) (map[string]string, error) {
+	if err := c.loadVolumes(ctx); err != nil {
+		return nil, err
+	}
+	mounts := map[string]string{}
+	for _, v := range c.Volumes() {
+		if v.Zone == zone {
 			mounts["/mnt/master-"+v.ID] = v.Dir()
 		}
 	}
@@ -112,6 +123,24 @@ func (c *Cloud) detachVolumes(i *Instance) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	maps.DeleteFunc(c.attachments, func(_ string, a attachment) bool { return a.instance == i })
+}
+
+func usesEtcdManagersFilter(form url.Values) bool {
+	for key := range form {
+		if form.Get(key) == "tag:k8s.io/role/control-plane" {
+			return true
+		}
+	}
+	return false
+}
+
+// describeCurrentVolumes answers the operator, who may have created or tagged a volume since the last launch.
+func (c *Cloud) describeCurrentVolumes(w http.ResponseWriter, r *http.Request, form url.Values) {
+	if err := c.loadVolumes(r.Context()); err != nil {
+		http.Error(w, err.Error(), http.StatusInternalServerError)
+		return
+	}
+	c.describeVolumes(w, form)
 }
 
 // describeVolumes answers an instance's DescribeVolumes.

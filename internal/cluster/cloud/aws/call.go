@@ -28,6 +28,7 @@ const (
 	describeInterfaces        action = "ec2:DescribeNetworkInterfaces"
 	describeSecurityGroups    action = "ec2:DescribeSecurityGroups"
 	describeSubnets           action = "ec2:DescribeSubnets"
+	describeVolumes           action = "ec2:DescribeVolumes"
 	describeInstanceHealth    action = "elasticloadbalancing:DescribeInstanceHealth"
 	describeListeners         action = "elasticloadbalancing:DescribeListeners"
 	describeLoadBalancers     action = "elasticloadbalancing:DescribeLoadBalancers"
@@ -52,6 +53,7 @@ var permissions = map[action]string{
 	describeInterfaces:        "read the IP addresses of the NLB",
 	describeSecurityGroups:    "read security group rules",
 	describeSubnets:           "count the free IP addresses for a surge or a new load balancer",
+	describeVolumes:           "verify that each member of etcd has exactly one volume",
 	describeInstanceHealth:    "read the instance health of a Classic Load Balancer",
 	describeListeners:         "list the load balancer's listeners",
 	describeLoadBalancers:     "list load balancers",

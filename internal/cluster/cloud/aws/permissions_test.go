@@ -31,6 +31,7 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 	called := map[string]bool{}
 	called["ec2:DescribeImages"] = true  // by Images, which is not part of an observation
 	called["ec2:DescribeSubnets"] = true // by Subnets, likewise
+	called["ec2:DescribeVolumes"] = true // by EtcdVolumes, likewise
 	for _, api := range []http.Handler{
 		fakeQueryAPI{cloudtest.Small()},
 		fakeQueryAPI{unbalanced},

@@ -30,7 +30,23 @@ func Store(ctx context.Context, where string, c Config) (store.Store, error) {
 	if err != nil {
 		return nil, err
 	}
-	return moved.New(st), nil
+	return stateStore{moved.New(st), c}, nil
+}
+
+// stateStore is a store that remembers how it was opened.
+type stateStore struct {
+	*moved.Store
+	config Config
+}
+
+// OpenBucket implements [store.BucketOpener]. The URL comes from a spec, so it may not choose where the credentials go, as the account
+// in a URL of Azure would.
+func (s stateStore) OpenBucket(ctx context.Context, url string) (store.Store, error) {
+	scheme, _, _ := strings.Cut(s.URL(), "://")
+	if !strings.HasPrefix(url, scheme+"://") || scheme == "azureblob" || scheme == "memory" {
+		return nil, store.ErrUnsupported
+	}
+	return openDriver(ctx, url, s.config)
 }
 
 func openDriver(ctx context.Context, where string, c Config) (store.Store, error) {

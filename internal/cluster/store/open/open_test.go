@@ -11,7 +11,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/guard"
-	"github.com/muster-dev/muster/internal/cluster/store/moved"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 )
 
@@ -47,7 +46,7 @@ func TestEachSchemeHasItsDriver(t *testing.T) {
 		if s.URL() != where {
 			t.Errorf("%s calls itself %s", where, s.URL())
 		}
-		if _, guarded := s.(*moved.Store).Store.(*guard.Store); guarded != (env["S3_ENDPOINT"] != "") {
+		if _, guarded := open.Driver(s).(*guard.Store); guarded != (env["S3_ENDPOINT"] != "") {
 			t.Errorf("%s: guarded is %v", where, guarded)
 		}
 	}
@@ -102,5 +101,21 @@ func TestAPre136AzureURLIsNotParsedAsAnAccount(t *testing.T) {
 	var storeErr *store.Error
 	if !errors.As(err, &storeErr) || !strings.HasSuffix(storeErr.Next, " azureblob://acme/configs/prod") {
 		t.Errorf("got %v", err)
+	}
+}
+
+func TestAStoreOpensOnlyBucketsOfItsOwnService(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer server.Close()
+	env := map[string]string{"S3_ENDPOINT": server.URL, "S3_REGION": "x", "S3_ACCESS_KEY_ID": "k", "S3_SECRET_ACCESS_KEY": "s"}
+	s, err := open.Store(t.Context(), "s3://kops-state", open.Config{Getenv: getenv(env)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if other, err := s.(store.BucketOpener).OpenBucket(t.Context(), "s3://backups/main"); err != nil || other.URL() != "s3://backups/main" {
+		t.Errorf("got %v, %v; want the other bucket", other, err)
+	}
+	if _, err := s.(store.BucketOpener).OpenBucket(t.Context(), "file://"+t.TempDir()); !errors.Is(err, store.ErrUnsupported) {
+		t.Errorf("a directory: got %v", err)
 	}
 }

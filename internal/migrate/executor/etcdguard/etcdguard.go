@@ -1,5 +1,6 @@
-// Package etcdguard keeps the version on a cluster's etcd volumes one that every control-plane node can start, during a migration and
-// after its rollback. Package etcdpin says why that takes a pin in the spec.
+// Package etcdguard keeps a run from losing etcd's data. It refuses an update or a new control-plane node that would give etcd other
+// data, and it keeps the version on the volumes one that every control-plane node can start, during a migration and after its rollback.
+// Package etcdpin says why that takes a pin in the spec.
 //
 // The volumes cannot be read from outside. The version is derived from the spec that kOps last applied, and from the versions that the
 // running etcd-managers have.

@@ -36,6 +36,7 @@ func TestTheApprovalOfTheControlPlaneComesWithTheAgeOfTheBackup(t *testing.T) {
 
 // backUpEtcd gives the cluster the etcd cluster main, with a backup.
 func (s *setup) backUpEtcd() {
+	s.markEtcdCreated("main")
 	s.editObject("config", "  subnets:", "  etcdClusters: [{name: main}]\n  subnets:")
 	s.editObject("backups/etcd/main/"+time.Now().UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "", "{}")
 }

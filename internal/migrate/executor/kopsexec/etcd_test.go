@@ -72,6 +72,7 @@ func newEtcdSetup(t *testing.T) *etcdSetup {
 	base, _ := fakeSetup(t, nil, "")
 	s := &etcdSetup{setup: base}
 	s.editObject("config", "spec:\n", "spec:\n  etcdClusters:\n  - name: main\n")
+	s.markEtcdCreated("main")
 	s.write(store.Paths(s.name).KopsVersion(), []byte("1.35.1"))
 	s.render("1.35", nil)
 	s.runEtcdManager("1.35")

@@ -69,8 +69,11 @@ func (m hookedMachines) Retire(ctx context.Context, group, id string) error {
 	return m.Machines.Retire(ctx, group, id)
 }
 
-func newQuorumSetup(t *testing.T, size int) *quorumSetup {
+func newQuorumSetup(t *testing.T, size int, changes ...func(*setup, kopstest.FakeAWS)) *quorumSetup {
 	base, aws := controlPlaneSetup(t, size)
+	for _, change := range changes {
+		change(base, aws)
+	}
 	base.stopBooter()
 	base.poll = 5 * time.Second
 	base.boot(base.poll)

@@ -81,6 +81,7 @@ func TestNoControlPlaneNodeIsTerminatedWhileAnEtcdClusterLacksAMember(t *testing
 			synctest.Test(t, func(t *testing.T) {
 				s, _ := setupWithoutBoots(t, &mem.Store{Name: "kops-state"}, nil, "")
 				s.editObject("config", "  kubernetesVersion: 1.34.2\n", "  kubernetesVersion: "+tt.kubernetes+"\n  etcdClusters: [{name: main}, {name: "+tt.etcd+"}]\n"+tt.fields)
+				s.markEtcdCreated("main", tt.etcd)
 				s.poll = 20 * time.Second
 				s.boot(s.poll)
 				f := s.runToEndOf(plan.StepUpdateControlPlane)

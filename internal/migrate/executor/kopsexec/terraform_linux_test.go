@@ -196,6 +196,29 @@ func (p interruptAt) Step(s plan.Planned) {
 	}
 }
 
+func TestTerraformAppliesNothingWithoutTheMarkerOfEtcd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newTerraformSetup(t)
+		s.backUpEtcd()
+		s.plans(map[string]string{listenerAddress: "create"})
+		s.expireEtcdMarker()
+		expose := func(wantCalls string, wantGenerated int) {
+			t.Helper()
+			err := s.action(plan.StepExpose).Do(t.Context(), func(line string) {
+				if strings.Contains(line, "-target flag") { // the marker expires while Terraform plans
+					s.expireEtcdMarker()
+				}
+			})
+			if calls := s.calls(); err == nil || !strings.Contains(err.Error(), markerIsMissing) || calls != wantCalls || len(s.generated) != wantGenerated {
+				t.Errorf("got %v, after Terraform's %q and kOps's %q", err, calls, s.generated)
+			}
+		}
+		expose("", 0)
+		s.markEtcdCreated("main")
+		expose("plan show", 1)
+	})
+}
+
 func TestARefusedTerraformPlanStopsTheRunWithNothingApplied(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newTerraformSetup(t)
@@ -320,6 +343,7 @@ func TestTheLastStepHasTerraformApplyTheSpecWithoutThePin(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			s := newTerraformSetup(t)
 			s.editObject("config", "spec:\n", "spec:\n  etcdClusters:\n  - name: main\n")
+			s.markEtcdCreated("main")
 			if !tt.reverts {
 				if err := s.action(plan.StepSetNone).Do(t.Context(), func(string) {}); err != nil {
 					t.Fatal(err)

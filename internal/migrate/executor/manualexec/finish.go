@@ -13,8 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// EtcdPin is the version of etcd that a run pins in the spec while it can be rolled back.
-type EtcdPin interface {
+// EtcdGuard guards etcd's data, and the version that a run pins in the spec while it can be rolled back.
+type EtcdGuard interface {
+	// CheckUpdate fails unless an update of the cluster leaves etcd its data.
+	CheckUpdate(ctx context.Context) error
 	Unpin(ctx context.Context, logf func(string)) error
 	IsPinApplied(ctx context.Context) (bool, error)
 }

@@ -19,7 +19,10 @@ import (
 type fakePin struct {
 	inSpec    bool
 	nextApply time.Time
+	refusal   error // of every update
 }
+
+func (p *fakePin) CheckUpdate(context.Context) error { return p.refusal }
 
 func (p *fakePin) Unpin(context.Context, func(string)) error {
 	p.inSpec = false
@@ -100,6 +103,20 @@ func TestTheLastStepWaitsUntilKopsHasNothingLeft(t *testing.T) {
 					t.Errorf("%d actions are left after the error %v", len(left), err)
 				}
 			})
+		})
+	}
+}
+
+func TestNoCommandIsPrintedThatWouldEmptyEtcd(t *testing.T) {
+	pl, refusal := found(t), errors.New("the marker is missing")
+	for _, s := range []plan.Planned{{ID: plan.StepUpdateWorkers}, {ID: "prove", Last: true, Reverts: true}} {
+		synctest.Test(t, func(t *testing.T) {
+			etcd := &fakePin{nextApply: time.Now().Add(time.Hour), refusal: refusal}
+			e := New(Config{Problem: pl.Problem, Steps: plan.IDs(pl.Steps), Observe: new(fakeCluster).observe, Confirmed: []plan.StepID{"prove"}, Etcd: etcd})
+			var out script
+			if _, _, _, err := perform(t.Context(), e, s, out.log); !errors.Is(err, refusal) || strings.Contains(strings.Join(out.lines, "\n"), "to do:") {
+				t.Errorf("%s: got %v, after %q", s.ID, err, out.lines)
+			}
 		})
 	}
 }

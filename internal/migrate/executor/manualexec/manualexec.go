@@ -54,8 +54,9 @@ type Config struct {
 	StillWorks func(ctx context.Context) (whyNot string)
 	// Prepare does what has to precede the operator's commands for a step that can be observed. Default: nothing.
 	Prepare func(ctx context.Context, s plan.Planned, logf func(string)) error
-	// Etcd is the pin that Prepare has set. A run that no rollback can follow removes it. Default: there is none.
-	Etcd EtcdPin
+	// Etcd is asked before any commands are printed. It also has the pin that Prepare has set, which a run removes when no
+	// rollback can follow. Default: nothing is checked, and there is no pin.
+	Etcd EtcdGuard
 	// NeedUpdate returns the instances that kops rolling-update cluster would replace. It is called after Observe, and needs
 	// NodesReady. A migration to None is not done while there are any. Default: the operator is told to check.
 	NeedUpdate func(ctx context.Context) (ids []string, _ error)

@@ -43,6 +43,11 @@ const remindEvery = 5 * time.Minute
 
 // request prints a task, and waits until it is done.
 func (e *Executor) request(ctx context.Context, t task, logf func(string)) error {
+	if e.cfg.Etcd != nil {
+		if err := e.cfg.Etcd.CheckUpdate(ctx); err != nil {
+			return err
+		}
+	}
 	t.print(logf)
 	began := time.Now()
 	ctx, cancel := context.WithTimeout(ctx, e.cfg.Within)

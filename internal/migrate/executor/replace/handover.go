@@ -56,6 +56,16 @@ func (g *onlyControlPlaneGroup) Observe(ctx context.Context) (handover.Group, er
 	})}, nil
 }
 
+func (g *onlyControlPlaneGroup) EtcdVolumes(ctx context.Context, id string) (attached []string, _ error) {
+	volumes, err := g.last.EtcdVolumes(ctx)
+	for _, v := range volumes {
+		if v.Instance == id {
+			attached = append(attached, v.ID)
+		}
+	}
+	return attached, err
+}
+
 func (g *onlyControlPlaneGroup) Enlarge(ctx context.Context) error {
 	return g.env.Machines.Enlarge(ctx, g.id)
 }

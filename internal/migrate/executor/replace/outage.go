@@ -13,6 +13,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -117,6 +119,9 @@ func (c *downControlPlane) Instances(ctx context.Context) (all []recovery.Instan
 }
 
 func (c *downControlPlane) Terminate(ctx context.Context, id, reason string) error {
+	if problem := c.knownDataProblem(ctx); problem != "" {
+		return fmt.Errorf("%s was not terminated: %s", id, problem)
+	}
 	if err := c.sup.CheckLock(ctx); err != nil {
 		return err
 	}
@@ -124,6 +129,18 @@ func (c *downControlPlane) Terminate(ctx context.Context, id, reason string) err
 		return err
 	}
 	return c.env.Machines.Terminate(ctx, id)
+}
+
+// knownDataProblem says why a new instance could get other data for etcd. A failed read does not keep the API down.
+func (c *downControlPlane) knownDataProblem(ctx context.Context) (problem string) {
+	w, err := c.env.ObserveCloud(ctx)
+	if err == nil {
+		problem, err = etcdguard.DataProblem(ctx, w.Cluster, false)
+	}
+	if err != nil {
+		c.sup.Log("not checked: which data a new control-plane node would get: " + humanize.Line(err.Error()))
+	}
+	return problem
 }
 
 // withAdvice adds what helps to the error of a recovery that is stuck.

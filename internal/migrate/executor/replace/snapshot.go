@@ -56,7 +56,7 @@ func (c *rollCluster) buildRollSnapshot(ctx context.Context, w step.Snapshot) (s
 	if err := c.addGroups(&s, inv); err != nil {
 		return s, err
 	}
-	problem, err := c.successorProblem(ctx, inv)
+	problem, err := c.successorProblem(ctx, inv, s.Groups)
 	if err != nil {
 		return s, err
 	}

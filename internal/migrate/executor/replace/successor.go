@@ -12,14 +12,16 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
+	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
-// successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot, or why
-// its boot files could not be checked; empty otherwise.
+// successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot or could get
+// other data for etcd, or why its boot files could not be checked; empty otherwise.
 //
 // It is part of every snapshot, and so also of the one after the drain that a termination requires.
-func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (string, error) {
+func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory, rolled []roll.Group) (string, error) {
 	groups := slices.DeleteFunc(inv.GroupsOf(cluster.RoleControlPlane), func(g cloud.Group) bool { return len(c.env.OutdatedInstances(g)) == 0 })
 	if c.step.ID.Replaces() != cluster.RoleControlPlane || len(groups) == 0 {
 		return "", nil
@@ -38,6 +40,12 @@ func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (str
 	case problem != "":
 		return "no control-plane node is terminated, because " + problem, nil
 	}
+	switch problem, err := etcdguard.DataProblem(ctx, inv.Cluster, isControlPlaneWhole(rolled)); {
+	case err != nil:
+		return "", fmt.Errorf("check which data a new control-plane node would get: %w", err)
+	case problem != "":
+		return "no control-plane node is terminated: " + problem, nil
+	}
 	for _, g := range groups {
 		s := successors[g.Name]
 		if len(s.Problems) > 0 {
@@ -54,6 +62,17 @@ func (c *rollCluster) successorProblem(ctx context.Context, inv *inventory) (str
 		}
 	}
 	return "", nil
+}
+
+// isControlPlaneWhole reports whether the control plane has all its nodes, and each works and is in service. Only then must every volume
+// of etcd be attached.
+func isControlPlaneWhole(groups []roll.Group) bool {
+	isAway := func(i roll.Instance) bool {
+		return i.Stopped || i.Node == nil || i.Node.Problem != "" || i.Node.Draining
+	}
+	return !slices.ContainsFunc(groups, func(g roll.Group) bool {
+		return g.ControlPlane && (len(g.Instances) != g.Desired || slices.ContainsFunc(g.Instances, isAway))
+	})
 }
 
 // pullPoll is the longest interval at which the pull of images is observed.

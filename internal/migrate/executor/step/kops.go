@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -46,7 +47,7 @@ func (e *Env) RunKops(ctx context.Context, args []string, logf func(string)) err
 	if e.Kops == nil {
 		return e.NoKopsError()
 	}
-	return e.StoreFailureOutput(ctx, e.Kops.Run(ctx, args, logf))
+	return e.runKops(ctx, e.Kops, args, logf)
 }
 
 // RunOldKops runs the binary that managed the cluster before the migration.
@@ -54,7 +55,17 @@ func (e *Env) RunOldKops(ctx context.Context, args []string, logf func(string)) 
 	if e.OldKops == nil {
 		return ErrNoOldKops
 	}
-	return e.StoreFailureOutput(ctx, e.OldKops.Run(ctx, args, logf))
+	return e.runKops(ctx, e.OldKops, args, logf)
+}
+
+// runKops runs a binary of kOps. Every command with --yes may update the cluster, even kops delete instance.
+func (e *Env) runKops(ctx context.Context, k *kopsbin.Kops, args []string, logf func(string)) error {
+	if slices.Contains(args, "--yes") {
+		if err := e.Etcd().CheckUpdate(ctx); err != nil {
+			return err
+		}
+	}
+	return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf))
 }
 
 // OldKopsCommand returns what [Env.RunOldKops] runs, with a placeholder for a binary that a dry run does not have.
@@ -69,7 +80,7 @@ func (e *Env) RunLastKops(ctx context.Context, w Snapshot, logf func(string), ar
 		return errors.New(why)
 	}
 	if k := e.LastKops(w); k != nil {
-		return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf))
+		return e.runKops(ctx, k, args, logf)
 	}
 	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
 		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, e.Problem.Release())

@@ -45,6 +45,9 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 		log("no changes: Terraform has nothing left to apply for this step")
 		return nil
 	}
+	if err := a.env.Etcd().CheckUpdate(ctx); err != nil {
+		return err
+	}
 	log(binary.Command("apply").String() + "   (the saved plan)")
 	return a.env.StoreFailureOutput(ctx, saved.Apply(ctx, log))
 }
@@ -63,6 +66,10 @@ func (a *Applier) Generate(ctx context.Context, s plan.Planned, log func(string)
 	k, args, missing := a.generator(s)
 	if k == nil {
 		return nil, missing
+	}
+	// Without the feature flag TerraformManagedFiles, kOps itself writes to the state store while it generates.
+	if err := a.env.Etcd().CheckUpdate(ctx); err != nil {
+		return nil, err
 	}
 	if err := a.env.StoreFailureOutput(ctx, k.Run(ctx, args, withoutApplyHint(log))); err != nil {
 		return nil, err

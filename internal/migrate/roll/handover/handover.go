@@ -5,7 +5,8 @@
 //
 // # Invariants
 //
-//   - The old instance is terminated only in [Handover.Complete], and only while a successor runs that has shown that sign.
+//   - The old instance is terminated only in [Handover.Complete], and only while a successor runs that has shown that sign, and
+//     has no etcd volume: any that it could get meanwhile is not the one in use.
 //   - Until then the load balancer sends nothing to the successor, whose API server accepts connections and answers none.
 //   - A handover can be killed at any time. [Handover.Settle] then leaves one instance, in a group of its original size.
 package handover
@@ -17,6 +18,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
@@ -46,6 +48,8 @@ type Instance struct {
 // Cloud observes and changes the group. Its methods are idempotent, and have deadlines of their own.
 type Cloud interface {
 	Observe(ctx context.Context) (Group, error)
+	// EtcdVolumes returns the IDs of the etcd volumes that are attached to an instance.
+	EtcdVolumes(ctx context.Context, id string) ([]string, error)
 	// Enlarge makes the group launch one instance more, and Shrink restores its size.
 	Enlarge(ctx context.Context) error
 	Shrink(ctx context.Context) error
@@ -100,7 +104,7 @@ type Handover struct {
 // New returns a handover. It makes no API calls.
 func New(c Config) *Handover { return &Handover{Config: c} }
 
-// BootError reports that the successor did not get as far as starting its API server.
+// BootError reports that the successor cannot take over.
 type BootError struct{ why string }
 
 func (e *BootError) Error() string { return e.why + "; the old control-plane node was not terminated" }
@@ -221,6 +225,11 @@ func (h *Handover) Complete(ctx context.Context, old string) error {
 	if h.started.IsZero() || !g.runs(h.successor.ID) {
 		return &BootError{"the successor of " + old + " no longer runs"}
 	}
+	if g.runs(old) {
+		if err := h.checkSuccessorHasNoVolume(ctx, old); err != nil {
+			return err
+		}
+	}
 	if err := h.Cloud.Register(ctx, h.successor.ID); err != nil {
 		return err
 	}
@@ -228,6 +237,18 @@ func (h *Handover) Complete(ctx context.Context, old string) error {
 		return err
 	}
 	return h.Cloud.Shrink(ctx)
+}
+
+func (h *Handover) checkSuccessorHasNoVolume(ctx context.Context, old string) error {
+	volumes, err := h.Cloud.EtcdVolumes(ctx, h.successor.ID)
+	if err != nil {
+		return fmt.Errorf("list the etcd volumes of %s: %w", h.successor.ID, err)
+	}
+	if len(volumes) > 0 {
+		return &BootError{fmt.Sprintf("the successor %s has attached %s while %s still runs, so it does not have etcd's current data (see muster explain MU717)",
+			h.successor.ID, strings.Join(volumes, ", "), old)}
+	}
+	return nil
 }
 
 // Settle ends a handover that has failed or was interrupted, and otherwise does nothing. It does not need the API. While the old

@@ -1,0 +1,56 @@
+package aws
+
+import (
+	"context"
+	"strings"
+
+	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/ec2"
+	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
+)
+
+var _ cloud.EtcdVolumeLister = (*Provider)(nil)
+
+// EtcdVolumes returns the volumes that have the three tags by which etcd-manager finds them
+// (v1.36.2:pkg/model/components/etcdmanager/model.go:536).
+func (p *Provider) EtcdVolumes(ctx context.Context) (all []cloud.EtcdVolume, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	filters := []ec2types.Filter{filter("tag:kubernetes.io/cluster/"+p.cluster, "owned"), filter("tag:k8s.io/role/control-plane", "1")}
+	for in := (ec2.DescribeVolumesInput{Filters: filters}); ; {
+		out, err := call(ctx, &recorder{}, describeVolumes, p.cluster, p.ec2.DescribeVolumes, &in)
+		if err != nil {
+			return nil, err
+		}
+		for _, v := range out.Volumes {
+			all = append(all, etcdVolumesOf(v)...)
+		}
+		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
+			return all, nil
+		}
+	}
+}
+
+// etcdVolumesOf returns a volume once for each etcd cluster whose tag it has. The root volume of a control-plane node has none.
+func etcdVolumesOf(v ec2types.Volume) (all []cloud.EtcdVolume) {
+	if v.State == ec2types.VolumeStateDeleting || v.State == ec2types.VolumeStateDeleted {
+		return nil
+	}
+	found := cloud.EtcdVolume{ID: aws.ToString(v.VolumeId), Name: tagsOf(v.Tags)["Name"]}
+	for _, a := range v.Attachments {
+		if a.State != ec2types.VolumeAttachmentStateDetached {
+			found.Instance = aws.ToString(a.InstanceId)
+		}
+	}
+	for _, tag := range v.Tags {
+		if etcd, ok := strings.CutPrefix(aws.ToString(tag.Key), kops.EtcdVolumeTagPrefix); ok {
+			found.Etcd = etcd
+			found.Member, _, _ = strings.Cut(aws.ToString(tag.Value), "/")
+			all = append(all, found)
+		}
+	}
+	return all
+}
