@@ -377,7 +377,7 @@ spec:
   hooks:
   - null
   - name: wait.service
-    before: [protokube.service]
+    requires: [protokube.service]
 ---
 kind: List
 items:

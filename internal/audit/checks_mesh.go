@@ -211,7 +211,7 @@ func checkWorkloads(in Input, r *Report) {
 		if w.HostNetwork && !w.MountsHosts && len(w.Names) > 0 && in.usesGossip() {
 			r.addFinding("MU325", subject, "%s is looked up in a copy of /etc/hosts by %s", strings.Join(w.Names, ", "), humanize.Count(w.Pods, "host-network pod"))
 		}
-		published := slices.DeleteFunc(slices.Clone(w.Published), func(n string) bool { return n == in.Spec.API.PublicName })
+		published := slices.DeleteFunc(slices.Clone(w.Published), func(n string) bool { return n == in.Spec.API.PublicName || !kops.IsInGossipZone(n) })
 		if len(published) > 0 && in.usesGossip() {
 			r.addFinding("MU328", subject, "dns-controller publishes %s for it", strings.Join(published, ", "))
 		}
@@ -321,6 +321,9 @@ func checkListenerHealth(in Input, r *Report) {
 			continue
 		}
 		for _, l := range lb.Listeners {
+			if in.isRepairedByMigration(l, r.Groups) {
+				continue
+			}
 			if l.Targets != nil && !in.Cloud.AnyHealthCheckInconclusive(l) && !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool {
 				return t.Works() || t.Health == cloud.TargetUnknown || t.Health == cloud.TargetInitial || t.Health == ""
 			}) {
@@ -335,4 +338,13 @@ func checkListenerHealth(in Input, r *Report) {
 			}
 		}
 	}
+}
+
+// isRepairedByMigration reports whether a listener is one that a migration adds for the workers, has no targets left, and is not
+// missed by any group. A rollback leaves it so, and the next migration attaches the control plane to it again.
+func (in Input) isRepairedByMigration(l cloud.Listener, groups []Group) bool {
+	forWorkers := l.Port == kops.ControllerPort || l.Port == kops.CiliumEtcdPort && in.Manifest.CiliumEtcd
+	detached := !slices.ContainsFunc(l.Targets, func(t cloud.Target) bool { return t.Health != cloud.TargetDraining })
+	missed := slices.ContainsFunc(groups, func(g Group) bool { return g.Link(LinkController).State == Broken })
+	return in.Spec.Cloud == cluster.AWS && in.NeedsMigration() && forWorkers && detached && !missed
 }

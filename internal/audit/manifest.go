@@ -3,6 +3,7 @@ package audit
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -26,7 +27,7 @@ type Manifest struct {
 	CiliumEtcd bool
 	// Permissions are the fields that determine which IAM permissions nodes need.
 	Permissions iam.Spec
-	// ProtokubeRefs are the fields of the cluster and its groups that mention
+	// ProtokubeRefs are the fields of the cluster and its groups that depend on
 	// protokube: hooks, fileAssets and additionalUserData. Sorted.
 	ProtokubeRefs []string
 	// Agents are the instance groups whose hooks install muster-agent, with "" for the cluster's hooks.
@@ -107,7 +108,7 @@ func (m *Manifest) recordFeaturesOfDocument(d document) {
 	}
 	for what, nodes := range map[string][]yaml.Node{"hooks": d.Spec.Hooks, "fileAssets": d.Spec.FileAssets, "additionalUserData": d.Spec.UserData} {
 		for i := range nodes {
-			if mentions(&nodes[i], "protokube") {
+			if dependsOnProtokube(&nodes[i]) {
 				m.ProtokubeRefs = append(m.ProtokubeRefs, "spec."+what+" of "+where)
 				break
 			}
@@ -115,12 +116,33 @@ func (m *Manifest) recordFeaturesOfDocument(d document) {
 	}
 }
 
-// mentions reports whether any scalar in a YAML tree contains a word.
-func mentions(n *yaml.Node, word string) bool {
-	if n.Kind == yaml.ScalarNode && strings.Contains(n.Value, word) {
-		return true
+// dependsOnProtokube reports whether a hook, a file asset or a part of the user data mentions protokube where its absence matters.
+func dependsOnProtokube(entry *yaml.Node) bool {
+	var fields map[string]yaml.Node
+	if entry.Decode(&fields) != nil {
+		return mentionsProtokube(entry)
 	}
-	return slices.ContainsFunc(n.Content, func(c *yaml.Node) bool { return mentions(c, word) })
+	if name := fields["name"].Value; name == "protokube" || name == "protokube.service" {
+		return true // a hook of this name replaces or disables the unit
+	}
+	for key, value := range fields {
+		if key != "name" && key != "before" && mentionsProtokube(&value) {
+			return true
+		}
+	}
+	return false
+}
+
+// inertLine matches a comment, and the settings of a systemd unit that have no effect if the unit that they name does not exist
+// (systemd.unit(5)).
+var inertLine = regexp.MustCompile(`(?m)^[ \t]*(#|(Before|After|Wants)[ \t]*=).*$`)
+
+// mentionsProtokube reports whether a scalar of a YAML tree mentions protokube, other than in an [inertLine].
+func mentionsProtokube(n *yaml.Node) bool {
+	if n.Kind == yaml.ScalarNode {
+		return strings.Contains(inertLine.ReplaceAllString(n.Value, ""), "protokube")
+	}
+	return slices.ContainsFunc(n.Content, mentionsProtokube)
 }
 
 // summarizeYAMLError returns the first problem of a YAML error, without Go types.

@@ -44,3 +44,9 @@ const NeedsUpdateAnnotation = "kops.k8s.io/needs-update"
 func ChangesSelectors(addon string) bool {
 	return addon == "hcloud-cloud-controller.addons.k8s.io" || addon == "hcloud-csi-driver.addons.k8s.io"
 }
+
+// IsInGossipZone reports whether dns-controller can publish a DNS name through gossip. Gossip has only the zone "local"
+// (v1.35.1:protokube/pkg/gossip/dns/dns.go:31), and a name outside it is dropped (dns-controller/pkg/dns/dnscontroller.go:442).
+func IsInGossipZone(name string) bool {
+	return strings.HasSuffix("."+strings.TrimSuffix(name, "."), ".local")
+}
