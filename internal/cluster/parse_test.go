@@ -179,7 +179,7 @@ func TestInstanceGroupErrorsNameLineAndFix(t *testing.T) {
 		{name: "no metadata", old: "metadata:\n  name: nodes\n", replacement: "",
 			want: "atlas.yaml:22: InstanceGroup has no metadata.name; add one"},
 		{name: "a name that is no name", old: "name: nodes", replacement: "name: ../nodes",
-			want: `atlas.yaml:25: metadata.name is "../nodes"; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local`},
+			want: `atlas.yaml:25: metadata.name is "../nodes"; the name of an instance group has letters, digits, hyphens, underscores and dots, such as nodes-us-east-1a`},
 		{name: "an unknown role", old: "role: Node", replacement: "role: Worker",
 			want: `atlas.yaml:27: instance group "nodes" has role "Worker"; kOps knows ControlPlane (or Master), Node, APIServer, Bastion`},
 		{name: "no role", old: "  role: Node\n", replacement: "",

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"net/netip"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -133,13 +134,19 @@ func (r *reader) readManifest(m *manifest) *Cluster {
 	return c
 }
 
+// groupName matches the names of instance groups. kOps requires only that a group has one
+// (v1.36.2:pkg/apis/kops/validation/instancegroup.go:56), but the name becomes a path and an argument of commands.
+var groupName = regexp.MustCompile(`^\w[\w.-]{0,252}$`)
+
 func (r *reader) readName(root field, kind string) (name string, line int) {
 	f := root.at("metadata").at("name")
 	switch name = f.text(); {
 	case name == "":
 		r.errorf(root.line(), "%s has no metadata.name; add one", kind)
 		return "", root.line()
-	case !isDNSName(name):
+	case kind == KindGroup && !groupName.MatchString(name):
+		f.errorf("is %q; the name of an instance group has letters, digits, hyphens, underscores and dots, such as nodes-us-east-1a", humanize.Short(name))
+	case kind == KindCluster && !isDNSName(name):
 		f.errorf("is %q; a name has lower-case letters, digits, hyphens and dots, such as atlas.k8s.local", humanize.Short(name))
 	}
 	return name, f.line()

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -47,6 +48,8 @@ const (
 	CodeAPIServerRole Code = "api-server-role"
 	// CodeAPIServerCloud: the cloud has no instance groups of role APIServer.
 	CodeAPIServerCloud Code = "api-server-cloud"
+	// CodeWorkerGroupName: kops-controller rejects the name of an instance group of workers.
+	CodeWorkerGroupName Code = "worker-group-name"
 )
 
 // Refusal is one reason why a spec cannot have a DNS mode.
@@ -86,6 +89,7 @@ func (c *Cluster) Refusals(target DNSMode, r kops.Release) []Refusal {
 	all = append(all, c.loadBalancerRefusals(target, r)...)
 	all = append(all, c.dnsProviderRefusals(target)...)
 	all = append(all, c.groupRefusals(target)...)
+	all = append(all, c.workerGroupNameRefusals(target)...)
 	return all
 }
 
@@ -272,6 +276,30 @@ func (c *Cluster) groupRefusals(target DNSMode) []Refusal {
 			continue
 		}
 		all = append(all, f)
+	}
+	return all
+}
+
+// dnsSubdomain matches what Kubernetes accepts as the name of most objects. Unlike DNS, it does not limit the length of a label.
+var dnsSubdomain = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*$`)
+
+// workerGroupNameRefusals returns a refusal for each group whose workers would not get their configuration. Without gossip they ask
+// kops-controller for it, which validates the group's name (v1.36.2:cmd/kops-controller/pkg/server/node_config.go:50).
+func (c *Cluster) workerGroupNameRefusals(target DNSMode) []Refusal {
+	if target != None && target != Hybrid {
+		return nil
+	}
+	var all []Refusal
+	for _, g := range c.GroupsOf(RoleNode) {
+		if !dnsSubdomain.MatchString(g.Name) {
+			all = append(all, Refusal{
+				Code:        CodeWorkerGroupName,
+				KopsAccepts: true,
+				Path:        "instance group " + strconv.Quote(g.Name) + ": metadata.name",
+				Why:         "without gossip, kops-controller rejects workers whose instance group does not have a valid DNS name",
+				Next:        "create a new instance group whose name has only lower-case letters, digits and hyphens, move the pods there, and delete this group, since it cannot be renamed",
+			})
+		}
 	}
 	return all
 }

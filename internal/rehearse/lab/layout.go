@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/lists"
@@ -70,9 +71,9 @@ func NewLayout(c *cluster.Cluster, network netip.Prefix) (Layout, error) {
 			}
 			for i := range g.Size() {
 				count++
-				name := g.Name
+				name := strings.Trim(strings.ToLower(strings.ReplaceAll(g.Name, "_", "-")), "-.") // unlike a group, a Node needs a DNS name
 				if g.Size() > 1 {
-					name = fmt.Sprintf("%s-%d", g.Name, i+1)
+					name = fmt.Sprintf("%s-%d", name, i+1)
 				}
 				if slices.ContainsFunc(l.Nodes, func(n Node) bool { return n.Name == name }) {
 					return Layout{}, &UsageError{fmt.Errorf("cluster %s: two nodes of the lab would be named %q; rename instance group %q", c.Name, name, g.Name)}

@@ -59,6 +59,16 @@ func TestLayoutNamesAndAddresses(t *testing.T) {
 	}
 }
 
+func TestANodeHasADNSNameWhateverItsGroupIsCalled(t *testing.T) {
+	l, err := NewLayout(spec(true, group("Master_a", cluster.RoleControlPlane, 1), group("nodes", cluster.RoleNode, 1)), testNetwork)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := l.ControlPlane()[0]; n.Name != "master-a" || n.Group != "Master_a" {
+		t.Errorf("the node is %s of %s; want master-a of Master_a", n.Name, n.Group)
+	}
+}
+
 func TestLayoutSizes(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
