@@ -168,7 +168,7 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	cfg.Shell = o.verifiedShell()
 	r := liveCluster{
 		flags: o.executorFlags, state: o.State, shell: cfg.Shell, store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(),
-		provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun(), began: o.history.began,
+		provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun(), began: o.history.began, caBundle: seen.CABundle(),
 	}
 	cfg.StepGates = r.hostsGates
 	if o.operatorApplies(via) {
@@ -235,6 +235,7 @@ type liveCluster struct {
 	shell               shell.Target // for suggested commands
 	store               store.Store
 	spec                *cluster.Cluster
+	caBundle            []byte // the cluster's CA, as PEM
 	previousKopsVersion string // the version of kOps that had updated it when the plan was made
 	provider            cloud.Provider
 	problem             plan.Problem
@@ -250,12 +251,16 @@ func (r liveCluster) kubeConfig() kube.Config {
 	return kube.Config{Kubeconfig: r.flags.kubeconfig, Context: r.flags.context, Breaker: r.flags.breaker}
 }
 
+func (r liveCluster) controllerProber() controllerprobe.Prober {
+	return controllerprobe.PortForward{Cluster: r.spec.Name, CABundle: r.caBundle, Via: r.kubeConfig()}
+}
+
 // newKopsExecutor returns the executor that runs the operator's kops. A dry run does not need the cluster's API.
 func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) (_ *kopsexec.Executor, err error) {
 	cfg := kopsexec.Config{
 		Config: step.Config{
 			Problem: r.problem, Steps: plan.IDs(steps), Shell: r.shell, Store: r.store, Provider: r.provider,
-			Controllers: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}, JoinWithin: r.flags.join, Poll: r.flags.interval, Began: r.began,
+			Controllers: r.controllerProber(), JoinWithin: r.flags.join, Poll: r.flags.interval, Began: r.began,
 		},
 		Options: replace.Options{
 			Etcd: etcdguard.PortForward{Via: r.kubeConfig()}, DrainWithin: r.flags.drain,

@@ -29,7 +29,7 @@ import (
 // newManualExecutor returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
 // cannot see whether a new node is Ready; then only kOps validates that.
 func (r liveCluster) newManualExecutor(p plan.Plan, hasAPI bool) *manualexec.Executor {
-	w := &manualObserver{liveCluster: r, controllers: &controllerprobe.Cache{Prober: controllerprobe.PortForward{Cluster: r.spec.Name, Via: r.kubeConfig()}}}
+	w := &manualObserver{liveCluster: r, controllers: &controllerprobe.Cache{Prober: r.controllerProber()}}
 	cfg := manualexec.Config{
 		Problem: r.problem, Steps: plan.IDs(p.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
 		Prepare: r.prepareManualStep(hasAPI), Etcd: etcdguard.Guard{Store: r.store, Cluster: r.spec.Name},

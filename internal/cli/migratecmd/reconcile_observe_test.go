@@ -29,8 +29,8 @@ func (e *exposed) Seeds(context.Context) ([]netip.Addr, error) { return nil, clo
 
 func (e *exposed) Observe(context.Context) (*cloud.Observation, error) { return &e.seen, nil }
 
-func (e *exposed) Answering(_ context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
-	return nodes, e.err
+func (e *exposed) Probe(context.Context, []netip.Addr) (map[netip.Addr]error, error) {
+	return nil, e.err
 }
 
 // A step that somebody applies is seen to be done by what the control-plane nodes answer:

@@ -333,6 +333,8 @@ type Target struct {
 	Reason string       `json:"reason,omitempty"`
 	// Answers is true if the service responded to a direct probe, whatever the load balancer's health check says.
 	Answers bool `json:"answers,omitempty"`
+	// ProbeError says why a direct probe got no response; empty if none was made.
+	ProbeError string `json:"-"`
 }
 
 // Healthy returns the number of targets that get traffic.

@@ -2,6 +2,7 @@
 package controllerprobe
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"slices"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -17,8 +19,9 @@ import (
 // they are replaced. They still serve new workers: /bootstrap is the same in 1.35 and 1.36, and the load balancer sends
 // to all targets while none is healthy.
 type Prober interface {
-	// Answering returns the nodes whose kops-controller responds with a certificate for its name from the cluster's CA.
-	Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error)
+	// Probe returns an error for each node whose kops-controller does not respond with a certificate for its name from the
+	// cluster's CA. It fails if it cannot make the probes.
+	Probe(ctx context.Context, nodes []netip.Addr) (failures map[netip.Addr]error, err error)
 }
 
 // Cache keeps the results of a [Prober] briefly: the cluster is observed every few seconds, and each probe takes several round
@@ -27,16 +30,15 @@ type Cache struct {
 	// Prober may be nil. No target is marked then.
 	Prober Prober
 
-	mu        sync.Mutex // guards the fields below; held during probes
-	probed    []netip.Addr
-	answering []netip.Addr
+	mu        sync.Mutex   // guards the fields below; held during probes
+	answering []netip.Addr // the nodes of the last probe, if all of them responded
 	at        time.Time
 }
 
 const cacheTTL = 15 * time.Second
 
-// MarkAnswering marks the targets of port 3988 that respond, although their health check is inconclusive. It returns an error
-// only if a probe was needed and could not be made.
+// MarkAnswering marks the targets of port 3988 that respond, although their health check is inconclusive, and records
+// why the others do not. It returns an error only if a probe was needed and could not be made.
 func (c *Cache) MarkAnswering(ctx context.Context, o *cloud.Observation) error {
 	if c.Prober == nil || o == nil {
 		return nil
@@ -63,8 +65,14 @@ func (c *Cache) MarkAnswering(ctx context.Context, o *cloud.Observation) error {
 	if len(asked) == 0 {
 		return nil
 	}
-	answering, err := c.get(ctx, asked)
-	unheard(func(t *cloud.Target, at netip.Addr) { t.Answers = slices.Contains(answering, at) })
+	failures, err := c.get(ctx, asked)
+	unheard(func(t *cloud.Target, at netip.Addr) {
+		if why := cmp.Or(err, failures[at]); why != nil {
+			t.ProbeError = humanize.Line(why.Error())
+		} else {
+			t.Answers = true
+		}
+	})
 	return err
 }
 
@@ -79,17 +87,16 @@ func instanceAddress(o *cloud.Observation, id string) netip.Addr {
 	return netip.Addr{}
 }
 
-// get returns the nodes whose kops-controller responds. It reuses a recent result only if all of them responded.
-func (c *Cache) get(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
+// get is [Prober.Probe]. It reuses a recent result only if all nodes responded.
+func (c *Cache) get(ctx context.Context, nodes []netip.Addr) (failures map[netip.Addr]error, err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if time.Since(c.at) < cacheTTL && slices.Equal(c.probed, nodes) && len(c.answering) == len(nodes) {
-		return c.answering, nil
+	if time.Since(c.at) < cacheTTL && slices.Equal(c.answering, nodes) {
+		return nil, nil
 	}
-	answering, err := c.Prober.Answering(ctx, nodes)
-	if err != nil {
-		answering = nil // unknown counts as not answering
+	c.answering = nil
+	if failures, err = c.Prober.Probe(ctx, nodes); err == nil && len(failures) == 0 {
+		c.answering, c.at = nodes, time.Now()
 	}
-	c.probed, c.answering, c.at = nodes, answering, time.Now()
-	return answering, err
+	return failures, err
 }

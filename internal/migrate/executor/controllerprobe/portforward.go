@@ -12,8 +12,6 @@ import (
 	"sync"
 	"time"
 
-	"k8s.io/client-go/rest"
-
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/portforward"
@@ -23,51 +21,45 @@ import (
 type PortForward struct {
 	// Cluster is the cluster's name. Required.
 	Cluster string
-	// Via is the kubeconfig. Its certificate authority is kops-controller's, too.
+	// CABundle is the cluster's CA from the state store, as PEM. The kubeconfig may have that of an access proxy instead. Required.
+	CABundle []byte
+	// Via is the kubeconfig.
 	Via kube.Config
 }
 
 var _ Prober = PortForward{}
 
-// probesTimeout bounds one call of [PortForward.Answering].
+// probesTimeout bounds one call of [PortForward.Probe].
 const probesTimeout = 30 * time.Second
 
 // controllerTimeout bounds what one kops-controller may take to answer.
 const controllerTimeout = 10 * time.Second
 
-// Answering returns the nodes whose kops-controller responds to an HTTPS probe through a port forward.
-func (f PortForward) Answering(ctx context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
+// Probe sends an HTTPS request to the kops-controller of each node, through a port forward.
+func (f PortForward) Probe(ctx context.Context, nodes []netip.Addr) (failures map[netip.Addr]error, err error) {
 	ctx, cancel := context.WithTimeout(ctx, probesTimeout)
 	defer cancel()
-	api, err := kube.Open(f.Via)
-	if err != nil {
-		return nil, err
-	}
-	defer api.Close()
-	if err := rest.LoadTLSFiles(api.Rest); err != nil {
-		return nil, fmt.Errorf("read the certificate authority of the kubeconfig: %w", err)
-	}
 	roots := x509.NewCertPool()
-	if !roots.AppendCertsFromPEM(api.Rest.CAData) {
-		return nil, errors.New("the kubeconfig has no certificate authority, which is needed to verify kops-controller's certificate")
+	if !roots.AppendCertsFromPEM(f.CABundle) {
+		return nil, errors.New("no node configuration in the state store has the cluster's CA, which is needed to verify kops-controller's certificate")
 	}
 	gateway, err := portforward.Open(ctx, f.Via)
 	if err != nil {
 		return nil, err
 	}
-	answers := make([]bool, len(nodes))
+	errs := make([]error, len(nodes))
 	var asking sync.WaitGroup
 	for n, node := range nodes {
-		asking.Go(func() { answers[n] = f.probe(ctx, gateway, node, roots) == nil })
+		asking.Go(func() { errs[n] = f.probe(ctx, gateway, node, roots) })
 	}
 	asking.Wait()
-	var all []netip.Addr
-	for n, node := range nodes {
-		if answers[n] {
-			all = append(all, node)
+	failures = map[netip.Addr]error{}
+	for n, err := range errs {
+		if err != nil {
+			failures[nodes[n]] = err
 		}
 	}
-	return all, nil
+	return failures, nil
 }
 
 // probe returns an error if a node's kops-controller does not respond. Any HTTP status counts: /healthz returns 200

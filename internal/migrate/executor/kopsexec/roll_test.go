@@ -217,11 +217,8 @@ func TestPodPatterns(t *testing.T) {
 // fakeControllers are kops-controllers that all answer, unless err is set.
 type fakeControllers struct{ err error }
 
-func (c fakeControllers) Answering(_ context.Context, nodes []netip.Addr) ([]netip.Addr, error) {
-	if c.err != nil {
-		return nil, c.err
-	}
-	return nodes, nil
+func (c fakeControllers) Probe(context.Context, []netip.Addr) (map[netip.Addr]error, error) {
+	return nil, c.err
 }
 
 func TestARollResumedWithAnotherClustersAPIServerTerminatesNothing(t *testing.T) {

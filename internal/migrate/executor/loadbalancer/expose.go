@@ -88,15 +88,17 @@ func checkTargets(w step.Snapshot, ports []int) (ok bool, why string) {
 		if !found {
 			return false, fmt.Sprintf("%s has no listener on port %d", lb.Name, port)
 		}
-		working := 0
+		working, cause := 0, ""
 		for _, t := range l.Targets {
 			if t.Works() {
 				working++
+			} else if t.ProbeError != "" {
+				cause = ": " + t.ProbeError
 			}
 		}
 		switch {
 		case working < want:
-			return false, fmt.Sprintf("%d of %d control-plane nodes answer on port %d", working, want, port)
+			return false, fmt.Sprintf("%d of %d control-plane nodes answer on port %d%s", working, want, port, cause)
 		case l.Healthy() == 0:
 			descriptions = append(descriptions, fmt.Sprintf("%d of %d control-plane nodes answer on port %d of %s; "+
 				"their health checks fail, which is normal before kOps 1.36, and the load balancer then sends traffic to all targets", working, want, port, lb.Name))

@@ -19,7 +19,7 @@ const ObserveTimeout = 3 * time.Minute
 func (e *Env) Observe(ctx context.Context) (Snapshot, error) {
 	w, err := e.ObserveCloud(ctx)
 	if err == nil {
-		// A target that cannot be probed keeps the load balancer's health status.
+		// A target that cannot be probed keeps the load balancer's health status, and has the error.
 		_ = e.controllers.MarkAnswering(ctx, w.Cloud)
 	}
 	return w, err
