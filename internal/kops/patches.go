@@ -2,7 +2,7 @@ package kops
 
 import "fmt"
 
-// LatestVersion returns the latest patch of the release that Muster knows, such as 1.36.2.
+// LatestVersion returns the latest patch of the release whose behavior Muster knows, such as 1.36.2. Later ones are accepted too.
 func (r Release) LatestVersion() string { return fmt.Sprintf("%s.%d", r, LatestPatch(r)) }
 
 // VersionAfter returns the version of the release with which to migrate a cluster that kOps last has updated:

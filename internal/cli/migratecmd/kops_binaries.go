@@ -63,6 +63,16 @@ func kopsToRollBack(last string) wantedKops {
 
 func (w wantedKops) String() string { return w.version + " " + w.purpose }
 
+// describeLaterPatch returns a line about a later patch that would do too; empty if none is known. Muster does not download that
+// patch, since it is not tested with it.
+func (w wantedKops) describeLaterPatch() string {
+	later := download.NewestPatch(w.version)
+	if later == w.version || !w.accepts(later) {
+		return ""
+	}
+	return fmt.Sprintf("kOps %s is newer, but Muster is not tested with it. To use it, pass --%s PATH.\n", later, w.flag)
+}
+
 // findKops sets the flags of the wanted binaries, and returns those that are still missing. It looks at the flag, what the run
 // had on this machine, $KOPS, PATH and the cache, in that order, and then offers a download.
 func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wanted ...wantedKops) (missing []wantedKops, err error) {
@@ -83,6 +93,7 @@ func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wante
 		if err != nil {
 			return missing[i:], cmp.Or[error](cmd.Context().Err(), console.UsageError{Err: err})
 		}
+		fmt.Fprint(s.Err, w.describeLaterPatch())
 		if err := cmd.Flags().Set(w.flag, path); err != nil {
 			return nil, err
 		}

@@ -59,6 +59,7 @@ func TestFindKops(t *testing.T) {
 		"the old one in PATH":          {files: map[string]string{"bin/kops": "1.35.1"}, last: "1.35.1", want: " bin/kops", missing: 1},
 		"another patch in PATH":        {files: map[string]string{"bin/kops": "1.35.0"}, last: "1.35.1", want: " ", missing: 2},
 		"a patch with regressions":     {files: map[string]string{"bin/kops": "1.36.0"}, last: "1.35.1", want: " ", missing: 2},
+		"a later patch in PATH":        {files: map[string]string{"bin/kops": "1.36.99"}, last: "1.35.1", want: "bin/kops ", missing: 1},
 		"hybrid":                       {files: map[string]string{"bin/kops": latest}, last: latest, want: "bin/kops bin/kops"},
 		"a later patch has updated it": {files: map[string]string{"bin/kops": latest}, last: "1.36.99", want: " ", missing: 2},
 		"cached": {
@@ -100,6 +101,20 @@ func TestFindKops(t *testing.T) {
 			if want := tt.download && err == nil; strings.Contains(said.String(), "published .sha256") != want {
 				t.Errorf("it said %q; want the source of the checksum: %t", &said, want)
 			}
+			if strings.ContainsAny(said.String(), "\r\x1b") {
+				t.Errorf("it wrote control characters, although there is no terminal: %q", &said)
+			}
 		})
+	}
+}
+
+func TestALaterPatchIsMentionedOnlyToMigrate(t *testing.T) {
+	if got := kopsToMigrate(kops.MigrationRelease, "1.35.1").describeLaterPatch(); !strings.HasPrefix(got, "kOps 1.36.3 is newer") {
+		t.Errorf("after the download of the tested patch, it says %q", got)
+	}
+	for _, w := range []wantedKops{kopsToRollBack("1.35.1"), kopsToMigrate(kops.MigrationRelease, "1.36.3")} {
+		if got := w.describeLaterPatch(); got != "" {
+			t.Errorf("after the download of kOps %s, it says %q", w, got)
+		}
 	}
 }

@@ -27,3 +27,11 @@ func (b *Bar) Show(done, total int64) {
 		b.Draw([]string{line})
 	}
 }
+
+// Clear erases the bar, if one was drawn.
+func (b *Bar) Clear() {
+	if b.shown != "" {
+		b.shown = ""
+		b.Screen.Clear()
+	}
+}
