@@ -29,7 +29,7 @@ type PlanOutline struct {
 func (f Finding) IsBlocker() bool {
 	switch {
 	case f.ID == joinUnknown:
-		return false
+		return slices.Contains(migrationStages, f.Blocks)
 	case f.putsNodesAtRisk():
 		return true
 	case f.Accepted != nil && !f.IsAboutUpgrade():

@@ -292,7 +292,9 @@ func checkJoinability(in Input, r *Report) {
 				r.addFinding("MU501", g.Name, "%s: %s", g.Evidence[at].Name, g.Evidence[at].Detail)
 			}
 		case Unknown:
-			if in.Cloud != nil { // else every group has the same reason, listed in Unknown
+			if l, lasts := in.lastingUnknown(g); lasts {
+				in.reportLastingUnknown(r, g, l)
+			} else if in.Cloud != nil { // else every group has the same reason, listed in Unknown
 				l := g.undecidedLink()
 				if f := r.addFinding("MU502", g.Name, "%s: %s", l.Name, l.Detail); l.Name == LinkBoot && kops.On(in.Spec.Cloud).HidesUserData {
 					// On OpenStack an administrator would see it, but kOps would copy that login into the cluster.

@@ -141,7 +141,11 @@ func (c *bootCheck) evaluateNetwork() {
 		}
 	}
 	if len(open) > 0 {
-		c.addLink(LinkNetwork, Undecided, "not all firewall rules were read: %s", strings.Join(open, ", "))
+		detail := strings.Join(open, ", ")
+		if why, missing := c.in.readFailureReason(cloud.GapNetwork, ""); missing {
+			detail += ": " + why
+		}
+		c.addLink(LinkNetwork, Undecided, "not all firewall rules were read: %s", detail)
 		return
 	}
 	c.addLink(LinkNetwork, Satisfied, "ports %s", strings.Join(ports, ", "))

@@ -185,7 +185,7 @@ var rules = []Rule{
 	{"MU501", Critical, newNodes, Unresolved, "a new node would not join",
 		"running nodes look healthy, but the next instance that is launched never becomes a Node", kopsRepo + "issues/18461",
 		"fix this before any node is replaced or added; muster explain MU501 has the fix for each cause"},
-	{"MU502", High, newNodes, Unresolved, "it is unknown whether a new node would join",
+	{"MU502", High, newNodesAndMigration, Unresolved, "it is unknown whether a new node would join",
 		"a requirement that could not be checked may not be met", kopsRepo + "issues/18461",
 		"give the audit access to what it could not read; muster iam operator-policy prints the AWS permissions"},
 	{"MU503", Critical, kops137, cluster.Hybrid, "a reboot would make a running node lose the API, at once or later",

@@ -3,6 +3,7 @@ package audit
 import (
 	"cmp"
 	"crypto/x509"
+	"errors"
 	"net"
 	"net/netip"
 	"net/url"
@@ -158,27 +159,34 @@ func (c *bootCheck) evaluatePermissions() {
 		c.addLink(LinkPermissions, Undecided, "%v", err)
 		return
 	}
-	var granted, open []string
-	for _, n := range iam.Needs(c.iamTerms(held)) {
+	attached, unread := iam.AttachedPoliciesOf(role)
+	if missing {
+		unread = errors.New(why)
+	}
+	var granted, guarded, open []string
+	for _, n := range iam.Needs(c.iamTerms(slices.Concat(held, attached))) {
 		if !n.Boot || c.live && n.Caller == "nodeup" {
 			continue
 		}
-		switch policy.Prove([]policy.Policy{iam.PolicyOf([]iam.Need{n})}, held).Verdict {
-		case policy.Subset:
+		switch coverage := iam.CoverageOf(n, held, attached); {
+		case coverage == iam.Granted:
 			granted = append(granted, n.Actions...)
-		case policy.NotSubset:
-			if len(role.Managed) == 0 && !missing {
-				c.addLink(LinkPermissions, Broken, "%s does not allow %s: %s %s", name, strings.Join(n.Actions, ", "), n.Caller, n.Why)
-				return
-			}
-			open = append(open, n.Actions...)
+		case coverage == iam.GrantedUnlessDenied:
+			guarded = append(guarded, n.Actions...)
+		case coverage == iam.Lacking && unread == nil:
+			c.addLink(LinkPermissions, Broken, "%s does not allow %s: %s %s", name, strings.Join(n.Actions, ", "), n.Caller, n.Why)
+			return
 		default:
 			open = append(open, n.Actions...)
 		}
 	}
 	switch {
+	case len(open) > 0 && unread != nil:
+		c.addLink(LinkPermissions, Undecided, "%s: it is unknown whether it allows %s: %v", name, strings.Join(open, ", "), unread)
 	case len(open) > 0:
-		c.addLink(LinkPermissions, Undecided, "%s: whether it allows %s depends on policies or conditions that could not be evaluated", name, strings.Join(open, ", "))
+		c.addLink(LinkPermissions, Undecided, "%s: whether it allows %s depends on conditions that could not be evaluated", name, strings.Join(open, ", "))
+	case len(guarded) > 0:
+		c.addLink(LinkPermissions, Unobservable, "%s allows %s, unless the condition of a Deny in an attached policy applies", name, strings.Join(guarded, ", "))
 	case len(granted) == 0:
 		c.addLink(LinkPermissions, Satisfied, "no permission is needed")
 	default:

@@ -20,6 +20,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/config"
+	"github.com/aws/aws-sdk-go-v2/service/iam"
 	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
@@ -303,5 +305,39 @@ func TestAWSPrintedFixesRunTheRightKopsAndContext(t *testing.T) {
 		if out, err := exec.CommandContext(t.Context(), "sh", "-c", match[1]).CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", match[1], err, out)
 		}
+	}
+}
+
+// After each update, a run has to know that a new node would join.
+func TestAWSARunDoesNotStartWhileItIsUnknownWhetherNodesJoin(t *testing.T) {
+	d := newSampleDesk(t, "gossip-1.35")
+	cfg, err := config.LoadDefaultConfig(t.Context())
+	d.must(err)
+	api, role := iam.NewFromConfig(cfg), "nodes."+d.name
+	_, err = api.DeleteRolePolicy(t.Context(), &iam.DeleteRolePolicyInput{RoleName: &role, PolicyName: &role})
+	d.must(err)
+	attach := func(name, condition string) {
+		created, err := api.CreatePolicy(t.Context(), &iam.CreatePolicyInput{
+			PolicyName: &name, PolicyDocument: new(`{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"*","Resource":"*"` + condition + `}]}`),
+		})
+		d.must(err)
+		_, err = api.AttachRolePolicy(t.Context(), &iam.AttachRolePolicyInput{RoleName: &role, PolicyArn: created.Policy.Arn})
+		d.must(err)
+	}
+	dryRun := func() (code int, output string) {
+		file := filepath.Join(t.TempDir(), "plan.yaml")
+		if code, out := d.run("plan", "cluster", d.name, "--state", emulatedState, "-o", file); code != cli.ExitOK {
+			t.Fatalf("the plan exits with %d:\n%s", code, out)
+		}
+		return d.run("reconcile", "cluster", d.name, "--state", emulatedState, "--plan", file, "--kops", filepath.Join(d.bin, cachedKops))
+	}
+
+	attach("in-the-vpc", `,"Condition":{"StringEquals":{"aws:SourceVpc":"vpc-1"}}`)
+	if code, out := dryRun(); code != cli.ExitRefused || !strings.Contains(strings.Join(strings.Fields(out), " "), "without a condition") {
+		t.Errorf("the dry run exits with %d; want a refusal with a fix:\n%s", code, out)
+	}
+	attach("anywhere", "")
+	if code, out := dryRun(); code != cli.ExitOK {
+		t.Errorf("after the fix, the dry run exits with %d:\n%s", code, out)
 	}
 }

@@ -37,7 +37,7 @@ func CompareRole(provider cluster.Cloud, role cloud.Role, t Terms) (Comparison, 
 		}
 		c = compare(granted, added, t)
 		for _, name := range role.Managed {
-			c.Grants = append(c.Grants, Grant{What: "policy " + name, Necessity: Unclear, Why: "the document of this attached policy was not read"})
+			c.Grants = append(c.Grants, Grant{What: "policy " + name, Necessity: Unclear, Why: "it is unknown what uses an attached policy"})
 		}
 	}
 	for _, b := range role.Bindings {

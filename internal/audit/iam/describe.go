@@ -24,7 +24,7 @@ func DescribeRole(role cloud.Role) []string {
 		}
 	}
 	for _, name := range role.Managed {
-		lines = append(lines, "policy "+name+", attached; its text was not read")
+		lines = append(lines, "policy "+name+", attached")
 	}
 	lines = append(lines, role.Bindings...)
 	slices.SortFunc(lines, func(a, b string) int {

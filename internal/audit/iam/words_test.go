@@ -23,7 +23,7 @@ func TestWords(t *testing.T) {
 			"denied: all but s3:* on all but arn:aws:s3:::x",
 			"ec2:AttachVolume on a, b with StringEquals aws:ResourceTag/KubernetesCluster atlas",
 			"ec2:DescribeInstances on *",
-			"policy arn:x, attached; its text was not read",
+			"policy arn:x, attached",
 			"s3:GetObject on *",
 		}},
 		{"bindings elsewhere", cloud.Role{Bindings: []string{"roles/viewer on project p"}}, []string{"roles/viewer on project p"}},

@@ -41,6 +41,7 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 	}
 	in := o.verdict.Input
 	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
+	o.upgrade.Blockers = append(o.upgrade.Blockers, audit.UnverifiableJoins(in)...)
 	return o.previewWithKops(ctx, w, cfg, in)
 }
 

@@ -365,4 +365,15 @@ type Role struct {
 	Bindings []string `json:"bindings,omitempty"`
 	// Managed are the names of attached policies whose text is not in Policies.
 	Managed []string `json:"managed,omitempty"`
+	// Attached has what was read of each policy in Managed.
+	Attached []AttachedPolicy `json:"attached,omitempty"`
+}
+
+// AttachedPolicy is a managed policy of an IAM role. It has either a document or a read error.
+type AttachedPolicy struct {
+	Name string `json:"name"`
+	// Document is the JSON of the policy's default version.
+	Document string `json:"document,omitempty"`
+	// ReadError is not a [Gap], because most roles have all that nodes need in their inline policy.
+	ReadError string `json:"readError,omitempty"`
 }

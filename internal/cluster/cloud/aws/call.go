@@ -35,6 +35,8 @@ const (
 	describeBalancerTags      action = "elasticloadbalancing:DescribeTags"
 	describeTargetGroups      action = "elasticloadbalancing:DescribeTargetGroups"
 	describeTargetHealth      action = "elasticloadbalancing:DescribeTargetHealth"
+	getPolicy                 action = "iam:GetPolicy"
+	getPolicyVersion          action = "iam:GetPolicyVersion"
 	getProfile                action = "iam:GetInstanceProfile"
 	getRolePolicy             action = "iam:GetRolePolicy"
 	listAttached              action = "iam:ListAttachedRolePolicies"
@@ -60,6 +62,8 @@ var permissions = map[action]string{
 	describeBalancerTags:      "find the cluster's load balancer by its tags, if no instance group is attached to it",
 	describeTargetGroups:      "read target groups and their health checks",
 	describeTargetHealth:      "read target health",
+	getPolicy:                 "find the current version of a managed policy",
+	getPolicyVersion:          "read the permissions of a managed policy",
 	getProfile:                "find the IAM role of an instance",
 	getRolePolicy:             "read the permissions of an IAM role",
 	listAttached:              "read the permissions of an IAM role",

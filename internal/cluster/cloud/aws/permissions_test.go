@@ -36,6 +36,7 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 		fakeQueryAPI{cloudtest.Small()},
 		fakeQueryAPI{unbalanced},
 		karpenterAPI(),
+		withManagedPolicy(""),
 		&fakeAWS{answers: map[string][]answer{
 			"DescribeAutoScalingGroups": {{http.StatusOK, classicGroup}},
 			"DescribeLoadBalancers": {{http.StatusOK, `<DescribeLoadBalancersResponse><DescribeLoadBalancersResult><LoadBalancerDescriptions><member>
@@ -54,6 +55,44 @@ func TestThePermissionsAreTheCalls(t *testing.T) {
 	}
 	if diff := cmp.Diff(aws.Permissions(), slices.Sorted(maps.Keys(called))); diff != "" {
 		t.Errorf("(-policy +called):\n%s", diff)
+	}
+}
+
+// withManagedPolicy serves a cluster whose roles have the policy "platform" in its second version. It denies one action.
+func withManagedPolicy(denied string) http.Handler {
+	results := map[string]string{
+		"ListAttachedRolePolicies ": "<AttachedPolicies><member><PolicyName>platform</PolicyName><PolicyArn>arn:aws:iam::123456789012:policy/platform</PolicyArn></member></AttachedPolicies>",
+		"GetPolicy ":                "<Policy><DefaultVersionId>v2</DefaultVersionId></Policy>",
+		"GetPolicyVersion v2":       "<PolicyVersion><Document>%7B%22Id%22%3A%22v2%22%7D</Document></PolicyVersion>",
+	}
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		action := r.FormValue("Action")
+		if action == denied {
+			http.Error(w, "<ErrorResponse><Error><Code>AccessDenied</Code></Error></ErrorResponse>", http.StatusForbidden)
+		} else if result, ok := results[action+" "+r.FormValue("VersionId")]; ok {
+			fmt.Fprintf(w, "<%[1]sResponse><%[1]sResult>%[2]s</%[1]sResult></%[1]sResponse>", action, result)
+		} else {
+			fakeQueryAPI{cloudtest.Small()}.ServeHTTP(w, r)
+		}
+	})
+}
+
+// An identity with the policy of an earlier Muster may not read managed policies. That must not make the observation incomplete.
+func TestManagedPoliciesAreRead(t *testing.T) {
+	for denied, document := range map[string]string{"": `{"Id":"v2"}`, "GetPolicy": "", "GetPolicyVersion": ""} {
+		server := httptest.NewServer(withManagedPolicy(denied))
+		defer server.Close()
+		o, err := connect(t, server.URL).Observe(t.Context())
+		if err != nil || len(o.Roles) == 0 || len(o.Roles[0].Attached) != 1 {
+			t.Fatalf("without %q: %+v, %v; want a role with one attached policy", denied, o, err)
+		}
+		got := o.Roles[0].Attached[0]
+		if got.Name != "platform" || got.Document != document || strings.HasPrefix(got.ReadError, "iam:"+denied+": AccessDenied") != (denied != "") {
+			t.Errorf("without %q: the policy is %+v; want the document %q", denied, got, document)
+		}
+		if slices.ContainsFunc(o.Gaps, func(g cloud.Gap) bool { return g.What == cloud.GapPermissions }) {
+			t.Errorf("without %q: the observation has the gaps %v", denied, o.Gaps)
+		}
 	}
 }
 

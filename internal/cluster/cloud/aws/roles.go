@@ -1,6 +1,7 @@
 package aws
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,6 +11,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
+	"github.com/aws/aws-sdk-go-v2/service/iam/types"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -76,7 +78,7 @@ func (l *lookup) roleOf(ctx context.Context, profile string) (string, error) {
 	return aws.ToString(out.InstanceProfile.Roles[0].RoleName), nil
 }
 
-// addPolicies adds a role's policies: the documents of inline ones, the names of attached ones.
+// addPolicies adds a role's inline and attached policies.
 func (l *lookup) addPolicies(ctx context.Context, role *cloud.Role) {
 	inParallel(
 		func() {
@@ -96,9 +98,16 @@ func (l *lookup) addPolicies(ctx context.Context, role *cloud.Role) {
 			}
 		},
 		func() {
-			var err error
-			if role.Managed, err = l.attachedPolicyNames(ctx, role.Name); err != nil {
+			attached, err := l.attachedPolicies(ctx, role.Name)
+			if err != nil {
 				l.addGap(cloud.GapPermissions, role.Name, err)
+			}
+			for _, a := range attached {
+				p := cloud.AttachedPolicy{Name: aws.ToString(a.PolicyName)}
+				if p.Document, err = l.managedPolicy(ctx, aws.ToString(a.PolicyArn)); err != nil {
+					p.ReadError = err.Error()
+				}
+				role.Managed, role.Attached = append(role.Managed, p.Name), append(role.Attached, p)
 			}
 		},
 	)
@@ -132,19 +141,39 @@ func (l *lookup) inlinePolicy(ctx context.Context, role, name string) (string, e
 	return text, nil
 }
 
-func (l *lookup) attachedPolicyNames(ctx context.Context, role string) (names []string, err error) {
+// managedPolicy returns the document of a managed policy's default version, which the API URL-encodes.
+func (l *lookup) managedPolicy(ctx context.Context, arn string) (string, error) {
+	found, err := call(ctx, &l.recorder, getPolicy, arn, l.iam.GetPolicy, &iam.GetPolicyInput{PolicyArn: &arn})
+	if err != nil {
+		return "", err
+	}
+	if found.Policy == nil {
+		return "", fmt.Errorf("policy %s has no default version", arn)
+	}
+	out, err := call(ctx, &l.recorder, getPolicyVersion, arn, l.iam.GetPolicyVersion, &iam.GetPolicyVersionInput{PolicyArn: &arn, VersionId: found.Policy.DefaultVersionId})
+	if err != nil {
+		return "", err
+	}
+	if out.PolicyVersion == nil || aws.ToString(out.PolicyVersion.Document) == "" {
+		return "", fmt.Errorf("policy %s has no document", arn)
+	}
+	return url.PathUnescape(*out.PolicyVersion.Document)
+}
+
+// attachedPolicies returns the managed policies of a role, sorted by name.
+func (l *lookup) attachedPolicies(ctx context.Context, role string) (all []types.AttachedPolicy, err error) {
 	in := &iam.ListAttachedRolePoliciesInput{RoleName: aws.String(role)}
 	for {
 		out, err := call(ctx, &l.recorder, listAttached, role, l.iam.ListAttachedRolePolicies, in)
 		if err != nil {
 			return nil, err
 		}
-		for _, p := range out.AttachedPolicies {
-			names = append(names, aws.ToString(p.PolicyName))
-		}
+		all = append(all, out.AttachedPolicies...)
 		if !out.IsTruncated || aws.ToString(out.Marker) == "" {
-			slices.Sort(names)
-			return names, nil
+			slices.SortFunc(all, func(a, b types.AttachedPolicy) int {
+				return cmp.Compare(aws.ToString(a.PolicyName), aws.ToString(b.PolicyName))
+			})
+			return all, nil
 		}
 		in.Marker = out.Marker
 	}
