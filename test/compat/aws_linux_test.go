@@ -30,7 +30,7 @@ func newAWSWorkdir(t *testing.T, release string, patterns ...string) *workdir {
 }
 
 func TestAWSExitCodesAndFields(t *testing.T) {
-	for _, release := range since6817821 {
+	for _, release := range withFleets {
 		t.Run(release, func(t *testing.T) { checkExitCodesAndFields(newAWSWorkdir(t, release, awsOutputFiles(t, release)...)) })
 	}
 }
@@ -75,7 +75,7 @@ func (w *workdir) keepsColumns(file, today string) {
 }
 
 func TestAWSFleet(t *testing.T) {
-	for _, release := range since6817821 {
+	for _, release := range withFleets {
 		t.Run(release, func(t *testing.T) { checkFleet(newAWSWorkdir(t, release, fleetFiles...)) })
 	}
 }

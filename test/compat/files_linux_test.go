@@ -7,9 +7,15 @@ import (
 )
 
 var (
-	allReleases  = []string{"4a151cb", "6817821", "b1a2529"}
+	allReleases  = []string{"4a151cb", "6817821", "b1a2529", "16d3eb5"}
 	since6817821 = allReleases[1:]
 	sinceB1a2529 = allReleases[2:]
+	since16d3eb5 = allReleases[3:]
+
+	// The folder of 16d3eb5 has mostly what is new. For the rest, the files of b1a2529 stand.
+	withLabs      = allReleases[:3]
+	withFleets    = allReleases[1:3]
+	withTerraform = allReleases[2:3]
 )
 
 // checks are the tests of released files. Each gets a folder with only the files that it lists.
@@ -20,30 +26,36 @@ var checks = []struct {
 	run      func(*workdir)
 }{
 	{"commands and flags", since6817821, []string{"help.txt"}, checkCommandsAndFlags},
-	{"plans", allReleases, []string{"cluster.yaml", "plan-*.yaml"}, checkPlans},
+	{"plans", allReleases, []string{"cluster*.yaml", "plan-*.yaml"}, checkPlans},
 	{"changed manifest or flags", allReleases, []string{"cluster.yaml", "plan-none.yaml"}, checkRealDifferences},
 	{"resuming a plan", allReleases, []string{"plan-none.yaml"}, checkResume},
-	{"spec changes", sinceB1a2529, []string{"cluster.yaml", "spec-changes.diff"}, checkSpecChanges},
+	{"spec changes", withTerraform, []string{"cluster.yaml", "spec-changes.diff"}, checkSpecChanges},
 	{"plans of a live cluster", since6817821, []string{"cluster.yaml", "aws/plan*"}, checkClusterPlans},
-	{"wave file", since6817821, []string{"fleet/waves.yaml"}, checkWaveFile},
-	{"run", allReleases, []string{"store", "status.txt", "report.json"}, checkRun},
-	{"status of a run", since6817821, []string{"store", "status.json"}, checkStatusJSON},
-	{"journal", sinceB1a2529, []string{"store", "journal.json"}, checkJournalJSON},
-	{"commands of a run's checks", sinceB1a2529, []string{"store", "run-kops/store", "cache"}, checkGateCommands},
-	{"run via kOps", sinceB1a2529, []string{"run-kops"}, checkRunViaKops},
-	{"run via Terraform", sinceB1a2529, []string{"run-terraform", "cluster.yaml"}, checkRunViaTerraform},
-	{"muster terraform", sinceB1a2529, []string{"terraform"}, checkTerraformCommands},
-	{"status of a lab", sinceB1a2529, []string{"lab-status.json"}, checkLabStatus},
-	{"signed report", allReleases, []string{"report.html", "report.html.sig", "sign.pub"}, checkSignedReport},
-	{"accepted findings", since6817821, []string{"cluster.yaml", "accept.yaml"}, checkAcceptedFindings},
-	{"certificates", allReleases, []string{"init", "control-plane", "worker"}, checkCertificates},
-	{"tokens", allReleases, []string{"control-plane/tokens.json", "init/nodes/cp-1/cluster.yaml"}, checkLabTokens},
-	{"new control plane", allReleases, []string{"init/nodes"}, checkNewControlPlane},
-	{"nodes of a lab", allReleases, []string{"control-plane", "worker"}, checkLabNodes},
-	{"hosts records of a lab", allReleases, []string{"*/hosts.last"}, checkHostsRecords},
-	{"hosts records", since6817821, []string{"nodes/*/state/hosts.last"}, checkHostsRecords},
-	{"revocation", since6817821, []string{"nodes/control-plane/certificates.json", "nodes/*/state/node.crt"}, checkRevocation},
-	{"running cluster", since6817821, []string{"nodes"}, checkRunningCluster},
+	{"wave file", withFleets, []string{"fleet/waves.yaml"}, checkWaveFile},
+	{"run", withLabs, []string{"store", "status.txt", "report.json"}, checkRun},
+	{"status of a run", withFleets, []string{"store", "status.json"}, checkStatusJSON},
+	{"journal", withTerraform, []string{"store", "journal.json"}, checkJournalJSON},
+	{"commands of a run's checks", withTerraform, []string{"store", "run-kops/store", "cache"}, checkGateCommands},
+	{"run via kOps", withTerraform, []string{"run-kops"}, checkRunViaKops},
+	{"run via Terraform", withTerraform, []string{"run-terraform", "cluster.yaml"}, checkRunViaTerraform},
+	{"run of muster migrate", since16d3eb5, migrateRunFiles, checkRunOfMigrate},
+	{"pinned version of etcd", since16d3eb5, []string{"run-migrate/store/*/config", "run-migrate/done/store/*/config"}, checkEtcdPin},
+	{"cordoned node", since16d3eb5, []string{"run-migrate/nodes.json"}, checkCordon},
+	{"dry run of a rollback", since16d3eb5, []string{"run-migrate/rollback-dry-run.json"}, checkRollbackDryRun},
+	{"printed commands", since16d3eb5, []string{"aws/migrate-dry-run.txt", "run-migrate/done/migrate.txt"}, checkPrintedCommands},
+	{"cache", since16d3eb5, []string{"run-migrate/store", "cache"}, checkCache},
+	{"muster terraform", withTerraform, []string{"terraform"}, checkTerraformCommands},
+	{"status of a lab", withTerraform, []string{"lab-status.json"}, checkLabStatus},
+	{"signed report", withLabs, []string{"report.html", "report.html.sig", "sign.pub"}, checkSignedReport},
+	{"accepted findings", withFleets, []string{"cluster.yaml", "accept.yaml"}, checkAcceptedFindings},
+	{"certificates", withLabs, []string{"init", "control-plane", "worker"}, checkCertificates},
+	{"tokens", withLabs, []string{"control-plane/tokens.json", "init/nodes/cp-1/cluster.yaml"}, checkLabTokens},
+	{"new control plane", withLabs, []string{"init/nodes"}, checkNewControlPlane},
+	{"nodes of a lab", withLabs, []string{"control-plane", "worker"}, checkLabNodes},
+	{"hosts records of a lab", withLabs, []string{"*/hosts.last"}, checkHostsRecords},
+	{"hosts records", withFleets, []string{"nodes/*/state/hosts.last"}, checkHostsRecords},
+	{"revocation", withFleets, []string{"nodes/control-plane/certificates.json", "nodes/*/state/node.crt"}, checkRevocation},
+	{"running cluster", withFleets, []string{"nodes"}, checkRunningCluster},
 }
 
 func TestReleasedFiles(t *testing.T) {
@@ -58,7 +70,12 @@ func TestReleasedFiles(t *testing.T) {
 }
 
 // The files that only the tests in aws_linux_test.go cover, since they need the emulated AWS.
-var fleetFiles = []string{"fleet/waves.yaml", "fleet/store", "fleet/status.json", "fleet/status.txt"}
+var (
+	fleetFiles         = []string{"fleet/waves.yaml", "fleet/store", "fleet/status.json", "fleet/status.txt"}
+	migrateOutputFiles = []string{"aws/*.json", migrateStore}
+)
+
+const enlargedGroupFile = "run-migrate/control-plane-group.json"
 
 // awsOutputs has the file with the output of each command in aws/exit-codes.txt.
 var awsOutputs = map[string]string{
@@ -97,8 +114,11 @@ func TestEveryReleasedFileHasATest(t *testing.T) {
 		}
 		release := folder.Name()
 		var patterns []string
-		if slices.Contains(since6817821, release) {
+		if slices.Contains(withFleets, release) {
 			patterns = slices.Concat(awsOutputFiles(t, release), fleetFiles)
+		}
+		if slices.Contains(since16d3eb5, release) {
+			patterns = slices.Concat(patterns, migrateOutputFiles, []string{enlargedGroupFile})
 		}
 		for _, check := range checks {
 			if slices.Contains(check.releases, release) {

@@ -1,6 +1,8 @@
 package compat
 
 import (
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -14,8 +16,9 @@ import (
 // checkCommandsAndFlags passes every flag in help.txt to its command. A final --help stops the command once it has parsed them.
 func checkCommandsAndFlags(w *workdir) {
 	commands, flags := 0, 0
+	w.edit("help.txt", "/srv/op/muster-lab", filepath.Join(os.TempDir(), "muster-lab")) // a default that depends on $TMPDIR
 	for section := range strings.SplitSeq("\n"+w.read("help.txt"), "\n$ ") {
-		command, help, ok := strings.Cut(section, " --help\n")
+		command, help, ok := strings.Cut(strings.Replace(section, " --help-all\n", " --help\n", 1), " --help\n")
 		if !ok {
 			continue
 		}
@@ -34,8 +37,8 @@ var sampleValues = map[string]string{
 	"duration": "1m30s", "DURATION": "1m30s", "TIME": "1m30s",
 	"int": "3", "uint16": "65535", "port": "443", "PORT": "443", "nodes": "3", "workers": "3", "place": "1", "waves": "1,2",
 	"amount": "3", "number": "3", "index": "0", "pods": "kube-system/a-*", "strings": "kube-system/a-*",
-	"CLUSTER=CONTEXT": "a=b",
-	"ADDRESS":         "127.0.0.2", "ADDRESS[:PORT],...": "127.0.0.2,127.0.0.3:3999", "CIDR,...": "10.0.0.0/8,172.16.0.0/12",
+	"CLUSTER=CONTEXT": "a=b", "release": "1.37",
+	"ADDRESS": "127.0.0.2", "ADDRESS[:PORT],...": "127.0.0.2,127.0.0.3:3999", "CIDR,...": "10.0.0.0/8,172.16.0.0/12",
 }
 
 func sampleValue(kind string) string {
@@ -79,7 +82,7 @@ func checkMusterHelp(w *workdir, path []string, help string) int {
 	cmd.InitDefaultHelpFlag()
 	cmd.InitDefaultVersionFlag()
 
-	_, list, _ := strings.Cut(help, "\nFlags:\n")
+	_, list, _ := strings.Cut(help, "\nUsage:\n") // flags may be under any heading
 	flags := musterFlag.FindAllStringSubmatch(list, -1)
 	if len(flags) == 0 {
 		w.Fatalf("found no flag in the help of %s", name)

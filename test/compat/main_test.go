@@ -18,13 +18,15 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/gossip/peer"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
-// TestMain puts the three binaries on the PATH.
+// TestMain puts the three binaries and a fake kOps on the PATH.
 func TestMain(m *testing.M) {
 	testscript.Main(m, map[string]func(){
 		"muster":       func() { os.Exit(cli.Main(os.Args[1:], os.Stdin, os.Stdout, os.Stderr)) },
 		"muster-agent": func() { os.Exit(daemon.Main("muster-agent", nil, os.Args[1:], os.Stdout, os.Stderr)) },
+		"fake-kops":    func() { os.Exit(kopstest.Main(os.Args[1:], os.Stdout, os.Stderr)) },
 		"muster-peer":  func() { os.Exit(peer.Main(os.Args[1:], os.Stdout, os.Stderr)) },
 	})
 }

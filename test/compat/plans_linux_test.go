@@ -16,6 +16,10 @@ var planFlags = map[string]string{
 	"plan-none.yaml":      "--to none",
 	"plan-hybrid.yaml":    "--to hybrid",
 	"plan-terraform.yaml": "--via terraform",
+
+	"plan-1.37.yaml":            "--to-kops 1.37",
+	"plan-terraform-1.37.yaml":  "--to-kops 1.37 --via terraform",
+	"plan-create-balancer.yaml": "--create-balancer",
 }
 
 // refusedPlans returns the plans of a release that were wrong, each with the reason for which muster reconcile refuses to start
@@ -38,7 +42,11 @@ func checkPlans(w *workdir) {
 		if !ok {
 			w.Fatalf("planFlags lacks %s", file)
 		}
-		r := w.run(0, "muster plan -f cluster.yaml --diff "+file+" "+flags)
+		manifest := "cluster.yaml"
+		if flags == "--create-balancer" {
+			manifest = "cluster-no-lb.yaml"
+		}
+		r := w.run(0, "muster plan -f "+manifest+" --diff "+file+" "+flags)
 		refusal := refusedPlans(w.release)[file]
 		if !strings.Contains(r.stdout, "no difference") && !strings.Contains(r.stdout, "the same plan") {
 			w.Errorf("%s differs from a new plan:\n%s", file, r.stdout)

@@ -1,0 +1,145 @@
+package compat
+
+import (
+	"encoding/json"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/shell"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
+)
+
+const (
+	migrateStore = "run-migrate/store"
+	migrateRun   = migrateStore + "/atlas.k8s.local/backups/muster/runs/b30479e1453d"
+)
+
+var migrateRunFiles = []string{
+	"exit-codes.txt", "cache/muster/flags", migrateStore, "run-migrate/status.*", "run-migrate/report.json", "run-migrate/spec-changes.yaml",
+	"run-migrate/outage", "run-migrate/done/store", "run-migrate/done/status.*",
+}
+
+// checkRunOfMigrate follows one run through three moments: killed in a handover, interrupted while the API was down, and done.
+func checkRunOfMigrate(w *workdir) {
+	w.useStore(migrateStore)
+	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(migrateRun+"/plan.json")), "atlas.k8s.local")
+	w.must(err)
+	w.must(f.Resumable(w.Context(), "plan.json", shell.Target{Name: f.Problem.Cluster}, decode[struct{ Done int }](w, w.read("run-migrate/status.json")).Done))
+	w.keepsValues("run-migrate/report.json", w.run(0, "muster report cluster -o json").stdout)
+	w.keepsLines("run-migrate/spec-changes.yaml", w.run(0, "muster reconcile spec-changes").stdout)
+
+	for _, moment := range []string{"run-migrate", "run-migrate/outage", "run-migrate/done"} {
+		for _, file := range w.files {
+			if key, ok := strings.CutPrefix(file, moment+"/store/"); ok {
+				w.write(migrateStore+"/"+key, w.read(file))
+			}
+		}
+		w.keepsProgress(moment+"/status.txt", path.Base(migrateRun))
+		w.keepsValues(moment+"/status.json", w.run(w.releasedCode("muster status -o json", moment), "muster status -o json").stdout)
+		w.keepsJournal(migrateRun)
+	}
+}
+
+// releasedCode returns the exit code that exit-codes.txt has for a command and its comment.
+func (w *workdir) releasedCode(command, comment string) int {
+	w.Helper()
+	for line := range strings.Lines(w.read("exit-codes.txt")) {
+		if number, ok := strings.CutSuffix(line, " "+command+"   # "+comment+"\n"); ok {
+			code, err := strconv.Atoi(number)
+			w.must(err)
+			return code
+		}
+	}
+	w.Fatalf("exit-codes.txt lacks %s # %s", command, comment)
+	return 0
+}
+
+// The cluster of this dry run is gone. Its output is a [reconcile.Preview], and a summary that TestAWSOutputsOfMigrate compares.
+func checkRollbackDryRun(w *workdir) {
+	const file = "run-migrate/rollback-dry-run.json"
+	today, err := json.Marshal(decode[struct {
+		reconcile.Preview
+		Minutes  int    `json:"minutes"`
+		Replaces int    `json:"replaces"`
+		Ready    bool   `json:"ready"`
+		Verdict  string `json:"verdict"`
+	}](w, w.read(file)))
+	w.must(err)
+	w.keepsValues(file, string(today))
+}
+
+var printedCommand = regexp.MustCompile(`(?m)(?:^  |: )(muster .*)$`)
+
+// Operators copy the commands of a screen into their runbooks.
+func checkPrintedCommands(w *workdir) {
+	for _, file := range w.files {
+		commands := printedCommand.FindAllStringSubmatch(w.read(file), -1)
+		if len(commands) == 0 {
+			w.Errorf("found no command in %s", file)
+		}
+		for _, match := range commands {
+			w.run(0, match[1]+" --help")
+		}
+	}
+}
+
+// The last step of a run removes the pin that the release has written.
+func checkEtcdPin(w *workdir) {
+	st, err := open.Store(w.Context(), "file://"+w.path(migrateStore), open.Config{Getenv: os.Getenv})
+	w.must(err)
+	w.must(etcdguard.Guard{Store: st, Cluster: "atlas.k8s.local"}.Unpin(w.Context(), func(string) {}))
+	if got, want := w.read(migrateStore+"/atlas.k8s.local/config"), w.read("run-migrate/done/store/atlas.k8s.local/config"); got != want {
+		w.Errorf("without the pin, the spec is:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+// A rollback returns a node to service that the release has cordoned.
+func checkCordon(w *workdir) {
+	api, cordoned := kubetest.Start(w), 0
+	for _, n := range decode[[]struct {
+		metav1.ObjectMeta
+		Spec corev1.NodeSpec
+	}](w, w.read("run-migrate/nodes.json")) {
+		if !n.Spec.Unschedulable {
+			continue
+		}
+		cordoned++
+		api.PutNode(corev1.Node{ObjectMeta: n.ObjectMeta, Spec: n.Spec})
+		w.must(drain.Uncordon(w.Context(), api.Client(w), n.Name))
+		if api.Node(n.Name).Spec.Unschedulable {
+			w.Errorf("%s is still cordoned", n.Name)
+		}
+	}
+	if cordoned == 0 {
+		w.Error("the release has cordoned no node")
+	}
+}
+
+// The cache has a kops binary, and what the command that resumes a run would otherwise ask for.
+func checkCache(w *workdir) {
+	w.must(os.Chmod(w.path("cache/muster/kops/kops-1.35.3"), 0o755))
+	if _, present := (download.Cache{Dir: w.path("cache/muster/kops")}).Path("1.35.3"); !present {
+		w.Error("kOps 1.35.3 is not found in the cache")
+	}
+	w.useStore(migrateStore)
+	// The last entry begins an outage, for which the status advises a rollback.
+	w.must(os.Remove(w.path(slices.Max(w.glob(migrateRun + "/journal/*")))))
+	if status := w.run(0, "muster status").stdout; strings.Contains(status, "--gate-exec") {
+		w.Errorf("the flags in the cache are not found:\n%s", status)
+	}
+	w.must(os.RemoveAll(w.path("cache")))
+	w.contains(w.run(0, "muster status").stdout, "--gate-exec")
+}
