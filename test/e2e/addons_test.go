@@ -75,7 +75,7 @@ func (c *cluster) checkControllers(version string, wantDNSController bool) error
 			errs = append(errs, fmt.Errorf("%s has %d pods, want %d", name, len(pods.Items), want))
 		}
 		for _, pod := range pods.Items {
-			if image := pod.Spec.Containers[0].Image; pod.Status.Phase != corev1.PodRunning || !strings.HasSuffix(image, ":"+version) {
+			if image, _, _ := strings.Cut(pod.Spec.Containers[0].Image, "@"); pod.Status.Phase != corev1.PodRunning || !strings.HasSuffix(image, ":"+version) {
 				errs = append(errs, fmt.Errorf("%s is %s with the image %s", pod.Name, pod.Status.Phase, image))
 			}
 		}

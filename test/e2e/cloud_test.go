@@ -44,7 +44,8 @@ func (i image) in(group string) image {
 }
 
 var (
-	debian12 = image{id: "ami-00000000000000012", name: "debian-12-amd64-20251006-2257"}
+	debian12     = image{id: "ami-00000000000000012", name: "debian-12-amd64-20251006-2257"}
+	debian12Next = image{id: "ami-00000000000000013", name: "debian-12-amd64-20251112-2294"}
 	// Nothing but a look at a node tells that cloud-init manages its hosts file.
 	managedHosts = image{id: "ami-000000000000000c0", name: "company-base-2026", managesHosts: true}
 )
@@ -111,7 +112,7 @@ func (c *cluster) startCloud() {
 	}
 	for _, variable := range append(environ,
 		"HOME="+scratch("home"), "TMPDIR="+sandbox.Dir, "USER=operator", "SSL_CERT_FILE="+c.writeFile("ca.pem", ca.PEM()),
-		"KOPS_CLUSTER_NAME="+clusterName, "KOPS_FEATURE_FLAGS="+featureFlags, "AWS_EC2_METADATA_DISABLED=true",
+		"KOPS_CLUSTER_NAME="+clusterName, "KOPS_FEATURE_FLAGS="+c.featureFlags(), "AWS_EC2_METADATA_DISABLED=true",
 		"AWS_RESPONSE_CHECKSUM_VALIDATION=when_required", // or kOps warns of each answer of the emulator
 	) {
 		name, value, _ := strings.Cut(variable, "=")
@@ -165,7 +166,7 @@ func (c *cluster) registerImages(site machine.Site, rootFS string) map[string][]
 	}
 	layers := map[string][]string{}
 	var records []map[string]any
-	for _, i := range []image{debian12, managedHosts} {
+	for _, i := range []image{debian12, debian12Next, managedHosts} {
 		if i.managesHosts {
 			layers[i.id] = []string{scratch("layers", "managed-hosts")}
 		}

@@ -44,7 +44,9 @@ type clusterSpec struct {
 	direct            bool              // kOps 1.37 migrates it
 	floatingIPs       bool              // see [withFloatingIPs]
 	fakeCilium        bool              // see [light]
+	imageDigests      bool              // kOps pins images by digest, as it does by default
 	flags             []string          // of kops create cluster
+	updateFlags       []string          // of every kops update cluster that the operator runs
 	warmPool          object            // of each group of workers; may be nil
 	// editManifest changes the manifest before kOps creates the cluster from it; may be nil.
 	editManifest func(c *cluster, manifest []byte) []byte

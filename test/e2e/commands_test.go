@@ -98,4 +98,4 @@ func (c *cluster) start(name string, cmd *exec.Cmd) <-chan string {
 }
 
 // progress matches the lines of kops and OpenTofu that are not worth logging.
-var progress = regexp.MustCompile(`^I\d{4} .* (executor|keypair|featureflag)\.go:|: Refreshing state\.\.\.`)
+var progress = regexp.MustCompile(`^I\d{4} .* (executor|keypair|featureflag|task)\.go:|: Refreshing state\.\.\.`)

@@ -38,10 +38,15 @@ func (c *cluster) wantNoUpdate(kops string) {
 	if c.usesTerraform {
 		return
 	}
-	out := c.output(kops, "update", "cluster", "--create-kube-config=false")
+	out := c.previewUpdate(kops)
 	if !strings.Contains(out, "No changes need to be applied") && !onlyTheWarmPool.MatchString(out) {
 		c.Errorf("kops update cluster has something to do:\n%s", out)
 	}
+}
+
+func (c *cluster) previewUpdate(kops string) string {
+	c.Helper()
+	return c.output(kops, append([]string{"update", "cluster", "--create-kube-config=false"}, c.updateFlags...)...)
 }
 
 var needsUpdate = regexp.MustCompile(`NeedsUpdate\s+(\d+)`)

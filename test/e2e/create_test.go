@@ -47,7 +47,7 @@ func (c *cluster) create() {
 	if c.usesTerraform {
 		c.createWithTerraform()
 	} else {
-		c.run(kops, "update", "cluster", "--yes", "--admin=24h")
+		c.run(kops, append([]string{"update", "cluster", "--yes", "--admin=24h"}, c.updateFlags...)...)
 	}
 
 	c.connect()

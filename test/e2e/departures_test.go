@@ -54,8 +54,14 @@ func workerFields(i image, size int) object {
 	return object{"image": i.id, "minSize": size, "maxSize": size + 2}
 }
 
-// featureFlags keep kOps from pinning images by digest, which would hide their release from the mirror.
-const featureFlags = "-ImageDigest"
+// featureFlags keep kOps from pinning images by digest, unless the scenario is about that. Others withhold or break an image by its
+// tag after kOps has looked it up.
+func (c *cluster) featureFlags() string {
+	if c.imageDigests {
+		return ""
+	}
+	return "-ImageDigest"
+}
 
 // installKops copies a kops binary, and makes the copy overlook its built-in hashes of Kubernetes, containerd and the
 // like. It then asks the mirror for them, as it does for any version that is newer than itself.

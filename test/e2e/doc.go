@@ -61,6 +61,9 @@
 //   - killed: the run is killed in the middle of each update and each replacement, and continued.
 //   - floating-ips: a cluster without a load balancer migrates with --endpoints list, and then loses a worker and its control-plane node.
 //   - blockers: two blockers are refused with nothing changed, and fixed by the printed commands; then gossip to None.
+//   - drifted: the cluster has security groups of its own, an AMI from SSM, image digests, and by hand a policy attached and a group
+//     enlarged. muster migrate refuses, and its fixes are pasted. It then finishes, although an AMI is published and the look-up of a
+//     digest fails. What was done by hand stays, and no port is opened to an address range.
 //   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.
 //   - sweep: after a step, workers reboot, one is added, and a control-plane instance is terminated. E2E_SWEEP selects the steps: all,
 //     a list of IDs, or a seed for two (default: random). guide-faults has the same faults during kOps's own procedure.

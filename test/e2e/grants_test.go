@@ -29,7 +29,7 @@ func (c *cluster) wantNoExtraGrants(kops string) {
 	}
 	maps.Copy(rules, c.generatedRules(kops))
 	for _, rule := range c.ingressRules() {
-		if !rules[rule] {
+		if !rules[rule] && !strings.HasPrefix(rule, ownGroupPrefix) {
 			c.Errorf("a new cluster does not have the rule %s", rule)
 		}
 	}
@@ -46,7 +46,11 @@ func (c *cluster) wantNoExtraGrants(kops string) {
 	}
 }
 
-const grantsDir = "new-cluster"
+const (
+	grantsDir = "new-cluster"
+	// ownGroupPrefix begins the name of a security group that kOps does not manage. The scenario that creates one checks its rules.
+	ownGroupPrefix = "own-"
+)
 
 var (
 	ruleBlock = regexp.MustCompile(`(?s)resource "aws_security_group_rule" "[^"]+" \{(.*?)\n\}`)

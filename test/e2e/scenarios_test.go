@@ -53,6 +53,7 @@ var scenarios = []scenario{
 	{"killed-1", light(oneControlPlaneNode), migrateWithKills},
 	{"floating-ips-1", light(withFloatingIPs(smallest)), migrateToFloatingIPs},
 	{"blockers-1", light(oneControlPlaneNode), fixBlockersAndMigrate},
+	{"drifted-1", light(drifted), migrateDriftedCluster},
 	{"sweep-1", light(clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}), sweep},
 	{"sweep-3", light(clusterSpec{controlPlaneNodes: 3, workerImages: bothImages}), sweep},
 	{"guide-faults-1", light(clusterSpec{controlPlaneNodes: 1, workerImages: bothImages}), injectFaultsIntoKopsGuide},

@@ -34,6 +34,7 @@ const bastionTag = "k8s.io/role/bastion"
 type Instance struct {
 	*vpc.Instance
 	Zone, Type, IAMRole string
+	AMI                 string
 	Tags                map[string]string
 
 	userData []byte
@@ -110,6 +111,7 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 		return err
 	}
 	template := versions.LaunchTemplateVersions[0].LaunchTemplateData
+	i.AMI = *template.ImageId
 	if i.userData, err = base64.StdEncoding.DecodeString(*template.UserData); err != nil {
 		return err
 	}
@@ -134,7 +136,7 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 	}
 	c.mu.Lock()
 	c.instances[i.ID] = i
-	err = c.Network.Add(i.Instance, machine.Config{Image: c.Images[*template.ImageId], Volumes: mounts, Addr: addr, SubnetBits: i.eni.subnet.Bits()})
+	err = c.Network.Add(i.Instance, machine.Config{Image: c.Images[i.AMI], Volumes: mounts, Addr: addr, SubnetBits: i.eni.subnet.Bits()})
 	c.mu.Unlock()
 	if err != nil {
 		return err

@@ -39,6 +39,7 @@ type Mirror struct {
 	shared  sync.Map // file -> func() error, which copies it to Shared once
 	// missing and empty hold the files and images, as NAME:TAG, that are not found, and that have no program.
 	missing, empty sync.Map
+	throttled      sync.Map // an image's name -> func() bool; see [Mirror.Throttle]
 }
 
 // Withhold makes a file, or an image as NAME:TAG, not found until restore is called.
@@ -49,6 +50,26 @@ func (m *Mirror) Withhold(name string) (restore func()) {
 
 // Empty takes the programs out of an image, as NAME:TAG, that no node has pulled yet.
 func (m *Mirror) Empty(image string) { m.empty.Store(image, true) }
+
+// Throttle makes the registry answer 429 to one look-up of an image's tag: the first during which when is true. refused reports whether
+// that has happened.
+func (m *Mirror) Throttle(name string, when func() bool) (refused func() bool) {
+	m.throttled.Store(name, when)
+	return func() bool { return !has(&m.throttled, name) }
+}
+
+// isThrottled reports whether a request for a tag is refused. A look-up is a HEAD request and, if that fails, a GET request
+// (github.com/google/go-containerregistry, pkg/crane/digest.go).
+func (m *Mirror) isThrottled(name string, r *http.Request) bool {
+	when, ok := m.throttled.Load(name)
+	if !ok || !when.(func() bool)() {
+		return false
+	}
+	if r.Method == http.MethodGet {
+		m.throttled.Delete(name)
+	}
+	return true
+}
 
 func has(set *sync.Map, name string) bool {
 	_, ok := set.Load(name)

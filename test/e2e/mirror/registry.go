@@ -16,7 +16,7 @@ const mediaType = "application/vnd.oci.image."
 
 var registryPath = regexp.MustCompile(`^/v2/(?:.*/)?([^/]+)/(manifests|blobs)/(.+)$`)
 
-// serveRegistry serves the part of the OCI distribution API that a pull uses.
+// serveRegistry serves the part of the OCI distribution API that a pull uses, and kOps's look-up of a digest.
 func (m *Mirror) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	match := registryPath.FindStringSubmatch(r.URL.Path)
 	if match == nil {
@@ -24,6 +24,10 @@ func (m *Mirror) serveRegistry(w http.ResponseWriter, r *http.Request) {
 	}
 	name, kind, digest := match[1], match[2], match[3]
 	if !strings.HasPrefix(digest, "sha256:") {
+		if m.isThrottled(name, r) {
+			http.Error(w, `{"errors":[{"code":"TOOMANYREQUESTS","message":"too many requests"}]}`, http.StatusTooManyRequests)
+			return
+		}
 		tag := match[3]
 		i, ok := m.image(name, tag)
 		if !ok || has(&m.missing, name+":"+tag) {
