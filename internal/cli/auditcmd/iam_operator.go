@@ -122,7 +122,7 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 			roles = append(roles, a)
 		case strings.HasPrefix(call, "Describe"): // AWS knows no narrower form
 			see = append(see, a)
-		case service == "elasticloadbalancing" && strings.HasPrefix(call, "Create"):
+		case call == "CreateTargetGroup": // the only new resource with tags; a listener is allowed by those of its load balancer
 			create, made = append(create, a), append(made, call)
 		default:
 			own = append(own, a)
