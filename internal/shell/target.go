@@ -11,6 +11,8 @@ type Target struct {
 	Lab string
 	// KopsBinary is the name or path of kops.
 	KopsBinary string
+	// LifecycleOverrides is the value of the flag that every kops update cluster needs.
+	LifecycleOverrides string
 	// Kubeconfig and Context are those that were verified to lead to the cluster.
 	Kubeconfig, Context string
 	// Region is the cluster's, on AWS.
@@ -34,6 +36,11 @@ func (t Target) Flags() Line { return Command("--name %s", t.Name).Flag("--state
 // Kops returns a command of kOps, formatted as by [Command], with the flags that name the cluster.
 func (t Target) Kops(format constant, args ...any) Line {
 	return Command("%s", cmp.Or(t.KopsBinary, "kops")).Add(format, args...).Add("%s", t.Flags())
+}
+
+// KopsUpdate returns the command kops update cluster, which is a preview unless --yes is added.
+func (t Target) KopsUpdate() Line {
+	return t.Kops("update cluster").Flag("--lifecycle-overrides", t.LifecycleOverrides)
 }
 
 // WithKops returns the target with another binary of kOps.
