@@ -45,11 +45,17 @@ func (k *Kops) Command(args []string) shell.Line {
 
 // Run runs kops and logs its output line by line, with secrets redacted. A failure is a [*RunError].
 func (k *Kops) Run(ctx context.Context, args []string, logf func(string)) error {
+	return k.run(ctx, args, logf, func(string) {})
+}
+
+// run is [Kops.Run], and also passes every line to watch, including those beyond the bounds of the log.
+func (k *Kops) run(ctx context.Context, args []string, logf, watch func(line string)) error {
 	logf(fmt.Sprintf("%s   (kOps %s)", k.Command(args), k.Version))
 	running, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	var d diagnosis
 	out := &lineWriter{logf: logf, onLine: func(line string) {
+		watch(line)
 		if d.recordFailureCluesFromLine(line); d.denial != "" {
 			giveUp(errDenied)
 		}
