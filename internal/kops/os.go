@@ -151,3 +151,8 @@ func SupportedImage(cloud string, arm bool) string {
 		scaleway:     "ubuntu_noble",
 	}[cloud]
 }
+
+// IsDynamicImage reports whether each kops update may find another image for a spec.image.
+func IsDynamicImage(image string) bool {
+	return image == "" || strings.HasPrefix(image, "ssm:") || strings.ContainsAny(image, "*?")
+}
