@@ -26,7 +26,7 @@ func newTerraformCheck(s console.Streams) *cobra.Command {
 		Long: `check reads the output of terraform show -json for a saved plan, from FILE or from
 standard input (-). It exits 0 if the plan may be applied, and 4 if the plan
 
-  - destroys or replaces a resource, or shrinks an instance group, unexpectedly
+  - destroys or replaces a resource, opens a port, or shrinks an instance group
   - changes a resource of another step, or one that kOps did not generate
   - leaves out a resource of the step
   - gives workers an empty list of API addresses

@@ -135,6 +135,8 @@ func (c *checker) rejectionReason(r *resource, change plannedChange, action stri
 		return Creates, "would be created, though a running cluster has it; is this the cluster's Terraform state?"
 	case !c.allowed[r] && !c.isDrift(r, action):
 		return c.wrongStepReason(r)
+	case action == Create && !c.step.ID.CreatesLoadBalancer() && change.admits() != "":
+		return Opens, "would admit " + change.admits() + ", which is closed today"
 	}
 	before, _ := change.Change.Before["max_size"].(float64)
 	if after, ok := change.Change.After["max_size"].(float64); ok && after < before {

@@ -74,6 +74,10 @@ func TestCheck(t *testing.T) {
 		return attributes{"user_data": base64.StdEncoding.EncodeToString(d.files[workersUserData])}
 	}
 	key := func(path string) attributes { return attributes{"key": "tests/minimal.example.com/" + path} }
+	const sshRule = "aws_security_group_rule.from-0-0-0-0--0-ingress-tcp-22to22-nodes-minimal-example-com"
+	ingress := func(cidrs ...any) attributes {
+		return attributes{"type": "ingress", "protocol": "tcp", "from_port": 22.0, "to_port": 22.0, "cidr_blocks": cidrs}
+	}
 	unpatched := open(t, terraformtest.Golden(t, "minimal-dns-none"))
 	for name, tt := range map[string]struct {
 		step   plan.StepID
@@ -103,6 +107,8 @@ func TestCheck(t *testing.T) {
 		"the classic balancer too early": {plan.StepNarrow, change("aws_elb.api-minimal-example-com", "delete"), []Code{Destroys}},
 		"an empty state":                 {plan.StepExpose, change("aws_vpc.minimal-example-com", "create"), []Code{Creates}},
 		"a smaller group":                {plan.StepUpdateWorkers, change(workersGroup, "update").with(attributes{"max_size": 9.0}, attributes{"max_size": 2.0}), []Code{Shrinks}},
+		"a port that was closed by hand": {plan.StepExpose, change(sshRule, "create").with(nil, ingress("0.0.0.0/0")), []Code{Opens}},
+		"a rule between two groups":      {plan.StepExpose, change(sshRule, "create").with(nil, ingress()), nil},
 		"somebody else's resource":       {plan.StepNarrow, change("aws_db_instance.orders", "update"), []Code{Foreign}},
 	} {
 		t.Run(name, func(t *testing.T) {

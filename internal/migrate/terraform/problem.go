@@ -41,6 +41,7 @@ const (
 	Replaces    Code = "replaces"
 	Creates     Code = "creates-existing"
 	Shrinks     Code = "shrinks"
+	Opens       Code = "opens"
 )
 
 func problemf(code Code, resourceAddress, format string, args ...any) Problem {

@@ -8,6 +8,8 @@ import (
 	"io"
 	"slices"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // SavedPlan is what terraform show -json prints for a saved plan. It holds user-data and other secrets: never print it.
@@ -40,6 +42,22 @@ type attributes map[string]any
 func (a attributes) stringValue(name string) (string, bool) {
 	s, ok := a[name].(string)
 	return s, ok
+}
+
+// admits returns the ports and the addresses that a rule of a security group lets in; empty for any other resource, for a rule whose
+// source is a security group, and for ICMP, which kOps admits for the discovery of the path's MTU.
+func (c plannedChange) admits() string {
+	after := c.Change.After
+	protocol, _ := after.stringValue("protocol")
+	var sources []string
+	for _, name := range []string{"cidr_blocks", "ipv6_cidr_blocks", "prefix_list_ids"} {
+		values, _ := after[name].([]any)
+		sources = append(sources, lists.Map(values, func(v any) string { return fmt.Sprint(v) })...)
+	}
+	if c.Type != "aws_security_group_rule" || after["type"] != "ingress" || strings.HasPrefix(protocol, "icmp") || len(sources) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%s to ports %v to %v", strings.Join(sources, ", "), after["from_port"], after["to_port"])
 }
 
 // Actions of a [ResourceChange].
