@@ -24,18 +24,27 @@ type PlanOutline struct {
 	Replaced int
 }
 
-// IsBlocker reports whether a finding has to be fixed before a migration. Accepting it changes that only if it neither puts
-// a node at risk nor makes the planner refuse.
+// IsBlocker reports whether a finding has to be fixed or accepted before a migration.
 func (f Finding) IsBlocker() bool {
 	switch {
 	case f.ID == joinUnknown:
 		return slices.Contains(migrationStages, f.Blocks)
 	case f.putsNodesAtRisk():
 		return true
-	case f.Accepted != nil && !f.IsAboutUpgrade():
+	case f.Accepted != nil && f.CanBeAccepted():
 		return false
 	}
 	return f.Severity == Critical || f.Blocks != Nothing && f.Blocks != ToKops137
+}
+
+// IsForTheOperatorToJudge reports whether a finding is about a harm that the upgrade does, and that only the operator can judge. The
+// migration works either way.
+func (f Finding) IsForTheOperatorToJudge() bool { return slices.Contains([]string{harmfulDrift}, f.ID) }
+
+// CanBeAccepted reports whether an acceptance lets a migration start despite the finding. It must not put a node at risk, or keep
+// the migration from working.
+func (f Finding) CanBeAccepted() bool {
+	return !f.putsNodesAtRisk() && (!f.IsAboutUpgrade() || f.IsForTheOperatorToJudge())
 }
 
 // Blockers returns the findings that have to be fixed before a migration.
@@ -88,6 +97,7 @@ func (r Report) NodesAtRisk() []Finding {
 const (
 	noneUnapplied = "MU104"
 	joinUnknown   = "MU502"
+	noSafePlan    = "MU700"
 	// NoLoadBalancer is the blocker that a flag of the planner removes.
 	NoLoadBalancer = "MU602"
 )
@@ -104,7 +114,10 @@ func (f Finding) putsNodesAtRisk() bool {
 func (f Finding) IsAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }
 
 // IsPlanRefusal reports whether the finding is a reason for which the planner refuses the migration.
-func (f Finding) IsPlanRefusal() bool { return f.ID == "MU700" }
+func (f Finding) IsPlanRefusal() bool { return f.ID == noSafePlan }
+
+// IsKopsRefusal reports whether the finding says that kOps refuses the spec.
+func (f Finding) IsKopsRefusal() bool { return f.ID == specRefused }
 
 // checkPlanRefusals keeps the audit from calling a cluster ready that the planner refuses. It runs last: most of the planner's
 // reasons have a finding of their own.
@@ -114,7 +127,7 @@ func checkPlanRefusals(in Input, r *Report) {
 	}
 	for _, why := range in.Plan.Refusals {
 		observed, next, found := strings.Cut(why, "; ")
-		if f := r.addFinding("MU700", in.Spec.Name, "%s", observed); found {
+		if f := r.addFinding(noSafePlan, in.Spec.Name, "%s", observed); found {
 			f.Next = next
 		}
 	}

@@ -77,7 +77,7 @@ func (c imageCheck) addFindingIfAMIUnusable() (added bool) {
 		c.addFinding(c.changeImageAdvice(), "no instance can be launched: spec.image %s %s", c.group.Image, wanted.Unusable)
 	case ami.Unusable == "":
 		return false
-	case isDynamicImage(c.group.Image) || isAMIID(c.group.Image):
+	case kops.IsDynamicImage(c.group.Image) || isAMIID(c.group.Image):
 		next := fmt.Sprintf("update the launch template with %s: %s", c.describeCurrentKopsVersion(), c.in.update())
 		c.addFinding(next, "no instance can be launched: %s of the launch template %s", id, ami.Unusable)
 	default:

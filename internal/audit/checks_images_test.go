@@ -75,7 +75,7 @@ func TestAnImageThatKopsCannotBootBlocks(t *testing.T) {
 		{name: "DescribeImages is denied", setup: imageSetup{image: "ami-1"}, notChecked: true, text: "the name of ami-1 was not read"},
 		{name: "a name that running instances contradict", setup: imageSetup{image: "ami-1", ami: &cloud.Image{Name: "ubuntu-trusty-14.04"}}, notChecked: true, text: "Ubuntu 14.04"},
 		{name: "a system that kOps never had", setup: imageSetup{image: "ubuntu/ubuntu-plucky-25.04"}, blocks: ToHybrid, text: "Ubuntu 25.04"},
-		{name: "the default of today", setup: imageSetup{ami: focal, osImage: focalNode}},
+		{name: "an old default, which a migration keeps", setup: imageSetup{ami: focal, osImage: focalNode}, blocks: ToHybrid, text: focalNode},
 		{name: "the default of Kubernetes 1.26", setup: imageSetup{kops: "1.26.6", kubernetes: "1.26.15"}, blocks: ToHybrid, text: "upgrade path"},
 		{name: "the default of a custom channel", setup: imageSetup{spec: "channel: s3://acme/channel"}, notChecked: true, text: "the default image"},
 		{name: "deregistered", setup: imageSetup{image: "ami-1", ami: gone, osImage: nobleNode}, blocks: ToHybrid, text: "spec.image ami-1 does not exist"},

@@ -138,7 +138,7 @@ func (in Input) applyOrRevertAdvice(want, applied string) string {
 	if !isOlderVersion(applied, want) || to[1] > last[1] || to[1] > from[1]+1 || in.isNoneUnapplied() {
 		return revert
 	}
-	apply := in.Shell().Kops("reconcile cluster").Add("--yes")
+	apply := shell.Chain(in.Manifest.Spec.ReconcileCommands(in.Shell())...)
 	switch {
 	case in.Manifest.Spec.UsesTerraform(): // which kops reconcile refuses
 		return fmt.Sprintf("apply it first, with %s and Terraform, the control plane before the workers; or %s", in.describeLastKopsVersion(), revert)

@@ -24,7 +24,7 @@ func (in Input) Shell() (t shell.Target) {
 	if version := in.missingKopsVersion(); version != "" {
 		t.KopsBinary = "kops-" + version
 	}
-	return t
+	return in.Manifest.Spec.WithOverrides(t)
 }
 
 // editCluster returns the command that edits the cluster's spec. Without flags it opens an editor.

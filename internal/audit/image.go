@@ -25,24 +25,27 @@ func (in Input) osOfGroup(g cluster.Group) identifiedOS {
 	if isAMIID(g.Image) {
 		return in.osOfAMI(g.Image)
 	}
+	seen, _ := in.findCloudGroup(g.Name)
+	running := in.osOfLaunchTemplate(seen)
+	if kops.IsDynamicImage(g.Image) && seen.Template.Image != "" && running.known && in.NeedsMigration() { // a migration keeps the AMI
+		return running
+	}
 	if g.Image == "" && in.usesStandardKopsChannel() {
 		if os, ok := kops.DefaultOS(string(in.Spec.Cloud), in.kubernetesMinor()); ok {
 			return identifiedOS{os, true, "spec.image is empty, and this is kOps's default for the cluster's Kubernetes version"}
 		}
 	}
-	seen, _ := in.findCloudGroup(g.Name)
 	ami, described := in.Inspection.Images[seen.Template.Image]
 	applied := described && namesAMI(g.Image, ami)
-	running := in.osOfLaunchTemplate(seen)
 	os, named := kops.OSOf(g.Image)
 	switch {
 	case applied && (running.known || !named):
 		return running
-	case named && !described && !isDynamicImage(g.Image) && running.known && isOSSupportedByMigrationRelease(running.OS) && !isOSSupportedByMigrationRelease(os):
+	case named && !described && !kops.IsDynamicImage(g.Image) && running.known && isOSSupportedByMigrationRelease(running.OS) && !isOSSupportedByMigrationRelease(os):
 		return identifiedOS{source: fmt.Sprintf("its name indicates %s, but %s; the edit may not have been applied", os, running.source)}
 	case named:
 		return identifiedOS{os, true, "spec.image is " + humanize.Clip(g.Image, maxImageName)}
-	case described && !isDynamicImage(g.Image): // the launch template has another image
+	case described && !kops.IsDynamicImage(g.Image): // the launch template has another image
 		return identifiedOS{source: uninformativeImageName}
 	}
 	return running
@@ -105,11 +108,6 @@ func (in Input) osOfNodes(instances []cloud.Instance) identifiedOS {
 }
 
 func isAMIID(image string) bool { return strings.HasPrefix(image, "ami-") }
-
-// isDynamicImage reports whether each kops update may find another image for a spec.image.
-func isDynamicImage(image string) bool {
-	return image == "" || strings.HasPrefix(image, "ssm:") || strings.ContainsAny(image, "*?")
-}
 
 // namesAMI reports whether a spec.image is NAME or OWNER/NAME of an AMI (v1.36.2:upup/pkg/fi/cloudup/awsup/aws_cloud.go, resolveImage).
 func namesAMI(image string, ami cloud.Image) bool {

@@ -300,4 +300,14 @@ var rules = []Rule{
 	{specReverted, Critical, migrationAndLater, Unresolved, "the spec was reverted after a migration",
 		"the next kops update cluster undoes the migration, whatever it is run for", kopsDocs + "gossip/",
 		"restore the spec, also in git or in terraform-provider-kops, before the next update"},
+
+	{harmfulDrift, High, migrationStages, Unresolved, "an update would make a change that the migration does not need",
+		"every kops update cluster undoes what was changed by hand, at once and for all nodes, and a rollback does not bring that back", kopsRepo + "issues/6333",
+		"put today's state into the spec"},
+	{harmlessDrift, Low, nil, Unresolved, "an update would make a harmless change that the migration does not need",
+		"every kops update cluster applies the whole spec, and a rollback does not undo that", kopsDocs + "operations/updates_and_upgrades/",
+		"nothing, unless you want to keep today's state; then put it into the spec"},
+	{lostPermissions, Low, nil, Unresolved, "the migration removes IAM permissions",
+		"a pod that uses its node's role loses them at once, on every node", kopsRepo + "pull/18354",
+		"if a pod needs one through its node's role, allow it in spec.additionalPolicies first"},
 }

@@ -39,5 +39,5 @@ func (f Finding) needsActionBeforeStart() bool {
 	if f.Accepted != nil || f.Severity == Info {
 		return false
 	}
-	return slices.Contains([]string{noneUnapplied, "MU315", "MU705", "MU714", addonNotApplied}, f.ID) || f.isDecidableJoin() || f.ID == "MU712" && f.Severity != Low
+	return slices.Contains([]string{noneUnapplied, "MU315", "MU705", "MU714", addonNotApplied, harmlessDrift, lostPermissions}, f.ID) || f.isDecidableJoin() || f.ID == "MU712" && f.Severity != Low
 }

@@ -19,6 +19,9 @@ var upgradeChecks = []func(Input, *Report){
 	checkOldVersions,
 	checkPendingKubernetesVersion,
 	checkUnappliedChanges,
+	checkPreviews,
+	checkTemplateSettings,
+	reportLifecycleOverrides,
 	checkImages,
 	checkLaunches,
 	checkBootObjects,
@@ -42,6 +45,7 @@ type Inspection struct {
 	// Run shows whether the rolling replacements can complete.
 	Run       RunInspection
 	Karpenter Karpenter
+	Previews  Previews
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
 }
@@ -60,10 +64,10 @@ type Upgrade struct {
 }
 
 // CheckUpgrade runs only the checks that decide whether a migration to a DNS mode can start.
-func CheckUpgrade(in Input, to cluster.DNSMode) Upgrade {
+func CheckUpgrade(in Input, to cluster.DNSMode, accepted ...Acceptance) Upgrade {
 	r := in.newReport()
-	r.runChecks(in, nil, upgradeChecks)
-	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) })
+	r.runChecks(in, accepted, upgradeChecks)
+	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) || f.Accepted != nil && f.CanBeAccepted() })
 	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked}
 }
 

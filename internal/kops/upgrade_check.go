@@ -81,9 +81,9 @@ func (s Spec) UsesTerraform() bool { return s.Cluster.At("target", "terraform").
 // UpdateCommands returns the commands with which a release applies the spec, and replaces no node.
 func (s Spec) UpdateCommands(t shell.Target, r Release) []shell.Line {
 	if !s.UsesTerraform() {
-		return []shell.Line{t.Kops("update cluster").Add("--yes")}
+		return []shell.Line{s.WithOverrides(t).KopsUpdate().Add("--yes")}
 	}
-	commands := []shell.Line{t.Kops("update cluster").Add("--target terraform --out .")}
+	commands := []shell.Line{t.KopsUpdate().Add("--target terraform --out .")}
 	if r.Has(Hybrid) && s.Cluster.At("cloudProvider").Text() == aws { // its files lack the load balancer's addresses
 		commands = append(commands, shell.Command("muster patch terraform . --yes"))
 	}

@@ -245,4 +245,4 @@ func changedBehavior() []Change {
 	return changes
 }
 
-func prune(t shell.Target) shell.Line { return t.Kops("update cluster").Add("--prune --yes") }
+func prune(t shell.Target) shell.Line { return t.KopsUpdate().Add("--prune --yes") }

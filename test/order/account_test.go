@@ -30,6 +30,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
@@ -50,6 +51,7 @@ type account struct {
 	config             aws.Config
 	store              store.Store
 	kops135, kopsAfter *kopsbin.Kops
+	shown              *shown.Record // by the previews before step 1
 }
 
 // create empties the account, and has kOps 1.35 create a cluster.

@@ -3,22 +3,27 @@
 package order
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/shown"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/offline"
@@ -44,8 +49,8 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 	emulator := awstest.Start(t)
 	awstest.Environ(t, emulator)
 	t.Setenv("HOME", t.TempDir())
-	t.Setenv("KOPS_FEATURE_FLAGS", "-ImageDigest,+APIServerNodes,+ClusterAddons") // digests come from registries
-	t.Setenv("GOGC", "400")                                                       // kOps parses its list of known hashes again for every file
+	t.Setenv("KOPS_FEATURE_FLAGS", "+APIServerNodes,+ClusterAddons")
+	t.Setenv("GOGC", "400") // kOps parses its list of known hashes again for every file
 
 	for _, v := range variants() {
 		if testing.Short() && v.name != loadedVariant {
@@ -61,7 +66,7 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 			})
 			a := create(t, emulator, v)
 			pl := a.plan(v.toKops)
-			if refusal := a.checkLimitedUpdates(pl); refusal != "" || v.refusal != "" {
+			if refusal := a.checkPreviews(pl); refusal != "" || v.refusal != "" {
 				if result = "refused"; v.refusal == "" || !strings.Contains(refusal, v.refusal) {
 					t.Errorf("the refusal is %q, want %q", refusal, v.refusal)
 				}
@@ -95,17 +100,35 @@ func (a *account) plan(toKops kops.Release) plan.Plan {
 	return pl
 }
 
-// checkLimitedUpdates makes the check that precedes step 1.
-func (a *account) checkLimitedUpdates(pl plan.Plan) (refusal string) {
-	request := preview.Request{Store: a.store, Cluster: a.cluster, Edits: preview.Edits{Set: []string{"spec.topology.dns.type=None"}}}
-	unlimited, err := preview.Run(a.Context(), a.kopsAfter, request)
-	if refused, ok := errors.AsType[*preview.RefusedError](err); ok {
-		return refused.Error()
+// checkPreviews makes the checks that precede step 1. Nobody has changed the cluster by hand, so they may find nothing to accept.
+func (a *account) checkPreviews(pl plan.Plan) (refusal string) {
+	seen, err := observe.ReadStore(a.Context(), a.store, a.cluster)
+	must(a.T, err)
+	provider, err := aws.New(a.Context(), aws.Config{Cluster: a.cluster})
+	must(a.T, err)
+	must(a.T, seen.Observe(a.Context(), provider))
+	v := verdict.Verdict{Input: seen.Audit(), Plan: pl}
+	must(a.T, v.AskKops(a.Context(), seen, verdict.Preview{Store: a.store, Kops: a.kopsAfter, OldKops: a.kops135}, nil))
+	found := v.Input.Inspection.Previews
+	for _, what := range found.NotChecked {
+		a.Errorf("not checked: %s", what)
 	}
+	for _, f := range v.Blockers {
+		if f.ID == "MU750" {
+			a.Errorf("a false alarm: %s: %s", f.Subject, f.Observed)
+		}
+	}
+	a.shown = v.Shown
+	return found.Refusal + found.Objection
+}
+
+// wantNothingUnseen makes the check that precedes each update.
+func (a *account) wantNothingUnseen() {
+	p, err := preview.Run(a.Context(), a.kopsAfter, preview.Request{Cluster: a.cluster})
 	must(a.T, err)
-	refusal, err = preview.CheckLimitedUpdates(a.Context(), a.kopsAfter, request, pl, unlimited)
-	must(a.T, err)
-	return refusal
+	if unseen := a.shown.Unseen(p.Resources, shown.Exact); len(unseen) > 0 {
+		a.Errorf("a false alarm: a run would stop at %v", drift.Cluster{}.Changes(preview.Result{Resources: unseen}))
+	}
 }
 
 // migrate runs the plan's updates, and returns the cluster after them.
@@ -118,12 +141,14 @@ func (a *account) migrate(pl plan.Plan) map[string]string {
 	var between []map[string]string
 	for _, s := range pl.Steps {
 		for _, u := range pl.Problem.Updates(s.ID) {
+			a.wantNothingUnseen()
 			a.update(a.kopsAfter, u)
 			between = append(between, a.describe())
 		}
 	}
 
 	must(a.T, etcd.Unpin(a.Context(), func(string) {}))
+	a.wantNothingUnseen()
 	a.update(a.kopsAfter, plan.Update{})
 	for name, version := range a.templateVersions() {
 		if version > versions[name]+1 {

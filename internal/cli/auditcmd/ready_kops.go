@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
 
@@ -41,7 +42,7 @@ func (o auditOptions) findKops(ctx context.Context, release kops.Release) (*kops
 
 // addKopsPreview adds the result of a kOps dry run on the current spec. It fails only if ctx ends.
 func (r *readiness) addKopsPreview(ctx context.Context, kops *kopsbin.Kops, in audit.Input) error {
-	resources, err := preview.Run(ctx, kops, preview.Request{Cluster: in.Spec.Name})
+	p, err := preview.Run(ctx, kops, preview.Request{Cluster: in.Spec.Name, Update: plan.Update{Overrides: in.Shell().LifecycleOverrides}})
 	var refused *preview.RefusedError
 	switch {
 	case ctx.Err() != nil:
@@ -55,7 +56,7 @@ func (r *readiness) addKopsPreview(ctx context.Context, kops *kopsbin.Kops, in a
 	default:
 		edits, _ := in.UnappliedChanges() // the report names an incomplete list
 		migrates := in.Spec.DNSMode(r.Release) != in.DNSMode()
-		r.KopsPreview = new(preview.Sort(resources, preview.Causes{Kops: kops.Version, LastKops: in.Version, Migrates: migrates, Edits: edits}))
+		r.KopsPreview = new(preview.Sort(p.Resources, preview.Causes{Kops: kops.Version, LastKops: in.Version, Migrates: migrates, Edits: edits}))
 	}
 	return nil
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // A manifestChange returns the new manifest of the cluster or an instance group.
@@ -218,9 +219,9 @@ func runUninstall(ctx context.Context, s console.Streams, o installOptions) erro
 	if len(objects) == 0 {
 		objects = append(slices.Clone(p.Was.Groups), p.Was.Spec)
 	}
-	next := o.rollingUpdateAdvice()
+	next := o.rollingUpdateAdvice(p)
 	if needsBoothook(parsed) {
-		next = fmt.Sprintf("change the DNS mode or add spec.api.loadBalancer, or new workers get no API address and cannot join; only then run %s", o.Shell().Kops("update cluster"))
+		next = fmt.Sprintf("change the DNS mode or add spec.api.loadBalancer, or new workers get no API address and cannot join; only then run %s", o.shellFor(p).KopsUpdate())
 	}
 	return o.confirmAndWrite(ctx, s, p, objects, func(object store.Object) ([]byte, error) {
 		entries := slices.Concat(kopshook.AgentEntries(), kopshook.PeerEntries())
@@ -257,8 +258,14 @@ func (o *installOptions) confirmAndWrite(ctx context.Context, s console.Streams,
 	return err
 }
 
-func (o *installOptions) rollingUpdateAdvice() string {
-	return fmt.Sprintf("%s, then replace the workers one instance group at a time (kops rolling-update cluster)", o.Shell().Kops("update cluster").Add("--yes"))
+// shellFor returns how printed commands reach a cluster, with the lifecycle overrides that it needs.
+func (o *installOptions) shellFor(p statestore.Proposal) shell.Target {
+	spec, _ := cluster.ParseKopsSpec(p.Was.Manifest()) // readCluster has parsed it
+	return spec.WithOverrides(o.Shell())
+}
+
+func (o *installOptions) rollingUpdateAdvice(p statestore.Proposal) string {
+	return fmt.Sprintf("%s, then replace the workers one instance group at a time (kops rolling-update cluster)", o.shellFor(p).KopsUpdate().Add("--yes"))
 }
 
 func (o *installOptions) instanceGroupsNamedByFlag(c *store.Cluster) (objects []store.Object, err error) {

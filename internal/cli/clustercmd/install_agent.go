@@ -49,7 +49,7 @@ func runInstallAgent(ctx context.Context, s console.Streams, o installOptions, c
 			fmt.Fprintf(s.Err, "note: entry %q of spec.additionalUserData already has kops-controller's name, so no boothook is added; make sure that it lists each --server\n", kept)
 		}
 		return data, err
-	}, o.rollingUpdateAdvice())
+	}, o.rollingUpdateAdvice(p))
 }
 
 // needsBoothook reports whether kOps has no address of the API to give to workers.

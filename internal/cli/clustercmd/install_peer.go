@@ -46,7 +46,7 @@ func runInstallPeer(ctx context.Context, s console.Streams, o installOptions, co
 		return err
 	}
 	change := func(group store.Object) ([]byte, error) { return kopshook.InstallPeer(group.Data, config) }
-	return o.confirmAndWrite(ctx, s, p, []store.Object{group}, change, r.nextStepsAfter(name, o.Shell()))
+	return o.confirmAndWrite(ctx, s, p, []store.Object{group}, change, r.nextStepsAfter(name, o.shellFor(p)))
 }
 
 // A peerRollout knows which groups of a cluster may get muster-peer, and in which order.
@@ -134,7 +134,7 @@ func (r peerRollout) checkCanInstall(name string) error {
 // also change the DNS mode.
 func (r peerRollout) nextStepsAfter(name string, t shell.Target) string {
 	next := "with the kOps that last updated the cluster, run " +
-		shell.Chain(t.Kops("update cluster").Add("--yes"), t.Kops("rolling-update cluster").Add("--instance-group %s --yes", name)).String()
+		shell.Chain(t.KopsUpdate().Add("--yes"), t.Kops("rolling-update cluster").Add("--instance-group %s --yes", name)).String()
 	if rest := slices.DeleteFunc(r.pendingGroups(), func(other string) bool { return other == name }); len(rest) > 0 {
 		next += "\nwhen its new nodes are Ready, repeat for: " + strings.Join(rest, ", ")
 	}

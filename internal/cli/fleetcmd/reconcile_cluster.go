@@ -48,6 +48,7 @@ func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	o.passed.StringVar(&o.kops, "kops", "", "kops `binary` that applies the changes (default: $KOPS, then PATH)")
 	o.passed.String("probe-image", "", same)
 	o.passed.StringSlice("ignore-pod", nil, same)
+	o.passed.String("accept", "", same)
 	for _, name := range []string{"interval", "probe-interval", "join-timeout", "drain-timeout", "min-ready", "post-drain-delay"} {
 		o.passed.Duration(name, 0, same)
 	}

@@ -59,6 +59,9 @@ func (o *reconcileOptions) kubernetesJobManifest(s console.Streams, f wave.File)
 	if err := o.job.validate(); err != nil {
 		return job.Manifest{}, err
 	}
+	if o.each.passed.Changed("accept") {
+		return job.Manifest{}, console.Usagef("a Job cannot read the file of --accept; migrate the clusters that need it without --via kubernetes")
+	}
 	cfg := o.job.Config
 	cfg.Args = slices.Concat([]string{"--poll=" + o.poll.String()}, o.each.forwardedFlagArgs(), o.each.gates.Args())
 	for _, name := range slices.Sorted(maps.Keys(o.each.contexts)) {

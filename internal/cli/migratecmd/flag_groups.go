@@ -16,10 +16,10 @@ var flagGroups = []struct {
 }{
 	{"Common flags", []string{"state", "name", "plan", "dry-run", "yes", "to", "why", "context", "kubeconfig", "wait", "shadow", "output", "verbose"}},
 	{"Plan", append([]string{"accept"}, cmdflags.PlanFlags...)},
-	{"kOps", []string{kopsFlag, kopsBeforeFlag, "download-kops", "kops-mirror", replaceCredentialsFlag}},
+	{"kOps", []string{kopsFlag, kopsBeforeFlag, overridesFlag, allowChangeFlag, "download-kops", "kops-mirror", replaceCredentialsFlag}},
 	{"Timeouts", []string{"join-timeout", "drain-timeout", "min-ready", "post-drain-delay", "interval"}},
 	{"Checks", []string{"ignore-pod", "probe-image", "probe-interval", commandFlag, "gate-prometheus", "gate-timeout"}},
-	{"Terraform", []string{"target-dir", terraformFlag, "terraform-root", "terraform-module", allowChangeFlag, confirmedFlag, "apply-timeout"}},
+	{"Terraform", []string{"target-dir", terraformFlag, "terraform-root", "terraform-module", confirmedFlag, "apply-timeout"}},
 	{"Floating IPs", []string{"agent-url", "agent-sha256", "agent-image", "agent-mirror", "cloud-init"}},
 }
 

@@ -7,7 +7,6 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
@@ -25,8 +24,6 @@ import (
 type migration struct {
 	reconcileOptions
 	planFlags cmdflags.Plan
-	accept    string
-	accepted  []audit.Acceptance
 	dryRun    bool
 
 	cmd   *cobra.Command
@@ -65,10 +62,10 @@ func (m *migration) addFlags() {
 	m.addRunFlags(m.cmd)
 	m.addExecutorFlags(m.cmd)
 	m.planFlags.AddTo(m.cmd)
+	m.addAcceptFlag(m.cmd)
 	m.downloads.addTo(m.cmd)
 	f := m.cmd.Flags()
 	f.BoolVar(&m.dryRun, "dry-run", false, "change nothing; with -v, list every command and resource")
-	f.StringVar(&m.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
 	f.Lookup("yes").Usage = "start or continue without asking; it approves no step"
 	f.Lookup("verbose").Usage = "print more"
 	f.Lookup(kopsFlag).Usage = "the kOps `binary` that migrates (default: found, or downloaded)"
@@ -132,8 +129,12 @@ func (m *migration) prepareRun(ctx context.Context, file plan.File, d journal.Di
 		return cfg, err
 	}
 	cfg = reconcile.Config{Plan: file, Store: m.store, Direction: d}
-	if err = m.prepare(m.cmd, m.s, &cfg); err == nil && m.isBlocked() {
-		err = console.Refusef("%s", m.describeBlockers())
+	switch err = m.prepare(m.cmd, m.s, &cfg); {
+	case err != nil:
+	case m.unpreviewed != nil:
+		err = m.unpreviewed
+	case m.isBlocked():
+		err = m.refuse(*m.verdict)
 	}
 	return cfg, err
 }
@@ -153,6 +154,6 @@ func (m *migration) prepareAndPreview(ctx context.Context, file plan.File, direc
 
 // again returns the command that the operator types to go on. It names what a new process cannot find by itself.
 func (m *migration) again() shell.Line {
-	names := slices.Concat([]string{"kubeconfig", "context", "accept", "target-dir", terraformFlag, replaceCredentialsFlag}, cmdflags.PlanFlags)
+	names := slices.Concat([]string{"kubeconfig", "context", "accept", overridesFlag, "target-dir", terraformFlag, replaceCredentialsFlag}, cmdflags.PlanFlags)
 	return m.Shell().Muster("migrate").Add("%s", cmdflags.Given(m.cmd, names...))
 }

@@ -59,6 +59,11 @@ func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runs
 	fmt.Fprintf(m.s.Out, "  %s\nThen, with kOps %s:\n", m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release), r.Release)
 	if last != nil && last.Plan.Problem.Via == plan.Terraform || v.Input.Spec.Terraform {
 		fmt.Fprintln(m.s.Out, "  generate and apply the Terraform as usual, the control plane before the workers")
+	} else if t := v.Input.Manifest.Spec.WithOverrides(m.reader().WithKops("")); t.LifecycleOverrides != "" {
+		fmt.Fprintf(m.s.Out, "  %s\nThat is a preview. kops reconcile takes no lifecycle overrides, so apply it with:\n", t.KopsUpdate())
+		for _, command := range v.Input.Manifest.Spec.ReconcileCommands(t) {
+			fmt.Fprintf(m.s.Out, "  %s\n", command)
+		}
 	} else {
 		fmt.Fprintf(m.s.Out, "  %s\nThat is a preview. To apply it, add --yes.\n", m.Shell().Kops("reconcile cluster"))
 	}

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
@@ -14,7 +16,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
@@ -26,6 +30,9 @@ import (
 func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 	seen, err := m.Observe(ctx, m.s, statestore.CloudTimeout)
 	if err != nil {
+		return err
+	}
+	if err := m.checkOverrides(seen.Features.Spec); err != nil {
 		return err
 	}
 	v, err := m.check(ctx, seen)
@@ -53,6 +60,11 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 		}
 	}
 	if !v.CanStart() {
+		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides}
+		if m.kopsBefore != "" {
+			p.OldKops, _, _ = kopsbin.Open(ctx, m.kopsBefore, m.State) // a run reports a binary that does not work
+		}
+		v.AddDriftOfFixes(ctx, seen, p, m.accepted)
 		return m.refuse(v)
 	}
 	v.Plan.BinaryVersion, m.verdict = daemon.Version(), &v
@@ -73,7 +85,7 @@ func kopsToStart(with kops.Release, last string) []wantedKops {
 
 // check returns the audit's verdict on whether the migration that the flags describe can start.
 func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict.Verdict, err error) {
-	o := verdict.Options{API: m.kubeFlags(), Accepted: m.accepted, Reader: m.Shell().WithKops(m.kopsBefore)}
+	o := verdict.Options{API: m.kubeFlags(), Accepted: m.accepted, Reader: m.reader()}
 	if m.kopsBefore == "" {
 		o.FindKops = verdict.InstalledKops(ctx)
 	}
@@ -102,6 +114,12 @@ func (m *migration) refuse(v verdict.Verdict) error {
 		console.PrintAdvice(m.s.Out, m.s.Width(), "unknown", what)
 	}
 	fmt.Fprintln(m.s.Out)
+	if f, ok := lists.Find(v.Blockers, audit.Finding.IsDrift); ok && slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
+		fmt.Fprintf(m.s.Out, "Fix %s first: another fix runs an update, which would make those changes.\n", f.ID)
+	}
+	if f, ok := lists.Find(v.Blockers, audit.Finding.IsForTheOperatorToJudge); ok {
+		fmt.Fprintf(m.s.Out, "To let such a change happen, accept it with --accept; see: %s\n", findings.ExplainCommand(f))
+	}
 	if r := v.KopsInstead(); r != 0 {
 		cmdflags.ReplaceToKops(m.cmd, r)
 	}

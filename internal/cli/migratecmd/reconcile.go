@@ -69,6 +69,7 @@ approval or is paused (exit 3).
 	}
 	o.Flags.AddTo(cmd)
 	o.addPlanFlags(cmd)
+	o.addAcceptFlag(cmd)
 	o.toKops.AddTo(cmd, "refuse a plan that is not for this `release` of kOps")
 	o.addExecutorFlags(cmd)
 	groupFlags(cmd)

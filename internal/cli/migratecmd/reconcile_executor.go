@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
@@ -34,6 +35,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/rehearse/labctl"
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 	"github.com/muster-dev/muster/internal/shell"
@@ -44,6 +46,8 @@ import (
 type executorFlags struct {
 	kops       string
 	kopsBefore string
+	overrides  []string
+	allow      []string
 	kubeconfig string
 	context    string
 	targetDir  string
@@ -63,12 +67,20 @@ type executorFlags struct {
 	breaker *kube.Breaker
 }
 
+const (
+	overridesFlag = "lifecycle-overrides"
+	// allowChangeFlag accepts a change that the operator has seen in one preview or Terraform plan, and is not remembered.
+	allowChangeFlag = "allow-change"
+)
+
 func (x *executorFlags) addTo(cmd *cobra.Command) {
 	x.list.addTo(cmd)
 	x.terraform.addTo(cmd)
 	f := cmd.Flags()
 	f.StringVar(&x.kops, kopsFlag, "", "the `binary` of the kOps that the plan is for; a wrapper script must exec it, or kops keeps running if muster is killed (default: $KOPS, then PATH)")
 	f.StringVar(&x.kopsBefore, kopsBeforeFlag, "", "the kOps `binary` that managed the cluster before the migration; a rollback needs it")
+	f.StringSliceVar(&x.overrides, overridesFlag, nil, "`overrides` for every kops update cluster, as TASK=LIFECYCLE, in addition to those that the spec needs")
+	f.StringArrayVar(&x.allow, allowChangeFlag, nil, "`address` of a resource whose change you accept, after the run has stopped at it; repeatable, not remembered")
 	f.StringVar(&x.kubeconfig, "kubeconfig", "", "kubeconfig `file` of the cluster (default: $KUBECONFIG, else ~/.kube/config)")
 	f.StringVar(&x.context, "context", "", "`name` of the kubeconfig's context; it must belong to the cluster (default: the current one if it does, else the one with the cluster's name)")
 	f.StringVar(&x.targetDir, "target-dir", "", "`directory` that kops update cluster --target=terraform writes to (plans via terraform)")
@@ -113,6 +125,15 @@ func (x *executorFlags) kubeFlags() kube.Config {
 	return kube.Config{Kubeconfig: x.kubeconfig, Context: x.context}
 }
 
+func (x *executorFlags) checkOverrides(s kops.Spec) error {
+	for _, item := range x.overrides {
+		if err := s.CheckOverride(item); err != nil {
+			return console.Usagef("--%s: %w", overridesFlag, err)
+		}
+	}
+	return nil
+}
+
 // verifiedShell returns how printed commands reach the cluster, with the context that [reconcileOptions.verifyCluster] has selected.
 func (o *reconcileOptions) verifiedShell() shell.Target {
 	t := o.Shell()
@@ -146,6 +167,9 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	if err != nil {
 		return err
 	}
+	if err := o.checkOverrides(seen.Features.Spec); err != nil {
+		return err
+	}
 	provider, err := cloudopen.Provider(ctx, seen.Spec, cloudopen.Config{Getenv: os.Getenv, Timeout: statestore.CloudTimeout})
 	if errors.Is(err, cloud.ErrUsage) || errors.Is(err, cloud.ErrDenied) {
 		return console.UsageError{Err: err}
@@ -166,9 +190,10 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 	}
 	o.region = seen.Spec.AWSRegion()
 	cfg.Shell = o.verifiedShell()
+	cfg.Shell.LifecycleOverrides = via.LifecycleOverrides(seen.Features.Spec, o.reader().LifecycleOverrides)
 	r := liveCluster{
 		flags: o.executorFlags, state: o.State, shell: cfg.Shell, store: st, spec: seen.Spec, previousKopsVersion: cfg.Plan.KopsVersion(),
-		provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun(), began: o.history.began, caBundle: seen.CABundle(),
+		provider: provider, problem: cfg.Plan.Problem, dryRun: o.isDryRun(), run: runstate.RunID(cfg.Plan), began: o.history.began, caBundle: seen.CABundle(),
 	}
 	cfg.StepGates = r.hostsGates
 	if o.operatorApplies(via) {
@@ -189,7 +214,8 @@ func (o *reconcileOptions) configure(ctx context.Context, w io.Writer, cfg *reco
 		if err != nil {
 			return err
 		}
-		if err := checkKopsPatch(w, *cfg, executor.Kops(), seen); err != nil {
+		migrating, _ := executor.Binaries()
+		if err := checkKopsPatch(w, *cfg, migrating, seen); err != nil {
 			return err
 		}
 		cfg.Executor = executor
@@ -239,6 +265,7 @@ type liveCluster struct {
 	previousKopsVersion string // the version of kOps that had updated it when the plan was made
 	provider            cloud.Provider
 	problem             plan.Problem
+	run                 string    // its ID
 	began               time.Time // of the run
 	dryRun              bool
 	// kopsKubeconfig is $KUBECONFIG for kops, in which the verified context has the cluster's name.
@@ -260,7 +287,8 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 	cfg := kopsexec.Config{
 		Config: step.Config{
 			Problem: r.problem, Steps: plan.IDs(steps), Shell: r.shell, Store: r.store, Provider: r.provider,
-			Controllers: r.controllerProber(), JoinWithin: r.flags.join, Poll: r.flags.interval, Began: r.began,
+			Controllers: r.controllerProber(), JoinWithin: r.flags.join, Poll: r.flags.interval,
+			Run: r.run, Began: r.began, AllowedChanges: r.flags.allow,
 		},
 		Options: replace.Options{
 			Etcd: etcdguard.PortForward{Via: r.kubeConfig()}, DrainWithin: r.flags.drain,

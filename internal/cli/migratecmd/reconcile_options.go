@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
@@ -34,15 +33,15 @@ type reconcileOptions struct {
 	missing   []string // what --yes would need and a dry run does not
 
 	replaceCredentials bool
+	accept             string
+	accepted           []audit.Acceptance
 
 	region   string           // on AWS
 	apiWorks bool             // the kubeconfig leads to the cluster, and its API answers
 	verdict  *verdict.Verdict // nil unless the run is about to begin
 	upgrade  audit.Upgrade    // zero unless the run is about to begin
-	// kopsPreview is nil unless kOps has accepted the spec in this process.
-	kopsPreview *preview.Summary
-	// limitedUpdate is why one of the plan's limited updates must not run, if kOps's preview has shown that.
-	limitedUpdate string
+	// unpreviewed is why kOps could not preview a run that is about to begin.
+	unpreviewed error
 
 	flags       flagMemory
 	history     history
@@ -68,6 +67,11 @@ func (o *reconcileOptions) addRunFlags(cmd *cobra.Command) {
 	f.BoolVar(&o.wait, "wait", false, "keep running while waiting for approval or paused (default: on a terminal)")
 	f.BoolVarP(&o.verbose, "verbose", "v", false, "print every check and the output of actions; in a dry run, list all instances and resources")
 	o.flags.add(cmd, o.gates.AddTo, true)
+}
+
+// addAcceptFlag adds the flag of the commands that can begin a migration. A run that has begun does not need it.
+func (o *reconcileOptions) addAcceptFlag(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&o.accept, "accept", "", "`file` of accepted findings, as for muster audit cluster")
 }
 
 func (o *reconcileOptions) addPlanFlags(cmd *cobra.Command) {

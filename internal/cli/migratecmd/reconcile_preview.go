@@ -26,7 +26,7 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg re
 		return err
 	}
 	if o.output == "json" {
-		err = console.WriteJSON(s.Out, d.toJSON(o.kopsPreview))
+		err = console.WriteJSON(s.Out, d.toJSON(o.kopsPreview()))
 	} else {
 		d.print(s.Out, s.Width())
 	}
@@ -51,6 +51,9 @@ func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg r
 		return dryRun{}, err
 	}
 	p.Missing = append(p.Missing, o.missing...)
+	if o.unpreviewed != nil {
+		p.Missing = append(p.Missing, o.unpreviewed.Error())
+	}
 	if p.Refused == "" && o.isBlocked() {
 		p.Refused = o.describeBlockers()
 	}

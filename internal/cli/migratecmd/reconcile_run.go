@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
@@ -30,6 +31,9 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	}
 	st, err := o.Open(ctx, s)
 	if err != nil {
+		return err
+	}
+	if o.accepted, err = findings.ReadAccepted(ctx, s, o.accept); err != nil {
 		return err
 	}
 	file, err := o.planFile(ctx, s, st)
@@ -62,6 +66,8 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return err
 	case o.isDryRun():
 		return o.runDry(ctx, s, cfg)
+	case o.unpreviewed != nil:
+		return o.unpreviewed
 	case o.isBlocked():
 		return console.Refusef("%s", o.describeBlockers())
 	}

@@ -23,21 +23,15 @@ type terraformFlags struct {
 	binary string // empty if the operator applies
 	root   string // empty for --target-dir
 	module string
-	allow  []string
 }
 
-const (
-	terraformFlag = "terraform"
-	// allowChangeFlag accepts a change that the operator has seen in one Terraform plan, and is not remembered.
-	allowChangeFlag = "allow-change"
-)
+const terraformFlag = "terraform"
 
 func (t *terraformFlags) addTo(cmd *cobra.Command) {
 	f := cmd.Flags()
 	f.StringVar(&t.binary, terraformFlag, "", "the terraform or tofu `binary` with which muster plans and applies each step, on AWS (default: muster prints the commands, and waits)")
 	f.StringVar(&t.root, "terraform-root", "", "`directory` of the root module, in which Terraform runs (default: --target-dir)")
 	f.StringVar(&t.module, "terraform-module", "", "`address` of the module whose source is --target-dir, such as module.kops (default: it is the root module)")
-	f.StringArrayVar(&t.allow, allowChangeFlag, nil, "`address` of a resource whose change is accepted although it is not part of the step; repeatable, not remembered, needs --terraform")
 }
 
 // moduleAddress matches module.kops, module.a.module.b and module.kops["prod"].
@@ -50,15 +44,15 @@ func (x *executorFlags) checkTerraformFlags(p plan.Problem) error {
 		return err
 	}
 	switch {
-	case via != plan.Terraform && (cmp.Or(t.binary, t.root, t.module) != "" || len(t.allow) > 0):
-		return console.Usagef("the plan was made with --via %s; leave out --terraform, --terraform-root, --terraform-module and --allow-change, or plan again with --via terraform", via)
+	case via != plan.Terraform && cmp.Or(t.binary, t.root, t.module) != "":
+		return console.Usagef("the plan was made with --via %s; leave out --terraform, --terraform-root and --terraform-module, or plan again with --via terraform", via)
 	case t.binary != "" && (p.Cloud != cluster.AWS || p.Endpoints != plan.Balancer):
 		return console.Usagef("--terraform works only on AWS and with --endpoints load-balancer; leave it out, and muster prints the commands of each step")
 	case t.module != "" && t.root == "" && t.binary != "":
 		return console.Usagef("--terraform-module needs --terraform-root: the directory of the root module that calls %s", t.module)
 	case t.binary != "" && x.targetDir == "":
 		return console.Usagef("--terraform needs --target-dir: the directory that kops update cluster --target=terraform writes to (its --out)")
-	case t.binary == "" && len(t.allow) > 0:
+	case x.operatorApplies(via) && len(x.allow) > 0:
 		return console.Usagef("--allow-change needs --terraform; if you apply the steps yourself, pass it to muster terraform check")
 	}
 	return nil
@@ -89,7 +83,7 @@ func (o *reconcileOptions) findTerraform(ctx context.Context, w io.Writer, cfg r
 	if err != nil {
 		return nil, cmp.Or(ctx.Err(), console.Usagef("--terraform: %w", err))
 	}
-	t := &terraformexec.Config{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: flags.allow, Plan: plan.IDs(cfg.Plan.Steps)}
+	t := &terraformexec.Config{Binary: binary, Dir: o.targetDir, Module: flags.module, Allow: o.allow, Plan: plan.IDs(cfg.Plan.Steps)}
 	if cfg.Direction == journal.Abort { // which applies nothing
 		return t, nil
 	}

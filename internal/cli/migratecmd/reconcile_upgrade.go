@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // beginsMigration reports whether the run is about to take the first step of a migration. A later start is not checked again:
@@ -39,16 +40,20 @@ func (o *reconcileOptions) checkUpgrade(ctx context.Context, w io.Writer, cfg *r
 			console.Warnf(w, "%s", v.Problem.TerraformRisk())
 		}
 	}
-	in := o.verdict.Input
-	o.upgrade = audit.CheckUpgrade(in, cfg.Plan.Problem.To)
-	o.upgrade.Blockers = append(o.upgrade.Blockers, audit.UnverifiableJoins(in)...)
-	return o.previewWithKops(ctx, w, cfg, in)
+	return o.previewWithKops(ctx, w, cfg, seen)
+}
+
+// reader returns how the fixes of findings reach the cluster.
+func (o *reconcileOptions) reader() shell.Target {
+	t := o.Shell().WithKops(o.kopsBefore)
+	t.LifecycleOverrides = strings.Join(o.overrides, ",")
+	return t
 }
 
 // verdictOptions asks for the verdict on a plan that exists.
 func (o *reconcileOptions) verdictOptions(ctx context.Context, p plan.Plan) verdict.Options {
 	ask := verdict.Options{
-		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Reader: o.Shell().WithKops(o.kopsBefore),
+		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Reader: o.reader(), Accepted: o.accepted,
 		Find: func(context.Context, plan.Problem) (plan.Plan, error) { return p, nil },
 	}
 	if o.apiWorks {
@@ -60,15 +65,10 @@ func (o *reconcileOptions) verdictOptions(ctx context.Context, p plan.Plan) verd
 	return ask
 }
 
-func (o *reconcileOptions) isBlocked() bool {
-	return len(o.upgrade.Blockers) > 0 || o.limitedUpdate != ""
-}
+func (o *reconcileOptions) isBlocked() bool { return len(o.upgrade.Blockers) > 0 }
 
 // describeBlockers returns the message that the migration cannot start, with a line for each blocker of the upgrade.
 func (o *reconcileOptions) describeBlockers() string {
 	lines := lists.Map(o.upgrade.Blockers, func(f audit.Finding) string { return f.Summary(o.Name) })
-	if o.limitedUpdate != "" {
-		lines = append(lines, o.limitedUpdate)
-	}
 	return "the migration cannot start, and nothing was changed: " + strings.Join(lines, "\n  ")
 }

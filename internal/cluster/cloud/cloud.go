@@ -165,6 +165,8 @@ type Template struct {
 	// MachineType and Image, an AMI ID, are read on AWS only; empty if unknown.
 	MachineType string `json:"-"`
 	Image       string `json:"-"`
+	// NotOfKops are the settings of a launch template that kOps has no field for, each with its value.
+	NotOfKops []string `json:"-"`
 }
 
 // Generation says whether an instance was created from its group's current template. The contents count, not the

@@ -31,7 +31,7 @@ func (s Start) applyScript(t shell.Target, r kops.Release, controlPlaneFirst boo
 				shell.Command("terraform apply -target=RESOURCE"), roll.Add("--instance-group-roles control-plane,apiserver --yes")), roll.Add("--yes")),
 		}
 	case controlPlaneFirst:
-		return shell.Script{Commands: []shell.Line{t.Kops("reconcile cluster").Add("--yes")}}
+		return shell.Script{Commands: s.Spec.ReconcileCommands(t)}
 	}
 	return shell.Script{Commands: append(update, roll.Add("--yes"))}
 }

@@ -1,6 +1,7 @@
 package observe
 
 import (
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -11,13 +12,16 @@ import (
 // The audit and the planner do not import each other. These functions tell each what the other has found, so that both give
 // one answer for a cluster.
 
-// CheckUpgrade runs the audit's checks of the upgrade, and adds their blockers to the problem.
+// CheckUpgrade runs the audit's checks of the upgrade, and adds their blockers and the spec's lifecycle overrides to the problem. A
+// blocker that can be accepted does not keep a plan from being made, only its run from starting.
 func CheckUpgrade(in audit.Input, p *plan.Problem) audit.Upgrade {
+	p.LifecycleOverrides = p.Via.LifecycleOverrides(in.Manifest.Spec, "")
 	if !p.Migrates() {
 		return audit.Upgrade{}
 	}
 	in.Now, in.ToKops = time.Now(), p.ToKops
 	u := audit.CheckUpgrade(in, p.To)
+	u.Blockers = slices.DeleteFunc(u.Blockers, audit.Finding.CanBeAccepted)
 	for _, f := range u.Blockers {
 		p.Blocked = append(p.Blocked, f.Summary(in.Spec.Name))
 	}

@@ -34,7 +34,7 @@ func (p *Problem) Commands(id StepID, w Workspace) []string {
 
 // kopsUpdateLine returns a kops update as the operator would type it.
 func (p *Problem) kopsUpdateLine(u Update) string {
-	line := shell.Command("kops %s", u.Args(p.Cluster)).String()
+	line := shell.Command("kops %s", u.With(p.LifecycleOverrides).Args(p.Cluster)).String()
 	if u.Downgrade {
 		return "with your previous kOps (--kops-before): " + line
 	}

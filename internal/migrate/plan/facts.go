@@ -82,7 +82,7 @@ type Stored struct {
 // Facts returns what a plan made from an observation rests on: everything that may
 // change its result, and nothing that autoscaling changes every day.
 func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *cloud.Observation) []Fact {
-	manifest = withoutEtcdPin(manifest)
+	manifest = withoutPins(manifest)
 	all := SpecFacts(name, manifest, kopsVersion)
 	all[0].Content = contentDigest(manifest)
 	for _, g := range o.Groups {

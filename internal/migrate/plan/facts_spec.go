@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
 )
 
 // LostSpecChanges describes the changes of completed steps that the spec no longer has, one line each. seen are the observed states.
@@ -36,11 +37,13 @@ func (p Problem) LostSpecChanges(completed []StepID, seen []State) (lost []strin
 	return lost
 }
 
-// withoutEtcdPin returns a stored manifest as it was before a run pinned the version of etcd, which is no change by others.
-func withoutEtcdPin(manifest []byte) []byte {
+// withoutPins returns a stored manifest as it was before a run pinned the version of etcd or an image, which is no change by others.
+func withoutPins(manifest []byte) []byte {
 	for _, d := range spec.Documents(manifest) {
-		if unpinned, err := etcdpin.Unpin(d.Data); err == nil && len(unpinned) < len(d.Data) {
-			return bytes.Replace(manifest, d.Data, unpinned, 1)
+		for _, unpin := range []func([]byte) ([]byte, error){etcdpin.Unpin, imagepin.Unpin} {
+			if unpinned, err := unpin(d.Data); err == nil && !bytes.Equal(unpinned, d.Data) {
+				manifest = bytes.Replace(manifest, d.Data, unpinned, 1)
+			}
 		}
 	}
 	return manifest

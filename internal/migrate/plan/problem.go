@@ -22,6 +22,15 @@ const (
 	Lab Executor = "lab"
 )
 
+// LifecycleOverrides returns those of every update of a cluster: the operator's, and with kOps those that the spec needs. Terraform
+// would destroy what an override takes out of its files, and has the same resources as before without one.
+func (e Executor) LifecycleOverrides(s kops.Spec, operators string) string {
+	if e != Kops {
+		return operators
+	}
+	return kops.MergeOverrides(s.LifecycleOverrides(), operators)
+}
+
 // Executors returns the ways in which a plan can be carried out: with kOps, with Terraform, or in the lab.
 func Executors() []Executor { return []Executor{Kops, Terraform, Lab} }
 
@@ -77,6 +86,9 @@ type Problem struct {
 
 	// OwnRoles means that the operator manages the workers' IAM roles: neither kOps nor a plan changes them.
 	OwnRoles bool `json:"ownRoles,omitempty"`
+
+	// LifecycleOverrides are those that the spec needs, for the printed commands of a plan via kOps. A run takes them from the spec.
+	LifecycleOverrides string `json:"lifecycleOverrides,omitempty"`
 
 	// APIServers says that the cluster has API-server groups, which are updated with the control plane.
 	APIServers bool `json:"apiServers,omitempty"`

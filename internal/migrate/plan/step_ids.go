@@ -228,6 +228,9 @@ func (id StepID) EditsSpec() bool { return id.SpecEdit() != SpecEdit{} }
 // CreatesLoadBalancer reports whether the step creates the API's load balancer. The operator does that, with the previous kOps.
 func (id StepID) CreatesLoadBalancer() bool { return id.SpecEdit().Part == SpecLoadBalancer }
 
+// DeletesForGood reports whether the step deletes something that a rollback needs.
+func (id StepID) DeletesForGood() bool { return id.traits().deletes != "" }
+
 // ToConfirm returns what the operator should make sure of before approving the step.
 func (id StepID) ToConfirm() []string { return id.traits().confirm }
 

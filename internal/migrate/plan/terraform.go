@@ -80,7 +80,7 @@ func (p *Problem) applyScript(w Workspace, id StepID, patch bool) shell.Script {
 // generateScript returns the command with which kOps writes the files that a step applies.
 func generateScript(w Workspace, id StepID) shell.Script {
 	generate := func(binary string) shell.Line {
-		return w.WithKops(binary).Kops("update cluster").Add("--create-kube-config=false --target=terraform --out=%s", w.Dir)
+		return w.WithKops(binary).KopsUpdate().Add("--create-kube-config=false --target=terraform --out=%s", w.Dir)
 	}
 	switch {
 	case id.Restores() != "":

@@ -2,11 +2,9 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
-	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Update is one run of kops update cluster. The zero value updates everything.
@@ -15,6 +13,8 @@ type Update struct {
 	Roles string
 	// Skips are the types of kOps's tasks that the update leaves to a later one.
 	Skips []string
+	// Overrides are the lifecycle overrides of the cluster and of the operator. Skips take precedence.
+	Overrides string
 	// SecurityOnly limits the update to IAM and security groups, which is kOps's phase security.
 	SecurityOnly bool
 	// Prune also deletes what kOps otherwise leaves for a later update.
@@ -23,14 +23,19 @@ type Update struct {
 	Downgrade bool
 }
 
+// With returns the update with more lifecycle overrides, which take precedence over those that it has.
+func (u Update) With(overrides string) Update {
+	u.Overrides = kops.MergeOverrides(u.Overrides, overrides)
+	return u
+}
+
 // Flags returns the flags of the update's preview.
 func (u Update) Flags() (flags []string) {
 	if u.Roles != "" {
 		flags = append(flags, "--instance-group-roles="+u.Roles)
 	}
-	if len(u.Skips) > 0 {
-		overrides := lists.Map(u.Skips, func(task string) string { return task + "=ExistsAndWarnIfChanges" })
-		flags = append(flags, "--lifecycle-overrides="+strings.Join(overrides, ","))
+	if overrides := kops.MergeOverrides(u.Overrides, kops.LeaveAlone(u.Skips...)); overrides != "" {
+		flags = append(flags, "--lifecycle-overrides="+overrides)
 	}
 	if u.SecurityOnly {
 		flags = append(flags, "--phase=security")

@@ -4,26 +4,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/shell"
 )
-
-// OfPlan has kOps preview the spec c as a plan will leave it. objection is the result of [CheckLimitedUpdates] for a plan via kOps.
-func OfPlan(ctx context.Context, kops *kopsbin.Kops, st store.Store, pl plan.Plan, c *cluster.Cluster) (changes []Resource, objection string, err error) {
-	r := Request{Store: st, Cluster: pl.Problem.Cluster, Edits: EditsOf(pl, c)}
-	if changes, err = Run(ctx, kops, r); err == nil && pl.Problem.Via == plan.Kops {
-		objection, err = CheckLimitedUpdates(ctx, kops, r, pl, changes)
-	}
-	return changes, objection, err
-}
 
 // CheckLimitedUpdates previews each update of a plan that is limited to some instance groups, and compares it with the preview of
 // the unlimited update. kOps computes some settings of the whole cluster from the groups that it is given, and the plan skips only
@@ -35,7 +23,7 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			if u.Roles == "" {
 				continue
 			}
-			r.Flags = u.Flags()
+			r.Update = u.With(r.Update.Overrides)
 			limited, err := Run(ctx, kops, r)
 			would, fix := "", fmt.Sprintf("migrate in two stages, which need no such update: first %s, then --to none", hybrid)
 			switch refused, isRefused := errors.AsType[*RefusedError](err); {
@@ -46,7 +34,7 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			case err != nil:
 				return "", err
 			default:
-				would = Describe(Beyond(limited, unlimited))
+				would = Describe(Beyond(limited.Resources, unlimited))
 			}
 			if would != "" {
 				return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; %s", u.Roles, s.Number, would, fix), nil
@@ -59,14 +47,14 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 // Beyond returns what one preview would change and another would not, or would change in another way. Each resource of the result
 // has only such fields.
 func Beyond(resources, others []Resource) (beyond []Resource) {
-	fields := map[[3]string][]field{}
+	fields := map[[3]string][]Field{}
 	for _, r := range others {
-		fields[r.key()] = r.fields
+		fields[r.key()] = r.Fields
 	}
 	for _, r := range resources {
 		theirs, listed := fields[r.key()]
-		r.fields = slices.DeleteFunc(slices.Clone(r.fields), func(f field) bool { return slices.ContainsFunc(theirs, f.equal) })
-		if !listed || len(r.fields) > 0 {
+		r.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f Field) bool { return slices.ContainsFunc(theirs, f.equal) })
+		if !listed || len(r.Fields) > 0 {
 			beyond = append(beyond, r)
 		}
 	}
@@ -74,34 +62,6 @@ func Beyond(resources, others []Resource) (beyond []Resource) {
 }
 
 func (r Resource) key() [3]string { return [3]string{string(r.Action), r.Type, r.Name} }
-
-func (f field) equal(g field) bool {
-	return f.name == g.name && slices.Equal(f.sortedValue(), g.sortedValue()) && maps.Equal(f.netLines(), g.netLines())
-}
-
-// sortedValue returns the words of the old and of the new value, each sorted: kOps prints a map, such as the tags, in random order.
-func (f field) sortedValue() (words []string) {
-	for value := range strings.SplitSeq(f.value, " -> ") {
-		own := strings.FieldsFunc(value, func(r rune) bool { return strings.ContainsRune("{}[], ", r) })
-		slices.Sort(own)
-		words = append(append(words, own...), "->")
-	}
-	return words
-}
-
-// netLines returns how often the diff adds each line, less how often it removes it. kOps prints different diffs for the same two
-// texts: on a busy machine its search for the shortest one times out (v1.36.2:pkg/diff/diff.go).
-func (f field) netLines() map[string]int {
-	net := map[string]int{}
-	for _, line := range f.added {
-		net[line]++
-	}
-	for _, line := range f.removed {
-		net[line]--
-	}
-	maps.DeleteFunc(net, func(_ string, n int) bool { return n == 0 })
-	return net
-}
 
 // Describe names the first few changes, such as "modify IAMRolePolicy/nodes.example.k8s.local (PolicyDocument)". It shows no values.
 func Describe(resources []Resource) string {

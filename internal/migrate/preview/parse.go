@@ -3,6 +3,8 @@ package preview
 import (
 	"errors"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Action is what an update would do to a resource.
@@ -22,14 +24,16 @@ type Resource struct {
 	Action Action
 	Type   string // kOps's name of the task, such as LaunchTemplate
 	Name   string
-	fields []field // of Modify only
+	Fields []Field
 }
 
-// field is a changed field of a resource. Its lines may hold secrets.
-type field struct {
-	name           string
-	value          string   // of a field that fits one line
-	removed, added []string // of a text, without the leading - or +
+// Address returns the type and the name, as kOps's preview and --allow-change have them.
+func (r Resource) Address() string { return r.Type + "/" + r.Name }
+
+// Field returns the field with a name; the zero value if the preview does not list it.
+func (r Resource) Field(name string) Field {
+	f, _ := lists.Find(r.Fields, func(f Field) bool { return f.Name == name })
+	return f
 }
 
 // sections are the headings of kOps's preview (v1.36.2:upup/pkg/fi/dryrun_target.go, PrintReport).
@@ -53,7 +57,7 @@ func Parse(output string) (all []Resource, _ error) {
 		case line == "Must specify --yes to apply changes", line == "No changes need to be applied":
 			return all, nil
 		case strings.HasPrefix(line, "  \t"):
-			if action == Modify && len(all) > 0 {
+			if len(all) > 0 {
 				all[len(all)-1].addLine(line[len("  \t"):])
 			}
 		case action != "" && strings.HasPrefix(line, "  ") && !strings.HasPrefix(line, "   "):
@@ -76,16 +80,20 @@ func parseResource(action Action, line string) Resource {
 func (r *Resource) addLine(line string) {
 	name, text, _ := strings.Cut(line, "\t")
 	if name = strings.TrimSpace(name); name != "" {
-		r.fields = append(r.fields, field{name: name, value: text})
+		f := Field{Name: name, New: strings.TrimSpace(text)}
+		if old, now, changed := strings.Cut(text, " -> "); changed && r.Action == Modify {
+			f.Old, f.New = strings.TrimSpace(old), strings.TrimSpace(now)
+		}
+		r.Fields = append(r.Fields, f)
 		return
 	}
-	if len(r.fields) == 0 {
+	if len(r.Fields) == 0 {
 		return
 	}
-	last := &r.fields[len(r.fields)-1]
+	last := &r.Fields[len(r.Fields)-1]
 	if removed, ok := strings.CutPrefix(text, "- "); ok {
-		last.removed = append(last.removed, removed)
+		last.Removed = append(last.Removed, removed)
 	} else if added, ok := strings.CutPrefix(text, "+ "); ok {
-		last.added = append(last.added, added)
+		last.Added = append(last.Added, added)
 	}
 }

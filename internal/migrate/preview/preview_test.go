@@ -38,11 +38,11 @@ func captured(t *testing.T) string {
 
 func sorted(t *testing.T, output string, c Causes) Summary {
 	t.Helper()
-	resources, err := Run(t.Context(), printing(output, nil), Request{})
+	result, err := Run(t.Context(), printing(output, nil), Request{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Sort(resources, c)
+	return Sort(result.Resources, c)
 }
 
 var migration = Causes{Kops: "1.36.2", LastKops: "1.35.1", Migrates: true}

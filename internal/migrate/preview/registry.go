@@ -12,6 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/etcdpin"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
@@ -23,9 +25,15 @@ type Edits struct {
 	Set []string
 	// PreserveHosts are the instance groups that get the boothook of [kopshook.PreserveHosts].
 	PreserveHosts []string
+	// Images are the AMIs to pin, by instance group.
+	Images map[string]string
+	// UnpinEtcd removes the version of etcd that a run has pinned.
+	UnpinEtcd bool
 }
 
-func (e Edits) isEmpty() bool { return len(e.Set) == 0 && len(e.PreserveHosts) == 0 }
+func (e Edits) isEmpty() bool {
+	return len(e.Set)+len(e.PreserveHosts)+len(e.Images) == 0 && !e.UnpinEtcd
+}
 
 // EditsOf returns the edits of a plan's steps. It leaves out the hooks that install muster-agent and muster-peer, whose content
 // depends on addresses that do not exist yet.
@@ -59,10 +67,8 @@ func writeRegistry(ctx context.Context, dir string, r Request, state string) err
 		return err
 	}
 	for _, g := range stored.Groups {
-		if files[g.Key] = g.Data; slices.Contains(r.Edits.PreserveHosts, path.Base(g.Key)) {
-			if files[g.Key], err = kopshook.PreserveHosts(g.Data); err != nil {
-				return fmt.Errorf("instance group %s: %w", path.Base(g.Key), err)
-			}
+		if files[g.Key], err = r.Edits.applyToGroup(path.Base(g.Key), g.Data); err != nil {
+			return fmt.Errorf("instance group %s: %w", path.Base(g.Key), err)
 		}
 	}
 	addons, err := r.Store.List(ctx, r.Cluster+"/clusteraddons")
@@ -82,6 +88,9 @@ func writeRegistry(ctx context.Context, dir string, r Request, state string) err
 // applyTo returns the edited spec, with a configBase: kOps would default it to the copy.
 func (e Edits) applyTo(config []byte, configBase string) ([]byte, error) {
 	parsed, err := cluster.ParseKopsSpec(config)
+	if err == nil && e.UnpinEtcd {
+		config, err = etcdpin.Unpin(config)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -96,6 +105,17 @@ func (e Edits) applyTo(config []byte, configBase string) ([]byte, error) {
 		}
 	}
 	return spec.Edit(config, changes...)
+}
+
+// applyToGroup returns the edited manifest of an instance group.
+func (e Edits) applyToGroup(name string, manifest []byte) (_ []byte, err error) {
+	if slices.Contains(e.PreserveHosts, name) {
+		manifest, err = kopshook.PreserveHosts(manifest)
+	}
+	if ami := e.Images[name]; ami != "" && err == nil {
+		return imagepin.Pin(manifest, ami)
+	}
+	return manifest, err
 }
 
 func writeFiles(dir string, files map[string][]byte) error {

@@ -13,12 +13,12 @@ import (
 	"io"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 const (
@@ -38,60 +38,83 @@ type Request struct {
 	Cluster string
 	// Edits are applied to a temporary copy of the spec. Without any, kOps reads the state store itself.
 	Edits Edits
-	// Flags limit the update. Default: it is unlimited.
-	Flags []string
-	// Prune includes what --prune would delete.
-	Prune bool
+	// Update is the update to preview. Default: it is unlimited.
+	Update plan.Update
+	// MayLackDigest reports whether a failed look-up of an image's digest is no reason to repeat the preview. Default: it is never repeated.
+	MayLackDigest func(image string) bool
 }
 
-// Run runs kOps's preview and returns the resources that an update would change. If kOps rejects the spec, the error is
-// a [*RefusedError]. Any other error means that the spec was not validated.
-func Run(ctx context.Context, kops *kopsbin.Kops, r Request) ([]Resource, error) {
+// Result is a preview.
+type Result struct {
+	// Resources are those that the update would change.
+	Resources []Resource
+	// Prunable is what kOps would delete in addition with --prune.
+	Prunable []Resource
+	// Undigested are the images whose digests kOps cannot look up.
+	Undigested []string
+}
+
+// Run runs kOps's preview. If kOps rejects the spec, the error is a [*RefusedError]. Any
+// other error means that the spec was not validated.
+func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	// Muster checks the version skew itself, and without that check kOps reads no kubeconfig.
 	args := []string{"update", "cluster", "--name", r.Cluster, "--create-kube-config=false", "--ignore-kubelet-version-skew"}
-	args = append(args, r.Flags...)
+	args = append(args, r.Update.Flags()...)
 	if !r.Edits.isEmpty() {
 		dir, err := os.MkdirTemp("", "muster-preview-")
 		if err != nil {
-			return nil, fmt.Errorf("copy the spec: %w", err)
+			return result, fmt.Errorf("copy the spec: %w", err)
 		}
 		defer os.RemoveAll(dir)
 		if err := writeRegistry(ctx, dir, r, kops.State); err != nil {
-			return nil, fmt.Errorf("copy the spec: %w", err)
+			return result, fmt.Errorf("copy the spec: %w", err)
 		}
 		args = append(args, "--state", "file://"+dir)
 	}
-	output, err := runKops(ctx, kops, args)
+	if r.MayLackDigest == nil {
+		r.MayLackDigest = kopsbin.AnyImage
+	}
+	output, undigested, err := runKops(ctx, kops, args, r.MayLackDigest)
 	if err != nil {
-		return nil, err
+		return result, err
 	}
 	all, err := Parse(output)
-	return slices.DeleteFunc(all, func(resource Resource) bool { return resource.Action == Prune && !r.Prune }), err
+	for _, resource := range all {
+		if resource.Action == Prune {
+			result.Prunable = append(result.Prunable, resource)
+		} else {
+			result.Resources = append(result.Resources, resource)
+		}
+	}
+	result.Undigested = undigested
+	return result, err
 }
 
 // runKops returns the output of a kops that succeeds.
-func runKops(ctx context.Context, kops *kopsbin.Kops, args []string) (string, error) {
+func runKops(ctx context.Context, kops *kopsbin.Kops, args []string, mayLackDigest func(string) bool) (output string, undigested []string, _ error) {
 	running, stop := context.WithCancel(ctx)
 	defer stop()
-	out := &recorder{stalled: stop}
+	out := new(recorder)
 	recorded := *kops
 	recorded.Start = func(ctx context.Context, args []string, w io.Writer) error {
+		out = &recorder{stalled: stop}
 		return kops.Start(ctx, args, io.MultiWriter(w, out))
 	}
-	err := recorded.Run(running, args, func(string) {})
-	switch {
+	undigested, err := recorded.RunUpdate(running, args, mayLackDigest, func(string) {})
+	switch failed, ran := errors.AsType[*kopsbin.RunError](err); {
 	case err == nil && out.truncated:
-		return "", fmt.Errorf("kops printed more than %d MiB", maxOutput>>20)
+		err = fmt.Errorf("kops printed more than %d MiB", maxOutput>>20)
 	case err == nil:
-		return out.text.String(), nil
 	case errors.Is(ctx.Err(), context.DeadlineExceeded):
-		return "", errors.New(strings.TrimSuffix("kops did not finish in time: "+failureReason(out.text.String()), ": "))
+		err = errors.New(strings.TrimSuffix("kops did not finish in time: "+failureReason(out.text.String()), ": "))
 	case ctx.Err() != nil:
-		return "", ctx.Err()
+		err = ctx.Err()
+	case ran:
+		err = classifyFailure(out.text.String(), failed.Err)
 	}
-	return "", classifyFailure(out.text.String(), errors.Unwrap(err))
+	return out.text.String(), undigested, err
 }
 
 // stallLine is what kOps prints after a round in which every task has failed.

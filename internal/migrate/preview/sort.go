@@ -40,15 +40,22 @@ type Causes struct {
 	Migrates bool
 	// Edits are the unapplied edits that were found without kOps.
 	Edits []unapplied.Change
+	// Baseline is what LastKops would change with the unedited spec; nil if it was not asked.
+	Baseline []Resource
 }
 
 // Sort groups the changes in kOps's preview by cause: the migration, the kOps upgrade, or spec edits never applied.
-// kOps does not say why a resource changes, so this goes by its type, its fields and the known edits.
+// kOps does not say why a resource changes, so this goes by the baseline, the known edits, and its type and fields.
 func Sort(resources []Resource, c Causes) Summary {
 	s := Summary{Kops: c.Kops, Migration: []Change{}, Upgrade: []Change{}, Unapplied: []Change{}, Versions: versionsIn(resources)}
+	baseline := map[[3]string]Resource{}
+	for _, r := range Effective(c.Baseline) {
+		baseline[r.key()] = r
+	}
 	for _, r := range resources {
-		ofSpec, others := r.splitFields()
-		if isUserDefined(r) || r.Action != Modify && c.isCausedByEdit(r) || len(ofSpec) > 0 && len(others) == 0 {
+		earlier, inBaseline := baseline[r.key()]
+		ofSpec, others := r.splitFields(earlier)
+		if isUserDefined(r) || r.Action != Modify && (inBaseline || c.isCausedByEdit(r)) || len(ofSpec) > 0 && len(others) == 0 {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.changedFieldNames()))
 			continue
 		}
@@ -59,7 +66,7 @@ func Sort(resources []Resource, c Causes) Summary {
 		if upgrade {
 			s.Upgrade = append(s.Upgrade, r.toRedactedChange(others))
 		}
-		if c.showsEdit(r) || !migration && !upgrade {
+		if c.showsEdit(r) || slices.ContainsFunc(earlier.Fields, Field.IsText) || !migration && !upgrade {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.changedFieldNames()))
 		} else if len(ofSpec) > 0 {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(ofSpec))
@@ -82,8 +89,11 @@ func (r Resource) toRedactedChange(fields []string) Change {
 }
 
 func (r Resource) changedFieldNames() (names []string) {
-	for _, f := range r.fields {
-		names = append(names, f.name)
+	if r.Action != Modify {
+		return nil
+	}
+	for _, f := range r.Fields {
+		names = append(names, f.Name)
 	}
 	return names
 }
@@ -98,10 +108,11 @@ var specFields = map[string][]string{
 	"InstanceGroupManager": {"TargetSize"},
 }
 
-// splitFields splits a resource's changed fields into those that follow from the cluster spec alone, and the others.
-func (r Resource) splitFields() (ofSpec, others []string) {
+// splitFields splits a resource's changed fields into those that follow from the cluster spec alone, and the others. baseline is
+// what the last kOps would change of it.
+func (r Resource) splitFields(baseline Resource) (ofSpec, others []string) {
 	for _, name := range r.changedFieldNames() {
-		if slices.Contains(specFields[r.Type], name) {
+		if f := baseline.Field(name); slices.Contains(specFields[r.Type], name) || f.Name != "" && !f.IsText() {
 			ofSpec = append(ofSpec, name)
 		} else {
 			others = append(others, name)
@@ -147,8 +158,8 @@ func (c Causes) showsEdit(r Resource) bool {
 }
 
 func (r Resource) anyChangedDiffLineMatches(match func(string) bool) bool {
-	return slices.ContainsFunc(r.fields, func(f field) bool {
-		return slices.ContainsFunc(f.added, match) || slices.ContainsFunc(f.removed, match)
+	return slices.ContainsFunc(r.Fields, func(f Field) bool {
+		return slices.ContainsFunc(f.Added, match) || slices.ContainsFunc(f.Removed, match)
 	})
 }
 

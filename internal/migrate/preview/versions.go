@@ -28,7 +28,7 @@ func versionsIn(resources []Resource) []Version {
 			if r.Name == "cluster-completed.spec" || r.Type != "AddonManifest" && r.Type != "ManagedFile" {
 				continue
 			}
-			for _, f := range r.fields {
+			for _, f := range r.Fields {
 				all = appendVersionChangesInDiff(all, pattern, f)
 			}
 		}
@@ -36,14 +36,14 @@ func versionsIn(resources []Resource) []Version {
 	return all
 }
 
-func appendVersionChangesInDiff(all []Version, pattern *regexp.Regexp, f field) []Version {
+func appendVersionChangesInDiff(all []Version, pattern *regexp.Regexp, f Field) []Version {
 	before := map[string]string{}
-	for _, line := range f.removed {
+	for _, line := range f.Removed {
 		if m := pattern.FindStringSubmatch(line); m != nil {
 			before[m[1]] = m[2]
 		}
 	}
-	for _, line := range f.added {
+	for _, line := range f.Added {
 		m := pattern.FindStringSubmatch(line)
 		if m == nil || before[m[1]] == "" || before[m[1]] == m[2] {
 			continue

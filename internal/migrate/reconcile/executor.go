@@ -47,6 +47,13 @@ type PreflightChecker interface {
 	MissingInputs(steps []plan.Planned) []string
 }
 
+// StepPreparer is an executor that has work to do under the lock before a step counts as begun. Once a step that deletes something has
+// begun there is no rollback, so a check that may stop the run belongs here.
+type StepPreparer interface {
+	// PrepareStep leaves the cluster as it is. An error stops the run.
+	PrepareStep(ctx context.Context, s plan.Planned, logf func(line string)) error
+}
+
 // RollbackChecker is an executor that knows of obstacles to a rollback that the planner does not model.
 type RollbackChecker interface {
 	// CheckRollback returns a [*RefusedError] if restoring the launch templates would break the cluster. It changes nothing.

@@ -200,6 +200,11 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}
+	if e, ok := d.Executor.(StepPreparer); ok {
+		if err := e.PrepareStep(ctx, s, d.Progress.Output); err != nil {
+			return stopUnknown(ctx, err)
+		}
+	}
 	if err := d.recheckApproval(ctx, s); err != nil {
 		return err
 	}

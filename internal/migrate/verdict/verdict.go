@@ -20,6 +20,8 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -66,6 +68,10 @@ type Verdict struct {
 	Unread []string
 	// API is the context that was tried. Unless it was used, its Err says why not.
 	API preflight.API
+
+	// KopsPreview and Shown are nil unless [Verdict.AskKops] had a plan via kOps previewed. A run holds its updates to Shown.
+	KopsPreview *preview.Summary
+	Shown       *shown.Record
 
 	ask plan.Options
 }
@@ -116,8 +122,7 @@ func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err e
 	v.findPlan(ctx, seen, o)
 	v.audit(seen, o.Accepted)
 	if o.Preview != nil && v.CanStart() {
-		v.askKops(ctx, seen, *o.Preview)
-		v.audit(seen, o.Accepted)
+		v.askKopsIfPossible(ctx, seen, *o.Preview, o.Accepted)
 	}
 	return v, ctx.Err()
 }

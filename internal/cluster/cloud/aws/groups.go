@@ -362,6 +362,7 @@ func (l *lookup) setLaunchTemplateFields(g *group, next *version) {
 
 		MachineType: next.machineType,
 		Image:       next.image,
+		NotOfKops:   next.notOfKops,
 	}
 	g.profile, g.sgs = next.profile, next.sgs
 	if g.Role == "" && next.boot != nil {

@@ -78,6 +78,7 @@ type version struct {
 	sgs      []string
 
 	machineType, image string
+	notOfKops          []string
 }
 
 func (v *version) numberText() string { return strconv.FormatInt(v.number, 10) }
@@ -153,7 +154,7 @@ func (s *templateSet) add(in types.LaunchTemplateVersion, hasLatest bool) {
 	}
 	v.hash, v.boot, v.bootErr = readUserData(aws.ToString(d.UserData))
 	v.content = contentHash(d)
-	v.machineType, v.image = string(d.InstanceType), aws.ToString(d.ImageId)
+	v.machineType, v.image, v.notOfKops = string(d.InstanceType), aws.ToString(d.ImageId), settingsNotOfKops(d)
 	if p := d.IamInstanceProfile; p != nil {
 		v.profile = cmp.Or(aws.ToString(p.Name), profileName(aws.ToString(p.Arn)))
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
@@ -65,7 +66,7 @@ func (e *Executor) applyEtcdPin(ctx context.Context, r replace.Run) error {
 	if e.env.ViaTerraform() {
 		return e.terraform.Apply(ctx, plan.Planned{ID: terraform.ControlPlaneStep(false)}, r.Log)
 	}
-	return e.env.RunKops(ctx, plan.Update{}.Args(e.env.Problem.Cluster), r.Log)
+	return kopsupdate.Update{Env: e.env, Kops: e.env.Kops}.Run(ctx, r.Log)
 }
 
 // CheckRollback returns an error if the nodes of the previous kOps could not start etcd.

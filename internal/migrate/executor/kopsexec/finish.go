@@ -8,7 +8,9 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/terraformexec"
@@ -71,19 +73,20 @@ func (e *Executor) planUpdates() bool {
 }
 
 func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin.Kops) reconcile.Action {
+	u := kopsupdate.Update{Env: e.env, Kops: k, Rollback: s.Reverts}
 	when := "Only if its preview lists changes."
 	if s.Reverts && e.env.OnAWS() {
 		when += " With --prune for port 3988."
 	}
 	return reconcile.Action{
 		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: step.UpdateTimeout + rollout.Timeout,
-		Commands: shell.Script{Notes: []string{when}, Commands: []shell.Line{k.Command(plan.Update{}.Args(e.env.Problem.Cluster))}}.Lines(),
+		Commands: shell.Script{Notes: []string{when}, Commands: []shell.Line{k.Command(u.Args())}}.Lines(),
 		Do: func(ctx context.Context, logf func(string)) (err error) {
 			if e.endsRollbacks(s) {
 				err = e.env.Etcd().Unpin(ctx, logf)
 			}
 			if err == nil && (!s.Reverts || k.Version == w.Version) { // otherwise the migration had not got as far as an update
-				err = e.updateUntilNothingIsLeft(ctx, s, k, logf)
+				err = e.updateUntilNothingIsLeft(ctx, s, u, logf)
 			}
 			return e.complete(ctx, s, logf, err)
 		},
@@ -120,21 +123,28 @@ func (e *Executor) complete(ctx context.Context, s plan.Planned, logf func(strin
 
 // updateUntilNothingIsLeft runs an update of everything if its preview lists a change. kOps lists some resources after every update,
 // because it cannot read them back as it wrote them. So only a change that the update was not meant to make is an error afterwards.
-func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned, k *kopsbin.Kops, logf func(string)) error {
-	before, prunes, err := e.previewFinalUpdate(ctx, s, k)
-	if err != nil || len(before) == 0 {
+func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned, u kopsupdate.Update, logf func(string)) error {
+	before, listed, err := e.previewFinalUpdate(ctx, u, logf)
+	switch {
+	case err != nil && u.IsUrgent(ctx):
+		logf("the API is down, so what is left has to wait for your next kops update cluster: " + humanize.Line(err.Error()))
+		return nil
+	case err != nil, len(listed) == 0:
 		return err
 	}
-	logf("kOps still has to " + preview.Describe(before))
+	logf("kOps still has to " + preview.Describe(listed))
 	w, err := e.env.Observe(ctx)
 	if err == nil {
-		err = e.env.RunLastKops(ctx, w, logf, plan.Update{Prune: prunes}.Args(e.env.Problem.Cluster)...)
+		before.Kops, err = e.env.RequireLastKops(w)
+	}
+	if err == nil {
+		err = before.Apply(ctx, logf)
 	}
 	if err != nil {
 		return err
 	}
-	after, _, err := e.previewFinalUpdate(ctx, s, k)
-	switch unexpected := preview.Beyond(after, before); {
+	_, after, err := e.previewFinalUpdate(ctx, u, logf)
+	switch unexpected := preview.Beyond(after, listed); {
 	case err != nil:
 		return err
 	case len(unexpected) > 0:
@@ -145,19 +155,16 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 	return e.env.AwaitAddons(ctx, s, logf)
 }
 
-// previewFinalUpdate returns what the final update would change, and whether it has to prune. A rollback's does if that removes
-// nothing but the control plane's part of the ports that the migration has added to the NLB. It could otherwise delete a Classic Load
-// Balancer that clients still use, or a rule that the operator has added.
-func (e *Executor) previewFinalUpdate(ctx context.Context, s plan.Planned, k *kopsbin.Kops) (changes []preview.Resource, prunes bool, _ error) {
-	all, err := preview.Run(ctx, k, preview.Request{Store: e.env.Store, Cluster: e.env.Problem.Cluster, Prune: s.Reverts})
-	if err != nil {
-		return nil, false, fmt.Errorf("preview kops update cluster: %w", err)
+// previewFinalUpdate returns the final update, and all that it would change. A rollback's prunes if that removes nothing but the
+// control plane's part of the ports that the migration has added to the NLB. It could otherwise delete a Classic Load Balancer that
+// clients still use, or a rule that the operator has added.
+func (e *Executor) previewFinalUpdate(ctx context.Context, u kopsupdate.Update, logf func(string)) (p kopsupdate.Previewed, changes []preview.Resource, err error) {
+	p, err = u.Preview(ctx, preview.Edits{}, logf)
+	p.Prune = u.Rollback && len(p.Prunable) > 0 && !slices.ContainsFunc(p.Prunable, func(r preview.Resource) bool { return !e.isAddedForWorkers(r) })
+	if p.Prune {
+		return p, slices.Concat(p.Resources, p.Prunable), err
 	}
-	isPruned := func(r preview.Resource) bool { return r.Action == preview.Prune }
-	if slices.ContainsFunc(all, func(r preview.Resource) bool { return isPruned(r) && !e.isAddedForWorkers(r) }) {
-		all = slices.DeleteFunc(all, isPruned)
-	}
-	return all, slices.ContainsFunc(all, isPruned), nil
+	return p, p.Resources, err
 }
 
 // isAddedForWorkers reports whether an item of kOps's preview is a target group attachment or a security group rule of the ports

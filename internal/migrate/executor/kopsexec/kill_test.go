@@ -153,11 +153,9 @@ func (s *setup) killable(f *killtest.Fuse) func(*kopsexec.Config) {
 		}
 		c.Kube = kubetest.ClientBy(s.t, s.kube.URL, killableAPI{by, f})
 		for _, k := range []*kopsbin.Kops{c.Kops, c.OldKops} {
-			known := *k
+			start := k.Start
 			k.Start = func(ctx context.Context, args []string, out io.Writer) error {
-				return f.Around(func() error {
-					return known.Run(ctx, args, func(line string) { fmt.Fprintln(out, line) })
-				})
+				return f.Around(func() error { return start(ctx, args, out) })
 			}
 		}
 	}

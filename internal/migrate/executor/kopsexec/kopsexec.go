@@ -25,6 +25,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/shown"
 )
 
 // Config configures an executor.
@@ -57,6 +58,7 @@ type Executor struct {
 	endpoints     endpointcheck.Checker
 	dnsController dnscontroller.Keeper
 	terraform     *terraformexec.Applier // nil in a plan via kOps
+	shown         *shown.Record          // until it is stored
 }
 
 // The engine finds all but the first by type assertion.
@@ -69,6 +71,7 @@ var _ interface {
 	reconcile.PreflightChecker
 	reconcile.Recoverer
 	reconcile.RollbackChecker
+	reconcile.StepPreparer
 	reconcile.Validator
 	reconcile.Verifier
 } = (*Executor)(nil)
@@ -90,8 +93,8 @@ func New(c Config) (*Executor, error) {
 	return e, nil
 }
 
-// Kops returns the binary that migrates; nil if there is none.
-func (e *Executor) Kops() *kopsbin.Kops { return e.env.Kops }
+// Binaries returns the kOps that migrates, and the one that rolls back. Each is nil if there is none.
+func (e *Executor) Binaries() (migrating, previous *kopsbin.Kops) { return e.env.Kops, e.env.OldKops }
 
 // ObserveCluster returns the facts that plans rest on, the running machines, and the states that the cluster may be in.
 func (e *Executor) ObserveCluster(ctx context.Context) (reconcile.Snapshot, error) {

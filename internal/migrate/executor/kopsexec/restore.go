@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -27,14 +28,14 @@ func (up updater) restoreTemplates(role cluster.Role) step.ActionsFunc {
 		if up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
 			return nil, nil
 		}
-		updates := up.env.Problem.Updates(s.ID)
+		updates := up.restoringUpdates(s)
 		check := "the workers' launch templates use the original DNS mode"
 		if role == cluster.RoleControlPlane {
 			check = "the control plane's launch templates use the original DNS mode"
 		}
 		return []reconcile.Action{{
 			ID: "restore", What: s.Title, Timeout: step.UpdateTimeout,
-			Commands: lists.Map(updates, func(u plan.Update) string { return up.env.OldKopsCommand(u.Args(up.env.Problem.Cluster)).String() }),
+			Commands: lists.Map(updates, func(u kopsupdate.Update) string { return up.env.OldKopsCommand(u.Args()).String() }),
 			Do: func(ctx context.Context, logf func(string)) error {
 				for _, u := range updates {
 					if err := up.runRestore(ctx, u, logf); err != nil {
@@ -53,9 +54,16 @@ func (up updater) restoreTemplates(role cluster.Role) step.ActionsFunc {
 	}
 }
 
+// restoringUpdates returns the updates that a step runs with the previous kOps.
+func (up updater) restoringUpdates(s plan.Planned) []kopsupdate.Update {
+	return lists.Map(up.env.Problem.Updates(s.ID), func(u plan.Update) kopsupdate.Update {
+		return kopsupdate.Update{Update: u, Env: up.env, Kops: up.env.OldKops, Rollback: true}
+	})
+}
+
 // runRestore runs an update with the previous kOps. Only the control plane's is limited.
-func (up updater) runRestore(ctx context.Context, u plan.Update, logf func(string)) error {
-	run := func() error { return up.env.RunOldKops(ctx, u.Args(up.env.Problem.Cluster), logf) }
+func (up updater) runRestore(ctx context.Context, u kopsupdate.Update, logf func(string)) error {
+	run := func() error { return u.Run(ctx, logf) }
 	if u.Roles == "" {
 		return run()
 	}

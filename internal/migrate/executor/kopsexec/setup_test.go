@@ -121,7 +121,7 @@ func (s *setup) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 	s.t.Helper()
 	c := kopsexec.Config{
 		Config: step.Config{
-			Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(f.Problem.Release().LatestVersion()), OldKops: s.find(madeBy(f)),
+			Run: runstate.RunID(f), Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(f.Problem.Release().LatestVersion()), OldKops: s.find(madeBy(f)),
 			Machines: s.operator, Infrastructure: s.operator, JoinWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
 		},
 		Options: replace.Options{Etcd: fakeEtcd(nil), DrainWithin: time.Minute}, FloatingIPs: s.list,

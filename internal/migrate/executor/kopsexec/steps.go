@@ -36,6 +36,7 @@ func (e *Executor) assembleSteps(floatingIPs floatingip.Config) step.Table {
 	}
 	e.pinEtcd(steps)
 	e.keepNodes(steps)
+	e.awaitReplacedNodes(steps)
 	return steps
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -55,10 +56,10 @@ func (up updater) steps() step.Table {
 
 // updateAction returns the action that runs the plan's kops command for a step.
 func (up updater) updateAction(s plan.Planned, gates ...reconcile.Gate) reconcile.Action {
-	args := up.env.Problem.Updates(s.ID)[0].Args(up.env.Problem.Cluster)
-	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{up.env.Kops.Command(args).String()}, Timeout: step.UpdateTimeout, Gates: gates}
+	u := kopsupdate.Update{Update: up.env.Problem.Updates(s.ID)[0], Env: up.env, Kops: up.env.Kops}
+	a := reconcile.Action{ID: "update", What: s.Title, Commands: []string{up.env.Kops.Command(u.Args()).String()}, Timeout: step.UpdateTimeout, Gates: gates}
 	a.Do = func(ctx context.Context, logf func(string)) error {
-		return up.env.MarkDoneOnSuccess(s, up.env.RunKops(ctx, args, logf))
+		return up.env.MarkDoneOnSuccess(s, u.Run(ctx, logf))
 	}
 	return a
 }

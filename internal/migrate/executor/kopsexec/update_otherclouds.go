@@ -32,11 +32,11 @@ func (up updater) restoreAll(_ context.Context, w step.Snapshot, s plan.Planned)
 	restored := func(s plan.State) bool {
 		return up.env.Problem.TemplatesRestored(s, cluster.RoleNode) && up.env.Problem.TemplatesRestored(s, cluster.RoleControlPlane)
 	}
-	args := up.env.Problem.Updates(s.ID)[0].Args(up.env.Problem.Cluster)
+	u := up.restoringUpdates(s)[0]
 	return up.gateFullUpdate(w, s, "the original DNS mode", restored, reconcile.Action{
-		ID: "update", What: s.Title, Timeout: step.UpdateTimeout, Commands: []string{up.env.OldKopsCommand(args).String()},
+		ID: "update", What: s.Title, Timeout: step.UpdateTimeout, Commands: []string{up.env.OldKopsCommand(u.Args()).String()},
 		Do: func(ctx context.Context, logf func(string)) error {
-			return up.env.MarkDoneOnSuccess(s, up.env.RunOldKops(ctx, args, logf))
+			return up.env.MarkDoneOnSuccess(s, u.Run(ctx, logf))
 		},
 	}), nil
 }

@@ -40,7 +40,7 @@ func (b balancer) creationInstructions(c *cluster.Cluster) string {
 	}
 	t := b.env.ShellWith(b.env.OldKops)
 	edit := t.Kops("edit cluster").Add("%s", c.BalancerEdit())
-	run := "with the kOps version that last updated the cluster, run: " + shell.Chain(edit, t.Kops("update cluster").Add("--create-kube-config=false --yes")).String()
+	run := "with the kOps version that last updated the cluster, run: " + shell.Chain(edit, t.KopsUpdate().Add("--create-kube-config=false --yes")).String()
 	return strings.Join(append(c.BalancerCaveats(b.env.Problem.From, true), run), "; ")
 }
 

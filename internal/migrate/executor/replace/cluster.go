@@ -37,7 +37,7 @@ type rollCluster struct {
 func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*step.ObserveTimeout)
 	defer cancel()
-	api, apiErr := c.askAPI(ctx)
+	api, apiErr := c.env.AskAPI(ctx)
 	if api == recovery.Unreachable {
 		w, err := c.env.ObserveCloud(ctx)
 		if err == nil {

@@ -148,7 +148,7 @@ func (r *Replacer) needsRefill(w step.Snapshot, g cloud.Group) bool {
 }
 
 func (r *Replacer) createMissingInstancesAction(w step.Snapshot, g cloud.Group) reconcile.Action {
-	args := kops.UpdateClusterArgs(r.env.Problem.Cluster, "--yes")
+	args := plan.Update{Overrides: r.env.Shell.LifecycleOverrides}.Args(r.env.Problem.Cluster)
 	return reconcile.Action{
 		ID: "refill/" + g.Name, Group: g.Name, What: "create the missing instances of " + g.Name, Timeout: step.UpdateTimeout,
 		Commands: []string{r.env.LastKops(w).Command(args).String()},

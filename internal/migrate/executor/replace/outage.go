@@ -6,10 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -23,24 +21,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
 )
 
-// readinessTimeout is longer than the API server's own for etcd, which is 2 s.
-const readinessTimeout = 10 * time.Second
-
-// askAPI asks the API server whether it has etcd. The error says why it has not answered yes. One that refuses the
-// credentials works, as far as anything can be done about it.
-func (r *Replacer) askAPI(ctx context.Context) (recovery.API, error) {
-	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
-	defer cancel()
-	switch _, err := r.env.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").MaxRetries(0).DoRaw(ctx); {
-	case err == nil, apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
-		return recovery.Ready, err
-	case apierrors.IsInternalError(err):
-		return recovery.EtcdDown, err
-	default:
-		return recovery.Unreachable, err
-	}
-}
-
 // Recover is that of [reconcile.Recoverer]. It ends by returning the nodes to service that a replacement has left cordoned, since
 // the cleanup before the rollback may have had no API.
 func (r *Replacer) Recover(ctx context.Context, sup reconcile.Supervisor, j roll.Journal) error {
@@ -49,7 +29,7 @@ func (r *Replacer) Recover(ctx context.Context, sup reconcile.Supervisor, j roll
 	}
 	defer r.env.InvalidateSnapshot()
 	c := &downControlPlane{Replacer: r, sup: sup, journal: j}
-	if api, _ := r.askAPI(ctx); api != recovery.Ready {
+	if r.env.IsAPIDown(ctx) {
 		if h := r.newHandover(sup); h != nil { // a rollback may have been killed in its own
 			if err := h.Settle(ctx); err != nil {
 				return err
@@ -96,7 +76,7 @@ type downControlPlane struct {
 }
 
 func (c *downControlPlane) API(ctx context.Context) recovery.API {
-	api, _ := c.askAPI(ctx)
+	api, _ := c.env.AskAPI(ctx)
 	return api
 }
 

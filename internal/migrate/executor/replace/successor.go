@@ -5,16 +5,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/roll"
-	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
 // successorProblem says why the next instance of a control-plane group that is still to be replaced could not boot or could get
@@ -75,9 +72,6 @@ func isControlPlaneWhole(groups []roll.Group) bool {
 	})
 }
 
-// pullPoll is the longest interval at which the pull of images is observed.
-const pullPoll = 2 * time.Second
-
 // pullBootImages fails unless a control-plane node that works can pull the images that the outdated ones' successors need. Nothing
 // else would show a missing image of etcd before the old instance is gone.
 func (r *roller) pullBootImages(ctx context.Context) error {
@@ -85,18 +79,8 @@ func (r *roller) pullBootImages(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := r.env.ListNodes(ctx)
-	if err != nil {
-		return err
-	}
-	puller := bootprobe.Images{Kube: r.env.Kube, Poll: min(r.env.Poll, pullPoll)}
 	var images []string
 	for _, g := range w.GroupsOf(cluster.RoleControlPlane) {
-		for _, i := range g.Living() {
-			if n := nodes.ForInstance(i); n != nil && health.NodeProblem(n) == "" {
-				puller.Node = n
-			}
-		}
 		if len(r.env.OutdatedInstances(g)) == 0 {
 			continue
 		}
@@ -106,11 +90,7 @@ func (r *roller) pullBootImages(ctx context.Context) error {
 		}
 		images = lists.Union(images, needed)
 	}
-	if puller.Node == nil || len(images) == 0 { // without a node that works, the roll waits or replaces a broken one
-		return nil
-	}
-	r.run.Log(fmt.Sprintf("checking on %s that the %s of a new control-plane node can be pulled", puller.Node.Name, humanize.Count(len(images), "image")))
-	if err := puller.Pull(ctx, images, r.run.Log); err != nil {
+	if err := bootprobe.PullOnControlPlane(ctx, r.env, w, images, "a new control-plane node", r.run.Log); err != nil {
 		return fmt.Errorf("%w; no control-plane node was terminated", err)
 	}
 	return nil

@@ -56,7 +56,7 @@ type Config struct {
 	Problem plan.Problem
 	// Steps are the IDs of the plan's steps, in order. Without them a dry run describes each step as if it were the first.
 	Steps []plan.StepID
-	// Shell is how suggested commands reach the cluster. Default: by its name alone.
+	// Shell is how suggested commands reach the cluster. Every update has its LifecycleOverrides. Default: by its name alone.
 	Shell shell.Target
 	// Store is the cluster's state store. Required.
 	Store store.Store
@@ -70,6 +70,10 @@ type Config struct {
 	// OldKops runs the kOps that created the cluster. If nil, a pass that restores that version's configuration does
 	// not start.
 	OldKops *kopsbin.Kops
+	// Run is the run's ID, below which it stores what the operator was shown.
+	Run string
+	// AllowedChanges are the resources, as TYPE/NAME, that an update may change although the operator was not shown that.
+	AllowedChanges []string
 	// Began is when the run was first started; zero if that is now.
 	Began time.Time
 	// Machines and Infrastructure change AWS. Both nil on other clouds, where kOps replaces machines.

@@ -42,47 +42,33 @@ func (e *Env) NeedOldKops() []string {
 	return nil
 }
 
-// RunKops runs the binary that migrates.
-func (e *Env) RunKops(ctx context.Context, args []string, logf func(string)) error {
-	if e.Kops == nil {
-		return e.NoKopsError()
-	}
-	return e.runKops(ctx, e.Kops, args, logf)
-}
-
-// RunOldKops runs the binary that managed the cluster before the migration.
-func (e *Env) RunOldKops(ctx context.Context, args []string, logf func(string)) error {
-	if e.OldKops == nil {
-		return ErrNoOldKops
-	}
-	return e.runKops(ctx, e.OldKops, args, logf)
-}
-
-// runKops runs a binary of kOps. Every command with --yes may update the cluster, even kops delete instance.
-func (e *Env) runKops(ctx context.Context, k *kopsbin.Kops, args []string, logf func(string)) error {
-	if slices.Contains(args, "--yes") {
-		if err := e.Etcd().CheckUpdate(ctx); err != nil {
-			return err
-		}
-	}
-	return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf))
-}
-
-// OldKopsCommand returns what [Env.RunOldKops] runs, with a placeholder for a binary that a dry run does not have.
+// OldKopsCommand returns a command of [Config.OldKops], with a placeholder for a binary that a dry run does not have.
 func (e *Env) OldKopsCommand(args []string) shell.Line {
 	return cmp.Or(e.OldKops, &kopsbin.Kops{Path: "OLD_KOPS"}).Command(args)
 }
 
-// RunLastKops runs the kOps version that last updated the cluster. Creating a machine renders every group again, so any
-// other version would undo that update.
+// RunLastKops runs [Env.RequireLastKops]. Every command with --yes may update the cluster, even kops delete instance.
 func (e *Env) RunLastKops(ctx context.Context, w Snapshot, logf func(string), args ...string) error {
+	k, err := e.RequireLastKops(w)
+	if err == nil && slices.Contains(args, "--yes") {
+		err = e.Etcd().CheckUpdate(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return e.StoreFailureOutput(ctx, k.Run(ctx, args, logf))
+}
+
+// RequireLastKops returns the kOps version that last updated the cluster, for a command that may create machines. That renders every
+// group again, so any other version would undo that update.
+func (e *Env) RequireLastKops(w Snapshot) (*kopsbin.Kops, error) {
 	if why := problem.SurplusBlocker(w.Spec, w.Cloud, e.Shell); why != "" {
-		return errors.New(why)
+		return nil, errors.New(why)
 	}
 	if k := e.LastKops(w); k != nil {
-		return e.runKops(ctx, k, args, logf)
+		return k, nil
 	}
-	return fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
+	return nil, fmt.Errorf("kOps %s last updated the cluster, and another version would configure new instances differently; "+
 		"pass that binary with --kops, or with --kops-before if it is older than %s", w.Version, e.Problem.Release())
 }
 

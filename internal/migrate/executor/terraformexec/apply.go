@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -55,6 +56,7 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 // generator returns the kOps that generates the files of a step, and its arguments. If that kOps is nil, missing is the error to report.
 func (a *Applier) generator(s plan.Planned) (k *kopsbin.Kops, args []string, missing error) {
 	args = kops.UpdateClusterArgs(a.env.Problem.Cluster, "--target=terraform", "--out="+a.config.Dir)
+	args = append(args, plan.Update{Overrides: a.env.Shell.LifecycleOverrides}.Flags()...)
 	if s.ID.Restores() != "" {
 		return a.env.OldKops, append(args, "--allow-kops-downgrade"), step.ErrNoOldKops
 	}
@@ -67,11 +69,7 @@ func (a *Applier) Generate(ctx context.Context, s plan.Planned, log func(string)
 	if k == nil {
 		return nil, missing
 	}
-	// Without the feature flag TerraformManagedFiles, kOps itself writes to the state store while it generates.
-	if err := a.env.Etcd().CheckUpdate(ctx); err != nil {
-		return nil, err
-	}
-	if err := a.env.StoreFailureOutput(ctx, k.Run(ctx, args, withoutApplyHint(log))); err != nil {
+	if err := (kopsupdate.Update{Env: a.env, Kops: k, Rollback: s.Reverts}).Generate(ctx, args, withoutApplyHint(log)); err != nil {
 		return nil, err
 	}
 	if release, _ := kops.ParseRelease(k.Version); release.Has(kops.Hybrid) {

@@ -1,0 +1,117 @@
+package drift
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/redact"
+)
+
+// What is known of kOps's fields, by name. Any other field is unclassified, unless it is a list or a map that only loses items.
+var (
+	// amounts are harmless to raise.
+	amounts = []string{
+		"MinSize", "MaxSize", "TargetSize", "SizeGB", "VolumeIops", "VolumeThroughput", "RootVolumeSize", "RootVolumeIops", "RootVolumeThroughput",
+		"MessageRetentionPeriod", "HeartbeatTimeout", "MixedOnDemandBase", "MixedOnDemandAboveBase",
+	}
+	// collections are harmless to add to.
+	collections = []string{"Tags", "Labels", "Metrics", "MixedInstanceOverrides", "TargetGroups"}
+	// safeguards are harmless to turn on, and protect something while they are on.
+	safeguards = []string{
+		"InstanceMonitoring", "InstanceProtection", "RootVolumeEncryption", "RootVolumeOptimization", "CrossZoneLoadBalancing",
+		"EnableDNSHostnames", "EnableDNSSupport",
+	}
+	// conveniences are harmless to turn on, and only affect instances that are launched afterwards.
+	conveniences = []string{"ResourceBasedNaming"}
+	// grants give more access with each item.
+	grants = []string{"ExternalPolicies", "SecurityGroups", "ClientIDs"}
+)
+
+// valueEffect classifies the change of a field that fits one line.
+func valueEffect(f preview.Field) Effect {
+	lost, gained := f.Diff()
+	old, oldErr := strconv.Atoi(f.Old)
+	now, nowErr := strconv.Atoi(f.New)
+	numeric := oldErr == nil && nowErr == nil
+	switch {
+	case len(gained) == 0 && isDefault(f.Old), len(lost) == 0 && isDefault(f.New):
+		return Harmless
+	case len(gained) == 0, slices.Contains(safeguards, f.Name) && f.New == "false":
+		return Removes
+	case slices.Contains(amounts, f.Name) && numeric && now < old:
+		return Reduces
+	case slices.Contains(amounts, f.Name) && numeric, slices.Contains(safeguards, f.Name), slices.Contains(conveniences, f.Name) && f.New == "true",
+		slices.Contains(collections, f.Name) && len(lost) == 0:
+		return Harmless
+	case slices.Contains(grants, f.Name), f.Name == "HTTPTokens" && f.New == "optional", f.Name == "AssociatePublicIP" && f.New == "true",
+		f.Name == "HTTPPutResponseHopLimit" && numeric && now > old:
+		return Opens
+	case f.Name == "InstanceType":
+		return machineTypeEffect(f.Old, f.New)
+	}
+	return Unclassified
+}
+
+// isDefault reports whether a value means the same as none.
+func isDefault(value string) bool { return value == "false" || value == "0" }
+
+// machineTypeEffect compares two instance types of EC2. Only those of one family can be compared.
+func machineTypeEffect(old, now string) Effect {
+	oldFamily, oldSize, _ := strings.Cut(old, ".")
+	family, size, _ := strings.Cut(now, ".")
+	switch from, to := rankOfSize(oldSize), rankOfSize(size); {
+	case oldFamily != family, from < 0, to < 0:
+		return Unclassified
+	case to < from:
+		return Reduces
+	}
+	return Harmless
+}
+
+// rankOfSize orders the sizes of an instance family; it is negative for one such as metal.
+func rankOfSize(size string) int {
+	small := []string{"nano", "micro", "small", "medium", "large", "xlarge"}
+	if times, err := strconv.Atoi(strings.TrimSuffix(size, "xlarge")); err == nil {
+		return len(small) + times
+	}
+	return slices.Index(small, size)
+}
+
+// maxValue bounds a value in a text, in bytes.
+const maxValue = 400
+
+// describeValues returns "OLD -> NEW". Of a list or a map, it has only the items that change.
+func describeValues(f preview.Field) string {
+	lost, gained := f.Diff()
+	return describeItems(lost) + " -> " + describeItems(gained)
+}
+
+func describeItems(items []string) string {
+	return humanize.Clip(redact.Text(cmp.Or(strings.Join(items, ", "), "nothing")), maxValue)
+}
+
+// describeCreation says that a resource is missing, and what kOps would create it with.
+func describeCreation(r preview.Resource) string {
+	settings := slices.DeleteFunc(slices.Clone(r.Fields), func(f preview.Field) bool { return f.Name == "Tags" || !isSet(f.New) })
+	if len(settings) == 0 {
+		return "create it"
+	}
+	return "create it, with " + describeItems(lists.Map(settings, func(f preview.Field) string { return f.Name + " " + strings.Join(preview.Items(f.New), " ") }))
+}
+
+func isSet(value string) bool { return len(preview.Items(value)) > 0 && !isDefault(value) }
+
+// describeTerminations says how many instances Auto Scaling would terminate to get below a new maximum; empty if none.
+func describeTerminations(g cloud.Group, maxSize preview.Field) string {
+	if limit, err := strconv.Atoi(maxSize.New); err == nil && limit < g.Desired {
+		return fmt.Sprintf(", which terminates %s without a drain", humanize.Count(g.Desired-limit, "instance"))
+	}
+	return ""
+}

@@ -1,0 +1,97 @@
+package kopsexec
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/shown"
+)
+
+// HoldUpdatesTo sets what the operator was shown of a run that is about to begin. Call it before the run; r may be nil.
+func (e *Executor) HoldUpdatesTo(r *shown.Record) { e.shown = r }
+
+// PrepareStep implements [reconcile.StepPreparer]. Before the first step it stores what was shown. It previews the run's last update
+// before a step ends the rollback, which is the way back if that update has become unacceptable.
+//
+// Outside AWS, kops delete instance runs an update of its own, so that is previewed before a step replaces nodes.
+func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(string)) error {
+	if e.shown != nil {
+		if err := kopsupdate.Remember(ctx, e.env, e.shown); err != nil {
+			return err
+		}
+		e.shown = nil
+	}
+	switch {
+	case e.terraform != nil, s.Reverts, e.finalKops(s) == nil:
+		return nil
+	case s.ID.DeletesForGood():
+		return e.checkUpdate(ctx, preview.Edits{UnpinEtcd: e.endsRollbacks(s)}, logf)
+	case s.ID.Replaces() != "" && !e.env.OnAWS() && e.env.ComesAfter(s, func(id plan.StepID) bool { return id.Updates() != "" }):
+		return e.checkUpdate(ctx, preview.Edits{}, logf)
+	}
+	return nil
+}
+
+// checkUpdate fails if an update by the kOps that migrates, after some edits, would be refused.
+func (e *Executor) checkUpdate(ctx context.Context, edits preview.Edits, logf func(string)) error {
+	if err := e.env.Etcd().CheckUpdate(ctx); err != nil {
+		return err
+	}
+	p, err := kopsupdate.Update{Env: e.env, Kops: e.env.Kops}.Preview(ctx, edits, logf)
+	if err != nil {
+		return err
+	}
+	return p.Check(ctx, logf)
+}
+
+// awaitReplacedNodes extends each step that follows the replacement of a role's nodes, and that updates the cluster or needs those nodes
+// up to date. If the operator has allowed a change of their launch template, or an earlier release has made one, the step waits until
+// they are replaced again. No later step of the plan would do that.
+func (e *Executor) awaitReplacedNodes(steps step.Table) {
+	for id, s := range steps {
+		switch {
+		case !e.env.OnAWS():
+		case id.DeletesForGood():
+			steps[id] = step.Step{Actions: e.replaceAgainActions}.Then(s)
+		case e.env.Problem.Updates(id) != nil:
+			steps[id] = s.Then(step.Step{Actions: e.replaceAgainActions})
+		}
+	}
+}
+
+func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s plan.Planned) (actions []reconcile.Action, _ error) {
+	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
+		replaces := func(id plan.StepID) bool { return id.ReplacesAll(role) }
+		if !e.env.ComesAfter(s, replaces) || slices.ContainsFunc(e.env.Steps[s.Number:], replaces) {
+			continue
+		}
+		for _, g := range w.GroupsOf(role) {
+			if g.Karpenter || !w.IncludeDone && !isOutdatedAgain(g) {
+				continue
+			}
+			command := e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--instance-group %s --yes", g.Name)
+			what := fmt.Sprintf("replace the nodes of %s again, because its launch template has changed since they were replaced: %s", g.Name, command)
+			actions = append(actions, e.env.ManualAction("replace-again/"+g.Name, what, g.Name+" has no outdated nodes", func(w step.Snapshot) (bool, string) {
+				now, _ := w.Group(g.Name)
+				return !hasOutdated(now), "it has " + humanize.Count(len(e.env.OutdatedInstances(now)), "outdated node")
+			}))
+		}
+	}
+	return actions, nil
+}
+
+// isOutdatedAgain reports whether a group has outdated nodes, all of which were launched with the kOps that its launch template has.
+func isOutdatedAgain(g cloud.Group) bool {
+	return hasOutdated(g) && g.Template.Boot != nil && !slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
+		return step.IsOutdated(i) && i.Boot != nil && i.Boot.KopsVersion != g.Template.Boot.KopsVersion
+	})
+}

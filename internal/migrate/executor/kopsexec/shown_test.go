@@ -1,0 +1,175 @@
+package kopsexec_test
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/shown"
+	"github.com/muster-dev/muster/internal/testing/killtest"
+)
+
+// As kOps 1.36.2 prints them.
+const (
+	opensSSH = "Will create resources:\n  SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.lyra.k8s.local\n" +
+		"  \tSecurityGroup       \tname:nodes.lyra.k8s.local id:sg-1\n  \tCIDR                \t0.0.0.0/0\n  \tProtocol            \ttcp\n" +
+		"  \tFromPort            \t22\n  \tToPort              \t22\n\n"
+	sshRule        = "SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.lyra.k8s.local"
+	changesCoreDNS = "Will modify resources:\n  AddonManifest/lyra.k8s.local-addons-coredns.addons.k8s.io-k8s-1.12\n  \tContents            \n" +
+		"  \t                    \t+         image: mirror.example/coredns:v1.14.2\n  \t                    \t-         image: mirror.example/coredns:v1.13.2\n\n"
+)
+
+// watchedKops adds to the previews of a setup's kops binaries, and records their updates.
+type watchedKops struct {
+	alsoLists string
+	updates   []string
+}
+
+func (s *setup) watchKops() *watchedKops {
+	w, find := new(watchedKops), s.find
+	s.find = func(version string) *kopsbin.Kops {
+		k := find(version)
+		start := k.Start
+		k.Start = func(ctx context.Context, args []string, out io.Writer) error {
+			if slices.Contains(args, "--yes") {
+				w.updates = append(w.updates, strings.Join(args, " "))
+			} else if _, err := io.WriteString(out, w.alsoLists); err != nil {
+				return err
+			}
+			return start(ctx, args, out)
+		}
+		return k
+	}
+	return w
+}
+
+// showPreviews stores kOps's preview as what the operator was shown of a plan.
+func (s *setup) showPreviews(f plan.File) {
+	s.t.Helper()
+	p, err := preview.Run(s.t.Context(), s.find("1.36.2"), preview.Request{Store: s.store, Cluster: s.name})
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	record := &shown.Record{Kops: []string{"1.36.2", madeBy(f)}}
+	record.Add(p)
+	e := s.executor(f, nil)
+	e.HoldUpdatesTo(record)
+	if err := e.PrepareStep(s.t.Context(), f.Steps[0], func(string) {}); err != nil {
+		s.t.Fatal(err)
+	}
+}
+
+func TestARunStopsBeforeAChangeThatWasNotShown(t *testing.T) {
+	for _, tt := range []struct {
+		before    plan.StepID
+		direction journal.Direction
+		end       string
+		// byEarlierRelease means that the run has begun without a record of what was shown.
+		byEarlierRelease bool
+	}{
+		{plan.StepUpdateWorkers, journal.Forward, runstate.EndedDone, false},
+		{plan.StepUpdateControlPlane, journal.Forward, runstate.EndedDone, true},
+		{plan.StepScrub, journal.Forward, runstate.EndedDone, false},
+		{plan.StepRollWorkers, journal.Back, runstate.EndedRolledBack, false},
+	} {
+		t.Run(fmt.Sprint(tt.direction, " before ", tt.before), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s, _ := fakeSetup(t, nil, "")
+				kops, f := s.watchKops(), s.plan(cluster.None)
+				if !tt.byEarlierRelease {
+					s.showPreviews(f)
+				}
+				s.runUntil(f, tt.before)
+				kops.alsoLists, kops.updates = opensSSH, nil
+				older := s.group("nodes-a").Template.Older
+				r, progress := s.reconcileOnce(f, reconcile.Config{Direction: tt.direction}, nil)
+				if r.Ended != runstate.EndedStopped || len(kops.updates) > 0 || s.group("nodes-a").Template.Older != older {
+					t.Fatalf("%+v after the updates %q; want a stop, and nothing deleted\n%s", r, kops.updates, progress)
+				}
+				for _, want := range []string{"tcp port 22 from 0.0.0.0/0", "--allow-change " + sshRule, "--lifecycle-overrides SecurityGroupRule="} {
+					if !strings.Contains(r.Why+progress.String(), want) {
+						t.Errorf("it does not say %q: %s\n%s", want, r.Why, progress)
+					}
+				}
+				allow := func(c *kopsexec.Config) { c.AllowedChanges = []string{sshRule} }
+				if r, progress := s.reconcileOnce(f, reconcile.Config{Direction: tt.direction}, allow); r.Ended != tt.end {
+					t.Errorf("with the change allowed: %+v\n%s", r, progress)
+				}
+			})
+		})
+	}
+}
+
+func TestAChangeThatWasShownDoesNotStopARun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, nil, "")
+		kops, f := s.watchKops(), s.plan(cluster.None)
+		kops.alsoLists = opensSSH
+		s.showPreviews(f)
+		s.runUntil(f, plan.StepCanary)
+		s.wantEnd(f, journal.Back, runstate.EndedRolledBack)
+	})
+}
+
+func TestNoUnseenChangeHoldsUpARollbackThatBringsTheAPIBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newQuorumSetup(t, 1)
+		s.breakMigratedNodes()
+		s.want(journal.Forward, runstate.EndedStopped)
+		kops := s.watchKops()
+		kops.alsoLists = opensSSH
+		_, progress := s.run(journal.Back, &killtest.Fuse{})
+		if !s.apiWorks() || !strings.Contains(progress.String(), "goes on without this change that you were not shown") {
+			t.Errorf("the API works: %t\n%s", s.apiWorks(), progress)
+		}
+		for _, update := range kops.updates {
+			if !strings.Contains(update, "SecurityGroupRule=ExistsAndWarnIfChanges") {
+				t.Errorf("the port was opened by: kops %s", update)
+			}
+		}
+	})
+}
+
+func TestEveryUpdateHasTheLifecycleOverrides(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, nil, "")
+		kops, f := s.watchKops(), s.plan(cluster.None)
+		override := func(c *kopsexec.Config) { c.Shell.LifecycleOverrides = "VPC=Ignore" }
+		s.reconcileOnce(f, reconcile.Config{Gates: s.until(f, numberOf(f, plan.StepScrub)-1)}, override)
+		if r, progress := s.reconcileOnce(f, reconcile.Config{Direction: journal.Back}, override); r.Ended != runstate.EndedRolledBack || len(kops.updates) < 5 {
+			t.Fatalf("%+v after %d updates\n%s", r, len(kops.updates), progress)
+		}
+		for _, update := range kops.updates {
+			if !strings.Contains(update, "VPC=Ignore") {
+				t.Errorf("kops %s", update)
+			}
+		}
+	})
+}
+
+func TestNoAddonIsUpdatedToAnImageThatTheMirrorLacks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, nil, "")
+		s.editObject("config", "spec:\n", "spec:\n  assets: {containerRegistry: mirror.example}\n")
+		kops, f := s.watchKops(), s.plan(cluster.None)
+		s.runUntil(f, plan.StepUpdateWorkers)
+		kops.alsoLists = changesCoreDNS
+		s.booter.RestrictPulls("registry.k8s.io")
+		r, progress := s.reconcileOnce(f, reconcile.Config{}, nil)
+		if len(kops.updates) > 0 || !strings.Contains(r.Why, "mirror.example/coredns:v1.14.2") || !strings.Contains(r.Why, "get assets") {
+			t.Errorf("%+v after the updates %q\n%s", r, kops.updates, progress)
+		}
+	})
+}

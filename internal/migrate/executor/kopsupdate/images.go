@@ -1,0 +1,55 @@
+package kopsupdate
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
+)
+
+// withPinnedImages calls update while each instance group's spec has the AMI of its launch template; see package imagepin. It also
+// removes the pins that a killed process has left.
+func withPinnedImages(ctx context.Context, env *step.Env, logf func(string), update func() error) (err error) {
+	seen, err := env.ObserveCloud(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() {
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), step.RequestTimeout)
+		defer cancel()
+		for _, g := range seen.Spec.Groups {
+			err = errors.Join(err, editGroup(ctx, env, g.Name, imagepin.Unpin))
+		}
+	}()
+	images := imagepin.Images(seen.Spec, seen.Cloud)
+	for _, group := range slices.Sorted(maps.Keys(images)) {
+		logf(fmt.Sprintf("keeping %s on %s during this update", group, images[group]))
+		if err := editGroup(ctx, env, group, func(manifest []byte) ([]byte, error) { return imagepin.Pin(manifest, images[group]) }); err != nil {
+			return err
+		}
+	}
+	return update()
+}
+
+// editGroup edits an instance group's spec with compare-and-swap. It writes nothing if the edit changes nothing.
+func editGroup(ctx context.Context, env *step.Env, name string, edit func([]byte) ([]byte, error)) error {
+	key := store.Paths(env.Problem.Cluster).Group(name)
+	object, err := env.Store.Get(ctx, key)
+	var edited []byte
+	if err == nil {
+		edited, err = edit(object.Data)
+	}
+	if err == nil && !bytes.Equal(edited, object.Data) {
+		_, err = env.Store.Put(ctx, key, edited, object.Version)
+	}
+	if err != nil {
+		return fmt.Errorf("change spec.image in %s: %w", store.Where(env.Store, key), err)
+	}
+	return nil
+}

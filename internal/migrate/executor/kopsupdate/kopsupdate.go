@@ -1,0 +1,181 @@
+// Package kopsupdate runs kops update cluster so that it applies only what the operator was shown.
+//
+// kOps has no saved plan: each update computes its changes anew, from the spec, from the cloud as it is then, and from whatever the spec
+// leaves open. So every update of a run goes through this package, which
+//
+//   - previews it first, and stops at a change that package shown does not know,
+//   - keeps the AMIs and the images' digests as they were when the run began, and
+//   - passes the lifecycle overrides of the cluster and of the operator.
+package kopsupdate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+)
+
+// Update is one run of kops update cluster.
+type Update struct {
+	plan.Update
+	Env *step.Env
+	// Kops runs it. Only [Update.Args] works without one.
+	Kops *kopsbin.Kops
+	// Rollback means that it is a part of a rollback, which nothing may hold up while the API is down.
+	Rollback bool
+}
+
+// Args returns the arguments of kops.
+func (u Update) Args() []string {
+	return u.With(u.Env.Shell.LifecycleOverrides).Args(u.Env.Problem.Cluster)
+}
+
+// outagePreviewTimeout bounds a preview while the API is down.
+const outagePreviewTimeout = time.Minute
+
+// IsUrgent reports whether the update is a part of a rollback that has to bring the API back.
+func (u Update) IsUrgent(ctx context.Context) bool { return u.Rollback && u.Env.IsAPIDown(ctx) }
+
+// Run previews the update, and applies it unless it would change something that the operator has not seen.
+func (u Update) Run(ctx context.Context, logf func(string)) error {
+	switch {
+	case u.Kops == nil && u.Rollback:
+		return step.ErrNoOldKops
+	case u.Kops == nil:
+		return u.Env.NoKopsError()
+	}
+	p, err := u.Preview(ctx, preview.Edits{}, logf)
+	switch {
+	case err == nil:
+		return p.Apply(ctx, logf)
+	case u.IsUrgent(ctx):
+		logf("the API is down, so the update runs although " + humanize.Line(err.Error()))
+		_, err = u.run(ctx, u.Args(), kopsbin.AnyImage, logf)
+	}
+	return err
+}
+
+// Previewed is an update with its preview.
+type Previewed struct {
+	Update
+	preview.Result
+	seen          step.Snapshot
+	mayLackDigest func(image string) bool
+}
+
+// Preview returns what an update of all instance groups would change now, after some edits. A limited update makes a part of these
+// changes, and a later one the rest, so a change that would stop the run stops it as early as possible.
+func (u Update) Preview(ctx context.Context, edits preview.Edits, logf func(string)) (p Previewed, err error) {
+	p.Update = u
+	if u.IsUrgent(ctx) {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, outagePreviewTimeout)
+		defer cancel()
+	}
+	if p.seen, err = u.Env.ObserveCloud(ctx); err != nil {
+		return p, err
+	}
+	if p.mayLackDigest, err = mayLackDigest(ctx, u.Env); err != nil {
+		return p, err
+	}
+	logf("previewing the update with kOps " + u.Kops.Version)
+	edits.Images = imagepin.Images(p.seen.Spec, p.seen.Cloud)
+	p.Result, err = preview.Run(ctx, u.Kops, preview.Request{
+		Store: u.Env.Store, Cluster: u.Env.Problem.Cluster, Edits: edits, MayLackDigest: p.mayLackDigest,
+		Update: plan.Update{Downgrade: u.Downgrade, Overrides: u.Env.Shell.LifecycleOverrides},
+	})
+	if err != nil {
+		return p, fmt.Errorf("kOps's preview of the update failed: %w%s", err, channelAdvice(err))
+	}
+	return p, nil
+}
+
+// channelAdvice says how to go on if kOps's channel has begun to require a newer version during the run
+// (v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go, validateKopsVersion and validateKubernetesVersion).
+func channelAdvice(err error) string {
+	if strings.Contains(err.Error(), "upgrade is required") {
+		return "; kOps's channel has changed since the run began, so set KOPS_RUN_OBSOLETE_VERSION=1 until it ends"
+	}
+	return ""
+}
+
+// Apply applies the update, unless [Previewed.Check] fails and the update is not urgent.
+func (p Previewed) Apply(ctx context.Context, logf func(string)) error {
+	if p.IsUrgent(ctx) {
+		return p.applyUrgently(ctx, logf)
+	}
+	if err := p.Check(ctx, logf); err != nil {
+		return err
+	}
+	if err := p.pullNewImages(ctx, logf); err != nil {
+		return err
+	}
+	return p.apply(ctx, logf)
+}
+
+func (p Previewed) apply(ctx context.Context, logf func(string)) error {
+	_, err := p.run(ctx, p.Args(), func(image string) bool { return p.mayLackDigest(image) || slices.Contains(p.Undigested, image) }, logf)
+	return err
+}
+
+// applyUrgently applies the update whatever its preview says. It leaves out as much of what the operator has not seen as the rollback
+// can do without.
+func (p Previewed) applyUrgently(ctx context.Context, logf func(string)) error {
+	_, unseen, err := p.compare(ctx)
+	if err != nil {
+		logf("the API is down, so the update runs although its changes could not be checked: " + humanize.Line(err.Error()))
+	}
+	for _, change := range unseen {
+		if change.CanBeKept() {
+			p.Skips = lists.Union(p.Skips, []string{change.Resource.Type})
+			logf("the API is down, so the update goes on without this change that you were not shown: " + change.String())
+		} else {
+			logf("the API is down, so the update goes on although you were not shown this change: " + change.String())
+		}
+	}
+	err = p.apply(ctx, logf)
+	if _, lacksDigests := errors.AsType[*kopsbin.DigestError](err); lacksDigests {
+		_, err = p.run(ctx, p.Args(), kopsbin.AnyImage, logf)
+	}
+	return err
+}
+
+// Generate runs an update whose arguments make it write Terraform's files. It needs no preview, since the saved plan of those files is
+// checked. That check cannot tell whether a digest is missing.
+func (u Update) Generate(ctx context.Context, args []string, logf func(string)) error {
+	record, err := readRecord(ctx, u.Env)
+	if err != nil {
+		return err
+	}
+	mayLack, err := mayLackDigest(ctx, u.Env)
+	if err != nil {
+		return err
+	}
+	undigested, err := u.run(ctx, args, mayLack, logf)
+	if lost := slices.DeleteFunc(undigested, mayLack); err == nil && len(lost) > 0 && record != nil && !u.IsUrgent(ctx) {
+		return fmt.Errorf("%w; do not apply the generated files", &kopsbin.DigestError{Images: lost})
+	}
+	return err
+}
+
+// run runs kops with the AMIs pinned, unless etcd could lose its data. It returns the images that are left without a digest.
+func (u Update) run(ctx context.Context, args []string, mayLackDigest func(string) bool, logf func(string)) (undigested []string, err error) {
+	if err := u.Env.Etcd().CheckUpdate(ctx); err != nil {
+		return nil, err
+	}
+	err = withPinnedImages(ctx, u.Env, logf, func() (err error) {
+		undigested, err = u.Kops.RunUpdate(ctx, args, mayLackDigest, logf)
+		return u.Env.StoreFailureOutput(ctx, err)
+	})
+	return undigested, err
+}

@@ -1,0 +1,36 @@
+package kopsupdate
+
+import (
+	"context"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
+)
+
+var imageLine = regexp.MustCompile(`^[ -]*image: *"?([^\s"]+)`)
+
+// pullNewImages fails unless a node can pull the images that an update gives the running add-ons, if the cluster has a registry of its
+// own. kOps does not check that the registry has them (v1.36.2:pkg/assets/builder.go:288), and no canary would come before the harm.
+func (p Previewed) pullNewImages(ctx context.Context, logf func(string)) error {
+	assets := p.seen.Features.Spec.Cluster.At("assets")
+	if p.Rollback || assets.At("containerRegistry").Text()+assets.At("containerProxy").Text() == "" {
+		return nil
+	}
+	var images []string
+	for _, r := range p.Resources {
+		_, gained := r.Field("Contents").Diff()
+		for _, line := range gained {
+			if m := imageLine.FindStringSubmatch(line); m != nil && strings.Contains(r.Name, "-addons-") {
+				images = lists.Union(images, m[1:])
+			}
+		}
+	}
+	if err := bootprobe.PullOnControlPlane(ctx, p.Env, p.seen, images, "the new add-ons", logf); err != nil {
+		return fmt.Errorf("nothing was updated, because %w; copy the images of kOps %s to the registry: %s", err, p.Kops.Version, audit.CopyAssets(p.Env.ShellWith(p.Kops)))
+	}
+	return nil
+}

@@ -1,0 +1,118 @@
+package kopsupdate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/drift"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/shown"
+	"github.com/muster-dev/muster/internal/shell"
+)
+
+func recordKey(env *step.Env) string { return runstate.Key(env.Problem.Cluster, env.Run, "shown.json") }
+
+// Remember stores what the operator was shown before the run's first step.
+func Remember(ctx context.Context, env *step.Env, r *shown.Record) error {
+	return env.WriteJSON(ctx, recordKey(env), r)
+}
+
+// readRecord returns nil for a run that began without previews, as those of earlier releases did.
+func readRecord(ctx context.Context, env *step.Env) (r *shown.Record, err error) {
+	err = env.ReadJSON(ctx, recordKey(env), &r)
+	return r, err
+}
+
+// mayLackDigest reports of an image whether it had no digest when the run began.
+func mayLackDigest(ctx context.Context, env *step.Env) (func(image string) bool, error) {
+	r, err := readRecord(ctx, env)
+	if err != nil {
+		return nil, err
+	}
+	hadNone, err := preview.MayLackDigest(ctx, env.Store, env.Problem.Cluster)
+	return func(image string) bool { return hadNone(image) || r != nil && r.LacksDigest(image) }, err
+}
+
+// Check fails if the update would make a change that the operator has neither seen nor allowed. It adds the others to the record, so
+// that a later update may complete them, and a rollback undo them.
+func (p Previewed) Check(ctx context.Context, logf func(string)) error {
+	record, unseen, err := p.compare(ctx)
+	if err != nil {
+		return err
+	}
+	isAllowed := func(c drift.Change) bool { return slices.Contains(p.Env.AllowedChanges, c.Resource.Address()) }
+	if refused := slices.DeleteFunc(slices.Clone(unseen), isAllowed); len(refused) > 0 {
+		return p.unseenError(refused)
+	}
+	for _, change := range unseen {
+		logf("allowed with --allow-change: " + change.String())
+	}
+	if record != nil && record.Add(p.Result) {
+		return Remember(ctx, p.Env, record)
+	}
+	return nil
+}
+
+// compare returns the changes of the preview that the operator has not seen. Without a record, those are the ones that are known to
+// be harmful, and no part of any migration.
+func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []drift.Change, err error) {
+	c := drift.Cluster{Name: p.seen.Spec.Name, Spec: p.seen.Features.Spec, Cloud: p.seen.Cloud}
+	switch record, err = readRecord(ctx, p.Env); {
+	case err != nil:
+		return nil, nil, err
+	case record == nil:
+		return nil, c.Foreign(p.Result), nil
+	}
+	rest := p.Result
+	rest.Resources = record.Unseen(p.Resources, p.precision(record))
+	return record, c.Changes(rest), nil
+}
+
+// precision returns how closely the first previews can have foretold the contents of what nodes boot from.
+func (u Update) precision(record *shown.Record) shown.Precision {
+	steps, updates := u.Env.Steps, func(id plan.StepID) bool { return id.Updates() != "" }
+	afterFirstUpdate := steps[slices.IndexFunc(steps, updates)+1:]
+	switch {
+	case !u.Env.OnAWS(), // where kOps creates the machines itself, and lists those that are outdated
+		slices.ContainsFunc(steps, plan.StepID.CreatesLoadBalancer), u.Env.Problem.ManagesFloatingIPs(), // whose addresses did not exist
+		slices.ContainsFunc(afterFirstUpdate, plan.StepID.EditsSpec), // by way of hybrid
+		!slices.Contains(record.Kops, u.Kops.Version):                // the operator has chosen another patch
+		return shown.AnyBootContents
+	}
+	return shown.Exact
+}
+
+// unseenError names each change on a line of its own, after one that says how to go on.
+func (u Update) unseenError(changes []drift.Change) error {
+	var kept []string
+	var allow shell.Line
+	for _, address := range slices.Compact(lists.Map(changes, func(c drift.Change) string { return c.Resource.Address() })) {
+		allow = allow.Flag("--allow-change", address)
+	}
+	for _, c := range changes {
+		if c.CanBeKept() {
+			kept = append(kept, c.Resource.Type)
+		}
+	}
+	ways := "resume with " + allow.String() + " to apply that"
+	if len(kept) == len(changes) {
+		ways = fmt.Sprintf("resume with --lifecycle-overrides %s to keep today's state, or %s", kops.MergeOverrides(u.Env.Shell.LifecycleOverrides, kops.LeaveAlone(kept...)), ways)
+	} else {
+		ways = "undo what was changed by hand, or " + ways
+	}
+	if slices.ContainsFunc(changes, drift.Change.DropsDigests) {
+		ways = "resume on a machine that reaches the images' registries, or " + ways
+	}
+	first := fmt.Sprintf("nothing was updated, because kOps would make %s that you were not shown, such as to %s; %s",
+		humanize.Count(len(changes), "change"), changes[0].Resource.Address(), ways)
+	return errors.New(strings.Join(append([]string{first}, lists.Map(changes, drift.Change.String)...), "\n"))
+}

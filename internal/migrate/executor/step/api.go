@@ -1,0 +1,37 @@
+package step
+
+import (
+	"context"
+	"time"
+
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
+	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
+)
+
+// readinessTimeout is longer than the API server's own for etcd, which is 2 s.
+const readinessTimeout = 10 * time.Second
+
+// AskAPI asks the API server whether it has etcd. The error says why it has not answered yes. One that refuses the
+// credentials works, as far as anything can be done about it.
+func (e *Env) AskAPI(ctx context.Context) (recovery.API, error) {
+	ctx, cancel := context.WithTimeout(ctx, readinessTimeout)
+	defer cancel()
+	switch _, err := e.Kube.CoreV1().RESTClient().Get().AbsPath("/readyz/etcd").MaxRetries(0).DoRaw(ctx); {
+	case err == nil, apierrors.IsUnauthorized(err), apierrors.IsForbidden(err):
+		return recovery.Ready, err
+	case apierrors.IsInternalError(err):
+		return recovery.EtcdDown, err
+	default:
+		return recovery.Unreachable, err
+	}
+}
+
+// IsAPIDown reports whether the API server is unreachable or lacks etcd. Without a client that is unknown, and so false.
+func (e *Env) IsAPIDown(ctx context.Context) bool {
+	if e.Kube == nil {
+		return false
+	}
+	api, _ := e.AskAPI(ctx)
+	return api != recovery.Ready
+}
