@@ -50,7 +50,7 @@ func emptyAccount(t *testing.T, name string) *setup {
 	return s
 }
 
-// createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups. Zones in flags are added to its own.
+// createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups, or in the cluster for "". Zones in flags are added to its own.
 func (s *setup) createByKops(fields map[string]string, flags ...string) {
 	s.Helper()
 	t, name := s.T, s.name
@@ -63,7 +63,11 @@ func (s *setup) createByKops(fields map[string]string, flags ...string) {
 		"--kubernetes-version=1.34.2", "--image=" + image, "--ssh-public-key", key,
 	}, flags...)...)
 	for group, field := range fields {
-		s.kopsBefore("edit", "instancegroup", group, "--set", field)
+		if group == "" {
+			s.kopsBefore("edit", "cluster", "--set", field)
+		} else {
+			s.kopsBefore("edit", "instancegroup", group, "--set", field)
+		}
 	}
 	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
 	var err error

@@ -28,10 +28,9 @@ func (s *setup) realKops() {
 // environKops sets the environment of the real kOps.
 func (s *setup) environKops() {
 	s.Helper()
-	offline.ServeDownloads(s.T)
+	s.registry = offline.ServeDownloads(s.T)
 	s.Setenv("KOPS_STATE_STORE", stateStore)
 	s.Setenv("KOPS_CLUSTER_NAME", s.name)
-	s.Setenv("KOPS_FEATURE_FLAGS", "-ImageDigest") // digests of images come from registries
 	s.Setenv("HOME", s.TempDir())
 }
 

@@ -49,6 +49,7 @@ type setup struct {
 	provider  *aws.Provider
 	booter    *kopstest.Booter
 	stopNodes func()
+	registry  *offline.Registry // nil with the fake kOps
 }
 
 const (

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -19,8 +20,12 @@ import (
 // downloadAddress is the address of [DownloadHosts] in the namespace.
 const downloadAddress = "127.0.0.2"
 
-// ServeDownloads serves what kOps looks up while it renders: a hash for each file, and the channel in the file $KOPS_CHANNEL.
-func ServeDownloads(t testing.TB) {
+// servedHosts have that address.
+var servedHosts = slices.Concat(DownloadHosts, registryHosts)
+
+// ServeDownloads serves what kOps looks up while it renders: a hash for each file, a digest for each image, and the channel in the
+// file $KOPS_CHANNEL.
+func ServeDownloads(t testing.TB) *Registry {
 	t.Helper()
 	channel, err := os.ReadFile(os.Getenv("KOPS_CHANNEL"))
 	if err != nil {
@@ -36,11 +41,15 @@ func ServeDownloads(t testing.TB) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	registry, sites := new(Registry), http.NewServeMux()
+	sites.Handle("/v2/", registry)
+	sites.Handle("/", Downloads(channel))
 	server := &http.Server{
 		ErrorLog: log.New(io.Discard, "", 0), ReadHeaderTimeout: 10 * time.Second,
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{ca.Issue(t, DownloadHosts...)}},
-		Handler:   Downloads(channel),
+		TLSConfig: &tls.Config{Certificates: []tls.Certificate{ca.Issue(t, servedHosts...)}},
+		Handler:   sites,
 	}
 	go func() { _ = server.ServeTLS(l, "", "") }() // until it is closed
 	t.Cleanup(func() { server.Close() })
+	return registry
 }

@@ -55,7 +55,7 @@ func run() error {
 	}
 	defer os.RemoveAll(dir)
 	hosts := filepath.Join(dir, "hosts")
-	if err := os.WriteFile(hosts, []byte("127.0.0.1\tlocalhost\n"+downloadAddress+"\t"+strings.Join(DownloadHosts, " ")+"\n"), 0o644); err != nil {
+	if err := os.WriteFile(hosts, []byte("127.0.0.1\tlocalhost\n"+downloadAddress+"\t"+strings.Join(servedHosts, " ")+"\n"), 0o644); err != nil {
 		return err
 	}
 	setup := "mount --make-rprivate / && mount --bind " + hosts + " /etc/hosts && ip link set lo up"

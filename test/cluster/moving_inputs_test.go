@@ -1,0 +1,94 @@
+//go:build kops
+
+package cluster
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+)
+
+// migrateCommand runs muster migrate with the real kOps, again if the machine was too busy, and returns all that it has printed.
+func (s *setup) migrateCommand(code int, args ...string) string {
+	s.Helper()
+	return s.wantExit(code, func() *command {
+		return s.muster(nil, slices.Concat([]string{"migrate", "--kops-before", os.Getenv("KOPS_BEFORE")}, args, quickly)...)
+	}, "").output()
+}
+
+func (s *setup) rollBack() {
+	s.Helper()
+	s.wantExit(0, func() *command { return s.muster(nil, "rollback", "--yes", "--kops-before", os.Getenv("KOPS_BEFORE")) }, "Rolled back")
+}
+
+// migrateToTheEnd runs a migration, and approves both of its holds.
+func (s *setup) migrateToTheEnd(args ...string) {
+	s.Helper()
+	for range 2 {
+		s.migrateCommand(3, append(args, "--yes")...)
+		s.do(0, "approve")
+	}
+	s.migrateCommand(0, "--yes")
+}
+
+// publishImage points the parameter /company/ami at a new AMI, and returns that.
+func (s *setup) publishImage(date string) (ami string) {
+	ami = regexp.MustCompile(`ami-\w+`).FindString(s.call(
+		"ec2 CopyImage SourceImageId=ami-1e749f67 SourceRegion=us-east-1 Name=ubuntu/images/hvm-ssd-gp3/ubuntu-noble-24.04-amd64-server-" + date))
+	s.call(`ssm PutParameter {"Name":"/company/ami","Type":"String","Overwrite":true,"Value":"` + ami + `"}`)
+	return ami
+}
+
+// An AMI is published at each hold, and the registry refuses every sixth look-up of the pause image, which all nodes' configurations have.
+func TestMigrationRollbackAndMigrationWhileInputsMove(t *testing.T) {
+	fixture.UseRealKops(t)
+	s := emptyAccount(t, "prod.k8s.local")
+	first := s.publishImage("20261201")
+	s.createByKops(nil, "--node-count=2", "--image=ssm:/company/ami")
+	lookups, refused := 0, 0
+	s.registry.Refuse(func(path string) bool {
+		if !strings.Contains(path, "/pause/") {
+			return false
+		}
+		if lookups++; lookups%7 >= 5 { // a look-up that fails is a HEAD and a GET
+			refused++
+		}
+		return lookups%7 >= 5
+	})
+
+	s.migrateCommand(3, "--yes")
+	s.publishImage("20261208")
+	s.rollBack()
+
+	before := instances(s.observe().Cloud)
+	for _, date := range []string{"20261215", "20261222"} {
+		s.migrateCommand(3, "--yes")
+		s.publishImage(date)
+		s.do(0, "approve")
+	}
+	s.migrateCommand(0, "--yes")
+
+	s.registry.Refuse(nil)
+	s.wantReplaced(before, cluster.RoleNode)
+	s.wantReplaced(before, cluster.RoleControlPlane)
+	s.nothingGossips()
+	seen := s.observe()
+	for _, g := range seen.Cloud.Groups {
+		if g.Template.Image != first {
+			s.Errorf("%s has %s, want %s as before the migration", g.Name, g.Template.Image, first)
+		}
+	}
+	for _, g := range seen.Spec.Groups {
+		if g.Image != "ssm:/company/ami" {
+			s.Errorf("the spec of %s has the image %s", g.Name, g.Image)
+		}
+	}
+	if config := s.editObject("igconfig/node/" + workerGroup + "/nodeupconfig.yaml"); refused == 0 || !regexp.MustCompile(`pause:\S+@sha256:`).MatchString(config) {
+		s.Errorf("after %d refused requests, the workers' configuration is:\n%s", refused, config)
+	}
+}
