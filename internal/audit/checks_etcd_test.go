@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 const oneEtcdMember = "etcdClusters: [{name: main, etcdMembers: [{name: a}]}]"
@@ -74,6 +75,12 @@ func TestTheLossOfEtcdsDataCannotBeAccepted(t *testing.T) {
 	}
 }
 
+// commandOf returns the command that is printed on lines of its own below a finding.
+func commandOf(f Finding) string {
+	_, lines, _ := shell.CutCommand(f.Next)
+	return strings.Join(lines, " ")
+}
+
 func TestTheFixesOfControlFilesUseTheCLIOfTheStore(t *testing.T) {
 	const endpoint = `env AWS_ACCESS_KEY_ID="$S3_ACCESS_KEY_ID" AWS_SECRET_ACCESS_KEY="$S3_SECRET_ACCESS_KEY" aws --endpoint-url "$S3_ENDPOINT" s3`
 	const blob = "--auth-mode login --account-name a --container-name b --name c/d"
@@ -86,7 +93,7 @@ func TestTheFixesOfControlFilesUseTheCLIOfTheStore(t *testing.T) {
 		"file:///b/c/d":       {"mkdir -p /b/c && echo '{}' > /b/c/d", "rm /b/c/d"},
 	} {
 		got := CheckEtcdControl(healthy(), []EtcdControl{{Etcd: "main", MarkerURL: url, Restores: []string{url}}})
-		if len(got) != 2 || !strings.HasSuffix(got[0].Next, ": "+want[0]) || !strings.HasSuffix(got[1].Next, ": "+want[1]) {
+		if len(got) != 2 || commandOf(got[0]) != want[0] || commandOf(got[1]) != want[1] {
 			t.Errorf("%s: got %q, want %q", url, Summaries(got, name), want)
 		}
 	}
