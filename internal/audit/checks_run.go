@@ -13,10 +13,11 @@ import (
 
 // RunInspection is what shows whether the rolling replacements of a migration can complete. A nil part was not read.
 type RunInspection struct {
-	Backups  []Backup
-	Capacity *Capacity
-	Health   *Health
-	Budgets  []Budget
+	Backups     []Backup
+	Capacity    *Capacity
+	Health      *Health
+	Budgets     []Budget
+	NodeVolumes []NodeVolume
 
 	EtcdControl []EtcdControl
 	// EtcdElsewhere names the etcd clusters whose backup store Muster cannot open.
@@ -38,7 +39,7 @@ func checkRunPreconditions(in Input, r *Report) {
 		return
 	}
 	for _, check := range []func(Input, *Report){
-		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkFreeSubnetAddresses, checkSuspendedProcesses,
+		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkNodeVolumes, checkFreeSubnetAddresses, checkSuspendedProcesses,
 		checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
 	} {
 		check(in, r)

@@ -51,6 +51,8 @@ type Input struct {
 	// Reader is what the commands in fixes need on the reader's machine; nil if they are to name only the cluster. Its KopsBinary
 	// is the kOps that last updated the cluster, or empty if the machine lacks that.
 	Reader *shell.Target
+	// MigrationKopsBinary is the kOps that migrates, on the reader's machine; empty if the machine lacks it, or no fix runs it.
+	MigrationKopsBinary string
 
 	// Strict makes a verdict unknown if any of its links is [Unobservable].
 	Strict bool
@@ -118,6 +120,10 @@ type Workloads struct {
 	// Leftovers are read only in DNS mode None.
 	Leftovers []Leftover
 	Gaps      []cloud.Gap
+}
+
+func (w *Workloads) lacksPods() bool {
+	return slices.ContainsFunc(w.Gaps, func(g cloud.Gap) bool { return g.What == GapPods })
 }
 
 // Workload stands for the pods of one owner with the same properties.

@@ -177,6 +177,9 @@ var rules = []Rule{
 	{"MU329", Low, nil, Unresolved, "kube-system has objects left over from gossip",
 		"kOps neither deletes nor updates them, so they keep the addresses of control-plane nodes that no longer exist", kopsRepo + "issues/18240",
 		"check that none of your workloads uses them, and remove them with kubectl"},
+	{coreDNSOnControlPlane, Medium, nil, Unresolved, "CoreDNS can run on the control plane",
+		"CoreDNS answers for api.internal from its node's /etc/hosts, which without gossip has 127.0.0.1 on a control-plane node", kopsRepo + "issues/11199",
+		"have those pods use kubernetes.default.svc, or keep CoreDNS on the workers with spec.kubeDNS.affinity"},
 
 	{"MU402", High, nil, cluster.None, "nodes run unmaintained gossip code",
 		"protokube contains weaveworks/mesh (last changed in November 2019) and a fork of memberlist without the fixes of July 2026", kopsRepo + "pull/18653",
@@ -279,6 +282,12 @@ var rules = []Rule{
 	{etcdVolumeUncertain, High, []Stage{ToNone}, Unresolved, "a new control-plane node could attach the wrong etcd volume",
 		"etcd-manager attaches the first free volume with the right tags, so a copy takes the cluster back to the time when it was made", kopsRepo + "issues/8069",
 		"leave the tags of each member on exactly one volume"},
+	{keyAccessLost, High, migrationStages, Unresolved, "the control plane loses its use of KMS keys",
+		"the first update changes the role of all control-plane nodes at once, and an API server whose KMS plugin is denied cannot read Secrets", kopsRepo + "issues/17366",
+		"allow kms:Decrypt and kms:Encrypt in spec.additionalPolicies"},
+	{volumeOnNode, High, migrationStages, Unresolved, "a PersistentVolume is on a node's own disk",
+		"the migration replaces every node, and no rollback brings back the data on its disks", "https://kubernetes.io/docs/concepts/storage/volumes/#local",
+		"move the data to a volume that outlives its node, or accept this finding if the data can be lost"},
 
 	{"MU720", High, migrationStages, Unresolved, "a Karpenter group cannot be migrated as it is",
 		"Karpenter launches nodes from a copy of kOps's nodeup script; unless Muster can replace that copy, new nodes do not join after the update", kopsDocs + "operations/karpenter/",
@@ -286,6 +295,9 @@ var rules = []Rule{
 	{"MU721", High, migrationStages, Unresolved, "instances that Muster cannot replace",
 		"every node has to be replaced; a node that still uses gossip loses the API when the control plane is replaced", kopsDocs + "instance_groups/",
 		"move their pods to an instance group with an Auto Scaling group, and remove them for the migration"},
+	{mirrorNeedsAssets, Medium, nil, Unresolved, "a mirror needs the assets of the new kOps",
+		"kOps does not check a mirror for images, and its first update points the running add-ons at new ones", kopsDocs + "operations/asset-repository/",
+		"copy them with the kOps that migrates"},
 
 	{objectMissing, Critical, newNodesAndMigration, Unresolved, "the state store lacks an object that nodes read at boot",
 		"running nodes look healthy, but the replacement of a control-plane node would not boot", kopsDocs + "boot-sequence/",

@@ -39,5 +39,6 @@ func (f Finding) needsActionBeforeStart() bool {
 	if f.Accepted != nil || f.Severity == Info {
 		return false
 	}
-	return slices.Contains([]string{noneUnapplied, "MU315", "MU705", "MU714", addonNotApplied, harmlessDrift, lostPermissions}, f.ID) || f.isDecidableJoin() || f.ID == "MU712" && f.Severity != Low
+	always := []string{noneUnapplied, "MU315", coreDNSOnControlPlane, "MU705", "MU714", mirrorNeedsAssets, addonNotApplied, harmlessDrift, lostPermissions}
+	return slices.Contains(always, f.ID) || f.isDecidableJoin() || f.ID == "MU712" && f.Severity != Low
 }

@@ -13,6 +13,8 @@ import (
 var upgradeChecks = []func(Input, *Report){
 	checkRevertedSpec,
 	checkSpecCompatibility,
+	checkKMSUsers,
+	checkMirrors,
 	checkKarpenterGroups,
 	checkOtherManagers,
 	reportFailedInspectionReads,

@@ -40,6 +40,8 @@ type liveCluster struct {
 	volumes []cloud.EtcdVolume
 	free    int
 	denied  string // the collection that cannot be listed
+
+	persistentVolumes []corev1.PersistentVolume
 }
 
 func newLiveCluster(t *testing.T, edit ...string) *liveCluster {
@@ -76,7 +78,7 @@ func (l *liveCluster) Get(_ context.Context, collection string, _ url.Values, _ 
 	if path.Base(collection) == l.denied {
 		return errors.New("forbidden")
 	}
-	data, err := json.Marshal(map[string]any{"items": map[string]any{"nodes": l.nodes, "pods": l.pods, "poddisruptionbudgets": l.budgets}[path.Base(collection)]})
+	data, err := json.Marshal(map[string]any{"items": map[string]any{"nodes": l.nodes, "pods": l.pods, "poddisruptionbudgets": l.budgets, "persistentvolumes": l.persistentVolumes}[path.Base(collection)]})
 	return errors.Join(err, json.Unmarshal(data, answer))
 }
 

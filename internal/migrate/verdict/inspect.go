@@ -58,6 +58,9 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 	}
 	in = seen.Audit()
 	in.Reader, in.Workloads, in.Run = &o.Reader, found, progress
+	if in.ToKops = o.Ask.ToKops; o.FindKops != nil && len(in.Manifest.Mirrors()) > 0 {
+		in.MigrationKopsBinary = o.FindKops(in.MigrationKopsVersion())
+	}
 	if api.Err != nil {
 		in.APIError = humanize.Line(api.Err.Error())
 	}

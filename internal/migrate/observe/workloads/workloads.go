@@ -26,30 +26,35 @@ import (
 // maxPageBytes bounds one page of a list.
 const maxPageBytes = 32 << 20
 
-// Inspect reads into c what the upgrade checks need, including the cluster's PodDisruptionBudgets, Nodes and pods.
+// Inspect reads into c what the upgrade checks need, including the cluster's PodDisruptionBudgets, PersistentVolumes, Nodes and pods.
 func Inspect(ctx context.Context, c *observe.Cluster, api observe.API) error {
 	if err := c.Inspect(ctx, api); err != nil || api == nil || c.Cloud == nil || !c.Audit().NeedsMigration() {
 		return err
 	}
 	reading, cancel := context.WithTimeout(ctx, observe.InspectTimeout)
 	defer cancel()
-	if err := recordHealthAndBlockingBudgets(reading, c, api); err != nil {
+	if err := readWorkloads(reading, c, api); err != nil {
 		c.AddInspectionGap(audit.GapBudgets, humanize.Line(err.Error()))
 	}
 	return ctx.Err()
 }
 
-func recordHealthAndBlockingBudgets(ctx context.Context, c *observe.Cluster, api observe.API) error {
+func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) error {
+	nodes := nodesByInstance{}
+	if err := eachObject(ctx, api, "/api/v1/nodes", nodes.add); err != nil {
+		return err
+	}
 	status := &audit.Health{}
-	groups, err := validateNodes(ctx, c, api, status)
+	groups, err := validateNodes(c, nodes, status)
 	if err != nil {
 		return err
 	}
-	budgets := budgetIndex{}
+	budgets, volumes := budgetIndex{}, newVolumeIndex(nodes, groups)
 	if err := eachObject(ctx, api, "/apis/policy/v1/poddisruptionbudgets", budgets.add); err != nil {
 		c.AddInspectionGap("PodDisruptionBudgets", humanize.Line(err.Error()))
 	}
 	err = eachObject(ctx, api, "/api/v1/pods", func(summary podSummary) {
+		volumes.recordPod(summary)
 		p := summary.toPod()
 		g, onInstance := groups[p.Spec.NodeName]
 		if f, fails := podFailure(p, onInstance); fails {
@@ -59,10 +64,14 @@ func recordHealthAndBlockingBudgets(ctx context.Context, c *observe.Cluster, api
 			budgets.recordPod(p, g.Role)
 		}
 	})
-	if err == nil {
-		c.Inspection.Run.Health, c.Inspection.Run.Budgets = status, budgets.blockingBudgets()
+	if err != nil {
+		return err
 	}
-	return err
+	if err := eachObject(ctx, api, "/api/v1/persistentvolumes", volumes.add); err != nil {
+		c.AddInspectionGap("PersistentVolumes", humanize.Line(err.Error()))
+	}
+	c.Inspection.Run.Health, c.Inspection.Run.Budgets, c.Inspection.Run.NodeVolumes = status, budgets.blockingBudgets(), volumes.found
+	return nil
 }
 
 // podFailure returns why a pod fails validation. Like a run, it ignores dns-controller and terminated instances' pods.
@@ -75,11 +84,7 @@ func podFailure(p *corev1.Pod, onInstance bool) (reason string, fails bool) {
 }
 
 // validateNodes adds the failures of the instance groups to status, and returns the instance group of each Node, by name.
-func validateNodes(ctx context.Context, c *observe.Cluster, api observe.API, status *audit.Health) (map[string]cluster.Group, error) {
-	nodes := nodesByInstance{}
-	if err := eachObject(ctx, api, "/api/v1/nodes", nodes.add); err != nil {
-		return nil, err
-	}
+func validateNodes(c *observe.Cluster, nodes nodesByInstance, status *audit.Health) (map[string]cluster.Group, error) {
 	groups := map[string]cluster.Group{}
 	for _, g := range c.Cloud.Groups {
 		at := slices.IndexFunc(c.Spec.Groups, func(s cluster.Group) bool { return s.Name == g.Name })
@@ -100,7 +105,8 @@ func validateNodes(ctx context.Context, c *observe.Cluster, api observe.API, sta
 type nodesByInstance map[string][]*corev1.Node
 
 func (x nodesByInstance) add(summary nodeSummary) {
-	n := &corev1.Node{ObjectMeta: metav1.ObjectMeta{Name: summary.Metadata.Name}, Spec: summary.Spec, Status: corev1.NodeStatus{Conditions: summary.Status.Conditions}}
+	meta := metav1.ObjectMeta{Name: summary.Metadata.Name, Labels: summary.Metadata.Labels}
+	n := &corev1.Node{ObjectMeta: meta, Spec: summary.Spec, Status: corev1.NodeStatus{Conditions: summary.Status.Conditions}}
 	for _, key := range []string{n.Name, path.Base(n.Spec.ProviderID)} {
 		x[key] = append(x[key], n)
 	}
@@ -147,14 +153,24 @@ func (x nodesByInstance) validate(g cloud.Group, status *audit.Health) (names []
 // nodeSummary and podSummary have only the fields that are needed, which makes a large cluster much cheaper to decode.
 type (
 	nodeSummary struct {
-		Metadata struct{ Name string }
-		Spec     corev1.NodeSpec
-		Status   struct{ Conditions []corev1.NodeCondition }
+		Metadata struct {
+			Name   string
+			Labels map[string]string
+		}
+		Spec   corev1.NodeSpec
+		Status struct{ Conditions []corev1.NodeCondition }
 	}
 	podSummary struct {
 		Metadata metav1.ObjectMeta
-		Spec     struct{ NodeName, PriorityClassName string }
-		Status   corev1.PodStatus
+		Spec     struct {
+			NodeName, PriorityClassName string
+			Volumes                     []struct {
+				Name                  string
+				PersistentVolumeClaim *corev1.PersistentVolumeClaimVolumeSource
+				Ephemeral             *struct{}
+			}
+		}
+		Status corev1.PodStatus
 	}
 )
 

@@ -1,0 +1,150 @@
+package audit
+
+import (
+	"encoding/base64"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+)
+
+const (
+	kmsPlugin       = "kubeAPIServer: {encryptionProviderConfig: /srv/encryption.yaml}"
+	ownRegistry     = "assets: {containerRegistry: registry.example.com}"
+	tolerantCoreDNS = "kubeDNS: {tolerations: [{operator: Exists}]}"
+)
+
+// findIn returns the finding with an ID among those that a part of the report of a gossip cluster has.
+func findIn(part func(Report) []Finding, id string, c change) (Finding, bool) {
+	in := healthy()
+	both(gossiping, c)(&in)
+	return lists.Find(part(Run(in, nil)), func(f Finding) bool { return f.ID == id })
+}
+
+func TestWhatCallsKMSOnTheControlPlaneNeedsAPolicyOfItsOwn(t *testing.T) {
+	const key = "arn:aws:kms:us-east-1:123456789012:key/a-1"
+	allow := func(actions, resource string) string {
+		return fmt.Sprintf(`[{"Effect": "Allow", "Action": %s, "Resource": %q}]`, actions, resource)
+	}
+	spec := func(fields ...string) change { return withFields(t, strings.Join(fields, ", ")) }
+	additional := func(statements string) string { return "additionalPolicies: {master: '" + statements + "'}" }
+	inline := func(policy string) change {
+		return func(in *Input) { in.Cloud.Roles[0].Policies[policy] = `{"Statement": ` + allow(`"kms:*"`, "*") + `}` }
+	}
+	attached := func(in *Input) {
+		role := &in.Cloud.Roles[0]
+		role.Managed, role.Attached = []string{"kms"}, []cloud.AttachedPolicy{{Name: "kms", Document: `{"Statement": ` + allow(`"kms:*"`, "*") + `}`}}
+	}
+	const external = "externalPolicies: {master: ['arn:aws:iam::123456789012:policy/kms']}"
+	config := func(content string) string { return "fileAssets: [{path: /srv/encryption.yaml, " + content + "}]" }
+	pod := "fileAssets: [{roles: [Master], content: 'args: [--key=" + key + "]'}]"
+	for what, tt := range map[string]struct {
+		change change
+		blocks bool
+	}{
+		"a configuration that is not in the spec": {spec(kmsPlugin), true},
+		"a KMS provider":                       {spec(kmsPlugin, config("content: 'providers: [{kms: {}}]'")), true},
+		"a KMS provider in base64":             {spec(kmsPlugin, config("isBase64: true, content: "+base64.StdEncoding.EncodeToString([]byte("- kms: {}")))), true},
+		"only a local key":                     {spec(kmsPlugin, config("content: 'providers: [{aescbc: {}}]'")), false},
+		"a static pod with a key":              {spec(pod), true},
+		"a hook that decrypts":                 {spec("hooks: [{manifest: 'ExecStart=aws kms decrypt'}]"), true},
+		"a file of the workers":                {spec(strings.Replace(pod, "Master", "Node", 1)), false},
+		"encrypted volumes":                    {spec("etcdClusters: [{name: main, etcdMembers: [{name: a, kmsKeyId: '" + key + "'}]}]"), false},
+		"a policy for the key":                 {spec(pod, additional(allow(`"kms:*crypt"`, key))), false},
+		"a policy for another key":             {spec(pod, additional(allow(`"kms:*"`, key+"0"))), true},
+		"a policy for an unknown key":          {spec(kmsPlugin, additional(allow(`"kms:*"`, key))), false},
+		"a policy for a bucket":                {spec(kmsPlugin, additional(allow(`"*"`, "arn:aws:s3:::b"))), true},
+		"a policy that only decrypts":          {spec(kmsPlugin, additional(allow(`"kms:Decrypt"`, "*"))), true},
+		"an inline policy of the operator":     {both(spec(kmsPlugin), inline("kms")), false},
+		"an external policy":                   {both(spec(kmsPlugin, external), attached), false},
+		"an external policy that was not read": {spec(kmsPlugin, external), true},
+		"a policy that was attached by hand":   {both(spec(kmsPlugin), attached), true},
+		"kOps's own policy":                    {both(spec(kmsPlugin), inline("masters")), true},
+		"a policy that the spec no longer has": {both(spec(kmsPlugin), inline("additional.masters")), true},
+		"a role of the operator":               {both(spec(kmsPlugin), func(in *Input) { in.Spec.Groups[0].Profile = "own" }), false},
+		"after an update with kOps 1.36":       {both(spec(kmsPlugin), func(in *Input) { in.Version = "1.36.2" }), false},
+	} {
+		if f, blocks := findIn(Report.Blockers, "MU718", tt.change); blocks != tt.blocks {
+			t.Errorf("%s: got %q, want a blocker: %t", what, f.Observed, tt.blocks)
+		}
+	}
+	f, _ := findIn(Report.Blockers, "MU718", spec(pod, additional(allow(`"s3:Get*"`, "*"))))
+	want := `--set '"spec.additionalPolicies=control-plane=[{""Effect"":""Allow"",""Action"":""s3:Get*"",""Resource"":""*""},` +
+		`{""Effect"":""Allow"",""Action"":[""kms:Decrypt"",""kms:Encrypt""],""Resource"":[""` + key + `""]}]"' && kops `
+	if !strings.Contains(commandOf(f), want) {
+		t.Errorf("the fix is %s, want one with %s", commandOf(f), want)
+	}
+}
+
+func TestCoreDNSOnTheControlPlaneIsAWarning(t *testing.T) {
+	const taint = "node-role.kubernetes.io/control-plane"
+	affinity := func(expression string) string {
+		return "kubeDNS: {tolerations: [{operator: Exists}], affinity: {nodeAffinity: {requiredDuringSchedulingIgnoredDuringExecution: {nodeSelectorTerms: [{matchExpressions: [" + expression + "]}]}}}}"
+	}
+	for fields, want := range map[string]bool{
+		"":                           false,
+		tolerantCoreDNS:              true,
+		"karpenter: {enabled: true}": true,
+		"kubeDNS: {tolerations: [{key: " + taint + ", effect: NoSchedule}]}":     true,
+		"kubeDNS: {tolerations: [{operator: Exists, effect: NoExecute}]}":        false,
+		"kubeDNS: {tolerations: [{key: CriticalAddonsOnly, operator: Exists}]}":  false,
+		"kubeDNS: {tolerations: [{operator: Exists}], externalCoreFile: '.:53'}": false,
+		affinity("{key: " + taint + ", operator: Exists}"):                       true,
+		affinity("{key: " + taint + ", operator: DoesNotExist}"):                 false,
+		affinity("{key: node-role.kubernetes.io/node, operator: Exists}"):        false,
+	} {
+		if f, warns := findIn(Report.Warnings, "MU330", withFields(t, fields)); warns != want {
+			t.Errorf("%s: got %q, want a warning: %t", fields, f.Observed, want)
+		}
+	}
+	names := []string{"api.internal." + name}
+	for want, workloads := range map[string]*Workloads{
+		"names: shop/Deployment web": {Pods: []Workload{{Namespace: "shop", Owner: "Deployment web", Names: names}, {Owner: "DaemonSet cni", Names: names, HostNetwork: true}}},
+		"tokens may use it":          {},
+		"which pods use the name":    {Gaps: []cloud.Gap{{What: GapPods}}},
+	} {
+		if f, _ := findIn(Report.Warnings, "MU330", both(withFields(t, tolerantCoreDNS), func(in *Input) { in.Workloads = workloads })); !strings.HasSuffix(f.Observed, want) {
+			t.Errorf("got %q, want it to end in %q", f.Observed, want)
+		}
+	}
+}
+
+func TestAMirrorIsFilledByTheKopsThatMigrates(t *testing.T) {
+	latest := "kops-" + kops.MigrationRelease.LatestVersion()
+	for what, tt := range map[string]struct {
+		change change
+		binary string
+	}{
+		"images":                  {withFields(t, ownRegistry), latest},
+		"files":                   {withFields(t, "assets: {fileRepository: 'https://files.example.com'}"), latest},
+		"a proxy":                 {withFields(t, "assets: {containerProxy: proxy.example.com}"), ""},
+		"a known binary":          {both(withFields(t, ownRegistry), func(in *Input) { in.MigrationKopsBinary = "/opt/kops" }), "/opt/kops"},
+		"the binary of a preview": {both(withFields(t, ownRegistry), previewed(Previews{KopsBinary: "./kops", KopsVersion: "1.36.9"})), "./kops"},
+		"an older patch":          {both(withFields(t, ownRegistry), func(in *Input) { in.Version = "1.36.0" }), latest},
+	} {
+		f, warns := findIn(Report.Warnings, "MU722", tt.change)
+		if want := tt.binary + " get assets --name " + name + " --copy"; warns != (tt.binary != "") || warns && commandOf(f) != want {
+			t.Errorf("%s: got %q, want %q", what, f.Next, want)
+		}
+	}
+}
+
+func TestAVolumeOnTheControlPlaneBlocksOnlyItsReplacement(t *testing.T) {
+	volume := withRun(RunInspection{NodeVolumes: []NodeVolume{{Name: "disk", Claim: "a/b", Nodes: []string{"i-cp"}}}})
+	wantOutcome(t, volume, cluster.Hybrid, "")
+	wantOutcome(t, volume, cluster.None, "blocker MU719: PersistentVolume disk of the claim a/b has its data on i-cp")
+}
+
+func TestTheOperatorCanAcceptTheLossOfAKeyOrOfAVolume(t *testing.T) {
+	in := healthy()
+	both(withRun(RunInspection{NodeVolumes: []NodeVolume{{Name: "cache", OnWorkers: true}, {Name: "ledger", OnWorkers: true}}}), withFields(t, kmsPlugin))(&in)
+	until := in.Now.AddDate(0, 0, 1)
+	blockers := CheckUpgrade(in, cluster.None, Acceptance{ID: "MU718", Until: until}, Acceptance{ID: "MU719", Subject: "cache", Until: until}).Blockers
+	if len(blockers) != 1 || blockers[0].Subject != "ledger" {
+		t.Errorf("the blockers are %q, want only the volume that was not accepted", Summaries(blockers, name))
+	}
+}

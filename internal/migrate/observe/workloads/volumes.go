@@ -1,0 +1,84 @@
+package workloads
+
+import (
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
+)
+
+// volumeIndex finds the PersistentVolumes whose data is on the cluster's nodes.
+type volumeIndex struct {
+	// groups has the instance group of each Node, and hosts the Node's name under that name and under its hostname.
+	groups map[string]cluster.Group
+	hosts  map[string]string
+	// users has the Nodes on which each claim is mounted. ephemeral has the claims that are deleted with their pod.
+	users     map[string][]string
+	ephemeral map[string]bool
+	found     []audit.NodeVolume
+}
+
+func newVolumeIndex(nodes nodesByInstance, groups map[string]cluster.Group) *volumeIndex {
+	x := &volumeIndex{groups: groups, hosts: map[string]string{}, users: map[string][]string{}, ephemeral: map[string]bool{}}
+	for name := range groups {
+		for _, n := range nodes[name] {
+			x.hosts[n.Name] = n.Name
+			if hostname := n.Labels[corev1.LabelHostname]; hostname != "" {
+				x.hosts[hostname] = n.Name
+			}
+		}
+	}
+	return x
+}
+
+func (x *volumeIndex) recordPod(p podSummary) {
+	for _, v := range p.Spec.Volumes {
+		switch {
+		case v.Ephemeral != nil: // Kubernetes documentation, "Ephemeral Volumes", PersistentVolumeClaim naming
+			x.ephemeral[p.Metadata.Namespace+"/"+p.Metadata.Name+"-"+v.Name] = true
+		case v.PersistentVolumeClaim != nil:
+			claim := p.Metadata.Namespace + "/" + v.PersistentVolumeClaim.ClaimName
+			x.users[claim] = append(x.users[claim], p.Spec.NodeName)
+		}
+	}
+}
+
+// add records a volume if it has had a claim, and is tied to nodes of the cluster. Call it after all pods are recorded.
+func (x *volumeIndex) add(pv corev1.PersistentVolume) {
+	if pv.Spec.ClaimRef == nil {
+		return
+	}
+	v := audit.NodeVolume{Name: pv.Name, Claim: pv.Spec.ClaimRef.Namespace + "/" + pv.Spec.ClaimRef.Name}
+	hosts := requiredValues(pv.Spec.NodeAffinity)
+	if pv.Spec.Local != nil || pv.Spec.HostPath != nil { // whose affinity need not name a node
+		hosts = append(hosts, x.users[v.Claim]...)
+	}
+	for _, host := range hosts {
+		if node, ours := x.hosts[host]; ours {
+			v.Nodes = lists.Union(v.Nodes, []string{node})
+			v.OnWorkers = v.OnWorkers || x.groups[node].Role == cluster.RoleNode
+		}
+	}
+	if len(v.Nodes) > 0 && !x.ephemeral[v.Claim] {
+		x.found = append(x.found, v)
+	}
+}
+
+// requiredValues returns the values that an affinity requires of any label or field. Each CSI driver for local disks has a label of
+// its own for the node's name, such as topology.topolvm.io/node.
+func requiredValues(affinity *corev1.VolumeNodeAffinity) (values []string) {
+	if affinity == nil || affinity.Required == nil {
+		return nil
+	}
+	for _, term := range affinity.Required.NodeSelectorTerms {
+		for _, e := range slices.Concat(term.MatchExpressions, term.MatchFields) {
+			if e.Operator == corev1.NodeSelectorOpIn {
+				values = append(values, e.Values...)
+			}
+		}
+	}
+	return values
+}
