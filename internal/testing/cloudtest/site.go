@@ -66,6 +66,11 @@ func (g Golden) Build(t testing.TB, version string) *Site {
 	if err := s.update(t.Context(), version); err != nil {
 		t.Fatal(err)
 	}
+	for _, etcd := range []string{"main", "events"} { // as etcd-manager does when it has created the etcd cluster
+		if err := s.put(t.Context(), "backups/etcd/"+etcd+"/control/etcd-cluster-created", "{}"); err != nil {
+			t.Fatal(err)
+		}
+	}
 	return s
 }
 
