@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -75,14 +76,14 @@ func TestTheLossOfEtcdsDataCannotBeAccepted(t *testing.T) {
 	}
 }
 
-// commandOf returns the command that is printed on lines of its own below a finding.
+// commandOf returns the command that is printed on lines of its own below a finding, as a run shows it.
 func commandOf(f Finding) string {
-	_, lines, _ := shell.CutCommand(f.Next)
+	_, lines, _ := shell.CutCommand(redact.Text(f.Next))
 	return strings.Join(lines, " ")
 }
 
 func TestTheFixesOfControlFilesUseTheCLIOfTheStore(t *testing.T) {
-	const endpoint = `env AWS_ACCESS_KEY_ID="$S3_ACCESS_KEY_ID" AWS_SECRET_ACCESS_KEY="$S3_SECRET_ACCESS_KEY" aws --endpoint-url "$S3_ENDPOINT" s3`
+	const endpoint = `aws --endpoint-url "$S3_ENDPOINT" s3`
 	const blob = "--auth-mode login --account-name a --container-name b --name c/d"
 	for url, want := range map[string][2]string{
 		"s3://b/c/d":          {"echo '{}' | aws s3 cp - s3://b/c/d", "aws s3 rm s3://b/c/d"},

@@ -51,12 +51,13 @@ func (in Input) deleteObject(url string) shell.Line {
 	}
 }
 
-// s3CLI returns aws s3. Outside AWS it gets the endpoint and the credentials from the variables in which kOps has them.
+// s3CLI returns aws s3. Outside AWS it gets the endpoint from the variable in which kOps has it. It does not set the credentials,
+// because a run removes whatever looks like a secret from its messages.
 func (in Input) s3CLI(o objectURL) shell.Line {
 	if o.scheme == "s3" && in.Spec.Cloud == cluster.AWS {
 		return in.Shell().AWS("s3")
 	}
-	return shell.Command(`env AWS_ACCESS_KEY_ID="$S3_ACCESS_KEY_ID" AWS_SECRET_ACCESS_KEY="$S3_SECRET_ACCESS_KEY" aws --endpoint-url "$S3_ENDPOINT" s3`)
+	return shell.Command(`aws --endpoint-url "$S3_ENDPOINT" s3`)
 }
 
 // azureBlobFlags names the blob at azureblob://ACCOUNT/CONTAINER/NAME.

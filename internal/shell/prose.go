@@ -6,7 +6,7 @@ import "regexp"
 // [quote] writes is recognized.
 const (
 	quoted  = `'[^']*'|\\'|"\$\(printf '[^']*'\)"`
-	program = `(?:[^\s']*/)?kops(?:-[\w.-]+)?|'[^']*kops[^']*'|kubectl|muster|aws|az|gcloud|swift|terraform|tofu|echo|env|mkdir|rm`
+	program = `(?:[^\s']*/)?kops(?:-[\w.-]+)?|'[^']*kops[^']*'|kubectl|muster|aws|az|gcloud|swift|terraform|tofu|echo|mkdir|rm`
 )
 
 var (

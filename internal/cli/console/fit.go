@@ -33,7 +33,7 @@ const numberWithUnit = `\S*\d (?:(?:h|min) \d+ )?(?:ms|s|min|h|days|[KMG]iB)\b\S
 const lineContinuation = ` \`
 
 // commandNames are the binaries whose command lines are printed for the user to copy.
-var commandNames = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo", "echo", "env", "swift"}
+var commandNames = []string{"muster", "muster-agent", "muster-peer", "kops", "kubectl", "terraform", "aws", "az", "gcloud", "ssh", "ssh-keygen", "systemctl", "tofu", "docker", "sudo", "echo", "swift"}
 
 // kopsPath matches a kops binary that is named by its path or its version, such as kops-1.35.2.
 var kopsPath = regexp.MustCompile(`(^|/)kops(-[\d.]*\d)?'?$`)
