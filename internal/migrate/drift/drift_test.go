@@ -72,6 +72,7 @@ func TestChangesAreClassifiedAndHaveAFix(t *testing.T) {
 		{modify(template, "InstanceType| c5.large -> m5.large"), Unclassified, "c5.large -> m5.large", "spec.machineType=c5.large"},
 		{modify(template, "HTTPTokens| required -> optional"), Opens, "required -> optional", "spec.instanceMetadata.httpTokens=required"},
 		{modify("EBSVolume/a.etcd-main.a.k8s.local", "SizeGB| 50 -> 20"), Reduces, "50 -> 20", "spec.etcdClusters[0].etcdMembers[0].volumeSize=50"},
+		{modify("IAMRole/nodes", "PermissionsBoundary| arn-1 -> <nil>", "Tags| {a: 1} -> {a: 1}"), Removes, "arn-1 -> nothing", "spec.iam.permissionsBoundary=arn-1"},
 		{modify("Subnet/a", "ResourceBasedNaming| false -> true"), Harmless, "false -> true", ""},
 		{modify("NewTask/x", "NewField| a -> b"), Unclassified, "NewField: a -> b", "--lifecycle-overrides NewTask=ExistsAndWarnIfChanges"},
 		{listed(t, "create", "EBSVolume/a.etcd-main.a.k8s.local", "SizeGB|20"), Unclassified, "create it, with SizeGB 20", "restore it from a backup"},
@@ -97,7 +98,7 @@ func TestDifferencesThatKopsNeverAppliesAreNoChanges(t *testing.T) {
 	for resource, lines := range map[string][]string{
 		"AutoscalingGroup/nodes": {"WarmPool| <nil> -> name:nodes id:nodes", "TargetGroups| [id:arn-1, name:tcp id:arn-2] -> [name:tcp id:arn-2]"},
 		"SecurityGroup/nodes":    {"Description| mine -> Security group for nodes"},
-		"IAMRole/nodes":          {"PermissionsBoundary| arn-1 -> <nil>", "Tags| {a: 1, b: 2} -> {b: 2, a: 1}"},
+		"EBSVolume/a":            {"KmsKeyId| arn-1 -> <nil>", "Tags| {a: 1, b: 2} -> {b: 2, a: 1}"},
 		"LaunchTemplate/nodes":   {"UserData", "|+ NodeupConfigHash: a", "|- NodeupConfigHash: b"},
 	} {
 		if changes := testCluster(t).Changes(listed(t, "modify", resource, lines...)); len(changes) > 0 {

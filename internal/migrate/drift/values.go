@@ -41,7 +41,7 @@ func valueEffect(f preview.Field) Effect {
 	now, nowErr := strconv.Atoi(f.New)
 	numeric := oldErr == nil && nowErr == nil
 	switch {
-	case len(gained) == 0 && isDefault(f.Old), len(lost) == 0 && isDefault(f.New):
+	case len(gained) == 0 && isDefault(f.Old), len(lost) == 0 && isDefault(f.New), f.RepairsKopsItself():
 		return Harmless
 	case len(gained) == 0, slices.Contains(safeguards, f.Name) && f.New == "false":
 		return Removes

@@ -45,14 +45,19 @@ func (r Resource) effectivePart(f Field) Field {
 	return f.withoutBookkeeping()
 }
 
-// isLeftOpen reports whether a field is a nil pointer in the task, which means that its value stays (changes.go, BuildChanges), unless
-// kOps writes the whole resource anew. Such a field is listed only beside another change (dryrun_target.go, buildChangeList). An empty
-// list or map looks the same, and is applied.
+// isLeftOpen reports whether a field is a nil pointer in the task, which means that its value stays (changes.go, BuildChanges). Such a
+// field is listed only beside another change (dryrun_target.go, buildChangeList). An empty list or map looks the same, and is applied.
 func (r Resource) isLeftOpen(f Field) bool {
-	rewritten := r.Type == "LaunchTemplate" || strings.HasPrefix(f.Name, "Mixed")
+	// kOps writes these anew with any other change (cloudup/awstasks, RenderAWS of each).
+	rewritten := r.Type == "LaunchTemplate" || r.Type == "WarmPool" ||
+		strings.HasPrefix(f.Name, "Mixed") || f.Name == "MaxInstanceLifetime" || f.Name == "PermissionsBoundary"
 	isCollection := strings.HasPrefix(f.Old, "[") || strings.HasPrefix(f.Old, "{")
 	return f.New == Unset && !rewritten && !isCollection && slices.ContainsFunc(r.Fields, func(other Field) bool { return other.New != Unset })
 }
+
+// RepairsKopsItself reports whether the change restores a value of the spec that kOps has cleared without listing that. It does so
+// whenever it changes anything else of an Auto Scaling group (cloudup/awstasks/autoscalinggroup.go, RenderAWS).
+func (f Field) RepairsKopsItself() bool { return f.Name == "MaxInstanceLifetime" && f.Old == "0" }
 
 func (f Field) differs() bool {
 	lost, gained := f.Diff()

@@ -86,7 +86,7 @@ func (r Record) unseenFields(resource preview.Resource, precision Precision) (un
 		isShown := func(value string) bool { return r.has(resource, f.Name, value) }
 		lost, gained := f.Diff()
 		lost, gained = slices.DeleteFunc(lost, isShown), slices.DeleteFunc(gained, isShown)
-		if len(lost)+len(gained) == 0 || anyContents && r.has(resource, f.Name) {
+		if len(lost)+len(gained) == 0 || f.RepairsKopsItself() || anyContents && r.has(resource, f.Name) {
 			continue
 		}
 		if f.IsText() {

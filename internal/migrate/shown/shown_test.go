@@ -37,6 +37,7 @@ func TestOnlyValuesThatNoPreviewHadAreUnseen(t *testing.T) {
 		"the same value":                {modify("AutoscalingGroup", "nodes", size("2", "3")), false, false},
 		"its reverse":                   {modify("AutoscalingGroup", "nodes", size("3", "2")), false, false},
 		"an edit by hand since":         {modify("AutoscalingGroup", "nodes", size("9", "3")), true, true},
+		"what kOps has cleared itself":  {modify("AutoscalingGroup", "nodes", preview.Field{Name: "MaxInstanceLifetime", Old: "0", New: "86400"}), false, false},
 		"another resource":              {modify("AutoscalingGroup", "spot", size("2", "3")), true, true},
 		"a part of a text":              {modify("AddonManifest", "coredns", text("Contents", "v1", "v2")), false, false},
 		"its reverse by kOps 1.35":      {modify("ManagedFile", "coredns", text("Contents", "v2 new", "v1 hunter2")), false, false},

@@ -1,0 +1,40 @@
+//go:build kops
+
+package cli_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cli"
+	"github.com/muster-dev/muster/internal/cluster/store"
+)
+
+// wantDryRun checks muster migrate --dry-run, with a previous kOps whose preview prints some text.
+func (d *sampleDesk) wantDryRun(baseline string, code int, says string, flags ...string) {
+	d.t.Helper()
+	d.install("before", `case "$*" in version*) echo `+d.seen.Version+`;; *) printf '`+baseline+`Must specify --yes to apply changes\n'; esac`)
+	got, out := d.run(append([]string{"migrate", d.name, "--state", emulatedState, "--dry-run", "--kops-before", filepath.Join(d.bin, "before")}, flags...)...)
+	if got != code || !strings.Contains(strings.Join(strings.Fields(out), " "), says) || strings.Contains(out, "Ready.") != (code == cli.ExitOK) {
+		d.t.Errorf("exit code %d, want %d and %q:\n%s", got, code, says, out)
+	}
+}
+
+func TestAWSMigrateIsReadyOnlyIfItKnowsWhatAnUpdateChanges(t *testing.T) {
+	// As kOps 1.35.1 prints it.
+	const detaches = `Will modify resources:\n  IAMRolePolicy/node-policyoverride\n  \tExternalPolicies    \t [arn:aws:iam::123456789012:policy/shop] -> <nil>\n\n`
+	d := newSampleDesk(t, "gossip-1.35")
+	d.wantDryRun(detaches, cli.ExitRefused, "--set spec.externalPolicies=node=arn:aws:iam::123456789012:policy/shop")
+	d.wantDryRun("", cli.ExitUsage, "has to update the resources of the type LaunchTemplate", "--lifecycle-overrides", "LaunchTemplate=Ignore")
+
+	d.downloadKops(`update*) echo 'Error: AccessDenied'; exit 1;;`)
+	d.wantDryRun("", cli.ExitFailed, "AccessDenied")
+
+	d.downloadKops(`*SecurityGroupRule=ExistsAndWarnIfChanges*VPC=Ignore*|*VPC=Ignore*SecurityGroupRule=Exists*) echo No changes need to be applied;; update*) exit 1;;`)
+	d.edit(store.Paths(d.name).Group(d.workers().Name), `(?m)^spec:\n`, "spec:\n  securityGroupOverride: sg-1\n")
+	d.wantDryRun("", cli.ExitOK, "SecurityGroupRule=ExistsAndWarnIfChanges,VPC=Ignore --yes", "--lifecycle-overrides", "VPC=Ignore", "-v")
+
+	d.useOldImage() // whose fix is an update
+	d.wantDryRun(detaches, cli.ExitRefused, "Fix MU750 first")
+}
