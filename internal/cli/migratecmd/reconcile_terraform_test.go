@@ -52,7 +52,7 @@ func TestAResumeRunsTheSameTerraformAndAllowsNoChange(t *testing.T) {
 	h, _ := startedWith(t, "--terraform=tofu", "--target-dir=out", "--terraform-root=.", "--terraform-module=module.kops", "--allow-change=aws_vpc.a")
 	t.Chdir(t.TempDir())
 	o, _, _, err := start(t, h, journal.Back)
-	if got := o.terraform; err != nil || got.binary != "tofu" || got.root != dir || got.module != "module.kops" || o.targetDir != filepath.Join(dir, "out") || len(got.allow) > 0 {
+	if got := o.terraform; err != nil || got.binary != "tofu" || got.root != dir || got.module != "module.kops" || o.targetDir != filepath.Join(dir, "out") || len(o.allow) > 0 {
 		t.Errorf("it resumes with %+v and --target-dir %s: %v", got, o.targetDir, err)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -83,6 +84,7 @@ func (r *review) run(ctx context.Context) error {
 		return fmt.Errorf("whether kOps %s accepts the spec: %w", r.Kops.Version, err)
 	}
 	c := r.cluster()
+	r.addUnknownEtcdControl(migration)
 	r.found.LostActions = c.LostActions(migration)
 	if r.plan.Problem.Via == plan.Terraform { // kOps lists what it would change itself, which is more than Terraform will
 		r.addDrift(c, slices.DeleteFunc(c.Foreign(migration), func(change drift.Change) bool { return !change.IsAlsoMadeByTerraform() }), migration)
@@ -147,5 +149,19 @@ func (r *review) addDrift(c drift.Cluster, changes []drift.Change, of preview.Re
 			d.Fix = c.Fix(change, of, t)
 		}
 		r.found.Drift = append(r.found.Drift, d)
+	}
+}
+
+// addUnknownEtcdControl blocks an update that would write the spec of an etcd cluster anew, into a backup store in which Muster cannot
+// look for etcd-manager's marker. Whatever has removed that spec has probably removed the marker, too.
+func (r *review) addUnknownEtcdControl(migration preview.Result) {
+	for _, resource := range migration.Resources {
+		etcd, isSpec := strings.CutPrefix(resource.Name, "etcd-cluster-spec-")
+		if isSpec && resource.Action == preview.Create && slices.Contains(r.in.Inspection.Run.EtcdElsewhere, etcd) {
+			r.found.Drift = append(r.found.Drift, audit.Drift{
+				Resource: resource.Address(), Text: "an update would create it, and etcd-manager could then replace etcd cluster " + etcd + " with an empty one",
+				Fix: "accept this finding only after you have seen control/etcd-cluster-created in the backup store; see: muster explain MU716",
+			})
+		}
 	}
 }
