@@ -6,7 +6,7 @@ package cluster
 type edit struct {
 	// task is kOps's type of the resource, and what says what was changed.
 	task, what string
-	// make and read are calls; see [setup.call].
+	// make and read are calls; see [setup.call]. An edit that removes something has no read.
 	make []string
 	read string
 	// holds matches the answer to read for as long as the edit is in place.
@@ -188,6 +188,12 @@ var editsOfAnyCluster = []edit{
 var editsOfTheLoadedCluster = []edit{
 	tagged("NatGateway", "natgateway/us-east-1a.prod.k8s.local"),
 	tagged("ElasticIP", "elastic-ip/us-east-1a.prod.k8s.local"),
+	{
+		"IAMInstanceProfileRole", "the bastion's role removed", []string{
+			"iam RemoveRoleFromInstanceProfile InstanceProfileName=bastions.prod.k8s.local RoleName=bastions.prod.k8s.local",
+		},
+		"", "", []string{"IAMInstanceProfileRole/bastions.prod.k8s.local"},
+	},
 	{
 		"IAMOIDCProvider", "another client", []string{"iam AddClientIDToOpenIDConnectProvider OpenIDConnectProviderArn={provider} ClientID=vault"},
 		"iam GetOpenIDConnectProvider OpenIDConnectProviderArn={provider}", "vault", []string{"ClientIDs: vault -> nothing"},
