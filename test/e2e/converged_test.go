@@ -32,6 +32,11 @@ func (c *cluster) wantConverged(kops string) {
 // Scaling group back (v1.36.2:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:122).
 var onlyTheWarmPool = regexp.MustCompile(`\A(?:\S.*\n|\n)*Will modify resources:\n  AutoscalingGroup/\S+\n\s+WarmPool\s+<nil> -> .*\n\s*Must specify --yes`)
 
+// onlyTheOfficeRule matches the preview of [drifted], also before its migration: despite the lifecycle overrides, kOps offers to prune the
+// rule that admits the office to the API.
+var onlyTheOfficeRule = regexp.MustCompile(`\A(?:\S.*\n|\n)*Items will be deleted only when .*\n  SecurityGroupRule +\S+ port=443 protocol=tcp ip=` +
+	regexp.QuoteMeta(officeRange) + ` .*\n\s*Must specify --yes`)
+
 // wantNoUpdate checks the preview of an unlimited kops update cluster. With Terraform, the scenario checks OpenTofu's plan instead.
 func (c *cluster) wantNoUpdate(kops string) {
 	c.Helper()
@@ -39,7 +44,7 @@ func (c *cluster) wantNoUpdate(kops string) {
 		return
 	}
 	out := c.previewUpdate(kops)
-	if !strings.Contains(out, "No changes need to be applied") && !onlyTheWarmPool.MatchString(out) {
+	if !strings.Contains(out, "No changes need to be applied") && !onlyTheWarmPool.MatchString(out) && !onlyTheOfficeRule.MatchString(out) {
 		c.Errorf("kops update cluster has something to do:\n%s", out)
 	}
 }
