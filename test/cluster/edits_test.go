@@ -26,6 +26,7 @@ const (
 	workersName  = "nodes-us-east-1a.prod.k8s.local"
 	nodesRole    = "nodes.prod.k8s.local"
 	rule443      = "GroupId={security-group/api-elb.prod.k8s.local} IpPermissions.1.IpProtocol=tcp IpPermissions.1.FromPort=443 IpPermissions.1.ToPort=443 IpPermissions.1.IpRanges.1.CidrIp="
+	thumbprint   = "0123456789abcdef0123456789abcdef01234567"
 	etcdManifest = "manifests/etcd/main-control-plane-us-east-1a.yaml"
 	uploads      = `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"s3:PutObject","Resource":"arn:aws:s3:::shop-uploads/*"}]}`
 	readWorkers  = "autoscaling DescribeAutoScalingGroups AutoScalingGroupNames.member.1=" + workersName
@@ -195,8 +196,10 @@ var editsOfTheLoadedCluster = []edit{
 		"", "", []string{"IAMInstanceProfileRole/bastions.prod.k8s.local"},
 	},
 	{
-		"IAMOIDCProvider", "another client", []string{"iam AddClientIDToOpenIDConnectProvider OpenIDConnectProviderArn={provider} ClientID=vault"},
-		"iam GetOpenIDConnectProvider OpenIDConnectProviderArn={provider}", "vault", []string{"ClientIDs: vault -> nothing"},
+		"IAMOIDCProvider", "another thumbprint", []string{
+			"iam UpdateOpenIDConnectProviderThumbprint OpenIDConnectProviderArn={provider} ThumbprintList.member.1=" + thumbprint,
+		},
+		"iam GetOpenIDConnectProvider OpenIDConnectProviderArn={provider}", thumbprint, []string{"Thumbprints: " + thumbprint + " ->"},
 	},
 }
 

@@ -55,6 +55,11 @@ func (o onlyGroup) Observe(ctx context.Context) (seen handover.Group, _ error) {
 	return seen, err
 }
 
+// EtcdVolumes finds none: a successor waits for those of its predecessor. Package kopsexec tests one that does not.
+func (o onlyGroup) EtcdVolumes(ctx context.Context, _ string) ([]string, error) {
+	return nil, o.call(ctx, "list the volumes", func(*group) {})
+}
+
 func (o onlyGroup) Enlarge(ctx context.Context) error {
 	return o.call(ctx, "enlarge", func(g *group) { g.enlarged, g.extra = true, 1 })
 }
