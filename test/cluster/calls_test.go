@@ -1,4 +1,4 @@
-//go:build kops
+//go:build kops && full
 
 package cluster
 
