@@ -126,12 +126,13 @@ func TestAGapInTheObservationDoesNotHideADeadControlPlaneNode(t *testing.T) {
 				})
 				r, progress := s.reconcileOnce(f, reconcile.Config{}, func(c *kopsexec.Config) {
 					c.Provider, c.Kube = provider, kubetest.ClientBy(t, "", dieOnCordon)
-					c.Kops.Start = func(_ context.Context, args []string, _ io.Writer) error {
+					c.Kops.Start = func(_ context.Context, args []string, out io.Writer) error {
 						if slices.Contains(args, "--yes") {
 							t.Errorf("one of three control-plane nodes is down, and kOps is told to delete %s", args[2])
 							return errors.New("the test ends here")
 						}
-						return nil
+						_, err := io.WriteString(out, "No changes need to be applied\n")
+						return err
 					}
 				})
 				if !dead.Load() || r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, test.want) {

@@ -75,7 +75,7 @@ func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s pla
 			continue
 		}
 		for _, g := range w.GroupsOf(role) {
-			if g.Karpenter || !w.IncludeDone && !isOutdatedAgain(g) {
+			if g.Karpenter || !isOutdatedAgain(g) {
 				continue
 			}
 			command := e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--instance-group %s --yes", g.Name)

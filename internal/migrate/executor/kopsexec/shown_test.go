@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
@@ -19,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/testing/killtest"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
 // As kOps 1.36.2 prints them.
@@ -171,5 +173,33 @@ func TestNoAddonIsUpdatedToAnImageThatTheMirrorLacks(t *testing.T) {
 		if len(kops.updates) > 0 || !strings.Contains(r.Why, "mirror.example/coredns:v1.14.2") || !strings.Contains(r.Why, "get assets") {
 			t.Errorf("%+v after the updates %q\n%s", r, kops.updates, progress)
 		}
+	})
+}
+
+func TestWorkersThatAnUpdateMakesOutdatedAgainHaveAWayOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, aws := fakeSetup(t, nil, "")
+		f := s.plan(cluster.None)
+		s.runUntil(f, plan.StepUpdateControlPlane)
+		s.afterEachUpdate(func(string, []string) {
+			if err := aws.Change(t.Context(), func(st *kopstest.FakeState) error {
+				workers := &st.Groups[1]
+				workers.Versions = append(workers.Versions, workers.Versions[len(workers.Versions)-1]+"# an allowed change\n")
+				return nil
+			}); err != nil {
+				t.Error(err)
+			}
+		})
+		r, progress := s.reconcileOnce(f, reconcile.Config{}, nil)
+		if r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "--instance-group nodes-a --yes") {
+			t.Fatalf("%+v\n%s", r, progress)
+		}
+		for _, id := range running(s.group("nodes-a")) {
+			if err := aws.Terminate(t.Context(), id); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(time.Minute)
+		}
+		s.runUntil(f, plan.StepScrub)
 	})
 }
