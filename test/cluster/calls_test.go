@@ -80,7 +80,7 @@ var placeholder = regexp.MustCompile(`\{[a-z][\w./-]*\}`)
 
 // lookups have, for a placeholder, a call and the pattern of the value in its answer.
 var lookups = map[string][2]string{
-	"balancer": {"elasticloadbalancing DescribeLoadBalancers", `<LoadBalancerArn>([^<]+/net/api-[^<]+)`},
+	"balancer": {"elasticloadbalancing DescribeLoadBalancers", `<LoadBalancerArn>([^<]+/api-[^<]+)`},
 	"listener": {"elasticloadbalancing DescribeListeners LoadBalancerArn={balancer}", `<ListenerArn>([^<]+)`},
 	"targets":  {"elasticloadbalancing DescribeTargetGroups", `<TargetGroupArn>([^<]+/tcp-[^<]+)`},
 	// The emulator clears a queue's policy unless each change repeats it.

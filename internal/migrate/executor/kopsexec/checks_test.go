@@ -52,6 +52,7 @@ func TestOnlyChecksThatAreTruePassOnAnUntouchedCluster(t *testing.T) {
 	const (
 		joins    = "a new node would join"
 		noPolicy = "no IAM role of the cluster has the temporary policy"
+		notAgain = "no node is outdated again"
 	)
 	// These clusters were never updated.
 	noOldVersions := func(groups ...string) (names []string) {
@@ -60,7 +61,7 @@ func TestOnlyChecksThatAreTruePassOnAnUntouchedCluster(t *testing.T) {
 		}
 		return names
 	}
-	lyra := append(noOldVersions("control-plane-a", "nodes-a"), joins, noPolicy)
+	lyra := append(noOldVersions("control-plane-a", "nodes-a"), joins, noPolicy, notAgain)
 	for name, test := range map[string]func(*testing.T){
 		"gossip": func(t *testing.T) {
 			s, _ := fakeSetup(t, nil, "")
@@ -79,7 +80,7 @@ func TestOnlyChecksThatAreTruePassOnAnUntouchedCluster(t *testing.T) {
 			s.release(f)
 			s.wantDone(f, nil)
 			f = s.plan(cluster.None)
-			wantPassing(t, s.executor(f, nil), f, joins, "the workers' launch templates have IP addresses for the API", "workers have reached every address of the load balancer")
+			wantPassing(t, s.executor(f, nil), f, joins, notAgain, "the workers' launch templates have IP addresses for the API", "workers have reached every address of the load balancer")
 		},
 		"floating IPs": func(t *testing.T) {
 			s, _ := listSetup(t)

@@ -2,12 +2,11 @@ package kopsexec
 
 import (
 	"context"
-	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -68,25 +67,28 @@ func (e *Executor) awaitReplacedNodes(steps step.Table) {
 	}
 }
 
-func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s plan.Planned) (actions []reconcile.Action, _ error) {
-	for _, role := range []cluster.Role{cluster.RoleControlPlane, cluster.RoleNode} {
+func (e *Executor) replaceAgainActions(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	replaced := slices.DeleteFunc([]cluster.Role{cluster.RoleControlPlane, cluster.RoleNode}, func(role cluster.Role) bool {
 		replaces := func(id plan.StepID) bool { return id.ReplacesAll(role) }
-		if !e.env.ComesAfter(s, replaces) || slices.ContainsFunc(e.env.Steps[s.Number:], replaces) {
-			continue
-		}
-		for _, g := range w.GroupsOf(role) {
-			if g.Karpenter || !isOutdatedAgain(g) {
-				continue
+		return !e.env.ComesAfter(s, replaces) || slices.ContainsFunc(e.env.Steps[s.Number:], replaces)
+	})
+	noneOutdated := func(w step.Snapshot) (bool, string) {
+		var groups []string
+		for _, g := range w.Cloud.Groups {
+			if slices.Contains(replaced, g.Role) && !g.Karpenter && isOutdatedAgain(g) {
+				groups = append(groups, g.Name)
 			}
-			command := e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--instance-group %s --yes", g.Name)
-			what := fmt.Sprintf("replace the nodes of %s again, because its launch template has changed since they were replaced: %s", g.Name, command)
-			actions = append(actions, e.env.ManualAction("replace-again/"+g.Name, what, g.Name+" has no outdated nodes", func(w step.Snapshot) (bool, string) {
-				now, _ := w.Group(g.Name)
-				return !hasOutdated(now), "it has " + humanize.Count(len(e.env.OutdatedInstances(now)), "outdated node")
-			}))
 		}
+		if len(groups) == 0 {
+			return true, "no launch template has changed since its nodes were replaced"
+		}
+		command := e.env.ShellWith(e.env.Kops).Kops("rolling-update cluster").Add("--instance-group %s --yes", strings.Join(groups, ","))
+		return false, "a launch template has changed since its nodes were replaced; run: " + command.String()
 	}
-	return actions, nil
+	if ok, _ := noneOutdated(w); len(replaced) == 0 || ok && !w.IncludeDone {
+		return nil, nil
+	}
+	return []reconcile.Action{e.env.ManualAction("replace-again", "replace the nodes that are outdated again", "no node is outdated again", noneOutdated)}, nil
 }
 
 // isOutdatedAgain reports whether a group has outdated nodes, all of which were launched with the kOps that its launch template has.
