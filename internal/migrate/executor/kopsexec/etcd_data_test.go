@@ -176,6 +176,6 @@ func (p editedProvider) EtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, er
 	return p.Provider.(cloud.EtcdVolumeLister).EtcdVolumes(ctx)
 }
 
-func (p killableProvider) EtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, error) {
-	return p.Provider.(cloud.EtcdVolumeLister).EtcdVolumes(ctx)
+func (m killableProvider) EtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, error) {
+	return m.Provider.(cloud.EtcdVolumeLister).EtcdVolumes(ctx)
 }

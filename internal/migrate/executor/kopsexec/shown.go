@@ -19,7 +19,7 @@ import (
 func (e *Executor) HoldUpdatesTo(r *shown.Record) { e.shown = r }
 
 // PrepareStep implements [reconcile.StepPreparer]. Before the first step it stores what was shown. It previews the run's last update
-// before a step ends the rollback, which is the way back if that update has become unacceptable.
+// before a step ends the rollback, so that the operator can still roll back if that update has become unacceptable.
 //
 // Outside AWS, kops delete instance runs an update of its own, so that is previewed before a step replaces nodes.
 func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(string)) error {
