@@ -50,7 +50,7 @@ func emptyAccount(t *testing.T, name string) *setup {
 	return s
 }
 
-// createByKops has kOps 1.35 make a gossip cluster, with fields set in some groups, or in the cluster for "". Zones in flags are added to its own.
+// createByKops has the previous kOps make a gossip cluster, with fields set in some groups, or in the cluster for "". Zones in flags are added to its own.
 func (s *setup) createByKops(fields map[string]string, flags ...string) {
 	s.Helper()
 	t, name := s.T, s.name

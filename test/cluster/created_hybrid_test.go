@@ -3,6 +3,7 @@
 package cluster
 
 import (
+	"os"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -13,7 +14,9 @@ import (
 // Its nodes are fakes; test/e2e has real ones, and the migration that begins with gossip.
 func TestMigrationOfAClusterThatWasCreatedHybrid(t *testing.T) {
 	fixture.UseRealKops(t)
-	s := newMigration(t, "hybrid-1.36")
+	t.Setenv("KOPS_BEFORE", os.Getenv("KOPS"))
+	s := emptyAccount(t, "prod.k8s.local")
+	s.createByKops(nil, "--node-count=2")
 	s.migrate(cluster.None)
 	s.belongsToKops()
 }

@@ -9,11 +9,12 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
-// newMigration is newSetup with the real kOps.
+// newMigration is newSetup with the real kOps. A sample has only the resources that Muster reads, so kOps 1.35 creates the others first.
 func newMigration(t *testing.T, sample string) *setup {
 	t.Helper()
 	s := loadSetup(t, sample)
 	s.realKops()
+	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
 	s.startWithClusterCA()
 	return s
 }

@@ -106,8 +106,8 @@ func (s *setup) checkKubernetes() {
 		s.Fatal(err)
 	}
 	var want, got []string
-	for _, ids := range instances(s.observe().Cloud) {
-		want = append(want, ids...)
+	for _, i := range append(s.living(cluster.RoleControlPlane), s.living(cluster.RoleNode)...) {
+		want = append(want, i.ID)
 	}
 	for _, n := range nodes.Items {
 		got = append(got, n.Name)

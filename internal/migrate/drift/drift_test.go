@@ -80,7 +80,7 @@ func TestChangesAreClassifiedAndHaveAFix(t *testing.T) {
 		{modify("IAMRolePolicy/nodes.a.k8s.local", "PolicyDocument", `|-   "sqs:SendMessage"`), Removes, "sqs:SendMessage -> nothing", `""Action"":[""sqs:SendMessage""]`},
 		{modify("IAMRolePolicy/nodes.a.k8s.local", "PolicyDocument", `|+   "iam:PassRole",`), Opens, "nothing -> iam:PassRole", "in the spec"},
 		{modify("ManagedFile/coredns", "Contents", "|-   memory: 512Mi", "|+   memory: 170Mi"), Unclassified, `"memory: 512Mi" -> "memory: 170Mi"`, "in the spec"},
-		{modify("ManagedFile/config", "Contents", "|-   password: 1234", "|-   hunter2"), Removes, `"password: (not shown)" and 1 other line -> nothing`, "in the spec"},
+		{modify("ManagedFile/config", "Contents", "|-   password: 1234", "|-   admin:hunter2", "|- aHVudGVyMg==", "|- QQ=="), Removes, `"password: (not shown)" and 3 other lines -> nothing`, "in the spec"},
 		{modify("ManagedFile/config", "Contents", "|- image: pause:3"+digest, "|+ image: pause:3"), Removes, "pause:3@sha256:012345678901", "reaches the images' registries"},
 		{modify("ManagedFile/config", "Contents", "|+ image: pause:3"+digest, "|- image: pause:3"), Harmless, "pause:3@sha256:012345678901", ""},
 	} {
@@ -97,6 +97,8 @@ func TestChangesAreClassifiedAndHaveAFix(t *testing.T) {
 func TestDifferencesThatKopsNeverAppliesAreNoChanges(t *testing.T) {
 	for resource, lines := range map[string][]string{
 		"AutoscalingGroup/nodes": {"WarmPool| <nil> -> name:nodes id:nodes", "TargetGroups| [id:arn-1, name:tcp id:arn-2] -> [name:tcp id:arn-2]"},
+		"LoadBalancer/api":       {"WellKnownServices| <nil> -> [kops-controller, kube-apiserver]"},
+		"ServerGroup/nodes":      {"NeedUpdate| [nodes-1] -> <nil>"},
 		"SecurityGroup/nodes":    {"Description| mine -> Security group for nodes"},
 		"EBSVolume/a":            {"KmsKeyId| arn-1 -> <nil>", "Tags| {a: 1, b: 2} -> {b: 2, a: 1}"},
 		"LaunchTemplate/nodes":   {"UserData", "|+ NodeupConfigHash: a", "|- NodeupConfigHash: b"},

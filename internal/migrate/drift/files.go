@@ -53,8 +53,9 @@ func dropsDigests(f preview.Field) bool {
 
 // A file can hold any secret of the operator's. So a line is shown only as far as it is known to have none.
 var (
-	// setting is KEY: VALUE in YAML or JSON, a flag, or a variable.
-	setting = regexp.MustCompile(`^(?:- +)?(?:export +)?"?(-{0,2}[A-Za-z][\w./-]{0,80})"?(: *|=)"?(.*?)"?,?$`)
+	// setting is KEY: VALUE in YAML or JSON, and assignment a flag or a variable. Neither matches the padding of base64, or USER:PASSWORD.
+	setting    = regexp.MustCompile(`^(?:- +)?"?([A-Za-z][\w./-]{0,80})"?(: +|:$)"?(.*?)"?,?$`)
+	assignment = regexp.MustCompile(`^(?:- +)?(?:export +)?"?(--[a-z][a-z0-9-]{0,80}|[A-Z][A-Z0-9_]{0,80})(=)"?([^=].*?)"?,?$`)
 	// plainValue is a boolean, a number with its unit, a version, or an address.
 	plainValue = regexp.MustCompile(`^(true|false|\{\}|\[\]|v?\d{1,9}([./:]\d{1,5}){0,4}([a-zA-Z%]{1,2}|(\d*[hms])+)?)?$`)
 	// publicKey names a value that is no credential, and secretKey one that may be, even if it is a number.
@@ -87,6 +88,9 @@ func describeLines(lines []string) string {
 // describeLine returns a setting, in quotes, and with its value only if that cannot be a secret. It returns "" for any other line.
 func describeLine(line string) string {
 	m := setting.FindStringSubmatch(line)
+	if m == nil {
+		m = assignment.FindStringSubmatch(line)
+	}
 	if m == nil {
 		return ""
 	}

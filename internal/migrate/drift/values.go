@@ -22,7 +22,7 @@ var (
 		"MessageRetentionPeriod", "HeartbeatTimeout", "MixedOnDemandBase", "MixedOnDemandAboveBase",
 	}
 	// collections are harmless to add to.
-	collections = []string{"Tags", "Labels", "Metrics", "MixedInstanceOverrides", "TargetGroups"}
+	collections = []string{"Tags", "Labels", "Metrics", "Granularity", "MixedInstanceOverrides", "TargetGroups"}
 	// safeguards are harmless to turn on, and protect something while they are on.
 	safeguards = []string{
 		"InstanceMonitoring", "InstanceProtection", "RootVolumeEncryption", "RootVolumeOptimization", "CrossZoneLoadBalancing",

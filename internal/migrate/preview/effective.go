@@ -32,6 +32,12 @@ func (r Resource) effectivePart(f Field) Field {
 	case scalingGroup && f.Name == "WarmPool":
 		// It is set for Terraform, and never read from the cloud (cloudup/awstasks/autoscalinggroup.go:122).
 		return Field{}
+	case f.Name == "WellKnownServices":
+		// It tells kOps's other tasks what an address is for, and some clouds' tasks never read it back (cloudup/hetznertasks/loadbalancer.go).
+		return Field{}
+	case r.Type == "ServerGroup" && f.Name == "NeedUpdate":
+		// It only labels the servers that are outdated, which a migration replaces anyway (cloudup/hetznertasks/servergroup.go:162).
+		return Field{}
 	case r.Type == "SecurityGroup" && f.Name == "Description":
 		// EC2 cannot change it, and kOps does not try (cloudup/awstasks/securitygroup.go, RenderAWS).
 		return Field{}
