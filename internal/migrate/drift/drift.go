@@ -26,6 +26,8 @@ const (
 	Unclassified Effect = iota
 	// Harmless changes only add or enlarge something that gives nobody access.
 	Harmless
+	// Doubtful changes are probably none; see [Cluster.isDoubtful].
+	Doubtful
 	Opens
 	Removes
 	Reduces
@@ -94,8 +96,26 @@ func (c Cluster) Changes(p preview.Result) (all []Change) {
 			all = append(all, Change{Resource: r, Effect: Removes, Text: "delete it"})
 		}
 	}
+	for i, change := range all {
+		if c.isDoubtful(change) {
+			all[i].Effect, all[i].Text = Doubtful, change.Text+", unless kOps has only failed to read it, as is common on this cloud"
+		}
+	}
 	return all
 }
+
+// isDoubtful reports whether a change looks like a gap in kOps's view of a cloud other than AWS. There it lists, after every update,
+// resources that it does not find and fields that it has on one side only (v1.35.1:upup/pkg/fi/cloudup/scalewaytasks/loadbalancer.go).
+func (c Cluster) isDoubtful(change Change) bool {
+	provider, r, f := c.Spec.Cluster.At("cloudProvider").Text(), change.Resource, change.Field
+	if provider == "" || provider == "aws" || change.Effect == Harmless || r.Action == preview.Delete || f.IsText() {
+		return false
+	}
+	return !isSet(f.Old) || !isSet(f.New)
+}
+
+// Blocks reports whether the operator has to agree to the change before a migration.
+func (c Change) Blocks() bool { return c.Effect != Harmless && c.Effect != Doubtful }
 
 // Foreign returns those changes of a migration's own preview that open, remove or reduce something, and that neither a DNS mode nor a
 // release of kOps asks for. It is all that can be told without the previous kOps. It also finds the settings that a launch template
@@ -104,7 +124,7 @@ func (c Cluster) Foreign(p preview.Result) []Change {
 	newBalancer := slices.ContainsFunc(p.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == "NetworkLoadBalancer" })
 	return slices.DeleteFunc(c.Changes(p), func(change Change) bool {
 		switch r, rule := change.Resource, ruleOf(change.Resource); {
-		case change.Effect == Harmless, change.Effect == Unclassified, change.Field.IsText(), slices.Contains(balancerTasks, r.Type):
+		case !change.Blocks(), change.Effect == Unclassified, change.Field.IsText(), slices.Contains(balancerTasks, r.Type):
 			return true
 		case r.Action == preview.Create: // an NLB keeps the clients' addresses, so the control plane has to admit them
 			return r.Type != ruleTask || rule.source == "" || rule.egress || rule.groupID == "" || newBalancer && rule.ports != "22" && !strings.HasPrefix(rule.group, "api-elb.")

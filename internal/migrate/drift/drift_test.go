@@ -2,11 +2,13 @@ package drift
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -118,5 +120,16 @@ func TestTheMigrationsOwnPreviewShowsLostActionsAndNothingForeign(t *testing.T) 
 	}
 	if got := c.Foreign(listed(t, "modify", "AutoscalingGroup/nodes.a.k8s.local", "MaxSize| 6 -> 3")); len(got) != 1 {
 		t.Errorf("got %v; want the smaller group", got)
+	}
+}
+
+func TestOutsideAWSAFieldWithOnlyOneValueDoesNotBlock(t *testing.T) {
+	spec, err := cluster.ParseKopsSpec([]byte(manifest + "  cloudProvider: scaleway\n"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := listed(t, "modify", "LoadBalancer/api", "Type|  -> LB-S", "LBAddresses| [198.18.3.5] -> <nil>", "Zone| fr-par-2 -> fr-par-1")
+	if got := lists.Map(Cluster{Spec: spec}.Changes(p), Change.Blocks); !slices.Equal(got, []bool{false, false, true}) {
+		t.Errorf("got %v", got)
 	}
 }

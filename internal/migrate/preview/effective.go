@@ -35,7 +35,7 @@ func (r Resource) effectivePart(f Field) Field {
 	case f.Name == "WellKnownServices":
 		// It tells kOps's other tasks what an address is for, and some clouds' tasks never read it back (cloudup/hetznertasks/loadbalancer.go).
 		return Field{}
-	case r.Type == "ServerGroup" && f.Name == "NeedUpdate":
+	case f.Name == "NeedUpdate", f.Name == "NeedsUpdate":
 		// It only labels the servers that are outdated, which a migration replaces anyway (cloudup/hetznertasks/servergroup.go:162).
 		return Field{}
 	case r.Type == "SecurityGroup" && f.Name == "Description":

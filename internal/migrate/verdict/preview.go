@@ -144,7 +144,7 @@ func (r *review) addDrift(c drift.Cluster, changes []drift.Change, of preview.Re
 	t := r.in.Shell()
 	t.LifecycleOverrides = r.Overrides // a fix repeats the operator's, and Muster adds the cluster's
 	for _, change := range changes {
-		d := audit.Drift{Resource: change.Resource.Address(), Text: "an update would " + change.Text, Harmless: change.Effect == drift.Harmless}
+		d := audit.Drift{Resource: change.Resource.Address(), Text: "an update would " + change.Text, Harmless: !change.Blocks()}
 		if !d.Harmless {
 			d.Fix = c.Fix(change, of, t)
 		}

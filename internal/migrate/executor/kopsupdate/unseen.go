@@ -74,7 +74,7 @@ func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []
 	}
 	rest := p.Result
 	rest.Resources = record.Unseen(p.Resources, p.precision(record))
-	return record, c.Changes(rest), nil
+	return record, slices.DeleteFunc(c.Changes(rest), func(change drift.Change) bool { return change.Effect == drift.Doubtful }), nil
 }
 
 // precision returns how closely the first previews can have foretold the contents of what nodes boot from.
