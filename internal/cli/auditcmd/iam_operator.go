@@ -122,7 +122,9 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 			roles = append(roles, a)
 		case strings.HasPrefix(call, "Describe"): // AWS knows no narrower form
 			see = append(see, a)
-		case call == "CreateTargetGroup": // the only new resource with tags; a listener is allowed by those of its load balancer
+		case call == "CreateListener": // which the tags of its load balancer allow
+			own, made = append(own, a), append(made, call)
+		case call == "CreateTargetGroup":
 			create, made = append(create, a), append(made, call)
 		default:
 			own = append(own, a)

@@ -26,7 +26,7 @@ const (
 	Unclassified Effect = iota
 	// Harmless changes only add or enlarge something that gives nobody access.
 	Harmless
-	// Doubtful changes are probably none; see [Cluster.isDoubtful].
+	// Doubtful changes are probably none; see [judge.isDoubtful].
 	Doubtful
 	Opens
 	Removes
@@ -97,7 +97,7 @@ func (c Cluster) Changes(p preview.Result) (all []Change) {
 		}
 	}
 	for i, change := range all {
-		if c.isDoubtful(change) {
+		if j.isDoubtful(change) {
 			all[i].Effect, all[i].Text = Doubtful, change.Text+", unless kOps has only failed to read it, as is common on this cloud"
 		}
 	}
@@ -106,10 +106,13 @@ func (c Cluster) Changes(p preview.Result) (all []Change) {
 
 // isDoubtful reports whether a change looks like a gap in kOps's view of a cloud other than AWS. There it lists, after every update,
 // resources that it does not find and fields that it has on one side only (v1.35.1:upup/pkg/fi/cloudup/scalewaytasks/loadbalancer.go).
-func (c Cluster) isDoubtful(change Change) bool {
-	provider, r, f := c.Spec.Cluster.At("cloudProvider").Text(), change.Resource, change.Field
-	if provider == "" || provider == "aws" || change.Effect == Harmless || r.Action == preview.Delete || f.IsText() {
+func (j judge) isDoubtful(change Change) bool {
+	provider, r, f := j.Spec.Cluster.At("cloudProvider").Text(), change.Resource, change.Field
+	if provider == "" || provider == "aws" || change.Effect == Harmless || r.Action == preview.Delete {
 		return false
+	}
+	if f.IsText() { // files lack the addresses of a load balancer that it has not found
+		return slices.ContainsFunc(j.preview.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == "LoadBalancer" })
 	}
 	return !isSet(f.Old) || !isSet(f.New)
 }
