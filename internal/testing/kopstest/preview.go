@@ -12,8 +12,10 @@ import (
 )
 
 // preview is `kops update cluster` without --yes, of the spec in the given state store or else in k.Store. The text is that of
-// kOps 1.36.2, reduced to the launch templates' user-data. It lists none if this version was the last to update the state store's spec.
+// kOps 1.36.2, reduced to the launch templates' user-data. It lists none if this version was the last to update the cluster,
+// unless a copy of the spec has DNS mode None.
 func (k Kops) preview(ctx context.Context, state, name, roles string, out io.Writer) (err error) {
+	last, lastErr := k.Store.Get(ctx, store.Paths(name).KopsVersion())
 	if state != "" {
 		if k.Store, err = open.Store(ctx, state, open.Config{Getenv: func(string) string { return "" }}); err != nil {
 			return err
@@ -30,7 +32,7 @@ func (k Kops) preview(ctx context.Context, state, name, roles string, out io.Wri
 	if err := validate(stored.Manifest()); err != nil {
 		return err
 	}
-	if last, err := k.Store.Get(ctx, store.Paths(name).KopsVersion()); err == nil && string(last.Data) == k.Version {
+	if lastErr == nil && string(last.Data) == k.Version && (state == "" || !spec.UsesNoneDNS()) {
 		fmt.Fprintln(out, "No changes need to be applied")
 		return nil
 	}
