@@ -64,7 +64,7 @@ func TestWhatCallsKMSOnTheControlPlaneNeedsAPolicyOfItsOwn(t *testing.T) {
 		"an external policy that was not read": {spec(kmsPlugin, external), true},
 		"a policy that was attached by hand":   {both(spec(kmsPlugin), attached), true},
 		"kOps's own policy":                    {both(spec(kmsPlugin), inline("masters")), true},
-		"a policy that the spec no longer has": {both(spec(kmsPlugin), inline("additional.masters")), true},
+		"a policy that the spec does not have": {both(spec(kmsPlugin), inline("additional.masters")), true},
 		"a role of the operator":               {both(spec(kmsPlugin), func(in *Input) { in.Spec.Groups[0].Profile = "own" }), false},
 		"after an update with kOps 1.36":       {both(spec(kmsPlugin), func(in *Input) { in.Version = "1.36.2" }), false},
 	} {

@@ -22,7 +22,7 @@ func (d *sampleDesk) wantDryRun(baseline string, code int, says string, flags ..
 }
 
 func TestAWSMigrateIsReadyOnlyIfItKnowsWhatAnUpdateChanges(t *testing.T) {
-	// As kOps 1.35.1 prints it.
+	// It is written by hand, in the format of kOps 1.35.1. test/cluster has the real kOps list this edit.
 	const detaches = `Will modify resources:\n  IAMRolePolicy/node-policyoverride\n  \tExternalPolicies    \t [arn:aws:iam::123456789012:policy/shop] -> <nil>\n\n`
 	d := newSampleDesk(t, "gossip-1.35")
 	d.wantDryRun(detaches, cli.ExitRefused, "--set spec.externalPolicies=node=arn:aws:iam::123456789012:policy/shop")

@@ -10,7 +10,7 @@ import (
 )
 
 func TestAnUpdateIsRepeatedWhileALookupFails(t *testing.T) {
-	// As kOps 1.36.2 prints it.
+	// The format is that of v1.36.2:pkg/assets/builder.go:290.
 	const warning = `W0102 12:40:13.073260   15917 builder.go:290] failed to digest image "registry.k8s.io/pause:3.10.1": TOOMANYREQUESTS: Rate exceeded`
 	needsDigest := func(string) bool { return false }
 	for name, tt := range map[string]struct {

@@ -23,7 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/kopstest"
 )
 
-// As kOps 1.36.2 prints them.
+// These previews are written by hand, in the format of kOps 1.36.2.
 const (
 	opensSSH = "Will create resources:\n  SecurityGroupRule/from-0.0.0.0/0-ingress-tcp-22to22-nodes.lyra.k8s.local\n" +
 		"  \tSecurityGroup       \tname:nodes.lyra.k8s.local id:sg-1\n  \tCIDR                \t0.0.0.0/0\n  \tProtocol            \ttcp\n" +
