@@ -29,7 +29,7 @@ type Change struct {
 
 // History returns what clusters have to prepare for on their way to the releases that [CheckSpec] knows.
 func History() []Change {
-	return slices.Concat(requiredChanges(), stricterValidation(), removedFeatureGates(), removedFlags(), changedBehavior())
+	return slices.Concat(requiredChanges(), stricterValidation(), removedFeatureGates(), removedFlags(), ignoredFields(), changedBehavior())
 }
 
 // IsDue reports whether the change matters for an upgrade between the given versions.
@@ -170,6 +170,24 @@ func stricterValidation() []Change {
 		{kops: 28, when: allOf(onClouds(gce), whenFieldSet("networkCIDR")), source: "v1.28.7" + validationGo + "955", text: "Remove FIELD: kOps refuses it on GCE."},
 		{kops: 34, when: allOf(fieldsWhere(isNotTrue, "networking.cilium.bpfLBSock"), whenFieldTrue("networking.cilium.bpfLBSockHostNSOnly")),
 			source: "v1.34.3" + validationGo + "1288", text: "Remove FIELD, or set bpfLBSock too."},
+	}
+}
+
+// ignoredFields are fields that a release stops reading, without a message. They were found by comparing the fields that each release
+// converts from v1alpha2. spec.topology.masters and nodes are among the changed behavior, since only OpenStack used them at the end.
+func ignoredFields() []Change {
+	const bastionGo = "v1.25.4:pkg/model/awsmodel/bastion.go:"
+	return []Change{
+		{kops: 26, once: true, when: issuerFromInternalName, source: "v1.26.6:pkg/model/components/discovery.go:77",
+			text: "Set spec.kubeAPIServer.serviceAccountIssuer to https:// followed by the value of FIELD. " +
+				"kOps 1.26 stops using that name as the issuer, which would make every service account token invalid."},
+		{kops: 26, once: true, when: ownInternalName, source: "v1.25.4:nodeup/pkg/model/kube_apiserver.go:371",
+			text: "kOps 1.26 ignores FIELD, and publishes only api.internal followed by the cluster's name. Nodes that use your name lose the API " +
+				"when the control plane is replaced, so first remove the field and replace every node."},
+		{kops: 26, once: true, when: whenFieldSet("topology.bastion.loadBalancer.additionalSecurityGroups"), source: bastionGo + "303",
+			text: "Add the sources that FIELD allows to spec.sshAccess: kOps 1.26 ignores the field."},
+		{kops: 26, once: true, when: whenFieldSet("topology.bastion.idleTimeoutSeconds"), source: bastionGo + "264",
+			text: "Have SSH clients send keepalive messages: kOps 1.26 ignores FIELD."},
 	}
 }
 

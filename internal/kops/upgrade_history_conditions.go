@@ -12,6 +12,7 @@ import (
 
 // Cluster is a cluster at the start of an upgrade.
 type Cluster struct {
+	Name       string
 	Shell      shell.Target
 	Cloud      string
 	Kubernetes int // the minor version
@@ -287,4 +288,20 @@ func awsOnlyBalancerFields(c Cluster) (found []string) {
 
 func hasSysctlWithoutValue(parameters Field) bool {
 	return slices.ContainsFunc(parameters.Items(), func(f Field) bool { return !strings.Contains(f.Text(), "=") })
+}
+
+// ownInternalName finds a spec.masterInternalName other than the one that kOps 1.26 and later use.
+func ownInternalName(c Cluster) (fieldPaths []string) {
+	name := c.field("masterInternalName").Text()
+	return fieldIf(name != "" && name != "api.internal."+c.Name, "masterInternalName")
+}
+
+// issuerFromInternalName finds such a name if it is also the issuer of service account tokens.
+func issuerFromInternalName(c Cluster) (fieldPaths []string) {
+	hasPublicKeys := c.field("kubeAPIServer.anonymousAuth").IsTrue() &&
+		slices.ContainsFunc(c.field("kubernetesApiAccess").Items(), equalTo("0.0.0.0/0", "::/0"))
+	if hasPublicKeys || c.field("kubeAPIServer.serviceAccountIssuer").IsSet() || c.field("serviceAccountIssuerDiscovery.discoveryStore").IsSet() {
+		return nil
+	}
+	return ownInternalName(c)
 }

@@ -200,6 +200,12 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"serviceAccountIssuerDiscovery: {discoveryStore: 's3://a.b/c'}", "serviceAccountIssuerDiscovery: {discoveryStore: 's3://a/b.c'}", "without dots", "1.25.4"},
 		{"api: {loadBalancer: {type: Internal}}", "api: {loadBalancer: {type: Internal}}, subnets: [{type: Private}]", "type Private", "1.25.4"},
 		{"kubeAPIServer: {auditWebhookConfigFile: /a/w, auditPolicyFile: /b/p}", "kubeAPIServer: {auditWebhookConfigFile: /a/w, auditPolicyFile: /a/p}", "same directory", "1.26.6"},
+		{"masterInternalName: api.k8s.local", "masterInternalName: api.internal.a.k8s.local", "publishes only", "1.26.6"},
+		{"masterInternalName: api.k8s.local", "masterInternalName: api.k8s.local, kubeAPIServer: {serviceAccountIssuer: x}", "token invalid", "1.26.6"},
+		{"masterInternalName: b, kubeAPIServer: {anonymousAuth: true}",
+			"masterInternalName: b, kubeAPIServer: {anonymousAuth: true}, kubernetesApiAccess: ['::/0']", "token invalid", "1.26.6"},
+		{"topology: {bastion: {loadBalancer: {additionalSecurityGroups: [sg-1]}}}", "topology: {bastion: {}}", "spec.sshAccess", "1.26.6"},
+		{"topology: {bastion: {idleTimeoutSeconds: 1200}}", "topology: {bastion: {}}", "keepalive", "1.26.6"},
 		{"sysctlParameters: ['# net', a=1]", "sysctlParameters: [a=1]", "without =", "1.28.7"},
 		{"karpenter: {enabled: true}", "karpenter: {enabled: false}", "Uninstall Karpenter", "1.35.2"},
 	} {
