@@ -40,6 +40,7 @@ var (
 	KarpenterObjects      = featureSince(Release136) // kOps generates Karpenter's EC2NodeClasses and NodePools
 	ReconcileCommand      = featureSince(31)         // kops reconcile exists
 	PeerCompatibleFlags   = featureSince(28)         // muster-peer knows protokube's flags
+	ControlPlaneTag       = featureSince(26)         // resources are tagged k8s.io/role/control-plane, and not only k8s.io/role/master
 	EditSetFlag           = featureSince(27)         // kops edit has --set, without a feature flag (v1.26.6:cmd/kops/edit_cluster.go)
 	AmazonVPCOnUbuntu2204 = featureSince(29)         // the Amazon VPC CNI works there (v1.36.2:docs/releases/1.28-NOTES.md:37)
 	RefusesFlannel        = Feature{28, 31}          // with Kubernetes 1.28 and later (v1.31.0:pkg/apis/kops/validation/validation.go:1146)

@@ -83,7 +83,11 @@ func (c *Cluster) inspectEtcdVolumes(ctx context.Context, _ Sources) {
 	if !c.Audit().NeedsMigration() {
 		return
 	}
-	var err error
+	release, err := kops.ParseAnyRelease(c.Version)
+	if err == nil && !release.Has(kops.ControlPlaneTag) {
+		c.AddInspectionGap("etcd volumes", fmt.Sprintf("Muster finds them by a tag that kOps %s adds", kops.ControlPlaneTag.First()))
+		return
+	}
 	if c.Inspection.Run.EtcdVolumes, err = c.EtcdVolumes(ctx); err != nil {
 		c.AddInspectionGap("etcd volumes", err.Error())
 	}

@@ -94,4 +94,6 @@ func TestASpareEtcdVolumeIsABlocker(t *testing.T) {
 	l.wantReport(t, cluster.None, subjects, "MU717: member a of etcd cluster main has 2 volumes")
 	l.denied = "volumes"
 	l.wantReport(t, cluster.None, subjects, "not checked: etcd volumes: denied")
+	l.put(t, "kops-version.txt", "1.25.4")
+	l.wantReport(t, cluster.None, subjects, "not checked: etcd volumes: Muster finds them by a tag that kOps 1.26 adds")
 }

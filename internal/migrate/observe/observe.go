@@ -13,6 +13,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -125,7 +126,7 @@ func (c *Cluster) readNodeConfigs(ctx context.Context, st store.Store) error {
 	if err != nil {
 		return fmt.Errorf("list node configurations of %s: %w", c.Spec.Name, err)
 	}
-	keys = slices.DeleteFunc(keys, func(key string) bool { return path.Base(key) != "nodeupconfig.yaml" })
+	keys = c.currentNodeConfigs(keys)
 	objects := make([]store.Object, len(keys))
 	errs := make([]error, len(keys))
 	g, readCtx := errgroup.WithContext(ctx)
@@ -153,6 +154,26 @@ func (c *Cluster) readNodeConfigs(ctx context.Context, st store.Store) error {
 		}
 	}
 	return nil
+}
+
+// currentNodeConfigs returns the keys of the node configurations that the instance groups of the spec boot from. kOps never deletes one,
+// so the state store also has those of deleted groups, and those that kOps 1.22 to 1.25 wrote below igconfig/master. These count only for
+// a group that no later kOps has updated (v1.25.4:pkg/model/bootstrapscript.go:275, v1.26.0:pkg/apis/kops/instancegroup.go:378).
+func (c *Cluster) currentNodeConfigs(stored []string) (keys []string) {
+	exists := map[string]bool{}
+	for _, key := range stored {
+		exists[key] = true
+	}
+	folders := map[cluster.Role][]string{cluster.RoleControlPlane: {"control-plane", "master"}}
+	for _, g := range c.Spec.Groups {
+		for _, folder := range append(folders[g.Role], strings.ToLower(string(g.Role))) {
+			if key := store.Paths(c.Spec.Name).NodeConfig(folder, g.Name); exists[key] {
+				keys = append(keys, key)
+				break
+			}
+		}
+	}
+	return keys
 }
 
 // readAppliedGeneration reads the generation of the spec that kOps last applied, which servers on OpenStack record. An edit alone makes

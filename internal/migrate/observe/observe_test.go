@@ -127,3 +127,18 @@ func TestAnOldKopsIsABlockerThatNamesTheFirstStage(t *testing.T) {
 		t.Errorf("got blockers %q, want %q", got, want)
 	}
 }
+
+// kOps never deletes a node configuration, and releases before 1.26 had another folder for the control plane.
+func TestLeftoverNodeConfigurationsAreIgnored(t *testing.T) {
+	l := newLiveCluster(t)
+	l.put(t, "igconfig/control-plane/masters/nodeupconfig.yaml", "usesLegacyGossip: true")
+	l.put(t, "igconfig/master/masters/nodeupconfig.yaml", "{}")
+	l.put(t, "igconfig/node/deleted/nodeupconfig.yaml", "{}")
+	c, err := observe.ReadStore(t.Context(), l.store, "lyra.k8s.local")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(c.Configs) != 1 || !c.Configs["masters"].Gossip {
+		t.Errorf("got %+v, want only the current configuration of masters", c.Configs)
+	}
+}
