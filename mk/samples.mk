@@ -23,8 +23,13 @@ samples: moto ## generate the sample clusters with the real kOps, which is compi
 
 SAMPLESOURCES := $(wildcard internal/testing/fixture/gensamples/*.go internal/testing/awstest/*.py) \
   internal/testing/fixture/cluster.go internal/testing/fixture/requirements.txt internal/testing/offline/site.go
+GENSAMPLES = go run ./internal/testing/fixture/gensamples \
+  -channel "$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable"
 bin/samples: $(SAMPLESOURCES) bin/kops-1.35 bin/kops-1.36 | kops-sources
-	channel=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable && \
-	  go run ./internal/testing/fixture/gensamples -channel "$$channel" -out $@
+	$(GENSAMPLES) -out $@
 
-.PHONY: moto samples
+# The sample is in the repository, since the six old releases take an hour to compile.
+aged-sample: build moto bin/kops-1.35 | kops-sources ## regenerate the aged sample with OLD_KOPS, a directory of binaries named like kops-1.25.4
+	$(GENSAMPLES) -old-kops "$${OLD_KOPS:?}" -out internal/testing/fixture/testdata/aged.json
+
+.PHONY: moto samples aged-sample

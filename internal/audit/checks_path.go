@@ -82,6 +82,6 @@ func (in Input) describeKopsAndKubernetesVersions() string {
 }
 
 // PathInstructions says how to read the stages of an upgrade path.
-const PathInstructions = "The path follows from kOps's source and release notes, and has not been run. Finish each stage before the next. " +
+const PathInstructions = "The path follows from kOps's source and release notes, and has not been run on a cluster with nodes. Finish each stage before the next. " +
 	"Make the changes listed for a stage beforehand, with the previous stage's kOps, unless they say otherwise. Then run the commands. " +
 	"Save the stage's kOps from https://github.com/kubernetes/kops/releases as kops-VERSION in your PATH."
