@@ -108,11 +108,17 @@ func checkLeftoverClassicBalancers(in Input, r *Report) {
 		if in.isReplacedClassic(lb) {
 			f := r.addFinding("MU601", lb.Name, "the spec has class Network, but this Classic Load Balancer still exists")
 			f.Severity, f.ResolvedBy, f.Next = Low, Unresolved, "delete it once no kubeconfig uses it"
+			if slices.ContainsFunc(in.Spec.Groups, func(g cluster.Group) bool { return slices.Contains(g.ClassicBalancers, lb.Name) }) {
+				f.Next = "once no client uses it, remove it from spec.externalLoadBalancers and update the cluster, and only then delete it"
+			}
+			if in.NeedsMigration() {
+				f.Next = "the last step of muster migrate deletes it, after your approval"
+			}
 		}
 	}
 }
 
-// isReplacedClassic reports whether lb is the API's former Classic Load Balancer, whose targets kOps has deregistered.
+// isReplacedClassic reports whether lb is the API's former Classic Load Balancer.
 func (in Input) isReplacedClassic(lb cloud.LoadBalancer) bool {
 	spec := in.Spec.API.LoadBalancer
 	return in.Spec.Cloud == cluster.AWS && spec != nil && spec.Class == cluster.LoadBalancerNetwork && lb.Class == classic && !lb.Unmanaged

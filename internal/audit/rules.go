@@ -205,8 +205,8 @@ var rules = []Rule{
 		"use muster migrate, which adds a boothook before nodes are replaced; or add it yourself (muster explain MU506)"},
 
 	{"MU601", High, nil, cluster.None, "the API uses a Classic Load Balancer",
-		"on AWS, hybrid and None need an NLB; the replacement causes some minutes of API downtime for external clients, and needs a new kubeconfig and new certificates", kopsRepo + "pull/14499",
-		"the plan replaces it with an NLB; announce some minutes of API downtime for kubectl and CI, which then need a new kubeconfig"},
+		"on AWS, hybrid and None need an NLB, which has another address", kopsRepo + "pull/14499",
+		"the plan creates an NLB beside it; give every client the new address before you approve the last step, which deletes it"},
 	{"MU602", High, migrationStages, Unresolved, "the API has no load balancer",
 		"kOps accepts None without a load balancer, but then gives workers no API address", kopsRepo + "issues/14711",
 		"add one: muster migrate NAME --create-balancer. Or install muster-agent on the nodes instead: muster migrate NAME --endpoints list"},

@@ -33,9 +33,14 @@ func (c *Cluster) BalancerEdit() (flags []string) {
 	return flags
 }
 
-func (c *Cluster) hasClassicAccessLog() bool {
+// HasClassicClass reports whether the spec asks for a Classic Load Balancer.
+func (c *Cluster) HasClassicClass() bool {
 	lb := c.API.LoadBalancer
-	return lb != nil && c.Cloud == AWS && lb.Class != LoadBalancerNetwork && lb.AccessLog
+	return lb != nil && c.Cloud == AWS && lb.Class != LoadBalancerNetwork
+}
+
+func (c *Cluster) hasClassicAccessLog() bool {
+	return c.HasClassicClass() && c.API.LoadBalancer.AccessLog != nil
 }
 
 // BalancerCaveats says what becomes more exposed, or stops working, when workers start to use the API's load balancer. from is
@@ -51,7 +56,7 @@ func (c *Cluster) BalancerCaveats(from DNSMode, create bool) (all []string) {
 		all = append(all, fmt.Sprintf("on %s the load balancer ignores spec.kubernetesApiAccess, so it opens the API to every address. Restrict it in the cloud", c.Cloud))
 	case c.hasClassicAccessLog():
 		all = append(all, "an NLB needs another bucket policy for spec.api.loadBalancer.accessLog, or the update fails. "+
-			"It logs only TLS listeners, so the access log of the API ends. Remove accessLog when you set the class")
+			"It logs only TLS listeners, so accessLog has to be removed with the change of the class, and the NLB has no access log")
 	}
 	// v1.36.2:pkg/model/gcemodel/api_loadbalancer.go:118
 	if c.Cloud == GCE && from == Gossip && (lb != nil || create) && c.isAPIOpenToAnyone() && !c.hasPrivateControlPlane() {

@@ -68,6 +68,9 @@ type Cluster struct {
 
 	Subnets []Subnet
 
+	// Networking is the key of spec.networking that selects the provider, in lower case, such as cilium.
+	Networking string
+
 	// VPCPodNetwork names the CNI if it gives pods the addresses of their node's network interfaces; empty otherwise.
 	VPCPodNetwork string
 
@@ -124,6 +127,9 @@ type API struct {
 	// server kOps maps it to 127.0.0.1.
 	PublicName string
 
+	// AdditionalSANs is spec.additionalSans: more names in the API server's certificate.
+	AdditionalSANs []string
+
 	// Access are the networks that may reach the API. An AWS prefix list
 	// ("pl-...") stands in AccessLists instead.
 	Access      []netip.Prefix
@@ -147,8 +153,15 @@ type LoadBalancer struct {
 	// with that certificate, and only 8443 passes TLS through.
 	EndsTLS bool
 
-	// AccessLog is true when spec.api.loadBalancer.accessLog is present.
-	AccessLog bool
+	// AccessLog is nil unless spec.api.loadBalancer.accessLog is present.
+	AccessLog *AccessLog
+}
+
+// AccessLog is spec.api.loadBalancer.accessLog.
+type AccessLog struct {
+	Interval     int    `json:"interval,omitempty"`
+	Bucket       string `json:"bucket,omitempty"`
+	BucketPrefix string `json:"bucketPrefix,omitempty"`
 }
 
 // LoadBalancerType says from where a load balancer can be reached.
@@ -232,6 +245,9 @@ type Group struct {
 
 	// NoPublicIP is true when spec.associatePublicIp is false.
 	NoPublicIP bool
+
+	// ClassicBalancers are the Classic Load Balancers in spec.externalLoadBalancers.
+	ClassicBalancers []string
 
 	// Profile is spec.iam.profile: an instance profile whose role kOps neither makes nor changes.
 	Profile string

@@ -175,6 +175,7 @@ func (r *reader) readCluster(root field) *Cluster {
 	openStack := spec.at("cloudConfig").at("openstack")
 	c.Place.Unverified, c.Place.Octavia = openStack.at("insecureSkipVerify").boolean(), openStack.at("loadbalancer").present()
 	c.VPCPodNetwork, c.StartupScript = cniWithVPCPodAddresses(networking), spec.at("cloudConfig").at("gceUseStartupScript").boolean()
+	c.Networking = networkingProvider(networking)
 	c.Name, c.Line = r.readName(root, "Cluster")
 	if p := eitherSpelling(spec.at("networkCIDR"), networking.at("networkCIDR")).prefix(); p.IsValid() {
 		c.NetworkCIDRs = append(c.NetworkCIDRs, p)
@@ -208,6 +209,16 @@ func cniWithVPCPodAddresses(networking field) (cniName string) {
 		return "Cilium with ipam: eni"
 	}
 	return ""
+}
+
+// networkingProvider returns kubenet if the spec selects none, as kOps does (v1.36.2:pkg/model/components/networking.go).
+func networkingProvider(networking field) string {
+	for _, key := range []string{"amazonvpc", "amazonVPC", "calico", "canal", "cilium", "cni", "external", "flannel", "gce", "gcp", "kindnet", "kopeio", "kuberouter", "kubeRouter", "weave"} {
+		if networking.at(key).present() {
+			return strings.ToLower(key)
+		}
+	}
+	return "kubenet"
 }
 
 // Clouds returns the clouds that a spec may name, sorted.
@@ -270,8 +281,14 @@ func readAPI(spec field) API {
 			Class:             oneOf(lb.at("class"), LoadBalancerClassic, LoadBalancerNetwork),
 			UseForInternalAPI: eitherSpelling(lb.at("useForInternalApi"), lb.at("useForInternalAPI")).boolean(),
 			EndsTLS:           lb.at("sslCertificate").text() != "",
-			AccessLog:         lb.at("accessLog").present(),
 		}
+		if log := lb.at("accessLog"); log.present() {
+			interval, _ := log.at("interval").count()
+			a.LoadBalancer.AccessLog = &AccessLog{Interval: interval, Bucket: log.at("bucket").text(), BucketPrefix: log.at("bucketPrefix").text()}
+		}
+	}
+	for _, name := range eitherSpelling(spec.at("additionalSans"), f.at("additionalSANs")).list() {
+		a.AdditionalSANs = append(a.AdditionalSANs, name.text())
 	}
 	for _, access := range eitherSpelling(spec.at("kubernetesApiAccess"), f.at("access")).list() {
 		if s := access.text(); strings.HasPrefix(s, "pl-") {
@@ -333,6 +350,11 @@ func (r *reader) readGroup(root field, clusterName string, byDefault RollingUpda
 	}
 	public := eitherSpelling(spec.at("associatePublicIp"), spec.at("associatePublicIP"))
 	g.NoPublicIP = public.present() && !public.boolean()
+	for _, external := range spec.at("externalLoadBalancers").list() {
+		if name := external.at("loadBalancerName").text(); name != "" {
+			g.ClassicBalancers = append(g.ClassicBalancers, name)
+		}
+	}
 	g.Profile = spec.at("iam").at("profile").text()
 	g.Image = spec.at("image").text()
 	g.RollingUpdate = rollingUpdate(spec, byDefault)

@@ -216,7 +216,7 @@ func (c *Cluster) loadBalancerRefusals(target DNSMode, r kops.Release) []Refusal
 			KopsAccepts: target == Hybrid,
 			Path:        "spec.api.loadBalancer.class",
 			Why:         "workers cannot join through a Classic Load Balancer",
-			Next:        "set the class to Network first, which replaces the load balancer, then export the kubeconfig again and delete the Classic Load Balancer",
+			Next:        "use muster migrate, which creates an NLB and keeps the Classic Load Balancer in service until its last step",
 		}
 		if lb.Class == "" {
 			f.Why = "a missing class means Classic, and " + f.Why

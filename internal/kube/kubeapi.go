@@ -32,6 +32,8 @@ type Config struct {
 	Context string
 	// Breaker is set if the API server was found down. Default none.
 	Breaker *Breaker
+	// Route can move the requests to another address. Default none.
+	Route *Route
 }
 
 // ConfigError is a kubeconfig that cannot be used.
@@ -90,6 +92,9 @@ func Open(cfg Config) (*Client, error) {
 	}
 	if cfg.Breaker != nil {
 		config.Wrap(cfg.Breaker.wrap)
+	}
+	if cfg.Route != nil {
+		config.Wrap(cfg.Route.wrap)
 	}
 	return newClient(config)
 }

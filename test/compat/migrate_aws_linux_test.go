@@ -66,9 +66,9 @@ func checkOutputsOfMigrate(w *workdir) {
 	}
 	w.keepsFields("aws/audit.json", w.run(3, "muster audit cluster --no-probes -o json").stdout)
 
-	// The release ran on a cluster with one control-plane node. Of the samples, that with a Classic Load Balancer has API downtime.
-	w.run(0, "muster plan cluster boreas.k8s.local --to-kops 1.37 -o plan.yaml")
-	dryRun := w.run(0, "muster reconcile cluster boreas.k8s.local --plan plan.yaml -o json --kops ./kops-1.37.0 --kops-before ./kops-1.35.1")
+	// The release ran on a cluster with one control-plane node, as this sample has.
+	w.run(0, "muster plan cluster cinder.k8s.local --create-balancer --to-kops 1.37 -o plan.yaml")
+	dryRun := w.run(0, "muster reconcile cluster cinder.k8s.local --plan plan.yaml -o json --kops ./kops-1.37.0 --kops-before ./kops-1.35.1")
 	w.keepsFields("aws/dry-run.json", dryRun.stdout)
 
 	st, err := open.Store(w.Context(), stateStore, open.Config{Getenv: os.Getenv})

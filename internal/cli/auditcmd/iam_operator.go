@@ -120,7 +120,7 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 		switch {
 		case service == "iam":
 			roles = append(roles, a)
-		case strings.HasPrefix(call, "Describe"): // AWS knows no narrower form
+		case strings.HasPrefix(call, "Describe"), service == "cloudwatch", service == "route53": // AWS knows no narrower form
 			see = append(see, a)
 		case call == "CreateListener": // which the tags of its load balancer allow
 			own, made = append(own, a), append(made, call)

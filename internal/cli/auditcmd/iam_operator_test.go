@@ -30,7 +30,8 @@ func TestAnOperatorChangesNothingButClusters(t *testing.T) {
 			for _, action := range aws.ChangePermissions() {
 				r := policy.Request{Action: action, Resource: "*"}
 				switch {
-				case policy.MatchesAction("*:Describe*", action), slices.Contains(aws.Permissions(), action):
+				case policy.MatchesAction("*:Describe*", action), policy.MatchesAction("route53:List*", action), action == "cloudwatch:GetMetricStatistics",
+					slices.Contains(aws.Permissions(), action):
 					continue
 				case policy.MatchesAction("iam:*", action):
 					r.Resource = role + tt.role

@@ -167,7 +167,9 @@ func runsKops(p plan.Problem) bool { return p.Via != plan.Lab && p.To != cluster
 // findKopsForRollback finds the binary with which a rollback restores launch templates, if it has to.
 func (o *reconcileOptions) findKopsForRollback(cmd *cobra.Command, s console.Streams, cfg reconcile.Config) error {
 	undone := cfg.Plan.Steps[min(cfg.To, o.history.status.Reached):o.history.status.Reached]
-	updated := slices.ContainsFunc(undone, func(s plan.Planned) bool { return s.ID.Updates() != "" })
+	updated := slices.ContainsFunc(undone, func(s plan.Planned) bool {
+		return s.ID.Updates() != "" || s.ID.CreatesLoadBalancer() && cfg.Plan.Problem.ReplacesClassic()
+	})
 	if cfg.Direction != journal.Back || !updated || !runsKops(cfg.Plan.Problem) || cfg.Plan.KopsVersion() == "" {
 		return nil
 	}

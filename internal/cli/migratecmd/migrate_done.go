@@ -91,7 +91,7 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record) {
 	if keepsKubeconfigs(run.Plan) {
 		fmt.Fprintln(w, "Kubeconfigs and service account tokens keep working.")
 	} else {
-		fmt.Fprintf(w, "The API has a new address. Everybody needs a new kubeconfig: %s\n", m.Shell().ExportKubeconfig())
+		fmt.Fprintf(w, "The API has a new address. Replace every kubeconfig that still has the old one: %s\n", m.Shell().ExportKubeconfig())
 	}
 	m.printGossipLeftovers(w, m.findGossipLeftovers(ctx, done, p))
 	m.remindOfSpecChanges(w, done, reconcile.Config{Plan: run.Plan})
@@ -101,7 +101,7 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record) {
 
 // keepsKubeconfigs reports whether the API has the same address after a plan as before.
 func keepsKubeconfigs(file plan.File) bool {
-	return file.Problem.Endpoints == plan.Balancer && !slices.ContainsFunc(file.Steps, func(s plan.Planned) bool {
+	return file.Problem.Endpoints == plan.Balancer && !file.Problem.HasServingClassic() && !slices.ContainsFunc(file.Steps, func(s plan.Planned) bool {
 		return s.ID.CreatesLoadBalancer() && !file.Problem.ClientsUseNodes
 	})
 }

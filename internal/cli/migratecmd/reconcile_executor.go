@@ -65,6 +65,8 @@ type executorFlags struct {
 	list       listFlags
 	// breaker is no flag. It is set if the API was down when the command started.
 	breaker *kube.Breaker
+	// route is no flag either. Every request of the command takes it.
+	route *kube.Route
 }
 
 const (
@@ -74,11 +76,12 @@ const (
 )
 
 func (x *executorFlags) addTo(cmd *cobra.Command) {
+	x.route = &kube.Route{}
 	x.list.addTo(cmd)
 	x.terraform.addTo(cmd)
 	f := cmd.Flags()
 	f.StringVar(&x.kops, kopsFlag, "", "the `binary` of the kOps that the plan is for; a wrapper script must exec it, or kops keeps running if muster is killed (default: $KOPS, then PATH)")
-	f.StringVar(&x.kopsBefore, kopsBeforeFlag, "", "the kOps `binary` that managed the cluster before the migration; a rollback needs it")
+	f.StringVar(&x.kopsBefore, kopsBeforeFlag, "", "the kOps `binary` that managed the cluster before the migration; a rollback needs it, and so does the replacement of a Classic Load Balancer")
 	f.StringSliceVar(&x.overrides, overridesFlag, nil, "`overrides` for every kops update cluster, as TASK=LIFECYCLE, in addition to those that the spec needs")
 	f.StringArrayVar(&x.allow, allowChangeFlag, nil, "`address` of a resource whose change you accept, after the run has stopped at it; repeatable, not remembered")
 	f.StringVar(&x.kubeconfig, "kubeconfig", "", "kubeconfig `file` of the cluster (default: $KUBECONFIG, else ~/.kube/config)")
@@ -122,7 +125,7 @@ func (x *executorFlags) validate() error {
 }
 
 func (x *executorFlags) kubeFlags() kube.Config {
-	return kube.Config{Kubeconfig: x.kubeconfig, Context: x.context}
+	return kube.Config{Kubeconfig: x.kubeconfig, Context: x.context, Route: x.route}
 }
 
 func (x *executorFlags) checkOverrides(s kops.Spec) error {
@@ -275,7 +278,7 @@ type liveCluster struct {
 }
 
 func (r liveCluster) kubeConfig() kube.Config {
-	return kube.Config{Kubeconfig: r.flags.kubeconfig, Context: r.flags.context, Breaker: r.flags.breaker}
+	return kube.Config{Kubeconfig: r.flags.kubeconfig, Context: r.flags.context, Breaker: r.flags.breaker, Route: r.flags.route}
 }
 
 func (r liveCluster) controllerProber() controllerprobe.Prober {
@@ -288,7 +291,7 @@ func (r liveCluster) newKopsExecutor(ctx context.Context, steps []plan.Planned) 
 		Config: step.Config{
 			Problem: r.problem, Steps: plan.IDs(steps), Shell: r.shell, Store: r.store, Provider: r.provider,
 			Controllers: r.controllerProber(), JoinWithin: r.flags.join, Poll: r.flags.interval,
-			Run: r.run, Began: r.began, AllowedChanges: r.flags.allow,
+			Run: r.run, Began: r.began, AllowedChanges: r.flags.allow, Route: r.flags.route,
 		},
 		Options: replace.Options{
 			Etcd: etcdguard.PortForward{Via: r.kubeConfig()}, DrainWithin: r.flags.drain,

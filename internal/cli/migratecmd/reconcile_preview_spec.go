@@ -20,7 +20,7 @@ func addSpecDiffs(ctx context.Context, p *reconcile.Preview, cfg reconcile.Confi
 		return err
 	}
 	for i, s := range p.Steps {
-		changes, err := specchange.Of(plan.Plan{Problem: cfg.Plan.Problem, Steps: []plan.Planned{{ID: s.ID}}}, now)
+		changes, err := specchange.OfStep(cfg.Plan.Problem, s.ID, now)
 		if err != nil {
 			return err
 		}
@@ -44,9 +44,17 @@ func specDiff(changes specchange.Changes, now *cluster.Cluster) (lines []string)
 			if old != "" && old != f.Value {
 				diff = append(diff, fmt.Sprintf("  - %s: %s", f.Path, old))
 			}
-			if old != f.Value {
-				diff = append(diff, fmt.Sprintf("  + %s: %s", f.Path, f.Value))
+			if f.Value == nil {
+				diff = append(diff, "  - "+f.Path)
+			} else if old != f.Value {
+				diff = append(diff, fmt.Sprintf("  + %s: %v", f.Path, f.Value))
 			}
+		}
+		for _, it := range o.Delete {
+			diff = append(diff, fmt.Sprintf("  - spec.%s: %s", it.List, it))
+		}
+		for _, it := range o.Append {
+			diff = append(diff, fmt.Sprintf("  + spec.%s: %s", it.List, it))
 		}
 		for _, e := range o.Remove {
 			diff = append(diff, fmt.Sprintf("  - spec.%s: the entry %s", e.List, e.Name))

@@ -94,13 +94,17 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 	return specchange.AfterRollback(file.Plan, stepsKept(file, past.status), now)
 }
 
-// stepsKept returns how many steps of a plan remain applied once its run ends: all, or fewer after a rollback or abort.
+// stepsKept returns how many steps of a plan remain applied once its run ends: all, or fewer after a rollback or abort. A copy of
+// the spec has to keep the Classic Load Balancer in service until the run has reached its deletion.
 func stepsKept(file plan.File, at runstate.Status) int {
 	switch at.Pass.Direction {
 	case journal.Back:
 		return at.Pass.After
 	case journal.Abort:
 		return at.Reached
+	}
+	if last := len(file.Steps); at.Reached < last && file.Steps[last-1].ID.DeletesLoadBalancer() {
+		return last - 1
 	}
 	return len(file.Steps)
 }

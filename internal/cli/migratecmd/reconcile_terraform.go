@@ -67,7 +67,7 @@ func (x *executorFlags) operatorApplies(via plan.Executor) bool {
 // neither uncordon a node nor tell that an apply has failed half way. The other way round, muster plans the step and does the rest.
 func (o *reconcileOptions) checkHandover(via plan.Executor) error {
 	next, unfinished := o.history.status.Next()
-	if !o.operatorApplies(via) || !o.history.drivesTerraform() || !unfinished || !o.history.status.Begun || next.ID.CreatesLoadBalancer() {
+	if !o.operatorApplies(via) || !o.history.drivesTerraform() || !unfinished || !o.history.status.Begun || next.ID.CreatesLoadBalancer() { // the operator can complete that one
 		return nil
 	}
 	return console.Usagef("step %d (%s) was started with --terraform and may be partly applied; pass --terraform PATH until the step is done or rolled back", next.Number, next.ID)

@@ -289,6 +289,11 @@ func (o *Observation) APIBalancer() (LoadBalancer, bool) {
 	})
 }
 
+// ClassicBalancers returns the Classic Load Balancers that kOps has created for the API.
+func (o *Observation) ClassicBalancers() []LoadBalancer {
+	return slices.DeleteFunc(slices.Clone(o.LoadBalancers), func(lb LoadBalancer) bool { return lb.Class != "classic" || lb.Unmanaged })
+}
+
 // IsAPITarget reports whether an instance is registered behind port 443 of [Observation.APIBalancer].
 func (o *Observation) IsAPITarget(id string) bool {
 	lb, _ := o.APIBalancer()

@@ -112,7 +112,7 @@ func (p *Problem) walkSteps(ctx context.Context, steps []Step, all bool) walkRes
 				continue
 			}
 			w.excused[r.start] = append(w.excused[r.start][:i], r.excused)
-			s.explorer.target = t.violationsToCheck(r.excused)
+			s.explorer.target = r.violationsToCheck
 			ends := s.explorer.explore(r.start, r.reach, steps[i:i+1], true)
 			states += len(s.explorer.visits)
 			if s.explorer.worst < w.worst {
@@ -173,10 +173,7 @@ func (p *Problem) findViolations(ctx context.Context, steps []Step) ([]Violation
 // counterexample finds the shortest trace to a violation.
 func (p *Problem) counterexample(ctx context.Context, steps []Step, excused []breaches, f finding) (Violation, error) {
 	e := newExplorer(ctx, p)
-	e.target = func(over int) breaches {
-		at := min(over, len(steps)-1)
-		return f.breach.bit() & steps[at].violationsToCheck(excused[at])(over-at)
-	}
+	e.target = func(over int) breaches { return f.breach.bit() &^ excused[min(over, len(steps)-1)] }
 	e.explore(f.start, []uint64{f.start.key()}, steps, false)
 	if err := e.err(); err != nil {
 		return Violation{}, err

@@ -41,23 +41,6 @@ func (p *Problem) BalancerField() string {
 	return kind + " and " + class
 }
 
-// IsTestedWithKops reports whether Muster's tests run the real kOps on the problem's cloud. Only on AWS do they with Terraform.
-func (p Problem) IsTestedWithKops() bool {
-	return p.Cloud == cluster.AWS || p.Via == Kops
-}
-
-// DescribeTesting returns a sentence that says how far Muster is tested on the problem's cloud.
-func (p Problem) DescribeTesting() string {
-	with := "a fake kOps and fake nodes"
-	switch {
-	case p.Cloud == cluster.AWS, p.Via == Kops && (p.Cloud == cluster.Hetzner || p.Cloud == cluster.OpenStack && !p.ClientsUseNodes):
-		with = "the real kOps and real nodes"
-	case p.IsTestedWithKops():
-		with = "the real kOps and fake nodes"
-	}
-	return "Tested on an emulation of this cloud, with " + with + "."
-}
-
 // UpdatesAllRoles reports whether each update renders the groups of every role.
 func (p *Problem) UpdatesAllRoles() bool { return p.Via == Kops && kops.On(p.Cloud).UpdatesAllRoles }
 

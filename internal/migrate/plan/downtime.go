@@ -28,7 +28,7 @@ type DowntimeCause string
 const (
 	// SingleControlPlaneNode: the only API server and etcd member is replaced.
 	SingleControlPlaneNode DowntimeCause = "single-control-plane-node"
-	// ClassicLoadBalancer: kOps empties the Classic Load Balancer before the NLB has targets.
+	// ClassicLoadBalancer: kOps empties the Classic Load Balancer before the NLB has targets. Only plans of earlier releases have it.
 	ClassicLoadBalancer DowntimeCause = "classic-load-balancer"
 	// NoDeregistration: a control-plane node is deleted while the load balancer or workers still send connections to it.
 	NoDeregistration DowntimeCause = "no-deregistration"
@@ -46,22 +46,12 @@ const controlPlaneBootMinutes = 5
 // applies to plans of releases that did not store [Planned.Downtime].
 func (p Problem) Downtime(stepID StepID) Downtime {
 	switch {
-	case stepID.CreatesLoadBalancer():
-		return p.classicToNLBSwitchDowntime()
+	case stepID.CreatesLoadBalancer() && p.emptiesClassic:
+		return emptiedClassicDowntime
 	case stepID.Replaces() == cluster.RoleControlPlane:
 		return p.controlPlaneReplacementDowntime()
 	}
 	return Downtime{}
-}
-
-func (p *Problem) classicToNLBSwitchDowntime() Downtime {
-	if p.Via != Kops || !p.hasClassic() {
-		return Downtime{}
-	}
-	const minutes = 5
-	return Downtime{Cause: ClassicLoadBalancer, Minutes: minutes, ExternalOnly: true, Description: fmt.Sprintf(
-		"about %d min for kubectl and CI, because kOps deregisters all instances from the Classic Load Balancer before the NLB has targets; "+
-			"afterwards each client needs a new kubeconfig (%s); nodes are not affected", minutes, p.shell().Kops("export kubeconfig"))}
 }
 
 func (p *Problem) controlPlaneReplacementDowntime() Downtime {

@@ -19,7 +19,7 @@ func TestPlanAnnouncesUnavoidableDowntime(t *testing.T) {
 	}{
 		"three control-plane nodes behind an NLB": {problem: plan.Gossiping(3, 4)},
 		"one control-plane node":                  {plan.Gossiping(1, 4), plan.StepRollControlPlane, plan.SingleControlPlaneNode, false},
-		"a Classic Load Balancer":                 {plan.ClassicByKops(), plan.StepMakeBalancer, plan.ClassicLoadBalancer, true},
+		"a Classic Load Balancer":                 {problem: plan.ClassicByKops()},
 		"no load balancer":                        {plan.With(plan.WithoutBalancer(3, 4), func(p *plan.Problem) { p.Endpoints = plan.Addresses }), plan.StepRollControlPlane, plan.NoLoadBalancer, true},
 		"a cloud without deregistration":          {plan.With(plan.Gossiping(3, 4), func(p *plan.Problem) { p.Cloud = cluster.DigitalOcean }), plan.StepRollControlPlane, plan.NoDeregistration, false},
 	} {

@@ -21,6 +21,7 @@ func (p Problem) LostSpecChanges(completed []StepID, seen []State) (lost []strin
 		lacks func(State) bool
 	}{
 		{SpecDNSMode, "spec.topology.dns.type is no longer None", func(s State) bool { return !s.SpecDNSNone }},
+		{SpecLoadBalancer, "spec.api.loadBalancer.class is no longer Network", func(s State) bool { return s.SpecHasClassic }},
 		{SpecBoothook, "an instance group no longer has the boothook " + cluster.HostsBoothook, func(s State) bool { return s.BoothookMissing }},
 		{SpecAgent, "an instance group no longer has muster-agent", func(s State) bool { return p.ManagesFloatingIPs() && !s.SpecHasAgent }},
 	} {

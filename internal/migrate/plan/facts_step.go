@@ -35,7 +35,7 @@ func (p *Problem) mayChange(left []Planned, f Fact) bool {
 	case SpecFact:
 		return step.EditsSpec()
 	case loadBalancerFact:
-		return p.Via == Lab || step.CreatesLoadBalancer() || step.traits().deletes == classicLoadBalancer
+		return p.Via == Lab || step.CreatesLoadBalancer() || step.DeletesLoadBalancer() || step == StepDetachBalancer
 	case templateFact:
 		return !p.keepsTemplate(left, f.Subject)
 	}

@@ -200,8 +200,8 @@ func decode(data []byte) (File, error) {
 			return f, fmt.Errorf("start %d has an invalid state", i+1)
 		}
 	}
-	if f.Model == firstModel {
-		f.completeReleasedStarts()
+	if f.Model != Model {
+		f.completeReleasedProblem()
 	}
 	return f, nil
 }

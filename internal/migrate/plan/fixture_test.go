@@ -36,7 +36,7 @@ func WithoutBalancer(members, workers int) *Problem {
 // WithClassic returns a cluster that external clients reach through a Classic Load Balancer, and whose workers will get
 // an address list.
 func WithClassic(via Executor) *Problem {
-	p := WithoutBalancer(3, 20).Starting(func(s *State) { s.ClassicLBExists = true })
+	p := WithoutBalancer(3, 20).Starting(func(s *State) { s.ClassicLBExists, s.SpecHasClassic = true, via != Lab })
 	p.Via, p.Endpoints, p.CreateBalancer = via, Addresses, true
 	return p
 }

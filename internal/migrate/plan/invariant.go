@@ -25,8 +25,7 @@ const (
 	// that the plan removes.
 	Privilege
 	// ExternalClients: if a load balancer served the API to external clients when the plan began, one still does. It
-	// may be a different one; clients then export their kubeconfig again. A step may cause downtime while it lasts, if
-	// the plan announces it; see [Step].
+	// may be a different one, to which clients move before the operator approves the deletion of the old one.
 	ExternalClients
 
 	invariantCount

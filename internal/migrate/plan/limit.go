@@ -137,7 +137,13 @@ func (p *Problem) describeLimitWithTerraform() string {
 }
 
 // minutesPerControlPlaneNode is the planning figure for draining, replacing and verifying one control-plane node.
-func (p *Problem) minutesPerControlPlaneNode() int { return 10 + p.healthCheckMinutes() }
+func (p *Problem) minutesPerControlPlaneNode() int {
+	minutes := 10 + p.healthCheckMinutes()
+	if p.controlPlaneNodeCount() > 1 && p.Via != Lab && p.HasServingClassic() {
+		minutes += 5 // kOps has it drain connections for 300 s (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:281)
+	}
+	return minutes
+}
 
 func (p *Problem) healthCheckMinutes() int {
 	return int(kops.On(p.Cloud).HealthCheckDelay / time.Minute)

@@ -10,7 +10,7 @@ import (
 // Model identifies this package's model of clusters: how states are packed into numbers, which steps there are, and what steps,
 // events and invariants do. A plan can be carried out only with the model that it was made with. Tests fail when the model
 // changes, and ask for a new value.
-const Model = "5c1e7a90d4b2"
+const Model = "a83f04c96e17"
 
 // checkModel returns what is wrong with the model that a plan was made with and what
 // to do about it; empty if it is this package's.

@@ -11,7 +11,7 @@ import (
 )
 
 // behaviour is the digest of what the model makes of some problems. Time estimates are no part of it.
-const behaviour = "29a49246f461"
+const behaviour = "39d184be7519"
 
 // A plan of a model that behaves otherwise must not be carried out, and nothing but
 // [Model] tells one from the other.
@@ -40,7 +40,7 @@ func TestAModelThatBehavesOtherwiseHasAnotherName(t *testing.T) {
 }
 
 // structure is the digest of how the model packs states, and of the steps that each executor can take.
-const structure = "767299d96a3b"
+const structure = "d385d0edef67"
 
 func TestAModelWithOtherStatesOrStepsHasAnotherName(t *testing.T) {
 	var b strings.Builder

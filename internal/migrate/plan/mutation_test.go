@@ -90,13 +90,9 @@ func TestEveryInvariantCatchesASeededBug(t *testing.T) {
 		{"the other load balancer is made without a target", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
 			return ungate(dropEffect("make-balancer", 2)(t, p, s))
 		}},
-		{"nobody announces that kOps takes the classic one's targets", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
-			s[0].Outage = ""
+		{"kOps takes the classic one's targets", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
+			s[0].phases = slices.Insert(s[0].phases, 1, newPhase("seeded", func(_ *Problem, s *State) { s.ClassicLBEmptied = true }))
 			return s
-		}},
-		{"kOps takes the classic one's targets in a step of its own", ExternalClients, Kops, func(t *testing.T, p *Problem, s []Step) []Step {
-			took := Step{ID: "seeded", Outage: s[0].Outage, phases: s[0].phases[:1]}
-			return slices.Insert(s, 0, took)
 		}},
 		{"the classic load balancer goes where there never is another", ExternalClients, Lab, func(t *testing.T, p *Problem, s []Step) []Step {
 			return ungate(append(s, p.deleteClassicLoadBalancerStep()))

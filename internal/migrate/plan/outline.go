@@ -16,7 +16,7 @@ func (p *Problem) Migrates() bool {
 
 // UnavoidableDowntime returns the API downtime that any migration to None has.
 func (p *Problem) UnavoidableDowntime() []Downtime {
-	all := []Downtime{p.classicToNLBSwitchDowntime()}
+	var all []Downtime
 	if slices.ContainsFunc(p.Groups, func(g Group) bool { return g.Role == cluster.RoleControlPlane && g.countNodesNotInDNSModeNone() > 0 }) {
 		all = append(all, p.controlPlaneReplacementDowntime())
 	}

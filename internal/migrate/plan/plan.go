@@ -92,6 +92,7 @@ func Find(ctx context.Context, p Problem) (Plan, error) {
 		return Plan{}, err
 	}
 	for i := range p.Starts {
+		p.Starts[i].State = p.withAppliedClass(p.Starts[i].State)
 		p.Starts[i].Key = p.Starts[i].State.key()
 	}
 	if len(p.Blocked) > 0 {
@@ -154,7 +155,7 @@ func (p *Problem) certify(w walkResult, steps []Step) *Certificate {
 		c.WorstAt = fmt.Sprintf("%s, at step %d", w.class.describeWorker(), w.at+1)
 	}
 	if len(steps) > 0 && w.end.runs[0].nominal.ClassicLBExists {
-		c.Assumptions = append(c.Assumptions, "the Classic Load Balancer stays, because kubectl and CI have no other address of the API")
+		c.Assumptions = append(c.Assumptions, "the Classic Load Balancer stays, because it has the only address of the API that every client can use")
 	}
 	c.Outages = p.announceDowntime(steps)
 	broken, unknown := p.existingViolations(w.root)

@@ -79,7 +79,7 @@ func TestPlans(t *testing.T) {
 		},
 		"a classic load balancer gets a network one beside it": {
 			problem: With(WithoutBalancer(3, 2), func(p *Problem) { p.CreateBalancer = true }).Starting(func(s *State) { s.ClassicLBExists = true }),
-			want:    "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane drop-classic scrub",
+			want:    "make-balancer expose prove keep-dns-controller add-policy set-none update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub drop-classic",
 		},
 		"no load balancer and none to be made is refused": {
 			problem: WithoutBalancer(3, 2),
@@ -91,7 +91,7 @@ func TestPlans(t *testing.T) {
 		},
 		"a list beside a classic load balancer gives external clients another before the classic one goes": {
 			problem: WithClassic(Kops),
-			want:    "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane drop-classic scrub",
+			want:    "make-balancer hold-addresses serve prove keep-dns-controller add-policy set-none add-agent update-workers canary roll-workers update-control-plane remove-policy remove-dns-controller roll-control-plane scrub drop-classic",
 		},
 		"a list beside a classic load balancer is refused where no other may be made": {
 			problem: With(WithClassic(Kops), func(p *Problem) { p.CreateBalancer = false }),

@@ -70,6 +70,12 @@ type Problem struct {
 	CreateBalancer bool `json:"createBalancer,omitempty"`
 	// BalancerType is the type of that load balancer, if the spec has none.
 	BalancerType cluster.LoadBalancerType `json:"balancerType,omitempty"`
+	// Classic is the API's Classic Load Balancer, if there is one and it was observed.
+	Classic *ClassicBalancer `json:"classic,omitempty"`
+	// InternalBalancer means that the API's load balancer is internal.
+	InternalBalancer bool `json:"internalBalancer,omitempty"`
+	// Networking is the cluster's key of spec.networking, such as cilium.
+	Networking string `json:"networking,omitempty"`
 	// ClientsUseNodes means that a kubeconfig names one control-plane node, whatever the spec says of a load balancer.
 	ClientsUseNodes bool `json:"clientsUseNodes,omitempty"`
 	// Caveats say what the plan's use of a load balancer exposes or ends.
@@ -128,7 +134,8 @@ type Problem struct {
 	// KopsInstead is the release that a blocker asks for in place of [Problem.Release], if one does.
 	KopsInstead kops.Release `json:"-"`
 
-	visitLimit int // most visits of an explorer; 0 means maxVisits
+	visitLimit     int  // most visits of an explorer; 0 means maxVisits
+	emptiesClassic bool // it is that of an earlier release's plan, whose step make-balancer takes the Classic Load Balancer's targets
 }
 
 // Options returns the options that the plan was made with, so that a later observation is modeled the same way.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
@@ -14,19 +15,33 @@ import (
 const (
 	firstModel  = "bfd0e6dac3f1" // of 4a151cb and 6817821
 	secondModel = "760bcb3b3011" // of b1a2529
+	thirdModel  = "5c1e7a90d4b2" // of 16d3eb5
 )
 
 // isKnownModel reports whether this release can run the plans of a model.
 func isKnownModel(model string) bool {
-	return model == Model || model == firstModel || model == secondModel
+	return slices.Contains([]string{Model, firstModel, secondModel, thirdModel}, model)
 }
 
-// completeReleasedStarts infers whether the control plane began with nodeup 1.35 or older, which earlier plans omit.
-func (f *File) completeReleasedStarts() {
+// completeReleasedProblem infers what the plans of earlier releases omit: the class of the load balancer in the spec and, in the first
+// model, whether the control plane began with nodeup 1.35 or older.
+func (f *File) completeReleasedProblem() {
+	p := &f.Problem
 	r, err := kops.ParseRelease(f.KopsVersion())
-	for i := range f.Problem.Starts {
-		f.Problem.Starts[i].State.ControlPlaneOldNodeup = f.Problem.Via == Kops && f.Problem.RewritesRoles() && (err != nil || r.Has(kops.OldNodeup))
+	for i := range p.Starts {
+		s := &p.Starts[i].State
+		if *s = p.withAppliedClass(*s); f.Model == firstModel {
+			s.ControlPlaneOldNodeup = p.Via == Kops && p.RewritesRoles() && (err != nil || r.Has(kops.OldNodeup))
+		}
 	}
+	p.emptiesClassic = p.Via == Kops && p.hasClassic()
+}
+
+// emptiedClassicDowntime is what those plans announce for the step make-balancer, and what their reports show.
+var emptiedClassicDowntime = Downtime{
+	Cause: ClassicLoadBalancer, Minutes: 5, ExternalOnly: true,
+	Description: "about 5 min for kubectl and CI if you change the class of the load balancer yourself, because kOps then deregisters all instances " +
+		"from the Classic Load Balancer before the NLB has targets; nodes are not affected",
 }
 
 // Resumable returns a [*FileError] if an earlier release made the plan, and the steps after the first done ones are not safe by this

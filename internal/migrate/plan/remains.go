@@ -10,7 +10,11 @@ import (
 // LeftBehind returns the resources of later steps that remain after a rollback to the given step, if those steps ran.
 func (pl Plan) LeftBehind(after int) (all []string) {
 	for _, s := range pl.Steps {
-		if what := s.ID.traits().leaves; what != "" && s.Number > after && pl.Problem.Via != Lab {
+		what := s.ID.traits().leaves
+		if s.ID.CreatesLoadBalancer() && pl.Problem.ReplacesClassic() {
+			what = "the NLB, which has no targets then, and which the next migration uses again"
+		}
+		if what != "" && s.Number > after && pl.Problem.Via != Lab {
 			all = append(all, fmt.Sprintf("%s (step %d)", what, s.Number))
 		}
 	}

@@ -86,6 +86,12 @@ func (n *searchNode) mayLackAPI(target State) bool {
 	return slices.ContainsFunc(n.runs, func(r run) bool { return !controlPlaneRestored(target, r.nominal) })
 }
 
+// hasOtherClass reports whether the spec has another class of load balancer than in target. The control plane's configuration names
+// the load balancer, so launch templates that were restored now would differ from those of the nodes that the migration has not reached.
+func (n *searchNode) hasOtherClass(target State) bool {
+	return slices.ContainsFunc(n.runs, func(r run) bool { return r.nominal.SpecHasClassic != target.SpecHasClassic })
+}
+
 // restoreTarget returns the configuration that a restore leads to: the one that the plan
 // started with, or a gossip cluster's where gossip is the target.
 func (p *Problem) restoreTarget() State {
@@ -146,6 +152,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 	for _, differs := range []bool{
 		s.SpecDNSNone != origin.SpecDNSNone, s.SpecHasAgent != origin.SpecHasAgent, s.TemporaryRecord != origin.TemporaryRecord,
 		s.anyRoleHasTemporaryIAMPolicy() != origin.anyRoleHasTemporaryIAMPolicy(), s.DNSControllerProtected != origin.DNSControllerProtected,
+		s.SpecHasClassic != origin.SpecHasClassic,
 	} {
 		if differs {
 			c = c.plus(Cost{0, 1, 1})
@@ -157,7 +164,7 @@ func (p *Problem) remainingCostTo(origin, s State) (c Cost) {
 // isRestored reports whether s is equivalent to origin for every node: the nodes and what they read are the same. A
 // port that is still exposed, or a floating IP that is still assigned, is harmless.
 func isRestored(origin, s State) bool {
-	return s.SpecDNSNone == origin.SpecDNSNone && s.WorkerTemplates == origin.WorkerTemplates && s.RunningWorkers == origin.RunningWorkers &&
+	return isClassicRestored(origin, s) && s.SpecDNSNone == origin.SpecDNSNone && s.WorkerTemplates == origin.WorkerTemplates && s.RunningWorkers == origin.RunningWorkers &&
 		controlPlaneRestored(origin, s) && (s.ControlPlane.WithoutGossip() == 0) == (origin.ControlPlane.WithoutGossip() == 0) &&
 		s.TemporaryRecord == origin.TemporaryRecord && s.anyRoleHasTemporaryIAMPolicy() == origin.anyRoleHasTemporaryIAMPolicy() && s.WorkersCanListInstances == origin.WorkersCanListInstances &&
 		s.DNSControllerDeployed == origin.DNSControllerDeployed && s.SpecHasAgent == origin.SpecHasAgent && s.BoothookMissing == origin.BoothookMissing &&

@@ -31,10 +31,6 @@ func (p *Problem) IsGoal(s State) bool {
 	}
 }
 
-// keepsClassic reports whether a Classic Load Balancer stays: workers with an address list need no NLB, and without one
-// it is all that external clients have.
-func (p *Problem) keepsClassic(s State) bool { return p.Endpoints == Addresses && !s.balancerServes() }
-
 // searchNode is a node of the search tree: every state that is possible after a sequence of steps.
 type searchNode struct {
 	runs   []run
@@ -139,7 +135,7 @@ func (s *searcher) search(begin *searchNode, reached goal) (*searchNode, error) 
 			return n, nil
 		}
 		for i := range s.steps {
-			if next := s.successor(n, i); next != nil {
+			if next := s.successor(n, i); next != nil && (!s.steps[i].ID.traits().comesLast || next.allStatesSatisfy(reached)) {
 				order++
 				next.order = order
 				heap.Push(&open, next)
@@ -167,7 +163,7 @@ func (n *searchNode) allStatesSatisfy(reached goal) bool {
 // state, if the step changes nothing, or if an invariant would be violated.
 func (s *searcher) successor(n *searchNode, step int) *searchNode {
 	t := s.steps[step]
-	if s.target != nil && t.ID.NeedsAPI() && n.mayLackAPI(*s.target) {
+	if s.target != nil && (t.ID.NeedsAPI() && n.mayLackAPI(*s.target) || t.ID.Restores() != "" && n.hasOtherClass(*s.target)) {
 		return nil
 	}
 	next := &searchNode{parent: n, step: step}
@@ -190,7 +186,7 @@ func (s *searcher) successor(n *searchNode, step int) *searchNode {
 		if t.unmetPrecondition(s.p, r.nominal) != "" {
 			continue
 		}
-		s.explorer.target = t.violationsToCheck(r.excused)
+		s.explorer.target = r.violationsToCheck
 		ends := s.explorer.explore(r.start, r.reach, s.steps[step:step+1], false)
 		s.states += len(s.explorer.visits)
 		if s.explorer.found != 0 || s.explorer.cutShort {
@@ -204,6 +200,9 @@ func (s *searcher) successor(n *searchNode, step int) *searchNode {
 	next.bound = next.cost.weight() + s.lowerBound(next)
 	return next
 }
+
+// violationsToCheck returns the violations to look for during and after the run's next step.
+func (r run) violationsToCheck(int) breaches { return ^r.excused }
 
 // stillExcused returns the violations that predate the plan in r and remain in at least one of the packed states.
 func (p *Problem) stillExcused(r run, states []uint64) (left breaches) {

@@ -109,8 +109,9 @@ type State struct {
 
 	// The API's load balancers. Nodes never use the Classic Load Balancer. NLB also stands for another cloud's load
 	// balancer that workers can use.
+	SpecHasClassic          bool // spec.api.loadBalancer.class is Classic
 	ClassicLBExists         bool // a Classic Load Balancer exists, for external clients
-	ClassicLBEmptied        bool // kOps has deregistered its targets, permanently
+	ClassicLBEmptied        bool // it has no targets
 	NLBExists               bool
 	NLBServesAPI            bool // the API answers through the NLB
 	NLBServesKopsController bool // kops-controller answers through the NLB
@@ -262,6 +263,9 @@ const firstHighBit = 54
 
 // highFlags returns pointers to the boolean fields that key packs from firstHighBit on. New fields go at the end, so that the keys in
 // stored plans keep their meaning.
-func (s *State) highFlags() [6]*bool {
-	return [...]*bool{&s.ControlPlaneOldNodeup, &s.ControlPlaneRoleLacksRandom, &s.ControlPlaneTemporaryPolicy, &s.DNSControllerProtected, &s.BoothookMissing, &s.BoothookUnapplied}
+func (s *State) highFlags() [7]*bool {
+	return [...]*bool{
+		&s.ControlPlaneOldNodeup, &s.ControlPlaneRoleLacksRandom, &s.ControlPlaneTemporaryPolicy, &s.DNSControllerProtected, &s.BoothookMissing, &s.BoothookUnapplied,
+		&s.SpecHasClassic,
+	}
 }

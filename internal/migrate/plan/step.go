@@ -28,10 +28,6 @@ type Step struct {
 
 	Cost Cost // upper bound, as if every node needed it
 
-	// Outage describes unavoidable API downtime for external clients; usually empty. The downtime must end with the
-	// step.
-	Outage string
-
 	preconditions []condition
 	phases        []transition
 
@@ -76,25 +72,6 @@ func (c Cost) weight() uint64 {
 	return uint64(c.Replaced)<<36 | uint64(c.Risk)<<20 | uint64(c.Minutes)
 }
 
-// announcedOutage returns the violation that a step with announced downtime may cause: external clients lose the API.
-func (t Step) announcedOutage() breaches {
-	if t.Outage == "" {
-		return 0
-	}
-	return externalClientOutage
-}
-
-// violationsToCheck returns the violations to look for, given the number of completed steps: 0 while the step runs,
-// more once it is done.
-func (t Step) violationsToCheck(excused breaches) func(done int) breaches {
-	return func(done int) breaches {
-		if done == 0 {
-			return ^(excused | t.announcedOutage())
-		}
-		return ^excused
-	}
-}
-
 // unmetPrecondition returns the text of the first precondition that is not met, or "" if all are.
 func (t Step) unmetPrecondition(p *Problem, s State) (missing string) {
 	for _, n := range t.preconditions {
@@ -130,7 +107,7 @@ var (
 	workersCurrent    = condition{"every worker matches its current launch template", func(_ *Problem, s State) bool { return s.RunningWorkers == s.WorkerTemplates }}
 	// kOps 1.36 refuses None beside a classic load balancer, whatever workers use.
 	acceptsNone = condition{"the API does not depend on a Classic Load Balancer, with which kOps refuses None", func(p *Problem, s State) bool {
-		return p.Via == Lab || s.NLBExists || !s.ClassicLBExists
+		return p.Via == Lab || !s.SpecHasClassic && (s.NLBExists || !s.ClassicLBExists)
 	}}
 	// protokube and muster-agent would both write the hosts block.
 	agentInstallable = condition{"the spec has DNS mode None, which muster install requires", func(p *Problem, s State) bool { return p.Via == Lab || s.SpecDNSNone }}
@@ -163,7 +140,7 @@ func (p *Problem) RenderedClass(s State) Class {
 		return None
 	case s.SpecDNSNone:
 		return Unresolved
-	case s.NLBExists:
+	case s.NLBExists && !s.SpecHasClassic:
 		return Hybrid
 	default:
 		return Gossip

@@ -19,6 +19,9 @@ const (
 	StepServe         StepID = "serve"
 	StepProve         StepID = "prove"
 
+	StepRestoreClassic StepID = "restore-classic"
+	StepDetachBalancer StepID = "detach-balancer"
+
 	StepKeepDNSController    StepID = "keep-dns-controller"
 	StepReleaseDNSController StepID = "release-dns-controller"
 
@@ -68,6 +71,7 @@ type stepTraits struct {
 	skipsIAM       bool // its update leaves IAM policies as they are
 	keepsTemplates bool // it neither changes a launch template nor runs a kops update that could
 	needsAPI       bool // in a rollback it calls the cluster's API; so does every step that replaces nodes
+	comesLast      bool // no step of a new plan follows it
 	unobservable   bool // neither the spec nor the cloud records its effect
 
 	leaves  string   // what it creates that no rollback removes, since workers use it until the last one is replaced
@@ -102,6 +106,8 @@ const (
 	SpecDNSMode
 	SpecBoothook
 	SpecAgent
+	// SpecClassicAttachment is the entry of spec.externalLoadBalancers that keeps the Classic Load Balancer in service.
+	SpecClassicAttachment
 )
 
 // stepTable has every step, in the order that a plan prefers where several orders are equally safe: a temporary change is made as
@@ -130,6 +136,7 @@ var stepTable = []stepTraits{
 	{id: StepRemoveAgent, usedIn: inRollback, edit: SpecEdit{Part: SpecAgent, Reverts: true}, unobservable: true},
 	{id: StepUnpreserveHosts, usedIn: inRollback, edit: SpecEdit{Part: SpecBoothook, Reverts: true}, keepsTemplates: true},
 	{id: StepUnsetNone, usedIn: toHybrid | inRollback, edit: SpecEdit{Part: SpecDNSMode, Reverts: true}, keepsTemplates: true},
+	{id: StepRestoreClassic, usedIn: inRollback, edit: SpecEdit{Part: SpecLoadBalancer, Reverts: true}, keepsTemplates: true},
 	{id: StepReleaseDNSController, usedIn: inRollback, needsAPI: true, keepsTemplates: true},
 
 	{id: StepRestoreWorkers, usedIn: inRollback, applies: true, restores: cluster.RoleNode},
@@ -142,10 +149,14 @@ var stepTable = []stepTraits{
 	{id: StepRemoveDNSController, usedIn: toNone, applies: true, summary: "remove dns-controller", keepsTemplates: true},
 	{id: StepNarrow, usedIn: inMigration, applies: true, summary: "remove IAM permissions", confirm: []string{"no workload relies on the IAM permissions that this step removes"}},
 	{id: StepClosePorts, usedIn: toNone, summary: "close the gossip ports", keepsTemplates: true},
-	{id: StepDropClassic, usedIn: inMigration, applies: true, summary: "delete " + classicLoadBalancer, keepsTemplates: true, deletes: classicLoadBalancer,
-		confirm: []string{"no kubeconfig or DNS record still points at the Classic Load Balancer"}},
+	{id: StepDetachBalancer, usedIn: inRollback, keepsTemplates: true},
 	{id: StepScrub, usedIn: toNone, summary: "delete old launch template versions", deletes: "the old launch template versions",
 		confirm: []string{"every client of the API works, including CI", "nothing outside kOps uses an old launch template version"}},
+	{
+		id: StepDropClassic, usedIn: inMigration, applies: true, summary: "delete " + classicLoadBalancer, keepsTemplates: true, comesLast: true,
+		edit: SpecEdit{Part: SpecClassicAttachment, Reverts: true}, deletes: classicLoadBalancer,
+		confirm: []string{"no kubeconfig, pipeline or DNS record still points at the Classic Load Balancer"},
+	},
 }
 
 const classicLoadBalancer = "the Classic Load Balancer"
@@ -186,8 +197,11 @@ func (id StepID) traits() stepTraits {
 // Summary returns a few words on what a step does, for the overview of a plan; empty if that does not mention it.
 func (p Problem) Summary(id StepID) string {
 	t := id.traits()
-	if t.updates == cluster.RoleNode {
+	switch {
+	case t.updates == cluster.RoleNode:
 		return "update to kOps " + p.Release().String() + ", " + t.summary
+	case id.CreatesLoadBalancer() && p.ReplacesClassic():
+		return "create an NLB beside " + classicLoadBalancer
 	}
 	return t.summary
 }
@@ -225,8 +239,11 @@ func (id StepID) SpecEdit() SpecEdit { return id.traits().edit }
 // EditsSpec reports whether the step changes the spec of the cluster or of an instance group.
 func (id StepID) EditsSpec() bool { return id.SpecEdit() != SpecEdit{} }
 
-// CreatesLoadBalancer reports whether the step creates the API's load balancer. The operator does that, with the previous kOps.
-func (id StepID) CreatesLoadBalancer() bool { return id.SpecEdit().Part == SpecLoadBalancer }
+// CreatesLoadBalancer reports whether the step creates the API's load balancer, which the previous kOps does.
+func (id StepID) CreatesLoadBalancer() bool { return id.SpecEdit() == SpecEdit{Part: SpecLoadBalancer} }
+
+// DeletesLoadBalancer reports whether the step deletes the Classic Load Balancer.
+func (id StepID) DeletesLoadBalancer() bool { return id == StepDropClassic }
 
 // DeletesForGood reports whether the step deletes something that a rollback needs.
 func (id StepID) DeletesForGood() bool { return id.traits().deletes != "" }

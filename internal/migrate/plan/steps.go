@@ -18,6 +18,9 @@ func (p *Problem) steps() []Step {
 	} else {
 		all = append(all, p.createAPILoadBalancerStep(), p.addKopsControllerListenerStep(), p.verifyAPIAddressesFromWorkersStep())
 	}
+	if p.ReplacesClassic() {
+		all = append(all, p.restoreClassicStep(), p.detachBalancerStep())
+	}
 	all = append(all, p.temporarySteps()...)
 	all = append(all,
 		p.updateWorkerTemplatesStep(), p.replaceCanaryWorkersStep(), p.rollWorkersStep(),
@@ -26,7 +29,7 @@ func (p *Problem) steps() []Step {
 	if p.Via == Kops && !p.UpdatesAllRoles() {
 		all = append(all, p.updateWorkersSkipIAMStep())
 	}
-	cleanup := []Step{p.removeDNSControllerStep(), p.removeGossipIAMPermissionsStep(), p.closeGossipPortsStep(), p.deleteClassicLoadBalancerStep(), p.deleteOldLaunchTemplateVersionsStep()}
+	cleanup := []Step{p.removeDNSControllerStep(), p.removeGossipIAMPermissionsStep(), p.closeGossipPortsStep(), p.deleteOldLaunchTemplateVersionsStep(), p.deleteClassicLoadBalancerStep()}
 	if p.UpdatesAllRoles() {
 		all, cleanup = p.withAllRoleUpdates(all), p.withAllRoleUpdates(cleanup)
 	}
@@ -52,10 +55,4 @@ func (p *Problem) forwardSteps() []Step {
 // stepsUsedIn returns the steps that a kind of plan may have.
 func (p *Problem) stepsUsedIn(kind planKinds) []Step {
 	return slices.DeleteFunc(p.steps(), func(t Step) bool { return t.ID.traits().usedIn&kind == 0 })
-}
-
-// hasClassic reports whether there may be a classic load balancer when the plan
-// begins.
-func (p *Problem) hasClassic() bool {
-	return slices.ContainsFunc(p.Starts, func(s Start) bool { return s.State.ClassicLBExists })
 }

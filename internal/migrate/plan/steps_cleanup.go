@@ -77,22 +77,6 @@ func (p *Problem) closeGossipPortsStep() Step {
 // hasPortsToClose reports whether the step close-ports has something to do in s.
 func (p *Problem) hasPortsToClose(s State) bool { return p.Via == Lab && s.GossipPortsOpen }
 
-func (p *Problem) deleteClassicLoadBalancerStep() Step {
-	return Step{
-		ID:            StepDropClassic,
-		Title:         "delete the Classic Load Balancer",
-		Why:           "kubectl and CI reach the API through the NLB, once they have run kops export kubeconfig again",
-		NeedsApproval: true,
-		Irreversible:  true,
-		Cost:          Cost{Risk: 2, Minutes: 1},
-		preconditions: []condition{endpointsVerified, workersCurrent, noGossipWorkers, nlbServesAPI},
-		phases:        []transition{newPhase("the Classic Load Balancer is deleted", func(_ *Problem, s *State) { s.ClassicLBExists = false })},
-
-		how:       p.linesIfOnAWS("elasticloadbalancing:DeleteLoadBalancer: the Classic Load Balancer"),
-		terraform: p.applyStep(StepDropClassic),
-	}
-}
-
 func (p *Problem) deleteOldLaunchTemplateVersionsStep() Step {
 	title := "delete old launch template versions"
 	if p.ManagesFloatingIPs() {

@@ -17,11 +17,13 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 		why = "kOps refuses None with a Classic Load Balancer, and kubectl and CI need a load balancer"
 	}
 	t := Step{
-		ID:            StepMakeBalancer,
-		Title:         "create " + p.loadBalancerNounWithArticle() + " for the API",
-		Why:           why,
-		Cost:          Cost{Risk: 4, Minutes: 6},
-		preconditions: []condition{{"the plan may create a load balancer, and there is none for workers yet", func(p *Problem, s State) bool { return p.CreateBalancer && !s.NLBExists }}},
+		ID:    StepMakeBalancer,
+		Title: "create " + p.loadBalancerNounWithArticle() + " for the API",
+		Why:   why,
+		Cost:  Cost{Risk: 4, Minutes: 6},
+		preconditions: []condition{{"the plan may create a load balancer, and there is none for workers yet", func(p *Problem, s State) bool {
+			return p.CreateBalancer && (!s.NLBExists || s.SpecHasClassic)
+		}}},
 		phases: []transition{
 			newPhase("the load balancer exists, but has no targets yet", func(_ *Problem, s *State) { s.NLBExists = true }),
 			newPhase("the API answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesAPI = true }),
@@ -34,10 +36,8 @@ func (p *Problem) createAPILoadBalancerStep() Step {
 			return edit.Then(p.applyScript(w, StepMakeBalancer, false)).Then(p.attachScript(w))
 		},
 	}
-	if p.Via == Kops && p.hasClassic() {
-		t.NeedsApproval = true
-		t.Outage = p.classicToNLBSwitchDowntime().Description
-		t.phases = slices.Insert(t.phases, 0, newPhase("kOps deregisters all instances from the Classic Load Balancer", func(_ *Problem, s *State) { s.ClassicLBEmptied = s.ClassicLBExists }))
+	if p.ReplacesClassic() {
+		return p.besideClassic(t)
 	}
 	return t
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -103,7 +104,7 @@ func (p *Problem) rollWorkersStep() Step {
 func (p *Problem) replaceWorkersOnAWS() []string {
 	return p.linesIfOnAWS(
 		"autoscaling:DetachInstances: detaches an old worker from its Auto Scaling group, which launches a new one",
-		"once the new worker is Ready, the old node is drained and its instance terminated")
+		"once the new worker is Ready, and a temporary pod on it has been reached from the control plane, the old node is drained and its instance terminated")
 }
 
 // updateControlPlaneTemplatesStep is, via kOps, an update of everything: only the workers ever have to go first.
@@ -185,16 +186,17 @@ func (p *Problem) restoreStep(id StepID, whose string, templates ...transition) 
 		Cost:  Cost{Risk: 4, Minutes: 3},
 		preconditions: []condition{specUnchanged, canRestore,
 			{"the spec has its previous DNS mode and hooks", func(p *Problem, s State) bool {
-				return s.SpecDNSNone == p.restoreTarget().SpecDNSNone && s.SpecHasAgent == p.restoreTarget().SpecHasAgent
+				return s.SpecDNSNone == p.restoreTarget().SpecDNSNone && s.SpecHasAgent == p.restoreTarget().SpecHasAgent &&
+					(s.SpecHasClassic || !p.needsClassicForGossip())
 			}}},
-		phases: append([]transition{
+		phases: slices.Concat(p.refillClassic(), []transition{
 			newPhase("the IAM roles have their previous permissions", func(p *Problem, s *State) {
 				s.WorkersCanListInstances, s.ControlPlaneRoleLacksRandom = p.restoreTarget().WorkersCanListInstances, s.ControlPlaneOldNodeup && p.restoreTarget().ControlPlaneRoleLacksRandom
 			}),
 			newPhase("dns-controller is deployed", func(p *Problem, s *State) {
 				s.DNSControllerDeployed, s.DNSControllerPruning = p.restoreTarget().DNSControllerDeployed, false
 			}),
-		}, templates...),
+		}, templates),
 
 		terraform: p.applyStep(id),
 	}

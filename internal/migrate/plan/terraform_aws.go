@@ -22,15 +22,29 @@ func (p *Problem) attachScript(w Workspace) shell.Script {
 	if p.Cloud != cluster.AWS || p.Endpoints == Addresses && !p.hasClassic() {
 		return shell.Script{}
 	}
-	s := shell.Script{
-		Notes: []string{"The AWS CLI attaches the target groups: Terraform would apply the launch templates of the control plane with them."},
-		Commands: []shell.Line{
-			shell.Capture("nlb", w.AWS("elbv2 describe-load-balancers --names %s --query %s --output text", kops.AWSName("api", p.Cluster), "LoadBalancers[0].LoadBalancerArn")),
-			shell.Capture("arns", w.AWS(`elbv2 describe-target-groups --load-balancer-arn "$nlb" --query %s --output text`, "TargetGroups[].TargetGroupArn")),
-		},
-	}
+	why := shell.Script{Notes: []string{"The AWS CLI attaches the target groups: Terraform would apply the launch templates of the control plane with them."}}
+	return why.Then(p.targetGroupScript(w, "attach"))
+}
+
+// targetGroupScript attaches or detaches, as verb says, all of the NLB's target groups.
+func (p *Problem) targetGroupScript(w Workspace, verb string) shell.Script {
+	s := shell.Script{Commands: []shell.Line{
+		shell.Capture("nlb", w.AWS("elbv2 describe-load-balancers --names %s --query %s --output text", kops.AWSName("api", p.Cluster), "LoadBalancers[0].LoadBalancerArn")),
+		shell.Capture("arns", w.AWS(`elbv2 describe-target-groups --load-balancer-arn "$nlb" --query %s --output text`, "TargetGroups[].TargetGroupArn")),
+	}}
 	for _, g := range p.GroupsWithRole(cluster.RoleControlPlane) {
-		s.Commands = append(s.Commands, w.AWS("autoscaling attach-load-balancer-target-groups --auto-scaling-group-name %s --target-group-arns %s", p.awsName(g), shell.Fields("arns")))
+		s.Commands = append(s.Commands, w.AWS("autoscaling %s --auto-scaling-group-name %s --target-group-arns %s", verb+"-load-balancer-target-groups", p.awsName(g), shell.Fields("arns")))
+	}
+	return s
+}
+
+// detachClassicScript precedes the deletion of the Classic Load Balancer. An Auto Scaling group that names a deleted one launches no
+// instance, and Terraform does not detach it when the argument load_balancers is left out.
+func (p *Problem) detachClassicScript(w Workspace) shell.Script {
+	s := editByHand("Remove " + p.describeAttachment() + ".")
+	s.Notes = append([]string{"First give every client the NLB's address, which this writes to your kubeconfig: " + w.ExportKubeconfig().String()}, s.Notes...)
+	for _, g := range p.GroupsWithRole(cluster.RoleControlPlane) {
+		s.Commands = append(s.Commands, w.AWS("autoscaling detach-load-balancers --auto-scaling-group-name %s --load-balancer-names %s", p.awsName(g), p.classic().Name))
 	}
 	return s
 }

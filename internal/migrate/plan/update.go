@@ -29,6 +29,9 @@ func (u Update) With(overrides string) Update {
 	return u
 }
 
+// LeavesOutWorkers reports whether the update is limited to the control plane.
+func (u Update) LeavesOutWorkers() bool { return u.Roles != "" && u.Roles != workersRole }
+
 // Flags returns the flags of the update's preview.
 func (u Update) Flags() (flags []string) {
 	if u.Roles != "" {
@@ -79,11 +82,13 @@ func (p *Problem) limitedUpdate(role cluster.Role, alsoSkips ...string) Update {
 	return Update{Roles: p.kopsRoles(role), Skips: append(kops.TasksThatNeedAllGroups(), alsoSkips...)}
 }
 
+const workersRole = "node"
+
 // kopsRoles returns the value of kOps's --instance-group-roles for the workers or for the control plane.
 func (p *Problem) kopsRoles(role cluster.Role) string {
 	switch {
 	case role == cluster.RoleNode:
-		return "node"
+		return workersRole
 	case p.APIServers:
 		return "control-plane,apiserver"
 	}

@@ -44,6 +44,10 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 	return "", nil
 }
 
+// wellKnownServices is a field of a new load balancer that only kOps's other tasks read, and that the cloud never gets
+// (v1.36.2:upup/pkg/fi/cloudup/awstasks/network_load_balancer.go).
+const wellKnownServices = "WellKnownServices"
+
 // Beyond returns what one preview would change and another would not, or would change in another way. Each resource of the result
 // has only such fields.
 func Beyond(resources, others []Resource) (beyond []Resource) {
@@ -53,7 +57,9 @@ func Beyond(resources, others []Resource) (beyond []Resource) {
 	}
 	for _, r := range resources {
 		theirs, listed := fields[r.key()]
-		r.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f Field) bool { return slices.ContainsFunc(theirs, f.equal) })
+		r.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f Field) bool {
+			return f.Name == wellKnownServices || slices.ContainsFunc(theirs, f.equal)
+		})
 		if !listed || len(r.Fields) > 0 {
 			beyond = append(beyond, r)
 		}

@@ -45,3 +45,21 @@ func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
 		}
 	}
 }
+
+func TestANewNLBIsComparedByWhatTheCloudGets(t *testing.T) {
+	creates := func(subnet, task, services string) []Resource {
+		resources, err := Parse("Will create resources:\n  NetworkLoadBalancer/api.atlas.k8s.local\n" +
+			`  	SubnetMappings      	[{"Subnet":{"Name":"` + subnet + `",` + task + `,"Tags":{}},"PrivateIPv4Address":null,"AllocationID":null}]` + "\n" +
+			"  \tWellKnownServices   \t[" + services + "]\n" + end)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return resources
+	}
+	unlimited := creates("a", `"Lifecycle":"Sync","ID":"subnet-1"`, "kube-apiserver, kops-controller")
+	for subnet, differs := range map[string]bool{"a": false, "b": true} {
+		if beyond := Beyond(creates(subnet, `"Lifecycle":"Ignore","ID":null`, "kube-apiserver"), unlimited); (beyond != nil) != differs {
+			t.Errorf("in subnet %s, the limited update has %+v", subnet, beyond)
+		}
+	}
+}

@@ -54,6 +54,9 @@ func (f Field) equal(g Field) bool {
 // reference is how kOps prints another resource: with its name, and with its ID once it exists (v1.36.2:upup/pkg/fi/printers.go:39).
 var reference = regexp.MustCompile(`^(?:name:(\S+)(?: id:\S+)?|id:(\S+))$`)
 
+// subnetMapping is how kOps prints a subnet of a new NLB: with its whole task, which differs if an update skips it, and then its addresses.
+var subnetMapping = regexp.MustCompile(`^\{"Subnet":\{"Name":"([^"]+)".*\},("PrivateIPv4Address":.*)\}$`)
+
 // Items splits a value into the items of a list or the entries of a map, if it is one. Another resource is reduced to its name,
 // or else to its ID.
 func Items(value string) (items []string) {
@@ -66,7 +69,7 @@ func Items(value string) (items []string) {
 		items = []string{value}
 	}
 	for i, item := range items {
-		items[i] = reference.ReplaceAllString(item, "$1$2")
+		items[i] = reference.ReplaceAllString(subnetMapping.ReplaceAllString(item, "$1 $2"), "$1$2")
 	}
 	return items
 }

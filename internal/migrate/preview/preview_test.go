@@ -185,7 +185,7 @@ func TestKopsJudgesAnEditedCopyWithoutKeys(t *testing.T) {
 		file.Steps = append(file.Steps, step)
 	}
 	file.Problem.PreserveHosts = []string{"nodes"}
-	if _, err := Run(t.Context(), kops, Request{Store: st, Cluster: "a.k8s.local", Edits: EditsOf(file.Plan, &cluster.Cluster{Cloud: cluster.AWS})}); err != nil {
+	if _, err := Run(t.Context(), kops, Request{Store: st, Cluster: "a.k8s.local", Edits: Edits{Objects: EditsOf(file.Plan, &cluster.Cluster{Cloud: cluster.AWS})}}); err != nil {
 		t.Fatal(err)
 	}
 	for _, want := range []string{"type: None", "class: Network", "type: Public", "configBase: s3://state/a.k8s.local"} {

@@ -14,17 +14,14 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
-	"github.com/muster-dev/muster/internal/migrate/kopshook"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
 // Edits are what a migration will change in the spec.
 type Edits struct {
-	// Set are fields of the cluster's spec, each as PATH=VALUE.
-	Set []string
-	// PreserveHosts are the instance groups that get the boothook of [kopshook.PreserveHosts].
-	PreserveHosts []string
+	// Objects are the changes to the specs of the cluster and its instance groups.
+	Objects []specchange.Object
 	// Images are the AMIs to pin, by instance group.
 	Images map[string]string
 	// UnpinEtcd removes the version of etcd that a run has pinned.
@@ -32,26 +29,20 @@ type Edits struct {
 }
 
 func (e Edits) isEmpty() bool {
-	return len(e.Set)+len(e.PreserveHosts)+len(e.Images) == 0 && !e.UnpinEtcd
+	return len(e.Objects)+len(e.Images) == 0 && !e.UnpinEtcd
 }
 
-// EditsOf returns the edits of a plan's steps. It leaves out the hooks that install muster-agent and muster-peer, whose content
-// depends on addresses that do not exist yet.
-func EditsOf(pl plan.Plan, c *cluster.Cluster) (e Edits) {
+// EditsOf returns the edits that a plan's updates apply. It leaves out the hooks that install muster-agent and muster-peer, whose
+// content depends on addresses that do not exist yet. It also leaves out the step that detaches the Classic Load Balancer, so that
+// no update may do that before.
+func EditsOf(pl plan.Plan, c *cluster.Cluster) []specchange.Object {
+	pl.Steps = slices.DeleteFunc(slices.Clone(pl.Steps), func(s plan.Planned) bool { return s.ID.DeletesForGood() })
 	changes, _ := specchange.Of(pl, specchange.Current{Spec: c}) // only reading a manifest can fail
 	// Only the operator knows the settings of a load balancer on OpenStack, and kOps refuses None without one.
-	incomplete := c.Cloud == cluster.OpenStack && slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID.CreatesLoadBalancer() })
-	for _, o := range changes.Objects {
-		if len(o.Add) > 0 {
-			e.PreserveHosts = append(e.PreserveHosts, o.Group)
-		}
-		for _, field := range o.Set {
-			if !incomplete {
-				e.Set = append(e.Set, field.Path+"="+field.Value)
-			}
-		}
+	if c.Cloud == cluster.OpenStack && slices.ContainsFunc(pl.Steps, func(s plan.Planned) bool { return s.ID.CreatesLoadBalancer() }) {
+		return slices.DeleteFunc(changes.Objects, func(o specchange.Object) bool { return o.Group == "" })
 	}
-	return e
+	return changes.Objects
 }
 
 // writeRegistry makes dir a state store with the edited spec. kOps reads the cluster, its instance groups and its add-on objects
@@ -94,26 +85,29 @@ func (e Edits) applyTo(config []byte, configBase string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	set := e.Set
 	if parsed.Cluster.At("configBase").Text() == "" {
-		set = append(slices.Clone(set), "spec.configBase="+configBase)
-	}
-	changes := make([]spec.Change, len(set))
-	for i, assignment := range set {
-		if changes[i], err = spec.ParseChange(assignment); err != nil {
+		if config, err = spec.Edit(config, spec.Set(spec.Path{{Key: "spec"}, {Key: "configBase"}}, configBase)); err != nil {
 			return nil, err
 		}
 	}
-	return spec.Edit(config, changes...)
+	return e.applyObjects("", config)
 }
 
 // applyToGroup returns the edited manifest of an instance group.
-func (e Edits) applyToGroup(name string, manifest []byte) (_ []byte, err error) {
-	if slices.Contains(e.PreserveHosts, name) {
-		manifest, err = kopshook.PreserveHosts(manifest)
-	}
+func (e Edits) applyToGroup(name string, manifest []byte) ([]byte, error) {
+	manifest, err := e.applyObjects(name, manifest)
 	if ami := e.Images[name]; ami != "" && err == nil {
 		return imagepin.Pin(manifest, ami)
+	}
+	return manifest, err
+}
+
+// applyObjects applies the changes to an instance group, or for "" to the cluster.
+func (e Edits) applyObjects(group string, manifest []byte) (_ []byte, err error) {
+	for _, o := range e.Objects {
+		if o.Group == group && err == nil {
+			manifest, err = o.ApplyTo(manifest)
+		}
 	}
 	return manifest, err
 }

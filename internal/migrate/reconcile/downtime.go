@@ -94,12 +94,3 @@ func (d *driver) readTimeout(s plan.Planned, acted bool) time.Duration {
 	}
 	return downtimeTimeout
 }
-
-// kubeconfigAdvice explains how to renew a kubeconfig that a step invalidates; empty for other steps. This process has
-// loaded the old kubeconfig, so it cannot wait for such a step and must be restarted.
-func (d *driver) kubeconfigAdvice(s plan.Planned) string {
-	if d.downtime(s).Cause != plan.ClassicLoadBalancer {
-		return ""
-	}
-	return "; once the NLB has healthy targets, replace your kubeconfig: " + d.Shell.ExportKubeconfig().String()
-}

@@ -122,6 +122,8 @@ type Action struct {
 	// there, even with [Config.Wait], and continues when it is restarted with the flag. Default "": the gates verify
 	// it.
 	Confirm string
+	// NeedsRestart marks a manual action that takes another flag or kubeconfig, so the run ends there even with [Config.Wait].
+	NeedsRestart bool
 	// Timeout bounds Do. Default [DefaultActionTimeout].
 	Timeout time.Duration
 	// Do performs the action, or continues one interrupted by a crash. It logs its progress, without secrets. It is nil

@@ -272,7 +272,7 @@ func (v *previewer) plannedCommands(s plan.Planned) []string {
 		}
 	}
 	p := v.Plan.Problem
-	if p.Via != plan.Kops || len(s.How) == 0 || s.ID.EditsSpec() && !s.ID.CreatesLoadBalancer() {
+	if p.Via != plan.Kops || len(s.How) == 0 || s.ID.EditsSpec() && !s.ID.CreatesLoadBalancer() && !s.ID.DeletesForGood() {
 		return nil
 	}
 	return p.Commands(s.ID, plan.Workspace{})

@@ -170,9 +170,7 @@ func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action
 	}
 	_, reason, _ := strings.Cut(missing, verdict)
 	turn := stop{Ended: runstate.EndedWaiting, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
-	advice := d.kubeconfigAdvice(s)
-	turn.Why += advice
-	if !d.Wait || a.Confirm != "" || advice != "" {
+	if !d.Wait || a.Confirm != "" || a.NeedsRestart {
 		return turn
 	}
 	d.Progress.Waiting(turn.Why, "the run continues by itself once that is done")

@@ -96,8 +96,8 @@ func journaledAdvice(entries []journal.Entry, s plan.Planned) []string {
 		if e.Kind != journal.Note || e.Result != EndedWaiting || e.Step != journal.StepKey(s) || e.Decode(&note) != nil {
 			continue
 		}
-		for i, line := range note.Advice {
-			note.Advice[i] = fmt.Sprintf("%s (at %s)", line, clockTime(e.Time))
+		if len(note.Advice) > 0 {
+			note.Advice[0] += " (at " + clockTime(e.Time) + ")"
 		}
 		return note.Advice
 	}

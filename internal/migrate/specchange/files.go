@@ -103,6 +103,16 @@ func (o Object) ApplyTo(manifest []byte) (_ []byte, err error) {
 			return nil, err
 		}
 	}
+	for _, it := range o.Delete {
+		if manifest, err = it.deleteFrom(manifest); err != nil {
+			return nil, err
+		}
+	}
+	for _, it := range o.Append {
+		if manifest, err = it.appendTo(manifest); err != nil {
+			return nil, err
+		}
+	}
 	return manifest, nil
 }
 
@@ -111,14 +121,21 @@ func (f Field) applyTo(manifest []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if f.Path == dnsType && f.Value != string(cluster.DNSNone) {
-		// Every type but None means gossip.
-		parsed, err := cluster.ParseKopsSpec(manifest)
-		if err != nil || parsed.Cluster.At("topology", "dns", "type").Text() != string(cluster.DNSNone) {
-			return manifest, err
-		}
+	leavesNone := f.Path == dnsType && f.Value != string(cluster.DNSNone)
+	if !leavesNone && f.Value != nil {
+		return spec.Edit(manifest, spec.Set(path, f.Value))
 	}
-	return spec.Edit(manifest, spec.Set(path, f.Value))
+	parsed, err := cluster.ParseKopsSpec(manifest)
+	if err != nil {
+		return nil, err
+	}
+	switch now := parsed.Cluster.At(strings.Split(f.Path, ".")[1:]...); {
+	case leavesNone && now.Text() == string(cluster.DNSNone): // every other type means gossip
+		return spec.Edit(manifest, spec.Set(path, f.Value))
+	case f.Value == nil && now.IsSet():
+		return spec.Edit(manifest, spec.Remove(path))
+	}
+	return manifest, nil
 }
 
 // object is a Cluster or an InstanceGroup in a file.

@@ -18,6 +18,10 @@ var providerPaths = map[string][]string{
 	dnsType:           {"networking", "topology", "dns"},
 	loadBalancerType:  {"api", "load_balancer", "type"},
 	loadBalancerClass: {"api", "load_balancer", "class"},
+	accessLog:         {"api", "load_balancer", "access_log"},
+
+	additionalSANs:        {"api", "additional_sans"},
+	externalLoadBalancers: {"external_load_balancers"},
 }
 
 // updaterNotice is there because kops_cluster_updater applies the spec with the kOps that the provider embeds, and replaces the control
@@ -53,10 +57,28 @@ func (o mergedObject) writeHCL(b *strings.Builder, clusterName string) {
 	for _, e := range o.Remove {
 		fmt.Fprintf(b, "  # Remove the %s block with name = %q.\n", snakeCase(e.List), e.Name)
 	}
+	for _, it := range o.Delete {
+		fmt.Fprintf(b, "  # Remove %s from %s, if it is there.\n", it, strings.Join(providerPaths[it.List], "."))
+	}
 	body := map[string]any{}
+	set := func(path string, value any) {
+		keys := providerPaths[path]
+		ensureNestedMap(body, keys[:len(keys)-1]...)[keys[len(keys)-1]] = value
+	}
 	for _, f := range o.Set {
-		keys := providerPaths[f.Path]
-		ensureNestedMap(body, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
+		if f.Value == nil {
+			fmt.Fprintf(b, "  # Remove the block %s.\n", strings.Join(providerPaths[f.Path], "."))
+		} else {
+			set(f.Path, f.Value)
+		}
+	}
+	for _, it := range o.Append {
+		if _, isBlock := it.Value.(map[string]any); isBlock {
+			set(it.List, it.Value)
+		} else {
+			fmt.Fprintf(b, "  # Keep the values that %s already has.\n", strings.Join(providerPaths[it.List], "."))
+			set(it.List, []any{it.Value})
+		}
 	}
 	writeBody(b, "  ", body)
 	for _, e := range o.Add {

@@ -30,19 +30,25 @@ type Changes struct {
 // Object is the change to the spec of the cluster or of one instance group.
 type Object struct {
 	// Group is the instance group; empty for the cluster.
-	Group       string
-	Set         []Field
-	Add, Remove []kopshook.Entry
+	Group string
+	Set   []Field
+	// Add and Remove are the entries of lists that Muster knows by their names, and Append and Delete the others.
+	Add, Remove    []kopshook.Entry
+	Append, Delete []Item
 }
 
-// Field is a field and its new value.
-type Field struct{ Path, Value string }
+// Field is a field and its new value; nil if it is removed.
+type Field struct {
+	Path  string
+	Value any
+}
 
 // The fields that a plan sets.
 const (
 	dnsType           = "spec.topology.dns.type"
 	loadBalancerType  = "spec.api.loadBalancer.type"
 	loadBalancerClass = "spec.api.loadBalancer.class"
+	accessLog         = "spec.api.loadBalancer.accessLog"
 )
 
 // Current is the cluster's spec as it is now. It has the values that the operator or a step chooses during a run.
@@ -55,13 +61,22 @@ type Current struct {
 // Of returns the edits that a whole plan makes to the cluster spec and the instance group specs.
 func Of(pl plan.Plan, now Current) (Changes, error) { return AfterRollback(pl, len(pl.Steps), now) }
 
+// OfStep returns the edits of one step of a migration or a rollback.
+func OfStep(p plan.Problem, id plan.StepID, now Current) (Changes, error) {
+	return Of(plan.Plan{Problem: p, Steps: []plan.Planned{{ID: id}}}, now)
+}
+
 // AfterRollback returns the spec edits that stand after a rollback: those of the plan's first kept steps, and the
-// reverse of the other steps' edits. No rollback removes a load balancer.
+// reverse of the other steps' edits. No rollback takes the API's only load balancer out of the spec.
 func AfterRollback(pl plan.Plan, kept int, now Current) (Changes, error) {
 	c := collector{Changes: Changes{Cluster: pl.Problem.Cluster}, problem: pl.Problem, now: now}
 	for i, s := range pl.Steps {
 		id := s.ID
-		if i >= kept && (!id.CreatesLoadBalancer() || !c.hasNewBalancer()) {
+		switch {
+		case i < kept:
+		case id.CreatesLoadBalancer() && pl.Problem.ReplacesClassic():
+			id = plan.StepRestoreClassic // which the plans of earlier releases do not name
+		case !id.CreatesLoadBalancer() || !c.hasNewBalancer():
 			id = s.Undo
 		}
 		if err := c.collectChangesOfEdit(id.SpecEdit()); err != nil {
@@ -105,6 +120,10 @@ func (c *collector) collectChangesOfEdit(edit plan.SpecEdit) error {
 		c.recordClusterSpecFieldChange(dnsType, string(cluster.DNSPrivate))
 	case plan.SpecEdit{Part: plan.SpecLoadBalancer}:
 		c.addBalancer()
+	case plan.SpecEdit{Part: plan.SpecLoadBalancer, Reverts: true}:
+		c.restoreClassic()
+	case plan.SpecEdit{Part: plan.SpecClassicAttachment, Reverts: true}:
+		c.detachClassic()
 	case plan.SpecEdit{Part: plan.SpecBoothook}:
 		for _, group := range c.problem.PreserveHosts {
 			o := c.object(group)
@@ -131,7 +150,7 @@ func (c *collector) object(group string) *Object {
 	return &c.Objects[i]
 }
 
-func (c *collector) recordClusterSpecFieldChange(path, value string) {
+func (c *collector) recordClusterSpecFieldChange(path string, value any) {
 	o := c.object("")
 	o.Set = append(o.Set, Field{path, value})
 }
@@ -149,6 +168,10 @@ func (c *collector) hasNewBalancer() bool {
 
 // addBalancer adds the API load balancer fields of the step make-balancer, which the operator sets and may vary.
 func (c *collector) addBalancer() {
+	if c.problem.ReplacesClassic() {
+		c.replaceClassic()
+		return
+	}
 	kind := c.now.Spec.NewBalancerType()
 	if lb := c.now.Spec.API.LoadBalancer; lb != nil && lb.Type != "" {
 		kind = lb.Type
@@ -160,7 +183,7 @@ func (c *collector) addBalancer() {
 	case cluster.AWS:
 		c.recordClusterSpecFieldChange(loadBalancerClass, string(cluster.LoadBalancerNetwork))
 	case cluster.OpenStack:
-		c.Pending = append(c.Pending, "spec.cloudConfig.openstack.loadbalancer, as you set it in step "+string(plan.StepMakeBalancer))
+		c.Pending = append(c.Pending, "spec.cloudConfig.openstack.loadbalancer, as you set it when you created the load balancer")
 	}
 }
 

@@ -80,8 +80,11 @@ var (
 // fromClassic is a plan with every edit of a migration to a load balancer.
 func fromClassic() plan.Plan {
 	return plan.Plan{
-		Problem: plan.Problem{Cluster: "atlas.k8s.local", PreserveHosts: []string{"control-plane", "nodes"}, Starts: []plan.Start{{State: plan.State{ClassicLBExists: true}}}},
-		Steps:   []plan.Planned{makeBalancer, preserveHosts, setNone, {ID: plan.StepUpdateWorkers}},
+		Problem: plan.Problem{
+			Cluster: "atlas.k8s.local", PreserveHosts: []string{"control-plane", "nodes"}, Starts: []plan.Start{{State: plan.State{ClassicLBExists: true}}},
+			Classic: &plan.ClassicBalancer{Name: "api-atlas", DNSName: "api-atlas.example.com"},
+		},
+		Steps: []plan.Planned{makeBalancer, preserveHosts, setNone, {ID: plan.StepUpdateWorkers}},
 	}
 }
 
@@ -108,12 +111,12 @@ func applied(t *testing.T, changes specchange.Changes, text string) string {
 }
 
 func TestTheDiffMakesTheEditsOfARunAndARollbackUndoesThem(t *testing.T) {
-	withNLB := strings.Replace(manifest, "class: Classic", "class: Network", 1)
-	migrated := strings.NewReplacer("type: Private", "type: None",
-		controlPlaneSpec, string(must(kopshook.PreserveHosts([]byte(controlPlaneSpec)))),
-		nodesSpec, string(must(kopshook.PreserveHosts([]byte(nodesSpec))))).Replace(withNLB)
+	const attachment = "  externalLoadBalancers:\n    - loadBalancerName: api-atlas\n"
+	withHooks := string(must(kopshook.PreserveHosts([]byte(controlPlaneSpec + attachment))))
+	migrated := strings.NewReplacer("class: Classic", "class: Network", "type: Private", "type: None",
+		"  cloudProvider:", "  additionalSans:\n    - api-atlas.example.com\n  cloudProvider:", controlPlaneSpec, withHooks, nodesSpec, string(must(kopshook.PreserveHosts([]byte(nodesSpec))))).Replace(manifest)
 	forward := must(specchange.Of(fromClassic(), current(classic, manifest)))
-	back := must(specchange.AfterRollback(fromClassic(), 0, current(network, withNLB)))
+	back := must(specchange.AfterRollback(fromClassic(), 0, current(network, migrated)))
 	for name, saved := range map[string]func(string) string{
 		"LF":              func(s string) string { return s },
 		"CRLF":            func(s string) string { return strings.ReplaceAll(s, "\n", "\r\n") },
@@ -127,7 +130,7 @@ func TestTheDiffMakesTheEditsOfARunAndARollbackUndoesThem(t *testing.T) {
 			}{
 				{"migration", forward, manifest, migrated},
 				{"second time", forward, migrated, migrated},
-				{"rollback", back, migrated, withNLB},
+				{"rollback", back, migrated, manifest},
 			} {
 				if diff := cmp.Diff(saved(tt.to), applied(t, tt.changes, saved(tt.from))); diff != "" {
 					t.Errorf("%s:\n%s", tt.what, diff)

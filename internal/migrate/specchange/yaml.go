@@ -7,6 +7,9 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/kopshook"
 )
 
 // YAML returns the changes as parts of manifests, with comments that say where each belongs.
@@ -65,20 +68,27 @@ func (o mergedObject) renderYAML(clusterName string) (string, error) {
 	for _, e := range o.Remove {
 		fmt.Fprintf(&b, "# Remove the entry named %s from spec.%s.\n", e.Name, e.List)
 	}
-	if len(o.Add) > 0 {
-		b.WriteString("# Append these entries; keep those that the lists already have.\n")
-	}
-	if len(o.Set)+len(o.Add) == 0 {
-		return b.String(), nil
+	for _, it := range o.Delete {
+		fmt.Fprintf(&b, "# Remove %s from spec.%s, if it is there.\n", it, it.List)
 	}
 	root := map[string]any{}
 	for _, f := range o.Set {
-		keys := strings.Split(f.Path, ".")
-		ensureNestedMap(root, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
+		if keys := strings.Split(f.Path, "."); f.Value == nil {
+			fmt.Fprintf(&b, "# Remove %s.\n", f.Path)
+		} else {
+			ensureNestedMap(root, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
+		}
 	}
-	for _, e := range o.Add {
-		list, _ := ensureNestedMap(root, "spec")[e.List].([]any)
-		ensureNestedMap(root, "spec")[e.List] = append(list, e.Fields)
+	added := slices.Concat(lists.Map(o.Add, func(e kopshook.Entry) Item { return Item{e.List, e.Fields} }), o.Append)
+	if len(added) > 0 {
+		b.WriteString("# Append these entries; keep those that the lists already have.\n")
+	}
+	for _, it := range added {
+		list, _ := ensureNestedMap(root, "spec")[it.List].([]any)
+		ensureNestedMap(root, "spec")[it.List] = append(list, it.Value)
+	}
+	if len(root) == 0 {
+		return b.String(), nil
 	}
 	encoder := yaml.NewEncoder(&b)
 	encoder.SetIndent(2)

@@ -138,6 +138,9 @@ func (c *checker) rejectionReason(r *resource, change plannedChange, action stri
 	case action == Create && !c.step.ID.CreatesLoadBalancer() && change.admits() != "":
 		return Opens, "would admit " + change.admits() + ", which is closed today"
 	}
+	if classic := c.step.Problem.Classic; classic != nil && !c.step.ID.DeletesLoadBalancer() && change.detaches(classic.Name) {
+		return LosesOldAddress, "would detach the Classic Load Balancer; add loadBalancerName: " + classic.Name + " to spec.externalLoadBalancers of its instance group"
+	}
 	before, _ := change.Change.Before["max_size"].(float64)
 	if after, ok := change.Change.After["max_size"].(float64); ok && after < before {
 		return Shrinks, fmt.Sprintf("would have its max_size lowered from %v to %v, which terminates instances without a drain", before, after)

@@ -132,6 +132,20 @@ func TestTheClassicLoadBalancerIsDeletedInItsStep(t *testing.T) {
 	}
 }
 
+func TestTheOldAddressIsKeptUntilTheClassicLoadBalancerIsDeleted(t *testing.T) {
+	d := open(t, patched(t))
+	s := stepOn(cluster.AWS, plan.StepUpdateWorkers, toNone...)
+	s.Problem.Classic = &plan.ClassicBalancer{Name: "api", DNSName: "api.elb.example.com"}
+	detachment := change(workersGroup, "update").with(attributes{"load_balancers": []any{"api"}}, attributes{"load_balancers": []any{}})
+	if got := codes(t, d, savedPlan(t, d, s, detachment), s); !slices.Equal(got, []Code{LosesOldAddress}) {
+		t.Errorf("a detachment has the problems %v", got)
+	}
+	s.Problem.Starts = []plan.Start{{State: plan.State{ClassicLBExists: true}}}
+	if err := d.Verify(s); err == nil || !strings.Contains(err.Error(), "lacks api.elb.example.com in spec.additionalSans") {
+		t.Errorf("files without the old name: %v", err)
+	}
+}
+
 func TestAllowAcceptsAChangeButNeverAnEmptyAddressList(t *testing.T) {
 	s := stepOn(cluster.AWS, plan.StepUpdateWorkers, toNone...)
 	s.Allow = []string{workersGroup, workersTemplate}

@@ -26,6 +26,8 @@ const (
 	WrongDNSMode   Code = "wrong-topology"
 	EmptyAddresses Code = "empty-addresses"
 	HashMismatch   Code = "hash-mismatch"
+	// LosesOldAddress: clients of the Classic Load Balancer would lose the API before the step drop-classic.
+	LosesOldAddress Code = "loses-old-address"
 )
 
 // What can be wrong with a saved plan.

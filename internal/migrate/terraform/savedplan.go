@@ -60,6 +60,13 @@ func (c plannedChange) admits() string {
 	return fmt.Sprintf("%s to ports %v to %v", strings.Join(sources, ", "), after["from_port"], after["to_port"])
 }
 
+// detaches reports whether the change takes a Classic Load Balancer from an Auto Scaling group.
+func (c plannedChange) detaches(name string) bool {
+	before, _ := c.Change.Before["load_balancers"].([]any)
+	after, known := c.Change.After["load_balancers"].([]any)
+	return known && slices.Contains(before, any(name)) && !slices.Contains(after, any(name))
+}
+
 // Actions of a [ResourceChange].
 const (
 	Create  = "create"

@@ -37,6 +37,11 @@ func (d *Dir) findProblems(s Step) ([]Problem, error) {
 	if spec.Name != s.Problem.Cluster {
 		return []Problem{problemf(WrongCluster, "", "%s was generated for cluster %s, not for %s", d.Path, spec.Name, s.Problem.Cluster)}, nil
 	}
+	if classic := s.Problem.Classic; classic != nil && s.Problem.ReplacesClassic() && !s.restoresPreMigrationTemplates() &&
+		!spec.HasClassicClass() && !slices.Contains(spec.API.AdditionalSANs, classic.DNSName) {
+		return []Problem{problemf(LosesOldAddress, "", "the spec in %s lacks %s in spec.additionalSans, so clients of the Classic Load Balancer would refuse "+
+			"the certificate of new control-plane nodes; add it, and generate the files again", d.Path, classic.DNSName)}, nil
+	}
 	if s.ID.CreatesLoadBalancer() {
 		return nil, nil
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
 // AddDriftOfFixes adds what an update would undo to a verdict with a blocker whose fix runs one, so that the operator sees it before
@@ -51,7 +52,8 @@ func (r *review) previewBaseline(ctx context.Context, request preview.Request) (
 		return notChecked("pass kOps " + r.seen.Version + " with --kops-before")
 	}
 	if applied := r.in.Inspection.LastUpdate.Completed; applied != nil && r.seen.Spec.UsesNoneDNS() && applied.DNSType() != cluster.DNSNone {
-		request.Edits.Set = []string{"spec.topology.dns.type=" + string(cmp.Or(applied.DNSType(), cluster.DNSPrivate))}
+		dnsType := specchange.Field{Path: "spec.topology.dns.type", Value: string(cmp.Or(applied.DNSType(), cluster.DNSPrivate))}
+		request.Edits.Objects = []specchange.Object{{Set: []specchange.Field{dnsType}}}
 	}
 	baseline, err := preview.Run(ctx, last, request)
 	if refused, isRefused := errors.AsType[*preview.RefusedError](err); isRefused {

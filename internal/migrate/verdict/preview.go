@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -17,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/shown"
+	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
 
 // Preview is what kOps's previews of a plan need.
@@ -100,6 +102,9 @@ func (r *review) run(ctx context.Context) error {
 		}
 	}
 	r.shown.Add(baseline)
+	if err := r.previewNewBalancer(ctx, request); err != nil {
+		return err
+	}
 	changes := c.Changes(baseline)
 	r.addDrift(c, changes, baseline)
 	r.addDrift(c, slices.DeleteFunc(c.Foreign(migration), func(change drift.Change) bool { return slices.ContainsFunc(changes, change.HasSameSubject) }), migration)
@@ -126,14 +131,36 @@ func (r *review) newRequest(ctx context.Context) (request preview.Request, err e
 
 // previewMigration previews the spec as the plan will leave it, and the plan's limited updates.
 func (r *review) previewMigration(ctx context.Context, request preview.Request) (preview.Result, error) {
-	edits := preview.EditsOf(r.plan, r.seen.Spec)
-	request.Edits.Set, request.Edits.PreserveHosts = edits.Set, edits.PreserveHosts
+	request.Edits.Objects = preview.EditsOf(r.plan, r.seen.Spec)
 	unlimited, err := preview.Run(ctx, r.Kops, request)
 	if err == nil && r.plan.Problem.Via == plan.Kops {
 		request.MayLackDigest = either(request.MayLackDigest, func(image string) bool { return slices.Contains(unlimited.Undigested, image) })
 		r.found.Objection, err = preview.CheckLimitedUpdates(ctx, r.Kops, request, r.plan, unlimited.Resources)
 	}
 	return unlimited, err
+}
+
+// previewNewBalancer adds the update in which the previous kOps creates an NLB beside the Classic Load Balancer to what was shown.
+func (r *review) previewNewBalancer(ctx context.Context, request preview.Request) error {
+	step, creates := lists.Find(plan.IDs(r.plan.Steps), plan.StepID.CreatesLoadBalancer)
+	if !creates || !r.plan.Problem.ReplacesClassic() {
+		return nil
+	}
+	last := r.findLastKops(ctx)
+	if last == nil { // the step asks for it
+		return nil
+	}
+	changes, err := specchange.OfStep(r.plan.Problem, step, specchange.Current{Spec: r.seen.Spec})
+	if err != nil {
+		return err
+	}
+	request.Edits.Objects = changes.Objects
+	creation, err := preview.Run(ctx, last, request)
+	if err != nil {
+		return fmt.Errorf("whether kOps %s can create the NLB: %w", last.Version, err)
+	}
+	r.shown.Add(creation)
+	return nil
 }
 
 func either(a, b func(string) bool) func(string) bool {

@@ -11,7 +11,7 @@ import (
 func TestEveryStepIsHandledOrRefusedByName(t *testing.T) {
 	refused := []plan.StepID{
 		plan.StepMakeBalancer, plan.StepHoldAddresses, plan.StepKeepDNSController, plan.StepReleaseDNSController,
-		plan.StepPreserveHosts, plan.StepUnpreserveHosts, plan.StepDropClassic,
+		plan.StepPreserveHosts, plan.StepUnpreserveHosts, plan.StepDropClassic, plan.StepRestoreClassic, plan.StepDetachBalancer,
 		plan.StepUpdateWorkersHeld, // only a plan via kOps has it
 	}
 	e := executor(t, gossiping(t))

@@ -46,6 +46,7 @@ type Booter struct {
 	refuse atomic.Pointer[func(g cloud.Group, i cloud.Instance) bool]
 	// registry is the only one that kubelets can pull from; see [Booter.RestrictPulls].
 	registry atomic.Pointer[string]
+	cutOff   atomic.Pointer[func(node string) bool]
 
 	mu           sync.Mutex // guards what follows
 	nodes        int

@@ -245,6 +245,9 @@ func (p FakeAWS) Observe(ctx context.Context) (*cloud.Observation, error) {
 		o.Groups = append(o.Groups, seen)
 	}
 	for _, b := range s.Balancers {
+		if !s.isObserved(b) {
+			continue
+		}
 		lb := cloud.LoadBalancer{ID: "arn:" + b.Name, Name: b.Name, Class: b.Class, Scheme: "public", DNSName: b.Name + ".example.net", Addresses: b.Addrs, Unmanaged: b.External}
 		for _, port := range b.Ports {
 			check := "TCP"

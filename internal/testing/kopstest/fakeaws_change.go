@@ -263,14 +263,6 @@ func (p FakeAWS) RevertTemplate(ctx context.Context, group, to string, _ time.Ti
 	})
 }
 
-// DeleteClassic implements step.Infrastructure.
-func (p FakeAWS) DeleteClassic(ctx context.Context, name string) error {
-	return p.Change(ctx, func(s *FakeState) error {
-		s.Balancers = slices.DeleteFunc(s.Balancers, func(b FakeBalancer) bool { return b.Name == name && b.Class == "classic" })
-		return nil
-	})
-}
-
 // Render implements [Site].
 func (p FakeAWS) Render(ctx context.Context, g cloud.Group, userData string) error {
 	return p.Change(ctx, func(s *FakeState) error {

@@ -17,6 +17,8 @@
 //   - With a network load balancer, 1.36 puts port 3988 on it, and the templates of
 //     workers get its addresses as APIServerIPs and servers. Where no address is
 //     known they get the name, which nothing resolves.
+//   - On a [FakeAWS], the class Network creates an NLB, and empties a Classic Load Balancer that no
+//     instance group names in spec.externalLoadBalancers.
 //   - With DNS type None the add-on dns-controller becomes an empty manifest that
 //     prunes; otherwise it is there.
 //   - The node configuration says usesNoneDNS and, before 1.37, usesLegacyGossip, and a template
@@ -200,7 +202,7 @@ func (k Kops) release() kops.Release {
 // balancer returns the network load balancer, if kops-controller is behind it.
 func (k *run) balancer() (lb cloud.LoadBalancer, uses bool) {
 	lb, uses = k.seen.APIBalancer()
-	return lb, uses && (!k.gossips() || k.release() == kops.Release136)
+	return lb, uses && !k.spec.HasClassicClass() && (!k.gossips() || k.release() == kops.Release136)
 }
 
 // mayUpdate refuses what a newer kOps has updated, and what this one does not support.
@@ -234,6 +236,9 @@ func isChosen(r cluster.Role, roles string) bool {
 
 func (k *run) update(ctx context.Context, roles string, keepRole bool) error {
 	if err := k.site.OpenPorts(ctx); err != nil {
+		return err
+	}
+	if err := k.balancers(ctx, roles); err != nil {
 		return err
 	}
 	lb, uses := k.balancer()
@@ -337,7 +342,7 @@ func (k *run) addons(ctx context.Context) error {
 	return cloudtest.PutChannel(ctx, k.Store, k.name, dnsEntry.ReplaceAll(channel.Data, []byte("${1}"+hex.EncodeToString(sum[:]))))
 }
 
-var dnsModeLines = regexp.MustCompile(`(?m)^(usesLegacyGossip|usesNoneDNS): .*\n?`)
+var renderedLines = regexp.MustCompile(`(?m)^(additionalSANs|usesLegacyGossip|usesNoneDNS): .*\n?`)
 
 // group renders one group: its node configuration, then its template.
 func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, uses bool) error {
@@ -350,7 +355,7 @@ func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, u
 	if err != nil && !errors.Is(err, store.ErrNotFound) {
 		return err
 	}
-	text := dnsModeLines.ReplaceAllString(string(old.Data), "")
+	text := renderedLines.ReplaceAllString(string(old.Data), "")
 	if g.Role == cluster.RoleControlPlane {
 		if text, err = k.controlPlane(ctx, g.Name, text); err != nil {
 			return err
@@ -361,6 +366,9 @@ func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, u
 		text += fmt.Sprintf("\nusesLegacyGossip: %v", k.gossips())
 	}
 	text += fmt.Sprintf("\nusesNoneDNS: %v\n", !k.gossips())
+	if g.Role == cluster.RoleControlPlane {
+		text += k.certificateNames()
+	}
 	if err := k.put(ctx, key, []byte(text)); err != nil {
 		return err
 	}

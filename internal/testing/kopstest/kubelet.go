@@ -44,6 +44,8 @@ func (b *Booter) kubelets(ctx context.Context, o *cloud.Observation, there map[s
 			errs = append(errs, b.remove(ctx, p))
 		case strings.HasPrefix(p.Name, "muster-prove-"):
 			errs = append(errs, b.runProbePod(ctx, o, at, p))
+		case strings.HasPrefix(p.Name, "muster-traffic-"):
+			errs = append(errs, b.runTrafficPod(ctx, there, at, p))
 		case p.Name == "muster-boot-probe":
 			errs = append(errs, b.report(ctx, p, at.startupProbes(p, booted)))
 		case p.Name == "muster-pull-probe":
@@ -127,9 +129,8 @@ func (b *Booter) pulls(p corev1.Pod) corev1.PodStatus {
 
 // runProbePod starts a pod that has readiness probes, if its image can be pulled, and runs them once.
 func (b *Booter) runProbePod(ctx context.Context, o *cloud.Observation, at place, p corev1.Pod) error {
-	if room, limited := at.node.Status.Allocatable[corev1.ResourcePods]; limited && room.IsZero() { // as in kubernetes/test-infra#31282
-		message := "Pod was rejected: Node didn't have enough resource: pods, requested: 1, used: 0, capacity: 0"
-		return b.report(ctx, p, corev1.PodStatus{Phase: corev1.PodFailed, Reason: "OutOfpods", Message: message})
+	if status := at.admit(at.runs()); status.Phase == corev1.PodFailed {
+		return b.report(ctx, p, status)
 	}
 	if registry := b.registry.Load(); registry != nil && !strings.HasPrefix(p.Spec.Containers[0].Image, *registry+"/") {
 		status := corev1.PodStatus{Phase: corev1.PodPending}

@@ -2,10 +2,14 @@ package aws
 
 import (
 	"context"
-	"fmt"
+	"slices"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // AttachTargetGroups is the part of [Operator.Expose] that is left where Terraform manages the API's load balancer: it attaches
@@ -15,23 +19,119 @@ func (o *Operator) AttachTargetGroups(ctx context.Context, balancer string) (err
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
 	defer func() { err = wrap(err, "attach the control plane to the target groups of %s", balancer) }()
-	if _, err := o.apiBalancer(ctx, balancer); err != nil {
-		return err
+	groups, err := o.targetGroupsOf(ctx, balancer, kopsController.port, ciliumEtcd.port)
+	for _, group := range groups {
+		if err := o.attachTargetGroup(ctx, group); err != nil {
+			return err
+		}
 	}
-	found, err := callUnrecorded(ctx, describeListeners, balancer, o.elbv2.DescribeListeners, &elbv2.DescribeListenersInput{LoadBalancerArn: &balancer})
+	return err
+}
+
+// AttachNewBalancer attaches the control plane to all target groups of the NLB that Terraform has just created.
+func (o *Operator) AttachNewBalancer(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	name := kops.AWSName("api", o.cluster)
+	defer func() { err = wrap(err, "attach the control plane to the target groups of %s", name) }()
+	found, err := callUnrecorded(ctx, describeLoadBalancers, name, o.elbv2.DescribeLoadBalancers, &elbv2.DescribeLoadBalancersInput{Names: []string{name}})
 	if err != nil {
 		return err
 	}
-	for _, l := range found.Listeners {
-		port := aws.ToInt32(l.Port)
-		if port != kopsController.port && port != ciliumEtcd.port {
-			continue
+	for _, lb := range found.LoadBalancers {
+		groups, err := o.targetGroupsOf(ctx, aws.ToString(lb.LoadBalancerArn))
+		if err != nil {
+			return err
 		}
-		for _, group := range listenerTargetGroups(l) {
+		for _, group := range groups {
 			if err := o.attachTargetGroup(ctx, group); err != nil {
-				return fmt.Errorf("port %d: %w", port, err)
+				return err
 			}
 		}
 	}
 	return nil
+}
+
+// targetGroupsOf returns the target groups to which the API's NLB forwards, on all ports or on some.
+func (o *Operator) targetGroupsOf(ctx context.Context, balancer string, ports ...int32) (arns []string, _ error) {
+	if _, err := o.apiBalancer(ctx, balancer); err != nil {
+		return nil, err
+	}
+	found, err := callUnrecorded(ctx, describeListeners, balancer, o.elbv2.DescribeListeners, &elbv2.DescribeListenersInput{LoadBalancerArn: &balancer})
+	if err != nil {
+		return nil, err
+	}
+	for _, l := range found.Listeners {
+		if ports == nil || slices.Contains(ports, aws.ToInt32(l.Port)) {
+			arns = append(arns, listenerTargetGroups(l)...)
+		}
+	}
+	return sortedUnique(arns), nil
+}
+
+// DetachBalancer detaches the target groups of the API's NLB from the cluster's Auto Scaling groups.
+func (o *Operator) DetachBalancer(ctx context.Context, balancer string) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	groups, err := o.targetGroupsOf(ctx, balancer)
+	if err == nil {
+		err = o.eachScalingGroup(ctx, nil, func(g asgtypes.AutoScalingGroup) error {
+			attached := slices.DeleteFunc(slices.Clone(groups), func(arn string) bool { return !slices.Contains(g.TargetGroupARNs, arn) })
+			if len(attached) == 0 {
+				return nil
+			}
+			_, err := callUnrecorded(ctx, detachTargets, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DetachLoadBalancerTargetGroups,
+				&autoscaling.DetachLoadBalancerTargetGroupsInput{AutoScalingGroupName: g.AutoScalingGroupName, TargetGroupARNs: attached})
+			return err
+		})
+	}
+	return wrap(err, "detach the target groups of %s", balancer)
+}
+
+// DetachClassic detaches a Classic Load Balancer, which need not exist any more, from the cluster's Auto Scaling groups.
+func (o *Operator) DetachClassic(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	return wrap(o.eachScalingGroup(ctx, nil, func(g asgtypes.AutoScalingGroup) error {
+		if !slices.Contains(g.LoadBalancerNames, name) {
+			return nil
+		}
+		_, err := callUnrecorded(ctx, detachClassic, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DetachLoadBalancers,
+			&autoscaling.DetachLoadBalancersInput{AutoScalingGroupName: g.AutoScalingGroupName, LoadBalancerNames: []string{name}})
+		return err
+	}), "detach Classic Load Balancer %s", name)
+}
+
+// attachTargetGroup attaches a target group to each Auto Scaling group of the control plane.
+func (o *Operator) attachTargetGroup(ctx context.Context, arn string) error {
+	return o.eachScalingGroup(ctx, []string{tagControlPlane, tagMaster}, func(g asgtypes.AutoScalingGroup) error {
+		if slices.Contains(g.TargetGroupARNs, arn) {
+			return nil
+		}
+		_, err := callUnrecorded(ctx, attachTargets, aws.ToString(g.AutoScalingGroupName), o.autoscaling.AttachLoadBalancerTargetGroups,
+			&autoscaling.AttachLoadBalancerTargetGroupsInput{AutoScalingGroupName: g.AutoScalingGroupName, TargetGroupARNs: []string{arn}})
+		return err
+	})
+}
+
+// eachScalingGroup visits the cluster's Auto Scaling groups; with tags, only those that have one of them.
+func (o *Operator) eachScalingGroup(ctx context.Context, tags []string, visit func(asgtypes.AutoScalingGroup) error) error {
+	in := &autoscaling.DescribeAutoScalingGroupsInput{Filters: []asgtypes.Filter{{Name: aws.String("tag:" + tagCluster), Values: []string{o.cluster}}}}
+	if tags != nil {
+		in.Filters = append(in.Filters, asgtypes.Filter{Name: aws.String("tag-key"), Values: tags})
+	}
+	for {
+		out, err := callUnrecorded(ctx, describeGroups, tagCluster+"="+o.cluster, o.autoscaling.DescribeAutoScalingGroups, in)
+		if err != nil {
+			return err
+		}
+		for _, g := range out.AutoScalingGroups {
+			if err := visit(g); err != nil {
+				return err
+			}
+		}
+		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
+			return nil
+		}
+	}
 }

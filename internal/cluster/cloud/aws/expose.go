@@ -8,8 +8,6 @@ import (
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
-	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
-	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
 
@@ -205,30 +203,4 @@ func (o *Operator) tagForAdoption(ctx context.Context, arn string, s service, re
 	}
 	_, err = callUnrecorded(ctx, tagBalancing, arn, o.elbv2.AddTags, &elbv2.AddTagsInput{ResourceArns: []string{arn}, Tags: missing})
 	return err
-}
-
-// attachTargetGroup attaches a target group to every Auto Scaling group of the control plane.
-func (o *Operator) attachTargetGroup(ctx context.Context, arn string) error {
-	in := &autoscaling.DescribeAutoScalingGroupsInput{Filters: []asgtypes.Filter{
-		{Name: aws.String("tag:" + tagCluster), Values: []string{o.cluster}},
-		{Name: aws.String("tag-key"), Values: []string{tagControlPlane, tagMaster}},
-	}}
-	for {
-		out, err := callUnrecorded(ctx, describeGroups, tagControlPlane, o.autoscaling.DescribeAutoScalingGroups, in)
-		if err != nil {
-			return err
-		}
-		for _, g := range out.AutoScalingGroups {
-			if slices.Contains(g.TargetGroupARNs, arn) {
-				continue
-			}
-			if _, err := callUnrecorded(ctx, attachTargets, aws.ToString(g.AutoScalingGroupName), o.autoscaling.AttachLoadBalancerTargetGroups,
-				&autoscaling.AttachLoadBalancerTargetGroupsInput{AutoScalingGroupName: g.AutoScalingGroupName, TargetGroupARNs: []string{arn}}); err != nil {
-				return err
-			}
-		}
-		if in.NextToken = out.NextToken; aws.ToString(in.NextToken) == "" {
-			return nil
-		}
-	}
 }

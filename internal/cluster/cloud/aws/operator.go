@@ -13,11 +13,13 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	"github.com/aws/aws-sdk-go-v2/service/cloudwatch"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
+	"github.com/aws/aws-sdk-go-v2/service/route53"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lists"
@@ -36,6 +38,8 @@ type Operator struct {
 	elbv2       *elbv2.Client
 	elb         *elb.Client
 	iam         *iam.Client
+	cloudwatch  *cloudwatch.Client
+	route53     *route53.Client
 }
 
 // defaultPoll is the interval at which the effect of a change is polled.
@@ -56,6 +60,8 @@ func NewOperator(ctx context.Context, c Config) (*Operator, error) {
 		elbv2:       elbv2.NewFromConfig(cfg),
 		elb:         elb.NewFromConfig(cfg),
 		iam:         iam.NewFromConfig(cfg),
+		cloudwatch:  cloudwatch.NewFromConfig(cfg),
+		route53:     route53.NewFromConfig(cfg),
 	}, nil
 }
 
@@ -76,9 +82,14 @@ const (
 	describeActivities  action = "autoscaling:DescribeScalingActivities"
 	describeMembers     action = "autoscaling:DescribeAutoScalingInstances"
 	describeTemplates   action = "ec2:DescribeLaunchTemplates"
+	detachClassic       action = "autoscaling:DetachLoadBalancers"
 	detachInstances     action = "autoscaling:DetachInstances"
+	detachTargets       action = "autoscaling:DetachLoadBalancerTargetGroups"
 	getConsole          action = "ec2:GetConsoleOutput"
+	getMetrics          action = "cloudwatch:GetMetricStatistics"
 	getRole             action = "iam:GetRole"
+	listRecords         action = "route53:ListResourceRecordSets"
+	listZones           action = "route53:ListHostedZones"
 	markInstance        action = "ec2:CreateTags"
 	modifyBalancer      action = "elasticloadbalancing:ModifyLoadBalancerAttributes"
 	modifyTargetGroup   action = "elasticloadbalancing:ModifyTargetGroupAttributes"
@@ -109,9 +120,14 @@ var changePermissions = map[action]string{
 	describeActivities:  "read why an Auto Scaling group launches no instance",
 	describeMembers:     "find the Auto Scaling group of an instance",
 	describeTemplates:   "verify that a launch template belongs to the cluster",
+	detachClassic:       "detach the Classic Load Balancer before it is deleted",
+	detachTargets:       "detach the NLB in a rollback to the Classic Load Balancer",
 	detachInstances:     "launch the new instance before the old one is drained (surge)",
 	getConsole:          "read the console output of an instance that did not join",
+	getMetrics:          "count the connections to the Classic Load Balancer before it is deleted",
 	getRole:             "verify that an IAM role belongs to the cluster",
+	listRecords:         "find the DNS records that lead to the Classic Load Balancer",
+	listZones:           "find the DNS records that lead to the Classic Load Balancer",
 	markInstance:        "tag a detached instance, so that kOps still finds it",
 	modifyBalancer:      "enable cross-zone load balancing, as kOps 1.36 does",
 	modifyTargetGroup:   "set how connections end when a target is deregistered",

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
 	"github.com/muster-dev/muster/internal/migrate/roll/handover"
 )
 
@@ -72,7 +73,7 @@ func (b Boot) create(ctx context.Context, node string, addr netip.Addr) error {
 	if err != nil {
 		return err
 	}
-	pod := newPod(bootPod, node)
+	pod := probepod.New(bootPod, node, lifetime)
 	for _, port := range []int{kubeletPort, kops.APIPort} {
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
 			Name: containerFor(port), Image: image, ImagePullPolicy: corev1.PullIfNotPresent,
@@ -93,25 +94,10 @@ func (b Boot) Stop(ctx context.Context) error { return deletePod(ctx, b.Kube, bo
 
 func containerFor(port int) string { return "port-" + strconv.Itoa(port) }
 
-// newPod returns a pod for a node that needs no pod network, and has no containers yet.
-func newPod(name, node string) *corev1.Pod {
-	return &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/managed-by": "muster"}},
-		Spec: corev1.PodSpec{
-			NodeName: node, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever, AutomountServiceAccountToken: new(false),
-			TerminationGracePeriodSeconds: new(int64(0)), ActiveDeadlineSeconds: new(int64(lifetime.Seconds())),
-			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
-		},
-	}
-}
-
 func deletePod(ctx context.Context, kube typed.Client, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	if err := kube.CoreV1().Pods(metav1.NamespaceSystem).Delete(ctx, name, *metav1.NewDeleteOptions(0)); err != nil && !apierrors.IsNotFound(err) {
-		return fmt.Errorf("delete pod %s: %w", name, err)
-	}
-	return nil
+	return probepod.Delete(ctx, kube, name)
 }
 
 // describe returns what a pod that is not running waits for.

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
 )
 
 const (
@@ -89,7 +90,7 @@ func (p Images) ensurePod(ctx context.Context, images []string) (*corev1.Pod, er
 	if pod, err := pods.Get(ctx, pullPod, metav1.GetOptions{}); err == nil {
 		return pod, nil
 	}
-	pod := newPod(pullPod, p.Node.Name)
+	pod := probepod.New(pullPod, p.Node.Name, lifetime)
 	for n, image := range images {
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
 			Name: "image-" + strconv.Itoa(n), Image: image, ImagePullPolicy: corev1.PullAlways,

@@ -170,8 +170,7 @@ func (c Checker) ProbeFromEachGroup(ctx context.Context, addrs []netip.Addr, por
 	return c.env.WriteJSON(ctx, c.recordKey(), p)
 }
 
-// fromFirstWorkerWithRoom calls probe with a group's workers until one admits the pods, and returns that one's name. The pods
-// have no priority, with which they would evict others.
+// fromFirstWorkerWithRoom calls probe with a group's workers until one admits the pods, and returns that one's name.
 func fromFirstWorkerWithRoom(g cloud.Group, nodes step.NodeIndex, probe func(*corev1.Node) error) (string, error) {
 	none := fmt.Errorf("no worker of %s is Ready and schedulable, so the probe pods cannot run there", g.Name)
 	for _, i := range g.Living() {

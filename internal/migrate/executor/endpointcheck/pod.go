@@ -11,12 +11,11 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
-	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
 )
 
 const (
@@ -24,16 +23,12 @@ const (
 	probePrefix = "muster-prove-"
 	// probeTimeout bounds the probes from one node.
 	probeTimeout = 3 * time.Minute
-	// eventBurst is how many events a kubelet reports for a pod before it drops all but one in five minutes
-	// (client-go:tools/record/events_cache.go, defaultSpamBurst).
-	eventBurst = 25
 	// notFoundEvent ends the kubelet's event for an HTTP probe that was answered with 404 (kubernetes:pkg/probe/http/http.go).
 	notFoundEvent = "HTTP probe failed with statuscode: 404"
 )
 
-// addressProbe is a pod that probes the ports of one address from a node. The kubelet runs readiness probes from the node
-// itself, against any host, so pause containers are enough: no other image has to be trusted or pulled. Each address has a pod
-// of its own, because some results are read from events, and the kubelet limits those per pod.
+// addressProbe is a pod that probes the ports of one address from a node. Each address has a pod of its own, because some
+// results are read from events, and the kubelet limits those per pod.
 type addressProbe struct {
 	addr netip.Addr
 	pod  *corev1.Pod
@@ -89,11 +84,7 @@ func (c Checker) probeFrom(ctx context.Context, node, image string, addrs []neti
 
 // pollProbe creates a probe's pod if there is none, and returns why the probe has not passed yet; empty if it has.
 func (c Checker) pollProbe(ctx context.Context, p *addressProbe) (pending string, err error) {
-	pods := c.env.Kube.CoreV1().Pods(metav1.NamespaceSystem)
-	pod, err := pods.Get(ctx, p.pod.Name, metav1.GetOptions{})
-	if apierrors.IsNotFound(err) {
-		pod, err = pods.Create(ctx, p.pod, metav1.CreateOptions{})
-	}
+	pod, err := probepod.Ensure(ctx, c.env.Kube, p.pod)
 	if err != nil {
 		return "", err
 	}
@@ -111,10 +102,8 @@ func (c Checker) pollProbe(ctx context.Context, p *addressProbe) (pending string
 		return "", err
 	}
 	p.unanswered = fmt.Sprintf("%s does not answer on port %s of %s", c.owner(), strings.Join(unanswered, " and "), p.addr)
-	if eventsDropped { // a new pod gets new events
-		if err := pods.Delete(ctx, pod.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return "", err
-		}
+	if eventsDropped {
+		return p.unanswered, probepod.Delete(ctx, c.env.Kube, pod.Name)
 	}
 	return p.unanswered, nil
 }
@@ -149,22 +138,18 @@ func (c Checker) unansweredPorts(ctx context.Context, pod *corev1.Pod) (ports []
 	if len(unready) == 0 {
 		return nil, false, nil
 	}
-	events, err := c.env.Kube.CoreV1().Events(pod.Namespace).List(ctx, metav1.ListOptions{FieldSelector: "involvedObject.uid=" + string(pod.UID)})
+	events, eventsDropped, err := probepod.Events(ctx, c.env.Kube, pod)
 	if err != nil {
-		return nil, false, fmt.Errorf("list the events of pod %s: %w", pod.Name, err)
+		return nil, false, err
 	}
 	for _, container := range unready {
-		if !slices.ContainsFunc(events.Items, func(event corev1.Event) bool {
+		if !slices.ContainsFunc(events, func(event corev1.Event) bool {
 			return event.InvolvedObject.FieldPath == "spec.containers{"+container.Name+"}" && strings.HasSuffix(event.Message, notFoundEvent)
 		}) {
 			ports = append(ports, strings.TrimPrefix(container.Name, containerPrefix))
 		}
 	}
-	var reported int32
-	for _, event := range events.Items {
-		reported += max(event.Count, 1)
-	}
-	return ports, reported >= eventBurst, nil
+	return ports, eventsDropped, nil
 }
 
 // RemoveProbes deletes all probe pods, also those of a killed process.
@@ -172,20 +157,7 @@ func (c Checker) RemoveProbes(ctx context.Context) error {
 	if c.env.Kube == nil {
 		return nil
 	}
-	pods := c.env.Kube.CoreV1().Pods(metav1.NamespaceSystem)
-	left, err := pods.List(ctx, metav1.ListOptions{LabelSelector: "app.kubernetes.io/managed-by=muster"})
-	if err != nil {
-		return fmt.Errorf("list probe pods: %w", err)
-	}
-	for _, p := range left.Items {
-		if !strings.HasPrefix(p.Name, probePrefix) {
-			continue
-		}
-		if err := pods.Delete(ctx, p.Name, metav1.DeleteOptions{}); err != nil && !apierrors.IsNotFound(err) {
-			return fmt.Errorf("delete probe pod %s: %w", p.Name, err)
-		}
-	}
-	return nil
+	return probepod.DeleteAll(ctx, c.env.Kube, probePrefix)
 }
 
 // containerPrefix and a port make the name of the container that probes the port.
@@ -193,14 +165,7 @@ const containerPrefix = "port-"
 
 // probePod returns a host-network pod for a node, in which one readiness probe per port tests that addr is reachable.
 func probePod(name, node, image string, addr netip.Addr, ports []int) *corev1.Pod {
-	pod := &corev1.Pod{
-		ObjectMeta: metav1.ObjectMeta{Name: name, Labels: map[string]string{"app.kubernetes.io/managed-by": "muster"}},
-		Spec: corev1.PodSpec{
-			NodeName: node, HostNetwork: true, RestartPolicy: corev1.RestartPolicyNever,
-			TerminationGracePeriodSeconds: new(int64(0)), ActiveDeadlineSeconds: new(int64(600)),
-			Tolerations: []corev1.Toleration{{Operator: corev1.TolerationOpExists}},
-		},
-	}
+	pod := probepod.New(name, node, 10*time.Minute)
 	for _, port := range ports {
 		probe := corev1.Probe{PeriodSeconds: 2, TimeoutSeconds: 5}
 		if port == kops.ControllerPort { // /healthz needs no authentication

@@ -9,13 +9,18 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
 
 // AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups, what
-// is known about the successors, and an address of the API that outlasts the nodes.
+// is known about the successors, and an address of the API that outlasts the nodes. Before the Classic Load Balancer is deleted it
+// reports what still uses that.
 func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []string) {
+	if s.ID.DeletesLoadBalancer() {
+		return loadbalancer.DescribeClassicClients(ctx, e.env)
+	}
 	if s.ID.Replaces() != cluster.RoleControlPlane {
 		return nil
 	}

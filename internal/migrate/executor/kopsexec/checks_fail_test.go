@@ -19,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -101,15 +100,6 @@ func observing(edit func(*cloud.Observation)) func(*kopsexec.Config) {
 	return func(c *kopsexec.Config) { c.Provider = editedProvider{c.Provider, edit} }
 }
 
-func classicSetup(t *testing.T) (*setup, kopstest.FakeAWS) {
-	s, p := fakeSetup(t, func(s *kopstest.FakeState) {
-		s.Balancers = []kopstest.FakeBalancer{{Name: "classic-lyra", Class: "classic", Ports: []int{443}}}
-		s.Groups[0].Balancers = []string{"classic-lyra"}
-	}, "    loadBalancer:\n      class: Classic\n      type: Public\n")
-	s.create = true
-	return s, p
-}
-
 // updateWorkersToNone does what a pipeline might: it applies None with kOps 1.36, with no preparation.
 func (s *setup) updateWorkersToNone() {
 	s.t.Helper()
@@ -123,9 +113,9 @@ func (s *setup) updateWorkersToNone() {
 // surveyedClusters make checks fail. Most checks fail on a sound cluster until their step has run, and need nothing here.
 var surveyedClusters = map[string]func(*testing.T, survey){
 	"a migration from a Classic Load Balancer, with the boothook": func(t *testing.T, v survey) {
-		s, p := classicSetup(t)
+		s, _ := classicSetup(t)
 		s.useDebian11()
-		v.migrate(s, s.plan(cluster.None), nil, makesBalancer(s, p))
+		v.migrate(s, s.plan(cluster.None), nil, nil)
 	},
 	"a migration to floating IPs": func(t *testing.T, v survey) {
 		s, _ := listSetup(t)

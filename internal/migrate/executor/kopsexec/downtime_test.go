@@ -21,7 +21,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/testing/kopstest"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
 
@@ -259,26 +258,4 @@ func TestDowntimeOfExternalClientsDoesNotExcuseWorkers(t *testing.T) {
 			}
 		})
 	}
-}
-
-// A process that waited would go on with a kubeconfig that names the Classic Load Balancer.
-func TestRunAsksForANewKubeconfigWhenTheClassicLoadBalancerIsReplaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		s, aws := fakeSetup(t, func(s *kopstest.FakeState) {
-			s.Balancers = []kopstest.FakeBalancer{{Name: "classic-lyra", Class: "classic", Ports: []int{443}}}
-			s.Groups[0].Balancers = []string{"classic-lyra"}
-		}, "    loadBalancer:\n      class: Classic\n      type: Public\n")
-		f := s.plan(cluster.Hybrid)
-		s.release(f)
-		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
-		defer cancel()
-		r, err := reconcile.Run(ctx, reconcile.Config{Plan: f, Store: s.store, Executor: s.executor(f, nil), Owner: "test", Wait: true})
-		if r.Ended != runstate.EndedWaiting || !strings.Contains(r.Why, "kops export kubeconfig --name lyra.k8s.local") || !makesBalancer(s, aws)(r) {
-			t.Fatalf("%+v, %v", r, err)
-		}
-		operator := fakeProber{name: probe.OperatorProbeSource, fails: func() bool { return false }}
-		if r, progress := s.runPass(f, reconcile.Config{ProbeSources: []probe.ProbeSource{operator}}, nil); r.Ended != runstate.EndedDone {
-			t.Errorf("%+v\n%s", r, progress)
-		}
-	})
 }

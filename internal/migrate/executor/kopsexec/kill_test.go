@@ -93,6 +93,10 @@ func (m killableMachines) RevertTemplate(ctx context.Context, group, to string, 
 	return m.fuse.Around(func() error { return m.cloudOperator.RevertTemplate(ctx, group, to, since) })
 }
 
+func (m killableMachines) DetachClassic(ctx context.Context, name string) error {
+	return m.fuse.Around(func() error { return m.cloudOperator.DetachClassic(ctx, name) })
+}
+
 func (m killableMachines) DeleteClassic(ctx context.Context, name string) error {
 	return m.fuse.Around(func() error { return m.cloudOperator.DeleteClassic(ctx, name) })
 }

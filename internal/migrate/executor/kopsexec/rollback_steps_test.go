@@ -143,16 +143,12 @@ var shapes = []struct {
 	to     []cluster.DNSMode
 }{
 	{name: "with a network load balancer", to: []cluster.DNSMode{cluster.Hybrid, cluster.None}},
-	{name: "with a classic load balancer", to: []cluster.DNSMode{cluster.Hybrid, cluster.None}, by: makesBalancer,
-		spec: "    loadBalancer:\n      class: Classic\n      type: Public\n",
-		change: func(s *kopstest.FakeState) {
-			s.Balancers = []kopstest.FakeBalancer{{Name: "classic-lyra", Class: "classic", Ports: []int{443}}}
-			s.Groups[0].Balancers = []string{"classic-lyra"}
-		}},
+	{name: "with a classic load balancer", to: []cluster.DNSMode{cluster.Hybrid, cluster.None}, spec: classicSpec, change: withClassic},
 	{name: "without a load balancer", to: []cluster.DNSMode{cluster.None}, by: makesBalancer, spec: "    dns: {}\n",
 		change: func(s *kopstest.FakeState) { s.Balancers, s.Groups[0].Balancers = nil, nil }},
 	{name: "hybrid already", to: []cluster.DNSMode{cluster.None}, hybrid: true},
 	{name: "with kOps 1.37", to: []cluster.DNSMode{cluster.None}, toKops: kops.Release137},
+	{name: "classic with kOps 1.37", to: []cluster.DNSMode{cluster.None}, spec: classicSpec, change: withClassic, toKops: kops.Release137},
 	{name: "hybrid with kOps 1.37", to: []cluster.DNSMode{cluster.None}, hybrid: true, toKops: kops.Release137},
 }
 
@@ -172,7 +168,7 @@ func makesBalancer(s *setup, p kopstest.FakeAWS) func(reconcile.Result) bool {
 		if err == nil {
 			err = p.Change(s.t.Context(), func(s *kopstest.FakeState) error {
 				s.Balancers = append(s.Balancers, kopstest.FakeBalancer{Name: "api-lyra", Class: "network", Ports: []int{443}, Addrs: []netip.Addr{netip.MustParseAddr(awstest.BalancerAddress)}})
-				s.Groups[0].Balancers = []string{"api-lyra"} // the classic one loses its targets
+				s.Groups[0].Balancers = []string{"api-lyra"}
 				return nil
 			})
 		}
@@ -247,7 +243,7 @@ func goesBack(t *testing.T, after int, begin func(*testing.T) (*setup, kopstest.
 		t.Errorf("%s: ended %+v\n%s", what, r, progress)
 		return
 	}
-	if f.Steps[0].ID == "make-balancer" {
+	if by != nil {
 		// A load balancer that was made stays, and the spec that asks for it.
 		delete(before.Store, store.Paths(s.name).Config())
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
+	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
@@ -28,6 +29,11 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 			return err
 		}
 		e.shown = nil
+	}
+	if s.ID.DeletesLoadBalancer() {
+		if err := loadbalancer.MoveRequests(ctx, e.env, s, logf); err != nil {
+			return err
+		}
 	}
 	switch {
 	case e.terraform != nil, s.Reverts, e.finalKops(s) == nil:

@@ -6,6 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
 	"github.com/muster-dev/muster/internal/migrate/executor/karpenterexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
+	"github.com/muster-dev/muster/internal/migrate/executor/podnetwork"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/executor/temporarypolicy"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -34,6 +35,7 @@ func (e *Executor) assembleSteps(floatingIPs floatingip.Config) step.Table {
 	if e.env.Problem.ManagesFloatingIPs() {
 		floatingip.Wrap(steps, e.env, floatingIPs, e.endpoints, e.replacer)
 	}
+	podnetwork.Extend(e.env, e.replacer)
 	e.pinEtcd(steps)
 	e.keepNodes(steps)
 	e.awaitReplacedNodes(steps)

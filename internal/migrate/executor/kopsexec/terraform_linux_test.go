@@ -89,6 +89,11 @@ func (s *terraformSetup) AttachTargetGroups(ctx context.Context, balancer string
 	return s.operator.Expose(ctx, cloud.Exposure{Balancer: balancer})
 }
 
+func (s *terraformSetup) AttachNewBalancer(context.Context) error {
+	s.attached++
+	return nil
+}
+
 func (s *terraformSetup) write(name, text string) {
 	path := filepath.Join(s.config.Dir, name)
 	if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, []byte(text), 0o700)); err != nil {

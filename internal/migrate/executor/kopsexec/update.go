@@ -73,7 +73,7 @@ func (up updater) updateWorkers(ctx context.Context, w step.Snapshot, s plan.Pla
 	if v, _ := checkWorkerTemplates(ctx, w); v == journal.Pass && up.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
 		return nil, nil
 	}
-	return []reconcile.Action{up.updateAction(s, up.workerTemplatesGate(), up.newNodesJoinGate())}, nil
+	return []reconcile.Action{up.updateAction(s, up.workerTemplatesGate(), up.env.NewNodesJoinGate())}, nil
 }
 
 func (up updater) workerTemplatesGate() reconcile.Gate {
@@ -104,14 +104,6 @@ func checkWorkerTemplates(_ context.Context, w step.Snapshot) (journal.Verdict, 
 	return journal.Pass, "new workers do not need gossip to find the API"
 }
 
-// newNodesJoinGate is the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever groups
-// an update is limited to.
-func (up updater) newNodesJoinGate() reconcile.Gate {
-	g := up.env.VerdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w step.Snapshot) (journal.Verdict, string) { return w.CheckNewNodesJoin(ctx) })
-	g.NeedsAPI = true
-	return g
-}
-
 func (up updater) updateControlPlane(ctx context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	release := up.env.Problem.Release()
 	none, name := up.rendersNone(w, s), "the control plane's launch templates are from kOps "+release.String()
@@ -128,7 +120,7 @@ func (up updater) updateControlPlane(ctx context.Context, w step.Snapshot, s pla
 	if up.env.UpdatesWorkers(s) {
 		gates = append(gates, up.workerTemplatesGate())
 	}
-	return []reconcile.Action{up.updateAction(s, append(gates, up.newNodesJoinGate())...)}, nil
+	return []reconcile.Action{up.updateAction(s, append(gates, up.env.NewNodesJoinGate())...)}, nil
 }
 
 // checkControlPlaneTemplates checks that a release has rendered the control plane's launch templates and, if none is
@@ -162,7 +154,7 @@ func (up updater) narrowWorkersRole(ctx context.Context, w step.Snapshot, s plan
 	if v, _ := permissionsRemoved(ctx, w); v == journal.Pass && !w.IncludeDone {
 		return nil, nil
 	}
-	a := up.updateAction(s, up.env.VerdictGate("the workers' IAM role does not allow a gossip worker to boot", time.Minute, permissionsRemoved), up.newNodesJoinGate())
+	a := up.updateAction(s, up.env.VerdictGate("the workers' IAM role does not allow a gossip worker to boot", time.Minute, permissionsRemoved), up.env.NewNodesJoinGate())
 	runKops := a.Do
 	a.Do = func(ctx context.Context, logf func(string)) error {
 		if err := up.env.RequireReplaced(ctx, logf, cluster.RoleNode); err != nil {

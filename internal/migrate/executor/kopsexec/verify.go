@@ -50,7 +50,7 @@ func (e *Executor) rebuildAction(ctx context.Context, w step.Snapshot, s plan.Pl
 		return a, nil
 	}
 	if name, ok := strings.CutPrefix(b.ID, "classic/"); ok {
-		return loadbalancer.DeleteClassicAction(e.env, name), nil
+		return loadbalancer.DeleteClassicAction(e.env, s, name), nil
 	}
 	actions, err := e.stepOf(s).ListActions(ctx, w, s)
 	if err != nil {

@@ -53,7 +53,13 @@ func (u Update) Run(ctx context.Context, logf func(string)) error {
 		return step.ErrNoOldKops
 	case u.Kops == nil:
 		return u.Env.NoKopsError()
+	case u.LeavesOutWorkers():
+		return u.keepingAutoscaler(ctx, logf, func() error { return u.previewAndApply(ctx, logf) })
 	}
+	return u.previewAndApply(ctx, logf)
+}
+
+func (u Update) previewAndApply(ctx context.Context, logf func(string)) error {
 	p, err := u.Preview(ctx, preview.Edits{}, logf)
 	switch {
 	case err == nil:

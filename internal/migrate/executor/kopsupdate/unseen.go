@@ -81,11 +81,12 @@ func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []
 func (u Update) precision(record *shown.Record) shown.Precision {
 	steps, updates := u.Env.Steps, func(id plan.StepID) bool { return id.Updates() != "" }
 	afterFirstUpdate := steps[slices.IndexFunc(steps, updates)+1:]
+	changesBoot := func(id plan.StepID) bool { return id.EditsSpec() && !id.DeletesForGood() }
 	switch {
 	case !u.Env.OnAWS(), // where kOps creates the machines itself, and lists those that are outdated
 		slices.ContainsFunc(steps, plan.StepID.CreatesLoadBalancer), u.Env.Problem.ManagesFloatingIPs(), // whose addresses did not exist
-		slices.ContainsFunc(afterFirstUpdate, plan.StepID.EditsSpec), // by way of hybrid
-		!slices.Contains(record.Kops, u.Kops.Version):                // the operator has chosen another patch
+		slices.ContainsFunc(afterFirstUpdate, changesBoot), // by way of hybrid
+		!slices.Contains(record.Kops, u.Kops.Version):      // the operator has chosen another patch
 		return shown.AnyBootContents
 	}
 	return shown.Exact

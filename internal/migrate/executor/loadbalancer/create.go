@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -14,24 +16,31 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// createOnAWS returns a manual action: a load balancer costs money and changes the network, so the operator creates it
-// with kOps.
+// createOnAWS returns a manual action: the API's first load balancer costs money and changes the network, so the operator
+// creates it with kOps.
 func (b balancer) createOnAWS(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	made := func(w step.Snapshot) (bool, string) {
 		lb, ok := w.Balancer()
 		if !ok {
 			return false, noBalancer + "; " + b.creationInstructions(w.Spec)
 		}
-		l, _ := lb.Listener(443)
-		want := w.ControlPlaneSize()
-		return l.Healthy() >= want, fmt.Sprintf("%d of %d control-plane nodes are healthy on port 443 of %s", l.Healthy(), want, lb.Name)
+		return servesAPI(w, lb)
 	}
 	if ok, _ := made(w); ok && !w.IncludeDone {
 		return nil, nil
 	}
-	a := b.env.ManualAction("balancer", s.Title, "every control-plane node is a healthy target of the NLB on port 443", made)
+	a := b.env.ManualAction("balancer", s.Title, nlbServes, made)
 	a.Do = func(ctx context.Context, logf func(string)) error { return b.awaitHealthy(ctx, made, logf) }
 	return []reconcile.Action{a}, nil
+}
+
+const nlbServes = "every control-plane node is a healthy target of the NLB on port 443"
+
+// servesAPI reports whether a load balancer sends to every control-plane node.
+func servesAPI(w step.Snapshot, lb cloud.LoadBalancer) (ok bool, why string) {
+	l, _ := lb.Listener(kops.APIPort)
+	want := w.ControlPlaneSize()
+	return l.Healthy() >= want, fmt.Sprintf("%d of %d control-plane nodes are healthy on port 443 of %s", l.Healthy(), want, lb.Name)
 }
 
 func (b balancer) creationInstructions(c *cluster.Cluster) string {
@@ -44,8 +53,8 @@ func (b balancer) creationInstructions(c *cluster.Cluster) string {
 	return strings.Join(append(c.BalancerCaveats(b.env.Problem.From, true), run), "; ")
 }
 
-// balancerTimeout is how long a new load balancer may take until every target is
-// healthy: two minutes to be provisioned, then health checks.
+// balancerTimeout is how long a new load balancer may take until every target is healthy: two minutes to be provisioned, then health
+// checks.
 const balancerTimeout = 10 * time.Minute
 
 // awaitHealthy waits until an existing load balancer has healthy targets. A missing load balancer and a timeout

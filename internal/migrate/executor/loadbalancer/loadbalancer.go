@@ -1,4 +1,4 @@
-// Package loadbalancer has the steps that prepare the API's load balancer for workers, and that delete a Classic Load Balancer.
+// Package loadbalancer has the steps that prepare the API's load balancer for workers, and that replace a Classic Load Balancer.
 package loadbalancer
 
 import (
@@ -8,17 +8,26 @@ import (
 
 type balancer struct{ env *step.Env }
 
-// Steps returns the steps make-balancer, expose and drop-classic.
+// Steps returns the steps make-balancer, expose and drop-classic, and for a rollback restore-classic and detach-balancer.
 func Steps(env *step.Env) step.Table {
 	b := balancer{env}
-	create := b.createOnAWS
-	if !env.OnAWS() {
-		create = b.createOnOtherClouds
+	create := step.Step{Actions: b.createOnAWS, Changes: b.creationChanges}
+	switch {
+	case !env.OnAWS():
+		create.Actions = b.createOnOtherClouds
+	case env.Problem.ReplacesClassic():
+		create = step.Step{Actions: b.createBesideClassic, Changes: b.besideClassicChanges}
+	}
+	restore := step.Step{Actions: b.restoreClassic}
+	if !env.ViaTerraform() {
+		restore.Needs = env.NeedOldKops() // for the update that ends the rollback
 	}
 	return step.Table{
-		plan.StepMakeBalancer: {Actions: create, Changes: b.creationChanges},
-		plan.StepExpose:       {Actions: b.exposePorts, Changes: b.exposeChanges},
-		plan.StepDropClassic:  {Actions: b.deleteClassic, Changes: classicDeletions},
+		plan.StepMakeBalancer:   create,
+		plan.StepExpose:         {Actions: b.exposePorts, Changes: b.exposeChanges},
+		plan.StepDropClassic:    {Actions: b.deleteClassic, Changes: classicDeletions},
+		plan.StepRestoreClassic: restore,
+		plan.StepDetachBalancer: {Actions: b.detach, Changes: b.detachChanges},
 	}
 }
 

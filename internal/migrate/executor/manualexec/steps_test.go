@@ -12,7 +12,9 @@ func TestEveryStepIsHandledOrRefusedByName(t *testing.T) {
 	refused := []plan.StepID{
 		plan.StepKeepDNSController, plan.StepReleaseDNSController, plan.StepUpdateWorkersHeld, plan.StepPreserveHosts, plan.StepUnpreserveHosts,
 	}
-	e := New(Config{Problem: found(t).Problem, Observe: (&fakeCluster{}).observe})
+	p := found(t).Problem
+	p.Starts[0].State.ClassicLBExists, p.Starts[0].State.SpecHasClassic = true, true
+	e := New(Config{Problem: p, Observe: (&fakeCluster{}).observe})
 	for _, id := range plan.StepIDs() {
 		_, err := e.Actions(t.Context(), plan.Planned{ID: id})
 		if want := slices.Contains(refused, id); (err != nil) != want {

@@ -14,6 +14,8 @@ type Extension struct {
 	Prepare func(context.Context, Run) error
 	// Amend completes the snapshot from which the roll decides. The step is zero outside any step.
 	Amend func(context.Context, step.Snapshot, plan.Planned, *roll.Snapshot) error
+	// Finish runs after a roll, also one that has failed or was interrupted.
+	Finish func(context.Context)
 	// WrapCloud returns what the roll launches and terminates instances with.
 	WrapCloud func(roll.Cloud, Run) roll.Cloud
 }

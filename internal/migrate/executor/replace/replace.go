@@ -44,6 +44,14 @@ func CheckPodPattern(pattern string) error {
 	return nil
 }
 
+// IgnoresPod reports whether a pod matches one of [Options.IgnorePods].
+func (o Options) IgnoresPod(namespace, name string) bool {
+	return slices.ContainsFunc(o.IgnorePods, func(pattern string) bool {
+		matches, _ := path.Match(pattern, namespace+"/"+name) // see CheckPodPattern
+		return matches
+	})
+}
+
 // Replacer replaces the nodes of one cluster.
 type Replacer struct {
 	Options

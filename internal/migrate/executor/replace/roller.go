@@ -61,6 +61,9 @@ func (r *roller) Run(ctx context.Context) error {
 		return err
 	}
 	for _, x := range r.replacer.extensions {
+		if x.Finish != nil {
+			defer x.Finish(ctx)
+		}
 		if x.Prepare == nil {
 			continue
 		}

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"path"
-	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
@@ -147,10 +145,7 @@ func (c *rollCluster) isIgnoredPod(p *corev1.Pod) bool {
 	if p.Namespace == metav1.NamespaceSystem && p.Labels["k8s-app"] == "dns-controller" {
 		return true
 	}
-	return slices.ContainsFunc(c.IgnorePods, func(pattern string) bool {
-		matches, _ := path.Match(pattern, p.Namespace+"/"+p.Name) // see CheckPodPattern
-		return matches
-	})
+	return c.IgnoresPod(p.Namespace, p.Name)
 }
 
 // addGroups adds the control-plane groups, and the worker groups that the operator does not replace manually.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -47,7 +48,15 @@ type Infrastructure interface {
 	DropVersions(ctx context.Context, template, keep string) (dropped int, err error)
 	// RevertTemplate deletes the later versions of a group's launch template, if the latest equals to and all were created since a time.
 	RevertTemplate(ctx context.Context, group, to string, since time.Time) error
+	// DetachBalancer detaches the target groups of the API's NLB from the cluster's Auto Scaling groups, and DetachClassic a Classic
+	// Load Balancer.
+	DetachBalancer(ctx context.Context, id string) error
+	DetachClassic(ctx context.Context, name string) error
 	DeleteClassic(ctx context.Context, name string) error
+	// ClassicConnections counts the connections that a Classic Load Balancer has forwarded in the last period.
+	ClassicConnections(ctx context.Context, name string, period time.Duration) (int, error)
+	// RecordsTo returns the names of the account's DNS records that lead to a DNS name.
+	RecordsTo(ctx context.Context, dnsName string) ([]string, error)
 }
 
 // Config is the plan, the cluster and the tools that steps work with.
@@ -64,6 +73,8 @@ type Config struct {
 	Provider cloud.Provider
 	// Kube is the cluster's API. Required for every step that touches nodes.
 	Kube typed.Client
+	// Route is that of Kube and of all other requests to the API. If it is nil, requests keep their address when a load balancer goes.
+	Route *kube.Route
 	// Kops runs the operator's kOps binary. If nil, a pass that needs it does not start, and NoKops gives the reason.
 	Kops   *kopsbin.Kops
 	NoKops error

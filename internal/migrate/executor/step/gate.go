@@ -31,6 +31,14 @@ func (e *Env) VerdictGate(name string, within time.Duration, check func(context.
 	}}
 }
 
+// NewNodesJoinGate returns the check after each update. It covers every instance group, because kOps rewrites all IAM roles whichever
+// groups an update is limited to.
+func (e *Env) NewNodesJoinGate() reconcile.Gate {
+	g := e.VerdictGate("a new node would join", 5*time.Minute, func(ctx context.Context, w Snapshot) (journal.Verdict, string) { return w.CheckNewNodesJoin(ctx) })
+	g.NeedsAPI = true
+	return g
+}
+
 // ManualAction returns an action for the operator, with a gate that passes once it is done.
 func (e *Env) ManualAction(id, what, checkName string, check func(Snapshot) (bool, string)) reconcile.Action {
 	return reconcile.Action{ID: id, What: what, Manual: true, Gates: []reconcile.Gate{e.BoolGate(checkName, 0, check)}}

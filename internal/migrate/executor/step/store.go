@@ -69,6 +69,17 @@ func (e *Env) PendingEdits(ctx context.Context, w Snapshot, edit ManifestEdit) (
 	return left, nil
 }
 
+// PutEdits writes edited objects in order, each only if it still has the version that was read.
+func (e *Env) PutEdits(ctx context.Context, edited []store.Object, logf func(string)) error {
+	for _, o := range edited {
+		if _, err := e.Store.Put(ctx, o.Key, o.Data, o.Version); err != nil {
+			return fmt.Errorf("change %s: %w", store.Where(e.Store, o.Key), err)
+		}
+		logf("changed " + store.Where(e.Store, o.Key))
+	}
+	return nil
+}
+
 // EditManifests returns the action that applies edit to each instance group in the state store, with compare-and-swap.
 func (e *Env) EditManifests(ctx context.Context, w Snapshot, s plan.Planned, checkName string, edit ManifestEdit) ([]reconcile.Action, error) {
 	left, err := e.PendingEdits(ctx, w, edit)
@@ -77,15 +88,7 @@ func (e *Env) EditManifests(ctx context.Context, w Snapshot, s plan.Planned, che
 	}
 	return []reconcile.Action{{
 		ID: "groups", What: s.Title,
-		Do: func(ctx context.Context, logf func(string)) error {
-			for _, o := range left {
-				if _, err := e.Store.Put(ctx, o.Key, o.Data, o.Version); err != nil {
-					return fmt.Errorf("change %s: %w", store.Where(e.Store, o.Key), err)
-				}
-				logf("changed " + store.Where(e.Store, o.Key))
-			}
-			return nil
-		},
+		Do: func(ctx context.Context, logf func(string)) error { return e.PutEdits(ctx, left, logf) },
 		Gates: []reconcile.Gate{e.VerdictGate(checkName, time.Minute, func(ctx context.Context, w Snapshot) (journal.Verdict, string) {
 			switch left, err := e.PendingEdits(ctx, w, edit); {
 			case err != nil:

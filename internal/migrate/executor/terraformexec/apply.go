@@ -57,8 +57,11 @@ func (a *Applier) apply(ctx context.Context, s plan.Planned, log func(string)) e
 func (a *Applier) generator(s plan.Planned) (k *kopsbin.Kops, args []string, missing error) {
 	args = kops.UpdateClusterArgs(a.env.Problem.Cluster, "--target=terraform", "--out="+a.config.Dir)
 	args = append(args, plan.Update{Overrides: a.env.Shell.LifecycleOverrides}.Flags()...)
-	if s.ID.Restores() != "" {
+	switch {
+	case s.ID.Restores() != "":
 		return a.env.OldKops, append(args, "--allow-kops-downgrade"), step.ErrNoOldKops
+	case s.ID.CreatesLoadBalancer():
+		return a.env.OldKops, args, step.ErrNoOldKops
 	}
 	return a.env.Kops, args, a.env.NoKopsError()
 }
@@ -72,7 +75,7 @@ func (a *Applier) Generate(ctx context.Context, s plan.Planned, log func(string)
 	if err := (kopsupdate.Update{Env: a.env, Kops: k, Rollback: s.Reverts}).Generate(ctx, args, withoutApplyHint(log)); err != nil {
 		return nil, err
 	}
-	if release, _ := kops.ParseRelease(k.Version); release.Has(kops.Hybrid) {
+	if release, _ := kops.ParseRelease(k.Version); release.Has(kops.Hybrid) && !s.ID.CreatesLoadBalancer() {
 		if err := a.patch(ctx, log); err != nil {
 			return nil, fmt.Errorf("write the load balancer's addresses to %s: %w; do not apply these files", a.config.Dir, err)
 		}

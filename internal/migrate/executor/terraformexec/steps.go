@@ -29,6 +29,8 @@ func (a *Applier) Wrap(steps step.Table) {
 		switch {
 		case !id.Applies():
 			continue
+		case id.CreatesLoadBalancer() && a.env.Problem.ReplacesClassic() && a.env.OldKops != nil:
+			s.Actions = a.applyInstead(s)
 		case id.CreatesLoadBalancer(): // which the operator does
 			s = s.Amend(a.addCommands, nil)
 		case id.Restores() != "":
@@ -75,16 +77,32 @@ func (a *Applier) applyInstead(viaKops step.Step) step.ActionsFunc {
 
 // Apply applies a step, with what has to precede or follow that.
 func (a *Applier) Apply(ctx context.Context, s plan.Planned, log func(string)) error {
-	if terraform.CutsOffOldWorkers(s.ID) {
-		if err := a.env.RequireReplaced(ctx, log, cluster.RoleNode); err != nil {
-			return err
-		}
-	}
-	if err := a.apply(ctx, s, log); err != nil || !terraform.NeedsAttachment(s.ID) {
+	if err := a.prepare(ctx, s, log); err != nil {
 		return err
 	}
-	log("attaching the control plane's Auto Scaling groups to the target groups that workers use")
-	return a.attachTargetGroups(ctx)
+	switch err := a.apply(ctx, s, log); {
+	case err != nil:
+		return err
+	case s.ID.CreatesLoadBalancer():
+		log("attaching the control plane's Auto Scaling groups to the NLB")
+		return a.config.TargetGroups.AttachNewBalancer(ctx)
+	case terraform.NeedsAttachment(s.ID):
+		log("attaching the control plane's Auto Scaling groups to the target groups that workers use")
+		return a.attachTargetGroups(ctx)
+	}
+	return nil
+}
+
+func (a *Applier) prepare(ctx context.Context, s plan.Planned, log func(string)) error {
+	switch classic := a.env.Problem.Classic; {
+	case s.ID.CreatesLoadBalancer():
+		return loadbalancer.EditSpec(ctx, a.env, s.ID, log)
+	case s.ID == plan.StepDropClassic && classic != nil:
+		return loadbalancer.RetireClassic(ctx, a.env, s, classic.Name, log)
+	case terraform.CutsOffOldWorkers(s.ID):
+		return a.env.RequireReplaced(ctx, log, cluster.RoleNode)
+	}
+	return nil
 }
 
 // Commands returns what a step runs, for a dry run.

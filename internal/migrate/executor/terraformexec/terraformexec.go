@@ -35,6 +35,8 @@ type TargetGroups interface {
 	// AttachTargetGroups attaches the existing target groups for the workers' ports. It is idempotent, and creates
 	// nothing.
 	AttachTargetGroups(ctx context.Context, balancer string) error
+	// AttachNewBalancer attaches all target groups of the API's NLB, which no observation has until then. It is idempotent.
+	AttachNewBalancer(ctx context.Context) error
 }
 
 // stepOf returns a migration step with the settings by which its Terraform plan is targeted and checked.

@@ -14,6 +14,7 @@ import (
 
 // observeBalancers records which load balancers exist, and which ports answer through the one that nodes use.
 func (w *observer) observeBalancers(c *cluster.Cluster) {
+	w.state.SpecHasClassic, w.p.Classic = c.HasClassicClass() && w.p.Via != plan.Lab, ClassicOf(c, w.o)
 	for _, lb := range w.o.LoadBalancers {
 		if lb.Unmanaged || w.o.IsForExternalClients(lb) {
 			continue
@@ -46,6 +47,19 @@ func (w *observer) observeBalancers(c *cluster.Cluster) {
 				branch{"there is a load balancer that workers can use", func(s *plan.State) { s.NLBExists, s.NLBServesAPI = true, true }})
 		}
 	}
+}
+
+// ClassicOf returns the API's Classic Load Balancer; of several, one with targets. It is nil if there is none.
+func ClassicOf(c *cluster.Cluster, o *cloud.Observation) (found *plan.ClassicBalancer) {
+	for _, lb := range o.ClassicBalancers() {
+		if found == nil || !hasNoTargets(lb) {
+			found = &plan.ClassicBalancer{Name: lb.Name, DNSName: lb.DNSName, InSANs: slices.Contains(c.API.AdditionalSANs, lb.DNSName)}
+		}
+	}
+	if found != nil && c.HasClassicClass() {
+		found.AccessLog = c.API.LoadBalancer.AccessLog
+	}
+	return found
 }
 
 // hasNoTargets reports whether a load balancer was seen to have no targets at all, not

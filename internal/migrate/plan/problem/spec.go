@@ -25,6 +25,7 @@ func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan
 		CreateBalancer: a.CreateBalancer || c.API.LoadBalancer != nil || kops.On(c.Cloud).AlwaysLoadBalancer,
 		OwnRoles:       c.WorkersUseOwnProfiles(),
 		APIServers:     len(c.GroupsOf(cluster.RoleAPIServer)) > 0,
+		Networking:     c.Networking, InternalBalancer: c.API.LoadBalancer != nil && c.API.LoadBalancer.Type == cluster.LoadBalancerInternal,
 	}}
 	p.PreviousKops = r.String()
 	p.ClientsUseNodes = c.Cloud == cluster.OpenStack && !c.GetsBalancer()
@@ -54,7 +55,7 @@ func FromSpec(c *cluster.Cluster, r kops.Release, a plan.Options) plan.Problem {
 	s := plan.State{
 		SpecDNSNone:             c.UsesNoneDNS(),
 		NLBExists:               lb != nil && (c.Cloud != cluster.AWS || lb.Class == cluster.LoadBalancerNetwork) || lb == nil && c.UsesNoneDNS() && c.AddressesForWorkers(),
-		ClassicLBExists:         lb != nil && c.Cloud == cluster.AWS && lb.Class != cluster.LoadBalancerNetwork,
+		ClassicLBExists:         c.HasClassicClass(),
 		WorkersCanListInstances: p.From == cluster.Gossip, DNSControllerDeployed: !c.UsesNoneDNS(), ControlPlaneTemplateNoGossip: c.UsesNoneDNS(), GossipPortsOpen: !c.UsesNoneDNS(),
 	}
 	s.NLBServesAPI, s.NLBServesKopsController = s.NLBExists, s.NLBExists && p.From != cluster.Gossip

@@ -1,0 +1,40 @@
+package aws_test
+
+import (
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/aws/smithy-go/encoding/cbor"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/testing/awstest"
+)
+
+// The emulator does not speak CloudWatch's protocol, Smithy RPC v2 CBOR. The answer is as in the API Reference, "GetMetricStatistics".
+func TestConnectionsToAClassicLoadBalancerAreSummed(t *testing.T) {
+	cloudWatch := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		request, err := io.ReadAll(r.Body)
+		for _, want := range []string{"AWS/ELB", "RequestCount", "LoadBalancerName", "api-lyra", "Sum"} {
+			if err != nil || !strings.Contains(string(request), want) {
+				t.Errorf("the request lacks %s: %q, %v", want, request, err)
+			}
+		}
+		w.Header().Set("Smithy-Protocol", "rpc-v2-cbor")
+		_, _ = w.Write(cbor.Encode(cbor.Map{"Datapoints": cbor.List{cbor.Map{"Sum": cbor.Float64(7)}, cbor.Map{"Sum": cbor.Float64(5)}}}))
+	}))
+	defer cloudWatch.Close()
+	for name, value := range awstest.Variables(cloudWatch.URL, t.TempDir()) {
+		t.Setenv(name, value)
+	}
+	o, err := aws.NewOperator(t.Context(), aws.Config{Cluster: "lyra.k8s.local"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n, err := o.ClassicConnections(t.Context(), "api-lyra", time.Hour); err != nil || n != 12 {
+		t.Errorf("%d connections, %v; want 12", n, err)
+	}
+}
