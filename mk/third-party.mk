@@ -74,7 +74,7 @@ bin/e2e/containerd-%/containerd: test/cluster/containerd-%/go.mod
 bin/e2e/coredns: test/cluster/coredns/go.mod test/cluster/coredns/main.go
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ .
 
-bin/e2e/cloud-controller-manager: test/cluster/cloud-controller/go.mod
+bin/e2e/cloud-controller-manager-%: test/cluster/cloud-controller-%/go.mod
 	cd $(<D) && $(KOPSBUILD) -o $(CURDIR)/$@ tool
 
 # Cilium's programs, the scripts of its image, and the sources that its agent compiles on each node. kOps passes the operator a flag that it
@@ -109,7 +109,8 @@ E2E ?= $(if $(FULL),.,^default-3$$)
 # selected returns those scenarios that E2E selects whose lines in the table match grep's arguments.
 selected = $(shell grep '^[[:space:]]{"' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
 E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
-  bin/e2e/containerd-2.2/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager \
+  bin/e2e/containerd-2.2/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager-1.34 \
+  $(if $(call selected,-w aged),bin/e2e/cloud-controller-manager-1.36) \
   $(if $(call selected,-vw light),bin/e2e/_cilium/bpf bin/e2e/_clang) $(if $(call selected,Terraform),opentofu $(CLIENTS)) \
   $(if $(call selected,-E '"migrate-|1\.37'),bin/kops-1.37) \
   $(if $(call selected,-F 1.37),bin/e2e/kops-1.37/nodeup.xz bin/e2e/etcd-v3.6.16 bin/e2e/containerd-2.3/containerd)

@@ -24,13 +24,7 @@ var change = regexp.MustCompile(`(?m)^  \S.*`)
 func (s *setup) belongsToKops() {
 	s.Helper()
 	s.do(0, "audit", "cluster", "--ready-for", "1.37")
-	update := s.kops("update", "cluster")
-	if more := change.FindAllString(standingDifference.ReplaceAllString(update, ""), -1); more != nil {
-		s.Errorf("kops update cluster wants to change %q:\n%s", more, update)
-	}
-	if out := s.kops("rolling-update", "cluster", "--cloudonly"); !strings.Contains(out, "No rolling-update required") {
-		s.Errorf("kops rolling-update cluster finds something to do:\n%s", out)
-	}
+	s.wantNothingToDo(s.kops)
 	s.stopNodes()
 	s.kops("delete", "cluster", "--interval=1s", "--wait=2m", "--yes")
 	if left, err := elbv2.NewFromConfig(s.awsConfig()).DescribeTargetGroups(s.Context(), nil); err != nil || len(left.TargetGroups) > 0 {
@@ -38,5 +32,17 @@ func (s *setup) belongsToKops() {
 	}
 	if left, err := s.store.List(s.Context(), s.name); err != nil || len(left) > 0 {
 		s.Errorf("the state store still holds %v, %v", left, err)
+	}
+}
+
+// wantNothingToDo checks that a kOps has nothing to update or to replace.
+func (s *setup) wantNothingToDo(kops func(...string) string) {
+	s.Helper()
+	update := kops("update", "cluster")
+	if more := change.FindAllString(standingDifference.ReplaceAllString(update, ""), -1); more != nil {
+		s.Errorf("kops update cluster wants to change %q:\n%s", more, update)
+	}
+	if out := kops("rolling-update", "cluster", "--cloudonly"); !strings.Contains(out, "No rolling-update required") {
+		s.Errorf("kops rolling-update cluster finds something to do:\n%s", out)
 	}
 }

@@ -96,26 +96,3 @@ func (s *setup) spotEnds(group string) {
 		s.Fatalf("muster exits %d; want 0, or 3 at a hold", code)
 	}
 }
-
-func TestMigrationWithAClassicLoadBalancer(t *testing.T) {
-	fixture.UseRealKops(t)
-	eachWay(t, func(t *testing.T) (*setup, func()) {
-		s := newMigration(t, "gossip-1.35-classic-lb")
-		return s, s.replaceClassic
-	})
-}
-
-// replaceClassic: the operator has the previous kOps put a network load balancer in the place of the classic one, when the
-// run asks for it.
-func (s *setup) replaceClassic() {
-	run := func() *command { return s.reconcile(nil) }
-	s.wantExit(3, run, "muster: step 1 waits for approval")
-	s.do(0, "reconcile", "release")
-	s.wantExit(3, run, "with the kOps version that last updated the cluster", "--set=spec.api.loadBalancer.class=Network")
-	s.do(0, "edit", "cluster", "--set", "spec.api.loadBalancer.class=Network", "--yes")
-	s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
-	s.runPlan("plan.yaml")
-	if all := s.observe().Cloud.LoadBalancers; len(all) != 1 || all[0].Class != "network" {
-		s.Errorf("load balancers: %+v; want the network one alone", all)
-	}
-}

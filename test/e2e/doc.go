@@ -7,7 +7,8 @@
 //
 // Real: Debian 12 with systemd and cloud-init, nodeup, protokube, channels, containerd 2, runc, the kubelet, the control plane's
 // static pods, kops-controller, dns-controller, CoreDNS, AWS's cloud controller manager, Cilium, and etcd. etcd and containerd have
-// the version that each kOps asks for. Cilium, CoreDNS and the cloud controller manager have one version, whatever their images' tags.
+// the version that each kOps asks for. Cilium and CoreDNS have one version, whatever their images' tags. So has the cloud controller manager,
+// except with kubenet, whose routes it writes.
 //
 // Every add-on is applied from kOps's own manifest. The processes of these only answer their probes (command fake): the node termination
 // handler, the EBS CSI driver, Cluster Autoscaler, CoreDNS's autoscaler, and in a light cluster Cilium. A light cluster has the real
@@ -64,6 +65,10 @@
 //   - drifted: the cluster has security groups of its own, an AMI from SSM, image digests, and by hand a policy attached and a group
 //     enlarged. muster migrate refuses, and its fixes are pasted. It then finishes, although an AMI is published and the look-up of a
 //     digest fails. What was done by hand stays, and no port is opened to an address range.
+//   - classic-3: the API has a Classic Load Balancer, and muster migrate on a terminal replaces it. Clients of the old address are held
+//     to the same limits as nodes until the last approval.
+//   - classic-1: a cluster of kOps 1.36 with a Classic Load Balancer, kubenet, and the names and leftovers of kOps 1.25 rolls back from the
+//     last step that allows it. In classic-no-route its spec names a cloud controller manager that gives the canary no route.
 //   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.
 //   - sweep: after a step, workers reboot, one is added, and a control-plane instance is terminated. E2E_SWEEP selects the steps: all,
 //     a list of IDs, or a seed for two (default: random). guide-faults has the same faults during kOps's own procedure.

@@ -203,8 +203,8 @@ func (c *cluster) sizesOf(group string) sizes {
 }
 
 // runMigrate runs muster migrate --yes until it exits.
-func (c *cluster) runMigrate() (code int, output string) {
-	args := append([]string{"migrate", "--yes", "--kops", c.newKops(), "--kops-before", c.oldKops()}, checkFlags()...)
+func (c *cluster) runMigrate(flags ...string) (code int, output string) {
+	args := slices.Concat([]string{"migrate", "--yes", "--kops", c.newKops(), "--kops-before", c.oldKops()}, checkFlags(), flags)
 	code = c.exitCode(c.command(muster, args...), func(line string) { output += line + "\n" })
 	return code, output
 }

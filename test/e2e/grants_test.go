@@ -27,6 +27,9 @@ func (c *cluster) wantNoExtraGrants(kops string) {
 	if kops == kops135 {
 		rules = c.generatedRules(kops136)
 	}
+	if strings.Contains(c.stored("config"), "class: Classic") { // which shares its security group with the NLB
+		rules[describeRule("api-elb."+clusterName, "-1", "", "", "nodes."+clusterName)] = true
+	}
 	maps.Copy(rules, c.generatedRules(kops))
 	for _, rule := range c.ingressRules() {
 		if !rules[rule] && !strings.HasPrefix(rule, ownGroupPrefix) {

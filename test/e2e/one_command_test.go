@@ -108,10 +108,15 @@ type desk struct {
 }
 
 func (c *cluster) newDesk(name string) desk {
+	c.installKops(kops137)
+	return c.newDeskWith(name, kops137)
+}
+
+// newDeskWith returns a desk with another kOps in PATH.
+func (c *cluster) newDeskWith(name, kops string) desk {
 	d := desk{cluster: c, home: scratch(name)}
 	c.must(os.MkdirAll(d.home+"/bin", 0o755))
-	c.installKops(kops137)
-	c.must(os.Symlink(kops137, d.home+"/bin/kops"))
+	c.must(os.Symlink(kops, d.home+"/bin/kops"))
 	d.env = append(os.Environ(), "HOME="+d.home, "PATH="+d.home+"/bin", "KOPS_CLUSTER_NAME=", "MUSTER_KOPS_MIRROR="+d.serveKopsReleases())
 	d.paste("kops export kubeconfig " + clusterName + " --admin")
 	return d

@@ -37,8 +37,13 @@ func (m *Mirror) image(name, tag string) (image, bool) {
 		i := binaryImage("/ko-app/"+name, m.kops(release, name))
 		i.user = nonRoot
 		return i, true
-	case "coredns", "cloud-controller-manager":
+	case "coredns":
 		return binaryImage("/"+name, m.e2e(name)), true
+	case "cloud-controller-manager":
+		if !m.ExactCloudController {
+			release = "1.34"
+		}
+		return binaryImage("/"+name, m.e2e(name+"-"+release)), true
 	case "muster", "muster-agent":
 		return binaryImage("/usr/bin/"+name, filepath.Join(m.Bin, name)), true
 	case "etcd-manager-slim":

@@ -1,4 +1,4 @@
-module github.com/muster-dev/muster/test/cluster/cloud-controller
+module github.com/muster-dev/muster/test/cluster/cloud-controller-1.34
 
 go 1.26.3
 

@@ -1,0 +1,105 @@
+//go:build kops && full
+
+package cluster
+
+import (
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
+	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing"
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
+)
+
+// Each cluster is rolled back after its workers were replaced, and then migrated.
+func TestMigrationAndRollbackOfOldClusters(t *testing.T) {
+	const classic = "--api-loadbalancer-class=classic"
+	create := func(t *testing.T, flags ...string) *setup {
+		s := emptyAccount(t, "prod.k8s.local")
+		s.createByKops(nil, append(flags, "--node-count=1")...)
+		return s
+	}
+	for name, begin := range map[string]func(*testing.T) *setup{
+		"classic on kOps 1.36": func(t *testing.T) *setup {
+			t.Setenv("KOPS_BEFORE", os.Getenv("KOPS"))
+			return create(t, classic)
+		},
+		"internal with Calico": func(t *testing.T) *setup {
+			return create(t, classic, "--api-loadbalancer-type=internal", "--topology=private", "--networking=calico")
+		},
+		"empty leftover": func(t *testing.T) *setup {
+			s := create(t, classic)
+			s.kopsBefore("edit", "cluster", "--set=spec.api.loadBalancer.class=Network")
+			s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
+			return s
+		},
+		"aged": func(t *testing.T) *setup {
+			s := loadSetup(t, fixture.Aged)
+			s.realKops()
+			s.kopsBefore("edit", "cluster", "--set=spec.kubernetesVersion=1.34.2") // that of the test's API server
+			s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
+			s.startWithClusterCA()
+			return s
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fixture.UseRealKops(t)
+			s := begin(t)
+			controlPlane, attached := s.living(cluster.RoleControlPlane), s.attachedBalancers()
+
+			s.migrateUntil("roll-control-plane")
+			for _, old := range attached {
+				if now := s.attachedBalancers(); !slices.Contains(now, old) {
+					t.Errorf("the control plane is behind %q, and not behind %s", now, old)
+				}
+			}
+			s.rollBack()
+			if diff := cmp.Diff(attached, s.attachedBalancers()); diff != "" {
+				t.Errorf("the control plane's load balancers (-before +after the rollback):\n%s", diff)
+			}
+			if now := s.living(cluster.RoleControlPlane); now[0].ID != controlPlane[0].ID {
+				t.Errorf("the rollback has replaced %s, which the run had not", controlPlane[0].ID)
+			}
+			s.wantNothingToDo(s.kopsBefore)
+
+			s.wantOutput(s.migrateUntil("drop-classic"), "delete the Classic Load Balancer")
+			s.do(0, "approve")
+			s.migrateCommand(0, "--yes")
+			if left, err := elb.NewFromConfig(s.awsConfig()).DescribeLoadBalancers(t.Context(), nil); err != nil || len(left.LoadBalancerDescriptions) > 0 {
+				t.Errorf("Classic Load Balancers after the migration: %+v, %v", left, err)
+			}
+			s.belongsToKops()
+		})
+	}
+}
+
+// migrateUntil runs a migration, and approves each step before the given one. It returns the last output.
+func (s *setup) migrateUntil(step string) string {
+	s.Helper()
+	for {
+		output := s.migrateCommand(3, "--yes")
+		if strings.Contains(s.do(0, "status", "-o", "json"), `"id": "`+step+`"`) {
+			return output
+		}
+		s.do(0, "approve")
+	}
+}
+
+// attachedBalancers returns the Classic Load Balancers and target groups of all Auto Scaling groups.
+func (s *setup) attachedBalancers() (all []string) {
+	s.Helper()
+	out, err := autoscaling.NewFromConfig(s.awsConfig()).DescribeAutoScalingGroups(s.Context(), nil)
+	if err != nil {
+		s.Fatal(err)
+	}
+	for _, g := range out.AutoScalingGroups {
+		all = slices.Concat(all, g.LoadBalancerNames, g.TargetGroupARNs)
+	}
+	slices.Sort(all)
+	return all
+}

@@ -1,0 +1,219 @@
+//go:build linux
+
+package e2e
+
+import (
+	"bytes"
+	"context"
+	"net/http"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/aws/aws-sdk-go-v2/service/s3"
+	"go.yaml.in/yaml/v3"
+	"k8s.io/client-go/rest"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
+)
+
+// classic returns a cluster whose API has a Classic Load Balancer.
+func classic(s clusterSpec) clusterSpec {
+	s.flags = append(s.flags, "--api-loadbalancer-class=classic")
+	return s
+}
+
+// aged returns a cluster as kOps 1.25 created it, and later releases up to 1.36 have left it: with a Classic Load Balancer, kubenet, the
+// old names, and leftovers in the state store. kOps 1.35 would not do, since its cloud controller manager writes no third route
+// (https://github.com/kubernetes/cloud-provider-aws/issues/1351).
+func aged(s clusterSpec) clusterSpec {
+	s.kubenet, s.classicOn136 = true, true
+	s.editManifest = func(c *cluster, manifest []byte) []byte {
+		var out bytes.Buffer
+		encoder := yaml.NewEncoder(&out)
+		for _, document := range c.documents(bytes.ReplaceAll(manifest, []byte("control-plane-us-east-"), []byte("master-us-east-"))) {
+			if spec := document["spec"].(object); document["kind"] == "Cluster" {
+				spec["networking"], spec["masterPublicName"] = object{"kubenet": object{}}, "api."+clusterName
+				spec["topology"] = object{"masters": "public", "nodes": "public", "dns": object{"type": "Public"}}
+			}
+			c.must(encoder.Encode(document))
+		}
+		return out.Bytes()
+	}
+	s.beforeLaunch = func(c *cluster) {
+		sample := fixture.Sample(c.T, fixture.Aged) // which has the same name
+		for _, key := range sample.Leftovers {
+			body := strings.NewReader(sample.Store.Objects[key])
+			_, err := s3.NewFromConfig(c.operator).PutObject(c.Context(), &s3.PutObjectInput{Bucket: new(stateBucket), Key: &key, Body: body})
+			c.must(err)
+		}
+	}
+	return classic(s)
+}
+
+// withoutRoutes returns a cluster whose spec names the cloud controller manager with that bug.
+func withoutRoutes(s clusterSpec) clusterSpec {
+	s.flags = append(s.flags, "--set=spec.cloudControllerManager.image=registry.k8s.io/provider-aws/cloud-controller-manager:v1.34.1")
+	return s
+}
+
+// migrateFromClassic types nothing but the cluster's name and the approvals.
+func migrateFromClassic(c *cluster) {
+	laptop, clients := c.newDeskWith("laptop", kops136), c.watchOldClients()
+	oldAddress := strings.TrimPrefix(c.api.Host, "https://")
+	c.wantUndisturbed(c.measure("migrate", func() {
+		began, term := time.Now(), laptop.migrate()
+		term.Answer(`^Type the cluster's name`, clusterName)
+		for _, before := range []string{`\(make-balancer\)`, `\(roll-control-plane\)`, `2 of 3 nodes are up to date`} {
+			term.Expect(before)
+			term.Answer(`^Approve step`, "yes")
+		}
+		term.Expect(`old address:`)
+		term.Expect(`^Approve step`)
+		clients.wantUndisturbed("migrate", began)
+		term.Type("yes\n")
+		term.Expect(`^Done: `)
+		term.Expect(`^The API has a new address`)
+		term.Expect(`^Ready for kOps 1\.37`)
+		term.WantExit(0)
+		c.logf("the terminal:\n%s", strings.Join(term.Lines(), "\n"))
+	}), c.controlPlaneNodes, len(c.workerImages))
+	c.run(kops136, "export", "kubeconfig", "--name", clusterName, "--admin")
+	if c.connect(); strings.Contains(c.api.Host, oldAddress) {
+		c.Errorf("a new kubeconfig has the old address %s", oldAddress)
+	}
+	c.watchOldClients().wantWorking() // which have moved
+	c.wantMigrated()
+}
+
+// rollBackToClassic rolls back right before the old launch template versions are deleted.
+func rollBackToClassic(c *cluster) {
+	clients, began := c.watchOldClients(), time.Now()
+	c.wantUndisturbed(c.measure("forward", func() { c.migrateToApproval("scrub") }), c.controlPlaneNodes, len(c.workerImages))
+	clients.report("forward", began)
+	began = time.Now()
+	c.wantUndisturbed(c.measure("rollback", c.rollBack), c.controlPlaneNodes, len(c.workerImages))
+	clients.report("rollback", began)
+	clients.wantWorking()
+	c.wantRolledBack()
+}
+
+// migrateToApproval runs muster migrate, and approves each step until the run waits at one.
+func (c *cluster) migrateToApproval(step string, flags ...string) (code int, output string) {
+	for range maxResumes {
+		if code, output = c.runMigrate(flags...); code != exitYourTurn || strings.Contains(c.output(muster, "status", "-o", "json"), `"id": "`+step+`"`) {
+			break
+		}
+		c.run(muster, "approve")
+	}
+	return code, output
+}
+
+// stopAtACanaryWithoutRoute has a canary that is Ready, and whose pods no other node reaches.
+func stopAtACanaryWithoutRoute(c *cluster) {
+	old := c.running(worker)
+	m := c.measure("stop", func() {
+		code, output := c.migrateToApproval("roll-control-plane", "--join-timeout=3m")
+		if output = strings.Join(strings.Fields(output), " "); code != 1 || !strings.Contains(output, "has no pod that another node has reached") {
+			c.Errorf("muster migrate: exit code %d; want a stop at the canary", code)
+		}
+		if strings.Contains(output, "draining ") {
+			c.Error("a node was drained")
+		}
+	})
+	if running := c.running(worker); m.replaced > 0 || len(running) != len(old)+1 || !slices.Contains(running, old[0]) {
+		c.Errorf("%d instances were terminated, and %d workers run; want the old one and the canary", m.replaced, len(running))
+	}
+}
+
+// oldClients are clients outside the cluster that were set up before the migration.
+type oldClients struct {
+	*cluster
+	mu      sync.Mutex
+	samples map[string][]sample // by client, in the order in which they ended
+}
+
+// watchOldClients starts a client with the kubeconfig, and one that has only its URL, CA and credentials. Each makes four requests a
+// second over new connections, as a node's probe does.
+func (c *cluster) watchOldClients() *oldClients {
+	all := &oldClients{cluster: c, samples: map[string][]sample{}}
+	for name, serverName := range map[string]string{"kubeconfig": c.api.ServerName, "url-and-ca": ""} {
+		config, host := rest.CopyConfig(c.api), c.api.Host
+		config.ServerName = serverName
+		tlsConfig, err := rest.TLSConfigFor(config)
+		c.must(err)
+		client := &http.Client{Timeout: 5 * time.Second, Transport: &http.Transport{TLSClientConfig: tlsConfig, DisableKeepAlives: true}}
+		c.background(func(ctx context.Context) error {
+			var requests sync.WaitGroup
+			defer requests.Wait()
+			for tick := time.Tick(250 * time.Millisecond); ctx.Err() == nil; <-tick {
+				requests.Go(func() { all.record(name, get(ctx, client, host+"/api/v1/namespaces/default")) })
+			}
+			return nil
+		})
+	}
+	return all
+}
+
+func get(ctx context.Context, client *http.Client, url string) sample {
+	s := sample{began: time.Now()}
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	var response *http.Response
+	if err == nil {
+		response, err = client.Do(request)
+	}
+	if err != nil {
+		s.failure = err.Error()
+	} else if response.Body.Close(); response.StatusCode != http.StatusOK {
+		s.failure = response.Status
+	}
+	return s
+}
+
+func (o *oldClients) record(client string, s sample) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	s.ended = time.Now()
+	o.samples[client] = append(o.samples[client], s)
+}
+
+// report adds what each client has experienced since a time to the figures, and returns it.
+func (o *oldClients) report(operation string, from time.Time) map[string]availability {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	all := map[string]availability{}
+	for client, samples := range o.samples {
+		a := summarize(samples, from, time.Now())
+		for _, long := range a.long {
+			o.logf("the client %s was without the API for %.1f s from %s: %s", client, long.length.Seconds(), o.clock(long.began), long.failure)
+		}
+		o.figure(operation+"."+client+"-outage", "%.1fs", a.longest.length.Seconds())
+		o.figure(operation+"."+client+"-failed", "%d/%d", len(a.failed), a.requests)
+		all[client] = a
+	}
+	return all
+}
+
+// wantUndisturbed holds the clients to the limits of a node.
+func (o *oldClients) wantUndisturbed(operation string, from time.Time) {
+	for client, a := range o.report(operation, from) {
+		if a.requests == 0 || slices.ContainsFunc(a.long, func(long outage) bool { return long.length > o.allowedOutage(long) }) {
+			o.Errorf("the client %s made %d requests, and was without the API for up to %.1f s", client, a.requests, a.longest.length.Seconds())
+		}
+	}
+}
+
+// wantWorking checks that each client's requests succeed now.
+func (o *oldClients) wantWorking() {
+	const period = 5 * time.Second
+	from := time.Now()
+	time.Sleep(period)
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	for client, samples := range o.samples {
+		if a := summarize(samples, from, time.Now()); a.requests == 0 || len(a.failed) > 0 {
+			o.Errorf("the client %s has no working API: %+v", client, samples[len(samples)-1])
+		}
+	}
+}
