@@ -87,7 +87,7 @@ func TestAPermissionThatNodesNeedIsNotCalledUnneeded(t *testing.T) {
 func TestAClassicLoadBalancerIsLeftToThePlan(t *testing.T) {
 	r := Run(sample(t, "gossip-1.35-classic-lb"), nil)
 	f := r.Findings[slices.IndexFunc(r.Findings, func(f Finding) bool { return f.ID == "MU601" })]
-	if len(r.Blockers()) > 0 || !strings.HasPrefix(f.Next, "the plan replaces it") {
+	if len(r.Blockers()) > 0 || !strings.HasPrefix(f.Next, "the plan creates an NLB beside it") {
 		t.Errorf("blockers %v, advice %q", r.Blockers(), f.Next)
 	}
 }
