@@ -96,6 +96,7 @@ func TestParseReadsEveryFieldThatDecidesDiscovery(t *testing.T) {
 		},
 		NetworkCIDRs:      prefixes("10.80.0.0/16", "10.81.0.0/16", "fd00:80::/56"),
 		NonMasqueradeCIDR: netip.MustParsePrefix("100.64.0.0/10"),
+		Networking:        "kubenet",
 		Subnets: []Subnet{
 			{Name: "eu-central-1a", CIDR: netip.MustParsePrefix("10.80.0.0/19"), Zone: "eu-central-1a", Type: "Private", Line: 42},
 			{Name: "eu-central-1b", Line: 46},

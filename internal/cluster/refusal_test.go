@@ -145,7 +145,7 @@ func TestRefusalsNameTheBlockers(t *testing.T) {
 func TestARefusalReadsAsOneLine(t *testing.T) {
 	got := spec(gossipName, DNSPrivate, AWS, withoutType).Refusals(None, kops.Release136)[0].String()
 	want := "spec.api.loadBalancer.class: a missing class means Classic, and workers cannot join through a Classic Load Balancer; " +
-		"set the class to Network first, which replaces the load balancer, then export the kubeconfig again and delete the Classic Load Balancer"
+		"use muster migrate, which creates an NLB and keeps the Classic Load Balancer in service until its last step"
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}

@@ -122,7 +122,7 @@ func (s *setup) executor(f plan.File, change func(*kopsexec.Config)) *kopsexec.E
 	c := kopsexec.Config{
 		Config: step.Config{
 			Run: runstate.RunID(f), Problem: f.Problem, Steps: plan.IDs(f.Steps), Store: s.store, Provider: s.provider, Kube: s.kube.Client(s.t), Kops: s.find(f.Problem.Release().LatestVersion()), OldKops: s.find(madeBy(f)),
-			Machines: s.operator, Infrastructure: s.operator, JoinWithin: time.Minute, Poll: cmp.Or(s.poll, 250*time.Millisecond),
+			Machines: s.operator, Infrastructure: s.operator, JoinWithin: max(time.Minute, 4*s.poll), Poll: cmp.Or(s.poll, 250*time.Millisecond),
 		},
 		Options: replace.Options{Etcd: fakeEtcd(nil), DrainWithin: time.Minute}, FloatingIPs: s.list,
 	}
