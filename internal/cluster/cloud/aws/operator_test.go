@@ -13,7 +13,7 @@ import (
 // TestTheOperatorsPermissionsAreItsCalls reads the calls from the source, since some are made only for a cluster in trouble.
 func TestTheOperatorsPermissionsAreItsCalls(t *testing.T) {
 	called, listed := map[string]bool{}, map[string]bool{}
-	for _, name := range []string{"operator.go", "surge.go", "register.go", "contract.go", "versions.go", "expose.go", "securitygroups.go", "detach.go", "enlarge.go"} {
+	for _, name := range []string{"operator.go", "surge.go", "register.go", "contract.go", "versions.go", "expose.go", "securitygroups.go", "detach.go", "enlarge.go", "attach.go", "classic_clients.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -42,7 +42,7 @@ func TestTheOperatorsPermissionsAreItsCalls(t *testing.T) {
 	var missing []string
 	for name := range listed {
 		// Fields of structs are keys, too; only those that begin small are actions.
-		if ast.IsExported(name) || called[name] || slices.Contains([]string{"cluster", "timeout", "poll", "ec2", "autoscaling", "elbv2", "elb", "iam"}, name) {
+		if ast.IsExported(name) || called[name] || slices.Contains([]string{"cluster", "timeout", "poll", "ec2", "autoscaling", "elbv2", "elb", "iam", "cloudwatch", "route53"}, name) {
 			continue
 		}
 		missing = append(missing, name)
