@@ -211,7 +211,7 @@ func TestAWSAuditPlanFleetAndWebGiveOneVerdict(t *testing.T) {
 	}{
 		{"gossip", "gossip-1.35", nil, cli.ExitOK, cli.ExitOK, inventory.ReadyToMigrate, "your own add-ons"},
 		{"hybrid", "hybrid-1.36", nil, cli.ExitOK, cli.ExitOK, inventory.ReadyToMigrate, "hybrid"},
-		{"classic", "gossip-1.35-classic-lb", nil, cli.ExitOK, cli.ExitOK, inventory.ReadyToMigrate, "API downtime"},
+		{"classic", "gossip-1.35-classic-lb", nil, cli.ExitOK, cli.ExitOK, inventory.ReadyToMigrate, "Classic Load Balancer"},
 		{"migrated", "none-1.36", nil, cli.ExitFindings, cli.ExitOK, inventory.Ready, "None"},
 		{"no balancer", "gossip-1.35-no-lb", nil, cli.ExitFindings, cli.ExitRefused, inventory.Blocked, "--create-balancer"},
 		{"no endpoints", "hybrid-1.36-empty-endpoints", nil, cli.ExitFindings, cli.ExitOK, inventory.Blocked, "Not ready to migrate: 1 blocker."},

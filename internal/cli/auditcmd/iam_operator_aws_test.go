@@ -12,17 +12,20 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"path"
 	"regexp"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	awsconfig "github.com/aws/aws-sdk-go-v2/config"
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
+	"github.com/aws/aws-sdk-go-v2/service/route53"
 
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -43,11 +46,23 @@ type policyChecker struct {
 
 var signedService = regexp.MustCompile(`/([\w-]+)/aws4_request`)
 
+// actionOf returns the action of a request. CloudWatch and Route 53 have it in the path.
+func actionOf(r *http.Request, form url.Values) string {
+	switch service, last := signedService.FindStringSubmatch(r.Header.Get("Authorization"))[1], path.Base(r.URL.Path); service {
+	case "monitoring":
+		return "cloudwatch:" + last
+	case "route53":
+		return "route53:" + map[string]string{"hostedzone": "ListHostedZones", "rrset": "ListResourceRecordSets"}[last]
+	default:
+		return service + ":" + form.Get("Action")
+	}
+}
+
 func (p *policyChecker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, _ := io.ReadAll(r.Body)
 	r.Body = io.NopCloser(bytes.NewReader(body))
 	form, _ := url.ParseQuery(string(body))
-	action := signedService.FindStringSubmatch(r.Header.Get("Authorization"))[1] + ":" + form.Get("Action")
+	action := actionOf(r, form)
 	call := iamtest.Call{Action: action, Resource: "*", Context: map[string]string{}}
 	if role := form.Get("RoleName"); role != "" {
 		call.Resource = "arn:aws:iam::123456789012:role/" + role
@@ -162,6 +177,14 @@ func TestAWSThePolicyAllowsMustersRequests(t *testing.T) {
 	masters, _ := create(awstest.ClassicBalancer)
 	must(o.StopTraffic(ctx, masters.Instances[0].ID))
 	must(o.Register(ctx, masters.Instances[0].ID))
+	account, err := awsconfig.LoadDefaultConfig(ctx)
+	must(err)
+	_, err = route53.NewFromConfig(account).CreateHostedZone(ctx, &route53.CreateHostedZoneInput{Name: new("example.com"), CallerReference: new("test")})
+	must(err)
+	_, err = o.RecordsTo(ctx, "api-classic.example.com")
+	must(err)
+	_, _ = o.ClassicConnections(ctx, "api-classic", time.Hour) // the emulator does not speak CloudWatch's protocol
+	must(o.DetachClassic(ctx, "api-classic"))
 	must(o.DeleteClassic(ctx, "api-classic"))
 
 	masters, nodes := create(awstest.NetworkBalancer)
@@ -186,6 +209,7 @@ func TestAWSThePolicyAllowsMustersRequests(t *testing.T) {
 	must(err)
 	must(o.Retire(ctx, masters.ID, old))
 	must(o.Shrink(ctx, masters.ID))
+	must(o.DetachBalancer(ctx, checker.account.Balancer))
 
 	for _, action := range aws.ChangePermissions() {
 		if _, called := checker.called.Load(action); !called {

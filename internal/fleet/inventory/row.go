@@ -86,7 +86,7 @@ type Cost struct {
 	Replaced int `json:"replaced"` // nodes
 	Minutes  int `json:"minutes"`  // an estimate, without waits for approval
 	// DowntimeMinutes estimates the API downtime that the plan announces.
-	DowntimeMinutes int `json:"downtimeMinutes,omitempty"`
+	DowntimeMinutes int `json:"downtimeMinutes"`
 	// FromSpec: the machines were not observed, and are assumed to match the spec.
 	FromSpec bool `json:"fromSpec,omitempty"`
 }
