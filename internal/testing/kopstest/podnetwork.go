@@ -18,8 +18,8 @@ func podAddress(node string) string {
 	return fmt.Sprintf("100.%d.%d.%d", 96+byte(sum>>16)%32, byte(sum>>8), byte(sum))
 }
 
-// runTrafficPod starts a pod in the pod network, or runs the probe of one in the host network once. The events are those of kubelet 1.34
-// in the scenario classic-1.
+// runTrafficPod starts a pod in the pod network, or runs the probe of one in the host network once. The events are those of
+// kubernetes:pkg/kubelet/prober/prober.go, with the errors of Go's dialer.
 func (b *Booter) runTrafficPod(ctx context.Context, there map[string]place, at place, p corev1.Pod) error {
 	status := at.runs()
 	if !p.Spec.HostNetwork {
