@@ -21,5 +21,6 @@ func (p Problem) AfterStep(id StepID, states []State) (after []State, err error)
 // canRestore holds while the original launch template versions exist. After an apply that failed early they are still the
 // current ones.
 var canRestore = condition{"the previous launch template versions still exist", func(p *Problem, s State) bool {
-	return s.OldTemplateVersionsExist || !p.keepsVersions() || p.Via == Terraform && s.WorkerTemplates == p.restoreTarget().WorkerTemplates && controlPlaneRestored(p.restoreTarget(), s)
+	return s.OldTemplateVersionsExist || !p.keepsVersions() ||
+		(p.Via == Terraform || s.ClassUnapplied) && s.WorkerTemplates == p.restoreTarget().WorkerTemplates && controlPlaneRestored(p.restoreTarget(), s)
 }}

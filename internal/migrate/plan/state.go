@@ -109,7 +109,9 @@ type State struct {
 
 	// The API's load balancers. Nodes never use the Classic Load Balancer. NLB also stands for another cloud's load
 	// balancer that workers can use.
-	SpecHasClassic          bool // spec.api.loadBalancer.class is Classic
+	SpecHasClassic bool // spec.api.loadBalancer.class is Classic
+	// ClassUnapplied: a rollback has restored the class, and the control plane's launch templates still have the NLB's name.
+	ClassUnapplied          bool
 	ClassicLBExists         bool // a Classic Load Balancer exists, for external clients
 	ClassicLBEmptied        bool // it has no targets
 	NLBExists               bool
@@ -263,9 +265,9 @@ const firstHighBit = 54
 
 // highFlags returns pointers to the boolean fields that key packs from firstHighBit on. New fields go at the end, so that the keys in
 // stored plans keep their meaning.
-func (s *State) highFlags() [7]*bool {
+func (s *State) highFlags() [8]*bool {
 	return [...]*bool{
 		&s.ControlPlaneOldNodeup, &s.ControlPlaneRoleLacksRandom, &s.ControlPlaneTemporaryPolicy, &s.DNSControllerProtected, &s.BoothookMissing, &s.BoothookUnapplied,
-		&s.SpecHasClassic,
+		&s.SpecHasClassic, &s.ClassUnapplied,
 	}
 }

@@ -51,7 +51,7 @@ func TestFlagsCoverEveryBooleanField(t *testing.T) {
 		*f = true
 	}
 	want := State{
-		SpecDNSNone: true, SpecHasClassic: true, SpecHasAgent: true, SpecEditedByOthers: true, ControlPlaneTemplateNoGossip: true, StableControlPlaneIPs: true, ControlPlaneServesAgent: true, ClassicLBExists: true, ClassicLBEmptied: true, NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true,
+		SpecDNSNone: true, SpecHasClassic: true, ClassUnapplied: true, SpecHasAgent: true, SpecEditedByOthers: true, ControlPlaneTemplateNoGossip: true, StableControlPlaneIPs: true, ControlPlaneServesAgent: true, ClassicLBExists: true, ClassicLBEmptied: true, NLBExists: true, NLBServesAPI: true, NLBServesKopsController: true,
 		NLBAddressChanged: true, EndpointsVerified: true, WorkersCanListInstances: true, WorkersTemporaryPolicy: true, DNSControllerDeployed: true, DNSControllerPruning: true, TemporaryRecord: true, GossipPortsOpen: true, OldTemplateVersionsExist: true,
 		ControlPlaneOldNodeup: true, ControlPlaneRoleLacksRandom: true, ControlPlaneTemporaryPolicy: true, DNSControllerProtected: true,
 		BoothookMissing: true, BoothookUnapplied: true,

@@ -119,7 +119,9 @@ func (p *Problem) restoreClassicStep() Step {
 		Undo:          StepMakeBalancer,
 		Cost:          Cost{Risk: 1, Minutes: 1},
 		preconditions: []condition{specUnchanged, {"the spec does not have DNS mode None", func(_ *Problem, s State) bool { return !s.SpecDNSNone }}},
-		phases:        []transition{newPhase("the spec has the class Classic", func(_ *Problem, s *State) { s.SpecHasClassic = true })},
+		phases: []transition{newPhase("the spec has the class Classic", func(p *Problem, s *State) {
+			s.SpecHasClassic, s.ClassUnapplied = true, s.ClassUnapplied || !s.SpecHasClassic && p.Via == Kops
+		})},
 
 		how:       shell.Script{Notes: edits}.Lines(),
 		terraform: func(Workspace) shell.Script { return editByHand(edits...) },
@@ -134,7 +136,7 @@ func (p *Problem) refillClassic() []transition {
 	}
 	return []transition{newPhase("the Classic Load Balancer has its targets", func(_ *Problem, s *State) {
 		if s.SpecHasClassic {
-			s.ClassicLBExists, s.ClassicLBEmptied = true, false
+			s.ClassicLBExists, s.ClassicLBEmptied, s.ClassUnapplied = true, false, false
 		}
 	})}
 }
@@ -148,7 +150,7 @@ func (p *Problem) detachBalancerStep() Step {
 		Why:   "no node uses it any more; clients that have moved to it need the Classic Load Balancer's address again",
 		Cost:  Cost{Risk: 1, Minutes: 1},
 		preconditions: []condition{{"the Classic Load Balancer serves the API, and no worker uses the NLB", func(_ *Problem, s State) bool {
-			return s.SpecHasClassic && !s.ClassicLBEmptied && !(s.RunningWorkers|s.WorkerTemplates).hasAny(Hybrid, None)
+			return s.SpecHasClassic && !s.ClassUnapplied && !s.ClassicLBEmptied && !(s.RunningWorkers|s.WorkerTemplates).hasAny(Hybrid, None)
 		}}},
 		phases: []transition{newPhase("the NLB has no targets", func(_ *Problem, s *State) {
 			s.NLBExists, s.NLBServesAPI, s.NLBServesKopsController, s.NLBAddressChanged, s.EndpointsVerified = false, false, false, false, false
@@ -161,7 +163,7 @@ func (p *Problem) detachBalancerStep() Step {
 
 // isClassicRestored reports whether s has the class of origin and, if that is Classic, the same load balancers in service.
 func isClassicRestored(origin, s State) bool {
-	return s.SpecHasClassic == origin.SpecHasClassic &&
+	return s.SpecHasClassic == origin.SpecHasClassic && !s.ClassUnapplied &&
 		(!origin.SpecHasClassic || (origin.NLBExists || !s.NLBExists) && (origin.ClassicLBEmptied || !s.ClassicLBEmptied))
 }
 

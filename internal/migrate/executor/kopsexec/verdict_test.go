@@ -71,8 +71,8 @@ func TestARunCausesNoFindingThatAsksForAction(t *testing.T) {
 				for _, warning := range audit.Sort(a.audit().Findings).Warnings {
 					a.known = append(a.known, warning.ID)
 				}
-				if s.create {
-					a.known = append(a.known, "MU601") // a rollback leaves both load balancers
+				if shape.spec == classicSpec {
+					a.known = append(a.known, "MU601") // which says that the last step deletes it
 				}
 				c := reconcile.Config{Plan: f, Store: s.store, Owner: "test", Progress: a, Executor: s.executor(f, s.killable(&killtest.Fuse{}))}
 				c.Gates = s.until(f, f.Headline().RollbackUntil)
