@@ -11,7 +11,7 @@ import (
 )
 
 // behaviour is the digest of what the model makes of some problems. Time estimates are no part of it.
-const behaviour = "39d184be7519"
+const behaviour = "5edc8075df74"
 
 // A plan of a model that behaves otherwise must not be carried out, and nothing but
 // [Model] tells one from the other.
@@ -40,7 +40,7 @@ func TestAModelThatBehavesOtherwiseHasAnotherName(t *testing.T) {
 }
 
 // structure is the digest of how the model packs states, and of the steps that each executor can take.
-const structure = "d385d0edef67"
+const structure = "dca53d27529d"
 
 func TestAModelWithOtherStatesOrStepsHasAnotherName(t *testing.T) {
 	var b strings.Builder
