@@ -43,6 +43,8 @@ func TestMigrationAndRollbackOfOldClusters(t *testing.T) {
 			s.realKops()
 			s.kopsBefore("edit", "cluster", "--set=spec.kubernetesVersion=1.34.2") // that of the test's API server
 			s.kopsBefore("update", "cluster", "--create-kube-config=false", "--yes")
+			// The sample has no user data, so its first instances cannot boot.
+			s.kopsBefore("rolling-update", "cluster", "--cloudonly", "--force", "--node-interval=1ms", "--control-plane-interval=1ms", "--yes")
 			s.startWithClusterCA()
 			return s
 		},
