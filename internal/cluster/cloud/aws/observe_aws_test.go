@@ -242,10 +242,9 @@ func TestAWSSamples(t *testing.T) {
 		masters  int
 		balancer string // class and healthy targets behind 443 and 3988
 	}
-	// moto keeps only one group's instances behind a classic load balancer.
 	want := map[string]summary{
 		"gossip-1.35":                 {cloud.BootGossip, 3, 3, "network 3 0"},
-		"gossip-1.35-classic-lb":      {cloud.BootGossip, 2, 3, "classic 1 0"},
+		"gossip-1.35-classic-lb":      {cloud.BootGossip, 2, 3, "classic 3 0"},
 		"gossip-1.35-no-lb":           {cloud.BootGossip, 2, 1, ""},
 		"hybrid-1.36":                 {cloud.BootAddresses, 3, 3, "network 3 3"},
 		"hybrid-1.36-empty-endpoints": {cloud.BootName, 3, 3, "network 3 3"},
