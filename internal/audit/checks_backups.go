@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
@@ -101,11 +102,28 @@ func checkEtcdBackups(in Input, r *Report) {
 	if usable {
 		f.Severity = Low
 	}
+	f.Next = howToGetBackups(in, backups)
+}
+
+func howToGetBackups(in Input, backups []Backup) string {
 	fixes := lists.Map(restoreObstacles(backups), func(o kops.RestoreObstacle) string { return o.Fix })
 	if slices.ContainsFunc(backups, func(b Backup) bool { return b.describeMissingOrOld() != "" }) {
-		fixes = append(fixes, fmt.Sprintf("%s: %s", f.Next, in.Shell().Kubectl("-n kube-system logs -l k8s-app=etcd-manager-main --tail=200")))
+		fixes = append(fixes, fmt.Sprintf("find out why etcd-manager takes none, fix that, and wait for the next: %s", in.Shell().Kubectl("-n kube-system logs -l k8s-app=etcd-manager-main --tail=200")))
 	}
-	f.Next = strings.Join(fixes, "; ")
+	return strings.Join(fixes, "; ")
+}
+
+// MissingBackup says why the cluster is not known to have recent backups that can be restored, and how to get them. Both are empty
+// if it has. unread are the backup stores that could not be listed.
+func MissingBackup(in Input, backups []Backup, unread []cloud.Gap) (why, fix string) {
+	backups = slices.DeleteFunc(slices.Clone(backups), Backup.isDisposable)
+	if why := describeUnusableBackups(backups); why != "" {
+		return why, howToGetBackups(in, backups)
+	}
+	if gap, found := lists.Find(unread, func(g cloud.Gap) bool { return !Backup{Etcd: g.Subject}.isDisposable() }); found {
+		return fmt.Sprintf("the backups of etcd cluster %s could not be read: %s", gap.Subject, gap.Why), "check yourself that there is a recent one"
+	}
+	return "", ""
 }
 
 func formatRoughDuration(d time.Duration) string {

@@ -55,7 +55,7 @@ func checkEtcdControl(in Input, r *Report) {
 		}
 		for _, url := range c.Restores {
 			f := r.addFinding(etcdWouldBeReplaced, subject, "%s is a queued restore, so %s would return to a backup when a control-plane node is replaced", url, subject)
-			f.Next = fmt.Sprintf("complete that restore, or cancel it: %s", in.deleteObject(url))
+			f.Next = fmt.Sprintf("complete that restore, or cancel it: %s", DeleteCommand(in, url))
 		}
 	}
 }
@@ -69,16 +69,22 @@ func CheckEtcdVolumes(in Input, volumes []cloud.EtcdVolume, allAttached bool) []
 }
 
 func checkEtcdVolumes(in Input, r *Report) {
-	switch volumes := in.Inspection.Run.EtcdVolumes; {
-	case volumes != nil:
+	volumes := in.Inspection.Run.EtcdVolumes
+	if volumes != nil {
 		reportEtcdVolumes(in, r, volumes, in.Run == nil)
-	case in.Store != nil && in.Spec.Cloud != cluster.AWS && len(in.Manifest.Spec.EtcdMembers()) > 0:
-		r.addNotChecked("etcd volumes: Muster lists them only on AWS; check that no copy of one has kept its tags or labels (%s)", etcdVolumeUncertain)
+	}
+	isUnlisted := func(m kops.EtcdMember) bool {
+		return !slices.ContainsFunc(volumes, func(v cloud.EtcdVolume) bool { return v.Etcd == m.Etcd && v.Member == m.Name })
+	}
+	if m, found := lists.Find(in.Manifest.Spec.EtcdMembers(), isUnlisted); found && in.Store != nil && in.Spec.Cloud != cluster.AWS {
+		r.addNotChecked("etcd volumes: Muster has found none of %s; check that no copy of one has kept its tags or labels (%s)", describeMember(m), etcdVolumeUncertain)
 	}
 }
 
 // reportEtcdVolumes wants one volume for each member. etcd-manager attaches the first free volume that has its tags, whatever is on it
 // (kubernetes-sigs/etcd-manager v3.0.20260707:pkg/volumes/mounter.go:303, https://github.com/kubernetes/kops/issues/8069).
+//
+// Outside AWS only a volume too many is a finding. One that is not listed may be of a kind that Muster does not ask for.
 func reportEtcdVolumes(in Input, r *Report, volumes []cloud.EtcdVolume, allAttached bool) {
 	members := in.Manifest.Spec.EtcdMembers()
 	byMember := map[kops.EtcdMember][]cloud.EtcdVolume{}
@@ -87,17 +93,21 @@ func reportEtcdVolumes(in Input, r *Report, volumes []cloud.EtcdVolume, allAttac
 		byMember[m] = append(byMember[m], v)
 		if !slices.Contains(members, m) && slices.ContainsFunc(members, func(m kops.EtcdMember) bool { return m.Etcd == v.Etcd }) {
 			f := r.addFinding(etcdVolumeUncertain, v.ID, "a new control-plane node could attach %s, whose tag names %s, although the spec has no such member", describeVolume(v), describeMember(m))
-			f.Next = fmt.Sprintf("if no node uses the volume, remove its tag: %s", in.untagVolumes(m, v))
+			f.Next = "if no node uses the volume, remove its tag or label " + v.Tag
+			if in.Spec.Cloud == cluster.AWS {
+				f.Next = fmt.Sprintf("if no node uses the volume, remove its tag: %s", in.untagVolumes(m, v))
+			}
 		}
 	}
 	for _, m := range members {
 		switch own := byMember[m]; {
+		case len(own) > 1:
+			reportSpareVolumes(in, r, m, own)
+		case in.Spec.Cloud != cluster.AWS:
 		case len(own) == 0:
 			f := r.addFinding(etcdVolumeUncertain, describeMember(m), "no volume has the tags of %s, so a new control-plane node would not find its data", describeMember(m))
 			f.Next = fmt.Sprintf("restore the tags that muster explain MU717 lists; to find the volume, run: %s",
 				in.Shell().AWS("ec2 describe-volumes --filters %s", "Name=tag:Name,Values="+m.VolumeName(in.Spec.Name)))
-		case len(own) > 1:
-			reportSpareVolumes(in, r, m, own)
 		case allAttached && !in.isOnControlPlane(own[0]):
 			f := r.addFinding(etcdVolumeUncertain, describeMember(m), "no control-plane node has %s, the only volume of %s", describeVolume(own[0]), describeMember(m))
 			f.Next = "find out whether the member is down, or runs on a volume that has lost its tags; muster explain MU717 has the fix for each"
@@ -115,6 +125,10 @@ func reportSpareVolumes(in Input, r *Report, m kops.EtcdMember, volumes []cloud.
 	}
 	f := r.addFinding(etcdVolumeUncertain, describeMember(m), "%s has %s, so a new control-plane node could start with old data: %s",
 		describeMember(m), humanize.Count(len(volumes), "volume"), strings.Join(lists.Map(volumes, describeVolume), ", "))
+	if in.Spec.Cloud != cluster.AWS {
+		f.Next = fmt.Sprintf("keep the volume that is attached to the member's node, and remove the tag or label %s from the rest", volumes[0].Tag)
+		return
+	}
 	if len(candidates) != 1 || candidates[0].Name != name {
 		f.Next = fmt.Sprintf("find the volume with the current data, which alone may have the Name %s, and run this for each other one: %s",
 			name, in.untagVolumes(m, cloud.EtcdVolume{ID: "VOLUME"}))

@@ -57,11 +57,11 @@ func TestEachMemberOfEtcdNeedsOneAttachedVolume(t *testing.T) {
 	wantOutcome(t, both(withVolumes(t, at(liveVolume, "")), func(in *Input) { in.Run = &Progress{} }), cluster.None, "")
 }
 
-func TestEtcdVolumesOutsideAWSAreNotChecked(t *testing.T) {
+func TestEtcdVolumesThatAreNotFoundOutsideAWSAreNotChecked(t *testing.T) {
 	in := healthy()
 	both(gossiping, withFields(t, oneEtcdMember))(&in)
 	in.Spec.Cloud = cluster.GCE
-	if got := strings.Join(CheckUpgrade(in, cluster.None).NotChecked, "\n"); !strings.Contains(got, "etcd volumes: Muster lists them only on AWS") {
+	if got := strings.Join(CheckUpgrade(in, cluster.None).NotChecked, "\n"); !strings.Contains(got, "etcd volumes: Muster has found none of member a") {
 		t.Errorf("not checked: %q", got)
 	}
 }

@@ -35,8 +35,8 @@ func (in Input) writeObject(url, text string) shell.Line {
 	}
 }
 
-// deleteObject returns the command that deletes an object, with the CLI of its store.
-func (in Input) deleteObject(url string) shell.Line {
+// DeleteCommand returns the command that deletes an object from one of a cluster's stores.
+func DeleteCommand(in Input, url string) shell.Line {
 	switch o := parseObjectURL(url); o.scheme {
 	case "file":
 		return shell.Command("rm %s", o.path())

@@ -48,3 +48,15 @@ func (s Spec) EtcdMembers() (all []EtcdMember) {
 	}
 	return all
 }
+
+// EtcdMemberOf returns the name of the member of an etcd cluster that runs in an instance group; "" if there is none.
+func (s Spec) EtcdMemberOf(etcdName, group string) string {
+	for _, etcd := range s.Cluster.At("etcdClusters").Items() {
+		for _, m := range etcd.At("etcdMembers").Items() {
+			if etcd.At("name").Text() == etcdName && m.At("instanceGroup").Text() == group {
+				return m.At("name").Text()
+			}
+		}
+	}
+	return ""
+}

@@ -190,7 +190,7 @@ func TestARowShowsTheDowntimeOfItsPlan(t *testing.T) {
 	st := &mem.Store{}
 	put(t, st, "one-control-plane-node", "", 2)
 	got := taken(t, Config{Stores: []store.Store{st}}, func(r Row) any { return Row{Cost: r.Cost}.Remark() })
-	if want := "API downtime of about 3 min"; got != want {
+	if want := "API downtime of about 4 min"; got != want {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }

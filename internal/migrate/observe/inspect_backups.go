@@ -64,6 +64,12 @@ func (c *Cluster) Backups(ctx context.Context, st store.Store, laterKops ...stri
 	return backups, gaps
 }
 
+// MissingBackup is [audit.MissingBackup] for the current backups. runningKops is a version of kOps that the control plane may still have.
+func (c *Cluster) MissingBackup(ctx context.Context, st store.Store, runningKops string) (why, fix string) {
+	backups, gaps := c.Backups(ctx, st, runningKops)
+	return audit.MissingBackup(c.Audit(), backups, gaps)
+}
+
 // controlPlaneKopsVersions returns the versions of kOps that the control-plane nodes were launched with, and the one that last
 // updated the cluster. A node keeps its etcd-manager after an update.
 func (c *Cluster) controlPlaneKopsVersions() (versions []string) {

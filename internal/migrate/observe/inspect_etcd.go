@@ -7,7 +7,6 @@ import (
 	"path"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
@@ -77,38 +76,4 @@ func (c *Cluster) readEtcdControl(ctx context.Context, etcd kops.Field) (audit.E
 		}
 	}
 	return folder, err
-}
-
-func (c *Cluster) inspectEtcdVolumes(ctx context.Context, _ Sources) {
-	if !c.Audit().NeedsMigration() {
-		return
-	}
-	release, err := kops.ParseAnyRelease(c.Version)
-	if err == nil && !release.Has(kops.ControlPlaneTag) {
-		c.AddInspectionGap("etcd volumes", fmt.Sprintf("Muster finds them by a tag that kOps %s adds", kops.ControlPlaneTag.First()))
-		return
-	}
-	if c.Inspection.Run.EtcdVolumes, err = c.EtcdVolumes(ctx); err != nil {
-		c.AddInspectionGap("etcd volumes", err.Error())
-	}
-}
-
-// EtcdVolumes lists the volumes that etcd-manager would find. The result is nil, and not empty, if there is nothing to compare with
-// the spec: outside AWS, or if the spec has no members.
-func (c *Cluster) EtcdVolumes(ctx context.Context) ([]cloud.EtcdVolume, error) {
-	if c.Spec.Cloud != cluster.AWS || len(c.Features.Spec.EtcdMembers()) == 0 {
-		return nil, nil
-	}
-	lister, ok := c.provider.(cloud.EtcdVolumeLister)
-	if !ok {
-		return nil, errors.New("the cloud was not read")
-	}
-	if gap, incomplete := c.Cloud.Incomplete(); incomplete && gap.What != cloud.GapLoadBalancers && gap.What != cloud.GapListeners {
-		return nil, errors.New("the control plane's instances were not read")
-	}
-	volumes, err := lister.EtcdVolumes(ctx)
-	if err != nil {
-		return nil, err
-	}
-	return append([]cloud.EtcdVolume{}, volumes...), nil
 }

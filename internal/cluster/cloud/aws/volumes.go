@@ -2,7 +2,6 @@ package aws
 
 import (
 	"context"
-	"strings"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	"github.com/aws/aws-sdk-go-v2/service/ec2"
@@ -35,22 +34,15 @@ func (p *Provider) EtcdVolumes(ctx context.Context) (all []cloud.EtcdVolume, _ e
 }
 
 // etcdVolumesOf returns a volume once for each etcd cluster whose tag it has. The root volume of a control-plane node has none.
-func etcdVolumesOf(v ec2types.Volume) (all []cloud.EtcdVolume) {
+func etcdVolumesOf(v ec2types.Volume) []cloud.EtcdVolume {
 	if v.State == ec2types.VolumeStateDeleting || v.State == ec2types.VolumeStateDeleted {
 		return nil
 	}
-	found := cloud.EtcdVolume{ID: aws.ToString(v.VolumeId), Name: tagsOf(v.Tags)["Name"]}
+	found := cloud.EtcdVolume{ID: aws.ToString(v.VolumeId), Name: tagsOf(v.Tags)["Name"], Zone: aws.ToString(v.AvailabilityZone)}
 	for _, a := range v.Attachments {
 		if a.State != ec2types.VolumeAttachmentStateDetached {
-			found.Instance = aws.ToString(a.InstanceId)
+			found.Instance, found.Attached = aws.ToString(a.InstanceId), aws.ToTime(a.AttachTime)
 		}
 	}
-	for _, tag := range v.Tags {
-		if etcd, ok := strings.CutPrefix(aws.ToString(tag.Key), kops.EtcdVolumeTagPrefix); ok {
-			found.Etcd = etcd
-			found.Member, _, _ = strings.Cut(aws.ToString(tag.Value), "/")
-			all = append(all, found)
-		}
-	}
-	return all
+	return found.ForEtcdTags(tagsOf(v.Tags), kops.EtcdVolumeTagPrefix)
 }

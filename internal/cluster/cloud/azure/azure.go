@@ -85,6 +85,7 @@ var routes = []rest.Route{
 		Method: "GET", Path: "/virtualMachineScaleSets/*/networkInterfaces", Action: "virtualMachineScaleSets/networkInterfaces list",
 		Permission: "Microsoft.Compute/virtualMachineScaleSets/networkInterfaces/read",
 	},
+	{Method: "GET", Path: "/Microsoft.Compute/disks", Action: "disks list", Permission: "Microsoft.Compute/disks/read"},
 	{Method: "GET", Path: "/Microsoft.Compute/skus", Action: "skus list", Permission: "Microsoft.Compute/skus/read"},
 	{Method: "GET", Path: "/locations/*/usages", Action: "usages list", Permission: "Microsoft.Compute/locations/usages/read"},
 	{Method: "GET", Path: "/skus/*/versions", Action: "virtualMachineImages list"},

@@ -75,6 +75,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/v2/droplets", Action: "droplets.list", Permission: "droplet:read"},
 	{Method: "GET", Path: "/v2/load_balancers", Action: "load_balancers.list", Permission: "load_balancer:read"},
 	{Method: "GET", Path: "/v2/firewalls", Action: "firewalls.list", Permission: "firewall:read"},
+	{Method: "GET", Path: "/v2/volumes", Action: "volumes.list", Permission: "block_storage:read"},
 	{Method: "GET", Path: "/v2/sizes", Action: "sizes.list", Permission: "sizes:read"},
 	{Method: "GET", Path: "/v2/images/*", Action: "images.get", Permission: "image:read"},
 	{Method: "GET", Path: "/v2/account", Action: "account.get", Permission: "account:read"},

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud/survey"
 )
 
-// labelCluster is kOps's label of forwarding rules.
+// labelCluster is kOps's label of forwarding rules and disks.
 const labelCluster = "k8s-io-cluster-name"
 
 // maxLabel is the maximum length of a label's value.

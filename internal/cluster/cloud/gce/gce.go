@@ -71,6 +71,7 @@ var routes = []rest.Route{
 	{Method: "POST", Path: "/token", Action: "oauth2 token", Login: true},
 	{Method: "GET", Path: "/aggregated/instances", Action: "compute.instances.aggregatedList", Permission: "compute.instances.list"},
 	{Method: "GET", Path: "/aggregated/instanceGroupManagers", Action: "compute.instanceGroupManagers.aggregatedList", Permission: "compute.instanceGroupManagers.list"},
+	{Method: "GET", Path: "/aggregated/disks", Action: "compute.disks.aggregatedList", Permission: "compute.disks.list"},
 	{Method: "GET", Path: "/global/instanceTemplates", Action: "compute.instanceTemplates.list", Permission: "compute.instanceTemplates.list"},
 	{Method: "GET", Path: "/global/firewalls", Action: "compute.firewalls.list", Permission: "compute.firewalls.list"},
 	{Method: "GET", Path: "/aggregated/forwardingRules", Action: "compute.forwardingRules.aggregatedList", Permission: "compute.forwardingRules.list"},

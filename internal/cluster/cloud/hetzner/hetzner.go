@@ -92,6 +92,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/servers/*", Action: "servers.get", Permission: "token:read"},
 	{Method: "GET", Path: "/load_balancers", Action: "load_balancers.list", Permission: "token:read"},
 	{Method: "GET", Path: "/firewalls", Action: "firewalls.list", Permission: "token:read"},
+	{Method: "GET", Path: "/volumes", Action: "volumes.list", Permission: "token:read"},
 	{Method: "GET", Path: "/server_types", Action: "server_types.list", Permission: "token:read"},
 	{Method: "GET", Path: "/images", Action: "images.list", Permission: "token:read"},
 	{Method: "GET", Path: "/images/*", Action: "images.get", Permission: "token:read"},

@@ -77,6 +77,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/servers/detail", Action: "compute servers list", Permission: "os_compute_api:servers:detail"},
 	{Method: "GET", Path: "/servers/*", Action: "compute server show", Permission: "os_compute_api:servers:show"},
 	{Method: "GET", Path: "/flavors/detail", Action: "compute flavors list"},
+	{Method: "GET", Path: "/volumes/detail", Action: "block-storage volumes list", Permission: "volume:get_all"},
 	{Method: "GET", Path: "/limits", Action: "compute limits show", Permission: "os_compute_api:limits"},
 	{Method: "GET", Path: "/images", Action: "image list", Permission: "get_images"},
 	{Method: "GET", Path: "/security-groups", Action: "network security-groups list", Permission: "get_security_group"},

@@ -122,6 +122,7 @@ var routes = []rest.Route{
 	{Method: "GET", Path: "/products/servers", Action: "instance.ListServersTypes", Permission: "InstancesReadOnly"},
 	{Method: "GET", Path: "/local-images", Action: "marketplace.ListLocalImages"},
 	{Method: "GET", Path: "/zones/*/servers", Action: "instance.ListServers", Permission: "InstancesReadOnly"},
+	{Method: "GET", Path: "/zones/*/volumes", Action: "instance.ListVolumes", Permission: "InstancesReadOnly"},
 	{Method: "GET", Path: "/servers/*/user_data/*", Action: "instance.GetServerUserData", Permission: "InstancesReadOnly"},
 	{Method: "GET", Path: "/security_groups/*", Action: "instance.GetSecurityGroup", Permission: "InstancesReadOnly"},
 	{Method: "GET", Path: "/security_groups/*/rules", Action: "instance.ListSecurityGroupRules", Permission: "InstancesReadOnly"},
