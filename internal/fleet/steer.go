@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet/wave"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -59,12 +60,22 @@ func (f Fleet) updateRunControl(ctx context.Context, s ClusterStatus, change fun
 	return runstate.UpdateControl(ctx, f.Stores[s.cluster.State], s.Name, runstate.RunID(s.cluster.Plan), change)
 }
 
+// An Objection returns why a step of a cluster's plan is not to be approved, or nil.
+type Objection func(store.Store, plan.File, plan.Planned) error
+
 // Approve approves the step that a cluster waits at or, with ahead, all of its remaining steps that need approval. It returns
-// those steps.
-func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w runstate.Request) ([]plan.Planned, error) {
+// those steps. An error of one of the objections, which are made about each step, keeps it from approving any.
+func (f Fleet) Approve(ctx context.Context, s ClusterStatus, ahead bool, w runstate.Request, objections ...Objection) ([]plan.Planned, error) {
 	steps := s.stepsToApprove()
 	if !ahead {
 		steps = slices.DeleteFunc(steps, func(step plan.Planned) bool { return s.Phase != wave.AwaitingApproval || step.Number != s.Done+1 })
+	}
+	for _, object := range objections {
+		for _, step := range steps {
+			if err := object(f.Stores[s.cluster.State], s.cluster.Plan, step); err != nil {
+				return nil, err
+			}
+		}
 	}
 	return steps, f.changeApprovals(ctx, s, steps, func(c *runstate.Control, step plan.Planned) { c.Approve(s.passNumber(), step, w) })
 }

@@ -133,6 +133,16 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 
 	term = s.inTerminal("migrate")
 	term.Answer(`^Approve step`, "y")
+	term.Answer(`^Replace the control plane without a backup\?`, "no")
+	term.WantExit(3)
+	term = s.inTerminal("approve")
+	term.Expect(`^To get a backup, `)
+	term.Answer(`^Replace the control plane without a backup\?`, "no")
+	term.WantExit(3)
+
+	term = s.inTerminal("migrate")
+	term.Answer(`^Approve step`, "y")
+	term.Answer(`^Replace the control plane without a backup\?`, "yes")
 	term.Expect(`no rollback afterwards`)
 	term.Answer(`^Approve step`, "yes")
 	term.Expect(`^Done: `)

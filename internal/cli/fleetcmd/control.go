@@ -10,8 +10,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/fleet"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -125,7 +128,13 @@ func (o *approveOptions) apply(ctx context.Context, s console.Streams, f fleet.F
 		}
 		return len(steps), nil
 	}
-	steps, err := f.Approve(ctx, c, len(o.waves) > 0, newOperatorRequest(o.why))
+	steps, err := f.Approve(ctx, c, len(o.waves) > 0, newOperatorRequest(o.why), func(st store.Store, file plan.File, step plan.Planned) error {
+		agreed, err := question.DespiteMissingBackup(ctx, s, st, file, step)
+		if !agreed && err == nil {
+			err = console.Findings{Err: fmt.Errorf("no step of %s was approved", console.Cell(c.Name))}
+		}
+		return err
+	})
 	if err != nil {
 		return 0, err
 	}

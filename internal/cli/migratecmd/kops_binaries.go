@@ -12,6 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
@@ -123,7 +124,7 @@ func sameRelease(a, b string) bool {
 }
 
 func (o *reconcileOptions) agreeToDownload(ctx context.Context, s console.Streams, cache download.Cache, missing []wantedKops) (bool, error) {
-	if o.downloads.allowed || !canAsk(s) || !o.short || cache.Dir == "" { // muster reconcile never asks
+	if o.downloads.allowed || !question.CanAsk(s) || !o.short || cache.Dir == "" { // muster reconcile never asks
 		return o.downloads.allowed, nil
 	}
 	from, err := url.Parse(cache.Mirror)
@@ -131,7 +132,7 @@ func (o *reconcileOptions) agreeToDownload(ctx context.Context, s console.Stream
 		return false, console.Usagef("--kops-mirror; want a URL such as %s", download.DefaultMirror)
 	}
 	fmt.Fprintf(s.Err, "This machine lacks %s.\n", describeKops(missing))
-	return confirm(ctx, s, fmt.Sprintf("Download from %s to %s?", from.Host, cache.Dir))
+	return question.Confirm(ctx, s, fmt.Sprintf("Download from %s to %s?", from.Host, cache.Dir))
 }
 
 // downloadKops downloads a binary into the cache, and shows the progress on a terminal.

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -96,7 +97,7 @@ func (m *migration) parse(args []string) error {
 }
 
 // mayChange reports whether the command may change the cluster: with --yes, or after an answer.
-func (m *migration) mayChange() bool { return m.yes || !m.dryRun && canAsk(m.s) }
+func (m *migration) mayChange() bool { return m.yes || !m.dryRun && question.CanAsk(m.s) }
 
 // next continues the cluster's run, or starts one if none is unfinished.
 func (m *migration) next(ctx context.Context) (err error) {

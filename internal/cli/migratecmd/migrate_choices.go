@@ -11,6 +11,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -23,9 +24,9 @@ func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v ve
 	if err := m.chooseTool(ctx, seen); err != nil {
 		return false, err
 	}
-	if slices.ContainsFunc(v.Blockers, func(f audit.Finding) bool { return f.ID == audit.NoLoadBalancer }) && canAsk(m.s) {
+	if slices.ContainsFunc(v.Blockers, func(f audit.Finding) bool { return f.ID == audit.NoLoadBalancer }) && question.CanAsk(m.s) {
 		fmt.Fprintf(m.s.Err, "The API has no load balancer, which DNS mode None needs. A new one, of type %s, costs money, and kubeconfigs have to be exported again.\n", seen.Spec.NewBalancerType())
-		switch agreed, err := confirm(ctx, m.s, "Add one to the plan?"); {
+		switch agreed, err := question.Confirm(ctx, m.s, "Add one to the plan?"); {
 		case err != nil:
 			return false, err
 		case agreed:
@@ -46,19 +47,19 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 		return flags.Set("via", string(plan.Terraform))
 	case sign == "":
 		return nil
-	case !canAsk(m.s):
+	case !question.CanAsk(m.s):
 		return console.Refusef("Terraform seems to manage %s: %s; pass --via terraform --target-dir DIR, or --via kops", m.Name, sign)
 	default:
 		fmt.Fprintf(m.s.Err, "Terraform seems to manage this cluster: %s.\n", sign)
-		tool, err := choose(ctx, m.s, "Which tool applies its changes?", string(plan.Terraform), string(plan.Kops), answerLater)
-		if err != nil || tool == answerLater {
+		tool, err := question.Choose(ctx, m.s, "Which tool applies its changes?", string(plan.Terraform), string(plan.Kops), question.Later)
+		if err != nil || tool == question.Later {
 			return cmp.Or[error](err, console.Refusef("no tool was chosen; nothing was changed"))
 		}
 		if err := flags.Set("via", tool); err != nil {
 			return err
 		}
 	}
-	if flags.Lookup("via").Value.String() != string(plan.Terraform) || m.targetDir != "" || !canAsk(m.s) {
+	if flags.Lookup("via").Value.String() != string(plan.Terraform) || m.targetDir != "" || !question.CanAsk(m.s) {
 		return nil
 	}
 	return m.chooseWorkspace(ctx, seen.Spec.Cloud)
@@ -66,7 +67,7 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 
 // chooseWorkspace asks where the Terraform configuration is, and who applies it.
 func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error {
-	dir, _, err := askLine(ctx, m.s, "Which directory has kOps's kubernetes.tf?")
+	dir, _, err := question.Line(ctx, m.s, "Which directory has kOps's kubernetes.tf?")
 	if err != nil {
 		return err
 	}
@@ -83,7 +84,7 @@ func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error 
 		if _, err := exec.LookPath(binary); err != nil {
 			continue
 		}
-		switch agreed, err := confirm(ctx, m.s, "Shall Muster run "+binary+" there? Otherwise it prints the commands."); {
+		switch agreed, err := question.Confirm(ctx, m.s, "Shall Muster run "+binary+" there? Otherwise it prints the commands."); {
 		case err != nil:
 			return err
 		case agreed:

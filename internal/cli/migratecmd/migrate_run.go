@@ -9,7 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
@@ -120,9 +120,9 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 	switch answer, err := m.askToContinue(ctx, view); {
 	case err != nil:
 		return err
-	case answer == answerRollback:
+	case answer == question.Rollback:
 		return m.rollBack(ctx, file)
-	case answer == answerLater:
+	case answer == question.Later:
 		return m.postponed()
 	}
 	m.yes = true
@@ -146,23 +146,26 @@ func (m *migration) askToContinue(ctx context.Context, view statusView) (answer 
 	st := view.at.status
 	step, _ := st.Next()
 	approves := st.IsAwaitingApproval() && view.State == journal.StateAwaitingApproval // the prompt was shown
-	if !canAsk(m.s) || m.yes && !approves && st.Control.Paused == nil {
-		return answerYes, nil
+	if !question.CanAsk(m.s) || m.yes && !approves && st.Control.Paused == nil {
+		return question.Yes, nil
 	}
-	question, choices := "Continue?", []string{answerYes, answerLater}
+	text, choices := "Continue?", []string{question.Yes, question.Later}
 	if approves {
-		question = fmt.Sprintf("Approve step %d?", step.Number)
+		text = fmt.Sprintf("Approve step %d?", step.Number)
 	}
 	if r, ok := view.availableRollback(); ok && len(r.Steps) > 0 {
-		choices = []string{answerYes, answerRollback, answerLater}
+		choices = []string{question.Yes, question.Rollback, question.Later}
 	}
-	if answer, err = choose(ctx, m.s, question, choices...); answer != answerYes || err != nil {
+	if answer, err = question.Choose(ctx, m.s, text, choices...); answer != question.Yes || err != nil {
 		return answer, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
+	if approves {
+		if agreed, err := question.DespiteMissingBackup(ctx, m.s, view.at.store, view.at.record.Plan, step); !agreed {
+			return question.Later, err
+		}
+	}
 	request := runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
-	return answerYes, view.at.updateControl(ctx, func(c *runstate.Control) {
+	return question.Yes, view.at.updateControl(ctx, func(c *runstate.Control) {
 		if st.Control.Paused != nil { // and not one that was requested since
 			c.Paused = nil
 		}
@@ -174,7 +177,7 @@ func (m *migration) askToContinue(ctx context.Context, view statusView) (answer 
 
 // proceed runs a prepared plan. At an approval the run ends and releases its lock, so that the answer can take as long as it needs.
 func (m *migration) proceed(ctx context.Context, cfg reconcile.Config) error {
-	cfg.EndForApproval = canAsk(m.s)
+	cfg.EndForApproval = question.CanAsk(m.s)
 	result, err := m.runLive(ctx, m.s, cfg)
 	asks := result.Prompt != nil && cfg.EndForApproval
 	migrated := result.Ended == runstate.EndedDone && cfg.Plan.Problem.To == cluster.None
@@ -214,7 +217,7 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 	fmt.Fprintf(m.s.Out, "The rollback has %s.\n", d.describeTotals())
 	d.printRollbackCaveats(m.s.Out)
 	fmt.Fprintf(m.s.Out, "Every command and resource: %s\n", m.commands().Rollback())
-	if agreed, err := confirm(ctx, m.s, "Roll back?"); !agreed {
+	if agreed, err := question.Confirm(ctx, m.s, "Roll back?"); !agreed {
 		return cmp.Or(err, m.postponed())
 	}
 	result, err := m.runLive(ctx, m.s, d.cfg)

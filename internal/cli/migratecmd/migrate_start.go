@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -170,7 +171,7 @@ func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem)
 	if p.IsTestedWithKops() {
 		return true, nil
 	}
-	if agreed, err = confirm(ctx, m.s, fmt.Sprintf("Migrate although Muster has never run with the real kOps and Terraform on %s?", p.Cloud)); !agreed && err == nil {
+	if agreed, err = question.Confirm(ctx, m.s, fmt.Sprintf("Migrate although Muster has never run with the real kOps and Terraform on %s?", p.Cloud)); !agreed && err == nil {
 		fmt.Fprintln(m.s.Out, nothingChanged)
 	}
 	return agreed, err
@@ -178,7 +179,7 @@ func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem)
 
 // askForName reports whether the operator wants to start.
 func (m *migration) askForName(ctx context.Context) (agreed bool, err error) {
-	switch answer, _, err := askLine(ctx, m.s, "Type the cluster's name to start:"); {
+	switch answer, _, err := question.Line(ctx, m.s, "Type the cluster's name to start:"); {
 	case err != nil:
 		return false, err
 	case answer == "":

@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
@@ -26,14 +27,14 @@ func NewApprove(s console.Streams) *cobra.Command {
 			case !named && withdraw:
 				return at.withdraw(ctx, at.status.NotStarted())
 			case !named:
-				return at.approveCurrent(ctx, w)
+				return at.approveCurrent(ctx, s, w)
 			}
 			step, err := at.status.StepToApprove(name)
 			switch {
 			case err != nil:
 				return "", console.Usagef("--step %q: %w", name, err)
 			case !withdraw:
-				return at.approve(ctx, step, w)
+				return at.approve(ctx, s, step, w)
 			case at.hasStarted(step):
 				return "", console.Usagef("step %d has already started; to stop before its next action: %s", step.Number, at.hints.Muster("reconcile pause"))
 			}
@@ -61,9 +62,9 @@ func newReconcileRelease(s console.Streams) *cobra.Command {
 			next, ok := at.status.NextUnapproved()
 			_, repeated := at.status.LastApproved()
 			if ok && !repeated && !next.Irreversible && at.isRunning() {
-				return at.approve(ctx, next, w)
+				return at.approve(ctx, s, next, w)
 			}
-			return at.approveCurrent(ctx, w)
+			return at.approveCurrent(ctx, s, w)
 		})
 	cmd.Long = `release approves the step at which a run waits, as muster reconcile approve does.
 
@@ -82,10 +83,10 @@ func (at runState) isRunning() bool {
 
 // approveCurrent approves the step that the run waits at. If the run has passed an approval and does not wait for another,
 // the command is taken for a repetition: it succeeds and changes nothing.
-func (at runState) approveCurrent(ctx context.Context, w runstate.Request) (message string, err error) {
+func (at runState) approveCurrent(ctx context.Context, s console.Streams, w runstate.Request) (message string, err error) {
 	st := at.status
 	if next, _ := st.Next(); st.IsAwaitingApproval() {
-		return at.approve(ctx, next, w)
+		return at.approve(ctx, s, next, w)
 	}
 	var advice string
 	switch {
@@ -105,13 +106,16 @@ func (at runState) approveCurrent(ctx context.Context, w runstate.Request) (mess
 }
 
 // approve records the operator's approval of a plan step, unless it is already approved or has started.
-func (at runState) approve(ctx context.Context, step plan.Planned, w runstate.Request) (message string, err error) {
+func (at runState) approve(ctx context.Context, s console.Streams, step plan.Planned, w runstate.Request) (message string, err error) {
 	st := at.status
 	if a, ok := st.Control.Approval(st.Pass.Number, step); ok {
 		return fmt.Sprintf("nothing changed: step %d is already approved %s", step.Number, a.Request), nil
 	}
 	if at.hasStarted(step) {
 		return fmt.Sprintf("nothing changed: step %d has already started", step.Number), nil
+	}
+	if agreed, err := question.DespiteMissingBackup(ctx, s, at.store, at.record.Plan, step); !agreed {
+		return "", cmp.Or[error](err, console.Findings{Err: fmt.Errorf("step %d was not approved", step.Number)})
 	}
 	when := " ahead of time"
 	if next, _ := st.Next(); next.Number == step.Number {

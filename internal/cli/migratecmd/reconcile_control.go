@@ -69,6 +69,8 @@ type runState struct {
 
 // updateControl applies change to the run's operator requests (pause, abort, approvals) in the state store.
 func (at runState) updateControl(ctx context.Context, change func(*runstate.Control)) error {
+	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
+	defer cancel()
 	return runstate.UpdateControl(ctx, at.store, at.status.Cluster, at.status.Run, change)
 }
 
@@ -118,8 +120,7 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 			if at.status.Over != "" {
 				return console.Usagef("run %s of %s %s", at.status.Run, f.Name, reconcile.DescribeOver(at.status.Over))
 			}
-			ctx, cancel := context.WithTimeout(cmd.Context(), statestore.Timeout)
-			defer cancel()
+			ctx := cmd.Context()
 			message, err := action(ctx, at, runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why})
 			if err != nil {
 				return err
@@ -178,8 +179,6 @@ func (o *reconcileOptions) requestAbort(ctx context.Context, s console.Streams, 
 		return true, console.Usagef("the run of %s is in progress, locked by %s; add --yes to abort it after its current action", at.status.Cluster, at.status.Lock)
 	}
 	w := runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: why}
-	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
-	defer cancel()
 	if err := at.updateControl(ctx, func(c *runstate.Control) { c.Abort = &w }); err != nil {
 		return true, err
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/redact"
@@ -93,7 +94,7 @@ func (m *flagMemory) confirmForeign(ctx context.Context, s console.Streams) erro
 		return nil
 	}
 	fmt.Fprintf(s.Err, "According to the state store, the run had: %s\n", args)
-	if agreed, err := confirm(ctx, s, "These flags choose what Muster runs. Use them on this machine?"); !agreed {
+	if agreed, err := question.Confirm(ctx, s, "These flags choose what Muster runs. Use them on this machine?"); !agreed {
 		return err
 	}
 	for _, f := range m.flags {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -121,6 +122,11 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			status, err := record.Status(lock.State{})
 			if err != nil {
 				return "", err
+			}
+			if next, _ := status.Next(); status.IsAwaitingApproval() {
+				if why, _ := question.MissingBackup(ctx, cfg.Store, cfg.Plan, next); why != "" {
+					return "not approved, since etcd has no usable backup; to approve anyway, run: " + runstate.Commands{Target: cfg.Shell}.Approve(next.Number).String(), nil
+				}
 			}
 			step, ok, err := runstate.ApproveNext(ctx, cfg.Store, status, request())
 			switch {

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
@@ -97,7 +98,7 @@ func (o *reconcileOptions) restoreFlags(ctx context.Context, s console.Streams, 
 	if restored := o.flags.describeRestored(); restored != announced {
 		fmt.Fprintf(s.Err, "Remembered: %s\n", restored)
 	}
-	if o.short && canAsk(s) { // muster reconcile never asks
+	if o.short && question.CanAsk(s) { // muster reconcile never asks
 		if err := o.flags.confirmForeign(ctx, s); err != nil {
 			return nil, err
 		}

@@ -2,6 +2,7 @@ package migratecmd
 
 import (
 	"context"
+	"errors"
 	"os"
 	"time"
 
@@ -75,7 +76,7 @@ func (f *runFlags) refreshOutage(ctx context.Context, s console.Streams, outage 
 	case seen.ControlPlaneWorks():
 		return nil
 	default:
-		outage.Successors, outage.Observed = seen.DescribeControlPlane(ctx, diagnostics), time.Now()
+		outage.Observe(seen.DescribeControlPlane(ctx, diagnostics), time.Now())
 	}
 	return &outage
 }
@@ -93,8 +94,11 @@ func (f *runFlags) observeControlPlane(ctx context.Context, s console.Streams) (
 	if err != nil {
 		return nil, nil, err
 	}
-	if seen.Cloud, err = provider.Observe(ctx); err != nil {
+	if err := seen.Observe(ctx, provider); err != nil {
 		return nil, nil, err
+	}
+	if seen.Cloud == nil {
+		return nil, nil, errors.New(seen.CloudError)
 	}
 	if seen.Spec.Cloud != cluster.AWS {
 		return seen, nil, nil

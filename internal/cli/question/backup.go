@@ -1,0 +1,46 @@
+package question
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+const readTimeout = time.Minute
+
+// MissingBackup says why etcd could not be restored if a step of a plan went wrong, and how to get a backup. why is empty if there is a
+// recent backup, or the step does not replace the control plane. What cannot be read counts as missing.
+func MissingBackup(ctx context.Context, st store.Store, file plan.File, step plan.Planned) (why, fix string) {
+	if step.ID.Replaces() != cluster.RoleControlPlane || file.Problem.Via == plan.Lab {
+		return "", ""
+	}
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	seen, err := observe.ReadStore(ctx, st, file.Problem.Cluster)
+	if err != nil {
+		return "the backups of etcd could not be read: " + humanize.Line(err.Error()), "try again"
+	}
+	return seen.MissingBackup(ctx, st, file.KopsVersion())
+}
+
+// DespiteMissingBackup asks whether a step is to be approved although [MissingBackup] has an answer. Without a terminal it asks
+// nothing, and returns true: the run has printed a warning.
+func DespiteMissingBackup(ctx context.Context, s console.Streams, st store.Store, file plan.File, step plan.Planned) (agreed bool, _ error) {
+	if !CanAsk(s) {
+		return true, nil
+	}
+	why, fix := MissingBackup(ctx, st, file, step)
+	if why == "" {
+		return true, nil
+	}
+	fmt.Fprintf(s.Err, "\nIf a volume of %s is lost during step %d, its data may be gone for good, because %s.\nTo get a backup, %s\nMore: muster explain MU712\n",
+		console.Cell(file.Problem.Cluster), step.Number, console.Cell(why), fix)
+	return Confirm(ctx, s, "Replace the control plane without a backup?")
+}

@@ -1,0 +1,65 @@
+// Package question asks the operator at a terminal.
+package question
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+)
+
+// CanAsk reports whether somebody reads a question and can answer it.
+func CanAsk(s console.Streams) bool {
+	in, ok := s.In.(*os.File)
+	return ok && console.IsTerminal(in) && console.IsTerminal(s.Err)
+}
+
+// Line asks a question, and returns the answer. The end of the input counts as an empty answer, and sets ended.
+func Line(ctx context.Context, s console.Streams, text string) (answer string, ended bool, err error) {
+	fmt.Fprint(s.Err, text+" ")
+	line, err := console.ReadLine(ctx, s.In)
+	if err == nil {
+		return strings.TrimSpace(line), false, nil
+	}
+	fmt.Fprintln(s.Err)
+	if errors.Is(err, io.EOF) {
+		return "", true, nil
+	}
+	return "", true, err
+}
+
+// The answers to questions. No two of one question begin with the same letter.
+const (
+	Yes      = "yes"
+	No       = "no"
+	Later    = "later"
+	Rollback = "rollback"
+)
+
+// Choose asks until the answer is one of choices, or its beginning. There is no default, since Enter may have been pressed long
+// before. The end of the input selects the last choice, which must change nothing.
+func Choose(ctx context.Context, s console.Streams, text string, choices ...string) (string, error) {
+	list := "[" + strings.Join(choices, "/") + "]"
+	for {
+		answer, ended, err := Line(ctx, s, text+" "+list)
+		if ended {
+			return choices[len(choices)-1], err
+		}
+		for _, choice := range choices {
+			if answer != "" && strings.HasPrefix(choice, strings.ToLower(answer)) {
+				return choice, nil
+			}
+		}
+		text = "Please answer"
+	}
+}
+
+// Confirm asks a question whose answer is yes or no.
+func Confirm(ctx context.Context, s console.Streams, text string) (bool, error) {
+	answer, err := Choose(ctx, s, text, Yes, No)
+	return answer == Yes, err
+}
