@@ -205,6 +205,7 @@ func TestAWSThePolicyAllowsMustersRequests(t *testing.T) {
 	must(o.Deregister(ctx, old))
 	must(o.Register(ctx, old))
 	must(o.Enlarge(ctx, masters.ID))
+	must(o.TightenHealthCheck(ctx, masters.ID))
 	_, err = o.LaunchFailure(ctx, masters.ID)
 	must(err)
 	must(o.Retire(ctx, masters.ID, old))

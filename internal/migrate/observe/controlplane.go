@@ -1,9 +1,11 @@
 package observe
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -12,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/roll/handover"
 )
 
 // Diagnostics is what a cloud tells about instances that do not work.
@@ -33,6 +36,7 @@ const (
 func (c *Cluster) DescribeControlPlane(ctx context.Context, d Diagnostics) (all []journal.Successor) {
 	lb, balanced := c.Cloud.APIBalancer()
 	listener, _ := lb.Listener(kops.APIPort)
+	volumes, _ := c.EtcdVolumes(ctx) // without them, only the plan says how long to wait
 	for _, g := range c.Cloud.Groups {
 		if g.Role != cluster.RoleControlPlane {
 			continue
@@ -47,10 +51,39 @@ func (c *Cluster) DescribeControlPlane(ctx context.Context, d Diagnostics) (all 
 			} else if balanced {
 				s.Health = "not registered"
 			}
+			if s.Awaits, s.Due = c.waitForVolumes(i, volumes); s.Health == string(cloud.TargetInitial) {
+				s.Awaits = cmp.Or(s.Awaits, "the load balancer to register it")
+			}
 			all = append(all, s)
 		}
 	}
 	return all
+}
+
+// waitForVolumes returns the [journal.Successor.Awaits] and [journal.Successor.Due] that follow from the etcd volumes in an instance's zone.
+func (c *Cluster) waitForVolumes(i cloud.Instance, volumes []cloud.EtcdVolume) (awaits string, due time.Time) {
+	var attached time.Time
+	for _, v := range volumes {
+		switch {
+		case v.Zone != i.Zone:
+		case v.Instance == "":
+			return "", time.Time{}
+		case v.Instance != i.ID && !c.isLiving(v.Instance):
+			return v.Instance + " to shut down and release the etcd volumes", time.Time{}
+		case v.Instance == i.ID && v.Attached.After(attached):
+			attached = v.Attached
+		}
+	}
+	if time.Since(attached) > time.Hour || i.Launched.IsZero() { // it has none, or is no successor
+		return "", time.Time{}
+	}
+	return "", handover.Due(i.Launched, attached).UTC().Truncate(time.Second)
+}
+
+func (c *Cluster) isLiving(id string) bool {
+	return slices.ContainsFunc(c.Cloud.Groups, func(g cloud.Group) bool {
+		return slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool { return i.ID == id })
+	})
 }
 
 // ControlPlaneWorks reports whether the cloud shows that the API works. That an API server accepts connections does not, so the sign

@@ -107,7 +107,7 @@ func TestTheHeadlineAgreesWithTheStepsOfUnusualPlans(t *testing.T) {
 		problem *plan.Problem
 		want    string
 	}{
-		"one control-plane node":       {plan.Gossiping(1, 1), "2 nodes replaced, about 3 min of API downtime."},
+		"one control-plane node":       {plan.Gossiping(1, 1), "2 nodes replaced, about 4 min of API downtime."},
 		"downtime for each of three":   {on(cluster.DigitalOcean), "about 9 min of API downtime."},
 		"OpenStack":                    {on(cluster.OpenStack), "Rollback is possible until step"},
 		"to hybrid":                    {plan.With(plan.Gossiping(3, 4), func(p *plan.Problem) { p.To = cluster.Hybrid }), "possible after every step. No step needs approval."},

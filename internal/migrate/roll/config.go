@@ -15,6 +15,8 @@ type Config struct {
 	Supervisor Supervisor
 	// Handover is set to replace the only control-plane node.
 	Handover Handover
+	// BeforeTermination is called right before an instance is terminated, which its error prevents. It may be nil.
+	BeforeTermination func(context.Context) error
 	// Interval is the time from one observation to the next while nothing happens.
 	Interval time.Duration
 	// PostDrainDelay is the pause between a drain and the termination, in which the network catches up with the evictions.

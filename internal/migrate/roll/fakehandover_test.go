@@ -102,8 +102,11 @@ func (o onlyGroup) LaunchFailure(ctx context.Context) (failure string, _ error) 
 	return failure, err
 }
 
-func (o onlyGroup) StopTraffic(ctx context.Context, id string) error {
-	return o.w.call(ctx, "stop traffic", id, func(_ *group, m *machine) { m.outOfLB = true })
+// TightenHealthCheck has no effect here, so that each successor is deregistered, and has to be registered again.
+func (o onlyGroup) TightenHealthCheck(context.Context) error { return nil }
+
+func (o onlyGroup) Withhold(ctx context.Context, id string) (deregistered bool, _ error) {
+	return true, o.w.call(ctx, "stop traffic", id, func(_ *group, m *machine) { m.outOfLB = true })
 }
 
 func (o onlyGroup) Register(ctx context.Context, id string) error {

@@ -218,6 +218,11 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 		}
 		return nil
 	case terminate:
+		if r.BeforeTermination != nil {
+			if err := r.BeforeTermination(ctx); err != nil {
+				return err
+			}
+		}
 		if err := r.Supervisor.CheckLock(ctx); err != nil {
 			return err
 		}

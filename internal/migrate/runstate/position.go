@@ -130,7 +130,7 @@ func (p *Position) applyNote(f plan.File, e journal.Entry) error {
 		err := e.Decode(&d)
 		outage := *cmp.Or(p.Outage, &p.LastTerminated)
 		outage.Since, outage.Expected = cmp.Or(outage.Since, e.Time), cmp.Or(outage.Expected, e.Time)
-		outage.Successors, outage.Observed = d.Successors, e.Time
+		outage.Observe(d.Successors, e.Time)
 		p.Outage = &outage
 		return err
 	case ResultAPIUp:

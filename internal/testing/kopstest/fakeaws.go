@@ -67,6 +67,8 @@ type FakeGroup struct {
 	SavedSize int `json:",omitempty"`
 	// EnlargedFrom is the Size before Enlarge, until Shrink; otherwise 0.
 	EnlargedFrom int `json:",omitempty"`
+	// StrictCheck is true from TightenHealthCheck until Shrink.
+	StrictCheck bool `json:",omitempty"`
 	// LaunchFailure keeps the group from launching instances, which it has tried FailedLaunches times. Only a test sets it.
 	LaunchFailure  string `json:",omitempty"`
 	FailedLaunches int    `json:",omitempty"`

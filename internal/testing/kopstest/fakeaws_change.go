@@ -129,6 +129,23 @@ func (p FakeAWS) Enlarge(ctx context.Context, group string) error {
 	})
 }
 
+// TightenHealthCheck implements step.Machines.
+func (p FakeAWS) TightenHealthCheck(ctx context.Context, group string) error {
+	return p.Change(ctx, func(s *FakeState) error {
+		s.Groups[s.group(group)].StrictCheck = true
+		return nil
+	})
+}
+
+// Withhold implements step.Machines.
+func (p FakeAWS) Withhold(ctx context.Context, id string) (leftAPI bool, _ error) {
+	s, err := p.Read(ctx)
+	if i := s.instance(id); err != nil || i == nil || s.Groups[s.group(i.Group)].StrictCheck {
+		return false, err
+	}
+	return true, p.StopTraffic(ctx, id)
+}
+
 // Retire implements step.Machines. With the desired capacity decremented, the group launches no replacement (Auto Scaling API
 // Reference, TerminateInstanceInAutoScalingGroup).
 func (p FakeAWS) Retire(ctx context.Context, group, id string) error {
@@ -142,7 +159,9 @@ func (p FakeAWS) Retire(ctx context.Context, group, id string) error {
 
 // Shrink implements step.Machines.
 func (p FakeAWS) Shrink(ctx context.Context, group string) error {
-	return p.changeGroup(ctx, group, func(_ *FakeState, g *FakeGroup) { g.Size, g.EnlargedFrom = cmp.Or(g.EnlargedFrom, g.Size), 0 })
+	return p.changeGroup(ctx, group, func(_ *FakeState, g *FakeGroup) {
+		g.Size, g.EnlargedFrom, g.StrictCheck = cmp.Or(g.EnlargedFrom, g.Size), 0, false
+	})
 }
 
 // FailLaunches keeps a group from launching instances, until it is called without a reason.

@@ -47,9 +47,9 @@ func (b *Booter) kubelets(ctx context.Context, o *cloud.Observation, there map[s
 		case strings.HasPrefix(p.Name, "muster-traffic-"):
 			errs = append(errs, b.runTrafficPod(ctx, there, at, p))
 		case p.Name == "muster-boot-probe":
-			errs = append(errs, b.report(ctx, p, at.startupProbes(p, booted)))
+			errs = append(errs, b.report(ctx, p, at.admit(at.startupProbes(p, booted))))
 		case p.Name == "muster-pull-probe":
-			errs = append(errs, b.report(ctx, p, b.pulls(p)))
+			errs = append(errs, b.report(ctx, p, at.admit(b.pulls(p))))
 		case p.Status.Phase != corev1.PodRunning:
 			errs = append(errs, b.report(ctx, p, at.runs()))
 		}

@@ -104,6 +104,20 @@ func (s *Server) PutNode(n corev1.Node) {
 	s.nodes[n.Name] = &n
 }
 
+// RestoreBackup sets the revision back, as etcd-manager's restore does. The objects stay as they are.
+func (s *Server) RestoreBackup() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.version = 0
+}
+
+// RecreateNamespace gives kube-system a new UID, as an API server does that finds etcd empty.
+func (s *Server) RecreateNamespace() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.objects["/api/v1/namespaces/kube-system"] = map[string]any{"metadata": map[string]any{"uid": "recreated"}}
+}
+
 // Node returns a copy of a node, or nil.
 func (s *Server) Node(name string) *corev1.Node {
 	s.mu.Lock()

@@ -116,7 +116,7 @@ func (s *Server) nodeRoutes(handle handleFunc) {
 		if err != nil {
 			return nil, status(http.StatusBadRequest, metav1.StatusReasonBadRequest, err.Error())
 		}
-		list := corev1.NodeList{}
+		list := corev1.NodeList{ListMeta: metav1.ListMeta{ResourceVersion: strconv.Itoa(s.version)}}
 		for _, name := range page(r, &list.ListMeta, slices.Collect(maps.Keys(s.nodes))) {
 			if n := s.nodes[name]; selector.Matches(labels.Set(n.Labels)) {
 				list.Items = append(list.Items, *n)

@@ -92,6 +92,7 @@ const (
 	listZones           action = "route53:ListHostedZones"
 	markInstance        action = "ec2:CreateTags"
 	modifyBalancer      action = "elasticloadbalancing:ModifyLoadBalancerAttributes"
+	modifyHealthCheck   action = "elasticloadbalancing:ModifyTargetGroup"
 	modifyTargetGroup   action = "elasticloadbalancing:ModifyTargetGroupAttributes"
 	modifyTemplate      action = "ec2:ModifyLaunchTemplate"
 	putRolePolicy       action = "iam:PutRolePolicy"
@@ -130,6 +131,7 @@ var changePermissions = map[action]string{
 	listZones:           "find the DNS records that lead to the Classic Load Balancer",
 	markInstance:        "tag a detached instance, so that kOps still finds it",
 	modifyBalancer:      "enable cross-zone load balancing, as kOps 1.36 does",
+	modifyHealthCheck:   "keep requests from the successor of the only control-plane node while it boots",
 	modifyTargetGroup:   "set how connections end when a target is deregistered",
 	modifyTemplate:      "make the current launch template version the default",
 	putRolePolicy:       "add the temporary IAM policy",

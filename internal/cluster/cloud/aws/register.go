@@ -32,19 +32,23 @@ func (o *Operator) beginDeregistration(ctx context.Context, id string) (targets,
 	if targets, classics, err = o.registrations(ctx, id); err != nil {
 		return nil, nil, err
 	}
+	return targets, classics, o.deregisterFrom(ctx, targets, classics, id)
+}
+
+func (o *Operator) deregisterFrom(ctx context.Context, targets, classics []string, id string) error {
 	for _, arn := range targets {
 		if err := o.deregisterTarget(ctx, arn, id); err != nil {
-			return nil, nil, err
+			return err
 		}
 	}
 	for _, name := range classics {
 		_, err := callUnrecorded(ctx, deregisterInstances, name, o.elb.DeregisterInstancesFromLoadBalancer,
 			&elb.DeregisterInstancesFromLoadBalancerInput{LoadBalancerName: &name, Instances: []elbtypes.Instance{{InstanceId: &id}}})
 		if err != nil && !errors.Is(err, cloud.ErrNotFound) {
-			return nil, nil, err
+			return err
 		}
 	}
-	return targets, classics, nil
+	return nil
 }
 
 // Deregister is [Operator.StopTraffic], and waits until no load balancer sends connections to the instance, or ctx ends. kOps waits
@@ -114,10 +118,12 @@ func (o *Operator) registrations(ctx context.Context, id string) (targets, class
 	return g.TargetGroupARNs, g.LoadBalancerNames, err
 }
 
-// isOtherTargetGroup reports whether a target group is none of those that kOps creates for the API
-// (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:321-401).
+// kopsServices begin the names of the target groups that kOps creates for the API (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go:321-401).
+var kopsServices = []string{"tcp", "tls", "kops-controller", "etcd-cilium"}
+
+// isOtherTargetGroup reports whether a target group is none of those.
 func (l *lookup) isOtherTargetGroup(arn string) bool {
-	return !slices.ContainsFunc([]string{"tcp", "tls", "kops-controller", "etcd-cilium"}, func(service string) bool {
+	return !slices.ContainsFunc(kopsServices, func(service string) bool {
 		return strings.Contains(arn, ":targetgroup/"+kops.AWSName(service, l.cluster)+"/")
 	})
 }

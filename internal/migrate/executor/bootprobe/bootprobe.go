@@ -62,6 +62,8 @@ func (b Boot) Stage(ctx context.Context, node string, addr netip.Addr) (handover
 		return handover.APIServerStarted, nil
 	case answered(kubeletPort):
 		return handover.KubeletRuns, nil
+	case rejection(pod) != nil:
+		return handover.NodeupRuns, fmt.Errorf("%w: %w; %s", handover.ErrCannotWatch, rejection(pod), makeRoom)
 	case pod.Status.Phase != corev1.PodRunning:
 		return handover.NodeupRuns, fmt.Errorf("pod %s/%s, which watches the successor, is not running: %s", pod.Namespace, pod.Name, describe(pod))
 	}
@@ -98,6 +100,23 @@ func deletePod(ctx context.Context, kube typed.Client, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	return probepod.Delete(ctx, kube, name)
+}
+
+// rejectedError reports that a kubelet has refused to run a pod, as that of a full node does.
+type rejectedError struct{ pod *corev1.Pod }
+
+const makeRoom = "make room for one more pod on that node, for example by moving a Deployment's pod to a worker"
+
+func (e *rejectedError) Error() string {
+	return fmt.Sprintf("node %s has rejected the pod %s: %s", e.pod.Spec.NodeName, e.pod.Name, humanize.Line(e.pod.Status.Reason+" "+e.pod.Status.Message))
+}
+
+// rejection returns a [*rejectedError] for a pod that has failed as a whole. One whose containers have failed has no reason of its own.
+func rejection(pod *corev1.Pod) error {
+	if pod.Status.Phase == corev1.PodFailed && pod.Status.Reason != "" {
+		return &rejectedError{pod}
+	}
+	return nil
 }
 
 // describe returns what a pod that is not running waits for.

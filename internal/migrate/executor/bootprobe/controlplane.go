@@ -2,6 +2,7 @@ package bootprobe
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -14,8 +15,8 @@ import (
 // pullPoll is the longest interval at which the pull of images is observed.
 const pullPoll = 2 * time.Second
 
-// PullOnControlPlane fails unless a control-plane node that works can pull some images, which are those of owner. It does nothing if no such
-// node works: a roll then waits for one, or replaces a broken one.
+// PullOnControlPlane fails unless a control-plane node that works can pull some images, which are those of owner. If a node rejects the
+// pod, it tries the next. It does nothing if no such node works: a roll then waits for one, or replaces a broken one.
 func PullOnControlPlane(ctx context.Context, env *step.Env, w step.Snapshot, images []string, owner string, logf func(string)) error {
 	if len(images) == 0 {
 		return nil
@@ -24,17 +25,22 @@ func PullOnControlPlane(ctx context.Context, env *step.Env, w step.Snapshot, ima
 	if err != nil {
 		return err
 	}
-	puller := Images{Kube: env.Kube, Poll: min(env.Poll, pullPoll)}
 	for _, g := range w.GroupsOf(cluster.RoleControlPlane) {
 		for _, i := range g.Living() {
-			if n := nodes.ForInstance(i); n != nil && health.NodeProblem(n) == "" {
-				puller.Node = n
+			n := nodes.ForInstance(i)
+			if n == nil || health.NodeProblem(n) != "" {
+				continue
 			}
+			logf(fmt.Sprintf("checking on %s that the %s of %s can be pulled", n.Name, humanize.Count(len(images), "image"), owner))
+			err = Images{Kube: env.Kube, Node: n, Poll: min(env.Poll, pullPoll)}.Pull(ctx, images, logf)
+			if _, rejected := errors.AsType[*rejectedError](err); !rejected {
+				return err
+			}
+			logf(err.Error())
 		}
 	}
-	if puller.Node == nil {
-		return nil
+	if err != nil {
+		return fmt.Errorf("cannot tell whether a control-plane node can pull its images: %w; %s", err, makeRoom)
 	}
-	logf(fmt.Sprintf("checking on %s that the %s of %s can be pulled", puller.Node.Name, humanize.Count(len(images), "image"), owner))
-	return puller.Pull(ctx, images, logf)
+	return nil
 }

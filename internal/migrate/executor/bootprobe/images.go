@@ -42,14 +42,16 @@ func (p Images) Pull(ctx context.Context, images []string, log func(string)) (er
 		return err
 	}
 	defer func() { err = errors.Join(err, deletePod(context.WithoutCancel(ctx), p.Kube, pullPod)) }()
-	began, failing := time.Now(), map[string]time.Time{}
+	began, failing, all := time.Now(), map[string]time.Time{}, images
 	for pending := ""; ; {
-		pod, err := p.ensurePod(ctx, images)
+		pod, err := p.ensurePod(ctx, all)
 		if err != nil {
 			pending = humanize.Line(err.Error())
+		} else if err := rejection(pod); err != nil {
+			return err
 		}
 		for _, image := range slices.Clone(images) {
-			pulled, failure := pullOf(pod, image)
+			pulled, failure := pullOf(pod, containerOf(slices.Index(all, image)))
 			if failure != "" && failing[image].IsZero() {
 				failing[image] = time.Now()
 			}
@@ -58,7 +60,7 @@ func (p Images) Pull(ctx context.Context, images []string, log func(string)) (er
 			case pulled:
 			case !missing && (failure == "" || time.Since(failing[image]) < pullPatience):
 				if err == nil {
-					pending = image + " has not been pulled"
+					pending = fmt.Sprintf("%s has not been pulled (%s)", image, describe(pod))
 				}
 				continue
 			case missing || !p.nodeHas(image):
@@ -93,7 +95,7 @@ func (p Images) ensurePod(ctx context.Context, images []string) (*corev1.Pod, er
 	pod := probepod.New(pullPod, p.Node.Name, lifetime)
 	for n, image := range images {
 		pod.Spec.Containers = append(pod.Spec.Containers, corev1.Container{
-			Name: "image-" + strconv.Itoa(n), Image: image, ImagePullPolicy: corev1.PullAlways,
+			Name: containerOf(n), Image: image, ImagePullPolicy: corev1.PullAlways,
 			Command: []string{"/muster-only-pulls-this-image"}, // which no image has, so nothing runs
 		})
 	}
@@ -104,21 +106,24 @@ func (p Images) ensurePod(ctx context.Context, images []string) (*corev1.Pod, er
 	return pod, nil
 }
 
-// pullOf returns whether a pod, which may be nil, has pulled an image, or why that has failed. The reasons are the kubelet's
+// containerOf returns the name of the container with the nth image. A webhook may change the image itself, such as to that of a cache.
+func containerOf(n int) string { return "image-" + strconv.Itoa(n) }
+
+// pullOf returns whether a pod, which may be nil, has pulled a container's image, or why that has failed. The reasons are the kubelet's
 // (kubernetes:pkg/kubelet/images/types.go).
-func pullOf(pod *corev1.Pod, image string) (pulled bool, failure string) {
+func pullOf(pod *corev1.Pod, container string) (pulled bool, failure string) {
 	if pod == nil {
 		return false, ""
 	}
-	c, _ := lists.Find(pod.Spec.Containers, func(c corev1.Container) bool { return c.Image == image })
-	status, reported := lists.Find(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == c.Name })
+	c, _ := lists.Find(pod.Spec.Containers, func(c corev1.Container) bool { return c.Name == container })
+	status, reported := lists.Find(pod.Status.ContainerStatuses, func(s corev1.ContainerStatus) bool { return s.Name == container })
 	switch w := status.State.Waiting; {
 	case !reported:
 		return false, ""
 	case w == nil:
 		return status.ImageID != "", ""
 	case slices.Contains([]string{"ErrImagePull", "ImagePullBackOff", "InvalidImageName", "RegistryUnavailable", "SignatureValidationFailed"}, w.Reason):
-		return false, causeOf(w.Message, image)
+		return false, causeOf(w.Message, c.Image)
 	default:
 		return w.Reason == "CreateContainerError" || w.Reason == "RunContainerError", ""
 	}

@@ -166,7 +166,7 @@ func TestSingleControlPlaneNodeIsReplacedAndRolledBackWithoutStopping(t *testing
 	synctest.Test(t, func(t *testing.T) {
 		s := newOutageSetup(t, 1)
 		f := s.plan(cluster.None)
-		if r := s.mustEnd(f, reconcile.Config{}, runstate.EndedWaiting); !strings.Contains(r.Why, "API downtime: about 1 to 3 min") {
+		if r := s.mustEnd(f, reconcile.Config{}, runstate.EndedWaiting); !strings.Contains(r.Why, "API downtime: about 2 to 4 min") {
 			t.Errorf("the approval does not announce the downtime: %s", r.Why)
 		}
 		s.release(f)

@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -165,7 +167,7 @@ func (s *quorumSetup) wantSettled(when string) {
 	s.t.Helper()
 	time.Sleep(2 * s.poll) // until the Nodes of terminated instances are gone
 	g, instances := s.controlPlane()
-	if g.Size != s.size || g.EnlargedFrom != 0 || len(instances) != s.size || !s.apiWorks() {
+	if g.Size != s.size || g.EnlargedFrom != 0 || g.StrictCheck || len(instances) != s.size || !s.apiWorks() {
 		s.t.Errorf("%s: the group has size %d (enlarged from %d) and %d instances; the API works: %t", when, g.Size, g.EnlargedFrom, len(instances), s.apiWorks())
 	}
 	if r := s.remains(s.aws); len(r.Cordoned) > 0 {
@@ -209,6 +211,23 @@ func TestASuccessorThatCannotBootCausesNoOutage(t *testing.T) {
 				s.want(journal.Forward, runstate.EndedStopped, "it was drained, and its successor has booted", farEnough)
 				s.wantSettled("after the repair")
 			})
+		})
+	}
+}
+
+func TestAFullNodeIsNamedAtOnceUnlessAnotherCanPull(t *testing.T) {
+	for size, want := range map[int]string{1: "OutOfpods Pod was rejected", 3: farEnough} {
+		synctest.Test(t, func(t *testing.T) {
+			s := newQuorumSetup(t, size)
+			s.write(store.Paths(s.name).EtcdManifest("events", controlPlaneGroup), []byte("    image: registry.k8s.io/pause:3.10\n"))
+			full := s.kube.Node(s.original[0])
+			full.Status.Allocatable = corev1.ResourceList{corev1.ResourcePods: {}}
+			s.kube.PutNode(*full)
+			began := time.Now()
+			r := s.want(journal.Forward, runstate.EndedStopped, "node "+full.Name+" has rejected the pod muster-pull-probe")
+			if !strings.Contains(r.Why, want) || size == 1 && time.Since(began) > time.Minute {
+				t.Errorf("with %d nodes, the run has stopped after %v with %q; want %q", size, time.Since(began), r.Why, want)
+			}
 		})
 	}
 }
@@ -326,7 +345,7 @@ func TestARollbackThatCannotHelpSaysWhatDoes(t *testing.T) {
 		s := newQuorumSetup(t, 1)
 		s.booter.Refuse(func(g cloud.Group, _ cloud.Instance) bool { return g.Name == controlPlaneGroup && !g.Enlarged })
 		s.want(journal.Forward, runstate.EndedStopped)
-		if r := s.want(journal.Back, runstate.EndedStopped, "no rollback can help", "aws ec2 describe-volumes"); r.Outage == nil {
+		if r := s.want(journal.Back, runstate.EndedStopped, "no rollback can help", "aws ec2 describe-volumes", "terminate the instance: aws ec2 terminate-instances --instance-ids i-"); r.Outage == nil {
 			t.Errorf("%+v; want the outage", r)
 		}
 		s.booter.Refuse(func(cloud.Group, cloud.Instance) bool { return false })

@@ -57,6 +57,10 @@ func (m killableMachines) StopTraffic(ctx context.Context, id string) error {
 	return m.fuse.Around(func() error { return m.cloudOperator.StopTraffic(ctx, id) })
 }
 
+func (m killableMachines) TightenHealthCheck(ctx context.Context, group string) error {
+	return m.fuse.Around(func() error { return m.cloudOperator.TightenHealthCheck(ctx, group) })
+}
+
 func (m killableMachines) Enlarge(ctx context.Context, group string) error {
 	return m.fuse.Around(func() error { return m.cloudOperator.Enlarge(ctx, group) })
 }

@@ -30,6 +30,9 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 		}
 		e.shown = nil
 	}
+	if err := e.checkEtcdKeptItsData(ctx, s); err != nil {
+		return err
+	}
 	if s.ID.DeletesLoadBalancer() {
 		if err := loadbalancer.MoveRequests(ctx, e.env, s, logf); err != nil {
 			return err

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -41,7 +40,7 @@ func (b balancer) exposePorts(_ context.Context, w step.Snapshot, s plan.Planned
 			}
 			return b.env.Infrastructure.Expose(ctx, want)
 		},
-		Gates: []reconcile.Gate{b.env.BoolGate(check, 5*time.Minute, answers)},
+		Gates: []reconcile.Gate{b.env.BoolGate(check, balancerTimeout, answers)},
 	}}, nil
 }
 

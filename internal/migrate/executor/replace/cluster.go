@@ -49,8 +49,13 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	if err != nil {
 		return roll.Snapshot{}, err
 	}
+	loss, lossErr := c.etcdLoss(ctx, w, api)
 	s, err := c.buildRollSnapshot(ctx, w)
-	if err = cmp.Or(c.reportAPI(ctx, w, s, api), err); err != nil {
+	if loss != "" { // whatever else is wrong with such a cluster
+		s.Fatal = loss
+		return s, c.sup.APIUp()
+	}
+	if err = cmp.Or(c.reportAPI(ctx, w, s, api), err, lossErr); err != nil {
 		return roll.Snapshot{}, errors.New(humanize.Line(err.Error()))
 	}
 	if apiErr != nil {
@@ -59,6 +64,14 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 	c.first.CompareAndSwap(nil, &w)
 	c.last.Store(&w)
 	return s, nil
+}
+
+// etcdLoss is [step.Env.EtcdLoss] while the control plane is replaced, and its API server has etcd.
+func (c *rollCluster) etcdLoss(ctx context.Context, w step.Snapshot, api recovery.API) (string, error) {
+	if c.step.ID.Replaces() != cluster.RoleControlPlane || api != recovery.Ready {
+		return "", nil
+	}
+	return c.env.EtcdLoss(ctx, func(context.Context) (step.Snapshot, error) { return w, nil })
 }
 
 // reportAPI tells the supervisor of a control plane's replacement whether the API works. The answers of an instance that is being

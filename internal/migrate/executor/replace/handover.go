@@ -9,10 +9,13 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/bootprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/handover"
 )
@@ -27,6 +30,15 @@ func (r *Replacer) newHandover(sup roll.Supervisor) roll.Handover {
 		Cloud: group, Prober: bootprobe.Boot{Kube: r.env.Kube, PauseImage: group.pauseImage},
 		CheckLock: sup.CheckLock, Log: sup.Log, Interval: r.env.Poll, BootTimeout: r.env.JoinWithin,
 	})
+}
+
+// handoverChanges lists, for a dry run, what a handover changes for its duration.
+func (r *Replacer) handoverChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
+	if !r.env.OnAWS() || !r.env.Problem.LaunchesSuccessorFirst() || w.Spec.API.LoadBalancer == nil {
+		return nil, nil
+	}
+	name := kops.AWSName("tcp", r.env.Problem.Cluster)
+	return []reconcile.Change{step.NewChange(reconcile.Update, "target group", name, "check health over HTTPS while the successor boots, and then over TCP again")}, nil
 }
 
 // onlyControlPlaneGroup is the [handover.Cloud] of an Auto Scaling group.
@@ -82,8 +94,12 @@ func (g *onlyControlPlaneGroup) LaunchFailure(ctx context.Context) (string, erro
 	return g.env.Machines.LaunchFailure(ctx, g.id)
 }
 
-func (g *onlyControlPlaneGroup) StopTraffic(ctx context.Context, id string) error {
-	return g.env.Machines.StopTraffic(ctx, id)
+func (g *onlyControlPlaneGroup) TightenHealthCheck(ctx context.Context) error {
+	return g.env.Machines.TightenHealthCheck(ctx, g.id)
+}
+
+func (g *onlyControlPlaneGroup) Withhold(ctx context.Context, id string) (deregistered bool, _ error) {
+	return g.env.Machines.Withhold(ctx, id)
 }
 
 func (g *onlyControlPlaneGroup) Register(ctx context.Context, id string) error {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -87,10 +88,12 @@ func (c *downControlPlane) Instances(ctx context.Context) (all []recovery.Instan
 	if err != nil {
 		return nil, err
 	}
+	described := w.DescribeControlPlane(ctx, nil)
 	for _, g := range w.GroupsOf(cluster.RoleControlPlane) {
 		for _, i := range g.Living() {
 			all = append(all, recovery.Instance{
-				ID: i.ID, Outdated: i.Generation == cloud.GenerationOld, MayServe: c.mayServe(w, i),
+				MayYetAnswer: slices.ContainsFunc(described, func(s journal.Successor) bool { return s.ID == i.ID && s.MayYetAnswer(time.Now()) }),
+				ID:           i.ID, Outdated: i.Generation == cloud.GenerationOld, MayServe: c.mayServe(w, i),
 				Unproven: c.env.OnAWS() && c.journal.IsUnproven(i.ID),
 			})
 		}
@@ -141,8 +144,14 @@ func (c *downControlPlane) withAdvice(ctx context.Context, err error) error {
 			}
 		}
 	}
-	return fmt.Errorf("%w; check that the etcd volumes are attached: %s; then read /var/log/etcd.log on the instance",
+	err = fmt.Errorf("%w; read /var/log/etcd.log on the instance, and check that the etcd volumes are attached: %s",
 		err, c.env.Shell.AWS("ec2 describe-volumes --filters Name=tag:KubernetesCluster,Values=%s Name=tag-key,Values=k8s.io/etcd/main", c.env.Problem.Cluster))
+	if len(stuck.Restored) == 0 {
+		return err
+	}
+	// Each failed attachment uses up one of five device names (etcd-manager v3.0.20260707:pkg/volumes/aws/volumes.go:44 and 382).
+	return fmt.Errorf("%w; etcd-manager gives up after five failed attachments, so when you have fixed the cause, terminate the instance: %s",
+		err, c.env.Shell.AWS("ec2 terminate-instances --instance-ids %s", stuck.Restored))
 }
 
 // describeSuccessors describes the control plane's instances that have not been seen to work, and the groups that lack one.

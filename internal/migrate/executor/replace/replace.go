@@ -71,7 +71,7 @@ func (r *Replacer) Steps() step.Table {
 	if !r.env.OnAWS() {
 		s.Needs = r.env.NeedKops()
 	}
-	return step.Table{plan.StepCanary: s, plan.StepRollWorkers: s, plan.StepRollControlPlane: s}
+	return step.Table{plan.StepCanary: s, plan.StepRollWorkers: s, plan.StepRollControlPlane: s.Then(step.Step{Changes: r.handoverChanges})}
 }
 
 // Observe returns the cluster as a replacement sees it, outside any step.

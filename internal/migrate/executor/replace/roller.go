@@ -41,6 +41,7 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 	if c.ControlPlane {
 		c.JoinTimeout = max(c.JoinTimeout, ControlPlaneTimeout)
 		c.Handover = r.newHandover(sup)
+		c.BeforeTermination = func(ctx context.Context) error { return r.env.MarkEtcd(ctx, *observer.last.Load()) }
 	}
 	run := Run{Step: s, Journal: j, Log: sup.Log, Last: func() step.Snapshot { return *observer.last.Load() }}
 	for _, x := range r.extensions {

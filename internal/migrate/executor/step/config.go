@@ -35,6 +35,11 @@ type Machines interface {
 	// Enlarge makes a group launch one instance more, and Shrink restores its size.
 	Enlarge(ctx context.Context, group string) error
 	Shrink(ctx context.Context, group string) error
+	// TightenHealthCheck makes the API's target groups of an enlarged group fail an API server without etcd, until Shrink.
+	TightenHealthCheck(ctx context.Context, group string) error
+	// Withhold is StopTraffic, except where a health check has the same effect. It reports whether the instance has left a target group
+	// of the API.
+	Withhold(ctx context.Context, id string) (leftAPI bool, _ error)
 	// Retire terminates an instance of an enlarged group, which launches no other.
 	Retire(ctx context.Context, group, id string) error
 	observe.Diagnostics

@@ -7,7 +7,8 @@
 //
 //   - The old instance is terminated only in [Handover.Complete], and only while a successor runs that has shown that sign, and
 //     has no etcd volume: any that it could get meanwhile is not the one in use.
-//   - Until then the load balancer sends nothing to the successor, whose API server accepts connections and answers none.
+//   - Until then the load balancer sends nothing to the successor, whose API server accepts connections and answers none. Where
+//     a health check ensures that, the successor stays registered, since registering it again would take minutes.
 //   - A handover can be killed at any time. [Handover.Settle] then leaves one instance, in a group of its original size.
 package handover
 
@@ -57,8 +58,11 @@ type Cloud interface {
 	Retire(ctx context.Context, id string) error
 	// LaunchFailure returns why the group's latest launch has failed; empty if it has not. Each failure has another text.
 	LaunchFailure(ctx context.Context) (string, error)
-	// StopTraffic takes an instance out of the load balancers without waiting for that, and Register puts it back.
-	StopTraffic(ctx context.Context, id string) error
+	// TightenHealthCheck makes an API server without etcd fail the load balancer's health check, until Shrink.
+	TightenHealthCheck(ctx context.Context) error
+	// Withhold keeps requests from an instance. It reports whether it has had to deregister it from a target group of the API.
+	Withhold(ctx context.Context, id string) (deregistered bool, _ error)
+	// Register undoes that.
 	Register(ctx context.Context, id string) error
 }
 
@@ -80,6 +84,9 @@ type Prober interface {
 	Stop(ctx context.Context) error
 }
 
+// ErrCannotWatch is the error of a [Prober] for which waiting does not help.
+var ErrCannotWatch = errors.New("the successor cannot be watched")
+
 // Config configures a handover. All fields are required.
 type Config struct {
 	Cloud  Cloud
@@ -99,6 +106,8 @@ type Handover struct {
 	successor Instance
 	// started is when the successor's API server was first seen; zero until then.
 	started time.Time
+	// deregistered is true once the successor has been taken out of a target group of the API.
+	deregistered bool
 }
 
 // New returns a handover. It makes no API calls.
@@ -124,6 +133,9 @@ func (h *Handover) Launch(ctx context.Context, old, node string) error {
 	if err := h.Cloud.Enlarge(ctx); err != nil {
 		return err
 	}
+	if err := h.Cloud.TightenHealthCheck(ctx); err != nil { // the successor is then deregistered
+		h.Log(humanize.Line(err.Error()))
+	}
 	defer h.stopProbing(ctx)
 	var observed time.Time
 	began, pending, logged := time.Now(), "no instance has been launched", ""
@@ -143,6 +155,9 @@ func (h *Handover) Launch(ctx context.Context, old, node string) error {
 		}
 		if _, final := errors.AsType[*BootError](err); final {
 			return err
+		}
+		if errors.Is(err, ErrCannotWatch) {
+			return &BootError{err.Error()}
 		}
 		if err != nil {
 			pending = humanize.Line(err.Error())
@@ -164,7 +179,7 @@ var stageProblems = map[Stage]string{
 	KubeletRuns: "the kubelet of %s has not started the API server (while it runs, see journalctl -u kubelet)",
 }
 
-// followLaunch finds the successor and keeps it out of the load balancers, with which its group registers it at some time after the launch.
+// followLaunch finds the successor and keeps requests from it. Its group registers it with the load balancers at some time after the launch.
 // It returns a [*BootError] if waiting cannot help.
 func (h *Handover) followLaunch(ctx context.Context, old, earlierFailure string) error {
 	g, err := h.Cloud.Observe(ctx)
@@ -187,7 +202,13 @@ func (h *Handover) followLaunch(ctx context.Context, old, earlierFailure string)
 		h.Log("launched " + successor.ID + "; it gets no traffic while it boots")
 	}
 	h.successor = successor
-	return h.Cloud.StopTraffic(ctx, successor.ID)
+	deregistered, err := h.Cloud.Withhold(ctx, successor.ID)
+	if deregistered && !h.deregistered {
+		h.deregistered = true
+		h.Log(fmt.Sprintf("warning: no health check keeps requests from %s, so it is deregistered while it boots; registering it again can take up to %s, "+
+			"and the API is down meanwhile", successor.ID, humanize.Duration(MaxRegistration)))
+	}
+	return err
 }
 
 func (h *Handover) stopProbing(ctx context.Context) {
@@ -201,15 +222,13 @@ func (h *Handover) stopProbing(ctx context.Context) {
 // AwaitMoment returns when terminating the old instance makes for the shortest outage. If the successor has waited for too long,
 // as during a slow drain, it launches another.
 func (h *Handover) AwaitMoment(ctx context.Context, old, node string) error {
-	at, ok := nextMoment(time.Since(h.started))
-	if !ok {
+	if time.Since(h.started) > moment {
 		h.Log(h.successor.ID + " has waited for so long that its kubelet would delay the API server; launching another successor")
 		if err := h.Launch(ctx, old, node); err != nil {
 			return err
 		}
-		at, _ = nextMoment(0)
 	}
-	wait := time.Until(h.started.Add(at))
+	wait := time.Until(h.started.Add(moment))
 	if wait >= time.Second {
 		h.Log(fmt.Sprintf("waiting %s, so that the volumes are free just before %s looks for them", humanize.Duration(wait.Round(time.Second)), h.successor.ID))
 	}
@@ -254,7 +273,7 @@ func (h *Handover) checkSuccessorHasNoVolume(ctx context.Context, old string) er
 // Settle ends a handover that has failed or was interrupted, and otherwise does nothing. It does not need the API. While the old
 // instance runs, it has the volumes, and the successor is removed. Afterwards the handover is completed.
 func (h *Handover) Settle(ctx context.Context) error {
-	h.successor, h.started = Instance{}, time.Time{}
+	*h = Handover{Config: h.Config}
 	g, err := h.Cloud.Observe(ctx)
 	if err != nil || !g.Enlarged {
 		return err

@@ -9,7 +9,8 @@ import "time"
 // possible for one of those moments.
 const (
 	// etcd-manager looks for a free volume once a minute (etcd-manager v3.0.20260707:pkg/volumes/boot.go:40). Its first look follows
-	// its init containers. It then polls the attachment every 10 s (pkg/volumes/aws/volumes.go:431), mounts it and starts etcd.
+	// its init containers, which take no time if their images are there. It then polls the attachment every 10 s
+	// (pkg/volumes/aws/volumes.go:431), mounts it and starts etcd.
 	volumeInterval = time.Minute
 	firstLook      = 20 * time.Second
 	etcdStart      = 15 * time.Second
@@ -21,17 +22,20 @@ const (
 	maxBackOff        = 5 * time.Minute
 	apiServerStart    = 10 * time.Second
 
-	// release is how long the old instance is given to shut down: kOps's shutdownGracePeriod for the kubelet. AWS documents no time
-	// for that, nor for detaching a volume. If it takes longer, the successor's next look finds the volumes.
-	release = 30 * time.Second
+	// release is the time from the decision to terminate the old instance until its volumes are free: 5 s for Muster's calls, and the
+	// minute that EC2 takes for an m5a.large (https://github.com/aws/karpenter-provider-aws/blob/main/designs/statefulset-disruption.md).
+	// If it takes longer, the successor's next look finds the volumes.
+	release = 65 * time.Second
 	// healthChecks is how long the load balancer may take to find the successor healthy: two checks, 10 s apart
 	// (v1.36.2:pkg/model/awsmodel/api_loadbalancer.go).
 	healthChecks = 20 * time.Second
+	// MaxRegistration is the longest that an NLB is reported to take until it checks a new target
+	// (https://github.com/kubernetes-sigs/aws-load-balancer-controller/issues/1834). It passes while the successor boots.
+	MaxRegistration = 5 * time.Minute
 
-	// tolerance is by how much a moment may be missed: etcd-manager starts later than the API server.
-	tolerance = 10 * time.Second
-	// maxOutage is the longest outage for which a successor that has waited is still used, instead of a new one.
-	maxOutage = 2 * time.Minute
+	// moment is when the old instance is terminated. The volumes cannot be free a minute after the first look, and for any look after the
+	// next one the kubelet's back-off is longer.
+	moment = 2*volumeInterval - release
 )
 
 // apiReturns returns when the successor's API server answers, if the volumes are free at a given time.
@@ -45,18 +49,15 @@ func apiReturns(free time.Duration) time.Duration {
 	return max(start, etcd) + apiServerStart
 }
 
-// nextMoment returns when to terminate the old instance, now or later. It returns false if the successor has waited for so long that
-// a new one would be back sooner.
-func nextMoment(now time.Duration) (at time.Duration, ok bool) {
-	for at = volumeInterval - release; at+tolerance < now; {
-		at += volumeInterval
-	}
-	return max(at, now), apiReturns(at+release)-at <= maxOutage
-}
-
 // Outage returns how long the API is expected to be down: if the old instance releases its volumes in time, and if it takes a
 // minute longer and the load balancer is slow too.
 func Outage() (usual, slow time.Duration) {
-	at, _ := nextMoment(0)
-	return apiReturns(at+release) - at, apiReturns(at+release+volumeInterval) - at + healthChecks
+	return apiReturns(moment+release) - moment, apiReturns(moment+release+volumeInterval) - moment + healthChecks
+}
+
+// Due returns by when the API server of an instance answers if nothing is wrong, given when the instance was launched and when it got
+// its volumes. The kubelet's back-off is at most two thirds of the time for which the API server has been failing.
+func Due(launched, attached time.Time) time.Time {
+	etcd := attached.Add(etcdStart)
+	return etcd.Add(min(etcd.Sub(launched)*2/3, maxBackOff) + apiServerStart + healthChecks)
 }

@@ -35,6 +35,8 @@ type Instance struct {
 	Unproven bool
 	// MayServe is false only if the cloud shows that its API server does not accept connections.
 	MayServe bool
+	// MayYetAnswer is true while it waits for something that ends by itself, such as its registration with the load balancer.
+	MayYetAnswer bool
 }
 
 // Cluster observes and changes a control plane. Its methods have deadlines of their own.
@@ -124,7 +126,7 @@ func (h history) victims(api API, instances []Instance) []Instance {
 		return nil
 	}
 	return slices.DeleteFunc(slices.Clone(instances), func(i Instance) bool {
-		return !i.Outdated || !i.Unproven || !h.failed[i.ID] || h.terminated[i.ID]
+		return !i.Outdated || !i.Unproven || i.MayYetAnswer || !h.failed[i.ID] || h.terminated[i.ID]
 	})
 }
 
@@ -135,15 +137,25 @@ type StuckError struct {
 	Serving []string
 	// Outdated are the instances that still have the migration's configuration, and were not terminated since they may have worked.
 	Outdated []string
+	// Restored are the instances that have the previous configuration, and do not work with it either.
+	Restored []string
 }
 
 func (h history) stuck(api API, instances []Instance, after time.Duration) *StuckError {
-	id := func(i Instance) string { return i.ID }
 	if !h.isDown(api, instances) {
-		return &StuckError{after: after, Serving: lists.Map(h.serving(instances), id)}
+		return &StuckError{after: after, Serving: lists.Map(h.serving(instances), func(i Instance) string { return i.ID })}
 	}
-	left := slices.DeleteFunc(instances, func(i Instance) bool { return !i.Outdated || h.terminated[i.ID] })
-	return &StuckError{after: after, Outdated: lists.Map(left, id)}
+	e := &StuckError{after: after}
+	for _, i := range instances {
+		switch {
+		case h.terminated[i.ID]:
+		case i.Outdated:
+			e.Outdated = append(e.Outdated, i.ID)
+		case i.Unproven:
+			e.Restored = append(e.Restored, i.ID)
+		}
+	}
+	return e
 }
 
 func (e *StuckError) Error() string {
