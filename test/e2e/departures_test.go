@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/testing/sandbox"
+	"github.com/muster-dev/muster/test/e2e/aws"
 )
 
 // This file has every way in which a scenario's cluster departs from what `kops create cluster` makes, each with its reason. A default
@@ -75,6 +76,14 @@ func (c *cluster) installKops(kops string) {
 // a node that boots would hold up the API servers of the others, the emulated cloud and the operator's commands.
 func favorMeasuredRequests(ctx context.Context) error {
 	return sandbox.Favor(ctx, "node-probe", "kube-apiserver", "etcd")
+}
+
+// slowDownCloud gives AWS its delays once a cluster with one control-plane node is up. With three, the others serve meanwhile, and the
+// delays would only add minutes to each replacement.
+func (c *cluster) slowDownCloud() {
+	if c.aws != nil && c.controlPlaneNodes == 1 {
+		c.aws.SetDelays(aws.ReportedDelays)
+	}
 }
 
 // Two departures are not in the spec, because a machine's cgroup may have no controllers: the kubelet creates no cgroups for QoS

@@ -28,9 +28,10 @@
 //
 // A client writes numbered objects throughout, and a scenario fails if an acknowledged one is lost. After a migration or a rollback it
 // fails unless kops update cluster has nothing to do, kops rolling-update cluster has nothing to replace, no security group or IAM
-// role grants more than in a new cluster, and a new worker joins and is put in service. With three control-plane nodes it also fails if a
+// role grants more than in a new cluster, and a new worker joins and is put in service. It also fails if a
 // request to the workload fails, a Node that is not being replaced becomes NotReady, or a node is without the API for more than 2 s.
-// While a control-plane instance shuts down, 2 s more are allowed for etcd's election. Outside AWS, requests may fail for as long as
+// While one of three control-plane instances shuts down, 2 s more are allowed for etcd's election. After the termination of the only one,
+// the API may be down for as long as the plan has announced; such a cluster has AWS's delays, and is judged from start to end. Outside AWS, requests may fail for as long as
 // the plan has announced, and grants are not compared. On Hetzner, kOps 1.35 lists every server after a rollback, as it does in a new cluster.
 //
 // # Scenarios
@@ -54,9 +55,11 @@
 //
 //   - light: default with Cluster Autoscaler and one worker.
 //   - successor: the successor of the only control-plane node cannot boot, in five ways. The run stops, and the API stays up.
+//   - spare-volume: a copy of an etcd volume is refused before step 1, as a queued restore is, and stops the run before and after the
+//     termination of that node.
 //   - outage: Muster and then kops rolling-update replace that node.
 //   - recover: a successor breaks after the old node is gone, and the commands of docs/guides/troubleshooting.md roll back from another
-//     machine. In recover-stuck no volume attaches to any instance, and the rollback says that it cannot help. recover-etcd has the real Cilium.
+//     machine. In recover-stuck no volume attaches to any instance, until etcd-manager gives up; the rollback says what helps. recover-etcd has the real Cilium.
 //   - hybrid: gossip to hybrid, then to None.
 //   - rollback-canary, rollback-middle: a rollback after the first worker is replaced, or all of them.
 //   - killed: the run is killed in the middle of each update and each replacement, and continued.

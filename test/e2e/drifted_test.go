@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -204,9 +205,12 @@ func (c *cluster) sizesOf(group string) sizes {
 
 // runMigrate runs muster migrate --yes until it exits.
 func (c *cluster) runMigrate(flags ...string) (code int, output string) {
-	args := slices.Concat([]string{"migrate", "--yes", "--kops", c.newKops(), "--kops-before", c.oldKops()}, checkFlags(), flags)
-	code = c.exitCode(c.command(muster, args...), func(line string) { output += line + "\n" })
+	code = c.exitCode(c.migrateCommand(flags...), func(line string) { output += line + "\n" })
 	return code, output
+}
+
+func (c *cluster) migrateCommand(flags ...string) *exec.Cmd {
+	return c.command(muster, slices.Concat([]string{"migrate", "--yes", "--kops", c.newKops(), "--kops-before", c.oldKops()}, checkFlags(), flags)...)
 }
 
 var (

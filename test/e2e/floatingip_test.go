@@ -49,9 +49,14 @@ func migrateToFloatingIPs(c *cluster) {
 		c.runUntil(len(steps))
 	}), c.controlPlaneNodes, len(c.workerImages))
 	c.wantMigrated()
-	c.wantFloatingIPPermissionNeeded()
-	c.wantFailoverToTheNodesOwnAddress()
+	c.disturb(func() {
+		c.wantFloatingIPPermissionNeeded()
+		c.wantFailoverToTheNodesOwnAddress()
+		c.wantFloatingIPToOutlastItsNode()
+	})
+}
 
+func (c *cluster) wantFloatingIPToOutlastItsNode() {
 	addr := c.floatingIP(c.running(controlPlane)[0])
 	_, err := c.terminate(c.running(worker)[0])
 	c.must(err)

@@ -11,6 +11,7 @@ import (
 	"sync"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/client-go/rest"
 
@@ -103,6 +104,16 @@ func (c *cluster) wantNoLostWrites(figure string) {
 	exists := map[string]bool{}
 	for _, item := range stored.Items {
 		exists[item.Name] = true
+	}
+	// The API server may list from a cache that has outlived etcd's data. It reads a single object from etcd.
+	for _, w := range slices.Concat(writes[:min(1, len(writes))], writes[max(0, len(writes)-1):]) {
+		c.await(w.name, time.Minute, func() error {
+			_, err := c.kube.CoreV1().RESTClient().Get().AbsPath(ledgerPath, w.name).DoRaw(c.Context())
+			if apierrors.IsNotFound(err) {
+				exists[w.name], err = false, nil
+			}
+			return err
+		})
 	}
 	lost := slices.DeleteFunc(slices.Clone(writes), func(w write) bool { return exists[w.name] })
 	c.figure(figure, "%d/%d", len(lost), len(writes))

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/test/e2e/machine"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 const (
@@ -36,7 +37,10 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	from := time.Now()
 	operation()
 	to := time.Now()
-	m.took = to.Sub(from)
+	if m.took = to.Sub(from); c.controlPlaneNodes == 1 {
+		c.readAnnouncement()
+	}
+	someRequestsFail := c.announced > 0 && c.controlPlaneNodes > 1
 	for _, i := range c.network.Instances() {
 		end := cmp.Or(i.Terminated(), to)
 		if end.Before(from) {
@@ -52,7 +56,7 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 				m.longOutages += count(o.length > c.allowedOutage(o))
 				c.logf("%s was without the API for %.1f s from %s: %s", node, o.length.Seconds(), c.clock(o.began), cmp.Or(o.failure, "no answer"))
 			}
-			if c.announced > 0 {
+			if someRequestsFail {
 				m.failingFor = max(m.failingFor, c.failingFor(node, api.failed))
 			}
 			if i.Role == worker {
@@ -79,7 +83,7 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	c.figure(name+".worker-outage", "%.1fs", m.workerOutage.Seconds())
 	c.figure(name+".control-plane-outage", "%.1fs", m.controlPlaneOutage.Seconds())
 	c.figure(name+".write-outage", "%.1fs", c.ledger.longestGap(from, to).Seconds())
-	if c.announced > 0 {
+	if someRequestsFail {
 		c.figure(name+".api-failing-for", "%.0fs", m.failingFor.Seconds())
 	}
 	c.wantNoLostWrites(name + ".lost-writes")
@@ -110,21 +114,26 @@ func (c *cluster) failingFor(node string, failed []sample) (longest time.Duratio
 func (c *cluster) allowedOutage(o outage) time.Duration {
 	for _, i := range c.network.Instances() {
 		shutdown := i.Terminated()
-		if i.Role != controlPlane || i.Running() || !o.began.Add(o.length).After(shutdown) {
+		if i.Role != controlPlane || i.Running() || c.wasDiscarded(i) || !o.began.Add(o.length).After(shutdown) {
 			continue
 		}
 		if left := shutdown.Add(c.announced).Sub(o.began); c.announced > 0 && left > 0 {
 			return max(left, maxAPIOutage)
 		}
-		if o.began.Before(shutdown.Add(machine.ShutdownTimeout)) {
+		if c.controlPlaneNodes > 1 && o.began.Before(shutdown.Add(machine.ShutdownTimeout)) {
 			return maxAPIOutage + etcdElection
 		}
 	}
 	return maxAPIOutage
 }
 
-// wantUndisturbed checks that an operation replaced a number of instances, and that nobody could notice. The only
-// control-plane node cannot be replaced unnoticed; the workload has to be served even then.
+// wasDiscarded reports whether a successor was terminated without having had a volume.
+func (c *cluster) wasDiscarded(i *vpc.Instance) bool {
+	return c.aws != nil && c.ec2(i).VolumeTimes().Requested.IsZero()
+}
+
+// wantUndisturbed checks that an operation replaced a number of instances, and that nobody could notice more than the plan has
+// announced.
 func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int) {
 	c.Helper()
 	if want := controlPlaneNodes + workers; m.replaced != want {
@@ -133,9 +142,6 @@ func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int)
 	if m.failedRequests > 0 || m.requests == 0 {
 		c.Errorf("%d of %d requests to the workload failed", m.failedRequests, m.requests)
 	}
-	if c.controlPlaneNodes == 1 && controlPlaneNodes == 1 {
-		return
-	}
 	if m.failingFor > c.announced {
 		c.Errorf("requests to the API failed until %.0f s after a control-plane instance was deleted; the plan has announced %v", m.failingFor.Seconds(), c.announced)
 	}
@@ -143,7 +149,7 @@ func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int)
 		c.Errorf("Nodes that were not being replaced became NotReady %d times", m.notReady)
 	}
 	if m.longOutages > 0 {
-		c.Errorf("%d times a node was without the API for more than %v beyond an etcd election; the longest outage was %.1f s",
+		c.Errorf("%d times a node was without the API for more than %v beyond an etcd election or the announced time; the longest outage was %.1f s",
 			m.longOutages, maxAPIOutage, max(m.workerOutage, m.controlPlaneOutage).Seconds())
 	}
 }

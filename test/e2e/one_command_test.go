@@ -32,7 +32,7 @@ func migrateAndUpgrade(c *cluster) {
 	laptop := c.newDesk("laptop")
 	upgrade := laptop.migrateToTheEnd()
 	laptop.paste(upgrade)
-	c.measure("upgrade", func() { laptop.paste(upgrade + " --yes") })
+	c.disturb(func() { c.measure("upgrade", func() { laptop.paste(upgrade + " --yes") }) })
 	c.wantMigratedBy(kops137)
 }
 

@@ -8,6 +8,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/test/e2e/aws"
 	"github.com/muster-dev/muster/test/e2e/vpc"
@@ -18,17 +19,21 @@ import (
 func recoverFromVolumesThatDoNotAttach(c *cluster) {
 	c.migrateWorkers()
 	c.refuseVolumesToMigratedNodes()
-	c.wantOutageShown(c.replaceFirstNodeInVain())
-	c.followTheManual()
+	c.disturb(func() {
+		c.wantOutageShown(c.replaceFirstNodeInVain())
+		c.followTheManual()
+	})
 }
 
 func recoverFromEtcdThatDoesNotStart(c *cluster) {
 	c.mirror.Empty("etcd:v3.6.12") // only kOps 1.36 has it
 	c.migrateWorkers()
-	if old := c.replaceFirstNodeInVain(); c.controlPlaneNodes == 1 {
-		c.wantOutageShown(old)
-	}
-	c.followTheManual()
+	c.disturb(func() {
+		if old := c.replaceFirstNodeInVain(); c.controlPlaneNodes == 1 {
+			c.wantOutageShown(old)
+		}
+		c.followTheManual()
+	})
 }
 
 // recoverFromALostQuorum loses a second of three nodes, whose successor is as broken as the first's.
@@ -45,13 +50,33 @@ func recoverFromALostQuorum(c *cluster) {
 func recoverWhereNoRollbackHelps(c *cluster) {
 	c.migrateWorkers()
 	c.aws.SetFaults(aws.Faults{RefusesVolumes: func(*aws.Instance) bool { return true }})
-	c.replaceFirstNodeInVain()
-	out, _ := c.reconcile("rollback", "--kops-before", kops135, "--join-timeout=1m").CombinedOutput()
-	c.logf("%s", out)
-	c.wantMatches("the rollback", string(out), "no rollback can help", `aws --region \S+ ec2 describe-volumes`, `muster reconcile rollback .*--yes$`)
-	c.aws.SetFaults(aws.Faults{})
-	c.follow(c.reconcile("rollback", "--join-timeout=15m"), c.wantNoNodeLeft)
+	c.disturb(func() {
+		c.replaceFirstNodeInVain()
+		var advice string // by then the restored instance has booted, and etcd-manager has made its five attempts
+		c.exitCode(c.reconcile("rollback", "--kops-before", kops135, "--join-timeout=6m"), func(line string) { advice += line + "\n" })
+		c.wantMatches("the rollback", advice, "no rollback can help", `aws --region \S+ ec2 describe-volumes`, `muster reconcile rollback .*--yes$`)
+
+		c.aws.SetFaults(aws.Faults{})
+		stuck := c.running(controlPlane)[0]
+		if time.Sleep(70 * time.Second); !c.ec2(stuck).VolumeTimes().Requested.IsZero() {
+			c.Fatal("etcd-manager has not given up, so the scenario does not show that the advice is needed")
+		}
+		c.followAdviceToTerminate(advice)
+		c.follow(c.reconcile("rollback", "--join-timeout=15m"), c.wantNoNodeLeft)
+	})
 	c.wantRecovered()
+}
+
+var terminateCommand = regexp.MustCompile(`terminate the instance: aws --region \S+ ec2 terminate-instances --instance-ids (i-\w+)`)
+
+// followAdviceToTerminate makes the call of the command in a message. A light cluster has no AWS CLI.
+func (c *cluster) followAdviceToTerminate(message string) {
+	match := terminateCommand.FindStringSubmatch(strings.Join(strings.Fields(message), " "))
+	if match == nil {
+		c.Fatal("the rollback has not said to terminate the instance")
+	}
+	_, err := c.terminate(c.aws.Instance(match[1]).Instance)
+	c.must(err)
 }
 
 func (c *cluster) refuseVolumesToMigratedNodes() {

@@ -51,7 +51,9 @@ func (c *cluster) wantRolledBack() {
 		c.wantProtokubeOn(controlPlane, worker)
 	}
 	c.wantConverged(c.oldKops())
-	if err := c.replaceControlPlaneNode(); err != nil {
-		c.Errorf("after the rollback: %v", err)
-	}
+	c.disturb(func() {
+		if err := c.replaceControlPlaneNode(); err != nil {
+			c.Errorf("after the rollback: %v", err)
+		}
+	})
 }

@@ -27,7 +27,9 @@ func sweep(c *cluster) {
 			continue
 		}
 		c.runUntil(n + 1)
-		for _, o := range c.injectFaults() {
+		var outcomes []outcome
+		c.disturb(func() { outcomes = c.injectFaults() })
+		for _, o := range outcomes {
 			c.logOutcome("after "+id, o)
 			if injected++; o.err == nil {
 				recovered++

@@ -62,6 +62,7 @@ func migrateDrivingTerraformThroughHybrid(c *cluster) {
 
 func migrateByPrintedCommands(c *cluster) {
 	c.installOperatorTools()
+	c.replacesByHand = true
 	m := c.measure("none", func() {
 		c.plan("none")
 		c.followPrintedCommands(append([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--target-dir", terraformDir, "--yes", "--interval", "5s"}, checkFlags()...))

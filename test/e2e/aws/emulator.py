@@ -6,6 +6,7 @@ import datetime
 
 from moto.core.responses import EmptyResult
 from moto.ec2.exceptions import InvalidParameterValueError
+from moto.ec2.models.route_tables import Route
 
 HEALTH_CHECK_SECONDS = 20  # until a group notices that EC2 has terminated its instance
 DETACHING_SECONDS = 5
@@ -205,3 +206,7 @@ def reassigned(known: Callable[..., ActionResult], self: EC2Response) -> ActionR
             raise InvalidParameterValueError(wanted[0])
         interface.private_ip_addresses = kept
     return known(self)
+
+
+# A route whose instance has been terminated is a blackhole (EC2 API Reference, Route), which the cloud controller manager deletes.
+Route.state = property(lambda route: "blackhole" if route.instance and route.instance.state != "running" else "active")

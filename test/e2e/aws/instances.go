@@ -85,7 +85,7 @@ func (c *Cloud) runInstances(ctx context.Context) error {
 		for _, i := range c.Network.Instances() {
 			if i.Running() && !running[i.ID] {
 				c.Network.MarkTerminated(i)
-				transitions.Go(func() { c.terminate(c.Instance(i.ID)) })
+				transitions.Go(func() { c.terminate(ctx, c.Instance(i.ID)) })
 			}
 		}
 		select {
@@ -164,11 +164,15 @@ func (c *Cloud) launch(ctx context.Context, record types.Instance, transitions *
 
 // terminate presses the power button, as EC2 does (EC2 User Guide, "What happens when you terminate an instance"). The
 // guide does not say how long EC2 waits for the operating system; the machine's limit is this package's choice.
-func (c *Cloud) terminate(i *Instance) {
-	err := i.Stop()
-	c.detachVolumes(i)
-	if err := errors.Join(err, c.Network.Delete(i.Instance)); err != nil {
+func (c *Cloud) terminate(ctx context.Context, i *Instance) {
+	released := time.After(c.currentDelays().Release)
+	if err := errors.Join(i.Stop(), c.Network.Delete(i.Instance)); err != nil {
 		c.Network.Log.Printf("terminate %s: %v", i.ID, err)
+	}
+	select {
+	case <-released:
+		c.detachVolumes(i)
+	case <-ctx.Done():
 	}
 }
 

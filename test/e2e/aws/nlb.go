@@ -14,8 +14,8 @@ import (
 // This file is the behavior of network load balancers, without I/O. Quoted titles are sections of the User Guide for
 // Network Load Balancers. What AWS does not document is marked as an assumption.
 //
-// Two documented behaviors are not emulated ("Health checks for your target groups"): registration can take a few minutes
-// before health checks start, and passive health checks can find an unhealthy target sooner than the active ones.
+// One documented behavior is not emulated ("Health checks for your target groups"): passive health checks can find an unhealthy target
+// sooner than the active ones.
 
 // balancers is the state of all load balancers.
 type balancers struct {
@@ -38,7 +38,8 @@ type targetGroup struct {
 type targetGroupSettings struct {
 	port                                 int32
 	checkProtocol, checkPath             string
-	checkInterval                        time.Duration
+	checkCodes                           [2]int // the lowest and the highest status that passes
+	checkInterval, registrationDelay     time.Duration
 	healthyThreshold, unhealthyThreshold int
 	deregistrationDelay                  time.Duration
 	terminateOnDeregistration            bool
@@ -52,6 +53,8 @@ const (
 	unhealthy = "unhealthy"
 	draining  = "draining"
 	unused    = "unused"
+	// registering is reported as initial. The target gets neither health checks nor connections yet.
+	registering = "registering"
 )
 
 type target struct {
@@ -67,7 +70,7 @@ type target struct {
 func (g *targetGroup) register(targets map[string]target, now time.Time) {
 	for id, t := range targets {
 		if old := g.targets[id]; old == nil || !old.registered() {
-			t.state, t.nextCheck = initial, now
+			t.state, t.nextCheck = registering, now.Add(g.registrationDelay)
 			g.targets[id] = &t
 		}
 	}
@@ -76,12 +79,16 @@ func (g *targetGroup) register(targets map[string]target, now time.Time) {
 			t.state, t.until = draining, now.Add(g.deregistrationDelay)
 		}
 	}
+	g.expire(now)
 }
 
-// expire ends draining where it is due.
+// expire ends registering and draining where that is due.
 func (g *targetGroup) expire(now time.Time) {
 	for _, t := range g.targets {
-		if t.state == draining && !now.Before(t.until) {
+		switch {
+		case t.state == registering && !now.Before(t.nextCheck):
+			t.state = initial
+		case t.state == draining && !now.Before(t.until):
 			t.state = unused
 		}
 	}

@@ -81,7 +81,7 @@ func (c *Cloud) recordHealth(g *targetGroup, id string, t *target, passed bool) 
 	}
 }
 
-// check passes on any TCP connection, or over HTTPS on a status of 200 to 399 ("Health check settings"). It does not
+// check passes on any TCP connection, or over HTTPS on one of the success codes ("Health check settings"). It does not
 // verify certificates, and a target that supports only TLS 1.3 fails ("Health checks for your target groups").
 func (s targetGroupSettings) check(ctx context.Context, addr netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(ctx, healthCheckTimeout)
@@ -100,7 +100,7 @@ func (s targetGroupSettings) check(ctx context.Context, addr netip.Addr) bool {
 		return false
 	}
 	defer response.Body.Close()
-	return response.StatusCode < http.StatusBadRequest
+	return response.StatusCode >= s.checkCodes[0] && response.StatusCode <= s.checkCodes[1]
 }
 
 // syncBalancers reads load balancers, target groups and registered targets from the emulator.
@@ -205,13 +205,25 @@ func (c *Cloud) syncTargetGroup(ctx context.Context, record types.TargetGroup) e
 		terminateOnDeregistration: attributes["deregistration_delay.connection_termination.enabled"] == "true",
 		preserveClientIP:          attributes["preserve_client_ip.enabled"] != "false", // the default for instance targets
 	}
+	g.checkCodes, g.registrationDelay = successCodes(record.Matcher), c.delays.Registration
 	g.register(targets, time.Now())
 	return nil
 }
 
+// successCodes returns the range of a matcher. The default of an NLB is 200 to 399 ("Health check settings").
+func successCodes(m *types.Matcher) (codes [2]int) {
+	if m == nil {
+		return [2]int{200, 399}
+	}
+	if n, _ := fmt.Sscanf(sdk.ToString(m.HttpCode), "%d-%d", &codes[0], &codes[1]); n < 2 {
+		codes[1] = codes[0]
+	}
+	return codes
+}
+
 // reasons has the reason code of each state but healthy ("Health check reason codes").
 var reasons = map[string]string{
-	initial: "Elb.InitialHealthChecking", unhealthy: "Target.FailedHealthChecks", draining: "Target.DeregistrationInProgress", unused: "Target.NotRegistered",
+	registering: "Elb.RegistrationInProgress", initial: "Elb.InitialHealthChecking", unhealthy: "Target.FailedHealthChecks", draining: "Target.DeregistrationInProgress", unused: "Target.NotRegistered",
 }
 
 // describeTargetHealth answers in the emulator's place, which calls every registered target healthy.
@@ -238,6 +250,9 @@ func (c *Cloud) describeTargetHealth(w http.ResponseWriter, r *http.Request, for
 		}
 		if state != healthy {
 			reason = "<Reason>" + reasons[state] + "</Reason>"
+		}
+		if state == registering {
+			state = initial
 		}
 		fmt.Fprintf(w, "<member><Target><Id>%s</Id><Port>%d</Port></Target><TargetHealth><State>%s</State>%s</TargetHealth></member>", id, g.port, state, reason)
 	}

@@ -35,6 +35,12 @@ func TestTargetLifecycle(t *testing.T) {
 		{"a deregistered target drains", func() { g.register(map[string]target{"a": a}, start) }, "[192.0.2.1] [192.0.2.1 192.0.2.2]"},
 		{"for the whole delay", func() { g.expire(start.Add(29 * time.Second)) }, "[192.0.2.1] [192.0.2.1 192.0.2.2]"},
 		{"and is then cut off", func() { g.expire(start.Add(30 * time.Second)) }, "[192.0.2.1] [192.0.2.1]"},
+		{"a target gets nothing while it is being registered", func() {
+			g.registrationDelay = 3 * time.Minute
+			g.register(map[string]target{"a": a, "b": b}, start)
+			g.expire(start.Add(179 * time.Second))
+		}, "[192.0.2.1] [192.0.2.1]"},
+		{"and its share afterwards", func() { g.expire(start.Add(3 * time.Minute)) }, "[192.0.2.1 192.0.2.2] [192.0.2.1 192.0.2.2]"},
 	} {
 		step.change()
 		if got := fmt.Sprint(lb.route(g, "a")); got != step.want {

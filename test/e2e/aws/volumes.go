@@ -33,6 +33,7 @@ func (v Volume) Dir() string { return filepath.Join(vpc.VolumesDir, v.ID) }
 type attachment struct {
 	instance *Instance
 	device   string
+	began    time.Time
 	ready    time.Time // until then it is attaching
 }
 
@@ -103,12 +104,13 @@ func (c *Cloud) attachVolume(w http.ResponseWriter, form url.Values) {
 		code = "InvalidParameterValue"
 	case faults.RefusesVolumes != nil && faults.RefusesVolumes(i):
 		code = "IncorrectState"
+		c.Network.Log.Printf("refused to attach %s to %s", c.volumes[id].Tags["Name"], i.ID)
 	}
 	if code != "" {
 		http.Error(w, fmt.Sprintf(refusal, code, id+" cannot be attached at "+device), http.StatusBadRequest)
 		return
 	}
-	c.attachments[id] = attachment{i, device, time.Now().Add(faults.AttachDelay)}
+	c.attachments[id] = attachment{i, device, time.Now(), time.Now().Add(faults.AttachDelay)}
 	i.mu.Lock()
 	i.volumes.Requested = time.Now()
 	i.mu.Unlock()
@@ -134,7 +136,7 @@ func usesEtcdManagersFilter(form url.Values) bool {
 	return false
 }
 
-// describeCurrentVolumes answers the operator, who may have created or tagged a volume since the last launch.
+// describeCurrentVolumes answers with the tags that the volumes have now.
 func (c *Cloud) describeCurrentVolumes(w http.ResponseWriter, r *http.Request, form url.Values) {
 	if err := c.loadVolumes(r.Context()); err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -143,7 +145,7 @@ func (c *Cloud) describeCurrentVolumes(w http.ResponseWriter, r *http.Request, f
 	c.describeVolumes(w, form)
 }
 
-// describeVolumes answers an instance's DescribeVolumes.
+// describeVolumes answers DescribeVolumes.
 func (c *Cloud) describeVolumes(w http.ResponseWriter, form url.Values) {
 	type tag struct {
 		Key   string `xml:"key"`
@@ -153,6 +155,7 @@ func (c *Cloud) describeVolumes(w http.ResponseWriter, form url.Values) {
 		Instance string `xml:"instanceId"`
 		Device   string `xml:"device"`
 		Status   string `xml:"status"`
+		Time     string `xml:"attachTime"`
 	}
 	type volume struct {
 		ID          string     `xml:"volumeId"`
@@ -179,7 +182,7 @@ func (c *Cloud) describeVolumes(w http.ResponseWriter, form url.Values) {
 			if time.Now().Before(a.ready) {
 				status = "attaching"
 			}
-			described.Status, described.Attachments = "in-use", []attached{{a.instance.ID, a.device, status}}
+			described.Status, described.Attachments = "in-use", []attached{{a.instance.ID, a.device, status, a.began.UTC().Format(time.RFC3339)}}
 		}
 		answer.Volumes = append(answer.Volumes, described)
 	}

@@ -92,17 +92,21 @@ func (c *cloud) volumes(ctx context.Context) (volumes []volume, err error) {
 			volumes, members = append(volumes, volume{Volume: v, member: member}), append(members, member)
 		}
 	}
-	slices.Sort(members)
+	members = slices.Compact(slices.Sorted(slices.Values(members))) // a copy of a volume names the same member
 	for i := range volumes {
 		volumes[i].members = members
 	}
 	return volumes, err
 }
 
-// waitForVolume tries once a minute, or a second after an error, to attach a volume that is free in the server's zone
-// (pkg/volumes/boot.go:40). It polls an attachment every 10 s (pkg/volumes/aws/volumes.go:431).
+// deviceNames is how many attachments it attempts on AWS. One that fails does not give its name back (pkg/volumes/aws/volumes.go:44 and 382).
+const deviceNames = 5
+
+// waitForVolume tries once a minute to attach the first volume that is free in the server's zone (pkg/volumes/boot.go:40,
+// pkg/volumes/mounter.go:303 and 336), or a second after it could not list them. It polls an attachment every 10 s
+// (pkg/volumes/aws/volumes.go:431).
 func (c *cloud) waitForVolume(ctx context.Context) (volume, error) {
-	for {
+	for attempts := 0; ; {
 		pause := time.Minute
 		volumes, err := c.volumes(ctx)
 		mine := slices.IndexFunc(volumes, func(v volume) bool { return v.Server == c.self.ID })
@@ -110,15 +114,19 @@ func (c *cloud) waitForVolume(ctx context.Context) (volume, error) {
 			return v.Server == "" && v.Zone == c.self.Zone && hasTags(v.Volume, c.flags["volume-name-tag"])
 		})
 		switch {
+		case err != nil:
+			pause = time.Second
 		case mine >= 0 && !volumes[mine].Attaching:
 			return volumes[mine], nil
 		case mine >= 0:
 			pause = cycle
+		case free >= 0 && attempts == deviceNames && c.flags["volume-provider"] == "aws":
+			err = errors.New("all devices in use")
 		case free >= 0:
-			pause, err = 0, c.Attach(ctx, volumes[free].ID, c.self.ID)
-		}
-		if err != nil {
-			pause = time.Second
+			attempts++
+			if err = c.Attach(ctx, volumes[free].ID, c.self.ID); err == nil {
+				pause = 0
+			}
 		}
 		log.Printf("waiting for volumes (error: %v)", err)
 		if err := sleep(ctx, pause); err != nil {

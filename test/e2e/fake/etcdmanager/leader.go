@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"time"
 
 	"github.com/muster-dev/muster/test/e2e/fake/cloudapi"
 )
@@ -23,6 +24,7 @@ type leader struct {
 
 	wanted    string            // the version in the spec
 	followers map[string]status // that answered when wanted was read
+	backedUp  time.Time
 }
 
 // reconcile creates a new cluster if the marker is missing. Otherwise it restarts at most one member.
@@ -50,12 +52,31 @@ func (l *leader) reconcile(ctx context.Context, members []string) error {
 		}
 		return err
 	}
+	if err := l.backUp(ctx); err != nil {
+		log.Print(err)
+	}
 	member := nextToRestart(statuses, len(members), l.wanted)
 	if member == "" {
 		return nil
 	}
 	log.Printf("changing member %s from %s to %s", member, statuses[member].Version, l.wanted)
 	_, err := ask(ctx, http.MethodPost, l.address(member)+"?version="+l.wanted)
+	return err
+}
+
+// backupInterval is the default of the flag backup-interval.
+const backupInterval = 15 * time.Minute
+
+// backUp writes the file by which a backup counts as complete (pkg/backup/vfs.go), and no data.
+func (l *leader) backUp(ctx context.Context) error {
+	if time.Since(l.backedUp) < backupInterval {
+		return nil
+	}
+	now := time.Now()
+	err := l.cloud.WriteObject(ctx, l.cloud.backupStore()+"/"+now.UTC().Format(time.RFC3339)+"-000001/_etcd_backup.meta", "{}")
+	if err == nil {
+		l.backedUp = now
+	}
 	return err
 }
 

@@ -3,8 +3,8 @@
 // Package etcdmanager is a fake of etcd-manager, which is not available as a Go module. It takes the flags that kOps renders, attaches a
 // volume of its etcd cluster, and runs the real etcd on it as the member that the volume's tag names.
 //
-// Paths in comments are those of kubernetes-sigs/etcd-manager at v3.0.20260707. The fake makes no backups, never changes the membership,
-// and changes the version only in place, as the real one does within a minor release (pkg/etcdversions/mappings.go:55). Peers talk without TLS.
+// Paths in comments are those of kubernetes-sigs/etcd-manager at v3.0.20260707. The fake's backups have no data. It never changes the
+// membership, and changes the version only in place, as the real one does within a minor release (pkg/etcdversions/mappings.go:55). Peers talk without TLS.
 package etcdmanager
 
 import (

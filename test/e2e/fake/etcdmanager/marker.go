@@ -22,10 +22,13 @@ const (
 	markerFile = "etcd-cluster-created"
 )
 
-func (c *cloud) controlFile(name string) string {
+// backupStore returns BUCKET/KEY of the backup store.
+func (c *cloud) backupStore() string {
 	_, store, _ := strings.Cut(c.flags["backup-store"], "://")
-	return store + "/control/" + name
+	return store
 }
+
+func (c *cloud) controlFile(name string) string { return c.backupStore() + "/control/" + name }
 
 func (c *cloud) markCreated(ctx context.Context) error {
 	return c.WriteObject(ctx, c.controlFile(markerFile), fmt.Sprintf(`{"timestamp":%d}`, time.Now().UnixNano()))
