@@ -25,11 +25,13 @@ import (
 	ec2types "github.com/aws/aws-sdk-go-v2/service/ec2/types"
 	elb "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
+	elbv2types "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 	"github.com/muster-dev/muster/internal/testing/iamtest"
 )
@@ -205,6 +207,10 @@ func TestAWSThePolicyAllowsMustersRequests(t *testing.T) {
 	must(o.Deregister(ctx, old))
 	must(o.Register(ctx, old))
 	must(o.Enlarge(ctx, masters.ID))
+	_, err = checker.account.ELBv2.AddTags(ctx, &elbv2.AddTagsInput{ // only a target group of kOps's gets another health check
+		ResourceArns: []string{checker.account.Targets[kops.APIPort]}, Tags: []elbv2types.Tag{{Key: new("Name"), Value: new(kops.AWSName("tcp", name))}},
+	})
+	must(err)
 	must(o.TightenHealthCheck(ctx, masters.ID))
 	_, err = o.LaunchFailure(ctx, masters.ID)
 	must(err)

@@ -34,8 +34,8 @@ func TestAWSListsTheVolumesThatEtcdManagerWouldFind(t *testing.T) {
 		return *v.VolumeId
 	}
 	want := []cloud.EtcdVolume{
-		{ID: create("live", ""), Name: "live", Etcd: "main", Member: "a", Instance: w.InstanceIDs(controlPlane)[0]},
-		{ID: create("copy", "KubernetesCluster"), Name: "copy", Etcd: "main", Member: "a"},
+		{ID: create("live", ""), Name: "live", Etcd: "main", Member: "a", Tag: etcd, Zone: awstest.Region + "a", Instance: w.InstanceIDs(controlPlane)[0]},
+		{ID: create("copy", "KubernetesCluster"), Name: "copy", Etcd: "main", Member: "a", Tag: etcd, Zone: awstest.Region + "a"},
 	}
 	for _, tag := range []string{owner, role, etcd} {
 		create("ignored", tag)
@@ -45,6 +45,11 @@ func TestAWSListsTheVolumesThatEtcdManagerWouldFind(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, err := p.EtcdVolumes(t.Context())
+	if len(got) > 0 {
+		if want[0].Attached = got[0].Attached; got[0].Attached.IsZero() {
+			t.Error("the attached volume has no time of attachment")
+		}
+	}
 	if diff := cmp.Diff(want, got); err != nil || diff != "" {
 		t.Errorf("error: %v; (-want +got):\n%s", err, diff)
 	}
