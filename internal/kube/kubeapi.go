@@ -34,6 +34,8 @@ type Config struct {
 	Breaker *Breaker
 	// Route can move the requests to another address. Default none.
 	Route *Route
+	// Transport takes the place of the network. Default none.
+	Transport http.RoundTripper
 }
 
 // ConfigError is a kubeconfig that cannot be used.
@@ -89,6 +91,9 @@ func Open(cfg Config) (*Client, error) {
 		return nil, &ConfigError{errors.New("none found (tried $KUBECONFIG and ~/.kube/config)")}
 	case err != nil:
 		return nil, &ConfigError{errorOnOneLine(err)}
+	}
+	if cfg.Transport != nil {
+		config.Wrap(func(http.RoundTripper) http.RoundTripper { return cfg.Transport })
 	}
 	if cfg.Breaker != nil {
 		config.Wrap(cfg.Breaker.wrap)

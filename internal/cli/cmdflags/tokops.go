@@ -43,10 +43,3 @@ func (t *ToKops) String() string {
 
 // Type names the flag's values in the help.
 func (*ToKops) Type() string { return "release" }
-
-// ReplaceToKops makes cmd's flag ask for a release, in the commands that [Given] writes too. The release that still has
-// gossip is the default, and needs no flag.
-func ReplaceToKops(cmd *cobra.Command, r kops.Release) {
-	flag := cmd.Flag(ToKopsFlag)
-	*flag.Value.(*ToKops), flag.Changed = ToKops(r), !r.Has(kops.Gossip)
-}

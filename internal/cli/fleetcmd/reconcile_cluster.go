@@ -114,7 +114,7 @@ func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[stri
 	if members[0].Lab != "" {
 		return nil
 	}
-	if _, err := kopsbin.Find(ctx, o.kops, members[0].State, kops.MigrationRelease); err != nil {
+	if _, err := kopsbin.Opener(kopsbin.Open).Find(ctx, o.kops, members[0].State, kops.MigrationRelease); err != nil {
 		all = append(all, err)
 	}
 	contexts, err := kube.ReadContexts(o.kubeconfig)

@@ -21,7 +21,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
@@ -74,47 +74,47 @@ func (w wantedKops) describeLaterPatch() string {
 	return fmt.Sprintf("kOps %s is newer, but Muster is not tested with it. To use it, pass --%s PATH.\n", later, w.flag)
 }
 
-// findKops sets the flags of the wanted binaries, and returns those that are still missing. It looks at the flag, what the run
+// findKops chooses the wanted binaries, and returns those that are still missing. It looks at the flag, what the run
 // had on this machine, $KOPS, PATH and the cache, in that order, and then offers a download.
-func (o *reconcileOptions) findKops(cmd *cobra.Command, s console.Streams, wanted ...wantedKops) (missing []wantedKops, err error) {
+func (o *reconcileOptions) findKops(ctx context.Context, s console.Streams, local localFlags, wanted ...wantedKops) (missing []wantedKops, err error) {
 	dir, _ := download.DefaultDir() // only a download needs one, and says so
 	cache := download.Cache{Dir: dir, Mirror: o.downloads.mirror}
-	missing = slices.DeleteFunc(wanted, func(w wantedKops) bool { return o.useLocalKops(cmd, w) })
+	missing = slices.DeleteFunc(wanted, func(w wantedKops) bool { return o.useLocalKops(ctx, local, w) })
 	if len(missing) == 0 {
 		return nil, nil
 	}
-	if agreed, err := o.agreeToDownload(cmd.Context(), s, cache, missing); !agreed {
+	if agreed, err := o.agreeToDownload(ctx, s, cache, missing); !agreed {
 		return missing, err
 	}
 	for i, w := range missing {
-		if o.useLocalKops(cmd, w) { // one binary may serve both purposes
+		if o.useLocalKops(ctx, local, w) { // one binary may serve both purposes
 			continue
 		}
-		path, err := downloadKops(cmd.Context(), s, cache, w.version)
+		path, err := downloadKops(ctx, s, cache, w.version)
 		if err != nil {
-			return missing[i:], cmp.Or[error](cmd.Context().Err(), console.UsageError{Err: err})
+			return missing[i:], cmp.Or[error](ctx.Err(), console.UsageError{Err: err})
 		}
 		fmt.Fprint(s.Err, w.describeLaterPatch())
-		if err := cmd.Flags().Set(w.flag, path); err != nil {
+		if err := o.flags.choose(w.flag, path); err != nil {
 			return nil, err
 		}
 	}
 	return nil, nil
 }
 
-// useLocalKops sets the flag of a wanted binary if this machine has one, and reports whether the flag is set.
-func (o *reconcileOptions) useLocalKops(cmd *cobra.Command, w wantedKops) bool {
-	if cmd.Flags().Changed(w.flag) {
+// useLocalKops chooses a wanted binary if this machine has one, and reports whether one is chosen.
+func (o *reconcileOptions) useLocalKops(ctx context.Context, local localFlags, w wantedKops) bool {
+	if o.flags.named(w.flag).chosen {
 		return true
 	}
-	if remembered := o.history.local.flags[w.flag].Values; len(remembered) > 0 {
+	if remembered := local.flags[w.flag].Values; len(remembered) > 0 {
 		// What the run has used will do, unless that name now leads to another release.
-		if k, _, err := kopsbin.Open(cmd.Context(), remembered[0], o.State); err == nil && sameRelease(k.Version, w.version) {
-			return cmd.Flags().Set(w.flag, k.Path) == nil
+		if k, _, err := kopsbin.Open(ctx, remembered[0], o.State); err == nil && sameRelease(k.Version, w.version) {
+			return o.flags.choose(w.flag, k.Path) == nil
 		}
 	}
-	k := verdict.FindKops(cmd.Context(), o.State, w.version, w.accepts)
-	return k != nil && cmd.Flags().Set(w.flag, k.Path) == nil
+	k := verdict.FindKops(ctx, o.State, w.version, w.accepts)
+	return k != nil && o.flags.choose(w.flag, k.Path) == nil
 }
 
 func sameRelease(a, b string) bool {
@@ -166,14 +166,14 @@ func describeMissingKops(missing []wantedKops) string {
 func runsKops(p plan.Problem) bool { return p.Via != plan.Lab && p.To != cluster.Gossip }
 
 // findKopsForRollback finds the binary with which a rollback restores launch templates, if it has to.
-func (o *reconcileOptions) findKopsForRollback(cmd *cobra.Command, s console.Streams, cfg reconcile.Config) error {
-	undone := cfg.Plan.Steps[min(cfg.To, o.history.status.Reached):o.history.status.Reached]
-	updated := slices.ContainsFunc(undone, func(s plan.Planned) bool {
-		return s.ID.Updates() != "" || s.ID.CreatesLoadBalancer() && cfg.Plan.Problem.ReplacesClassic()
+func (o *reconcileOptions) findKopsForRollback(ctx context.Context, s console.Streams, q runner.Request) error {
+	file, reached := q.History.Plan, q.History.Status.Reached
+	updated := slices.ContainsFunc(file.Steps[min(q.To, reached):reached], func(s plan.Planned) bool {
+		return s.ID.Updates() != "" || s.ID.CreatesLoadBalancer() && file.Problem.ReplacesClassic()
 	})
-	if cfg.Direction != journal.Back || !updated || !runsKops(cfg.Plan.Problem) || cfg.Plan.KopsVersion() == "" {
+	if q.Direction != journal.Back || !updated || !runsKops(file.Problem) || file.KopsVersion() == "" {
 		return nil
 	}
-	_, err := o.findKops(cmd, s, kopsToRollBack(cfg.Plan.KopsVersion())) // the executor reports a missing one
+	_, err := o.findKops(ctx, s, readLocalFlags(file), kopsToRollBack(file.KopsVersion())) // the executor reports a missing one
 	return err
 }

@@ -30,7 +30,10 @@ func TestABinaryThatIsNamedNeedsNoCacheDirectory(t *testing.T) {
 	if err := cmd.ParseFlags([]string{"--kops-before", "old"}); err != nil {
 		t.Fatal(err)
 	}
-	if missing, err := o.findKops(cmd, console.Streams{}, kopsToRollBack("1.35.1")); len(missing) > 0 || err != nil {
+	if err := o.parseSettings(cmd); err != nil {
+		t.Fatal(err)
+	}
+	if missing, err := o.findKops(t.Context(), console.Streams{}, localFlags{}, kopsToRollBack("1.35.1")); len(missing) > 0 || err != nil {
 		t.Errorf("missing %v, %v", missing, err)
 	}
 }
@@ -88,13 +91,16 @@ func TestFindKops(t *testing.T) {
 			}
 			o, cmd := reconcileOptions{downloads: &kopsDownloads{allowed: tt.download, mirror: mirror.URL}}, new(cobra.Command)
 			o.addExecutorFlags(cmd)
-			cmd.SetContext(t.Context())
+			if err := o.parseSettings(cmd); err != nil {
+				t.Fatal(err)
+			}
+			var local localFlags
 			if tt.remembered != "" {
-				o.history.local.flags = map[string]localFlag{kopsFlag: {Values: []string{filepath.Join(home, tt.remembered)}}}
+				local.flags = map[string]localFlag{kopsFlag: {Values: []string{filepath.Join(home, tt.remembered)}}}
 			}
 			var said strings.Builder
-			missing, err := o.findKops(cmd, console.Streams{Err: &said}, kopsToStart(kops.MigrationRelease, tt.last)...)
-			got := strings.ReplaceAll(o.kops+" "+o.kopsBefore, home+"/", "")
+			missing, err := o.findKops(t.Context(), console.Streams{Err: &said}, local, kopsToStart(kops.MigrationRelease, tt.last)...)
+			got := strings.ReplaceAll(o.flags.Kops+" "+o.flags.KopsBefore, home+"/", "")
 			if got != tt.want || len(missing) != tt.missing || (err != nil) != (tt.err != "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 				t.Errorf("found %q, missing %v, %v; want %q, %d missing, error %q", got, missing, err, tt.want, tt.missing, tt.err)
 			}

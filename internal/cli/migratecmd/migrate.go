@@ -3,7 +3,6 @@ package migratecmd
 import (
 	"context"
 	"errors"
-	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -14,11 +13,9 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
-	"github.com/muster-dev/muster/internal/shell"
 )
 
 // A migration is one call of muster migrate. It decides what comes next and asks for it; the run is that of muster reconcile.
@@ -26,6 +23,9 @@ type migration struct {
 	reconcileOptions
 	planFlags cmdflags.Plan
 	dryRun    bool
+
+	// answers take the place of flags that were not given.
+	answers answers
 
 	cmd   *cobra.Command
 	s     console.Streams
@@ -36,7 +36,7 @@ type migration struct {
 // that it is done.
 func NewMigrate(s console.Streams) *cobra.Command {
 	m := &migration{s: s}
-	m.downloads, m.output, m.short = new(kopsDownloads), "text", true
+	m.downloads, m.short = new(kopsDownloads), true
 	m.cmd = &cobra.Command{
 		Use:   "migrate [NAME]",
 		Short: "Check, plan, ask, migrate. Run it again to continue",
@@ -50,7 +50,6 @@ Exit codes: 0 done, or ready (dry run); 1 failed; 2 something is missing or inva
 			if err := m.parse(args); err != nil {
 				return err
 			}
-			defer m.close()
 			return m.next(cmd.Context())
 		},
 	}
@@ -77,7 +76,10 @@ func (m *migration) addFlags() {
 
 // parse checks the command line, before any request.
 func (m *migration) parse(args []string) error {
-	fromContext, err := m.ParseNameOrContext(m.cmd, args, m.kubeFlags())
+	if err := m.parseSettings(m.cmd); err != nil {
+		return err
+	}
+	fromContext, err := m.ParseNameOrContext(m.cmd, args, m.flags.Kube())
 	switch {
 	case err != nil:
 		return err
@@ -87,9 +89,6 @@ func (m *migration) parse(args []string) error {
 		return console.Usagef("--yes does not take the cluster from the kubectl context; name it: %s", m.Shell().Muster("migrate").Add("--yes"))
 	}
 	if _, err := m.planFlags.Options(cluster.None); err != nil {
-		return err
-	}
-	if _, err := m.checkFlags(); err != nil {
 		return err
 	}
 	m.accepted, err = findings.ReadAccepted(m.cmd.Context(), m.s, m.accept)
@@ -123,38 +122,29 @@ func (m *migration) next(ctx context.Context) (err error) {
 	return m.resume(ctx, at)
 }
 
-// prepareRun returns the configuration of a plan's run in one direction, from its journal as it is now.
-func (m *migration) prepareRun(ctx context.Context, file plan.File, d journal.Direction) (cfg reconcile.Config, err error) {
-	m.close()
-	if m.history, err = readHistory(ctx, m.store, file); err != nil {
-		return cfg, err
+// open opens a run whose history and direction q has. It refuses one that cannot begin. The caller closes the run.
+func (m *migration) open(q runner.Request) (openRun, error) {
+	// At an approval the run ends and releases its lock, so that the answer can take as long as it needs.
+	q.Store, q.EndForApproval = m.store, question.CanAsk(m.s)
+	r, err := m.openRun(m.cmd, m.s, q)
+	if err != nil {
+		return r, err
 	}
-	cfg = reconcile.Config{Plan: file, Store: m.store, Direction: d}
-	switch err = m.prepare(m.cmd, m.s, &cfg); {
-	case err != nil:
-	case m.unpreviewed != nil:
-		err = m.unpreviewed
-	case m.isBlocked():
-		err = m.refuse(*m.verdict)
+	if err = r.Obstacle(); err == nil {
+		return r, nil
 	}
-	return cfg, err
+	r.Close()
+	if _, blocked := errors.AsType[*reconcile.RefusedError](err); blocked {
+		err = m.refuse(*r.Verdict())
+	}
+	return r, err
 }
 
-// prepareAndPreview is [migration.prepareRun], and returns what that run would do.
-func (m *migration) prepareAndPreview(ctx context.Context, file plan.File, direction journal.Direction) (dryRun, error) {
-	cfg, err := m.prepareRun(ctx, file, direction)
-	if err != nil {
-		return dryRun{}, err
-	}
-	d, err := m.preview(ctx, m.s, cfg)
+// previewOrRefuse returns what a run would do, unless it would be refused.
+func (m *migration) previewOrRefuse(ctx context.Context, r openRun) (dryRun, error) {
+	d, err := m.preview(ctx, m.s, r)
 	if err == nil && d.Refused != "" {
 		err = console.Refusef("%s", d.Refused)
 	}
 	return d, err
-}
-
-// again returns the command that the operator types to go on. It names what a new process cannot find by itself.
-func (m *migration) again() shell.Line {
-	names := slices.Concat([]string{"kubeconfig", "context", "accept", overridesFlag, "target-dir", terraformFlag, replaceCredentialsFlag}, cmdflags.PlanFlags)
-	return m.Shell().Muster("migrate").Add("%s", cmdflags.Given(m.cmd, names...))
 }

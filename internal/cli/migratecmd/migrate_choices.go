@@ -17,9 +17,33 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
-// makeChoices asks what the cluster leaves open and no flag says, and sets the flags. It reports whether that changes the plan.
+// answers are what the operator has chosen in the place of flags.
+type answers struct {
+	via                  plan.Executor
+	createBalancer       bool
+	targetDir, terraform string
+}
+
+// args returns the answers as flags.
+func (a answers) args() (args shell.Line) {
+	args = args.Flag("--target-dir", a.targetDir).Flag("--terraform", a.terraform).Flag("--via", string(a.via))
+	if a.createBalancer {
+		args = args.Add("--create-balancer")
+	}
+	return args
+}
+
+// planOptions returns what the flags and the answers ask of the planner.
+func (m *migration) planOptions() (plan.Options, error) {
+	ask, err := m.planFlags.Options(cluster.None)
+	ask.Via, ask.CreateBalancer = cmp.Or(ask.Via, m.answers.via), ask.CreateBalancer || m.answers.createBalancer
+	return ask, err
+}
+
+// makeChoices asks what the cluster leaves open and no flag says. It reports whether that changes the plan.
 func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v verdict.Verdict) (changed bool, err error) {
 	if err := m.chooseTool(ctx, seen); err != nil {
 		return false, err
@@ -30,21 +54,26 @@ func (m *migration) makeChoices(ctx context.Context, seen *observe.Cluster, v ve
 		case err != nil:
 			return false, err
 		case agreed:
-			return true, m.cmd.Flags().Set("create-balancer", "true")
+			m.answers.createBalancer = true
+			return true, nil
 		}
 	}
-	ask, err := m.planFlags.Options(cluster.None)
+	ask, err := m.planOptions()
 	return cmp.Or(ask.Via, v.Problem.Via) != v.Problem.Via, err
 }
 
 // chooseTool settles whether kOps or Terraform applies the changes. kops update cluster would change resources behind Terraform's
 // back, so a cluster with any sign of Terraform is never planned without an answer.
 func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error {
-	flags := m.cmd.Flags()
+	ask, err := m.planOptions()
+	if err != nil {
+		return err
+	}
 	switch sign := problem.SignOfTerraform(seen.Spec, seen.Cloud); {
-	case flags.Changed("via"):
-	case cmp.Or(m.targetDir, m.terraform.binary) != "":
-		return flags.Set("via", string(plan.Terraform))
+	case ask.Via != "":
+	case cmp.Or(m.flags.TargetDir, m.flags.Terraform.Binary) != "":
+		m.answers.via = plan.Terraform
+		return nil
 	case sign == "":
 		return nil
 	case !question.CanAsk(m.s):
@@ -55,11 +84,9 @@ func (m *migration) chooseTool(ctx context.Context, seen *observe.Cluster) error
 		if err != nil || tool == question.Later {
 			return cmp.Or[error](err, console.Refusef("no tool was chosen; nothing was changed"))
 		}
-		if err := flags.Set("via", tool); err != nil {
-			return err
-		}
+		m.answers.via = plan.Executor(tool)
 	}
-	if flags.Lookup("via").Value.String() != string(plan.Terraform) || m.targetDir != "" || !question.CanAsk(m.s) {
+	if cmp.Or(ask.Via, m.answers.via) != plan.Terraform || m.flags.TargetDir != "" || !question.CanAsk(m.s) {
 		return nil
 	}
 	return m.chooseWorkspace(ctx, seen.Spec.Cloud)
@@ -74,10 +101,11 @@ func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error 
 	if _, err := os.Stat(filepath.Join(dir, "kubernetes.tf")); dir == "" || err != nil {
 		return console.Usagef("no kubernetes.tf in %q; name the directory that kops update cluster --target=terraform writes to (its --out)", dir)
 	}
-	if err := m.cmd.Flags().Set("target-dir", dir); err != nil {
+	m.answers.targetDir = dir
+	if err := m.flags.choose("target-dir", dir); err != nil {
 		return err
 	}
-	if c != cluster.AWS || m.terraform.binary != "" {
+	if c != cluster.AWS || m.flags.Terraform.Binary != "" {
 		return nil
 	}
 	for _, binary := range []string{"terraform", "tofu"} {
@@ -88,7 +116,8 @@ func (m *migration) chooseWorkspace(ctx context.Context, c cluster.Cloud) error 
 		case err != nil:
 			return err
 		case agreed:
-			return m.cmd.Flags().Set(terraformFlag, binary)
+			m.answers.terraform = binary
+			return m.flags.choose(terraformFlag, binary)
 		}
 	}
 	return nil

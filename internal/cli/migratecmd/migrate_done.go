@@ -94,7 +94,7 @@ func (m *migration) printRun(ctx context.Context, run runstate.Record) {
 		fmt.Fprintf(w, "The API has a new address. Replace every kubeconfig that still has the old one: %s\n", m.Shell().ExportKubeconfig())
 	}
 	m.printGossipLeftovers(w, m.findGossipLeftovers(ctx, done, p))
-	m.remindOfSpecChanges(w, done, reconcile.Config{Plan: run.Plan})
+	m.remindOfSpecChanges(w, done, reconcile.Config{Plan: run.Plan}, 0)
 	m.remindOfEtcdPin(ctx, w, done, m.store)
 	fmt.Fprintf(w, "Report: %s\n", m.saveReportCommand())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -22,9 +23,6 @@ import (
 func (m *migration) resume(ctx context.Context, at runState) error {
 	view, err := m.viewStatus(ctx, m.s, at)
 	if err != nil {
-		return err
-	}
-	if m.history, err = readHistory(ctx, m.store, at.record.Plan); err != nil {
 		return err
 	}
 	m.warnOfPlanFlags(at.record.Plan.Problem)
@@ -43,7 +41,7 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 		return m.showWithoutChange(ctx, view)
 	}
 	view.printFacts(m.s.Out)
-	if err := m.findKopsToResume(ctx); err != nil {
+	if err := m.findKopsToResume(ctx, at.history); err != nil {
 		return err
 	}
 	return m.askAndProceed(ctx, view)
@@ -68,7 +66,12 @@ func (m *migration) warnOfPlanFlags(p plan.Problem) {
 // showWithoutChange is the dry run of a run that has begun. Its error tells a pipeline what state the run is in.
 func (m *migration) showWithoutChange(ctx context.Context, view statusView) error {
 	if m.verbose {
-		d, err := m.prepareAndPreview(ctx, view.at.record.Plan, journal.Forward)
+		r, err := m.open(runner.Request{History: view.at.history, Direction: journal.Forward, DryRun: true})
+		if err != nil {
+			return err
+		}
+		defer r.Close()
+		d, err := m.previewOrRefuse(ctx, r)
 		if err != nil {
 			return err
 		}
@@ -85,22 +88,22 @@ func (m *migration) showWithoutChange(ctx context.Context, view statusView) erro
 	return nil
 }
 
-// findKopsToResume finds the binaries of the run in m.history. Only the one that migrates is required: a run that has begun must be
+// findKopsToResume finds the binaries of a run. Only the one that migrates is required: a run that has begun must be
 // able to end.
-func (m *migration) findKopsToResume(ctx context.Context) error {
-	file := m.history.plan
+func (m *migration) findKopsToResume(ctx context.Context, h runner.History) error {
+	file := h.Plan
 	if !runsKops(file.Problem) {
 		return nil
 	}
-	seen, err := readStoredCluster(ctx, m.store, m.Name)
+	seen, err := runner.ReadCluster(ctx, m.store, m.Name)
 	if err != nil {
 		return err
 	}
 	wanted := []wantedKops{kopsToMigrate(file.Problem.Release(), seen.Version)}
-	if noRollback := file.Headline().NoRollback; file.KopsVersion() != "" && (noRollback == 0 || m.history.status.Reached < noRollback) {
+	if noRollback := file.Headline().NoRollback; file.KopsVersion() != "" && (noRollback == 0 || h.Status.Reached < noRollback) {
 		wanted = append(wanted, kopsToRollBack(file.KopsVersion()))
 	}
-	missing, err := m.findKops(m.cmd, m.s, wanted...)
+	missing, err := m.findKops(ctx, m.s, readLocalFlags(file), wanted...)
 	if len(missing) == 0 || ctx.Err() != nil {
 		return err
 	}
@@ -125,15 +128,19 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 	case answer == question.Later:
 		return m.postponed()
 	}
-	m.yes = true
-	cfg, err := m.prepareRun(ctx, file, journal.Forward)
+	h, err := runner.ReadHistory(ctx, m.store, file)
 	if err != nil {
 		return err
 	}
-	if m.history.status.Pass.Number != view.at.status.Pass.Number { // the answer was to another question
+	if h.Status.Pass.Number != view.at.status.Pass.Number { // the answer was to another question
 		return console.Refusef("somebody else has changed the run meanwhile; see: %s", m.commands().Status())
 	}
-	return m.proceed(ctx, cfg)
+	r, err := m.open(runner.Request{History: h, Direction: journal.Forward})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	return m.proceed(ctx, r)
 }
 
 func (m *migration) postponed() error {
@@ -175,14 +182,14 @@ func (m *migration) askToContinue(ctx context.Context, view statusView) (answer 
 	})
 }
 
-// proceed runs a prepared plan. At an approval the run ends and releases its lock, so that the answer can take as long as it needs.
-func (m *migration) proceed(ctx context.Context, cfg reconcile.Config) error {
-	cfg.EndForApproval = question.CanAsk(m.s)
-	result, err := m.runLive(ctx, m.s, cfg)
+// proceed runs a plan, and asks at the approval that it ends at.
+func (m *migration) proceed(ctx context.Context, r openRun) error {
+	cfg := r.Config()
+	result, err := m.runLive(ctx, m.s, r)
 	asks := result.Prompt != nil && cfg.EndForApproval
 	migrated := result.Ended == runstate.EndedDone && cfg.Plan.Problem.To == cluster.None
 	if err != nil || !asks && !migrated {
-		return m.finish(ctx, m.s, cfg, result, err)
+		return m.finish(ctx, m.s, r, result, err)
 	}
 	at, err := m.readRunState(ctx, m.s)
 	if err != nil {
@@ -206,11 +213,19 @@ func (m *migration) proceed(ctx context.Context, cfg reconcile.Config) error {
 
 // rollBack shows the rollback of the run, asks, and runs it.
 func (m *migration) rollBack(ctx context.Context, file plan.File) error {
-	m.yes = true
 	if err := m.flags.changeDirection(); err != nil {
 		return err
 	}
-	d, err := m.prepareAndPreview(ctx, file, journal.Back)
+	h, err := runner.ReadHistory(ctx, m.store, file)
+	if err != nil {
+		return err
+	}
+	r, err := m.open(runner.Request{History: h, Direction: journal.Back})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	d, err := m.previewOrRefuse(ctx, r)
 	if err != nil {
 		return err
 	}
@@ -220,6 +235,6 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 	if agreed, err := question.Confirm(ctx, m.s, "Roll back?"); !agreed {
 		return cmp.Or(err, m.postponed())
 	}
-	result, err := m.runLive(ctx, m.s, d.cfg)
-	return m.finish(ctx, m.s, d.cfg, result, err)
+	result, err := m.runLive(ctx, m.s, r)
+	return m.finish(ctx, m.s, r, result, err)
 }

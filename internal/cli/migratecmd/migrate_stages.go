@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // A stage is a part of a plan as an operator thinks of it: consecutive steps.
@@ -87,24 +88,20 @@ func (m *migration) printPlan(file plan.File) {
 	}
 	fmt.Fprintln(w, file.Problem.DescribeTesting())
 	fmt.Fprintln(w, "Every pod restarts. Do not run kops update or your pipelines until the end.")
-	if !m.verbose || !m.isDryRun() {
-		fmt.Fprintf(w, "Every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
-			humanize.Count(len(m.upgrade.Expect), "note"), humanize.Count(len(m.upgrade.NotChecked), "thing"), m.again())
-	}
 }
 
 // printWayToNextKops says, before a migration that stops short of the first kOps without gossip, what else that one needs. If there
 // is nothing, it offers the direct way.
-func (m *migration) printWayToNextKops(ctx context.Context, seen *observe.Cluster) {
+func (m *migration) printWayToNextKops(ctx context.Context, seen *observe.Cluster, v verdict.Verdict) {
 	const next = kops.FirstReleaseWithoutGossip
-	switch needs := m.verdict.Report.NeededForNextKops(); {
-	case m.verdict.Problem.IsDirect():
+	switch needs := v.Report.NeededForNextKops(); {
+	case v.Problem.IsDirect():
 	case len(needs) > 0:
 		fmt.Fprintf(m.s.Out, "\nALSO NEEDED FOR kOps %s\n", next)
 		for _, text := range needs {
 			console.PrintAdvice(m.s.Out, m.s.Width(), "-", text)
 		}
-	case m.verdict.CanStartWith(ctx, seen, next, m.accepted):
+	case v.CanStartWith(ctx, seen, next, m.accepted):
 		fmt.Fprintf(m.s.Out, "kOps %s replaces every node again. To go straight to it, add --%s %[1]s;\n%[3]s.\n", next, cmdflags.ToKopsFlag, plan.DirectWayCaveat)
 	}
 }

@@ -1,20 +1,17 @@
 package migratecmd
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
-	"github.com/muster-dev/muster/internal/cluster"
-	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
@@ -22,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/node/daemon"
@@ -33,7 +31,7 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 	if err != nil {
 		return err
 	}
-	if err := m.checkOverrides(seen.Features.Spec); err != nil {
+	if err := m.flags.CheckOverrides(seen.Features.Spec); err != nil {
 		return err
 	}
 	v, err := m.check(ctx, seen)
@@ -51,25 +49,27 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 	if err != nil {
 		return err
 	}
-	missing, err := m.findKops(m.cmd, m.s, kopsToStart(v.Problem.Release(), seen.Version)...)
+	missing, err := m.findKops(ctx, m.s, localFlags{}, kopsToStart(v.Problem.Release(), seen.Version)...)
 	if err != nil {
 		return err
 	}
-	if chosen || m.kopsBefore != "" && v.Report.MissingKopsNote(v.Report.Findings) != "" { // fixes can name that binary now
+	// Audit again if the plan has changed, or so that the advice names the kOps that was just found.
+	adviceLacksKops := m.flags.KopsBefore != "" && v.Report.MissingKopsNote(v.Report.Findings) != ""
+	if chosen || adviceLacksKops {
 		if v, err = m.check(ctx, seen); err != nil {
 			return err
 		}
 	}
 	if !v.CanStart() {
 		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides}
-		if m.kopsBefore != "" {
-			p.OldKops, _, _ = kopsbin.Open(ctx, m.kopsBefore, m.State) // a run reports a binary that does not work
+		if m.flags.KopsBefore != "" {
+			p.OldKops, _, _ = kopsbin.Open(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
 		}
 		v.AddDriftOfFixes(ctx, seen, p, m.accepted)
 		return m.refuse(v)
 	}
-	v.Plan.BinaryVersion, m.verdict = daemon.Version(), &v
-	return m.propose(ctx, seen, missing)
+	v.Plan.BinaryVersion = daemon.Version()
+	return m.propose(ctx, seen, v, missing)
 }
 
 // kopsToStart returns the binaries that the migration of a cluster needs, which kOps last has updated. A cluster that is too old
@@ -86,14 +86,14 @@ func kopsToStart(with kops.Release, last string) []wantedKops {
 
 // check returns the audit's verdict on whether the migration that the flags describe can start.
 func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict.Verdict, err error) {
-	o := verdict.Options{API: m.kubeFlags(), Accepted: m.accepted, Reader: m.reader()}
-	if m.kopsBefore == "" {
+	o := verdict.Options{API: m.flags.Kube(), Accepted: m.accepted, Reader: m.reader()}
+	if m.flags.KopsBefore == "" {
 		o.FindKops = verdict.InstalledKops(ctx)
 	}
-	if o.Ask, err = m.planFlags.Options(cluster.None); err != nil {
+	if o.Ask, err = m.planOptions(); err != nil {
 		return v, err
 	}
-	if v, err = verdict.Of(ctx, seen, o); err == nil && errors.Is(v.PlanErr, cloud.ErrUsage) {
+	if v, err = verdict.Of(ctx, seen, o); err == nil && v.IsUsageError() {
 		err = console.UsageError{Err: v.PlanErr}
 	}
 	return v, err
@@ -121,27 +121,38 @@ func (m *migration) refuse(v verdict.Verdict) error {
 	if f, ok := lists.Find(v.Blockers, audit.Finding.IsForTheOperatorToJudge); ok {
 		fmt.Fprintf(m.s.Out, "To let such a change happen, accept it with --accept; see: %s\n", findings.ExplainCommand(f))
 	}
-	if r := v.KopsInstead(); r != 0 {
-		cmdflags.ReplaceToKops(m.cmd, r)
-	}
-	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), m.again())
+	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), m.againWith(v.KopsInstead()))
 }
 
 // propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
-func (m *migration) propose(ctx context.Context, seen *observe.Cluster, missing []wantedKops) error {
-	file := plan.NewFile(m.verdict.Plan, m.verdict.Facts)
-	asks := !m.yes && m.mayChange()
-	m.yes = m.mayChange() && len(missing) == 0 // prepare checks what a run needs; only proceed changes anything
-	d, err := m.prepareAndPreview(ctx, file, journal.Forward)
+func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, missing []wantedKops) error {
+	file := plan.NewFile(v.Plan, v.Facts)
+	h, err := runner.ReadHistory(ctx, m.store, file)
 	if err != nil {
 		return err
 	}
-	if m.verbose && m.isDryRun() {
+	onlyShows := !m.mayChange() || len(missing) > 0
+	r, err := m.open(runner.Request{History: h, Direction: journal.Forward, DryRun: onlyShows, Verdict: &v})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	d, err := m.previewOrRefuse(ctx, r)
+	if err != nil {
+		return err
+	}
+	v = *cmp.Or(r.Verdict(), &v) // with what kOps's previews have shown
+	listsSteps := m.verbose && onlyShows
+	if listsSteps {
 		d.printSteps(m.s.Out, m.s.Width())
 	}
-	findings.PrintWarnings(m.s.Out, m.s.Width(), m.verdict.Report, m.verdict.Warnings())
+	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, v.Warnings())
 	m.printPlan(file)
-	m.printWayToNextKops(ctx, seen)
+	if !listsSteps {
+		fmt.Fprintf(m.s.Out, "Every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
+			humanize.Count(len(d.Upgrade.Expect), "note"), humanize.Count(len(d.Upgrade.NotChecked), "thing"), m.again())
+	}
+	m.printWayToNextKops(ctx, seen, v)
 	fmt.Fprintln(m.s.Out)
 	if len(missing) > 0 {
 		return console.Usagef("%s", describeMissingKops(missing))
@@ -152,10 +163,10 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, missing 
 		return console.Usagef("%s", why)
 	case !ready:
 		return console.Refusef("%s", why)
-	case m.isDryRun():
+	case onlyShows:
 		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.again().Add("--yes"))
 		return nil
-	case asks:
+	case !m.yes:
 		if agreed, err := m.askDespiteUntestedCloud(ctx, file.Problem); !agreed {
 			return err
 		}
@@ -163,7 +174,7 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, missing 
 			return err
 		}
 	}
-	return m.proceed(ctx, d.cfg)
+	return m.proceed(ctx, r)
 }
 
 // askDespiteUntestedCloud reports whether the operator goes on, where no test runs the real kOps.

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -57,10 +58,11 @@ func (f *runFlags) resolveToRead(s console.Streams, cmd *cobra.Command, args []s
 
 // runState is a run and its current status.
 type runState struct {
-	store  store.Store
-	status runstate.Status
-	record runstate.Record
-	hints  runstate.Commands
+	store   store.Store
+	status  runstate.Status
+	record  runstate.Record
+	history runner.History
+	hints   runstate.Commands
 	// foreignArgs are the flags that have to be passed again on this machine, as the journal has them.
 	foreignArgs shell.Line
 	// unsafe is why this release would refuse to resume the run; nil if it would not.
@@ -96,8 +98,8 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if st := out.status; st.Over == "" && st.Pass.Direction == journal.Forward && !l.Alive(time.Now()) {
 		out.unsafe, _ = errors.AsType[*plan.FileError](out.record.Plan.Resumable(ctx, "plan "+st.Run, f.Shell(), st.Pass.Done))
 	}
-	starts, err := out.record.Starts()
-	flags := rememberedFlags(history{status: out.status, starts: starts, local: readLocalFlags(out.record.Plan)})
+	out.history, err = runner.HistoryOf(out.record)
+	flags := rememberedFlags(withLocalFlags(out.history))
 	f.resumeArgs, out.foreignArgs = flags.args(f.short), flags.foreignArgs()
 	return out, err
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"path/filepath"
@@ -14,77 +13,116 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// flagMemory keeps the flags of a run, so that a resume without them behaves like the start. It works on any flag that is added
-// through [flagMemory.add]. The name that a flag's usage gives to its value says what kind it is.
+// flagMemory has the [settings] that are in effect: those of the command line, and for the others what the run last had, so that a
+// resume without them behaves like the start. [flagKinds] says which are remembered, and how.
 //
 // Whoever can write to the state store must not be able to choose what runs. So a flag that names a program, or something that
 // leads to one, takes its value from [localFlags]. The journal's value is only shown.
 type flagMemory struct {
+	settings
 	flags []*rememberedFlag
 	// unsaved means that the user's cache could not be written.
 	unsaved bool
 }
 
-const (
-	// confirmedFlag is a statement about one moment, and is not remembered.
-	confirmedFlag = "confirmed"
-	// commandFlag's values are not in the journal at all, since nothing tells whether an argument is a secret.
-	commandFlag = "gate-exec"
-)
+// history is that of a run, with the flags that it had on this machine.
+type history struct {
+	runner.History
+	local localFlags
+}
 
-// add calls addTo, and marks the flags that it adds to cmd to be restored when a run is resumed. With oneDirection they
-// are not carried over to another run direction, such as a rollback.
-func (m *flagMemory) add(cmd *cobra.Command, addTo func(*cobra.Command), oneDirection bool) {
-	had := make(map[string]bool)
-	cmd.Flags().VisitAll(func(f *pflag.Flag) { had[f.Name] = true })
-	addTo(cmd)
-	cmd.Flags().VisitAll(func(f *pflag.Flag) {
-		if !had[f.Name] && f.Name != confirmedFlag && f.Name != allowChangeFlag {
-			m.flags = append(m.flags, &rememberedFlag{Flag: f, oneDirection: oneDirection})
-		}
-	})
+func withLocalFlags(h runner.History) history { return history{h, readLocalFlags(h.Plan)} }
+
+// newFlagMemory returns the settings of a command whose flags have been parsed.
+func newFlagMemory(cmd *cobra.Command) (*flagMemory, error) {
+	m := new(flagMemory)
+	add := func(addTo func(*cobra.Command), oneDirection bool) {
+		known := new(cobra.Command)
+		addTo(known)
+		known.Flags().VisitAll(func(k *pflag.Flag) {
+			if f := cmd.Flags().Lookup(k.Name); f != nil {
+				m.flags = append(m.flags, &rememberedFlag{flag: f, kind: flagKinds[f.Name], oneDirection: oneDirection, values: cmdflags.Values(f), chosen: f.Changed})
+			}
+		})
+	}
+	add(new(settings).gates.AddTo, true)
+	add(new(settings).addExecutorFlags, false)
+	return m, m.update()
+}
+
+// update derives the settings from the flags' values.
+func (m *flagMemory) update() error {
+	values := make(map[string][]string)
+	for _, f := range m.flags {
+		values[f.flag.Name] = f.values
+	}
+	var now settings
+	if err := cmdflags.Fill(now.addTo, values); err != nil {
+		return console.Usagef("the run's journal has an invalid %w; pass the flag again", err)
+	}
+	now.Route = cmp.Or(m.Route, new(kube.Route))
+	now.Remembered = runner.Remembered{Context: m.named(contextFlag).restored}
+	now.gates.Dir = m.named(commandFlag).dir
+	m.settings = now
+	return nil
+}
+
+// choose gives a flag a value that the operator has answered with, or that was found on this machine.
+func (m *flagMemory) choose(name, value string) error {
+	f := m.named(name)
+	f.values, f.chosen = []string{value}, true
+	return m.update()
+}
+
+// keepContext makes the context that was verified the one in effect.
+func (m *flagMemory) keepContext(name string) error {
+	if name != "" {
+		m.named(contextFlag).values = []string{name}
+	}
+	return m.update()
 }
 
 // restore gives the flags that are not on the command line the values that the run last had. Warnings go to w.
 func (m *flagMemory) restore(w io.Writer, h history, d journal.Direction) error {
-	for _, f := range m.flags {
-		if f.Changed || f.restored {
+	for _, f := range m.remembered() {
+		if f.chosen || f.restored {
 			continue
 		}
-		from := h.last()
+		from := h.Last()
 		if f.oneDirection {
-			from = h.lastIn(d)
+			from = h.LastIn(d)
 		}
 		var saved journal.Flag
-		if i := slices.IndexFunc(from.Flags, func(r journal.Flag) bool { return r.Name == f.Name }); i >= 0 {
+		if i := slices.IndexFunc(from.Flags, func(r journal.Flag) bool { return r.Name == f.flag.Name }); i >= 0 {
 			saved = from.Flags[i]
 		}
 		switch values := f.trustedValues(saved, h); {
 		case len(values) > 0 && f.isMissingFile(values[0]):
-			console.Warnf(w, "the run had --%s %s, which no longer exists; using the default", f.Name, console.Cell(values[0]))
+			console.Warnf(w, "the run had --%s %s, which no longer exists; using the default", f.flag.Name, console.Cell(values[0]))
 		case len(values) > 0:
-			if err := f.restoreTo(values); err != nil {
-				return err
-			}
+			f.restoreTo(values)
 		case saved.Name == "":
 		case f.hasLocalDefault():
-			console.Warnf(w, "the run had %s, but not on this machine; using the default", f.format(saved.Values))
+			console.Warnf(w, "the run had %s, but not on this machine; using the default", formatFlag(f.flag, saved.Values))
 		default:
-			if f.Name != commandFlag {
+			if f.kind != commandLine {
 				f.foreign = saved.Values
 			}
 			f.lost = from.Direction == d || len(f.foreign) > 0
 		}
 	}
-	return nil
+	return m.update()
 }
 
 // confirmForeign asks whether the flags that the run had on another machine shall be used on this one.
@@ -98,30 +136,21 @@ func (m *flagMemory) confirmForeign(ctx context.Context, s console.Streams) erro
 		return err
 	}
 	for _, f := range m.flags {
-		if len(f.foreign) == 0 {
-			continue
-		}
-		if err := f.restoreTo(f.foreign); err != nil {
-			return err
+		if len(f.foreign) > 0 {
+			f.restoreTo(f.foreign)
 		}
 	}
-	return nil
+	return m.update()
 }
 
-// changeDirection resets the flags that are not carried over, for a process that goes on in another direction.
-func (m *flagMemory) changeDirection() (err error) {
+// changeDirection drops the flags that are not carried over, for a process that goes on in another direction.
+func (m *flagMemory) changeDirection() error {
 	for _, f := range m.flags {
-		if !f.oneDirection {
-			continue
+		if f.oneDirection {
+			*f = rememberedFlag{flag: f.flag, kind: f.kind, oneDirection: true}
 		}
-		if list, ok := f.Value.(pflag.SliceValue); ok {
-			err = errors.Join(err, list.Replace(nil))
-		} else {
-			err = errors.Join(err, f.Value.Set(f.DefValue))
-		}
-		f.Changed, f.restored, f.lost, f.dir = false, false, false, ""
 	}
-	return err
+	return m.update()
 }
 
 // checkComplete refuses to go on without a flag that the run had, such as one of its checks.
@@ -130,29 +159,36 @@ func (m *flagMemory) checkComplete() error {
 		return console.Usagef("according to the state store, the run had %s; such flags choose what Muster runs, so check them and pass them again", args)
 	}
 	for _, f := range m.flags {
-		if f.lost && len(f.values()) == 0 { // otherwise this process still has it
-			return console.Usagef("the run had --%s, which is not stored in the state store because it may contain a secret; pass it again, or --%[1]s= to continue without it", f.Name)
+		if f.lost && len(f.values) == 0 { // otherwise this process still has it
+			return console.Usagef("the run had --%s, which is not stored in the state store because it may contain a secret; pass it again, or --%[1]s= to continue without it", f.flag.Name)
 		}
 	}
 	return nil
 }
 
+// named returns a flag. One that the command lacks has no value.
 func (m *flagMemory) named(name string) *rememberedFlag {
-	return m.flags[slices.IndexFunc(m.flags, func(f *rememberedFlag) bool { return f.Name == name })]
+	f, _ := lists.Find(m.flags, func(f *rememberedFlag) bool { return f.flag.Name == name })
+	return cmp.Or(f, new(rememberedFlag))
+}
+
+// remembered returns the flags that a run remembers.
+func (m *flagMemory) remembered() []*rememberedFlag {
+	return slices.DeleteFunc(slices.Clone(m.flags), func(f *rememberedFlag) bool { return f.kind == notRemembered })
 }
 
 // save returns the flags for the journal, and stores in local those that choose a program.
 func (m *flagMemory) save(local localFlags) (all []journal.Flag) {
 	own := make(map[string]localFlag)
-	for _, f := range m.flags {
-		saved := journal.Flag{Name: f.Name, Values: f.values()}
+	for _, f := range m.remembered() {
+		saved := journal.Flag{Name: f.flag.Name, Values: f.portableValues()}
 		switch {
 		case len(saved.Values) == 0:
-			own[f.Name] = localFlag{}
+			own[f.flag.Name] = localFlag{}
 			continue
-		case !f.isPath() && slices.ContainsFunc(saved.Values, func(v string) bool { return redact.FlagMayHaveSecret(f.usagePlaceholder(), v) }):
+		case !f.isPath() && slices.ContainsFunc(saved.Values, func(v string) bool { return redact.FlagMayHaveSecret(placeholder(f.flag), v) }):
 			f.lost, saved.Values = true, nil
-		case f.Name == commandFlag:
+		case f.kind == commandLine:
 			if !f.restored {
 				f.localKey = rand.Text()
 			}
@@ -160,11 +196,11 @@ func (m *flagMemory) save(local localFlags) (all []journal.Flag) {
 			own[f.localKey] = localFlag{saved.Values, dir}
 			saved.Values, saved.Local = nil, f.localKey
 		case f.choosesProgram():
-			own[f.Name] = localFlag{Values: saved.Values}
+			own[f.flag.Name] = localFlag{Values: saved.Values}
 		}
 		all = append(all, saved)
 	}
-	if m.unsaved = local.update(own) != nil; m.unsaved && len(m.named(commandFlag).values()) > 0 {
+	if m.unsaved = local.update(own) != nil; m.unsaved && len(m.named(commandFlag).values) > 0 {
 		m.named(commandFlag).lost = true
 	}
 	return all
@@ -173,13 +209,13 @@ func (m *flagMemory) save(local localFlags) (all []journal.Flag) {
 // args returns the flags for a printed command. A value that the operator has to fill in has its name from the usage. With short
 // it leaves out what the command remembers.
 func (m *flagMemory) args(short bool) (args shell.Line) {
-	for _, f := range m.flags {
+	for _, f := range m.remembered() {
 		switch {
 		case f.lost:
-			args = args.Add("--%s %s", f.Name, strings.ToUpper(f.usagePlaceholder()))
-		case f.Name == commandFlag: // it is restored
+			args = args.Add("--%s %s", f.flag.Name, strings.ToUpper(placeholder(f.flag)))
+		case f.kind == commandLine: // it is restored
 		case !short, m.unsaved && f.choosesProgram():
-			args = args.Add("%s", f.format(f.values()))
+			args = args.Add("%s", formatFlag(f.flag, f.portableValues()))
 		}
 	}
 	return args
@@ -188,7 +224,7 @@ func (m *flagMemory) args(short bool) (args shell.Line) {
 // foreignArgs returns the flags that the run needs, and that only the journal has. They are for reading, not for a command.
 func (m *flagMemory) foreignArgs() (args shell.Line) {
 	for _, f := range m.flags {
-		args = args.Add("%s", f.format(f.foreign))
+		args = args.Add("%s", formatFlag(f.flag, f.foreign))
 	}
 	return args
 }
@@ -198,12 +234,12 @@ func (m *flagMemory) describeRestored() string {
 	var all []string
 	for _, f := range m.flags {
 		switch {
-		case !f.restored, f.Name == "context":
-		case f.Name == commandFlag:
-			names := lists.Map(f.values(), func(check string) string { name, _, _ := strings.Cut(check, "="); return name })
-			all = append(all, console.Cell(fmt.Sprintf("--%s (%s, in %s)", f.Name, strings.Join(names, ", "), cmp.Or(f.dir, "this directory"))))
+		case !f.restored, f.flag.Name == contextFlag:
+		case f.kind == commandLine:
+			names := lists.Map(f.portableValues(), func(check string) string { name, _, _ := strings.Cut(check, "="); return name })
+			all = append(all, console.Cell(fmt.Sprintf("--%s (%s, in %s)", f.flag.Name, strings.Join(names, ", "), cmp.Or(f.dir, "this directory"))))
 		default:
-			all = append(all, f.format(f.values()).String())
+			all = append(all, formatFlag(f.flag, f.portableValues()).String())
 		}
 	}
 	return strings.Join(all, " ")

@@ -12,25 +12,30 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 // start parses a command line and restores the flags of a run. It returns what was printed, too.
 func start(t *testing.T, h history, d journal.Direction, args ...string) (*reconcileOptions, []reconcile.Gate, string, error) {
 	t.Helper()
 	h.local = readLocalFlags(plan.File{ID: "0123"})
-	o, cmd := &reconcileOptions{history: h}, new(cobra.Command)
+	o, cmd := new(reconcileOptions), new(cobra.Command)
 	o.addPlanFlags(cmd)
 	o.addExecutorFlags(cmd)
 	if err := cmd.ParseFlags(append(args, "--yes")); err != nil {
 		t.Fatal(err)
 	}
+	if err := o.parseSettings(cmd); err != nil {
+		t.Fatal(err)
+	}
 	var warnings strings.Builder
-	gates, err := o.restoreFlags(t.Context(), console.Streams{Err: &warnings}, d)
+	gates, err := o.restoreFlags(t.Context(), console.Streams{Err: &warnings}, h, d, false)
 	return o, gates, warnings.String(), err
 }
 
@@ -41,8 +46,8 @@ func startedWith(t *testing.T, args ...string) (history, *reconcileOptions) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save(o.history.local)}}}
-	h.status.Pass.Direction = journal.Forward
+	h := history{History: runner.History{Starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: o.flags.save(readLocalFlags(plan.File{ID: "0123"}))}}}}
+	h.Status.Pass.Direction = journal.Forward
 	return h, o
 }
 
@@ -81,8 +86,8 @@ func TestAResumeHasTheFlagsOfTheStartUnlessOthersAreGiven(t *testing.T) {
 	if want := "Remembered: --cloud-init=true --join-timeout 9m0s --kops kops-1.36 --kubeconfig '" + kubeconfig + "'\n"; err != nil || warnings != want {
 		t.Fatalf("%v, printed %q; want %q", err, warnings, want)
 	}
-	if o.kubeconfig != kubeconfig || o.context != "prod" || o.kops != "kops-1.36" || o.join != 9*time.Minute || o.drain != 15*time.Minute || !o.list.Agent.CloudInit || o.confirmed != nil {
-		t.Errorf("resumed with %+v", o.executorFlags)
+	if o.flags.Kubeconfig != kubeconfig || o.flags.Context != "prod" || o.flags.Kops != "kops-1.36" || o.flags.JoinTimeout != 9*time.Minute || o.flags.DrainTimeout != 15*time.Minute || !o.flags.list.Agent.CloudInit || o.flags.Confirmed != nil {
+		t.Errorf("resumed with %+v", o.flags.settings)
 	}
 }
 
@@ -90,8 +95,8 @@ func TestARememberedFileThatThisMachineLacksIsLeftToTheDefault(t *testing.T) {
 	newMachine(t)
 	gone := filepath.Join(t.TempDir(), "kops")
 	h, _ := startedWith(t, "--kops", gone)
-	if o, _, warnings, err := start(t, h, journal.Forward); err != nil || o.kops != "" || !strings.Contains(warnings, "--kops "+gone+", which no longer exists") {
-		t.Errorf("--kops %q, warnings %q, error %v", o.kops, warnings, err)
+	if o, _, warnings, err := start(t, h, journal.Forward); err != nil || o.flags.Kops != "" || !strings.Contains(warnings, "--kops "+gone+", which no longer exists") {
+		t.Errorf("--kops %q, warnings %q, error %v", o.flags.Kops, warnings, err)
 	}
 	if got := printedByStatus(h); got != "" {
 		t.Errorf("status prints %q; want no flag", got)
@@ -111,11 +116,10 @@ func TestChecksAreRememberedButNotForARollback(t *testing.T) {
 func TestChecksDoNotStopARollbackInTheSameProcess(t *testing.T) {
 	newMachine(t)
 	h, o := startedWith(t, "--gate-exec=up=false", "--gate-timeout=1m", "--join-timeout=1h")
-	o.history = h
 	if err := o.flags.changeDirection(); err != nil {
 		t.Fatal(err)
 	}
-	if gates, err := o.restoreFlags(t.Context(), console.Streams{Err: io.Discard}, journal.Back); err != nil || len(gates) > 0 || o.flags.args(false).String() != "--join-timeout 1h0m0s" {
+	if gates, err := o.restoreFlags(t.Context(), console.Streams{Err: io.Discard}, h, journal.Back, false); err != nil || len(gates) > 0 || o.flags.args(false).String() != "--join-timeout 1h0m0s" {
 		t.Errorf("%d checks, flags %q, %v; want only --join-timeout", len(gates), o.flags.args(false), err)
 	}
 }
@@ -136,7 +140,7 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 	} {
 		newMachine(t)
 		h, first := startedWith(t, tt.flag, tt.value)
-		if journal, err := json.Marshal(h.starts); err != nil || strings.Contains(string(journal)+first.flags.args(false).String(), "sesame") {
+		if journal, err := json.Marshal(h.Starts); err != nil || strings.Contains(string(journal)+first.flags.args(false).String(), "sesame") {
 			t.Errorf("journal %s, printed %q, %v; want no secret", journal, first.flags.args(false), err)
 		}
 		if err := first.flags.checkComplete(); err != nil {
@@ -157,7 +161,7 @@ func TestSecretsAndCommandsStayOutOfTheJournalAndAreAskedForAgain(t *testing.T) 
 
 func TestACommandInTheJournalIsNotRun(t *testing.T) {
 	newMachine(t)
-	h := history{starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: []journal.Flag{{Name: "gate-exec", Values: []string{"up=true"}}}}}}
+	h := history{History: runner.History{Starts: []journal.BegunDetail{{Direction: journal.Forward, Flags: []journal.Flag{{Name: "gate-exec", Values: []string{"up=true"}}}}}}}
 	if _, gates, _, err := start(t, h, journal.Forward); err == nil || len(gates) > 0 {
 		t.Errorf("%d checks, %v; want a refusal", len(gates), err)
 	}
@@ -171,9 +175,9 @@ func TestTheJournalChoosesNoProgram(t *testing.T) {
 	} {
 		newMachine(t)
 		h, _ := startedWith(t)
-		h.starts[0].Flags = []journal.Flag{{Name: name, Values: []string{planted}}}
+		h.Starts[0].Flags = []journal.Flag{{Name: name, Values: []string{planted}}}
 		o, _, warnings, err := start(t, h, journal.Forward)
-		if got := o.flags.named(name).Value.String(); got != "" || (err == nil) != hasDefault || !strings.Contains(fmt.Sprint(warnings, err), "--"+name+" "+planted) {
+		if got := strings.Join(o.flags.named(name).values, " "); got != "" || (err == nil) != hasDefault || !strings.Contains(fmt.Sprint(warnings, err), "--"+name+" "+planted) {
 			t.Errorf("--%s is %q, printed %q, %v; want it shown and not used", name, got, warnings, err)
 		}
 		if got := printedByStatus(h); strings.Contains(got, planted) || (got == "") != hasDefault {
@@ -186,9 +190,9 @@ func TestThisMachineKeepsItsOwnPaths(t *testing.T) {
 	newMachine(t)
 	dir := t.TempDir()
 	h, _ := startedWith(t, "--kops=kops-1.36", "--target-dir", dir)
-	h.starts[0].Flags = []journal.Flag{{Name: "kops", Values: []string{"sh"}}, {Name: "target-dir", Values: []string{"/tmp"}}}
-	if o, _, _, err := start(t, h, journal.Forward); err != nil || o.kops != "kops-1.36" || o.targetDir != dir {
-		t.Errorf("--kops %s, --target-dir %s, %v", o.kops, o.targetDir, err)
+	h.Starts[0].Flags = []journal.Flag{{Name: "kops", Values: []string{"sh"}}, {Name: "target-dir", Values: []string{"/tmp"}}}
+	if o, _, _, err := start(t, h, journal.Forward); err != nil || o.flags.Kops != "kops-1.36" || o.flags.TargetDir != dir {
+		t.Errorf("--kops %s, --target-dir %s, %v", o.flags.Kops, o.flags.TargetDir, err)
 	}
 }
 
@@ -211,7 +215,7 @@ func TestARememberedCheckRunsWhereItWasGiven(t *testing.T) {
 		if _, why := gates[0].Check(t.Context()); !strings.HasSuffix(why, "prod prod") {
 			t.Errorf("got %q; want the script and the files of prod", why)
 		}
-		h.starts[0].Flags = o.flags.save(o.history.local)
+		h.Starts[0].Flags = o.flags.save(readLocalFlags(plan.File{ID: "0123"}))
 	}
 }
 
@@ -219,12 +223,44 @@ func TestAPathFromTheJournalIsUsedOnceItIsConfirmed(t *testing.T) {
 	for answer, want := range map[string]string{"yes\n": "/srv/out", "no\n": ""} {
 		newMachine(t)
 		h, _ := startedWith(t)
-		h.starts[0].Flags = []journal.Flag{{Name: "target-dir", Values: []string{"/srv/out"}}}
+		h.Starts[0].Flags = []journal.Flag{{Name: "target-dir", Values: []string{"/srv/out"}}}
 		o, _, _, _ := start(t, h, journal.Forward)
 		var asked strings.Builder
 		err := o.flags.confirmForeign(t.Context(), console.Streams{In: strings.NewReader(answer), Err: &asked})
-		if err != nil || o.targetDir != want || (o.flags.checkComplete() == nil) != (want != "") || !strings.Contains(asked.String(), "--target-dir /srv/out") {
-			t.Errorf("%q to %q: --target-dir %q, %v", answer, &asked, o.targetDir, err)
+		if err != nil || o.flags.TargetDir != want || (o.flags.checkComplete() == nil) != (want != "") || !strings.Contains(asked.String(), "--target-dir /srv/out") {
+			t.Errorf("%q to %q: --target-dir %q, %v", answer, &asked, o.flags.TargetDir, err)
+		}
+	}
+}
+
+// The kind of a flag does not depend on its help text, which a command may reword.
+func TestNoCommandTakesAProgramFromTheJournal(t *testing.T) {
+	newMachine(t)
+	reconcileCluster, _, err := NewReconcile(console.Streams{}).Find([]string{"cluster"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var planted []journal.Flag
+	for _, name := range []string{kopsFlag, kopsBeforeFlag, terraformFlag, "kubeconfig", "target-dir", "agent-url", allowChangeFlag, confirmedFlag} {
+		planted = append(planted, journal.Flag{Name: name, Values: []string{"/bin/sh"}})
+	}
+	for _, cmd := range []*cobra.Command{NewMigrate(console.Streams{}), NewRollback(console.Streams{}), reconcileCluster} {
+		cmd.Flags().VisitAll(func(f *pflag.Flag) { f.Usage = "reworded" })
+		m, err := newFlagMemory(cmd)
+		if err == nil {
+			err = m.restore(io.Discard, withLocalFlags(runner.History{Starts: []journal.BegunDetail{{Flags: planted}}}), journal.Forward)
+		}
+		if got := fmt.Sprint(m.Options, m.list); err != nil || strings.Contains(got, "/bin/sh") {
+			t.Errorf("muster %s would run with %s: %v", cmd.Name(), got, err)
+		}
+	}
+}
+
+func TestEverySettingButThoseOfOneMomentIsRemembered(t *testing.T) {
+	_, o := startedWith(t)
+	for _, f := range o.flags.flags {
+		if ofOneMoment := f.flag.Name == allowChangeFlag || f.flag.Name == confirmedFlag; ofOneMoment != (f.kind == notRemembered) {
+			t.Errorf("--%s has the kind %d in flagKinds", f.flag.Name, f.kind)
 		}
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
-	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -37,7 +37,7 @@ func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
 	defer cancel()
-	api, err := kube.Open(o.kubeFlags())
+	api, err := kube.Open(o.flags.Kube())
 	if err == nil {
 		defer api.Close()
 		l.Found, err = workload.Leftovers(ctx, api)
@@ -63,14 +63,13 @@ func (o *reconcileOptions) printGossipLeftovers(w io.Writer, l leftovers) {
 
 // remindOfKeptNodes names the nodes that kOps would replace after a whole rollback. A migration to None leaves none, and one to hybrid says
 // that it has kept the control plane.
-func remindOfKeptNodes(ctx context.Context, w io.Writer, r reconcile.Result, cfg reconcile.Config) {
-	executor, ok := cfg.Executor.(*kopsexec.Executor)
-	if !ok || r.Ended != runstate.EndedRolledBack || cfg.To > 0 {
+func remindOfKeptNodes(ctx context.Context, w io.Writer, result reconcile.Result, r *runner.Runner) {
+	if result.Ended != runstate.EndedRolledBack || r.Config().To > 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
 	defer cancel()
-	if kept := executor.DescribeKeptNodes(ctx); kept != "" {
+	if kept := r.DescribeKeptNodes(ctx); kept != "" {
 		fmt.Fprintln(w, kept)
 	}
 }

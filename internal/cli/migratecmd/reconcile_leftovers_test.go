@@ -45,10 +45,10 @@ func TestCompletedMigrationNamesLeftoversOfGossip(t *testing.T) {
 	mux.HandleFunc("GET /api/v1/namespaces/kube-system/configmaps/coredns", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(configMapStatus) })
 	api := httptest.NewServer(mux)
 	defer api.Close()
-	var o reconcileOptions
-	o.kubeconfig, o.context = filepath.Join(t.TempDir(), "kubeconfig"), "atlas"
+	o := reconcileOptions{flags: new(flagMemory)}
+	o.flags.Kubeconfig, o.flags.Context = filepath.Join(t.TempDir(), "kubeconfig"), "atlas"
 	kubeconfig := "clusters: [{name: atlas, cluster: {server: '" + api.URL + "'}}]\ncontexts: [{name: atlas, context: {cluster: atlas}}]\n"
-	if err := os.WriteFile(o.kubeconfig, []byte(kubeconfig), 0o600); err != nil {
+	if err := os.WriteFile(o.flags.Kubeconfig, []byte(kubeconfig), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	output := func(to cluster.DNSMode) string {

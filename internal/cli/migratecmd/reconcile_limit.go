@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -44,7 +45,6 @@ func (o *limitOptions) parseMaxAway() (err error) {
 	if o.amount, err = limit.ParseMaxAway(o.value); err != nil {
 		return console.Usagef("--max-away %q: %w, or spec", o.value, err)
 	}
-	o.value = o.amount.String()
 	return nil
 }
 
@@ -53,8 +53,12 @@ func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runS
 	if err != nil {
 		return "", err
 	}
-	if via := at.record.Plan.Problem.Via; via != plan.Kops && !(history{starts: starts}).drivesTerraform() {
+	if via := at.record.Plan.Problem.Via; via != plan.Kops && !(runner.History{Starts: starts}).DrivesTerraform() {
 		return "", console.Usagef("run %s of %s was planned with --via %s, where --max-away does not apply", at.status.Run, at.status.Cluster, via)
+	}
+	value := o.value
+	if !o.amount.IsZero() {
+		value = o.amount.String()
 	}
 	groups, err := at.workerGroups(ctx)
 	if err != nil {
@@ -69,12 +73,12 @@ func (o *limitOptions) changeWorkerReplacementLimit(ctx context.Context, at runS
 	if share := at.status.Control.Fleet; share != nil && away > share.Workers {
 		counted := fmt.Sprintf("fleet %s counts %s of %s against its --max-nodes-away", console.Cell(share.ID), console.Count(share.Workers, "worker", "workers"), at.status.Cluster)
 		if !o.force {
-			return "", console.Refusef("%s, and --max-away %s is %d; add --force to exceed the fleet's limit", counted, o.value, away)
+			return "", console.Refusef("%s, and --max-away %s is %d; add --force to exceed the fleet's limit", counted, value, away)
 		}
 		warning = "; warning: " + counted + ", and may now exceed it"
 	}
-	err = at.updateControl(ctx, func(c *runstate.Control) { c.MaxAway = &runstate.MaxAwayRequest{Value: o.value, Request: w} })
-	return fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan%s", o.value, away, workers, warning), err
+	err = at.updateControl(ctx, func(c *runstate.Control) { c.MaxAway = &runstate.MaxAwayRequest{Value: value, Request: w} })
+	return fmt.Sprintf("--max-away is now %s: up to %d of %d workers at a time, by the group sizes in the plan%s", value, away, workers, warning), err
 }
 
 // workerGroups returns the instance groups of workers with the sizes that the plan saw, and the current spec's limits.

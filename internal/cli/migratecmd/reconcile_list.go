@@ -8,12 +8,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/release"
-	"github.com/muster-dev/muster/internal/migrate/executor/floatingip"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 // listFlags are the flags for a plan that was made with --endpoints list.
 type listFlags struct {
-	floatingip.Config
+	runner.FloatingIPs
 	mirror string
 }
 
@@ -28,8 +28,8 @@ func (l *listFlags) addTo(cmd *cobra.Command) {
 
 // resolve returns muster-agent's image and binary from the flags, or else from r, and refuses an unusable download. The
 // executor reports a missing agent, as most plans need none. The flags stay unchanged, as the run remembers them.
-func (l *listFlags) resolve(r release.Release) (list floatingip.Config, err error) {
-	list = l.Config
+func (l *listFlags) resolve(r release.Release) (list runner.FloatingIPs, err error) {
+	list = l.FloatingIPs
 	list.Image = cmp.Or(l.Image, r.AgentImage())
 	ownBinary := l.Agent.URL != "" || l.Agent.SHA256 != ""
 	switch {
@@ -49,7 +49,7 @@ func (l *listFlags) resolve(r release.Release) (list floatingip.Config, err erro
 	return list, validateAgentDownload(list, "--agent-mirror")
 }
 
-func validateAgentDownload(list floatingip.Config, flagNamesForError string) error {
+func validateAgentDownload(list runner.FloatingIPs, flagNamesForError string) error {
 	if err := list.Agent.Validate(); err != nil {
 		return console.Usagef("%s: %w", flagNamesForError, console.FirstError(err))
 	}

@@ -22,17 +22,16 @@ import (
 )
 
 // runLive runs a plan, and shows its progress.
-func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, cfg reconcile.Config) (result reconcile.Result, err error) {
-	cfg.Flags = o.flags.save(o.history.local)
+func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r openRun) (result reconcile.Result, err error) {
+	cfg, flags := r.Config(), o.flags.save(r.history.local)
 	o.resumeArgs = o.flags.args(o.short)
 	in, _ := s.In.(*os.File)
 	view := live.New(live.Config{Out: console.Redrawing(s.Err), In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
-	cfg.Progress = view
 	// The display lasts until the run has ended, also after an interrupt.
 	showing, end := context.WithCancel(context.WithoutCancel(ctx))
 	var shown sync.WaitGroup
 	shown.Go(func() { _ = view.Run(showing) }) // ends with its context only
-	result, err = reconcile.Run(ctx, cfg)
+	result, err = r.Run(ctx, flags, view)
 	end()
 	shown.Wait()
 	if result.Ended == "" { // the journal may not have the plan or the target of a rollback yet

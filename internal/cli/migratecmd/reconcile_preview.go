@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -15,18 +14,17 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
-const dryRunTimeout = 10 * time.Minute
-
 // runDry shows what a run would do.
-func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg reconcile.Config) error {
-	d, err := o.preview(ctx, s, cfg)
+func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, r openRun) error {
+	d, err := o.preview(ctx, s, r)
 	if err != nil {
 		return err
 	}
 	if o.output == "json" {
-		err = console.WriteJSON(s.Out, d.toJSON(o.kopsPreview()))
+		err = console.WriteJSON(s.Out, d.toJSON())
 	} else {
 		d.print(s.Out, s.Width())
 	}
@@ -37,34 +35,22 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, cfg re
 }
 
 // preview returns what a run would do, and what keeps it from starting.
-func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, cfg reconcile.Config) (dryRun, error) {
-	if cfg.Direction == journal.Back && console.IsTerminal(s.Err) {
-		fmt.Fprintln(s.Err, "muster: planning the rollback ...")
+func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, r openRun) (dryRun, error) {
+	cfg := r.Config()
+	if cfg.Direction == journal.Back {
+		reporter{s.Err}.Busy("planning the rollback")
 	}
-	ctx, cancel := context.WithTimeout(ctx, dryRunTimeout)
-	defer cancel()
-	p, err := reconcile.DryRun(ctx, cfg, o.shadow)
-	if err != nil {
-		return dryRun{}, err
+	p, err := r.Preview(ctx, o.shadow)
+	if err == nil {
+		err = addSpecDiffs(ctx, &p.Preview, cfg)
 	}
-	if err := addSpecDiffs(ctx, &p, cfg); err != nil {
-		return dryRun{}, err
-	}
-	p.Missing = append(p.Missing, o.missing...)
-	if o.unpreviewed != nil {
-		p.Missing = append(p.Missing, o.unpreviewed.Error())
-	}
-	if p.Refused == "" && o.isBlocked() {
-		p.Refused = o.describeBlockers()
-	}
-	return dryRun{Preview: p, cfg: cfg, upgrade: o.upgrade, shadow: o.shadow, verbose: o.verbose}, nil
+	return dryRun{Preview: p, cfg: cfg, shadow: o.shadow, verbose: o.verbose}, err
 }
 
 // dryRun is a preview with what is needed to print it.
 type dryRun struct {
-	reconcile.Preview
+	runner.Preview
 	cfg             reconcile.Config
-	upgrade         audit.Upgrade
 	shadow, verbose bool
 }
 
@@ -81,9 +67,9 @@ type dryRunJSON struct {
 	Verdict string `json:"verdict,omitempty"`
 }
 
-func (d dryRun) toJSON(kops *preview.Summary) dryRunJSON {
+func (d dryRun) toJSON() dryRunJSON {
 	h := d.Headline(d.cfg.Plan)
-	out := dryRunJSON{Preview: d.Preview, Upgrade: d.upgrade, KopsPreview: kops, Minutes: h.Minutes, Replaces: h.Replaced.Total}
+	out := dryRunJSON{Preview: d.Preview.Preview, Upgrade: d.Upgrade, KopsPreview: d.Kops, Minutes: h.Minutes, Replaces: h.Replaced.Total}
 	if d.Over == "" && d.Refused == "" {
 		out.Verdict, out.Ready = d.verdict()
 	}
@@ -114,7 +100,7 @@ func (d dryRun) printSteps(w io.Writer, width int) {
 		fmt.Fprintln(w)
 		d.printStep(w, s, i == 0)
 	}
-	statestore.PrintUpgrade(w, width, d.upgrade)
+	statestore.PrintUpgrade(w, width, d.Upgrade)
 }
 
 func (d dryRun) describeTotals() string {

@@ -120,7 +120,7 @@ func TestTheVerdictOfADryRunSuggestsYesOnlyIfTheRunCanStart(t *testing.T) {
 			if text := d.text(); !strings.Contains(text, tt.line) || !strings.HasSuffix(text, "\n"+tt.verdict+"\n") {
 				t.Errorf("got\n%s\nwant %q, and the last line %q", text, tt.line, tt.verdict)
 			}
-			if j := d.toJSON(nil); j.Ready != tt.ready || j.Verdict != tt.verdict {
+			if j := d.toJSON(); j.Ready != tt.ready || j.Verdict != tt.verdict {
 				t.Errorf("JSON has ready %v and the verdict %q, want %v and that of the text", j.Ready, j.Verdict, tt.ready)
 			}
 		})

@@ -3,12 +3,15 @@ package migratecmd
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
+	"github.com/muster-dev/muster/internal/cli/release"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
@@ -16,7 +19,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
@@ -26,7 +31,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if err := console.CheckOutput(o.output, "text", "json"); err != nil {
 		return err
 	}
-	if _, err := o.checkFlags(); err != nil {
+	if err := o.parseSettings(cmd); err != nil {
 		return err
 	}
 	st, err := o.Open(ctx, s)
@@ -43,64 +48,85 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if want := kops.Release(o.toKops); want != 0 && want != file.Problem.Release() {
 		return console.Usagef("--%s %s, but the plan is for kOps %s; pass that flag to muster plan, and run its plan", cmdflags.ToKopsFlag, want, file.Problem.Release())
 	}
-	if o.history, err = readHistory(ctx, st, file); err != nil {
+	h, err := runner.ReadHistory(ctx, st, file)
+	if err != nil {
 		return err
 	}
-	if d == journal.Forward && o.history.status.Over == runstate.EndedDone {
+	if d == journal.Forward && h.Status.Over == runstate.EndedDone {
 		return o.reportNothingToDo(s)
 	}
-	cfg := reconcile.Config{Plan: file, Store: st, Direction: d}
+	request := runner.Request{History: h, Store: st, Direction: d, DryRun: o.isDryRun()}
 	if d == journal.Back && to != "0" {
 		step, err := file.FindStep(to)
 		if err != nil {
 			return console.Usagef("--to: %w", err)
 		}
-		cfg.To = step.Number
+		request.To = step.Number
 	}
-	if err := o.findKopsForRollback(cmd, s, cfg); err != nil {
+	if err := o.findKopsForRollback(ctx, s, request); err != nil {
 		return err
 	}
-	defer o.close()
-	switch err := o.prepare(cmd, s, &cfg); {
-	case err != nil:
+	r, err := o.openRun(cmd, s, request)
+	if err != nil {
 		return err
-	case o.isDryRun():
-		return o.runDry(ctx, s, cfg)
-	case o.unpreviewed != nil:
-		return o.unpreviewed
-	case o.isBlocked():
-		return console.Refusef("%s", o.describeBlockers())
 	}
-	statestore.PrintUpgrade(s.Err, console.PageWidth, o.upgrade)
-	result, err := o.runLive(ctx, s, cfg)
-	return o.finish(ctx, s, cfg, result, err)
+	defer r.Close()
+	if request.DryRun {
+		return o.runDry(ctx, s, r)
+	}
+	if err := r.Obstacle(); err != nil {
+		return err
+	}
+	statestore.PrintUpgrade(s.Err, console.PageWidth, r.Upgrade())
+	result, err := o.runLive(ctx, s, r)
+	return o.finish(ctx, s, r, result, err)
 }
 
-// prepare completes cfg, which has the plan, the store and the direction, for the run in o.history. It verifies the cluster, and
-// changes nothing. The caller calls [reconcileOptions.close].
-func (o *reconcileOptions) prepare(cmd *cobra.Command, s console.Streams, cfg *reconcile.Config) (err error) {
-	if cfg.Gates, err = o.restoreFlags(cmd.Context(), s, cfg.Direction); err != nil {
-		return err
-	}
-	// An abort replaces nothing, and a run that was begun has to end somehow.
-	if why := cfg.Plan.Problem.WhyManual(); why != "" && cfg.Direction != journal.Abort {
-		return console.Refusef("%s", why)
-	}
-	cfg.Owner, cfg.BinaryVersion, cfg.Shell = lock.Self(), daemon.Version(), o.Shell()
-	cfg.Wait = o.wait || !cmd.Flags().Changed("wait") && console.IsTerminal(s.Err)
-	return o.configure(cmd.Context(), s.Err, cfg)
+// An openRun is a runner, with the history from which its flags were restored.
+type openRun struct {
+	*runner.Runner
+	history history
 }
 
-// close removes what [reconcileOptions.prepare] has left on this machine.
-func (o *reconcileOptions) close() {
-	if o.removeAlias != nil {
-		o.removeAlias()
-		o.removeAlias = nil
+// openRun adds the flags that are in effect to a request, and opens it. That changes nothing. The caller closes the run.
+func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runner.Request) (r openRun, err error) {
+	r.history = withLocalFlags(q.History)
+	if q.Gates, err = o.restoreFlags(cmd.Context(), s, r.history, q.Direction, q.DryRun); err != nil {
+		return r, err
+	}
+	if q.Lab, err = o.Lab(q.History.Plan); err != nil {
+		return r, err
+	}
+	if q.FloatingIPs, err = o.flags.list.resolve(release.Current()); err != nil {
+		return r, err
+	}
+	q.Options, q.ReplaceCredentials, q.Accepted = o.flags.Options, o.replaceCredentials, o.accepted
+	q.Owner, q.BinaryVersion, q.Shell, q.State = lock.Self(), daemon.Version(), o.Shell(), o.State
+	if q.Wait = o.wait; !cmd.Flags().Changed("wait") {
+		q.Wait = console.IsTerminal(s.Err)
+	}
+	if r.Runner, err = runner.Open(cmd.Context(), q, runner.Real(), reporter{s.Err}); err != nil {
+		return r, err
+	}
+	return r, o.flags.keepContext(r.Config().Shell.Context)
+}
+
+// A reporter prints what the runner finds while it verifies a cluster.
+type reporter struct{ w io.Writer }
+
+func (r reporter) Say(line string)           { fmt.Fprintln(r.w, line) }
+func (r reporter) Warn(text string)          { console.Warnf(r.w, "%s", text) }
+func (r reporter) Audited(v verdict.Verdict) { findings.Warn(r.w, v) }
+
+func (r reporter) Busy(doing string) {
+	if console.IsTerminal(r.w) {
+		fmt.Fprintf(r.w, "muster: %s ...\n", doing)
 	}
 }
 
 // finish prints how a run has ended, and returns the error that the exit code comes from.
-func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, cfg reconcile.Config, result reconcile.Result, err error) error {
+func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r openRun, result reconcile.Result, err error) error {
+	cfg := r.Config()
 	left := o.findGossipLeftovers(ctx, result, cfg.Plan.Problem)
 	if o.output == "json" && result.Ended != "" {
 		err = errors.Join(err, console.WriteJSON(s.Out, struct {
@@ -117,8 +143,8 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, cfg re
 	err = o.reportEnd(s, result, cfg)
 	if o.output != "json" {
 		o.printGossipLeftovers(s.Out, left)
-		o.remindOfSpecChanges(s.Out, result, cfg)
-		remindOfKeptNodes(ctx, s.Out, result, cfg)
+		o.remindOfSpecChanges(s.Out, result, cfg, r.history.Status.Reached)
+		remindOfKeptNodes(ctx, s.Out, result, r.Runner)
 		o.remindOfEtcdPin(ctx, s.Out, result, cfg.Store)
 	}
 	return err

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
 )
@@ -48,18 +49,19 @@ have every change.
 			if o.Format == "" {
 				return console.Usagef("-o is empty; want yaml, hcl or diff")
 			}
+			chosen := o
 			if len(o.Files) > 0 && o.Format == cmdflags.AsDefault {
-				o.Format = cmdflags.AsDiff
+				chosen.Format = cmdflags.AsDiff
 			}
-			if err := o.ChooseFormat("-o"); err != nil {
+			if err := chosen.ChooseFormat("-o"); err != nil {
 				return err
 			}
 			changes, err := run.readSpecChanges(cmd.Context(), s)
 			if err != nil {
 				return err
 			}
-			printed, err := o.Print(cmd.Context(), s, changes)
-			if err == nil && o.Format == cmdflags.AsDiff && (printed || len(changes.Pending) > 0) {
+			printed, err := chosen.Print(cmd.Context(), s, changes)
+			if err == nil && chosen.Format == cmdflags.AsDiff && (printed || len(changes.Pending) > 0) {
 				return console.Findings{Err: errors.New("the manifests lack changes of the run, which kops replace would undo")}
 			}
 			return err
@@ -83,7 +85,7 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 	if err != nil {
 		return specchange.Changes{}, err
 	}
-	past, err := readHistory(ctx, st, file)
+	past, err := runner.ReadHistory(ctx, st, file)
 	if err != nil {
 		return specchange.Changes{}, err
 	}
@@ -91,7 +93,7 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 	if err != nil {
 		return specchange.Changes{}, err
 	}
-	return specchange.AfterRollback(file.Plan, stepsKept(file, past.status), now)
+	return specchange.AfterRollback(file.Plan, stepsKept(file, past.Status), now)
 }
 
 // stepsKept returns how many steps of a plan remain applied once its run ends: all, or fewer after a rollback or abort. A copy of
@@ -120,13 +122,14 @@ func readCurrentSpec(ctx context.Context, st store.Store, name string) (specchan
 	return specchange.Current{Spec: parsed, Manifest: stored.Manifest()}, err
 }
 
-// remindOfSpecChanges prints the last line of a run that has edited the spec.
-func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, cfg reconcile.Config) {
+// remindOfSpecChanges prints the last line of a run that has edited the spec. reached is the step that it had reached before this
+// command.
+func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, cfg reconcile.Config, reached int) {
 	steps := cfg.Plan.Steps
 	switch r.Ended {
 	case runstate.EndedDone:
 	case runstate.EndedRolledBack:
-		steps = steps[cfg.To:max(cfg.To, o.history.status.Reached)]
+		steps = steps[cfg.To:max(cfg.To, reached)]
 	case runstate.EndedAborted:
 		steps = steps[:r.Reached]
 	default:

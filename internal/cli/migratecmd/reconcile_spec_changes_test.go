@@ -29,9 +29,9 @@ func TestOnlyARunThatEditedTheSpecEndsWithAReminder(t *testing.T) {
 		{runstate.EndedAborted, 2, 0, true},
 	} {
 		var o reconcileOptions
-		o.Name, o.history.status.Reached = "atlas.k8s.local", tt.reached
+		o.Name = "atlas.k8s.local"
 		var out strings.Builder
-		o.remindOfSpecChanges(&out, reconcile.Result{Ended: tt.ended, Reached: tt.reached}, reconcile.Config{Plan: planThatSetsNoneSecond(), To: tt.to})
+		o.remindOfSpecChanges(&out, reconcile.Result{Ended: tt.ended, Reached: tt.reached}, reconcile.Config{Plan: planThatSetsNoneSecond(), To: tt.to}, tt.reached)
 		if got := strings.Contains(out.String(), "muster reconcile spec-changes atlas.k8s.local"); got != tt.want {
 			t.Errorf("%+v: %q", tt, out.String())
 		}

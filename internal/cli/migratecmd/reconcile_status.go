@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -57,7 +58,10 @@ func NewStatus(s console.Streams) *cobra.Command {
 func (f *runFlags) viewStatus(ctx context.Context, s console.Streams, at runState) (statusView, error) {
 	state, err := at.record.State(at.status.Lock, time.Now())
 	if err == nil && state.Outage != nil && !at.status.Lock.Alive(state.AsOf) {
-		state.Outage = f.refreshOutage(ctx, s, *state.Outage)
+		var unseen error
+		if state.Outage, unseen = runner.Real().RefreshOutage(ctx, at.store, f.Name, *state.Outage); unseen != nil {
+			console.Warnf(s.Err, "the control plane could not be observed: %s", humanize.Line(unseen.Error()))
+		}
 	}
 	return statusView{RunState: state, at: at, flags: f}, err
 }

@@ -14,8 +14,8 @@ import (
 )
 
 func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
-	var o reconcileOptions
-	o.Name, o.context, o.resumeArgs = "atlas.k8s.local", "atlas", shell.Command("--context atlas")
+	o := reconcileOptions{flags: new(flagMemory)}
+	o.Name, o.flags.Context, o.resumeArgs = "atlas.k8s.local", "atlas", shell.Command("--context atlas")
 	for name, tt := range map[string]struct {
 		direction journal.Direction
 		result    reconcile.Result

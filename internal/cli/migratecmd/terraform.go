@@ -3,12 +3,12 @@ package migratecmd
 import (
 	"context"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
@@ -60,7 +60,7 @@ func (f *stepFlags) load(cmd *cobra.Command, s console.Streams, args []string) (
 	if err := console.CheckOutput(f.output, "text", "json"); err != nil {
 		return in, err
 	}
-	if err := checkModuleAddress(f.module); err != nil {
+	if err := runner.CheckModuleAddress(f.module); err != nil {
 		return in, err
 	}
 	if f.targetDir == "" {
@@ -112,14 +112,6 @@ func checkStep(s terraform.Step) error {
 	}
 	if s.ID != "" && !slices.Contains(steps, s.ID) {
 		return console.Usagef("--step %q applies no Terraform in this plan; want one of %s", s.ID, plan.JoinIDs(steps))
-	}
-	return nil
-}
-
-// checkModuleAddress refuses a --terraform-module that is given, and is no address of a module.
-func checkModuleAddress(address string) error {
-	if address != "" && (!moduleAddress.MatchString(address) || strings.HasSuffix(address, ".")) {
-		return console.Usagef("--terraform-module %q; want the address of a module, such as module.kops", address)
 	}
 	return nil
 }

@@ -30,10 +30,13 @@ const releasesPage = "https://github.com/kubernetes/kops/releases"
 // ErrNotFound is wrapped by the error of [Open] if there is no such file.
 var ErrNotFound = errors.New("no kops")
 
+// An Opener opens a binary as [Open] does.
+type Opener func(ctx context.Context, path, state string) (*Kops, kops.Release, error)
+
 // Find finds the binary: the given path, then $KOPS, then kops in PATH. Its
 // version must be of the release that the plan is made for. Errors say what to do.
-func Find(ctx context.Context, given, state string, release kops.Release) (*Kops, error) {
-	k, is, err := Open(ctx, cmp.Or(given, os.Getenv("KOPS"), "kops"), state)
+func (open Opener) Find(ctx context.Context, given, state string, release kops.Release) (*Kops, error) {
+	k, is, err := open(ctx, cmp.Or(given, os.Getenv("KOPS"), "kops"), state)
 	switch {
 	case errors.Is(err, ErrNotFound):
 		if given == "" && os.Getenv("KOPS") != "" {
@@ -60,12 +63,12 @@ func FindRelease(ctx context.Context, given, state string, release kops.Release)
 
 // FindForRollback finds the binary that a rollback restores with. Its version must render the original configuration:
 // another may remove what running workers need before its templates turn out to be wrong.
-func FindForRollback(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
+func (open Opener) FindForRollback(ctx context.Context, given, state string, p plan.Problem, spec *cluster.Cluster, version string) (*Kops, error) {
 	accepted, err := restoreReleases(p, spec, version)
 	if err != nil {
 		return nil, err
 	}
-	k, is, err := Open(ctx, given, state)
+	k, is, err := open(ctx, given, state)
 	switch {
 	case errors.Is(err, ErrNotFound):
 		return nil, fmt.Errorf("%w; download kOps %s from %s", err, joinReleasesWithOr(accepted), releasesPage)

@@ -37,7 +37,7 @@ func TestKopsIsFoundAndItsReleaseChecked(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Setenv("KOPS", tt.env)
-			k, err := Find(t.Context(), tt.given, "s3://x", kops.MigrationRelease)
+			k, err := Opener(Open).Find(t.Context(), tt.given, "s3://x", kops.MigrationRelease)
 			switch {
 			case tt.want == "" && (err != nil || k.Path != right || k.Version != "1.36.2"):
 				t.Errorf("got %+v, %v", k, err)
@@ -68,9 +68,9 @@ func TestEveryLookupSaysWhatIsWrongWithTheFile(t *testing.T) {
 		t.TempDir():                     "is a directory",
 		writeFile(t, "\x00\x01", 0o700): "does not run on this system",
 	} {
-		_, find := Find(t.Context(), path, "s3://x", kops.MigrationRelease)
+		_, find := Opener(Open).Find(t.Context(), path, "s3://x", kops.MigrationRelease)
 		_, release := FindRelease(t.Context(), path, "s3://x", kops.MigrationRelease)
-		_, rollback := FindForRollback(t.Context(), path, "s3://x", plan.Problem{To: cluster.None}, nil, "1.35.2")
+		_, rollback := Opener(Open).FindForRollback(t.Context(), path, "s3://x", plan.Problem{To: cluster.None}, nil, "1.35.2")
 		for _, err := range []error{find, release, rollback} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("%s: got %v, want %s", path, err, want)

@@ -29,7 +29,7 @@ type Kops struct {
 	// Kubeconfig is passed as KUBECONFIG. `kops update cluster` reads the control plane's version through the context with the
 	// cluster's name (v1.36.2:cmd/kops/update_cluster.go, checkControlPlaneRunningVersion). Default: that of the environment.
 	Kubeconfig string
-	// Start runs the binary until it exits, and writes its output to out. Required. [Find] sets it to use package
+	// Start runs the binary until it exits, and writes its output to out. Required. [Opener.Find] sets it to use package
 	// subprocess, so that on Linux kops does not outlive this process, although the cluster's lock does until it
 	// expires.
 	Start func(ctx context.Context, args []string, out io.Writer) error

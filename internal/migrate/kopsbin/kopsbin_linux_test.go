@@ -16,7 +16,7 @@ func TestKopsIsAProcessGroupOfItsOwn(t *testing.T) {
 	if err := os.WriteFile(path, []byte(text), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	k, err := Find(t.Context(), path, "s3://x", kops.MigrationRelease)
+	k, err := Opener(Open).Find(t.Context(), path, "s3://x", kops.MigrationRelease)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ func TestKopsGetsTheKubeconfigOfTheRun(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Setenv("KUBECONFIG", "staging")
-	k, err := Find(t.Context(), path, "s3://state", kops.MigrationRelease)
+	k, err := Opener(Open).Find(t.Context(), path, "s3://state", kops.MigrationRelease)
 	if err != nil {
 		t.Fatal(err)
 	}

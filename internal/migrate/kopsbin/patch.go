@@ -6,7 +6,7 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 )
 
-// CheckPatch fails if the binary, which [Find] has returned, has a known regression that applies to a cluster. If it has only
+// CheckPatch fails if the binary, which [Opener.Find] has returned, has a known regression that applies to a cluster. If it has only
 // others, CheckPatch returns a warning.
 func (k *Kops) CheckPatch(s kops.Spec) (warning string, err error) {
 	latest := kops.MigrationRelease.LatestVersion()

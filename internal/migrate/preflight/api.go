@@ -70,7 +70,7 @@ func (c Cluster) candidates(given kube.Config, before string) []kube.Config {
 	}
 	var likely, others []kube.Config
 	for _, name := range []string{before, contexts.Current, c.Name} {
-		candidate := kube.Config{Kubeconfig: given.Kubeconfig, Context: name}
+		candidate := kube.Config{Kubeconfig: given.Kubeconfig, Context: name, Transport: given.Transport}
 		switch {
 		case contexts.Servers[name] == "", slices.Contains(likely, candidate), slices.Contains(others, candidate):
 		case c.Recognizes(candidate):

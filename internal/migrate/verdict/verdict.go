@@ -8,6 +8,7 @@ package verdict
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -80,6 +81,9 @@ type Verdict struct {
 func (v Verdict) CanStart() bool {
 	return len(v.Plan.Steps) > 0 && v.PlanErr == nil && len(v.Blockers)+len(v.Unread) == 0 && v.Report.Run == nil && !v.Report.ByHand
 }
+
+// IsUsageError reports whether no plan was made because of something that the operator has passed.
+func (v Verdict) IsUsageError() bool { return errors.Is(v.PlanErr, cloud.ErrUsage) }
 
 // CanStartWith reports whether the same migration could start with another release of kOps. It does not read the cluster again.
 func (v Verdict) CanStartWith(ctx context.Context, seen *observe.Cluster, r kops.Release, accepted []audit.Acceptance) bool {

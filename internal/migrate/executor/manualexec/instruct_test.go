@@ -17,7 +17,7 @@ import (
 // Plans of earlier releases have lists of targets that leave resources out.
 func TestTheCommandsStoredInAPlanAreNotPrinted(t *testing.T) {
 	pl := found(t)
-	s := step(t, pl, plan.StepRemoveDNSController)
+	s := planned(t, pl, plan.StepRemoveDNSController)
 	s.How = []string{"terraform apply -target=aws_s3_object.addons-bootstrap"}
 	var confirmed script
 	New(Config{Problem: pl.Problem, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "my infra"} }}).stepTask(s).print(confirmed.log)
@@ -58,7 +58,7 @@ func TestADryRunHasTheCommandsThatTheRunPrints(t *testing.T) {
 
 func TestAConfirmedStepIsNotAskedForAgain(t *testing.T) {
 	pl := found(t)
-	prove := step(t, pl, plan.StepProve)
+	prove := planned(t, pl, plan.StepProve)
 	var first, second script
 	_, verdict, _, err := perform(t.Context(), New(Config{Problem: pl.Problem}), prove, first.log)
 	if err != nil || verdict != journal.Unknown || !strings.Contains(first.text(), strings.Join(prove.How, "\n  ")) {
@@ -86,7 +86,7 @@ func TestAnApplyThatFailedHalfWayIsWaitedFor(t *testing.T) {
 		}
 		var confirmed script
 		e := New(Config{Problem: pl.Problem, Observe: w.observe, NodesJoin: nodesJoin, Workspace: func() plan.Workspace { return plan.Workspace{Dir: "nowhere"} }})
-		_, verdict, reason, err := perform(t.Context(), e, step(t, pl, plan.StepUpdateControlPlane), confirmed.log)
+		_, verdict, reason, err := perform(t.Context(), e, planned(t, pl, plan.StepUpdateControlPlane), confirmed.log)
 		if err != nil || verdict != journal.Pass || time.Now().Before(complete) {
 			t.Errorf("%s at %v: %s, %v; want a pass at %v", verdict, time.Now(), reason, err, complete)
 		}
@@ -106,7 +106,7 @@ func TestACanaryThatNeverJoinsStopsTheRun(t *testing.T) {
 			w.change(each(effects[id]))
 		}
 		e := New(Config{Problem: pl.Problem, Observe: w.observe, NodesReady: func(context.Context) string { return "i-1 has not joined" }})
-		_, _, _, err := perform(t.Context(), e, step(t, pl, plan.StepCanary), func(string) {})
+		_, _, _, err := perform(t.Context(), e, planned(t, pl, plan.StepCanary), func(string) {})
 		if err == nil || !strings.Contains(err.Error(), "still missing: every new node is Ready (i-1 has not joined)") {
 			t.Errorf("error %v", err)
 		}
@@ -120,7 +120,7 @@ func TestAStepIsNotDoneIfItHasBrokenSomethingElse(t *testing.T) {
 		w.change(each(effects[plan.StepExpose]))
 
 		e := New(Config{Problem: pl.Problem, Observe: w.observe, StillWorks: func(context.Context) string { return "port 443 is closed" }})
-		_, _, _, err := perform(t.Context(), e, step(t, pl, plan.StepExpose), func(string) {})
+		_, _, _, err := perform(t.Context(), e, planned(t, pl, plan.StepExpose), func(string) {})
 		if err == nil || !strings.Contains(err.Error(), "still missing: the cluster still works (port 443 is closed)") {
 			t.Errorf("error %v", err)
 		}

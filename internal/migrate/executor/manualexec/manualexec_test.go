@@ -81,7 +81,7 @@ var effects = map[plan.StepID]func(s *plan.State){
 	"scrub":                 func(s *plan.State) { s.OldTemplateVersionsExist = false },
 }
 
-func step(t *testing.T, pl plan.Plan, id plan.StepID) plan.Planned {
+func planned(t *testing.T, pl plan.Plan, id plan.StepID) plan.Planned {
 	t.Helper()
 	for _, s := range pl.Steps {
 		if s.ID == id {
@@ -152,7 +152,7 @@ func TestTerraformIsNeverApplied(t *testing.T) {
 		e := New(Config{Problem: pl.Problem, Observe: w.observe, Within: time.Hour})
 		began := time.Now()
 		var confirmed script
-		_, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), confirmed.log)
+		_, _, _, err := perform(t.Context(), e, planned(t, pl, "expose"), confirmed.log)
 		if err == nil || !strings.Contains(err.Error(), "step 1 (expose) was not applied within 1 h; still missing: kops-controller answers through the load balancer") {
 			t.Errorf("error %v", err)
 		}
@@ -165,7 +165,7 @@ func TestTerraformIsNeverApplied(t *testing.T) {
 		}
 		// Started again, it waits for the same step and goes on once it is applied.
 		w.change(each(effects["expose"]))
-		if acted, verdict, _, err := perform(t.Context(), e, step(t, pl, "expose"), confirmed.log); acted != 0 || verdict != journal.Pass || err != nil {
+		if acted, verdict, _, err := perform(t.Context(), e, planned(t, pl, "expose"), confirmed.log); acted != 0 || verdict != journal.Pass || err != nil {
 			t.Errorf("once applied: %d actions, %s, %v; want none left", acted, verdict, err)
 		}
 	})
@@ -176,7 +176,7 @@ func TestAStepThatCanBeObservedCannotBeConfirmed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := &fakeCluster{states: []plan.State{pl.Problem.Starts[0].State}}
 		e := New(Config{Problem: pl.Problem, Observe: w.observe, Confirmed: []plan.StepID{"expose"}})
-		if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), new(script).log); err == nil {
+		if _, _, _, err := perform(t.Context(), e, planned(t, pl, "expose"), new(script).log); err == nil {
 			t.Error("the step has passed, although the cluster does not show it")
 		}
 	})
@@ -197,7 +197,7 @@ func TestNoCommandIsPrintedForAStepThatCannotBePrepared(t *testing.T) {
 	unsafe := errors.New("etcd would not start")
 	e := New(Config{Problem: pl.Problem, Observe: w.observe, Prepare: func(context.Context, plan.Planned, func(string)) error { return unsafe }})
 	var printed script
-	if _, _, _, err := perform(t.Context(), e, step(t, pl, "expose"), printed.log); !errors.Is(err, unsafe) || printed.text() != "" {
+	if _, _, _, err := perform(t.Context(), e, planned(t, pl, "expose"), printed.log); !errors.Is(err, unsafe) || printed.text() != "" {
 		t.Errorf("got %v after %q", err, printed.text())
 	}
 }
@@ -259,7 +259,7 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 				began := time.Now()
 				var confirmed script
 				e := New(Config{Problem: pl.Problem, Observe: w.observe})
-				_, verdict, reason, err := perform(t.Context(), e, step(t, pl, tt.step), confirmed.log)
+				_, verdict, reason, err := perform(t.Context(), e, planned(t, pl, tt.step), confirmed.log)
 				if (err == nil) != (tt.err == "") || err != nil && !strings.Contains(err.Error(), tt.err) {
 					t.Errorf("error %v; want %q", err, tt.err)
 				}
@@ -279,7 +279,7 @@ func TestWhatStopsOrDelaysAStep(t *testing.T) {
 
 func TestTheGateObservesAgain(t *testing.T) {
 	pl := found(t)
-	s := step(t, pl, "update-workers")
+	s := planned(t, pl, "update-workers")
 	before := pl.Problem.Starts[0].State
 	before.NLBServesKopsController, before.SpecDNSNone = true, true
 	after := before
@@ -319,7 +319,7 @@ func TestAnInterruptedWaitEndsAtOnce(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		time.AfterFunc(7*time.Minute, cancel)
 		began := time.Now()
-		_, _, _, err := perform(ctx, New(Config{Problem: pl.Problem, Observe: w.observe}), step(t, pl, "expose"), func(string) {})
+		_, _, _, err := perform(ctx, New(Config{Problem: pl.Problem, Observe: w.observe}), planned(t, pl, "expose"), func(string) {})
 		if !errors.Is(err, context.Canceled) || time.Since(began) != 7*time.Minute {
 			t.Errorf("error %v after %v; want it cancelled after 7 minutes", err, time.Since(began))
 		}
@@ -339,7 +339,7 @@ func TestAHangingObservationIsAbandonedAndRepeated(t *testing.T) {
 			return w.observe(ctx)
 		}
 		began := time.Now()
-		_, verdict, reason, err := perform(t.Context(), New(Config{Problem: pl.Problem, Observe: observe}), step(t, pl, "expose"), func(string) {})
+		_, verdict, reason, err := perform(t.Context(), New(Config{Problem: pl.Problem, Observe: observe}), planned(t, pl, "expose"), func(string) {})
 		if err != nil || verdict != journal.Pass {
 			t.Errorf("%s: %s, %v; want the step seen", verdict, reason, err)
 		}

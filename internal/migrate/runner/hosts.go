@@ -1,4 +1,4 @@
-package migratecmd
+package runner
 
 import (
 	"context"
@@ -15,12 +15,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 )
 
-// hostsCheckTimeout bounds the one attempt of [liveCluster.hostsGates], which observes the cluster and reads logs.
+// hostsCheckTimeout bounds the one attempt of [Runner.hostsGates], which observes the cluster and reads logs.
 const hostsCheckTimeout = 3 * time.Minute
 
 // hostsGates checks on running nodes that the plan preserves the hosts block wherever cloud-init rewrites the file: before
 // the first step, and on the canaries before the other workers are replaced.
-func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
+func (r *Runner) hostsGates(s plan.Planned) []reconcile.Gate {
 	if s.Number != 1 && !s.ID.ReplacesAll(cluster.RoleNode) {
 		return nil
 	}
@@ -33,13 +33,13 @@ func (r liveCluster) hostsGates(s plan.Planned) []reconcile.Gate {
 // checkHosts checks that the plan adds a boothook wherever cloud-init rewrites /etc/hosts. An instance group without
 // evidence from a node passes on the plan's stated assumption: a boothook is not a safe default for an image that may
 // lack cloud-init.
-func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
-	seen, err := observe.ReadStore(ctx, r.store, r.spec.Name)
+func (r *Runner) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
+	seen, err := observe.ReadStore(ctx, r.config.Store, r.stored.Spec.Name)
 	if err == nil {
 		err = seen.Observe(ctx, r.provider)
 	}
 	if err == nil {
-		err = preflight.InspectNodes(ctx, seen, r.kubeConfig())
+		err = preflight.InspectNodes(ctx, seen, r.api)
 	}
 	switch {
 	case err != nil:
@@ -47,15 +47,15 @@ func (r liveCluster) checkHosts(ctx context.Context, s plan.Planned) (journal.Ve
 	case seen.Cloud == nil:
 		return journal.Unknown, seen.CloudError
 	}
-	switch unprotected, unknown := problem.CheckHosts(r.problem, seen.Spec, seen.Nodes); {
+	switch unprotected, unknown := problem.CheckHosts(r.config.Plan.Problem, seen.Spec, seen.Nodes); {
 	case len(unprotected) > 0:
-		leave := r.shell.Muster("reconcile rollback")
+		leave := r.config.Shell.Muster("reconcile rollback")
 		if s.Number == 1 {
-			leave = r.shell.Muster("reconcile abort")
+			leave = r.config.Shell.Muster("reconcile abort")
 		}
 		return journal.Fail, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
 			"end this run with %s, then make a plan that adds one: %s",
-			strings.Join(unprotected, ", "), leave, r.problem.ReplanCommand(r.shell).Add("--kubeconfig FILE"))
+			strings.Join(unprotected, ", "), leave, r.config.Plan.Problem.ReplanCommand(r.config.Shell).Add("--kubeconfig FILE"))
 	case len(unknown) > 0:
 		return journal.Pass, "assumed, as the plan states, for " + strings.Join(unknown, ", ")
 	}

@@ -1,6 +1,7 @@
-package migratecmd
+package runner
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -14,15 +15,17 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
 // withWorkerLog returns a cluster with an unrecognized image, planned without its API, whose one worker has a cloud-init log.
-func withWorkerLog(t *testing.T, log string) liveCluster {
+func withWorkerLog(t *testing.T, log string) *Runner {
 	t.Helper()
 	const name, head = "a.k8s.local", "apiVersion: kops.k8s.io/v1alpha2\nkind: "
 	st, layout := &mem.Store{}, store.Paths(name)
@@ -54,12 +57,20 @@ func withWorkerLog(t *testing.T, log string) liveCluster {
 		t.Fatal(err)
 	}
 	workers := cloud.Group{Name: "nodes", Role: cluster.RoleNode, Instances: []cloud.Instance{{ID: "i-1", State: "running"}}}
-	return liveCluster{
-		flags: executorFlags{kubeconfig: kubeconfig}, shell: shell.Target{Name: name}, store: st, spec: seen.Spec,
-		provider: &exposed{seen: cloud.Observation{Cluster: name, Cloud: cluster.AWS, Groups: []cloud.Group{workers}}},
-		problem:  problem.FromSpec(seen.Spec, kops.Release135, plan.Options{}),
+	file := plan.File{Plan: plan.Plan{Problem: problem.FromSpec(seen.Spec, kops.Release135, plan.Options{})}}
+	return &Runner{
+		api: kube.Config{Kubeconfig: kubeconfig}, stored: seen, config: reconcile.Config{Plan: file, Shell: shell.Target{Name: name}, Store: st},
+		provider: fixedCloud{seen: &cloud.Observation{Cluster: name, Cloud: cluster.AWS, Groups: []cloud.Group{workers}}},
 	}
 }
+
+// A fixedCloud always shows the same.
+type fixedCloud struct {
+	cloud.Provider
+	seen *cloud.Observation
+}
+
+func (c fixedCloud) Observe(context.Context) (*cloud.Observation, error) { return c.seen, nil }
 
 func TestARunStopsWhereANodeShowsThatThePlanLacksTheBoothook(t *testing.T) {
 	const rewrites = "Rendering content of '/etc/cloud/templates/hosts.debian.tmpl' using renderer jinja"

@@ -1,4 +1,4 @@
-package migratecmd
+package runner
 
 import (
 	"strings"
@@ -10,24 +10,23 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func TestOnlyAnnouncedDowntimeARollbackAndAnAbortBeginWithoutTheAPI(t *testing.T) {
 	single := plan.Problem{Via: plan.Kops, Cloud: cluster.AWS, Groups: []plan.Group{{Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 1}}}}
-	within := func(step plan.StepID) history {
-		return history{status: runstate.Status{Begun: true, Pass: runstate.Pass{Direction: journal.Forward, Steps: []plan.Planned{{ID: step}}}}}
+	within := func(step plan.StepID) History {
+		return History{Status: runstate.Status{Begun: true, Pass: runstate.Pass{Direction: journal.Forward, Steps: []plan.Planned{{ID: step}}}}}
 	}
 	down := preflight.API{Verified: true, Down: true}
 	for _, tt := range []struct {
 		name string
-		past history
+		past History
 		to   journal.Direction
 		api  preflight.API
 		want bool
 	}{
-		{"a start", history{}, journal.Forward, down, false},
+		{"a start", History{}, journal.Forward, down, false},
 		{"a resume among the workers", within(plan.StepRollWorkers), journal.Forward, down, false},
 		{"a resume while the only control-plane node is replaced", within(plan.StepRollControlPlane), journal.Forward, down, true},
 		{"a rollback", within(plan.StepRollWorkers), journal.Back, down, true},
@@ -35,7 +34,8 @@ func TestOnlyAnnouncedDowntimeARollbackAndAnAbortBeginWithoutTheAPI(t *testing.T
 		{"a rollback with rejected credentials", within(plan.StepRollWorkers), journal.Back, preflight.API{Verified: true}, false},
 		{"a rollback through an unverified context", within(plan.StepRollWorkers), journal.Back, preflight.API{Down: true}, false},
 	} {
-		if got := tt.past.canStartWithoutAPI(tt.api, reconcile.Config{Direction: tt.to, Plan: plan.File{Plan: plan.Plan{Problem: single}}}); got != tt.want {
+		tt.past.Plan.Problem = single
+		if got := (Request{History: tt.past, Direction: tt.to}).canStartWithoutAPI(tt.api); got != tt.want {
 			t.Errorf("%s: %v, want %v", tt.name, got, tt.want)
 		}
 	}
@@ -58,8 +58,9 @@ func TestAWSCredentialsThatMayExpireDuringTheRunAreWarnedOf(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		var out strings.Builder
-		if warnIfAWSCredentialsMayExpire(t.Context(), &out, provider, 74*time.Minute); (out.Len() == 0) != (tt.want == "") || !strings.Contains(out.String(), tt.want) {
+		var out notes
+		(&Runner{provider: provider, reporter: &out}).warnIfAWSCredentialsMayExpire(t.Context(), 74*time.Minute)
+		if (out.Len() == 0) != (tt.want == "") || !strings.Contains(out.String(), tt.want) {
 			t.Errorf("token %q until %q: %q; want %q", tt.token, tt.expires, &out, tt.want)
 		}
 	}

@@ -1,16 +1,13 @@
-package migratecmd
+package runner
 
 import (
 	"context"
 	"fmt"
-	"io"
 	"net/netip"
 	"slices"
 
 	"k8s.io/client-go/rest"
 
-	"github.com/muster-dev/muster/internal/cli/console"
-	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
@@ -23,33 +20,33 @@ import (
 
 // probeSources returns the sources from which the API is probed, and the unusable ones with reasons. It warns if the
 // operator's machine is unusable.
-func (r liveCluster) probeSources(ctx context.Context, w io.Writer, seen *cloud.Observation) ([]probe.ProbeSource, []journal.Unmeasured) {
-	api, err := kube.Open(r.kubeConfig())
+func (r *Runner) probeSources(ctx context.Context, seen *cloud.Observation) ([]probe.ProbeSource, []journal.Unmeasured) {
+	api, err := kube.Open(r.api)
 	if err != nil {
-		console.Warnf(w, "API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
+		r.warnf("API availability is not measured, so the run will not stop at downtime: there is no usable kubeconfig")
 		return nil, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}, {ProbeSource: "workers", Why: err.Error()}}
 	}
 	workers, noWorkers := r.workerProbeSources(api.Rest, seen)
-	operator, missing, err := probesource.NewOperator(ctx, api.Rest, r.internalAPIHostname(), balancerTargets(seen), r.flags.probeEvery)
+	operator, missing, err := r.backends.Probes(ctx, api.Rest, r.internalAPIHostname(), balancerTargets(seen), r.request.ProbeInterval)
 	if err != nil {
-		console.Warnf(w, "API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
+		r.warnf("API availability is not measured from this machine until the command is started again, so the run will not stop at downtime for kubectl: %v", err)
 		return workers, slices.Concat(missing, []journal.Unmeasured{{ProbeSource: "operator", Why: err.Error()}}, noWorkers)
 	}
 	return append([]probe.ProbeSource{operator}, workers...), append(missing, noWorkers...)
 }
 
-func (r liveCluster) internalAPIHostname() string { return kops.APIInternalPrefix + r.spec.Name }
+func (r *Runner) internalAPIHostname() string { return kops.APIInternalPrefix + r.stored.Spec.Name }
 
-func (r liveCluster) observeCloud(ctx context.Context) (*cloud.Observation, error) {
-	ctx, cancel := context.WithTimeout(ctx, statestore.CloudTimeout)
+func (r *Runner) observeCloud(ctx context.Context) (*cloud.Observation, error) {
+	ctx, cancel := context.WithTimeout(ctx, cloudTimeout)
 	defer cancel()
 	return r.provider.Observe(ctx)
 }
 
 // workerProbeSources returns a probe source for each group that has workers. Empty groups are left out, since a run
 // does not start until every source has reported.
-func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observation) (all []probe.ProbeSource, missing []journal.Unmeasured) {
-	if r.flags.probeImage == "" {
+func (r *Runner) workerProbeSources(config *rest.Config, seen *cloud.Observation) (all []probe.ProbeSource, missing []journal.Unmeasured) {
+	if r.request.ProbeImage == "" {
 		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: "no --probe-image was given"}}
 	}
 	client, err := typed.New(config)
@@ -57,10 +54,10 @@ func (r liveCluster) workerProbeSources(config *rest.Config, seen *cloud.Observa
 		return nil, []journal.Unmeasured{{ProbeSource: "workers", Why: err.Error()}}
 	}
 	targets := append([]probe.Target{{Path: probe.ByName, Port: 443}}, preferPrivate(balancerTargets(seen))...)
-	args := probesource.Args(r.internalAPIHostname(), targets, r.flags.probeEvery)
+	args := probesource.Args(r.internalAPIHostname(), targets, r.request.ProbeInterval)
 	membership := &probesource.Membership{Observe: r.observeCloud}
-	for _, g := range r.spec.GroupsOf(cluster.RoleNode) {
-		workers := probesource.NewWorkers(probesource.Config{Client: client, Group: g.Name, Membership: membership, Image: r.flags.probeImage, Args: args, Shell: r.shell})
+	for _, g := range r.stored.Spec.GroupsOf(cluster.RoleNode) {
+		workers := probesource.NewWorkers(probesource.Config{Client: client, Group: g.Name, Membership: membership, Image: r.request.ProbeImage, Args: args, Shell: r.config.Shell})
 		if slices.ContainsFunc(seen.Groups, func(s cloud.Group) bool { return s.Name == g.Name && len(s.Living()) > 0 }) {
 			all = append(all, workers)
 		} else {

@@ -1,4 +1,4 @@
-package migratecmd
+package runner
 
 import (
 	"net/netip"
@@ -10,6 +10,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/observe"
 )
 
 // What kOps does not take for the API's may fail without anything being wrong with the cluster.
@@ -24,9 +26,9 @@ func TestALoadBalancerAsideIsNotProbed(t *testing.T) {
 }
 
 func TestAGroupWithoutWorkersIsNotWaitedFor(t *testing.T) {
-	r := liveCluster{flags: executorFlags{probeImage: "muster"}, spec: &cluster.Cluster{Name: "atlas.k8s.local", Groups: []cluster.Group{
+	r := &Runner{request: Request{Options: Options{ProbeImage: "muster"}}, stored: &observe.Cluster{Spec: &cluster.Cluster{Name: "atlas.k8s.local", Groups: []cluster.Group{
 		{Name: "batch", Role: cluster.RoleNode}, {Name: "web", Role: cluster.RoleNode},
-	}}}
+	}}}}
 	all, missing := r.workerProbeSources(&rest.Config{Host: "https://127.0.0.1"}, &cloud.Observation{Groups: []cloud.Group{
 		{Name: "batch", Instances: []cloud.Instance{{ID: "i-1", State: "warmed:stopped"}}},
 		{Name: "web", Instances: []cloud.Instance{{ID: "i-2", State: "running"}}},
@@ -37,9 +39,9 @@ func TestAGroupWithoutWorkersIsNotWaitedFor(t *testing.T) {
 }
 
 func TestAvailabilityThatCannotBeMeasuredIsWarnedOf(t *testing.T) {
-	r := liveCluster{flags: executorFlags{kubeconfig: filepath.Join(t.TempDir(), "missing")}, spec: &cluster.Cluster{Name: "atlas.k8s.local"}}
-	var warnings strings.Builder
-	all, missing := r.probeSources(t.Context(), &warnings, &cloud.Observation{})
+	var warnings notes
+	r := &Runner{api: kube.Config{Kubeconfig: filepath.Join(t.TempDir(), "missing")}, reporter: &warnings}
+	all, missing := r.probeSources(t.Context(), &cloud.Observation{})
 	if len(all) > 0 || len(missing) == 0 || !strings.Contains(warnings.String(), "API availability is not measured") {
 		t.Errorf("measures from %v and not from %v, and warns %q", all, missing, &warnings)
 	}

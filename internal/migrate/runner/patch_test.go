@@ -1,12 +1,10 @@
-package migratecmd
+package runner
 
 import (
 	"errors"
-	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -29,9 +27,10 @@ func TestARegressionOfKopsStopsOnlyAMigration(t *testing.T) {
 		{"1.36.0", journal.Back, false, false},
 		{"1.36.0", journal.Abort, false, false},
 	} {
-		var output strings.Builder
-		err := checkKopsPatch(&output, reconcile.Config{Direction: tt.direction}, &kopsbin.Kops{Version: tt.version}, &observe.Cluster{Features: manifest})
-		if _, refused := errors.AsType[console.UsageError](err); refused != tt.refused || (output.Len() > 0) != tt.warns {
+		var output notes
+		r := Runner{reporter: &output, config: reconcile.Config{Direction: tt.direction}, stored: &observe.Cluster{Features: manifest}}
+		err := r.checkKopsPatch(&kopsbin.Kops{Version: tt.version})
+		if _, refused := errors.AsType[*InputError](err); refused != tt.refused || (output.Len() > 0) != tt.warns {
 			t.Errorf("%+v: error %v, output %q", tt, err, &output)
 		}
 	}

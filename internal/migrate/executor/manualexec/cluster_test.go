@@ -1,4 +1,4 @@
-package migratecmd
+package manualexec
 
 import (
 	"context"
@@ -36,7 +36,7 @@ func (e *exposed) Probe(context.Context, []netip.Addr) (map[netip.Addr]error, er
 // A step that somebody applies is seen to be done by what the control-plane nodes answer:
 // the load balancer's check fails until they are replaced.
 func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
-	manifest, err := os.ReadFile("../../../examples/atlas.k8s.local.yaml")
+	manifest, err := os.ReadFile("../../../../examples/atlas.k8s.local.yaml")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -74,7 +74,7 @@ func TestAnExposedPortIsSeenViaTerraform(t *testing.T) {
 	}
 	observeOnce := func(w *exposed) (done cloud.Answer, err error) {
 		problem := problem.FromSpec(spec, kops.Release135, plan.Options{To: cluster.Hybrid, Via: plan.Terraform})
-		r := manualObserver{liveCluster: liveCluster{store: &st, spec: spec, provider: w, problem: problem}, controllers: &controllerprobe.Cache{Prober: w}}
+		r := observer{Cluster: Cluster{Store: &st, Spec: spec, Provider: w, Plan: plan.Plan{Problem: problem}}, controllers: &controllerprobe.Cache{Prober: w}}
 		seen, err := r.observe(t.Context())
 		if err != nil {
 			return "", err

@@ -1,20 +1,21 @@
-package migratecmd
+package runner
 
 import (
 	"context"
 	"errors"
-	"io"
 	"net/netip"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
-	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // silent is a state store and a cloud that never answer.
@@ -44,14 +45,14 @@ func TestWhatNeverAnswersEndsAReconcileBeforeItBegins(t *testing.T) {
 		want time.Duration
 	}{
 		{"a state store", func(ctx context.Context) error {
-			var o reconcileOptions
-			o.Name = "atlas.k8s.local"
-			return o.configure(ctx, io.Discard, &reconcile.Config{Store: &silent{}, Plan: plan.File{Plan: plan.Plan{Problem: plan.Problem{Via: plan.Kops}}}})
-		}, statestore.Timeout},
-		{"a cloud", func(ctx context.Context) error {
-			_, err := liveCluster{provider: &silent{}}.observeCloud(ctx)
+			file := plan.File{Plan: plan.Plan{Problem: plan.Problem{Via: plan.Kops, Cloud: cluster.AWS}}}
+			_, err := Open(ctx, Request{Store: &silent{}, History: History{Plan: file}, Shell: shell.Target{Name: "atlas.k8s.local"}}, Backends{}, new(notes))
 			return err
-		}, statestore.CloudTimeout},
+		}, storeTimeout},
+		{"a cloud", func(ctx context.Context) error {
+			_, err := (&Runner{provider: &silent{}}).observeCloud(ctx)
+			return err
+		}, cloudTimeout},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -64,3 +65,11 @@ func TestWhatNeverAnswersEndsAReconcileBeforeItBegins(t *testing.T) {
 		})
 	}
 }
+
+// notes is a [Reporter] that keeps the lines and the warnings.
+type notes struct{ strings.Builder }
+
+func (n *notes) Say(line string)       { n.WriteString(line + "\n") }
+func (n *notes) Warn(text string)      { n.Say(text) }
+func (*notes) Busy(string)             {}
+func (*notes) Audited(verdict.Verdict) {}

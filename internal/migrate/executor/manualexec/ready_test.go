@@ -1,4 +1,4 @@
-package migratecmd
+package manualexec
 
 import (
 	"strings"

@@ -1,4 +1,4 @@
-package migratecmd
+package manualexec
 
 import (
 	"cmp"
@@ -7,16 +7,17 @@ import (
 	"net/netip"
 	"path"
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
-	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
-	"github.com/muster-dev/muster/internal/migrate/executor/manualexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/observe"
@@ -26,58 +27,68 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
 )
 
-// newManualExecutor returns the executor that prints each step's commands and waits for the operator. Without the cluster's API it
-// cannot see whether a new node is Ready; then only kOps validates that.
-func (r liveCluster) newManualExecutor(p plan.Plan, hasAPI bool) *manualexec.Executor {
-	w := &manualObserver{liveCluster: r, controllers: &controllerprobe.Cache{Prober: r.controllerProber()}}
-	cfg := manualexec.Config{
-		Problem: r.problem, Steps: plan.IDs(p.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
-		Prepare: r.prepareManualStep(hasAPI), Etcd: etcdguard.Guard{Store: r.store, Cluster: r.spec.Name},
-		Within: r.flags.apply, Every: r.flags.interval,
+// Cluster is a cluster in a cloud, and the plan that its operator applies.
+type Cluster struct {
+	Plan     plan.Plan
+	Store    store.Store
+	Spec     *cluster.Cluster
+	Provider cloud.Provider
+	// Kube is nil without the cluster's API. Then only kOps validates that a new node is Ready.
+	Kube typed.Client
+	// Controllers queries kops-controller directly where the load balancer's health checks are not enough.
+	Controllers controllerprobe.Prober
+	// OldKopsVersion returns the version of the kOps with which the operator would roll back.
+	OldKopsVersion func(context.Context) string
+	// Workspace has the directories and binaries for the printed commands. The executor adds what it observes.
+	Workspace plan.Workspace
+	// These are as in [Config].
+	Confirmed     []plan.StepID
+	Within, Every time.Duration
+}
+
+// ForCluster returns the executor of a cluster in a cloud.
+func ForCluster(c Cluster) *Executor {
+	w := &observer{Cluster: c, controllers: &controllerprobe.Cache{Prober: c.Controllers}}
+	cfg := Config{
+		Problem: c.Plan.Problem, Steps: plan.IDs(c.Plan.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
+		Prepare: c.prepare, Etcd: c.etcd(), Confirmed: c.Confirmed, Within: c.Within, Every: c.Every,
 	}
-	for _, id := range r.flags.confirmed {
-		cfg.Confirmed = append(cfg.Confirmed, plan.StepID(id))
-	}
-	if hasAPI {
+	if c.Kube != nil {
 		cfg.NodesReady, cfg.NeedUpdate = w.readinessProblem, w.needUpdate
 	}
-	if p.Certificate != nil && len(p.Certificate.Excused) == 0 { // otherwise it is a later step that repairs the cluster
+	if proof := c.Plan.Certificate; proof != nil && len(proof.Excused) == 0 { // otherwise it is a later step that repairs the cluster
 		cfg.StillWorks = func(ctx context.Context) string {
 			if verdict, reason := w.last.CheckNoLinkBroken(ctx); verdict != journal.Pass {
 				return reason
 			}
-			if hasAPI {
+			if c.Kube != nil {
 				return w.readinessProblem(ctx)
 			}
 			return ""
 		}
 	}
-	return manualexec.New(cfg)
+	return New(cfg)
 }
 
-// A manualObserver observes a cluster that the operator changes. Like an executor's, its methods are not called
+// An observer observes a cluster that the operator changes. Like an executor's, its methods are not called
 // concurrently.
-type manualObserver struct {
-	liveCluster
-	// controllers queries kops-controller directly where the load balancer's health checks are not enough.
+type observer struct {
+	Cluster
 	controllers *controllerprobe.Cache
 	last        *observe.Cluster // nil before the first observation
 }
 
 // observe reads the cluster as muster plan cluster does. Its caller sets the deadline.
-func (w *manualObserver) observe(ctx context.Context) (reconcile.Snapshot, error) {
-	seen, err := observe.ReadStore(ctx, w.store, w.spec.Name)
+func (w *observer) observe(ctx context.Context) (reconcile.Snapshot, error) {
+	seen, err := w.read(ctx)
 	if err != nil {
-		return reconcile.Snapshot{}, err
-	}
-	if err := seen.Observe(ctx, w.provider); err != nil {
 		return reconcile.Snapshot{}, err
 	}
 	if err := w.controllers.MarkAnswering(ctx, seen.Cloud); err != nil {
 		return reconcile.Snapshot{}, fmt.Errorf("the load balancer cannot tell whether a kops-controller older than kOps 1.36 is healthy, "+
 			"and kops-controller cannot be reached through the API server (check --kubeconfig): %w", err)
 	}
-	now, facts, err := seen.Problem(w.problem.Options())
+	now, facts, err := seen.Problem(w.Plan.Problem.Options())
 	if err != nil {
 		return reconcile.Snapshot{}, err
 	}
@@ -90,9 +101,9 @@ func (w *manualObserver) observe(ctx context.Context) (reconcile.Snapshot, error
 }
 
 // joinProblem says why a new node might not join, by the last observation; empty if all would.
-func (w *manualObserver) joinProblem(ctx context.Context) (whyNot string) {
+func (w *observer) joinProblem(ctx context.Context) (whyNot string) {
 	check := w.last.CheckNoLinkBroken
-	if w.spec.Cloud == cluster.AWS {
+	if w.Spec.Cloud == cluster.AWS {
 		check = w.last.CheckNewNodesJoin
 	}
 	if verdict, reason := check(ctx); verdict != journal.Pass {
@@ -102,21 +113,13 @@ func (w *manualObserver) joinProblem(ctx context.Context) (whyNot string) {
 }
 
 // needUpdate returns the instances of the last observation that kops rolling-update cluster would replace.
-func (w *manualObserver) needUpdate(ctx context.Context) ([]string, error) {
-	client, err := w.kubeClient()
-	if err != nil {
-		return nil, err
-	}
-	return step.NeedUpdate(ctx, client, w.last.Cloud.Groups, w.spec.Cloud == cluster.AWS)
+func (w *observer) needUpdate(ctx context.Context) ([]string, error) {
+	return step.NeedUpdate(ctx, w.Kube, w.last.Cloud.Groups, w.Spec.Cloud == cluster.AWS)
 }
 
 // readinessProblem says which up-to-date instance of the last observation has no Ready node; empty if all have.
-func (w *manualObserver) readinessProblem(ctx context.Context) (whyNot string) {
-	client, err := w.kubeClient()
-	if err != nil {
-		return humanize.Line(err.Error())
-	}
-	nodes, err := client.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
+func (w *observer) readinessProblem(ctx context.Context) (whyNot string) {
+	nodes, err := w.Kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{ResourceVersion: "0"})
 	if err != nil {
 		return humanize.Line(err.Error())
 	}
@@ -146,15 +149,14 @@ func describeUnreadyUpdatedInstance(groups []cloud.Group, nodes []corev1.Node) (
 }
 
 // workspace returns the directories, binaries, addresses and worker names to fill into the commands printed for a step.
-func (w *manualObserver) workspace() plan.Workspace {
-	f := w.flags
-	ws := plan.Workspace{Target: w.shell.WithKops(f.kops), KopsBefore: f.kopsBefore, Dir: f.targetDir, Root: f.terraform.root, Module: f.terraform.module}
+func (w *observer) workspace() plan.Workspace {
+	ws := w.Workspace
 	if w.last == nil {
 		return ws
 	}
-	if lb, ok := w.last.Cloud.APIBalancer(); ok && w.problem.Endpoints == plan.Balancer {
+	if lb, ok := w.last.Cloud.APIBalancer(); ok && w.Plan.Problem.Endpoints == plan.Balancer {
 		ws.Addresses = slices.DeleteFunc(slices.Clone(lb.Addresses), func(a netip.Addr) bool {
-			return !a.IsPrivate() && !slices.ContainsFunc(w.spec.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) })
+			return !a.IsPrivate() && !slices.ContainsFunc(w.Spec.NetworkCIDRs, func(n netip.Prefix) bool { return n.Contains(a) })
 		})
 		for _, l := range lb.Listeners {
 			ws.Ports = append(ws.Ports, l.Port)
@@ -167,4 +169,13 @@ func (w *manualObserver) workspace() plan.Workspace {
 		}
 	}
 	return ws
+}
+
+// read reads the cluster from the state store and the cloud.
+func (c Cluster) read(ctx context.Context) (*observe.Cluster, error) {
+	seen, err := observe.ReadStore(ctx, c.Store, c.Spec.Name)
+	if err != nil {
+		return nil, err
+	}
+	return seen, seen.Observe(ctx, c.Provider)
 }

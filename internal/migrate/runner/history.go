@@ -1,0 +1,117 @@
+package runner
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+)
+
+// History is a plan, and the state of its run in the journal before a command continues it. It has only the plan if that was never
+// started.
+type History struct {
+	Plan   plan.File
+	Status runstate.Status
+	Starts []journal.BegunDetail
+	Began  time.Time
+}
+
+// ReadHistory reads the history of a plan's run.
+func ReadHistory(ctx context.Context, st store.Store, file plan.File) (History, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	record, err := runstate.Read(ctx, st, file.Problem.Cluster, runstate.RunID(file))
+	if errors.Is(err, store.ErrNotFound) {
+		return History{Plan: file}, nil
+	}
+	if err != nil {
+		return History{}, err
+	}
+	record.Plan = file
+	return HistoryOf(record)
+}
+
+// HistoryOf returns the history of a run that has been read.
+func HistoryOf(record runstate.Record) (h History, err error) {
+	h.Plan = record.Plan
+	if len(record.Entries) > 0 {
+		h.Began = record.Entries[0].Time
+	}
+	if h.Status, err = record.Status(lock.State{}); err != nil {
+		return h, err
+	}
+	h.Starts, err = record.Starts()
+	return h, err
+}
+
+// Last returns the journal's record of the run's most recent start or resumption; zero if there is none.
+func (h History) Last() journal.BegunDetail {
+	if len(h.Starts) == 0 {
+		return journal.BegunDetail{}
+	}
+	return h.Starts[len(h.Starts)-1]
+}
+
+// LastIn returns the journal's record of the run's last start in a direction, such as rollback; zero if there is none.
+func (h History) LastIn(d journal.Direction) journal.BegunDetail {
+	for _, b := range slices.Backward(h.Starts) {
+		if b.Direction == d {
+			return b
+		}
+	}
+	return journal.BegunDetail{}
+}
+
+// DrivesTerraform reports whether the most recent start had --terraform.
+func (h History) DrivesTerraform() bool {
+	return slices.ContainsFunc(h.Last().Flags, func(f journal.Flag) bool { return f.Name == TerraformFlag })
+}
+
+// isResume reports whether a run continues in the direction that it was stopped in.
+func (q Request) isResume() bool {
+	_, unfinished := q.History.Status.Next()
+	return unfinished && q.History.Status.Pass.Direction == q.Direction
+}
+
+// endsImmediately reports whether a run will do nothing but report that it is paused or waits for approval.
+func (q Request) endsImmediately() bool {
+	at := q.History.Status
+	waits := at.IsAwaitingApproval() || at.Control.Paused != nil
+	return q.isResume() && waits && !q.Wait && at.Control.Abort == nil
+}
+
+// canStartWithoutAPI reports whether a run may start with the API down: to abort, roll back or resume planned downtime.
+func (q Request) canStartWithoutAPI(api preflight.API) bool {
+	next, _ := q.History.Status.Next()
+	switch {
+	case !api.Verified || !api.Down:
+		return false
+	case q.Direction != journal.Forward || q.History.Status.Control.Abort != nil: // these may be what brings the API back
+		return true
+	}
+	return q.isResume() && q.History.Status.Begun && !q.History.Plan.Problem.Downtime(next.ID).IsZero()
+}
+
+// minutesLeft estimates how long a run takes from here. Undoing steps takes about as long as they did.
+func (q Request) minutesLeft() (minutes int) {
+	var steps []plan.Planned
+	switch reached := q.History.Status.Reached; {
+	case q.isResume():
+		steps = q.History.Status.Pass.Steps[q.History.Status.Pass.Done:]
+	case q.Direction == journal.Forward:
+		steps = q.History.Plan.Steps[reached:]
+	case q.Direction == journal.Back:
+		steps = q.History.Plan.Steps[min(q.To, reached):reached]
+	}
+	for _, s := range steps {
+		minutes += s.Cost.Minutes
+	}
+	return minutes
+}

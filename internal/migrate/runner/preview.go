@@ -1,0 +1,44 @@
+package runner
+
+import (
+	"context"
+	"time"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// previewTimeout bounds a preview.
+const previewTimeout = 10 * time.Minute
+
+// A Preview is what a run would do, and what keeps it from starting.
+type Preview struct {
+	reconcile.Preview
+	// Upgrade is zero unless the migration is about to begin.
+	Upgrade audit.Upgrade
+	// Kops is nil unless kOps has accepted the spec in this process.
+	Kops *preview.Summary
+}
+
+// Preview returns what the run would do now, and changes nothing. With shadow it also evaluates each check once.
+func (r *Runner) Preview(ctx context.Context, shadow bool) (Preview, error) {
+	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
+	defer cancel()
+	steps, err := reconcile.DryRun(ctx, r.config, shadow)
+	if err != nil {
+		return Preview{}, err
+	}
+	p := Preview{Preview: steps, Upgrade: r.upgrade}
+	if r.verdict != nil {
+		p.Kops = r.verdict.KopsPreview
+	}
+	p.Missing = append(p.Missing, r.missing...)
+	if r.unpreviewed != nil {
+		p.Missing = append(p.Missing, r.unpreviewed.Error())
+	}
+	if p.Refused == "" && len(r.upgrade.Blockers) > 0 {
+		p.Refused = r.describeBlockers()
+	}
+	return p, nil
+}

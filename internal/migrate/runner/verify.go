@@ -1,0 +1,184 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/shell"
+)
+
+// verifyCluster verifies that the state store, the cloud account and the kubeconfig are those of the named cluster, and tries their
+// credentials. It sets r.provider, and r.stored.Cloud unless the run ends before it needs the cloud.
+func (r *Runner) verifyCluster(ctx context.Context) (err error) {
+	r.provider, err = r.backends.Cloud(ctx, r.stored.Spec)
+	if errors.Is(err, cloud.ErrUsage) || errors.Is(err, cloud.ErrDenied) {
+		return &InputError{err}
+	}
+	if err != nil {
+		return err
+	}
+	previous := r.request.History.Last().Identity
+	switch r.stored.Cloud, err = r.observeCloud(ctx); {
+	case err == nil:
+	case !r.request.DryRun && ctx.Err() == nil && r.request.endsImmediately(): // reporting that needs no cloud
+		r.provider, r.config.Identity = unverifiedProvider{r.provider, err}, previous
+		return nil
+	case errors.Is(err, cloud.ErrUsage), errors.Is(err, cloud.ErrDenied), errors.Is(err, cloud.ErrNotFound):
+		return &InputError{err}
+	default:
+		return err
+	}
+	c := preflight.Cluster{
+		Name: r.request.Shell.Name, Authorities: kube.ParseCertificates(r.stored.CABundle()), Cloud: r.stored.Cloud, PreviousIdentity: previous,
+		ExportCommand: r.verifiedShell().ExportKubeconfig(),
+	}
+	if err := c.VerifyCloud(r.config.Store.URL()); err != nil {
+		return &InputError{err}
+	}
+	return r.verifyAPI(ctx, c)
+}
+
+// verifyAPI selects the context that leads to the cluster, and sets r.api and the run's identity.
+func (r *Runner) verifyAPI(ctx context.Context, c preflight.Cluster) error {
+	given, before := r.api, ""
+	if r.request.Remembered.Context {
+		given.Context, before = "", given.Context
+	}
+	api, err := c.SelectContext(ctx, given, before)
+	switch {
+	case errors.As(err, new(*preflight.MismatchError)):
+		return &InputError{err}
+	case err != nil:
+		return err
+	}
+	r.api.Context, r.apiWorks, r.config.Identity = api.Config.Context, api.Verified && api.Err == nil, c.Identity(api)
+	if outage := r.request.History.Status.Outage(); api.Down && outage != nil {
+		api.Err = errors.New("the API is down: " + outage.Headline())
+	}
+	if api.Err != nil {
+		if err := r.goOnWithoutAPI(api); err != nil {
+			return err
+		}
+	}
+	if api.Verified {
+		r.reporter.Say(describeVerifiedCluster(api, r.config.Identity))
+	}
+	left := time.Duration(r.request.minutesLeft()) * time.Minute
+	if api.Err == nil && expiresWithin(api.Expires, left) {
+		r.warnf("the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. Renew them first: %s",
+			r.api.Context, formatWholeMinutes(time.Until(api.Expires)), formatWholeMinutes(left), r.verifiedShell().ExportKubeconfigFor(adminHours(left)))
+	}
+	r.warnIfAWSCredentialsMayExpire(ctx, left)
+	r.config.Advise = adviseOnExpiry(ctx, r.api.Context, api.Expires, r.provider)
+	return nil
+}
+
+// goOnWithoutAPI returns an error unless the run can start although the API cannot be used.
+func (r *Runner) goOnWithoutAPI(api preflight.API) error {
+	switch {
+	case r.request.operatorApplies(r.config.Plan.Problem.Via): // the API is only measured and read
+		r.reporter.Warn(api.Err.Error())
+	case r.request.canStartWithoutAPI(api):
+		r.reporter.Warn(api.Err.Error())
+		r.config.APIDown, r.api.Breaker = true, &kube.Breaker{}
+		if r.config.Direction == journal.Back {
+			r.reporter.Say("The rollback restores the control plane's launch templates, replaces instances that never worked, and waits for the API.")
+		}
+	default:
+		return r.lacks(api.Err)
+	}
+	return nil
+}
+
+// verifiedShell returns how printed commands reach the cluster, with the context that [Runner.verifyAPI] has selected.
+func (r *Runner) verifiedShell() shell.Target {
+	t := r.request.Shell
+	t.Kubeconfig, t.Context = r.api.Kubeconfig, r.api.Context
+	return t
+}
+
+// adminHours returns hours for an admin certificate: twice the run's time left, for slow steps; at least kOps's 18.
+func adminHours(left time.Duration) int { return max(18, 2*int(left.Hours()+1)) }
+
+func describeVerifiedCluster(api preflight.API, id journal.Identity) string {
+	line := fmt.Sprintf("Cluster: context %s (verified)", humanize.Line(cmp.Or(api.Config.Context, "not set")))
+	if id.Account != "" {
+		line += ", AWS account " + id.Account
+	}
+	if left := time.Until(api.Expires); left > 0 {
+		line += ". Its credentials expire in " + formatWholeMinutes(left)
+	}
+	return line + "."
+}
+
+// cloudSession is a provider that knows whether its credentials expire.
+type cloudSession interface {
+	Session(ctx context.Context) (expires time.Time, temporary bool)
+}
+
+// shortestSession is how long an STS session lasts by default.
+const shortestSession = time.Hour
+
+func (r *Runner) warnIfAWSCredentialsMayExpire(ctx context.Context, left time.Duration) {
+	session, ok := r.provider.(cloudSession)
+	if !ok {
+		return
+	}
+	const advice = "They are read only once. Use credentials that renew themselves: AWS_PROFILE with SSO, role_arn or credential_process."
+	switch expires, temporary := session.Session(ctx); {
+	case expiresWithin(expires, left):
+		r.warnf("the AWS credentials expire in %s, and the remaining steps take about %s. %s", formatWholeMinutes(time.Until(expires)), formatWholeMinutes(left), advice)
+	case temporary && expires.IsZero() && left > shortestSession/2:
+		r.warnf("the AWS credentials are temporary and do not say when they expire, and the remaining steps take about %s. %s", formatWholeMinutes(left), advice)
+	}
+}
+
+// adviseOnExpiry returns the warnings before a step that replaces the control plane. The one at the start of the run is not enough:
+// an approval can take hours. The credentials have to last for a rollback too, which takes about as long as the step.
+func adviseOnExpiry(ctx context.Context, kubeContext string, kubeExpires time.Time, provider cloud.Provider) func(plan.Planned) []string {
+	var cloudExpires time.Time
+	if session, ok := provider.(cloudSession); ok {
+		cloudExpires, _ = session.Session(ctx)
+	}
+	return func(s plan.Planned) (lines []string) {
+		warn := func(what string, expires time.Time) {
+			if needed := 2 * time.Duration(s.Cost.Minutes) * time.Minute; expiresWithin(expires, needed) {
+				lines = append(lines, fmt.Sprintf("warning: %s expire in %s, and this step and its rollback take about %s; renew them and start the command again",
+					what, formatWholeMinutes(time.Until(expires)), formatWholeMinutes(needed)))
+			}
+		}
+		warn("the AWS credentials", cloudExpires)
+		warn(fmt.Sprintf("the credentials of context %q", kubeContext), kubeExpires)
+		return lines
+	}
+}
+
+// expiresWithin reports whether expires comes before the run ends, if it takes a quarter longer than the time left.
+func expiresWithin(expires time.Time, left time.Duration) bool {
+	return !expires.IsZero() && time.Until(expires) < left+left/4
+}
+
+func formatWholeMinutes(d time.Duration) string {
+	if d < time.Minute {
+		return humanize.Minutes(0)
+	}
+	return humanize.Duration(d.Truncate(time.Minute))
+}
+
+// unverifiedProvider is a cloud whose account could not be verified. It must not be used, even if it starts to answer.
+type unverifiedProvider struct {
+	cloud.Provider
+	err error
+}
+
+// Observe always returns the error with which verifying the cloud account failed. It never calls the cloud.
+func (u unverifiedProvider) Observe(context.Context) (*cloud.Observation, error) { return nil, u.err }
