@@ -50,6 +50,9 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 			fmt.Fprintf(s.Err, "To roll back: %s\n", o.commands().PreviewRollback())
 		}
 	}
+	if result.KeptLock && result.Ended != runstate.EndedStopped { // a stop has a row for it
+		console.Warnf(s.Err, "%s", keptLockNotice)
+	}
 	return result, err
 }
 

@@ -10,10 +10,14 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )
+
+// keptLockNotice is for a run whose state store has failed.
+var keptLockNotice = "the lock was not released; the run can be resumed once it has expired, in at most " + humanize.Duration(lock.LeaseDuration)
 
 // waitError returns the error of a run that has exited to wait for the operator. Nothing has failed.
 func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) error {
@@ -47,6 +51,9 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 	}
 	var rows runstate.Rows
 	rows.Add("State", r.State...)
+	if r.KeptLock {
+		rows.Add("Lock", keptLockNotice)
+	}
 	if len(r.Changed) > 0 {
 		rows.Add("Fix", "undo that change and resume, or abort and make a new plan")
 	}

@@ -36,9 +36,10 @@ func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
 		},
 		"a change during a rollback": {
 			journal.Back,
-			reconcile.Result{StepNumber: 1, StepID: plan.StepUnsetNone, Why: "it changed", Changed: []string{"the spec"}, State: []string{"one"}},
+			reconcile.Result{StepNumber: 1, StepID: plan.StepUnsetNone, Why: "it changed", Changed: []string{"the spec"}, State: []string{"one"}, KeptLock: true},
 			`the rollback stopped in step 1 (unset-none): it changed (the spec)
   State        one
+  Lock         the lock was not released; the run can be resumed once it has expired, in at most 2 min
   Fix          undo that change and resume, or abort and make a new plan
 
   inspect      muster report cluster atlas.k8s.local

@@ -12,10 +12,13 @@
 package lock
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -73,6 +76,9 @@ type Lock struct {
 	holder  State // as it was acquired; it never changes
 	state   State
 	version store.Version
+	// expires is when the last successful renewal runs out. wallClock is [time.Now], except in a test.
+	expires   atomic.Pointer[time.Time]
+	wallClock func() time.Time
 }
 
 // WatchTime is how long a lock that has expired without being released is watched before it is taken. Clocks differ, and
@@ -105,7 +111,14 @@ func Acquire(ctx context.Context, s store.Store, key, owner, reason string) (*Lo
 	l := &Lock{store: s, key: key, version: version, state: State{
 		Owner: owner, Reason: reason, Since: now, Expires: now.Add(LeaseDuration), Token: state.Token + 1, PIDSpace: pidSpace(),
 	}}
-	l.holder = l.state
+	l.holder, l.wallClock = l.state, time.Now
+	l.expires.Store(new(l.state.Expires))
+	if err := ctx.Err(); err != nil {
+		return nil, err
+	}
+	// An interrupted write may still take effect, and would leave a lock that nobody releases.
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), LeaseDuration/3)
+	defer cancel()
 	if err := l.write(ctx); err != nil {
 		if errors.Is(err, store.ErrConflict) {
 			// Another owner was faster; name it.
@@ -210,6 +223,41 @@ func (l *Lock) Check(ctx context.Context) error {
 // KeepAlive renews the lock until ctx ends, and then returns nil with the lock still held. It returns [ErrLost] as soon as
 // another owner has the lock or it could not be renewed before it expired: nothing more may then be done under it.
 func (l *Lock) KeepAlive(ctx context.Context) error {
+	renewing, stop := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	var expired error
+	watcher.Go(func() {
+		expired = l.awaitExpiry(renewing)
+		stop()
+	})
+	err := l.keepRenewing(renewing)
+	stop()
+	watcher.Wait()
+	return cmp.Or(err, expired)
+}
+
+// expiryInterval is how often the wall clock is compared with the lock's expiry. A timer cannot wait for that moment, since timers
+// stand still while the machine is suspended.
+const expiryInterval = 250 * time.Millisecond
+
+// awaitExpiry returns [ErrLost] once the lock has expired by the wall clock, and nil when ctx ends.
+func (l *Lock) awaitExpiry(ctx context.Context) error {
+	tick := time.NewTicker(expiryInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if expires := *l.expires.Load(); l.wallClock().After(expires) {
+			return fmt.Errorf("renew lock %s: %w: it expired at %s, because this machine was suspended or the state store did not respond",
+				l.key, ErrLost, expires.Format(time.RFC3339))
+		}
+	}
+}
+
+func (l *Lock) keepRenewing(ctx context.Context) error {
 	tick := time.NewTicker(LeaseDuration / 3)
 	defer tick.Stop()
 	for {
@@ -224,7 +272,7 @@ func (l *Lock) KeepAlive(ctx context.Context) error {
 		case errors.Is(err, store.ErrConflict):
 			return fmt.Errorf("renew lock %s: %w: %w", l.key, ErrLost, err)
 		case !time.Now().Before(l.state.Expires):
-			return fmt.Errorf("renew lock %s: %w: the state store did not respond before the lock expired: %w", l.key, ErrLost, err)
+			return fmt.Errorf("renew lock %s: %w: this machine was suspended, or the state store did not respond before the lock expired: %w", l.key, ErrLost, err)
 		}
 	}
 }
@@ -238,6 +286,7 @@ func (l *Lock) renew(ctx context.Context) error {
 	if err != nil {
 		l.state.Expires = previous
 	}
+	l.expires.Store(new(l.state.Expires))
 	return err
 }
 

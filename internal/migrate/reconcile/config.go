@@ -117,6 +117,8 @@ type Result struct {
 	CanRollBack bool `json:"canRollBack,omitempty"`
 	// Outage is set if the API was down when the run ended.
 	Outage *journal.Outage `json:"outage,omitempty"`
+	// KeptLock means that the lock could not be released. It expires by itself.
+	KeptLock bool `json:"-"`
 	// Prompt is set if the run waits for approval.
 	Prompt *runstate.ApprovalPrompt `json:"approvalPrompt,omitempty"`
 }

@@ -24,7 +24,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 		runstate.CountReplaced(d.Plan, pass, d.journal.Entries()).String() + " replaced so far",
 	}
 	if nodes := lists.Map(d.openReplacements(), func(a Action) string { return a.Node }); len(nodes) > 0 {
-		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", "))
+		lines = append(lines, "unfinished replacements: "+strings.Join(nodes, ", ")+" (may still be cordoned)")
 	}
 	if temporary := lists.Strings(plan.IDs(d.pos.Temporary)); len(temporary) > 0 {
 		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
@@ -47,4 +47,18 @@ func unfinishedStepWarning(id plan.StepID) string {
 		return "a control-plane node may be down: check that first"
 	}
 	return ""
+}
+
+// explainLostLock adds to the loss of the lock what this process may have written without it.
+func (d *driver) explainLostLock(cause error) error {
+	s, unfinished := d.nextStep()
+	if !d.acted || !unfinished || len(d.pos.Open) == 0 {
+		return cause
+	}
+	written := "the cloud and the state store"
+	if d.Plan.Problem.Via == plan.Terraform {
+		written = "the cloud, the state store and Terraform's state, which may still be locked"
+	}
+	return fmt.Errorf("%w; step %d (%s) was in progress, and Muster has killed the programs that it had started; until then they may have written to %s without the lock, so check the cluster: %s",
+		cause, s.Number, s.ID, written, d.Shell.Muster("audit cluster"))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
 
 // Run runs a plan, or resumes where an earlier run of it ended or was killed. It blocks until the plan is done,
@@ -43,7 +44,9 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	// journal writes run under it.
 	alive, loseLock := context.WithCancelCause(context.WithoutCancel(ctx))
 	defer loseLock(nil)
-	ctx, cancel := context.WithCancelCause(ctx)
+	lost := alive.Done() // no program outlives the lock
+	alive = subprocess.WithKill(alive, lost)
+	ctx, cancel := context.WithCancelCause(subprocess.WithKill(ctx, lost))
 	defer cancel(nil)
 	context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
 	d := &driver{
@@ -61,11 +64,12 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	stopRenewing()
 	renewal.Wait()
 	if cause := context.Cause(alive); cause != nil {
-		err = cause
+		err = d.explainLostLock(cause)
 	} else {
 		ending, done := context.WithTimeout(alive, cleanupTimeout)
 		defer done()
-		err = joinErrors(err, held.Release(ending))
+		unreleased := held.Release(ending)
+		result.KeptLock, err = unreleased != nil, joinErrors(err, unreleased)
 	}
 	if err != nil && d.acted {
 		err = &UnfinishedError{err}

@@ -14,7 +14,7 @@ const copyInterval = 100 * time.Millisecond
 
 // RunGracefully is [Run] for a command that has to save its state before it exits, and gives that up at a second interrupt, as
 // Terraform does. Its process group gets at most one SIGINT: when ctx ends, or when this process dies. Only if it is still
-// running grace after the end of ctx is it killed.
+// running grace after the end of ctx is it killed; but see [WithKill].
 //
 // Its standard output and error go to out through a file, because a pipe would kill it with SIGPIPE once this process is gone.
 func RunGracefully(ctx context.Context, cmd *exec.Cmd, out io.Writer, grace time.Duration) error {
@@ -39,7 +39,7 @@ func RunGracefully(ctx context.Context, cmd *exec.Cmd, out io.Writer, grace time
 
 	ticker := time.NewTicker(copyInterval)
 	defer ticker.Stop()
-	cancelled := ctx.Done()
+	cancelled, kill := ctx.Done(), killSignal(ctx)
 	var graceOver <-chan time.Time
 	for {
 		select {
@@ -48,6 +48,9 @@ func RunGracefully(ctx context.Context, cmd *exec.Cmd, out io.Writer, grace time
 		case <-cancelled:
 			interrupt()
 			cancelled, graceOver = nil, time.After(grace)
+		case <-kill:
+			killGroup(cmd.Process)
+			kill = nil
 		case <-graceOver:
 			killGroup(cmd.Process)
 		case err := <-exited:

@@ -18,7 +18,7 @@ import (
 )
 
 // Run runs a command until it exits. When ctx ends its process group gets SIGINT, and
-// what is left of it after grace SIGKILL. cmd must come from [exec.Command] and not be
+// what is left of it after grace SIGKILL; but see [WithKill]. cmd must come from [exec.Command] and not be
 // started; Run sets SysProcAttr and WaitDelay. The error is that of [exec.Cmd.Wait].
 func Run(ctx context.Context, cmd *exec.Cmd, grace time.Duration) error {
 	// The kernel sends the parent-death signal when the thread that started the command
@@ -41,10 +41,12 @@ func Run(ctx context.Context, cmd *exec.Cmd, grace time.Duration) error {
 	case err := <-done:
 		return err
 	case <-ctx.Done():
+	case <-killSignal(ctx):
 	}
 	interruptGroup(cmd.Process)
 	select {
 	case <-exited:
+	case <-killSignal(ctx):
 	case <-time.After(grace):
 	}
 	killGroup(cmd.Process)
