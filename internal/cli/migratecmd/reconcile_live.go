@@ -26,7 +26,8 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	cfg, flags := r.Config(), o.flags.save(r.history.local)
 	o.resumeArgs = o.flags.args(o.short)
 	in, _ := s.In.(*os.File)
-	view := live.New(live.Config{Out: console.Redrawing(s.Err), In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
+	out := live.NewSpool(console.Redrawing(s.Err))
+	view := live.New(live.Config{Out: out, In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
 	// The display lasts until the run has ended, also after an interrupt.
 	showing, end := context.WithCancel(context.WithoutCancel(ctx))
 	var shown sync.WaitGroup
@@ -34,6 +35,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	result, err = r.Run(ctx, flags, view)
 	end()
 	shown.Wait()
+	out.Flush()
 	if result.Ended == "" { // the journal may not have the plan or the target of a rollback yet
 		o.resumeArgs = o.resumeArgs.Flag("--plan", o.plan)
 		if cfg.Direction == journal.Back {

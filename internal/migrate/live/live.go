@@ -32,7 +32,8 @@ import (
 
 // Config configures the output of a View and its keys.
 type Config struct {
-	// Out is the output. Required. Lines are redrawn only if it is a terminal that supports it.
+	// Out is the output. Required. Lines are redrawn only if it is a terminal that supports it. Events wait for it, unless it is
+	// a [Spool].
 	Out io.Writer
 	// In is read for keys if it is a terminal; nil means no keys.
 	In *os.File
@@ -165,6 +166,9 @@ func (v *View) updateModelAndRedraw(change func(*model)) {
 
 // draw draws the model. The caller holds mu.
 func (v *View) draw() {
+	if spool, ok := v.cfg.Out.(*Spool); ok && spool.isBehind() { // a later picture replaces this one anyway
+		return
+	}
 	width, height := v.screen.UsableSize()
 	v.screen.Draw(v.model.lines(width, height, time.Now()))
 }
