@@ -42,22 +42,12 @@ func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []
 	return lines
 }
 
-func (e *Executor) describeBackups(ctx context.Context, seen step.Snapshot, s plan.Planned) (lines []string) {
+func (e *Executor) describeBackups(ctx context.Context, seen step.Snapshot, s plan.Planned) []string {
 	var laterKops []string
 	if s.Reverts && e.env.OldKops != nil {
 		laterKops = append(laterKops, e.env.OldKops.Version)
 	}
-	backups, gaps := seen.Backups(ctx, e.env.Store, laterKops...)
-	switch text, usable := audit.DescribeBackups(backups); {
-	case !usable:
-		lines = append(lines, "warning: "+text+"; see muster explain MU712")
-	case text != "":
-		lines = append(lines, text)
-	}
-	for _, gap := range gaps {
-		lines = append(lines, "not checked: "+gap.String())
-	}
-	return lines
+	return e.env.Etcd().DescribeBackups(ctx, seen.Cluster, laterKops...)
 }
 
 // describeSuccessors says what would keep the cloud from creating new control-plane nodes, and what it could not be asked.

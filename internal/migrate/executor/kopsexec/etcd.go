@@ -94,9 +94,5 @@ func (e *Executor) CheckRollback(ctx context.Context) error {
 	if e.env.OldKops == nil {
 		return nil // a rollback that needs it does not start
 	}
-	problem, err := e.env.Etcd().RestoreProblem(ctx, e.env.OldKops.Version)
-	if problem != "" {
-		return &reconcile.RefusedError{Why: "cannot roll back, and nothing was changed: " + problem}
-	}
-	return err
+	return e.env.Etcd().CheckRollback(ctx, e.env.OldKops.Version)
 }

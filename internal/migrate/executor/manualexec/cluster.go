@@ -51,7 +51,8 @@ func ForCluster(c Cluster) *Executor {
 	w := &observer{Cluster: c, controllers: &controllerprobe.Cache{Prober: c.Controllers}}
 	cfg := Config{
 		Problem: c.Plan.Problem, Steps: plan.IDs(c.Plan.Steps), Observe: w.observe, Workspace: w.workspace, NodesJoin: w.joinProblem,
-		Prepare: c.prepare, Etcd: c.etcd(), Confirmed: c.Confirmed, Within: c.Within, Every: c.Every,
+		Prepare: c.prepare, Advise: c.describeBackups, CheckRollback: c.checkRollback,
+		Etcd: c.etcd(), Confirmed: c.Confirmed, Within: c.Within, Every: c.Every,
 	}
 	if c.Kube != nil {
 		cfg.NodesReady, cfg.NeedUpdate = w.readinessProblem, w.needUpdate

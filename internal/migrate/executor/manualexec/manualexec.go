@@ -57,6 +57,9 @@ type Config struct {
 	// Etcd is asked before any commands are printed. It also has the pin that Prepare has set, which a run removes when no
 	// rollback can follow. Default: nothing is checked, and there is no pin.
 	Etcd EtcdGuard
+	// Advise and CheckRollback implement [reconcile.ApprovalAdviser] and [reconcile.RollbackChecker]. Default: nothing is checked.
+	Advise        func(ctx context.Context, s plan.Planned) []string
+	CheckRollback func(ctx context.Context) error
 	// NeedUpdate returns the instances that kops rolling-update cluster would replace. It is called after Observe, and needs
 	// NodesReady. A migration to None is not done while there are any. Default: the operator is told to check.
 	NeedUpdate func(ctx context.Context) (ids []string, _ error)
@@ -83,6 +86,22 @@ func New(cfg Config) *Executor {
 		cfg.Workspace = func() plan.Workspace { return plan.Workspace{} }
 	}
 	return &Executor{cfg, make(map[string]bool)}
+}
+
+// AdviseApproval returns what the operator should know before approving a step.
+func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) []string {
+	if e.cfg.Advise == nil {
+		return nil
+	}
+	return e.cfg.Advise(ctx, s)
+}
+
+// CheckRollback returns an error if the nodes of the previous kOps could not start etcd.
+func (e *Executor) CheckRollback(ctx context.Context) error {
+	if e.cfg.CheckRollback == nil {
+		return nil
+	}
+	return e.cfg.CheckRollback(ctx)
 }
 
 // observeTimeout bounds one observation of the cluster.

@@ -68,3 +68,23 @@ func (c Cluster) etcdDataProblem(ctx context.Context) (string, error) {
 	}
 	return etcdguard.DataProblem(ctx, seen, false)
 }
+
+// describeBackups reports the backups of etcd before a step that replaces the control plane.
+func (c Cluster) describeBackups(ctx context.Context, s plan.Planned) []string {
+	if s.ID.Replaces() != cluster.RoleControlPlane {
+		return nil
+	}
+	seen, err := c.read(ctx)
+	if err != nil {
+		return []string{"not checked: etcd backups: " + err.Error()}
+	}
+	var laterKops []string
+	if s.Reverts {
+		laterKops = append(laterKops, c.OldKopsVersion(ctx))
+	}
+	return c.etcd().DescribeBackups(ctx, seen, laterKops...)
+}
+
+func (c Cluster) checkRollback(ctx context.Context) error {
+	return c.etcd().CheckRollback(ctx, c.OldKopsVersion(ctx))
+}
