@@ -29,7 +29,7 @@ func (f Finding) IsBlocker() bool {
 	switch {
 	case f.ID == joinUnknown:
 		return slices.Contains(migrationStages, f.Blocks)
-	case f.putsNodesAtRisk():
+	case f.has(riskToNodes):
 		return true
 	case f.Accepted != nil && f.CanBeAccepted():
 		return false
@@ -46,7 +46,7 @@ func (f Finding) IsForTheOperatorToJudge() bool {
 // CanBeAccepted reports whether an acceptance lets a migration start despite the finding. It must not put a node at risk, or keep
 // the migration from working.
 func (f Finding) CanBeAccepted() bool {
-	return !f.putsNodesAtRisk() && (!f.IsAboutUpgrade() || f.IsForTheOperatorToJudge())
+	return !f.has(riskToNodes) && (!f.IsAboutUpgrade() || f.IsForTheOperatorToJudge())
 }
 
 // Blockers returns the findings that have to be fixed before a migration.
@@ -92,7 +92,7 @@ func (r Report) VerdictLines() []string {
 // NodesAtRisk returns the findings, accepted or not, by which a node cannot reach the API, could not after a reboot, or is not
 // known to reach it when it is new.
 func (r Report) NodesAtRisk() []Finding {
-	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.putsNodesAtRisk() })
+	return slices.DeleteFunc(slices.Clone(r.Findings), func(f Finding) bool { return !f.has(riskToNodes) })
 }
 
 // Findings that callers tell apart.
@@ -106,11 +106,6 @@ const (
 
 // isDecidableJoin reports whether f says that it is unknown whether a node would join, and more access would settle that.
 func (f Finding) isDecidableJoin() bool { return f.ID == joinUnknown && f.Severity != Low }
-
-// putsNodesAtRisk reports whether f says that a node lacks the API, or may lack it when new or after a reboot.
-func (f Finding) putsNodesAtRisk() bool {
-	return slices.Contains([]string{"MU327", "MU501", joinUnknown, "MU503", objectMissing}, f.ID)
-}
 
 // IsAboutUpgrade reports whether a finding is about the upgrade that comes with a migration, and not about DNS.
 func (f Finding) IsAboutUpgrade() bool { return strings.HasPrefix(f.ID, "MU7") }

@@ -35,10 +35,10 @@ func discountRunEffects(in Input, r *Report) {
 	}
 	r.Findings = slices.DeleteFunc(r.Findings, func(f Finding) bool { return f.ID == NoLoadBalancer }) // the run's plan has solved it
 	for i := range r.Findings {
-		switch f := &r.Findings[i]; f.ID {
-		case noneUnapplied, "MU705": // the run edits the spec in one step, and applies it in others
+		switch f := &r.Findings[i]; {
+		case f.has(unappliedByRun):
 			f.Severity, f.ResolvedBy = Info, cluster.None
-		case "MU711", "MU715": // it launches additional nodes, and cordons those that it drains
+		case f.has(causedByRoll):
 			f.Severity, f.Blocks = Medium, Nothing
 		}
 	}

@@ -80,9 +80,10 @@ func ReadyFor(in Input, r Report, release kops.Release) Readiness {
 	in.checkSpecReadiness(&out)
 	in.checkImageReadiness(&out)
 	for _, f := range r.Findings {
-		switch f.ID {
-		case "MU501", "MU503", objectMissing:
+		if f.has(brokenNodes) {
 			out.addBlocker("%s: %s (%s)", f.Subject, f.Title, f.Observed)
+		}
+		switch f.ID {
 		case "MU704":
 			out.addBlocker("%s", f.Summary(r.Cluster))
 			out.Plan = "" // no plan exists until the version is applied or reverted

@@ -39,6 +39,6 @@ func (f Finding) needsActionBeforeStart() bool {
 	if f.Accepted != nil || f.Severity == Info {
 		return false
 	}
-	always := []string{noneUnapplied, "MU315", coreDNSOnControlPlane, "MU705", "MU714", mirrorNeedsAssets, addonNotApplied, harmlessDrift, lostPermissions}
-	return slices.Contains(always, f.ID) || f.isDecidableJoin() || f.ID == "MU712" && f.Severity != Low
+	lacksBackup := f.ID == "MU712" && f.Severity != Low
+	return f.has(actBeforeStart) || f.isDecidableJoin() || lacksBackup
 }

@@ -12,6 +12,8 @@ type transition struct {
 	// text describes one such transition.
 	text func(p *Problem, from, to State) string
 	next func(p *Problem, s State, out []State) []State
+	// byAutoscaler events are listed as one.
+	byAutoscaler bool
 }
 
 // events returns what may happen at any moment, outside the plan's control. A reboot is not among them: it changes no
@@ -49,6 +51,7 @@ func events() []transition {
 			},
 		},
 		{
+			byAutoscaler: true,
 			text: func(_ *Problem, from, to State) string {
 				return "the autoscaler adds a worker with " + (to.RunningWorkers &^ from.RunningWorkers).Describe()
 			},
@@ -65,6 +68,7 @@ func events() []transition {
 			},
 		},
 		{
+			byAutoscaler: true,
 			text: func(_ *Problem, from, to State) string {
 				return "the autoscaler removes the last worker with " + (from.RunningWorkers &^ to.RunningWorkers).Describe()
 			},

@@ -203,10 +203,8 @@ func (p *Problem) describePossibleEvents(s State) (names []string) {
 	names = append(names, "any node reboots", "the autoscaler adds or removes a worker")
 	var out []State
 	for _, m := range events() {
-		if out = m.next(p, s, out[:0]); len(out) > 0 {
-			if line := m.text(p, s, out[0]); !strings.HasPrefix(line, "the autoscaler") {
-				names = append(names, line)
-			}
+		if out = m.next(p, s, out[:0]); len(out) > 0 && !m.byAutoscaler {
+			names = append(names, m.text(p, s, out[0]))
 		}
 	}
 	return names

@@ -57,17 +57,22 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	}
 	output := &outputLog{progress: d.Progress}
 	var out journal.OutcomeDetail
-	failure := ""
-	if failed := d.doWithTimeout(ctx, a, output); failed != nil {
-		out.Error = failed.Error()
-		failure = out.Error
+	var failed *journal.GateResult
+	if undone := d.doWithTimeout(ctx, a, output); undone != nil {
+		out.Error = undone.Error()
 	} else {
-		failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
+		failed, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
 	}
+	failure := cmp.Or(out.Error, describeFailedCheck(failed))
 	turn := Result{} // set while the run waits for the operator
 	if a.Manual && failure != "" && err == nil {
-		if turn, err = resultOf(d.awaitManualAction(ctx, s, a, failure)); turn.Ended == "" && err == nil {
-			failure, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
+		missing := failure
+		if failed != nil {
+			missing = cmp.Or(failed.Reason, failure)
+		}
+		if turn, err = resultOf(d.awaitManualAction(ctx, s, a, missing)); turn.Ended == "" && err == nil {
+			failed, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
+			failure = describeFailedCheck(failed)
 		}
 	}
 	if cause := context.Cause(d.alive); cause != nil {

@@ -19,26 +19,29 @@ func (d *driver) gatesOf(s plan.Planned, a Action) []Gate {
 }
 
 // checkGates checks gates in order until one does not pass, and journals each
-// verdict. It returns a description of the failure, empty if all passed.
-func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates []Gate) (failure string, err error) {
+// verdict. It returns the result of that gate, or nil if all passed.
+func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates []Gate) (failed *journal.GateResult, err error) {
 	for _, g := range gates {
 		answer := d.withWaitLogging(g).Await(ctx)
 		if ctx.Err() != nil {
-			return "", nil // interrupted, which says nothing about the gate
+			return nil, nil // interrupted, which says nothing about the gate
 		}
 		d.Progress.Gate(a.Node, answer)
 		e := journal.Entry{Kind: journal.Gate, Step: journal.StepKey(s), Action: a.ID, Result: string(answer.Verdict)}
 		if err := d.appendEntry(e, journal.GateDetail{Name: answer.Name, Reason: answer.Reason, Took: answer.Took}); err != nil {
-			return "", err
+			return nil, err
 		}
 		if answer.Verdict != journal.Pass {
-			return describeFailedCheck(answer), nil
+			return &answer, nil
 		}
 	}
-	return "", nil
+	return nil, nil
 }
 
-func describeFailedCheck(g journal.GateResult) string {
+func describeFailedCheck(g *journal.GateResult) string {
+	if g == nil {
+		return ""
+	}
 	if g.Verdict == journal.Fail {
 		return fmt.Sprintf("check %q failed: %s", g.Name, g.Reason)
 	}

@@ -194,11 +194,11 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 
 // checkGates returns a [stop] if one of an action's gates does not pass.
 func (s *supervisor) checkGates(ctx context.Context, a Action) error {
-	switch failure, err := s.d.checkGates(ctx, s.step, a, s.d.gatesOf(s.step, a)); {
+	switch failed, err := s.d.checkGates(ctx, s.step, a, s.d.gatesOf(s.step, a)); {
 	case err != nil:
 		return err
-	case failure != "":
-		return stopf("%s", failure)
+	case failed != nil:
+		return stopf("%s", describeFailedCheck(failed))
 	}
 	s.checked = true
 	return context.Cause(ctx)

@@ -192,11 +192,11 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 	if !d.isWithoutAPI() {
 		gates = slices.Concat(gates, d.stepGates(s), d.Gates)
 	}
-	switch failure, err := d.checkGates(ctx, s, Action{}, gates); {
+	switch failed, err := d.checkGates(ctx, s, Action{}, gates); {
 	case err != nil:
 		return err
-	case failure != "":
-		return stopf("%s", failure)
+	case failed != nil:
+		return stopf("%s", describeFailedCheck(failed))
 	case ctx.Err() != nil:
 		return context.Cause(ctx)
 	}

@@ -1,11 +1,9 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -164,12 +162,7 @@ func (d *driver) writeNote(s plan.Planned, result, what string) error {
 // awaitManualAction reports that the operator must perform an action. With [Config.Wait] it waits until the action's
 // gates pass, if they can in this process.
 func (d *driver) awaitManualAction(ctx context.Context, s plan.Planned, a Action, missing string) error {
-	verdict := `" failed: ` // see describeFailedCheck
-	if a.Confirm != "" {
-		verdict = `" could not be evaluated: `
-	}
-	_, reason, _ := strings.Cut(missing, verdict)
-	turn := stop{Ended: runstate.EndedWaiting, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, cmp.Or(reason, missing)), Confirm: a.Confirm}
+	turn := stop{Ended: runstate.EndedWaiting, Why: fmt.Sprintf("waiting for you: %s: %s", a.What, missing), Confirm: a.Confirm}
 	if !d.Wait || a.Confirm != "" || a.NeedsRestart {
 		return turn
 	}
