@@ -17,13 +17,16 @@ func (s Streams) Fit(text string) string {
 }
 
 var (
-	// spacedCell matches one column with the spaces before it; several spaces separate columns.
-	spacedCell = regexp.MustCompile(` *[^ ]+( [^ ]+)*`)
+	// spacedCell matches one column with the spaces before it; several spaces separate columns, except between quotes.
+	spacedCell = regexp.MustCompile(` *` + cellWord + `( ` + cellWord + `)*`)
 	// proseWord is a word, or a figure with its unit.
 	proseWord = regexp.MustCompile(numberWithUnit + `|\S+`)
 	// shellWord is a proseWord, or what quotes make one word of.
 	shellWord = regexp.MustCompile(`(?:-\S+=)?(?:'[^']*'(?:\\')?)+\S*|"[^"\s]*\$[^"]*"\S*|` + numberWithUnit + `|\S+`)
 )
+
+// cellWord matches what a shell's single quotes make one word of, or any other word.
+const cellWord = `(?:(?:-\S+=)?(?:'[^']*'(?:\\')?)+[^ ]*|[^ ]+)`
 
 // numberWithUnit matches a number with its unit, such as "22.4 s" or "1 h 14 min". It is never split over two lines.
 const numberWithUnit = `\S*\d (?:(?:h|min) \d+ )?(?:ms|s|min|h|days|[KMG]iB)\b\S*`

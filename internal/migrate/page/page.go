@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"html"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Page is a page under construction. Its zero value is empty and ready.
@@ -28,7 +30,7 @@ func (p *Page) Put(format string, args ...any) {
 			args[i] = string(v)
 		case int, int64, float64:
 		default:
-			args[i] = html.EscapeString(fmt.Sprint(v))
+			args[i] = html.EscapeString(humanize.Escape(fmt.Sprint(v)))
 		}
 	}
 	fmt.Fprintf(p, format, args...)
