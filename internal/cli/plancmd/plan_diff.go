@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -29,8 +30,9 @@ func (o *planOptions) printDiff(ctx context.Context, s console.Streams, now plan
 		_, err := fmt.Fprintf(s.Out, "the same plan as in %s\n", o.diff)
 		return err
 	}
-	// A manifest and the flags determine a plan. A live cluster can differ in more than its facts record.
-	sameInput := o.manifest != nil && len(facts) == 0 && saved.SameOptions(now)
+	// A manifest and the flags determine a plan. A live cluster also has the sizes of its groups.
+	sameSizes := slices.EqualFunc(saved.Problem.Groups, now.Problem.Groups, func(a, b plan.Group) bool { return a.Size() == b.Size() })
+	sameInput := len(facts) == 0 && saved.SameOptions(now) && (o.manifest != nil || sameSizes)
 	if otherRelease := saved.Model != now.Model || saved.BinaryVersion != now.BinaryVersion; sameInput && otherRelease && now.Refused == nil {
 		return o.reportOtherRelease(ctx, s, saved, lines)
 	}
@@ -48,7 +50,11 @@ func (o *planOptions) reportOtherRelease(ctx context.Context, s console.Streams,
 	if err != nil && !unsafe {
 		return err
 	}
-	if _, err := fmt.Fprintf(s.Out, "no difference in the manifest or the flags since %s was made\n", o.diff); err != nil {
+	input := "manifest"
+	if o.manifest == nil {
+		input = "cluster"
+	}
+	if _, err := fmt.Fprintf(s.Out, "no difference in the %s or the flags since %s was made\n", input, o.diff); err != nil {
 		return err
 	}
 	fmt.Fprintf(s.Err, "muster: another release of Muster made %s; a new plan would differ as follows:\n", o.diff)
