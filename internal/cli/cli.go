@@ -159,7 +159,7 @@ func exitCode(err error) int {
 	switch {
 	case hasErrorType[*reconcile.UnfinishedError](err): // the codes below promise that nothing was changed
 		return ExitFailed
-	case hasErrorType[console.Refusal](err), hasErrorType[*reconcile.RefusedError](err):
+	case hasErrorType[console.Refusal](err), hasErrorType[*reconcile.RefusedError](err), hasErrorType[*runner.ChangedError](err):
 		return ExitRefused
 	case hasErrorType[*lock.HeldError](err):
 		return ExitLocked

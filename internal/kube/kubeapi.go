@@ -34,7 +34,7 @@ type Config struct {
 	Breaker *Breaker
 	// Route can move the requests to another address. Default none.
 	Route *Route
-	// Transport takes the place of the network. Default none.
+	// Transport takes the place of the network, and is spoken to in JSON. Default none.
 	Transport http.RoundTripper
 }
 
@@ -93,6 +93,7 @@ func Open(cfg Config) (*Client, error) {
 		return nil, &ConfigError{errorOnOneLine(err)}
 	}
 	if cfg.Transport != nil {
+		config.ContentType = "application/json"
 		config.Wrap(func(http.RoundTripper) http.RoundTripper { return cfg.Transport })
 	}
 	if cfg.Breaker != nil {

@@ -110,6 +110,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 		term.WantExit(code)
 	}
 	s.do(2, "status") // there is no run
+	first := s.do(0, "migrate")
 
 	term := s.inTerminal(append([]string{"migrate"}, quickly...)...)
 	term.Answer(`^Type the cluster's name`, s.name)
@@ -122,7 +123,10 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	term.Expect(`^Rolled back\.`)
 	term.WantExit(0)
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
-	s.do(0, "migrate")
+	if again := s.do(0, "migrate"); !strings.Contains(again, "was rolled back by") {
+		t.Error("a new plan does not mention the rollback")
+	}
+	s.paste(4, first, "muster migrate .* --yes") // which was printed for the run that has ended
 
 	s.do(0, "plan", "cluster", "-o", "plan.yaml")
 	s.do(3, slices.Concat([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--yes"}, quickly)...)

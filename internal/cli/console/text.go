@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"golang.org/x/term"
+
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
@@ -75,18 +77,32 @@ func (s Streams) Width() int {
 	return PageWidth
 }
 
+// PrintsToTerminal reports whether standard output is a terminal.
+func (s Streams) PrintsToTerminal() bool {
+	f := fileBehind(s.Out)
+	return f != nil && term.IsTerminal(int(f.Fd()))
+}
+
 func terminalWidthOrZero(stream any) int {
-	switch s := stream.(type) {
-	case *Output:
-		return terminalWidthOrZero(s.W)
-	case *humanize.Sanitizer:
-		return terminalWidthOrZero(s.W)
-	case *Terminal:
-		return columnsOf(s.file)
-	case *os.File:
-		return columnsOf(s)
+	if f := fileBehind(stream); f != nil {
+		return columnsOf(f)
 	}
 	return 0
+}
+
+// fileBehind returns the file that a stream reads or writes, or nil.
+func fileBehind(stream any) *os.File {
+	switch s := stream.(type) {
+	case *Output:
+		return fileBehind(s.W)
+	case *humanize.Sanitizer:
+		return fileBehind(s.W)
+	case *Terminal:
+		return s.file
+	case *os.File:
+		return s
+	}
+	return nil
 }
 
 // FoldText folds the sentences of a text. Lines in which words are set apart by several

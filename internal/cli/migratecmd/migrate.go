@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"context"
 	"errors"
+	"io"
 
 	"github.com/spf13/cobra"
 
@@ -18,11 +19,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
+const runFlag = "run"
+
 // A migration is one call of muster migrate. It decides what comes next and asks for it; the run is that of muster reconcile.
 type migration struct {
 	reconcileOptions
 	planFlags cmdflags.Plan
 	dryRun    bool
+	onlyRun   string
 
 	// answers take the place of flags that were not given.
 	answers answers
@@ -66,6 +70,7 @@ func (m *migration) addFlags() {
 	m.downloads.addTo(m.cmd)
 	f := m.cmd.Flags()
 	f.BoolVar(&m.dryRun, "dry-run", false, "change nothing; with -v, list every command and resource")
+	f.StringVar(&m.onlyRun, runFlag, "", "start or continue only the run with this `ID`, as a printed command has it")
 	f.Lookup("yes").Usage = "start or continue without asking; it approves no step"
 	f.Lookup("verbose").Usage = "print more"
 	f.Lookup(kopsFlag).Usage = "the kOps `binary` that migrates (default: found, or downloaded)"
@@ -103,21 +108,29 @@ func (m *migration) next(ctx context.Context) (err error) {
 	if m.store, err = m.Open(ctx, m.s); err != nil {
 		return err
 	}
+	runs, err := runner.CountRuns(ctx, m.store, m.Name) // first, so that a run which begins from now on is noticed
+	if err != nil {
+		return err
+	}
 	reading, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
 	record, err := runstate.Current(reading, m.store, m.Name)
 	if errors.Is(err, runstate.ErrNoRun) {
-		return m.start(ctx, nil)
+		return m.start(ctx, nil, runs)
 	}
 	if err != nil {
 		return err
 	}
 	at, err := m.readRunState(ctx, m.s)
-	switch {
+	switch isNamed, over := m.onlyRun == at.record.ID, at.status.Over; {
 	case err != nil:
 		return err
-	case at.status.Over != "":
-		return m.start(ctx, &record)
+	case isNamed && over != "" && !hasMigratedToNone(&record):
+		return console.Refusef("run %s %s, and nothing was changed; to plan a new migration: %s", m.onlyRun, reconcile.DescribeOver(over), m.again())
+	case over != "":
+		return m.start(ctx, &record, runs)
+	case m.onlyRun != "" && !isNamed:
+		return console.Refusef("the run in progress is %s, not %s, and nothing was changed; see: %s", at.record.ID, console.Cell(m.onlyRun), m.commands().Status())
 	}
 	return m.resume(ctx, at)
 }
@@ -147,4 +160,13 @@ func (m *migration) previewOrRefuse(ctx context.Context, r openRun) (dryRun, err
 		err = console.Refusef("%s", d.Refused)
 	}
 	return d, err
+}
+
+// besideQuestion returns the writer for what a question is about. The question is on standard error, and so is a copy of its facts if
+// standard output goes elsewhere.
+func (m *migration) besideQuestion() io.Writer {
+	if question.CanAsk(m.s) && !m.s.PrintsToTerminal() {
+		return io.MultiWriter(m.s.Err, m.s.Out)
+	}
+	return m.s.Out
 }

@@ -1,25 +1,66 @@
 package migratecmd
 
 import (
+	"slices"
+	"strings"
+
+	"github.com/spf13/pflag"
+
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// again returns the command that the operator types to go on. It names what a new process cannot find by itself.
+// unrepeatedFlags say which cluster is meant and whether the command acts, which a printed command says itself.
+var unrepeatedFlags = []string{"name", "state", "dry-run", "yes", "verbose", runFlag}
+
+// again returns the command as the operator has typed it, with the answers as flags, and without --yes.
 func (m *migration) again() shell.Line { return m.againWith(0) }
 
 // againWith is [migration.again] with another release of kOps than the flag has, unless that is 0.
 func (m *migration) againWith(toKops kops.Release) shell.Line {
-	line := m.Shell().Muster("migrate")
-	line = line.Add("%s", cmdflags.Given(m.cmd, "kubeconfig", contextFlag, "accept", overridesFlag, "target-dir", terraformFlag, replaceCredentialsFlag))
-	for _, name := range cmdflags.PlanFlags {
-		switch {
-		case name != cmdflags.ToKopsFlag || toKops == 0:
-			line = line.Add("%s", cmdflags.Given(m.cmd, name))
-		case !toKops.Has(kops.Gossip): // the other is the default
-			line = line.Add("--%s %s", name, toKops)
+	line, omitted := m.Shell().Muster("migrate"), unrepeatedFlags
+	if toKops != 0 {
+		omitted = append([]string{cmdflags.ToKopsFlag}, omitted...)
+	}
+	if toKops != 0 && !toKops.Has(kops.Gossip) { // the other is the default
+		line = line.Add("--%s %s", cmdflags.ToKopsFlag, toKops)
+	}
+	names := slices.Clone(cmdflags.PlanFlags)
+	m.cmd.Flags().Visit(func(f *pflag.Flag) { names = lists.Union(names, []string{f.Name}) })
+	for _, name := range names {
+		if f := m.cmd.Flag(name); f.Changed && !slices.Contains(omitted, name) {
+			line = line.Add("%s", repeatFlag(f))
 		}
 	}
 	return line.Add("%s", m.answers.args())
+}
+
+// startCommand returns the command that starts a plan, and no other.
+func (m *migration) startCommand(file plan.File) shell.Line {
+	return m.again().Add("--%s %s --yes", runFlag, runstate.RunID(file))
+}
+
+// repeatFlag returns a flag as it was given. A value that may contain a secret is replaced by its name, for the operator to fill in.
+func repeatFlag(f *pflag.Flag) (args shell.Line) {
+	values := []string{f.Value.String()}
+	if list, ok := f.Value.(pflag.SliceValue); ok {
+		values = list.GetSlice()
+	}
+	for _, v := range values {
+		hasArguments := f.Name == commandFlag && len(strings.Fields(v)) > 1 // nothing tells whether one is a secret
+		switch {
+		case hasArguments, redact.FlagMayHaveSecret(placeholder(f), v):
+			args = args.Add("--%s %s", f.Name, strings.ToUpper(placeholder(f)))
+		case v != "" && v == f.NoOptDefVal:
+			args = args.Add("--%s", f.Name)
+		default:
+			args = args.Add("%s", formatFlag(f, []string{v}))
+		}
+	}
+	return args
 }

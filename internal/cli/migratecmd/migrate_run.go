@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -25,7 +24,9 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	if err != nil {
 		return err
 	}
-	m.warnOfPlanFlags(at.record.Plan.Problem)
+	if err := m.checkPlanFlags(at.record); err != nil {
+		return err
+	}
 	_, unfinished := at.status.Next()
 	switch {
 	case at.status.Lock.Held(view.AsOf):
@@ -40,27 +41,30 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	case !m.mayChange():
 		return m.showWithoutChange(ctx, view)
 	}
-	view.printFacts(m.s.Out)
+	view.printFacts(m.besideQuestion())
 	if err := m.findKopsToResume(ctx, at.history); err != nil {
 		return err
 	}
 	return m.askAndProceed(ctx, view)
 }
 
-// warnOfPlanFlags warns of flags that ask for another plan than that of the run.
-func (m *migration) warnOfPlanFlags(p plan.Problem) {
+// checkPlanFlags refuses flags that ask for another migration than that of a run.
+func (m *migration) checkPlanFlags(run runstate.Record) error {
 	ask, _ := m.planFlags.Options(cluster.None) // parse has checked them
-	was := p.Options()
-	warn := func(flag string, differs bool, advice string) {
-		if differs && m.cmd.Flags().Changed(flag) {
-			console.Warnf(m.s.Err, "the run has its plan already, so --%s has no effect%s", flag, advice)
+	was := run.Plan.Problem.Options()
+	differs := map[string]bool{
+		"via": ask.Via != run.Plan.Problem.Via, cmdflags.ToKopsFlag: ask.ToKops != was.ToKops,
+		"endpoints": ask.Endpoints != was.Endpoints, "no-bridge": ask.NoTemporaryChanges != was.NoTemporaryChanges,
+	}
+	for _, flag := range cmdflags.PlanFlags {
+		if differs[flag] && m.cmd.Flags().Changed(flag) {
+			return console.Usagef("run %s was not planned with %s; leave out that flag to continue the run, or roll it back first", run.ID, repeatFlag(m.cmd.Flag(flag)))
 		}
 	}
-	warn("via", ask.Via != was.Via, "")
-	warn(cmdflags.ToKopsFlag, ask.ToKops != was.ToKops, "")
-	warn("endpoints", ask.Endpoints != was.Endpoints, "")
-	warn("no-bridge", ask.NoTemporaryChanges != was.NoTemporaryChanges, "")
-	warn("max-away", ask.MaxAway != was.MaxAway, "; to change the limit: "+m.Shell().Muster("reconcile limit").Add("--max-away %s", ask.MaxAway).String())
+	if ask.MaxAway != was.MaxAway && m.cmd.Flags().Changed("max-away") {
+		console.Warnf(m.s.Err, "the run has its plan already, so --max-away has no effect; to change the limit: %s", m.Shell().Muster("reconcile limit").Add("--max-away %s", ask.MaxAway))
+	}
+	return nil
 }
 
 // showWithoutChange is the dry run of a run that has begun. Its error tells a pipeline what state the run is in.
@@ -119,43 +123,43 @@ func (m *migration) findKopsToResume(ctx context.Context, h runner.History) erro
 
 // askAndProceed continues a run that no process is running, if the operator wants that.
 func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
-	file := view.at.record.Plan
-	switch answer, err := m.askToContinue(ctx, view); {
-	case err != nil:
-		return err
-	case answer == question.Rollback:
-		return m.rollBack(ctx, file)
-	case answer == question.Later:
-		return m.postponed()
-	}
-	h, err := runner.ReadHistory(ctx, m.store, file)
-	if err != nil {
-		return err
-	}
-	if h.Status.Pass.Number != view.at.status.Pass.Number { // the answer was to another question
-		return console.Refusef("somebody else has changed the run meanwhile; see: %s", m.commands().Status())
+	h := view.at.history // as it was shown, whatever happens while the question is open
+	approves := h.Status.IsAwaitingApproval() && view.State == journal.StateAwaitingApproval
+	// --yes neither approves a step nor ends a pause. Without a terminal, the run itself says that it waits.
+	needsAnswer := !m.yes || approves || h.Status.Control.Paused != nil
+	asks := needsAnswer && question.CanAsk(m.s)
+	if asks {
+		switch answer, err := m.askToContinue(ctx, view, approves); {
+		case err != nil:
+			return err
+		case answer == question.Rollback:
+			return m.rollBack(ctx, h.Plan)
+		case answer == question.Later:
+			return m.postponed()
+		}
 	}
 	r, err := m.open(runner.Request{History: h, Direction: journal.Forward})
 	if err != nil {
 		return err
 	}
 	defer r.Close()
-	return m.proceed(ctx, r)
+	consent := r.Consent()
+	if asks {
+		consent.Pause = h.Status.Control.Paused
+	}
+	if asks && approves {
+		consent.Approval = new(atTheKeyboard(lock.Self()))
+	}
+	return m.proceed(ctx, r, consent)
 }
 
 func (m *migration) postponed() error {
 	return console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: %s", m.Shell().Muster("migrate"))}
 }
 
-// askToContinue asks whether a run shall go on, and records a yes as the approval or the end of the pause that the run waits for.
-// --yes answers neither of those; without a terminal the run itself says that it waits.
-func (m *migration) askToContinue(ctx context.Context, view statusView) (answer string, err error) {
-	st := view.at.status
-	step, _ := st.Next()
-	approves := st.IsAwaitingApproval() && view.State == journal.StateAwaitingApproval // the prompt was shown
-	if !question.CanAsk(m.s) || m.yes && !approves && st.Control.Paused == nil {
-		return question.Yes, nil
-	}
+// askToContinue asks whether a run shall go on, or with approves whether the step that it waits at is approved.
+func (m *migration) askToContinue(ctx context.Context, view statusView, approves bool) (answer string, err error) {
+	step, _ := view.at.status.Next()
 	text, choices := "Continue?", []string{question.Yes, question.Later}
 	if approves {
 		text = fmt.Sprintf("Approve step %d?", step.Number)
@@ -163,29 +167,19 @@ func (m *migration) askToContinue(ctx context.Context, view statusView) (answer 
 	if r, ok := view.availableRollback(); ok && len(r.Steps) > 0 {
 		choices = []string{question.Yes, question.Rollback, question.Later}
 	}
-	if answer, err = question.Choose(ctx, m.s, text, choices...); answer != question.Yes || err != nil {
+	if answer, err = question.Choose(ctx, m.s, text, choices...); answer != question.Yes || !approves {
 		return answer, err
 	}
-	if approves {
-		if agreed, err := question.DespiteMissingBackup(ctx, m.s, view.at.store, view.at.record.Plan, step); !agreed {
-			return question.Later, err
-		}
+	if agreed, err := question.DespiteMissingBackup(ctx, m.s, view.at.store, view.at.record.Plan, step); !agreed {
+		return question.Later, err
 	}
-	request := runstate.Request{By: lock.Self(), At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
-	return question.Yes, view.at.updateControl(ctx, func(c *runstate.Control) {
-		if st.Control.Paused != nil { // and not one that was requested since
-			c.Paused = nil
-		}
-		if approves {
-			c.Approve(st.Pass.Number, step, request)
-		}
-	})
+	return question.Yes, nil
 }
 
 // proceed runs a plan, and asks at the approval that it ends at.
-func (m *migration) proceed(ctx context.Context, r openRun) error {
+func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Consent) error {
 	cfg := r.Config()
-	result, err := m.runLive(ctx, m.s, r)
+	result, err := m.runLive(ctx, m.s, r, consent)
 	asks := result.Prompt != nil && cfg.EndForApproval
 	migrated := result.Ended == runstate.EndedDone && cfg.Plan.Problem.To == cluster.None
 	if err != nil || !asks && !migrated {
@@ -202,7 +196,7 @@ func (m *migration) proceed(ctx context.Context, r openRun) error {
 	view, err := m.viewStatus(ctx, m.s, at)
 	if err == nil {
 		fmt.Fprintln(m.s.Out)
-		view.printFacts(m.s.Out)
+		view.printFacts(m.besideQuestion())
 		err = m.askAndProceed(ctx, view)
 	}
 	if _, waits := errors.AsType[console.Findings](err); err == nil || waits {
@@ -229,12 +223,13 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 	if err != nil {
 		return err
 	}
-	fmt.Fprintf(m.s.Out, "The rollback has %s.\n", d.describeTotals())
-	d.printRollbackCaveats(m.s.Out)
-	fmt.Fprintf(m.s.Out, "Every command and resource: %s\n", m.commands().Rollback())
+	w := m.besideQuestion()
+	fmt.Fprintf(w, "The rollback has %s.\n", d.describeTotals())
+	d.printRollbackCaveats(w)
+	fmt.Fprintf(w, "Every command and resource: %s\n", m.commands().Rollback())
 	if agreed, err := question.Confirm(ctx, m.s, "Roll back?"); !agreed {
 		return cmp.Or(err, m.postponed())
 	}
-	result, err := m.runLive(ctx, m.s, r)
+	result, err := m.runLive(ctx, m.s, r, r.ConsentTo(d.Preview))
 	return m.finish(ctx, m.s, r, result, err)
 }

@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"strings"
 
@@ -69,8 +70,8 @@ func (s stage) minutes() (n int) {
 }
 
 // printPlan shows a plan as stages, on one screen.
-func (m *migration) printPlan(file plan.File) {
-	w, h := m.s.Out, file.Headline()
+func (m *migration) printPlan(w io.Writer, file plan.File) {
+	h := file.Headline()
 	for i, risk := range slices.Concat(file.Certificate.Excused, file.Certificate.Risks) {
 		if i == 0 {
 			fmt.Fprintln(w, "\nRISKS")
@@ -92,16 +93,16 @@ func (m *migration) printPlan(file plan.File) {
 
 // printWayToNextKops says, before a migration that stops short of the first kOps without gossip, what else that one needs. If there
 // is nothing, it offers the direct way.
-func (m *migration) printWayToNextKops(ctx context.Context, seen *observe.Cluster, v verdict.Verdict) {
+func (m *migration) printWayToNextKops(ctx context.Context, w io.Writer, seen *observe.Cluster, v verdict.Verdict) {
 	const next = kops.FirstReleaseWithoutGossip
 	switch needs := v.Report.NeededForNextKops(); {
 	case v.Problem.IsDirect():
 	case len(needs) > 0:
-		fmt.Fprintf(m.s.Out, "\nALSO NEEDED FOR kOps %s\n", next)
+		fmt.Fprintf(w, "\nALSO NEEDED FOR kOps %s\n", next)
 		for _, text := range needs {
-			console.PrintAdvice(m.s.Out, m.s.Width(), "-", text)
+			console.PrintAdvice(w, m.s.Width(), "-", text)
 		}
 	case v.CanStartWith(ctx, seen, next, m.accepted):
-		fmt.Fprintf(m.s.Out, "kOps %s replaces every node again. To go straight to it, add --%s %[1]s;\n%[3]s.\n", next, cmdflags.ToKopsFlag, plan.DirectWayCaveat)
+		fmt.Fprintf(w, "kOps %s replaces every node again. To go straight to it, add --%s %[1]s;\n%[3]s.\n", next, cmdflags.ToKopsFlag, plan.DirectWayCaveat)
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
 	"github.com/muster-dev/muster/internal/cli/question"
@@ -17,8 +19,10 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
@@ -26,7 +30,8 @@ import (
 )
 
 // start checks the cluster, shows the plan, asks, and begins its run. last is the run before it, which has ended; nil if none.
-func (m *migration) start(ctx context.Context, last *runstate.Record) error {
+// runs counts the runs that the cluster had when the command began.
+func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) error {
 	seen, err := m.Observe(ctx, m.s, statestore.CloudTimeout)
 	if err != nil {
 		return err
@@ -42,9 +47,10 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 		return m.refuse(v)
 	case !v.Report.NeedsMigration && (len(v.Plan.Steps) == 0 || hasMigratedToNone(last)):
 		m.printDone(ctx, v, last)
-		return nil
+		return m.checkReachedKops(last, seen.Version)
 	}
 	fmt.Fprintf(m.s.Out, "%s: DNS mode %s, last updated by kOps %s\n", m.Name, plan.DNSMode(v.Report.DNSMode), console.OrNotSet(seen.Version))
+	m.mentionRollback(last)
 	chosen, err := m.makeChoices(ctx, seen, v)
 	if err != nil {
 		return err
@@ -69,7 +75,28 @@ func (m *migration) start(ctx context.Context, last *runstate.Record) error {
 		return m.refuse(v)
 	}
 	v.Plan.BinaryVersion = daemon.Version()
-	return m.propose(ctx, seen, v, missing)
+	unbegun := runner.History{Plan: plan.NewFile(v.Plan, v.Facts), Position: runner.Position{Runs: runs}}
+	return m.propose(ctx, seen, v, unbegun, missing)
+}
+
+// mentionRollback says so if the last run was rolled back or aborted, since whoever repeats a command may not know that.
+func (m *migration) mentionRollback(last *runstate.Record) {
+	if last == nil {
+		return
+	}
+	if at, err := last.Status(lock.State{}); err == nil && at.Over != runstate.EndedDone {
+		end := last.Entries[len(last.Entries)-1]
+		console.Warnf(m.s.Err, "run %s %s by %s at %s UTC; this is a new migration", last.ID, reconcile.DescribeOver(at.Over), console.Cell(end.By), end.Time.UTC().Format(time.DateTime))
+	}
+}
+
+// checkReachedKops returns an error if --to-kops asks for a later kOps than the finished run has left the cluster with.
+func (m *migration) checkReachedKops(last *runstate.Record, version string) error {
+	ask, _ := m.planOptions() // parse has checked them
+	if has, err := kops.ParseAnyRelease(version); err == nil && hasMigratedToNone(last) && has < ask.ToKops {
+		return console.Usagef("--%s %s, but run %s has migrated the cluster with kOps %s; upgrade it with kOps itself, as shown above", cmdflags.ToKopsFlag, ask.ToKops, last.ID, has)
+	}
+	return nil
 }
 
 // kopsToStart returns the binaries that the migration of a cluster needs, which kOps last has updated. A cluster that is too old
@@ -125,13 +152,10 @@ func (m *migration) refuse(v verdict.Verdict) error {
 }
 
 // propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
-func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, missing []wantedKops) error {
-	file := plan.NewFile(v.Plan, v.Facts)
-	h, err := runner.ReadHistory(ctx, m.store, file)
-	if err != nil {
-		return err
-	}
-	onlyShows := !m.mayChange() || len(missing) > 0
+func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, h runner.History, missing []wantedKops) error {
+	file := h.Plan
+	isAnother := m.onlyRun != "" && m.onlyRun != runstate.RunID(file)
+	onlyShows := !m.mayChange() || len(missing) > 0 || isAnother
 	r, err := m.open(runner.Request{History: h, Direction: journal.Forward, DryRun: onlyShows, Verdict: &v})
 	if err != nil {
 		return err
@@ -141,40 +165,49 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	if err != nil {
 		return err
 	}
+	w := m.s.Out
+	if !onlyShows && !m.yes {
+		w = m.besideQuestion()
+	}
 	v = *cmp.Or(r.Verdict(), &v) // with what kOps's previews have shown
 	listsSteps := m.verbose && onlyShows
 	if listsSteps {
-		d.printSteps(m.s.Out, m.s.Width())
+		d.printSteps(w, m.s.Width())
 	}
-	findings.PrintWarnings(m.s.Out, m.s.Width(), v.Report, v.Warnings())
-	m.printPlan(file)
+	findings.PrintWarnings(w, m.s.Width(), v.Report, v.Warnings())
+	m.printPlan(w, file)
 	if !listsSteps {
-		fmt.Fprintf(m.s.Out, "Every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
+		fmt.Fprintf(w, "Every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
 			humanize.Count(len(d.Upgrade.Expect), "note"), humanize.Count(len(d.Upgrade.NotChecked), "thing"), m.again())
 	}
-	m.printWayToNextKops(ctx, seen, v)
-	fmt.Fprintln(m.s.Out)
+	m.printWayToNextKops(ctx, w, seen, v)
+	fmt.Fprintln(w)
 	if len(missing) > 0 {
 		return console.Usagef("%s", describeMissingKops(missing))
 	}
-	d.printReadiness(m.s.Out)
+	d.printReadiness(w)
 	switch why, ready := d.verdict(); {
 	case !ready && len(d.Missing) > 0:
 		return console.Usagef("%s", why)
 	case !ready:
 		return console.Refusef("%s", why)
+	case isAnother:
+		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
 	case onlyShows:
-		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.again().Add("--yes"))
+		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.startCommand(file))
 		return nil
-	case !m.yes:
-		if agreed, err := m.askDespiteUntestedCloud(ctx, file.Problem); !agreed {
-			return err
-		}
-		if agreed, err := m.askForName(ctx); !agreed {
-			return err
-		}
 	}
-	return m.proceed(ctx, r)
+	r.start = m.startCommand(file)
+	if m.yes {
+		return m.proceed(ctx, r, r.Consent())
+	}
+	if agreed, err := m.askDespiteUntestedCloud(ctx, file.Problem); !agreed {
+		return err
+	}
+	if agreed, err := m.askForName(ctx); !agreed {
+		return err
+	}
+	return m.proceed(ctx, r, r.ConsentTo(d.Preview))
 }
 
 // askDespiteUntestedCloud reports whether the operator goes on, where no test runs the real kOps.

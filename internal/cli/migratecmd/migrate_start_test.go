@@ -1,11 +1,8 @@
 package migratecmd
 
 import (
-	"io"
 	"strings"
 	"testing"
-
-	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -47,12 +44,7 @@ func TestTheCommandAfterABlockerHasTheReleaseThatItsFixAsksFor(t *testing.T) {
 		{"--to-kops=1.36", "MU700", kops.Release137, "--to-kops 1.37 --max-away 2"},
 		{"--to-kops=1.37", "MU701", kops.Release136, "--to-kops 1.37 --max-away 2"}, // its fix is not the planner's
 	} {
-		m := migration{s: console.Streams{Out: io.Discard}, cmd: new(cobra.Command)}
-		m.downloads = new(kopsDownloads)
-		m.addFlags()
-		if err := m.cmd.ParseFlags([]string{"--name=lyra.k8s.local", tt.flag, "--max-away=2"}); err != nil {
-			t.Fatal(err)
-		}
+		m, _ := parsedMigration(t, tt.flag, "--max-away=2")
 		err := m.refuse(verdict.Verdict{Blockers: []audit.Finding{{ID: tt.blocker}}, Problem: plan.Problem{KopsInstead: tt.instead}})
 		if err == nil || !strings.HasSuffix(err.Error(), "muster migrate lyra.k8s.local "+tt.want) {
 			t.Errorf("%+v: %v", tt, err)

@@ -26,6 +26,8 @@ type runFlags struct {
 	statestore.RunTarget
 	// resumeArgs are the flags that a printed command needs to resume the run; see [flagMemory.args].
 	resumeArgs shell.Line
+	// runID is that of the run which a printed command resumes.
+	runID string
 	// short is set in a top-level command, such as muster status, which suggests its like.
 	short bool
 }
@@ -98,7 +100,12 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if st := out.status; st.Over == "" && st.Pass.Direction == journal.Forward && !l.Alive(time.Now()) {
 		out.unsafe, _ = errors.AsType[*plan.FileError](out.record.Plan.Resumable(ctx, "plan "+st.Run, f.Shell(), st.Pass.Done))
 	}
-	out.history, err = runner.HistoryOf(out.record)
+	runs, err := runner.CountRuns(ctx, out.store, f.Name)
+	if err != nil {
+		return out, err
+	}
+	out.history, err = runner.HistoryOf(out.record, runs)
+	f.runID = out.record.ID
 	flags := rememberedFlags(withLocalFlags(out.history))
 	f.resumeArgs, out.foreignArgs = flags.args(f.short), flags.foreignArgs()
 	return out, err

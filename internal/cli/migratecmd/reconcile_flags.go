@@ -72,7 +72,7 @@ func (m *flagMemory) update() error {
 		return console.Usagef("the run's journal has an invalid %w; pass the flag again", err)
 	}
 	now.Route = cmp.Or(m.Route, new(kube.Route))
-	now.Remembered = runner.Remembered{Context: m.named(contextFlag).restored}
+	now.Remembered = runner.Remembered{Context: m.named(contextFlag).restored, Kops: m.named(kopsFlag).restored, KopsBefore: m.named(kopsBeforeFlag).restored}
 	now.gates.Dir = m.named(commandFlag).dir
 	m.settings = now
 	return nil
@@ -81,7 +81,7 @@ func (m *flagMemory) update() error {
 // choose gives a flag a value that the operator has answered with, or that was found on this machine.
 func (m *flagMemory) choose(name, value string) error {
 	f := m.named(name)
-	f.values, f.chosen = []string{value}, true
+	f.values, f.chosen, f.restored = []string{value}, true, false
 	return m.update()
 }
 

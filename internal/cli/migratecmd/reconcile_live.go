@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -17,14 +18,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
 // runLive runs a plan, and shows its progress.
-func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r openRun) (result reconcile.Result, err error) {
+func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r openRun, consent runner.Consent) (result reconcile.Result, err error) {
 	cfg, flags := r.Config(), o.flags.save(r.history.local)
-	o.resumeArgs = o.flags.args(o.short)
+	o.resumeArgs, o.runID = o.flags.args(o.short), consent.Run
 	in, _ := s.In.(*os.File)
 	out := live.NewSpool(console.Redrawing(s.Err))
 	view := live.New(live.Config{Out: out, In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
@@ -32,7 +34,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	showing, end := context.WithCancel(context.WithoutCancel(ctx))
 	var shown sync.WaitGroup
 	shown.Go(func() { _ = view.Run(showing) }) // ends with its context only
-	result, err = r.Run(ctx, flags, view)
+	result, err = r.Run(ctx, consent, flags, view)
 	end()
 	shown.Wait()
 	out.Flush()
@@ -44,6 +46,8 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	}
 	switch {
 	case ctx.Err() == nil || err == nil:
+	case result.Ended == "" && consent.Entries == 0:
+		fmt.Fprintf(s.Err, "Interrupted before the run began. %s To start: %s\n", nothingChanged, cmp.Or(r.start, o.resumeCommand(cfg.Direction)))
 	case result.Outage != nil:
 		fmt.Fprintf(s.Err, "Interrupted.\n%s\n", o.describeOutage(result, cfg))
 	default:
@@ -69,7 +73,7 @@ func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
 	case f.Dir != "":
 		command = t.Muster("reconcile lab")
 	case f.short:
-		command = t.Muster("migrate")
+		command = t.Muster("migrate").Flag("--run", f.runID)
 	}
 	return command.Add("%s", f.resumeArgs).Add("--yes")
 }
@@ -98,17 +102,18 @@ func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
 	return m.ReplacedInLastPass(cfg.Direction)
 }
 
+func atTheKeyboard(by string) runstate.Request {
+	return runstate.Request{By: by, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
+}
+
 // runKeys returns the keyboard shortcuts of a running migration, which do the same as the commands pause, resume and
 // approve.
 func runKeys(cfg reconcile.Config) []live.Key {
 	id := runstate.RunID(cfg.Plan)
 	name := cfg.Plan.Problem.Cluster
-	request := func() runstate.Request {
-		return runstate.Request{By: cfg.Owner, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
-	}
 	return []live.Key{
 		{Rune: 'p', Label: "pause or resume", Do: func(ctx context.Context) (message string, err error) {
-			w := request()
+			w := atTheKeyboard(cfg.Owner)
 			err = runstate.UpdateControl(ctx, cfg.Store, name, id, func(c *runstate.Control) {
 				if c.Paused != nil {
 					c.Paused, message = nil, "resumed"
@@ -132,7 +137,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 					return "not approved, since etcd has no usable backup; to approve anyway, run: " + runstate.Commands{Target: cfg.Shell}.Approve(next.Number).String(), nil
 				}
 			}
-			step, ok, err := runstate.ApproveNext(ctx, cfg.Store, status, request())
+			step, ok, err := runstate.ApproveNext(ctx, cfg.Store, status, atTheKeyboard(cfg.Owner))
 			switch {
 			case err != nil:
 				return "", err

@@ -23,6 +23,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/node/daemon"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // runPlan runs a plan in one direction, or does a dry run of it.
@@ -78,7 +79,7 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 		return err
 	}
 	statestore.PrintUpgrade(s.Err, console.PageWidth, r.Upgrade())
-	result, err := o.runLive(ctx, s, r)
+	result, err := o.runLive(ctx, s, r, r.Consent())
 	return o.finish(ctx, s, r, result, err)
 }
 
@@ -86,6 +87,8 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 type openRun struct {
 	*runner.Runner
 	history history
+	// start is the command that begins the run, if the one that resumes it would not.
+	start shell.Line
 }
 
 // openRun adds the flags that are in effect to a request, and opens it. That changes nothing. The caller closes the run.
@@ -126,6 +129,9 @@ func (r reporter) Busy(doing string) {
 
 // finish prints how a run has ended, and returns the error that the exit code comes from.
 func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r openRun, result reconcile.Result, err error) error {
+	if _, changed := errors.AsType[*runner.ChangedError](err); changed && o.output != "json" {
+		o.showStatus(ctx, s)
+	}
 	cfg := r.Config()
 	left := o.findGossipLeftovers(ctx, result, cfg.Plan.Problem)
 	if o.output == "json" && result.Ended != "" {
@@ -172,4 +178,15 @@ func (o *reconcileOptions) planFile(ctx context.Context, s console.Streams, st s
 	}
 	r, err := o.Current(ctx, st)
 	return r.Plan, err
+}
+
+// showStatus prints the state of the cluster's run, if it has one that can be read.
+func (f *runFlags) showStatus(ctx context.Context, s console.Streams) {
+	at, err := f.readRunState(ctx, s)
+	if err != nil {
+		return
+	}
+	if view, err := f.viewStatus(ctx, s, at); err == nil {
+		view.print(s.Out)
+	}
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 const readTimeout = time.Minute
@@ -42,5 +43,22 @@ func DespiteMissingBackup(ctx context.Context, s console.Streams, st store.Store
 	}
 	fmt.Fprintf(s.Err, "\nIf a volume of %s is lost during step %d, its data may be gone for good, because %s.\nTo get a backup, %s\nMore: muster explain MU712\n",
 		console.Cell(file.Problem.Cluster), step.Number, console.Cell(why), fix)
-	return Confirm(ctx, s, "Replace the control plane without a backup?")
+	before, err := currentPass(ctx, st, file)
+	if err != nil {
+		return false, err
+	}
+	if agreed, err := Confirm(ctx, s, "Replace the control plane without a backup?"); !agreed {
+		return false, err
+	}
+	now, err := currentPass(ctx, st, file)
+	if err == nil && now != before {
+		err = console.Refusef("the run of %s was rolled back or aborted while the question was open, so nothing was approved", console.Cell(file.Problem.Cluster))
+	}
+	return err == nil, err
+}
+
+// currentPass returns the number of the migration, rollback or abort to which an approval applies.
+func currentPass(ctx context.Context, st store.Store, file plan.File) (int, error) {
+	h, err := runner.ReadHistory(ctx, st, file)
+	return max(1, h.Status.Pass.Number), err
 }

@@ -40,6 +40,9 @@ type Config struct {
 	// To is the step that a rollback returns to; 0 is the state before the plan.
 	To int
 
+	// Admit is called once the run has the lock. An error ends the run before it has written anything. Default none.
+	Admit func(context.Context) error
+
 	// APIDown means that the API did not answer when the command started.
 	APIDown bool
 	// Advise returns what the operator should know before a step that replaces the control plane, beside the executor's advice. Default none.

@@ -103,6 +103,11 @@ type driver struct {
 
 // run runs or resumes the requested migration, rollback or abort, followed by an abort if one is requested meanwhile.
 func (d *driver) run(ctx context.Context) (Result, error) {
+	if d.Admit != nil {
+		if err := d.Admit(ctx); err != nil {
+			return Result{}, err
+		}
+	}
 	if err := d.openJournal(ctx); err != nil {
 		return Result{}, err
 	}

@@ -104,12 +104,21 @@ func (r *Runner) newKopsExecutor(ctx context.Context) (_ *kopsexec.Executor, err
 func (r *Runner) findKops(ctx context.Context, c *step.Config) (err error) {
 	o := r.request.Options
 	c.Kops, c.NoKops = r.backends.Kops.Find(ctx, o.Kops, r.request.State, c.Problem.Release())
-	if c.NoKops != nil && o.Kops != "" {
+	switch {
+	case c.NoKops == nil || o.Kops == "":
+	case !o.Remembered.Kops:
 		return &InputError{c.NoKops}
+	default: // the executor reports a missing binary if a step needs it
+		r.warnf("the --kops that the run remembers is not used: %v", c.NoKops)
+		c.Kops, c.NoKops = r.backends.Kops.Find(ctx, "", r.request.State, c.Problem.Release())
 	}
 	if o.KopsBefore != "" {
-		if c.OldKops, err = r.findOldKops(ctx); err != nil {
+		switch c.OldKops, err = r.findOldKops(ctx); {
+		case err == nil:
+		case !o.Remembered.KopsBefore:
 			return inputErrorf("--kops-before: %w", err)
+		default:
+			r.warnf("the --kops-before that the run remembers is not used: %v", err)
 		}
 	}
 	if r.request.DryRun {

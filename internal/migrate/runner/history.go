@@ -21,26 +21,45 @@ type History struct {
 	Status runstate.Status
 	Starts []journal.BegunDetail
 	Began  time.Time
+	Position
+}
+
+// A Position changes with everything that a process does to a cluster's runs.
+type Position struct {
+	// Runs counts the cluster's runs, and Entries those of this run's journal.
+	Runs, Entries int
+}
+
+// CountRuns returns [Position.Runs].
+func CountRuns(ctx context.Context, st store.Store, name string) (int, error) {
+	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
+	defer cancel()
+	ids, err := runstate.Runs(ctx, st, name)
+	return len(ids), err
 }
 
 // ReadHistory reads the history of a plan's run.
 func ReadHistory(ctx context.Context, st store.Store, file plan.File) (History, error) {
+	runs, err := CountRuns(ctx, st, file.Problem.Cluster)
+	if err != nil {
+		return History{}, err
+	}
 	ctx, cancel := context.WithTimeout(ctx, storeTimeout)
 	defer cancel()
 	record, err := runstate.Read(ctx, st, file.Problem.Cluster, runstate.RunID(file))
 	if errors.Is(err, store.ErrNotFound) {
-		return History{Plan: file}, nil
+		return History{Plan: file, Position: Position{Runs: runs}}, nil
 	}
 	if err != nil {
 		return History{}, err
 	}
 	record.Plan = file
-	return HistoryOf(record)
+	return HistoryOf(record, runs)
 }
 
-// HistoryOf returns the history of a run that has been read.
-func HistoryOf(record runstate.Record) (h History, err error) {
-	h.Plan = record.Plan
+// HistoryOf returns the history of a run that has been read, when the cluster had a number of runs.
+func HistoryOf(record runstate.Record, runs int) (h History, err error) {
+	h.Plan, h.Position = record.Plan, Position{runs, len(record.Entries)}
 	if len(record.Entries) > 0 {
 		h.Began = record.Entries[0].Time
 	}
@@ -80,11 +99,12 @@ func (q Request) isResume() bool {
 	return unfinished && q.History.Status.Pass.Direction == q.Direction
 }
 
-// endsImmediately reports whether a run will do nothing but report that it is paused or waits for approval.
+// endsImmediately reports whether a run will do nothing but report that it is paused or waits for approval. A caller that
+// asks for approvals may bring one with its [Consent].
 func (q Request) endsImmediately() bool {
 	at := q.History.Status
 	waits := at.IsAwaitingApproval() || at.Control.Paused != nil
-	return q.isResume() && waits && !q.Wait && at.Control.Abort == nil
+	return q.isResume() && waits && !q.Wait && !q.EndForApproval && at.Control.Abort == nil
 }
 
 // canStartWithoutAPI reports whether a run may start with the API down: to abort, roll back or resume planned downtime.

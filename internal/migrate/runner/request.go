@@ -84,7 +84,7 @@ type Options struct {
 }
 
 // Remembered options are only a preference: one that does not fit is passed over.
-type Remembered struct{ Context bool }
+type Remembered struct{ Context, Kops, KopsBefore bool }
 
 // Kube returns how the cluster's API is reached.
 func (o Options) Kube() kube.Config {

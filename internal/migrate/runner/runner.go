@@ -120,8 +120,9 @@ func (r *Runner) Close() {
 // Config returns the configuration of the run, for display. Its Shell has the context that was verified.
 func (r *Runner) Config() reconcile.Config { return r.config }
 
-// Run runs the plan, as [reconcile.Run] does. The journal records flags for the next start.
-func (r *Runner) Run(ctx context.Context, flags []journal.Flag, progress reconcile.Progress) (reconcile.Result, error) {
+// Run runs the plan, as [reconcile.Run] does, if it is still as the operator has agreed to it. Otherwise the error is a [*ChangedError].
+// The journal records flags for the next start.
+func (r *Runner) Run(ctx context.Context, consent Consent, flags []journal.Flag, progress reconcile.Progress) (reconcile.Result, error) {
 	if r.request.DryRun {
 		return reconcile.Result{}, errors.New("runner: a dry run has not made the checks that a run needs")
 	}
@@ -130,5 +131,6 @@ func (r *Runner) Run(ctx context.Context, flags []journal.Flag, progress reconci
 	}
 	config := r.config
 	config.Flags, config.Progress = flags, progress
+	config.Admit = func(ctx context.Context) error { return r.admit(ctx, consent) }
 	return reconcile.Run(ctx, config)
 }

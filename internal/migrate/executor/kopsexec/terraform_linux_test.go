@@ -40,6 +40,7 @@ cd "${1#-chdir=}"; shift
 echo "$*" >> calls
 case $1 in
 init) mkdir .terraform;;
+version) echo 'OpenTofu v1.11.5';;
 state) cat state;;
 show) cat plan.json;;
 apply) if [ -e fail ]; then rm fail; echo 'Error: creating Listener: AccessDenied' >&2; exit 1; fi;;
@@ -64,8 +65,14 @@ type terraformSetup struct {
 func newTerraformSetup(t *testing.T) *terraformSetup {
 	t.Helper()
 	base, _ := fakeSetup(t, nil, "")
+	s := withFakeTerraform(base)
+	s.release(s.file)
+	return s
+}
+
+func withFakeTerraform(base *setup) *terraformSetup {
 	s := &terraformSetup{setup: base, file: base.planFor(plan.Options{To: cluster.None, Via: plan.Terraform})}
-	dir := t.TempDir()
+	dir := base.t.TempDir()
 	s.config = terraformexec.Config{Binary: &tfbin.Binary{Path: filepath.Join(dir, "tofu"), Root: dir}, Dir: dir, Plan: plan.IDs(s.file.Steps), TargetGroups: s}
 	s.find = func(version string) *kopsbin.Kops {
 		return &kopsbin.Kops{Path: "kops", Version: version, Start: func(_ context.Context, args []string, out io.Writer) error {
@@ -79,7 +86,6 @@ func newTerraformSetup(t *testing.T) *terraformSetup {
 	s.write("state", workersAddress+"\n")
 	s.generate("1.35.2")
 	s.plans(nil)
-	s.release(s.file)
 	return s
 }
 
@@ -126,7 +132,9 @@ func (s *terraformSetup) generate(version string) {
 	}
 	object("cluster-completed.spec", "cluster-completed.spec", string(spec.Data))
 	object("kops-version.txt", "kops-version.txt", version)
+	object("lyra.k8s.local-addons-bootstrap", "addons/bootstrap-channel.yaml", "kind: Addons\n")
 	resource(listenerAddress, "port = 3988")
+	resource("aws_iam_role_policy.nodes-lyra-k8s-local", `name = "nodes.lyra.k8s.local"`)
 	const nodeConfig = "Assets:\n  amd64: []\n"
 	sum := sha256.Sum256([]byte(nodeConfig))
 	for _, u := range []awstest.UserData{members, workers} {

@@ -1,0 +1,5 @@
+//go:build full
+
+package runner
+
+const seededRuns = 2000
