@@ -39,7 +39,7 @@ func decideNext(v *view) decision {
 		return decision{stop: fmt.Sprintf("the cluster did not pass validation within %s: %s", humanize.Duration(v.JoinTimeout), v.describeFailures(failures))}
 	}
 	if overdue := v.overdueFailures(); len(overdue) > 0 {
-		return timedOut(overdue)
+		return timedOut(append(v.controlPlaneShortfalls(), overdue...))
 	}
 	if why := v.whyEndless(); why != "" {
 		return decision{stop: why}

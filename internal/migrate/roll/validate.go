@@ -133,6 +133,16 @@ func (v *view) pendingFailures(blockers []Failure) []Failure {
 	return failures
 }
 
+// controlPlaneShortfalls returns the control-plane groups that lack instances. No new node may pass without them.
+func (v *view) controlPlaneShortfalls() (failures []Failure) {
+	for _, g := range v.groups {
+		if g.ControlPlane && g.missingCount() > g.unfinishedReplacementCount() {
+			failures = append(failures, g.tooFewInstancesFailure())
+		}
+	}
+	return failures
+}
+
 // overdueFailures returns the failures of the relevant instances that have not worked for [Options.JoinTimeout].
 func (v *view) overdueFailures() (failures []Failure) {
 	for _, g := range v.groups {
