@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -228,5 +229,14 @@ func TestAYesToARollbackIsVoidOnceTheRunHasGoneOn(t *testing.T) {
 		wantVoid("another downtime", func(c *Consent) { c.Cost.Downtime = "another" })
 		wantVoid("another direction", func(c *Consent) { c.Direction = journal.Forward })
 		wantVoid("a longer journal", func(*Consent) { proceed(time.Hour) })
+	})
+}
+
+func TestAProcessThatHasLostItsLockSaysWhatItMayHaveWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newWorld(t).open("ann", journal.Forward, 2)
+		if _, err := r.Run(t.Context(), r.Consent(), nil, nil); !errors.Is(err, lock.ErrLost) || !strings.HasSuffix(err.Error(), "muster audit cluster "+atlas) {
+			t.Errorf("got %v; want the loss of the lock, and the command that checks the cluster", err)
+		}
 	})
 }

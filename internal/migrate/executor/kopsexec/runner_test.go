@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -256,5 +258,23 @@ func TestARememberedKopsThatDoesNotFitIsPassedOver(t *testing.T) {
 		}
 		c.options.Remembered.Kops = true
 		c.wantEnd(journal.Back, runstate.EndedRolledBack, cluster.Gossip)
+	})
+}
+
+func TestTheRunnerDoesNotBeginIfKopsCannotPreview(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := commandViaKops(t)
+		c.find = func(version string) *kopsbin.Kops {
+			return &kopsbin.Kops{Path: "kops", Version: version, Start: func(context.Context, []string, io.Writer) error { return errors.New("exit status 1") }}
+		}
+		r, err := c.open(journal.Forward)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		p, _ := r.Preview(t.Context(), false)
+		if _, err := r.Run(t.Context(), r.Consent(), nil, c.trace); err == nil || !strings.HasPrefix(err.Error(), "could not check ") || !slices.Contains(p.Missing, err.Error()) {
+			t.Errorf("the run: %v; the preview lacks %q", err, p.Missing)
+		}
 	})
 }
