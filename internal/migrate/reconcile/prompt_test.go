@@ -109,7 +109,7 @@ func TestStopDescribesClusterState(t *testing.T) {
 			"temporary changes not removed yet: keep-dns-controller, add-policy", unfinishedStepWarning(plan.StepUpdateWorkers),
 		},
 		plan.StepRollControlPlane: {
-			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1", unfinishedStepWarning(plan.StepRollControlPlane),
+			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1 (may still be cordoned)", unfinishedStepWarning(plan.StepRollControlPlane),
 		},
 		plan.StepScrub: {"12 of 13 steps done; step 13 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
 	} {
