@@ -32,7 +32,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
@@ -159,7 +158,7 @@ func exitCode(err error) int {
 	switch {
 	case hasErrorType[*reconcile.UnfinishedError](err): // the codes below promise that nothing was changed
 		return ExitFailed
-	case hasErrorType[console.Refusal](err), hasErrorType[*reconcile.RefusedError](err), hasErrorType[*runner.ChangedError](err):
+	case hasErrorType[console.Refusal](err), hasErrorType[*reconcile.RefusedError](err):
 		return ExitRefused
 	case hasErrorType[*lock.HeldError](err):
 		return ExitLocked
@@ -168,8 +167,8 @@ func exitCode(err error) int {
 	case errors.Is(err, syscall.ENOSPC), errors.Is(err, syscall.EDQUOT): // the path was good
 		return ExitFailed
 	case hasErrorType[console.UsageError](err), hasErrorType[console.CommandLineError](err), hasErrorType[*cluster.SpecError](err), hasErrorType[*config.ConfigError](err),
-		hasErrorType[*runner.InputError](err), hasErrorType[*lab.UsageError](err), hasErrorType[*plan.FileError](err), hasErrorType[*plan.SizeError](err),
-		hasErrorType[*policy.SyntaxError](err), isKubeconfigError(err), hasErrorType[*store.Error](err):
+		hasErrorType[*lab.UsageError](err), hasErrorType[*plan.FileError](err), hasErrorType[*plan.SizeError](err),
+		hasErrorType[*policy.SyntaxError](err), isClusterInputError(err), hasErrorType[*store.Error](err):
 		return ExitUsage
 	default:
 		return ExitFailed

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/plancmd"
 	"github.com/muster-dev/muster/internal/cli/reportcmd"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 // overview is what muster --help prints. It fits a screen of 80 by 24.
@@ -59,4 +60,7 @@ func commandGroups(s console.Streams) []commandGroup {
 	}
 }
 
-func isKubeconfigError(err error) bool { return errors.As(err, new(*kube.ConfigError)) }
+// isClusterInputError reports whether err is bad input to a package that the demo lacks.
+func isClusterInputError(err error) bool {
+	return errors.As(err, new(*kube.ConfigError)) || hasErrorType[*runner.InputError](err)
+}

@@ -19,4 +19,4 @@ func commandGroups(s console.Streams) []commandGroup {
 // overview is empty, because the demo lacks the commands that it names.
 const overview = ""
 
-func isKubeconfigError(error) bool { return false }
+func isClusterInputError(error) bool { return false }

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -94,11 +95,14 @@ func lost(t testing.TB, released, today string, indexed bool, describe func(path
 	return slices.Sorted(maps.Keys(missing))
 }
 
-// keepsValues fails unless today's JSON has everything in a released file. It may have more fields.
-func (w *workdir) keepsValues(file, today string) {
+// keepsValues fails unless today's JSON has everything in a released file. It may have more fields. The fields at the corrected
+// paths may have other values; CHANGELOG.md says why.
+func (w *workdir) keepsValues(file, today string, corrected ...string) {
 	w.Helper()
 	for _, value := range lostValues(w, w.read(file), today) {
-		w.Errorf("%s: lost %s", file, value)
+		if path, _, _ := strings.Cut(value, " "); !slices.Contains(corrected, path) {
+			w.Errorf("%s: lost %s", file, value)
+		}
 	}
 }
 

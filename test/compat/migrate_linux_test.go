@@ -38,7 +38,9 @@ func checkRunOfMigrate(w *workdir) {
 	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(migrateRun+"/plan.json")), "atlas.k8s.local")
 	w.must(err)
 	w.must(f.Resumable(w.Context(), "plan.json", shell.Target{Name: f.Problem.Cluster}, decode[struct{ Done int }](w, w.read("run-migrate/status.json")).Done))
-	w.keepsValues("run-migrate/report.json", w.run(0, "muster report cluster -o json").stdout)
+	report := w.run(0, "muster report cluster -o json").stdout
+	w.keepsFields("run-migrate/report.json", report)
+	w.keepsValues("run-migrate/report.json", report, ".downtime[0].description", ".downtime[0].minutes", ".outage.expected") // three minutes were too few
 	w.keepsLines("run-migrate/spec-changes.yaml", w.run(0, "muster reconcile spec-changes").stdout)
 
 	for _, moment := range []string{"run-migrate", "run-migrate/outage", "run-migrate/done"} {

@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -30,6 +31,8 @@ func (o *reconcileOptions) withAdvice(err error) error {
 	switch {
 	case errors.As(err, &lacks):
 		return console.UsageError{Err: err}
+	case errors.As(err, new(*runner.ChangedError)):
+		return console.Refusal{Err: err}
 	case errors.As(err, &refused) && len(refused.Changed) > 0:
 		return fmt.Errorf("%w\n  %s", err, strings.Join(refused.Changed, "\n  "))
 	case errors.As(err, &locked) && locked.State.OwnerGone():

@@ -129,9 +129,9 @@ func rememberedFlags(h history) *flagMemory {
 
 // verifiedShell returns how printed commands reach the cluster. It has the verified context once a run has been opened.
 func (o *reconcileOptions) verifiedShell() shell.Target {
-	t := o.Shell()
-	t.Kubeconfig, t.Context = o.flags.Kubeconfig, o.flags.Context
-	return t
+	target := o.Shell()
+	target.Kubeconfig, target.Context = o.flags.Kubeconfig, o.flags.Context
+	return target
 }
 
 // reader returns how the fixes of findings reach the cluster.

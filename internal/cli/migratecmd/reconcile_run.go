@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
+	"github.com/muster-dev/muster/internal/cli/labrun"
 	"github.com/muster-dev/muster/internal/cli/release"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -97,7 +98,7 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 	if q.Gates, err = o.restoreFlags(cmd.Context(), s, r.history, q.Direction, q.DryRun); err != nil {
 		return r, err
 	}
-	if q.Lab, err = o.Lab(q.History.Plan); err != nil {
+	if q.Lab, err = labrun.Open(o.Dir, q.History.Plan); err != nil {
 		return r, err
 	}
 	if q.FloatingIPs, err = o.flags.list.resolve(release.Current()); err != nil {

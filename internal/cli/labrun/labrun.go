@@ -1,4 +1,5 @@
-package statestore
+// Package labrun connects a run to a lab, the simulated cluster that muster lab up starts.
+package labrun
 
 import (
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -9,18 +10,18 @@ import (
 	"github.com/muster-dev/muster/internal/rehearse/labexec"
 )
 
-// Lab returns the lab in which a plan runs, or nil if the target is a cluster in a state store. It refuses a plan that was made for
+// Open returns the lab in dir, or nil if dir is empty and the cluster is a real one. It refuses a plan that was made for
 // the other.
-func (f *RunTarget) Lab(file plan.File) (*runner.Lab, error) {
+func Open(dir string, file plan.File) (*runner.Lab, error) {
 	switch via := file.Problem.Via; {
-	case via != plan.Lab && f.Dir == "":
+	case via != plan.Lab && dir == "":
 		return nil, nil
 	case via != plan.Lab:
 		return nil, console.Usagef("the plan was made with --via %s, not for a lab; leave out --dir", via)
-	case f.Dir == "":
+	case dir == "":
 		return nil, console.Usagef("the plan is for a lab; pass the lab's directory with --dir DIR")
 	}
-	lab := labctl.Client{Dir: f.Dir}
+	lab := labctl.Client{Dir: dir}
 	executor, err := labexec.New(lab, file)
 	if err != nil {
 		return nil, console.UsageError{Err: err}
