@@ -123,7 +123,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	term.Expect(`^Rolled back\.`)
 	term.WantExit(0)
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
-	if again := s.do(0, "migrate"); !strings.Contains(again, "was rolled back by") {
+	if again := s.typeLine(0, "muster migrate"); !strings.Contains(again, "was rolled back by") {
 		t.Error("a new plan does not mention the rollback")
 	}
 	s.paste(4, first, "muster migrate .* --yes") // which was printed for the run that has ended
