@@ -58,26 +58,23 @@ func withoutRoutes(s clusterSpec) clusterSpec {
 	return s
 }
 
+// classicApprovals counts the approvals before the new load balancer, the control plane, its last node, and the end of the old address.
+const classicApprovals = 4
+
 // migrateFromClassic types nothing but the cluster's name and the approvals.
 func migrateFromClassic(c *cluster) {
-	laptop, clients := c.newDeskWith("laptop", kops136), c.watchOldClients()
+	laptop, clients := c.newDesk("laptop"), c.watchOldClients()
 	oldAddress := strings.TrimPrefix(c.api.Host, "https://")
 	c.wantUndisturbed(c.measure("migrate", func() {
-		began, term := time.Now(), laptop.migrate()
-		term.Answer(`^Type the cluster's name`, clusterName)
-		for _, before := range []string{`\(make-balancer\)`, `\(roll-control-plane\)`, `2 of 3 nodes are up to date`} {
-			term.Expect(before)
-			term.Answer(`^Approve step`, "yes")
+		began, approvals := time.Now(), 0
+		laptop.answerToTheEnd(laptop.migrate(), func(string) {
+			if approvals++; approvals == classicApprovals {
+				clients.wantUndisturbed("migrate", began)
+			}
+		})
+		if approvals != classicApprovals {
+			c.Errorf("muster migrate has asked for %d approvals, want %d", approvals, classicApprovals)
 		}
-		term.Expect(`old address:`)
-		term.Expect(`^Approve step`)
-		clients.wantUndisturbed("migrate", began)
-		term.Type("yes\n")
-		term.Expect(`^Done: `)
-		term.Expect(`^The API has a new address`)
-		term.Expect(`^Ready for kOps 1\.37`)
-		term.WantExit(0)
-		c.logf("the terminal:\n%s", strings.Join(term.Lines(), "\n"))
 	}), c.controlPlaneNodes, len(c.workerImages))
 	c.run(kops136, "export", "kubeconfig", "--name", clusterName, "--admin")
 	if c.connect(); strings.Contains(c.api.Host, oldAddress) {

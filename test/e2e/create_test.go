@@ -28,7 +28,7 @@ type object = map[string]any
 func (c *cluster) create() {
 	c.installKops(kops135)
 	c.installKops(kops136)
-	if c.direct {
+	if c.direct || c.kops137InPath {
 		c.installKops(kops137)
 	}
 

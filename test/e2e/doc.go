@@ -42,7 +42,7 @@
 //   - loaded: the same with private subnets, a bastion, Cluster Autoscaler, a warm pool with its lifecycle hook, and IAM roles for
 //     service accounts.
 //   - none: gossip to None. guide is kOps's own procedure, for comparison.
-//   - migrate, migrate-hybrid: with only kOps 1.37 in PATH, muster migrate on a terminal migrates from gossip, or from hybrid.
+//   - migrate-hybrid: with only kOps 1.37 in PATH, muster migrate on a terminal migrates from hybrid.
 //     migrate-elsewhere has a Ctrl-C during the canary, and continues on another machine.
 //   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide and that upgrade.
 //   - direct-1.37: migrate with --to-kops 1.37. Its variants start from hybrid, roll back as default does, use Terraform, or are a sweep.
@@ -53,6 +53,7 @@
 //
 // The others have a light cluster:
 //
+//   - migrate: muster migrate on a terminal, as README has it, with Cluster Autoscaler and one worker. CI runs it.
 //   - light: default with Cluster Autoscaler and one worker.
 //   - successor: the successor of the only control-plane node cannot boot, in five ways. The run stops, and the API stays up.
 //   - spare-volume: a copy of an etcd volume is refused before step 1, as a queued restore is, and stops the run before and after the

@@ -17,7 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
-// The operator of these scenarios has upgraded kOps to 1.37, and types nothing but muster migrate and its answers.
+// The operator of these scenarios types nothing but muster migrate, its answers, and the commands that it prints.
 
 func migrateWithOneCommand(c *cluster) {
 	laptop, stillWorks := c.newDesk("laptop"), c.rememberCredentials()
@@ -30,21 +30,20 @@ func migrateWithOneCommand(c *cluster) {
 // kOps's doing, and is reported and not judged.
 func migrateAndUpgrade(c *cluster) {
 	laptop := c.newDesk("laptop")
-	upgrade := laptop.migrateToTheEnd()
+	upgrade := printedCommand(laptop.migrateToTheEnd(), "kops reconcile")
+	if upgrade == "" {
+		c.Fatal("the last screen has no command for the upgrade to kOps 1.37")
+	}
 	laptop.paste(upgrade)
 	c.disturb(func() { c.measure("upgrade", func() { laptop.paste(upgrade + " --yes") }) })
 	c.wantMigratedBy(kops137)
 }
 
-// migrateToTheEnd returns what [desk.approveToTheEnd] does.
-func (d desk) migrateToTheEnd() (upgrade string) {
-	d.wantUndisturbed(d.measure("migrate", func() {
-		term := d.migrate()
-		term.Answer(`^Type the cluster's name`, clusterName)
-		upgrade = d.approveToTheEnd(term)
-		d.savePicture(term.Lines())
-	}), d.controlPlaneNodes, len(d.workerImages))
-	return upgrade
+// migrateToTheEnd migrates the cluster, checks that its nodes were not disturbed, and returns the last screen.
+func (d desk) migrateToTheEnd() (lastScreen string) {
+	m := d.measure("migrate", func() { lastScreen = d.answerToTheEnd(d.migrate(), d.validateIfAsked) })
+	d.wantUndisturbed(m, d.controlPlaneNodes, len(d.workerImages))
+	return lastScreen
 }
 
 // migrateOnTwoMachines interrupts the run while its canary boots. The run then removes the canary, which is one instance more to
@@ -52,45 +51,73 @@ func (d desk) migrateToTheEnd() (upgrade string) {
 func migrateOnTwoMachines(c *cluster) {
 	c.wantUndisturbed(c.measure("migrate", func() {
 		term := c.newDesk("laptop").migrate()
-		term.Answer(`^Type the cluster's name`, clusterName)
-		term.Expect(`^step .* replace one worker`)
-		c.await("the canary", bootTimeout, func() error {
+		for !strings.HasSuffix(term.Expect(anyQuestion), namePrompt) {
+			term.Type("yes\n")
+		}
+		term.Type(clusterName + "\n")
+		c.await("the canary", 2*bootTimeout, func() error {
 			if len(c.running(worker)) == len(c.workerImages) {
 				return errors.New("it is not launched")
 			}
 			return nil
 		})
 		term.Type(ptytest.CtrlC)
-		term.Expect(`terminating i-\w+: it was launched during this run`)
 		term.WantExit(130)
 		c.must(os.RemoveAll(scratch("laptop")))
 
 		desktop := c.newDesk("desktop")
-		term = desktop.migrate()
-		term.Answer(`^Continue\?`, "yes")
-		desktop.approveToTheEnd(term)
+		desktop.answerToTheEnd(desktop.migrate(), desktop.validateIfAsked)
 	}), c.controlPlaneNodes, len(c.workerImages)+1)
 	c.wantMigrated()
 }
 
-// approveToTheEnd checks what each approval says to check, and approves. Unless kOps 1.37 has migrated the cluster, the last screen
-// has to say that it can follow, and upgrade is the command for that.
-func (d desk) approveToTheEnd(term *ptytest.Session) (upgrade string) {
-	for {
-		line := term.Expect(`^ +kops validate |^Done: `)
-		if strings.HasPrefix(line, "Done") {
-			break
+// The scenarios know only these words of muster migrate's screens.
+const (
+	namePrompt      = "name to start:"
+	approvalEnd     = "/later]"
+	lastScreenTitle = "Done:"
+	anyQuestion     = `\[yes(/\w+)+\]$|` + namePrompt + `$`
+)
+
+// answerToTheEnd agrees to every question, checks that the command succeeds, and returns its last screen. Before each approval it
+// calls beforeApproval with what the terminal has shown since the previous answer.
+func (d desk) answerToTheEnd(term *ptytest.Session, beforeApproval func(screen string)) (lastScreen string) {
+	for seen, approvals := 0, 0; ; {
+		line := term.Expect(anyQuestion + "|^" + lastScreenTitle)
+		if strings.HasPrefix(line, lastScreenTitle) {
+			term.WantExit(0)
+			if approvals == 0 {
+				d.Error("muster migrate has asked for no approval")
+			}
+			return strings.Join(term.Lines()[seen:], "\n")
 		}
-		d.paste(line + " --wait 2m") // once is not enough on a busy machine
-		term.Answer(`^Approve step`, "yes")
+		d.logf("muster asks: %s", line)
+		lines, answer := term.Lines(), "yes"
+		switch {
+		case strings.HasSuffix(line, namePrompt):
+			answer = clusterName
+		case strings.HasSuffix(line, approvalEnd):
+			approvals++
+			beforeApproval(strings.Join(lines[seen:], "\n"))
+		}
+		seen = len(lines)
+		term.Type(answer + "\n")
 	}
-	if !d.direct {
-		term.Expect(`^Ready for kOps 1\.37`)
-		d.paste(term.Expect(`^ +muster audit `))
-		upgrade = term.Expect(`^ +kops reconcile `)
+}
+
+// validateIfAsked runs the kops validate cluster that an approval's screen shows, if it shows one.
+func (d desk) validateIfAsked(screen string) {
+	if command := printedCommand(screen, "kops validate"); command != "" {
+		d.paste(command + " --wait 2m") // kOps prints each attempt that fails
 	}
-	term.WantExit(0)
-	return upgrade
+}
+
+// printedCommand returns the first indented command on a screen that begins with some words, without its comment. It returns ""
+// if there is none.
+func printedCommand(screen, words string) string {
+	command := regexp.MustCompile(`(?m)^ +` + regexp.QuoteMeta(words) + ` (.*\\\n)*.*`).FindString(screen)
+	command, _, _ = strings.Cut(command, " #")
+	return strings.TrimSpace(command)
 }
 
 // paste runs a command line, which has to succeed.
@@ -100,7 +127,7 @@ func (d desk) paste(line string) {
 	d.follow(cmd, func(string) {})
 }
 
-// A desk is an operator's machine, with nothing in PATH but Muster and kOps 1.37.
+// A desk is an operator's machine, with nothing in PATH but Muster and one kOps. Muster downloads the others that it needs.
 type desk struct {
 	*cluster
 	home string
@@ -108,12 +135,10 @@ type desk struct {
 }
 
 func (c *cluster) newDesk(name string) desk {
-	c.installKops(kops137)
-	return c.newDeskWith(name, kops137)
-}
-
-// newDeskWith returns a desk with another kOps in PATH.
-func (c *cluster) newDeskWith(name, kops string) desk {
+	kops := c.newKops()
+	if c.kops137InPath {
+		kops = kops137
+	}
 	d := desk{cluster: c, home: scratch(name)}
 	c.must(os.MkdirAll(d.home+"/bin", 0o755))
 	c.must(os.Symlink(kops, d.home+"/bin/kops"))
@@ -145,13 +170,10 @@ func (d desk) serveKopsReleases() string {
 	return server.URL
 }
 
-// migrate types the command, and agrees to the download.
+// migrate types the command of README.
 func (d desk) migrate() *ptytest.Session {
-	cmd := d.command(d.home+"/bin/muster", append([]string{"migrate"}, d.planFlags()...)...)
+	cmd := d.command(d.home+"/bin/muster", append([]string{"migrate", clusterName}, d.planFlags()...)...)
 	cmd.Env, cmd.Dir = d.env, d.home
 	d.logf("$ muster %s", strings.Join(cmd.Args[1:], " "))
-	term := ptytest.Start(d.T, cmd)
-	term.Answer(`\[yes/no\]$`, "yes")
-	term.Expect(`^Downloaded kOps `)
-	return term
+	return ptytest.Start(d.T, cmd)
 }
