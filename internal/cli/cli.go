@@ -29,9 +29,11 @@ import (
 	"github.com/muster-dev/muster/internal/cli/labcmd"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/node/config"
 	"github.com/muster-dev/muster/internal/node/daemon"
 	"github.com/muster-dev/muster/internal/rehearse/lab"
@@ -168,7 +170,7 @@ func exitCode(err error) int {
 		return ExitFailed
 	case hasErrorType[console.UsageError](err), hasErrorType[console.CommandLineError](err), hasErrorType[*cluster.SpecError](err), hasErrorType[*config.ConfigError](err),
 		hasErrorType[*lab.UsageError](err), hasErrorType[*plan.FileError](err), hasErrorType[*plan.SizeError](err),
-		hasErrorType[*policy.SyntaxError](err), isClusterInputError(err), hasErrorType[*store.Error](err):
+		hasErrorType[*policy.SyntaxError](err), hasErrorType[*kube.ConfigError](err), hasErrorType[*runner.InputError](err), hasErrorType[*store.Error](err):
 		return ExitUsage
 	default:
 		return ExitFailed

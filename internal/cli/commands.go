@@ -1,10 +1,6 @@
-//go:build !demo
-
 package cli
 
 import (
-	"errors"
-
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/auditcmd"
@@ -16,8 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli/migratecmd"
 	"github.com/muster-dev/muster/internal/cli/plancmd"
 	"github.com/muster-dev/muster/internal/cli/reportcmd"
-	"github.com/muster-dev/muster/internal/kube"
-	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 // overview is what muster --help prints. It fits a screen of 80 by 24.
@@ -58,9 +52,4 @@ func commandGroups(s console.Streams) []commandGroup {
 		}},
 		{"Practice on a simulated cluster", []*cobra.Command{labcmd.NewLab(s)}},
 	}
-}
-
-// isClusterInputError reports whether err is bad input to a package that the demo lacks.
-func isClusterInputError(err error) bool {
-	return errors.As(err, new(*kube.ConfigError)) || hasErrorType[*runner.InputError](err)
 }

@@ -34,8 +34,6 @@ func compilesQuickly(t *testing.T, args ...string) {
 	}
 }
 
-func TestTheDemoCompilesQuickly(t *testing.T) { compilesQuickly(t, "-tags=demo", "./cmd/...") }
-
 // Fuzzing compiles all that a package's tests import once more, with instrumentation.
 func TestFuzzersCompileQuickly(t *testing.T) {
 	args, root := []string{"-test"}, os.DirFS("../..")

@@ -74,7 +74,7 @@ func auditTarget(ctx context.Context, s console.Streams, o auditOptions, accepte
 func (o auditOptions) preparePreview(ctx context.Context, s console.Streams, seen *observe.Cluster, k *kopsbin.Kops) (*verdict.Preview, error) {
 	wanted := kops.MigrationRelease.VersionAfter(seen.Version)
 	if k == nil {
-		k = verdict.FindKops(ctx, o.State, wanted, func(version string) bool { return kops.MigrationRelease.CanMigrate(version, seen.Version) })
+		k = verdict.FindKops(ctx, kopsbin.Open, o.State, wanted, func(version string) bool { return kops.MigrationRelease.CanMigrate(version, seen.Version) })
 	} else if _, err := k.CheckPatch(seen.Features.Spec); err != nil {
 		return nil, console.UsageError{Err: err}
 	}

@@ -17,7 +17,6 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -107,13 +106,14 @@ func (o *reconcileOptions) useLocalKops(ctx context.Context, local localFlags, w
 	if o.flags.named(w.flag).chosen {
 		return true
 	}
+	open := runner.BackendsOf(ctx).Kops
 	if remembered := local.flags[w.flag].Values; len(remembered) > 0 {
 		// What the run has used will do, unless that name now leads to another release.
-		if k, _, err := kopsbin.Open(ctx, remembered[0], o.State); err == nil && sameRelease(k.Version, w.version) {
+		if k, _, err := open(ctx, remembered[0], o.State); err == nil && sameRelease(k.Version, w.version) {
 			return o.flags.choose(w.flag, k.Path) == nil
 		}
 	}
-	k := verdict.FindKops(ctx, o.State, w.version, w.accepts)
+	k := verdict.FindKops(ctx, open, o.State, w.version, w.accepts)
 	return k != nil && o.flags.choose(w.flag, k.Path) == nil
 }
 

@@ -18,7 +18,6 @@ import (
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
-	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -69,7 +68,7 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 	if !v.CanStart() {
 		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides}
 		if m.flags.KopsBefore != "" {
-			p.OldKops, _, _ = kopsbin.Open(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
+			p.OldKops, _, _ = runner.BackendsOf(ctx).Kops(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
 		}
 		v.AddDriftOfFixes(ctx, seen, p, m.accepted)
 		return m.refuse(v)
@@ -113,7 +112,8 @@ func kopsToStart(with kops.Release, last string) []wantedKops {
 
 // check returns the audit's verdict on whether the migration that the flags describe can start.
 func (m *migration) check(ctx context.Context, seen *observe.Cluster) (v verdict.Verdict, err error) {
-	o := verdict.Options{API: m.flags.Kube(), Accepted: m.accepted, Reader: m.reader()}
+	o := verdict.Options{API: m.api(ctx), Accepted: m.accepted, Reader: m.reader()}
+	o.NoProbes = o.API.Transport != nil // a simulated cluster is not on the network
 	if m.flags.KopsBefore == "" {
 		o.FindKops = verdict.InstalledKops(ctx)
 	}

@@ -37,7 +37,7 @@ func (o *reconcileOptions) findGossipLeftovers(ctx context.Context, r reconcile.
 	}
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
 	defer cancel()
-	api, err := kube.Open(o.flags.Kube())
+	api, err := kube.Open(o.api(ctx))
 	if err == nil {
 		defer api.Close()
 		l.Found, err = workload.Leftovers(ctx, api)

@@ -14,6 +14,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -136,3 +137,10 @@ func (o *reconcileOptions) verifiedShell() shell.Target {
 
 // reader returns how the fixes of findings reach the cluster.
 func (o *reconcileOptions) reader() shell.Target { return o.flags.Reader(o.Shell()) }
+
+// api returns how the command reaches the cluster's API.
+func (o *reconcileOptions) api(ctx context.Context) kube.Config {
+	config := o.flags.Kube()
+	config.Transport = runner.BackendsOf(ctx).API
+	return config
+}

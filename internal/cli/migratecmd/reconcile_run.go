@@ -109,7 +109,7 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 	if q.Wait = o.wait; !cmd.Flags().Changed("wait") {
 		q.Wait = console.IsTerminal(s.Err)
 	}
-	if r.Runner, err = runner.Open(cmd.Context(), q, runner.Real(), reporter{s.Err}); err != nil {
+	if r.Runner, err = runner.Open(cmd.Context(), q, runner.BackendsOf(cmd.Context()), reporter{s.Err}); err != nil {
 		return r, err
 	}
 	return r, o.flags.keepContext(r.Config().Shell.Context)

@@ -59,7 +59,7 @@ func (f *runFlags) viewStatus(ctx context.Context, s console.Streams, at runStat
 	state, err := at.record.State(at.status.Lock, time.Now())
 	if err == nil && state.Outage != nil && !at.status.Lock.Alive(state.AsOf) {
 		var unseen error
-		if state.Outage, unseen = runner.Real().RefreshOutage(ctx, at.store, f.Name, *state.Outage); unseen != nil {
+		if state.Outage, unseen = runner.BackendsOf(ctx).RefreshOutage(ctx, at.store, f.Name, *state.Outage); unseen != nil {
 			console.Warnf(s.Err, "the control plane could not be observed: %s", humanize.Line(unseen.Error()))
 		}
 	}

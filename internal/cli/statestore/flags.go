@@ -18,7 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
-	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -61,10 +61,7 @@ func (f *Flags) Open(ctx context.Context, s console.Streams) (store.Store, error
 	if f.State == "" {
 		return nil, console.Usagef("no state store; give --state or set KOPS_STATE_STORE, such as s3://kops-state")
 	}
-	return open.Store(ctx, f.State, open.Config{
-		Getenv: os.Getenv,
-		Notice: func(text string) { fmt.Fprintln(s.Err, "muster: "+text) },
-	})
+	return runner.BackendsOf(ctx).Store(ctx, f.State, func(text string) { fmt.Fprintln(s.Err, "muster: "+text) })
 }
 
 // ParseName takes the name of the cluster from an argument or from the flag.

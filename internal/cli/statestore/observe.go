@@ -4,14 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 // CloudTimeout bounds what a command asks of a cloud, unless its flags say otherwise.
@@ -41,7 +40,7 @@ func (f *Flags) Observe(ctx context.Context, s console.Streams, timeout time.Dur
 // ObserveCloud observes a cluster's cloud. It fails if the credentials or the endpoint are invalid. If the cloud denies
 // access or does not answer, c.Cloud is nil and c records the reason.
 func ObserveCloud(ctx context.Context, s console.Streams, c *observe.Cluster, timeout time.Duration) error {
-	provider, err := cloudopen.Provider(ctx, c.Spec, cloudopen.Config{Getenv: os.Getenv, Timeout: timeout})
+	provider, err := runner.BackendsOf(ctx).Cloud(ctx, c.Spec, timeout)
 	switch {
 	case errors.Is(err, cloud.ErrUsage):
 		return console.UsageError{Err: err}

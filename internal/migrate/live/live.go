@@ -117,11 +117,10 @@ func (v *View) Run(ctx context.Context) error {
 	return nil
 }
 
-// emptyReadDelay is the pause after a read without a key. Reads of a terminal time out by themselves, but if it hung up
-// they return at once.
-const emptyReadDelay = 20 * time.Millisecond
+// emptyReadDelay is the pause after a read without a key.
+const emptyReadDelay = 100 * time.Millisecond
 
-// readKeys handles keys until ctx ends. Reads of the terminal time out ten times a second; see rawMode.
+// readKeys handles keys until ctx ends. Reads of the terminal do not wait; see rawMode.
 func (v *View) readKeys(ctx context.Context, in io.Reader) {
 	var b [1]byte
 	for ctx.Err() == nil {

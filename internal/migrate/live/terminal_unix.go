@@ -28,7 +28,7 @@ func sizeOf(f descriptor) (columns, rows int) {
 	return int(size.Col), int(size.Row)
 }
 
-// rawMode makes a terminal return keys one by one without echo; reads time out after a tenth of a second. Interrupts
+// rawMode makes a terminal return keys one by one without echo; a read without a key returns at once. Interrupts
 // work as before. restore undoes it.
 func rawMode(f *os.File) (restore func(), err error) {
 	fd := int(f.Fd())
@@ -38,7 +38,7 @@ func rawMode(f *os.File) (restore func(), err error) {
 	}
 	now := *was
 	now.Lflag &^= unix.ICANON | unix.ECHO
-	now.Cc[unix.VMIN], now.Cc[unix.VTIME] = 0, 1
+	now.Cc[unix.VMIN], now.Cc[unix.VTIME] = 0, 0
 	if err := unix.IoctlSetTermios(fd, setTermios, &now); err != nil {
 		return nil, err
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	cloudopen "github.com/muster-dev/muster/internal/cluster/cloud/open"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	storeopen "github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
@@ -25,12 +27,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 )
 
-// Backends lead to everything outside this process but the state store. Tests pass fakes.
+// Backends lead to everything outside this process. Tests and the demo pass fakes.
 type Backends struct {
 	Getenv func(string) string
-	Cloud  func(context.Context, *cluster.Cluster) (cloud.Provider, error)
-	AWS    func(context.Context, *cluster.Cluster) (AWSOperator, error)
-	Kops   kopsbin.Opener
+	// Store opens a state store. It calls notice with warnings for the user.
+	Store func(_ context.Context, url string, notice func(string)) (store.Store, error)
+	// Cloud connects to a cluster's cloud. timeout bounds each request.
+	Cloud func(_ context.Context, _ *cluster.Cluster, timeout time.Duration) (cloud.Provider, error)
+	AWS   func(context.Context, *cluster.Cluster) (AWSOperator, error)
+	Kops  kopsbin.Opener
 	// API carries the requests to the cluster's API. If it is nil, they go over the network.
 	API http.RoundTripper
 	// Etcd and Controllers probe the control-plane nodes through the cluster's API.
@@ -48,12 +53,25 @@ type AWSOperator interface {
 	terraformexec.TargetGroups
 }
 
-// Real returns the backends that this machine's environment leads to.
-func Real() Backends {
+type backendsKey struct{}
+
+// WithBackends returns a context in which muster migrate, and the commands that control its run, use b instead of the real backends.
+func WithBackends(ctx context.Context, b Backends) context.Context {
+	return context.WithValue(ctx, backendsKey{}, b)
+}
+
+// BackendsOf returns the backends of [WithBackends], or else those that this machine's environment leads to.
+func BackendsOf(ctx context.Context) Backends {
+	if b, ok := ctx.Value(backendsKey{}).(Backends); ok {
+		return b
+	}
 	return Backends{
 		Getenv: os.Getenv,
-		Cloud: func(ctx context.Context, spec *cluster.Cluster) (cloud.Provider, error) {
-			return cloudopen.Provider(ctx, spec, cloudopen.Config{Getenv: os.Getenv, Timeout: cloudTimeout})
+		Store: func(ctx context.Context, url string, notice func(string)) (store.Store, error) {
+			return storeopen.Store(ctx, url, storeopen.Config{Getenv: os.Getenv, Notice: notice})
+		},
+		Cloud: func(ctx context.Context, spec *cluster.Cluster, timeout time.Duration) (cloud.Provider, error) {
+			return cloudopen.Provider(ctx, spec, cloudopen.Config{Getenv: os.Getenv, Timeout: timeout})
 		},
 		AWS: func(ctx context.Context, spec *cluster.Cluster) (AWSOperator, error) {
 			return aws.NewOperator(ctx, aws.Config{Cluster: spec.Name, Region: spec.AWSRegion()})

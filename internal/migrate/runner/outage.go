@@ -32,7 +32,7 @@ func (b Backends) observeControlPlane(ctx context.Context, st store.Store, name 
 	if err != nil {
 		return nil, nil, err
 	}
-	provider, err := b.Cloud(ctx, seen.Spec)
+	provider, err := b.Cloud(ctx, seen.Spec, cloudTimeout)
 	if err != nil {
 		return nil, nil, err
 	}

@@ -19,7 +19,7 @@ import (
 // verifyCluster verifies that the state store, the cloud account and the kubeconfig are those of the named cluster, and tries their
 // credentials. It sets r.provider, and r.stored.Cloud unless the run ends before it needs the cloud.
 func (r *Runner) verifyCluster(ctx context.Context) (err error) {
-	r.provider, err = r.backends.Cloud(ctx, r.stored.Spec)
+	r.provider, err = r.backends.Cloud(ctx, r.stored.Spec, cloudTimeout)
 	if errors.Is(err, cloud.ErrUsage) || errors.Is(err, cloud.ErrDenied) {
 		return &InputError{err}
 	}

@@ -77,7 +77,7 @@ func (r *review) findLastKops(ctx context.Context) *kopsbin.Kops {
 			return k
 		}
 	}
-	return FindKops(ctx, r.Store.URL(), r.seen.Version, isLast)
+	return FindKops(ctx, kopsbin.Open, r.Store.URL(), r.seen.Version, isLast)
 }
 
 // hasBegunToMigrate reports whether an update has applied a part of the migration to some instance groups only, or the spec asks for a

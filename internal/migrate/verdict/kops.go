@@ -12,14 +12,14 @@ import (
 
 // FindKops returns the first binary of this machine whose version is accepted: $KOPS, kops in PATH, or the wanted version in the cache.
 // It returns nil if there is none. state is the URL of the state store.
-func FindKops(ctx context.Context, state, wanted string, accepts func(version string) bool) *kopsbin.Kops {
+func FindKops(ctx context.Context, open kopsbin.Opener, state, wanted string, accepts func(version string) bool) *kopsbin.Kops {
 	dir, _ := download.DefaultDir() // without one, nothing is in the cache
 	cached, _ := download.Cache{Dir: dir}.Path(wanted)
 	for _, path := range []string{os.Getenv("KOPS"), "kops", cached} {
 		if path == "" {
 			continue
 		}
-		if k, _, err := kopsbin.Open(ctx, path, state); err == nil && accepts(k.Version) {
+		if k, _, err := open(ctx, path, state); err == nil && accepts(k.Version) {
 			return k
 		}
 	}

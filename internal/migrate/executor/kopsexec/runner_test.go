@@ -71,7 +71,7 @@ func (s *setup) command(file plan.File, attacher terraformexec.TargetGroups) *co
 	}
 	c.backends = runner.Backends{
 		Getenv: func(string) string { return "" },
-		Cloud:  func(context.Context, *cluster.Cluster) (cloud.Provider, error) { return s.provider, nil },
+		Cloud:  func(context.Context, *cluster.Cluster, time.Duration) (cloud.Provider, error) { return s.provider, nil },
 		AWS: func(context.Context, *cluster.Cluster) (runner.AWSOperator, error) {
 			return fakeOperator{cloudOperator: s.operator, TargetGroups: attacher}, nil
 		},
