@@ -105,9 +105,11 @@ $(CLIENTS): | opentofu
 	@$(call conda,$(@D),awscli=$(AWSCLI) kubernetes-client=$(K8SVERSION:v%=%))
 	touch $@
 
-E2E ?= $(if $(FULL),.,^default-3$$)
-# selected returns those scenarios that E2E selects whose lines in the table match grep's arguments.
-selected = $(shell grep '^[[:space:]]{"' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
+# E2E selects scenarios by name, and SCHEDULES by the second field of their lines. Without either, CI's scenario is selected.
+NIGHTLY := inCI|forRelease|atNight
+SCHEDULES := $(if $(E2E),.*,$(if $(FULL),$(NIGHTLY),inCI))
+# selected returns those of the selected scenarios whose lines match grep's arguments.
+selected = $(shell grep -E '^[[:space:]][{]"[^"]+", ($(SCHEDULES)),' test/e2e/scenarios_test.go | grep $1 | cut -d '"' -f 2 | grep -E -e '$(E2E)')
 E2EPROGRAMS = kops kops-programs bin/e2e/etcd-v3.6.11 bin/e2e/etcd-v3.6.12 \
   bin/e2e/containerd-2.2/containerd bin/e2e/coredns bin/e2e/cloud-controller-manager-1.34 \
   $(if $(call selected,-w aged),bin/e2e/cloud-controller-manager-1.36) \

@@ -58,18 +58,23 @@ test-binaries: #> Muster's binaries in labs, under systemd, among real protokube
 # Nodes run the test binary, so it stays below bin/.
 test-e2e: build moto e2e-programs #> real nodes on emulated clouds; E2E=PATTERN selects scenarios (root)
 	@go test -c -vet=off -tags e2e -o bin/e2e/ ./test/e2e
-	@cd test/e2e && E2E='$(E2E)' MUSTER_BIN=$(CURDIR)/bin $(CURDIR)/bin/e2e/e2e.test -test.v -test.run '^TestE2E$$'
+	@go run ./test/suite $(SUITEFLAGS) $(call selected,.)
+
+# One cluster runs at a time, since two would break the limits on latency. See go doc ./test/suite.
+release-suite: ## run the scenarios of a release that have not passed on this product code (root)
+	@$(MAKE) test-e2e SCHEDULES='inCI|forRelease' SUITEFLAGS=-release
 
 bench: build $(if $(call in,test/bench),moto)
 bench: $(if $(call in,test/peers),kubernetes kops-programs bin/optimized/protokube) #> the benchmarks of docs/figures.md (root, a quiet machine)
-	$(PROGRAMS) $(TIER) -full -v -tag bench $(FOLDERS) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES)
+	$(if $(filter-out test/e2e,$(or $(IN),all)),$(PROGRAMS) $(TIER) -full -v -tag bench $(filter-out ./test/e2e,$(FOLDERS)) -- -p 1 -parallel 3 -timeout 1h | $(FIGURES))
+	$(if $(RUN),,$(if $(call in,test/e2e),$(MAKE) test-e2e SCHEDULES=inBench))
 
 full-run: ## run all five tiers in full, which takes many hours (root)
 	$(MAKE) --keep-going FULL=1 samples test test-engine test-kops test-binaries test-e2e
 
 # The same run in parts, as one line of make's arguments each. The nightly workflow has a job for each.
-parts: E2E = .
+parts: SCHEDULES = $(NIGHTLY)
 parts:
 	@printf '%s\n' 'samples test' test-engine test-kops test-binaries $(foreach s,$(call selected,.),'test-e2e E2E=^$s')
 
-.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e bench full-run parts
+.PHONY: tiers test test-engine engine-migrations engine-race test-kops test-binaries test-e2e release-suite bench full-run parts

@@ -41,3 +41,33 @@ jobs:
       - run: |
           sudo git config --system safe.directory "$PWD"
           sudo --preserve-env env "PATH=$PATH" MUSTER_REQUIRE_ALL=1 make FULL=1 ${{ matrix.targets }}
+      - name: Extract the scenario's row of the results
+        if: ${{ !cancelled() && startsWith(matrix.targets, 'test-e2e') }}
+        run: |
+          sudo git diff --unified=0 test/e2e/results.tsv | sed -n 's/^+\([a-z]\)/\1/p' >"row-${{ strategy.job-index }}.tsv"
+      - if: ${{ !cancelled() && startsWith(matrix.targets, 'test-e2e') }}
+        uses: actions/upload-artifact@v4
+        with:
+          name: row-${{ strategy.job-index }}
+          path: row-*.tsv
+
+  # The workflow may not push, so a maintainer commits the table from this job's artifact.
+  results:
+    needs: make
+    if: ${{ !cancelled() }}
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: row-*
+          merge-multiple: true
+      - run: |
+          awk -F '\t' 'FILENAME ~ /^row-/ {row[$1] = $0; next} {print (($1 in row) ? row[$1] : $0)}' row-*.tsv test/e2e/results.tsv >results.tsv
+          cat results.tsv
+      - uses: actions/upload-artifact@v4
+        with:
+          name: results
+          path: results.tsv

@@ -36,12 +36,13 @@
 //
 // # Scenarios
 //
+// scenarios_test.go says which command runs each scenario, and results.tsv says when each last passed.
 // A name ends with the number of control-plane nodes. These run the real Cilium:
 //
 //   - default: gossip to None up to the last step that allows a rollback, and that rollback.
 //   - loaded: the same with private subnets, a bastion, Cluster Autoscaler, a warm pool with its lifecycle hook, and IAM roles for
 //     service accounts.
-//   - none: gossip to None. guide is kOps's own procedure, for comparison.
+//   - guide: kOps's own procedure, for comparison.
 //   - migrate-hybrid: with only kOps 1.37 in PATH, muster migrate on a terminal migrates from hybrid.
 //     migrate-elsewhere has a Ctrl-C during the canary, and continues on another machine.
 //   - then-1.37: migrate, and the upgrade to kOps 1.37 by the command on its last screen. guide-1.37 is guide and that upgrade.
@@ -61,7 +62,7 @@
 //   - outage: Muster and then kops rolling-update replace that node.
 //   - recover: a successor breaks after the old node is gone, and the commands of docs/guides/troubleshooting.md roll back from another
 //     machine. In recover-stuck no volume attaches to any instance, until etcd-manager gives up; the rollback says what helps. recover-etcd has the real Cilium.
-//   - hybrid: gossip to hybrid, then to None.
+//   - hybrid: gossip to hybrid, then to None. A node's containerd then runs the agent's image, as it does after blockers.
 //   - rollback-canary, rollback-middle: a rollback after the first worker is replaced, or all of them.
 //   - killed: the run is killed in the middle of each update and each replacement, and continued.
 //   - floating-ips: a cluster without a load balancer migrates with --endpoints list, and then loses a worker and its control-plane node.
@@ -78,6 +79,5 @@
 //     a list of IDs, or a seed for two (default: random). guide-faults has the same faults during kOps's own procedure.
 //   - node-failover, node-join: an API address goes silent for running workers, or for joining ones.
 //   - hetzner, openstack: a rollback from the last step that allows one, and then gossip to None.
-//   - agent-image: a node's containerd runs the agent's image. none ends with the same check.
 //   - versus-kops: kops rolling-update and Muster each run into the faults of versus_faults_test.go.
 package e2e

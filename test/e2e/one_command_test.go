@@ -34,6 +34,7 @@ func migrateAndUpgrade(c *cluster) {
 	if upgrade == "" {
 		c.Fatal("the last screen has no command for the upgrade to kOps 1.37")
 	}
+	c.wantMigrated()
 	laptop.paste(upgrade)
 	c.disturb(func() { c.measure("upgrade", func() { laptop.paste(upgrade + " --yes") }) })
 	c.wantMigratedBy(kops137)
