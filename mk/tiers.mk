@@ -13,7 +13,10 @@ FIGURES := grep --line-buffered -vE '^=== |^ *--- PASS'
 PROGRAMS = ETCD=$(CURDIR)/bin/etcd KUBE_APISERVER=$(CURDIR)/bin/kube-apiserver KUBE_CONTROLLER_MANAGER=$(CURDIR)/bin/kube-controller-manager \
   KOPS_BINARIES=$(CURDIR)/bin KOPS_CHANNEL=$$(cd test/cluster/kops-1.36 && go list -m -f '{{.Dir}}' k8s.io/kops)/channels/stable \
   CHANNELS=$(CURDIR)/bin/e2e/kops-1.35/channels GORELEASER=$(if $(findstring /,$(GORELEASER)),$(abspath $(GORELEASER)),$(GORELEASER))
-# How long the tests with random faults run. SOAKSEED, WEEKSEED and CHURNSEED repeat a run.
+# One seed decides the order of tests, the cases of properties, and random faults, so that a commit always gets the same verdict.
+export TEST_SEED ?= 1
+export RAPID_SEED := $(TEST_SEED)
+# How long the tests with random faults run.
 export SOAKTIME ?= 30m
 export WEEKTIME ?= 1h
 export CHURNTIME ?= 10m
@@ -28,17 +31,17 @@ tiers: ## list the tiers of tests
 test: ## run the tests that need only Go
 test: kops-sources #> each package, against fakes; needs only Go
 	@$(LESSGC) $(TIER) -except 'the other four tiers (make tiers)' $(or $(FOLDERS),$$(go list -find ./... | grep -v '/$(ENGINE)$$')) \
-	  -- -p $$(($$(nproc) + 2)) -timeout 40m -shuffle=on
+	  -- -p $$(($$(nproc) + 2)) -timeout 40m -shuffle=$(TEST_SEED)
 	$(if $(call in-full,test/arch),GOOS=linux GOARCH=arm64 go build -o /dev/null ./cmd/muster-agent)
 
 # Only packages with concurrent code can have a data race. Cloud SDKs compile faster without optimization.
 CONCURRENT := ^\s*(defer )?go |\.Go\(|"sync(/atomic|test)?"|"testing/synctest"|"net/http/httptest"|net\.Listen
 RACEPACKAGES = $(filter-out ./$(ENGINE)/,$(sort $(patsubst %,./%,$(dir $(shell grep -rlE --include='*.go' '$(CONCURRENT)' $1)))))
 RACE := CGO_ENABLED=1 go run ./test/tier
-RACEFLAGS := -race -timeout 40m -shuffle=on $(foreach p,github.com/aws/... github.com/Azure/... k8s.io/...,-gcflags='$p=-N -l')
+RACEFLAGS := -race -timeout 40m -shuffle=$(TEST_SEED) $(foreach p,github.com/aws/... github.com/Azure/... k8s.io/...,-gcflags='$p=-N -l')
 test-engine: engine-migrations $(if $(RUN),,engine-race) #> whole migrations in virtual time, on fake clouds; the race detector
 engine-migrations: kops-sources
-	$(LESSGC) $(TIER) ./$(ENGINE) -- -timeout $(if $(FULL),4h,1h) -shuffle=on
+	$(LESSGC) $(TIER) ./$(ENGINE) -- -timeout $(if $(FULL),4h,1h) -shuffle=$(TEST_SEED)
 	$(if $(RUN),,$(LESSGC) $(TIER) -full ./internal/migrate/roll -- -timeout 1h)
 engine-race: kops-sources $(if $(FULL),moto)
 	$(RACE) $(call RACEPACKAGES,$(if $(FULL),internal,$(addprefix internal/,node gossip migrate/reconcile migrate/roll))) -- $(RACEFLAGS)

@@ -39,6 +39,8 @@ jobs:
           packages: haproxy debian-archive-keyring podman crun
       # Namespaces need root. The clone belongs to the runner's user, which git has to accept.
       - run: |
+          export TEST_SEED=$((SRANDOM + 1))
+          echo "TEST_SEED=$TEST_SEED"
           sudo git config --system safe.directory "$PWD"
           sudo --preserve-env env "PATH=$PATH" MUSTER_REQUIRE_ALL=1 make FULL=1 ${{ matrix.targets }}
       - name: Extract the scenario's row of the results

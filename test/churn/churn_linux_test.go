@@ -9,10 +9,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -74,8 +72,6 @@ func TestNoHostsFileLosesAServerThatAnswers(t *testing.T) {
 	w := newTestCluster(t, filepath.Join(fixture.Env(t, "MUSTER_BIN"), "muster-peer"))
 	length, err := time.ParseDuration(fixture.Env(t, "CHURNTIME"))
 	w.check(err)
-	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("CHURNSEED"), "1"), 10, 64)
-	w.check(err)
 	defer func() {
 		for _, n := range w.nodes {
 			w.kill(n)
@@ -90,7 +86,7 @@ func TestNoHostsFileLosesAServerThatAnswers(t *testing.T) {
 	w.agree("at first")
 
 	began := time.Now()
-	for _, e := range w.schedule(rand.New(rand.NewPCG(seed, 0)), length) {
+	for _, e := range w.schedule(fixture.Rand(), length) {
 		for w.observe(); time.Since(began) < e.at; w.observe() {
 			time.Sleep(observeInterval)
 		}

@@ -76,6 +76,7 @@ type kubelet struct {
 	api                    *coreclient.CoreV1Client
 	killedPods, killedRuns atomic.Int32
 	hadPod                 sync.Map // by index
+	random                 *rand.Rand
 }
 
 const jobNamespace = "muster"
@@ -86,7 +87,7 @@ func startKubelet(f *labFleet, host *apitest.ControlPlane) *kubelet {
 		f.Fatal(err)
 	}
 	config.QPS = -1
-	k, ctx := &kubelet{labFleet: f, api: coreclient.NewForConfigOrDie(config)}, f.Context()
+	k, ctx := &kubelet{labFleet: f, api: coreclient.NewForConfigOrDie(config), random: fixture.Rand()}, f.Context()
 	meta := metav1.ObjectMeta{Name: jobNamespace, Labels: map[string]string{"pod-security.kubernetes.io/enforce": "restricted"}}
 	_, noNamespace := k.api.Namespaces().Create(ctx, &corev1.Namespace{ObjectMeta: meta}, metav1.CreateOptions{})
 	_, err = k.api.ServiceAccounts(jobNamespace).Create(ctx, &corev1.ServiceAccount{ObjectMeta: metav1.ObjectMeta{Name: "muster"}}, metav1.CreateOptions{})
@@ -119,7 +120,7 @@ func startKubelet(f *labFleet, host *apitest.ControlPlane) *kubelet {
 // harass does the killing in the pod of an index, until ctx ends.
 func (k *kubelet) harass(ctx context.Context, index int, pod *os.Process) {
 	onwards := func() bool {
-		for point := len(entries(k.labs[index])) + 1 + rand.N(12); ctx.Err() == nil && len(entries(k.labs[index])) < point; {
+		for point := len(entries(k.labs[index])) + 1 + k.random.IntN(12); ctx.Err() == nil && len(entries(k.labs[index])) < point; {
 			time.Sleep(20 * time.Millisecond)
 		}
 		return ctx.Err() == nil

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -122,6 +121,7 @@ func (f *labFleet) reconcile(ctx context.Context, flags ...string) int {
 		}) {
 			return code
 		}
+		fixture.Repeating(f.T, "a check failed on a busy machine")
 		args = append(args, "--retry")
 	}
 }
@@ -214,7 +214,7 @@ func (f *labFleet) wantOrder() {
 func (f *labFleet) killing(flags ...string) int {
 	const kills, within = 10, 400 // entries; four clusters write more
 	before := len(entries(f.labs...))
-	points := slices.Sorted(slices.Values(rand.Perm(within)[:kills]))
+	points := slices.Sorted(slices.Values(fixture.Rand().Perm(within)[:kills]))
 	f.Logf("kill -9 after entries %v", points)
 	for killed, point := range points {
 		ctx, cancel := f.until(max(before+point, len(entries(f.labs...))) + 1)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/test/manual"
 )
 
@@ -61,6 +62,7 @@ func (r reader) reconcile(want int, line string, edits ...manual.Edit) {
 		case code != 1 || !tooSlow.MatchString(p.Output()):
 			r.s.Fatalf("exit code %d, want %d: %s", code, want, line)
 		}
+		fixture.Repeating(r.s.T, tooSlowReason)
 	}
 	r.s.Fatal("this machine is too slow")
 }

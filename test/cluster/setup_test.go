@@ -214,13 +214,15 @@ func (c *command) waitOutput(pattern string) bool {
 // tooSlow is the gate that stops a run if the machine starves the API server.
 var tooSlow = regexp.MustCompile(`check "the API stayed available from [^"]+" failed`)
 
+const tooSlowReason = "the API server was too slow for the check of availability"
+
 // starved reports whether a command ended because the machine is too busy for the gate on availability. An operator would
 // run it again as well.
 func (c *command) starved() bool {
 	if c.cmd.ProcessState.ExitCode() != 1 || !tooSlow.MatchString(c.output()) {
 		return false
 	}
-	c.s.Log("this machine is so busy that the API server was too slow for the gate; once more")
+	fixture.Repeating(c.s.T, tooSlowReason)
 	return true
 }
 

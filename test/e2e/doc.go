@@ -76,7 +76,7 @@
 //     last step that allows it. In classic-no-route its spec names a cloud controller manager that gives the canary no route.
 //   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.
 //   - sweep: after a step, workers reboot, one is added, and a control-plane instance is terminated. E2E_SWEEP selects the steps: all,
-//     a list of IDs, or a seed for two (default: random). guide-faults has the same faults during kOps's own procedure.
+//     or a list of IDs. By default TEST_SEED chooses two. guide-faults has the same faults during kOps's own procedure.
 //   - node-failover, node-join: an API address goes silent for running workers, or for joining ones.
 //   - hetzner, openstack: a rollback from the last step that allows one, and then gossip to None.
 //   - versus-kops: kops rolling-update and Muster each run into the faults of versus_faults_test.go.

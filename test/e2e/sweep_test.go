@@ -3,17 +3,16 @@
 package e2e
 
 import (
-	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // sweep pauses a migration after steps that change something, and injects every fault. The plan is proven, so the
@@ -77,16 +76,16 @@ func (c *cluster) targetsHealthy() error {
 	return nil
 }
 
-// selectSteps returns the steps that $E2E_SWEEP names: all, a list of IDs, or two that a number seeds.
+// selectSteps returns the steps that $E2E_SWEEP names: all, a list of IDs, or by default two that the seed chooses.
 func (c *cluster) selectSteps(steps []string) []string {
 	changing := slices.DeleteFunc(slices.Clone(steps), func(id string) bool { return id == "prove" })
-	choice := cmp.Or(os.Getenv("E2E_SWEEP"), fmt.Sprint(rand.Uint32()))
-	c.logf("E2E_SWEEP=%s", choice)
-	if choice == "all" {
+	choice := os.Getenv("E2E_SWEEP")
+	switch choice {
+	case "all":
 		return changing
-	}
-	if seed, err := strconv.ParseUint(choice, 10, 64); err == nil {
-		rand.New(rand.NewPCG(seed, 0)).Shuffle(len(changing), func(i, j int) { changing[i], changing[j] = changing[j], changing[i] })
+	case "":
+		fixture.Rand().Shuffle(len(changing), func(i, j int) { changing[i], changing[j] = changing[j], changing[i] })
+		c.logf("the seed has chosen E2E_SWEEP=%s", strings.Join(changing[:2], ","))
 		return changing[:2]
 	}
 	named := strings.Split(choice, ",")

@@ -32,7 +32,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"slices"
@@ -41,6 +40,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/testca"
 )
 
@@ -117,7 +117,7 @@ const beat = time.Second
 // phases returns n points of a beat, evenly spread from a random one.
 func phases(n int) []time.Duration {
 	step := beat / time.Duration(n)
-	all := []time.Duration{rand.N(step)}
+	all := []time.Duration{time.Duration(fixture.Rand().Int64N(int64(step)))}
 	for len(all) < n {
 		all = append(all, all[len(all)-1]+step)
 	}

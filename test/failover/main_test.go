@@ -3,11 +3,9 @@ package failover
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"runtime/debug"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -53,24 +51,17 @@ func binariesDir(t testing.TB) string {
 	return bin
 }
 
-// lengthAndSeed reads the variables of a run with random faults, such as SOAKTIME and SOAKSEED.
-func lengthAndSeed(t *testing.T, run string) (length time.Duration, seed uint64) {
+// lengthOf returns how long a run with random faults lasts, by a variable such as SOAKTIME.
+func lengthOf(t *testing.T, variable string) (length time.Duration) {
 	t.Helper()
 	length = 30 * time.Second
-	if text := os.Getenv(run + "TIME"); text != "" {
+	if text := os.Getenv(variable); text != "" {
 		var err error
 		if length, err = time.ParseDuration(text); err != nil {
 			t.Fatal(err)
 		}
 	}
-	seed = rand.Uint64()
-	if text := os.Getenv(run + "SEED"); text != "" {
-		var err error
-		if seed, err = strconv.ParseUint(text, 10, 64); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return length, seed
+	return length
 }
 
 func run(ctx context.Context, binaryPath string, args ...string) error {

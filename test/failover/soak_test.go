@@ -19,6 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // TestSoak injects random faults for SOAKTIME, any number at a time including all servers down, and checks that the agent
@@ -26,9 +28,9 @@ import (
 //
 //	soak NAME VALUE UNIT
 //
-// SOAKSEED repeats the faults of an earlier run, apart from timing.
+// TEST_SEED repeats the faults of an earlier run, apart from timing.
 func TestSoak(t *testing.T) {
-	length, seed := lengthAndSeed(t, "SOAK")
+	length, seed := lengthOf(t, "SOAKTIME"), fixture.Seed()
 	fmt.Printf("soak seed %d number\n", seed)
 	s := &soak{testbed: newTestbed(t, 6, 200), rand: rand.New(rand.NewPCG(seed, 0)), minServing: 1 << 20}
 

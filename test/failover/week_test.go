@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 const (
@@ -30,12 +32,12 @@ const (
 //
 //	week NAME VALUE
 //
-// WEEKSEED repeats the faults of an earlier run, apart from timing.
+// TEST_SEED repeats the faults of an earlier run, apart from timing.
 func TestABadWeek(t *testing.T) {
 	if binariesDir(t); !hasOwnMounts(t) {
 		return
 	}
-	length, seed := lengthAndSeed(t, "WEEK")
+	length, seed := lengthOf(t, "WEEKTIME"), fixture.Seed()
 	fmt.Println("week seed", seed)
 	w := newWeek(t, 3, 10, length)
 	ctx, stop := context.WithCancel(t.Context())

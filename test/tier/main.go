@@ -20,6 +20,8 @@ import (
 	"strconv"
 	"syscall"
 	"time"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 func main() {
@@ -48,7 +50,7 @@ func run(ctx context.Context, args []string) (passed bool, err error) {
 	}
 	_ = flags.Parse(args) // exits on an error
 
-	t := tier{tag: *tag, full: *full}
+	t, seed := tier{tag: *tag, full: *full}, fixture.Seed()
 	selected, err := selectTests(ctx, t, *pattern, flags.Args())
 	if err != nil {
 		return false, err
@@ -80,6 +82,7 @@ func run(ctx context.Context, args []string) (passed bool, err error) {
 	if err != nil {
 		return false, fmt.Errorf("read the results of go test: %w", err)
 	}
+	fmt.Printf("TEST_SEED=%d\n", seed)
 	fmt.Print(result.summary(passed, *except))
 	return passed, nil
 }

@@ -52,3 +52,17 @@ FAIL: 2 tests passed, 1 failed. Not tested: 3 skipped for the reasons above; AWS
 		t.Errorf("(-want +got):\n%s", diff)
 	}
 }
+
+func TestTheSummaryCountsRepeatedCommands(t *testing.T) {
+	const repeats = `{"Action": "output", "Test": "TestRun", "Output": "    run_test.go:9: REPEATED: the machine was busy\n"}`
+	r, err := readResult(strings.NewReader(repeats + repeats + `{"Action": "pass", "Test": "TestRun"}`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = `REPEATED  2: TestRun: the machine was busy
+PASS: 1 tests passed, 0 failed. Commands repeated after a stop: 2.
+`
+	if diff := cmp.Diff(want, r.summary(true, "")); diff != "" {
+		t.Errorf("(-want +got):\n%s", diff)
+	}
+}

@@ -3,7 +3,6 @@ package reconcile
 import (
 	"context"
 	"errors"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/killtest"
 )
 
@@ -235,8 +235,9 @@ func TestClockJumpsInTheJournalDoNotChangeThePosition(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		random := fixture.Rand()
 		for i := range entries {
-			entries[i].Time = entries[i].Time.Add(time.Duration(rand.Int64N(int64(48*time.Hour))) - 24*time.Hour)
+			entries[i].Time = entries[i].Time.Add(time.Duration(random.Int64N(int64(48*time.Hour))) - 24*time.Hour)
 		}
 		got, err := runstate.Replay(s.plan, entries)
 		if err != nil {

@@ -13,22 +13,25 @@ import (
 	"time"
 
 	hashicorp "github.com/hashicorp/memberlist"
+
+	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
 // Fabric is a network. Sending never blocks, a port that has shut down is not reachable, and links can be cut at any
 // time. The zero value is ready to use, and is safe for concurrent use.
 type Fabric struct {
-	mu    sync.Mutex
-	ports map[netip.AddrPort]*Port
-	cut   func(from, to netip.AddrPort) bool // nil: nothing is cut
-	loss  float64
+	mu     sync.Mutex
+	ports  map[netip.AddrPort]*Port
+	cut    func(from, to netip.AddrPort) bool // nil: nothing is cut
+	loss   float64
+	random *rand.Rand // nil until SetLoss
 }
 
 // SetLoss sets the fraction of packets lost, from 0 to 1. Streams lose nothing.
 func (f *Fabric) SetLoss(fraction float64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.loss = fraction
+	f.loss, f.random = fraction, fixture.Rand()
 }
 
 // SetCut sets which links are cut, each in one direction; nil cuts none.
@@ -60,7 +63,7 @@ func (f *Fabric) reach(from netip.AddrPort, to string, packet bool) (p *Port, cu
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	addr := netip.MustParseAddrPort(to)
-	cut = f.cut != nil && f.cut(from, addr) || packet && rand.Float64() < f.loss
+	cut = f.cut != nil && f.cut(from, addr) || packet && f.loss > 0 && f.random.Float64() < f.loss
 	return f.ports[addr], cut
 }
 

@@ -23,7 +23,6 @@ import (
 	"fmt"
 	"io"
 	"math"
-	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -127,8 +126,9 @@ func TestBenchBalancer(t *testing.T) {
 
 // inTurns gives each route a turn in each round.
 func inTurns(rounds int, routes []route, run func(route)) {
+	random := fixture.Rand()
 	for range rounds {
-		for _, i := range rand.Perm(len(routes)) {
+		for _, i := range random.Perm(len(routes)) {
 			run(routes[i])
 		}
 	}

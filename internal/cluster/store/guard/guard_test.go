@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strconv"
 	"strings"
@@ -16,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/guard"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/storetest"
 )
 
@@ -33,9 +33,11 @@ type faults struct {
 	latency                                time.Duration // at most, of each call
 }
 
+var latencies = fixture.Rand()
+
 func (c *lenient) pause() {
 	if c.latency > 0 {
-		time.Sleep(rand.N(c.latency))
+		time.Sleep(time.Duration(latencies.Int64N(int64(c.latency))))
 	}
 }
 
