@@ -26,13 +26,13 @@ help: ## show this list
 build: ## build muster, muster-peer and muster-agent into bin/
 	$(LESSGC) go build $(GOFLAGS_BUILD) -o bin/ ./cmd/...
 
-demo: ## rehearse the migration of an example cluster on this machine
-	go build -tags demo $(GOFLAGS_BUILD) -o bin/demo/ ./cmd/...
-	bin/demo/muster rehearse -f examples/atlas.k8s.local.yaml --to none
+demo: ## run muster migrate on a simulated cluster
+	@$(LESSGC) go build $(GOFLAGS_BUILD) -o bin/muster-demo ./demo
+	@bin/muster-demo
 
 # With -trimpath, clones would share cached findings, and the linter would look for //nolint in the files of another clone.
 lint: $(filter bin/tools/%,$(GOLANGCI_LINT)) ## run gofmt and golangci-lint, which includes go vet
-	@test -z "$$(gofmt -l cmd internal packaging test)" || { gofmt -l cmd internal packaging test; echo 'gofmt: run gofmt -w on these'; exit 1; }
+	@test -z "$$(gofmt -l cmd demo internal packaging test)" || { gofmt -l cmd demo internal packaging test; echo 'gofmt: run gofmt -w on these'; exit 1; }
 	GOLANGCI_LINT_CACHE=$(CURDIR)/bin/_lint-cache $(LESSGC) $(GOLANGCI_LINT) run
 	cd test/browser && go vet ./...
 

@@ -1,6 +1,6 @@
 //go:build binaries && full && linux
 
-// Package overload runs the demo on a machine that has no CPU time left for it.
+// Package overload runs rehearsals on a machine that has no CPU time left for it.
 package overload
 
 import (
@@ -26,11 +26,11 @@ import (
 const (
 	busyLoops = 8
 	busyFor   = 20 * time.Second
-	// demoTimeout bounds a demo with all of its attempts.
-	demoTimeout = 15 * time.Minute
+	// rehearsalTimeout bounds a rehearsal with all of its attempts.
+	rehearsalTimeout = 15 * time.Minute
 )
 
-// moments are the lines of a demo at which the load begins, in turn.
+// moments are the lines of a rehearsal at which the load begins, in turn.
 var moments = []struct{ name, line string }{
 	{"the workers' replacement", "step  8/"}, // the outage begins here, too
 	{"the first step", "step  1/"},
@@ -42,12 +42,12 @@ var moments = []struct{ name, line string }{
 func TestOverloadIsNoFailureAndHidesNoOutage(t *testing.T) {
 	runs, err := strconv.Atoi(cmp.Or(os.Getenv("RUNS"), "10"))
 	if err != nil || runs < 1 {
-		t.Fatalf("RUNS=%s; want how often to run each kind of demo", os.Getenv("RUNS"))
+		t.Fatalf("RUNS=%s; want how often to run each kind of rehearsal", os.Getenv("RUNS"))
 	}
 	m := newMachine(t)
 	stalled := 0
 	for run := range 2 * runs {
-		d, moment := demo{outage: run%2 == 1}, moments[run/2%len(moments)]
+		d, moment := rehearsal{outage: run%2 == 1}, moments[run/2%len(moments)]
 		var load sync.WaitGroup
 		loaded := false
 		m.run(t, &d, func(line string) {
@@ -64,30 +64,30 @@ func TestOverloadIsNoFailureAndHidesNoOutage(t *testing.T) {
 			t.Errorf("want %s\n%s", want, d.output)
 		}
 		if !loaded {
-			t.Errorf("the demo never printed %q, so there was no load", moment.line)
+			t.Errorf("the rehearsal never printed %q, so there was no load", moment.line)
 		}
 	}
 	if stalled == 0 {
-		t.Error("the busy loops stalled no demo, so nothing was tested")
+		t.Error("the busy loops stalled no rehearsal, so nothing was tested")
 	}
 }
 
-// demo is one run of make demo's command.
-type demo struct {
+// rehearsal is one run of muster rehearse.
+type rehearsal struct {
 	outage bool // the load balancer is gone for 10 s, when some workers have nothing else
 	code   int
 	output string
 }
 
-func (d demo) verdict() string {
+func (d rehearsal) verdict() string {
 	return regexp.MustCompile(`(?m)^(PASS|FAIL|INCONCLUSIVE) .*`).FindString(d.output)
 }
 
 // failedRule matches a rule that failed. A table of the report has FAILED as a heading, too.
 var failedRule = regexp.MustCompile(`(?m)^ +FAILED +\w+:`)
 
-// violation returns what was expected of the demo, or "" if it did that.
-func (d demo) violation() string {
+// violation returns what was expected of the rehearsal, or "" if it did that.
+func (d rehearsal) violation() string {
 	word, _, _ := strings.Cut(d.verdict(), " ")
 	if d.outage {
 		if d.code != 1 || word != "FAIL" || !regexp.MustCompile(`FAILED +steady`).MatchString(d.output) {
@@ -141,9 +141,9 @@ func (m machine) overload(t *testing.T) {
 	loops.Wait()
 }
 
-// run runs a demo at the lowest priority, and calls onLine with each line of its output.
-func (m machine) run(t *testing.T, d *demo, onLine func(string)) {
-	ctx, cancel := context.WithTimeout(t.Context(), demoTimeout)
+// run runs a rehearsal at the lowest priority, and calls onLine with each line of its output.
+func (m machine) run(t *testing.T, d *rehearsal, onLine func(string)) {
+	ctx, cancel := context.WithTimeout(t.Context(), rehearsalTimeout)
 	defer cancel()
 	cmd := m.command(ctx, "nice", "-n", "19", m.muster, "rehearse", "-f", fixture.Path("examples/atlas.k8s.local.yaml"), "--to", "none")
 	if d.outage {

@@ -82,6 +82,8 @@ type Kops struct {
 	Store   store.Store
 	// Open leads to a cluster's cloud.
 	Open func(ctx context.Context, cluster string) (Site, error)
+	// PreviewsSizes makes a preview list the groups whose maximum size differs from the spec's. Most tests resize groups without a spec.
+	PreviewsSizes bool
 }
 
 // Main is the fake's main function: arguments without the program's name, and

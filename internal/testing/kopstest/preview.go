@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
@@ -32,13 +33,18 @@ func (k Kops) preview(ctx context.Context, state, name, roles string, out io.Wri
 	if err := validate(stored.Manifest()); err != nil {
 		return err
 	}
-	if lastErr == nil && string(last.Data) == k.Version && (state == "" || !spec.UsesNoneDNS()) {
+	sizes, err := k.previewSizes(ctx, spec)
+	if err != nil {
+		return err
+	}
+	isRendered := lastErr == nil && string(last.Data) == k.Version && (state == "" || !spec.UsesNoneDNS())
+	if isRendered && sizes == "" {
 		fmt.Fprintln(out, "No changes need to be applied")
 		return nil
 	}
-	fmt.Fprintln(out, "Will modify resources:")
+	fmt.Fprint(out, "Will modify resources:\n", sizes)
 	for _, g := range spec.Groups {
-		if !isChosen(g.Role, roles) {
+		if isRendered || !isChosen(g.Role, roles) {
 			continue
 		}
 		template, line := g.Name+"."+name, "APIServerIPs:"
@@ -49,6 +55,30 @@ func (k Kops) preview(ctx context.Context, state, name, roles string, out io.Wri
 	}
 	fmt.Fprintln(out, "Must specify --yes to apply changes")
 	return nil
+}
+
+// previewSizes returns the part of a preview that [Kops.PreviewsSizes] asks for.
+func (k Kops) previewSizes(ctx context.Context, spec *cluster.Cluster) (string, error) {
+	if !k.PreviewsSizes {
+		return "", nil
+	}
+	site, err := k.Open(ctx, spec.Name)
+	if err != nil {
+		return "", err
+	}
+	seen, err := site.Observe(ctx)
+	if err != nil {
+		return "", err
+	}
+	var text strings.Builder
+	for _, have := range seen.Groups {
+		for _, want := range spec.Groups {
+			if want.Name == have.Name && want.MaxSize != have.Max {
+				fmt.Fprintf(&text, "  AutoscalingGroup/%s\n  \t%-20s\t %d -> %d\n\n", have.ID, "MaxSize", have.Max, want.MaxSize)
+			}
+		}
+	}
+	return text.String(), nil
 }
 
 // validate has one refusal of kOps 1.36.2: encryption without its secret, which the fake never has.

@@ -1,0 +1,106 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/intstr"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/testing/kopstest"
+)
+
+// delayBoots makes every instance that is launched from now on take bootTime to become a node.
+func (s *simulation) delayBoots() {
+	launched := map[string]time.Time{} // only the booter's goroutine uses it
+	s.booter.Refuse(func(_ cloud.Group, i cloud.Instance) bool {
+		if launched[i.ID].IsZero() {
+			launched[i.ID] = time.Now()
+		}
+		return time.Since(launched[i.ID]) < bootTime
+	})
+}
+
+// holdUpADrain gives the pods of shop/web a PodDisruptionBudget. After their first eviction, it blocks the next drain for budgetTime.
+func (s *simulation) holdUpADrain(ctx context.Context) {
+	allow := func(disruptions int32) {
+		s.api.DropBudgets()
+		s.api.PutBudget(policyv1.PodDisruptionBudget{
+			ObjectMeta: metav1.ObjectMeta{Namespace: "shop", Name: "web"},
+			Spec:       policyv1.PodDisruptionBudgetSpec{MaxUnavailable: new(intstr.FromInt(1)), Selector: &metav1.LabelSelector{MatchLabels: map[string]string{"app": "web"}}},
+			Status:     policyv1.PodDisruptionBudgetStatus{DisruptionsAllowed: disruptions, ExpectedPods: workers, CurrentHealthy: workers - 1 + disruptions, DesiredHealthy: workers - 1},
+		}, 0)
+	}
+	isDraining := func(p corev1.Pod) bool {
+		node := s.api.Node(p.Spec.NodeName)
+		return node != nil && node.Spec.Unschedulable
+	}
+	allow(1)
+	for len(s.api.Evicted()) == 0 || !slices.ContainsFunc(s.api.Pods("web-"), isDraining) {
+		if sleep(ctx, 5*time.Second) != nil {
+			return
+		}
+	}
+	for wait := budgetTime; sleep(ctx, wait) == nil; wait = time.Minute {
+		allow(1)
+	}
+}
+
+// check returns an error unless the cluster has DNS mode None, and every instance is a node that was launched from the current template.
+// It asks the simulation, and not Muster's journal.
+func (s *simulation) check(ctx context.Context) error {
+	seen, err := s.aws.Observe(ctx)
+	if err != nil {
+		return err
+	}
+	for _, g := range seen.Groups {
+		for _, i := range g.Instances {
+			if s.api.Node(i.ID) == nil || i.Generation != cloud.GenerationNew || g.Template.Boot.KopsVersion != newVersion {
+				return fmt.Errorf("instance %s of %s is not a migrated node", i.ID, g.Name)
+			}
+		}
+	}
+	stored, err := store.Read(ctx, s.store, clusterName)
+	if err != nil {
+		return err
+	}
+	spec, err := stored.Parse()
+	if err == nil && !spec.UsesNoneDNS() {
+		err = errors.New("the spec still has gossip")
+	}
+	return err
+}
+
+// addWorkerDuringAnUpdate does what kops reconcile cluster begins with after the DNS mode was set to None, and then launches a worker.
+// It returns that worker's ID, and why it has not joined.
+func (s *simulation) addWorkerDuringAnUpdate(ctx context.Context) (id, why string, err error) {
+	err = errors.Join(
+		s.edit(ctx, store.Paths(clusterName).Config(), "type: Private", "type: None"),
+		s.update(ctx, newVersion, "--instance-group-roles=control-plane"),
+		s.aws.Resize(ctx, workerGroup, workers+1),
+	)
+	if err != nil {
+		return "", "", err
+	}
+	if err := sleep(ctx, bootTime+time.Minute); err != nil {
+		return "", "", err
+	}
+	seen, err := s.aws.Observe(ctx)
+	if err != nil {
+		return "", "", err
+	}
+	g := seen.Groups[len(seen.Groups)-1]
+	id = g.Instances[workers].ID
+	denied := kopstest.AuthorizeBoot(seen, g, g.Template.Boot)
+	if denied == nil || s.api.Node(id) != nil {
+		return "", "", fmt.Errorf("worker %s can join, although its role should have lost the permissions of gossip", id)
+	}
+	return id, denied.Error(), nil
+}

@@ -1,0 +1,171 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+
+	"github.com/muster-dev/muster/internal/cli"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/runner"
+)
+
+// A story narrates the demo, and runs its commands.
+type story struct {
+	t       *testing.T // for the fakes
+	clock   *clock
+	streams console.Streams
+}
+
+func (s *story) play(ctx context.Context) error {
+	s.say(`This demo runs the real muster migrate. Everything around it is simulated
+inside this process: AWS, kOps, the Kubernetes API, and a cluster with three
+control-plane nodes and three workers. A minute passes in about a second.
+The demo needs no credentials, and changes nothing on this machine.`)
+	if err := s.withoutMuster(ctx); err != nil {
+		return err
+	}
+	sim, err := newSimulation(ctx, s.t)
+	if err != nil {
+		return err
+	}
+	ctx = runner.WithBackends(ctx, sim.backends())
+	if err := s.blockerAndFix(ctx, sim); err != nil {
+		return err
+	}
+	if question.CanAsk(s.streams) {
+		return s.migrateWithUser(ctx, sim)
+	}
+	return s.migrateAsPipeline(ctx, sim)
+}
+
+func (s *story) withoutMuster(ctx context.Context) error {
+	s.heading("1. Without Muster")
+	s.say("You switch gossip off in the spec, and let kOps 1.36 update the cluster.")
+	s.command("kops edit cluster --set spec.topology.dns.type=None")
+	s.command("kops reconcile cluster --yes")
+	s.say(`kOps updates the control plane first, and takes the permissions of gossip from
+the workers' IAM role. Meanwhile the autoscaler launches a worker.`)
+	running, stop := s.clock.interruptible(ctx)
+	defer stop()
+	sim, err := newSimulation(running, s.t)
+	if err != nil {
+		return err
+	}
+	worker, why, err := sim.addWorkerDuringAnUpdate(running)
+	if err != nil {
+		return err
+	}
+	s.say(fmt.Sprintf("Worker %s never joins, because its launch template still uses gossip:\n  %s", worker, why))
+	return s.waitForEnter(ctx)
+}
+
+func (s *story) blockerAndFix(ctx context.Context, sim *simulation) error {
+	s.heading("2. Muster checks the cluster first")
+	s.say("This is a new copy of the cluster. Somebody has added a worker to it by hand.")
+	if err := s.expect(ctx, cli.ExitRefused, "migrate", "--dry-run"); err != nil {
+		return err
+	}
+	s.say("\nThe demo applies the fix that Muster has printed.")
+	s.command(fmt.Sprintf("kops edit instancegroup %s --name %s --set spec.maxSize=%d", workerGroup, clusterName, workers))
+	if err := sim.edit(ctx, store.Paths(clusterName).Group(workerGroup), fmt.Sprint("maxSize: ", workersInSpec), fmt.Sprint("maxSize: ", workers)); err != nil {
+		return err
+	}
+	return s.waitForEnter(ctx)
+}
+
+const theMigration = "3. The migration"
+
+// migrateWithUser lets the user answer, roll back and interrupt, until the cluster is migrated or the user quits.
+func (s *story) migrateWithUser(ctx context.Context, sim *simulation) error {
+	s.heading(theMigration)
+	s.say(`You answer the questions. A PodDisruptionBudget will hold up the second drain.
+At an approval you can answer rollback, and at any time you can press Ctrl-C.`)
+	if err := s.waitForEnter(ctx); err != nil {
+		return err
+	}
+	const migrate, quit = "migrate", "quit"
+	for next := migrate; next != quit; {
+		switch code := s.muster(ctx, next); {
+		case code == cli.ExitFailed:
+			return fmt.Errorf("muster %s has failed", next)
+		case code == cli.ExitOK && sim.check(ctx) == nil:
+			s.sayGoodbye()
+			return nil
+		}
+		var err error
+		if next, err = question.Choose(ctx, s.streams, "\nWhich command shall the demo run next?", migrate, question.Rollback, quit); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// migrateAsPipeline plays through, with the commands for a machine without a terminal.
+func (s *story) migrateAsPipeline(ctx context.Context, sim *simulation) error {
+	s.heading(theMigration)
+	s.say(`There is no terminal, so the demo does what a pipeline would do: it passes --yes,
+and gives each approval with muster approve. In a terminal, Muster asks instead.
+A PodDisruptionBudget will hold up the second drain.`)
+	const approvals = 2
+	for range approvals {
+		if err := s.expect(ctx, cli.ExitFindings, "migrate", "--yes"); err != nil {
+			return err
+		}
+		if err := s.expect(ctx, cli.ExitOK, "approve"); err != nil {
+			return err
+		}
+	}
+	if err := s.expect(ctx, cli.ExitOK, "migrate", "--yes"); err != nil {
+		return err
+	}
+	if err := sim.check(ctx); err != nil {
+		return fmt.Errorf("muster migrate has ended, but %w", err)
+	}
+	s.sayGoodbye()
+	return nil
+}
+
+func (s *story) sayGoodbye() {
+	s.say(`
+That was a simulation. Muster has not yet run in a real cloud account; README.md
+says how it is tested. To check a cluster of yours without changing it, run:
+  muster migrate NAME --dry-run`)
+}
+
+// muster runs a command on the cluster, and returns its exit code.
+func (s *story) muster(ctx context.Context, command string, flags ...string) int {
+	args := append([]string{command, clusterName}, flags...)
+	fmt.Fprintln(s.streams.Out)
+	s.command("muster " + strings.Join(args, " "))
+	ctx, stop := s.clock.interruptible(ctx)
+	defer stop()
+	return cli.Run(ctx, s.streams, args)
+}
+
+// expect runs a command, and returns an error if it has another exit code.
+func (s *story) expect(ctx context.Context, want int, command string, flags ...string) error {
+	switch got := s.muster(ctx, command, flags...); got {
+	case want:
+		return nil
+	case cli.ExitInterrupted:
+		return context.Canceled
+	default:
+		return fmt.Errorf("muster %s has ended with exit code %d instead of %d", command, got, want)
+	}
+}
+
+func (s *story) waitForEnter(ctx context.Context) error {
+	if !question.CanAsk(s.streams) {
+		return nil
+	}
+	_, _, err := question.Line(ctx, s.streams, "\nPress Enter to go on.")
+	return err
+}
+
+func (s *story) say(text string)     { fmt.Fprintln(s.streams.Out, text) }
+func (s *story) command(line string) { s.say("$ " + line) }
+func (s *story) heading(text string) { s.say("\n" + text + "\n" + strings.Repeat("-", len(text))) }
