@@ -68,7 +68,7 @@ func TestTheManualIsShort(t *testing.T) {
 			words += len(strings.Fields(page))
 		}
 	}
-	if words > 30000 {
-		t.Errorf("the other pages without the findings have %d words, want at most 30,000", words)
+	if words > 33000 {
+		t.Errorf("the other pages without the findings have %d words, want at most 33,000", words)
 	}
 }

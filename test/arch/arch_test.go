@@ -107,6 +107,17 @@ func TestNoBinaryLinksTemplatesOrGRPC(t *testing.T) {
 	}
 }
 
+// The demo links the fakes, and is no released binary.
+func TestNoBinaryLinksAFake(t *testing.T) {
+	for _, binary := range []string{"muster", "muster-agent", "muster-peer"} {
+		for _, linked := range deps(t, binary) {
+			if isBelow(linked, module+"/internal/testing") {
+				t.Errorf("%s links %s", binary, linked)
+			}
+		}
+	}
+}
+
 func TestNothingOfOursUsesTemplates(t *testing.T) {
 	eachFile(t, func(path string, file *ast.File) {
 		for _, i := range file.Imports {

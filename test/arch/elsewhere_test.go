@@ -14,13 +14,13 @@ import (
 // call. Compiling and linking all of it takes ten times as long: make dist.
 func TestWhatIsBuiltForOtherSystemsIsWellTyped(t *testing.T) {
 	for _, tt := range []struct{ binary, system, arch string }{
-		{"muster", "darwin", "arm64"},
-		{"muster", "windows", "amd64"},
-		{"muster-peer", "linux", "arm64"},
+		{"demo", "darwin", "arm64"}, // which includes muster
+		{"cmd/muster", "windows", "amd64"},
+		{"cmd/muster-peer", "linux", "arm64"},
 	} {
 		t.Run(tt.binary+" "+tt.system+"/"+tt.arch, func(t *testing.T) {
 			env := append(os.Environ(), "GOOS="+tt.system, "GOARCH="+tt.arch, "CGO_ENABLED=0")
-			names, err := packages.Load(&packages.Config{Dir: "../..", Env: env, Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps}, "./cmd/"+tt.binary)
+			names, err := packages.Load(&packages.Config{Dir: "../..", Env: env, Mode: packages.NeedName | packages.NeedImports | packages.NeedDeps}, "./"+tt.binary)
 			if err != nil {
 				t.Fatal(err)
 			}
