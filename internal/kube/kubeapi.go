@@ -1,4 +1,4 @@
-// Package kube sends GET requests to a cluster's API server, found by kubeconfig, and bounds the size of responses.
+// Package kube sends GET requests and access reviews to a cluster's API server, found by kubeconfig, and bounds the size of responses.
 //
 // It is not a general client and knows no types of Kubernetes: callers decode what they need. It changes nothing and has
 // no cache.
@@ -49,7 +49,7 @@ func (e *ConfigError) Error() string {
 // Unwrap implements error.
 func (e *ConfigError) Unwrap() error { return e.err }
 
-// StatusError is a response other than 200.
+// StatusError is a response that does not report success.
 type StatusError struct {
 	Code    int    // HTTP status
 	Message string // one line
@@ -149,6 +149,11 @@ func (c *Client) Read(ctx context.Context, path string, query url.Values, limit 
 	if err != nil {
 		return nil, err
 	}
+	return c.send(req, limit, http.StatusOK)
+}
+
+// send returns the first limit bytes of the response to a request. A response with another status than the wanted one is a *StatusError.
+func (c *Client) send(req *http.Request, limit int64, wanted int) ([]byte, error) {
 	req.Header.Set("Accept", "application/json, */*") // the kubelet answers 406 to a request for a log that accepts only JSON
 	resp, err := c.http.Do(req)
 	var withURL *url.Error
@@ -160,7 +165,7 @@ func (c *Client) Read(ctx context.Context, path string, query url.Values, limit 
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, limit))
-	if err == nil && resp.StatusCode != http.StatusOK {
+	if err == nil && resp.StatusCode != wanted {
 		return nil, statusError(resp.StatusCode, body)
 	}
 	return body, err

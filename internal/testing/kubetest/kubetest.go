@@ -40,6 +40,7 @@ type Server struct {
 	objects    map[string]map[string]any // of the kinds without behaviour, by path
 	evicted    []string
 	events     []corev1.Event
+	denied     []string // in access reviews
 	broken     bool
 	retryAfter int // Retry-After of a denied eviction, in seconds
 }

@@ -53,6 +53,7 @@ func (s *Server) routes() *http.ServeMux {
 	s.eventRoutes(handle)
 	// Everybody may do everything here, so roles are taken and not kept.
 	handle("PATCH /apis/rbac.authorization.k8s.io/", func(*http.Request) (any, *metav1.Status) { return struct{}{}, nil })
+	mux.HandleFunc("POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews", s.reviewAccess)
 	return mux
 }
 
