@@ -103,7 +103,7 @@ func (f *Flags) Read(ctx context.Context, s console.Streams) (store.Store, *stor
 		return nil, nil, err
 	}
 	c, err := store.Read(ctx, st, f.Name)
-	return st, c, err
+	return st, c, f.withClusterNames(ctx, st, err)
 }
 
 // Warn says on standard error which fields of a cluster kOps does not have, and for how long it supports one that

@@ -31,7 +31,7 @@ func (f *Flags) Observe(ctx context.Context, s console.Streams, timeout time.Dur
 		err = console.UsageError{Err: err}
 	}
 	if err != nil {
-		return nil, err
+		return nil, f.withClusterNames(reading, st, err)
 	}
 	s.WarnUnknown(seen.Spec)
 	return seen, ObserveCloud(ctx, s, seen, timeout)

@@ -75,6 +75,9 @@ func (f *RunTarget) Current(ctx context.Context, st store.Store) (runstate.Recor
 	defer cancel()
 	r, err := runstate.Current(ctx, st, f.Name)
 	if errors.Is(err, runstate.ErrNoRun) {
+		if unknown := f.checkNameIsListed(ctx, st); unknown != nil && f.Dir == "" {
+			return r, unknown
+		}
 		return r, console.Usagef("%s has no run yet; start one with: %s", f.Name, f.StartCommand())
 	}
 	return r, err
