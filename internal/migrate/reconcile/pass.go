@@ -124,6 +124,9 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 		return nil, err
 	}
 	way, err := d.Plan.FindRollback(ctx, states, d.pos.Reached, to)
+	if err != nil && d.pos.Reached == len(d.Plan.Steps) { // the status has nothing to add
+		return nil, &RefusedError{Why: err.Error()}
+	}
 	if err != nil {
 		return nil, &RefusedError{Why: err.Error(), Next: "see whether and how the run can be rolled back: " + d.Shell.Muster("reconcile status").String()}
 	}

@@ -183,6 +183,16 @@ func TestTheRunnerMigratesAndRollsBackWithKops(t *testing.T) {
 	checkMigrationAndRollback(t, commandViaKops)
 }
 
+func TestARollbackAfterTheEndIsRefusedWithOnlyItsReason(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := commandViaKops(t)
+		c.wantEnd(journal.Forward, runstate.EndedDone, cluster.None)
+		if _, err := c.once(journal.Back, false); !errors.As(err, new(*reconcile.RefusedError)) || !strings.HasSuffix(err.Error(), "which a rollback needs") {
+			t.Errorf("got %v, want a refusal that ends with its reason", err)
+		}
+	})
+}
+
 func TestTheRunnerRefusesWhatIsNotTheClusters(t *testing.T) {
 	for want, mislead := range map[string]func(*command){
 		"none of its Nodes is an instance of that cluster": func(c *command) {
