@@ -79,6 +79,25 @@ func (m Migration) DescribeProbes() string {
 	return text
 }
 
+// DescribeAvailability says in whole sentences what the probes of a run that is over have measured, and where none have.
+func (m Migration) DescribeAvailability() (text string) {
+	switch sent, failed, longest := m.probeTotals(); {
+	case sent == 0:
+		return "The API's availability is unknown, because no probe was recorded."
+	case failed == 0:
+		text = fmt.Sprintf("Muster sent %s to the API, and none failed.", humanize.Count(sent, "probe"))
+	default:
+		text = fmt.Sprintf("Muster sent %s to the API; %s failed, and the longest gap was %s.", humanize.Count(sent, "probe"), humanize.Thousands(failed), FormatGap(longest))
+	}
+	switch {
+	case len(m.Unmeasured) == 1 && m.Unmeasured[0].ProbeSource == "workers":
+		text += " No probe ran on a worker."
+	case len(m.Unmeasured) > 0:
+		text += " Some probes could not run; the report says which."
+	}
+	return text
+}
+
 // probeAge warns that an unfinished run may have newer probes than its journal; empty if it cannot.
 func (m Migration) probeAge() string {
 	last := m.lastProbe()
