@@ -80,6 +80,9 @@ func (f Finding) FixRunsAnUpdate() bool {
 // IsDrift reports whether the finding is about a change that any update would make, and that may do harm.
 func (f Finding) IsDrift() bool { return f.ID == harmfulDrift }
 
+// IsAboutLostPermissions reports whether the finding's subject is a key of [Previews.LostActions].
+func (f Finding) IsAboutLostPermissions() bool { return f.ID == lostPermissions }
+
 // stageOfNextUpdate returns the stage that the next update of a migration belongs to.
 func (in Input) stageOfNextUpdate() Stage {
 	if in.reachedDNSMode() == cluster.Gossip {

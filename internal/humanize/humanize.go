@@ -54,3 +54,13 @@ func Distance(a, b string) int {
 	}
 	return rows[len(a)][len(b)]
 }
+
+// Capitalize returns a text as the beginning of a sentence. A first word that is a name, such as kOps or spec.image, stays as it is.
+func Capitalize(text string) string {
+	word, _, _ := strings.Cut(text, " ")
+	isName := strings.Trim(word, "abcdefghijklmnopqrstuvwxyz") != "" || word == "etcd" || word == "kops" || word == "muster"
+	if word == "" || isName {
+		return text
+	}
+	return strings.ToUpper(text[:1]) + text[1:]
+}

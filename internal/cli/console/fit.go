@@ -82,8 +82,8 @@ func wrapText(text string, width int) []string {
 	return strings.Split(f.String(), "\n")
 }
 
-// fillParagraph is [wrapText] for prose. It fills every line, also in the middle of a command that the text mentions.
-func fillParagraph(text string, width int) []string {
+// FillParagraph breaks prose between words into lines of at most width columns. It fills every line, also in the middle of a command that the text mentions.
+func FillParagraph(text string, width int) []string {
 	f := lineWrapper{width: width}
 	for i, word := range proseWord.FindAllString(strings.Join(strings.Fields(text), " "), -1) {
 		f.writeWord(min(i, 1), word, width, "")

@@ -33,7 +33,7 @@ var (
 // Help prints a command's help, wrapped to [HelpWidth]. Paragraphs are filled, and examples stay valid shell commands.
 func Help(cmd *cobra.Command, _ []string) {
 	about := paragraph.ReplaceAllStringFunc(strings.TrimSpace(cmp.Or(cmd.Long, cmd.Short))+"\n", func(text string) string {
-		return strings.Join(fillParagraph(text, HelpWidth), "\n") + "\n"
+		return strings.Join(FillParagraph(text, HelpWidth), "\n") + "\n"
 	})
 	usage := flagLine.ReplaceAllStringFunc(arrangedUsage(cmd), wrapFlagHelpLine)
 	fmt.Fprint(cmd.OutOrStdout(), fitToWidth(indentedLine.ReplaceAllStringFunc(about, wrapExample)+"\n"+wrapExamplesSection(usage, cmd.Example), HelpWidth))
@@ -45,7 +45,7 @@ func wrapFlagHelpLine(line string) string {
 	if len(m[1]) > flagColumn-columnGap {
 		head = m[1] + "\n" + strings.Repeat(" ", flagColumn)
 	}
-	lines := fillParagraph(m[2], HelpWidth-flagColumn)
+	lines := FillParagraph(m[2], HelpWidth-flagColumn)
 	text := head + lines[0]
 	for _, line := range lines[1:] { // a long word, such as a URL, begins further left
 		text += "\n" + strings.Repeat(" ", max(0, min(flagColumn, HelpWidth-utf8.RuneCountInString(line)))) + line
@@ -77,7 +77,7 @@ func wrapExample(lines string) string {
 		return f.String()
 	}
 	prefix := indent + "# "
-	return prefix + strings.Join(fillParagraph(strings.TrimLeft(comment, " #"), HelpWidth-len(prefix)), "\n"+prefix) + "\n" + f.String()
+	return prefix + strings.Join(FillParagraph(strings.TrimLeft(comment, " #"), HelpWidth-len(prefix)), "\n"+prefix) + "\n" + f.String()
 }
 
 // Reflow refills the paragraphs of a page that are too wide for the terminal.

@@ -15,8 +15,7 @@ func (p *Problem) risks() []string {
 		all = append(all, p.TerraformRisk())
 	}
 	if len(p.HostsUnknown) > 0 {
-		all = append(all, "cloud-init is assumed not to rewrite /etc/hosts in "+strings.Join(p.HostsUnknown, ", ")+
-			"; if it does, a migrated node loses the API at a reboot; to find out, run muster plan cluster with --kubeconfig (muster explain MU506)")
+		all = append(all, p.HostsRisk())
 	}
 	return all
 }
@@ -25,4 +24,10 @@ func (p *Problem) risks() []string {
 func (p *Problem) TerraformRisk() string {
 	return "Terraform seems to manage the cluster: " + p.DespiteTerraform + "; this plan changes it with kops update, so the next " +
 		"terraform apply of the old files would restore gossip; to avoid that, plan with --via terraform"
+}
+
+// HostsRisk says what [Problem.HostsUnknown] means for the operator.
+func (p *Problem) HostsRisk() string {
+	return "cloud-init is assumed not to rewrite /etc/hosts in " + strings.Join(p.HostsUnknown, ", ") +
+		"; if it does, a migrated node loses the API at a reboot; to find out, run muster plan cluster with --kubeconfig (muster explain MU506)"
 }
