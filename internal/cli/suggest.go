@@ -40,6 +40,9 @@ const (
 // suggestCommand returns the command line that an invalid one probably meant: the closest of all commands that accept
 // its flags and words. It is empty if there is none, or a tie.
 func suggestCommand(root *cobra.Command, line []string) string {
+	if command := suggestMigrate(root, line); command != "" {
+		return command
+	}
 	best, found := maxCost+1, ""
 	var walk func(*cobra.Command)
 	walk = func(c *cobra.Command) {
@@ -57,6 +60,28 @@ func suggestCommand(root *cobra.Command, line []string) string {
 	}
 	walk(root)
 	return found
+}
+
+// migrateVerbs are verbs that no top-level command has, with the flags that make muster migrate do what they say.
+var migrateVerbs = map[string][]string{"resume": nil, "check": {"--dry-run"}}
+
+// suggestMigrate returns muster migrate for a line that begins with one of migrateVerbs. It is empty for any other line, and for one that
+// names another command, such as "resume fleet".
+func suggestMigrate(root *cobra.Command, line []string) string {
+	migrate, _, err := root.Find([]string{"migrate"})
+	if err != nil || len(line) == 0 {
+		return ""
+	}
+	flags, isVerb := migrateVerbs[line[0]]
+	if !isVerb || slices.ContainsFunc(root.Commands(), func(c *cobra.Command) bool { return slices.Contains(line, c.Name()) }) {
+		return ""
+	}
+	meant := slices.Concat([]string{migrate.Name()}, line[1:], flags)
+	command, _, ok := rewriteAs(migrate, meant)
+	if ok && command == "" {
+		return shell.Command("%s", append([]string{root.Name()}, meant...)).String()
+	}
+	return command
 }
 
 // rewriteAs returns line as a command line of c, and the cost of the difference; ok is false if c does not accept it.
