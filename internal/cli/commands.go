@@ -21,6 +21,7 @@ const overview = `Muster migrates a kOps cluster from gossip DNS to the DNS mode
   muster migrate [NAME]    Check, plan, ask, migrate. Run it again to continue.
   muster status [NAME]     Show the progress, and what to do next
   muster approve [NAME]    Approve the step that is waiting
+  muster pause [NAME]      Pause the migration before its next action
   muster rollback [NAME]   Undo the migration
   muster explain ID        Explain a finding, such as MU712
 
@@ -34,7 +35,7 @@ Questions and bugs:   https://github.com/muster-dev/muster/issues
 // commandGroups returns the commands as muster help all lists them, the most used first.
 func commandGroups(s console.Streams) []commandGroup {
 	return []commandGroup{
-		{"Migrate a cluster", []*cobra.Command{migratecmd.NewMigrate(s), migratecmd.NewStatus(s), migratecmd.NewApprove(s), migratecmd.NewRollback(s)}},
+		{"Migrate a cluster", []*cobra.Command{migratecmd.NewMigrate(s), migratecmd.NewStatus(s), migratecmd.NewApprove(s), migratecmd.NewPause(s), migratecmd.NewRollback(s)}},
 		{"One stage at a time", []*cobra.Command{
 			auditcmd.NewAudit(s), plancmd.NewPlan(s), labcmd.NewRehearse(s), migratecmd.NewReconcile(s),
 			reportcmd.NewReport(s), reportcmd.NewJournal(s), migratecmd.NewTerraform(s), migratecmd.NewPatch(s),

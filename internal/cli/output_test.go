@@ -85,6 +85,7 @@ func TestEveryCommandIsTriedWithoutOutput(t *testing.T) {
 		"muster rollback":           "needs a cloud",
 		"muster migrate":            "needs a cloud",
 		"muster status":             "is muster reconcile status",
+		"muster pause":              "is muster reconcile pause",
 		"muster approve":            "is muster reconcile approve",
 		"muster plan cluster":       "needs a cloud; prints as muster plan does",
 		"muster fleet plan":         "needs a cloud or labs",

@@ -77,6 +77,11 @@ func TestMigrateInAPipeline(t *testing.T) {
 	s := newMigrateSetup(t, "gossip-1.35")
 	before := instances(s.observe().Cloud)
 	s.onlyReads("migrate")
+	readOnly := func(args ...string) func() *command {
+		return func() *command { return s.muster([]string{"KUBECONFIG=" + s.kube.ReadOnly}, args...) }
+	}
+	s.wantExit(0, readOnly("migrate", "--dry-run"), "Not ready: the kubeconfig's user may not evict pods or patch nodes.")
+	s.wantExit(2, readOnly("migrate", "--yes"), "may not evict pods or patch nodes")
 	s.do(0, "audit", "cluster", "--fail-on", "blocker")
 	ready := s.do(0, "migrate")
 	if steps := s.paste(0, ready, "muster migrate .* --dry-run"); !strings.Contains(steps, "--instance-group-roles=node") {
@@ -105,7 +110,7 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	for answer, code := range map[string]int{ptytest.CtrlD: 0, "yes\n": 2} {
 		term := s.inTerminal("migrate")
 		term.Expect("^Type the cluster's name")
-		wantOneScreen(t, term.Lines())
+		wantOneScreen(t, term.Lines(), "BEFORE YOU START", "etcd backup", "Every pod restarts")
 		term.Type(answer)
 		term.WantExit(code)
 	}
@@ -156,12 +161,17 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	s.nothingGossips()
 }
 
-// wantOneScreen checks that the plan and its question fit 80 columns and 24 rows.
-func wantOneScreen(t *testing.T, lines []string) {
+// wantOneScreen checks that the plan and its question fit 80 columns and 24 rows, with some texts between them.
+func wantOneScreen(t *testing.T, lines []string, texts ...string) {
 	t.Helper()
 	at := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "PLAN") })
 	if at < 0 || len(lines[at:]) > 24 || slices.ContainsFunc(lines[at:], func(line string) bool { return utf8.RuneCountInString(line) > ptytest.Columns }) {
-		t.Errorf("the plan does not fit one screen:\n%s", strings.Join(lines, "\n"))
+		t.Fatalf("the plan does not fit one screen:\n%s", strings.Join(lines, "\n"))
+	}
+	for _, text := range texts {
+		if screen := strings.Join(lines[at:], "\n"); !strings.Contains(screen, text) {
+			t.Errorf("the screen lacks %q:\n%s", text, screen)
+		}
 	}
 }
 

@@ -21,11 +21,12 @@ import (
 
 const runFlag = "run"
 
+var errYesAndDryRun = console.Usagef("--yes and --dry-run cannot be combined; pass only one")
+
 // A migration is one call of muster migrate. It decides what comes next and asks for it; the run is that of muster reconcile.
 type migration struct {
 	reconcileOptions
 	planFlags cmdflags.Plan
-	dryRun    bool
 	onlyRun   string
 
 	// answers take the place of flags that were not given.
@@ -89,7 +90,7 @@ func (m *migration) parse(args []string) error {
 	case err != nil:
 		return err
 	case m.yes && m.dryRun:
-		return console.Usagef("--yes and --dry-run cannot be combined; pass only one")
+		return errYesAndDryRun
 	case m.yes && fromContext:
 		return console.Usagef("--yes does not take the cluster from the kubectl context; name it: %s", m.Shell().Muster("migrate").Add("--yes"))
 	}
@@ -164,9 +165,9 @@ func (m *migration) previewOrRefuse(ctx context.Context, r openRun) (dryRun, err
 
 // besideQuestion returns the writer for what a question is about. The question is on standard error, and so is a copy of its facts if
 // standard output goes elsewhere.
-func (m *migration) besideQuestion() io.Writer {
-	if question.CanAsk(m.s) && !m.s.PrintsToTerminal() {
-		return io.MultiWriter(m.s.Err, m.s.Out)
+func besideQuestion(s console.Streams) io.Writer {
+	if question.CanAsk(s) && !s.PrintsToTerminal() {
+		return io.MultiWriter(s.Err, s.Out)
 	}
-	return m.s.Out
+	return s.Out
 }

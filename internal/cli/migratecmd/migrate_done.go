@@ -3,11 +3,11 @@ package migratecmd
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // printResult prints the last screen of a run that has just migrated the cluster. That cannot fail any more.
@@ -29,8 +30,8 @@ func (m *migration) printResult(ctx context.Context, run runstate.Record) {
 	}
 	fmt.Fprintln(m.s.Out)
 	if err != nil {
-		m.printRun(ctx, run)
-		console.Warnf(m.s.Err, "could not check whether the cluster is ready for kOps %s: %v; to repeat that: %s", kops.FirstReleaseWithoutGossip, err, m.again())
+		why := fmt.Sprintf("Muster could not check whether the cluster is ready for kOps %s (%s). Repeat the check:", kops.FirstReleaseWithoutGossip, humanize.FirstLine(err))
+		m.printRun(ctx, run, "", []task{newTask(why, m.again())})
 		return
 	}
 	m.printDone(ctx, v, &run)
@@ -38,38 +39,46 @@ func (m *migration) printResult(ctx context.Context, run runstate.Record) {
 
 // printDone prints the last screen, for a cluster that needs no migration. last is its last run; nil if it had none.
 func (m *migration) printDone(ctx context.Context, v verdict.Verdict, last *runstate.Record) {
+	readiness, upgrade := m.describeUpgrade(v, last != nil && last.Plan.Problem.Via == plan.Terraform)
 	if hasMigratedToNone(last) {
-		m.printRun(ctx, *last)
-	} else {
-		fmt.Fprintf(m.s.Out, "Nothing to migrate: %s does not use gossip.\n", m.Name)
-	}
-	if release, err := kops.ParseAnyRelease(v.Input.Version); err == nil && !release.Has(kops.Gossip) {
+		m.printRun(ctx, *last, readiness, upgrade)
 		return
+	}
+	fmt.Fprintf(m.s.Out, "Nothing to migrate: %s does not use gossip.\n%s", m.Name, readiness)
+	printTasks(m.s.Out, m.s.Width(), upgrade)
+}
+
+// describeUpgrade returns a line on whether the cluster is ready for the first kOps without gossip, and the tasks that lead there. It
+// returns nothing for a cluster that has that kOps.
+func (m *migration) describeUpgrade(v verdict.Verdict, viaTerraform bool) (readiness string, tasks []task) {
+	if release, err := kops.ParseAnyRelease(v.Input.Version); err == nil && !release.Has(kops.Gossip) {
+		return "", nil
 	}
 	r := audit.ReadyFor(v.Input, v.Report, kops.FirstReleaseWithoutGossip)
 	if !r.Ready {
-		fmt.Fprintf(m.s.Out, "\nNot yet ready for kOps %s:\n", r.Release)
-		for _, text := range slices.Concat(r.Blockers, r.Unknown) {
-			console.PrintAdvice(m.s.Out, m.s.Width(), "-", text)
+		for _, text := range r.Blockers {
+			tasks = append(tasks, newTask("Fix this blocker: "+text))
 		}
-		fmt.Fprint(m.s.Out, console.Next(m.again()))
-		return
+		for _, text := range r.Unknown {
+			tasks = append(tasks, newTask("Find out what Muster could not check: "+text))
+		}
+		return fmt.Sprintf("Not yet ready for kOps %s: see the tasks below.\n", r.Release), append(tasks, newTask("Check the cluster again:", m.again()))
 	}
-	fmt.Fprintf(m.s.Out, "\nReady for kOps %s, whose update replaces the nodes again. What it changes:\n", r.Release)
-	fmt.Fprintf(m.s.Out, "  %s\nThen, with kOps %s:\n", m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release), r.Release)
-	if last != nil && last.Plan.Problem.Via == plan.Terraform || v.Input.Spec.Terraform {
-		fmt.Fprintln(m.s.Out, "  generate and apply the Terraform as usual, the control plane before the workers")
-	} else if t := v.Input.Manifest.Spec.WithOverrides(m.reader().WithKops("")); t.LifecycleOverrides != "" {
-		fmt.Fprintf(m.s.Out, "  %s\nThat is a preview. kops reconcile takes no lifecycle overrides, so apply it with:\n", t.KopsUpdate())
-		for _, command := range v.Input.Manifest.Spec.ReconcileCommands(t) {
-			fmt.Fprintf(m.s.Out, "  %s\n", command)
-		}
-	} else {
-		fmt.Fprintf(m.s.Out, "  %s\nThat is a preview. To apply it, add --yes.\n", m.Shell().Kops("reconcile cluster"))
+	tasks = []task{newTask(fmt.Sprintf("Read what kOps %s changes. Its update replaces the nodes again:", r.Release), m.Shell().Muster("audit cluster").Add("--ready-for %s", r.Release))}
+	spec := v.Input.Manifest.Spec
+	switch t := spec.WithOverrides(m.reader().WithKops("")); {
+	case viaTerraform || v.Input.Spec.Terraform:
+		tasks = append(tasks, newTask(fmt.Sprintf("Generate the Terraform with kOps %s, and apply it as usual, the control plane before the workers.", r.Release)))
+	case t.LifecycleOverrides != "":
+		tasks = append(tasks, newTask(fmt.Sprintf("Preview the upgrade with kOps %s:", r.Release), t.KopsUpdate()),
+			newTask("Apply it with these commands, since kops reconcile takes no lifecycle overrides:", spec.ReconcileCommands(t)...))
+	default:
+		tasks = append(tasks, newTask(fmt.Sprintf("Preview the upgrade with kOps %s, and then add --yes to apply it:", r.Release), m.Shell().Kops("reconcile cluster")))
 	}
 	if v.Input.Spec.Size(cluster.RoleControlPlane) == 1 { // see package rollout
-		fmt.Fprintln(m.s.Out, "If kOps waits for a Pending pod, such as Cilium's operator, scale its old ReplicaSet to 0.")
+		tasks[len(tasks)-1].note = "If kOps waits for a Pending pod, such as Cilium's operator, scale its old ReplicaSet to 0."
 	}
+	return fmt.Sprintf("Ready for kOps %s: Muster has found nothing that blocks the upgrade.\n", r.Release), tasks
 }
 
 func hasMigratedToNone(run *runstate.Record) bool {
@@ -80,23 +89,54 @@ func hasMigratedToNone(run *runstate.Record) bool {
 	return err == nil && st.Over == runstate.EndedDone && run.Plan.Problem.To == cluster.None
 }
 
-// printRun prints what a finished migration has done, and what it has left to the operator.
-func (m *migration) printRun(ctx context.Context, run runstate.Record) {
-	w, p, done := m.s.Out, run.Plan.Problem, reconcile.Result{Ended: runstate.EndedDone}
-	fmt.Fprintf(w, "Done: %s uses DNS mode %s.", m.Name, p.DescribeTarget())
-	if r, err := report.FromJournal(run.Plan, run.Entries); err == nil {
-		fmt.Fprintf(w, " %s replaced in %s.", humanize.Count(r.Replacements.Total, "node"), humanize.Minutes(max(int(r.Took/time.Minute), 1)))
-	}
-	fmt.Fprintln(w)
+// printRun prints what a finished migration has done, and what it has left to the operator. readiness and upgrade are the results of
+// [migration.describeUpgrade].
+func (m *migration) printRun(ctx context.Context, run runstate.Record, readiness string, upgrade []task) {
+	w, p := m.s.Out, run.Plan.Problem
+	fmt.Fprintf(w, "Done: %s uses DNS mode %s.\n", m.Name, p.DescribeTarget())
+	printMeasurements(w, run)
+	var tasks []task
 	if keepsKubeconfigs(run.Plan) {
 		fmt.Fprintln(w, "Kubeconfigs and service account tokens keep working.")
 	} else {
-		fmt.Fprintf(w, "The API has a new address. Replace every kubeconfig that still has the old one: %s\n", m.Shell().ExportKubeconfig())
+		fmt.Fprintln(w, "The API has a new address.")
+		tasks = append(tasks, newTask("Replace every kubeconfig that still has the old address:", m.Shell().ExportKubeconfig()))
 	}
-	m.printGossipLeftovers(w, m.findGossipLeftovers(ctx, done, p))
-	m.remindOfSpecChanges(w, done, reconcile.Config{Plan: run.Plan}, 0)
-	m.remindOfEtcdPin(ctx, w, done, m.store)
-	fmt.Fprintf(w, "Report: %s\n", m.saveReportCommand())
+	fmt.Fprint(w, readiness)
+	if editsSpec(p, run.Plan.Steps) {
+		tasks = append(tasks, m.copySpecChangesTask())
+	}
+	tasks = append(tasks, newTask(fmt.Sprintf("Switch your pipelines to kOps %s or later, and enable them again.", p.Release())))
+	if notice := m.describeEtcdPin(ctx, m.store); notice != "" {
+		tasks = append(tasks, newTask(notice))
+	}
+	tasks = append(append(tasks, upgrade...), newTask("Optionally, save the report of the migration:", m.saveReportCommand()))
+	left := m.findGossipLeftovers(ctx, reconcile.Result{Ended: runstate.EndedDone}, p)
+	printTasks(w, m.s.Width(), append(tasks, left.cleanupTasks(m.verifiedShell())...))
+}
+
+// printMeasurements prints how many nodes a finished migration has replaced, how long it took, and what the probes have measured.
+func printMeasurements(w io.Writer, run runstate.Record) {
+	r, err := report.FromJournal(run.Plan, run.Entries)
+	if err != nil {
+		fmt.Fprintf(w, "The duration and the API's availability are unknown: %s\n", humanize.FirstLine(err))
+		return
+	}
+	fmt.Fprintf(w, "The migration replaced %s in %s.\n%s\n", humanize.Count(r.Replacements.Total, "node"), formatRunTime(r.Took), r.DescribeAvailability())
+}
+
+func formatRunTime(d time.Duration) string { return humanize.Minutes(max(int(d/time.Minute), 1)) }
+
+// cleanupTasks returns the optional removal of what is left of gossip. The audit has a command for each object.
+func (l leftovers) cleanupTasks(t shell.Target) (tasks []task) {
+	if len(l.Found) > 0 {
+		text := fmt.Sprintf("Optionally, remove %s that gossip has left in kube-system, unless your workloads use them. The audit prints the commands (MU329):", humanize.Count(len(l.Found), "object"))
+		tasks = append(tasks, newTask(text, t.Muster("audit cluster").Flag("--kubeconfig", t.Kubeconfig)))
+	}
+	if l.Unknown != "" {
+		tasks = append(tasks, newTask(fmt.Sprintf("Optionally, look for objects that gossip has left. Muster could not (%s):", l.Unknown), shell.Command("muster explain MU329")))
+	}
+	return tasks
 }
 
 // keepsKubeconfigs reports whether the API has the same address after a plan as before.

@@ -16,7 +16,7 @@ func TestTheFactsOfAQuestionReachTheTerminalIfTheOutputGoesElsewhere(t *testing.
 	var log strings.Builder
 	m := migration{s: console.Streams{In: tty, Out: &log, Err: tty}}
 	const fact = "no rollback afterwards"
-	fmt.Fprintln(m.besideQuestion(), fact)
+	fmt.Fprintln(besideQuestion(m.s), fact)
 	fmt.Fprintln(tty, "Approve step 13?")
 	if first, err := bufio.NewReader(user).ReadString('\n'); err != nil || !strings.HasPrefix(first, fact) || !strings.HasPrefix(log.String(), fact) {
 		t.Errorf("the terminal begins with %q, and the log with %q: %v", first, &log, err)

@@ -41,7 +41,7 @@ func (m *migration) resume(ctx context.Context, at runState) error {
 	case !m.mayChange():
 		return m.showWithoutChange(ctx, view)
 	}
-	view.printFacts(m.besideQuestion())
+	view.printFacts(besideQuestion(m.s))
 	if err := m.findKopsToResume(ctx, at.history); err != nil {
 		return err
 	}
@@ -196,7 +196,7 @@ func (m *migration) proceed(ctx context.Context, r openRun, consent runner.Conse
 	view, err := m.viewStatus(ctx, m.s, at)
 	if err == nil {
 		fmt.Fprintln(m.s.Out)
-		view.printFacts(m.besideQuestion())
+		view.printFacts(besideQuestion(m.s))
 		err = m.askAndProceed(ctx, view)
 	}
 	if _, waits := errors.AsType[console.Findings](err); err == nil || waits {
@@ -223,10 +223,10 @@ func (m *migration) rollBack(ctx context.Context, file plan.File) error {
 	if err != nil {
 		return err
 	}
-	w := m.besideQuestion()
+	w := besideQuestion(m.s)
 	fmt.Fprintf(w, "The rollback has %s.\n", d.describeTotals())
 	d.printRollbackCaveats(w)
-	fmt.Fprintf(w, "Every command and resource: %s\n", m.commands().Rollback())
+	fmt.Fprintf(w, "Every command and resource: %s\n", m.commands().Rollback().Add("--dry-run"))
 	if agreed, err := question.Confirm(ctx, m.s, "Roll back?"); !agreed {
 		return cmp.Or(err, m.postponed())
 	}

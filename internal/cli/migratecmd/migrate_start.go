@@ -1,7 +1,6 @@
 package migratecmd
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -12,12 +11,10 @@ import (
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/findings"
-	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -85,7 +82,7 @@ func (m *migration) mentionRollback(last *runstate.Record) {
 	}
 	if at, err := last.Status(lock.State{}); err == nil && at.Over != runstate.EndedDone {
 		end := last.Entries[len(last.Entries)-1]
-		console.Warnf(m.s.Err, "run %s %s by %s at %s UTC; this is a new migration", last.ID, reconcile.DescribeOver(at.Over), console.Cell(end.By), end.Time.UTC().Format(time.DateTime))
+		m.reporter(m.s).Warn(fmt.Sprintf("run %s %s by %s at %s UTC; this is a new migration", last.ID, reconcile.DescribeOver(at.Over), console.Cell(end.By), end.Time.UTC().Format(time.DateTime)))
 	}
 }
 
@@ -149,88 +146,4 @@ func (m *migration) refuse(v verdict.Verdict) error {
 		fmt.Fprintf(m.s.Out, "To let such a change happen, accept it with --accept; see: %s\n", findings.ExplainCommand(f))
 	}
 	return console.Refusef("%s; nothing was changed. Fix that, then run: %s", humanize.Count(len(v.Blockers), "blocker"), m.againWith(v.KopsInstead()))
-}
-
-// propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
-func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, h runner.History, missing []wantedKops) error {
-	file := h.Plan
-	isAnother := m.onlyRun != "" && m.onlyRun != runstate.RunID(file)
-	onlyShows := !m.mayChange() || len(missing) > 0 || isAnother
-	r, err := m.open(runner.Request{History: h, Direction: journal.Forward, DryRun: onlyShows, Verdict: &v})
-	if err != nil {
-		return err
-	}
-	defer r.Close()
-	d, err := m.previewOrRefuse(ctx, r)
-	if err != nil {
-		return err
-	}
-	w := m.s.Out
-	if !onlyShows && !m.yes {
-		w = m.besideQuestion()
-	}
-	v = *cmp.Or(r.Verdict(), &v) // with what kOps's previews have shown
-	listsSteps := m.verbose && onlyShows
-	if listsSteps {
-		d.printSteps(w, m.s.Width())
-	}
-	findings.PrintWarnings(w, m.s.Width(), v.Report, v.Warnings())
-	m.printPlan(w, file)
-	if !listsSteps {
-		fmt.Fprintf(w, "Every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
-			humanize.Count(len(d.Upgrade.Expect), "note"), humanize.Count(len(d.Upgrade.NotChecked), "thing"), m.again())
-	}
-	m.printWayToNextKops(ctx, w, seen, v)
-	fmt.Fprintln(w)
-	if len(missing) > 0 {
-		return console.Usagef("%s", describeMissingKops(missing))
-	}
-	d.printReadiness(w)
-	switch why, ready := d.verdict(); {
-	case !ready && len(d.Missing) > 0:
-		return console.Usagef("%s", why)
-	case !ready:
-		return console.Refusef("%s", why)
-	case isAnother:
-		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
-	case onlyShows:
-		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.startCommand(file))
-		return nil
-	}
-	r.start = m.startCommand(file)
-	if m.yes {
-		return m.proceed(ctx, r, r.Consent())
-	}
-	if agreed, err := m.askDespiteUntestedCloud(ctx, file.Problem); !agreed {
-		return err
-	}
-	if agreed, err := m.askForName(ctx); !agreed {
-		return err
-	}
-	return m.proceed(ctx, r, r.ConsentTo(d.Preview))
-}
-
-// askDespiteUntestedCloud reports whether the operator goes on, where no test runs the real kOps.
-func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem) (agreed bool, err error) {
-	if p.IsTestedWithKops() {
-		return true, nil
-	}
-	if agreed, err = question.Confirm(ctx, m.s, fmt.Sprintf("Migrate although Muster has never run with the real kOps and Terraform on %s?", p.Cloud)); !agreed && err == nil {
-		fmt.Fprintln(m.s.Out, nothingChanged)
-	}
-	return agreed, err
-}
-
-// askForName reports whether the operator wants to start.
-func (m *migration) askForName(ctx context.Context) (agreed bool, err error) {
-	switch answer, _, err := question.Line(ctx, m.s, "Type the cluster's name to start:"); {
-	case err != nil:
-		return false, err
-	case answer == "":
-		fmt.Fprintln(m.s.Out, nothingChanged)
-		return false, nil
-	case answer != m.Name:
-		return false, console.Usagef("%q is not %s; nothing was changed", humanize.Short(answer), m.Name)
-	}
-	return true, nil
 }

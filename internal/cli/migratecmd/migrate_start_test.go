@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"errors"
 	"strings"
 	"testing"
 
@@ -49,5 +50,22 @@ func TestTheCommandAfterABlockerHasTheReleaseThatItsFixAsksFor(t *testing.T) {
 		if err == nil || !strings.HasSuffix(err.Error(), "muster migrate lyra.k8s.local "+tt.want) {
 			t.Errorf("%+v: %v", tt, err)
 		}
+	}
+}
+
+func TestAKubeconfigThatCannotDrainIsNotReady(t *testing.T) {
+	denied := []string{"evict pods", "patch nodes"}
+	m, said := parsedMigration(t, "--dry-run", "--kops=./new", "--kops-before=./old")
+	if err := m.endWithoutStart(plan.File{}, denied); err != nil || !strings.HasPrefix(said.String(), "Not ready: the kubeconfig's user may not evict pods or patch nodes.") {
+		t.Errorf("the dry run ends with %q, %v", said, err)
+	}
+	said.Reset()
+	if err := m.endWithoutStart(plan.File{}, nil); err != nil || !strings.HasPrefix(said.String(), "Ready.") || !strings.Contains(said.String(), "--kops ./new --kops-before ./old") {
+		t.Errorf("with an admin's kubeconfig, the dry run ends with %q, %v", said, err)
+	}
+	m, _ = parsedMigration(t, "--yes")
+	m.flags = new(flagMemory)
+	if err := m.endWithoutStart(plan.File{}, denied); !errors.As(err, new(console.UsageError)) {
+		t.Errorf("a start ends with %v, want a usage error", err)
 	}
 }

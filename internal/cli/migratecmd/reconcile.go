@@ -1,8 +1,6 @@
 package migratecmd
 
 import (
-	"fmt"
-
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -32,7 +30,7 @@ command to type. Nothing has failed.
 
 ` + console.ExitCodes,
 	}
-	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), NewStatus(s), newReconcilePause(s), newReconcileResume(s),
+	cmd.AddCommand(newReconcileCluster(s), newReconcileLab(s), NewStatus(s), NewPause(s), newReconcileResume(s),
 		NewApprove(s), newReconcileRelease(s), newReconcileLimit(s),
 		newReconcileAbort(s), NewRollback(s), newReconcileUnlock(s), newReconcileSpecChanges(s))
 	return cmd
@@ -132,48 +130,5 @@ If another process is running the plan, it aborts after its current action.
 	cmd.Flags().StringVar(&why, "why", "", "the `reason`, for the journal")
 	groupFlags(cmd)
 	console.ShortHelp(cmd, "state", "yes", "why", "context")
-	return cmd
-}
-
-// NewRollback returns the command muster rollback, which is also muster reconcile rollback.
-func NewRollback(s console.Streams) *cobra.Command {
-	o := reconcileOptions{downloads: new(kopsDownloads)}
-	var to string
-	cmd := &cobra.Command{
-		Use:   "rollback [NAME] [--to STEP] [--yes]",
-		Short: "Undo a run, completely or back to one of its steps",
-		Long: `rollback undoes a run, completely or back to one of its steps. It plans the rollback
-from the cluster's current state, with the same safety checks as muster plan, and
-replaces the nodes that differ from the restored launch templates. Without --yes it is a dry run. To
-resume a rollback that has stopped, run the same command again.
-
-It needs the kOps that managed the cluster before, and can download it.
-
-If every possible rollback would cut a node off from the API, it is refused (exit 4).
-
-` + console.ExitCodes,
-		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := o.Resolve(cmd, args); err != nil {
-				return err
-			}
-			if !cmd.Flags().Changed("to") {
-				at, err := o.readRunState(cmd.Context(), s)
-				if err != nil {
-					return err
-				}
-				if pass := at.status.Pass; pass.Direction == journal.Back && pass.Done < len(pass.Steps) {
-					to = fmt.Sprint(pass.After)
-				}
-			}
-			return o.runPlan(cmd, s, journal.Back, to)
-		},
-	}
-	o.runFlags.AddTo(cmd)
-	o.addCommonFlags(cmd)
-	o.addExecutorFlags(cmd)
-	o.downloads.addTo(cmd)
-	cmd.Flags().StringVar(&to, "to", "0", "the last `step` to keep, by number or ID; 0 undoes all steps, and an unfinished rollback keeps its own")
-	groupFlags(cmd)
-	console.ShortHelp(cmd, "state", "yes", "to", "download-kops", "verbose")
 	return cmd
 }

@@ -145,6 +145,9 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 			case at.status.Lock.OwnerGone():
 				message += "; " + f.unlockAdvice()
 			}
+			if f.short && cmd.Name() == "pause" {
+				message += "\nTo end the pause: " + f.Shell().Muster("reconcile resume").String()
+			}
 			_, err = fmt.Fprintln(s.Out, message)
 			return err
 		},
@@ -154,7 +157,8 @@ func newControlCommand(s console.Streams, use, short string, action func(ctx con
 	return cmd
 }
 
-func newReconcilePause(s console.Streams) *cobra.Command {
+// NewPause returns the command muster pause, which is also muster reconcile pause.
+func NewPause(s console.Streams) *cobra.Command {
 	return newControlCommand(s, "pause NAME", "Pause a run before its next action", func(ctx context.Context, at runState, w runstate.Request) (string, error) {
 		err := at.updateControl(ctx, func(c *runstate.Control) { c.Paused = &w })
 		return "paused: the run makes no change after its current action", err

@@ -79,10 +79,15 @@ func (o *reconcileOptions) remindOfEtcdPin(ctx context.Context, w io.Writer, r r
 	if reconcile.DescribeOver(r.Ended) == "" {
 		return
 	}
+	if notice := o.describeEtcdPin(ctx, st); notice != "" {
+		fmt.Fprintln(w, notice)
+	}
+}
+
+// describeEtcdPin returns "" unless the version of etcd is pinned.
+func (o *reconcileOptions) describeEtcdPin(ctx context.Context, st store.Store) string {
 	ctx, cancel := context.WithTimeout(ctx, leftoversTimeout)
 	defer cancel()
 	config, _ := st.Get(ctx, store.Paths(o.Name).Config()) // the run has just read it, and has logged the pin
-	if notice := etcdpin.Notice(config.Data); notice != "" {
-		fmt.Fprintln(w, notice)
-	}
+	return etcdpin.Notice(config.Data)
 }

@@ -24,10 +24,15 @@ type reconcileOptions struct {
 	plan    string
 	toKops  cmdflags.ToKops
 	yes     bool
+	dryRun  bool
 	shadow  bool
 	wait    bool
 	output  string
 	verbose bool
+	// asks is set if the command shows a rollback, and runs it after an answer.
+	asks bool
+	// warnings are those that were printed while a run was opened.
+	warnings []string
 	// downloads is nil in a command that uses only the kops binaries that it is given.
 	downloads *kopsDownloads
 
@@ -39,7 +44,7 @@ type reconcileOptions struct {
 	flags *flagMemory
 }
 
-func (o *reconcileOptions) isDryRun() bool { return !o.yes || o.shadow }
+func (o *reconcileOptions) isDryRun() bool { return !o.yes && !o.asks || o.shadow }
 
 // addExecutorFlags adds the flags for running kops, Terraform and API probes, which a resumed run remembers.
 func (o *reconcileOptions) addExecutorFlags(cmd *cobra.Command) {

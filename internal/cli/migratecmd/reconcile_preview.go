@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -24,27 +25,31 @@ func (o *reconcileOptions) runDry(ctx context.Context, s console.Streams, r open
 		return err
 	}
 	if o.output == "json" {
-		err = console.WriteJSON(s.Out, d.toJSON())
-	} else {
-		d.print(s.Out, s.Width())
+		return cmp.Or(console.WriteJSON(s.Out, d.toJSON()), d.refusal())
 	}
-	if err == nil && d.Refused != "" {
-		return console.Refusal{Err: errors.New(d.Refused)}
+	d.print(s.Out, s.Width())
+	return d.refusal()
+}
+
+// refusal returns the error of a run that would be refused, and nil for any other.
+func (d dryRun) refusal() error {
+	if d.Refused == "" {
+		return nil
 	}
-	return err
+	return console.Refusal{Err: errors.New(d.Refused)}
 }
 
 // preview returns what a run would do, and what keeps it from starting.
 func (o *reconcileOptions) preview(ctx context.Context, s console.Streams, r openRun) (dryRun, error) {
 	cfg := r.Config()
 	if cfg.Direction == journal.Back {
-		reporter{s.Err}.Busy("planning the rollback")
+		o.reporter(s).Busy("planning the rollback")
 	}
 	p, err := r.Preview(ctx, o.shadow)
 	if err == nil {
 		err = addSpecDiffs(ctx, &p.Preview, cfg)
 	}
-	return dryRun{Preview: p, cfg: cfg, shadow: o.shadow, verbose: o.verbose}, err
+	return dryRun{Preview: p, cfg: cfg, shadow: o.shadow, verbose: o.verbose, hasDryRunFlag: o.dryRun}, err
 }
 
 // dryRun is a preview with what is needed to print it.
@@ -52,6 +57,7 @@ type dryRun struct {
 	runner.Preview
 	cfg             reconcile.Config
 	shadow, verbose bool
+	hasDryRunFlag   bool
 }
 
 // dryRunJSON is what a dry run prints as JSON.

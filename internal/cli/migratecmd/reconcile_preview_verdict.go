@@ -76,6 +76,8 @@ func (d dryRun) nextCommand() string {
 	how := "add --yes."
 	if d.shadow {
 		how = "use --yes instead of --shadow."
+	} else if d.hasDryRunFlag {
+		how = "use --yes instead of --dry-run."
 	}
 	switch {
 	case d.Direction == journal.Abort || d.Control.Abort != nil:

@@ -76,6 +76,9 @@ func (o *reconcileOptions) runPlan(cmd *cobra.Command, s console.Streams, d jour
 	if request.DryRun {
 		return o.runDry(ctx, s, r)
 	}
+	if o.asks {
+		return o.askAndRollBack(ctx, s, r)
+	}
 	if err := r.Obstacle(); err != nil {
 		return err
 	}
@@ -109,18 +112,27 @@ func (o *reconcileOptions) openRun(cmd *cobra.Command, s console.Streams, q runn
 	if q.Wait = o.wait; !cmd.Flags().Changed("wait") {
 		q.Wait = console.IsTerminal(s.Err)
 	}
-	if r.Runner, err = runner.Open(cmd.Context(), q, runner.BackendsOf(cmd.Context()), reporter{s.Err}); err != nil {
+	if r.Runner, err = runner.Open(cmd.Context(), q, runner.BackendsOf(cmd.Context()), o.reporter(s)); err != nil {
 		return r, err
 	}
 	return r, o.flags.keepContext(r.Config().Shell.Context)
 }
 
 // A reporter prints what the runner finds while it verifies a cluster.
-type reporter struct{ w io.Writer }
+type reporter struct {
+	w        io.Writer
+	warnings *[]string
+}
+
+func (o *reconcileOptions) reporter(s console.Streams) reporter { return reporter{s.Err, &o.warnings} }
 
 func (r reporter) Say(line string)           { fmt.Fprintln(r.w, line) }
-func (r reporter) Warn(text string)          { console.Warnf(r.w, "%s", text) }
 func (r reporter) Audited(v verdict.Verdict) { findings.Warn(r.w, v) }
+
+func (r reporter) Warn(text string) {
+	console.Warnf(r.w, "%s", text)
+	*r.warnings = append(*r.warnings, text)
+}
 
 func (r reporter) Busy(doing string) {
 	if console.IsTerminal(r.w) {
@@ -150,7 +162,11 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 	err = o.reportEnd(s, result, cfg)
 	if o.output != "json" {
 		o.printGossipLeftovers(s.Out, left)
-		o.remindOfSpecChanges(s.Out, result, cfg, r.history.Status.Reached)
+		if o.short && result.Ended == runstate.EndedRolledBack {
+			o.printRollbackResult(ctx, s, cfg, r.history.Status.Reached)
+		} else {
+			o.remindOfSpecChanges(s.Out, result, cfg, r.history.Status.Reached)
+		}
 		remindOfKeptNodes(ctx, s.Out, result, r.Runner)
 		o.remindOfEtcdPin(ctx, s.Out, result, cfg.Store)
 	}

@@ -135,7 +135,12 @@ func (o *reconcileOptions) remindOfSpecChanges(w io.Writer, r reconcile.Result, 
 	default:
 		return
 	}
-	if cfg.Plan.Problem.Via != plan.Lab && slices.ContainsFunc(steps, func(s plan.Planned) bool { return s.ID.EditsSpec() }) {
+	if editsSpec(cfg.Plan.Problem, steps) {
 		fmt.Fprintln(w, reconcile.SpecChangeNotice(o.Shell()))
 	}
+}
+
+// editsSpec reports whether some steps of a plan change the spec of a real cluster.
+func editsSpec(p plan.Problem, steps []plan.Planned) bool {
+	return p.Via != plan.Lab && slices.ContainsFunc(steps, func(s plan.Planned) bool { return s.ID.EditsSpec() })
 }

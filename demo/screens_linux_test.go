@@ -1,0 +1,89 @@
+package main
+
+import (
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"testing"
+	"unicode/utf8"
+
+	"github.com/muster-dev/muster/internal/testing/ptytest"
+)
+
+// asDemoInTerminal makes the test binary run the demo instead of the tests.
+const asDemoInTerminal = "MUSTER_TEST_DEMO_IN_TERMINAL"
+
+func init() {
+	if os.Getenv(asDemoInTerminal) != "" {
+		main()
+	}
+}
+
+// agreeUntil presses Enter and answers yes until a line matches a pattern.
+func agreeUntil(term *ptytest.Session, pattern string) {
+	for {
+		switch line := term.Expect(pattern + `|^Press Enter|\[yes(/\w+)+\]$`); {
+		case regexp.MustCompile(pattern).MatchString(line):
+			return
+		case strings.HasPrefix(line, "Press Enter"):
+			term.Type("\n")
+		default:
+			term.Type("yes\n")
+		}
+	}
+}
+
+// wantOnScreen checks that the last 24 of some rows fit 80 columns, and match patterns in their order.
+func wantOnScreen(t *testing.T, rows []string, patterns ...string) {
+	t.Helper()
+	rows = rows[max(len(rows)-24, 0):]
+	screen := strings.Join(rows, "\n")
+	for _, row := range rows {
+		if utf8.RuneCountInString(row) > ptytest.Columns {
+			t.Errorf("this row is too wide: %s", row)
+		}
+	}
+	if !regexp.MustCompile(`(?ms)` + strings.Join(patterns, ".*")).MatchString(screen) {
+		t.Errorf("the screen does not match %q:\n%s", patterns, screen)
+	}
+}
+
+// rowsBefore returns a terminal's rows above the last one that begins with a prefix.
+func rowsBefore(term *ptytest.Session, prefix string) []string {
+	text := term.String()
+	return strings.Split(text[:max(strings.LastIndex(text, "\n"+prefix), 0)], "\n")
+}
+
+func TestThePromptsAndTheLastScreensFitATerminal(t *testing.T) {
+	const start, rollBack, whichCommand = `^Type the cluster's name to start:`, `^Type the cluster's name to roll back:`, `^Which command`
+	cmd := exec.Command(os.Args[0], "-speed", "0")
+	cmd.Env = append(os.Environ(), asDemoInTerminal+"=1")
+	term := ptytest.Start(t, cmd)
+
+	agreeUntil(term, start)
+	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Every pod restarts\. Do not run kops update`, start)
+	term.Type(clusterName + "\n")
+	term.Answer(`/later\]$`, "later")
+
+	for answer, result := range map[string]string{"": `^Nothing was changed\.`, "yes": `"yes" is not ` + clusterName} {
+		term.Answer(whichCommand, "rollback")
+		term.Answer(rollBack, answer)
+		term.Expect(result)
+	}
+	term.Answer(whichCommand, "rollback")
+	term.Expect(rollBack)
+	wantOnScreen(t, term.Lines(), `^The rollback returns `+clusterName, `3 nodes replaced`, rollBack)
+	term.Type(clusterName + "\n")
+	agreeUntil(term, whichCommand)
+	wantOnScreen(t, term.Lines(), `^Rolled back\.`, `^The rollback replaced 3 nodes`, `probes to the API`, `^  1\.  If you keep the spec`, `Optionally`)
+
+	term.Type("migrate\n")
+	agreeUntil(term, start)
+	wantOnScreen(t, term.Lines(), `^PLAN `, `^BEFORE YOU START`, `was rolled back by`, start)
+	term.Type(clusterName + "\n")
+	agreeUntil(term, `^Done: `)
+	term.WantExit(0)
+	wantOnScreen(t, rowsBefore(term, "That was a simulation"), `^Done: `, `^The migration replaced 6 nodes in \d`, `^Muster sent [\d,]+ probes to the API`,
+		`^Ready for kOps 1\.37`, `^  1\.  If you keep the spec`, `^  2\.  Switch your pipelines`, `^ +kops reconcile cluster`, `^  5\.  Optionally`)
+}

@@ -1,0 +1,108 @@
+package migratecmd
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+)
+
+const (
+	// screenRows is the height of the smallest terminal for which a screen is laid out.
+	screenRows = 24
+	// rowsPerCaution is how many rows a caution gets while others need room.
+	rowsPerCaution = 2
+)
+
+// A prompt is the last screen before a migration starts: the plan, and below it all that the operator consents to.
+type prompt struct {
+	plan string
+	// shown are the cautions that fit on the screen, the most severe last, and above those that do not.
+	shown []fittedCaution
+	above []caution
+	width int
+}
+
+// A fittedCaution is a caution with the number of rows that it may take.
+type fittedCaution struct {
+	caution
+	rows int
+}
+
+// newPrompt fits a plan and its cautions into some rows.
+func newPrompt(planText string, cautions []caution, width, rows int) prompt {
+	p := prompt{plan: planText, width: width}
+	slices.SortStableFunc(cautions, func(a, b caution) int {
+		return cmp.Compare(slices.Index(audit.Severities(), b.severity), slices.Index(audit.Severities(), a.severity))
+	})
+	free := rows - strings.Count(planText, "\n") - 2 // the heading has an empty line above it
+	for _, c := range cautions {
+		p.shown = append(p.shown, fittedCaution{c, min(len(c.fold(width)), rowsPerCaution)})
+		free -= p.shown[len(p.shown)-1].rows
+	}
+	if free < 0 {
+		free-- // for the line that counts the cautions above
+	}
+	for ; free < 0 && len(p.shown) > 1; p.shown = p.shown[1:] {
+		p.above, free = append(p.above, p.shown[0].caution), free+p.shown[0].rows
+	}
+	for i := len(p.shown) - 1; i >= 0; i-- {
+		if c := &p.shown[i]; len(c.fold(width))-c.rows <= free {
+			free, c.rows = free-(len(c.fold(width))-c.rows), len(c.fold(width))
+		}
+	}
+	return p
+}
+
+// printOmitted prints the whole text of each caution that the screen shortens or lacks. Findings are printed elsewhere, with their fixes.
+func (p prompt) printOmitted(w io.Writer) {
+	omitted := slices.Clone(p.above)
+	for _, c := range p.shown {
+		if len(c.fold(p.width)) > c.rows || c.details != "" {
+			omitted = append(omitted, c.caution)
+		}
+	}
+	for i, c := range slices.DeleteFunc(omitted, func(c caution) bool { return c.finding != "" }) {
+		if i == 0 {
+			fmt.Fprintln(w, "\nRISKS")
+		}
+		console.PrintAdvice(w, p.width, "-", cmp.Or(c.details, c.text+"."))
+	}
+}
+
+func (p prompt) print(w io.Writer) {
+	fmt.Fprintf(w, "\n%s\nBEFORE YOU START\n", p.plan)
+	if len(p.above) > 0 {
+		fmt.Fprintf(w, "  - %s above the plan. Scroll up to read them all.\n", console.Count(len(p.above), "more warning is", "more warnings are"))
+	}
+	for _, c := range p.shown {
+		prefix := "  - "
+		if c.severity.AtLeast(audit.High) {
+			prefix = "  ! "
+		}
+		for _, line := range c.shorten(p.width, c.rows) {
+			fmt.Fprintln(w, prefix+line)
+			prefix = strings.Repeat(" ", cautionIndent)
+		}
+	}
+}
+
+// describePlan returns a plan's headline and its stages.
+func describePlan(file plan.File, width int) string {
+	var b strings.Builder
+	h := file.Headline()
+	headline := fmt.Sprintf("%s, about %s, %s", h.DescribeModes(), humanize.Minutes(max(h.Minutes, 1)), h.DescribeDowntime())
+	fmt.Fprintf(&b, "PLAN  %s\n", strings.Join(console.FillParagraph(headline, width-len("PLAN  ")), "\n      "))
+	var rows [][]string
+	for i, s := range stagesOf(file.StepsToRun()) {
+		rows = append(rows, []string{fmt.Sprintf("%d. %s", i+1, s.name), humanize.Minutes(s.minutes()), s.summary(file.Problem, h.NoRollback)})
+	}
+	console.FoldRowsTo(&b, rows, width)
+	return b.String()
+}

@@ -1,0 +1,168 @@
+package migratecmd
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/findings"
+	"github.com/muster-dev/muster/internal/cli/question"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/observe"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/runner"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
+)
+
+// A proposal is a migration that kOps has previewed, and that has not begun.
+type proposal struct {
+	seen    *observe.Cluster
+	verdict verdict.Verdict
+	preview dryRun
+	// denied is what the run needs and the kubeconfig does not allow, and accessErr why that is unknown.
+	denied    []string
+	accessErr error
+	// listsSteps is set in a dry run with -v.
+	listsSteps bool
+}
+
+// propose has kOps preview the plan, shows it, and runs it if the operator agrees. missing are the binaries that it lacks.
+func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, h runner.History, missing []wantedKops) error {
+	file := h.Plan
+	isAnother := m.onlyRun != "" && m.onlyRun != runstate.RunID(file)
+	onlyShows := !m.mayChange() || len(missing) > 0 || isAnother
+	r, err := m.open(runner.Request{History: h, Direction: journal.Forward, DryRun: onlyShows, Verdict: &v})
+	if err != nil {
+		return err
+	}
+	defer r.Close()
+	d, err := m.previewOrRefuse(ctx, r)
+	if err != nil {
+		return err
+	}
+	w := m.s.Out
+	if !onlyShows && !m.yes {
+		w = besideQuestion(m.s)
+	}
+	p := proposal{seen: seen, verdict: *cmp.Or(r.Verdict(), &v), preview: d, listsSteps: m.verbose && onlyShows}
+	p.denied, p.accessErr = r.DeniedAccess(ctx)
+	m.printProposal(ctx, w, p)
+	if len(missing) > 0 {
+		return console.Usagef("%s", describeMissingKops(missing))
+	}
+	why, ready := d.verdict()
+	if !ready {
+		d.printReadiness(w)
+	}
+	switch {
+	case !ready && len(d.Missing) > 0:
+		return console.Usagef("%s", why)
+	case !ready:
+		return console.Refusef("%s", why)
+	case isAnother:
+		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
+	case onlyShows || len(p.denied) > 0:
+		return m.endWithoutStart(file, p.denied)
+	}
+	r.start = m.startCommand(file)
+	if m.yes {
+		return m.proceed(ctx, r, r.Consent())
+	}
+	if agreed, err := m.askDespiteUntestedCloud(ctx, file.Problem); !agreed {
+		return err
+	}
+	if agreed, err := askForName(ctx, m.s, m.Name, "start"); !agreed {
+		return err
+	}
+	return m.proceed(ctx, r, r.ConsentTo(d.Preview))
+}
+
+// endWithoutStart ends a dry run, or a command whose kubeconfig is denied something. A dry run needs only read-only credentials, so
+// it does not fail for that.
+func (m *migration) endWithoutStart(file plan.File, denied []string) error {
+	switch what := strings.Join(denied, " or "); {
+	case len(denied) == 0:
+		fmt.Fprintf(m.s.Out, "Ready. %s To start: %s\n", nothingChanged, m.startCommand(file))
+	case m.mayChange():
+		return console.Usagef("the kubeconfig's user may not %s, so no node could be drained; nothing was changed. To get an admin's credentials: %s", what, m.reader().ExportKubeconfig())
+	default:
+		fmt.Fprintf(m.s.Out, "Not ready: the kubeconfig's user may not %s. %s To start with an admin's credentials: %s\n", what, nothingChanged, m.startCommand(file))
+	}
+	return nil
+}
+
+// printProposal prints the details first, so that the plan and its cautions are on the screen with the question.
+func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) {
+	d, file, width := p.preview, p.preview.cfg.Plan, m.s.Width()
+	rows := screenRows - 2 // the question has an empty line above it
+	if !file.Problem.IsTestedWithKops() {
+		rows -= 2 // for another question
+	}
+	screen := newPrompt(describePlan(file, width), append(m.cautionsOfThisCall(p), cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
+	if p.listsSteps {
+		d.printSteps(w, width)
+	}
+	findings.PrintWarnings(w, width, p.verdict.Report, p.verdict.Warnings())
+	screen.printOmitted(w)
+	fmt.Fprintln(w)
+	if _, ready := d.verdict(); ready { // otherwise it is the last thing to read
+		d.printReadiness(w)
+	}
+	if !p.listsSteps {
+		fmt.Fprintf(w, "To see every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
+			humanize.Count(len(d.Upgrade.Expect), "note"), humanize.Count(len(d.Upgrade.NotChecked), "thing"), m.again())
+	}
+	m.printWayToNextKops(ctx, w, p.seen, p.verdict)
+	screen.print(w)
+	fmt.Fprintln(w)
+}
+
+// cautionsOfThisCall returns the cautions that are not part of the audit or the plan, such as credentials that expire.
+func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
+	add := func(text string) {
+		all = append(all, caution{severity: audit.Medium, text: humanize.Capitalize(strings.TrimSuffix(text, "."))})
+	}
+	if p.accessErr != nil {
+		add("it was not checked whether the kubeconfig's user may drain nodes: " + humanize.FirstLine(p.accessErr))
+	}
+	if failing := p.preview.Failing; len(failing) > 0 && !slices.ContainsFunc(p.verdict.Warnings(), func(f audit.Finding) bool { return f.ID == "MU714" }) {
+		add("the cluster does not pass validation: " + strings.Join(lists.Map(failing, journal.Failure.String), "; "))
+	}
+	for _, text := range m.warnings {
+		add(text)
+	}
+	return all
+}
+
+// askDespiteUntestedCloud reports whether the operator goes on, where no test runs the real kOps.
+func (m *migration) askDespiteUntestedCloud(ctx context.Context, p plan.Problem) (agreed bool, err error) {
+	if p.IsTestedWithKops() {
+		return true, nil
+	}
+	if agreed, err = question.Confirm(ctx, m.s, fmt.Sprintf("Migrate although Muster has never run with the real kOps and Terraform on %s?", p.Cloud)); !agreed && err == nil {
+		fmt.Fprintln(m.s.Out, nothingChanged)
+	}
+	return agreed, err
+}
+
+// askForName reports whether the operator has typed the cluster's name to do something, such as "start".
+func askForName(ctx context.Context, s console.Streams, name, action string) (agreed bool, err error) {
+	switch answer, _, err := question.Line(ctx, s, "Type the cluster's name to "+action+":"); {
+	case err != nil:
+		return false, err
+	case answer == "":
+		fmt.Fprintln(s.Out, nothingChanged)
+		return false, nil
+	case answer != name:
+		return false, console.Usagef("%q is not %s; nothing was changed", humanize.Short(answer), name)
+	}
+	return true, nil
+}

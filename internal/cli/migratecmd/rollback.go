@@ -1,0 +1,99 @@
+package migratecmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+)
+
+// NewRollback returns the command muster rollback, which is also muster reconcile rollback.
+func NewRollback(s console.Streams) *cobra.Command {
+	o := reconcileOptions{downloads: new(kopsDownloads)}
+	var to string
+	cmd := &cobra.Command{
+		Use:   "rollback [NAME] [--to STEP] [--yes]",
+		Short: "Undo a run, completely or back to one of its steps",
+		Long: `rollback undoes a run, completely or back to one of its steps. It plans the rollback
+from the cluster's current state, with the same safety checks as muster plan, and
+replaces the nodes that differ from the restored launch templates. To resume a rollback
+that has stopped, run the same command again.
+
+In a terminal, muster rollback shows the rollback and asks before it starts. Without a
+terminal, with -o json, or as muster reconcile rollback, it asks nothing: it is a dry
+run unless you pass --yes.
+
+It needs the kOps that managed the cluster before, and can download it.
+
+If every possible rollback would cut a node off from the API, it is refused (exit 4).
+
+` + console.ExitCodes,
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := o.Resolve(cmd, args); err != nil {
+				return err
+			}
+			if o.yes && o.dryRun {
+				return errYesAndDryRun
+			}
+			o.asks = o.short && !o.yes && !o.dryRun && o.output != "json" && question.CanAsk(s)
+			if !cmd.Flags().Changed("to") {
+				at, err := o.readRunState(cmd.Context(), s)
+				if err != nil {
+					return err
+				}
+				if pass := at.status.Pass; pass.Direction == journal.Back && pass.Done < len(pass.Steps) {
+					to = fmt.Sprint(pass.After)
+				}
+			}
+			return o.runPlan(cmd, s, journal.Back, to)
+		},
+	}
+	o.runFlags.AddTo(cmd)
+	o.addCommonFlags(cmd)
+	o.addExecutorFlags(cmd)
+	o.downloads.addTo(cmd)
+	cmd.Flags().StringVar(&to, "to", "0", "the last `step` to keep, by number or ID; 0 undoes all steps, and an unfinished rollback keeps its own")
+	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "only show the rollback, also in a terminal")
+	cmd.Flags().Lookup("yes").Usage = "roll back without asking"
+	groupFlags(cmd)
+	console.ShortHelp(cmd, "state", "dry-run", "yes", "to", "download-kops", "verbose")
+	return cmd
+}
+
+// askAndRollBack shows a rollback, and runs it if the operator types the cluster's name.
+func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams, r openRun) error {
+	d, err := o.preview(ctx, s, r)
+	if err != nil {
+		return err
+	}
+	if d.Over != "" || d.Refused != "" {
+		d.print(s.Out, s.Width())
+		return d.refusal()
+	}
+	d.printRollbackProposal(besideQuestion(s), s.Width())
+	// Other problems do not keep the question from being asked: a cluster that needs a rollback may well fail its checks.
+	if len(d.Missing) > 0 {
+		why, _ := d.verdict()
+		return console.Usagef("%s", why)
+	}
+	if agreed, err := askForName(ctx, s, o.Name, "roll back"); !agreed {
+		return err
+	}
+	result, err := o.runLive(ctx, s, r, r.ConsentTo(d.Preview))
+	return o.finish(ctx, s, r, result, err)
+}
+
+// printRollbackProposal prints the steps first, so that the totals and the problems are on the screen with the question.
+func (d dryRun) printRollbackProposal(w io.Writer, width int) {
+	d.printSteps(w, width)
+	fmt.Fprintf(w, "\nThe rollback returns %s to %s.\nIt has %s.\n", d.Cluster, reconcile.DescribeTarget(d.cfg.To), d.describeTotals())
+	d.printRollbackCaveats(w)
+	d.printReadiness(w)
+	fmt.Fprintln(w)
+}

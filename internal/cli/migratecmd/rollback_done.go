@@ -1,0 +1,47 @@
+package migratecmd
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/statestore"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+)
+
+// printRollbackResult prints what a finished rollback has done, and what it has left to the operator. reached is the step that the
+// migration had reached.
+func (o *reconcileOptions) printRollbackResult(ctx context.Context, s console.Streams, cfg reconcile.Config, reached int) {
+	if r, err := readReport(ctx, cfg); err != nil {
+		fmt.Fprintf(s.Out, "The duration and the API's availability are unknown: %s\n", humanize.FirstLine(err))
+	} else {
+		replaced := 0
+		for _, n := range r.ReplacedInLastPass(journal.Back) {
+			replaced += n
+		}
+		fmt.Fprintf(s.Out, "The rollback replaced %s. Together with the migration, it took %s.\n%s\n", humanize.Count(replaced, "node"), formatRunTime(r.Took), r.DescribeAvailability())
+	}
+	var tasks []task
+	if editsSpec(cfg.Plan.Problem, cfg.Plan.Steps[cfg.To:max(cfg.To, reached)]) {
+		tasks = append(tasks, o.copySpecChangesTask())
+	}
+	if version := cfg.Plan.KopsVersion(); cfg.To == 0 && version != "" && cfg.Plan.Problem.Via != plan.Lab {
+		tasks = append(tasks, newTask(fmt.Sprintf("Keep your pipelines on kOps %s, and enable them again.", version)))
+	}
+	printTasks(s.Out, s.Width(), append(tasks, newTask("Optionally, save the report of the run:", o.saveReportCommand())))
+}
+
+func readReport(ctx context.Context, cfg reconcile.Config) (report.Migration, error) {
+	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
+	defer cancel()
+	record, err := runstate.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, runstate.RunID(cfg.Plan))
+	if err != nil {
+		return report.Migration{}, err
+	}
+	return report.FromJournal(record.Plan, record.Entries)
+}
