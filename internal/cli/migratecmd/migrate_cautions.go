@@ -50,7 +50,7 @@ func cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Ev
 	p := file.Problem
 	all := []caution{{severity: audit.Info, text: strings.TrimSuffix(p.DescribeTesting(), ".")}}
 	for _, risk := range slices.Concat(file.Certificate.Excused, file.Certificate.Risks) {
-		if len(p.HostsUnknown) > 0 && risk == p.HostsRisk() {
+		if len(p.HostsUnknown) > 0 && risk == plan.HostsRisk(p.HostsUnknown) {
 			all = append(all, cautionAboutHosts(p.HostsUnknown, nodes, v.Input.APIError))
 		} else {
 			all = append(all, caution{severity: audit.Medium, text: humanize.Capitalize(strings.TrimSuffix(risk, "."))})

@@ -108,7 +108,7 @@ func TestThePromptSaysWhichChecksHaveFailed(t *testing.T) {
 	p := proposalWithWarnings()
 	file := &p.preview.cfg.Plan
 	file.Problem.HostsUnknown = []string{"nodes-a"}
-	file.Certificate.Risks = []string{file.Problem.HostsRisk()}
+	file.Certificate.Risks = []string{plan.HostsRisk(file.Problem.HostsUnknown)}
 	p.seen.Nodes = map[string]cloudinit.Evidence{"nodes-a": {Source: "read cloud-init.log of node i-1: the API server returned HTTP 403"}}
 	p.accessErr = errors.New("connection reset")
 	screen, above := showPrompt(t, p)

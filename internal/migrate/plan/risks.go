@@ -15,7 +15,7 @@ func (p *Problem) risks() []string {
 		all = append(all, p.TerraformRisk())
 	}
 	if len(p.HostsUnknown) > 0 {
-		all = append(all, p.HostsRisk())
+		all = append(all, HostsRisk(p.HostsUnknown))
 	}
 	return all
 }
@@ -26,8 +26,8 @@ func (p *Problem) TerraformRisk() string {
 		"terraform apply of the old files would restore gossip; to avoid that, plan with --via terraform"
 }
 
-// HostsRisk says what [Problem.HostsUnknown] means for the operator.
-func (p *Problem) HostsRisk() string {
-	return "cloud-init is assumed not to rewrite /etc/hosts in " + strings.Join(p.HostsUnknown, ", ") +
+// HostsRisk says what the groups of [Problem.HostsUnknown] mean for the operator.
+func HostsRisk(groups []string) string {
+	return "cloud-init is assumed not to rewrite /etc/hosts in " + strings.Join(groups, ", ") +
 		"; if it does, a migrated node loses the API at a reboot; to find out, run muster plan cluster with --kubeconfig (muster explain MU506)"
 }
