@@ -30,6 +30,9 @@ demo: ## run muster migrate on a simulated cluster
 	@$(LESSGC) go build $(GOFLAGS_BUILD) -o bin/muster-demo ./demo
 	@bin/muster-demo
 
+picture: ## draw README's picture from the demo
+	go test ./demo -run '^TestTheDemoInATerminal$$' -update
+
 # With -trimpath, clones would share cached findings, and the linter would look for //nolint in the files of another clone.
 lint: $(filter bin/tools/%,$(GOLANGCI_LINT)) ## run gofmt and golangci-lint, which includes go vet
 	@test -z "$$(gofmt -l cmd demo internal packaging test)" || { gofmt -l cmd demo internal packaging test; echo 'gofmt: run gofmt -w on these'; exit 1; }
@@ -52,4 +55,4 @@ clean: ## remove all that make built, other projects' binaries included
 
 include mk/*.mk
 
-.PHONY: help build demo lint lint-scripts vulncheck fuzz clean
+.PHONY: help build demo picture lint lint-scripts vulncheck fuzz clean

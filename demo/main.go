@@ -18,6 +18,11 @@ import (
 func main() {
 	speed := flag.Int("speed", 60, "how many times as fast as the real clock the simulated clock runs; 0 for no limit")
 	flag.Parse()
+	run(*speed, newSimulation)
+}
+
+// run plays the demo on the clusters that create returns, and exits.
+func run(speed int, create func(context.Context, *testing.T) (*simulation, error)) {
 	home, err := isolate()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "demo:", err)
@@ -27,8 +32,12 @@ func main() {
 		os.RemoveAll(home)
 		os.Exit(code)
 	}
-	simulate(*speed, exit, func(t *testing.T, c *clock) error {
-		return (&story{t: t, clock: c, streams: console.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}}).play(context.Background())
+	simulate(speed, exit, func(t *testing.T, c *clock) error {
+		s := story{
+			streams: console.Streams{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, clock: c,
+			newCluster: func(ctx context.Context) (*simulation, error) { return create(ctx, t) },
+		}
+		return s.play(t.Context())
 	})
 }
 

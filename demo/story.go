@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"strings"
-	"testing"
 
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
@@ -15,9 +14,9 @@ import (
 
 // A story narrates the demo, and runs its commands.
 type story struct {
-	t       *testing.T // for the fakes
-	clock   *clock
-	streams console.Streams
+	streams    console.Streams
+	clock      *clock
+	newCluster func(context.Context) (*simulation, error)
 }
 
 func (s *story) play(ctx context.Context) error {
@@ -28,7 +27,7 @@ The demo needs no credentials, and changes nothing on this machine.`)
 	if err := s.withoutMuster(ctx); err != nil {
 		return err
 	}
-	sim, err := newSimulation(ctx, s.t)
+	sim, err := s.newCluster(ctx)
 	if err != nil {
 		return err
 	}
@@ -51,7 +50,7 @@ func (s *story) withoutMuster(ctx context.Context) error {
 the workers' IAM role. Meanwhile the autoscaler launches a worker.`)
 	running, stop := s.clock.interruptible(ctx)
 	defer stop()
-	sim, err := newSimulation(running, s.t)
+	sim, err := s.newCluster(running)
 	if err != nil {
 		return err
 	}

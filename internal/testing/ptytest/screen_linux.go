@@ -7,11 +7,20 @@ import (
 )
 
 // screen is the text of a terminal that never scrolls and never wraps. It knows the control sequences of ECMA-48 that redraw
-// lines, and ignores the others.
+// lines or select a style, and ignores the others.
 type screen struct {
-	rows        [][]rune
+	rows        [][]Cell
 	row, column int
+	style       string
+	beforeUp    func() // if set, is called before the cursor moves up to redraw
 	rest        []byte // an incomplete character or control sequence
+}
+
+// A Cell is a character on the screen.
+type Cell struct {
+	Rune rune
+	// Style has the parameters of the last SGR sequence before it, such as "1;32"; empty for the default style.
+	Style string
 }
 
 var controlSequence = regexp.MustCompile(`^\x1b\[[0-9;?]*[A-Za-z]`)
@@ -28,7 +37,7 @@ func (s *screen) write(p []byte) {
 			if size = len(sequence); size == 0 {
 				return
 			}
-			s.control(sequence[size-1])
+			s.control(string(sequence[2:size-1]), sequence[size-1])
 		case '\r':
 			s.column = 0
 		case '\n':
@@ -40,9 +49,14 @@ func (s *screen) write(p []byte) {
 	}
 }
 
-func (s *screen) control(final byte) {
+func (s *screen) control(parameters string, final byte) {
 	switch final {
+	case 'm':
+		s.style = strings.TrimPrefix(parameters, "0")
 	case 'A': // cursor up
+		if s.beforeUp != nil {
+			s.beforeUp()
+		}
 		s.row = max(s.row-1, 0)
 	case 'J': // erase below
 		s.rows = s.rows[:s.row+1]
@@ -54,9 +68,9 @@ func (s *screen) control(final byte) {
 
 func (s *screen) put(r rune) {
 	for len(s.rows[s.row]) <= s.column {
-		s.rows[s.row] = append(s.rows[s.row], ' ')
+		s.rows[s.row] = append(s.rows[s.row], Cell{Rune: ' '})
 	}
-	s.rows[s.row][s.column] = r
+	s.rows[s.row][s.column] = Cell{r, s.style}
 	s.column++
 }
 
@@ -64,7 +78,15 @@ func (s *screen) put(r rune) {
 func (s *screen) text() []string {
 	lines := make([]string, max(len(s.rows), s.row+1))
 	for i, row := range s.rows {
-		lines[i] = strings.TrimRight(string(row), " ")
+		lines[i] = textOf(row)
 	}
 	return lines
+}
+
+func textOf(row []Cell) string {
+	var text strings.Builder
+	for _, c := range row {
+		text.WriteRune(c.Rune)
+	}
+	return strings.TrimRight(text.String(), " ")
 }

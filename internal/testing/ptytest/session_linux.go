@@ -11,8 +11,8 @@ import (
 	"time"
 )
 
-// Columns is the width of a [Session]'s terminal, which has 24 rows.
-const Columns = 80
+// The size of a [Session]'s terminal.
+const Columns, Rows = 80, 24
 
 // A Session is a command in a terminal, and the person in front of it.
 type Session struct {
@@ -22,8 +22,9 @@ type Session struct {
 	ended chan struct{}
 	read  int // lines that Expect has passed
 
-	mu     sync.Mutex // guards screen
-	screen screen
+	mu       sync.Mutex // guards the fields below
+	screen   screen
+	recorded []byte
 }
 
 // Start starts a command in a new terminal. It is killed when the test ends.
@@ -44,6 +45,7 @@ func Start(t *testing.T, cmd *exec.Cmd) *Session {
 			n, err := user.Read(buffer)
 			s.mu.Lock()
 			s.screen.write(buffer[:n])
+			s.recorded = append(s.recorded, buffer[:n]...)
 			s.mu.Unlock()
 			if err != nil {
 				_ = cmd.Wait() // Wait returns the exit code
