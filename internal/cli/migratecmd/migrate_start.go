@@ -55,8 +55,8 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 	if err != nil {
 		return err
 	}
-	// Audit again if the plan has changed, or so that the advice names the kOps that was just found.
-	adviceLacksKops := m.flags.KopsBefore != "" && v.Report.MissingKopsNote(v.Report.Findings) != ""
+	// Audit again if the plan has changed, or so that the advice, also that of kOps's previews, names the kOps that was just found.
+	adviceLacksKops := m.flags.KopsBefore != "" && v.Report.MissingKops != ""
 	if chosen || adviceLacksKops {
 		if v, err = m.check(ctx, seen); err != nil {
 			return err

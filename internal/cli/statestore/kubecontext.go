@@ -1,7 +1,3 @@
-//go:build !demo
-
-// The demo is built without the libraries of Kubernetes, which take minutes to compile.
-
 package statestore
 
 import (

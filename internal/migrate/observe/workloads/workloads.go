@@ -1,6 +1,6 @@
 // Package workloads reads what a cluster's API shows of the validations and drains that a run will do.
 //
-// It is apart from package observe because it needs Kubernetes's libraries, which the demo and the web pages do without.
+// It is apart from package observe because it needs Kubernetes's libraries, which the web pages do without.
 package workloads
 
 import (
