@@ -26,7 +26,7 @@ func parseIPFromServerURL(server string) (netip.Addr, bool) {
 // evaluateEndpoints evaluates where the node looks for the control plane.
 func (c *bootCheck) evaluateEndpoints() {
 	switch c.path {
-	case cloud.BootGossip, PathStore:
+	case cloud.BootGossip, bootconfig.PathStore:
 		c.evaluateSeeds()
 	case cloud.BootAddresses:
 		c.evaluateAddresses()

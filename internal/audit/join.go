@@ -190,15 +190,11 @@ func (c *bootCheck) loadBootConfig(boot *cloud.BootConfig) bool {
 	}
 	c.boot = *boot
 	if c.path == cloud.BootGossip && c.runsAPIServer() && !c.in.usesGossip() {
-		c.path = PathStore
+		c.path = bootconfig.PathStore
 	}
 	c.evaluateBootConfig()
 	return true
 }
-
-// PathStore is the boot path of a control-plane node that does not gossip: it reads
-// the state store and uses its own API server.
-const PathStore cloud.BootPath = "state-store"
 
 // verdictFromLinks derives from its preconditions whether a node joins. With strict, unobservable ones make it unknown.
 func verdictFromLinks(path cloud.BootPath, links []Link, strict bool) Verdict {

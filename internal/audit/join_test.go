@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -216,22 +217,22 @@ func TestWouldANewControlPlaneNodeJoin(t *testing.T) {
 		broken string
 		path   cloud.BootPath
 	}{
-		{"in None it reads the store", func(*Input) {}, Joins, "", PathStore},
+		{"in None it reads the store", func(*Input) {}, Joins, "", bootconfig.PathStore},
 		{"in hybrid it gossips", hybrid, Joins, "", cloud.BootGossip},
 		{"in None that no update has applied it gossips", both(hybrid, ahead), Joins, "", cloud.BootGossip},
 		{"with hosted DNS it does not gossip either", func(in *Input) {
 			in.Spec.DNSType, in.Spec.Name = cluster.DNSPublic, "atlas.example.com"
 			cps(in).Template.Boot.Cluster = "atlas.example.com"
-		}, Joins, "", PathStore},
-		{"it needs no load balancer", func(in *Input) { in.Cloud.LoadBalancers = nil }, Joins, "", PathStore},
-		{"it cannot attach etcd's volumes", func(in *Input) { in.Cloud.Roles[0].Policies["masters"] = workerPolicy }, DoesNotJoin, LinkPermissions, PathStore},
-		{"nobody knows what it needs elsewhere", func(in *Input) { in.Spec.Cloud = cluster.GCE }, Joins, "", PathStore},
-		{"nobody knows what it needs elsewhere, strictly", func(in *Input) { in.Spec.Cloud, in.Strict = cluster.GCE, true }, Unknown, "", PathStore},
+		}, Joins, "", bootconfig.PathStore},
+		{"it needs no load balancer", func(in *Input) { in.Cloud.LoadBalancers = nil }, Joins, "", bootconfig.PathStore},
+		{"it cannot attach etcd's volumes", func(in *Input) { in.Cloud.Roles[0].Policies["masters"] = workerPolicy }, DoesNotJoin, LinkPermissions, bootconfig.PathStore},
+		{"nobody knows what it needs elsewhere", func(in *Input) { in.Spec.Cloud = cluster.GCE }, Joins, "", bootconfig.PathStore},
+		{"nobody knows what it needs elsewhere, strictly", func(in *Input) { in.Spec.Cloud, in.Strict = cluster.GCE, true }, Unknown, "", bootconfig.PathStore},
 		{"an API server without etcd attaches no volumes", func(in *Input) {
 			in.Cloud.Roles[0].Policies["masters"] = workerPolicy
 			in.Spec.Groups[0].Role, cps(in).Role, cps(in).Template.Boot.Role = cluster.RoleAPIServer, cluster.RoleAPIServer, cluster.RoleAPIServer
-		}, Joins, "", PathStore},
-		{"its configuration is gone", func(in *Input) { delete(in.Store.NodeConfigs, masters) }, DoesNotJoin, LinkHash, PathStore},
+		}, Joins, "", bootconfig.PathStore},
+		{"its configuration is gone", func(in *Input) { delete(in.Store.NodeConfigs, masters) }, DoesNotJoin, LinkHash, bootconfig.PathStore},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -89,7 +89,7 @@ func Facts(name string, manifest []byte, kopsVersion string, stored Stored, o *c
 		t := g.Template
 		all = append(all,
 			newFact(g.Name, templateFact, "version "+t.Version, t.ID, t.Version, t.Hash),
-			newFact(g.Name, bootPathFact, string(bootconfig.Path(t.Boot)), t.Boot),
+			newFact(g.Name, bootPathFact, string(bootconfig.PathOfRole(t.Boot, g.Role, !stored.Rendered[g.Name])), t.Boot),
 			newFact(g.Name, "generations", describeGenerations(g)))
 		if none, ok := stored.Rendered[g.Name]; ok {
 			all = append(all, newFact(g.Name, "rendered for None", fmt.Sprint(none)))

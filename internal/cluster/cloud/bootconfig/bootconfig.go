@@ -20,6 +20,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
@@ -78,6 +79,18 @@ func Parse(userData []byte) (*cloud.BootConfig, error) {
 		}
 	}
 	return b, nil
+}
+
+// PathStore is the boot path of a control-plane node that does not gossip: it reads the state store and uses its own API server.
+const PathStore cloud.BootPath = "state-store"
+
+// PathOfRole is [Path] for a caller that knows whether the node's configuration has gossip.
+func PathOfRole(b *cloud.BootConfig, role cluster.Role, gossips bool) cloud.BootPath {
+	path := Path(b)
+	if path == cloud.BootGossip && !gossips && (role == cluster.RoleControlPlane || role == cluster.RoleAPIServer) {
+		return PathStore
+	}
+	return path
 }
 
 // Path returns how an instance with this boot configuration finds the control plane. With a state store and no server
