@@ -43,7 +43,10 @@ func (k *Kops) Command(args []string) shell.Line {
 	return shell.Command("%s %s", k.Path, args)
 }
 
-// Run runs kops and logs its output line by line, with secrets redacted. A failure is a [*RunError].
+// LogPrefix begins each logged line that is output of kops, and not Muster's own.
+const LogPrefix = "kops | "
+
+// Run runs kops and logs its output line by line, after [LogPrefix] and with secrets redacted. A failure is a [*RunError].
 func (k *Kops) Run(ctx context.Context, args []string, logf func(string)) error {
 	return k.run(ctx, args, logf, func(string) {})
 }
@@ -54,7 +57,7 @@ func (k *Kops) run(ctx context.Context, args []string, logf, watch func(line str
 	running, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
 	var d diagnosis
-	out := &lineWriter{logf: logf, onLine: func(line string) {
+	out := &lineWriter{logf: func(line string) { logf(LogPrefix + line) }, onLine: func(line string) {
 		watch(line)
 		if d.recordFailureCluesFromLine(line); d.denial != "" {
 			giveUp(errDenied)

@@ -24,7 +24,7 @@ func TestKopsIsAProcessGroupOfItsOwn(t *testing.T) {
 	if err := k.Run(t.Context(), []string{"update"}, func(line string) { last = line }); err != nil {
 		t.Fatal(err)
 	}
-	if f := strings.Fields(last); len(f) != 2 || f[0] != f[1] {
+	if f := strings.Fields(strings.TrimPrefix(last, LogPrefix)); len(f) != 2 || f[0] != f[1] {
 		t.Errorf("process and group %q; want the same", last)
 	}
 }

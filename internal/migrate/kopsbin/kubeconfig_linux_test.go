@@ -21,7 +21,7 @@ func TestKopsGetsTheKubeconfigOfTheRun(t *testing.T) {
 	}
 	k.Kubeconfig = "production"
 	var lines []string
-	if err := k.Run(t.Context(), []string{"update"}, func(line string) { lines = append(lines, line) }); err != nil || !slices.Contains(lines, "production") {
+	if err := k.Run(t.Context(), []string{"update"}, func(line string) { lines = append(lines, line) }); err != nil || !slices.Contains(lines, LogPrefix+"production") {
 		t.Errorf("kops printed %q, %v; want production", lines, err)
 	}
 }
