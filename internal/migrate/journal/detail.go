@@ -137,6 +137,8 @@ type OutcomeDetail struct {
 	Messages []string `json:"said,omitempty"`
 	// Evidence is what was collected after a failure, such as a machine's console.
 	Evidence string `json:"evidence,omitempty"`
+	// Cleanup is set if the nodes of a failed or interrupted rolling replacement were returned to service.
+	Cleanup *Cleanup `json:"cleanup,omitempty"`
 	// Availability is what was measured since the previous outcome.
 	Availability []probe.Availability `json:"availability,omitempty"`
 	// Facts are the state of the cluster after a step; nil in the outcome of an action.
@@ -147,6 +149,12 @@ type OutcomeDetail struct {
 	Launched   []Machine `json:"born,omitempty"`
 	// Working are the IDs of the control-plane instances that were available; set for a replacement only.
 	Working []string `json:"working,omitempty"`
+}
+
+// Cleanup says how the cleanup of a rolling replacement has left the nodes.
+type Cleanup struct {
+	// Detached are the IDs of the old instances that keep running outside their groups.
+	Detached []string `json:"detached,omitempty"`
 }
 
 // GateDetail is the detail of a gate's result.

@@ -77,7 +77,10 @@ func (r *Roll) CleanUp(ctx context.Context) (note string, err error) {
 	v := r.observe(ctx)
 	if v.Unknown == "" {
 		note, err = r.returnToService(ctx, v)
-		return note, errors.Join(settled, err)
+		if err = errors.Join(settled, err); err == nil && r.Watcher != nil {
+			r.Watcher.ReturnedToService(r.detached)
+		}
+		return note, err
 	}
 	errs := []error{settled}
 	for _, unfinished := range r.history.replacements {
@@ -122,7 +125,7 @@ func (r *Roll) returnToService(ctx context.Context, v *view) (note string, err e
 	for _, c := range all {
 		errs = append(errs, r.setTaints(ctx, c.untaint, false))
 	}
-	if len(detached) > 0 {
+	if r.detached = detached; len(detached) > 0 {
 		note = fmt.Sprintf("old instances that keep running, because their replacements have registered: %s; a resumed run finishes replacing them", joinFirstFew(detached, ", "))
 	}
 	return note, errors.Join(errs...)

@@ -7,12 +7,14 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll/limit"
 )
 
-// Config configures a roll. All interfaces but Handover are required.
+// Config configures a roll. All interfaces but Handover and Watcher are required.
 type Config struct {
 	Options
 	Cluster    Cluster
 	Cloud      Cloud
 	Supervisor Supervisor
+	// Watcher may be nil.
+	Watcher Watcher
 	// Handover is set to replace the only control-plane node.
 	Handover Handover
 	// BeforeTermination is called right before an instance is terminated, which its error prevents. It may be nil.

@@ -31,6 +31,10 @@ type Roll struct {
 	// The next observation is due at due, and must not begin before earliest.
 	earliest, due time.Time
 	timer         replacementTimer
+	// wait is what the [Watcher] was last told.
+	wait Wait
+	// detached are the old instances that the last cleanup has left outside their groups.
+	detached []string
 }
 
 type result struct {
@@ -51,6 +55,7 @@ func (r *Roll) Run(ctx context.Context) error {
 	waits, cancelWaits := context.WithCancel(ctx)
 	defer func() {
 		cancelWaits()
+		r.reportWait("", time.Time{})
 		for r.history.hasRunningActions() {
 			_ = r.recordResult(<-r.results) // the first error is the cause
 		}
@@ -62,9 +67,11 @@ func (r *Roll) Run(ctx context.Context) error {
 	waiting, logged := "", time.Now()
 	for {
 		v, d, err := r.decide(ctx)
-		switch {
-		case err != nil:
+		if err != nil {
 			return err
+		}
+		r.reportWait(d.waiting, v.deadline())
+		switch {
 		case d.done:
 			return nil
 		case d.paused:
@@ -115,6 +122,7 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 		if d = decideNext(v); len(d.finished) == 0 {
 			return v, d, nil
 		}
+		r.reportWait("", time.Time{})
 		if err := r.finishReplacements(ctx, v, d.finished); err != nil {
 			return nil, d, err
 		}

@@ -50,6 +50,8 @@ type Config struct {
 	// polls of whether a pod or the node still exists. Default 5 seconds, as in
 	// kubectl.
 	RetryInterval time.Duration
+	// OnWait is called right before the drain logs what it waits for, with that line and the pod that it names. Default none.
+	OnWait func(line string, first BlockedPod)
 }
 
 // DefaultRetryInterval is the default of [Config.RetryInterval].
@@ -301,7 +303,11 @@ func (d *drainer) watchNode(ctx context.Context, cancel context.CancelCauseFunc)
 		}
 		reported = time.Now()
 		if remaining, err := d.listRemainingPods(ctx); err == nil && len(remaining) > 0 {
-			d.logf("node %s still has %s to evict, such as %s", d.node, humanize.Count(len(remaining), "pod"), remaining[0])
+			line := fmt.Sprintf("node %s still has %s to evict, such as %s", d.node, humanize.Count(len(remaining), "pod"), remaining[0])
+			if d.OnWait != nil {
+				d.OnWait(line, remaining[0])
+			}
+			d.logf("%s", line)
 		}
 	}
 }
