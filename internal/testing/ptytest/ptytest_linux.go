@@ -28,7 +28,7 @@ func Open(t *testing.T, columns uint16) (user, tty *os.File) {
 	if err != nil {
 		fixture.Missing(t, "no pseudo-terminal: %v", err)
 	}
-	if err := unix.IoctlSetWinsize(int(tty.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: columns}); err != nil {
+	if err := unix.IoctlSetWinsize(int(tty.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: Rows, Col: columns}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { tty.Close(); user.Close() })

@@ -4,11 +4,13 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"testing"
 	"time"
+	"unicode/utf8"
 )
 
 // The size of a [Session]'s terminal.
@@ -37,8 +39,31 @@ func Start(t *testing.T, cmd *exec.Cmd) *Session {
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	tty.Close() // so that reading ends with the command
-	s := &Session{t: t, cmd: cmd, user: user, ended: make(chan struct{})}
+	tty.Close()                                    // so that reading ends with the command
+	s := watch(t, user, func() { _ = cmd.Wait() }) // Wait returns the exit code
+	s.cmd = cmd
+	t.Cleanup(func() {
+		_ = cmd.Process.Kill() // it may have ended
+		<-s.ended
+	})
+	return s
+}
+
+// Attach returns a new terminal for code that runs in the test's own process. Its session has no exit code.
+func Attach(t *testing.T) (_ *Session, tty *os.File) {
+	t.Helper()
+	user, tty := Open(t, Columns)
+	s := watch(t, user, func() {})
+	t.Cleanup(func() {
+		tty.Close()
+		<-s.ended
+	})
+	return s, tty
+}
+
+// watch reads a terminal until its other end is closed, and then calls closed.
+func watch(t *testing.T, user *os.File, closed func()) *Session {
+	s := &Session{t: t, user: user, ended: make(chan struct{})}
 	go func() {
 		defer close(s.ended)
 		for buffer := make([]byte, 1<<16); ; {
@@ -48,15 +73,11 @@ func Start(t *testing.T, cmd *exec.Cmd) *Session {
 			s.recorded = append(s.recorded, buffer[:n]...)
 			s.mu.Unlock()
 			if err != nil {
-				_ = cmd.Wait() // Wait returns the exit code
+				closed()
 				return
 			}
 		}
 	}()
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill() // it may have ended
-		<-s.ended
-	})
 	return s
 }
 
@@ -94,6 +115,34 @@ func (s *Session) Expect(pattern string) string {
 		case <-deadline:
 			over = true
 		case <-time.After(100 * time.Millisecond):
+		}
+	}
+}
+
+// screenTimeout bounds the wait of [Session.WantScreen].
+const screenTimeout = 20 * time.Second
+
+// WantScreen waits until the terminal's last lines are want, in which {{...}} is a regular expression. They must fit 80x24.
+func (s *Session) WantScreen(want string) {
+	s.t.Helper()
+	pattern := `(?m)^`
+	for i, part := range regexp.MustCompile(`\{\{|\}\}`).Split(want, -1) {
+		if i%2 == 0 {
+			part = regexp.QuoteMeta(part)
+		}
+		pattern += part
+	}
+	re := regexp.MustCompile(pattern + `\n*\z`)
+	for deadline := time.Now().Add(screenTimeout); ; time.Sleep(10 * time.Millisecond) {
+		shown := re.FindString(s.String())
+		lines := strings.Split(shown, "\n")
+		switch {
+		case len(lines) > Rows || slices.ContainsFunc(lines, func(line string) bool { return utf8.RuneCountInString(line) > Columns }):
+			s.t.Fatalf("this does not fit %dx%d:\n%s", Columns, Rows, shown)
+		case shown != "":
+			return
+		case time.Now().After(deadline):
+			s.t.Fatalf("the terminal shows\n%s\nwant it to end with\n%s", s, want)
 		}
 	}
 }
