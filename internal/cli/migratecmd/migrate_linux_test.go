@@ -17,7 +17,7 @@ func TestTheFactsOfAQuestionReachTheTerminalIfTheOutputGoesElsewhere(t *testing.
 	m := migration{s: console.Streams{In: tty, Out: &log, Err: tty}}
 	const fact = "no rollback afterwards"
 	fmt.Fprintln(besideQuestion(m.s), fact)
-	fmt.Fprintln(tty, "Approve step 13?")
+	fmt.Fprintln(tty, "Delete old launch template versions?")
 	if first, err := bufio.NewReader(user).ReadString('\n'); err != nil || !strings.HasPrefix(first, fact) || !strings.HasPrefix(log.String(), fact) {
 		t.Errorf("the terminal begins with %q, and the log with %q: %v", first, &log, err)
 	}

@@ -154,7 +154,7 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 }
 
 func (m *migration) postponed() error {
-	return console.Findings{Err: fmt.Errorf("the run stays as it is; to continue: %s", m.Shell().Muster("migrate"))}
+	return m.postponedError(m.cmd.Context(), m.s)
 }
 
 // askToContinue asks whether a run shall go on, or with approves whether the step that it waits at is approved.
@@ -162,7 +162,7 @@ func (m *migration) askToContinue(ctx context.Context, view statusView, approves
 	step, _ := view.at.status.Next()
 	text, choices := "Continue?", []string{question.Yes, question.Later}
 	if approves {
-		text = fmt.Sprintf("Approve step %d?", step.Number)
+		text = runstate.ApprovalQuestion(view.at.record.Plan.Problem, step)
 	}
 	if r, ok := view.availableRollback(); ok && len(r.Steps) > 0 {
 		choices = []string{question.Yes, question.Rollback, question.Later}

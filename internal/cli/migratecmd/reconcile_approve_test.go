@@ -32,11 +32,16 @@ type storedRun struct {
 
 func newStoredRun(t *testing.T, steps ...plan.Planned) *storedRun {
 	t.Helper()
+	return newStoredRunOf(t, plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer}, steps...)
+}
+
+func newStoredRunOf(t *testing.T, problem plan.Problem, steps ...plan.Planned) *storedRun {
+	t.Helper()
 	for i := range steps {
 		steps[i].Number = i + 1
 	}
 	r := &storedRun{t: t, state: "file://" + t.TempDir()}
-	r.file = plan.NewFile(plan.Plan{Problem: plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer}, Steps: steps}, nil)
+	r.file = plan.NewFile(plan.Plan{Problem: problem, Steps: steps}, nil)
 	data, err := r.file.JSON()
 	r.must(err)
 	r.store, err = (&statestore.Flags{State: r.state}).Open(t.Context(), console.Streams{Err: io.Discard})

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
@@ -30,10 +31,12 @@ type runFlags struct {
 	runID string
 	// short is set in a top-level command, such as muster status, which suggests its like.
 	short bool
+	// omitsYes is set if printed commands are for an operator in a terminal, who has not passed --yes.
+	omitsYes bool
 }
 
 func (f *runFlags) commands() runstate.Commands {
-	return runstate.Commands{Target: f.Shell(), Short: f.short}
+	return runstate.Commands{Target: f.Shell(), Short: f.short, Asks: f.omitsYes}
 }
 
 func (f *runFlags) saveReportCommand() shell.Line {
@@ -93,6 +96,7 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if out.record, err = f.Current(ctx, out.store); err != nil {
 		return out, err
 	}
+	f.omitsYes = question.CanAsk(s)
 	out.hints = f.commands()
 	if out.status, err = out.record.Status(l); err != nil {
 		return out, err

@@ -12,12 +12,12 @@ import (
 	"github.com/muster-dev/muster/internal/cli/question"
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/live"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/report"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
@@ -27,9 +27,14 @@ import (
 func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r openRun, consent runner.Consent) (result reconcile.Result, err error) {
 	cfg, flags := r.Config(), o.flags.save(r.history.local)
 	o.resumeArgs, o.runID = o.flags.args(o.short), consent.Run
+	o.omitsYes = !o.yes && question.CanAsk(s)
 	in, _ := s.In.(*os.File)
 	out := live.NewSpool(console.Redrawing(s.Err))
-	view := live.New(live.Config{Out: out, In: in, Plan: cfg.Plan, Replaced: replacedBefore(ctx, cfg), Verbose: o.verbose, Keys: runKeys(cfg)})
+	stages := lists.Map(stagesOf(cfg.Plan.StepsToRun()), func(s stage) live.Stage { return live.Stage{Name: s.name, Steps: s.steps} })
+	view := live.New(live.Config{
+		Out: out, In: in, Plan: cfg.Plan, Stages: stages, Journal: readEntries(ctx, cfg),
+		OperatorApplies: o.flags.OperatorApplies(cfg.Plan.Problem.Via), Verbose: o.verbose, Keys: runKeys(cfg),
+	})
 	// The display lasts until the run has ended, also after an interrupt.
 	showing, end := context.WithCancel(context.WithoutCancel(ctx))
 	var shown sync.WaitGroup
@@ -48,13 +53,8 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	case ctx.Err() == nil || err == nil:
 	case result.Ended == "" && consent.Entries == 0:
 		fmt.Fprintf(s.Err, "Interrupted before the run began. %s To start: %s\n", nothingChanged, cmp.Or(r.start, o.resumeCommand(cfg.Direction)))
-	case result.Outage != nil:
-		fmt.Fprintf(s.Err, "Interrupted.\n%s\n", o.describeOutage(result, cfg))
 	default:
-		fmt.Fprintf(s.Err, "Interrupted. The journal records the progress so far. To resume: %s\n", o.resumeCommand(cfg.Direction))
-		if result.CanRollBack {
-			fmt.Fprintf(s.Err, "To roll back: %s\n", o.commands().PreviewRollback())
-		}
+		fmt.Fprintln(s.Err, o.describeInterrupt(result, cfg))
 	}
 	if result.KeptLock && result.Ended != runstate.EndedStopped { // a stop has a row for it
 		console.Warnf(s.Err, "%s", keptLockNotice)
@@ -62,6 +62,7 @@ func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r ope
 	return result, err
 }
 
+// resumeCommand returns the command that continues a run. It has --yes unless it would ask the operator.
 func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
 	t := f.Shell()
 	command := t.Muster("reconcile cluster")
@@ -75,7 +76,11 @@ func (f *runFlags) resumeCommand(d journal.Direction) shell.Line {
 	case f.short:
 		command = t.Muster("migrate").Flag("--run", f.runID)
 	}
-	return command.Add("%s", f.resumeArgs).Add("--yes")
+	command = command.Add("%s", f.resumeArgs)
+	if f.omitsYes && f.short && d != journal.Abort && f.Dir == "" {
+		return command
+	}
+	return command.Add("--yes")
 }
 
 // replanCommand returns the command that begins the migration again, after its run has ended.
@@ -86,25 +91,20 @@ func (f *runFlags) replanCommand(p plan.Problem) shell.Line {
 	return p.ReplanCommand(f.Shell())
 }
 
-// replacedBefore counts, by instance group, the nodes that the resumed migration or rollback has replaced. It is for
-// display only: what cannot be read counts as zero, and the run itself reports the error.
-func replacedBefore(ctx context.Context, cfg reconcile.Config) map[string]int {
+// readEntries returns the journal of the run that is resumed. It is for display only: what cannot be read counts as empty, and the
+// run itself reports the error.
+func readEntries(ctx context.Context, cfg reconcile.Config) []journal.Entry {
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout)
 	defer cancel()
-	record, err := runstate.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, runstate.RunID(cfg.Plan))
-	if err != nil {
-		return nil
-	}
-	m, err := report.FromJournal(record.Plan, record.Entries)
-	if err != nil {
-		return nil
-	}
-	return m.ReplacedInLastPass(cfg.Direction)
+	record, _ := runstate.Read(ctx, cfg.Store, cfg.Plan.Problem.Cluster, runstate.RunID(cfg.Plan))
+	return record.Entries
 }
 
 func atTheKeyboard(by string) runstate.Request {
 	return runstate.Request{By: by, At: time.Now().UTC().Truncate(time.Second), Why: "at the keyboard"}
 }
+
+const interruptQuestion = "kOps is updating the cluster. If you interrupt it, new nodes may be unable to join until you continue or roll back. Interrupt?"
 
 // runKeys returns the keyboard shortcuts of a running migration, which do the same as the commands pause, resume and
 // approve.
@@ -146,7 +146,7 @@ func runKeys(cfg reconcile.Config) []live.Key {
 			}
 			return "approved step " + step, nil
 		}},
-		{Rune: 'q', Label: "interrupt", Do: func(context.Context) (string, error) {
+		{Rune: 'q', Label: "interrupt", AskDuringUpdate: interruptQuestion, Do: func(context.Context) (string, error) {
 			self, err := os.FindProcess(os.Getpid())
 			if err != nil {
 				return "", err

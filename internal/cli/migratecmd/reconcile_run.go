@@ -156,6 +156,9 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && result.Ended == runstate.EndedStopped {
 		return o.reportEnd(s, result, cfg) // its reason is the error
 	}
+	if _, unfinished := errors.AsType[*reconcile.UnfinishedError](err); unfinished && len(result.Stop.Sentences) > 0 {
+		return o.unfinishedError(err, result, cfg.Direction)
+	}
 	if err != nil {
 		return o.withAdvice(err)
 	}

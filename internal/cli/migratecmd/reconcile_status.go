@@ -103,7 +103,7 @@ func (v statusView) toJSON() statusOutput {
 
 // print writes a migration's status for people: its state first, and the commands to type next last.
 func (v statusView) print(w io.Writer) {
-	fmt.Fprintf(w, "%s\n\n", v.Summary())
+	fmt.Fprintf(w, "%s\n\n", joinParagraphs(v.Summary(), v.stop().String()))
 	var rows runstate.Rows
 	v.addRunAndLockRows(&rows)
 	if v.Outage != nil {
@@ -127,19 +127,12 @@ func (v statusView) print(w io.Writer) {
 	fmt.Fprintln(w, strings.TrimRight(rows.String(), "\n"))
 }
 
-// printFacts is [statusView.print] without the commands, for one that asks what to do instead.
-func (v statusView) printFacts(w io.Writer) {
-	var rows runstate.Rows
-	if prompt, ok := v.at.record.ApprovalPrompt(); ok && v.State == journal.StateAwaitingApproval {
-		rows = prompt.Facts(v.at.hints)
-	} else {
-		v.addCurrentStepRows(&rows)
+// stop says how the run has left the cluster. It is zero while a process works on the run.
+func (v statusView) stop() runstate.Stop {
+	if v.State.Active() || v.State == journal.StateAwaitingApproval {
+		return runstate.Stop{}
 	}
-	if v.Outage != nil {
-		addOutageRows(&rows, *v.Outage)
-	}
-	v.addRequests(&rows)
-	fmt.Fprintf(w, "%s: %s\n%s\n\n", v.at.status.Cluster, v.Summary(), rows)
+	return v.at.record.Stop()
 }
 
 // hasLiveOwner reports whether a live process has the cluster's lock.
@@ -197,9 +190,12 @@ func (v statusView) addCurrentStepRows(rows *runstate.Rows) {
 	if v.at.unsafe != nil {
 		add("Resume", "not possible: "+v.at.unsafe.What)
 	}
+	rows.Add("Working on", v.openActions()...)
 	add("Nodes", v.rollProgress())
 	add("Downtime", v.at.record.Plan.Problem.Downtime(next.ID).Description)
-	add("Last passed", v.lastVerified())
+	if !v.stop().IsUrgent() { // the check may not hold any more
+		add("Last passed", v.lastVerified())
+	}
 	switch rollback, ok := v.availableRollback(); {
 	case !ok:
 	case rollback.WhyImpossible != "":
@@ -272,6 +268,21 @@ func (v statusView) lastVerified() string {
 		}
 	}
 	return ""
+}
+
+// openActions returns what a running process has begun and not finished, and since when.
+func (v statusView) openActions() (lines []string) {
+	at, err := runstate.Replay(v.at.record.Plan, v.at.record.Entries)
+	if err != nil || !v.State.Active() {
+		return nil
+	}
+	for _, e := range at.Open {
+		var action journal.IntentDetail
+		if e.Decode(&action) == nil && (e.Action != runstate.RollID || len(at.Open) == 1) {
+			lines = append(lines, console.Cell(action.What)+", begun at "+v.Ago(e.Time))
+		}
+	}
+	return lines
 }
 
 // rollProgress returns the nodes done and the time left, as the roll of the step in progress last journaled them.

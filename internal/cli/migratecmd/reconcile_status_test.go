@@ -45,3 +45,12 @@ func TestAnApprovalIsWithdrawnByTheCommandThatStatusPrints(t *testing.T) {
 		t.Errorf("%v is still approved after: muster %s", r.control().Approvals, command)
 	}
 }
+
+func TestStatusNamesWhatARunningProcessWorksOn(t *testing.T) {
+	r := newStoredRun(t, plan.Planned{ID: "roll"})
+	r.must(r.play("start"))
+	r.write(journal.Entry{Kind: journal.Intent, Step: journal.StepKey(r.file.Steps[0]), Action: "replace/i-1"}, journal.IntentDetail{What: "replace i-1"})
+	if got, want := r.status(), "  Working on   replace i-1, begun at "; !strings.Contains(got, want) || strings.Contains(got, "urgent") {
+		t.Errorf("status lacks %q, or describes a stop:\n%s", want, got)
+	}
+}

@@ -1,6 +1,7 @@
 package migratecmd
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -28,7 +29,61 @@ func (o *reconcileOptions) waitError(r reconcile.Result, cfg reconcile.Config) e
 	}
 	var rows runstate.Rows
 	rows.AddCommands("then resume", resume)
-	return console.Findings{Err: fmt.Errorf("%s\n%s", r.Why, rows)}
+	return console.Findings{Err: errors.New(joinParagraphs(r.Why, r.Stop.String(), rows.String()))}
+}
+
+// postponedError returns the error of a command whose operator has answered that the run shall not go on now.
+func (f *runFlags) postponedError(ctx context.Context, s console.Streams) error {
+	var stop runstate.Stop
+	if at, err := f.readRunState(ctx, s); err == nil { // the question has shown the same
+		stop = at.record.Stop()
+	}
+	var rows runstate.Rows
+	rows.AddCommands("continue", f.Shell().Muster("migrate"))
+	return console.Findings{Err: errors.New(joinParagraphs("the run stays as it is", stop.String(), rows.String()))}
+}
+
+// describeInterrupt returns the last lines of a run that was interrupted.
+func (o *reconcileOptions) describeInterrupt(r reconcile.Result, cfg reconcile.Config) string {
+	what := "Interrupted" + describeStep(r) + ". The journal has the progress so far."
+	if r.Outage != nil {
+		return joinParagraphs(what, r.Stop.String(), o.describeOutage(r, cfg))
+	}
+	var rows runstate.Rows
+	o.addResumeCommands(&rows, r, cfg.Direction)
+	return joinParagraphs(what, r.Stop.String(), rows.String())
+}
+
+// unfinishedError adds the state of the cluster to an error that has ended a run without a result, such as the loss of the lock.
+func (o *reconcileOptions) unfinishedError(err error, r reconcile.Result, d journal.Direction) error {
+	var rows runstate.Rows
+	rows.AddCommands("inspect", o.commands().Status())
+	rows.AddCommands("resume", o.resumeCommand(d))
+	state := r.Stop.String()
+	if errors.Is(err, lock.ErrLost) {
+		state += "\nAnother process may have taken over the run, so check its status first."
+	}
+	return fmt.Errorf("%w\n\n%s", err, joinParagraphs(state, rows.String()))
+}
+
+func (o *reconcileOptions) addResumeCommands(rows *runstate.Rows, r reconcile.Result, d journal.Direction) {
+	rows.AddCommands("resume", o.resumeCommand(d))
+	if r.CanRollBack {
+		rows.Add("roll back", o.commands().PreviewRollback())
+	}
+}
+
+// describeStep returns " in step 7 (canary)"; empty after the last step.
+func describeStep(r reconcile.Result) string {
+	if r.StepID == "" {
+		return ""
+	}
+	return fmt.Sprintf(" in step %d (%s)", r.StepNumber, r.StepID)
+}
+
+// joinParagraphs joins the texts that are not empty, with an empty line between them.
+func joinParagraphs(texts ...string) string {
+	return strings.Join(slices.DeleteFunc(texts, func(text string) bool { return text == "" }), "\n\n")
 }
 
 // stopError returns the error of a run that has stopped: what happened, what state the cluster is in, and what to type. Its
@@ -42,31 +97,23 @@ func (o *reconcileOptions) stopError(w io.Writer, r reconcile.Result, cfg reconc
 	if len(r.Changed) > 0 {
 		why += " (" + strings.Join(r.Changed, "; ") + ")"
 	}
-	what := map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[cfg.Direction] + r.Ended
-	if r.StepID != "" {
-		what += fmt.Sprintf(" in step %d (%s)", r.StepNumber, r.StepID)
-	}
+	what := map[journal.Direction]string{journal.Back: "the rollback ", journal.Abort: "the abort "}[cfg.Direction] + r.Ended + describeStep(r) + ": " + why
 	if r.Outage != nil {
-		return errors.New(what + ": " + why + "\n" + o.describeOutage(r, cfg))
+		return errors.New(joinParagraphs(what, r.Stop.String(), o.describeOutage(r, cfg)))
 	}
 	var rows runstate.Rows
-	rows.Add("State", r.State...)
 	if r.KeptLock {
 		rows.Add("Lock", keptLockNotice)
 	}
 	if len(r.Changed) > 0 {
 		rows.Add("Fix", "undo that change and resume, or abort and make a new plan")
 	}
-	rows = append(rows, "")
 	rows.AddCommands("inspect", o.inspectCommands(r)...)
-	rows.AddCommands("resume", o.resumeCommand(cfg.Direction))
-	if r.CanRollBack {
-		rows.Add("roll back", o.commands().PreviewRollback())
-	}
+	o.addResumeCommands(&rows, r, cfg.Direction)
 	if len(r.Changed) > 0 && cfg.Direction != journal.Abort {
 		rows.AddCommands("abort", o.Shell().Muster("reconcile abort").Add("--yes"))
 	}
-	return errors.New(what + ": " + why + "\n" + rows.String())
+	return errors.New(joinParagraphs(what, r.Stop.String(), rows.String()))
 }
 
 // inspectCommands returns commands that show more about a stop, and change nothing.

@@ -23,10 +23,11 @@ func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
 	}{
 		"a canary": {
 			journal.Forward,
-			reconcile.Result{StepNumber: 7, StepID: plan.StepCanary, Why: "i-0b51 is not Ready\nits console", State: []string{"one", "two"}, CanRollBack: true},
+			reconcile.Result{StepNumber: 7, StepID: plan.StepCanary, Why: "i-0b51 is not Ready\nits console", Stop: runstate.Stop{Sentences: []string{"One.", "Two."}}, CanRollBack: true},
 			`stopped in step 7 (canary): i-0b51 is not Ready
-  State        one
-               two
+
+One.
+Two.
 
   inspect      muster report cluster atlas.k8s.local
                kubectl --context atlas get nodes -o wide
@@ -36,12 +37,13 @@ func TestAStopPrintsTheCauseAndTheNextCommands(t *testing.T) {
 		},
 		"a change during a rollback": {
 			journal.Back,
-			reconcile.Result{StepNumber: 1, StepID: plan.StepUnsetNone, Why: "it changed", Changed: []string{"the spec"}, State: []string{"one"}, KeptLock: true},
+			reconcile.Result{StepNumber: 1, StepID: plan.StepUnsetNone, Why: "it changed", Changed: []string{"the spec"}, Stop: runstate.Stop{Sentences: []string{"One."}}, KeptLock: true},
 			`the rollback stopped in step 1 (unset-none): it changed (the spec)
-  State        one
+
+One.
+
   Lock         the lock was not released; the run can be resumed once it has expired, in at most 2 min
   Fix          undo that change and resume, or abort and make a new plan
-
   inspect      muster report cluster atlas.k8s.local
                kubectl --context atlas get nodes -o wide
   resume       muster reconcile rollback atlas.k8s.local --context atlas --yes

@@ -3,30 +3,27 @@ package live
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"time"
+	"unicode/utf8"
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
-// headWidth is the width of a line's heading.
-const headWidth = 9
-
-// withHeading returns lines with a heading beside the first.
-func withHeading(head string, lines ...string) []string {
-	all := make([]string, len(lines))
-	for i, line := range lines {
-		all[i], head = fmt.Sprintf(" %-*s%s", headWidth-1, head, line), ""
-	}
-	return all
-}
+const (
+	// maxWaits is how many waits are shown at once.
+	maxWaits = 3
+	// briefWait is how long a wait lasts before it is shown.
+	briefWait = 3 * time.Second
+	// recentFailure is how long the API counts as failing after a probe has failed.
+	recentFailure = 10 * time.Second
+)
 
 // describeModes returns from which DNS mode to which a run goes in a direction.
 func describeModes(p plan.Problem, d journal.Direction) string {
@@ -36,152 +33,87 @@ func describeModes(p plan.Problem, d journal.Direction) string {
 	return p.DescribeModes()
 }
 
-// lines renders the live view in at most height lines of at most width characters. Without room for all instance
-// groups, those where nothing happens are summarized.
-func (m *model) lines(width, height int, now time.Time) []string {
+// rows renders the live view in at most height rows. Text is wrapped at width; without room for all rows, those about the current
+// action are left out.
+func (m *model) rows(width, height int, now time.Time) []row {
 	if len(m.pass.Steps) == 0 {
 		return nil
 	}
-	room, p := width-headWidth, m.plan.Problem
-	step, elapsed := fmt.Sprintf("step %d/%d", m.step.Number, len(m.pass.Steps)), humanize.Duration(max(now.Sub(m.began).Truncate(time.Second), time.Second))
-	top := append([]string{strings.Repeat("─", max(width, 0))}, withHeading("run", packLines(room, "   ", p.Cluster, describeModes(p, m.pass.Direction), step, elapsed)...)...)
-	rest := m.lowerLines(room, maxGates)
-	for gates := maxGates - 1; gates >= 0 && len(top)+1+len(rest) > height; gates-- {
-		rest = m.lowerLines(room, gates)
-	}
-	all := slices.Concat(top, withHeading("groups", m.groupLines(room, height-len(top)-len(rest))...), rest)
-	for i, l := range all {
-		all[i] = truncate(l, width)
-	}
-	return all[:min(len(all), max(height, 0))]
+	started := "started " + formatSeconds(now.Sub(m.began)) + " ago"
+	top := slices.Concat(
+		[]row{{{strings.Repeat("─", max(width, 0)), faint}}},
+		packSpans(width, span{m.problem.Cluster, bold}, span{text: describeModes(m.problem, m.pass.Direction)}, span{text: started}),
+		m.stageRows(width),
+		paragraph(width, " ", plain, m.describeTimeLeft(now)),
+		[]row{nil})
+	middle := slices.Concat(m.actionRows(width), m.waitRows(width, now))
+	bottom := slices.Concat([]row{nil}, m.probeRows(width, now), m.keyRows(width))
+	all := slices.Concat(top, middle[:min(len(middle), max(height-len(top)-len(bottom), 0))], bottom)
+	return all[max(len(all)-max(height, 0), 0):]
 }
 
-// lowerLines renders the live view below the instance groups, from node progress to keys, with at most gates checks.
-func (m *model) lowerLines(width, gates int) []string {
-	var checks []string
-	for _, g := range m.gates[max(len(m.gates)-gates, 0):] {
-		checks = append(checks, fmt.Sprintf("%-7s %s: %s", g.Verdict, g.Name, g.Reason))
+func (m *model) stageRows(width int) []row {
+	var stages []span
+	for _, s := range m.stages {
+		stages = append(stages, s.describe(m.done+1, m.done))
 	}
-	return slices.Concat(
-		withHeading("nodes", packLines(width, " ", strings.SplitAfter(m.progress, ",")...)...),
-		withHeading("cluster", m.stateLines(width)...),
-		withHeading("now", m.nowLines(width)...),
-		withHeading("checks", checks...),
-		m.probeRows(width),
-		withHeading("next", m.describeNextStep()),
-		withHeading("keys", m.keyLines(width)...))
+	return packSpans(width, stages...)
 }
 
-// groupLines shows as many groups as fit into height lines, and sums up the others.
-func (m *model) groupLines(width, height int) []string {
-	if lines := m.renderGroups(m.groups, nil, width); len(lines) <= max(height, 1) {
-		return lines
-	}
-	ranked := slices.Clone(m.groups)
-	slices.SortStableFunc(ranked, func(a, b group) int { return cmp.Compare(m.groupRank(a), m.groupRank(b)) })
-	for n := min(len(ranked), height) - 1; n > 0; n-- {
-		if lines := m.renderGroups(ranked[:n], ranked[n:], width); len(lines) <= height {
-			return lines
-		}
-	}
-	return m.renderGroups(nil, ranked, width)
-}
-
-// renderGroups renders the replacement progress of each instance group in shown, and one total for the others.
-func (m *model) renderGroups(shown, others []group, width int) (lines []string) {
-	nameWidth := 0
-	for _, g := range shown {
-		nameWidth = max(nameWidth, len(g.name))
-	}
-	for _, g := range shown {
-		lines = append(lines, g.lines(nameWidth, width, m.countNodesBeingReplaced(g))...)
-	}
-	if len(others) == 0 {
-		return lines
-	}
-	replaced, size := 0, 0
-	for _, g := range others {
-		replaced, size = replaced+g.replaced, size+g.size
-	}
-	which := fmt.Sprintf("%d more:", len(others))
-	if len(shown) == 0 {
-		which = fmt.Sprintf("all %d:", len(others))
-	}
-	return append(lines, packLines(width, " ", which, humanize.Thousands(replaced)+" of "+humanize.Count(size, "node")+" replaced")...)
-}
-
-// groupRank sorts groups: those where something happens first, those that are done last.
-func (m *model) groupRank(g group) int {
-	switch {
-	case g.name == m.activeGroup || m.countNodesBeingReplaced(g) > 0 || g.replaced > 0 && g.replaced < g.size:
-		return 0
-	case g.replaced == 0:
-		return 1
-	default:
-		return 2
-	}
-}
-
-// lines shows a group, with its name padded to nameWidth characters. It wraps the counts, and leaves out what new nodes use
-// if that does not fit beside them.
-func (g group) lines(nameWidth, width, inProgress int) []string {
-	parts := []string{fmt.Sprintf("%-*s", nameWidth, g.name), humanize.Thousands(g.replaced) + " of " + humanize.Thousands(g.size) + " replaced"}
-	if inProgress > 0 {
-		parts = append(parts, humanize.Thousands(inProgress)+" in progress")
-	}
-	line := strings.Join(parts, "   ")
-	if len(line) > width {
-		return append([]string{g.name}, indent(packLines(width-2, "   ", parts[1:]...))...)
-	}
-	if longer := line + "   new nodes use: " + g.facts[bootFact]; g.facts[bootFact] != "" && len(longer) <= width {
-		line = longer
-	}
-	return []string{line}
-}
-
-// stateLines returns the observed state of the cluster, in at most two lines.
-func (m *model) stateLines(width int) []string {
-	if len(m.states) == 0 {
-		return nil
-	}
-	text := m.states[0]
-	if len(m.states) > 1 {
-		text = fmt.Sprintf("one of %d possible states: %s", len(m.states), text)
-	}
-	// A state is a list: break the line after an item.
-	if cut := strings.LastIndex(text[:min(len(text), max(width, 0))], "; "); len(text) > width && cut > 0 {
-		return []string{text[:cut+1], text[cut+2:]}
-	}
-	return []string{text}
-}
-
-// keyLines renders the keyboard shortcuts that are available, and the result of the last one pressed.
-func (m *model) keyLines(width int) []string {
-	var parts []string
-	for _, k := range m.keys {
-		if !k.ApprovalOnly || m.isAwaitingApproval() {
-			parts = append(parts, fmt.Sprintf("%c %s", k.Rune, k.Label))
-		}
-	}
-	return append(packLines(width, "   ", parts...), wrap(m.keyResult, width, 2)...)
-}
-
-// nowLines returns the current action and its last output.
-func (m *model) nowLines(width int) []string {
-	now := cmp.Or(m.action, m.step.Title, "observing the cluster")
+// actionRows returns the current step, its action, and the action's last output.
+func (m *model) actionRows(width int) []row {
 	switch {
 	case m.waiting != "":
-		now = m.waiting
-	case len(m.replacing) > 1:
-		now = describeReplacements(m.replacing, width)
-	case len(m.replacing) == 1:
-		now = describeAction(m.replacing[0])
+		return paragraph(width, " ! ", yellow, m.waiting)
+	case m.step.Number == 0:
+		return paragraph(width, " ", bold, "Muster is checking the cluster before the next step.")
 	}
-	return append(wrap(now, width, 2), indent(wrap(m.lastOutput, width-2, maxOutputLines))...)
+	action := describeAction(m.action)
+	if len(m.replacing) > 0 {
+		action = describeReplacements(m.replacing, width-3)
+	}
+	if action == m.step.Title {
+		action = ""
+	}
+	return slices.Concat(
+		paragraph(width, " ", bold, fmt.Sprintf("Step %d of %d: %s", m.step.Number, m.lastStepNumber(), m.step.Title)),
+		paragraph(width, "   ", plain, action),
+		paragraph(width, "   ", plain, m.lastOutput))
+}
+
+func (m *model) lastStepNumber() int {
+	if len(m.pass.Steps) == 0 {
+		return 0
+	}
+	return m.pass.Steps[len(m.pass.Steps)-1].Number
+}
+
+// waitRows says what the run waits for, and until when. Blocked drains come first.
+func (m *model) waitRows(width int, now time.Time) (rows []row) {
+	waits := slices.DeleteFunc(slices.Clone(m.waits), func(w roll.Wait) bool { return now.Sub(w.Since) < briefWait })
+	slices.SortStableFunc(waits, func(a, b roll.Wait) int { return cmp.Compare(min(len(b.Budget), 1), min(len(a.Budget), 1)) })
+	for _, w := range waits[:min(len(waits), maxWaits)] {
+		waited, left := formatRoughly(now.Sub(w.Since)), formatRoughly(w.Until.Sub(now))
+		switch {
+		case w.Budget != "":
+			rows = append(rows, paragraph(width, " ! ", yellow, fmt.Sprintf("Blocked for %s by PodDisruptionBudget %s. Stops in %s.", waited, w.Budget, left))...)
+		case w.Until.IsZero():
+			rows = append(rows, paragraph(width, "   ", plain, fmt.Sprintf("Waiting for %s: %s.", waited, w.What))...)
+		default:
+			rows = append(rows, paragraph(width, "   ", plain, fmt.Sprintf("Waiting for %s, and for at most %s more: %s.", waited, left, w.What))...)
+		}
+	}
+	if more := len(waits) - maxWaits; more > 0 {
+		rows = append(rows, paragraph(width, "   ", plain, "The run also waits for "+humanize.Count(more, "other thing")+".")...)
+	}
+	return rows
 }
 
 // describeReplacements counts replacements, and names as many of their nodes as fit.
 func describeReplacements(all []reconcile.Action, width int) string {
+	if len(all) == 1 {
+		return describeAction(all[0])
+	}
 	count := "replacing " + humanize.Count(len(all), "node")
 	text, names := count, []string(nil)
 	for _, a := range all {
@@ -198,39 +130,72 @@ func describeReplacements(all []reconcile.Action, width int) string {
 	return text
 }
 
-// probeRows returns the totals of each path to the API, and the failures of the last seconds. Where a path's name leaves its
-// figures no room, they are below it.
-func (m *model) probeRows(width int) []string {
-	if len(m.paths) == 0 {
-		return nil
+// probeRows says whether the API has answered the probes of this process, and names the paths on which it has not.
+func (m *model) probeRows(width int, now time.Time) []row {
+	sent, failed, longest := sumProbeResults(m.paths)
+	switch {
+	case sent == 0:
+		return paragraph(width, " ", plain, "The API has not been probed yet.")
+	case failed == 0:
+		return paragraph(width, " ", green, "The API has answered every probe ("+humanize.Thousands(sent)+" so far).")
 	}
-	byPath := map[probe.Path][]probe.Availability{}
-	nameWidth := 0
+	var paths []string
 	for _, a := range m.paths {
-		byPath[a.Path], nameWidth = append(byPath[a.Path], a), max(nameWidth, len(a.Path))
+		if a.Failed > 0 && !slices.Contains(paths, string(a.Path)) {
+			paths = append(paths, string(a.Path))
+		}
 	}
-	var wide, narrow []string
-	for _, path := range slices.Sorted(maps.Keys(byPath)) {
-		sent, failed, longest := sumProbeResults(byPath[path])
-		figures := []string{humanize.Thousands(sent) + " sent", humanize.Thousands(failed) + " failed", "longest gap " + report.FormatGap(longest)}
-		wide = append(wide, fmt.Sprintf("%-*s  %s", nameWidth, path, strings.Join(figures, "  ")))
-		narrow = append(append(narrow, string(path)), indent(packLines(width-2, "  ", figures...))...)
+	color, when := red, "Probes of the API are failing."
+	if ago := now.Sub(m.lastFailed); ago >= recentFailure {
+		color, when = yellow, "A probe of the API last failed "+formatRoughly(ago)+" ago."
 	}
-	if maxWidth(wide) > width {
-		wide = narrow
-	}
-	recent := m.failures[max(len(m.failures)-max(width, 0), 0):]
-	return append(withHeading("probes", wide...), withHeading("failed", Sparkline(recent))...)
+	return paragraph(width, " ! ", color, fmt.Sprintf("%s %s of %s have failed (%s), and the longest gap was %s.",
+		when, humanize.Thousands(failed), humanize.Thousands(sent), strings.Join(paths, ", "), report.FormatGap(longest)))
 }
 
-func (m *model) describeNextStep() string {
-	s, ok := m.nextPlanStep()
-	switch {
-	case !ok:
-		return "nothing: this is the last step"
-	case s.NeedsApproval:
-		return fmt.Sprintf("%d  (needs approval) %s", s.Number, s.Title)
-	default:
-		return fmt.Sprintf("%d  %s", s.Number, s.Title)
+// keyRows renders the keys that are available and the result of the last one, or else the question that a key has raised.
+func (m *model) keyRows(width int) []row {
+	if m.unconfirmed != nil {
+		return paragraph(width, " ! ", yellow, m.unconfirmed.AskDuringUpdate+" Press y for yes, or any other key for no.")
 	}
+	var keys []span
+	for _, k := range m.keys {
+		if !k.ApprovalOnly || m.isAwaitingApproval() {
+			keys = append(keys, span{fmt.Sprintf("%c %s", k.Rune, k.Label), faint})
+		}
+	}
+	return append(packSpans(width, keys...), paragraph(width, " ", plain, m.keyResult)...)
+}
+
+// paragraph wraps text after a margin, which only the first row shows.
+func paragraph(width int, margin string, s style, text string) (rows []row) {
+	for _, line := range wrap(removeControlCharacters(text), width-len(margin)) {
+		rows, margin = append(rows, row{{margin + line, s}}), strings.Repeat(" ", len(margin))
+	}
+	return rows
+}
+
+// packSpans puts spans side by side in rows of at most width characters, and never breaks one.
+func packSpans(width int, spans ...span) (rows []row) {
+	const gap = "   "
+	for _, s := range spans {
+		if last := len(rows) - 1; last >= 0 && utf8.RuneCountInString(rows[last].String()+gap+s.text) <= width {
+			rows[last] = append(rows[last], span{text: gap}, s)
+		} else {
+			rows = append(rows, row{{text: " "}, s})
+		}
+	}
+	return rows
+}
+
+func formatSeconds(d time.Duration) string {
+	return humanize.Duration(max(d.Truncate(time.Second), time.Second))
+}
+
+// formatRoughly returns seconds below one minute, and whole minutes from then on.
+func formatRoughly(d time.Duration) string {
+	if d < time.Minute {
+		return formatSeconds(d)
+	}
+	return humanize.Duration(d.Round(time.Minute))
 }

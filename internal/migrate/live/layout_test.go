@@ -1,43 +1,144 @@
 package live
 
 import (
-	"bytes"
-	"regexp"
+	"fmt"
+	"io"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
+	"unicode/utf8"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
-func TestNoFigureIsCutFromFortyColumnsOn(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := planned()
-		f.Problem.Cluster = "payments-eu-central-1.production.k8s.local"
-		f.Problem.Groups = []plan.Group{{Name: "nodes-us-east-1a", Live: map[string]int{"gossip": 1500}}, {Name: "nodes-memory-optimized-us-east-1b", Live: map[string]int{"gossip": 1500}}}
-		v := New(Config{Out: &bytes.Buffer{}, Plan: f, Replaced: map[string]int{"nodes-us-east-1a": 1233}})
-		rollAtOnce(v, f)
-		v.Gate("", journal.GateResult{Name: "API", Verdict: journal.Fail, Reason: "4,900 sent, 44 failed, longest gap 21.9 s of at most 1 min 30 s"})
-		figures := []string{
-			"step 1/2", "1 h 14 min", "1,234 of 1,500 replaced", "4 in progress", "0 of 1,500 replaced", "5 in progress", "3 of 300", "58 min",
-			"replacing 9 nodes", "149,000 sent", "440 failed", "longest gap 22 s", "50 sent",
+// fourStages returns the configuration of a view with a plan that has all stages.
+func fourStages(out io.Writer) Config {
+	steps := []plan.Planned{
+		{Number: 1, ID: plan.StepExpose, Title: "add port 3988 to the NLB", Cost: plan.Cost{Minutes: 8}},
+		{Number: 2, ID: plan.StepUpdateWorkers, Title: "update the workers' launch templates", Cost: plan.Cost{Minutes: 4}},
+		{Number: 3, ID: plan.StepRollWorkers, Title: "replace the workers", Cost: plan.Cost{Replaced: 3, Minutes: 15}},
+		{Number: 4, ID: plan.StepRollControlPlane, Title: "replace the control plane", NeedsApproval: true, Cost: plan.Cost{Replaced: 3, Minutes: 30}},
+		{Number: 5, ID: plan.StepScrub, Title: "delete old launch template versions", NeedsApproval: true, Cost: plan.Cost{Minutes: 2}},
+	}
+	return Config{
+		Out: out, Plan: plan.NewFile(plan.Plan{Problem: planned().Problem, Steps: steps}, nil),
+		Stages: []Stage{{"Prepare", steps[:1]}, {"Workers", steps[1:3]}, {"Control plane", steps[3:4]}, {"Clean up", steps[4:]}},
+		Keys:   []Key{{Rune: 'p', Label: "pause"}, {Rune: 'h', Label: "approve", ApprovalOnly: true}, {Rune: 'q', Label: "interrupt"}},
+	}
+}
+
+// startAt starts a migration at one of its steps.
+func startAt(v *View, step int) {
+	v.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: v.cfg.Plan.Steps, Done: step - 1})
+	v.Step(v.cfg.Plan.Steps[step-1])
+}
+
+func replacement(n int) reconcile.Action {
+	return reconcile.ReplacementAction(roll.Replacement{Group: "nodes-us-east-1a", ID: fmt.Sprintf("i-0123456789abcdef%d", n)}, false)
+}
+
+func shown(v *View, columns int) string {
+	return strings.Join(lists.Map(v.model.rows(columns-1, 40, time.Now()), row.String), "\n")
+}
+
+func wantShown(t *testing.T, v *View, texts ...string) {
+	t.Helper()
+	for _, text := range texts {
+		if got := shown(v, 80); !strings.Contains(got, text) {
+			t.Errorf("%q is missing:\n%s", text, got)
 		}
-		// Of other text the end may be missing, but not a part of a figure.
-		cut := regexp.MustCompile(`(\d,?|21\.9? ?|most 1 ?(m|mi|min|min 30)? ?)…`)
+	}
+}
+
+func TestNothingIsCutOffFromFortyColumnsOn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := New(fourStages(io.Discard))
+		startAt(v, 3)
+		v.Acting(replacement(1))
+		v.Awaiting(roll.Wait{Subject: "roll", What: "node i-0fedcba9876543210 has a system-node-critical pod kube-system/cilium-x7k2p that is not ready", Since: time.Now()})
+		v.Measured([]probe.Availability{{Path: probe.LoadBalancer + " 172.20.100.250", Sent: 149000, Failed: 440, Longest: 21960}})
+		time.Sleep(74 * time.Minute)
+		words := strings.Fields(shown(v, 200))[1:] // after the rule
 		for columns := 40; columns <= 160; columns++ {
-			lines := v.model.lines(columns-1, 40, time.Now().Add(74*time.Minute))
-			screen := strings.Join(lines, "\n")
-			for _, figure := range figures {
-				if !strings.Contains(screen, figure) {
-					t.Fatalf("%d columns: %q is missing:\n%s", columns, figure, screen)
+			got := shown(v, columns)
+			if !slices.Equal(strings.Fields(got)[1:], words) || !strings.Contains(got, "1 h 14 min") {
+				t.Fatalf("%d columns: a word or a figure is broken:\n%s", columns, got)
+			}
+			for line := range strings.SplitSeq(got, "\n") {
+				if utf8.RuneCountInString(line) >= columns {
+					t.Fatalf("%d columns: %q is too wide", columns, line)
 				}
 			}
-			if cut.MatchString(screen) {
-				t.Fatalf("%d columns: %q is cut:\n%s", columns, cut.FindString(screen), screen)
-			}
 		}
+	})
+}
+
+func TestTheTimeLeftFollowsTheRollAndNotABlockedDrain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := New(fourStages(io.Discard))
+		startAt(v, 3)
+		wantShown(t, v, "About 47 min left. The next approval is due in about 15 min.", "> Workers: 0 of 3")
+		v.Acting(reconcile.Action{ID: runstate.RollID, Roll: &reconcile.Roll{Expected: make([]reconcile.Action, 4)}}) // the autoscaler has added one
+		wantShown(t, v, "due in about 20 min.", "> Workers: 0 of 4")
+		time.Sleep(time.Hour)
+		wantShown(t, v, "due in about 15 min.")
+		v.Acting(replacement(1))
+		v.Outcome(replacement(1), "")
+		v.Estimated(6 * time.Minute)
+		wantShown(t, v, "About 38 min left. The next approval is due in about 6 min.", "> Workers: 1 of 4")
+	})
+}
+
+func TestAResumedRunKeepsItsClockAndItsCounts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cfg := fourStages(io.Discard)
+		step := journal.StepKey(cfg.Plan.Steps[3])
+		cfg.Journal = []journal.Entry{
+			{Kind: journal.Begun, Time: time.Now().Add(-40 * time.Minute), Detail: []byte(`{"leg":1}`)},
+			{Kind: journal.Begun, Time: time.Now().Add(-10 * time.Minute), Detail: []byte(`{"leg":1}`)},
+			{Kind: journal.Intent, Step: step, Action: "replace/i-1", Detail: []byte(`{"replaces":1}`)},
+			{Kind: journal.Outcome, Step: step, Action: "replace/i-1", Result: runstate.ResultDone},
+		}
+		v := New(cfg)
+		startAt(v, 4)
+		wantShown(t, v, "started 40 min ago", " Prepare: done   Workers: done   > Control plane: 1 of 3   Clean up")
+	})
+}
+
+func TestTheApprovalKeyIsShownOnlyWhileTheRunWaitsForApproval(t *testing.T) {
+	v := New(fourStages(io.Discard))
+	v.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: v.cfg.Plan.Steps, Done: 3})
+	wantShown(t, v, "p pause   q interrupt")
+	v.Waiting("step 4 waits for approval", "approve it")
+	wantShown(t, v, "! step 4 waits for approval", "p pause   h approve   q interrupt")
+}
+
+func TestARollbackHasItsOwnStages(t *testing.T) {
+	v := New(fourStages(io.Discard))
+	steps := []plan.Planned{{Number: 1, ID: plan.StepRestoreControlPlane}, {Number: 2, ID: plan.StepRollControlPlane}, {Number: 3, ID: plan.StepRollWorkers}, {Number: 4, ID: plan.StepRemovePolicy}}
+	v.Started(runstate.Pass{Number: 2, Direction: journal.Back, Steps: steps})
+	v.Step(steps[2])
+	v.Acting(reconcile.Action{ID: runstate.RollID, Roll: &reconcile.Roll{Expected: make([]reconcile.Action, 2)}})
+	wantShown(t, v, "None -> gossip", " Control plane: done   > Workers: 0 of 2   Clean up")
+}
+
+func TestProbesCountAsAnsweredOnlyIfTheyWere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v := New(fourStages(io.Discard))
+		startAt(v, 1)
+		wantShown(t, v, "The API has not been probed yet.")
+		v.Measured([]probe.Availability{{Path: probe.ByName, Sent: 120, Failed: 3, Longest: 41}})
+		wantShown(t, v, "! Probes of the API are failing. 3 of 120 have failed (name)")
+		time.Sleep(2 * time.Minute)
+		wantShown(t, v, "! A probe of the API last failed 2 min ago.")
 	})
 }
 

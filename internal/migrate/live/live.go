@@ -1,5 +1,5 @@
 // Package live shows the progress of a run. On a terminal it redraws a few lines at the bottom, below permanent ones:
-// the state of each group, the current action, the gates, what probes measured, the next step. Elsewhere, such as in CI,
+// the stages, the time left, the current action, what it waits for, and what probes measured. Elsewhere, such as in CI,
 // it prints one plain line per event.
 //
 // It decides nothing; the caller defines what keys do.
@@ -8,7 +8,7 @@
 //
 //   - What is drawn is a pure function of the events, the width and the time.
 //   - No line is wider than the terminal, and no text shown can send it control sequences.
-//   - From 40 columns on, no figure is cut: counts and times are wrapped, and other text is shortened between words.
+//   - From 40 columns on, nothing is cut off: text is wrapped between words and figures.
 //   - The terminal is in its previous state when Run returns.
 package live
 
@@ -23,10 +23,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/report"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -39,26 +41,17 @@ type Config struct {
 	In *os.File
 	// Plan is the plan being carried out. Required.
 	Plan plan.File
-	// Replaced is the number of nodes replaced by earlier runs of the plan, by group.
-	Replaced map[string]int
+	// Stages are those of the plan. Default none.
+	Stages []Stage
+	// Journal has the entries that earlier processes of the run have written. Default none.
+	Journal []journal.Entry
+	// OperatorApplies means that the operator applies the steps, with the commands that the actions log.
+	OperatorApplies bool
 	// Keys are the keys to read; none are read if empty.
 	Keys []Key
-	// Verbose prints a permanent line for every gate, not only for those that do not pass.
+	// Verbose prints a permanent line for every gate, action and line of output.
 	Verbose bool
 }
-
-// Key is a key that does something during a run.
-type Key struct {
-	Rune  rune   // ASCII
-	Label string // one or two words, shown with the key
-	// ApprovalOnly is true for a key that is shown only while the run waits for approval.
-	ApprovalOnly bool
-	// Do handles the key and returns a message to show. Its context has a deadline of 30 s.
-	Do func(ctx context.Context) (message string, err error)
-}
-
-// keyTimeout bounds Key.Do.
-const keyTimeout = 30 * time.Second
 
 // View shows one run. It implements [reconcile.Progress] and is safe for concurrent use.
 type View struct {
@@ -72,12 +65,15 @@ type View struct {
 	stopped   bool
 }
 
-var _ reconcile.Progress = (*View)(nil)
+var (
+	_ reconcile.Progress   = (*View)(nil)
+	_ reconcile.Timekeeper = (*View)(nil)
+)
 
 // New returns a terminal view of a migration's progress. It shows nothing before [View.Run].
 func New(cfg Config) *View {
-	v := &View{cfg: cfg, model: newViewModel(cfg)}
-	v.screen.Out, v.interactive = cfg.Out, CanRedraw(cfg.Out)
+	v := &View{cfg: cfg, model: model{problem: cfg.Plan.Problem, operatorApplies: cfg.OperatorApplies, keys: cfg.Keys}}
+	v.screen.Out, v.screen.color, v.interactive = cfg.Out, wantsColor(), CanRedraw(cfg.Out)
 	return v
 }
 
@@ -117,43 +113,6 @@ func (v *View) Run(ctx context.Context) error {
 	return nil
 }
 
-// emptyReadDelay is the pause after a read without a key.
-const emptyReadDelay = 100 * time.Millisecond
-
-// readKeys handles keys until ctx ends. Reads of the terminal do not wait; see rawMode.
-func (v *View) readKeys(ctx context.Context, in io.Reader) {
-	var b [1]byte
-	for ctx.Err() == nil {
-		n, err := in.Read(b[:])
-		if err != nil && err != io.EOF {
-			return
-		}
-		if n == 0 {
-			select {
-			case <-ctx.Done():
-			case <-time.After(emptyReadDelay):
-			}
-			continue
-		}
-		for _, k := range v.cfg.Keys {
-			if rune(b[0]) == k.Rune {
-				v.handleKey(ctx, k)
-			}
-		}
-	}
-}
-
-func (v *View) handleKey(ctx context.Context, k Key) {
-	v.updateModelAndRedraw(func(m *model) { m.keyResult = k.Label + " ..." })
-	ctx, cancel := context.WithTimeout(ctx, keyTimeout)
-	defer cancel()
-	message, err := k.Do(ctx)
-	if err != nil {
-		message = k.Label + ": " + err.Error()
-	}
-	v.updateModelAndRedraw(func(m *model) { m.keyResult = message })
-}
-
 func (v *View) updateModelAndRedraw(change func(*model)) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -169,16 +128,18 @@ func (v *View) draw() {
 		return
 	}
 	width, height := v.screen.UsableSize()
-	v.screen.Draw(v.model.lines(width, height, time.Now()))
+	v.screen.drawRows(v.model.rows(width, height, time.Now()))
 }
 
 // printLine prints a permanent line, above what is drawn.
-func (v *View) printLine(format string, args ...any) {
+func (v *View) printLine(format string, args ...any) { v.printStyled(plain, format, args...) }
+
+func (v *View) printStyled(s style, format string, args ...any) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	text := removeControlCharacters(fmt.Sprintf(format, args...))
 	if v.interactive && !v.stopped {
-		v.screen.PrintAbove(text)
+		v.screen.printAbove(s, text)
 		v.draw()
 		return
 	}
@@ -187,51 +148,55 @@ func (v *View) printLine(format string, args ...any) {
 
 // Started shows that a migration, rollback or abort begins or resumes, with its number of steps and how many are done.
 func (v *View) Started(l runstate.Pass) {
-	v.updateModelAndRedraw(func(m *model) { m.startPass(l, time.Now()) })
+	v.updateModelAndRedraw(func(m *model) { m.startPass(v.cfg, l, time.Now()) })
 	what := ""
 	if l.Direction != journal.Forward {
 		what = l.Direction.Label() + " of "
 	}
-	v.printLine("%s%s   %s   %s, %d done", what, v.cfg.Plan.Problem.Cluster, describeModes(v.cfg.Plan.Problem, l.Direction), humanize.Count(len(l.Steps), "step"), l.Done)
+	zone := ""
+	if v.interactive {
+		zone = "   times in UTC"
+	}
+	v.printLine("%s%s   %s   %s, %d done%s", what, v.cfg.Plan.Problem.Cluster, describeModes(v.cfg.Plan.Problem, l.Direction), humanize.Count(len(l.Steps), "step"), l.Done, zone)
 }
 
-// Observed updates the view with a new snapshot of the cluster's state and its instance groups.
-func (v *View) Observed(w reconcile.Snapshot) {
-	v.updateModelAndRedraw(func(m *model) { m.setObservedClusterState(w) })
-}
+// Observed implements [reconcile.Progress]. The view shows nothing of a snapshot.
+func (*View) Observed(reconcile.Snapshot) {}
 
 // Step shows that a plan step begins, and prints its number and title.
 func (v *View) Step(s plan.Planned) {
-	v.updateModelAndRedraw(func(m *model) { m.startStep(s) })
-	v.mu.Lock()
-	steps := len(v.model.pass.Steps)
-	v.mu.Unlock()
-	v.printLine("step %2d/%d  %s", s.Number, steps, s.Title)
+	steps := 0
+	v.updateModelAndRedraw(func(m *model) { m.startStep(s, time.Now()); steps = m.lastStepNumber() })
+	v.printLine("step %2d/%d  %s%s", s.Number, steps, v.timeOfDay(), s.Title)
 }
 
 // Acting shows the action that begins. In verbose or non-interactive mode it also prints it.
 func (v *View) Acting(a reconcile.Action) {
 	title := ""
-	v.updateModelAndRedraw(func(m *model) { m.startAction(a); title = m.step.Title })
+	v.updateModelAndRedraw(func(m *model) { m.startAction(a, time.Now()); title = m.step.Title })
 	// The only action of a step has the step's title, which was printed just before.
 	if (v.cfg.Verbose || !v.interactive) && describeAction(a) != title {
 		v.printLine("            %s", describeAction(a))
 	}
 }
 
-// Output shows a line of the current action's output. In verbose or non-interactive mode it also prints it.
+// Output shows a line of the current action's output, or prints it if it is an instruction to the operator. In verbose or
+// non-interactive mode it always prints it.
 func (v *View) Output(text string) {
-	v.updateModelAndRedraw(func(m *model) { m.lastOutput = text })
-	if v.cfg.Verbose || !v.interactive {
+	instructs := v.cfg.OperatorApplies && !strings.HasPrefix(text, kopsbin.LogPrefix)
+	if !instructs {
+		v.updateModelAndRedraw(func(m *model) { m.setOutput(text) })
+	}
+	if v.cfg.Verbose || !v.interactive || instructs {
 		v.printLine("              %s", text)
 	}
 }
 
-// Gate shows the result of a check, and prints it if it did not pass or the view is verbose.
+// Gate prints the result of a check if it did not pass or the view is verbose.
 func (v *View) Gate(node string, g journal.GateResult) {
-	v.updateModelAndRedraw(func(m *model) { m.recordCheckResult(g) })
+	color := map[journal.Verdict]style{journal.Fail: red, journal.Unknown: yellow}[g.Verdict]
 	if v.cfg.Verbose || g.Verdict != journal.Pass {
-		v.printLine("            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, humanize.Duration(g.Took))
+		v.printStyled(color, "            check %-8s %s: %s (%s)", g.Verdict, strings.TrimSpace(node+" "+g.Name), g.Reason, humanize.Duration(g.Took))
 	}
 }
 
@@ -243,30 +208,59 @@ func (v *View) Outcome(a reconcile.Action, problem string) {
 		if v.interactive && !v.cfg.Verbose { // the command ends with the whole message, on the same screen
 			problem, _, _ = strings.Cut(problem, "; ")
 		}
-		v.printLine("            not done: %s: %s", describeAction(a), problem)
+		color := red
+		if problem == runstate.EndedInterrupted {
+			color = yellow
+		}
+		v.printStyled(color, "            not done: %s: %s", describeAction(a), problem)
 	case a.Replaces > 0:
-		v.printLine("            done: %s", describeAction(a))
+		v.printStyled(green, "            %sdone: %s", v.timeOfDay(), describeAction(a))
 	}
 }
 
 // Waiting shows what the run waits for, and prints how the operator can make it continue.
 func (v *View) Waiting(what, how string) {
 	v.updateModelAndRedraw(func(m *model) { m.waiting = what })
-	v.printLine("%s", what)
+	v.printStyled(yellow, "%s", what)
 	for line := range strings.SplitSeq(how, "\n") {
 		v.printLine("%s", line)
 	}
 }
 
 // Note prints an indented message as a permanent line.
-func (v *View) Note(text string) { v.printLine("            %s", text) }
+func (v *View) Note(text string) {
+	color := plain
+	if strings.HasPrefix(text, "warning: ") {
+		color = yellow
+	}
+	v.printStyled(color, "            %s", text)
+}
+
+// Awaiting shows what the run waits for, and until when.
+func (v *View) Awaiting(w roll.Wait) { v.updateModelAndRedraw(func(m *model) { m.setWait(w) }) }
+
+// Estimated shows the time that the rest of the step will take.
+func (v *View) Estimated(left time.Duration) {
+	v.updateModelAndRedraw(func(m *model) {
+		stage := m.currentStage()
+		m.estimate = estimate{time.Now(), left, stage.total - stage.replaced}
+	})
+}
+
+// timeOfDay returns the time for a permanent line in a terminal. A log has timestamps of its own.
+func (v *View) timeOfDay() string {
+	if !v.interactive {
+		return ""
+	}
+	return time.Now().UTC().Format("15:04  ")
+}
 
 // plainInterval is how often plain output includes what probes measured.
 const plainInterval = time.Minute
 
 // Measured shows the API availability that probes have measured. In non-interactive mode it prints totals periodically.
 func (v *View) Measured(all []probe.Availability) {
-	v.updateModelAndRedraw(func(m *model) { m.setAPIAvailability(all) })
+	v.updateModelAndRedraw(func(m *model) { m.setAPIAvailability(all, time.Now()) })
 	if v.interactive {
 		return
 	}

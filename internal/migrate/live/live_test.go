@@ -3,7 +3,6 @@ package live
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -20,18 +19,15 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
-	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 func planned() plan.File {
 	return plan.NewFile(plan.Plan{
-		Problem: plan.Problem{Cluster: "atlas.k8s.local", From: cluster.Gossip, To: cluster.None, Via: plan.Kops, Groups: []plan.Group{
-			{Name: "nodes-a", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}},
-		}},
+		Problem: plan.Problem{Cluster: "atlas.k8s.local", From: cluster.Gossip, To: cluster.None, Via: plan.Kops},
 		Steps: []plan.Planned{
-			{Number: 1, ID: "roll-workers", Title: "replace the workers"},
-			{Number: 2, ID: "narrow", Title: "narrow the role", NeedsApproval: true},
+			{Number: 1, ID: "roll-workers", Title: "replace the workers", Cost: plan.Cost{Replaced: 3, Minutes: 15}},
+			{Number: 2, ID: "narrow", Title: "narrow the role", NeedsApproval: true, Cost: plan.Cost{Minutes: 2}},
 		},
 	}, nil)
 }
@@ -40,10 +36,6 @@ func planned() plan.File {
 func tell(p reconcile.Progress, output string) {
 	f := planned()
 	p.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
-	p.Observed(reconcile.Snapshot{
-		States: []plan.State{{WorkerTemplates: plan.ClassSet(plan.None), RunningWorkers: plan.ClassSet(plan.Gossip, plan.None)}},
-		Facts:  []plan.Fact{{Subject: "nodes-a", What: "boot path", Value: "addresses"}},
-	})
 	p.Step(f.Steps[0])
 	canary := reconcile.Action{ID: "i-1", What: "replace i-1", Group: "nodes-a", Node: "i-1", Replaces: 1}
 	p.Acting(canary)
@@ -54,38 +46,6 @@ func tell(p reconcile.Progress, output string) {
 	p.Gate("i-2", journal.GateResult{Name: "joined", Verdict: journal.Unknown, Reason: "no answer"})
 	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 100}})
 	p.Measured([]probe.Availability{{Path: probe.LoadBalancer, ProbeSource: "operator", Sent: 120, Failed: 3, Longest: 41}, {Path: probe.ByName, ProbeSource: "workers of nodes-a", Sent: 50}})
-}
-
-func TestDrawnLines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		v := New(Config{Out: &bytes.Buffer{}, Plan: planned(), Keys: []Key{{Rune: 'p', Label: "pause"}, {Rune: 'h', Label: "release", ApprovalOnly: true}, {Rune: 'q', Label: "quit"}}})
-		tell(v, "draining i-2")
-		want := `────────────────────────────────────────────────────────────────────────────────────────────────
- run     atlas.k8s.local   gossip -> None   step 1/2   1 min 30 s
- groups  nodes-a   1 of 3 replaced   1 in progress   new nodes use: addresses
- cluster workers with gossip or DNS mode None; worker launch templates with DNS mode None
- now     replace i-2
-           draining i-2
- checks  unknown joined: no answer
- probes  load-balancer  120 sent  3 failed  longest gap 41 ms
-         name           50 sent  0 failed  longest gap none
- failed  ▁▄
- next    2  (needs approval) narrow the role
- keys    p pause   q quit`
-		got := strings.Join(v.model.lines(96, 40, time.Now().Add(90*time.Second)), "\n")
-		if diff := cmp.Diff(want, got); diff != "" {
-			t.Errorf("(-want +got):\n%s", diff)
-		}
-		if got := v.model.lines(120, 40, time.Now())[2]; !strings.HasSuffix(got, "   new nodes use: addresses") {
-			t.Errorf("with more room: %q", got)
-		}
-		// The approval key is shown only while the run waits for approval.
-		v.Waiting("hold before step 2", "release it")
-		lines := v.model.lines(96, 40, time.Now())
-		if got, want := lines[len(lines)-1], " keys    p pause   h release   q quit"; got != want {
-			t.Errorf("at a hold: %q; want %q", got, want)
-		}
-	})
 }
 
 func TestPlainLinesWhereNothingCanBeRedrawn(t *testing.T) {
@@ -127,7 +87,7 @@ func TestPlainLinesAreNotRepeated(t *testing.T) {
 	v.Acting(reconcile.Action{ID: "update", What: f.Steps[1].Title})
 	v.Output("kops update cluster")
 	want := `rollback of atlas.k8s.local   None -> gossip   1 step, 0 done
-step  2/1  narrow the role
+step  2/2  narrow the role
               kops update cluster
 `
 	if diff := cmp.Diff(want, out.String()); diff != "" {
@@ -135,35 +95,20 @@ step  2/1  narrow the role
 	}
 }
 
-// A cluster with many groups leaves room for the current action.
-func TestIdleGroupsAreSummarisedWithoutRoom(t *testing.T) {
-	f := planned()
-	f.Problem.Groups = nil
-	for i := range 30 {
-		f.Problem.Groups = append(f.Problem.Groups, plan.Group{Name: fmt.Sprintf("nodes-%02d", i), Live: map[string]int{"gossip": 2}})
-	}
-	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Replaced: map[string]int{"nodes-00": 2, "nodes-20": 1}, Keys: []Key{{Rune: 'q', Label: "quit"}}})
-	tell(v, "draining i-2")
-	v.model.activeGroup = "nodes-29"
-	got := v.model.lines(100, 23, time.Now())
-	if len(got) != 23 {
-		t.Fatalf("%d lines; want all 23:\n%s", len(got), strings.Join(got, "\n"))
-	}
-	for i, want := range map[int]string{2: " groups  nodes-20   1 of 2 replaced", 3: "         nodes-29   0 of 2 replaced", 4: "         nodes-01   0 of 2 replaced", 13: "         19 more: 2 of 38 nodes replaced", 22: " keys    q quit"} {
-		if got[i] != want {
-			t.Errorf("line %d: %q; want %q", i, got[i], want)
-		}
-	}
-}
-
 // The invariants hold for all events and sizes of the terminal.
 func TestNoLineIsWiderThanTheTerminalOrControlsIt(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
+		var out bytes.Buffer
 		v := New(Config{Out: &bytes.Buffer{}, Plan: planned()})
 		tell(v, rapid.StringOf(rapid.OneOf(rapid.Rune(), rapid.SampledFrom([]rune("\x1b[2J\r\n\t\u202e")))).Draw(t, "said"))
-		width := rapid.IntRange(0, 200).Draw(t, "width")
-		height := rapid.IntRange(0, 30).Draw(t, "height")
-		lines := v.model.lines(width, height, time.Now())
+		width := rapid.IntRange(1, 200).Draw(t, "width")
+		height := rapid.IntRange(1, 30).Draw(t, "height")
+		s := Screen{Out: &out, color: true, size: func() (int, int) { return width + 1, height + 1 }}
+		s.drawRows(v.model.rows(width, height, time.Now()))
+		if strings.Contains(out.String(), "\x1b[2J") {
+			t.Fatalf("a text has cleared the terminal: %q", &out)
+		}
+		lines := s.drawn
 		if len(lines) > height {
 			t.Fatalf("%d lines where there is room for %d", len(lines), height)
 		}
@@ -303,73 +248,4 @@ func TestATerminalThatHungUpIsNotReadWithoutPause(t *testing.T) {
 			t.Errorf("1000 reads took %s, want a pause after each", took)
 		}
 	})
-}
-
-// rollAtOnce sends the events of a roll that has begun to replace ten workers of two groups, and has finished one.
-func rollAtOnce(v *View, f plan.File) {
-	v.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps})
-	v.Step(f.Steps[0])
-	v.Acting(reconcile.Action{ID: runstate.RollID, What: f.Steps[0].Title})
-	var snapshot reconcile.Snapshot
-	for _, g := range f.Problem.Groups {
-		snapshot.Facts = append(snapshot.Facts, plan.Fact{Subject: g.Name, What: bootFact, Value: "addresses"})
-	}
-	v.Observed(snapshot)
-	var begun []reconcile.Action
-	for i := range 10 {
-		begun = append(begun, reconcile.ReplacementAction(roll.Replacement{Group: f.Problem.Groups[i%2].Name, ID: fmt.Sprintf("i-0123456789abcdef%d", i)}, false))
-		v.Acting(begun[i])
-	}
-	v.Output("waiting: node i-0fedcba9876543210 has a system-node-critical pod kube-system/cilium-x7k2p that is not ready (cilium-agent: CrashLoopBackOff)")
-	v.Gate(begun[0].Node, journal.GateResult{Name: runstate.ValidationGate, Verdict: journal.Pass, Reason: roll.Progress{Done: 3, Total: 300, Left: 58 * time.Minute}.String()})
-	v.Outcome(begun[0], "")
-	v.Measured([]probe.Availability{
-		{Path: probe.LoadBalancer + " 172.20.100.250", ProbeSource: "operator", Sent: 149000, Failed: 440, Longest: 21960},
-		{Path: probe.ByName, ProbeSource: "workers of nodes-us-east-1a", Sent: 50},
-	})
-}
-
-func TestSeveralReplacementsAtOnceFitEightyColumns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		f := planned()
-		f.Problem.Groups = []plan.Group{{Name: "nodes-us-east-1a", Live: map[string]int{"gossip": 150}}, {Name: "nodes-us-east-1b", Live: map[string]int{"gossip": 150}}}
-		terminal := &fakeTerminal{width: 80}
-		v := New(Config{Out: terminal, Plan: f, Replaced: map[string]int{"nodes-us-east-1a": 1, "nodes-us-east-1b": 1}})
-		v.interactive, v.screen.size = true, func() (int, int) { return 80, 24 }
-		rollAtOnce(v, f)
-		want := `atlas.k8s.local   gossip -> None   2 steps, 0 done
-step  1/2  replace the workers
-            done: replace i-0123456789abcdef0 of nodes-us-east-1a
-───────────────────────────────────────────────────────────────────────────────
- run     atlas.k8s.local   gossip -> None   step 1/2   1 s
- groups  nodes-us-east-1a   2 of 150 replaced   4 in progress
-         nodes-us-east-1b   1 of 150 replaced   5 in progress
- nodes   3 of 300 nodes are up to date, about 58 min left
- now     replacing 9 nodes: i-0123456789abcdef1, i-0123456789abcdef2 and 7 more
-           waiting: node i-0fedcba9876543210 has a system-node-critical pod
-           kube-system/cilium-x7k2p that is not ready (cilium-agent:
-           CrashLoopBackOff)
- probes  load-balancer 172.20.100.250
-           149,000 sent  440 failed  longest gap 22 s
-         name
-           50 sent  0 failed  longest gap none
- failed  █
- next    2  (needs approval) narrow the role`
-		if got := strings.Join(terminal.text(), "\n"); got != want {
-			t.Errorf("got\n%s\nwant\n%s", got, want)
-		}
-	})
-}
-
-func TestARunThatIsResumedWhereItNeedsApprovalShowsThatStepAndItsKey(t *testing.T) {
-	f := planned()
-	v := New(Config{Out: &bytes.Buffer{}, Plan: f, Keys: []Key{{Rune: 'h', Label: "approve", ApprovalOnly: true}}})
-	v.Started(runstate.Pass{Number: 1, Direction: journal.Forward, Steps: f.Steps, Done: 1})
-	v.Waiting("step 2 waits for approval", "approve it")
-	got := strings.Join(v.model.lines(79, 23, time.Now()), "\n")
-	for _, want := range []string{"step 1/2", "next    2  (needs approval) narrow the role", "h approve"} {
-		if !strings.Contains(got, want) {
-			t.Errorf("%q is missing:\n%s", want, got)
-		}
-	}
 }

@@ -1,137 +1,150 @@
 package live
 
 import (
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
 // model is what is shown of a run. It has neither clock nor terminal.
 type model struct {
-	plan        plan.File
-	pass        runstate.Pass
-	began       time.Time
-	step        plan.Planned
-	action      string
-	activeGroup string             // the group of the current action
-	replacing   []reconcile.Action // replacements in progress, oldest first
-	progress    string             // nodes done and time left in the step's roll
-	lastOutput  string
-	gates       []journal.GateResult // the last few, oldest first
-	groups      []group
-	states      []string // the possible states of the cluster, as text
-	paths       []probe.Availability
-	failures    []int // failed probes in each of the last seconds
+	problem         plan.Problem
+	operatorApplies bool
+	pass            runstate.Pass
+	began           time.Time // of the pass, which an earlier process may have begun
+	stages          []stageProgress
+	// step is zero until one begins, and done is the number of the last step before it.
+	step     plan.Planned
+	done     int
+	estimate estimate
 
-	waiting   string // what the run waits for; empty if it does not wait
+	action     reconcile.Action   // zero between actions
+	replacing  []reconcile.Action // replacements in progress, oldest first
+	lastOutput string
+	kopsRuns   bool        // the action has started kOps
+	waits      []roll.Wait // oldest first
+	waiting    string      // what the run waits for the operator to do; empty if there is nothing
+
+	paths      []probe.Availability
+	lastFailed time.Time // when a probe last failed
+
 	keys      []Key
 	keyResult string // result of the last key
+	// unconfirmed is the key that waits for its confirmation; nil if none does.
+	unconfirmed *Key
 }
 
-// group is what is shown of an instance group.
-type group struct {
-	name     string
-	size     int
-	replaced int
-	facts    map[string]string // by plan.Fact.What
-}
-
-// bootFact is the fact of a group that is shown.
-const bootFact = "boot path"
-
-const (
-	maxGates       = 3
-	maxOutputLines = 3
-	historyLen     = 40 // seconds
-)
-
-func newViewModel(cfg Config) model {
-	m := model{plan: cfg.Plan, keys: cfg.Keys}
-	for _, g := range cfg.Plan.Problem.Groups {
-		m.groups = append(m.groups, group{name: g.Name, size: g.Size(), replaced: cfg.Replaced[g.Name], facts: map[string]string{}})
+// startPass shows a migration, rollback or abort after its last completed step: a resumed run may wait for approval before it
+// starts a step.
+func (m *model) startPass(cfg Config, pass runstate.Pass, now time.Time) {
+	m.pass, m.began, m.stages = pass, now, measureStages(cfg, pass)
+	if first, ok := lists.Find(cfg.Journal, func(e journal.Entry) bool {
+		var b journal.BegunDetail
+		return e.Kind == journal.Begun && e.Decode(&b) == nil && b.Pass == pass.Number
+	}); ok {
+		m.began = first.Time
 	}
-	return m
-}
-
-func (m *model) setObservedClusterState(w reconcile.Snapshot) {
-	m.states = lists.Map(w.States, plan.State.String)
-	for _, f := range w.Facts {
-		for i := range m.groups {
-			if m.groups[i].name == f.Subject {
-				m.groups[i].facts[f.What] = f.Value
-			}
-		}
+	m.step, m.done, m.estimate = plan.Planned{}, 0, estimate{}
+	if pass.Done < len(pass.Steps) {
+		m.done = pass.Steps[pass.Done].Number - 1
 	}
 }
 
-// startPass shows a migration, rollback or abort at its last completed step: a resumed run may wait for approval before
-// it starts a step.
-func (m *model) startPass(l runstate.Pass, now time.Time) {
-	if m.pass, m.began = l, now; l.Done > 0 {
-		m.startStep(plan.Planned{Number: l.Steps[l.Done-1].Number})
-	}
-}
-
-func (m *model) startStep(s plan.Planned) {
-	m.step, m.progress = s, ""
-	m.startAction(reconcile.Action{})
+func (m *model) startStep(s plan.Planned, now time.Time) {
+	m.step, m.done, m.estimate = s, s.Number-1, estimate{now, plannedTime(s), s.Cost.Replaced}
+	m.startAction(reconcile.Action{}, now)
 }
 
 // startAction shows an action in place of the one before. Only replacements overlap.
-func (m *model) startAction(a reconcile.Action) {
+func (m *model) startAction(a reconcile.Action, now time.Time) {
 	if a.Replaces == 0 || len(m.replacing) == 0 {
-		m.action, m.activeGroup, m.lastOutput, m.waiting, m.gates, m.replacing = describeAction(a), a.Group, "", "", nil, nil
+		m.action, m.lastOutput, m.kopsRuns, m.waiting, m.replacing = a, "", false, "", nil
 	}
 	if a.Replaces > 0 {
 		m.replacing = append(m.replacing, a)
 	}
-}
-
-func (m *model) recordCheckResult(g journal.GateResult) {
-	if g.Name == runstate.ValidationGate && g.Verdict == journal.Pass {
-		m.progress = g.Reason
-		return
-	}
-	if m.gates = append(m.gates, g); len(m.gates) > maxGates {
-		m.gates = m.gates[1:]
-	}
-}
-
-func (m *model) endAction(a reconcile.Action, errorTextIfFailed string) {
-	for i := range m.groups {
-		if errorTextIfFailed == "" && m.groups[i].name == a.Group {
-			m.groups[i].replaced += a.Replaces
+	switch stage := m.currentStage(); {
+	case a.Manual: // Muster does not count the nodes that the operator replaces
+		stage.total = 0
+	case a.Roll != nil && !m.step.ID.IsCanary(): // the plan knows neither of autoscaling nor of what an earlier process has replaced
+		nodes := len(a.Roll.Expected)
+		stage.total = stage.replaced + nodes
+		if planned := m.step.Cost.Replaced; planned > 0 {
+			m.estimate = estimate{now, plannedTime(m.step) / time.Duration(planned) * time.Duration(nodes), nodes}
 		}
+	}
+}
+
+// currentStage returns the stage of the current step, or one that is not shown.
+func (m *model) currentStage() *stageProgress {
+	if i := slices.IndexFunc(m.stages, func(s stageProgress) bool { return s.has(m.step.Number) }); i >= 0 {
+		return &m.stages[i]
+	}
+	return new(stageProgress)
+}
+
+func (m *model) endAction(a reconcile.Action, failure string) {
+	if failure == "" {
+		m.currentStage().replaced += a.Replaces
 	}
 	m.replacing = slices.DeleteFunc(m.replacing, func(r reconcile.Action) bool { return r.ID == a.ID || a.ID == runstate.RollID })
 	if len(m.replacing) == 0 {
-		m.action, m.lastOutput = "", ""
+		m.action, m.lastOutput, m.kopsRuns = reconcile.Action{}, "", false
 	}
 }
 
-func (m *model) countNodesBeingReplaced(g group) (n int) {
-	for _, a := range m.replacing {
-		if a.Group == g.name {
-			n += a.Replaces
-		}
+// kopsTasks matches the line in which kOps counts the tasks of an update.
+var kopsTasks = regexp.MustCompile(`Tasks: (\d+) done / (\d+) total`)
+
+// setOutput shows a line of an action's output. Of kOps's log it shows only the progress: that log also advises commands, such as
+// kops rolling-update cluster, which the operator must not run.
+func (m *model) setOutput(line string) {
+	log, ofKops := strings.CutPrefix(line, kopsbin.LogPrefix)
+	switch tasks := kopsTasks.FindStringSubmatch(log); {
+	case !ofKops && slices.ContainsFunc(m.waits, func(w roll.Wait) bool { return strings.HasSuffix(line, w.What) }):
+		m.lastOutput = ""
+	case !ofKops:
+		m.lastOutput = line
+	case tasks != nil:
+		m.lastOutput, m.kopsRuns = "kOps has done "+tasks[1]+" of "+tasks[2]+" tasks.", true
+	case !strings.HasPrefix(m.lastOutput, "kOps has done "):
+		m.lastOutput, m.kopsRuns = "kOps is running.", true
 	}
-	return n
 }
 
-// setAPIAvailability sets what probes have measured so far. It is called once a second.
-func (m *model) setAPIAvailability(all []probe.Availability) {
+// isUpdating reports whether an interrupt may leave an update of kOps incomplete.
+func (m *model) isUpdating() bool {
+	return m.waiting == "" && !m.operatorApplies && (m.step.ID.ChangesTemplates() != "" || m.kopsRuns && m.step.ID.Replaces() == "")
+}
+
+func (m *model) setWait(w roll.Wait) {
+	switch i := slices.IndexFunc(m.waits, func(old roll.Wait) bool { return old.Subject == w.Subject }); {
+	case i >= 0 && w.What == "":
+		m.waits = slices.Delete(m.waits, i, i+1)
+	case i >= 0:
+		m.waits[i] = w
+	case w.What != "":
+		m.waits = append(m.waits, w)
+	}
+}
+
+// setAPIAvailability sets what probes have measured so far.
+func (m *model) setAPIAvailability(all []probe.Availability, now time.Time) {
 	_, before, _ := sumProbeResults(m.paths)
-	_, now, _ := sumProbeResults(all)
-	m.paths = all
-	if m.failures = append(m.failures, max(now-before, 0)); len(m.failures) > historyLen {
-		m.failures = m.failures[1:]
+	if _, failed, _ := sumProbeResults(all); failed > before {
+		m.lastFailed = now
 	}
+	m.paths = all
 }
 
 func sumProbeResults(all []probe.Availability) (sent, failed int, longestOutageMs float64) {
@@ -150,5 +163,5 @@ func (m *model) isAwaitingApproval() bool {
 
 // nextPlanStep returns the step after the current one; false after the last.
 func (m *model) nextPlanStep() (plan.Planned, bool) {
-	return lists.Find(m.pass.Steps, func(s plan.Planned) bool { return s.Number > m.step.Number })
+	return lists.Find(m.pass.Steps, func(s plan.Planned) bool { return s.Number > max(m.step.Number, m.done) })
 }

@@ -2,9 +2,10 @@ package live
 
 import (
 	"io"
-	"slices"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // Screen redraws lines at the bottom of a terminal, below permanent ones. The zero value with Out set is ready to
@@ -14,6 +15,7 @@ type Screen struct {
 	Out io.Writer
 
 	size       func() (columns, rows int) // for tests; nil asks the terminal
+	color      bool                       // styles are shown
 	drawn      []string
 	drawnWidth int // the width at which they were drawn
 }
@@ -67,18 +69,24 @@ func (s *Screen) moveToTop(b *strings.Builder) {
 // Draw replaces the drawn lines, in one write that overwrites unchanged text with itself, so that nothing flickers.
 // Lines are truncated to fit, and those without room are left out.
 func (s *Screen) Draw(lines []string) {
+	s.drawRows(lists.Map(lines, func(line string) row { return row{{text: line}} }))
+}
+
+// drawRows is [Screen.Draw] with styles. A row that has to be truncated loses them.
+func (s *Screen) drawRows(rows []row) {
 	width, height := s.UsableSize()
-	lines = slices.Clone(lines[:min(len(lines), max(height, 1))])
-	for i, l := range lines {
-		lines[i] = truncate(l, width)
-	}
+	rows = rows[:min(len(rows), max(height, 1))]
+	lines := lists.Map(rows, func(r row) string { return truncate(r.String(), width) })
 	var b strings.Builder
 	b.WriteString(hideCursor)
 	s.moveToTop(&b)
 	if s.drawnWidth != width {
 		b.WriteString(eraseBelow)
 	}
-	for _, l := range lines {
+	for i, l := range lines {
+		if s.color && l == rows[i].String() {
+			l = rows[i].withStyles()
+		}
 		b.WriteString(l + eraseLineEnd + "\n")
 	}
 	b.WriteString(eraseBelow + showCursor)
@@ -87,8 +95,14 @@ func (s *Screen) Draw(lines []string) {
 }
 
 // PrintAbove prints a permanent line where the drawn ones began. They must be drawn again.
-func (s *Screen) PrintAbove(line string) {
+func (s *Screen) PrintAbove(line string) { s.printAbove(plain, line) }
+
+func (s *Screen) printAbove(st style, line string) {
 	s.Clear()
+	if s.color && st != plain {
+		_, _ = io.WriteString(s.Out, string(st))
+		defer func() { _, _ = io.WriteString(s.Out, noStyle) }()
+	}
 	_, _ = io.WriteString(s.Out, removeControlCharacters(line)+"\n") // plain text by itself, which Out may fold
 }
 

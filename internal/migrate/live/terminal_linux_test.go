@@ -2,15 +2,21 @@ package live
 
 import (
 	"context"
+	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
@@ -73,7 +79,7 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 				t.Errorf("the terminal is not as it was (-before +after):\n%s", diff)
 			}
 			// The reader may not have received everything yet.
-			for _, want := range []string{"step  1/2  replace the workers", "keys    p pause   h release"} {
+			for _, want := range []string{"Step 1 of 2: replace the workers", "h release"} {
 				showed := func() bool {
 					mu.Lock()
 					defer mu.Unlock()
@@ -86,5 +92,96 @@ func TestKeysAreHandledAndTheTerminalIsRestored(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// show runs a view in a terminal of 80x24 until the test ends.
+func show(t *testing.T, configure func(*Config)) (*View, *ptytest.Session) {
+	t.Setenv("TERM", "xterm")
+	term, tty := ptytest.Attach(t)
+	cfg := fourStages(tty)
+	cfg.In = tty
+	configure(&cfg)
+	v := New(cfg)
+	ctx, cancel := context.WithCancel(t.Context())
+	var running sync.WaitGroup
+	running.Go(func() { _ = v.Run(ctx) })
+	t.Cleanup(func() { cancel(); running.Wait() })
+	return v, term
+}
+
+func TestABlockedDrainInATerminal(t *testing.T) {
+	v, term := show(t, func(*Config) {})
+	startAt(v, 3)
+	v.Acting(replacement(1))
+	v.Outcome(replacement(1), "")
+	v.Acting(replacement(2))
+	const blocked = "node i-0123456789abcdef2 still has 1 pod to evict"
+	v.Awaiting(roll.Wait{Subject: "drain", What: blocked, Budget: "shop/web", Since: time.Now().Add(-4 * time.Minute), Until: time.Now().Add(11 * time.Minute)})
+	v.Output(blocked)
+	v.Measured([]probe.Availability{{Path: probe.LoadBalancer, Sent: 265}})
+	term.WantScreen(`atlas.k8s.local   gossip -> None   5 steps, 2 done   times in UTC
+step  3/5  {{\d\d:\d\d}}  replace the workers
+            {{\d\d:\d\d}}  done: replace i-0123456789abcdef1 of nodes-us-east-1a
+{{─+}}
+ atlas.k8s.local   gossip -> None   started {{\d+}} s ago
+ Prepare: done   > Workers: 1 of 3   Control plane: 0 of 3   Clean up
+ About 47 min left. The next approval is due in about 15 min.
+
+ Step 3 of 5: replace the workers
+   replace i-0123456789abcdef2 of nodes-us-east-1a
+ ! Blocked for 4 min by PodDisruptionBudget shop/web. Stops in 11 min.
+
+ The API has answered every probe (265 so far).
+ p pause   q interrupt`)
+}
+
+func TestAnUpdateOfKopsShowsNoLogAndAsksBeforeItIsInterrupted(t *testing.T) {
+	var interrupts atomic.Int32
+	v, term := show(t, func(c *Config) {
+		c.Keys = []Key{{Rune: 'q', Label: "interrupt", AskDuringUpdate: "Interrupt?", Do: func(context.Context) (string, error) {
+			return fmt.Sprint("interrupt number ", interrupts.Add(1)), nil
+		}}}
+	})
+	startAt(v, 2)
+	v.Output(kopsbin.LogPrefix + "I0102 10:03:54.017419 16933 executor.go:113] Tasks: 91 done / 110 total; 3 can run")
+	v.Output(kopsbin.LogPrefix + "Changes may require instances to restart: kops rolling-update cluster")
+	const update = ` Step 2 of 5: update the workers' launch templates
+   kOps has done 91 of 110 tasks.
+
+ The API has not been probed yet.
+`
+	const question = update + " ! Interrupt? Press y for yes, or any other key for no."
+	for _, turn := range [][2]string{{"q", question}, {"q", update + " q interrupt"}, {"q", question}, {"y", update + " q interrupt\n interrupt number 1"}} {
+		term.Type(turn[0])
+		term.WantScreen(turn[1])
+	}
+	if strings.Contains(term.String(), "rolling-update") {
+		t.Errorf("kOps's log is shown:\n%s", term)
+	}
+	v.Step(v.cfg.Plan.Steps[2])
+	term.Type("q")
+	term.WantScreen(" interrupt number 2")
+}
+
+func TestTheCommandsThatTheOperatorHasToRunStayOnTheScreen(t *testing.T) {
+	v, term := show(t, func(c *Config) { c.OperatorApplies = true })
+	startAt(v, 2)
+	v.Output("  terraform apply")
+	v.Output("waited 5 min")
+	term.Expect(`^ +terraform apply$`)
+}
+
+func TestColorIsOnlyForThoseWhoWantIt(t *testing.T) {
+	for noColor, want := range map[string]bool{"": true, "1": false} {
+		t.Setenv("NO_COLOR", noColor)
+		var out strings.Builder
+		v := New(fourStages(&out))
+		v.interactive = true
+		startAt(v, 3)
+		v.Outcome(replacement(1), "it failed")
+		if got := regexp.MustCompile(`\x1b\[\d+m`).MatchString(out.String()); got != want || want && !strings.Contains(out.String(), string(green)+"Prepare: done") {
+			t.Errorf("NO_COLOR=%s: %q", noColor, &out)
+		}
 	}
 }

@@ -2,6 +2,7 @@ package live
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
@@ -17,45 +18,17 @@ func Sparkline(numbers []int) string {
 	return b.String()
 }
 
-// packLines joins parts into lines of at most width characters, and never breaks one. Empty parts are left out.
-func packLines(width int, gap string, parts ...string) (lines []string) {
-	for _, part := range parts {
-		switch part, last := strings.TrimSpace(part), len(lines)-1; {
-		case part == "":
-		case last >= 0 && utf8.RuneCountInString(lines[last]+gap+part) <= width:
-			lines[last] += gap + part
-		default:
-			lines = append(lines, part)
+// wrap breaks text between words into lines of at most width characters. It breaks a word only if that is longer than a line.
+func wrap(text string, width int) (lines []string) {
+	width = max(width, 1)
+	for _, word := range unbreakable.FindAllString(text, -1) {
+		if last := len(lines) - 1; last >= 0 && utf8.RuneCountInString(lines[last]+" "+word) <= width {
+			lines[last] += " " + word
+			continue
 		}
-	}
-	return lines
-}
-
-func indent(lines []string) []string {
-	for i := range lines {
-		lines[i] = "  " + lines[i]
-	}
-	return lines
-}
-
-func maxWidth(texts []string) (width int) {
-	for _, text := range texts {
-		width = max(width, utf8.RuneCountInString(text))
-	}
-	return width
-}
-
-// wrap breaks text between words into at most n lines. The last one has all that is left, and may be too wide.
-func wrap(text string, width, n int) (lines []string) {
-	for len(lines) < n-1 && len(text) > width {
-		cut := strings.LastIndex(text[:max(width+1, 0)], " ")
-		if cut <= 0 {
-			break
+		for part := range slices.Chunk([]rune(word), width) {
+			lines = append(lines, string(part))
 		}
-		lines, text = append(lines, text[:cut]), text[cut+1:]
-	}
-	if text != "" {
-		lines = append(lines, text)
 	}
 	return lines
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -96,6 +97,14 @@ type Progress interface {
 	Measured([]probe.Availability)
 }
 
+// A Timekeeper is a [Progress] that also shows how long things take. Its methods are called like those of Progress.
+type Timekeeper interface {
+	// Awaiting is called when a wait that needs no operator begins, changes or ends.
+	Awaiting(roll.Wait)
+	// Estimated is called with the time that the rest of the step will take, as measured.
+	Estimated(left time.Duration)
+}
+
 // Result is how a run ended, unless it ended with an error.
 type Result struct {
 	// Ended is one of the Ended constants.
@@ -116,6 +125,8 @@ type Result struct {
 	Changed []string `json:"changed,omitempty"`
 	// State describes the state in which a stopped run leaves the cluster, one fact per line.
 	State []string `json:"clusterState,omitempty"`
+	// Stop says how an unfinished run has left the cluster. It is also set with an error.
+	Stop runstate.Stop `json:"-"`
 	// CanRollBack reports whether a migration that is unfinished can be rolled back.
 	CanRollBack bool `json:"canRollBack,omitempty"`
 	// Outage is set if the API was down when the run ended.

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -29,8 +28,7 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 	if temporary := lists.Strings(plan.IDs(d.pos.Temporary)); len(temporary) > 0 {
 		lines = append(lines, "temporary changes not removed yet: "+strings.Join(temporary, ", "))
 	}
-	oldNodeServes := s.ID.Replaces() == cluster.RoleControlPlane && d.Plan.Problem.LaunchesSuccessorFirst() && d.pos.LastTerminated.Terminated == ""
-	if risk := unfinishedStepWarning(s.ID); risk != "" && len(d.pos.Open) > 0 && !oldNodeServes {
+	if risk := d.describeStop().Risk; risk != "" {
 		lines = append(lines, risk)
 	}
 	return lines
@@ -38,15 +36,12 @@ func (d *driver) describeCluster(s plan.Planned) []string {
 
 func (d *driver) lastStepNumber() int { return d.pos.Pass.Steps[len(d.pos.Pass.Steps)-1].Number }
 
-// unfinishedStepWarning says why a step should not stay unfinished for long; empty if it may.
-func unfinishedStepWarning(id plan.StepID) string {
-	switch {
-	case id.ChangesTemplates() != "":
-		return "the update may be incomplete, and new nodes may be unable to join until it is finished or rolled back"
-	case id.Replaces() == cluster.RoleControlPlane:
-		return "a control-plane node may be down: check that first"
+// describeStop says how the run leaves the cluster if it goes no further.
+func (d *driver) describeStop() runstate.Stop {
+	if d.journal == nil {
+		return runstate.Stop{}
 	}
-	return ""
+	return runstate.Record{Plan: d.Plan, Entries: d.journal.Entries()}.Stop()
 }
 
 // explainLostLock adds to the loss of the lock what this process may have written without it.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 // gatesOf returns the checks to run after an action: its own, then API availability, then the operator's custom ones.
@@ -23,6 +24,7 @@ func (d *driver) gatesOf(s plan.Planned, a Action) []Gate {
 func (d *driver) checkGates(ctx context.Context, s plan.Planned, a Action, gates []Gate) (failed *journal.GateResult, err error) {
 	for _, g := range gates {
 		answer := d.withWaitLogging(g).Await(ctx)
+		d.timekeeper.Awaiting(roll.Wait{Subject: gateSubject})
 		if ctx.Err() != nil {
 			return nil, nil // interrupted, which says nothing about the gate
 		}
@@ -56,13 +58,23 @@ func (d *driver) stepGates(s plan.Planned) []Gate {
 	return d.StepGates(s)
 }
 
-// withWaitLogging returns a gate that logs what it waits for, at most once a minute and only if that has changed.
+// gateSubject is the subject of the wait for a gate. Gates are checked one at a time.
+const gateSubject = "check"
+
+// withWaitLogging returns a gate that reports what it waits for. It logs that at most once a minute, and only if it has changed.
 func (d *driver) withWaitLogging(g Gate) Gate {
-	check, last, logged := g.Check, time.Now(), ""
+	check, began, last, logged := g.Check, time.Now(), time.Now(), ""
 	g.Check = func(ctx context.Context) (journal.Verdict, string) {
 		verdict, reason := check(ctx)
-		if verdict != journal.Pass && reason != logged && time.Since(last) >= time.Minute {
-			d.Progress.Output(fmt.Sprintf("waiting for check %q: %s", g.Name, reason))
+		if verdict == journal.Pass {
+			return verdict, reason
+		}
+		what := fmt.Sprintf("check %q: %s", g.Name, reason)
+		if g.Within > 0 {
+			d.timekeeper.Awaiting(roll.Wait{Subject: gateSubject, What: what, Since: began, Until: began.Add(g.Within)})
+		}
+		if reason != logged && time.Since(last) >= time.Minute {
+			d.Progress.Output("waiting for " + what)
 			last, logged = time.Now(), reason
 		}
 		return verdict, reason

@@ -20,6 +20,7 @@ import (
 // Terminating or Finish.
 type Supervisor interface {
 	roll.Supervisor
+	roll.Watcher
 	// APIDown records that the API does not work. It calls describe only if a new description is due.
 	APIDown(describe func() []journal.Successor) error
 	// APIUp records that it works.

@@ -53,6 +53,8 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"  Check first  your workloads are healthy",
 			"               the cluster validates: kops validate cluster --name atlas",
 			"               advice on roll-control-plane (at 00:00 UTC)",
+			"  Rollback     A rollback now replaces 4 nodes. After this step, it replaces 7.",
+			"  Meanwhile    Do not run kops update or your pipelines until the run has ended.",
 			"",
 			"  approve      muster reconcile approve atlas --step 12",
 			"  then resume  RESUME",
@@ -106,10 +108,10 @@ func TestStopDescribesClusterState(t *testing.T) {
 		plan.StepExpose: {"0 of 13 steps done; step 1 is unfinished", "no node replaced so far"},
 		plan.StepUpdateWorkers: {
 			"5 of 13 steps done; step 6 is unfinished", "no node replaced so far",
-			"temporary changes not removed yet: keep-dns-controller, add-policy", unfinishedStepWarning(plan.StepUpdateWorkers),
+			"temporary changes not removed yet: keep-dns-controller, add-policy", runstate.RiskUpdate,
 		},
 		plan.StepRollControlPlane: {
-			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1 (may still be cordoned)", unfinishedStepWarning(plan.StepRollControlPlane),
+			"11 of 13 steps done; step 12 is unfinished", "4 workers replaced so far", "unfinished replacements: cp-1 (may still be cordoned)", runstate.RiskControlPlane,
 		},
 		plan.StepScrub: {"12 of 13 steps done; step 13 is unfinished", "4 workers and 3 control-plane nodes replaced so far"},
 	} {

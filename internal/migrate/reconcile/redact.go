@@ -1,8 +1,11 @@
 package reconcile
 
 import (
+	"time"
+
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
 // redactedProgress removes secrets from the text that a run shows, as the journal does from what it stores.
@@ -21,4 +24,20 @@ func (p redactedProgress) Outcome(a Action, failure string) {
 func (p redactedProgress) Gate(node string, g journal.GateResult) {
 	g.Reason = redact.Text(g.Reason)
 	p.Progress.Gate(node, g)
+}
+
+// timekeeper passes events on to a run's [Progress] if that is a [Timekeeper], without secrets. Its zero value discards them.
+type timekeeper struct{ progress Progress }
+
+func (t timekeeper) Awaiting(w roll.Wait) {
+	if to, ok := t.progress.(Timekeeper); ok {
+		w.What = redact.Text(w.What)
+		to.Awaiting(w)
+	}
+}
+
+func (t timekeeper) Estimated(left time.Duration) {
+	if to, ok := t.progress.(Timekeeper); ok {
+		to.Estimated(left)
+	}
 }

@@ -54,6 +54,8 @@ type supervisor struct {
 	terminating []string
 	// checked is true once the common gates have passed.
 	checked bool
+	// cleanup is nil until the nodes were returned to service.
+	cleanup *journal.Cleanup
 }
 
 // newRoller creates the rolling update for an action, resumed from the journal, and the supervisor that journals it.
@@ -109,6 +111,7 @@ func (d *driver) runRoll(ctx context.Context, s plan.Planned, a Action) error {
 		}
 		d.Progress.Outcome(a, out.Error)
 		out.Evidence = d.cleanUp(roller.CleanUp, rollCleanupTimeout)
+		out.Cleanup = sup.cleanup
 		stopped.Why = redact.Text(appendEvidence(out.Error, out.Evidence))
 		err = stopped
 	}
@@ -143,6 +146,12 @@ func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 func (s *supervisor) CheckLock(ctx context.Context) error { return s.d.checkLock(ctx) }
 
 func (s *supervisor) Log(line string) { s.output.log(line) }
+
+func (s *supervisor) Awaiting(w roll.Wait) { s.d.timekeeper.Awaiting(w) }
+
+func (s *supervisor) ReturnedToService(detached []string) {
+	s.cleanup = &journal.Cleanup{Detached: detached}
+}
 
 // Begin journals that the replacement of an instance has started.
 func (s *supervisor) Begin(r roll.Replacement) error {
@@ -186,6 +195,9 @@ func (s *supervisor) Finish(ctx context.Context, done []roll.Replacement, p roll
 		d.Progress.Outcome(a, "")
 	}
 	d.Progress.Note(p.String())
+	if p.Left > 0 && !s.step.ID.IsCanary() { // the estimate is for all outdated nodes
+		d.timekeeper.Estimated(p.Left)
+	}
 	if err := d.observeFor(ctx, d.readTimeout(s.step, true)); err != nil {
 		return err
 	}

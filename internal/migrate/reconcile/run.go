@@ -30,6 +30,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	if err := cfg.validate(); err != nil {
 		return Result{}, err
 	}
+	times := timekeeper{cfg.Progress}
 	cfg.Progress = redactedProgress{cfg.Progress}
 	name := cfg.Plan.Problem.Cluster
 	reason := fmt.Sprintf("plan %s, %s, %s", runstate.RunID(cfg.Plan), cfg.Plan.Problem.DescribeModes(), cfg.Direction.Label())
@@ -50,7 +51,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	defer cancel(nil)
 	context.AfterFunc(alive, func() { cancel(context.Cause(alive)) })
 	d := &driver{
-		Config: cfg, cluster: name, id: runstate.RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held,
+		Config: cfg, cluster: name, id: runstate.RunID(cfg.Plan), alive: alive, loseLock: loseLock, clusterLock: held, timekeeper: times,
 		writer: journal.Writer{By: held.Owner(), Token: held.Token()},
 	}
 	renewing, stopRenewing := context.WithCancel(alive)
@@ -63,6 +64,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	result, err := d.run(ctx)
 	stopRenewing()
 	renewal.Wait()
+	result.Stop = d.describeStop()
 	if cause := context.Cause(alive); cause != nil {
 		err = d.explainLostLock(cause)
 	} else {
@@ -89,6 +91,7 @@ type driver struct {
 	loseLock    context.CancelCauseFunc
 	clusterLock *lock.Lock
 	writer      journal.Writer
+	timekeeper  timekeeper
 
 	journal   *journal.Journal
 	pos       runstate.Position

@@ -71,6 +71,8 @@ func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, h
 	}
 	if p := d.approvalPrompt(ended); p != nil {
 		how = p.Lines(runstate.Commands{Target: d.Shell}, shell.Line{}).String()
+	} else {
+		how = d.describeStop().String() + "\n" + how
 	}
 	d.Progress.Waiting(why, how)
 	return nil

@@ -22,7 +22,7 @@ var drainAccess = []struct {
 // DeniedAccess returns what the run has to do through the cluster's API and the kubeconfig does not allow, such as "evict pods". The
 // error says why the API server could not tell. It asks nothing if the API is known not to work, or if the operator replaces the nodes.
 func (r *Runner) DeniedAccess(ctx context.Context) (denied []string, _ error) {
-	if !r.apiWorks || r.request.operatorApplies(r.config.Plan.Problem.Via) {
+	if !r.apiWorks || r.request.OperatorApplies(r.config.Plan.Problem.Via) {
 		return nil, nil
 	}
 	api, err := kube.Open(r.api)

@@ -22,7 +22,7 @@ import (
 
 // newExecutor returns the executor that the plan and the options ask for.
 func (r *Runner) newExecutor(ctx context.Context) (reconcile.Executor, error) {
-	if r.request.operatorApplies(r.config.Plan.Problem.Via) {
+	if r.request.OperatorApplies(r.config.Plan.Problem.Via) {
 		return r.newManualExecutor()
 	}
 	if err := r.checkCredentials(ctx); err != nil {

@@ -42,14 +42,14 @@ func (o Options) checkTerraform(p plan.Problem) error {
 		return inputErrorf("--terraform-module needs --terraform-root: the directory of the root module that calls %s", t.Module)
 	case t.Binary != "" && o.TargetDir == "":
 		return inputErrorf("--terraform needs --target-dir: the directory that kops update cluster --target=terraform writes to (its --out)")
-	case o.operatorApplies(via) && len(o.Allow) > 0:
+	case o.OperatorApplies(via) && len(o.Allow) > 0:
 		return inputErrorf("--allow-change needs --terraform; if you apply the steps yourself, pass it to muster terraform check")
 	}
 	return nil
 }
 
-// operatorApplies reports whether muster only prints the steps of a plan, and waits for them.
-func (o Options) operatorApplies(via plan.Executor) bool {
+// OperatorApplies reports whether muster only prints the steps of a plan, and waits for them.
+func (o Options) OperatorApplies(via plan.Executor) bool {
 	return via == plan.Terraform && o.Terraform.Binary == ""
 }
 
@@ -58,7 +58,7 @@ func (o Options) operatorApplies(via plan.Executor) bool {
 func (q Request) checkHandover() error {
 	h := q.History
 	next, unfinished := h.Status.Next()
-	if !q.operatorApplies(h.Plan.Problem.Via) || !h.DrivesTerraform() || !unfinished || !h.Status.Begun || next.ID.CreatesLoadBalancer() { // the operator can complete that one
+	if !q.OperatorApplies(h.Plan.Problem.Via) || !h.DrivesTerraform() || !unfinished || !h.Status.Begun || next.ID.CreatesLoadBalancer() { // the operator can complete that one
 		return nil
 	}
 	return inputErrorf("step %d (%s) was started with --terraform and may be partly applied; pass --terraform PATH until the step is done or rolled back", next.Number, next.ID)

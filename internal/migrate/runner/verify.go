@@ -85,7 +85,7 @@ func (r *Runner) verifyAPI(ctx context.Context, c preflight.Cluster) error {
 // goOnWithoutAPI returns an error unless the run can start although the API cannot be used.
 func (r *Runner) goOnWithoutAPI(api preflight.API) error {
 	switch {
-	case r.request.operatorApplies(r.config.Plan.Problem.Via): // the API is only measured and read
+	case r.request.OperatorApplies(r.config.Plan.Problem.Via): // the API is only measured and read
 		r.reporter.Warn(api.Err.Error())
 	case r.request.canStartWithoutAPI(api):
 		r.reporter.Warn(api.Err.Error())

@@ -7,6 +7,8 @@ type Commands struct {
 	shell.Target
 	// Short is for an operator who has typed a top-level command: muster status, and not muster reconcile status.
 	Short bool
+	// Asks is for an operator in a terminal, where the top-level commands ask before they change anything.
+	Asks bool
 }
 
 func (c Commands) line(verb string) shell.Line {
@@ -26,5 +28,10 @@ func (c Commands) Approve(step int) shell.Line { return c.line("approve").Add("-
 // Rollback returns the command of a rollback, without --yes.
 func (c Commands) Rollback() shell.Line { return c.line("rollback") }
 
-// PreviewRollback is [Commands.Rollback], after a remark that it changes nothing.
-func (c Commands) PreviewRollback() string { return "dry run: " + c.Rollback().String() }
+// PreviewRollback is [Commands.Rollback], after a remark that it changes nothing unless it asks first.
+func (c Commands) PreviewRollback() string {
+	if c.Short && c.Asks {
+		return c.Rollback().String()
+	}
+	return "dry run: " + c.Rollback().String()
+}

@@ -29,7 +29,9 @@ type ApprovalPrompt struct {
 	// CheckFirst is what the run cannot verify, for the operator to do.
 	CheckFirst []string `json:"checkFirst"`
 
-	canRollBack bool // before the step
+	canRollBack  bool // before the step
+	rollbackCost string
+	restrictions []string
 }
 
 // PassedCheck is the latest result of a check.
@@ -60,6 +62,7 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 	return ApprovalPrompt{
 		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
 		NoRollback: !CanRollBack(r.Plan, s.Number), canRollBack: CanRollBack(r.Plan, at.Reached),
+		rollbackCost: describeRollbackCost(r.Plan, at.Reached, s), restrictions: restrictions(r.Plan.Problem),
 		Replaced: done.replaced, Verified: done.passed,
 		CheckFirst: append(approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
 	}, true
@@ -109,7 +112,10 @@ func clockTime(t time.Time) string { return t.UTC().Format("15:04 MST") }
 // Lines returns the prompt as text, with the commands that answer it. resume is the command that starts the run again; empty
 // while a process waits.
 func (p ApprovalPrompt) Lines(c Commands, resume shell.Line) Rows {
-	rows := append(p.Facts(c), "")
+	rows := p.facts(c)
+	rows.Add("Rollback", p.rollbackCost)
+	rows.Add("Meanwhile", p.restrictions...)
+	rows = append(rows, "")
 	rows.AddCommands("approve", c.Approve(p.Step))
 	if !resume.IsZero() {
 		rows.AddCommands("then resume", resume)
@@ -120,8 +126,8 @@ func (p ApprovalPrompt) Lines(c Commands, resume shell.Line) Rows {
 	return rows
 }
 
-// Facts returns what was verified, what the step does, and what to check first.
-func (p ApprovalPrompt) Facts(c Commands) Rows {
+// facts returns what was verified, what the step does, and what to check first.
+func (p ApprovalPrompt) facts(c Commands) Rows {
 	downtime := "no API downtime"
 	if !p.Downtime.IsZero() {
 		downtime = "API downtime: " + p.Downtime.Description
@@ -133,13 +139,18 @@ func (p ApprovalPrompt) Facts(c Commands) Rows {
 	var rows Rows
 	rows.Add("Verified", p.describeVerifiedSoFar()...)
 	rows.Add("Next", next...)
-	rows.Add("Check first", lists.Map(p.CheckFirst, func(line string) string {
+	rows.Add("Check first", p.checklist(c)...)
+	return rows
+}
+
+// checklist returns CheckFirst, with commands that work in the operator's shell.
+func (p ApprovalPrompt) checklist(c Commands) []string {
+	return lists.Map(p.CheckFirst, func(line string) string {
 		if strings.HasPrefix(line, validateAdvice) { // the journal does not say how the operator names the state store
 			return describeValidation(c.Target)
 		}
 		return line
-	})...)
-	return rows
+	})
 }
 
 func (p ApprovalPrompt) describeVerifiedSoFar() (lines []string) {

@@ -92,4 +92,6 @@ func (unsupervised) Finish(context.Context, []roll.Replacement, roll.Progress) e
 func (unsupervised) APIDown(func() []journal.Successor) error                        { return nil }
 func (unsupervised) APIUp() error                                                    { return nil }
 func (unsupervised) IsTerminating(string) bool                                       { return false }
+func (unsupervised) Awaiting(roll.Wait)                                              {}
+func (unsupervised) ReturnedToService([]string)                                      {}
 func (unsupervised) Log(string)                                                      {}

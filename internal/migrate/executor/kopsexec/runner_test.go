@@ -152,7 +152,7 @@ func checkMigrationAndRollback(t *testing.T, newCommand func(*testing.T) *comman
 		synctest.Test(t, func(t *testing.T) {
 			c := newCommand(t)
 			waits := c.until(journal.Forward, plan.StepRollControlPlane)
-			if facts := waits.Prompt.Facts(runstate.Commands{}).String(); !strings.Contains(facts, "etcd cluster main has no backup") {
+			if facts := waits.Prompt.Lines(runstate.Commands{}, shell.Line{}).String(); !strings.Contains(facts, "etcd cluster main has no backup") {
 				t.Errorf("the approval does not mention the backups:\n%s", facts)
 			}
 			c.wantEnd(journal.Forward, runstate.EndedDone, cluster.None)

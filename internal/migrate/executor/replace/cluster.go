@@ -92,10 +92,15 @@ func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Sna
 
 // Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods are a definite result.
 func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
-	began := time.Now()
+	began, subject := time.Now(), "drain of "+node
+	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), OnWait: func(line string, first drain.BlockedPod) {
+		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: began.Add(c.DrainWithin)})
+	}}
+	defer c.sup.Awaiting(roll.Wait{Subject: subject})
 	for {
 		left := c.DrainWithin - time.Since(began)
-		err := drain.Node(ctx, drain.Config{Client: c.env.Kube, Timeout: max(left, time.Second), RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval)}, node, log)
+		config.Timeout = max(left, time.Second)
+		err := drain.Node(ctx, config, node, log)
 		blocked, _ := errors.AsType[*drain.BlockedError](err)
 		if err == nil || ctx.Err() != nil || left <= 0 || blocked != nil && len(blocked.Pods) > 0 {
 			return err

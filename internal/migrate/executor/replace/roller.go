@@ -33,7 +33,7 @@ func (r *Replacer) newRoller(s plan.Planned, sup reconcile.Supervisor, j roll.Jo
 			ControlPlane: s.ID.Replaces() == cluster.RoleControlPlane, Canary: s.ID.IsCanary(), Rollback: s.Reverts,
 			JoinTimeout: r.env.JoinWithin, MinReady: r.MinReady, TerminateSerially: !r.env.OnAWS(), Journal: j,
 		},
-		Cluster: observer, Cloud: autoScaling{r.env.Machines, observer}, Supervisor: sup, Interval: r.env.Poll, PostDrainDelay: r.PostDrainDelay,
+		Cluster: observer, Cloud: autoScaling{r.env.Machines, observer}, Supervisor: sup, Watcher: sup, Interval: r.env.Poll, PostDrainDelay: r.PostDrainDelay,
 	}
 	if !r.env.OnAWS() {
 		c.Cloud = kopsDelete{observer}

@@ -1,0 +1,48 @@
+package migratecmd
+
+import (
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/journal"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+)
+
+// printFacts prints what stands above the question whether a run shall go on. What speaks against that, or is urgent, comes last.
+func (v statusView) printFacts(w io.Writer) {
+	v.Progress = "" // the rest names the step
+	fmt.Fprintf(w, "%s: %s\n", v.at.status.Cluster, v.Summary())
+	prompt, awaitsApproval := v.at.record.ApprovalPrompt()
+	awaitsApproval = awaitsApproval && v.State == journal.StateAwaitingApproval
+	var rows runstate.Rows
+	if !awaitsApproval {
+		v.addCurrentStepRows(&rows)
+	}
+	if v.Outage != nil {
+		addOutageRows(&rows, *v.Outage)
+	}
+	v.addRequests(&rows)
+	if len(rows) > 0 {
+		fmt.Fprintln(w, rows)
+	}
+	if awaitsApproval {
+		printBriefing(w, prompt.Briefing(v.at.hints))
+	} else if stop := v.stop().String(); stop != "" {
+		fmt.Fprintf(w, "\n%s\n", stop)
+	}
+	fmt.Fprintln(w)
+}
+
+func printBriefing(w io.Writer, b runstate.Briefing) {
+	const width = 80
+	fmt.Fprintf(w, "%s\n\n%s\n", b.Done, strings.Join(append(b.Next, b.Meanwhile...), "\n"))
+	fmt.Fprintln(w, "\nCheck this first. You can answer days later.")
+	for _, text := range b.CheckFirst {
+		console.PrintAdvice(w, width, "-", text)
+	}
+	for _, text := range b.Warnings {
+		console.PrintAdvice(w, width, "!", text)
+	}
+}
