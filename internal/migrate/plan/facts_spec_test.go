@@ -1,8 +1,10 @@
 package plan
 
 import (
+	"slices"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/etcdpin"
 )
@@ -23,5 +25,17 @@ func TestPinningEtcdIsNoChangeByOthers(t *testing.T) {
 	}
 	if len(Changed(facts(config), facts(config+"    version: 3.6.11\n"))) == 0 {
 		t.Error("a version that the operator sets does not count as a change")
+	}
+}
+
+func TestAMigratedControlPlaneIsNotSaidToBootByGossip(t *testing.T) {
+	seen := &cloud.Observation{Groups: []cloud.Group{{Name: "cp", Role: cluster.RoleControlPlane, Template: cloud.Template{Boot: &cloud.BootConfig{ConfigBase: "s3://state"}}}}}
+	bootPath := func(none bool) Fact {
+		all := Facts("a.k8s.local", nil, "1.36.2", Stored{Rendered: map[string]bool{"cp": none}}, seen)
+		return all[slices.IndexFunc(all, func(f Fact) bool { return f.What == bootPathFact })]
+	}
+	// Earlier releases stored the value gossip in both cases, so the digest must not depend on it.
+	if before, after := bootPath(false), bootPath(true); before.Value != "gossip" || after.Value != "state-store" || before.Digest != after.Digest {
+		t.Errorf("the boot path is %+v with gossip, and %+v without", before, after)
 	}
 }

@@ -19,7 +19,7 @@ func ApprovalQuestion(p plan.Problem, s plan.Planned) string {
 	case s.ID.CreatesLoadBalancer():
 		what = "add a Network Load Balancer"
 	}
-	return capitalize(what) + "?"
+	return humanize.Capitalize(what) + "?"
 }
 
 // A Briefing is what stands above the question of an approval. It leaves out the names of the checks that have passed.
@@ -93,5 +93,3 @@ func countMigratedNodes(f plan.File, step int) (n int) {
 	}
 	return n
 }
-
-func capitalize(ascii string) string { return strings.ToUpper(ascii[:1]) + ascii[1:] }
