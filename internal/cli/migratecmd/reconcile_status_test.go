@@ -54,3 +54,19 @@ func TestStatusNamesWhatARunningProcessWorksOn(t *testing.T) {
 		t.Errorf("status lacks %q, or describes a stop:\n%s", want, got)
 	}
 }
+
+func TestARollbackOfAnIncompleteUpdateIsUrgentUntilItHasRestoredTheTemplates(t *testing.T) {
+	r := newStoredRun(t, plan.Planned{ID: plan.StepUpdateWorkers})
+	update := journal.StepKey(r.file.Steps[0])
+	r.write(journal.Entry{Kind: journal.Intent, Step: update}, journal.IntentDetail{})
+	r.write(journal.Entry{Kind: journal.Intent, Step: update, Action: "update"}, journal.IntentDetail{})
+	back := []plan.Planned{{Number: 1, ID: plan.StepRestoreWorkers}, {Number: 2, ID: plan.StepRemovePolicy}}
+	r.write(journal.Entry{Kind: journal.Begun}, journal.BegunDetail{Plan: r.file.ID, Pass: 2, Direction: journal.Back, Steps: back})
+	if got := r.status(); !strings.Contains(got, "THIS IS URGENT: "+runstate.RiskUpdate+". Continue now.") {
+		t.Errorf("before the restore:\n%s", got)
+	}
+	r.write(journal.Entry{Kind: journal.Outcome, Step: journal.StepKey(back[0]), Result: runstate.ResultDone}, journal.OutcomeDetail{})
+	if got := r.status(); !strings.Contains(got, "This is not urgent") {
+		t.Errorf("after the restore:\n%s", got)
+	}
+}

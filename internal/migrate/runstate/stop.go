@@ -49,6 +49,10 @@ func (r Record) risk(at Position) string {
 	switch {
 	case at.Outage != nil:
 		return RiskAPIDown
+	case at.SuccessorInDoubt:
+		return RiskControlPlane
+	case r.inheritsIncompleteUpdate(at):
+		return RiskUpdate
 	case len(at.Open) == 0, last.Result == EndedWaiting:
 	case last.Result == EndedPaused: // a roll pauses only between replacements
 	case step.ChangesTemplates() != "":
@@ -57,6 +61,19 @@ func (r Record) risk(at Position) string {
 		return RiskControlPlane
 	}
 	return ""
+}
+
+// inheritsIncompleteUpdate reports whether a rollback has yet to restore the launch templates after an update that did not finish.
+func (r Record) inheritsIncompleteUpdate(at Position) bool {
+	restores := func(s plan.Planned) bool { return s.ID.Restores() != "" }
+	if at.Pass.Direction != journal.Back || !slices.ContainsFunc(at.Pass.Steps[at.Pass.Done:], restores) {
+		return false
+	}
+	begun := slices.IndexFunc(r.Entries, func(e journal.Entry) bool {
+		var b journal.BegunDetail
+		return e.Kind == journal.Begun && e.Decode(&b) == nil && b.Pass == at.Pass.Number
+	})
+	return Record{Plan: r.Plan, Entries: r.Entries[:begun]}.Stop().Risk == RiskUpdate
 }
 
 func (r Record) describeUrgency(at Position, risk string) string {
