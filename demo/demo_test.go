@@ -60,6 +60,9 @@ func TestTheDemoPlaysThroughWithoutATerminal(t *testing.T) {
 	if err != nil {
 		t.Fatalf("%v:\n%s", err, out)
 	}
+	if strings.Contains(string(out), "is not installed") {
+		t.Errorf("the fix names a kOps that Muster has found as missing:\n%s", out)
+	}
 	const fix = "edit instancegroup nodes --name atlas.k8s.local --set spec.maxSize=3"
 	wantInOrder(t, string(out), "is simulated", "never joins", "AccessDenied", "BLOCKERS", fix, "$ kops "+fix, "PLAN",
 		"PodDisruptionBudget shop/web", "$ muster approve", "$ muster approve", "Done: atlas.k8s.local", "6 nodes")

@@ -1,8 +1,6 @@
 package main
 
 import (
-	"os"
-	"os/exec"
 	"regexp"
 	"strings"
 	"testing"
@@ -10,15 +8,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
-
-// asDemoInTerminal makes the test binary run the demo instead of the tests.
-const asDemoInTerminal = "MUSTER_TEST_DEMO_IN_TERMINAL"
-
-func init() {
-	if os.Getenv(asDemoInTerminal) != "" {
-		main()
-	}
-}
 
 // agreeUntil presses Enter and answers yes until a line matches a pattern.
 func agreeUntil(term *ptytest.Session, pattern string) {
@@ -37,7 +26,7 @@ func agreeUntil(term *ptytest.Session, pattern string) {
 // wantOnScreen checks that the last 24 of some rows fit 80 columns, and match patterns in their order.
 func wantOnScreen(t *testing.T, rows []string, patterns ...string) {
 	t.Helper()
-	rows = rows[max(len(rows)-24, 0):]
+	rows = rows[max(len(rows)-ptytest.Rows, 0):]
 	screen := strings.Join(rows, "\n")
 	for _, row := range rows {
 		if utf8.RuneCountInString(row) > ptytest.Columns {
@@ -55,11 +44,11 @@ func rowsBefore(term *ptytest.Session, prefix string) []string {
 	return strings.Split(text[:max(strings.LastIndex(text, "\n"+prefix), 0)], "\n")
 }
 
-func TestThePromptsAndTheLastScreensFitATerminal(t *testing.T) {
+// The user migrates the workers, rolls back, and then migrates the whole cluster.
+func TestTheDemoInATerminal(t *testing.T) {
 	const start, rollBack, whichCommand = `^Type the cluster's name to start:`, `^Type the cluster's name to roll back:`, `^Which command`
-	cmd := exec.Command(os.Args[0], "-speed", "0")
-	cmd.Env = append(os.Environ(), asDemoInTerminal+"=1")
-	term := ptytest.Start(t, cmd)
+	t.Parallel()
+	term := ptytest.Start(t, demo(t, "healthy"))
 
 	agreeUntil(term, start)
 	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Every pod restarts\. Do not run kops update`, start)
