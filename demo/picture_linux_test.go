@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "rewrite README's picture")
 const picturePath = "../docs/migrate.svg"
 
 // figures matches what depends on the order in which goroutines run: the number of probes, and times.
-var figures = regexp.MustCompile(`[\d,]+ probes|\d\d:\d\d|\d+ (min|s)\b`)
+var figures = regexp.MustCompile(`[\d,]+ so far|\d\d:\d\d|\d+ (min|s)\b( \d+ s\b)?`)
 
 // checkPicture compares README's picture with a frame.
 func checkPicture(t *testing.T, frame ptytest.Frame) {

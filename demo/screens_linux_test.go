@@ -75,4 +75,11 @@ func TestTheDemoInATerminal(t *testing.T) {
 	term.WantExit(0)
 	wantOnScreen(t, rowsBefore(term, "That was a simulation"), `^Done: `, `^The migration replaced 6 nodes in \d`, `^Muster sent [\d,]+ probes to the API`,
 		`^Ready for kOps 1\.37`, `^  1\.  If you keep the spec`, `^  2\.  Switch your pipelines`, `^ +kops reconcile cluster`, `^  5\.  Optionally`)
+
+	wantOnScreen(t, strings.Split(term.FirstFrame(`Blocked for 2 min`).String(), "\n"), `^ Prepare: done +> Workers: 1 of 3 +Control plane: 0 of 3 +Clean up$`,
+		`^ About \d+ min left`, `^ ! Blocked for 2 min by PodDisruptionBudget shop/web\. Stops in \d+ min\.$`, `The API has answered every probe`)
+	if screen := term.String(); strings.Contains(screen, "Cluster changes have been applied") {
+		t.Errorf("the screen has the log of kOps:\n%s", screen)
+	}
+	checkPicture(t, term.FirstFrame(`(?s)Workers: 2 of 3.*has not registered`))
 }

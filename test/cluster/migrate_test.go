@@ -135,13 +135,14 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 
 	s.do(0, "plan", "cluster", "-o", "plan.yaml")
 	s.do(3, slices.Concat([]string{"reconcile", "cluster", "--plan", "plan.yaml", "--yes"}, quickly)...)
+	const approval = `^Replace the control plane\? \[yes/rollback/later\]`
 	term = s.inTerminal("migrate", "--yes") // which approves nothing
-	term.Answer(`^Approve step \d+\? \[yes/rollback/later\]`, "")
+	term.Answer(approval, "")
 	term.Answer(`^Please answer`, "later")
 	term.WantExit(3)
 
 	term = s.inTerminal("migrate")
-	term.Answer(`^Approve step`, "y")
+	term.Answer(approval, "y")
 	term.Answer(`^Replace the control plane without a backup\?`, "no")
 	term.WantExit(3)
 	term = s.inTerminal("approve")
@@ -150,10 +151,10 @@ func TestMigrateAsksItsWayBackAndForth(t *testing.T) {
 	term.WantExit(3)
 
 	term = s.inTerminal("migrate")
-	term.Answer(`^Approve step`, "y")
+	term.Answer(approval, "y")
 	term.Answer(`^Replace the control plane without a backup\?`, "yes")
 	term.Expect(`no rollback afterwards`)
-	term.Answer(`^Approve step`, "yes")
+	term.Answer(`^Delete old launch template versions\?`, "yes")
 	term.Expect(`^Done: `)
 	term.WantExit(0)
 	s.wantReplaced(before, cluster.RoleNode)

@@ -69,28 +69,6 @@ func (s stage) minutes() (n int) {
 	return max(n, 1)
 }
 
-// printPlan shows a plan as stages, on one screen.
-func (m *migration) printPlan(w io.Writer, file plan.File) {
-	h := file.Headline()
-	for i, risk := range slices.Concat(file.Certificate.Excused, file.Certificate.Risks) {
-		if i == 0 {
-			fmt.Fprintln(w, "\nRISKS")
-		}
-		console.PrintAdvice(w, m.s.Width(), "-", risk)
-	}
-	fmt.Fprintf(w, "\nPLAN  %s, about %s, %s\n", h.DescribeModes(), humanize.Minutes(max(h.Minutes, 1)), h.DescribeDowntime())
-	var rows [][]string
-	for i, s := range stagesOf(file.StepsToRun()) {
-		rows = append(rows, []string{fmt.Sprintf("%d. %s", i+1, s.name), humanize.Minutes(s.minutes()), s.summary(file.Problem, h.NoRollback)})
-	}
-	console.FoldRowsTo(w, rows, m.s.Width())
-	for _, d := range h.Downtime {
-		fmt.Fprintf(w, "API downtime: %s.\n", d.Description)
-	}
-	fmt.Fprintln(w, file.Problem.DescribeTesting())
-	fmt.Fprintln(w, "Every pod restarts. Do not run kops update or your pipelines until the end.")
-}
-
 // printWayToNextKops says, before a migration that stops short of the first kOps without gossip, what else that one needs. If there
 // is nothing, it offers the direct way.
 func (m *migration) printWayToNextKops(ctx context.Context, w io.Writer, seen *observe.Cluster, v verdict.Verdict) {
