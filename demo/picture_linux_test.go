@@ -21,9 +21,12 @@ const picturePath = "../docs/migrate.svg"
 // figures matches what depends on the order in which goroutines run: the number of probes, and times.
 var figures = regexp.MustCompile(`[\d,]+ so far|\d\d:\d\d|\d+ (min|s)\b( \d+ s\b)?`)
 
-// checkPicture compares README's picture with a frame.
+// checkPicture compares README's picture with a frame, from its first step on.
 func checkPicture(t *testing.T, frame ptytest.Frame) {
 	t.Helper()
+	for len(frame) > 0 && !strings.HasPrefix(frame.String(), "step") {
+		frame = frame[1:]
+	}
 	drawn := drawSVG(frame)
 	if *update {
 		if err := os.WriteFile(picturePath, []byte(drawn), 0o644); err != nil {

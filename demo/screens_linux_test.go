@@ -81,5 +81,5 @@ func TestTheDemoInATerminal(t *testing.T) {
 	if screen := term.String(); strings.Contains(screen, "Cluster changes have been applied") {
 		t.Errorf("the screen has the log of kOps:\n%s", screen)
 	}
-	checkPicture(t, term.FirstFrame(`(?s)Workers: 2 of 3.*has not registered`))
+	checkPicture(t, term.FirstFrame(`Waiting for 1 min.*instance i-0009`))
 }
