@@ -18,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/testing/fixture"
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
@@ -69,6 +70,7 @@ func (s *setup) typeLine(code int, line string) string {
 		case attempt == 3 || !tooSlow.Match(out):
 			s.Fatalf("exit code %d, want %d", got, code)
 		}
+		fixture.Repeating(s.T, tooSlowReason)
 	}
 }
 
