@@ -53,7 +53,7 @@ func (d dryRun) text() string {
 
 func TestADryRunShowsCommandsResourcesAndInstances(t *testing.T) {
 	const want = `Dry run. atlas.k8s.local: gossip -> None, 3 steps, about 30 min, 8 nodes replaced, no API downtime.
-Rollback is possible until step 2.
+Rollback is possible until step 3 starts.
 
   1  add a policy (add-policy)
        iam:PutRolePolicy

@@ -134,7 +134,7 @@ func (h Headline) DescribeDowntime() string {
 	return "about " + humanize.Minutes(h.DowntimeMinutes()) + " of API downtime"
 }
 
-// DescribeRollback completes the sentence "Rollback is", with a phrase such as "possible until step 9".
+// DescribeRollback completes the sentence "Rollback is", with a phrase such as "possible until step 9 starts".
 func (h Headline) DescribeRollback() string {
 	switch {
 	case h.RollbackUntil == h.Steps:
@@ -144,9 +144,9 @@ func (h Headline) DescribeRollback() string {
 	case h.RollbackUntil == 0:
 		return "unknown, because the search for it was interrupted"
 	case h.NoRollback != h.RollbackUntil+1:
-		return fmt.Sprintf("possible until step %d, and unknown for later steps", h.RollbackUntil)
+		return fmt.Sprintf("possible until step %d starts, and unknown afterwards", h.RollbackUntil+1)
 	}
-	return fmt.Sprintf("possible until step %d", h.RollbackUntil)
+	return fmt.Sprintf("possible until step %d starts", h.NoRollback)
 }
 
 // DescribeApprovals returns a sentence that names the steps that wait for approval.

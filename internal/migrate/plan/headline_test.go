@@ -67,7 +67,7 @@ func checkHeadline(t *testing.T, f plan.File) {
 	case 0:
 		description("\nRollback is not possible. ")
 	default:
-		description(fmt.Sprintf("\nRollback is possible until step %d. ", limit))
+		description(fmt.Sprintf("\nRollback is possible until step %d starts. ", limit+1))
 	}
 	sentence := regexp.MustCompile(`\. ([^.]*) needs? approval\.`).FindString(headline)
 	if named := regexp.MustCompile(`\d+`).FindAllString(sentence, -1); sentence == "" || !slices.Equal(named, approvals) {
@@ -156,7 +156,7 @@ func TestLastRollbackPointWaitsForApprovalWithReason(t *testing.T) {
 
 func TestAnInterruptedSearchPromisesNoRollback(t *testing.T) {
 	f := plan.File{Plan: plan.MustPlan(t, plan.Gossiping(3, 4))}
-	for found, want := range map[int]string{4: "possible until step 4, and unknown for later steps", 0: "unknown, because the search for it was interrupted"} {
+	for found, want := range map[int]string{4: "possible until step 5 starts, and unknown afterwards", 0: "unknown, because the search for it was interrupted"} {
 		short := f
 		short.Rollbacks = f.Rollbacks[:found]
 		if got := short.Headline().DescribeRollback(); got != want {

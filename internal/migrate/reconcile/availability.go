@@ -86,7 +86,7 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 	}
 	w := d.probes
 	d.awaitRecovery(ctx, w, next)
-	d.Progress.Note("measuring API availability before the first change")
+	d.Progress.Note("measuring API availability before the next change")
 	for began := time.Now(); time.Since(began) < baselineTimeout && !d.baselineComplete(w); {
 		if !sleep(ctx, time.Second) {
 			return context.Cause(ctx)

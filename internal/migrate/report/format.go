@@ -91,7 +91,7 @@ func (m Migration) DescribeAvailability() (text string) {
 	}
 	switch {
 	case len(m.Unmeasured) == 1 && m.Unmeasured[0].ProbeSource == "workers":
-		text += " No probe ran on a worker."
+		text += " They were all sent from the machine that ran Muster."
 	case len(m.Unmeasured) > 0:
 		text += " Some probes could not run; the report says which."
 	}

@@ -6,8 +6,15 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
+
+// unwatched is a supervisor that ignores waits, and has nothing else.
+type unwatched struct{ reconcile.Supervisor }
+
+func (unwatched) Awaiting(roll.Wait) {}
 
 func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {
 	api := kubetest.Start(t)
@@ -16,7 +23,7 @@ func TestADrainRetriesRequestsThatTheAPIServerDoesNotAnswer(t *testing.T) {
 	r := New(step.NewEnv(step.Config{Kube: api.Client(t), Poll: 10 * time.Millisecond}), Options{DrainWithin: time.Minute})
 	api.Break(true)
 	tried := false
-	err := (&rollCluster{Replacer: r}).Drain(t.Context(), "i-1", func(line string) {
+	err := (&rollCluster{Replacer: r, sup: unwatched{}}).Drain(t.Context(), "i-1", func(line string) {
 		if strings.HasPrefix(line, "retrying the drain") {
 			tried = true
 			api.Break(false)

@@ -71,7 +71,7 @@ func TestThePageBeginsWithTheVerdictRisksAndAssumptions(t *testing.T) {
 	f.Certificate.Risks = []string{"cloud-init may rewrite the hosts file"}
 	_, rest, _ := strings.Cut(HTML(f, nil), "<body>")
 	for _, want := range []string{
-		"gossip -&gt; None, 13 steps, ", "23 nodes replaced, no API downtime.", "Rollback is possible until step 12.",
+		"gossip -&gt; None, 13 steps, ", "23 nodes replaced, no API downtime.", "Rollback is possible until step 13 starts.",
 		"<h2>Risks</h2>", f.Certificate.Risks[0], "<h2>Assumptions</h2>", f.Certificate.Assumptions[0], "<h2>Steps</h2>", "<h2>States</h2>",
 	} {
 		var found bool
