@@ -46,8 +46,8 @@ func (s *story) withoutMuster(ctx context.Context) error {
 	s.say("You switch gossip off in the spec, and let kOps 1.36 update the cluster.")
 	s.command("kops edit cluster --set spec.topology.dns.type=None")
 	s.command("kops reconcile cluster --yes")
-	s.say(`kOps updates the control plane first, and takes the permissions of gossip from
-the workers' IAM role. Meanwhile the autoscaler launches a worker.`)
+	s.say(`kOps updates the control plane first, and already removes permissions from the
+workers' IAM role. Meanwhile the autoscaler launches a worker.`)
 	running, stop := s.clock.interruptible(ctx)
 	defer stop()
 	sim, err := s.newCluster(running)
@@ -58,13 +58,13 @@ the workers' IAM role. Meanwhile the autoscaler launches a worker.`)
 	if err != nil {
 		return err
 	}
-	s.say(fmt.Sprintf("Worker %s never joins, because its launch template still uses gossip:\n  %s", worker, why))
+	s.say(fmt.Sprintf("Worker %s never joins. Its old launch template needs those permissions:\n  %s", worker, why))
 	return s.waitForEnter(ctx)
 }
 
 func (s *story) blockerAndFix(ctx context.Context, sim *simulation) error {
 	s.heading("2. Muster checks the cluster first")
-	s.say("This is a new copy of the cluster. Somebody has added a worker to it by hand.")
+	s.say("The demo starts over. Somebody has enlarged the workers' Auto Scaling group by\nhand: it has three instances, but the spec allows only two.")
 	if err := s.expect(ctx, cli.ExitRefused, "migrate", "--dry-run"); err != nil {
 		return err
 	}
