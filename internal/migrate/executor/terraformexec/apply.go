@@ -91,7 +91,7 @@ func withoutApplyHint(log func(string)) func(string) {
 		if !generated {
 			log(line)
 		}
-		generated = generated || strings.HasPrefix(line, "Terraform output has been placed into ")
+		generated = generated || strings.HasPrefix(line, kopsbin.LogPrefix+"Terraform output has been placed into ")
 	}
 }
 
