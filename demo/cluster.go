@@ -70,7 +70,7 @@ func newSimulation(ctx context.Context, t *testing.T) (*simulation, error) {
 	}
 	s.api.Mux.HandleFunc("GET /version", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"gitVersion":"v1.34.2"}`) })
 	s.api.Mux.HandleFunc("GET /api/v1/nodes/{name}/proxy/logs/cloud-init.log", func(w http.ResponseWriter, _ *http.Request) {
-		fmt.Fprintln(w, "Configuration option 'manage_etc_hosts' is not set, not managing /etc/hosts in module cc_update_etc_hosts")
+		fmt.Fprintln(w, "Configuration option 'manage_etc_hosts' is not set, not managing /etc/hosts in module update_etc_hosts") // cloudinit/testdata/unset.log
 	})
 	s.api.Mux.HandleFunc("GET /api/v1/namespaces/kube-system/services", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, `{"items":[]}`) })
 	go s.booter.Run(ctx)

@@ -1,4 +1,4 @@
-// Demo runs muster migrate on a simulated cluster. make demo builds and starts it.
+// Command demo runs muster migrate on a simulated cluster. make demo builds and starts it.
 //
 // The commands, their screens, the planner, the engine and the executor are those of the released muster. AWS, kOps, the Kubernetes API
 // and the nodes are the fakes that the engine's tests use. They run in this process, which opens no network connection.
