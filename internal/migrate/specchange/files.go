@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"reflect"
 	"slices"
 	"strings"
 
@@ -121,21 +122,22 @@ func (f Field) applyTo(manifest []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	leavesNone := f.Path == dnsType && f.Value != string(cluster.DNSNone)
-	if !leavesNone && f.Value != nil {
-		return spec.Edit(manifest, spec.Set(path, f.Value))
-	}
-	parsed, err := cluster.ParseKopsSpec(manifest)
-	if err != nil {
-		return nil, err
-	}
-	switch now := parsed.Cluster.At(strings.Split(f.Path, ".")[1:]...); {
-	case leavesNone && now.Text() == string(cluster.DNSNone): // every other type means gossip
-		return spec.Edit(manifest, spec.Set(path, f.Value))
-	case f.Value == nil && now.IsSet():
+	now, err := valueIn(manifest, path)
+	switch {
+	case err != nil, reflect.DeepEqual(now, f.Value):
+		return manifest, err
+	case f.Path == dnsType && f.Value != string(cluster.DNSNone) && now != string(cluster.DNSNone): // every other type means gossip
+		return manifest, nil
+	case f.Value == nil:
 		return spec.Edit(manifest, spec.Remove(path))
 	}
-	return manifest, nil
+	edited, err := spec.Edit(manifest, spec.Set(path, f.Value))
+	if err != nil && now != nil { // a value over several lines cannot be replaced where it stands
+		if anew, anewErr := spec.Edit(manifest, spec.Remove(path), spec.Set(path, f.Value)); anewErr == nil {
+			return anew, nil
+		}
+	}
+	return edited, err
 }
 
 // object is a Cluster or an InstanceGroup in a file.

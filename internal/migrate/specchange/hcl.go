@@ -66,9 +66,14 @@ func (o mergedObject) writeHCL(b *strings.Builder, clusterName string) {
 		ensureNestedMap(body, keys[:len(keys)-1]...)[keys[len(keys)-1]] = value
 	}
 	for _, f := range o.Set {
-		if f.Value == nil {
+		switch known := providerPaths[f.Path] != nil; {
+		case !known && f.Value == nil:
+			fmt.Fprintf(b, "  # In terms of the manifest: Remove %s.\n", f.Path)
+		case !known:
+			fmt.Fprintf(b, "  # In terms of the manifest: %s\n", f.instruction())
+		case f.Value == nil:
 			fmt.Fprintf(b, "  # Remove the block %s.\n", strings.Join(providerPaths[f.Path], "."))
-		} else {
+		default:
 			set(f.Path, f.Value)
 		}
 	}

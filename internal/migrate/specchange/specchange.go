@@ -39,8 +39,8 @@ type Object struct {
 
 // Field is a field and its new value; nil if it is removed.
 type Field struct {
-	Path  string
-	Value any
+	Path  string `json:"path"`
+	Value any    `json:"value"`
 }
 
 // The fields that a plan sets.

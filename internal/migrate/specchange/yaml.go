@@ -73,9 +73,15 @@ func (o mergedObject) renderYAML(clusterName string) (string, error) {
 	}
 	root := map[string]any{}
 	for _, f := range o.Set {
-		if keys := strings.Split(f.Path, "."); f.Value == nil {
+		switch keys := f.keys(); {
+		case f.Value == nil:
 			fmt.Fprintf(&b, "# Remove %s.\n", f.Path)
-		} else {
+		case keys == nil:
+			fmt.Fprintf(&b, "# %s\n", f.instruction())
+		default:
+			if _, isList := f.Value.([]any); isList {
+				fmt.Fprintf(&b, "# Replace the whole list %s.\n", f.Path)
+			}
 			ensureNestedMap(root, keys[:len(keys)-1]...)[keys[len(keys)-1]] = f.Value
 		}
 	}
