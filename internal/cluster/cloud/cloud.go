@@ -122,6 +122,9 @@ type Group struct {
 	Subnets []string `json:"-"`
 	// OnlyAPITargets is true if an Auto Scaling group is attached to kOps's target groups for the API, and to nothing else.
 	OnlyAPITargets bool `json:"-"`
+	// Tags are those of an Auto Scaling group, and CapacityRebalance is its setting of that name; nil if the cloud has not returned it.
+	Tags              map[string]string `json:"-"`
+	CapacityRebalance *bool             `json:"-"`
 }
 
 // Living returns the instances that are running or starting. A state that it does not know counts as living.

@@ -30,6 +30,21 @@ type Network struct {
 	// Partial means that rules may be missing from the list, so that the absence
 	// of a rule proves nothing.
 	Partial bool `json:"partial,omitempty"`
+	// Ingress has the rules of each security group of a node or of the API's load balancer, by the group's ID. It is read only on AWS.
+	Ingress map[string][]Ingress `json:"-"`
+}
+
+// Ingress is a rule of a security group. Its protocol and ports are as in a [Rule].
+type Ingress struct {
+	Protocol  string
+	Low, High int
+	// Source is a CIDR, or the ID of a security group or a prefix list.
+	Source string
+}
+
+// Covers reports whether the rule is about a TCP port.
+func (i Ingress) Covers(port int) bool {
+	return (i.Protocol == "tcp" || i.Protocol == "all") && i.Low <= port && port <= i.High
 }
 
 // Rule allows traffic.

@@ -149,6 +149,7 @@ func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 			Desired: int(aws.ToInt32(g.DesiredCapacity)),
 			Zones:   slices.Sorted(slices.Values(g.AvailabilityZones)),
 			Subnets: strings.Fields(strings.ReplaceAll(aws.ToString(g.VPCZoneIdentifier), ",", " ")),
+			Tags:    tags, CapacityRebalance: g.CapacityRebalance,
 		},
 		targets:  g.TargetGroupARNs,
 		classics: g.LoadBalancerNames,

@@ -67,7 +67,30 @@ func (l *lookup) network(ctx context.Context, groups []*group, balancers []cloud
 		l.addGap(cloud.GapNetwork, "", err)
 		return cloud.Network{Partial: true}
 	}
-	return networkRules(parties, sgs)
+	network := networkRules(parties, sgs)
+	network.Ingress = make(map[string][]cloud.Ingress, len(sgs))
+	for id, sg := range sgs {
+		network.Ingress[id] = ingressOf(sg)
+	}
+	return network
+}
+
+func ingressOf(sg types.SecurityGroup) (rules []cloud.Ingress) {
+	for _, p := range sg.IpPermissions {
+		sources := cidrsOf(p)
+		for _, pair := range p.UserIdGroupPairs {
+			sources = append(sources, aws.ToString(pair.GroupId))
+		}
+		for _, list := range p.PrefixListIds {
+			sources = append(sources, aws.ToString(list.PrefixListId))
+		}
+		for _, source := range sources {
+			rule := cloud.Ingress{Source: source}
+			rule.Protocol, rule.Low, rule.High = portsOf(p)
+			rules = append(rules, rule)
+		}
+	}
+	return rules
 }
 
 // parties returns the security groups and addresses of the workers, the control plane and the API load balancer.

@@ -140,7 +140,7 @@ var changePermissions = map[action]string{
 	tagBalancing:        "tag the resources for port 3988, so that kOps adopts them",
 	terminate:           "replace an instance",
 	terminateMember:     "terminate an instance without replacement",
-	updateGroup:         "change an Auto Scaling group's sizes temporarily, or in a rollback its launch template version",
+	updateGroup:         "change an Auto Scaling group's sizes temporarily, and restore its instance lifetime or launch template version",
 }
 
 // ChangePermissions returns the IAM actions, sorted, that executing a plan needs in addition to [Permissions].
