@@ -47,11 +47,23 @@ func rowsBefore(term *ptytest.Session, prefix string) []string {
 // The user migrates the workers, rolls back, and then migrates the whole cluster.
 func TestTheDemoInATerminal(t *testing.T) {
 	const start, rollBack, whichCommand = `^Type the cluster's name to start:`, `^Type the cluster's name to roll back:`, `^Which command`
+	const aboutAChange = `^What shall Muster do`
 	t.Parallel()
 	term := ptytest.Start(t, demo(t, "healthy"))
 
+	// An answer changes nothing unless the plan is confirmed, so the question comes again.
+	for _, answer := range []string{"stop", "change", "keep"} {
+		agreeUntil(term, aboutAChange)
+		wantInOrder(t, term.String()[strings.LastIndex(term.String(), "QUESTION 1 OF 1"):], "MaxSize: 3 -> 2", "keep", "--set spec.maxSize=3", "change", "stop")
+		term.Type(answer + "\n")
+		if answer != "stop" {
+			term.Answer(start, "")
+		}
+		term.Answer(whichCommand, "migrate")
+	}
+	term.Answer(aboutAChange, "keep")
 	agreeUntil(term, start)
-	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Every pod restarts\. Do not run kops update`, start)
+	wantOnScreen(t, term.Lines(), `^PLAN `, `4\. Clean up`, `^BEFORE YOU START`, `Muster first edits 1 spec`, `Every pod restarts\. Do not run kops update`, start)
 	term.Type(clusterName + "\n")
 	term.Answer(`/later\]$`, "later")
 
@@ -67,7 +79,7 @@ func TestTheDemoInATerminal(t *testing.T) {
 	agreeUntil(term, whichCommand)
 	wantOnScreen(t, term.Lines(), `^Rolled back\.`, `^The rollback replaced 3 nodes`, `probes to the API`, `^  1\.  If you keep the spec`, `Optionally`)
 
-	term.Type("migrate\n")
+	term.Type("migrate\n") // which asks about no change, since the edit has stayed
 	agreeUntil(term, start)
 	wantOnScreen(t, term.Lines(), `^PLAN `, `^BEFORE YOU START`, `was rolled back by`, start)
 	term.Type(clusterName + "\n")

@@ -8,7 +8,6 @@ import (
 	"github.com/muster-dev/muster/internal/cli"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/question"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
@@ -68,12 +67,14 @@ func (s *story) blockerAndFix(ctx context.Context, sim *simulation) error {
 	if err := s.expect(ctx, cli.ExitRefused, "migrate", "--dry-run"); err != nil {
 		return err
 	}
-	s.say("\nThe demo applies the fix that Muster has printed.")
-	s.command(fmt.Sprintf("kops edit instancegroup %s --name %s --set spec.maxSize=%d", workerGroup, clusterName, workers))
-	if err := sim.edit(ctx, store.Paths(clusterName).Group(workerGroup), fmt.Sprint("maxSize: ", workersInSpec), fmt.Sprint("maxSize: ", workers)); err != nil {
-		return err
+	if question.CanAsk(s.streams) {
+		s.say("\nWithout --dry-run, Muster asks you about this change, and makes the edit itself.")
+		return s.waitForEnter(ctx)
 	}
-	return s.waitForEnter(ctx)
+	s.say("\nThe demo applies the fix that Muster has printed.")
+	fix := fmt.Sprintf("edit instancegroup %s --name %s --set spec.maxSize=%d", workerGroup, clusterName, workers)
+	s.command("kops " + fix)
+	return sim.kops(oldVersion).Run(ctx, strings.Fields(fix), s.streams.Out)
 }
 
 const theMigration = "3. The migration"

@@ -10,6 +10,32 @@ import (
 	"github.com/muster-dev/muster/internal/disk/strictyaml"
 )
 
+// Acceptance is a decision to tolerate a finding until a given day, or for as long as it has the same values.
+type Acceptance struct {
+	ID      string    `json:"id"`
+	Subject string    `json:"subject,omitempty"` // empty: any subject
+	Reason  string    `json:"reason"`
+	Until   time.Time `json:"until,omitzero"` // exclusive: midnight UTC after the last day
+	// Values takes the place of Until in an acceptance of [Finding.Accept].
+	Values string `json:"values,omitempty"`
+}
+
+// Accept returns the acceptance of this finding with today's values, and of no other.
+func (f Finding) Accept(reason string) Acceptance {
+	return Acceptance{ID: f.ID, Subject: f.Subject, Reason: reason, Values: cmp.Or(f.Values, f.Observed)}
+}
+
+// findAcceptance returns the acceptance that covers f, or nil. Earlier releases report MU753 as MU750.
+func findAcceptance(f Finding, accepted []Acceptance, now time.Time) *Acceptance {
+	for _, a := range accepted {
+		isAbout := (a.ID == f.ID || a.ID == harmfulDrift && f.ID == harmfulOwn) && (a.Subject == "" || a.Subject == f.Subject)
+		if isAbout && (now.Before(a.Until) || a.Values != "" && a.Values == cmp.Or(f.Values, f.Observed)) {
+			return &a
+		}
+	}
+	return nil
+}
+
 // ReadAcceptances reads a file of acceptances:
 //
 //	accept:

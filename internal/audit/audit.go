@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -32,6 +31,10 @@ type Finding struct {
 	ResolvedBy cluster.DNSMode `json:"goneAfter"`
 	// Accepted is set while an acceptance covers the finding.
 	Accepted *Acceptance `json:"accepted,omitempty"`
+	// Values is the checksum of a change with its old and new value, which Observed may not show; empty for other findings.
+	Values string `json:"-"`
+	// IsChoice means that the operator may decide about the finding by answering a question. That is never so if it protects data.
+	IsChoice bool `json:"-"`
 }
 
 // Summary returns the finding in one line: what was seen, and what to do. The cluster itself is not named as the subject.
@@ -256,22 +259,4 @@ func describeFailedReads(gaps []cloud.Gap) (list []string) {
 		list = append(list, g.String())
 	}
 	return list
-}
-
-// Acceptance is a decision to tolerate a finding until a given day.
-type Acceptance struct {
-	ID      string    `json:"id"`
-	Subject string    `json:"subject,omitempty"` // empty: any subject
-	Reason  string    `json:"reason"`
-	Until   time.Time `json:"until"` // exclusive: midnight UTC after the last day
-}
-
-// findAcceptance returns the unexpired acceptance that covers f, or nil.
-func findAcceptance(f Finding, accepted []Acceptance, now time.Time) *Acceptance {
-	for _, a := range accepted {
-		if a.ID == f.ID && (a.Subject == "" || a.Subject == f.Subject) && now.Before(a.Until) {
-			return &a
-		}
-	}
-	return nil
 }

@@ -186,6 +186,7 @@ func findingCases(t *testing.T) map[string]struct{ with, without change } {
 		"MU750": {previewed(Previews{Drift: []Drift{{Resource: "SQS/nth", Text: "an update would delete it"}}}), previewed(Previews{Drift: []Drift{{Resource: "SQS/nth", Text: "-", Harmless: true}}})},
 		"MU751": {previewed(Previews{Drift: []Drift{{Resource: "SQS/nth", Text: "an update would create it", Harmless: true}}}), gossiping},
 		"MU752": {previewed(Previews{LostActions: map[string][]string{workersRole: {"kms:GenerateRandom"}}}), gossiping},
+		"MU753": {previewed(Previews{Drift: []Drift{{Resource: "LaunchTemplate/cp", Text: "the migration would widen SecurityGroups", OfMigration: true}}}), gossiping},
 		"MU715": {withRun(RunInspection{Health: &Health{Cordoned: []string{workers}}}), withRun(RunInspection{Health: &Health{}})},
 		"MU716": {withRun(RunInspection{EtcdControl: []EtcdControl{{Etcd: "main"}}}), withRun(RunInspection{EtcdControl: []EtcdControl{{Etcd: "main", HasMarker: true}}})},
 		"MU717": {withVolumes(t, liveVolume, spareVolume), withVolumes(t, liveVolume)},

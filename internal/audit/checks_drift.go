@@ -2,11 +2,15 @@ package audit
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -15,6 +19,7 @@ const (
 	harmfulDrift    = "MU750"
 	harmlessDrift   = "MU751"
 	lostPermissions = "MU752"
+	harmfulOwn      = "MU753"
 )
 
 // Previews is what kOps's previews of a migration have shown. It is zero unless they were made.
@@ -25,31 +30,54 @@ type Previews struct {
 	Refusal string
 	// Objection is why one of the plan's limited updates must not run, and what to do, after a semicolon; usually empty.
 	Objection string
-	// Drift is what an update would change although neither the migration nor the new release asks for it.
+	// Drift is what an update would change although not every migration does.
 	Drift []Drift
+	// RestoredLifetimes are the Auto Scaling groups that get their maximum instance lifetime back, which kOps has cleared.
+	RestoredLifetimes []string
 	// LostActions are the IAM actions that the migration removes, by inline policy.
 	LostActions map[string][]string
 	// NotChecked says what the previews could not show, one line each.
 	NotChecked []string
 }
 
-// Drift is one change that undoes an edit by hand, or applies an edit of the spec.
+// Drift is one change that undoes an edit by hand, applies an edit of the spec, or is the migration's own and may do harm.
 type Drift struct {
 	// Resource is TYPE/NAME, as in kOps's preview.
 	Resource string
 	// Text describes the change, with the old and the new value.
-	Text     string
-	Harmless bool
+	Text string
+	// Values and IsChoice are as in a [Finding].
+	Values   string
+	IsChoice bool
+
+	Harmless, OfMigration bool
 	// Fix says how to keep today's state.
 	Fix string
+}
+
+// findingID returns the ID of the change's finding.
+func (d Drift) findingID() string {
+	switch {
+	case d.Harmless:
+		return harmlessDrift
+	case d.OfMigration:
+		return harmfulOwn
+	}
+	return harmfulDrift
+}
+
+// IsAccepted reports whether an acceptance covers the change's finding.
+func (d Drift) IsAccepted(accepted []Acceptance, now time.Time) bool {
+	return findAcceptance(Finding{ID: d.findingID(), Subject: d.Resource, Observed: d.Text, Values: d.Values}, accepted, now) != nil
 }
 
 // checkPreviews reports what kOps's previews have shown.
 func checkPreviews(in Input, r *Report) {
 	p := in.Inspection.Previews
-	block := func(id, subject, observed, next string) {
+	block := func(id, subject, observed, next string) *Finding {
 		f := r.addFinding(id, subject, "%s", observed)
 		f.Next, f.Blocks = cmp.Or(next, f.Next), in.stageOfNextUpdate()
+		return f
 	}
 	if p.Refusal != "" {
 		block(specRefused, in.Spec.Name, "kOps "+p.KopsVersion+" refuses the spec: "+p.Refusal, in.refusalAdvice(p))
@@ -61,15 +89,40 @@ func checkPreviews(in Input, r *Report) {
 		if d.Harmless {
 			r.addFinding(harmlessDrift, d.Resource, "%s", d.Text)
 		} else {
-			block(harmfulDrift, d.Resource, d.Text, d.Fix)
+			f := block(d.findingID(), d.Resource, d.Text, d.Fix)
+			f.Values, f.IsChoice = d.Values, d.IsChoice
 		}
+	}
+	if text := p.DescribeRestoredLifetimes(); text != "" {
+		r.addExpectation("Instance lifetime", "%s", text)
 	}
 	for _, policy := range slices.Sorted(maps.Keys(p.LostActions)) {
 		r.addFinding(lostPermissions, policy, "the migration removes %s from this IAM policy", strings.Join(p.LostActions[policy], ", "))
+		r.addExpectation("IAM permissions", "the policy %s loses %s (%s)", policy, strings.Join(p.LostActions[policy], ", "), lostPermissions)
 	}
 	for _, what := range p.NotChecked {
 		r.addNotChecked("%s", what)
 	}
+}
+
+// DescribeRestoredLifetimes says what follows from RestoredLifetimes; empty if there is none.
+func (p Previews) DescribeRestoredLifetimes() string {
+	if len(p.RestoredLifetimes) == 0 {
+		return ""
+	}
+	return "Auto Scaling may replace older instances of " + strings.Join(p.RestoredLifetimes, ", ") + " during the run, because an update sets the spec's maxInstanceLifetime there"
+}
+
+// DescribeLostActions returns one short line about LostActions; empty if there is none.
+func (p Previews) DescribeLostActions() string {
+	var actions []string
+	for _, lost := range p.LostActions {
+		actions = lists.Union(actions, lost)
+	}
+	if len(actions) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The nodes' roles lose %s, which -v lists (%s).", humanize.Count(len(actions), "IAM action"), lostPermissions)
 }
 
 // FixRunsAnUpdate reports whether the fix of a finding has the operator update the cluster with kOps.
@@ -79,9 +132,6 @@ func (f Finding) FixRunsAnUpdate() bool {
 
 // IsDrift reports whether the finding is about a change that any update would make, and that may do harm.
 func (f Finding) IsDrift() bool { return f.ID == harmfulDrift }
-
-// IsAboutLostPermissions reports whether the finding's subject is a key of [Previews.LostActions].
-func (f Finding) IsAboutLostPermissions() bool { return f.ID == lostPermissions }
 
 // stageOfNextUpdate returns the stage that the next update of a migration belongs to.
 func (in Input) stageOfNextUpdate() Stage {
@@ -110,8 +160,8 @@ func checkTemplateSettings(in Input, r *Report) {
 	}
 	for _, g := range in.Cloud.Groups {
 		if settings := g.Template.NotOfKops; len(settings) > 0 {
-			r.addFinding(harmfulDrift, "LaunchTemplate/"+g.ID, "an update would remove what kOps has no field for: %s -> nothing", strings.Join(settings, ", ")).Next =
-				"kOps cannot keep these settings, so accept this finding if new nodes can do without them"
+			f := r.addFinding(harmfulDrift, "LaunchTemplate/"+g.ID, "an update would remove what kOps has no field for: %s -> nothing", strings.Join(settings, ", "))
+			f.Next, f.IsChoice = "Muster knows no fix, since kOps cannot keep these settings; accept this finding if new nodes can do without them", true
 		}
 	}
 }

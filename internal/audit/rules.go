@@ -320,7 +320,10 @@ var rules = []Rule{
 	{harmlessDrift, Low, nil, Unresolved, actBeforeStart, "an update would make a harmless change that the migration does not need",
 		"every kops update cluster applies the whole spec, and a rollback does not undo that", kopsDocs + "operations/updates_and_upgrades/",
 		"nothing, unless you want to keep today's state; then put it into the spec"},
-	{lostPermissions, Low, nil, Unresolved, actBeforeStart, "the migration removes IAM permissions",
+	{lostPermissions, Low, nil, Unresolved, partOfMigration, "the migration removes IAM permissions",
 		"a pod that uses its node's role loses them at once, on every node", kopsRepo + "pull/18354",
 		"if a pod needs one through its node's role, allow it in spec.additionalPolicies first"},
+	{harmfulOwn, High, migrationStages, Unresolved, 0, "the migration itself would widen access or remove a setting",
+		"nobody has changed the resource by hand, but kOps builds it differently with an NLB, with DNS mode None or in its new release", kopsDocs + "cluster_spec/#api",
+		"accept the change if the cluster can live with it"},
 }

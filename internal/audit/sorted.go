@@ -11,13 +11,14 @@ type Sorted struct {
 	Removed []Finding
 }
 
-// Sort sorts findings by what the operator has to do about them, and otherwise keeps their order.
+// Sort sorts findings by what the operator has to do about them, and otherwise keeps their order. It leaves out what every migration does.
 func Sort(findings []Finding) (s Sorted) {
 	var remaining []Finding
 	for _, f := range findings {
 		switch {
 		case f.IsBlocker():
 			s.Blockers = append(s.Blockers, f)
+		case f.has(partOfMigration):
 		case f.needsActionBeforeStart():
 			s.Warnings = append(s.Warnings, f)
 		case f.ResolvedBy == Unresolved:

@@ -14,6 +14,8 @@ const (
 	causedByRoll
 	// brokenNodes findings say that nodes do not work today, so that the cluster is ready for no release of kOps.
 	brokenNodes
+	// partOfMigration findings are about what every migration does. The plan has them, and no list of warnings.
+	partOfMigration
 )
 
 // has reports whether the finding's rule has a trait.

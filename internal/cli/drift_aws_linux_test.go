@@ -25,7 +25,7 @@ func TestAWSMigrateIsReadyOnlyIfItKnowsWhatAnUpdateChanges(t *testing.T) {
 	// It is written by hand, in the format of kOps 1.35.1. test/cluster has the real kOps list this edit.
 	const detaches = `Will modify resources:\n  IAMRolePolicy/node-policyoverride\n  \tExternalPolicies    \t [arn:aws:iam::123456789012:policy/shop] -> <nil>\n\n`
 	d := newSampleDesk(t, "gossip-1.35")
-	d.wantDryRun(detaches, cli.ExitRefused, "--set spec.externalPolicies=node=arn:aws:iam::123456789012:policy/shop")
+	d.wantDryRun(detaches, cli.ExitRefused, "Muster knows no fix that keeps today's state. An edit of the spec would not prevent the change") // this kOps edits nothing
 	d.wantDryRun("", cli.ExitUsage, "has to update the resources of the type LaunchTemplate", "--lifecycle-overrides", "LaunchTemplate=Ignore")
 
 	d.downloadKops(`update*) echo 'Error: AccessDenied'; exit 1;;`)

@@ -30,6 +30,16 @@ func MergeOverrides(overrides ...string) string {
 	return strings.Join(merged, ",")
 }
 
+// LeftAlone returns the types of task of which an update with some overrides changes no resource.
+func LeftAlone(overrides string) (tasks []string) {
+	for item := range strings.SplitSeq(MergeOverrides(overrides), ",") {
+		if task, lifecycle, _ := strings.Cut(item, "="); lifecycle == "Ignore" || strings.HasPrefix(lifecycle, "Exists") {
+			tasks = append(tasks, task)
+		}
+	}
+	return tasks
+}
+
 // CanLeaveAlone reports whether a migration works if its updates change no resource of a type of task. It needs those that nodes
 // boot from, and their permissions.
 func CanLeaveAlone(task string) bool {

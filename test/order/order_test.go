@@ -126,8 +126,8 @@ func (a *account) checkPreviews(pl plan.Plan) (refusal string) {
 func (a *account) wantNothingUnseen() {
 	p, err := preview.Run(a.Context(), a.kopsAfter, preview.Request{Cluster: a.cluster})
 	must(a.T, err)
-	if unseen := a.shown.Unseen(p.Resources, shown.Exact); len(unseen) > 0 {
-		a.Errorf("a false alarm: a run would stop at %v", drift.Cluster{}.Changes(preview.Result{Resources: unseen}))
+	if unseen := a.shown.Unseen(drift.Cluster{}.Changes(p), shown.Exact); len(unseen) > 0 {
+		a.Errorf("a false alarm: a run would stop at %v", unseen)
 	}
 }
 

@@ -81,7 +81,7 @@ func groupSimilar(clusterName string, findings []audit.Finding) (all []similarFi
 			f.Severity = Accepted
 			f.Observed += fmt.Sprintf(" (accepted until %s: %s)", f.Accepted.LastDay(), f.Accepted.Reason)
 		}
-		f.Subject, f.Accepted = "", nil
+		f.Subject, f.Values, f.Accepted = "", "", nil
 		i, seen := at[f]
 		if !seen {
 			i, at[f] = len(all), len(all)

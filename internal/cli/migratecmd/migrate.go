@@ -31,6 +31,8 @@ type migration struct {
 
 	// answers take the place of flags that were not given.
 	answers answers
+	// hasAnswered is set once the operator has answered questions about changes.
+	hasAnswered bool
 
 	cmd   *cobra.Command
 	s     console.Streams
@@ -136,7 +138,8 @@ func (m *migration) next(ctx context.Context) (err error) {
 	return m.resume(ctx, at)
 }
 
-// open opens a run whose history and direction q has. It refuses one that cannot begin. The caller closes the run.
+// open opens a run whose history and direction q has. It refuses one that cannot begin, or asks about its blockers and returns
+// [errAnswered]. The caller closes the run.
 func (m *migration) open(q runner.Request) (openRun, error) {
 	// At an approval the run ends and releases its lock, so that the answer can take as long as it needs.
 	q.Store, q.EndForApproval = m.store, question.CanAsk(m.s)
@@ -149,7 +152,7 @@ func (m *migration) open(q runner.Request) (openRun, error) {
 	}
 	r.Close()
 	if _, blocked := errors.AsType[*reconcile.RefusedError](err); blocked {
-		err = m.refuse(*r.Verdict())
+		err = m.askOrRefuse(m.cmd.Context(), *r.Verdict())
 	}
 	return r, err
 }

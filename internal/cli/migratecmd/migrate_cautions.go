@@ -56,8 +56,11 @@ func cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Ev
 			all = append(all, caution{severity: audit.Medium, text: humanize.Capitalize(strings.TrimSuffix(risk, "."))})
 		}
 	}
-	for _, s := range findings.Summarize(v.Report, v.Warnings(), v.Input.Inspection.Previews.LostActions) {
+	for _, s := range findings.Summarize(v.Report, v.Warnings()) {
 		all = append(all, caution{severity: s.Severity, text: s.Text, finding: s.ID})
+	}
+	if text := v.Input.Inspection.Previews.DescribeRestoredLifetimes(); text != "" {
+		all = append(all, caution{severity: audit.Medium, text: text})
 	}
 	for _, d := range file.Headline().Downtime {
 		all = append(all, caution{severity: audit.High, text: "API downtime: " + d.Description})

@@ -25,11 +25,12 @@ type answers struct {
 	via                  plan.Executor
 	createBalancer       bool
 	targetDir, terraform string
+	overrides            string
 }
 
 // args returns the answers as flags.
 func (a answers) args() (args shell.Line) {
-	args = args.Flag("--target-dir", a.targetDir).Flag("--terraform", a.terraform).Flag("--via", string(a.via))
+	args = args.Flag("--target-dir", a.targetDir).Flag("--terraform", a.terraform).Flag("--via", string(a.via)).Flag("--lifecycle-overrides", a.overrides)
 	if a.createBalancer {
 		args = args.Add("--create-balancer")
 	}

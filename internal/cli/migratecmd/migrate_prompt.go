@@ -11,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 const (
@@ -91,6 +92,14 @@ func (p prompt) print(w io.Writer) {
 			prefix = strings.Repeat(" ", cautionIndent)
 		}
 	}
+}
+
+// describeSideEffects returns the line of a plan that says what every migration does besides; empty if kOps has not previewed that.
+func describeSideEffects(v verdict.Verdict, width int) (line string) {
+	if text := v.Input.Inspection.Previews.DescribeLostActions(); text != "" {
+		line = "  " + strings.Join(console.FillParagraph(text, width-len("  ")), "\n  ") + "\n"
+	}
+	return line
 }
 
 // describePlan returns a plan's headline and its stages.

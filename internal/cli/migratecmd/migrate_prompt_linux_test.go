@@ -79,10 +79,13 @@ func wantInOrder(t *testing.T, text string, parts ...string) {
 
 func TestWhatTheOperatorConsentsToIsOnTheScreenWithThePrompt(t *testing.T) {
 	screen, above := showPrompt(t, proposalWithWarnings())
-	wantInOrder(t, screen, "PLAN gossip -> None", "BEFORE YOU START", "Tested on an emulation",
-		"- The workers' role loses ec2:DescribeInstances, kms:GenerateRandom (MU752).", "! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
+	wantInOrder(t, screen, "PLAN gossip -> None", "The nodes' roles lose 2 IAM actions", "BEFORE YOU START", "Tested on an emulation",
+		"! There is no usable etcd backup", "m5.large -> t3.micro (MU705).",
 		"! API downtime: about", "! Every pod restarts. Do not run kops update", "Type the cluster's name")
 	wantInOrder(t, above+" "+screen, "WARNINGS", "backups/etcd/events", "fix: find out why etcd-manager takes none", "--dry-run -v")
+	if n := strings.Count(above+screen, "MU752"); n != 1 {
+		t.Errorf("what every migration does is said %d times", n)
+	}
 	if strings.Contains(screen, "more warning") {
 		t.Error("the screen counts warnings that it has room for")
 	}
@@ -98,7 +101,7 @@ func TestWarningsThatDoNotFitAreCountedAndStandAbove(t *testing.T) {
 	_, cautions, _ := strings.Cut(screen, "BEFORE YOU START")
 	hidden := risks - strings.Count(cautions, " begins ") + 1 // and how the migration was tested
 	wantInOrder(t, screen, "PLAN gossip -> None", fmt.Sprintf("BEFORE YOU START - %d more warnings are above", hidden),
-		"The workers' role loses", "no usable etcd backup", "t3.micro", "API downtime", "Every pod restarts", "Type the cluster's name")
+		"no usable etcd backup", "t3.micro", "API downtime", "Every pod restarts", "Type the cluster's name")
 	for i := range risks {
 		wantInOrder(t, above+" "+screen, "RISKS", fmt.Sprintf("and ends with %d.", i))
 	}

@@ -30,7 +30,7 @@ type proposal struct {
 	// denied is what the run needs and the kubeconfig does not allow, and accessErr why that is unknown.
 	denied    []string
 	accessErr error
-	// listsSteps is set in a dry run with -v.
+	// listsSteps is set with -v in a dry run, and after answers about changes, which a dry run would lack.
 	listsSteps bool
 }
 
@@ -52,7 +52,7 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 	if !onlyShows && !m.yes {
 		w = besideQuestion(m.s)
 	}
-	p := proposal{seen: seen, verdict: *cmp.Or(r.Verdict(), &v), preview: d, listsSteps: m.verbose && onlyShows}
+	p := proposal{seen: seen, verdict: *cmp.Or(r.Verdict(), &v), preview: d, listsSteps: m.verbose && (onlyShows || m.hasAnswered)}
 	p.denied, p.accessErr = r.DeniedAccess(ctx)
 	m.printProposal(ctx, w, p)
 	if len(missing) > 0 {
@@ -106,7 +106,7 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 	if !file.Problem.IsTestedWithKops() {
 		rows -= 2 // for another question
 	}
-	screen := newPrompt(describePlan(file, width), append(m.cautionsOfThisCall(p), cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
+	screen := newPrompt(describePlan(file, width)+describeSideEffects(p.verdict, width), append(m.cautionsOfThisCall(p), cautionsOf(p.verdict, file, p.seen.Nodes)...), width, rows)
 	if p.listsSteps {
 		d.printSteps(w, width)
 	}
@@ -117,8 +117,12 @@ func (m *migration) printProposal(ctx context.Context, w io.Writer, p proposal) 
 		d.printReadiness(w)
 	}
 	if !p.listsSteps {
-		fmt.Fprintf(w, "To see every command, %s on the upgrade, and %s not checked:\n  %s --dry-run -v\n",
-			humanize.Count(len(d.Upgrade.Expect), "note"), humanize.Count(len(d.Upgrade.NotChecked), "thing"), m.again())
+		details := m.again().Add("--dry-run -v")
+		if m.hasAnswered {
+			details = m.again().Add("-v")
+		}
+		fmt.Fprintf(w, "To see every command, %s on the upgrade, and %s not checked:\n  %s\n",
+			humanize.Count(len(d.Upgrade.Expect), "note"), humanize.Count(len(d.Upgrade.NotChecked), "thing"), details)
 	}
 	m.printWayToNextKops(ctx, w, p.seen, p.verdict)
 	screen.print(w)
@@ -138,6 +142,9 @@ func (m *migration) cautionsOfThisCall(p proposal) (all []caution) {
 	}
 	for _, text := range m.warnings {
 		add(text)
+	}
+	if text := m.describeAnswers(p.verdict); text != "" {
+		all = append(all, caution{severity: audit.High, text: text})
 	}
 	return all
 }

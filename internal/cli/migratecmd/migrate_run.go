@@ -139,10 +139,19 @@ func (m *migration) askAndProceed(ctx context.Context, view statusView) error {
 		}
 	}
 	r, err := m.open(runner.Request{History: h, Direction: journal.Forward})
+	asksAgain := errors.Is(err, errAnswered)
+	for errors.Is(err, errAnswered) {
+		r, err = m.open(runner.Request{History: h, Direction: journal.Forward})
+	}
 	if err != nil {
 		return err
 	}
 	defer r.Close()
+	if asksAgain {
+		if agreed, err := question.Confirm(ctx, m.s, "Continue with these answers?"); !agreed {
+			return cmp.Or(err, m.postponed())
+		}
+	}
 	consent := r.Consent()
 	if asks {
 		consent.Pause = h.Status.Control.Paused

@@ -2,6 +2,7 @@ package migratecmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -62,17 +63,41 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 			return err
 		}
 	}
+	for {
+		if err := m.proposeOrAsk(ctx, seen, v, runs, missing); !errors.Is(err, errAnswered) {
+			return err
+		}
+		if seen, err = m.observeWithAnswers(ctx); err != nil {
+			return err
+		}
+		if v, err = m.check(ctx, seen); err != nil {
+			return err
+		}
+	}
+}
+
+// proposeOrAsk proposes the plan of a verdict, unless something blocks it. It returns [errAnswered] if the operator has answered for that.
+func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, runs int, missing []wantedKops) error {
 	if !v.CanStart() {
-		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides}
+		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides, Busy: m.reporter(m.s).Busy}
 		if m.flags.KopsBefore != "" {
 			p.OldKops, _, _ = runner.BackendsOf(ctx).Kops(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
 		}
 		v.AddDriftOfFixes(ctx, seen, p, m.accepted)
-		return m.refuse(v)
+		return m.askOrRefuse(ctx, v)
 	}
 	v.Plan.BinaryVersion = daemon.Version()
 	unbegun := runner.History{Plan: plan.NewFile(v.Plan, v.Facts), Position: runner.Position{Runs: runs}}
 	return m.propose(ctx, seen, v, unbegun, missing)
+}
+
+// observeWithAnswers reads the cluster again, as the edits that the operator has chosen will leave it.
+func (m *migration) observeWithAnswers(ctx context.Context) (*observe.Cluster, error) {
+	seen, err := runner.ReadCluster(ctx, m.store, m.Name)
+	if err != nil {
+		return nil, err
+	}
+	return seen, statestore.ObserveCloud(ctx, m.s, seen, statestore.CloudTimeout)
 }
 
 // mentionRollback says so if the last run was rolled back or aborted, since whoever repeats a command may not know that.

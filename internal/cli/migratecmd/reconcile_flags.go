@@ -78,10 +78,10 @@ func (m *flagMemory) update() error {
 	return nil
 }
 
-// choose gives a flag a value that the operator has answered with, or that was found on this machine.
-func (m *flagMemory) choose(name, value string) error {
+// choose gives a flag the values that the operator has answered with, or that were found on this machine.
+func (m *flagMemory) choose(name string, values ...string) error {
 	f := m.named(name)
-	f.values, f.chosen, f.restored = []string{value}, true, false
+	f.values, f.chosen, f.restored = values, true, false
 	return m.update()
 }
 

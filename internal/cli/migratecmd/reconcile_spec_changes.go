@@ -30,8 +30,9 @@ func newReconcileSpecChanges(s console.Streams) *cobra.Command {
 		Use:   "spec-changes NAME [-f MANIFEST]",
 		Short: "Print a run's changes to the spec, for a copy in git or in Terraform",
 		Long: `spec-changes prints what the cluster's run changes in the specs of the cluster and
-its instance groups; after a rollback, the reverse. Make the same change wherever
-you keep the spec. Otherwise the next kops replace, or the next apply of
+its instance groups; after a rollback, the reverse. It always has the edits that
+keep changes made by hand, if you chose any. Make the same change wherever you keep
+the spec. Otherwise the next kops replace, or the next apply of
 terraform-provider-kops, undoes it. The command changes nothing.
 
   muster reconcile spec-changes atlas.k8s.local
@@ -93,7 +94,15 @@ func (o *reconcileOptions) readSpecChanges(ctx context.Context, s console.Stream
 	if err != nil {
 		return specchange.Changes{}, err
 	}
-	return specchange.AfterRollback(file.Plan, stepsKept(file, past.Status), now)
+	agreement, err := runner.ReadAgreement(ctx, st, file)
+	if err != nil {
+		return specchange.Changes{}, err
+	}
+	changes, err := specchange.AfterRollback(file.Plan, stepsKept(file, past.Status), now)
+	for _, edit := range slices.Backward(agreement.Edits) {
+		changes = changes.With(edit.Group, edit.Fields)
+	}
+	return changes, err
 }
 
 // stepsKept returns how many steps of a plan remain applied once its run ends: all, or fewer after a rollback or abort. A copy of

@@ -1,66 +1,21 @@
-// Package drift judges the changes that kOps would make to a cluster for other reasons than a migration.
+// Package drift decides which differences in a preview of kOps are changes, and what each does to a running cluster.
 //
 // Every kops update cluster makes the cloud and the state store match the spec. So it also undoes what was changed by hand, and applies
-// what was edited in the spec and never applied. The evidence for both is a preview of the unedited spec by the kOps that last updated
-// the cluster: whatever that lists comes neither from the migration nor from the new release.
+// what was edited in the spec and never applied. The evidence for both is the baseline: a preview of the unedited spec by the kOps that
+// last updated the cluster. Whatever that lists comes neither from the migration nor from the new release.
 //
-// A change is harmless only if a rule of this package says so. The package is pure, and its texts have no secrets.
+// [Cluster.Changes] is the only judge of a preview: before a run, before each update, and in the last step. A change is harmless only
+// if a rule of this package says so. The package is pure, and its texts have no secrets.
 package drift
 
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
-
-// Effect is what a change does to a running cluster.
-type Effect int
-
-// The effects.
-const (
-	// Unclassified changes may do any harm.
-	Unclassified Effect = iota
-	// Harmless changes only add or enlarge something that gives nobody access.
-	Harmless
-	// Doubtful changes are probably none; see [judge.isDoubtful].
-	Doubtful
-	Opens
-	Removes
-	Reduces
-)
-
-// Change is the creation or deletion of a resource, or the change of one of its fields.
-type Change struct {
-	Resource preview.Resource
-	// Field is zero unless the resource is modified.
-	Field  preview.Field
-	Effect Effect
-	// Text continues "an update would", and has the old and the new value.
-	Text string
-}
-
-// String names the resource and what an update would do to it.
-func (c Change) String() string { return c.Resource.Address() + ": an update would " + c.Text }
-
-// HasSameSubject reports whether two changes are about the same field of the same resource.
-func (c Change) HasSameSubject(other Change) bool {
-	return c.Resource.Address() == other.Resource.Address() && c.Field.Name == other.Field.Name
-}
-
-// CanBeKept reports whether a lifecycle override keeps today's state. Other resources may depend on one that is missing, but none on a rule.
-func (c Change) CanBeKept() bool {
-	return kops.CanLeaveAlone(c.Resource.Type) && (c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask)
-}
-
-// IsAlsoMadeByTerraform reports whether Terraform would make the change, too. It has each rule and each size, but leaves alone much
-// that kOps would remove, such as a policy that was attached to a role.
-func (c Change) IsAlsoMadeByTerraform() bool {
-	return c.Resource.Type == ruleTask || c.Effect == Reduces
-}
 
 // Cluster is what is known of a cluster apart from a preview.
 type Cluster struct {
@@ -78,75 +33,57 @@ type judge struct {
 	preview preview.Result
 }
 
-// Changes returns every change of a preview, with its effect.
+// Changes returns every change of a preview, with its effect. It leaves out the differences that kOps lists and never applies.
 func (c Cluster) Changes(p preview.Result) (all []Change) {
 	j := judge{c, p}
-	for _, r := range preview.Effective(p.Resources) {
-		switch {
-		case r.Name == completedSpec && c.Edited: // the audit lists these edits
-		case r.Action == preview.Create:
+	add := func(r preview.Resource, f preview.Field, effect Effect, text string) {
+		change := Change{Resource: r, Field: f, Effect: effect, Text: text}
+		if j.isDoubtful(change) {
+			change.Effect, change.Text = Doubtful, text+", unless kOps has only failed to read it, as is common on this cloud"
+		}
+		all = append(all, change)
+	}
+	for _, r := range c.Effective(p.Resources) {
+		switch r.Action {
+		case preview.Create:
 			effect, text := j.creation(r)
-			all = append(all, Change{Resource: r, Effect: effect, Text: text})
-		case r.Action == preview.Modify:
+			add(r, preview.Field{}, effect, text)
+		case preview.Modify:
 			for _, f := range r.Fields {
 				effect, text := j.modification(r, f)
-				all = append(all, Change{Resource: r, Field: f, Effect: effect, Text: text})
+				add(r, f, effect, text)
 			}
+		case preview.Delete:
+			add(r, preview.Field{}, Removes, "delete it")
 		default:
-			all = append(all, Change{Resource: r, Effect: Removes, Text: "delete it"})
-		}
-	}
-	for i, change := range all {
-		if j.isDoubtful(change) {
-			all[i].Effect, all[i].Text = Doubtful, change.Text+", unless kOps has only failed to read it, as is common on this cloud"
+			add(r, preview.Field{Unreadable: true}, Unclassified, notUnderstood)
 		}
 	}
 	return all
 }
 
-// isDoubtful reports whether a change looks like a gap in kOps's view of a cloud other than AWS. There it lists, after every update,
-// resources that it does not find and fields that it has on one side only (v1.35.1:upup/pkg/fi/cloudup/scalewaytasks/loadbalancer.go).
-func (j judge) isDoubtful(change Change) bool {
-	provider, r, f := j.Spec.Cluster.At("cloudProvider").Text(), change.Resource, change.Field
-	if provider == "" || provider == "aws" || change.Effect == Harmless || r.Action == preview.Delete {
+const notUnderstood = "make a change that Muster cannot read from kOps's preview"
+
+// isDoubtful reports whether a change looks like a gap in kOps's view of a cloud other than AWS, beyond those that [Cluster.Effective]
+// knows. There it lists, after every update, resources that it does not find and fields that it has on one side only.
+func (j judge) isDoubtful(c Change) bool {
+	f := c.Field
+	if j.provider() == "aws" || !c.Blocks() || c.Resource.Action == preview.Delete || f.Text != nil || f.Unreadable {
 		return false
-	}
-	if f.IsText() { // files lack the addresses of a load balancer that it has not found
-		return slices.ContainsFunc(j.preview.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == "LoadBalancer" })
 	}
 	return !isSet(f.Old) || !isSet(f.New)
 }
 
-// Blocks reports whether the operator has to agree to the change before a migration.
-func (c Change) Blocks() bool { return c.Effect != Harmless && c.Effect != Doubtful }
-
-// Foreign returns those changes of a migration's own preview that open, remove or reduce something, and that neither a DNS mode nor a
-// release of kOps asks for. It is all that can be told without the previous kOps. It also finds the settings that a launch template
-// loses, which kOps lists only if it writes a new version for another reason.
-func (c Cluster) Foreign(p preview.Result) []Change {
-	newBalancer := slices.ContainsFunc(p.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == "NetworkLoadBalancer" })
-	return slices.DeleteFunc(c.Changes(p), func(change Change) bool {
-		switch r, rule := change.Resource, ruleOf(change.Resource); {
-		case !change.Blocks(), change.Effect == Unclassified, change.Field.IsText(), slices.Contains(balancerTasks, r.Type):
-			return true
-		case r.Action == preview.Create: // an NLB keeps the clients' addresses, so the control plane has to admit them
-			return r.Type != ruleTask || rule.source == "" || rule.egress || rule.groupID == "" || newBalancer && rule.ports != "22" && !strings.HasPrefix(rule.group, "api-elb.")
-		}
-		return newBalancer && change.Field.Name == "LoadBalancers"
-	})
-}
-
-// balancerTasks are the resources to which a migration adds kops-controller's port, or which it replaces.
-var balancerTasks = []string{"ClassicLoadBalancer", "NetworkLoadBalancer", "NetworkLoadBalancerListener", "TargetGroup"}
-
 // harmlessToCreate are the resources that cost nothing but money if they appear, and neither admit traffic nor replace data.
 var harmlessToCreate = []string{
-	"AutoscalingGroup", "AutoscalingLifecycleHook", "LaunchTemplate", "WarmPool", "EventBridgeRule", "EventBridgeTarget", "SQS",
+	groupTask, "AutoscalingLifecycleHook", templateTask, "WarmPool", "EventBridgeRule", "EventBridgeTarget", "SQS",
 	"ManagedFile", "AddonManifest", "BootstrapChannel", "SSHKey", "TargetGroup",
 }
 
 func (j judge) creation(r preview.Resource) (Effect, string) {
 	switch {
+	case slices.ContainsFunc(r.Fields, func(f preview.Field) bool { return f.Unreadable }):
+		return Unclassified, notUnderstood
 	case r.Type == ruleTask:
 		return j.newRule(ruleOf(r))
 	case r.Type == kops.IAMRolePolicyTask:
@@ -159,9 +96,13 @@ func (j judge) creation(r preview.Resource) (Effect, string) {
 
 func (j judge) modification(r preview.Resource, f preview.Field) (Effect, string) {
 	switch {
-	case f.IsText() && strings.Contains(f.Name, "Policy"):
+	case f.Unreadable && f.Name == "":
+		return Unclassified, notUnderstood
+	case f.Unreadable:
+		return Unclassified, "change " + f.Name + " in a way that Muster cannot read from kOps's preview"
+	case isPolicy(f):
 		return j.policyEdit(r, f)
-	case f.IsText():
+	case f.Text != nil:
 		return j.textEdit(r, f)
 	}
 	effect := valueEffect(f)
@@ -169,18 +110,36 @@ func (j judge) modification(r preview.Resource, f preview.Field) (Effect, string
 	if f.New == "false" {
 		verb = "turn off"
 	}
-	text := fmt.Sprintf("%s %s: %s", verb, f.Name, describeValues(f))
-	if g, ok := j.groupOf(r); ok && f.Name == "MaxSize" && r.Type == "AutoscalingGroup" {
+	text := fmt.Sprintf("%s %s%s", verb, f.Name, describeValues(f))
+	switch g, ofGroup := j.groupOf(r); {
+	case ofGroup && f.Name == "MaxSize" && r.Type == groupTask:
 		text += describeTerminations(g, f)
+	case j.Edited && j.apiAccessReplaces(r, f):
+		return Harmless, text + ", whose clients spec.kubernetesApiAccess admits"
 	}
 	return effect, text
 }
 
-var verbs = map[Effect]string{Unclassified: "change", Harmless: "change", Opens: "widen", Removes: "remove from", Reduces: "reduce"}
+var verbs = map[Effect]string{Unclassified: "change", Neutral: "change", Harmless: "change", Opens: "widen", Removes: "remove from", Reduces: "reduce"}
+
+// The types of task that several rules are about.
+const (
+	groupTask    = "AutoscalingGroup"
+	templateTask = "LaunchTemplate"
+	ruleTask     = "SecurityGroupRule"
+)
+
+// provider returns the cloud as the spec names it.
+func (c Cluster) provider() string {
+	if name := c.Spec.Cluster.At("cloudProvider").Text(); name != "" {
+		return name
+	}
+	return "aws"
+}
 
 // groupOf returns the instance group whose Auto Scaling group, launch template or warm pool a resource is.
 func (c Cluster) groupOf(r preview.Resource) (cloud.Group, bool) {
-	if c.Cloud != nil && slices.Contains([]string{"AutoscalingGroup", "LaunchTemplate", "WarmPool"}, r.Type) {
+	if c.Cloud != nil && slices.Contains([]string{groupTask, templateTask, "WarmPool"}, r.Type) {
 		for _, g := range c.Cloud.Groups {
 			if g.ID == r.Name {
 				return g, true

@@ -1,11 +1,13 @@
 package drift
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/preview"
@@ -15,40 +17,108 @@ import (
 // completedSpec only records what an update has applied. Whatever differs in it has its effect through another resource.
 const completedSpec = "cluster-completed.spec"
 
-var imageDigest = regexp.MustCompile(`@sha256:[0-9a-f]{64}`)
+var (
+	imageDigest = regexp.MustCompile(`@sha256:[0-9a-f]{64}`)
+	// checksumLine matches the lines of a file that have the checksum of another file.
+	checksumLine = regexp.MustCompile(`^[ -]*(NodeupConfigHash|manifestHash):`)
+	// nodeGroupLine is how Cluster Autoscaler is told a group's sizes, and machineTypeLine how a node is told its group's instance type.
+	nodeGroupLine   = regexp.MustCompile(`^(\s*- --nodes=)(\d+:\d+):(\S+)$`)
+	machineTypeLine = regexp.MustCompile(`^(DefaultMachineType: )(\S+)$`)
+)
 
 // textEdit classifies the change of a file, or of a launch template's user data.
 func (j judge) textEdit(r preview.Resource, f preview.Field) (Effect, string) {
-	lost, gained := f.Diff()
-	text := fmt.Sprintf("change %s: %s -> %s", f.Name, describeLines(lost), describeLines(gained))
+	t := f.Text.Map(withoutChecksum)
+	lost, gained := t.Lines()
+	text := describeText(f.Name, lost, gained)
 	switch {
-	case r.Name == completedSpec:
-		return Harmless, text
-	case dropsDigests(f):
+	case r.Name == completedSpec, !t.Differs(), f.Name == "Contents" && hasSameValue(t, nil), j.followsTheGroups(r, t):
+		return Neutral, text
+	case dropsDigests(t):
 		return Removes, text
-	case differsOnlyInDigests(f): // a tag was pushed again, or the last update could not look it up
+	case differsOnlyInDigests(t): // a tag was pushed again, or the last update could not look it up
 		return Harmless, text
-	case len(lost) == 0 && j.Edited: // the operator has asked for it
+	case len(lost) == 0 && len(gained) > 0 && j.Edited: // the operator has asked for it
 		return Harmless, text
-	case len(gained) == 0:
+	case len(lost) > 0 && len(gained) == 0:
 		return Removes, text
 	}
 	return Unclassified, text
 }
 
-func differsOnlyInDigests(f preview.Field) bool {
-	withoutDigest := func(line string) string { return imageDigest.ReplaceAllString(line, "") }
-	lost, gained := preview.Field{Removed: lists.Map(f.Removed, withoutDigest), Added: lists.Map(f.Added, withoutDigest)}.Diff()
-	return len(lost)+len(gained) == 0
+func withoutChecksum(line string) string {
+	if checksumLine.MatchString(line) {
+		return ""
+	}
+	return line
+}
+
+// followsTheGroups reports whether a file is only told the sizes and instance types that the groups have, or get in the same update.
+func (j judge) followsTheGroups(r preview.Resource, t *preview.Text) bool {
+	if j.Cloud == nil || t.Map(func(line string) string {
+		return machineTypeLine.ReplaceAllString(nodeGroupLine.ReplaceAllString(line, "$1$3"), "$1")
+	}).Differs() {
+		return false
+	}
+	_, gained := t.Lines()
+	return !slices.ContainsFunc(gained, func(line string) bool {
+		return !slices.ContainsFunc(j.Cloud.Groups, func(g cloud.Group) bool {
+			sizes := j.after(groupTask, g.ID, "MinSize", g.Min) + ":" + j.after(groupTask, g.ID, "MaxSize", g.Max)
+			return strings.HasSuffix(line, "--nodes="+sizes+":"+g.ID) ||
+				r.Name == "nodeupconfig-"+g.Name && strings.HasSuffix(line, ": "+j.after(templateTask, g.ID, "InstanceType", g.Template.MachineType))
+		})
+	})
+}
+
+// after returns the value that a field of a resource has after the update.
+func (j judge) after(task, name, field string, today any) string {
+	r, _ := lists.Find(j.preview.Resources, func(r preview.Resource) bool { return r.Type == task && r.Name == name })
+	return cmp.Or(r.Field(field).New, fmt.Sprint(today))
+}
+
+func differsOnlyInDigests(t *preview.Text) bool {
+	return !t.Map(func(line string) string { return imageDigest.ReplaceAllString(line, "") }).Differs()
 }
 
 // DropsDigests reports whether a file would only lose the digests of images.
-func (c Change) DropsDigests() bool { return dropsDigests(c.Field) }
+func (c Change) DropsDigests() bool {
+	return c.Field.Text != nil && dropsDigests(c.Field.Text.Map(withoutChecksum))
+}
 
-func dropsDigests(f preview.Field) bool {
-	lost, gained := f.Diff()
-	return f.IsText() && differsOnlyInDigests(f) && slices.ContainsFunc(lost, imageDigest.MatchString) &&
+func dropsDigests(t *preview.Text) bool {
+	lost, gained := t.Lines()
+	return differsOnlyInDigests(t) && slices.ContainsFunc(lost, imageDigest.MatchString) &&
 		slices.ContainsFunc(gained, func(line string) bool { return !imageDigest.MatchString(line) })
+}
+
+// Values returns what a change overwrites and what it writes, without the checksums of other files.
+func (c Change) Values() []preview.Item {
+	f := c.Field
+	switch {
+	case f.Unreadable:
+		return []preview.Item{{Value: notUnderstood}}
+	case f.Text != nil:
+		f.Text = f.Text.Map(withoutChecksum)
+	}
+	return slices.Concat(f.Diff())
+}
+
+// Without returns the change of a file without some of its lines. Any other change stays as it is.
+func (c Change) Without(omits func(line string) bool) Change {
+	if c.Field.Text == nil || isPolicy(c.Field) {
+		return c
+	}
+	lost, gained := c.Field.Text.Map(withoutChecksum).Lines()
+	lost, gained = slices.DeleteFunc(lost, omits), slices.DeleteFunc(gained, omits)
+	c.Field.Text, c.Text = &preview.Text{Passages: []preview.Passage{{Old: lost, New: gained}}}, describeText(c.Field.Name, lost, gained)
+	return c
+}
+
+func describeText(field string, lost, gained []string) string {
+	if len(lost)+len(gained) == 0 {
+		return "move or repeat lines of " + field
+	}
+	return "change " + field + describeChange(describeLines(lost), describeLines(gained))
 }
 
 // A file can hold any secret of the operator's. So a line is shown only as far as it is known to have none.
@@ -56,8 +126,8 @@ var (
 	// setting is KEY: VALUE in YAML or JSON, and assignment a flag or a variable. Neither matches the padding of base64, or USER:PASSWORD.
 	setting    = regexp.MustCompile(`^(?:- +)?"?([A-Za-z][\w./-]{0,80})"?(: +|:$)"?(.*?)"?,?$`)
 	assignment = regexp.MustCompile(`^(?:- +)?(?:export +)?"?(--[a-z][a-z0-9-]{0,80}|[A-Z][A-Z0-9_]{0,80})(=)"?([^=].*?)"?,?$`)
-	// plainValue is a boolean, a number with its unit, a version, or an address.
-	plainValue = regexp.MustCompile(`^(true|false|\{\}|\[\]|v?\d{1,9}([./:]\d{1,5}){0,4}([a-zA-Z%]{1,2}|(\d*[hms])+)?)?$`)
+	// plainValue is a boolean, the sizes of a group, a number with its unit, a version, or an address.
+	plainValue = regexp.MustCompile(`^(true|false|\{\}|\[\]|\d+:\d+:[\w.-]+\.k8s\.local|v?\d{1,9}([./:]\d{1,5}){0,4}([a-zA-Z%]{1,2}|(\d*[hms])+)?)?$`)
 	// publicKey names a value that is no credential, and secretKey one that may be, even if it is a number.
 	publicKey = regexp.MustCompile(`(?i)(version|image|type|class|provider|mode|level|policy|name|kind|effect|operator|path|port)$`)
 	secretKey = regexp.MustCompile(`(?i)secret|token|pass|key|credential|^value$`)

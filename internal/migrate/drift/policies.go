@@ -1,46 +1,27 @@
 package drift
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
 
-// additionalPrefix begins the name of the inline policy that kOps makes from spec.additionalPolicies.
-const additionalPrefix = "additional."
-
-var (
-	jsonString = regexp.MustCompile(`"((?:[^"\\]|\\.)*)"`)
-	action     = regexp.MustCompile(`^[a-z0-9-]+:[A-Z*][\w*]*$`)
+const (
+	// additionalPrefix begins the name of the inline policy that kOps makes from spec.additionalPolicies.
+	additionalPrefix = "additional."
+	documentField    = "PolicyDocument"
 )
 
-// termsIn returns the strings of a policy, or of some of its lines: actions, resources, conditions and keywords.
-func termsIn(lines ...string) (terms []string) {
-	for _, m := range jsonString.FindAllStringSubmatch(strings.Join(lines, "\n"), -1) {
-		terms = append(terms, m[1])
-	}
-	return terms
-}
-
-// changedTerms returns the terms that a policy loses and gains, whatever its layout.
-func changedTerms(f preview.Field) (lost, gained []string) {
-	return preview.Field{Removed: termsIn(f.Removed...), Added: termsIn(f.Added...)}.Diff()
-}
-
-// isKeyword reports whether a term is a part of every statement.
-func isKeyword(term string) bool {
-	return slices.Contains([]string{"Version", "2012-10-17", "Statement", "Sid", "Effect", "Allow", "Action", "Resource"}, term)
-}
-
-func without(terms, others []string) []string {
-	return slices.DeleteFunc(slices.Clone(terms), func(term string) bool { return isKeyword(term) || slices.Contains(others, term) })
-}
+func isPolicy(f preview.Field) bool { return f.Text != nil && strings.Contains(f.Name, "Policy") }
 
 // A roleKey is the key of a role in spec.additionalPolicies and spec.externalPolicies, in kops edit --set and in a manifest.
 type roleKey struct{ path, key string }
@@ -50,9 +31,13 @@ var roleKeys = map[string]roleKey{
 	"masters": {"control-plane", "master"}, "nodes": {"node", "node"}, "apiservers": {"apiserver", "apiserver"}, "bastions": {"bastion", "bastion"},
 }
 
+func roleNameOf(policy preview.Resource) string {
+	return strings.TrimPrefix(policy.Name, additionalPrefix)
+}
+
 // roleOf returns the role of an instance group that has an inline policy, and its key in the spec. Either may be zero.
 func (c Cluster) roleOf(policy preview.Resource) (role cloud.Role, _ roleKey) {
-	name := strings.TrimPrefix(policy.Name, additionalPrefix)
+	name := roleNameOf(policy)
 	if c.Cloud != nil {
 		role, _ = lists.Find(c.Cloud.Roles, func(r cloud.Role) bool { return r.Name == name })
 	}
@@ -60,98 +45,152 @@ func (c Cluster) roleOf(policy preview.Resource) (role cloud.Role, _ roleKey) {
 	return role, roleKeys[label]
 }
 
-func (c Cluster) additionalPolicy(role roleKey) string {
-	return c.Spec.Cluster.At("additionalPolicies", role.key).Text()
-}
-
-// todaysTerms returns the terms of all inline policies of a role.
-func todaysTerms(role cloud.Role) []string {
-	return termsIn(slices.Collect(maps.Values(role.Policies))...)
-}
-
-// newPolicy classifies the creation of an inline policy. One that repeats what the role is allowed to do is harmless.
-func (j judge) newPolicy(r preview.Resource) (Effect, string) {
-	role, key := j.roleOf(r)
-	if !strings.HasPrefix(r.Name, additionalPrefix) || j.additionalPolicy(key) == "" {
-		return Opens, describeCreation(r)
-	}
-	if gained := without(termsIn(j.additionalPolicy(key)), todaysTerms(role)); len(gained) > 0 {
-		return Opens, "create the policy, with " + describeItems(gained)
-	}
-	return Harmless, "create the policy, with permissions that the role has already"
-}
-
-// policyEdit classifies the change of a policy document. What moves to spec.additionalPolicies is neither lost nor gained.
-func (j judge) policyEdit(r preview.Resource, f preview.Field) (Effect, string) {
-	role, key := j.roleOf(r)
-	lost, gained := changedTerms(f)
-	text := f.Name + ": " + describeItems(without(lost, nil)) + " -> " + describeItems(without(gained, nil))
-	if strings.HasPrefix(r.Name, additionalPrefix) {
-		gained = without(gained, todaysTerms(role))
-	}
-	switch {
-	case len(without(lost, termsIn(j.additionalPolicy(key)))) > 0:
-		return Removes, verbs[Removes] + " " + text
-	case len(without(gained, nil)) > 0:
-		return Opens, verbs[Opens] + " " + text
-	}
-	return Harmless, "change " + text + ", which leaves the role's permissions as they are"
-}
-
-// todaysStatements returns the edit that adds to spec.additionalPolicies the statements which an inline policy would lose.
-func (c Cluster) todaysStatements(change Change) (_ edit, ok bool) {
-	role, key := c.roleOf(change.Resource)
-	var today struct{ Statement []map[string]any }
-	var statements []map[string]any
-	if key.path == "" || json.Unmarshal([]byte(role.Policies[change.Resource.Name]), &today) != nil {
-		return edit{}, false
-	}
-	if inSpec := c.additionalPolicy(key); inSpec != "" && json.Unmarshal([]byte(inSpec), &statements) != nil {
-		return edit{}, false
-	}
-	lost, _ := changedTerms(change.Field)
-	lost = without(lost, append(termsIn(c.additionalPolicy(key)), "*"))
-	for _, s := range today.Statement {
-		text, _ := json.Marshal(s) // it was read from JSON
-		kept := slices.DeleteFunc(termsIn(string(text)), func(term string) bool { return !slices.Contains(lost, term) })
-		if len(kept) == 0 {
-			continue
+// versions returns an inline policy as it is today, and each document that the update may make of it; none if that is unknown.
+func (c Cluster) versions(r preview.Resource) (today string, readings []string) {
+	role, key := c.roleOf(r)
+	if r.Action == preview.Create {
+		if statements := c.Spec.Cluster.At("additionalPolicies", key.key).Text(); statements != "" && strings.HasPrefix(r.Name, additionalPrefix) {
+			return "", []string{`{"Version":"` + policy.Version2012 + `","Statement":` + statements + "}"}
 		}
-		if _, hasActions := s["Action"]; hasActions && !slices.ContainsFunc(kept, func(term string) bool { return !action.MatchString(term) }) {
-			s["Action"] = kept // only actions were added to one of kOps's statements
-		}
-		statements, ok = append(statements, s), true
+		return "", nil
 	}
-	text, err := json.Marshal(statements)
-	return edit{set: []string{"spec.additionalPolicies=" + key.path + "=" + string(text)}}, ok && err == nil
+	text := r.Field(documentField).Text
+	if text == nil {
+		return "", nil
+	}
+	// kOps's diff is against today's document in this layout (v1.36.2:upup/pkg/fi/cloudup/awstasks/iamrolepolicy.go:126).
+	whole := *text
+	var document any
+	if json.Unmarshal([]byte(role.Policies[r.Name]), &document) == nil {
+		data, _ := json.MarshalIndent(document, "", "  ") // it was read from JSON
+		whole.Today = string(data)
+	}
+	today, readings = whole.Whole()
+	return today, slices.DeleteFunc(readings, func(text string) bool { return text != "" && !json.Valid([]byte(text)) }) // a passage in a wrong place
 }
 
-// LostActions returns the actions that the inline policies of the nodes' roles lose altogether, by policy.
-func (c Cluster) LostActions(p preview.Result) map[string][]string {
-	all := map[string][]string{}
-	for _, r := range p.Resources {
-		f := r.Field("PolicyDocument")
-		role, key := c.roleOf(r)
-		if role.Policies[r.Name] == "" { // such as that of an add-on's service account, which changes with the add-on
-			continue
+// A policyChange is an inline policy before and after an update, and all inline policies of its role before and after.
+type policyChange struct {
+	old, now      permissions
+	before, after permissions
+}
+
+// policyChanges returns each way in which the update may change an inline policy; none if Muster cannot tell.
+func (j judge) policyChanges(r preview.Resource) (all []policyChange) {
+	role, _ := j.roleOf(r)
+	before, after := map[string]string{}, map[string]string{}
+	maps.Copy(before, role.Policies)
+	maps.Copy(after, role.Policies)
+	for _, other := range j.preview.Resources {
+		if other.Type == kops.IAMRolePolicyTask && other.Name != r.Name && roleNameOf(other) == roleNameOf(r) {
+			_, readings := j.versions(other)
+			after[other.Name] = cmp.Or(readings...) // one that cannot be read allows nothing
 		}
-		lost, _ := changedTerms(f)
-		lost = slices.DeleteFunc(without(lost, termsIn(c.additionalPolicy(key))), func(term string) bool {
-			stays := count(termsIn(role.Policies[r.Name]), term)+count(termsIn(f.Added...), term) > count(termsIn(f.Removed...), term)
-			return !action.MatchString(term) || isConditionKey(term, f) || stays
-		})
-		if len(lost) > 0 {
-			all[r.Name] = lost
+	}
+	today, readings := j.versions(r)
+	for _, reading := range readings {
+		before[r.Name], after[r.Name] = today, reading
+		parsed, ok := parsePermissions([]string{today}, []string{reading}, slices.Collect(maps.Values(before)), slices.Collect(maps.Values(after)))
+		if !ok {
+			return nil
 		}
+		all = append(all, policyChange{parsed[0], parsed[1], parsed[2], parsed[3]})
 	}
 	return all
 }
 
-func count(terms []string, term string) int {
-	return len(slices.DeleteFunc(terms, func(other string) bool { return other != term }))
+// diff returns the statements of the policy whose effect the role loses, and those whose effect it gains.
+func (c policyChange) diff() (lost, gained permissions) {
+	return c.old.missedIn(c.after, c.before), c.now.missedIn(c.before, c.after)
 }
 
-// isConditionKey tells a key such as kms:ViaService from an action.
-func isConditionKey(term string, f preview.Field) bool {
-	return slices.ContainsFunc(f.Removed, func(line string) bool { return strings.Contains(line, `"`+term+`":`) })
+// newPolicy classifies the creation of an inline policy.
+func (j judge) newPolicy(r preview.Resource) (Effect, string) {
+	changes := j.policyChanges(r)
+	if len(changes) == 0 {
+		return Opens, describeCreation(r)
+	}
+	if _, gained := changes[0].diff(); len(gained) > 0 {
+		return Opens, "create the policy, with " + gained.String()
+	}
+	return Neutral, "create the policy, with permissions that the role has already"
+}
+
+// policyEdit classifies the change of a policy document by what the role is allowed to do. So what moves from one inline policy to another
+// is neither lost nor gained.
+func (j judge) policyEdit(r preview.Resource, f preview.Field) (Effect, string) {
+	const same = ", and leave the permissions as they are"
+	var changes []policyChange
+	if r.Type == kops.IAMRolePolicyTask {
+		changes = j.policyChanges(r)
+	}
+	switch {
+	case len(changes) == 0 && hasSameValue(f.Text, listsAsSets):
+		return Neutral, "rewrite " + f.Name + same
+	case len(changes) == 0:
+		return Unclassified, describeTerms(f)
+	}
+	for _, change := range changes {
+		lost, gained := change.diff()
+		effect := Opens
+		if slices.ContainsFunc(lost, isAllow) || slices.ContainsFunc(gained, isDeny) {
+			effect = Removes
+		}
+		switch values := " " + f.Name + describeChange(lost.String(), gained.String()); {
+		case len(lost) > 0 && len(gained) > 0, slices.ContainsFunc(slices.Concat(lost, gained), isDeny):
+			return effect, "change" + values
+		case len(lost)+len(gained) > 0:
+			return effect, verbs[effect] + values
+		}
+	}
+	return Neutral, "rewrite " + f.Name + same
+}
+
+var jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+
+// describeTerms describes the change of a policy that is not known as a whole, by the strings of its changed lines.
+func describeTerms(f preview.Field) string {
+	terms := func(lines []string) []string { return jsonString.FindAllString(strings.Join(lines, "\n"), -1) }
+	removed, added := f.Text.Lines()
+	lost, gained := (&preview.Text{Passages: []preview.Passage{{Old: terms(removed), New: terms(added)}}}).Lines()
+	if len(lost)+len(gained) == 0 {
+		return "rearrange " + f.Name + ", which may change what it allows"
+	}
+	return "change " + f.Name + describeChange(describeItems(lost), describeItems(gained))
+}
+
+// todaysStatements returns the edit after which spec.additionalPolicies has what it allows today, and what kOps's own policy would lose.
+func (j judge) todaysStatements(r preview.Resource) (_ Edit, ok bool) {
+	role, key := j.roleOf(r)
+	parsed, ok := parsePermissions([]string{role.Policies[additionalPrefix+role.Name]})
+	if !ok || key.path == "" || role.Name == "" {
+		return Edit{}, false
+	}
+	statements := parsed[0]
+	own, _ := lists.Find(j.preview.Resources, func(r preview.Resource) bool { return r.Type == kops.IAMRolePolicyTask && r.Name == role.Name })
+	if changes := j.policyChanges(own); len(changes) > 0 {
+		c := changes[0]
+		statements = append(statements, c.old.missedIn(slices.Concat(c.now, statements), c.before)...)
+	}
+	text, ok := statements.forSpec()
+	return Edit{set: []string{"spec.additionalPolicies=" + key.path + "=" + text}}, ok
+}
+
+// LostActions returns the actions that the nodes' roles lose altogether, by inline policy.
+func (c Cluster) LostActions(p preview.Result) map[string][]string {
+	all := map[string][]string{}
+	for _, r := range p.Resources {
+		// The policy of an add-on's service account changes with the add-on.
+		if role, _ := c.roleOf(r); r.Type != kops.IAMRolePolicyTask || role.Policies[r.Name] == "" {
+			continue
+		}
+		for _, change := range (judge{c, p}).policyChanges(r) {
+			for _, s := range change.old {
+				if action := s.Action.Patterns[0]; isAllow(s) && !s.Action.Not && !change.after.mentions(action) {
+					all[r.Name] = slices.Sorted(slices.Values(lists.Union(all[r.Name], []string{action})))
+				}
+			}
+		}
+	}
+	return all
 }

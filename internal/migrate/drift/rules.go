@@ -11,8 +11,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
 
-const ruleTask = "SecurityGroupRule"
-
 // rule is a rule of a security group.
 type rule struct {
 	group, groupID  string
@@ -24,7 +22,7 @@ type rule struct {
 
 // ruleOf returns a rule that an update would create.
 func ruleOf(r preview.Resource) rule {
-	value := func(field string) string { return strings.Join(preview.Items(r.Field(field).New), "") }
+	value := func(field string) string { return strings.Join(valuesOf(r.Field(field).New), "") }
 	_, id, _ := strings.Cut(r.Field("SecurityGroup").New, "id:")
 	ports := value("FromPort")
 	if last := value("ToPort"); last != ports {
@@ -61,7 +59,7 @@ func (j judge) newRule(r rule) (Effect, string) {
 		return Opens, fmt.Sprintf("let security group %s send %s to %s", r.group, traffic, peer)
 	case r.protocol == "icmp" && r.ports == "3-4", r.protocol == "icmpv6": // which kOps allows for the discovery of a path's MTU
 		return Harmless, fmt.Sprintf("let security group %s receive %s from %s", r.group, r.protocol, peer)
-	case slices.ContainsFunc(today, func(cidr string) bool { return contains(cidr, r.source) }):
+	case slices.ContainsFunc(slices.Concat(today, j.sourcesOfOtherGroups(r)), func(cidr string) bool { return contains(cidr, r.source) }):
 		return Harmless, text + ", which another rule admits already"
 	case len(today) > 0:
 		return Opens, text + ", where it admits " + describeItems(today) + " today"
@@ -94,17 +92,17 @@ func accessListOf(r preview.Resource) (_ accessList, ok bool) {
 }
 
 // todaysAccess returns the edit that makes the list of a new rule admit what its security groups admit today.
-func (j judge) todaysAccess(created preview.Resource) (_ edit, ok bool) {
+func (j judge) todaysAccess(created preview.Resource) (_ Edit, ok bool) {
 	list, ok := accessListOf(created)
 	if !ok {
-		return edit{}, false
+		return Edit{}, false
 	}
 	var sources, closed []string
 	for _, item := range j.Spec.Cluster.At(list.key).Items() {
 		sources = append(sources, item.Text())
 	}
 	if !slices.Contains(sources, ruleOf(created).source) { // such as the rule for a bastion's subnet
-		return edit{}, false
+		return Edit{}, false
 	}
 	for _, r := range j.preview.Resources {
 		if from, _ := accessListOf(r); from == list {

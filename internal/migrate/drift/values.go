@@ -41,8 +41,10 @@ func valueEffect(f preview.Field) Effect {
 	now, nowErr := strconv.Atoi(f.New)
 	numeric := oldErr == nil && nowErr == nil
 	switch {
-	case len(gained) == 0 && isDefault(f.Old), len(lost) == 0 && isDefault(f.New), f.RepairsKopsItself():
-		return Harmless
+	case len(gained) == 0 && isDefault(f.Old), len(lost) == 0 && isDefault(f.New), restoresLifetime(f):
+		return Neutral
+	case f.Name == "MixedOnDemandAllocationStrategy" && f.Old == "prioritized": // AWS's default: kOps 1.35 has never sent the spec's value
+		return Neutral
 	case len(gained) == 0, slices.Contains(safeguards, f.Name) && f.New == "false":
 		return Removes
 	case slices.Contains(amounts, f.Name) && numeric && now < old:
@@ -87,15 +89,28 @@ func rankOfSize(size string) int {
 // maxValue bounds a value in a text, in bytes.
 const maxValue = 400
 
-// describeValues returns "OLD -> NEW". Of a list or a map, it has only the items that change.
+// describeValues returns ": OLD -> NEW". Of a list or a map, it has only the items that change.
 func describeValues(f preview.Field) string {
 	lost, gained := f.Diff()
-	return describeItems(lost) + " -> " + describeItems(gained)
+	return describeChange(describeItems(lists.Map(lost, preview.Item.String)), describeItems(lists.Map(gained, preview.Item.String)))
 }
 
-func describeItems(items []string) string {
-	return humanize.Clip(redact.Text(cmp.Or(strings.Join(items, ", "), "nothing")), maxValue)
+// describeChange returns ": OLD -> NEW", unless the two differ only in what Muster does not show.
+func describeChange(old, now string) string {
+	if old == now {
+		return " in a part that Muster does not show, because it is long or may be secret (" + old + ")"
+	}
+	return ": " + old + " -> " + now
 }
+
+// describeItems returns a list on one line.
+func describeItems(items []string) string {
+	text := strings.ReplaceAll(cmp.Or(strings.Join(items, ", "), "nothing"), "\n", `\n`)
+	return humanize.Clip(redact.Text(text), maxValue)
+}
+
+// valuesOf returns the items of a value as the operator knows them.
+func valuesOf(value string) []string { return lists.Map(preview.Items(value), preview.Item.String) }
 
 // describeCreation says that a resource is missing, and what kOps would create it with.
 func describeCreation(r preview.Resource) string {
@@ -103,7 +118,7 @@ func describeCreation(r preview.Resource) string {
 	if len(settings) == 0 {
 		return "create it"
 	}
-	return "create it, with " + describeItems(lists.Map(settings, func(f preview.Field) string { return f.Name + " " + strings.Join(preview.Items(f.New), " ") }))
+	return "create it, with " + describeItems(lists.Map(settings, func(f preview.Field) string { return f.Name + " " + strings.Join(valuesOf(f.New), " ") }))
 }
 
 func isSet(value string) bool { return len(preview.Items(value)) > 0 && !isDefault(value) }

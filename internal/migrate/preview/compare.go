@@ -34,7 +34,7 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 			case err != nil:
 				return "", err
 			default:
-				would = Describe(Beyond(limited.Resources, unlimited))
+				would = Describe(beyond(limited.Resources, unlimited))
 			}
 			if would != "" {
 				return fmt.Sprintf("with --instance-group-roles=%s, as in step %d, kOps would %s, unlike an update of all instance groups; %s", u.Roles, s.Number, would, fix), nil
@@ -48,9 +48,9 @@ func CheckLimitedUpdates(ctx context.Context, kops *kopsbin.Kops, r Request, pl 
 // (v1.36.2:upup/pkg/fi/cloudup/awstasks/network_load_balancer.go).
 const wellKnownServices = "WellKnownServices"
 
-// Beyond returns what one preview would change and another would not, or would change in another way. Each resource of the result
+// beyond returns what one preview would change and another would not, or would change in another way. Each resource of the result
 // has only such fields.
-func Beyond(resources, others []Resource) (beyond []Resource) {
+func beyond(resources, others []Resource) (rest []Resource) {
 	fields := map[[3]string][]Field{}
 	for _, r := range others {
 		fields[r.key()] = r.Fields
@@ -58,13 +58,13 @@ func Beyond(resources, others []Resource) (beyond []Resource) {
 	for _, r := range resources {
 		theirs, listed := fields[r.key()]
 		r.Fields = slices.DeleteFunc(slices.Clone(r.Fields), func(f Field) bool {
-			return f.Name == wellKnownServices || slices.ContainsFunc(theirs, f.equal)
+			return f.Name == wellKnownServices || slices.ContainsFunc(theirs, f.Equal)
 		})
 		if !listed || len(r.Fields) > 0 {
-			beyond = append(beyond, r)
+			rest = append(rest, r)
 		}
 	}
-	return beyond
+	return rest
 }
 
 func (r Resource) key() [3]string { return [3]string{string(r.Action), r.Type, r.Name} }

@@ -39,7 +39,7 @@ func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
 		"another text":          {modifies + template + policy + hook, "would modify IAMRolePolicy/nodes.atlas.k8s.local (PolicyDocument), unlike"},
 		"another value":         {modifies + strings.Replace(groupSize, "-> 3", "-> 4", 1), "(MaxSize), unlike"},
 	} {
-		got, err := CheckLimitedUpdates(t.Context(), printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local", Store: new(mem.Store)}, pl, unlimited)
+		got, err := CheckLimitedUpdates(t.Context(), printing(tt.limited+end, nil), Request{Cluster: "atlas.k8s.local", Store: new(mem.Store)}, pl, unlimited.Resources)
 		if err != nil || !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: got %q, %v; want %q", name, got, err, tt.want)
 		}
@@ -48,18 +48,18 @@ func TestALimitedUpdateMayDoOnlyWhatTheUnlimitedOneDoes(t *testing.T) {
 
 func TestANewNLBIsComparedByWhatTheCloudGets(t *testing.T) {
 	creates := func(subnet, task, services string) []Resource {
-		resources, err := Parse("Will create resources:\n  NetworkLoadBalancer/api.atlas.k8s.local\n" +
+		result, err := Parse("Will create resources:\n  NetworkLoadBalancer/api.atlas.k8s.local\n" +
 			`  	SubnetMappings      	[{"Subnet":{"Name":"` + subnet + `",` + task + `,"Tags":{}},"PrivateIPv4Address":null,"AllocationID":null}]` + "\n" +
 			"  \tWellKnownServices   \t[" + services + "]\n" + end)
 		if err != nil {
 			t.Fatal(err)
 		}
-		return resources
+		return result.Resources
 	}
 	unlimited := creates("a", `"Lifecycle":"Sync","ID":"subnet-1"`, "kube-apiserver, kops-controller")
 	for subnet, differs := range map[string]bool{"a": false, "b": true} {
-		if beyond := Beyond(creates(subnet, `"Lifecycle":"Ignore","ID":null`, "kube-apiserver"), unlimited); (beyond != nil) != differs {
-			t.Errorf("in subnet %s, the limited update has %+v", subnet, beyond)
+		if rest := beyond(creates(subnet, `"Lifecycle":"Ignore","ID":null`, "kube-apiserver"), unlimited); (rest != nil) != differs {
+			t.Errorf("in subnet %s, the limited update has %+v", subnet, rest)
 		}
 	}
 }

@@ -2,6 +2,8 @@ package preview
 
 import (
 	"errors"
+	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/lists"
@@ -15,8 +17,11 @@ const (
 	Create Action = "create"
 	Modify Action = "modify"
 	Delete Action = "delete"
-	// Prune is a deletion that an update makes only with --prune.
-	Prune Action = "prune"
+	// Unknown is the action below a heading that Muster does not know.
+	Unknown Action = "change"
+
+	prune    Action = "prune"
+	withhold Action = "withhold"
 )
 
 // Resource is a cloud resource or a file of the state store that an update would change.
@@ -36,64 +41,140 @@ func (r Resource) Field(name string) Field {
 	return f
 }
 
-// sections are the headings of kOps's preview (v1.36.2:upup/pkg/fi/dryrun_target.go, PrintReport).
+// Result is a preview.
+type Result struct {
+	// Resources are those that the update would change.
+	Resources []Resource
+	// Prunable is what kOps would delete in addition with --prune.
+	Prunable []Resource
+	// Withheld are the resources that the update would modify but for a lifecycle override. kOps does not print their names.
+	Withheld []Resource
+	// Uncreated counts the resources that the update would create but for a lifecycle override. kOps prints nothing else of them.
+	Uncreated int
+	// Undigested are the images whose digests kOps cannot look up.
+	Undigested []string
+}
+
+// sections are the headings of kOps's preview (v1.36.2:upup/pkg/fi/dryrun_target.go, PrintReport, and context.go, Render).
 var sections = map[string]Action{
 	"Will create resources:":               Create,
 	"Will modify resources:":               Modify,
 	"Items will be deleted during update:": Delete,
 
-	"Items will be deleted only when the --prune flag is specified:": Prune,
+	"Items will be deleted only when the --prune flag is specified:": prune,
+	"Object from different phase did not match, problems possible:":  withhold,
 }
 
-// Parse reads the output of `kops update cluster` without --yes.
-func Parse(output string) (all []Resource, _ error) {
-	var action Action
-	for line := range strings.Lines(output) {
-		line = strings.TrimRight(line, "\r\n")
-		next, isHeading := sections[line]
+const (
+	fieldIndent = "  \t"
+	uncreated   = "Lifecycle set to ExistsAndWarnIfChanges and object was not found"
+)
+
+var (
+	lastLine     = regexp.MustCompile(`(?m)^(Must specify --yes to apply changes|No changes need to be applied)\r?$`)
+	logLine      = regexp.MustCompile(`^[IWEF]\d{4} \d\d:\d\d:\d\d\.\d+ `)
+	resourceLine = regexp.MustCompile(`^  ([A-Z]\w*)/(.*)$`)
+	deletionLine = regexp.MustCompile(`^  (\S+) +(.*)$`)
+)
+
+// Parse reads the output of `kops update cluster` without --yes. It drops no line of kOps's report: one that it does not understand
+// becomes a field that is [Field.Unreadable], or a resource with the action [Unknown].
+func Parse(output string) (result Result, _ error) {
+	ends := lastLine.FindAllStringIndex(output, -1)
+	if ends == nil {
+		return result, errors.New("kops succeeded, but its output is not a preview")
+	}
+	var p parser
+	for line := range strings.Lines(output[:ends[len(ends)-1][0]]) {
+		if !logLine.MatchString(line) {
+			p.read(strings.TrimSuffix(line, "\n"))
+		} else if strings.Contains(line, uncreated) {
+			result.Uncreated++
+		}
+	}
+	for _, e := range p.entries {
+		switch r := e.resource(); r.Action {
+		case prune:
+			result.Prunable = append(result.Prunable, r)
+		case withhold:
+			r.Action = Modify
+			result.Withheld = append(result.Withheld, r)
+		default:
+			result.Resources = append(result.Resources, r)
+		}
+	}
+	return result, nil
+}
+
+// A parser splits a report into the entries of its resources.
+type parser struct {
+	entries []entry
+	section Action // empty outside the report
+	inEntry bool   // the last entry is in this section
+}
+
+// An entry is a resource without its fields, and the lines below it.
+type entry struct {
+	Resource
+	lines []string
+}
+
+func (p *parser) read(line string) {
+	heading := resourceLine.FindStringSubmatch(line)
+	if p.section == Delete || p.section == prune {
+		heading = deletionLine.FindStringSubmatch(line)
+	}
+	switch next, isSection := sections[line]; {
+	case isSection:
+		p.section, p.inEntry = next, false
+	case heading != nil:
+		if p.section == "" {
+			p.section = Unknown
+		}
+		p.entries, p.inEntry = append(p.entries, entry{Resource: Resource{Action: p.section, Type: heading[1], Name: strings.TrimSpace(heading[2])}}), true
+	case line == "" && p.section == withhold:
+		p.section = ""
+	case line == "", p.section == "":
+	case p.inEntry && (strings.HasPrefix(line, " ") || p.section == Create && !strings.HasSuffix(line, ":")): // a new resource's value may have several lines
+		last := &p.entries[len(p.entries)-1]
+		last.lines = append(last.lines, line)
+	default:
+		p.entries, p.section, p.inEntry = append(p.entries, entry{Resource: Resource{Action: Unknown, Type: "Unknown", Name: "lines"}}), Unknown, true
+	}
+}
+
+// resource returns the entry with its fields. A field's first line has its name, and the others have spaces in its place.
+func (e entry) resource() Resource {
+	var names []string
+	var values [][]string
+	for _, line := range e.lines {
+		rest, isField := strings.CutPrefix(line, fieldIndent)
+		name, value, hasValue := strings.Cut(rest, "\t")
+		switch name, last := strings.TrimSpace(name), len(values)-1; {
+		case isField && name != "" && hasValue:
+			names, values = append(names, name), append(values, []string{value})
+		case isField && name != "":
+			names, values = append(names, name), append(values, nil)
+		case isField && last >= 0:
+			values[last] = append(values[last], value)
+		case e.Action == Create && last >= 0:
+			values[last] = append(values[last], line)
+		case !slices.ContainsFunc(e.Fields, func(f Field) bool { return f.Unreadable }):
+			e.Fields = append(e.Fields, Field{Unreadable: true})
+		}
+	}
+	for i, name := range names {
 		switch {
-		case isHeading:
-			action = next
-		case line == "Must specify --yes to apply changes", line == "No changes need to be applied":
-			return all, nil
-		case strings.HasPrefix(line, "  \t"):
-			if len(all) > 0 {
-				all[len(all)-1].addLine(line[len("  \t"):])
-			}
-		case action != "" && strings.HasPrefix(line, "  ") && !strings.HasPrefix(line, "   "):
-			all = append(all, parseResource(action, line[2:]))
+		case e.Action == Create:
+			e.Fields = append(e.Fields, Field{Name: name, New: strings.TrimSpace(strings.Join(values[i], "\n"))})
+		case isDiff(values[i]):
+			e.Fields = append(e.Fields, Field{Name: name, Text: parseDiff(values[i])})
+		default:
+			e.Fields = append(e.Fields, parseValues(name, strings.TrimPrefix(strings.Join(values[i], "\n"), " ")))
 		}
 	}
-	return nil, errors.New("kops succeeded, but its output is not a preview")
-}
-
-func parseResource(action Action, line string) Resource {
-	separator := "/"
-	if action == Delete || action == Prune {
-		separator = " "
+	if len(e.Fields) == 0 && e.Action == Modify {
+		e.Fields = []Field{{Unreadable: true}}
 	}
-	kind, name, _ := strings.Cut(line, separator)
-	return Resource{Action: action, Type: kind, Name: strings.TrimSpace(name)}
-}
-
-// addLine adds a field, or a line of the last field's diff, which has spaces in place of a name.
-func (r *Resource) addLine(line string) {
-	name, text, _ := strings.Cut(line, "\t")
-	if name = strings.TrimSpace(name); name != "" {
-		f := Field{Name: name, New: strings.TrimSpace(text)}
-		if old, now, changed := strings.Cut(text, " -> "); changed && r.Action == Modify {
-			f.Old, f.New = strings.TrimSpace(old), strings.TrimSpace(now)
-		}
-		r.Fields = append(r.Fields, f)
-		return
-	}
-	if len(r.Fields) == 0 {
-		return
-	}
-	last := &r.Fields[len(r.Fields)-1]
-	if removed, ok := strings.CutPrefix(text, "- "); ok {
-		last.Removed = append(last.Removed, removed)
-	} else if added, ok := strings.CutPrefix(text, "+ "); ok {
-		last.Added = append(last.Added, added)
-	}
+	return e.Resource
 }

@@ -2,6 +2,7 @@ package preview
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path"
@@ -43,6 +44,17 @@ func EditsOf(pl plan.Plan, c *cluster.Cluster) []specchange.Object {
 		return slices.DeleteFunc(changes.Objects, func(o specchange.Object) bool { return o.Group == "" })
 	}
 	return changes.Objects
+}
+
+// copySpecs returns a temporary directory with the edited specs of a request, which the caller removes. state is the URL of the state store.
+func copySpecs(ctx context.Context, r Request, state string) (dir string, err error) {
+	if dir, err = os.MkdirTemp("", "muster-preview-"); err == nil {
+		err = writeRegistry(ctx, dir, r, state)
+	}
+	if err != nil {
+		return "", errors.Join(fmt.Errorf("copy the spec: %w", err), os.RemoveAll(dir))
+	}
+	return dir, nil
 }
 
 // writeRegistry makes dir a state store with the edited spec. kOps reads the cluster, its instance groups and its add-on objects

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/store/draft"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -34,24 +35,15 @@ const (
 
 // Request selects the spec to preview.
 type Request struct {
+	// Store may be a draft.
 	Store   store.Store
 	Cluster string
-	// Edits are applied to a temporary copy of the spec. Without any, kOps reads the state store itself.
+	// Edits are applied to a temporary copy of the spec. Without any, and without a draft, kOps reads the state store itself.
 	Edits Edits
 	// Update is the update to preview. Default: it is unlimited.
 	Update plan.Update
 	// MayLackDigest reports whether a failed look-up of an image's digest is no reason to repeat the preview. Default: it is never repeated.
 	MayLackDigest func(image string) bool
-}
-
-// Result is a preview.
-type Result struct {
-	// Resources are those that the update would change.
-	Resources []Resource
-	// Prunable is what kOps would delete in addition with --prune.
-	Prunable []Resource
-	// Undigested are the images whose digests kOps cannot look up.
-	Undigested []string
 }
 
 // Run runs kOps's preview. If kOps rejects the spec, the error is a [*RefusedError]. Any
@@ -62,15 +54,12 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ e
 	// Muster checks the version skew itself, and without that check kOps reads no kubeconfig.
 	args := []string{"update", "cluster", "--name", r.Cluster, "--create-kube-config=false", "--ignore-kubelet-version-skew"}
 	args = append(args, r.Update.Flags()...)
-	if !r.Edits.isEmpty() {
-		dir, err := os.MkdirTemp("", "muster-preview-")
+	if !r.Edits.isEmpty() || len(draft.Pending(r.Store)) > 0 {
+		dir, err := copySpecs(ctx, r, kops.State)
 		if err != nil {
-			return result, fmt.Errorf("copy the spec: %w", err)
+			return result, err
 		}
 		defer os.RemoveAll(dir)
-		if err := writeRegistry(ctx, dir, r, kops.State); err != nil {
-			return result, fmt.Errorf("copy the spec: %w", err)
-		}
 		args = append(args, "--state", "file://"+dir)
 	}
 	if r.MayLackDigest == nil {
@@ -80,16 +69,11 @@ func Run(ctx context.Context, kops *kopsbin.Kops, r Request) (result Result, _ e
 	if err != nil {
 		return result, err
 	}
-	all, err := Parse(output)
-	for _, resource := range all {
-		if resource.Action == Prune {
-			result.Prunable = append(result.Prunable, resource)
-		} else {
-			result.Resources = append(result.Resources, resource)
-		}
+	if result, err = Parse(output); err != nil {
+		return result, err
 	}
 	result.Undigested = undigested
-	return result, err
+	return result, readFiles(ctx, r.Store, r.Cluster, result.Resources)
 }
 
 // runKops returns the output of a kops that succeeds.

@@ -40,7 +40,7 @@ type Causes struct {
 	Migrates bool
 	// Edits are the unapplied edits that were found without kOps.
 	Edits []unapplied.Change
-	// Baseline is what LastKops would change with the unedited spec; nil if it was not asked.
+	// Baseline is what LastKops would really change with the unedited spec; nil if it was not asked.
 	Baseline []Resource
 }
 
@@ -49,7 +49,7 @@ type Causes struct {
 func Sort(resources []Resource, c Causes) Summary {
 	s := Summary{Kops: c.Kops, Migration: []Change{}, Upgrade: []Change{}, Unapplied: []Change{}, Versions: versionsIn(resources)}
 	baseline := map[[3]string]Resource{}
-	for _, r := range Effective(c.Baseline) {
+	for _, r := range c.Baseline {
 		baseline[r.key()] = r
 	}
 	for _, r := range resources {
@@ -66,7 +66,7 @@ func Sort(resources []Resource, c Causes) Summary {
 		if upgrade {
 			s.Upgrade = append(s.Upgrade, r.toRedactedChange(others))
 		}
-		if c.showsEdit(r) || slices.ContainsFunc(earlier.Fields, Field.IsText) || !migration && !upgrade {
+		if c.showsEdit(r) || slices.ContainsFunc(earlier.Fields, func(f Field) bool { return f.Text != nil }) || !migration && !upgrade {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(r.changedFieldNames()))
 		} else if len(ofSpec) > 0 {
 			s.Unapplied = append(s.Unapplied, r.toRedactedChange(ofSpec))
@@ -78,9 +78,9 @@ func Sort(resources []Resource, c Causes) Summary {
 // attribute reports whether the migration and the kOps version change a resource.
 func (c Causes) attribute(r Resource) (migration, upgrade bool) {
 	if c.Kops == c.LastKops {
-		return c.Migrates && (affectsControlPlaneAccess(r) || isRendered(r)), false
+		return c.Migrates && (r.AffectsControlPlaneAccess() || isRendered(r)), false
 	}
-	migration = c.Migrates && affectsControlPlaneAccess(r)
+	migration = c.Migrates && r.AffectsControlPlaneAccess()
 	return migration, !migration || isRewrittenByEveryRelease(r)
 }
 
@@ -93,7 +93,9 @@ func (r Resource) changedFieldNames() (names []string) {
 		return nil
 	}
 	for _, f := range r.Fields {
-		names = append(names, f.Name)
+		if f.Name != "" {
+			names = append(names, f.Name)
+		}
 	}
 	return names
 }
@@ -112,7 +114,7 @@ var specFields = map[string][]string{
 // what the last kOps would change of it.
 func (r Resource) splitFields(baseline Resource) (ofSpec, others []string) {
 	for _, name := range r.changedFieldNames() {
-		if f := baseline.Field(name); slices.Contains(specFields[r.Type], name) || f.Name != "" && !f.IsText() {
+		if f := baseline.Field(name); slices.Contains(specFields[r.Type], name) || f.Name != "" && f.Text == nil {
 			ofSpec = append(ofSpec, name)
 		} else {
 			others = append(others, name)
@@ -159,12 +161,12 @@ func (c Causes) showsEdit(r Resource) bool {
 
 func (r Resource) anyChangedDiffLineMatches(match func(string) bool) bool {
 	return slices.ContainsFunc(r.Fields, func(f Field) bool {
-		return slices.ContainsFunc(f.Added, match) || slices.ContainsFunc(f.Removed, match)
+		return slices.ContainsFunc(slices.Concat(f.Text.Lines()), match)
 	})
 }
 
-// affectsControlPlaneAccess reports whether a resource decides how nodes reach the control plane.
-func affectsControlPlaneAccess(r Resource) bool {
+// AffectsControlPlaneAccess reports whether a resource decides how nodes reach the control plane.
+func (r Resource) AffectsControlPlaneAccess() bool {
 	switch r.Type {
 	case "NetworkLoadBalancer", "NetworkLoadBalancerListener", "TargetGroup", "ClassicLoadBalancer":
 		return true

@@ -1,75 +1,139 @@
 package preview
 
 import (
-	"fmt"
+	"maps"
 	"slices"
 	"strings"
-
-	"github.com/muster-dev/muster/internal/audit"
-	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/lists"
 )
 
-// maxListed bounds the versions and the unapplied changes in a line.
-const maxListed = 6
-
-// nouns are the display names of kOps's tasks, in the order in which they are counted. Other tasks count as other
-// resources.
-var nouns = []struct {
-	noun  string
-	types []string
-}{
-	{"launch template", []string{"LaunchTemplate", "InstanceTemplate"}},
-	{"Auto Scaling group", []string{"AutoscalingGroup"}},
-	{"IAM role", []string{"IAMRolePolicy"}},
-	{"load balancer resource", []string{"NetworkLoadBalancer", "NetworkLoadBalancerListener", "TargetGroup", "ClassicLoadBalancer"}},
-	{"security group rule", []string{"SecurityGroupRule"}},
-	{"add-on", []string{"AddonManifest"}},
-	{"state store file", []string{"ManagedFile", "BootstrapChannel"}},
+// Text is the change of a file, a policy or user data. kOps prints the changed lines with two lines around them, and without their
+// numbers (v1.36.2:pkg/diff/diff.go). It loses some empty lines, so a Text has none.
+type Text struct {
+	// Passages are the parts that kOps has printed. An empty one stands for the lines that it has left out.
+	Passages []Passage
+	// Today is the whole text before the update; empty if it is unknown.
+	Today string
 }
 
-// Expectations summarizes kOps's preview in at most four lines: migration, upgrade, new versions and unapplied edits.
-func (s Summary) Expectations() (lines []audit.Expectation) {
-	add := func(topic, text string) {
-		if text != "" {
-			lines = append(lines, audit.Expectation{Topic: topic, Text: text})
+// A Passage is a run of lines, as it is today and as the update leaves it.
+type Passage struct{ Old, New []string }
+
+func (p Passage) isOmission() bool { return len(p.Old)+len(p.New) == 0 }
+
+const omission = "..."
+
+// isDiff tells a diff from a value that has line breaks, which begins with one space.
+func isDiff(lines []string) bool {
+	return len(lines) > 0 && !slices.ContainsFunc(lines, func(line string) bool {
+		return !slices.Contains([]string{"", "+ ", "- ", "  "}, line[:min(2, len(line))]) && line != omission
+	}) && !(len(lines) == 1 && strings.HasPrefix(lines[0], " "))
+}
+
+func parseDiff(lines []string) *Text {
+	t := new(Text)
+	for _, line := range lines {
+		if line == omission {
+			t.Passages = append(t.Passages, Passage{})
+			continue
+		}
+		if len(line) < 2 || strings.TrimSpace(line[2:]) == "" {
+			continue
+		}
+		if len(t.Passages) == 0 || t.Passages[len(t.Passages)-1].isOmission() {
+			t.Passages = append(t.Passages, Passage{})
+		}
+		p := &t.Passages[len(t.Passages)-1]
+		if line[0] != '+' {
+			p.Old = append(p.Old, line[2:])
+		}
+		if line[0] != '-' {
+			p.New = append(p.New, line[2:])
 		}
 	}
-	versions := lists.Map(s.Versions, func(v Version) string { return v.Name + " " + v.From + " -> " + v.To })
-	add("For the migration", countChanges(s.Migration))
-	add("With kOps "+s.Kops, countChanges(s.Upgrade))
-	add("New versions", joinTruncated(versions, seeJSON))
-	add("Never applied", joinTruncated(lists.Map(s.Unapplied, Change.String), seeJSON))
-	if len(lines) == 0 {
-		add("With kOps "+s.Kops, "no changes")
-	}
-	return lines
+	return t
 }
 
-// countChanges returns a text such as "changes 2 launch templates, 7 add-ons"; empty for no changes.
-func countChanges(changes []Change) string {
-	var parts []string
-	others := len(changes)
-	for _, kind := range nouns {
-		n := len(slices.DeleteFunc(slices.Clone(changes), func(c Change) bool { return !slices.Contains(kind.types, c.Type) }))
-		if others -= n; n > 0 {
-			parts = append(parts, humanize.Count(n, kind.noun))
+// Map returns the text with each line rewritten. A line that becomes empty is left out.
+func (t *Text) Map(rewrite func(line string) string) *Text {
+	each := func(lines []string) (rewritten []string) {
+		for _, line := range lines {
+			if line = rewrite(line); line != "" {
+				rewritten = append(rewritten, line)
+			}
+		}
+		return rewritten
+	}
+	mapped := &Text{Today: strings.Join(each(linesOf(t.Today)), "\n")}
+	for _, p := range t.Passages {
+		mapped.Passages = append(mapped.Passages, Passage{each(p.Old), each(p.New)})
+	}
+	return mapped
+}
+
+// Differs reports whether a line changes or moves.
+func (t *Text) Differs() bool {
+	return slices.ContainsFunc(t.Passages, func(p Passage) bool { return !slices.Equal(p.Old, p.New) })
+}
+
+// Lines returns the lines that the text loses and gains, each sorted. A line that only moves is in neither: kOps prints different
+// diffs for the same two texts, because on a busy machine its search for the shortest one times out. Nothing of a nil Text changes.
+func (t *Text) Lines() (lost, gained []string) {
+	if t == nil {
+		return nil, nil
+	}
+	net := map[string]int{}
+	for _, p := range t.Passages {
+		for _, line := range p.New {
+			net[line]++
+		}
+		for _, line := range p.Old {
+			net[line]--
 		}
 	}
-	if others > 0 {
-		parts = append(parts, humanize.Count(others, "other resource"))
+	for _, line := range slices.Sorted(maps.Keys(net)) {
+		if net[line] < 0 {
+			lost = append(lost, line)
+		} else if net[line] > 0 {
+			gained = append(gained, line)
+		}
 	}
-	if len(parts) == 0 {
-		return ""
-	}
-	return "changes " + strings.Join(parts, ", ")
+	return lost, gained
 }
 
-const seeJSON = " (-o json lists all)"
+// maxReadings bounds the ways in which the passages may fit today's text.
+const maxReadings = 32
 
-func joinTruncated(items []string, hint string) string {
-	if more := len(items) - maxListed; more > 0 {
-		return fmt.Sprintf("%s, and %d more%s", strings.Join(items[:maxListed], ", "), more, hint)
+// Whole returns the whole text before the update, and each text that the update can make of it. There are several if a passage fits in
+// more than one place, and none if the whole text is unknown.
+func (t *Text) Whole() (old string, readings []string) {
+	passages := slices.DeleteFunc(slices.Clone(t.Passages), Passage.isOmission)
+	if len(passages) == 1 && len(t.Passages) == 1 && (t.Today == "" || len(passages[0].Old) == len(linesOf(t.Today))) {
+		return strings.Join(passages[0].Old, "\n"), []string{strings.Join(passages[0].New, "\n")}
 	}
-	return strings.Join(items, ", ")
+	today, attempts := linesOf(t.Today), 0
+	var fit func(done, rest []string, passages []Passage)
+	fit = func(done, rest []string, passages []Passage) {
+		if len(passages) == 0 {
+			readings = append(readings, strings.Join(slices.Concat(done, rest), "\n"))
+			return
+		}
+		p := passages[0]
+		for at := 0; at+len(p.Old) <= len(rest) && attempts <= maxReadings*len(t.Passages); at++ {
+			if slices.Equal(rest[at:at+len(p.Old)], p.Old) {
+				attempts++
+				fit(slices.Concat(done, rest[:at], p.New), rest[at+len(p.Old):], passages[1:])
+			}
+		}
+	}
+	if len(today) > 0 {
+		fit(nil, today, passages)
+	}
+	if attempts > maxReadings*len(t.Passages) {
+		return "", nil
+	}
+	return strings.Join(today, "\n"), readings
+}
+
+func linesOf(text string) []string {
+	return slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.TrimSpace(line) == "" })
 }

@@ -38,12 +38,13 @@ func versionsIn(resources []Resource) []Version {
 
 func appendVersionChangesInDiff(all []Version, pattern *regexp.Regexp, f Field) []Version {
 	before := map[string]string{}
-	for _, line := range f.Removed {
+	lost, gained := f.Text.Lines()
+	for _, line := range lost {
 		if m := pattern.FindStringSubmatch(line); m != nil {
 			before[m[1]] = m[2]
 		}
 	}
-	for _, line := range f.Added {
+	for _, line := range gained {
 		m := pattern.FindStringSubmatch(line)
 		if m == nil || before[m[1]] == "" || before[m[1]] == m[2] {
 			continue

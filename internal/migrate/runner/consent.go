@@ -77,6 +77,9 @@ func (r *Runner) admit(ctx context.Context, c Consent) error {
 			return &ChangedError{fmt.Sprintf("the %s now has %s, whereas you have agreed to %s", c.Direction.Label(), cost, c.Cost)}
 		}
 	}
+	if err := r.recordAgreement(ctx); err != nil {
+		return err
+	}
 	return r.recordAnswers(ctx, now.Status, c)
 }
 

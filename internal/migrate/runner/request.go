@@ -22,7 +22,8 @@ import (
 type Request struct {
 	// History has the plan, and its journal as the caller has read it.
 	History History
-	Store   store.Store
+	// Store may be a draft, which a migration commits when it begins.
+	Store store.Store
 	// State is the state store's URL, as kOps gets it.
 	State string
 	// Shell names the cluster, and is how suggested commands reach it.

@@ -40,6 +40,7 @@ type Runner struct {
 
 	missing     []string         // what a run would need, and a dry run does not
 	verdict     *verdict.Verdict // nil unless the run is about to begin
+	agreement   Agreement        // zero unless the run is about to begin
 	upgrade     audit.Upgrade    // zero unless the run is about to begin
 	unpreviewed error            // why kOps could not preview a run that is about to begin
 	removeAlias func()           // nil unless kops was given a temporary kubeconfig

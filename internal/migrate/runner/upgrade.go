@@ -27,7 +27,10 @@ func (q Request) beginsMigration() bool {
 
 // checkUpgrade repeats the checks of muster plan, whose findings may have changed since and which a plan of an earlier release
 // has not had. It sets r.verdict and r.upgrade.
-func (r *Runner) checkUpgrade(ctx context.Context) error {
+func (r *Runner) checkUpgrade(ctx context.Context) (err error) {
+	if r.agreement, err = ReadAgreement(ctx, r.config.Store, r.config.Plan); err != nil {
+		return err
+	}
 	if r.request.Verdict != nil {
 		r.verdict = new(*r.request.Verdict) // kOps's previews add to it
 		return r.previewWithKops(ctx)
@@ -50,7 +53,7 @@ func (r *Runner) reader() shell.Target { return r.request.Reader(r.request.Shell
 func (r *Runner) verdictOptions(ctx context.Context) verdict.Options {
 	p := r.config.Plan.Plan
 	ask := verdict.Options{
-		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Reader: r.reader(), Accepted: r.request.Accepted,
+		Ask: p.Problem.Options(), Contexts: verdict.NoContext, NoProbes: true, Reader: r.reader(), Accepted: r.acceptances(),
 		Find: func(context.Context, plan.Problem) (plan.Plan, error) { return p, nil },
 	}
 	if r.apiWorks {
@@ -65,7 +68,7 @@ func (r *Runner) verdictOptions(ctx context.Context) verdict.Options {
 // previewWithKops has kOps preview the plan, and sets r.upgrade. If a preview fails, it sets r.unpreviewed.
 func (r *Runner) previewWithKops(ctx context.Context) error {
 	check := func() {
-		r.upgrade = audit.CheckUpgrade(r.verdict.Input, r.config.Plan.Problem.To, r.request.Accepted...)
+		r.upgrade = audit.CheckUpgrade(r.verdict.Input, r.config.Plan.Problem.To, r.acceptances()...)
 		r.upgrade.Blockers = append(r.upgrade.Blockers, audit.UnverifiableJoins(r.verdict.Input)...)
 	}
 	r.verdict.Input.Inspection.Previews = audit.Previews{}
@@ -74,7 +77,7 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 	if !runsKops || slices.ContainsFunc(r.upgrade.Blockers, func(f audit.Finding) bool { return f.IsKopsRefusal() || !r.request.DryRun }) {
 		return nil // the run is refused anyway, or kOps would repeat a blocker
 	}
-	p := verdict.Preview{Store: r.config.Store, Overrides: r.reader().LifecycleOverrides}
+	p := verdict.Preview{Store: r.config.Store, Overrides: r.reader().LifecycleOverrides, Busy: r.reporter.Busy}
 	if p.Kops, p.OldKops = executor.Binaries(); p.Kops == nil { // which the executor reports as missing
 		if r.request.DryRun {
 			r.upgrade.NotChecked = append(r.upgrade.NotChecked, "whether kOps accepts the spec, and what it changes: pass --kops")
@@ -82,7 +85,7 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 		return nil
 	}
 	r.reporter.Busy("running previews with kOps")
-	if err := r.verdict.AskKops(ctx, r.stored, p, r.request.Accepted); err != nil {
+	if err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances()); err != nil {
 		r.unpreviewed = fmt.Errorf("could not check %w; nothing was changed, so fix that, and run the same command again", err)
 		return ctx.Err()
 	}

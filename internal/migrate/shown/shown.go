@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
 
@@ -26,27 +27,34 @@ type Record struct {
 	Checksums []string `json:"checksums"`
 	// Undigested are the images whose digests kOps could not look up.
 	Undigested []string `json:"undigested,omitempty"`
+	// Needed are the types of resources that no lifecycle override may leave alone; see [drift.Cluster.Needed].
+	Needed []string `json:"needed,omitempty"`
+	// Attempted has the checksum of each change that the last update of everything was to make. If kOps still lists one, with the same
+	// values, then no update will make it.
+	Attempted []string `json:"attempted,omitempty"`
 }
 
-// Add adds a preview to the record, and reports whether that has changed it.
-func (r *Record) Add(p preview.Result) (changed bool) {
+// Add adds the changes of a preview to the record, and reports whether that has changed it.
+func (r *Record) Add(changes []drift.Change, undigested []string) (changed bool) {
 	before := len(r.Checksums) + len(r.Undigested)
-	for _, resource := range p.Resources {
-		if resource.Action != preview.Modify {
-			r.Checksums = append(r.Checksums, checksum(resource, string(resource.Action)))
-			continue
-		}
-		for _, f := range resource.Fields {
-			r.Checksums = append(r.Checksums, checksum(resource, f.Name))
-			for _, value := range slices.Concat(f.Diff()) {
-				r.Checksums = append(r.Checksums, checksum(resource, f.Name, value))
-			}
+	for _, c := range changes {
+		r.Checksums = append(r.Checksums, checksum(c.Resource, subject(c)))
+		for _, item := range c.Values() {
+			r.Checksums = append(r.Checksums, checksums(c, item)...)
 		}
 	}
 	slices.Sort(r.Checksums)
-	r.Checksums, r.Undigested = slices.Compact(r.Checksums), lists.Union(r.Undigested, p.Undigested)
+	r.Checksums, r.Undigested = slices.Compact(r.Checksums), lists.Union(r.Undigested, undigested)
 	return len(r.Checksums)+len(r.Undigested) > before
 }
+
+// Attempt records that an update of everything has succeeded, whose preview had some changes.
+func (r *Record) Attempt(changes []drift.Change) {
+	r.Attempted = lists.Map(slices.DeleteFunc(slices.Clone(changes), drift.Change.RestoresLifetime), drift.Change.Checksum)
+}
+
+// IsInert reports whether an update has failed to make a change.
+func (r Record) IsInert(c drift.Change) bool { return slices.Contains(r.Attempted, c.Checksum()) }
 
 // LacksDigest reports whether kOps could not look up the digest of an image.
 func (r Record) LacksDigest(image string) bool { return slices.Contains(r.Undigested, image) }
@@ -62,44 +70,43 @@ const (
 	AnyBootContents
 )
 
-// Unseen returns the changes of a preview that the record lacks. A text has only the lines that were not shown.
-func (r Record) Unseen(resources []preview.Resource, precision Precision) (unseen []preview.Resource) {
-	for _, resource := range preview.Effective(resources) {
+// Unseen returns the changes that matter, and that the record lacks. That of a file has only the lines that were not shown.
+func (r Record) Unseen(changes []drift.Change, precision Precision) (unseen []drift.Change) {
+	for _, c := range changes {
+		isShown := func(item preview.Item) bool { return slices.ContainsFunc(checksums(c, item), r.has) }
+		anyContents := precision == AnyBootContents && !kops.CanLeaveAlone(c.Resource.Type) && c.Resource.Type != kops.IAMRolePolicyTask
 		switch {
-		case r.has(resource, string(preview.Create)): // whatever made it since, kOps now completes it
-		case resource.Action != preview.Modify:
-			if !r.has(resource, string(resource.Action)) {
-				unseen = append(unseen, resource)
-			}
+		case c.Effect == drift.Neutral, c.Effect == drift.Doubtful:
+		case r.has(checksum(c.Resource, string(preview.Create))): // whatever made it since, kOps now completes it
+		case r.has(checksum(c.Resource, subject(c))) && (anyContents || len(slices.DeleteFunc(c.Values(), isShown)) == 0):
 		default:
-			if resource.Fields = r.unseenFields(resource, precision); len(resource.Fields) > 0 {
-				unseen = append(unseen, resource)
-			}
+			unseen = append(unseen, c.Without(func(line string) bool { return isShown(preview.Item{Value: line}) }))
 		}
 	}
 	return unseen
 }
 
-func (r Record) unseenFields(resource preview.Resource, precision Precision) (unseen []preview.Field) {
-	anyContents := precision == AnyBootContents && !kops.CanLeaveAlone(resource.Type) && resource.Type != kops.IAMRolePolicyTask
-	for _, f := range resource.Fields {
-		isShown := func(value string) bool { return r.has(resource, f.Name, value) }
-		lost, gained := f.Diff()
-		lost, gained = slices.DeleteFunc(lost, isShown), slices.DeleteFunc(gained, isShown)
-		if len(lost)+len(gained) == 0 || f.RepairsKopsItself() || anyContents && r.has(resource, f.Name) {
-			continue
-		}
-		if f.IsText() {
-			f.Removed, f.Added = lost, gained
-		}
-		unseen = append(unseen, f)
-	}
-	return unseen
-}
-
-func (r Record) has(resource preview.Resource, parts ...string) bool {
-	_, found := slices.BinarySearch(r.Checksums, checksum(resource, parts...))
+func (r Record) has(checksum string) bool {
+	_, found := slices.BinarySearch(r.Checksums, checksum)
 	return found
+}
+
+// subject returns the field that a change is about, or else its action.
+func subject(c drift.Change) string {
+	if c.Resource.Action == preview.Modify {
+		return c.Field.Name
+	}
+	return string(c.Resource.Action)
+}
+
+// checksums returns that of a value. A reference to another resource has two, since one preview may have only its name, and another only its ID.
+func checksums(c drift.Change, item preview.Item) (sums []string) {
+	for _, value := range []string{item.Value, item.Name} {
+		if value != "" {
+			sums = append(sums, checksum(c.Resource, c.Field.Name, value))
+		}
+	}
+	return sums
 }
 
 func checksum(resource preview.Resource, parts ...string) string {

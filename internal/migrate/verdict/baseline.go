@@ -23,50 +23,55 @@ func (v *Verdict) AddDriftOfFixes(ctx context.Context, seen *observe.Cluster, p 
 	if v.Problem.Via != plan.Kops || seen.Cloud == nil || !slices.ContainsFunc(v.Blockers, audit.Finding.FixRunsAnUpdate) {
 		return
 	}
-	r := &review{Preview: p, seen: seen, in: v.Input, plan: v.Plan}
-	request, err := r.newRequest(ctx)
-	if err != nil {
-		return
-	}
-	if baseline, err := r.previewBaseline(ctx, request); err == nil {
-		c := r.cluster()
-		r.found.Drift = nil // a refusal of the spec is likely one of the blockers
-		r.addDrift(c, c.Changes(baseline), baseline)
+	r := v.newReview(seen, p, accepted)
+	var found previews
+	if r.previewBaseline(ctx, &found) == nil && r.addDrift(ctx, found) == nil { // a refusal of the spec is likely one of the blockers
 		v.Input.Inspection.Previews.Drift = r.found.Drift
 		v.audit(seen, accepted)
 	}
 }
 
-// previewBaseline returns what the kOps that last updated the cluster would change without a migration. If that kOps cannot tell, it
-// notes why, and returns no changes.
-func (r *review) previewBaseline(ctx context.Context, request preview.Request) (none preview.Result, _ error) {
-	notChecked := func(why string) (preview.Result, error) {
+// previewBaseline adds to p what the kOps that last updated the cluster would change without a migration. If that kOps cannot tell, it
+// notes why.
+func (r *review) previewBaseline(ctx context.Context, p *previews) (err error) {
+	notChecked := func(why string) error {
 		r.found.NotChecked = append(r.found.NotChecked, "all that was changed by hand, which an update undoes, beyond rules, attached policies and sizes: "+why)
-		return none, nil
+		return nil
 	}
-	if r.hasBegunToMigrate() {
+	updates := func(s plan.Planned) bool { return r.plan.Problem.Updates(s.ID) != nil }
+	switch {
+	case r.Kops != nil && (r.plan.Problem.Via == plan.Terraform || !slices.ContainsFunc(r.plan.Steps, updates)):
+		return nil
+	case r.hasBegunToMigrate():
 		return notChecked("the cluster is partly migrated, so no kOps can tell such changes from the rest of the migration")
 	}
 	last := r.findLastKops(ctx)
 	if last == nil {
 		return notChecked("pass kOps " + r.seen.Version + " with --kops-before")
 	}
+	var edits []specchange.Object
 	if applied := r.in.Inspection.LastUpdate.Completed; applied != nil && r.seen.Spec.UsesNoneDNS() && applied.DNSType() != cluster.DNSNone {
 		dnsType := specchange.Field{Path: "spec.topology.dns.type", Value: string(cmp.Or(applied.DNSType(), cluster.DNSPrivate))}
-		request.Edits.Objects = []specchange.Object{{Set: []specchange.Field{dnsType}}}
+		edits = []specchange.Object{{Set: []specchange.Field{dnsType}}}
 	}
-	baseline, err := preview.Run(ctx, last, request)
-	if refused, isRefused := errors.AsType[*preview.RefusedError](err); isRefused {
-		r.found.Drift = append(r.found.Drift, audit.Drift{
-			Resource: r.seen.Spec.Name, Fix: "correct what kOps names, since a rollback would fail too",
-			Text: fmt.Sprintf("it is unknown what an update would undo, because kOps %s refuses the spec: %s", last.Version, refused.Reason),
-		})
-		return none, nil
+	if p.baseline, err = r.preview(ctx, last, edits); err != nil {
+		return fmt.Errorf("what kOps %s would change without the migration: %w", last.Version, err)
 	}
-	if err != nil {
-		return none, fmt.Errorf("what kOps %s would change without the migration: %w", last.Version, err)
+	p.hasBaseline = true
+	return nil
+}
+
+// addRefusal turns the error of [review.previewBaseline] into a blocker if kOps has refused the spec, and returns any other.
+func (r *review) addRefusal(err error) error {
+	refused, isRefused := errors.AsType[*preview.RefusedError](err)
+	if !isRefused {
+		return err
 	}
-	return baseline, nil
+	r.found.Drift = append(r.found.Drift, audit.Drift{
+		Resource: r.seen.Spec.Name, Fix: "correct what kOps names, since a rollback would fail too",
+		Text: fmt.Sprintf("it is unknown what an update would undo, because kOps %s refuses the spec: %s", r.seen.Version, refused.Reason),
+	})
+	return nil
 }
 
 // findLastKops returns the kOps that last updated the cluster; nil if this machine lacks it. Another patch has other add-ons.

@@ -18,10 +18,12 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/preview"
+	"github.com/muster-dev/muster/internal/migrate/remedy"
 	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/shell"
 )
@@ -75,6 +77,9 @@ type Verdict struct {
 	Shown       *shown.Record
 
 	ask plan.Options
+	// blockers are the changes of kOps's previews that block, with their fixes, and editor is the kOps that has tried the edits.
+	blockers []*remedy.Blocker
+	editor   *kopsbin.Kops
 }
 
 // CanStart reports whether there is a plan with steps that Muster can run, and nothing is known or could be hidden that forbids running it.

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -63,6 +64,8 @@ type FakeGroup struct {
 	First     int      // the oldest version that is left
 	Balancers []string // names of those in front of it
 	Warm      int      // instances that wait in its warm pool
+	// Lifetime is its maximum instance lifetime.
+	Lifetime time.Duration `json:",omitempty"`
 	// SavedSize is the Size before an UndoSurge that was interrupted; otherwise 0. Only a test sets it.
 	SavedSize int `json:",omitempty"`
 	// EnlargedFrom is the Size before Enlarge, until Shrink; otherwise 0.

@@ -290,3 +290,15 @@ func (p FakeAWS) Render(ctx context.Context, g cloud.Group, userData string) err
 		return nil
 	})
 }
+
+// SetInstanceLifetime implements step.Infrastructure.
+func (p FakeAWS) SetInstanceLifetime(ctx context.Context, group string, lifetime time.Duration) error {
+	return p.Change(ctx, func(s *FakeState) error {
+		i := slices.IndexFunc(s.Groups, func(g FakeGroup) bool { return g.ID == group })
+		if i < 0 {
+			return fmt.Errorf("no Auto Scaling group %s", group)
+		}
+		s.Groups[i].Lifetime = lifetime
+		return nil
+	})
+}

@@ -5,7 +5,7 @@
 //
 // # What the fake kops does
 //
-// [Main] behaves as kOps 1.36.2 does for `version` and `update cluster`,
+// [Main] behaves as kOps 1.36.2 does for `version`, `update cluster` and one `edit instancegroup`,
 // or as 1.35.2 or 1.37.0 if MUSTER_KOPS_VERSION says so:
 //
 //   - --instance-group-roles limits launch templates and node configurations, and
@@ -111,6 +111,9 @@ func (k Kops) Run(ctx context.Context, args []string, stdout io.Writer) error {
 	if len(args) > 0 && args[0] == "version" {
 		fmt.Fprintln(stdout, k.Version)
 		return nil
+	}
+	if len(args) > 2 && args[0] == "edit" && args[1] == "instancegroup" {
+		return k.editGroup(ctx, args[2], args[3:])
 	}
 	if len(args) < 2 || args[0] != "update" || args[1] != "cluster" {
 		return fmt.Errorf("unknown command %q for \"kops\"", args)

@@ -6,10 +6,13 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
 	"github.com/muster-dev/muster/internal/migrate/executor/rollout"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -121,18 +124,21 @@ func (e *Executor) complete(ctx context.Context, s plan.Planned, logf func(strin
 	return e.env.MarkDoneOnSuccess(plan.Planned{ID: finalUpdate, Reverts: s.Reverts}, err)
 }
 
-// updateUntilNothingIsLeft runs an update of everything if its preview lists a change. kOps lists some resources after every update,
-// because it cannot read them back as it wrote them. So only a change that the update was not meant to make is an error afterwards.
+// updateUntilNothingIsLeft runs an update of everything if its preview has a change that no earlier update has failed to make. kOps lists
+// some resources after every update, because it cannot read them back as it wrote them. So only a change that the update was not meant to
+// make is an error afterwards.
 func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned, u kopsupdate.Update, logf func(string)) error {
-	before, listed, err := e.previewFinalUpdate(ctx, u, logf)
+	before, pending, err := e.previewFinalUpdate(ctx, u, logf)
 	switch {
 	case err != nil && u.IsUrgent(ctx):
 		logf("the API is down, so what is left has to wait for your next kops update cluster: " + humanize.Line(err.Error()))
 		return nil
-	case err != nil, len(listed) == 0:
+	case err != nil:
 		return err
+	case len(pending) == 0:
+		return e.restoreLifetimes(ctx, before.Changes, logf)
 	}
-	logf("kOps still has to " + preview.Describe(listed))
+	logf("kOps still has to " + preview.Describe(pending))
 	w, err := e.env.Observe(ctx)
 	if err == nil {
 		before.Kops, err = e.env.RequireLastKops(w)
@@ -143,28 +149,56 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 	if err != nil {
 		return err
 	}
-	_, after, err := e.previewFinalUpdate(ctx, u, logf)
-	switch unexpected := preview.Beyond(after, listed); {
-	case err != nil:
+	after, err := u.Preview(ctx, preview.Edits{}, logf)
+	if err != nil {
 		return err
+	}
+	attempted := lists.Map(before.Changes, drift.Change.Checksum)
+	left := slices.DeleteFunc(slices.Clone(after.Changes), func(c drift.Change) bool { return c.Effect == drift.Neutral })
+	switch unexpected := slices.DeleteFunc(slices.Clone(left), func(c drift.Change) bool { return slices.Contains(attempted, c.Checksum()) }); {
 	case len(unexpected) > 0:
-		return errors.New("after the update, kOps would " + preview.Describe(unexpected))
-	case len(after) > 0:
-		logf("kOps lists this again after applying it: " + preview.Describe(after))
+		return errors.New("after the update, kOps would " + preview.Describe(drift.Resources(unexpected)))
+	case len(left) > 0:
+		logf("kOps lists this again after applying it: " + preview.Describe(drift.Resources(left)))
+	}
+	if err := e.restoreLifetimes(ctx, after.Changes, logf); err != nil {
+		return err
 	}
 	return e.env.AwaitAddons(ctx, s, logf)
 }
 
-// previewFinalUpdate returns the final update, and all that it would change. A rollback's prunes if that removes nothing but the
+// previewFinalUpdate returns the final update, and all that it is needed for. A rollback's prunes if that removes nothing but the
 // control plane's part of the ports that the migration has added to the NLB. It could otherwise delete a Classic Load Balancer that
 // clients still use, or a rule that the operator has added.
-func (e *Executor) previewFinalUpdate(ctx context.Context, u kopsupdate.Update, logf func(string)) (p kopsupdate.Previewed, changes []preview.Resource, err error) {
-	p, err = u.Preview(ctx, preview.Edits{}, logf)
+func (e *Executor) previewFinalUpdate(ctx context.Context, u kopsupdate.Update, logf func(string)) (p kopsupdate.Previewed, pending []preview.Resource, err error) {
+	if p, err = u.Preview(ctx, preview.Edits{}, logf); err != nil {
+		return p, nil, err
+	}
+	changes, err := p.Pending(ctx)
+	pending = drift.Resources(slices.DeleteFunc(slices.Clone(changes), drift.Change.RestoresLifetime))
 	p.Prune = u.Rollback && len(p.Prunable) > 0 && !slices.ContainsFunc(p.Prunable, func(r preview.Resource) bool { return !e.isAddedForWorkers(r) })
 	if p.Prune {
-		return p, slices.Concat(p.Resources, p.Prunable), err
+		pending = append(pending, p.Prunable...)
 	}
-	return p, p.Resources, err
+	return p, pending, err
+}
+
+// restoreLifetimes sets the maximum instance lifetimes that kOps has cleared. Another update could clear those of other groups.
+func (e *Executor) restoreLifetimes(ctx context.Context, changes []drift.Change, logf func(string)) error {
+	for _, c := range changes {
+		if !c.RestoresLifetime() {
+			continue
+		}
+		lifetime, err := time.ParseDuration(c.Field.New + "s")
+		if err == nil {
+			logf(fmt.Sprintf("restoring the maximum instance lifetime of %s, which kOps has cleared", c.Resource.Name))
+			err = e.env.Infrastructure.SetInstanceLifetime(ctx, c.Resource.Name, lifetime)
+		}
+		if err != nil {
+			return fmt.Errorf("restore the maximum instance lifetime of %s: %w", c.Resource.Name, err)
+		}
+	}
+	return nil
 }
 
 // isAddedForWorkers reports whether an item of kOps's preview is a target group attachment or a security group rule of the ports

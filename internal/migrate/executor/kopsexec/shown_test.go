@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -45,10 +46,12 @@ func (s *setup) watchKops() *watchedKops {
 		k := find(version)
 		start := k.Start
 		k.Start = func(ctx context.Context, args []string, out io.Writer) error {
-			if slices.Contains(args, "--yes") {
-				w.updates = append(w.updates, strings.Join(args, " "))
-			} else if _, err := io.WriteString(out, w.alsoLists); err != nil {
-				return err
+			switch line := strings.Join(args, " "); {
+			case slices.Contains(args, "--yes"):
+				w.updates = append(w.updates, line)
+			case w.alsoLists == opensSSH && strings.Contains(line, "SecurityGroupRule=ExistsAndWarnIfChanges"):
+			default:
+				_, _ = io.WriteString(out, w.alsoLists) // a failure shows in the fake's own output
 			}
 			return start(ctx, args, out)
 		}
@@ -57,15 +60,15 @@ func (s *setup) watchKops() *watchedKops {
 	return w
 }
 
-// showPreviews stores kOps's preview as what the operator was shown of a plan.
-func (s *setup) showPreviews(f plan.File) {
+// showPreviews stores kOps's preview as what the operator was shown of a plan, which needs kOps to change some types of resources.
+func (s *setup) showPreviews(f plan.File, needed ...string) {
 	s.t.Helper()
 	p, err := preview.Run(s.t.Context(), s.find("1.36.2"), preview.Request{Store: s.store, Cluster: s.name})
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	record := &shown.Record{Kops: []string{"1.36.2", madeBy(f)}}
-	record.Add(p)
+	record := &shown.Record{Kops: []string{"1.36.2", madeBy(f)}, Needed: needed}
+	record.Add(drift.Cluster{}.Changes(p), nil)
 	e := s.executor(f, nil)
 	e.HoldUpdatesTo(record)
 	if err := e.PrepareStep(s.t.Context(), f.Steps[0], func(string) {}); err != nil {
@@ -112,6 +115,64 @@ func TestARunStopsBeforeAChangeThatWasNotShown(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAnOverrideThatWouldLeaveOutAPartOfThePlanIsNeitherAdvisedNorAccepted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, nil, "")
+		kops, f := s.watchKops(), s.plan(cluster.None)
+		s.showPreviews(f, "SecurityGroupRule")
+		kops.alsoLists = opensSSH
+		if r, _ := s.reconcileOnce(f, reconcile.Config{}, nil); !strings.Contains(r.Why, "--allow-change") || strings.Contains(r.Why, "--lifecycle-overrides") {
+			t.Errorf("the advice is: %s", r.Why)
+		}
+		overriding := func(overrides string) reconcile.Result {
+			r, _ := s.reconcileOnce(f, reconcile.Config{}, func(c *kopsexec.Config) { c.Shell.LifecycleOverrides = overrides })
+			return r
+		}
+		const advised = "SecurityGroupRule=Sync"
+		if r := overriding("SecurityGroupRule=ExistsAndWarnIfChanges"); len(kops.updates) > 0 || !strings.Contains(r.Why, "--lifecycle-overrides "+advised) {
+			t.Errorf("%+v after the updates %q", r, kops.updates)
+		}
+		kops.alsoLists = ""
+		if r := overriding(advised); r.Ended != runstate.EndedDone {
+			t.Errorf("with the advised flag: %+v", r)
+		}
+	})
+}
+
+func TestTheLastStepRepeatsNoUpdateThatHasFailedToMakeAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, nil, "")
+		kops, f := s.watchKops(), s.plan(cluster.Hybrid) // which has no pin of etcd to remove
+		kops.alsoLists = "Will modify resources:\n  NewTask/x\n  \tNeverRead           \t <nil> -> a\n\n"
+		s.showPreviews(f)
+		if r, progress := s.reconcileOnce(f, reconcile.Config{}, nil); r.Ended != runstate.EndedDone || strings.Contains(progress.String(), "kOps still has to") {
+			t.Errorf("%+v after the updates %q\n%s", r, kops.updates, progress)
+		}
+	})
+}
+
+func TestALifetimeThatTheLastUpdateClearsIsRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, aws := fakeSetup(t, nil, "")
+		kops, f := s.watchKops(), s.plan(cluster.None)
+		s.runUntil(f, plan.StepScrub)
+		kops.alsoLists = changesCoreDNS // so that there is a last update
+		s.afterEachUpdate(func(string, []string) {
+			kops.alsoLists = "Will modify resources:\n  AutoscalingGroup/" + s.group("nodes-a").ID + "\n  \tMaxInstanceLifetime \t 0 -> 86400\n\n"
+		})
+		r, progress := s.reconcileOnce(f, reconcile.Config{}, nil)
+		err := aws.Change(t.Context(), func(st *kopstest.FakeState) error {
+			if lifetime := st.Groups[1].Lifetime; r.Ended != runstate.EndedDone || lifetime != 24*time.Hour {
+				t.Errorf("%+v, with the lifetime %v\n%s", r, lifetime, progress)
+			}
+			return nil
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+	})
 }
 
 func TestAChangeThatWasShownDoesNotStopARun(t *testing.T) {

@@ -18,6 +18,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -75,8 +76,11 @@ func (u Update) previewAndApply(ctx context.Context, logf func(string)) error {
 type Previewed struct {
 	Update
 	preview.Result
-	seen          step.Snapshot
-	mayLackDigest func(image string) bool
+	// Changes are those of Result.
+	Changes []drift.Change
+
+	seen    step.Snapshot
+	request preview.Request
 }
 
 // Preview returns what an update of all instance groups would change now, after some edits. A limited update makes a part of these
@@ -91,18 +95,19 @@ func (u Update) Preview(ctx context.Context, edits preview.Edits, logf func(stri
 	if p.seen, err = u.Env.ObserveCloud(ctx); err != nil {
 		return p, err
 	}
-	if p.mayLackDigest, err = mayLackDigest(ctx, u.Env); err != nil {
+	edits.Images = imagepin.Images(p.seen.Spec, p.seen.Cloud)
+	p.request = preview.Request{
+		Store: u.Env.Store, Cluster: u.Env.Problem.Cluster, Edits: edits,
+		Update: plan.Update{Downgrade: u.Downgrade, Overrides: u.Env.Shell.LifecycleOverrides},
+	}
+	if p.request.MayLackDigest, err = mayLackDigest(ctx, u.Env); err != nil {
 		return p, err
 	}
 	logf("previewing the update with kOps " + u.Kops.Version)
-	edits.Images = imagepin.Images(p.seen.Spec, p.seen.Cloud)
-	p.Result, err = preview.Run(ctx, u.Kops, preview.Request{
-		Store: u.Env.Store, Cluster: u.Env.Problem.Cluster, Edits: edits, MayLackDigest: p.mayLackDigest,
-		Update: plan.Update{Downgrade: u.Downgrade, Overrides: u.Env.Shell.LifecycleOverrides},
-	})
-	if err != nil {
+	if p.Result, err = preview.Run(ctx, u.Kops, p.request); err != nil {
 		return p, fmt.Errorf("kOps's preview of the update failed: %w%s", err, channelAdvice(err))
 	}
+	p.Changes = p.cluster().Changes(p.Result)
 	return p, nil
 }
 
@@ -126,11 +131,14 @@ func (p Previewed) Apply(ctx context.Context, logf func(string)) error {
 	if err := p.pullNewImages(ctx, logf); err != nil {
 		return err
 	}
-	return p.apply(ctx, logf)
+	if err := p.apply(ctx, logf); err != nil {
+		return err
+	}
+	return p.recordAttempt(ctx)
 }
 
 func (p Previewed) apply(ctx context.Context, logf func(string)) error {
-	_, err := p.run(ctx, p.Args(), func(image string) bool { return p.mayLackDigest(image) || slices.Contains(p.Undigested, image) }, logf)
+	_, err := p.run(ctx, p.Args(), func(image string) bool { return p.request.MayLackDigest(image) || slices.Contains(p.Undigested, image) }, logf)
 	return err
 }
 

@@ -22,7 +22,7 @@ func (p Previewed) pullNewImages(ctx context.Context, logf func(string)) error {
 	}
 	var images []string
 	for _, r := range p.Resources {
-		_, gained := r.Field("Contents").Diff()
+		_, gained := r.Field("Contents").Text.Lines()
 		for _, line := range gained {
 			if m := imageLine.FindStringSubmatch(line); m != nil && strings.Contains(r.Name, "-addons-") {
 				images = lists.Union(images, m[1:])

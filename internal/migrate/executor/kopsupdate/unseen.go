@@ -49,32 +49,73 @@ func (p Previewed) Check(ctx context.Context, logf func(string)) error {
 	if err != nil {
 		return err
 	}
+	if err := p.checkOverrides(record); err != nil {
+		return err
+	}
 	isAllowed := func(c drift.Change) bool { return slices.Contains(p.Env.AllowedChanges, c.Resource.Address()) }
 	if refused := slices.DeleteFunc(slices.Clone(unseen), isAllowed); len(refused) > 0 {
-		return p.unseenError(refused)
+		return p.unseenError(ctx, record, refused, logf)
 	}
 	for _, change := range unseen {
 		logf("allowed with --allow-change: " + change.String())
 	}
-	if record != nil && record.Add(p.Result) {
+	if record != nil && record.Add(p.Changes, p.Undigested) {
 		return Remember(ctx, p.Env, record)
 	}
 	return nil
 }
 
+// checkOverrides refuses a lifecycle override that was added since the run began, and that would leave out a part of the migration.
+func (p Previewed) checkOverrides(record *shown.Record) error {
+	for _, task := range kops.LeftAlone(p.Env.Shell.LifecycleOverrides) {
+		if p.needs(record, task) && !slices.Contains(kops.LeftAlone(p.seen.Features.Spec.LifecycleOverrides()), task) {
+			return fmt.Errorf("nothing was updated, because the migration has to change resources of the type %s; resume with --lifecycle-overrides %s",
+				task, kops.MergeOverrides(p.Env.Shell.LifecycleOverrides, task+"=Sync"))
+		}
+	}
+	return nil
+}
+
+// needs reports whether the run depends on kOps to change resources of a type.
+func (u Update) needs(record *shown.Record, task string) bool {
+	return record != nil && !u.Rollback && slices.Contains(record.Needed, task)
+}
+
 // compare returns the changes of the preview that the operator has not seen. Without a record, those are the ones that are known to
 // be harmful, and no part of any migration.
 func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []drift.Change, err error) {
-	c := drift.Cluster{Name: p.seen.Spec.Name, Spec: p.seen.Features.Spec, Cloud: p.seen.Cloud}
 	switch record, err = readRecord(ctx, p.Env); {
 	case err != nil:
 		return nil, nil, err
 	case record == nil:
-		return nil, c.Foreign(p.Result), nil
+		return nil, p.cluster().Unexpected(p.Result), nil
 	}
-	rest := p.Result
-	rest.Resources = record.Unseen(p.Resources, p.precision(record))
-	return record, slices.DeleteFunc(c.Changes(rest), func(change drift.Change) bool { return change.Effect == drift.Doubtful }), nil
+	return record, record.Unseen(p.Changes, p.precision(record)), nil
+}
+
+func (p Previewed) cluster() drift.Cluster {
+	return drift.Cluster{Name: p.seen.Spec.Name, Spec: p.seen.Features.Spec, Cloud: p.seen.Cloud}
+}
+
+// Pending returns the changes of the preview, except those that an earlier update of the run has failed to make.
+func (p Previewed) Pending(ctx context.Context) ([]drift.Change, error) {
+	record, err := readRecord(ctx, p.Env)
+	if record == nil {
+		return p.Changes, err
+	}
+	return slices.DeleteFunc(slices.Clone(p.Changes), record.IsInert), nil
+}
+
+// recordAttempt follows a successful update. A limited one makes only some of the changes that its preview has.
+func (p Previewed) recordAttempt(ctx context.Context) error {
+	record, err := readRecord(ctx, p.Env)
+	if record == nil {
+		return err
+	}
+	if record.Attempt(p.Changes); p.Roles != "" || p.SecurityOnly || len(p.Skips) > 0 {
+		record.Attempt(nil)
+	}
+	return Remember(ctx, p.Env, record)
 }
 
 // precision returns how closely the first previews can have foretold the contents of what nodes boot from.
@@ -93,20 +134,14 @@ func (u Update) precision(record *shown.Record) shown.Precision {
 }
 
 // unseenError names each change on a line of its own, after one that says how to go on.
-func (u Update) unseenError(changes []drift.Change) error {
-	var kept []string
+func (p Previewed) unseenError(ctx context.Context, record *shown.Record, changes []drift.Change, logf func(string)) error {
 	var allow shell.Line
 	for _, address := range slices.Compact(lists.Map(changes, func(c drift.Change) string { return c.Resource.Address() })) {
 		allow = allow.Flag("--allow-change", address)
 	}
-	for _, c := range changes {
-		if c.CanBeKept() {
-			kept = append(kept, c.Resource.Type)
-		}
-	}
 	ways := "resume with " + allow.String() + " to apply that"
-	if len(kept) == len(changes) {
-		ways = fmt.Sprintf("resume with --lifecycle-overrides %s to keep today's state, or %s", kops.MergeOverrides(u.Env.Shell.LifecycleOverrides, kops.LeaveAlone(kept...)), ways)
+	if overrides, works := p.tryOverrides(ctx, record, changes, logf); works {
+		ways = fmt.Sprintf("resume with --lifecycle-overrides %s to keep today's state, or %s", overrides, ways)
 	} else {
 		ways = "undo what was changed by hand, or " + ways
 	}
@@ -116,4 +151,18 @@ func (u Update) unseenError(changes []drift.Change) error {
 	first := fmt.Sprintf("nothing was updated, because kOps would make %s that you were not shown, such as to %s; %s",
 		humanize.Count(len(changes), "change"), changes[0].Resource.Address(), ways)
 	return errors.New(strings.Join(append([]string{first}, lists.Map(changes, drift.Change.String)...), "\n"))
+}
+
+// tryOverrides returns the lifecycle overrides that leave the resources of some changes alone, and whether a preview with them has none
+// of those changes.
+func (p Previewed) tryOverrides(ctx context.Context, record *shown.Record, changes []drift.Change, logf func(string)) (overrides string, works bool) {
+	if slices.ContainsFunc(changes, func(c drift.Change) bool { return !c.CanBeKept() || p.needs(record, c.Resource.Type) }) {
+		return "", false
+	}
+	overrides = kops.MergeOverrides(p.Env.Shell.LifecycleOverrides, kops.LeaveAlone(lists.Map(changes, func(c drift.Change) string { return c.Resource.Type })...))
+	logf("trying --lifecycle-overrides " + overrides + " in a preview")
+	request := p.request
+	request.Update.Overrides = overrides
+	tried, err := preview.Run(ctx, p.Kops, request)
+	return overrides, err == nil && !slices.ContainsFunc(p.cluster().Changes(tried), func(c drift.Change) bool { return slices.ContainsFunc(changes, c.HasSameSubject) })
 }

@@ -53,6 +53,8 @@ type Infrastructure interface {
 	DropVersions(ctx context.Context, template, keep string) (dropped int, err error)
 	// RevertTemplate deletes the later versions of a group's launch template, if the latest equals to and all were created since a time.
 	RevertTemplate(ctx context.Context, group, to string, since time.Time) error
+	// SetInstanceLifetime sets the maximum instance lifetime of an Auto Scaling group.
+	SetInstanceLifetime(ctx context.Context, group string, lifetime time.Duration) error
 	// DetachBalancer detaches the target groups of the API's NLB from the cluster's Auto Scaling groups, and DetachClassic a Classic
 	// Load Balancer.
 	DetachBalancer(ctx context.Context, id string) error

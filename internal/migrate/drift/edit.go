@@ -12,56 +12,60 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// Fix says how to keep today's state, which a change of the preview p would end. t has the kOps that last updated the cluster.
-func (c Cluster) Fix(change Change, p preview.Result, t shell.Target) string {
-	if e, ok := (judge{c, p}).todaysState(change); ok && !e.hasSecret() {
-		return "put today's state into the spec: " + e.command(t).String()
-	}
-	switch {
-	case change.DropsDigests():
-		return "run Muster on a machine that reaches the images' registries, with kOps's feature flag ImageDigest on, so that kOps can look up their digests"
-	case change.CanBeKept():
-		return "put today's state into the spec, or have every update leave such resources alone with --lifecycle-overrides " +
-			kops.MergeOverrides(t.LifecycleOverrides, kops.LeaveAlone(change.Resource.Type))
-	case change.Resource.Action == preview.Create:
-		return "if it was lost, restore it from a backup; if its tags were changed, put them back; or else revert the edit of the spec that asks for it"
-	}
-	return "if it was changed by hand, make the same change in the spec; if the spec was edited, revert that, or apply it first and replace the nodes"
-}
-
-// An edit is a run of kops edit. Its paths are those of kOps's internal API, which differ from a manifest's.
-type edit struct {
+// An Edit is a run of kops edit. Its paths are those of kOps's internal API, which differ from a manifest's.
+type Edit struct {
 	group string // empty for the cluster's spec
 	// unset is applied first. Each of set is PATH=VALUE, and appends if the field is a list.
 	unset string
 	set   []string
 }
 
-func setList(group, path string, items []string) edit {
-	return edit{group: group, unset: path, set: lists.Map(items, func(item string) string { return path + "=" + item })}
+// EditFor returns the edit of the spec that may keep an update from making a change of the preview p; false if Muster knows none. Only
+// kOps can tell whether it does.
+func (c Cluster) EditFor(change Change, p preview.Result) (_ Edit, ok bool) {
+	if change.OfMigration {
+		return c.withoutGroupsOfBalancer(), len(c.groupsOfBalancerIn(change)) > 0
+	}
+	e, ok := (judge{c, p}).todaysState(change)
+	return e, ok && !e.hasSecret()
+}
+
+func setList(group, path string, items []string) Edit {
+	return Edit{group: group, unset: path, set: lists.Map(items, func(item string) string { return path + "=" + item })}
 }
 
 // hasSecret looks only at the values, since a path such as httpTokens looks like the name of a secret.
-func (e edit) hasSecret() bool {
+func (e Edit) hasSecret() bool {
 	return slices.ContainsFunc(e.set, func(assignment string) bool {
 		_, value, _ := strings.Cut(assignment, "=")
 		return redact.HasSecret(value)
 	})
 }
 
-func (e edit) command(t shell.Target) shell.Line {
-	command := t.Kops("edit cluster")
-	if e.group != "" {
-		command = t.Kops("edit instancegroup %s", e.group)
+// Args returns the arguments of kops, without those that name the cluster.
+func (e Edit) Args() []string { return slices.Concat(e.verb(), e.flags()) }
+
+// Command returns the edit as the operator types it.
+func (e Edit) Command(t shell.Target) shell.Line { return t.Kops("%s", e.verb()).Add("%s", e.flags()) }
+
+func (e Edit) verb() []string {
+	if e.group == "" {
+		return []string{"edit", "cluster"}
 	}
-	command = command.Flag("--unset", e.unset)
+	return []string{"edit", "instancegroup", e.group}
+}
+
+func (e Edit) flags() (flags []string) {
+	if e.unset != "" {
+		flags = append(flags, "--unset", e.unset)
+	}
 	for _, assignment := range e.set {
-		if strings.ContainsAny(assignment, `,"`) { // kOps reads the flag as CSV
+		if strings.ContainsAny(assignment, ",\"\n") { // kOps reads the flag as CSV
 			assignment = `"` + strings.ReplaceAll(assignment, `"`, `""`) + `"`
 		}
-		command = command.Flag("--set", assignment)
+		flags = append(flags, "--set", assignment)
 	}
-	return command
+	return flags
 }
 
 // The fields of the spec from which kOps takes those of its resources (v1.36.2:pkg/model/awsmodel, and pkg/model/master_volumes.go).
@@ -91,27 +95,33 @@ var (
 	}
 )
 
-// todaysState returns the edit of the spec after which an update would not make a change; false if Muster knows none.
-func (j judge) todaysState(c Change) (_ edit, ok bool) {
+// todaysState returns the edit that gives the spec the value which a change would overwrite.
+func (j judge) todaysState(c Change) (_ Edit, ok bool) {
 	r, f := c.Resource, c.Field
 	g, ofGroup := j.groupOf(r)
 	lost, _ := f.Diff()
+	appendEach := func(group, path string) Edit {
+		return Edit{group: group, set: lists.Map(lost, func(i preview.Item) string { return path + "=" + i.Value })}
+	}
 	switch field := r.Type + "." + f.Name; {
+	case f.Unreadable:
 	case r.Type == ruleTask:
 		return j.todaysAccess(r)
-	case field == "IAMRolePolicy.PolicyDocument":
-		return j.todaysStatements(c)
 	case field == "IAMRolePolicy.ExternalPolicies":
 		role, isOfGroups := strings.CutSuffix(r.Name, "-policyoverride")
-		policies := strings.Join(preview.Items(f.Old), ",")
-		return edit{set: []string{"spec.externalPolicies=" + strings.Replace(role, "master", "control-plane", 1) + "=" + policies}}, isOfGroups && policies != ""
-	case len(lost) == 0 || f.IsText():
+		policies := strings.Join(valuesOf(f.Old), ",")
+		return Edit{set: []string{"spec.externalPolicies=" + strings.Replace(role, "master", "control-plane", 1) + "=" + policies}}, isOfGroups && policies != ""
+	case r.Type == kops.IAMRolePolicyTask:
+		return j.todaysStatements(r)
+	case len(lost) == 0 || f.Text != nil:
 	case ofGroup && f.Name == "Tags":
-		return edit{group: g.Name, set: lists.Map(lost, func(tag string) string { return "spec.cloudLabels=" + strings.Replace(tag, ": ", "=", 1) })}, true
+		return Edit{group: g.Name, set: lists.Map(lost, func(tag preview.Item) string { return "spec.cloudLabels=" + asAssignment(tag, g.Tags) })}, true
 	case ofGroup && f.Name == "SecurityGroups":
-		return edit{group: g.Name, set: lists.Map(lost, func(id string) string { return "spec.additionalSecurityGroups=" + id })}, true
+		return appendEach(g.Name, "spec.additionalSecurityGroups"), true
+	case ofGroup && f.Name == "LoadBalancers":
+		return j.withExternalBalancers(g.Name, lost), true
 	case slices.Contains(balancerTasks, r.Type) && f.Name == "SecurityGroups" && strings.HasPrefix(r.Name, "api."):
-		return edit{set: lists.Map(lost, func(id string) string { return "spec.api.loadBalancer.additionalSecurityGroups=" + id })}, true
+		return appendEach("", additionalGroupsPath), true
 	case ofGroup && groupPaths[field] != "":
 		return setField(g.Name, "spec."+groupPaths[field], f), true
 	case clusterPaths[field] != "":
@@ -120,18 +130,38 @@ func (j judge) todaysState(c Change) (_ edit, ok bool) {
 		member := j.etcdMemberOf(r)
 		return setField("", member+"."+volumePaths[field], f), member != ""
 	}
-	return edit{}, false
+	return Edit{}, false
+}
+
+// asAssignment returns a tag as KEY=VALUE. Only the tags as the cloud has them tell where a key with a colon ends.
+func asAssignment(tag preview.Item, today map[string]string) string {
+	for key, value := range today {
+		if tag.Value == key+": "+value {
+			return key + "=" + value
+		}
+	}
+	return strings.Replace(tag.Value, ": ", "=", 1)
+}
+
+// withExternalBalancers returns the edit that keeps some Classic Load Balancers attached to an instance group.
+func (c Cluster) withExternalBalancers(group string, balancers []preview.Item) Edit {
+	g, _ := lists.Find(c.Spec.Groups, func(g kops.InstanceGroup) bool { return g.Name == group })
+	e, known := Edit{group: group}, len(g.Spec.At("externalLoadBalancers").Items())
+	for i, lb := range balancers {
+		e.set = append(e.set, fmt.Sprintf("spec.externalLoadBalancers[%d].loadBalancerName=%s", known+i, lb))
+	}
+	return e
 }
 
 // setField returns the edit that sets a path to the old value of a field.
-func setField(group, path string, f preview.Field) edit {
+func setField(group, path string, f preview.Field) Edit {
 	switch {
 	case strings.HasPrefix(f.Old, "["):
-		return setList(group, path, preview.Items(f.Old))
+		return setList(group, path, valuesOf(f.Old))
 	case f.Name == "MaxInstanceLifetime":
-		return edit{group: group, set: []string{path + "=" + f.Old + "s"}}
+		return Edit{group: group, set: []string{path + "=" + f.Old + "s"}}
 	}
-	return edit{group: group, set: []string{path + "=" + preview.Items(f.Old)[0]}}
+	return Edit{group: group, set: []string{path + "=" + valuesOf(f.Old)[0]}}
 }
 
 // etcdMemberOf returns the path of the etcd member that has a volume; empty if none has.

@@ -1,0 +1,123 @@
+package migratecmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cli/question"
+	"github.com/muster-dev/muster/internal/cluster/store/draft"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
+)
+
+// The answers to a question about a change.
+const (
+	keepAnswer   = "keep"
+	changeAnswer = "change"
+	stopAnswer   = "stop"
+)
+
+// answered is the reason of an acceptance that is an answer.
+const answered = "the operator has answered a question"
+
+// errAnswered says that the operator has answered for each blocker, so that the cluster has to be checked again.
+var errAnswered = errors.New("the blockers have answers")
+
+// askOrRefuse asks about the blockers of a verdict if answers can end all of them, and then returns [errAnswered]. It changes nothing: the
+// edits go into a draft of the state store, which the run commits once the operator has confirmed it.
+func (m *migration) askOrRefuse(ctx context.Context, v verdict.Verdict) error {
+	questions := v.Questions()
+	if len(questions) == 0 || m.yes || !m.mayChange() {
+		return m.refuse(v)
+	}
+	fmt.Fprintf(m.s.Err, "\nMuster has %s about what an update would change. Nothing is changed until you confirm the plan.\n", humanize.Count(len(questions), "question"))
+	var kept []verdict.Question
+	for i, q := range questions {
+		fmt.Fprintf(m.s.Err, "\nQUESTION %d OF %d\n", i+1, len(questions))
+		switch answer, err := question.Choose(ctx, m.s, "What shall Muster do?", printQuestion(m.s.Err, m.s.Width(), q)...); {
+		case err != nil:
+			return err
+		case answer == stopAnswer:
+			return m.refuse(v)
+		case answer == keepAnswer:
+			kept = append(kept, q)
+		default:
+			for _, f := range q.Findings {
+				m.accepted = append(m.accepted, f.Accept(answered))
+			}
+		}
+	}
+	fmt.Fprintln(m.s.Err, "\nChecking the cluster with your answers.")
+	if err := m.keep(ctx, v, kept); err != nil {
+		return err
+	}
+	m.hasAnswered = true
+	return errAnswered
+}
+
+// keep makes the command go on with the edits and the lifecycle overrides of some questions.
+func (m *migration) keep(ctx context.Context, v verdict.Verdict, questions []verdict.Question) error {
+	edited, overrides, err := v.Keep(ctx, m.store, questions)
+	if err != nil {
+		return fmt.Errorf("edit a copy of the spec: %w; nothing was changed", err)
+	}
+	if m.store = edited; overrides == "" {
+		return nil
+	}
+	m.answers.overrides = kops.MergeOverrides(m.answers.overrides, overrides)
+	return m.flags.choose(overridesFlag, strings.Split(kops.MergeOverrides(m.reader().LifecycleOverrides, overrides), ",")...)
+}
+
+// describeAnswers sums up what the operator has answered; empty if nothing was asked.
+func (m *migration) describeAnswers(v verdict.Verdict) string {
+	var parts []string
+	if n := len(draft.Pending(m.store)); n > 0 {
+		parts = append(parts, "Muster first edits "+humanize.Count(n, "spec"))
+	}
+	if tasks := kops.LeftAlone(m.answers.overrides); len(tasks) > 0 {
+		parts = append(parts, "updates leave "+strings.Join(tasks, ", ")+" alone")
+	}
+	if agreed := slices.DeleteFunc(slices.Clone(v.Report.Findings), func(f audit.Finding) bool { return f.Accepted == nil || f.Accepted.Reason != answered }); len(agreed) > 0 {
+		parts = append(parts, "updates make "+humanize.Count(len(agreed), "other change"))
+	}
+	if len(parts) == 0 {
+		return ""
+	}
+	return "As you have answered, " + strings.Join(parts, ", and ")
+}
+
+// printQuestion prints the changes and what each answer does, and returns the answers.
+func printQuestion(w io.Writer, width int, q verdict.Question) (answers []string) {
+	offer := func(answer string, text ...string) {
+		console.PrintAdvice(w, width, fmt.Sprintf("%-*s", len(changeAnswer), answer), text...)
+		answers = append(answers, answer)
+	}
+	for _, f := range q.Findings {
+		console.PrintAdvice(w, width, f.ID+" ", f.Subject+": "+f.Observed)
+	}
+	for _, remark := range q.Remarks {
+		console.PrintAdvice(w, width, strings.Repeat(" ", len(changeAnswer)), remark+".")
+	}
+	fmt.Fprintln(w)
+	switch {
+	case !q.Edit.IsZero():
+		offer(keepAnswer, "Keep today's state. Muster makes this edit, which stays after a rollback: "+q.Edit.String())
+	case q.CanKeep():
+		offer(keepAnswer, "Keep today's state. Every update of this run leaves all resources of the type "+q.LeaveAlone+" alone. Your own updates will not.")
+	}
+	switch {
+	case q.CanChange && q.CanKeep():
+		offer(changeAnswer, "Let the update make the change.")
+	case q.CanChange:
+		offer(changeAnswer, "Let the update make the change. Muster knows no fix that keeps today's state.")
+	}
+	offer(stopAnswer, "Stop, and change nothing.")
+	return answers
+}

@@ -1,0 +1,100 @@
+package drift
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/preview"
+)
+
+// Unexpected returns those changes of a migration's own preview that open, remove or reduce something, and that not every migration makes.
+// It is all that can be told without a baseline. It also finds the settings that a launch template loses, which kOps lists only if it
+// writes a new version for another reason.
+func (c Cluster) Unexpected(migration preview.Result) (unexpected []Change) {
+	newBalancer := slices.ContainsFunc(migration.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == networkBalancerTask })
+	for _, change := range c.Changes(migration) {
+		switch r, f := change.Resource, change.Field; {
+		case f.Unreadable:
+		case !change.Blocks(), change.Effect == Unclassified, f.Text != nil, slices.Contains(balancerTasks, r.Type), closesGossipPorts(change):
+			continue
+		case r.Action == preview.Create:
+			// An NLB keeps the clients' addresses, so the control plane has to admit them.
+			rule := ruleOf(r)
+			if r.Type != ruleTask || rule.source == "" || rule.egress || rule.groupID == "" || newBalancer && rule.ports != "22" && !strings.HasPrefix(rule.group, "api-elb.") {
+				continue
+			}
+		case newBalancer && f.Name == "LoadBalancers" && !c.detachesOtherBalancer(f):
+			continue
+		case newBalancer && len(c.groupsOfBalancerIn(change)) > 0:
+			if change.Text, change.OfMigration = c.describeGroupsOfBalancer(change), true; change.Text == "" {
+				continue
+			}
+		}
+		unexpected = append(unexpected, change)
+	}
+	return unexpected
+}
+
+// Beside returns the unexpected changes of a migration that its baseline lacks. Those are the migration's own, except for a setting that
+// was added by hand and that no preview lists by itself.
+func Beside(baseline, unexpected []Change) (rest []Change) {
+	for _, c := range unexpected {
+		if !slices.ContainsFunc(baseline, c.HasSameSubject) {
+			c.OfMigration = c.Field.New != preview.Unset
+			rest = append(rest, c)
+		}
+	}
+	return rest
+}
+
+const classicBalancerTask, networkBalancerTask = "ClassicLoadBalancer", "NetworkLoadBalancer"
+
+// balancerTasks are the resources to which a migration adds kops-controller's port, or which it replaces.
+var balancerTasks = []string{classicBalancerTask, networkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup"}
+
+// detachesOtherBalancer reports whether an Auto Scaling group loses a Classic Load Balancer that is not the API's.
+func (c Cluster) detachesOtherBalancer(f preview.Field) bool {
+	lost, _ := f.Diff()
+	return slices.ContainsFunc(lost, func(i preview.Item) bool { return !strings.HasPrefix(i.String(), "api") })
+}
+
+// closesGossipPorts reports whether a firewall rule of GCE loses nothing but the ports of gossip.
+func closesGossipPorts(c Change) bool {
+	var ports []string
+	for _, port := range []int{kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort} {
+		ports = append(ports, fmt.Sprint("tcp:", port), fmt.Sprint("udp:", port))
+	}
+	lost, gained := c.Field.Diff()
+	return c.Resource.Type == "FirewallRule" && len(gained) == 0 && !slices.ContainsFunc(lost, func(i preview.Item) bool { return !slices.Contains(ports, i.Value) })
+}
+
+// Needed returns the types of resources of which a migration changes some for its own sake, so that no lifecycle override may leave them
+// alone. overridden are the types that the previews have left alone. On AWS, only the creation of a load balancer needs kOps for more than
+// what nodes boot from; Muster adds a port to an existing one itself.
+func (c Cluster) Needed(migration, baseline preview.Result, createsBalancer bool, overridden []string) (types []string) {
+	onAWS := c.provider() == "aws"
+	if onAWS && !createsBalancer {
+		return nil
+	}
+	listed := func(p preview.Result) []Change {
+		p.Resources = slices.Concat(p.Resources, p.Withheld)
+		return c.Changes(p)
+	}
+	earlier := listed(baseline)
+	for _, change := range listed(migration) {
+		r := change.Resource
+		isEarlier := slices.ContainsFunc(earlier, func(e Change) bool { return e.HasSameSubject(change) && e.Field.Equal(change.Field) })
+		if !isEarlier && change.Effect != Neutral && kops.CanLeaveAlone(r.Type) && (!onAWS || r.AffectsControlPlaneAccess() && r.Type != classicBalancerTask) {
+			types = lists.Union(types, []string{r.Type})
+		}
+	}
+	if migration.Uncreated > baseline.Uncreated { // kOps does not say of which type
+		types = lists.Union(types, slices.DeleteFunc(slices.Clone(overridden), func(task string) bool {
+			return onAWS && !slices.Contains([]string{networkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup", ruleTask}, task)
+		}))
+	}
+	return types
+}

@@ -1,0 +1,149 @@
+// Package remedy finds the fixes that end the blockers of a migration's previews, by trying them.
+//
+// A fix passes if a preview with it, and with all fixes that have passed before, lacks its blocker and has no new one. All fixes are tried
+// together first, and in halves only if that fails. The package does no I/O of its own.
+package remedy
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/drift"
+)
+
+// A Fix keeps an update from making a change. It has either an edit or an override.
+type Fix struct {
+	// Edit is an edit of the spec.
+	Edit *drift.Edit
+	// LeaveAlone is a type of task for a lifecycle override.
+	LeaveAlone string
+}
+
+// Is reports whether two fixes do the same.
+func (f Fix) Is(other Fix) bool {
+	if f.Edit == nil || other.Edit == nil {
+		return f == other
+	}
+	return slices.Equal(f.Edit.Args(), other.Edit.Args())
+}
+
+// A Blocker is a change that blocks a migration.
+type Blocker struct {
+	drift.Change
+	// Candidates are the fixes to try, the best first.
+	Candidates []Fix
+
+	// Fix is the candidate that has passed; nil if none has.
+	Fix *Fix
+	// Failures says why each candidate before that one has failed. Each continues "the fix".
+	Failures []string
+}
+
+// A Trial previews a cluster with some fixes, and yields the blocking changes of one preview after the other. An error means that the
+// fixes cannot be used.
+type Trial func(ctx context.Context, fixes []Fix) iter.Seq2[[]drift.Change, error]
+
+// maxTrials bounds a search. Each trial takes as long as one or two previews.
+const maxTrials = 24
+
+var errTooMany = errors.New("was not tried, because too many others have failed")
+
+// Find tries the candidates of blockers, and sets their fixes and failures. It fails only if ctx ends.
+func Find(ctx context.Context, blockers []*Blocker, trial Trial) error {
+	s := search{blockers: blockers, trial: trial}
+	for ctx.Err() == nil {
+		var next []Fix
+		for _, b := range blockers {
+			if fix, ok := b.candidate(); ok && !slices.ContainsFunc(next, fix.Is) {
+				next = append(next, fix)
+			}
+		}
+		if len(next) == 0 {
+			break
+		}
+		// Edits come before any override, which would hide whether the edit of another resource of its type works.
+		if edits := slices.DeleteFunc(slices.Clone(next), func(f Fix) bool { return f.Edit == nil }); len(edits) > 0 {
+			next = edits
+		}
+		s.add(ctx, next)
+	}
+	return ctx.Err()
+}
+
+// candidate returns the fix that is to be tried next.
+func (b *Blocker) candidate() (_ Fix, ok bool) {
+	if b.Fix != nil || len(b.Failures) == len(b.Candidates) {
+		return Fix{}, false
+	}
+	return b.Candidates[len(b.Failures)], true
+}
+
+type search struct {
+	blockers []*Blocker
+	trial    Trial
+	trials   int
+	passed   []Fix
+}
+
+// waitingFor returns the blockers whose next candidate is among some fixes.
+func (s *search) waitingFor(fixes []Fix) []*Blocker {
+	return slices.DeleteFunc(slices.Clone(s.blockers), func(b *Blocker) bool {
+		fix, ok := b.candidate()
+		return !ok || !slices.ContainsFunc(fixes, fix.Is)
+	})
+}
+
+// add tries some fixes beside those that have passed, and gives each of their blockers a fix or a failure.
+func (s *search) add(ctx context.Context, fixes []Fix) {
+	waiting := s.waitingFor(fixes)
+	remaining, err := s.try(ctx, fixes, waiting)
+	switch {
+	case ctx.Err() != nil:
+	case err != nil && len(fixes) > 1 && !errors.Is(err, errTooMany):
+		s.add(ctx, fixes[:len(fixes)/2])
+		s.add(ctx, fixes[len(fixes)/2:])
+	case err != nil:
+		for _, b := range waiting {
+			b.Failures = append(b.Failures, err.Error())
+		}
+	case len(remaining) > 0: // the others are tried again without these
+		for _, b := range remaining {
+			b.Failures = append(b.Failures, "would not prevent the change")
+		}
+	default:
+		for _, b := range waiting {
+			fix, _ := b.candidate()
+			b.Fix = &fix
+		}
+		s.passed = append(s.passed, fixes...)
+	}
+}
+
+// try returns those of the waiting blockers that some fixes do not end. The error is any other harm that they do.
+func (s *search) try(ctx context.Context, fixes []Fix, waiting []*Blocker) (remaining []*Blocker, _ error) {
+	if s.trials++; s.trials > maxTrials {
+		return nil, errTooMany
+	}
+	for changes, err := range s.trial(ctx, slices.Concat(s.passed, fixes)) {
+		if err != nil {
+			return nil, errors.New("fails: " + humanize.Line(err.Error()))
+		}
+		for _, c := range changes {
+			if b, isWaiting := lists.Find(waiting, func(b *Blocker) bool { return b.HasSameSubject(c) }); isWaiting {
+				remaining = append(remaining, b)
+			} else if !slices.ContainsFunc(s.blockers, func(b *Blocker) bool {
+				return b.Fix == nil && b.HasSameSubject(c) && slices.Equal(b.Values(), c.Values())
+			}) {
+				return nil, errors.New("would cause another change, to " + c.Resource.Address() + ": an update would " + c.Text)
+			}
+		}
+		if len(remaining) > 0 {
+			break
+		}
+	}
+	return remaining, nil
+}
