@@ -20,7 +20,7 @@ var jsonTargets = map[string]string{"sqs": "AmazonSQS", "events": "AWSEvents", "
 //	kops ARGUMENT...
 //	store PATH [OLD NEW]
 //
-// It may have the placeholders of [setup.expand].
+// It may have the placeholders of [setup.expand]. In a VALUE, %20 is a space and %0A a line break. The service elb is that of Classic Load Balancers.
 func (s *setup) call(line string) string {
 	s.Helper()
 	words := strings.Fields(s.expand(line))
@@ -31,16 +31,20 @@ func (s *setup) call(line string) string {
 	case "store":
 		return s.editObject(action, parameters...)
 	}
+	version := map[string]string{"elasticloadbalancing": "2015-12-01", "elb": "2012-06-01"}[service]
+	if service == "elb" {
+		service = "elasticloadbalancing"
+	}
 	header := http.Header{"Authorization": {"AWS4-HMAC-SHA256 Credential=test/20270101/us-east-1/" + service + "/aws4_request, SignedHeaders=host, Signature=0"}}
 	body := strings.Join(parameters, " ")
 	if target, ok := jsonTargets[service]; ok {
 		header.Set("Content-Type", "application/x-amz-json-1.1")
 		header.Set("X-Amz-Target", target+"."+action)
 	} else {
-		form := url.Values{"Action": {action}, "Version": {map[string]string{"elasticloadbalancing": "2015-12-01"}[service]}}
+		form := url.Values{"Action": {action}, "Version": {version}}
 		for _, parameter := range parameters {
 			name, value, _ := strings.Cut(parameter, "=")
-			form.Set(name, value)
+			form.Set(name, strings.NewReplacer("%20", " ", "%0A", "\n").Replace(value))
 		}
 		header.Set("Content-Type", "application/x-www-form-urlencoded")
 		body = form.Encode()
@@ -80,9 +84,10 @@ var placeholder = regexp.MustCompile(`\{[a-z][\w./-]*\}`)
 
 // lookups have, for a placeholder, a call and the pattern of the value in its answer.
 var lookups = map[string][2]string{
-	"balancer": {"elasticloadbalancing DescribeLoadBalancers", `<LoadBalancerArn>([^<]+/api-[^<]+)`},
+	"balancer": {"elasticloadbalancing DescribeLoadBalancers", `<LoadBalancerArn>([^<]+)`}, // each cluster has one NLB
+	"classic":  {"elb DescribeLoadBalancers", `<LoadBalancerName>(api-[^<]+)`},
 	"listener": {"elasticloadbalancing DescribeListeners LoadBalancerArn={balancer}", `<ListenerArn>([^<]+)`},
-	"targets":  {"elasticloadbalancing DescribeTargetGroups", `<TargetGroupArn>([^<]+/tcp-[^<]+)`},
+	"targets":  {"elasticloadbalancing DescribeTargetGroups", `<TargetGroupArn>([^<]+)`},
 	// The emulator clears a queue's policy unless each change repeats it.
 	"queue-policy": {`sqs GetQueueAttributes {"QueueUrl":"prod-k8s-local-nth","AttributeNames":["Policy"]}`, `"Policy": *(".*")`},
 	"provider":     {"iam ListOpenIDConnectProviders", `<Arn>([^<]+)`},

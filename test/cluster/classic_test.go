@@ -80,13 +80,21 @@ func TestMigrationAndRollbackOfOldClusters(t *testing.T) {
 	}
 }
 
-// migrateUntil runs a migration, and approves each step before the given one. It returns the last output.
-func (s *setup) migrateUntil(step string) string {
+// migrateUntil runs a migration, and approves each step before the given one; for "" all steps. Only the first command has the flags, as with
+// the commands that Muster prints. It returns the last output.
+func (s *setup) migrateUntil(step string, flags ...string) string {
 	s.Helper()
-	for {
-		output := s.migrateCommand(3, "--yes")
-		if strings.Contains(s.do(0, "status", "-o", "json"), `"id": "`+step+`"`) {
+	for code := 3; ; flags = nil {
+		output := s.migrateCommand(code, append(flags, "--yes")...)
+		if code == 0 {
 			return output
+		}
+		status := s.do(0, "status", "-o", "json")
+		if strings.Contains(status, `"id": "`+step+`"`) {
+			return output
+		}
+		if strings.Contains(status, `"id": "drop-classic"`) || strings.Contains(status, `"id": "scrub"`) && len(s.observe().Cloud.ClassicBalancers()) == 0 {
+			code = 0
 		}
 		s.do(0, "approve")
 	}

@@ -10,32 +10,90 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
-// Each edit is named with its values before the migration is ready, or it survives a migration to the canary, a rollback, and a second
-// migration. The fixes that Muster prints are pasted, and what is left after them is accepted.
+// The operator does what Muster prints, once, and accepts only the changes for which Muster has said that it knows no fix. Each edit then
+// survives a migration of the workers, a rollback, and a second migration, unless it was accepted or named as harmless.
 func TestEditsByHandAreNamedOrSurvive(t *testing.T) {
 	fixture.UseRealKops(t)
 	t.Run("default", func(t *testing.T) {
 		s := emptyAccount(t, "prod.k8s.local")
 		s.createByKops(nil, "--node-count=2")
-		s.migrateWithEdits(editsOfAnyCluster)
+		s.migrateWithEdits(slices.Concat(editsOfAnyCluster, editsOfTheAPIsNLB))
 	})
 	t.Run("loaded", func(t *testing.T) {
 		s := emptyAccount(t, "prod.k8s.local")
 		s.createByKops(map[string]string{"": "spec.clusterAutoscaler.enabled=true", workerGroup: "spec.warmPool.minSize=1,spec.warmPool.enableLifecycleHook=true"},
-			"--node-count=2", "--topology=private", "--bastion", "--discovery-store="+stateStore+"/discovery")
+			"--node-count=2", "--topology=private", "--bastion", "--discovery-store="+stateStore+"/discovery", "--api-loadbalancer-class=classic")
 		s.migrateWithEdits(slices.Concat(editsOfAnyCluster, editsOfTheLoadedCluster))
 	})
 }
 
-// printedFix is a command that puts today's state into the spec.
-var printedFix = regexp.MustCompile(`(?m)^ +(\S*kops\S* edit .*)$`)
+var (
+	printedFinding   = regexp.MustCompile(`(?m)^  MU75\d .*\n(?: {9}.*\n)*`)
+	printedResource  = regexp.MustCompile(`\b[A-Z]\w+/[^\s,]*[^\s,:]`)
+	printedEdit      = regexp.MustCompile(`(?m)^ +(\S*kops\S* edit .*)$`)
+	printedOverrides = regexp.MustCompile(`--lifecycle-overrides\s+([\w=,]+)`)
+)
+
+// What Muster has said of an edit.
+const (
+	notNamed      = "not named"
+	namedHarmless = "harmless"
+	fixedByEdit   = "kops edit"
+	fixedByFlag   = "override"
+	withoutFix    = "no fix"
+)
+
+func oneLine(text string) string { return strings.Join(strings.Fields(text), " ") }
+
+func adviceOf(finding string) string {
+	switch {
+	case printedEdit.MatchString(finding):
+		return fixedByEdit
+	case printedOverrides.MatchString(finding):
+		return fixedByFlag
+	case strings.Contains(oneLine(finding), "Muster knows no fix"):
+		return withoutFix
+	case strings.Contains(finding, "MU751"):
+		return namedHarmless
+	}
+	return "advice that cannot be followed"
+}
+
+// followAdvice pastes the edits of a refusal. It returns the flags that it advises, and one that accepts the blockers without a fix.
+func (s *setup) followAdvice(refusal string) (flags []string) {
+	var pasted []string
+	accepted := "accept:\n"
+	for _, finding := range printedFinding.FindAllString(refusal, -1) {
+		switch advice := adviceOf(finding); advice {
+		case fixedByEdit:
+			pasted = lists.Union(pasted, printedEdit.FindStringSubmatch(finding)[1:])
+		case fixedByFlag:
+			flags = lists.Union(flags, []string{"--lifecycle-overrides=" + printedOverrides.FindStringSubmatch(finding)[1]})
+		case withoutFix:
+			subjects, _, _ := strings.Cut(oneLine(finding), " would ")
+			for _, subject := range printedResource.FindAllString(subjects, -1) {
+				accepted += fmt.Sprintf("- {id: MU750, subject: %q, reason: there is no fix, until: 2999-01-01}\n", subject)
+			}
+		default:
+			s.Errorf("%s:\n%s", advice, finding)
+		}
+	}
+	for _, command := range pasted {
+		s.typeLine(0, command)
+	}
+	write(s.T, filepath.Join(s.dir, "accept.yaml"), accepted)
+	return append(flags, "--accept=accept.yaml")
+}
 
 func (s *setup) migrateWithEdits(edits []edit) {
 	s.wantEveryKindEdited(edits)
-	s.migrateCommand(0, "--dry-run") // no false alarm
+	if untouched := s.migrateCommand(0, "--dry-run"); printedFinding.MatchString(untouched) {
+		s.Error("the untouched cluster has a warning about a change")
+	}
 	for _, e := range edits {
 		for _, line := range e.make {
 			s.call(line)
@@ -46,19 +104,10 @@ func (s *setup) migrateWithEdits(edits []edit) {
 	}
 
 	refusal := s.migrateCommand(4, "--dry-run")
-	for _, fix := range printedFix.FindAllStringSubmatch(refusal, -1) {
-		s.typeLine(0, fix[1])
-	}
-	accept := filepath.Join(s.dir, "accept.yaml")
-	write(s.T, accept, "accept:\n- {id: MU750, reason: the test has read them, until: 2999-01-01}\n")
-	said := strings.Join(strings.Fields(refusal+s.migrateCommand(0, "--dry-run", "--accept", accept)), " ")
-	for _, e := range edits {
-		for _, value := range e.values {
-			if !strings.Contains(said, s.expand(value)) {
-				s.Errorf("%s, %s: Muster does not say %q", e.task, e.what, s.expand(value))
-			}
-		}
-	}
+	flags := s.followAdvice(refusal)
+	ready := s.migrateCommand(0, append(flags, "--dry-run")...)
+	s.wantOutput(ready, "Ready.")
+	advice := lists.Map(edits, func(e edit) string { return s.adviceFor(e, printedFinding.FindAllString(refusal+ready, -1)) })
 	if s.Failed() {
 		s.FailNow()
 	}
@@ -66,20 +115,35 @@ func (s *setup) migrateWithEdits(edits []edit) {
 	undone := map[int]bool{}
 	check := func(when string) {
 		for n, e := range edits {
-			if undone[n] = undone[n] || e.read == "" || !s.isInPlace(e); undone[n] && e.values == nil {
-				s.Errorf("%s, %s: it was not named, and is gone after %s", e.task, e.what, when)
+			if undone[n] = undone[n] || e.read == "" || !s.isInPlace(e); undone[n] && advice[n] != withoutFix && advice[n] != namedHarmless {
+				s.Errorf("%s, %s (%s): it is gone after %s", e.task, e.what, advice[n], when)
 			}
 		}
 	}
-	s.migrateCommand(3, "--yes", "--accept", accept)
+	s.migrateUntil("roll-control-plane", flags...)
 	s.rollBack()
 	check("the rollback")
-	s.migrateToTheEnd("--accept", accept)
+	s.migrateUntil("", flags...)
 	check("the second migration")
 	s.nothingGossips()
 	for n, e := range edits {
-		fmt.Printf("edit | %s | %s | %s | named: %t | survives: %t\n", filepath.Base(s.Name()), e.task, e.what, e.values != nil, !undone[n])
+		fmt.Printf("edit | %s | %s | %s | %s | survives: %t\n", filepath.Base(s.Name()), e.task, e.what, advice[n], !undone[n])
 	}
+}
+
+// adviceFor returns what the finding says that has the values of an edit.
+func (s *setup) adviceFor(e edit, findings []string) string {
+	if e.values == nil {
+		return notNamed
+	}
+	values := lists.Map(e.values, s.expand)
+	finding, named := lists.Find(findings, func(finding string) bool {
+		return !slices.ContainsFunc(values, func(value string) bool { return !strings.Contains(oneLine(finding), value) })
+	})
+	if !named {
+		s.Errorf("%s, %s: no finding has %q", e.task, e.what, values)
+	}
+	return adviceOf(finding)
 }
 
 func (s *setup) isInPlace(e edit) bool {

@@ -2,6 +2,8 @@
 
 package cluster
 
+import "strings"
+
 // An edit is a change that somebody has made by hand, beside the spec.
 type edit struct {
 	// task is kOps's type of the resource, and what says what was changed.
@@ -19,6 +21,18 @@ func tagged(task, resource string) edit {
 	return edit{
 		task, "a tag", []string{"ec2 CreateTags ResourceId.1={" + resource + "} Tag.1.Key=owner Tag.1.Value=shop"},
 		"ec2 DescribeTags Filter.1.Name=resource-id Filter.1.Value.1={" + resource + "}", "<value>shop<", nil,
+	}
+}
+
+// taggedWorkers tags the workers' Auto Scaling group. said is how Muster has to show the tag.
+func taggedWorkers(what, key, value, said string) edit {
+	const tag = " Tags.member.1."
+	return edit{
+		"AutoscalingGroup", what, []string{
+			"autoscaling CreateOrUpdateTags" + tag + "ResourceId=" + workersName + tag + "ResourceType=auto-scaling-group" + tag + "PropagateAtLaunch=true" +
+				tag + "Key=" + key + tag + "Value=" + value,
+		},
+		readWorkers, "<Value>" + strings.NewReplacer("%20", " ", "%0A", "\n", ">", "&gt;").Replace(value) + "<", []string{said},
 	}
 }
 
@@ -41,7 +55,7 @@ var editsOfAnyCluster = []edit{
 	tagged("Subnet", "subnet/us-east-1a.prod.k8s.local"),
 	{
 		"SSHKey", "a tag", []string{"ec2 CreateTags ResourceId.1={key} Tag.1.Key=team Tag.1.Value=keys"},
-		"ec2 DescribeKeyPairs", ">keys<", []string{"team: keys -> nothing"},
+		"ec2 DescribeKeyPairs", ">keys<", nil,
 	},
 	{
 		"VPC", "DNS hostnames off", []string{"ec2 ModifyVpcAttribute VpcId={vpc/prod.k8s.local} EnableDnsHostnames.Value=false"},
@@ -98,12 +112,17 @@ var editsOfAnyCluster = []edit{
 		"AutoscalingGroup", "a larger maximum", []string{"autoscaling UpdateAutoScalingGroup AutoScalingGroupName=" + workersName + " MaxSize=9"},
 		readWorkers, "<MaxSize>9<", []string{"MaxSize: 9 -> 1"},
 	},
+	taggedWorkers("a tag", "team", "checkout", "team: checkout"),
+	taggedWorkers("a tag with a comma", "Owner", "Platform,%20Payments", "Owner: Platform, Payments"),
+	taggedWorkers("a tag with an arrow", "flow", "staging%20->%20production", "flow: staging -> production"),
+	taggedWorkers("a tag with a line break", "Description", "first%0Asecond", `Description: first\nsecond`),
 	{
-		"AutoscalingGroup", "a tag", []string{
-			"autoscaling CreateOrUpdateTags Tags.member.1.ResourceId=" + workersName +
-				" Tags.member.1.ResourceType=auto-scaling-group Tags.member.1.Key=team Tags.member.1.Value=checkout Tags.member.1.PropagateAtLaunch=true",
+		"AutoscalingGroup", "another Classic Load Balancer", []string{
+			"elb CreateLoadBalancer LoadBalancerName=shop Subnets.member.1={subnet/us-east-1a.prod.k8s.local}" +
+				" Listeners.member.1.Protocol=TCP Listeners.member.1.LoadBalancerPort=80 Listeners.member.1.InstancePort=30080",
+			"autoscaling AttachLoadBalancers AutoScalingGroupName=" + workersName + " LoadBalancerNames.member.1=shop",
 		},
-		readWorkers, "checkout", []string{"team: checkout -> nothing"},
+		readWorkers, "<member>shop<", []string{"LoadBalancers: shop -> nothing"},
 	},
 	{
 		"AutoscalingGroup", "a suspended process", []string{"autoscaling SuspendProcesses AutoScalingGroupName=" + workersName + " ScalingProcesses.member.1=AZRebalance"},
@@ -140,6 +159,12 @@ var editsOfAnyCluster = []edit{
 		"iam ListRolePolicies RoleName=" + nodesRole, ">uploads<", nil,
 	},
 	{
+		"IAMRolePolicy", "a statement beside the spec's", []string{
+			"iam PutRolePolicy RoleName=" + nodesRole + " PolicyName=additional." + nodesRole + " PolicyDocument=" + strings.Replace(uploads, "shop-uploads", "shop-reports", 1),
+		},
+		"iam GetRolePolicy RoleName=" + nodesRole + " PolicyName=additional." + nodesRole, "shop-reports", []string{"s3:PutObject on arn:aws:s3:::shop-reports/* -> nothing"},
+	},
+	{
 		"IAMInstanceProfile", "a tag", []string{"iam TagInstanceProfile InstanceProfileName=" + nodesRole + " Tags.member.1.Key=owner Tags.member.1.Value=shop"},
 		"iam GetInstanceProfile InstanceProfileName=" + nodesRole, ">shop<", []string{"IAMInstanceProfile/" + nodesRole, "owner: shop -> nothing"},
 	},
@@ -149,12 +174,6 @@ var editsOfAnyCluster = []edit{
 			"iam AddRoleToInstanceProfile InstanceProfileName=" + nodesRole + " RoleName=" + nodesRole,
 		},
 		"iam GetInstanceProfile InstanceProfileName=" + nodesRole, "<RoleName>" + nodesRole, nil,
-	},
-	{
-		"NetworkLoadBalancer", "cross-zone load balancing on", []string{
-			"elasticloadbalancing ModifyLoadBalancerAttributes LoadBalancerArn={balancer} Attributes.member.1.Key=load_balancing.cross_zone.enabled Attributes.member.1.Value=true",
-		},
-		"elasticloadbalancing DescribeLoadBalancerAttributes LoadBalancerArn={balancer}", `cross_zone.enabled</Key>\s*<Value>true`, []string{"CrossZoneLoadBalancing: true -> false"},
 	},
 	{
 		"NetworkLoadBalancerListener", "a tag", []string{"elasticloadbalancing AddTags ResourceArns.member.1={listener} Tags.member.1.Key=owner Tags.member.1.Value=shop"},
@@ -168,7 +187,7 @@ var editsOfAnyCluster = []edit{
 	},
 	{
 		"SQS", "a longer retention", []string{`sqs SetQueueAttributes {"QueueUrl":"prod-k8s-local-nth","Attributes":{"MessageRetentionPeriod":"3600","Policy":{queue-policy}}}`},
-		`sqs GetQueueAttributes {"QueueUrl":"prod-k8s-local-nth","AttributeNames":["All"]}`, `"3600"`, []string{"MessageRetentionPeriod: 3600 -> 300"},
+		`sqs GetQueueAttributes {"QueueUrl":"prod-k8s-local-nth","AttributeNames":["All"]}`, `"3600"`, nil,
 	},
 	{
 		"EventBridgeRule", "a rule disabled", []string{`events DisableRule {"Name":"prod.k8s.local-SpotInterruption"}`},
@@ -185,8 +204,36 @@ var editsOfAnyCluster = []edit{
 	{"Secret", "an encryption configuration", []string{"kops create secret encryptionconfig --filename=/dev/null"}, "kops get secrets", "encryptionconfig", nil},
 }
 
-// editsOfTheLoadedCluster are for the resources that only that one has.
+// editsOfTheAPIsNLB are for the default cluster.
+var editsOfTheAPIsNLB = []edit{
+	{
+		"NetworkLoadBalancer", "cross-zone load balancing on", []string{
+			"elasticloadbalancing ModifyLoadBalancerAttributes LoadBalancerArn={balancer} Attributes.member.1.Key=load_balancing.cross_zone.enabled Attributes.member.1.Value=true",
+		},
+		"elasticloadbalancing DescribeLoadBalancerAttributes LoadBalancerArn={balancer}", `cross_zone.enabled</Key>\s*<Value>true`, []string{"CrossZoneLoadBalancing: true -> false"},
+	},
+	{
+		"NetworkLoadBalancer", "another security group", []string{
+			"ec2 CreateSecurityGroup GroupName=office GroupDescription=office VpcId={vpc/prod.k8s.local} " + named("security-group", "office"),
+			"elasticloadbalancing SetSecurityGroups LoadBalancerArn={balancer} SecurityGroups.member.1={security-group/api-elb.prod.k8s.local} SecurityGroups.member.2={security-group/office}",
+		},
+		"elasticloadbalancing DescribeLoadBalancers", "{security-group/office}", []string{"SecurityGroups: {security-group/office} -> nothing"},
+	},
+}
+
+// editsOfTheLoadedCluster are for the resources that only that one has. Its API has a Classic Load Balancer, and its bastion an NLB.
 var editsOfTheLoadedCluster = []edit{
+	{
+		"ClassicLoadBalancer", "a health check by TCP", []string{
+			"elb ConfigureHealthCheck LoadBalancerName={classic} HealthCheck.Target=TCP:443 HealthCheck.Interval=10 HealthCheck.Timeout=5" +
+				" HealthCheck.HealthyThreshold=2 HealthCheck.UnhealthyThreshold=2",
+		},
+		"elb DescribeLoadBalancers LoadBalancerNames.member.1={classic}", "TCP:443", []string{`"Target":"TCP:443"`, `"Target":"SSL:443"`},
+	},
+	{
+		"NetworkLoadBalancer", "a tag", []string{"elasticloadbalancing AddTags ResourceArns.member.1={balancer} Tags.member.1.Key=owner Tags.member.1.Value=ops"},
+		"elasticloadbalancing DescribeTags ResourceArns.member.1={balancer}", ">ops<", []string{"owner: ops -> nothing"},
+	},
 	tagged("NatGateway", "natgateway/us-east-1a.prod.k8s.local"),
 	tagged("ElasticIP", "elastic-ip/us-east-1a.prod.k8s.local"),
 	{

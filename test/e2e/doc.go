@@ -68,7 +68,7 @@
 //   - floating-ips: a cluster without a load balancer migrates with --endpoints list, and then loses a worker and its control-plane node.
 //   - blockers: two blockers are refused with nothing changed, and fixed by the printed commands; then gossip to None.
 //   - drifted: the cluster has security groups of its own, an AMI from SSM, image digests, and by hand a policy attached and a group
-//     enlarged. muster migrate refuses, and its fixes are pasted. It then finishes, although an AMI is published and the look-up of a
+//     enlarged. One muster migrate in a terminal asks about these, and finishes, although an AMI is published and the look-up of a
 //     digest fails. What was done by hand stays, and no port is opened to an address range.
 //   - classic-3: the API has a Classic Load Balancer, and muster migrate on a terminal replaces it. Clients of the old address are held
 //     to the same limits as nodes until the last approval.

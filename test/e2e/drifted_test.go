@@ -8,9 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -20,6 +18,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/muster-dev/muster/internal/testing/ptytest"
 	"github.com/muster-dev/muster/test/e2e/aws"
 )
 
@@ -47,11 +46,15 @@ func migrateDriftedCluster(c *cluster) {
 	oldNodes, oldRanges := c.running(""), c.rulesForRanges()
 	c.logf("the cluster has drifted")
 
-	c.run("sh", "-ec", c.refusedWithFixes(policy, "maxSize"))
-	throttled := c.mirror.Throttle("pause", isUpdatingAllGroups)
+	laptop, throttled := c.newDesk("laptop"), c.mirror.Throttle("pause", isUpdatingAllGroups)
 	c.wantUndisturbed(c.measure("migrate", func() {
-		c.migrateApproving(func() { c.publishAMI(debian12Next) })
+		term := laptop.migrate(checkFlags()...)
+		laptop.keepEachChange(term, policy, "MaxSize: 3 -> 1", "MinSize: 2 -> 1")
+		laptop.answerToTheEnd(term, func(string) { c.publishAMI(debian12Next) })
 	}), c.controlPlaneNodes, len(c.workerImages))
+	if changes := c.output(muster, "reconcile", "spec-changes", clusterName); !strings.Contains(changes, "maxSize: 3") || !strings.Contains(changes, policy) {
+		c.Errorf("the changes for a spec in git lack Muster's edits:\n%s", changes)
+	}
 	if !throttled() {
 		c.Error("no update has looked up the digest of the pause image")
 	}
@@ -73,6 +76,31 @@ func migrateDriftedCluster(c *cluster) {
 	c.wantImageFromSSM()
 	c.publishAMI(debian12) // so that any other change remains in kOps's preview
 	c.wantMigrated()
+}
+
+// keepEachChange answers keep to each question about a change, and checks that they name some things, and that nothing is changed before
+// the plan is confirmed. It confirms the plan.
+func (d desk) keepEachChange(term *ptytest.Session, named ...string) {
+	before := len(d.aws.OperatorWrites())
+	for {
+		switch line := term.Expect(anyQuestion + "|" + changeQuestion); {
+		case strings.HasSuffix(line, "/stop]"):
+			term.Type("keep\n")
+		case !strings.HasSuffix(line, namePrompt):
+			term.Type("yes\n")
+		default:
+			for _, thing := range named {
+				if !strings.Contains(strings.Join(strings.Fields(term.String()), " "), thing) {
+					d.Errorf("no question names %s", thing)
+				}
+			}
+			if writes := d.aws.OperatorWrites()[before:]; len(writes) > 0 {
+				d.Errorf("the answers have changed something: %v", writes)
+			}
+			term.Type(clusterName + "\n")
+			return
+		}
+	}
 }
 
 // useOwnNetworkAndImage puts a cluster into a VPC and security groups that a network team keeps, and has it take its AMI from SSM.
@@ -203,66 +231,14 @@ func (c *cluster) sizesOf(group string) sizes {
 	return sizes{min: *g.MinSize, desired: *g.DesiredCapacity, max: *g.MaxSize}
 }
 
-// runMigrate runs muster migrate --yes until it exits.
-func (c *cluster) runMigrate(flags ...string) (code int, output string) {
-	code = c.exitCode(c.migrateCommand(flags...), func(line string) { output += line + "\n" })
-	return code, output
-}
-
-func (c *cluster) migrateCommand(flags ...string) *exec.Cmd {
-	return c.command(muster, slices.Concat([]string{"migrate", "--yes", "--kops", c.newKops(), "--kops-before", c.oldKops()}, checkFlags(), flags)...)
-}
-
-var (
-	blockersSection = regexp.MustCompile(`(?m)^BLOCKERS\n(?: .*\n)+`)
-	// fixCommand matches a line of a fix's command, which is indented further than the text of a blocker.
-	fixCommand = regexp.MustCompile(`(?m)^ {11,}\S.*$`)
-)
-
-// refusedWithFixes checks that muster migrate refuses, names some things, and changes nothing. It returns the fixes as a script.
-func (c *cluster) refusedWithFixes(named ...string) string {
-	before := len(c.aws.OperatorWrites())
-	code, output := c.runMigrate()
-	blockers := blockersSection.FindString(output)
-	commands := fixCommand.FindAllString(blockers, -1)
-	if code != exitRefused || len(commands) == 0 {
-		c.Fatalf("muster migrate: exit code %d, with %d commands; want a refusal with fixes", code, len(commands))
-	}
-	for _, thing := range named {
-		if !strings.Contains(blockers, thing) {
-			c.Errorf("no blocker names %s", thing)
-		}
-	}
-	if writes := c.aws.OperatorWrites()[before:]; len(writes) > 0 {
-		c.Errorf("the refusal changed something: %v", writes)
-	}
-	return strings.Join(commands, "\n")
-}
-
-// migrateApproving runs muster migrate to its end. Whenever the run waits for approval, it calls meanwhile, and approves.
-func (c *cluster) migrateApproving(meanwhile func()) {
-	for range maxResumes {
-		code, _ := c.runMigrate()
-		if code == 0 {
-			return
-		}
-		if code != exitYourTurn {
-			c.Fatalf("muster migrate: exit code %d; want 0, or %d for an approval", code, exitYourTurn)
-		}
-		meanwhile()
-		c.run(muster, "approve")
-	}
-	c.Fatalf("the run is not done after it was resumed %d times", maxResumes)
-}
-
 // isUpdatingAllGroups reports whether a kops is applying an update that is not limited to some instance groups. The first such update
 // comes after the workers' replacement, where another launch template would make all of them outdated again.
 func isUpdatingAllGroups() bool {
 	files, _ := filepath.Glob("/proc/[0-9]*/cmdline") // the pattern is valid
 	return slices.ContainsFunc(files, func(file string) bool {
 		data, _ := os.ReadFile(file) // the process may have ended
-		line := strings.ReplaceAll(string(data), "\x00", " ")
-		return strings.HasPrefix(line, kops136+" update cluster ") && strings.Contains(line, " --yes") &&
+		_, line, _ := strings.Cut(strings.ReplaceAll(string(data), "\x00", " "), " ")
+		return strings.HasPrefix(line, "update cluster --name "+clusterName) && strings.Contains(line, " --yes") &&
 			!strings.Contains(line, "--instance-group") && !strings.Contains(line, "--phase")
 	})
 }

@@ -88,7 +88,7 @@ const auditCheck = "check-audit"
 
 // checkAudit returns an error if the audit finds an instance group whose new nodes would not join.
 func checkAudit() error {
-	out, err := exec.Command(muster, "audit", "cluster", "--output=json", "--fail-on=none", "--no-probes").Output()
+	out, err := exec.Command(muster, "audit", "cluster", clusterName, "--output=json", "--fail-on=none", "--no-probes").Output()
 	if err != nil {
 		return err
 	}

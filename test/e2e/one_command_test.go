@@ -12,6 +12,7 @@ import (
 	"os"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/testing/ptytest"
@@ -77,6 +78,7 @@ const (
 	namePrompt      = "name to start:"
 	approvalEnd     = "/later]"
 	lastScreenTitle = "Done:"
+	changeQuestion  = `\[keep/change/stop\]$`
 	anyQuestion     = `\[yes(/\w+)+\]$|` + namePrompt + `$`
 )
 
@@ -171,9 +173,9 @@ func (d desk) serveKopsReleases() string {
 	return server.URL
 }
 
-// migrate types the command of README.
-func (d desk) migrate() *ptytest.Session {
-	cmd := d.command(d.home+"/bin/muster", append([]string{"migrate", clusterName}, d.planFlags()...)...)
+// migrate types the command of README, with some flags.
+func (d desk) migrate(flags ...string) *ptytest.Session {
+	cmd := d.command(d.home+"/bin/muster", slices.Concat([]string{"migrate", clusterName}, d.planFlags(), flags)...)
 	cmd.Env, cmd.Dir = d.env, d.home
 	d.logf("$ muster %s", strings.Join(cmd.Args[1:], " "))
 	return ptytest.Start(d.T, cmd)
