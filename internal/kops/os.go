@@ -156,3 +156,8 @@ func SupportedImage(cloud string, arm bool) string {
 func IsDynamicImage(image string) bool {
 	return image == "" || strings.HasPrefix(image, "ssm:") || strings.ContainsAny(image, "*?")
 }
+
+// IsFlatcarImage reports whether kOps takes a spec.image for Flatcar, which it does by the text alone. It then sets the cluster's
+// kubelet.volumePluginDirectory (v1.36.2:upup/pkg/fi/cloudup/apply_cluster.go:199). For an Auto Scaling group, kOps has no other
+// use for the text than to find the AMI.
+func IsFlatcarImage(image string) bool { return strings.Contains(strings.ToLower(image), "flatcar") }

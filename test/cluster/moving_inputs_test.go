@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/testing/fixture"
 )
 
@@ -90,5 +92,26 @@ func TestMigrationRollbackAndMigrationWhileInputsMove(t *testing.T) {
 	}
 	if config := s.editObject("igconfig/node/" + workerGroup + "/nodeupconfig.yaml"); refused == 0 || !regexp.MustCompile(`pause:\S+@sha256:`).MatchString(config) {
 		s.Errorf("after %d refused requests, the workers' configuration is:\n%s", refused, config)
+	}
+}
+
+// kOps configures the kubelet for Flatcar by the text of spec.image, which an AMI's ID lacks.
+func TestThePinOfAFlatcarImageChangesNothing(t *testing.T) {
+	fixture.UseRealKops(t)
+	s := emptyAccount(t, "prod.k8s.local")
+	s.call("ec2 CopyImage SourceImageId=ami-1e749f67 SourceRegion=us-east-1 Name=Flatcar-stable-4459.2.1-hvm")
+	s.createByKops(nil, "--node-count=1", "--image=Flatcar-stable-*-hvm")
+	seen := s.observe()
+	images := imagepin.Images(seen.Spec, seen.Cloud)
+	if len(images) != len(seen.Spec.Groups) {
+		s.Fatalf("the pins are %v, want one for each group", images)
+	}
+	for group, image := range images {
+		if _, err := store.Update(s.Context(), s.store, store.Paths(s.name).Group(group), func(old []byte) ([]byte, error) { return imagepin.Pin(old, image) }); err != nil {
+			s.Fatal(err)
+		}
+	}
+	if preview := s.kopsBefore("update", "cluster"); !strings.Contains(preview, "No changes need to be applied") {
+		s.Errorf("with the pins %v, kOps's preview is:\n%s", images, preview)
 	}
 }

@@ -70,6 +70,8 @@ type Observation struct {
 	Roles         []Role         `json:"roles"` // permissions, sorted by name
 	Calls         []Call         `json:"-"`     // the API calls made, in order
 	Gaps          []Gap          `json:"gaps,omitempty"`
+	// Images describes, by ID, the AMIs that a migration has to name instead of giving their ID. Package observe adds them.
+	Images map[string]Image `json:"-"`
 }
 
 // Gap is something that could not be observed.

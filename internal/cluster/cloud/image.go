@@ -11,6 +11,7 @@ type ImageReader interface {
 // Image is a machine image.
 type Image struct {
 	Name, Description string
+	Owner             string // the ID of an account
 	ARM               bool
 	// Unusable says why no instance can be launched from it, such as "is disabled"; empty if one can.
 	Unusable string

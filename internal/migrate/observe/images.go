@@ -3,6 +3,7 @@ package observe
 import (
 	"cmp"
 	"context"
+	"errors"
 	"path"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
 )
 
 // inspectImages describes the AMIs that the spec and the launch templates name.
@@ -32,6 +34,16 @@ func (c *Cluster) inspectImages(ctx context.Context, from Sources) {
 	if c.Inspection.Images, err = readImages(ctx, from.Provider, ids); err != nil {
 		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "whether the AMIs still exist", Why: humanize.Line(err.Error())})
 	}
+}
+
+// readImagesToPin describes the AMIs that package imagepin needs the names of. A read that fails is an error, since an update would
+// then run without the pin, unless it is denied: the IAM policy of earlier releases lacks ec2:DescribeImages.
+func (c *Cluster) readImagesToPin(ctx context.Context, p cloud.Provider, seen *cloud.Observation) (map[string]cloud.Image, error) {
+	images, err := readImages(ctx, p, imagepin.NamesNeeded(c.Spec, seen))
+	if errors.Is(err, cloud.ErrDenied) {
+		return nil, nil
+	}
+	return images, err
 }
 
 // readImages describes those of the images that are AMI IDs; nil if the provider cannot.

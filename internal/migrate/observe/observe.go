@@ -97,6 +97,9 @@ func ReadStore(ctx context.Context, st store.Store, name string) (*Cluster, erro
 // denies access or does not respond sets CloudError.
 func (c *Cluster) Observe(ctx context.Context, p cloud.Provider) error {
 	observation, err := p.Observe(ctx)
+	if err == nil {
+		observation.Images, err = c.readImagesToPin(ctx, p, observation)
+	}
 	switch {
 	case errors.Is(ctx.Err(), context.Canceled):
 		return ctx.Err()

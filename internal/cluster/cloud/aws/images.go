@@ -41,7 +41,10 @@ func (p *Provider) Images(ctx context.Context, ids []string) (map[string]cloud.I
 }
 
 func imageOf(i types.Image) cloud.Image {
-	image := cloud.Image{Name: aws.ToString(i.Name), Description: aws.ToString(i.Description), ARM: i.Architecture == types.ArchitectureValuesArm64}
+	image := cloud.Image{
+		Name: aws.ToString(i.Name), Description: aws.ToString(i.Description), Owner: aws.ToString(i.OwnerId),
+		ARM: i.Architecture == types.ArchitectureValuesArm64,
+	}
 	if i.State != "" && i.State != types.ImageStateAvailable {
 		image.Unusable = "is in state " + string(i.State)
 	}
