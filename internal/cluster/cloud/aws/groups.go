@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -344,12 +345,22 @@ func (l *lookup) resolveGroup(g *group, templates *templateSet) {
 			m.Boot = launchedWith.boot
 		} else if m.Boot != nil && g.Template.Boot != nil && !reflect.DeepEqual(m.Boot, g.Template.Boot) { // its version is gone
 			m.Generation = cloud.GenerationOld
+		} else if errors.Is(err, cloud.ErrNotFound) && m.isOfRevertedCopy(next) {
+			m.Generation, m.Boot = cloud.GenerationNew, nil
 		}
 		g.Instances = append(g.Instances, m.Instance)
 	}
 	if g.Role == "" {
 		l.addGap("role", g.Name, errors.New("neither a k8s.io/role/... tag nor the user data names the role"))
 	}
+}
+
+// isOfRevertedCopy reports whether an instance, whose launch template version is deleted, was launched from a later version than next
+// with the same boot configuration and AMI. A group can launch such an instance until [Operator.RevertTemplate] has ended.
+func (m *machine) isOfRevertedCopy(next *version) bool {
+	number, _ := strconv.ParseInt(m.Version, 10, 64) // 0 is no version
+	return next != nil && m.from.id == next.template.id && number > next.number &&
+		m.Boot != nil && reflect.DeepEqual(m.Boot, next.boot) && m.Image == next.image
 }
 
 // setLaunchTemplateFields fills in g from next, the launch template version that its new instances get.

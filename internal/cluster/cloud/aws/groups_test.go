@@ -7,6 +7,7 @@ import (
 	"github.com/aws/aws-sdk-go-v2/aws"
 	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -59,6 +60,30 @@ func TestOnlyKopsTargetGroupsCountAsTheAPIs(t *testing.T) {
 		}
 		if got := (&lookup{Provider: &Provider{cluster: "atlas.k8s.local"}}).groupFromASG(in).OnlyAPITargets; got != test.want {
 			t.Errorf("%+v: got %t", test, got)
+		}
+	}
+}
+
+func TestAnInstanceOfADeletedCopyOfTheCurrentVersionIsUpToDate(t *testing.T) {
+	boot := func(release string) *cloud.BootConfig { return &cloud.BootConfig{KopsVersion: release} }
+	lt := &template{id: "lt-1", latest: 2, complete: true}
+	lt.versions = map[int64]*version{2: {template: lt, number: 2, content: "current", boot: boot("1.36.2"), image: "ami-1"}}
+	for what, tt := range map[string]struct {
+		template string
+		instance cloud.Instance
+		want     cloud.Generation
+	}{
+		"a later version":            {"lt-1", cloud.Instance{Version: "3", Boot: boot("1.36.2"), Image: "ami-1"}, cloud.GenerationNew},
+		"an earlier version":         {"lt-1", cloud.Instance{Version: "1", Boot: boot("1.36.2"), Image: "ami-1"}, cloud.GenerationUnknown},
+		"another launch template":    {"lt-2", cloud.Instance{Version: "3", Boot: boot("1.36.2"), Image: "ami-1"}, cloud.GenerationUnknown},
+		"another AMI":                {"lt-1", cloud.Instance{Version: "3", Boot: boot("1.36.2"), Image: "ami-2"}, cloud.GenerationUnknown},
+		"unreadable user data":       {"lt-1", cloud.Instance{Version: "3", Image: "ami-1"}, cloud.GenerationUnknown},
+		"another boot configuration": {"lt-1", cloud.Instance{Version: "3", Boot: boot("1.35.1"), Image: "ami-1"}, cloud.GenerationOld},
+	} {
+		g := &group{from: templateRef{id: lt.id}, version: "$Latest", machines: []machine{{Instance: tt.instance, from: templateRef{id: tt.template}}}}
+		(&lookup{Provider: &Provider{}}).resolveGroup(g, &templateSet{byKey: map[string]*template{lt.id: lt}})
+		if got := g.Instances[0].Generation; got != tt.want {
+			t.Errorf("%s: got %s, want %s", what, got, tt.want)
 		}
 	}
 }
