@@ -160,6 +160,8 @@ type Template struct {
 	Version string `json:"version"` // the cloud's version; empty where it has none
 	// Hash identifies the user-data: hexadecimal SHA-256; empty if it could not be read.
 	Hash string `json:"hash,omitempty"`
+	// Content identifies all that an instance is launched from. It is read on AWS only; empty if unknown.
+	Content string `json:"-"`
 	// Boot is what the instance boots with; nil if it could not be read, and then a [Gap] with What "boot
 	// configuration" says why.
 	Boot *BootConfig `json:"boot,omitempty"`

@@ -272,12 +272,12 @@ func (s *FakeState) observe(g FakeGroup) (cloud.Group, error) {
 	if err != nil {
 		return cloud.Group{}, err
 	}
-	size := cmp.Or(g.EnlargedFrom, g.Size)
+	size, hash := cmp.Or(g.EnlargedFrom, g.Size), bootconfig.Hash([]byte(now))
 	seen := cloud.Group{
 		Name: g.Name, ID: g.ID, Role: g.Role, Min: size, Max: size, Desired: size, Enlarged: g.EnlargedFrom > 0, Zones: []string{"us-east-1a"},
 		OnlyAPITargets: g.Role == cluster.RoleControlPlane && len(s.Balancers) == 1 && s.Balancers[0].Class == "network",
 		Template: cloud.Template{
-			ID: "lt-" + g.Name, Version: strconv.Itoa(g.version()), Hash: bootconfig.Hash([]byte(now)), Boot: boot,
+			ID: "lt-" + g.Name, Version: strconv.Itoa(g.version()), Hash: hash, Content: hash, Boot: boot,
 			Permissions: cmp.Or(g.OwnRole, roleOf(g, s.Cluster)), Older: len(g.Versions) - 1,
 		},
 	}

@@ -35,7 +35,9 @@
 //     them, are there whatever the topology is: 1.36.2 renders them for DNS type
 //     None as well.
 //   - Without --yes it changes nothing, and prints a preview.
-//   - Everything is in place when it ends, and running it again changes nothing.
+//   - Everything is in place when it ends, and running it again changes nothing,
+//     except that a group with instanceInterruptionBehavior and no maxPrice gets
+//     another launch template version.
 package kopstest
 
 import (
@@ -57,6 +59,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
+	"github.com/muster-dev/muster/internal/cluster/spec"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/kops"
@@ -392,9 +395,24 @@ func (k *run) group(ctx context.Context, g cloud.Group, lb cloud.LoadBalancer, u
 	if err != nil {
 		return err
 	}
-	if g.Template.Hash != bootconfig.Hash([]byte(userData)) {
+	alwaysDiffers, err := k.alwaysDiffers(ctx, g.Name)
+	if err != nil {
+		return err
+	}
+	if alwaysDiffers || g.Template.Hash != bootconfig.Hash([]byte(userData)) {
 		fmt.Fprintf(k.out, "  LaunchTemplate/%s\n", g.ID)
 		return k.site.Render(ctx, g, userData)
 	}
 	return nil
+}
+
+// alwaysDiffers reports whether a group has a field that kOps compares with its launch template, but does not write there
+// (v1.36.2:upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:138 and :270).
+func (k *run) alwaysDiffers(ctx context.Context, group string) (bool, error) {
+	var doc struct{ Spec map[string]any }
+	o, err := k.Store.Get(ctx, store.Paths(k.name).Group(group))
+	if err == nil {
+		err = spec.Decode(o.Data, &doc)
+	}
+	return doc.Spec["instanceInterruptionBehavior"] != nil && doc.Spec["maxPrice"] == nil, err
 }

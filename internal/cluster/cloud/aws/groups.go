@@ -369,6 +369,7 @@ func (l *lookup) setLaunchTemplateFields(g *group, next *version) {
 		ID:      next.template.id,
 		Version: next.numberText(),
 		Hash:    next.hash,
+		Content: next.content,
 		Boot:    next.boot,
 		Older:   next.template.countOlder(next.number),
 

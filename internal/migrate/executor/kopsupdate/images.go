@@ -15,11 +15,7 @@ import (
 
 // withPinnedImages calls update while each instance group's spec has the AMI of its launch template; see package imagepin. It also
 // removes the pins that a killed process has left.
-func withPinnedImages(ctx context.Context, env *step.Env, logf func(string), update func() error) (err error) {
-	seen, err := env.ObserveCloud(ctx)
-	if err != nil {
-		return err
-	}
+func withPinnedImages(ctx context.Context, env *step.Env, seen step.Snapshot, logf func(string), update func() error) (err error) {
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), step.RequestTimeout)
 		defer cancel()

@@ -187,9 +187,17 @@ func (u Update) run(ctx context.Context, args []string, mayLackDigest func(strin
 	if err := u.Env.Etcd().CheckUpdate(ctx); err != nil {
 		return nil, err
 	}
-	err = withPinnedImages(ctx, u.Env, logf, func() (err error) {
+	before, err := u.Env.ObserveCloud(ctx)
+	if err != nil {
+		return nil, err
+	}
+	err = withPinnedImages(ctx, u.Env, before, logf, func() (err error) {
 		undigested, err = u.Kops.RunUpdate(ctx, args, mayLackDigest, logf)
 		return u.Env.StoreFailureOutput(ctx, err)
 	})
+	deleteErr := u.deleteEqualVersions(ctx, before, logf) // an update that fails may have added versions, too
+	if err == nil {
+		err = deleteErr
+	}
 	return undigested, err
 }
