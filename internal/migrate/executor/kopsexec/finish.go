@@ -136,7 +136,7 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 	case err != nil:
 		return err
 	case len(pending) == 0:
-		return e.restoreLifetimes(ctx, before.Changes, logf)
+		return errors.Join(before.Skip(ctx), e.restoreLifetimes(ctx, before.Changes, logf))
 	}
 	logf("kOps still has to " + preview.Describe(pending))
 	w, err := e.env.Observe(ctx)

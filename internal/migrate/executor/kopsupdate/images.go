@@ -16,13 +16,7 @@ import (
 // withPinnedImages calls update while each instance group's spec has the AMI of its launch template; see package imagepin. It also
 // removes the pins that a killed process has left.
 func withPinnedImages(ctx context.Context, env *step.Env, seen step.Snapshot, logf func(string), update func() error) (err error) {
-	defer func() {
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), step.RequestTimeout)
-		defer cancel()
-		for _, g := range seen.Spec.Groups {
-			err = errors.Join(err, editGroup(ctx, env, g.Name, imagepin.Unpin))
-		}
-	}()
+	defer func() { err = errors.Join(err, unpinImages(ctx, env, seen)) }()
 	images := imagepin.Images(seen.Spec, seen.Cloud)
 	for _, group := range slices.Sorted(maps.Keys(images)) {
 		logf(fmt.Sprintf("keeping %s on %s during this update", group, images[group]))
@@ -31,6 +25,18 @@ func withPinnedImages(ctx context.Context, env *step.Env, seen step.Snapshot, lo
 		}
 	}
 	return update()
+}
+
+// Skip takes the place of [Previewed.Apply] if the update is not needed. It removes the pins that a killed process has left.
+func (p Previewed) Skip(ctx context.Context) error { return unpinImages(ctx, p.Env, p.seen) }
+
+func unpinImages(ctx context.Context, env *step.Env, seen step.Snapshot) (err error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), step.RequestTimeout)
+	defer cancel()
+	for _, g := range seen.Spec.Groups {
+		err = errors.Join(err, editGroup(ctx, env, g.Name, imagepin.Unpin))
+	}
+	return err
 }
 
 // editGroup edits an instance group's spec with compare-and-swap. It writes nothing if the edit changes nothing.
