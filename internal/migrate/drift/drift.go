@@ -68,7 +68,7 @@ const notUnderstood = "make a change that Muster cannot read from kOps's preview
 // knows. There it lists, after every update, resources that it does not find and fields that it has on one side only.
 func (j judge) isDoubtful(c Change) bool {
 	f := c.Field
-	if j.provider() == "aws" || !c.Blocks() || c.Resource.Action == preview.Delete || f.Text != nil || f.Unreadable {
+	if j.provider() == "aws" || !c.Blocks() || c.ThreatensData() || c.Resource.Action == preview.Delete || f.Text != nil || f.Unreadable {
 		return false
 	}
 	return !isSet(f.Old) || !isSet(f.New)

@@ -116,7 +116,8 @@ func TestScalewaysMarkOfAnOutdatedServerIsNoChange(t *testing.T) {
 
 func TestOutsideAWSAFieldWithOnlyOneValueDoesNotBlock(t *testing.T) {
 	p := listed(t, "modify", "LoadBalancer/api", "Size|  -> S", "Zone| fr-par-2 -> fr-par-1")
-	if got := lists.Map(testCluster(t, "  cloudProvider: scaleway").Changes(p), Change.Blocks); !slices.Equal(got, []bool{false, true}) {
+	p = together(p, listed(t, "create", "Volume/etcd-1.etcd-main.a.k8s.local")) // unless it has data
+	if got := lists.Map(testCluster(t, "  cloudProvider: scaleway").Changes(p), Change.Blocks); !slices.Equal(got, []bool{false, true, true}) {
 		t.Errorf("got %v", got)
 	}
 }

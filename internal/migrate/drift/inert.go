@@ -41,7 +41,7 @@ var limits = map[string]map[string]limit{
 	"scaleway": {
 		"Instance.NeedsUpdate": neverSent, "Instance.Tags": neverSent, "Instance.VolumeSize": neverRead, "Instance.LoadBalancer": neverRead,
 		"LoadBalancer.Description": neverRead, "LoadBalancer.SslCompatibilityLevel": neverRead, "LoadBalancer.Type": neverRead,
-		"LoadBalancer.LBAddresses": neverCleared, "Volume.Tags": neverRead,
+		"LoadBalancer.LBAddresses": neverCleared, "Volume.Tags": neverRead, "Instance.Role": neverSent,
 	},
 }
 
@@ -68,9 +68,13 @@ func (c Cluster) Effective(resources []preview.Resource) (effective []preview.Re
 	return effective
 }
 
-// isNeverFound reports whether a resource exists, although every preview would create it (dotasks/loadbalancer.go:72).
+// neverFound are the parts of a load balancer that kOps looks up by an ID which a preview lacks (dotasks/loadbalancer.go:72,
+// scalewaytasks/lb_backend.go and lb_frontend.go).
+var neverFound = map[string][]string{"digitalocean": {"LoadBalancer"}, "scaleway": {"LBBackend", "LBFrontend"}}
+
+// isNeverFound reports whether a resource exists, although every preview would create it.
 func (c Cluster) isNeverFound(r preview.Resource) bool {
-	return c.provider() == "digitalocean" && r.Type == "LoadBalancer" && c.Cloud != nil && len(c.Cloud.LoadBalancers) > 0
+	return slices.Contains(neverFound[c.provider()], r.Type) && c.Cloud != nil && len(c.Cloud.LoadBalancers) > 0
 }
 
 // withTodaysValue completes a field with what Muster has read from the cloud.
