@@ -80,6 +80,10 @@ type Report struct {
 
 	// Unread are those of NotChecked and Unknown that are failed reads, and may hide a blocker.
 	Unread []string `json:"-"`
+	// Denied are those of NotChecked that need a permission which release 16d3eb5 did not need. They may hide a blocker too, so a
+	// migration does not start with these credentials. They are not in Unread, so that a command that only reads keeps its exit code
+	// with the permissions of that release.
+	Denied []string `json:"-"`
 	// NeedsMigration is false if the nodes have reached DNS mode None, or use hosted DNS.
 	NeedsMigration bool `json:"-"`
 	// ByHand is true if Muster can plan the migration, but not run it.

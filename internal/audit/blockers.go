@@ -73,7 +73,7 @@ func (r Report) Verdict() string {
 		return "Not ready to migrate: " + count + "." + why
 	case slices.ContainsFunc(r.Groups, func(g Group) bool { return g.Joinable != Joins }):
 		return "No blockers found, but it is unknown whether new nodes can join." + why
-	case len(r.Unread) > 0:
+	case len(r.Unread)+len(r.Denied) > 0:
 		return "No blockers found, but some checks could not run." + why
 	case len(r.NotChecked) > 0:
 		return "Ready to migrate, but see what was not checked." + why

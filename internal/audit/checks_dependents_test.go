@@ -72,6 +72,12 @@ func TestWhatCallsKMSOnTheControlPlaneNeedsAPolicyOfItsOwn(t *testing.T) {
 			t.Errorf("%s: got %q, want a blocker: %t", what, f.Observed, tt.blocks)
 		}
 	}
+	in := healthy()
+	both(gossiping, spec(kmsPlugin, external), attached)(&in)
+	in.Cloud.Roles[0].Attached[0] = cloud.AttachedPolicy{Name: "kms", ReadError: "iam:GetPolicy: AccessDenied", Denied: true}
+	if r := Run(in, nil); strings.Contains(Summaries(r.Blockers(), ""), "MU718") || !strings.Contains(strings.Join(r.Denied, "\n"), "MU718") {
+		t.Errorf("a policy that Muster may not read gives the blockers %+v, and the denied reads %q", r.Blockers(), r.Denied)
+	}
 	f, _ := findIn(Report.Blockers, "MU718", spec(pod, additional(allow(`"s3:Get*"`, "*"))))
 	want := `--set '"spec.additionalPolicies=control-plane=[{""Effect"":""Allow"",""Action"":""s3:Get*"",""Resource"":""*""},` +
 		`{""Effect"":""Allow"",""Action"":[""kms:Decrypt"",""kms:Encrypt""],""Resource"":[""` + key + `""]}]"' && kops `

@@ -31,7 +31,15 @@ func checkKMSUsers(in Input, r *Report) {
 		return
 	}
 	use := in.Manifest.Spec.DirectKMSUse()
-	if len(use.Fields) == 0 || allowsKeys(in.lastingControlPlanePolicies(), use.Keys) {
+	if len(use.Fields) == 0 {
+		return
+	}
+	policies, denied := in.lastingControlPlanePolicies()
+	switch {
+	case allowsKeys(policies, use.Keys):
+		return
+	case len(denied) > 0:
+		r.addDenied("whether the control plane keeps its access to KMS (%s): %s", keyAccessLost, describeDeniedPolicy(denied[0]))
 		return
 	}
 	f := r.addFinding(keyAccessLost, in.Spec.Name, "a KMS plugin or another program on the control plane may need %s (see %s), which kOps %s allows its role only through EC2 and S3",
@@ -51,14 +59,14 @@ func (in Input) additionalControlPlanePolicy() (statements []json.RawMessage) {
 }
 
 // lastingControlPlanePolicies returns the policies that the control plane's role has after an update, besides kOps's own. It leaves
-// out those that cannot be read.
-func (in Input) lastingControlPlanePolicies() (all []policy.Policy) {
+// out those that cannot be read. denied are those of them that Muster is not allowed to read.
+func (in Input) lastingControlPlanePolicies() (all []policy.Policy, denied []cloud.AttachedPolicy) {
 	document, _ := json.Marshal(map[string]any{"Version": policy.Version2012, "Statement": in.additionalControlPlanePolicy()})
 	if p, err := policy.Parse("spec.additionalPolicies", document); err == nil {
 		all = append(all, p)
 	}
 	if in.Cloud == nil {
-		return all
+		return all, nil
 	}
 	role, _ := lists.Find(in.Cloud.Roles, func(r cloud.Role) bool {
 		return slices.Contains(r.Roles, cluster.RoleControlPlane) && r.Policies[r.Name] != ""
@@ -75,7 +83,8 @@ func (in Input) lastingControlPlanePolicies() (all []policy.Policy) {
 	}
 	inline, _ := iam.PoliciesOf(others)
 	attached, _ := iam.AttachedPoliciesOf(others)
-	return slices.Concat(all, inline, attached)
+	denied = slices.DeleteFunc(slices.Clone(role.Attached), func(p cloud.AttachedPolicy) bool { return !p.Denied || !slices.Contains(others.Managed, p.Name) })
+	return slices.Concat(all, inline, attached), denied
 }
 
 // allowsKeys reports whether policies let a plugin use all keys. If the keys are unknown, any that a policy names will do.

@@ -24,6 +24,38 @@ func (r *Report) addUnread(format string, args ...any) {
 	r.Unread = append(r.Unread, fmt.Sprintf(format, args...))
 }
 
+// addDenied adds a line to [Report.Denied].
+func (r *Report) addDenied(format string, args ...any) {
+	r.addNotChecked(format, args...)
+	r.Denied = append(r.Denied, fmt.Sprintf(format, args...))
+}
+
+// reportDeniedReads names the checks that a permission was missing for. An attached policy counts only if it decides whether a new node
+// would join.
+func reportDeniedReads(in Input, r *Report) {
+	gaps := slices.Clone(in.Inspection.Denied)
+	if in.Cloud != nil && slices.ContainsFunc(in.Cloud.Roles, hasDeniedPolicy) { // which usually spares the verdicts
+		for _, g := range in.Verdicts() {
+			if l, lasts := in.lastingUnknown(g); lasts {
+				if p, denied := in.findDeniedPolicy(g, l); denied {
+					gaps = append(gaps, cloud.Gap{What: "the IAM permissions", Subject: g.Name, Why: describeDeniedPolicy(p)})
+				}
+			}
+		}
+	}
+	for _, line := range describeFailedReads(gaps) {
+		r.addDenied("%s", line)
+	}
+}
+
+func isDeniedPolicy(p cloud.AttachedPolicy) bool { return p.Denied }
+
+func hasDeniedPolicy(role cloud.Role) bool { return slices.ContainsFunc(role.Attached, isDeniedPolicy) }
+
+func describeDeniedPolicy(p cloud.AttachedPolicy) string {
+	return fmt.Sprintf("read the attached policy %s: %s; %s", p.Name, p.ReadError, cloud.OperatorPolicyAdvice)
+}
+
 // howToReadAPI completes a line about something that only the cluster's API shows. The reason why the API could not be read is
 // given once, in the line about the PodDisruptionBudgets.
 func (in Input) howToReadAPI() string {

@@ -18,6 +18,7 @@ var upgradeChecks = []func(Input, *Report){
 	checkKarpenterGroups,
 	checkOtherManagers,
 	reportFailedInspectionReads,
+	reportDeniedReads,
 	checkOldVersions,
 	checkPendingKubernetesVersion,
 	checkUnappliedChanges,
@@ -50,6 +51,8 @@ type Inspection struct {
 	Previews  Previews
 	// Gaps are the reads that failed.
 	Gaps []cloud.Gap
+	// Denied are the reads that failed for lack of a permission that release 16d3eb5 did not need. They are not in Gaps.
+	Denied []cloud.Gap
 }
 
 // Expectation is something that a migration will do, and that the operator should know beforehand.
@@ -63,6 +66,8 @@ type Upgrade struct {
 	Blockers   []Finding     `json:"blockers,omitempty"`
 	Expect     []Expectation `json:"expect,omitempty"`
 	NotChecked []string      `json:"notChecked,omitempty"`
+	// Denied is [Report.Denied].
+	Denied []string `json:"-"`
 }
 
 // CheckUpgrade runs only the checks that decide whether a migration to a DNS mode can start.
@@ -70,7 +75,7 @@ func CheckUpgrade(in Input, to cluster.DNSMode, accepted ...Acceptance) Upgrade 
 	r := in.newReport()
 	r.runChecks(in, accepted, upgradeChecks)
 	blockers := slices.DeleteFunc(r.Findings, func(f Finding) bool { return !f.BlocksMigrationTo(to) || f.Accepted != nil && f.CanBeAccepted() })
-	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked}
+	return Upgrade{Blockers: blockers, Expect: r.Expect, NotChecked: r.NotChecked, Denied: r.Denied}
 }
 
 // BlocksMigrationTo reports whether the finding has to be fixed before a migration to a DNS mode.

@@ -11,7 +11,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
-// failOnBlocker is the value of --fail-on with which the audit exits with 0 exactly when a migration can start.
+// failOnBlocker is the value of --fail-on with which the audit exits with 0 if [verdict.Verdict.CanStart].
 const failOnBlocker = "blocker"
 
 // outcome returns the error that sets the exit code, and a note for people if the report does not explain that code.

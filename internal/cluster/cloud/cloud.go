@@ -390,4 +390,6 @@ type AttachedPolicy struct {
 	Document string `json:"document,omitempty"`
 	// ReadError is not a [Gap], because most roles have all that nodes need in their inline policy.
 	ReadError string `json:"readError,omitempty"`
+	// Denied is true if the cause of ReadError is [ErrDenied].
+	Denied bool `json:"-"`
 }

@@ -17,6 +17,9 @@ const (
 	GapPermissions   = "permissions"
 )
 
+// OperatorPolicyAdvice completes the message about a read that AWS has denied.
+const OperatorPolicyAdvice = "muster iam operator-policy prints the AWS permissions that Muster needs"
+
 // Incomplete returns a failed read that leaves it unknown which instances, groups or load balancers exist; false if
 // there is none. What such an observation does not list may be there all the same.
 func (o *Observation) Incomplete() (Gap, bool) {

@@ -2,6 +2,7 @@ package inventory
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/audit"
@@ -144,7 +145,7 @@ func (r *Row) fill(v verdict.Verdict) {
 	}
 	r.Readiness = new(audit.ReadyFor(v.Input, report, kops.FirstReleaseWithoutGossip))
 	r.Cost, r.CanStart, r.Verdict = costOf(v), v.CanStart(), report.VerdictLines()
-	r.Unread, r.MissingKopsNote = v.Unread, report.MissingKopsNote(report.Findings)
+	r.Unread, r.MissingKopsNote = slices.Concat(v.Unread, report.Denied), report.MissingKopsNote(report.Findings)
 	if r.DNSMode == cluster.Public || r.DNSMode == cluster.Private { // it needs no plan
 		v.Plan, v.PlanErr = plan.Plan{}, nil
 	}

@@ -32,7 +32,7 @@ func (c *Cluster) inspectImages(ctx context.Context, from Sources) {
 	}
 	var err error
 	if c.Inspection.Images, err = readImages(ctx, from.Provider, ids); err != nil {
-		c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: "whether the AMIs still exist", Why: humanize.Line(err.Error())})
+		c.AddInspectionGap("whether the AMIs still exist", c.describeCloudError(err))
 	}
 }
 

@@ -2,11 +2,14 @@ package observe
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/humanize"
 )
 
 // Sources are what [Cluster.Inspect] reads from.
@@ -53,6 +56,19 @@ func (c *Cluster) Inspect(ctx context.Context, api API) error {
 // AddInspectionGap records what could not be read.
 func (c *Cluster) AddInspectionGap(what, why string) {
 	c.Inspection.Gaps = append(c.Inspection.Gaps, cloud.Gap{What: what, Why: why})
+}
+
+// AddDeniedRead records a read of [audit.Inspection.Denied].
+func (c *Cluster) AddDeniedRead(what, why string) {
+	c.Inspection.Denied = append(c.Inspection.Denied, cloud.Gap{What: what, Why: why})
+}
+
+// describeCloudError returns the error of a read of the cloud on one line. If AWS has denied the read, it says where to get the policy.
+func (c *Cluster) describeCloudError(err error) string {
+	if c.Spec.Cloud == cluster.AWS && errors.Is(err, cloud.ErrDenied) {
+		return humanize.Line(err.Error()) + "; " + cloud.OperatorPolicyAdvice
+	}
+	return humanize.Line(err.Error())
 }
 
 // noteUnreadableWorkloads records that PodDisruptionBudgets and validation go unchecked without the API or the cloud.

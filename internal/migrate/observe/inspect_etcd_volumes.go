@@ -20,7 +20,10 @@ func (c *Cluster) inspectEtcdVolumes(ctx context.Context, _ Sources) {
 		c.AddInspectionGap("etcd volumes", fmt.Sprintf("Muster finds them by a tag that kOps %s adds", kops.ControlPlaneTag.First()))
 		return
 	}
-	if c.Inspection.Run.EtcdVolumes, err = c.listEtcdVolumes(ctx); err != nil {
+	switch c.Inspection.Run.EtcdVolumes, err = c.listEtcdVolumes(ctx); {
+	case errors.Is(err, cloud.ErrDenied):
+		c.AddDeniedRead("etcd volumes", c.describeCloudError(err))
+	case err != nil:
 		c.AddInspectionGap("etcd volumes", err.Error())
 	}
 }

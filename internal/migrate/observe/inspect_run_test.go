@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"net/http"
 	"net/url"
 	"path"
 	"slices"
@@ -23,6 +24,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/cluster/store/mem"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/observe/workloads"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
@@ -76,7 +78,7 @@ func (l *liveCluster) Subnets(_ context.Context, id string) ([]cloud.Subnet, err
 
 func (l *liveCluster) Get(_ context.Context, collection string, _ url.Values, _ int64, answer any) error {
 	if path.Base(collection) == l.denied {
-		return errors.New("forbidden")
+		return &kube.StatusError{Code: http.StatusForbidden, Message: "forbidden"}
 	}
 	data, err := json.Marshal(map[string]any{"items": map[string]any{"nodes": l.nodes, "pods": l.pods, "poddisruptionbudgets": l.budgets, "persistentvolumes": l.persistentVolumes}[path.Base(collection)]})
 	return errors.Join(err, json.Unmarshal(data, answer))

@@ -28,7 +28,7 @@ func (c *Cluster) inspectSubnets(ctx context.Context, from Sources) {
 	}
 	subnets, err := lister.Subnets(ctx, c.Cloud.Groups[at].Subnets[0])
 	if err != nil {
-		c.AddInspectionGap(what, err.Error())
+		c.AddInspectionGap(what, c.describeCloudError(err))
 		return
 	}
 	c.Inspection.Run.Capacity = &audit.Capacity{Subnets: subnets, Surge: c.maxSurgeByGroup()}

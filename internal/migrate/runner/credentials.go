@@ -32,3 +32,12 @@ func (r *Runner) lacks(what error) error {
 	r.missing = append(r.missing, what.Error())
 	return nil
 }
+
+// checkDeniedReads refuses to start a migration whose audit was denied a read. A dry run may have other credentials than the run, so
+// it only lists the read as not checked.
+func (r *Runner) checkDeniedReads() error {
+	if r.request.DryRun || len(r.upgrade.Denied) == 0 {
+		return nil
+	}
+	return &InputError{fmt.Errorf("the migration cannot start, and nothing was changed: could not check %s", strings.Join(r.upgrade.Denied, "\n  could not check "))}
+}

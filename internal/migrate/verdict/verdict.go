@@ -83,6 +83,7 @@ type Verdict struct {
 }
 
 // CanStart reports whether there is a plan with steps that Muster can run, and nothing is known or could be hidden that forbids running it.
+// It ignores Report.Denied, since a start may have other credentials, and checks that itself.
 func (v Verdict) CanStart() bool {
 	return len(v.Plan.Steps) > 0 && v.PlanErr == nil && len(v.Blockers)+len(v.Unread) == 0 && v.Report.Run == nil && !v.Report.ByHand
 }

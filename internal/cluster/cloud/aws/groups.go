@@ -121,6 +121,9 @@ func (l *lookup) addWarmPoolInstances(ctx context.Context, g *group) {
 	in := &autoscaling.DescribeWarmPoolInput{AutoScalingGroupName: &g.ID}
 	for {
 		out, err := call(ctx, &l.recorder, describeWarmPool, g.ID, l.autoscaling.DescribeWarmPool, in)
+		if errors.Is(err, cloud.ErrDenied) {
+			err = fmt.Errorf("%w; %s", err, cloud.OperatorPolicyAdvice)
+		}
 		if err != nil {
 			l.addGap(cloud.GapWarmPool, g.Name, err)
 			return

@@ -3,6 +3,7 @@ package aws
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/url"
@@ -105,7 +106,7 @@ func (l *lookup) addPolicies(ctx context.Context, role *cloud.Role) {
 			for _, a := range attached {
 				p := cloud.AttachedPolicy{Name: aws.ToString(a.PolicyName)}
 				if p.Document, err = l.managedPolicy(ctx, aws.ToString(a.PolicyArn)); err != nil {
-					p.ReadError = err.Error()
+					p.ReadError, p.Denied = err.Error(), errors.Is(err, cloud.ErrDenied)
 				}
 				role.Managed, role.Attached = append(role.Managed, p.Name), append(role.Attached, p)
 			}

@@ -18,6 +18,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/health"
@@ -67,7 +68,10 @@ func readWorkloads(ctx context.Context, c *observe.Cluster, api observe.API) err
 	if err != nil {
 		return err
 	}
-	if err := eachObject(ctx, api, "/api/v1/persistentvolumes", volumes.add); err != nil {
+	err = eachObject(ctx, api, "/api/v1/persistentvolumes", volumes.add)
+	if refusal, ok := errors.AsType[*kube.StatusError](err); ok && refusal.Denied() {
+		c.AddDeniedRead("PersistentVolumes", humanize.Line(err.Error())+"; allow the kubeconfig's user to list persistentvolumes")
+	} else if err != nil {
 		c.AddInspectionGap("PersistentVolumes", humanize.Line(err.Error()))
 	}
 	c.Inspection.Run.Health, c.Inspection.Run.Budgets, c.Inspection.Run.NodeVolumes = status, budgets.blockingBudgets(), volumes.found
