@@ -69,6 +69,9 @@ func (m *migration) propose(ctx context.Context, seen *observe.Cluster, v verdic
 		return console.Refusef("%s", why)
 	case isAnother:
 		return console.Refusef("this is not the plan of run %s, since the cluster, the flags or Muster have changed; nothing was changed. To start this one: %s", console.Cell(m.onlyRun), m.startCommand(file))
+	case onlyShows && len(p.denied) == 0 && len(d.Upgrade.Denied) > 0:
+		m.printDeniedReads(file, d.Upgrade.Denied)
+		return nil
 	case onlyShows || len(p.denied) > 0:
 		return m.endWithoutStart(file, p.denied)
 	}

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -103,13 +104,13 @@ func (r *Runner) Verdict() *verdict.Verdict { return r.verdict }
 // Upgrade returns what the operator has to expect of a migration that is about to begin.
 func (r *Runner) Upgrade() audit.Upgrade { return r.upgrade }
 
-// Obstacle returns why a migration that is about to begin must not: kOps could not preview it, or the audit has a blocker. The latter is
-// a [*reconcile.RefusedError].
+// Obstacle returns why a migration that is about to begin must not: a read was denied, kOps could not preview it, or the audit has a
+// blocker. The last is a [*reconcile.RefusedError].
 func (r *Runner) Obstacle() error {
 	if r.unpreviewed == nil && len(r.upgrade.Blockers) > 0 {
 		return &reconcile.RefusedError{Why: r.describeBlockers()}
 	}
-	return r.unpreviewed
+	return cmp.Or(r.checkDeniedReads(), r.unpreviewed)
 }
 
 // describeBlockers returns the message that the migration cannot start, with a line for each blocker of the upgrade.
