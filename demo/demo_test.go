@@ -1,13 +1,20 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"fmt"
+	"io"
+	"log"
 	"os"
 	"os/exec"
 	"strings"
 	"testing"
 
+	"github.com/muster-dev/muster/internal/cli"
+	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/migrate/runner"
 )
 
 // clusterVariable makes the test binary play the demo, on one of these clusters.
@@ -28,7 +35,42 @@ func TestMain(m *testing.M) {
 	if create := clusters[os.Getenv(clusterVariable)]; create != nil {
 		run(0, create)
 	}
+	if os.Getenv(clusterVariable) == redirected {
+		rollBackWithRedirectedOutput()
+	}
 	m.Run()
+}
+
+// redirected is the value of clusterVariable for [rollBackWithRedirectedOutput].
+const redirected = "redirected"
+
+// rollBackWithRedirectedOutput migrates the workers, and runs muster rollback as a script does that has a terminal and captures the
+// output. It prints that output, and exits.
+func rollBackWithRedirectedOutput() {
+	home, err := isolate()
+	if err != nil {
+		log.Fatal(err)
+	}
+	exit := func(code int) {
+		os.RemoveAll(home)
+		os.Exit(code)
+	}
+	simulate(0, exit, func(t *testing.T, c *clock) error {
+		sim, err := newSimulation(t.Context(), t)
+		if err != nil {
+			return err
+		}
+		ctx := runner.WithBackends(t.Context(), sim.backends())
+		s := story{streams: console.Streams{In: strings.NewReader(""), Out: io.Discard, Err: io.Discard}, clock: c}
+		if err := cmp.Or(s.blockerAndFix(ctx, sim), s.expect(ctx, cli.ExitFindings, "migrate", "--yes")); err != nil {
+			return err
+		}
+		var captured strings.Builder
+		s.streams = console.Streams{In: os.Stdin, Out: &captured, Err: os.Stderr}
+		err = s.expect(ctx, cli.ExitOK, "rollback")
+		fmt.Print(&captured)
+		return err
+	})
 }
 
 // demo returns the command that plays the demo as fast as it can.

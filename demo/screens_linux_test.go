@@ -95,3 +95,11 @@ func TestTheDemoInATerminal(t *testing.T) {
 	}
 	checkPicture(t, term.FirstFrame(`Waiting for 1 min.*instance i-0009`))
 }
+
+// In release 16d3eb5, muster rollback without --yes was always a dry run.
+func TestARollbackWithRedirectedOutputIsADryRun(t *testing.T) {
+	t.Parallel()
+	term := ptytest.Start(t, demo(t, redirected))
+	term.Expect(`To roll back, add --yes\.`)
+	term.WantExit(0)
+}

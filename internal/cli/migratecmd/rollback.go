@@ -26,8 +26,8 @@ replaces the nodes that differ from the restored launch templates. To resume a r
 that has stopped, run the same command again.
 
 In a terminal, muster rollback shows the rollback and asks before it starts. Without a
-terminal, with -o json, or as muster reconcile rollback, it asks nothing: it is a dry
-run unless you pass --yes.
+terminal, with redirected output, with -o json, or as muster reconcile rollback, it does
+not ask: it is a dry run unless you pass --yes.
 
 It needs the kOps that managed the cluster before, and can download it.
 
@@ -40,6 +40,9 @@ If every possible rollback would cut a node off from the API, it is refused (exi
 			}
 			if o.yes && o.dryRun {
 				return errYesAndDryRun
+			}
+			if !o.yes {
+				s = question.UnlessRedirected(s)
 			}
 			o.asks = o.short && !o.yes && !o.dryRun && o.output != "json" && question.CanAsk(s)
 			if !cmd.Flags().Changed("to") {
@@ -76,7 +79,7 @@ func (o *reconcileOptions) askAndRollBack(ctx context.Context, s console.Streams
 		d.print(s.Out, s.Width())
 		return d.refusal()
 	}
-	d.printRollbackProposal(besideQuestion(s), s.Width())
+	d.printRollbackProposal(s.Out, s.Width())
 	// Other problems do not keep the question from being asked: a cluster that needs a rollback may well fail its checks.
 	if len(d.Missing) > 0 {
 		why, _ := d.verdict()
