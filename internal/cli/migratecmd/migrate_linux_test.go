@@ -3,10 +3,12 @@ package migratecmd
 import (
 	"bufio"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/testing/ptytest"
 )
 
@@ -20,5 +22,25 @@ func TestTheFactsOfAQuestionReachTheTerminalIfTheOutputGoesElsewhere(t *testing.
 	fmt.Fprintln(tty, "Delete old launch template versions?")
 	if first, err := bufio.NewReader(user).ReadString('\n'); err != nil || !strings.HasPrefix(first, fact) || !strings.HasPrefix(log.String(), fact) {
 		t.Errorf("the terminal begins with %q, and the log with %q: %v", first, &log, err)
+	}
+}
+
+// Release 16d3eb5 asked nothing in muster approve.
+func TestApproveAsksAboutAMissingBackupOnlyIfItsOutputIsOnTheTerminal(t *testing.T) {
+	t.Setenv("TERM", "xterm")
+	for _, redirected := range []bool{false, true} {
+		r := newStoredRun(t, plan.Planned{ID: plan.StepRollControlPlane, NeedsApproval: true})
+		user, tty := ptytest.Open(t, 80)
+		fmt.Fprintln(user, "no")
+		s := console.Streams{In: tty, Out: tty, Err: tty}
+		if redirected {
+			s.Out = io.Discard
+		}
+		cmd := NewReconcile(s)
+		cmd.SilenceErrors, cmd.SilenceUsage = true, true
+		cmd.SetArgs([]string{"approve", "atlas.k8s.local", "--state", r.state, "--step", "1"})
+		if err := cmd.ExecuteContext(t.Context()); (err == nil) != redirected {
+			t.Errorf("redirected: %t; the answer no gives %v", redirected, err)
+		}
 	}
 }

@@ -31,8 +31,8 @@ func MissingBackup(ctx context.Context, st store.Store, file plan.File, step pla
 	return seen.MissingBackup(ctx, st, file.KopsVersion())
 }
 
-// DespiteMissingBackup asks whether a step is to be approved although [MissingBackup] has an answer. Without a terminal it asks
-// nothing, and returns true: the run has printed a warning.
+// DespiteMissingBackup asks whether a step is to be approved although [MissingBackup] has an answer. If it cannot ask, it
+// returns true: the run has printed a warning.
 func DespiteMissingBackup(ctx context.Context, s console.Streams, st store.Store, file plan.File, step plan.Planned) (agreed bool, _ error) {
 	if !CanAsk(s) {
 		return true, nil
