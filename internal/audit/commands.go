@@ -22,7 +22,7 @@ func (in Input) Shell() (t shell.Target) {
 	}
 	t.Name, t.Region = in.Spec.Name, in.Spec.AWSRegion()
 	if version := in.missingKopsVersion(); version != "" {
-		t.KopsBinary = "kops-" + version
+		t.KopsBinary = shell.KopsOfVersion(version)
 	}
 	return in.Manifest.Spec.WithOverrides(t)
 }

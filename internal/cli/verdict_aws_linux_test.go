@@ -9,6 +9,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/url"
 	"os"
 	"os/exec"
@@ -306,6 +307,29 @@ func TestAWSPrintedFixesRunTheRightKopsAndContext(t *testing.T) {
 			t.Errorf("%s: %v\n%s", match[1], err, out)
 		}
 	}
+}
+
+// The kops in PATH is 1.37, which does not find a Classic Load Balancer.
+func TestAWSTheAdvisedExportDoesNotRunTheKopsInPath(t *testing.T) {
+	d := newSampleDesk(t, "gossip-1.35-classic-lb")
+	file := filepath.Join(t.TempDir(), "plan.yaml")
+	d.run("plan", "cluster", d.name, "--state", emulatedState, "-o", file)
+	kubeconfig := fmt.Appendf(nil, "clusters: [{name: c, cluster: {server: %q}}]\ncontexts: [{name: %s, context: {cluster: c}}]\n", unauthorized(t), d.name)
+	d.must(os.WriteFile(os.Getenv("KUBECONFIG"), kubeconfig, 0o600))
+	for _, args := range [][]string{{"migrate", d.name, "--dry-run"}, {"reconcile", "cluster", d.name, "--plan", file, "--yes"}} {
+		_, out := d.run(append(args, "--state", emulatedState)...)
+		want := cachedKops + "' export kubeconfig --name " + d.name + " --state " + emulatedState + " --admin"
+		if !strings.Contains(strings.Join(strings.Fields(out), " "), want) {
+			t.Errorf("muster %s lacks %s:\n%s", args, want, out)
+		}
+	}
+}
+
+// unauthorized returns the URL of an API server that rejects all credentials.
+func unauthorized(t *testing.T) string {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusUnauthorized) }))
+	t.Cleanup(server.Close)
+	return server.URL
 }
 
 // After each update, a run has to know that a new node would join.

@@ -43,6 +43,10 @@ func (t Target) KopsUpdate() Line {
 	return t.Kops("update cluster").Flag("--lifecycle-overrides", t.LifecycleOverrides)
 }
 
+// KopsOfVersion returns the name by which commands call a version of kOps that this machine lacks. Such a command fails until that
+// version is installed. One with kops would run whichever release is in PATH.
+func KopsOfVersion(version string) string { return "kops-" + version }
+
 // WithKops returns the target with another binary of kOps.
 func (t Target) WithKops(binary string) Target {
 	t.KopsBinary = binary

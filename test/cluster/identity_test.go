@@ -57,7 +57,7 @@ func TestClusterReconcileActsOnTheClusterThatWasNamed(t *testing.T) {
 	s.wantStop(with(other.Admin, "reconcile", "cluster", "--yes"), `check "freeze" failed`)
 
 	rejected := s.editKubeconfig(func(user *clientcmdapi.AuthInfo) { user.Token = "revoked" })
-	s.wantExit(2, with(other.Admin, "reconcile", "cluster", "--yes", "--kubeconfig", rejected), "rejects the credentials", "kops export kubeconfig --name "+s.name+" --kubeconfig "+rejected+" --admin")
+	s.wantExit(2, with(other.Admin, "reconcile", "cluster", "--yes", "--kubeconfig", rejected), "rejects the credentials", " export kubeconfig --name "+s.name+" --kubeconfig "+rejected+" --admin")
 	s.wantExit(0, with(other.Admin, "reconcile", "cluster", "--shadow", "--kubeconfig", rejected), "missing   the API server rejects the credentials")
 	s.wantExit(2, with(other.Admin, "reconcile", "abort", "--yes", "--kubeconfig", other.Admin), mismatch)
 }

@@ -26,8 +26,9 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
-	"github.com/muster-dev/muster/internal/shell"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 )
 
 // clusterFlags configure the migration of each cluster, which runs in its own muster reconcile process so that a
@@ -94,11 +95,16 @@ func (o *clusterFlags) kubeContext(cluster string) string {
 	return cmp.Or(o.contexts[cluster], cluster)
 }
 
-// exportCommand returns the command that writes a context with a cluster's name into the kubeconfig.
-func (o *clusterFlags) exportCommand(m wave.Cluster) shell.Line {
+// export returns how to write a context with a cluster's name into the kubeconfig. find is the result of [clusterFlags.installedKops].
+func (o *clusterFlags) export(m wave.Cluster, find func(version string) string) preflight.Export {
 	t := (&statestore.Flags{Name: m.Name, State: m.State}).Shell()
 	t.Kubeconfig = o.kubeconfig
-	return t.ExportKubeconfig()
+	return verdict.ExportForGossip(t, m.Plan.KopsVersion(), find)
+}
+
+// installedKops returns a function that finds the binary of a version of kOps for a printed command.
+func (o *clusterFlags) installedKops(ctx context.Context) func(version string) string {
+	return verdict.NamedOrInstalledKops(ctx, kopsbin.Open, "", o.kops)
 }
 
 // missingPrerequisites returns the setup errors that would otherwise fail the clusters one after another.
@@ -122,10 +128,11 @@ func (o *clusterFlags) missingPrerequisites(ctx context.Context, stores map[stri
 		return append(all, err)
 	}
 	reached := make(map[string]string) // clusters by server
+	find := o.installedKops(ctx)
 	for _, m := range members {
 		server := contexts.Servers[o.kubeContext(m.Name)]
 		if server == "" {
-			all = append(all, fmt.Errorf("the kubeconfig has no context %q; run %s, or pass --context %s=CONTEXT", o.kubeContext(m.Name), o.exportCommand(m), m.Name))
+			all = append(all, fmt.Errorf("the kubeconfig has no context %q; pass --context %s=CONTEXT, or %s", o.kubeContext(m.Name), m.Name, o.export(m, find).Advice()))
 		} else if other := reached[server]; other != "" {
 			all = append(all, fmt.Errorf("the contexts of %s and %s point to the same API server; each cluster needs its own context", other, m.Name))
 		}

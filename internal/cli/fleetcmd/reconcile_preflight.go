@@ -44,13 +44,13 @@ func (o *clusterFlags) checkContext(ctx context.Context, st store.Store, m wave.
 	ctx, cancel := context.WithTimeout(ctx, statestore.Timeout+statestore.CloudTimeout)
 	defer cancel()
 	config := kube.Config{Kubeconfig: o.kubeconfig, Context: o.kubeContext(m.Name)}
-	c := preflight.Cluster{Name: m.Name, ExportCommand: o.exportCommand(m)}
+	c := preflight.Cluster{Name: m.Name, Export: func() preflight.Export { return o.export(m, o.installedKops(ctx)) }}
 	client, err := kube.Open(config)
 	if err != nil {
 		return err
 	}
 	if expires := client.Expiry(); !expires.IsZero() && time.Now().After(expires) {
-		return fmt.Errorf("the credentials of context %q have expired; renew them: %s", config.Context, c.ExportCommand)
+		return fmt.Errorf("the credentials of context %q have expired; %s", config.Context, c.Export().Advice())
 	}
 	seen, err := observe.ReadStore(ctx, st, m.Name)
 	if err != nil {

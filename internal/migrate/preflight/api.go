@@ -8,7 +8,9 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
+	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -18,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // API is the context of a kubeconfig that was selected for a cluster.
@@ -149,32 +152,38 @@ func (c Cluster) verify(ctx context.Context, config kube.Config) (API, error) {
 	}
 	defer client.Close()
 	api.Verified, api.Expires, api.endpoint = c.matchesClusterCAOrPreviousEndpoint(client), client.Expiry(), endpointDigest(client)
-	name, advice := describeKubeconfigContext(config), "pass another --context, or "+c.exportAdvice(config)
+	name := describeKubeconfigContext(config)
+	advice := func() string { return "pass another --context, or " + c.exportAdvice(config) }
 	nodes, err := listNodes(ctx, client)
 	switch other := c.otherClusterName(client); {
 	case slices.ContainsFunc(nodes, func(n node) bool { return c.isClusterNode(n, api.Verified) }):
 		api.Verified = true
 	case other != "":
-		return api, mismatchf("%s leads to %s, not to %s; %s", name, other, c.Name, advice)
+		return api, mismatchf("%s leads to %s, not to %s; %s", name, other, c.Name, advice())
 	case len(nodes) > 0 && api.Verified:
 		return api, mismatchf("%s matches the state store, but none of its Nodes (such as %s) is an instance of %s in this cloud account; %s, and --context",
 			name, humanize.Line(nodes[0].Metadata.Name), c.Name, c.cloudCredentialsAdvice())
 	case err == nil && !api.Verified:
-		return api, mismatchf("%s does not lead to %s: none of its Nodes is an instance of that cluster; %s", name, c.Name, advice)
+		return api, mismatchf("%s does not lead to %s: none of its Nodes is an instance of that cluster; %s", name, c.Name, advice())
 	case err == nil: // the cluster's API server, with no Node yet
 	case !api.Verified && len(c.Authorities) > 0 && len(client.Authorities()) > 0:
-		return api, mismatchf("%s does not have the CA of %s, and its Nodes cannot be listed (%s); %s", name, c.Name, humanize.Line(err.Error()), advice)
+		return api, mismatchf("%s does not have the CA of %s, and its Nodes cannot be listed (%s); %s", name, c.Name, humanize.Line(err.Error()), advice())
 	default:
-		api.Down, api.Err = c.explainListError(api, err)
+		api.Down, api.Err = c.explainListError(api, client.Base.Hostname(), err)
 	}
 	return api, nil
 }
 
-// explainListError turns the failure to list Nodes into a line that says what to do.
-func (c Cluster) explainListError(api API, cause error) (down bool, err error) {
+// explainListError turns the failure to list Nodes at a server into a line that says what to do.
+func (c Cluster) explainListError(api API, server string, cause error) (down bool, err error) {
 	name, export := describeKubeconfigContext(api.Config), c.exportAdvice(api.Config)
 	status, answered := errors.AsType[*kube.StatusError](cause)
 	switch {
+	case c.isGossipName(server) && errors.As(cause, new(*net.DNSError)):
+		if address := c.balancerAddress(); address != "" {
+			return true, fmt.Errorf("the server of %s is %s, which is not in any DNS zone; change it to the load balancer's address, https://%s, or %s", name, server, address, export)
+		}
+		return true, fmt.Errorf("the server of %s is %s, which is not in any DNS zone; Muster has found no load balancer, so change it to the address of a control-plane node", name, server)
 	case !api.Expires.IsZero() && time.Now().After(api.Expires):
 		return false, fmt.Errorf("the credentials of %s expired at %s UTC; %s", name, api.Expires.UTC().Format(time.DateTime), export)
 	case answered && status.Code == http.StatusUnauthorized:
@@ -187,10 +196,33 @@ func (c Cluster) explainListError(api API, cause error) (down bool, err error) {
 
 // exportAdvice says how to export a kubeconfig, and names the context that kOps writes if another one is in use.
 func (c Cluster) exportAdvice(config kube.Config) string {
+	export := c.Export()
 	if config.Context == c.Name {
-		return "run: " + c.ExportCommand.String()
+		return export.Advice()
 	}
-	return fmt.Sprintf("use context %q, which this writes: %s", c.Name, c.ExportCommand)
+	return export.afterInstalling(fmt.Sprintf("use context %q, which this writes: %s", c.Name, export.ExportKubeconfig()))
+}
+
+// isGossipName reports whether a host is a name of the cluster's API that no DNS server has. kOps writes api.NAME into a kubeconfig if
+// it finds no load balancer, and api.internal.NAME with --internal (v1.36.2:pkg/kubeconfig/create_kubecfg.go, BuildKubecfg).
+func (c Cluster) isGossipName(host string) bool {
+	return kops.IsInGossipZone(host) && (host == "api."+c.Name || host == kops.APIInternalPrefix+c.Name)
+}
+
+// balancerAddress returns the host of the load balancer that external clients use, as in a URL; empty if there is none.
+func (c Cluster) balancerAddress() string {
+	lb, found := lists.Find(c.Cloud.LoadBalancers, c.Cloud.IsForExternalClients)
+	if !found {
+		lb, found = c.Cloud.APIBalancer()
+	}
+	if classic := c.Cloud.ClassicBalancers(); !found && len(classic) > 0 {
+		lb = classic[0]
+	}
+	if lb.DNSName != "" || len(lb.Addresses) == 0 {
+		return humanize.Line(lb.DNSName)
+	}
+	address := lb.Addresses[max(0, slices.IndexFunc(lb.Addresses, func(a netip.Addr) bool { return !a.IsPrivate() }))]
+	return netip.AddrPortFrom(address, kops.APIPort).String()
 }
 
 func describeKubeconfigContext(config kube.Config) string {

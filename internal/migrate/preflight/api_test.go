@@ -6,8 +6,10 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/netip"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -15,6 +17,7 @@ import (
 	"k8s.io/client-go/tools/clientcmd"
 	clientcmdapi "k8s.io/client-go/tools/clientcmd/api"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/porttest"
@@ -62,6 +65,43 @@ func writeKubeconfig(t *testing.T, contexts map[string]entry) string {
 	return path
 }
 
+func export() Export { return Export{Target: shell.Target{Name: atlas, KopsBinary: "kops-1.36"}} }
+
+// noDNS fails every request as a resolver without the name does.
+type noDNS struct{}
+
+func (noDNS) RoundTrip(r *http.Request) (*http.Response, error) {
+	return nil, &net.OpError{Op: "dial", Err: &net.DNSError{Err: "no such host", Name: r.URL.Hostname(), IsNotFound: true}}
+}
+
+func TestAServerThatOnlyGossipKnowsIsNamedWithTheLoadBalancer(t *testing.T) {
+	ca := testca.New(t)
+	classic, network := cloud.LoadBalancer{Class: "classic", DNSName: "clb.test"}, cloud.LoadBalancer{Class: "network", DNSName: "nlb.test"}
+	addresses := cloud.LoadBalancer{Addresses: []netip.Addr{netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("203.0.113.1")}}
+	for _, tt := range []struct {
+		server    string
+		balancers []cloud.LoadBalancer
+		want      string
+	}{
+		{"api." + atlas, []cloud.LoadBalancer{classic}, "is api.atlas.k8s.local, which is not in any DNS zone; change it to the load balancer's address, https://clb.test, or run: kops-1.36 export"},
+		{"api.internal." + atlas, []cloud.LoadBalancer{classic, network}, "is api.internal.atlas.k8s.local, which is not in any DNS zone; change it to the load balancer's address, https://nlb.test,"},
+		{"api." + atlas, []cloud.LoadBalancer{addresses}, "https://203.0.113.1:443,"},
+		{"api." + atlas, nil, "the address of a control-plane node"},
+		{"nlb.test", []cloud.LoadBalancer{network}, "check your VPN"},
+	} {
+		t.Run(tt.server, func(t *testing.T) {
+			t.Parallel()
+			c := Cluster{Name: atlas, Authorities: []*x509.Certificate{ca.Cert}, Cloud: observation(), Export: export}
+			c.Cloud.LoadBalancers = tt.balancers
+			file := writeKubeconfig(t, map[string]entry{atlas: {server: "https://" + tt.server, ca: ca, token: "admin"}})
+			api, err := c.SelectContext(t.Context(), kube.Config{Kubeconfig: file, Transport: noDNS{}}, "")
+			if err != nil || !strings.Contains(fmt.Sprint(api.Err), tt.want) {
+				t.Errorf("got %v, %v; want %q", api.Err, err, tt.want)
+			}
+		})
+	}
+}
+
 func TestOnlyAContextOfTheNamedClusterIsSelected(t *testing.T) {
 	ca, otherCA := testca.New(t), testca.New(t)
 	own := entry{server: serve(t, ca, "i-1", "aws:///a/i-1").URL, ca: ca, token: "admin"}
@@ -101,13 +141,13 @@ func TestOnlyAContextOfTheNamedClusterIsSelected(t *testing.T) {
 		},
 
 		{name: "down", contexts: contexts{"current": other, atlas: {server: nowhere, ca: ca, token: "admin"}}, want: atlas, unusable: "cannot reach", down: true},
-		{name: "expired", contexts: contexts{atlas: {server: own.server, ca: ca, token: expired}}, want: atlas, unusable: "expired at 1970-01-02 00:00:00 UTC; run: EXPORT"},
+		{name: "expired", contexts: contexts{atlas: {server: own.server, ca: ca, token: expired}}, want: atlas, unusable: "expired at 1970-01-02 00:00:00 UTC; run: kops-1.36 export kubeconfig"},
 		{name: "rejected", contexts: contexts{atlas: {server: own.server, ca: ca, token: "revoked"}}, want: atlas, unusable: "rejects the credentials"},
 		{name: "not allowed", contexts: contexts{atlas: {server: own.server, ca: ca, token: "developer"}}, want: atlas, unusable: "not allowed to list Nodes"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			c := Cluster{Name: atlas, Authorities: []*x509.Certificate{ca.Cert}, Cloud: observation(), ExportCommand: shell.Command("EXPORT")}
+			c := Cluster{Name: atlas, Authorities: []*x509.Certificate{ca.Cert}, Cloud: observation(), Export: export}
 			api, err := c.SelectContext(t.Context(), kube.Config{Kubeconfig: writeKubeconfig(t, tt.contexts), Context: tt.given}, tt.before)
 			if wantMismatch(t, err, tt.mismatch); err != nil {
 				return
@@ -123,7 +163,7 @@ func TestAnAccessProxyThatWasVerifiedIsRecognizedDuringDowntime(t *testing.T) {
 	proxyCA := testca.New(t)
 	proxy := serve(t, proxyCA, "i-1", "")
 	config := kube.Config{Kubeconfig: writeKubeconfig(t, map[string]entry{"current": {server: proxy.URL, ca: proxyCA, token: "admin"}})}
-	c := Cluster{Name: atlas, Authorities: []*x509.Certificate{testca.New(t).Cert}, Cloud: observation()}
+	c := Cluster{Name: atlas, Authorities: []*x509.Certificate{testca.New(t).Cert}, Cloud: observation(), Export: export}
 	api, err := c.SelectContext(t.Context(), config, "")
 	wantMismatch(t, err, "")
 	c.PreviousIdentity = c.Identity(api)

@@ -28,8 +28,27 @@ type Cluster struct {
 	Cloud *cloud.Observation
 	// PreviousIdentity is what the run was last verified against; zero before it has begun.
 	PreviousIdentity journal.Identity
-	// ExportCommand is the command that errors suggest for a new context. Required.
-	ExportCommand shell.Line
+	// Export returns what errors suggest for a new context. It is called only for an error, since it may run kops. Required.
+	Export func() Export
+}
+
+// Export is how the operator gets a new context.
+type Export struct {
+	// Target has a kOps that can serve the cluster.
+	shell.Target
+	// MissingKops is the version of that kOps if this machine lacks it.
+	MissingKops string
+}
+
+// Advice returns a clause that ends with the command.
+func (e Export) Advice() string { return e.afterInstalling("run: " + e.ExportKubeconfig().String()) }
+
+// afterInstalling puts how to get the kOps before a clause, if this machine lacks it.
+func (e Export) afterInstalling(clause string) string {
+	if e.MissingKops == "" {
+		return clause
+	}
+	return fmt.Sprintf("install kOps %s as %s (https://github.com/kubernetes/kops/releases), and %s", e.MissingKops, e.KopsBinary, clause)
 }
 
 // MismatchError reports that something belongs to another cluster, or may. Its text says what to do.

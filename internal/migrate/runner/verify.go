@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -39,7 +40,7 @@ func (r *Runner) verifyCluster(ctx context.Context) (err error) {
 	}
 	c := preflight.Cluster{
 		Name: r.request.Shell.Name, Authorities: kube.ParseCertificates(r.stored.CABundle()), Cloud: r.stored.Cloud, PreviousIdentity: previous,
-		ExportCommand: r.verifiedShell().ExportKubeconfig(),
+		Export: func() preflight.Export { return r.export(ctx) },
 	}
 	if err := c.VerifyCloud(r.config.Store.URL()); err != nil {
 		return &InputError{err}
@@ -75,7 +76,7 @@ func (r *Runner) verifyAPI(ctx context.Context, c preflight.Cluster) error {
 	left := time.Duration(r.request.minutesLeft()) * time.Minute
 	if api.Err == nil && expiresWithin(api.Expires, left) {
 		r.warnf("the credentials of context %q expire in %s, and the remaining steps take about %s without waiting for approval. Renew them first: %s",
-			r.api.Context, formatWholeMinutes(time.Until(api.Expires)), formatWholeMinutes(left), r.verifiedShell().ExportKubeconfigFor(adminHours(left)))
+			r.api.Context, formatWholeMinutes(time.Until(api.Expires)), formatWholeMinutes(left), r.export(ctx).ExportKubeconfigFor(adminHours(left)))
 	}
 	r.warnIfAWSCredentialsMayExpire(ctx, left)
 	r.config.Advise = adviseOnExpiry(ctx, r.api.Context, api.Expires, r.provider)
@@ -104,6 +105,16 @@ func (r *Runner) verifiedShell() shell.Target {
 	t := r.request.Shell
 	t.Kubeconfig, t.Context = r.api.Kubeconfig, r.api.Context
 	return t
+}
+
+// export returns how the operator gets a new context of the cluster as it is now.
+func (r *Runner) export(ctx context.Context) preflight.Export {
+	return verdict.ExportForGossip(r.verifiedShell(), r.stored.Version, r.installedKops(ctx))
+}
+
+// installedKops returns a function that finds the binary of a version of kOps for a printed command.
+func (r *Runner) installedKops(ctx context.Context) func(version string) string {
+	return verdict.NamedOrInstalledKops(ctx, r.backends.Kops, r.request.State, r.request.Kops, r.request.KopsBefore)
 }
 
 // adminHours returns hours for an admin certificate: twice the run's time left, for slow steps; at least kOps's 18.

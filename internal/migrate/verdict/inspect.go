@@ -38,8 +38,7 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 		o.Reader.KopsBinary = o.FindKops(in.LastKopsVersion())
 	}
 	in.Reader = &o.Reader
-	export := shell.Target{Name: seen.Spec.Name, State: o.Reader.State, KopsBinary: o.Reader.KopsBinary, Kubeconfig: o.API.Kubeconfig}.ExportKubeconfig()
-	if api, err = selectContext(ctx, seen, o, export); err != nil {
+	if api, err = selectContext(ctx, seen, o, func() preflight.Export { return exportOf(in, o) }); err != nil {
 		return in, api, err
 	}
 	var found *audit.Workloads
@@ -62,22 +61,34 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 		in.MigrationKopsBinary = o.FindKops(in.MigrationKopsVersion())
 	}
 	if api.Err != nil {
-		in.APIError = humanize.Line(api.Err.Error())
+		in.APIError = humanize.JoinedErrors(api.Err) // it is not shortened, since it may end with a command
 	}
 	return in, api, nil
 }
 
+// exportOf returns how the operator gets a new context of a cluster.
+func exportOf(in audit.Input, o Options) preflight.Export {
+	t := shell.Target{Name: in.Spec.Name, State: o.Reader.State, KopsBinary: o.Reader.KopsBinary, Kubeconfig: o.API.Kubeconfig}
+	if t.KopsBinary != "" || !in.NeedsMigration() {
+		return preflight.Export{Target: t}
+	}
+	if o.FindKops == nil {
+		o.FindKops = func(string) string { return "" }
+	}
+	return ExportForGossip(t, in.LastKopsVersion(), o.FindKops)
+}
+
 // selectContext returns the context that leads to the cluster. It is zero if none was to be tried.
-func selectContext(ctx context.Context, seen *observe.Cluster, o Options, exportCommand shell.Line) (preflight.API, error) {
-	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, ExportCommand: exportCommand}
+func selectContext(ctx context.Context, seen *observe.Cluster, o Options, export func() preflight.Export) (preflight.API, error) {
+	c := preflight.Cluster{Name: seen.Spec.Name, Authorities: kube.ParseCertificates(seen.CABundle()), Cloud: seen.Cloud, Export: export}
 	config, named := o.API, o.API != kube.Config{}
-	noContext := fmt.Errorf("the kubeconfig has no context of the cluster; run: %s", exportCommand)
+	noContext := func() error { return fmt.Errorf("the kubeconfig has no context of the cluster; %s", export().Advice()) }
 	switch {
 	case !named && (o.Contexts == NoContext || seen.Cloud == nil):
 		return preflight.API{}, nil
 	case !named && o.Contexts == OwnContext:
 		if config = c.LikelyContext(); config.Context == "" {
-			return preflight.API{Err: noContext}, nil
+			return preflight.API{Err: noContext()}, nil
 		}
 	case seen.Cloud == nil: // no instances to compare Nodes with, so only another CA can show that the context is wrong
 		if err := checkOpens(config); err != nil || len(c.Authorities) == 0 || c.Recognizes(config) {
@@ -92,7 +103,7 @@ func selectContext(ctx context.Context, seen *observe.Cluster, o Options, export
 	case unusable && named:
 		return api, api.Err
 	case unusable && api.Config.Context == "":
-		api.Err = noContext
+		api.Err = noContext()
 	}
 	return api, err
 }

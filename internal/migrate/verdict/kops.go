@@ -3,11 +3,14 @@ package verdict
 import (
 	"context"
 	"os"
+	"slices"
 	"sync"
 
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
+	"github.com/muster-dev/muster/internal/migrate/preflight"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // FindKops returns the first binary of this machine whose version is accepted: $KOPS, kops in PATH, or the wanted version in the cache.
@@ -47,4 +50,58 @@ func InstalledKops(ctx context.Context) func(version string) string {
 		}
 		return ""
 	}
+}
+
+// NamedOrInstalledKops is like [InstalledKops] for a run, which may have been given binaries. It returns the first of kops in PATH,
+// the named binaries, $KOPS and the downloaded one that has the release of a version. It runs each at most once, and only when it is called.
+func NamedOrInstalledKops(ctx context.Context, open kopsbin.Opener, state string, named ...string) func(version string) string {
+	var mu sync.Mutex
+	releases := map[string]kops.Release{} // by path; 0 for a binary that does not work
+	releaseOf := func(path string) kops.Release {
+		mu.Lock()
+		defer mu.Unlock()
+		if _, known := releases[path]; !known {
+			_, release, err := open(ctx, path, state)
+			if err != nil {
+				release = 0
+			}
+			releases[path] = release
+		}
+		return releases[path]
+	}
+	return func(version string) string {
+		wanted, err := kops.ParseAnyRelease(version)
+		if err != nil {
+			return ""
+		}
+		dir, _ := download.DefaultDir() // without one, nothing is in the cache
+		cached, _ := download.Cache{Dir: dir}.Path(version)
+		for _, path := range slices.Concat([]string{"kops"}, named, []string{os.Getenv("KOPS"), cached}) {
+			if path != "" && releaseOf(path) == wanted {
+				return path
+			}
+		}
+		return ""
+	}
+}
+
+// ExportForGossip returns how to export a kubeconfig of a cluster that has used gossip, and that kOps last has updated. find is as
+// [Options.FindKops].
+//
+// A kOps without gossip is used only once it has updated the cluster. It does not look for a Classic Load Balancer
+// (v1.37.0:upup/pkg/fi/cloudup/awsup/aws_cloud.go:1950), and would replace a working context with one whose server is api.NAME.
+func ExportForGossip(t shell.Target, last string, find func(version string) string) preflight.Export {
+	migrating := kops.MigrationRelease.VersionAfter(last)
+	versions := []string{last, migrating}
+	if release, err := kops.ParseAnyRelease(last); err != nil {
+		versions = []string{migrating}
+	} else if !release.Has(kops.Gossip) {
+		versions = []string{last}
+	}
+	for _, version := range versions {
+		if binary := find(version); binary != "" {
+			return preflight.Export{Target: t.WithKops(binary)}
+		}
+	}
+	return preflight.Export{Target: t.WithKops(shell.KopsOfVersion(versions[0])), MissingKops: versions[0]}
 }
