@@ -110,7 +110,8 @@ func (d desk) answerToTheEnd(term *ptytest.Session, beforeApproval func(screen s
 
 // validateIfAsked runs the kops validate cluster that an approval's screen shows, if it shows one.
 func (d desk) validateIfAsked(screen string) {
-	if command := printedCommand(screen, "kops validate"); command != "" {
+	words := regexp.MustCompile(`\S*kops\S* validate`).FindString(screen) // the binary may be one that Muster has downloaded
+	if command := printedCommand(screen, words); words != "" && command != "" {
 		d.paste(command + " --wait 2m") // kOps prints each attempt that fails
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -33,10 +35,12 @@ type runFlags struct {
 	short bool
 	// omitsYes is set if printed commands are for an operator in a terminal, who has not passed --yes.
 	omitsYes bool
+	// installedKops finds the kOps of a printed command; see [runstate.Commands.FindKops].
+	installedKops func(version string) string
 }
 
 func (f *runFlags) commands() runstate.Commands {
-	return runstate.Commands{Target: f.Shell(), Short: f.short, Asks: f.omitsYes}
+	return runstate.Commands{Target: f.Shell(), Short: f.short, Asks: f.omitsYes, FindKops: f.installedKops}
 }
 
 func (f *runFlags) saveReportCommand() shell.Line {
@@ -96,6 +100,8 @@ func (f *runFlags) readRunState(ctx context.Context, s console.Streams) (out run
 	if out.record, err = f.Current(ctx, out.store); err != nil {
 		return out, err
 	}
+	local := readLocalFlags(out.record.Plan).flags
+	f.installedKops = verdict.NamedOrInstalledKops(ctx, runner.BackendsOf(ctx).Kops, f.State, slices.Concat(local[kopsFlag].Values, local[kopsBeforeFlag].Values)...)
 	f.omitsYes = question.CanAsk(s)
 	out.hints = f.commands()
 	if out.status, err = out.record.Status(l); err != nil {

@@ -27,7 +27,7 @@ import (
 func (o *reconcileOptions) runLive(ctx context.Context, s console.Streams, r openRun, consent runner.Consent) (result reconcile.Result, err error) {
 	cfg, flags := r.Config(), o.flags.save(r.history.local)
 	o.resumeArgs, o.runID = o.flags.args(o.short), consent.Run
-	o.omitsYes = !o.yes && question.CanAsk(s)
+	o.omitsYes, o.installedKops = !o.yes && question.CanAsk(s), cfg.FindKops
 	in, _ := s.In.(*os.File)
 	out := live.NewSpool(console.Redrawing(s.Err))
 	stages := lists.Map(stagesOf(cfg.Plan.StepsToRun()), func(s stage) live.Stage { return live.Stage{Name: s.name, Steps: s.steps} })

@@ -30,9 +30,19 @@ type terminalRun struct {
 	action    reconcile.Action
 }
 
+// withoutKops hides this machine's binaries of kOps, and returns the directory that is PATH and the user's cache.
+func withoutKops(t *testing.T) string {
+	dir := t.TempDir()
+	t.Setenv("PATH", dir)
+	t.Setenv("XDG_CACHE_HOME", dir)
+	t.Setenv("KOPS", "")
+	return dir
+}
+
 // newTerminalRun returns a run whose next step is the one with an ID.
 func newTerminalRun(t *testing.T, next plan.StepID) *terminalRun {
 	t.Setenv("TERM", "xterm")
+	withoutKops(t)
 	problem := plan.Problem{Cluster: "atlas.k8s.local", Endpoints: plan.Balancer, Via: plan.Kops, Groups: []plan.Group{
 		{Name: "nodes", Role: cluster.RoleNode, Live: map[string]int{"gossip": 3}},
 		{Name: "control-plane", Role: cluster.RoleControlPlane, Live: map[string]int{"gossip": 3}},
@@ -269,7 +279,7 @@ Do not run kops update or your pipelines until the run has ended.
 Check this first. You can answer days later.
   -  your workloads are healthy
   -  the cluster validates:
-       kops validate cluster --name atlas.k8s.local
+       kops-1.36.2 validate cluster --name atlas.k8s.local
   -  the volumes are encrypted
   !  etcd has no backup; see muster explain MU712 (at {{.*}})
 
@@ -289,4 +299,17 @@ func TestTheLastApprovalWarnsThatNoRollbackFollows(t *testing.T) {
 	r := newTerminalRun(t, plan.StepScrub)
 	r.view().printFacts(besideQuestion(r.m.s))
 	r.term.WantScreen("This is your last chance to roll back, which replaces 6 nodes.\n{{(.*\n)+}}  !  there is no rollback afterwards")
+}
+
+func TestAnApprovalAdvisesAValidationWithTheKopsThatMigrates(t *testing.T) {
+	r := newTerminalRun(t, plan.StepRollControlPlane)
+	r.run()
+	dir := withoutKops(t)
+	for version, want := range map[string]string{"1.36.2": " kops validate", "1.37.0": " kops-1.36.2 validate"} {
+		r.must(os.WriteFile(dir+"/kops", []byte("#!/bin/sh\necho "+version), 0o700))
+		var screen strings.Builder
+		if r.view().printFacts(&screen); !strings.Contains(screen.String(), want) {
+			t.Errorf("with kOps %s in PATH, the approval lacks %q:\n%s", version, want, &screen)
+		}
+	}
 }

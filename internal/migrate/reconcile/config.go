@@ -32,6 +32,8 @@ type Config struct {
 	BinaryVersion string
 	// Shell is how suggested commands reach the cluster. Default: by its name alone.
 	Shell shell.Target
+	// FindKops is [runstate.Commands.FindKops] for those commands.
+	FindKops func(version string) string
 	// Identity and Flags are recorded in the journal for the next start; see [runstate.Record.Starts].
 	Identity journal.Identity
 	Flags    []journal.Flag

@@ -51,7 +51,7 @@ func TestApprovalPromptListsVerifiedChecksNextStepAndCommands(t *testing.T) {
 			"               " + s.plan.Steps[11].Why,
 			"               takes about 30 min; no API downtime",
 			"  Check first  your workloads are healthy",
-			"               the cluster validates: kops validate cluster --name atlas",
+			"               the cluster validates: kops-1.36.2 validate cluster --name atlas",
 			"               advice on roll-control-plane (at 00:00 UTC)",
 			"  Rollback     A rollback now replaces 4 nodes. After this step, it replaces 7.",
 			"  Meanwhile    Do not run kops update or your pipelines until the run has ended.",

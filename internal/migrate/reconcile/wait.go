@@ -70,7 +70,7 @@ func (d *driver) announceWait(ctx context.Context, s plan.Planned, ended, why, h
 		return err
 	}
 	if p := d.approvalPrompt(ended); p != nil {
-		how = p.Lines(runstate.Commands{Target: d.Shell}, shell.Line{}).String()
+		how = p.Lines(runstate.Commands{Target: d.Shell, FindKops: d.FindKops}, shell.Line{}).String()
 	} else {
 		how = d.describeStop().String() + "\n" + how
 	}

@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -18,10 +19,12 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // newExecutor returns the executor that the plan and the options ask for.
 func (r *Runner) newExecutor(ctx context.Context) (reconcile.Executor, error) {
+	r.config.FindKops = r.installedKops(ctx)
 	if r.request.OperatorApplies(r.config.Plan.Problem.Via) {
 		return r.newManualExecutor()
 	}
@@ -41,7 +44,7 @@ func (r *Runner) newManualExecutor() (_ reconcile.Executor, err error) {
 	o, file := r.request.Options, r.config.Plan
 	c := manualexec.Cluster{
 		Plan: file.Plan, Store: r.config.Store, Spec: r.stored.Spec, Provider: r.provider, Controllers: r.controllerProber(),
-		Workspace: plan.Workspace{Target: r.config.Shell.WithKops(o.Kops), KopsBefore: o.KopsBefore, Dir: o.TargetDir, Root: o.Terraform.Root, Module: o.Terraform.Module},
+		Workspace: plan.Workspace{Target: r.config.Shell.WithKops(r.migratingKops()), KopsBefore: o.KopsBefore, Dir: o.TargetDir, Root: o.Terraform.Root, Module: o.Terraform.Module},
 		Confirmed: lists.Map(o.Confirmed, func(id string) plan.StepID { return plan.StepID(id) }),
 		Within:    o.ApplyTimeout, Every: o.Interval,
 		OldKopsVersion: func(ctx context.Context) string {
@@ -55,6 +58,15 @@ func (r *Runner) newManualExecutor() (_ reconcile.Executor, err error) {
 		c.Kube, err = r.kubeClient()
 	}
 	return manualexec.ForCluster(c), err
+}
+
+// migratingKops returns the binary with which the operator generates the files of a migration.
+func (r *Runner) migratingKops() string {
+	if r.request.Kops != "" {
+		return r.request.Kops
+	}
+	version := r.config.Plan.Problem.Release().VersionAfter(r.stored.Version)
+	return cmp.Or(r.config.FindKops(version), shell.KopsOfVersion(version))
 }
 
 // newKopsExecutor returns the executor that runs the operator's kops. A dry run does not need the cluster's API.

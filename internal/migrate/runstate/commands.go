@@ -9,6 +9,18 @@ type Commands struct {
 	Short bool
 	// Asks is for an operator in a terminal, where the top-level commands ask before they change anything.
 	Asks bool
+	// FindKops returns this machine's binary of a version of kOps, or "". Default: the machine has none.
+	FindKops func(version string) string
+}
+
+// withKops returns the target with a version of kOps.
+func (c Commands) withKops(version string) shell.Target {
+	if c.FindKops != nil {
+		if binary := c.FindKops(version); binary != "" {
+			return c.WithKops(binary)
+		}
+	}
+	return c.WithKops(shell.KopsOfVersion(version))
 }
 
 func (c Commands) line(verb string) shell.Line {

@@ -1,12 +1,14 @@
 package runstate
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -29,7 +31,8 @@ type ApprovalPrompt struct {
 	// CheckFirst is what the run cannot verify, for the operator to do.
 	CheckFirst []string `json:"checkFirst"`
 
-	canRollBack  bool // before the step
+	canRollBack  bool   // before the step
+	kopsVersion  string // that can serve the cluster before the step
 	rollbackCost string
 	restrictions []string
 }
@@ -62,6 +65,7 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 	return ApprovalPrompt{
 		Step: s.Number, ID: s.ID, Title: s.Title, Why: s.Why, Minutes: s.Cost.Minutes, Downtime: r.Plan.Problem.Downtime(s.ID),
 		NoRollback: !CanRollBack(r.Plan, s.Number), canRollBack: CanRollBack(r.Plan, at.Reached),
+		kopsVersion:  servingKops(r.Plan, at.Reached),
 		rollbackCost: describeRollbackCost(r.Plan, at.Reached, s), restrictions: restrictions(r.Plan.Problem),
 		Replaced: done.replaced, Verified: done.passed,
 		CheckFirst: append(approvalChecklist(r.Plan.Problem, s), journaledAdvice(r.Entries, s)...),
@@ -72,6 +76,16 @@ func (r Record) ApprovalPrompt() (ApprovalPrompt, bool) {
 func CanRollBack(f plan.File, step int) bool {
 	first := f.Headline().NoRollback
 	return step > 0 && (first == 0 || step < first)
+}
+
+// servingKops returns the version of kOps for a command that reads the cluster, once a plan has reached a step. A kOps without gossip
+// does not serve the cluster before it has updated it.
+func servingKops(f plan.File, reached int) string {
+	updated := slices.ContainsFunc(f.Steps[:reached], func(s plan.Planned) bool { return s.ID.Updates() != "" })
+	if f.Problem.IsDirect() && !updated {
+		return cmp.Or(f.KopsVersion(), kops.MigrationRelease.LatestVersion())
+	}
+	return f.Problem.Release().VersionAfter(f.KopsVersion())
 }
 
 const validateAdvice = "the cluster validates: "
@@ -147,7 +161,7 @@ func (p ApprovalPrompt) facts(c Commands) Rows {
 func (p ApprovalPrompt) checklist(c Commands) []string {
 	return lists.Map(p.CheckFirst, func(line string) string {
 		if strings.HasPrefix(line, validateAdvice) { // the journal does not say how the operator names the state store
-			return describeValidation(c.Target)
+			return describeValidation(c.withKops(p.kopsVersion))
 		}
 		return line
 	})

@@ -115,7 +115,7 @@ func (f manager) reserveAndAddPolicy(ctx context.Context, groups []cloud.Group, 
 // checkBlockers repeats the planner's checks, since an earlier release may have made the plan, and dry-runs
 // the edit of the instance groups.
 func (f manager) checkBlockers(ctx context.Context, w step.Snapshot) error {
-	if blockers := problem.FloatingIPBlockers(w.Spec, w.Cloud, f.env.ShellWith(f.env.OldKops)); len(blockers) > 0 {
+	if blockers := problem.FloatingIPBlockers(w.Spec, w.Cloud, f.env.ShellWithPreviousKops()); len(blockers) > 0 {
 		return errors.New(strings.Join(append(blockers, problem.FloatingIPAdvice), "; "))
 	}
 	if err := f.refuseClusterConflicts(ctx); err != nil {

@@ -109,7 +109,7 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	if err == nil {
 		ids, err = e.needUpdate(ctx, w)
 	}
-	switch command := e.env.ShellWith(e.env.OldKops).Kops("rolling-update cluster"); {
+	switch command := e.env.ShellWithPreviousKops().Kops("rolling-update cluster"); {
 	case err != nil:
 		return fmt.Sprintf("Could not tell whether kOps lists nodes as NeedsUpdate: %s\nTo see them: %s", humanize.FirstLine(err), command)
 	case len(ids) > 0:

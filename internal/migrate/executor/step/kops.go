@@ -82,12 +82,27 @@ func (e *Env) LastKops(w Snapshot) *kopsbin.Kops {
 	return nil
 }
 
-// ShellWith returns how suggested commands reach the cluster with a binary of kOps, which may be nil.
+// ShellWith returns how suggested commands reach the cluster with a binary of kOps. If that is nil, they name the version that
+// migrates.
 func (e *Env) ShellWith(k *kopsbin.Kops) shell.Target {
 	if k == nil {
-		return e.Shell.WithKops("")
+		return e.Shell.WithKops(shell.KopsOfVersion(e.Problem.Release().VersionAfter(e.Problem.PreviousKops)))
 	}
 	return e.Shell.WithKops(k.Path)
+}
+
+// ShellWithPreviousKops is [Env.ShellWith] for the kOps that managed the cluster before the run.
+func (e *Env) ShellWithPreviousKops() shell.Target {
+	switch previous := e.Problem.PreviousKops; {
+	case e.OldKops != nil:
+		return e.ShellWith(e.OldKops)
+	case e.Kops != nil && e.Kops.Version == previous:
+		return e.ShellWith(e.Kops)
+	case previous == "":
+		return e.Shell.WithKops("OLD_KOPS") // the placeholder that a plan has
+	default:
+		return e.Shell.WithKops(shell.KopsOfVersion(previous))
+	}
 }
 
 // StoreFailureOutput stores the output of a failed kops or Terraform next to the journal, and adds its location to the
