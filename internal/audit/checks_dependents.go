@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // The findings about what works today, and depends on something that the migration takes away.
@@ -95,6 +96,6 @@ func checkMirrors(in Input, r *Report) {
 		f.Next = "that kOps refuses a spec with gossip, so see muster explain MU722 for how to copy them"
 		return
 	}
-	newKops := in.Shell().WithKops(cmp.Or(previews.KopsBinary, in.MigrationKopsBinary, "kops-"+version))
+	newKops := in.Shell().WithKops(cmp.Or(previews.KopsBinary, in.MigrationKopsBinary, shell.KopsOfVersion(version)))
 	f.Next = fmt.Sprintf("copy them with kOps %s, unless you have done so: %s", version, CopyAssets(newKops))
 }

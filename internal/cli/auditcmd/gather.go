@@ -19,7 +19,6 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/observe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
-	"github.com/muster-dev/muster/internal/shell"
 )
 
 // auditTarget audits the cluster or the manifest that the flags name. For a manifest, only Input and Report are set. readErr is
@@ -122,6 +121,6 @@ func inputFromManifest(ctx context.Context, s console.Streams, o auditOptions) (
 	}
 	in.Spec, in.Version, in.Now = m.Spec, o.version, time.Now()
 	in.Plan = observe.Outline(observe.ProblemOfSpec(in, plan.Options{}))
-	in.Reader = &shell.Target{KopsBinary: verdict.InstalledKops(ctx)(o.version)}
+	in.Reader = verdict.ReaderOfManifest(ctx, in)
 	return in, nil
 }

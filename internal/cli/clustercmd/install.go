@@ -17,7 +17,9 @@ import (
 	"github.com/muster-dev/muster/internal/cli/statestore"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopshook"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -35,6 +37,8 @@ type installOptions struct {
 	cloudInit bool
 	groups    []string
 	yes       bool
+	// kopsBinary is the kOps of the printed commands. readCluster sets it.
+	kopsBinary string
 }
 
 func (o *installOptions) addTo(cmd *cobra.Command) {
@@ -203,6 +207,9 @@ func (o *installOptions) readCluster(ctx context.Context, s console.Streams) (p 
 	if parsed, err = was.Parse(); err != nil {
 		return p, nil, console.FirstError(err)
 	}
+	if kops.IsInGossipZone(parsed.Name) && !parsed.UsesNoneDNS() { // a later kOps would change the DNS mode, or refuse it
+		o.kopsBinary = verdict.KopsOfCluster(ctx, was.KopsVersion)
+	}
 	return statestore.Proposal{Store: st, Was: was, Now: was}, parsed, nil
 }
 
@@ -261,7 +268,7 @@ func (o *installOptions) confirmAndWrite(ctx context.Context, s console.Streams,
 // shellFor returns how printed commands reach a cluster, with the lifecycle overrides that it needs.
 func (o *installOptions) shellFor(p statestore.Proposal) shell.Target {
 	spec, _ := cluster.ParseKopsSpec(p.Was.Manifest()) // readCluster has parsed it
-	return spec.WithOverrides(o.Shell())
+	return spec.WithOverrides(o.Shell().WithKops(o.kopsBinary))
 }
 
 func (o *installOptions) rollingUpdateAdvice(p statestore.Proposal) string {

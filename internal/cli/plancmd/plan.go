@@ -20,6 +20,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/explain"
 	"github.com/muster-dev/muster/internal/migrate/specchange"
+	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/node/daemon"
 )
 
@@ -90,7 +91,9 @@ With -f it reads only a manifest, and assumes that the cluster matches it.
 			if err != nil {
 				return console.Usagef("%s: %w", m.Name, err)
 			}
-			o.upgrade = observe.CheckUpgrade(audit.Input{Spec: m.Spec, Manifest: fields, Version: string(release)}, &problem)
+			in := audit.Input{Spec: m.Spec, Manifest: fields, Version: string(release)}
+			in.Reader = verdict.ReaderOfManifest(cmd.Context(), in)
+			o.upgrade = observe.CheckUpgrade(in, &problem)
 			return o.findAndPrint(cmd.Context(), s, problem, facts)
 		},
 	}

@@ -183,7 +183,7 @@ func (s Start) buildStage(from, to kops.Versions, first []Prerequisite) Stage {
 	if to.Kubernetes != from.Kubernetes {
 		stage.KubernetesVersion = fmt.Sprintf("1.%d.%d", to.Kubernetes, kops.RecommendedPatch(to.Kubernetes))
 	}
-	stage.script = s.script(s.Shell.WithKops("kops-"+stage.KopsVersion), stage, from, to)
+	stage.script = s.script(s.Shell.WithKops(shell.KopsOfVersion(stage.KopsVersion)), stage, from, to)
 	stage.Commands, stage.Notes = lists.Map(s.script(s.Shell.WithKops(""), stage, from, to).Commands, shell.Line.String), stage.script.Notes
 	return stage
 }

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/shell"
 )
 
 // Prerequisite is something to do before a stage.
@@ -32,7 +33,7 @@ func newChecklist(start Start) *checklist {
 func (c *checklist) takeDue(from, to kops.Versions, last bool) []Prerequisite {
 	due := c.replaceImages(from.Kops, to, last)
 	minor, _ := c.start.Cluster.KubernetesMinor()
-	cluster := kops.Cluster{Name: c.start.Cluster.Name, Shell: c.start.Shell.WithKops(""), Cloud: string(c.start.Cluster.Cloud), Kubernetes: minor, Spec: c.start.Spec}
+	cluster := kops.Cluster{Name: c.start.Cluster.Name, Shell: c.start.Shell.WithKops(shell.KopsOfVersion(c.start.kopsPatch(to.Kops))), Cloud: string(c.start.Cluster.Cloud), Kubernetes: minor, Spec: c.start.Spec}
 	c.changes = slices.DeleteFunc(c.changes, func(change kops.Change) bool {
 		if !change.IsDue(from, to) {
 			return false

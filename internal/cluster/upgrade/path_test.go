@@ -184,7 +184,7 @@ func TestAChangeIsListedOnceAndOnlyWhereItApplies(t *testing.T) {
 		{"kubeAPIServer: {authorizationMode: RBAC}, authorization: {rbac: {}}", "kubeAPIServer: {authorizationMode: 'Node,RBAC'}, authorization: {rbac: {}}", "Add Node", "1.19.3"},
 		{"masterKubelet: {networkPluginMTU: 9001}", "kubelet: {}", "spec.masterKubelet.networkPluginMTU", "1.24.5"},
 		{"api: {loadBalancer: {sslCertificate: arn}}", "api: {loadBalancer: {sslCertificate: arn, class: Network}}", "needs an NLB", "1.19.3"},
-		{"api: {loadBalancer: {class: Network}}", "api: {loadBalancer: {class: Classic}}", "--name a.k8s.local --prune", "1.29.2"},
+		{"api: {loadBalancer: {class: Network}}", "api: {loadBalancer: {class: Classic}}", "kops-1.29.2 update cluster --name a.k8s.local --prune", "1.29.2"},
 		{"nonMasqueradeCIDR: 10.64.0.0/10", "nonMasqueradeCIDR: 100.64.0.0/10", "serviceClusterIPRange", "1.28.7"},
 		{"metricsServer: {enabled: true}", "metricsServer: {enabled: true}, certManager: {enabled: true}", "metrics-server", "1.20.3"},
 		{"cloudConfig: {awsEBSCSIDriver: {enabled: false}}", "cloudConfig: {awsEBSCSIDriver: {enabled: true}}", "EBS CSI", "1.29.2"},

@@ -1,11 +1,13 @@
 package verdict
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
 	"sync"
 
+	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
@@ -104,4 +106,19 @@ func ExportForGossip(t shell.Target, last string, find func(version string) stri
 		}
 	}
 	return preflight.Export{Target: t.WithKops(shell.KopsOfVersion(versions[0])), MissingKops: versions[0]}
+}
+
+// KopsOfCluster returns the binary for a command on a gossip cluster that a version of kOps has last updated. If that version is empty,
+// it is the release that Muster assumes.
+func KopsOfCluster(ctx context.Context, version string) string {
+	version = cmp.Or(version, kops.AssumedRelease.String())
+	return cmp.Or(InstalledKops(ctx)(version), shell.KopsOfVersion(version))
+}
+
+// ReaderOfManifest returns [audit.Input.Reader] for the audit of a manifest.
+func ReaderOfManifest(ctx context.Context, in audit.Input) *shell.Target {
+	if in.Version == "" && in.NeedsMigration() { // the audit has no version to name
+		return &shell.Target{KopsBinary: KopsOfCluster(ctx, "")}
+	}
+	return &shell.Target{KopsBinary: InstalledKops(ctx)(in.Version)}
 }

@@ -72,7 +72,7 @@ func (p builder) healthzBlockers() []string {
 	if p.Cloud != cluster.Azure || p.To == cluster.Gossip {
 		return nil
 	}
-	t := p.shell.WithKops("kops-" + kops.MigrationRelease.String())
+	t := p.shell.WithKops(shell.KopsOfVersion(kops.MigrationRelease.String()))
 	fix := shell.Chain(t.KopsUpdate().Add("--yes"), t.Kops("rolling-update cluster").Add("--instance-group-roles=control-plane --force --yes"))
 	return []string{fmt.Sprintf("on azure, kOps 1.36 makes the load balancer check kops-controller's /healthz, which older versions lack, so no new worker could join; "+
 		"with kOps 1.36 and the DNS mode unchanged, run: %s; then plan again", fix)}

@@ -19,6 +19,9 @@ type builder struct {
 // newBuilder returns the part of the problem that follows from the spec and the options. o, which may be nil, only affects the tool.
 func newBuilder(c *cluster.Cluster, r kops.Release, o *cloud.Observation, a plan.Options) builder {
 	a.Shell.Name = c.Name
+	if a.Shell.KopsBinary == "" && r.Has(kops.Gossip) { // kops in PATH may refuse the cluster
+		a.Shell.KopsBinary = shell.KopsOfVersion(r.String())
+	}
 	p := builder{shell: a.Shell, Problem: &plan.Problem{
 		Cluster: c.Name, Cloud: c.Cloud, ResourceGroup: c.Place.ResourceGroup, From: c.DNSMode(r),
 		To: cmp.Or(a.To, cluster.None), ToKops: a.ToKops, Endpoints: cmp.Or(a.Endpoints, plan.Balancer), NoTemporaryChanges: a.NoTemporaryChanges,

@@ -19,6 +19,11 @@ func wantBlocked(t *testing.T, p plan.Problem, want string) {
 	}
 }
 
+func TestABlockerOfAManifestNamesTheClustersKops(t *testing.T) {
+	c := lyraSpec(t, "role: Node,", "role: Node, manager: Karpenter,")
+	wantBlocked(t, FromSpec(c, kops.Release135, plan.Options{Endpoints: plan.Addresses}), "kops-1.35 delete instancegroup")
+}
+
 func TestThePlanRefusesAListThatItsFirstStepWouldRefuse(t *testing.T) {
 	for name, tt := range map[string]struct {
 		cluster string
