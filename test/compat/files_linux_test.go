@@ -7,15 +7,20 @@ import (
 )
 
 var (
-	allReleases  = []string{"4a151cb", "6817821", "b1a2529", "16d3eb5"}
+	allReleases  = []string{"4a151cb", "6817821", "b1a2529", "16d3eb5", "02d3878"}
 	since6817821 = allReleases[1:]
 	sinceB1a2529 = allReleases[2:]
 	since16d3eb5 = allReleases[3:]
 
-	// The folder of 16d3eb5 has mostly what is new. For the rest, the files of b1a2529 stand.
-	withLabs      = allReleases[:3]
-	withFleets    = allReleases[1:3]
-	withTerraform = allReleases[2:3]
+	// The folders of 16d3eb5 and 02d3878 have mostly what is new. For the rest, the files of the releases before them stand.
+	withPlans        = allReleases[:4]
+	withLivePlans    = allReleases[1:4]
+	withHandover     = allReleases[3:4]
+	withPinnedImage  = allReleases[4:5]
+	withClassicPlans = allReleases[4:5]
+	withLabs         = allReleases[:3]
+	withFleets       = allReleases[1:3]
+	withTerraform    = allReleases[2:3]
 )
 
 // checks are the tests of released files. Each gets a folder with only the files that it lists.
@@ -26,11 +31,12 @@ var checks = []struct {
 	run      func(*workdir)
 }{
 	{"commands and flags", since6817821, []string{"help.txt"}, checkCommandsAndFlags},
-	{"plans", allReleases, []string{"cluster*.yaml", "plan-*.yaml"}, checkPlans},
-	{"changed manifest or flags", allReleases, []string{"cluster.yaml", "plan-none.yaml"}, checkRealDifferences},
-	{"resuming a plan", allReleases, []string{"plan-none.yaml"}, checkResume},
+	{"plans", withPlans, []string{"cluster*.yaml", "plan-*.yaml"}, checkPlans},
+	{"changed manifest or flags", withPlans, []string{"cluster.yaml", "plan-none.yaml"}, checkRealDifferences},
+	{"resuming a plan", withPlans, []string{"plan-none.yaml"}, checkResume},
 	{"spec changes", withTerraform, []string{"cluster.yaml", "spec-changes.diff"}, checkSpecChanges},
-	{"plans of a live cluster", since6817821, []string{"cluster.yaml", "aws/plan*"}, checkClusterPlans},
+	{"plans of a live cluster", withLivePlans, []string{"cluster.yaml", "aws/plan*"}, checkClusterPlans},
+	{"plans for a Classic Load Balancer", withClassicPlans, []string{"cluster-classic.yaml", "plan-classic*.yaml"}, checkClassicPlans},
 	{"wave file", withFleets, []string{"fleet/waves.yaml"}, checkWaveFile},
 	{"run", withLabs, []string{"store", "status.txt", "report.json"}, checkRun},
 	{"status of a run", withFleets, []string{"store", "status.json"}, checkStatusJSON},
@@ -38,12 +44,17 @@ var checks = []struct {
 	{"commands of a run's checks", withTerraform, []string{"store", "run-kops/store", "cache"}, checkGateCommands},
 	{"run via kOps", withTerraform, []string{"run-kops"}, checkRunViaKops},
 	{"run via Terraform", withTerraform, []string{"run-terraform", "cluster.yaml"}, checkRunViaTerraform},
-	{"run of muster migrate", since16d3eb5, migrateRunFiles, checkRunOfMigrate},
+	{"run of muster migrate", withHandover, migrateRunFiles, checkRunOfMigrate},
 	{"pinned version of etcd", since16d3eb5, []string{"run-migrate/store/*/config", "run-migrate/done/store/*/config"}, checkEtcdPin},
-	{"cordoned node", since16d3eb5, []string{"run-migrate/nodes.json"}, checkCordon},
+	{"cordoned node", withHandover, []string{"run-migrate/nodes.json"}, checkCordon},
 	{"dry run of a rollback", since16d3eb5, []string{"run-migrate/rollback-dry-run.json"}, checkRollbackDryRun},
-	{"printed commands", since16d3eb5, []string{"aws/migrate-dry-run.txt", "run-migrate/done/migrate.txt"}, checkPrintedCommands},
-	{"cache", since16d3eb5, []string{"run-migrate/store", "cache"}, checkCache},
+	{"printed commands", withHandover, []string{"aws/migrate-dry-run.txt", "run-migrate/done/migrate.txt"}, checkPrintedCommands},
+	{"cache", withHandover, []string{"run-migrate/store", "cache"}, checkCache},
+	{"run with a pinned image", withPinnedImage, pinnedRunFiles, checkRunWithPinnedImage},
+	{"pinned image", withPinnedImage, []string{"run-migrate/store/*/instancegroup", "run-migrate/worker/store/*/instancegroup"}, checkImagePin},
+	{"previews that were shown", withPinnedImage, []string{pinnedRun + "/shown.json"}, checkShown},
+	{"mark of etcd's data", withPinnedImage, []string{"run-migrate/*/store/*/backups/muster/runs/*/etcd.json"}, checkEtcdMark},
+	{"commands of the last screen", withPinnedImage, []string{"run-migrate/done/migrate.txt"}, checkPrintedCommands},
 	{"muster terraform", withTerraform, []string{"terraform"}, checkTerraformCommands},
 	{"status of a lab", withTerraform, []string{"lab-status.json"}, checkLabStatus},
 	{"signed report", withLabs, []string{"report.html", "report.html.sig", "sign.pub"}, checkSignedReport},
@@ -117,7 +128,7 @@ func TestEveryReleasedFileHasATest(t *testing.T) {
 		if slices.Contains(withFleets, release) {
 			patterns = slices.Concat(awsOutputFiles(t, release), fleetFiles)
 		}
-		if slices.Contains(since16d3eb5, release) {
+		if slices.Contains(withHandover, release) {
 			patterns = slices.Concat(patterns, migrateOutputFiles, []string{enlargedGroupFile})
 		}
 		for _, check := range checks {

@@ -100,7 +100,8 @@ func lost(t testing.TB, released, today string, indexed bool, describe func(path
 func (w *workdir) keepsValues(file, today string, corrected ...string) {
 	w.Helper()
 	for _, value := range lostValues(w, w.read(file), today) {
-		if path, _, _ := strings.Cut(value, " "); !slices.Contains(corrected, path) {
+		path, _, _ := strings.Cut(value, " ")
+		if !slices.ContainsFunc(corrected, func(c string) bool { return path == c || strings.HasPrefix(path, c+"[") }) {
 			w.Errorf("%s: lost %s", file, value)
 		}
 	}

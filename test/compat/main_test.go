@@ -127,7 +127,7 @@ func (w *workdir) edit(name string, pairs ...string) {
 func (w *workdir) command(ctx context.Context, line string) *exec.Cmd {
 	args := strings.Fields(line)
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
-	cmd.Dir, cmd.Env = w.dir, append(os.Environ(), w.env...)
+	cmd.Dir, cmd.Env = w.dir, slices.Concat(os.Environ(), []string{"AWS_EC2_METADATA_DISABLED=true"}, w.env)
 	return cmd
 }
 

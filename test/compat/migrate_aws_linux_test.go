@@ -17,7 +17,7 @@ import (
 )
 
 func TestAWSEnlargedGroup(t *testing.T) {
-	for _, release := range since16d3eb5 {
+	for _, release := range withHandover {
 		t.Run(release, func(t *testing.T) { checkEnlargedGroup(newAWSWorkdir(t, release, enlargedGroupFile)) })
 	}
 }
@@ -54,7 +54,7 @@ func checkEnlargedGroup(w *workdir) {
 }
 
 func TestAWSOutputsOfMigrate(t *testing.T) {
-	for _, release := range since16d3eb5 {
+	for _, release := range withHandover {
 		t.Run(release, func(t *testing.T) { checkOutputsOfMigrate(newAWSWorkdir(t, release, migrateOutputFiles...)) })
 	}
 }

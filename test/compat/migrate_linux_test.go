@@ -14,10 +14,13 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/store/open"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
+	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
+	"github.com/muster-dev/muster/internal/migrate/shown"
 	"github.com/muster-dev/muster/internal/shell"
 	"github.com/muster-dev/muster/internal/testing/kubetest"
 )
@@ -25,6 +28,7 @@ import (
 const (
 	migrateStore = "run-migrate/store"
 	migrateRun   = migrateStore + "/atlas.k8s.local/backups/muster/runs/b30479e1453d"
+	pinnedRun    = migrateStore + "/atlas.k8s.local/backups/muster/runs/5fd0add119db"
 )
 
 var migrateRunFiles = []string{
@@ -43,15 +47,82 @@ func checkRunOfMigrate(w *workdir) {
 	w.keepsValues("run-migrate/report.json", report, ".downtime[0].description", ".downtime[0].minutes", ".outage.expected") // three minutes were too few
 	w.keepsLines("run-migrate/spec-changes.yaml", w.run(0, "muster reconcile spec-changes").stdout)
 
-	for _, moment := range []string{"run-migrate", "run-migrate/outage", "run-migrate/done"} {
+	w.keepsMoments(migrateRun, "run-migrate", "run-migrate/outage", "run-migrate/done")
+}
+
+var pinnedRunFiles = []string{
+	"exit-codes.txt", "cache", migrateStore, "run-migrate/worker", "run-migrate/outage", "run-migrate/done/store", "run-migrate/done/status.*",
+	"run-migrate/done/report.json",
+}
+
+// checkRunWithPinnedImage follows one run through four moments: killed in an update, interrupted with a detached worker, interrupted
+// while the API was down, and done.
+func checkRunWithPinnedImage(w *workdir) {
+	w.useStore(migrateStore)
+	f, err := plan.Read(w.Context(), "plan.json", []byte(w.read(pinnedRun+"/plan.json")), "atlas.k8s.local")
+	w.must(err)
+	for done := range len(f.Steps) {
+		w.must(f.Resumable(w.Context(), "plan.json", shell.Target{Name: f.Problem.Cluster}, done))
+	}
+	w.keepsJournal(pinnedRun)
+
+	w.keepsMoments(pinnedRun, "run-migrate/worker")
+	w.contains(w.run(0, "muster status").stdout, "i-45f8ab6a08b5d1c39") // the detached worker
+	w.write("kops", "#!/bin/sh\n")
+	w.must(os.Chmod(w.path("kops"), 0o755))
+	w.edit(w.glob("cache/muster/flags/*")[0], "/srv/op/bin/kops", w.path("kops")) // a binary that is gone is not remembered
+	w.contains(w.run(0, "muster reconcile status").stdout, "--kops-before "+w.path("kops"))
+	w.keepsMoments(pinnedRun, "run-migrate/outage", "run-migrate/done")
+	w.keepsValues("run-migrate/done/report.json", w.run(0, "muster report cluster -o json").stdout)
+}
+
+// keepsMoments copies the store of each folder over that of a run, and checks the run's status and journal.
+func (w *workdir) keepsMoments(run string, moments ...string) {
+	w.Helper()
+	for _, moment := range moments {
 		for _, file := range w.files {
 			if key, ok := strings.CutPrefix(file, moment+"/store/"); ok {
 				w.write(migrateStore+"/"+key, w.read(file))
 			}
 		}
-		w.keepsProgress(moment+"/status.txt", path.Base(migrateRun))
-		w.keepsValues(moment+"/status.json", w.run(w.releasedCode("muster status -o json", moment), "muster status -o json").stdout)
-		w.keepsJournal(migrateRun)
+		w.keepsProgress(moment+"/status.txt", path.Base(run))
+		status := w.run(w.releasedCode("muster status -o json", moment), "muster status -o json").stdout
+		w.keepsFields(moment+"/status.json", status)
+		w.keepsValues(moment+"/status.json", status, ".outage.successors", ".outage.observed", ".outage.expected") // the release read these from the cloud
+		w.keepsJournal(run)
+	}
+}
+
+// A run removes the pin that the release has written.
+func checkImagePin(w *workdir) {
+	const group = "/atlas.k8s.local/instancegroup/nodes-us-east-1a"
+	got, err := imagepin.Unpin([]byte(w.read(migrateStore + group)))
+	w.must(err)
+	if want := w.read("run-migrate/worker/store" + group); string(got) != want {
+		w.Errorf("without the pin, the instance group is:\n%s\nwant:\n%s", got, want)
+	}
+}
+
+// A resumed run does not stop for a change that the release has shown, and stops for another.
+func checkShown(w *workdir) {
+	file := w.files[0]
+	record := decode[shown.Record](w, w.read(file))
+	today, err := json.Marshal(record)
+	w.must(err)
+	w.keepsValues(file, string(today))
+	for name, want := range map[string]int{"api.atlas.k8s.local-3988": 0, "another": 1} {
+		created := []preview.Resource{{Action: preview.Create, Type: "NetworkLoadBalancerListener", Name: name}}
+		if unseen := record.Unseen(created, shown.Exact); len(unseen) != want {
+			w.Errorf("the creation of %s: %d changes were not shown, want %d", name, len(unseen), want)
+		}
+	}
+}
+
+func checkEtcdMark(w *workdir) {
+	for _, file := range w.files {
+		today, err := json.Marshal(decode[etcdguard.Mark](w, w.read(file)))
+		w.must(err)
+		w.keepsValues(file, string(today))
 	}
 }
 

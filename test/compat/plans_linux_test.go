@@ -110,6 +110,20 @@ func checkClusterPlans(w *workdir) {
 	}
 }
 
+// Only the plan of a live cluster has the Classic Load Balancer itself. Its run resumes after any step.
+func checkClassicPlans(w *workdir) {
+	w.run(0, "muster plan -f cluster-classic.yaml --diff plan-classic-manifest.yaml")
+	const file = "plan-classic.yaml"
+	f, err := plan.Read(w.Context(), file, []byte(w.read(file)), "boreas.k8s.local")
+	w.must(err)
+	if !f.Problem.ReplacesClassic() {
+		w.Errorf("%s does not replace the Classic Load Balancer", file)
+	}
+	for done := range len(f.Steps) {
+		w.must(f.Resumable(w.Context(), file, shell.Target{Name: f.Problem.Cluster}, done))
+	}
+}
+
 // stepsInWaveFile has the number of steps of each plan in a release's wave file.
 var stepsInWaveFile = map[string][]int{"6817821": {15, 17}, "b1a2529": {14, 16}}
 
