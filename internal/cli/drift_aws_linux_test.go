@@ -16,7 +16,7 @@ func (d *sampleDesk) wantDryRun(baseline string, code int, says string, flags ..
 	d.t.Helper()
 	d.install("before", `case "$*" in version*) echo `+d.seen.Version+`;; *) printf '`+baseline+`Must specify --yes to apply changes\n'; esac`)
 	got, out := d.run(append([]string{"migrate", d.name, "--state", emulatedState, "--dry-run", "--kops-before", filepath.Join(d.bin, "before")}, flags...)...)
-	if got != code || !strings.Contains(strings.Join(strings.Fields(out), " "), says) || strings.Contains(out, "Ready.") != (code == cli.ExitOK) {
+	if got != code || !strings.Contains(strings.Join(strings.Fields(out), " "), says) || strings.Contains(out, "Ready.") != (code == cli.ExitOK && !strings.Contains(says, "AccessDenied")) {
 		d.t.Errorf("exit code %d, want %d and %q:\n%s", got, code, says, out)
 	}
 }
@@ -28,8 +28,10 @@ func TestAWSMigrateIsReadyOnlyIfItKnowsWhatAnUpdateChanges(t *testing.T) {
 	d.wantDryRun(detaches, cli.ExitRefused, "Muster knows no fix that keeps today's state. An edit of the spec would not prevent the change") // this kOps edits nothing
 	d.wantDryRun("", cli.ExitUsage, "has to update the resources of the type LaunchTemplate", "--lifecycle-overrides", "LaunchTemplate=Ignore")
 
+	d.downloadKops(`update*) echo 'Error: dial tcp: i/o timeout'; exit 1;;`)
+	d.wantDryRun("", cli.ExitFailed, "i/o timeout")
 	d.downloadKops(`update*) echo 'Error: AccessDenied'; exit 1;;`)
-	d.wantDryRun("", cli.ExitFailed, "AccessDenied")
+	d.wantDryRun("", cli.ExitOK, "AccessDenied; kOps needs the credentials that you use with it")
 
 	d.downloadKops(`*SecurityGroupRule=ExistsAndWarnIfChanges*VPC=Ignore*|*VPC=Ignore*SecurityGroupRule=Exists*) echo No changes need to be applied;; update*) exit 1;;`)
 	d.edit(store.Paths(d.name).Group(d.workers().Name), `(?m)^spec:\n`, "spec:\n  securityGroupOverride: sg-1\n")

@@ -13,6 +13,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster/store/open"
+	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/etcdguard"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin/download"
@@ -112,7 +113,7 @@ func checkShown(w *workdir) {
 	w.keepsValues(file, string(today))
 	for name, want := range map[string]int{"api.atlas.k8s.local-3988": 0, "another": 1} {
 		created := []preview.Resource{{Action: preview.Create, Type: "NetworkLoadBalancerListener", Name: name}}
-		if unseen := record.Unseen(created, shown.Exact); len(unseen) != want {
+		if unseen := record.Unseen(drift.Cluster{}.Changes(preview.Result{Resources: created}), shown.Exact); len(unseen) != want {
 			w.Errorf("the creation of %s: %d changes were not shown, want %d", name, len(unseen), want)
 		}
 	}

@@ -19,6 +19,9 @@ type RefusedError struct {
 
 func (e *RefusedError) Error() string { return "kops refuses the spec: " + e.Reason }
 
+// IsDenied reports whether a preview has failed because the credentials lack a permission.
+func IsDenied(err error) bool { return err != nil && denial.MatchString(err.Error()) }
+
 // maxReason bounds a reason, in bytes.
 const maxReason = 600
 
@@ -36,6 +39,7 @@ var (
 		`get identity|is required to be set|dial (?:tcp|udp)|no such host|i/o timeout|handshake timeout|context deadline exceeded|context canceled|` +
 		`Client\.Timeout|connection (?:refused|reset)|network is unreachable|proxyconnect|x509: |tls: |\bEOF\b|permission denied|` +
 		`cannot determine hash|unknown flag|error reading cluster configuration)`)
+	denial = regexp.MustCompile(`AccessDenied|UnauthorizedOperation|AuthorizationFailed`)
 	// taskRefusal matches the errors of a task that no retry resolves (v1.36.2:upup/pkg/fi/errors.go, and
 	// cloudup/awstasks/network_load_balancer.go, CheckChanges).
 	taskRefusal = regexp.MustCompile(`(?i)field (?:is required|cannot be changed|is immutable)|network load balancers do not support`)

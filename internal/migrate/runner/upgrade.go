@@ -9,10 +9,12 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/verdict"
 	"github.com/muster-dev/muster/internal/shell"
@@ -86,7 +88,12 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 		return nil
 	}
 	r.reporter.Busy("running previews with kOps")
-	if err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances()); err != nil {
+	switch err := r.verdict.AskKops(ctx, r.stored, p, r.acceptances()); {
+	case r.request.DryRun && preview.IsDenied(err): // as with the read-only policy, which keeps kOps from the cluster's keys
+		denied := humanize.FirstLine(err) + "; kOps needs the credentials that you use with it, and not only those of muster iam operator-policy"
+		r.upgrade.Denied, r.upgrade.NotChecked = append(r.upgrade.Denied, denied), append(r.upgrade.NotChecked, denied)
+		return nil
+	case err != nil:
 		r.unpreviewed = fmt.Errorf("could not check %w; nothing was changed, so fix that, and run the same command again", err)
 		return ctx.Err()
 	}
