@@ -226,8 +226,8 @@ func (c *command) starved() bool {
 	return true
 }
 
-// commandTimeout bounds one command.
-const commandTimeout = 8 * time.Minute
+// commandTimeout bounds one command. A dry run that tries many fixes with the real kOps is the longest.
+const commandTimeout = 20 * time.Minute
 
 // wait waits for the end, logs the output, and returns the exit code, or -1 if it was killed.
 func (c *command) wait() int {

@@ -79,7 +79,7 @@ func (m *migration) start(ctx context.Context, last *runstate.Record, runs int) 
 // proposeOrAsk proposes the plan of a verdict, unless something blocks it. It returns [errAnswered] if the operator has answered for that.
 func (m *migration) proposeOrAsk(ctx context.Context, seen *observe.Cluster, v verdict.Verdict, runs int, missing []wantedKops) error {
 	if !v.CanStart() {
-		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides, Busy: m.reporter(m.s).Busy}
+		p := verdict.Preview{Store: m.store, Overrides: m.reader().LifecycleOverrides, Say: m.reporter(m.s).Say}
 		if m.flags.KopsBefore != "" {
 			p.OldKops, _, _ = runner.BackendsOf(ctx).Kops(ctx, m.flags.KopsBefore, m.State) // a run reports a binary that does not work
 		}

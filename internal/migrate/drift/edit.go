@@ -42,6 +42,11 @@ func (e Edit) hasSecret() bool {
 	})
 }
 
+// Sets reports whether the edit writes a value.
+func (e Edit) Sets(value preview.Item) bool {
+	return slices.ContainsFunc(e.set, func(assignment string) bool { return strings.HasSuffix(assignment, "="+value.Value) })
+}
+
 // Args returns the arguments of kops, without those that name the cluster.
 func (e Edit) Args() []string { return slices.Concat(e.verb(), e.flags()) }
 

@@ -18,12 +18,9 @@ import (
 // editTimeout bounds one kops edit, which validates the spec against the cloud.
 const editTimeout = 5 * time.Minute
 
-// Edit runs commands of kops edit on a temporary copy of a cluster's specs, and returns a draft of the state store with their result. Each
-// command has the arguments of kops, without those that name the cluster. The state store is not changed.
-func Edit(ctx context.Context, kops *kopsbin.Kops, st store.Store, cluster string, commands [][]string) (store.Store, error) {
-	if len(commands) == 0 {
-		return st, nil
-	}
+// Edit runs kops edit on a temporary copy of a cluster's specs, and returns a draft of the state store with the result. args are the
+// arguments of kops, without those that name the cluster. The state store is not changed.
+func Edit(ctx context.Context, kops *kopsbin.Kops, st store.Store, cluster string, args []string) (store.Store, error) {
 	stored, err := store.Read(ctx, st, cluster) // before the copy, so that a change in between is a conflict
 	if err != nil {
 		return nil, err
@@ -33,10 +30,8 @@ func Edit(ctx context.Context, kops *kopsbin.Kops, st store.Store, cluster strin
 		return nil, err
 	}
 	defer os.RemoveAll(dir)
-	for _, args := range commands {
-		if err := runEdit(ctx, kops, slices.Concat(args, []string{"--name", cluster, "--state", "file://" + dir})); err != nil {
-			return nil, err
-		}
+	if err := runEdit(ctx, kops, slices.Concat(args, []string{"--name", cluster, "--state", "file://" + dir})); err != nil {
+		return nil, err
 	}
 	var writes []store.Write
 	for _, object := range append(stored.Groups, stored.Spec) {

@@ -1,7 +1,7 @@
 // Package remedy finds the fixes that end the blockers of a migration's previews, by trying them.
 //
 // A fix passes if a preview with it, and with all fixes that have passed before, lacks its blocker and has no new one. All fixes are tried
-// together first, and in halves only if that fails. The package does no I/O of its own.
+// together first, and in parts only if that fails. The package does no I/O of its own.
 package remedy
 
 import (
@@ -104,8 +104,9 @@ func (s *search) add(ctx context.Context, fixes []Fix) {
 	switch {
 	case ctx.Err() != nil:
 	case err != nil && len(fixes) > 1 && !errors.Is(err, errTooMany):
-		s.add(ctx, fixes[:len(fixes)/2])
-		s.add(ctx, fixes[len(fixes)/2:])
+		first, second := split(fixes, err)
+		s.add(ctx, first)
+		s.add(ctx, second)
 	case err != nil:
 		for _, b := range waiting {
 			b.Failures = append(b.Failures, err.Error())
@@ -123,6 +124,29 @@ func (s *search) add(ctx context.Context, fixes []Fix) {
 	}
 }
 
+// A sideEffect is a blocker that some fixes cause.
+type sideEffect struct{ drift.Change }
+
+func (e sideEffect) Error() string {
+	return "would cause another change, to " + e.Resource.Address() + ": an update would " + e.Text
+}
+
+// split divides fixes that have failed together. An edit that has a value of their side effect is its likely cause, so it comes last.
+func split(fixes []Fix, failure error) (first, second []Fix) {
+	effect, _ := errors.AsType[sideEffect](failure)
+	for _, f := range fixes {
+		if f.Edit != nil && slices.ContainsFunc(effect.Values(), f.Edit.Sets) {
+			second = append(second, f)
+		} else {
+			first = append(first, f)
+		}
+	}
+	if len(first) == 0 || len(second) == 0 {
+		return fixes[:len(fixes)/2], fixes[len(fixes)/2:]
+	}
+	return first, second
+}
+
 // try returns those of the waiting blockers that some fixes do not end. The error is any other harm that they do.
 func (s *search) try(ctx context.Context, fixes []Fix, waiting []*Blocker) (remaining []*Blocker, _ error) {
 	if s.trials++; s.trials > maxTrials {
@@ -138,7 +162,7 @@ func (s *search) try(ctx context.Context, fixes []Fix, waiting []*Blocker) (rema
 			} else if !slices.ContainsFunc(s.blockers, func(b *Blocker) bool {
 				return b.Fix == nil && b.HasSameSubject(c) && slices.Equal(b.Values(), c.Values())
 			}) {
-				return nil, errors.New("would cause another change, to " + c.Resource.Address() + ": an update would " + c.Text)
+				return nil, sideEffect{c}
 			}
 		}
 		if len(remaining) > 0 {

@@ -80,7 +80,7 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 	if !runsKops || slices.ContainsFunc(r.upgrade.Blockers, func(f audit.Finding) bool { return f.IsKopsRefusal() || !r.request.DryRun }) {
 		return nil // the run is refused anyway, or kOps would repeat a blocker
 	}
-	p := verdict.Preview{Store: r.config.Store, Overrides: r.reader().LifecycleOverrides, Busy: r.reporter.Busy}
+	p := verdict.Preview{Store: r.config.Store, Overrides: r.reader().LifecycleOverrides, Say: r.reporter.Say}
 	if p.Kops, p.OldKops = executor.Binaries(); p.Kops == nil { // which the executor reports as missing
 		if r.request.DryRun {
 			r.upgrade.NotChecked = append(r.upgrade.NotChecked, "whether kOps accepts the spec, and what it changes: pass --kops")

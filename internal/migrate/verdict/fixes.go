@@ -22,7 +22,7 @@ import (
 // addDrift reports the changes of some previews. For each that blocks and is not accepted, it looks for a fix that kOps confirms.
 func (r *review) addDrift(ctx context.Context, p previews) error {
 	c := r.cluster()
-	r.editor = r.findEditor(ctx)
+	r.editor, r.drafts = r.findEditor(ctx), map[string]store.Store{}
 	var blockers []*remedy.Blocker
 	for _, change := range r.changes(p) {
 		d := driftOf(change)
@@ -94,8 +94,8 @@ func (r *review) candidates(c drift.Cluster, change drift.Change, p previews) (f
 // trial implements [remedy.Trial] with the checks that the operator's next command would make after following some fixes.
 func (r *review) trial(ctx context.Context, fixes []remedy.Fix) iter.Seq2[[]drift.Change, error] {
 	return func(yield func([]drift.Change, error) bool) {
-		if r.Busy != nil {
-			r.Busy("trying " + describeTrial(fixes))
+		if r.Say != nil {
+			r.Say("Trying " + describeTrial(fixes) + ".")
 		}
 		fixed, err := r.with(ctx, fixes)
 		var p previews
@@ -132,7 +132,7 @@ func (r *review) blocking(p previews, err error) ([]drift.Change, error) {
 func (r *review) with(ctx context.Context, fixes []remedy.Fix) (_ *review, err error) {
 	fixed := &review{Preview: r.Preview, seen: r.seen, in: r.in, plan: r.plan, mayLackDigest: r.mayLackDigest}
 	fixed.Overrides = kops.MergeOverrides(r.Overrides, overridesOf(fixes))
-	if fixed.Store, err = preview.Edit(ctx, r.editor, r.Store, r.seen.Spec.Name, editsOf(fixes)); err != nil {
+	if fixed.Store, err = r.edited(ctx, editsOf(fixes)); err != nil {
 		return nil, err
 	}
 	stored, err := store.Read(ctx, fixed.Store, r.seen.Spec.Name)
@@ -152,6 +152,22 @@ func (r *review) with(ctx context.Context, fixes []remedy.Fix) (_ *review, err e
 		}
 	}
 	return fixed, nil
+}
+
+// edited returns a draft of the state store after some commands of kops edit. Most trials begin with the commands of an earlier one, which
+// are not run again.
+func (r *review) edited(ctx context.Context, commands [][]string) (st store.Store, err error) {
+	st = r.Store
+	for i := range commands {
+		key := fmt.Sprintf("%q", commands[:i+1])
+		if r.drafts[key] == nil {
+			if r.drafts[key], err = preview.Edit(ctx, r.editor, st, r.seen.Spec.Name, commands[i]); err != nil {
+				return nil, err
+			}
+		}
+		st = r.drafts[key]
+	}
+	return st, nil
 }
 
 // editsOf returns the arguments of kops for each edit among some fixes.

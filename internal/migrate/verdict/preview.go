@@ -24,8 +24,8 @@ type Preview struct {
 	OldKops *kopsbin.Kops
 	// Overrides are the operator's lifecycle overrides.
 	Overrides string
-	// Busy is called before each trial of a fix. It may be nil.
-	Busy func(doing string)
+	// Say is called with a line before each trial of some fixes. It may be nil.
+	Say func(line string)
 }
 
 // AskKops has kOps preview the plan, as a run needs before its first step, and adds what that shows to the verdict. It fails if kOps

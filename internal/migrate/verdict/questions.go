@@ -61,6 +61,10 @@ func (v Verdict) Questions() (all []Question) {
 // lifecycle overrides. It changes nothing.
 func (v Verdict) Keep(ctx context.Context, st store.Store, questions []Question) (edited store.Store, overrides string, err error) {
 	fixes := lists.Map(questions, func(q Question) remedy.Fix { return *q.fix })
-	edited, err = preview.Edit(ctx, v.editor, st, v.Input.Spec.Name, editsOf(fixes))
-	return edited, overridesOf(fixes), err
+	for _, args := range editsOf(fixes) {
+		if st, err = preview.Edit(ctx, v.editor, st, v.Input.Spec.Name, args); err != nil {
+			return nil, "", err
+		}
+	}
+	return st, overridesOf(fixes), nil
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/drift"
@@ -37,6 +38,7 @@ type review struct {
 	shown    *shown.Record
 	blockers []*remedy.Blocker
 	editor   *kopsbin.Kops
+	drafts   map[string]store.Store // see [review.edited]
 }
 
 func (v *Verdict) newReview(seen *observe.Cluster, p Preview, accepted []audit.Acceptance) *review {
