@@ -153,7 +153,8 @@ func (c Cluster) withExternalBalancers(group string, balancers []preview.Item) E
 	g, _ := lists.Find(c.Spec.Groups, func(g kops.InstanceGroup) bool { return g.Name == group })
 	e, known := Edit{group: group}, len(g.Spec.At("externalLoadBalancers").Items())
 	for i, lb := range balancers {
-		e.set = append(e.set, fmt.Sprintf("spec.externalLoadBalancers[%d].loadBalancerName=%s", known+i, lb))
+		// The empty value appends an element, which kOps 1.35 does not do for an index (v1.35.1:util/pkg/reflectutils/access.go, setType).
+		e.set = append(e.set, "spec.externalLoadBalancers=", fmt.Sprintf("spec.externalLoadBalancers[%d].loadBalancerName=%s", known+i, lb))
 	}
 	return e
 }

@@ -30,7 +30,7 @@ var limits = map[string]map[string]limit{
 		"EventBridgeRule.Tags":                  neverSent, "EventBridgeRule.EventPattern": neverSent,
 		"SQS.Tags": neverSent, "SQS.Policy": neverSent, "SQS.MessageRetentionPeriod": neverSent,
 		"SSHKey.Tags": onlyAdded, "TargetGroup.Tags": onlyAdded, "VPC.Tags": neverCleared, "IAMInstanceProfile.Tags": neverCleared,
-		"SecurityGroup.Description": neverSent,
+		"SecurityGroup.Description": neverSent, "VPC.AmazonIPv6": neverSent, // which a task of its own creates
 	},
 	"gce":          {"Disk.Labels": onlyAdded, "InstanceGroupManager.UpdatePolicy": neverCleared, "InstanceGroupManager.TargetPools": neverCleared},
 	"digitalocean": {"Volume.Tags": neverSent, "Droplet.Tags": neverSent, "Droplet.VPCName": neverSent, "Droplet.NetworkCIDR": neverSent},

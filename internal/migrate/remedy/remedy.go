@@ -154,7 +154,7 @@ func (s *search) try(ctx context.Context, fixes []Fix, waiting []*Blocker) (rema
 	}
 	for changes, err := range s.trial(ctx, slices.Concat(s.passed, fixes)) {
 		if err != nil {
-			return nil, errors.New("fails: " + humanize.Line(err.Error()))
+			return nil, errors.New("fails (" + humanize.Line(err.Error()) + ")")
 		}
 		for _, c := range changes {
 			if b, isWaiting := lists.Find(waiting, func(b *Blocker) bool { return b.HasSameSubject(c) }); isWaiting {

@@ -68,7 +68,7 @@ func TestOnlyAFixThatHasPassedIsChosen(t *testing.T) {
 	for i, want := range []struct {
 		passes   bool
 		failures []string
-	}{{true, nil}, {true, []string{idle}}, {true, []string{harmful}}, {false, []string{"fails: kops refuses the spec"}}, {}, {false, []string{harmful, idle}}} {
+	}{{true, nil}, {true, []string{idle}}, {true, []string{harmful}}, {false, []string{"fails (kops refuses the spec)"}}, {}, {false, []string{harmful, idle}}} {
 		if b := c.blockers[i]; (b.Fix != nil) != want.passes || b.Fix != nil && !strings.HasSuffix(b.Fix.LeaveAlone, "good") || !slices.Equal(b.Failures, want.failures) {
 			t.Errorf("blocker %d has the fix %v after %q, want %+v", i, b.Fix, b.Failures, want)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/cluster/unapplied"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/drift"
@@ -41,15 +42,9 @@ func (r *review) addDrift(ctx context.Context, p previews) error {
 	if err := remedy.Find(ctx, blockers, r.trial); err != nil {
 		return err
 	}
-	overrides := r.Overrides // a fix repeats the operator's, and has those of all other fixes
-	for _, b := range blockers {
-		if b.Fix != nil && b.Fix.LeaveAlone != "" {
-			overrides = kops.MergeOverrides(overrides, kops.LeaveAlone(b.Fix.LeaveAlone))
-		}
-	}
 	for _, b := range blockers {
 		d := driftOf(b.Change)
-		d.Fix = r.describeFix(b, overrides)
+		d.Fix = r.describeFix(b)
 		r.found.Drift = append(r.found.Drift, d)
 	}
 	r.blockers = blockers
@@ -185,8 +180,8 @@ func overridesOf(fixes []remedy.Fix) string {
 	return kops.LeaveAlone(slices.DeleteFunc(tasks, func(task string) bool { return task == "" })...)
 }
 
-// describeFix says what to do about a blocker. overrides is the value of the flag that all fixes together need.
-func (r *review) describeFix(b *remedy.Blocker, overrides string) string {
+// describeFix says what to do about a blocker.
+func (r *review) describeFix(b *remedy.Blocker) string {
 	var sentences []string
 	switch {
 	case b.Fix != nil && b.Fix.Edit != nil && b.OfMigration:
@@ -194,7 +189,7 @@ func (r *review) describeFix(b *remedy.Blocker, overrides string) string {
 	case b.Fix != nil && b.Fix.Edit != nil:
 		return "put today's state into the spec: " + b.Fix.Edit.Command(r.in.Shell()).String()
 	case b.Fix != nil:
-		sentences = []string{"have every update leave such resources alone with --lifecycle-overrides " + overrides}
+		sentences = []string{"have every update leave such resources alone with --lifecycle-overrides " + kops.MergeOverrides(r.Overrides, kops.LeaveAlone(b.Fix.LeaveAlone))}
 	case b.DropsDigests():
 		return "run Muster on a machine that reaches the images' registries, with kOps's feature flag ImageDigest on, so that kOps can look up their digests"
 	case b.ThreatensData() && b.Resource.Action == preview.Create:
@@ -205,7 +200,10 @@ func (r *review) describeFix(b *remedy.Blocker, overrides string) string {
 		sentences = []string{"Muster knows no fix that keeps today's state"}
 	}
 	sentences = append(sentences, describeFailures(b)...)
-	if b.Fix == nil && !b.OfMigration && r.cluster().Edited {
+	// An instance group also counts as edited if its resources were changed by hand.
+	edits, _ := r.in.UnappliedChanges() // the audit reports an incomplete list
+	mayAskForIt := func(e unapplied.Change) bool { return e.Group == "" || b.Resource.Name == "nodeupconfig-"+e.Group }
+	if b.Fix == nil && !b.OfMigration && slices.ContainsFunc(edits, mayAskForIt) {
 		sentences = append(sentences, "If an edit of the spec asks for the change, you can revert that edit")
 	}
 	if b.Fix == nil {
