@@ -56,6 +56,14 @@ type account struct {
 
 // create empties the account, and has kOps 1.35 create a cluster.
 func create(t *testing.T, emulator string, v variant) *account {
+	a := emptyAccount(t, emulator, v.release())
+	a.createCluster(v.manifest(t))
+	a.update(a.kops135, plan.Update{})
+	return a
+}
+
+// emptyAccount leaves only what the specs refer to. release is that of the kOps that migrates.
+func emptyAccount(t *testing.T, emulator string, release kops.Release) *account {
 	awstest.Reset(t, emulator)
 	a := &account{T: t, config: aws.Config{Region: awstest.Region, BaseEndpoint: &emulator, Credentials: credentials.NewStaticCredentialsProvider("test", "test", "")}}
 	for _, bucket := range []string{stateBucket, discoveryBucket} {
@@ -68,14 +76,15 @@ func create(t *testing.T, emulator string, v variant) *account {
 	must(t, err)
 	a.store, err = open.Store(t.Context(), "s3://"+stateBucket, open.Config{Getenv: os.Getenv})
 	must(t, err)
-	a.kops135, a.kopsAfter = a.findKops(kops.Release135), a.findKops(v.release())
+	a.kops135, a.kopsAfter = a.findKops(kops.Release135), a.findKops(release)
+	return a
+}
 
-	var manifest []byte
-	a.cluster, manifest = v.manifest(t)
+// createCluster adds a cluster to the state store.
+func (a *account) createCluster(name string, manifest []byte) {
+	a.cluster = name
 	a.run(a.kops135, "create", "--filename", a.writeFile("cluster.yaml", manifest))
 	a.run(a.kops135, "create", "sshpublickey", a.cluster, "--ssh-public-key", a.writeFile("id.pub", a.newSSHKey()))
-	a.update(a.kops135, plan.Update{})
-	return a
 }
 
 func (a *account) findKops(r kops.Release) *kopsbin.Kops {

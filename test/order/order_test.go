@@ -39,7 +39,8 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
+// startEmulator serves AWS and kOps's downloads, and points the environment at them. It returns the URL of AWS.
+func startEmulator(t *testing.T) string {
 	if !offline.Inside() {
 		fixture.Missing(t, "only root can keep kOps off the network")
 	}
@@ -51,7 +52,11 @@ func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
 	t.Setenv("HOME", t.TempDir())
 	t.Setenv("KOPS_FEATURE_FLAGS", "+APIServerNodes,+ClusterAddons")
 	t.Setenv("GOGC", "400") // kOps parses its list of known hashes again for every file
+	return emulator
+}
 
+func TestThePlansUpdatesEqualOneUnlimitedUpdate(t *testing.T) {
+	emulator := startEmulator(t)
 	for _, v := range variants() {
 		if testing.Short() && v.name != loadedVariant {
 			continue
