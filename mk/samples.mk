@@ -32,4 +32,10 @@ bin/samples: $(SAMPLESOURCES) bin/kops-1.35 bin/kops-1.36 | kops-sources
 aged-sample: build moto bin/kops-1.35 | kops-sources ## regenerate the aged sample with OLD_KOPS, a directory of binaries named like kops-1.25.4
 	$(GENSAMPLES) -old-kops "$${OLD_KOPS:?}" -out internal/testing/fixture/testdata/aged.json
 
-.PHONY: moto samples aged-sample
+# RUN is matched against the names of the files in test/previews/testdata. Only the clusters named direct need kOps 1.37.
+previews: build kubernetes kops moto $(if $(RUN),$(if $(findstring direct,$(RUN)),bin/kops-1.37),bin/kops-1.37) | kops-sources
+previews: ## record again what the real kOps prints for untouched clusters; RUN=PATTERN selects clusters (root)
+	go build -o bin/ ./test/previews/recordpreviews
+	$(PROGRAMS) MUSTER_BIN=$(CURDIR)/bin go test -vet=off -count=1 -v -timeout 4h -tags kops,full,record -run '^TestRecord$$/($(RUN))' ./test/clouds ./test/order
+
+.PHONY: moto samples aged-sample previews
