@@ -3,6 +3,7 @@ package drift
 import (
 	"cmp"
 	"fmt"
+	"net/netip"
 	"regexp"
 	"slices"
 	"strings"
@@ -32,7 +33,7 @@ func (j judge) textEdit(r preview.Resource, f preview.Field) (Effect, string) {
 	lost, gained := t.Lines()
 	text := describeText(f.Name, lost, gained)
 	switch {
-	case r.Name == completedSpec, !t.Differs(), f.Name == "Contents" && hasSameValue(t, nil), j.followsTheGroups(r, t):
+	case r.Name == completedSpec, !t.Differs(), f.Name == "Contents" && hasSameValue(t, nil), j.followsTheGroups(r, t), j.lacksOnlyTheBalancer(t):
 		return Neutral, text
 	case dropsDigests(t):
 		return Removes, text
@@ -68,6 +69,24 @@ func (j judge) followsTheGroups(r preview.Resource, t *preview.Text) bool {
 				r.Name == "nodeupconfig-"+g.Name && strings.HasSuffix(line, ": "+j.after(templateTask, g.ID, "InstanceType", g.Template.MachineType))
 		})
 	})
+}
+
+// lacksOnlyTheBalancer reports whether a file would only lose the addresses of a load balancer that the preview has not found. The update
+// finds it.
+func (j judge) lacksOnlyTheBalancer(t *preview.Text) bool {
+	if !slices.ContainsFunc(j.preview.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && j.isNeverFound(r) }) {
+		return false
+	}
+	lines := []string{"ApiserverAdditionalIPs:", "APIServerIPs:"}
+	for _, lb := range j.Cloud.LoadBalancers {
+		lines = append(lines, lists.Map(lb.Addresses, func(a netip.Addr) string { return "- " + a.String() })...)
+	}
+	return !t.Map(func(line string) string {
+		if slices.Contains(lines, line) {
+			return ""
+		}
+		return line
+	}).Differs()
 }
 
 // after returns the value that a field of a resource has after the update.

@@ -1,6 +1,7 @@
 package drift
 
 import (
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,7 +56,7 @@ func (c Cluster) Effective(resources []preview.Resource) (effective []preview.Re
 		if r.Action == preview.Modify {
 			var fields []preview.Field
 			for _, f := range r.Fields {
-				if f, changes := c.effectivePart(r, c.withTodaysValue(r, f)); changes {
+				if f, changes := c.effectivePart(r, c.corrected(r, f)); changes {
 					fields = append(fields, f)
 				}
 			}
@@ -77,21 +78,31 @@ func (c Cluster) isNeverFound(r preview.Resource) bool {
 	return slices.Contains(neverFound[c.provider()], r.Type) && c.Cloud != nil && len(c.Cloud.LoadBalancers) > 0
 }
 
-// withTodaysValue completes a field with what Muster has read from the cloud.
-func (c Cluster) withTodaysValue(r preview.Resource, f preview.Field) preview.Field {
+// corrected returns a field with what Muster has read from the cloud, and without what kOps does not send.
+func (c Cluster) corrected(r preview.Resource, f preview.Field) preview.Field {
 	switch g, ofGroup := c.groupOf(r); {
 	case ofGroup && f.Name == "Tags":
 		return f.WithEntries(g.Tags)
 	case ofGroup && f.Name == "CapacityRebalance" && g.CapacityRebalance != nil:
 		f.Old = strconv.FormatBool(*g.CapacityRebalance)
+	case f.Name == "BlockDeviceMappings":
+		f.New = unsentThroughput.ReplaceAllString(unsentKey.ReplaceAllString(f.New, "${1}null"), "${1}null$2")
 	}
 	return f
 }
+
+// kOps sends the key of an additional volume only if it is encrypted, and its throughput only for gp3 (awstasks/block_device_mappings.go:170).
+var (
+	unsentKey        = regexp.MustCompile(`("EbsEncrypted":false,"EbsKmsKey":)"[^"]*"`)
+	unsentThroughput = regexp.MustCompile(`("EbsVolumeThroughput":)\d+(,"EbsVolumeSize":\w+,"EbsVolumeType":"(?:gp2|io1|io2|st1|sc1|standard)")`)
+)
 
 // effectivePart returns what an update would change of a field, and whether that is anything.
 func (c Cluster) effectivePart(r preview.Resource, f preview.Field) (_ preview.Field, changes bool) {
 	switch limit := limits[c.provider()][r.Type+"."+f.Name]; {
 	case limit == neverSent, f.Name == "WellKnownServices": // which only tells kOps's other tasks what an address is for
+		return f, false
+	case r.Type == "IAMInstanceProfile" && strings.Contains(f.New, "kubernetes.io/cluster/"+c.Name+": shared"): // which is the operator's own
 		return f, false
 	case f.Unreadable, f.Text != nil:
 		return f, true

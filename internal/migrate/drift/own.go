@@ -2,6 +2,7 @@ package drift
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -61,14 +62,19 @@ func (c Cluster) detachesOtherBalancer(f preview.Field) bool {
 	return slices.ContainsFunc(lost, func(i preview.Item) bool { return !strings.HasPrefix(i.String(), "api") })
 }
 
-// closesGossipPorts reports whether a firewall rule of GCE loses nothing but the ports of gossip.
+// gossipPorts matches ports of gossip as GCE's firewall rules list them, and as OpenStack's rules begin.
+var gossipPorts = func() *regexp.Regexp {
+	port := fmt.Sprintf("(%d|%d|%d|%d)", kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort)
+	return regexp.MustCompile(`^(tcp:|udp:|port=)` + port + `(-` + port + `)?( |$)`)
+}()
+
+// closesGossipPorts reports whether a change only closes ports of gossip, which is a purpose of the migration.
 func closesGossipPorts(c Change) bool {
-	var ports []string
-	for _, port := range []int{kops.DNSControllerMemberlistPort, kops.DNSControllerWeavePort, kops.ProtokubeWeavePort, kops.ProtokubeMemberlistPort} {
-		ports = append(ports, fmt.Sprint("tcp:", port), fmt.Sprint("udp:", port))
+	if c.Resource.Action == preview.Delete {
+		return c.Resource.Type == ruleTask && gossipPorts.MatchString(c.Resource.Name)
 	}
 	lost, gained := c.Field.Diff()
-	return c.Resource.Type == "FirewallRule" && len(gained) == 0 && !slices.ContainsFunc(lost, func(i preview.Item) bool { return !slices.Contains(ports, i.Value) })
+	return c.Resource.Type == "FirewallRule" && len(gained) == 0 && !slices.ContainsFunc(lost, func(i preview.Item) bool { return !gossipPorts.MatchString(i.Value) })
 }
 
 // Needed returns the types of resources of which a migration changes some for its own sake, so that no lifecycle override may leave them

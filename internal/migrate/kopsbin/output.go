@@ -82,6 +82,9 @@ func (l *lineWriter) redactAndLogLine(raw []byte) {
 		return
 	case text == "", strings.Contains(text, "] overriding task "): // a dump of each task that --lifecycle-overrides names
 		return
+	case l.count >= maxLines && bytes.HasPrefix(raw, []byte("  \t")): // a line of a long preview's diff, which is costly to redact
+		l.count++
+		return
 	}
 	text = humanize.Clip(redact.Text(text), maxLine*4)
 	if l.onLine != nil {
