@@ -31,6 +31,32 @@ func TestEditsByHandAreNamedOrSurvive(t *testing.T) {
 	})
 }
 
+// Nobody has changed this cluster by hand. Its Classic Load Balancer has a security group of the spec's, which also admits SSH.
+func TestWhatTheMigrationItselfChangesIsNotCalledAnEdit(t *testing.T) {
+	fixture.UseRealKops(t)
+	s := emptyAccount(t, "prod.k8s.local")
+	s.createByKops(nil, "--node-count=1", "--api-loadbalancer-class=classic", "--admin-access=10.0.0.0/8")
+	s.call("ec2 CreateSecurityGroup GroupName=office GroupDescription=office VpcId={vpc/prod.k8s.local} " + named("security-group", "office"))
+	for _, port := range []string{"22", "443"} {
+		s.call("ec2 AuthorizeSecurityGroupIngress GroupId={security-group/office} IpProtocol=tcp CidrIp=203.0.113.0/24 FromPort=" + port + " ToPort=" + port)
+	}
+	s.call("kops edit cluster --set spec.api.loadBalancer.additionalSecurityGroups={security-group/office}")
+	s.call("kops update cluster --create-kube-config=false --yes")
+
+	// With this override, the NLB would get no targets.
+	flags := []string{"--dry-run", "--lifecycle-overrides=AutoscalingGroup=ExistsAndWarnIfChanges"}
+	advised := printedOverrides.FindStringSubmatch(s.migrateCommand(4, flags...))
+	if advised == nil {
+		t.Fatal("the refusal of the override has no flag")
+	}
+	flags = append(flags, "--lifecycle-overrides="+advised[1])
+	refusal := s.migrateCommand(4, flags...)
+	s.wantOutput(oneLine(refusal), "1 blocker", "MU753", "tcp port 22 from 203.0.113.0/24")
+	s.followAdvice(refusal)
+	s.migrateCommand(0, flags...)
+	s.wantOutput(s.kopsBefore("get", "cluster", "--output=yaml"), "203.0.113.0/24")
+}
+
 var (
 	printedFinding   = regexp.MustCompile(`(?m)^  MU75\d .*\n(?: {9}.*\n)*`)
 	printedResource  = regexp.MustCompile(`\b[A-Z]\w+/[^\s,]*[^\s,:]`)

@@ -47,6 +47,7 @@ func TestChangesAreClassifiedAndHaveAnEdit(t *testing.T) {
 		{modify("IAMRolePolicy/node-policyoverride", "ExternalPolicies| [arn:aws:iam::1:policy/shop] -> <nil>"), Removes, "policy/shop -> nothing", "spec.externalPolicies=node=arn:aws:iam::1:policy/shop"},
 		{modify("Subnet/a", "ResourceBasedNaming| false -> true"), Harmless, "false -> true", ""},
 		{modify("NewTask/x", "NewField| a -> b"), Unclassified, "NewField: a -> b", ""},
+		{modify("NewTask/x", "Subnet| name:a id:subnet-1 -> name:a id:subnet-2"), Unclassified, "subnet-1 -> subnet-2", ""},
 		{modify("NewTask/x"), Unclassified, "cannot read", ""},
 		{listed(t, "create", "EBSVolume/a.etcd-main.a.k8s.local", "SizeGB|20"), Unclassified, "create it, with SizeGB 20", ""},
 

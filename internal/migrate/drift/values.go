@@ -92,7 +92,11 @@ const maxValue = 400
 // describeValues returns ": OLD -> NEW". Of a list or a map, it has only the items that change.
 func describeValues(f preview.Field) string {
 	lost, gained := f.Diff()
-	return describeChange(describeItems(lists.Map(lost, preview.Item.String)), describeItems(lists.Map(gained, preview.Item.String)))
+	text := preview.Item.String
+	if slices.Equal(lists.Map(lost, text), lists.Map(gained, text)) { // other resources with the same names
+		text = func(i preview.Item) string { return i.Value }
+	}
+	return describeChange(describeItems(lists.Map(lost, text)), describeItems(lists.Map(gained, text)))
 }
 
 // describeChange returns ": OLD -> NEW", unless the two differ only in what Muster does not show.

@@ -23,7 +23,6 @@ import (
 // addDrift reports the changes of some previews. For each that blocks and is not accepted, it looks for a fix that kOps confirms.
 func (r *review) addDrift(ctx context.Context, p previews) error {
 	c := r.cluster()
-	r.editor, r.drafts = r.findEditor(ctx), map[string]store.Store{}
 	var blockers []*remedy.Blocker
 	for _, change := range r.changes(p) {
 		d := driftOf(change)
@@ -36,6 +35,9 @@ func (r *review) addDrift(ctx context.Context, p previews) error {
 		case d.IsAccepted(r.accepted, r.in.Now):
 			blockers = append(blockers, &remedy.Blocker{Change: change})
 		default:
+			if r.drafts == nil { // so that no kOps is looked for unless a fix is needed
+				r.editor, r.drafts = r.findEditor(ctx), map[string]store.Store{}
+			}
 			blockers = append(blockers, &remedy.Blocker{Change: change, Candidates: r.candidates(c, change, p)})
 		}
 	}
@@ -184,6 +186,8 @@ func overridesOf(fixes []remedy.Fix) string {
 func (r *review) describeFix(b *remedy.Blocker) string {
 	var sentences []string
 	switch {
+	case driftOf(b.Change).IsAccepted(r.accepted, r.in.Now):
+		return "nothing, since the change is accepted; without the acceptance, Muster looks for a fix"
 	case b.Fix != nil && b.Fix.Edit != nil && b.OfMigration:
 		return "take the security group from the load balancer, and admit its clients in spec.kubernetesApiAccess: " + b.Fix.Edit.Command(r.in.Shell()).String()
 	case b.Fix != nil && b.Fix.Edit != nil:
