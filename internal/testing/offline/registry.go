@@ -10,8 +10,8 @@ import (
 	"sync"
 )
 
-// registryHosts are where kOps looks up the digests of its add-ons' images.
-var registryHosts = []string{"registry.k8s.io", "public.ecr.aws", "quay.io", "ghcr.io", "index.docker.io"}
+// registryHosts are where kOps looks up the digests of its add-ons' images. The last two are mirrors that the specs of test/order name.
+var registryHosts = []string{"registry.k8s.io", "public.ecr.aws", "quay.io", "ghcr.io", "index.docker.io", "kops.k8s.io", "images.example.com"}
 
 // Registry is a fake of the public registries, which gives every image a digest (OCI Distribution Specification, "Pulling manifests").
 type Registry struct {
