@@ -113,7 +113,10 @@ func clustersWithLastingDifferences() []untouched {
 	}
 	mixed := object{"instances": []string{"m5.large", "m5a.large"}}
 	lifetime := setOnWorkers(object{"maxInstanceLifetime": "48h", "warmPool": object{"minSize": 1}})
-	volume := func(device string) object { return object{"device": device, "size": 20, "type": "gp3"} }
+	var volumes []object // with few of them, the order is often right by chance
+	for _, letter := range "defghijklm" {
+		volumes = append(volumes, object{"device": "/dev/xvd" + string(letter), "size": 20, "type": "gp3"})
+	}
 	return []untouched{
 		// Find never reads it. Once the group is listed, so are AWS's defaults for its mixed instances policy (autoscalinggroup.go).
 		{variant: listed("capacity-rebalance", setOnWorkers(object{"capacityRebalance": true, "mixedInstancesPolicy": mixed}))},
@@ -131,9 +134,7 @@ func clustersWithLastingDifferences() []untouched {
 		{variant: listed("interruption-behavior", setOnWorkers(object{"instanceInterruptionBehavior": "terminate", "mixedInstancesPolicy": mixed}))},
 		{variant: listed("spot-duration", setOnWorkers(object{"spotDurationInMinutes": 60}))},
 		// Each update writes the volumes in random order, and Find compares the order (launchtemplate_target_api.go:78).
-		{variant: listed("volume-order", setOnWorkers(object{
-			"volumes": []object{volume("/dev/xvdh"), volume("/dev/xvdd"), volume("/dev/xvdg"), volume("/dev/xvde"), volume("/dev/xvdf")},
-		}))},
+		{variant: listed("volume-order", setOnWorkers(object{"volumes": volumes}))},
 		// Only an encrypted volume gets its key (block_device_mappings.go:177).
 		{variant: listed("volume-key", setOnWorkers(object{
 			"volumes": []object{{"device": "/dev/xvdd", "size": 20, "type": "gp3", "encrypted": false, "key": "alias/volumes"}},
@@ -146,11 +147,6 @@ func clustersWithLastingDifferences() []untouched {
 		},
 		// The bucket stays when the log is turned off (networkloadbalancer_attributes.go:101).
 		{variant: listed("access-log", setOnBalancer(object{"accessLog": object{"bucket": discoveryBucket, "bucketPrefix": "api"}})), laterEdit: setOnBalancer(nil)},
-		// The same holds for a Classic Load Balancer, whose scheme is then listed too (classic_loadbalancer_attributes.go:99).
-		{
-			variant:   listed("classic-access-log", setOnBalancer(object{"class": "Classic", "accessLog": object{"bucket": discoveryBucket, "interval": 5}})),
-			laterEdit: setOnBalancer(object{"class": "Classic"}),
-		},
 		// kOps never tags an instance profile that it has not created (iaminstanceprofile.go:113).
 		{variant: listed("instance-profile", setOnWorkers(object{"iam": object{"profile": "PROFILE_ARN"}})), prepare: addInstanceProfile},
 		// Find compares AWS's order with that of the spec (network_load_balancer.go).

@@ -74,10 +74,16 @@ type Call struct {
 	Failure string `json:"failure,omitempty"`
 }
 
+// Of an add-on's diff with more than maxAddonDiff bytes, only the first lines are kept. That of cert-manager has its whole manifest, 2.8 MB.
+const maxAddonDiff, keptAddonLines = 256 << 10, 200
+
 // AddCall adds a run of kops, which has ended with err.
 func (r *Recording) AddCall(version string, args []string, output string, err error) {
 	call := Call{Version: version, Args: withoutState(args)}
 	for paragraph := range strings.SplitAfterSeq(output, "\n\n") {
+		if strings.HasPrefix(paragraph, "  AddonManifest/") {
+			paragraph = r.shortenAddonDiff(paragraph)
+		}
 		if !slices.Contains(r.Paragraphs, paragraph) {
 			r.Paragraphs = append(r.Paragraphs, paragraph)
 		}
@@ -87,6 +93,21 @@ func (r *Recording) AddCall(version string, args []string, output string, err er
 		call.Failure = err.Error()
 	}
 	r.Calls = append(r.Calls, call)
+}
+
+// shortenAddonDiff cuts a long diff, and returns the same lines for it in every call. kOps prints different diffs of the same two long
+// texts, whose beginnings would not be equivalent.
+func (r *Recording) shortenAddonDiff(paragraph string) string {
+	lines := strings.SplitAfter(paragraph, "\n")
+	earlier, listed := lists.Find(r.Paragraphs, func(p string) bool { return strings.HasPrefix(p, lines[0]) })
+	isLong, wasShortened := len(paragraph) > maxAddonDiff, strings.Count(earlier, "\n") == keptAddonLines+1
+	switch {
+	case listed && (isLong || wasShortened):
+		return earlier
+	case isLong:
+		return strings.Join(lines[:keptAddonLines], "") + "\n"
+	}
+	return paragraph
 }
 
 // withoutState returns the arguments of kops without --state, which names a temporary copy of the spec.

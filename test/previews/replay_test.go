@@ -5,11 +5,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"go.yaml.in/yaml/v3"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud/open"
+	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // minAccepted is the least number of recorded clusters that kOps accepts.
@@ -28,26 +32,32 @@ func TestUntouchedClustersGetNoFindingAboutAChange(t *testing.T) {
 	for _, file := range recordedFiles(t) {
 		t.Run(strings.TrimSuffix(filepath.Base(file), Extension), func(t *testing.T) {
 			t.Parallel()
-			r, err := Read(file)
-			must(t, err)
-			v, err := r.Replay(t.Context())
-			must(t, err)
-			for _, f := range v.Report.Findings {
-				if slices.Contains(aboutAChange, f.ID) {
-					t.Errorf("a false alarm: %s %s: %s", f.ID, f.Subject, f.Observed)
-				}
-			}
-			found := v.Input.Inspection.Previews
-			if refusal := found.Refusal + found.Objection; (refusal == "") != (r.Refusal == "") || !strings.Contains(refusal, r.Refusal) {
-				t.Errorf("the refusal is %q, want %q", refusal, r.Refusal)
-			}
-			for _, what := range found.NotChecked {
-				t.Errorf("not checked: %s", what)
-			}
-			if r.Refusal == "" && v.KopsPreview == nil {
-				t.Error("the verdict has no summary of the migration's preview")
-			}
+			// In the bubble, Muster does not wait before it repeats a preview in which kOps could not look up a digest.
+			synctest.Test(t, func(t *testing.T) { wantNoFindingAboutAChange(t, file) })
 		})
+	}
+}
+
+func wantNoFindingAboutAChange(t *testing.T, file string) {
+	r, err := Read(file)
+	must(t, err)
+	time.Sleep(time.Until(r.Objects[store.Paths(r.Cluster).KopsVersion()].Modified.Add(time.Hour)))
+	v, err := r.Replay(t.Context())
+	must(t, err)
+	for _, f := range v.Report.Findings {
+		if slices.Contains(aboutAChange, f.ID) {
+			t.Errorf("a false alarm: %s %s: %s", f.ID, f.Subject, f.Observed)
+		}
+	}
+	found := v.Input.Inspection.Previews
+	if refusal := found.Refusal + found.Objection; (refusal == "") != (r.Refusal == "") || !strings.Contains(refusal, r.Refusal) {
+		t.Errorf("the refusal is %q, want %q", refusal, r.Refusal)
+	}
+	for _, what := range found.NotChecked {
+		t.Errorf("not checked: %s", what)
+	}
+	if r.Refusal == "" && v.KopsPreview == nil {
+		t.Error("the verdict has no summary of the migration's preview")
 	}
 }
 
@@ -69,6 +79,23 @@ func TestTheRecordingsHaveManyClustersAndEveryCloud(t *testing.T) {
 	for _, cloud := range open.GossipClouds() {
 		if !slices.Contains(accepted, cloud) {
 			t.Errorf("no cluster on %s is recorded", cloud)
+		}
+	}
+}
+
+// If an emulator or a release of kOps stops showing such a field, its recording tests nothing.
+func TestKopsListsAChangeInEachClusterWithALastingDifference(t *testing.T) {
+	t.Parallel()
+	files, err := filepath.Glob("testdata/listed-*" + Extension)
+	if err != nil || len(files) == 0 {
+		t.Fatalf("there are no such recordings: %v", err)
+	}
+	for _, file := range files {
+		r, err := Read(file)
+		must(t, err)
+		baseline, _ := lists.Find(r.Calls, func(c Call) bool { return c.Version == r.OldKops })
+		if !slices.ContainsFunc(baseline.Output, func(i int) bool { return strings.Contains(r.Paragraphs[i], "Will modify resources:") }) {
+			t.Errorf("%s: kOps %s lists no change", file, r.OldKops)
 		}
 	}
 }
