@@ -87,7 +87,7 @@ var lookups = map[string][2]string{
 	"balancer": {"elasticloadbalancing DescribeLoadBalancers", `<LoadBalancerArn>([^<]+)`}, // each cluster has one NLB
 	"classic":  {"elb DescribeLoadBalancers", `<LoadBalancerName>(api-[^<]+)`},
 	"listener": {"elasticloadbalancing DescribeListeners LoadBalancerArn={balancer}", `<ListenerArn>([^<]+)`},
-	"targets":  {"elasticloadbalancing DescribeTargetGroups", `<TargetGroupArn>([^<]+)`},
+	"targets":  {"elasticloadbalancing DescribeTargetGroups", `<TargetGroupArn>([^<]+/(?:tcp|bastion)-[^<]+)`},
 	// The emulator clears a queue's policy unless each change repeats it.
 	"queue-policy": {`sqs GetQueueAttributes {"QueueUrl":"prod-k8s-local-nth","AttributeNames":["Policy"]}`, `"Policy": *(".*")`},
 	"provider":     {"iam ListOpenIDConnectProviders", `<Arn>([^<]+)`},

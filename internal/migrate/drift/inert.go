@@ -133,9 +133,8 @@ func isLeftOpen(r preview.Resource, f preview.Field) bool {
 	if f.Name == "MixedInstanceOverrides" { // a spec with a mixed instances policy always has a Spot price, if only an empty one
 		return f.New == preview.Unset && r.Field("MixedSpotMaxPrice").New != preview.Unset
 	}
-	isCollection := strings.HasPrefix(f.Old, "[") || f.IsMap()
-	return f.New == preview.Unset && !rewritten && !isCollection &&
-		slices.ContainsFunc(r.Fields, func(other preview.Field) bool { return other.New != preview.Unset })
+	isDifference := func(f preview.Field) bool { return f.New != preview.Unset || strings.HasPrefix(f.Old, "[") || f.IsMap() }
+	return !rewritten && !isDifference(f) && slices.ContainsFunc(r.Fields, isDifference)
 }
 
 // isOnlyForSpot reports whether a field is one that kOps writes and reads only together with a Spot price, which a launch template lacks
