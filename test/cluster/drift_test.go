@@ -139,8 +139,11 @@ func (s *setup) migrateWithEdits(edits []edit) {
 	}
 
 	undone := map[int]bool{}
-	check := func(when string) {
+	check := func(when, deleted string) {
 		for n, e := range edits {
+			if e.task == deleted {
+				continue
+			}
 			if undone[n] = undone[n] || e.read == "" || !s.isInPlace(e); undone[n] && advice[n] != withoutFix && advice[n] != namedHarmless {
 				s.Errorf("%s, %s (%s): it is gone after %s", e.task, e.what, advice[n], when)
 			}
@@ -148,9 +151,9 @@ func (s *setup) migrateWithEdits(edits []edit) {
 	}
 	s.migrateUntil("roll-control-plane", flags...)
 	s.rollBack()
-	check("the rollback")
+	check("the rollback", "")
 	s.migrateUntil("", flags...)
-	check("the second migration")
+	check("the second migration", "ClassicLoadBalancer") // which its last step deletes
 	s.nothingGossips()
 	for n, e := range edits {
 		fmt.Printf("edit | %s | %s | %s | %s | survives: %t\n", filepath.Base(s.Name()), e.task, e.what, advice[n], !undone[n])
