@@ -20,7 +20,7 @@ func UnverifiableJoins(in Input) []Finding {
 	r.runChecks(in, nil, []func(Input, *Report){func(in Input, r *Report) {
 		for _, g := range in.Verdicts() {
 			l, lasts := in.lastingUnknown(g)
-			if _, denied := in.findDeniedPolicy(g, l); lasts && !denied {
+			if _, denied := findDeniedPolicy(in, g, l); lasts && !denied {
 				in.reportLastingUnknown(r, g, l).Blocks = in.nextStage(migrationStages)
 			}
 		}
@@ -49,15 +49,15 @@ func (in Input) isFailedRead(l Link) bool {
 }
 
 // findDeniedPolicy returns an attached policy that Muster is not allowed to read, and that could settle a group's unknown requirement l.
-func (in Input) findDeniedPolicy(g Group, l Link) (p cloud.AttachedPolicy, found bool) {
+func findDeniedPolicy(in Input, g Group, l Link) (p cloud.AttachedPolicy, found bool) {
 	if l.Name != LinkPermissions || in.isFailedRead(l) {
 		return p, false
 	}
-	role, _ := in.findIAMRoleOfGroup(g)
+	role, _ := findIAMRoleOfGroup(in, g)
 	return lists.Find(role.Attached, isDeniedPolicy)
 }
 
-func (in Input) findIAMRoleOfGroup(g Group) (cloud.Role, bool) {
+func findIAMRoleOfGroup(in Input, g Group) (cloud.Role, bool) {
 	seen, _ := in.findCloudGroup(g.Name)
 	return in.findIAMRole(seen.Template.Permissions)
 }
@@ -66,11 +66,11 @@ func (in Input) findIAMRoleOfGroup(g Group) (cloud.Role, bool) {
 // by itself, with another exit code than a blocker.
 func (in Input) reportLastingUnknown(r *Report, g Group, l Link) *Finding {
 	f := r.addFinding(joinUnknown, g.Name, "%s: %s", l.Name, l.Detail)
-	if _, denied := in.findDeniedPolicy(g, l); denied || in.isFailedRead(l) {
+	if _, denied := findDeniedPolicy(in, g, l); denied || in.isFailedRead(l) {
 		return f
 	}
 	f.Blocks = in.nextStage(migrationStages)
-	role, found := in.findIAMRoleOfGroup(g)
+	role, found := findIAMRoleOfGroup(in, g)
 	switch _, unread := iam.AttachedPoliciesOf(role); {
 	case l.Name == LinkNetwork:
 		f.Next = "allow this traffic with a security group rule whose source is a security group or an address range, since Muster does not read prefix lists"

@@ -37,7 +37,7 @@ func reportDeniedReads(in Input, r *Report) {
 	if in.Cloud != nil && slices.ContainsFunc(in.Cloud.Roles, hasDeniedPolicy) { // which usually spares the verdicts
 		for _, g := range in.Verdicts() {
 			if l, lasts := in.lastingUnknown(g); lasts {
-				if p, denied := in.findDeniedPolicy(g, l); denied {
+				if p, denied := findDeniedPolicy(in, g, l); denied {
 					gaps = append(gaps, cloud.Gap{What: "the IAM permissions", Subject: g.Name, Why: describeDeniedPolicy(p)})
 				}
 			}
