@@ -193,7 +193,9 @@ func (b *Booter) observe(ctx context.Context) (map[string]place, error) {
 					continue
 				}
 				// A control-plane instance registers through its own API server, which needs the volumes of etcd.
-				if booted[i.Addr.String()] = true; g.Enlarged && slices.ContainsFunc(g.Living(), func(other cloud.Instance) bool { return registered[other.ID] != nil }) {
+				// The group may have been read before it was enlarged, and its instances afterwards.
+				surplus := g.Enlarged || g.Role == cluster.RoleControlPlane && len(g.Living()) > g.Desired
+				if booted[i.Addr.String()] = true; surplus && slices.ContainsFunc(g.Living(), func(other cloud.Instance) bool { return registered[other.ID] != nil }) {
 					continue
 				}
 				if at.node, err = b.join(ctx, seen, g, i, config); err != nil {
