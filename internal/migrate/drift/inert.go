@@ -133,7 +133,9 @@ func isLeftOpen(r preview.Resource, f preview.Field) bool {
 	if f.Name == "MixedInstanceOverrides" { // a spec with a mixed instances policy always has a Spot price, if only an empty one
 		return f.New == preview.Unset && r.Field("MixedSpotMaxPrice").New != preview.Unset
 	}
-	isDifference := func(f preview.Field) bool { return f.New != preview.Unset || strings.HasPrefix(f.Old, "[") || f.IsMap() }
+	isDifference := func(f preview.Field) bool {
+		return f.New != preview.Unset || strings.HasPrefix(f.Old, "[") || f.IsMap()
+	}
 	return !rewritten && !isDifference(f) && slices.ContainsFunc(r.Fields, isDifference)
 }
 
