@@ -28,16 +28,6 @@ func (s *setup) rollBack() {
 	s.wantExit(0, func() *command { return s.muster(nil, "rollback", "--yes", "--kops-before", os.Getenv("KOPS_BEFORE")) }, "Rolled back")
 }
 
-// migrateToTheEnd runs a migration, and approves both of its holds.
-func (s *setup) migrateToTheEnd(args ...string) {
-	s.Helper()
-	for range 2 {
-		s.migrateCommand(3, append(args, "--yes")...)
-		s.do(0, "approve")
-	}
-	s.migrateCommand(0, "--yes")
-}
-
 // publishImage points the parameter /company/ami at a new AMI, and returns that.
 func (s *setup) publishImage(date string) (ami string) {
 	ami = regexp.MustCompile(`ami-\w+`).FindString(s.call(
