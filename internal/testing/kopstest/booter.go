@@ -194,7 +194,7 @@ func (b *Booter) observe(ctx context.Context) (map[string]place, error) {
 				}
 				// A control-plane instance registers through its own API server, which needs the volumes of etcd.
 				// The group may have been read before it was enlarged, and its instances afterwards.
-				surplus := g.Enlarged || g.Role == cluster.RoleControlPlane && len(g.Living()) > g.Desired
+				surplus := g.Enlarged || g.Role == cluster.RoleControlPlane && g.Desired == 1 && len(g.Living()) > 1
 				if booted[i.Addr.String()] = true; surplus && slices.ContainsFunc(g.Living(), func(other cloud.Instance) bool { return registered[other.ID] != nil }) {
 					continue
 				}
