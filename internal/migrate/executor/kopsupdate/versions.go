@@ -12,7 +12,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 )
 
-// deleteEqualVersions deletes the launch template versions that an update has added although their contents are those of before.
+// deleteEqualVersions deletes the launch template versions that an update has added without changing their contents.
 // kOps adds one in every update if it cannot read a field back, such as instanceInterruptionBehavior without maxPrice
 // (v1.36.2:upup/pkg/fi/cloudup/awstasks/launchtemplate_target_api.go:138), and kops rolling-update then lists all nodes of the group.
 //
