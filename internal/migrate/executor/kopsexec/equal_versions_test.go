@@ -58,7 +58,7 @@ func TestARollbackLeavesNoNodeToReplaceAlthoughEveryUpdateAddsAVersion(t *testin
 		s, _, f := alwaysListedSetup(t)
 		s.runUntil(f, plan.StepScrub)
 		progress := s.wantEnd(f, journal.Back, runstate.EndedRolledBack)
-		if len(s.listedByKops()) > 0 || !strings.Contains(progress.String(), "since the update has not changed the contents") {
+		if len(s.listedByKops()) > 0 || strings.Contains(progress.String(), "kOps still has to") {
 			t.Errorf("kOps lists %v\n%s", s.listedByKops(), progress)
 		}
 	})

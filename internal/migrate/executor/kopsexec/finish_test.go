@@ -26,15 +26,16 @@ import (
 )
 
 func TestARunEndsWhenKopsHasNothingToUpdate(t *testing.T) {
+	const largerGroup = "AutoscalingGroup/nodes-a.lyra.k8s.local\n  \tMaxSize             \t 2 -> 3"
 	for name, tt := range map[string]struct {
 		previews []string // the resource that each lists
 		updates  int
 		ended    string
 	}{
 		"nothing is left":                {[]string{""}, 0, runstate.EndedDone},
-		"something is left":              {[]string{"IAMRolePolicy/nodes", ""}, 1, runstate.EndedDone},
+		"something is left":              {[]string{largerGroup, ""}, 1, runstate.EndedDone},
 		"kOps lists it whatever it does": {[]string{"WarmPool/nodes", "WarmPool/nodes"}, 1, runstate.EndedDone},
-		"something else appears":         {[]string{"WarmPool/nodes", "IAMRolePolicy/nodes"}, 1, runstate.EndedStopped},
+		"something else appears":         {[]string{"WarmPool/nodes", largerGroup}, 1, runstate.EndedStopped},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := fakeSetup(t, nil, "")
