@@ -27,6 +27,7 @@ import (
 
 func TestARunEndsWhenKopsHasNothingToUpdate(t *testing.T) {
 	const largerGroup = "AutoscalingGroup/nodes-a.lyra.k8s.local\n  \tMaxSize             \t 2 -> 3"
+	const warmPool = "WarmPool/nodes-a.lyra.k8s.local\n  \tMinSize             \t 0 -> 1"
 	for name, tt := range map[string]struct {
 		previews []string // the resource that each lists
 		updates  int
@@ -34,8 +35,8 @@ func TestARunEndsWhenKopsHasNothingToUpdate(t *testing.T) {
 	}{
 		"nothing is left":                {[]string{""}, 0, runstate.EndedDone},
 		"something is left":              {[]string{largerGroup, ""}, 1, runstate.EndedDone},
-		"kOps lists it whatever it does": {[]string{"WarmPool/nodes", "WarmPool/nodes"}, 1, runstate.EndedDone},
-		"something else appears":         {[]string{"WarmPool/nodes", largerGroup}, 1, runstate.EndedStopped},
+		"kOps lists it whatever it does": {[]string{warmPool, warmPool}, 1, runstate.EndedDone},
+		"something else appears":         {[]string{warmPool, largerGroup}, 1, runstate.EndedStopped},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			s, _ := fakeSetup(t, nil, "")
