@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
-	"github.com/muster-dev/muster/internal/shell"
 )
 
 // The findings about what the migration's updates change besides the DNS mode.
@@ -20,6 +20,7 @@ const (
 	harmlessDrift   = "MU751"
 	lostPermissions = "MU752"
 	harmfulOwn      = "MU753"
+	roleIsFull      = "MU725"
 )
 
 // Previews is what kOps's previews of a migration have shown. It is zero unless they were made.
@@ -36,8 +37,17 @@ type Previews struct {
 	RestoredLifetimes []string
 	// LostActions are the IAM actions that the migration removes, by inline policy.
 	LostActions map[string][]string
+	FullRoles   []FullRole
 	// NotChecked says what the previews could not show, one line each.
 	NotChecked []string
+	// Denied says what could not be read for lack of a permission; usually empty.
+	Denied string
+}
+
+// A FullRole is an IAM role whose inline policies would have too many characters together.
+type FullRole struct {
+	Name string
+	Size int
 }
 
 // Drift is one change that undoes an edit by hand, applies an edit of the spec, or is the migration's own and may do harm.
@@ -80,7 +90,12 @@ func checkPreviews(in Input, r *Report) {
 		return f
 	}
 	if p.Refusal != "" {
-		block(specRefused, in.Spec.Name, "kOps "+p.KopsVersion+" refuses the spec: "+p.Refusal, in.refusalAdvice(p))
+		subject, next := in.describeRefusal(p)
+		block(specRefused, subject, "kOps "+p.KopsVersion+" refuses the spec: "+p.Refusal, next)
+	}
+	for _, role := range p.FullRoles {
+		block(roleIsFull, role.Name, fmt.Sprintf("the inline policies of IAM role %s would have %s characters during the migration, and IAM allows %s",
+			role.Name, humanize.Thousands(role.Size), humanize.Thousands(iam.MaxInlineSize)), "")
 	}
 	if observed, next, _ := strings.Cut(p.Objection, "; "); observed != "" {
 		block(noSafePlan, in.Spec.Name, observed, next)
@@ -102,6 +117,9 @@ func checkPreviews(in Input, r *Report) {
 	}
 	for _, what := range p.NotChecked {
 		r.addNotChecked("%s", what)
+	}
+	if p.Denied != "" {
+		r.NotChecked, r.Denied = append(r.NotChecked, p.Denied), append(r.Denied, p.Denied)
 	}
 }
 
@@ -140,17 +158,6 @@ func (in Input) stageOfNextUpdate() Stage {
 	}
 	return ToNone
 }
-
-// refusalAdvice says what to do about kOps's refusal. A mirror gets the files of the kOps that copies them.
-func (in Input) refusalAdvice(p Previews) string {
-	if strings.Contains(p.Refusal, "get assets") {
-		return "copy the files of kOps " + p.KopsVersion + " to spec.assets.fileRepository: " + CopyAssets(in.Shell().WithKops(p.KopsBinary)).String()
-	}
-	return "correct what kOps names; for a field of the spec: " + in.editCluster().String()
-}
-
-// CopyAssets returns the command that copies the images and files of the target's kOps to the cluster's mirrors.
-func CopyAssets(t shell.Target) shell.Line { return t.Kops("get assets").Add("--copy") }
 
 // checkTemplateSettings finds settings of launch templates that kOps neither reads nor writes. Its preview does not list them, and the
 // version that an update creates lacks them.

@@ -23,6 +23,9 @@ type RunInspection struct {
 	// EtcdElsewhere names the etcd clusters whose backup store Muster cannot open.
 	EtcdElsewhere []string
 	EtcdVolumes   []cloud.EtcdVolume
+
+	// PodRefusal is why the API server refuses the pods with which a run tests the network; usually empty.
+	PodRefusal string
 }
 
 // Health is what the cluster's API shows of its nodes and critical pods.
@@ -40,7 +43,7 @@ func checkRunPreconditions(in Input, r *Report) {
 	}
 	for _, check := range []func(Input, *Report){
 		checkEtcdControl, checkEtcdVolumes, checkEtcdBackups, checkDisruptionBudgets, checkNodeVolumes, checkFreeSubnetAddresses, checkSuspendedProcesses,
-		checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
+		checkGroupSettings, checkProbePods, checkClusterValidation, checkCordonedGroups, reportManuallyReplacedGroups, reportSkippedRunChecks,
 	} {
 		check(in, r)
 	}
@@ -123,6 +126,14 @@ func isSuspended(g cloud.Group) bool {
 func (in Input) isReportedAsSuspended(group string, l Link) bool {
 	return l.Name == LinkScaling && in.NeedsMigration() &&
 		slices.ContainsFunc(in.Cloud.Groups, func(g cloud.Group) bool { return g.Name == group && isSuspended(g) })
+}
+
+const probePodsRefused = "MU724"
+
+func checkProbePods(in Input, r *Report) {
+	if refusal := in.Inspection.Run.PodRefusal; refusal != "" {
+		r.addFinding(probePodsRefused, in.Spec.Name, "the API server refuses Muster's probe pods: %s", refusal)
+	}
 }
 
 // checkClusterValidation warns of validation failures. They are no blocker: they are often transient, and a run can be

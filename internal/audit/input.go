@@ -28,6 +28,8 @@ type Input struct {
 
 	// ToKops is the release that is to migrate the cluster. Default: [kops.MigrationRelease].
 	ToKops kops.Release
+	// ViaKops is true if kops update cluster is to apply the migration's changes, and not Terraform.
+	ViaKops bool
 
 	Cloud  *cloud.Observation
 	Store  *Store
@@ -45,7 +47,8 @@ type Input struct {
 	// Plan is zero if there is nothing to migrate, or the planner was not asked.
 	Plan PlanOutline
 	// Run is nil unless a run of Muster is unfinished.
-	Run *Progress
+	Run   *Progress
+	Names APINames
 	// APIError says why the cluster's API was not read, and what to do; empty if it was read, or not tried.
 	APIError string
 	// Reader is what the commands in fixes need on the reader's machine; nil if they are to name only the cluster. Its KopsBinary

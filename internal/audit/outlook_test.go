@@ -77,7 +77,7 @@ func TestFindingsAreResolvedByTheirDNSMode(t *testing.T) {
 				case f.ResolvedBy == cluster.None && r.DNSMode != cluster.None && in.Spec.DNSMode(kops.Release136) == cluster.Hybrid && !hybrid:
 					t.Error("said to be gone after none, and gone in hybrid")
 				case id == TooOld, id == specReverted: // no migration starts while it is there
-				case f.ResolvedBy == Unresolved && (strings.HasPrefix(id, "MU71") || id == mirrorNeedsAssets): // only checked while a run is ahead
+				case f.ResolvedBy == Unresolved && (strings.HasPrefix(id, "MU71") || slices.Contains([]string{mirrorNeedsAssets, groupSetting, probePodsRefused}, id)): // only checked while a run is ahead
 				case f.ResolvedBy == Unresolved && !none && !slices.Contains(boots, id) && id != "MU700": // another blocker hides that one
 					t.Error("said to stay, and gone in none")
 				case f.ResolvedBy == "" || f.Blocks == "":

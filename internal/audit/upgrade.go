@@ -25,6 +25,7 @@ var upgradeChecks = []func(Input, *Report){
 	checkPreviews,
 	checkTemplateSettings,
 	reportLifecycleOverrides,
+	reportNamesToMove,
 	checkImages,
 	checkLaunches,
 	checkBootObjects,

@@ -9,6 +9,12 @@ func UpdateClusterArgs(cluster string, flags ...string) []string {
 // IAMRolePolicyTask is the type of the task that writes an IAM role's inline policy.
 const IAMRolePolicyTask = "IAMRolePolicy"
 
+// The types of the tasks that write a load balancer on AWS.
+const (
+	ClassicBalancerTask = "ClassicLoadBalancer"
+	NetworkBalancerTask = "NetworkLoadBalancer"
+)
+
 // TasksThatNeedAllGroups returns the types of the tasks that kOps computes from the instance groups that --instance-group-roles
 // leaves, and that no new node needs changed. The paths are below v1.36.2:pkg/model/awsmodel.
 func TasksThatNeedAllGroups() []string {

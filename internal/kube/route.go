@@ -16,6 +16,14 @@ type move struct{ from, to string }
 // Move sends the requests for one host name to another from now on, until Reset.
 func (r *Route) Move(from, to string) { r.moved.Store(&move{from, to}) }
 
+// Destination returns the host name to which requests were moved; empty if they were not.
+func (r *Route) Destination() string {
+	if m := r.moved.Load(); m != nil {
+		return m.to
+	}
+	return ""
+}
+
 // Reset undoes Move.
 func (r *Route) Reset() { r.moved.Store(nil) }
 

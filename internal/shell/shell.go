@@ -106,10 +106,13 @@ func isUnprintable(r rune) bool { return !unicode.IsPrint(r) || r == utf8.RuneEr
 // The shell drops line feeds at the word's end.
 func quoteAsOctal(word string) string {
 	var escaped strings.Builder
-	for _, b := range []byte(word) {
-		if isAlphanumeric(rune(b)) {
+	for i, b := range []byte(word) {
+		switch {
+		case b == '\n':
+			escaped.WriteString(`\n`)
+		case isAlphanumeric(rune(b)), i > 0 && strings.IndexByte(" _@+=:./{}-", b) >= 0:
 			escaped.WriteByte(b)
-		} else {
+		default:
 			fmt.Fprintf(&escaped, `\%03o`, b)
 		}
 	}

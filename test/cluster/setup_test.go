@@ -50,6 +50,8 @@ type setup struct {
 	booter    *kopstest.Booter
 	stopNodes func()
 	registry  *offline.Registry // nil with the fake kOps
+	// realAddons means that the test applies the add-ons with the real kOps.
+	realAddons bool
 }
 
 const (
@@ -90,7 +92,7 @@ func loadSetup(t *testing.T, sample string) *setup {
 // startNodes makes machines boot and kubelets work, until the test ends.
 func (s *setup) startNodes() {
 	s.Helper()
-	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed}
+	s.booter = &kopstest.Booter{Cluster: s.name, Store: s.store, Provider: s.provider, Kube: s.kube.Typed, RealAddons: s.realAddons}
 	ctx, stop := context.WithCancel(s.Context())
 	var running sync.WaitGroup
 	running.Go(func() { s.booter.Run(ctx) })

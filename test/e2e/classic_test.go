@@ -11,17 +11,45 @@ import (
 	"sync"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/service/elasticloadbalancing"
 	"github.com/aws/aws-sdk-go-v2/service/s3"
 	"go.yaml.in/yaml/v3"
 	"k8s.io/client-go/rest"
 
 	"github.com/muster-dev/muster/internal/testing/fixture"
+	"github.com/muster-dev/muster/test/e2e/vpc"
 )
 
 // classic returns a cluster whose API has a Classic Load Balancer.
 func classic(s clusterSpec) clusterSpec {
 	s.flags = append(s.flags, "--api-loadbalancer-class=classic")
+	s.afterLaunch = checkByTCP
 	return s
+}
+
+// checkByTCP does what operators have had to do since Kubernetes 1.30, whose API server fails the health check that kOps sets. Muster is
+// not told of it.
+func checkByTCP(c *cluster) {
+	api := elasticloadbalancing.NewFromConfig(c.operator)
+	described, err := api.DescribeLoadBalancers(c.Context(), &elasticloadbalancing.DescribeLoadBalancersInput{})
+	c.must(err)
+	lb := described.LoadBalancerDescriptions[0]
+	lb.HealthCheck.Target = new("TCP:443")
+	_, err = api.ConfigureHealthCheck(c.Context(), &elasticloadbalancing.ConfigureHealthCheckInput{LoadBalancerName: lb.LoadBalancerName, HealthCheck: lb.HealthCheck})
+	c.must(err)
+	c.updateFlags = []string{"--lifecycle-overrides=ClassicLoadBalancer=ExistsAndWarnIfChanges"}
+}
+
+// reseedWorkers does what Muster advises when the only control-plane node of a gossip cluster of kOps 1.36 is replaced. That release's
+// protokube has only control-plane nodes as seeds, and looks for new ones once an hour (v1.36.2:protokube/pkg/gossip/aws/seeds.go).
+func (c *cluster) reseedWorkers(successor *vpc.Instance) {
+	c.await("the successor's protokube", bootTimeout, func() error {
+		_, err := successor.Run(c.Context(), "systemctl", "is-active", "protokube")
+		return err
+	})
+	for _, i := range c.running(worker) {
+		c.shell(i, "systemctl restart protokube")
+	}
 }
 
 // aged returns a cluster as kOps 1.25 created it, and later releases up to 1.36 have left it: with a Classic Load Balancer, kubenet, the

@@ -49,6 +49,9 @@ func (c *cluster) create() {
 	} else {
 		c.run(kops, append([]string{"update", "cluster", "--yes", "--admin=24h"}, c.updateFlags...)...)
 	}
+	if c.afterLaunch != nil {
+		c.afterLaunch(c)
+	}
 
 	c.connect()
 	c.background(favorMeasuredRequests)

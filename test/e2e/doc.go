@@ -29,7 +29,8 @@
 // A client writes numbered objects throughout, and a scenario fails if an acknowledged one is lost. After a migration or a rollback it
 // fails unless kops update cluster has nothing to do, kops rolling-update cluster has nothing to replace, no security group or IAM
 // role grants more than in a new cluster, and a new worker joins and is put in service. It also fails if a
-// request to the workload fails, a Node that is not being replaced becomes NotReady, or a node is without the API for more than 2 s.
+// request to the workload fails, a Node that is not being replaced becomes NotReady, or a node is without the API for more than 2 s,
+// or if the API's name leads to an address without a healthy target while another address has one.
 // While one of three control-plane instances shuts down, 2 s more are allowed for etcd's election. After the termination of the only one,
 // the API may be down for as long as the plan has announced; such a cluster has AWS's delays, and is judged from start to end. Outside AWS, requests may fail for as long as
 // the plan has announced, and grants are not compared. On Hetzner, kOps 1.35 lists every server after a rollback, as it does in a new cluster.
@@ -70,8 +71,8 @@
 //   - drifted: the cluster has security groups of its own, an AMI from SSM, image digests, and by hand a policy attached and a group
 //     enlarged. One muster migrate in a terminal asks about these, and finishes, although an AMI is published and the look-up of a
 //     digest fails. What was done by hand stays, and no port is opened to an address range.
-//   - classic-3: the API has a Classic Load Balancer, and muster migrate on a terminal replaces it. Clients of the old address are held
-//     to the same limits as nodes until the last approval.
+//   - classic-3: the API has a Classic Load Balancer that checks by TCP, and muster migrate on a terminal replaces it. Clients of the
+//     old address are held to the same limits as nodes until the last approval.
 //   - classic-1: a cluster of kOps 1.36 with a Classic Load Balancer, kubenet, and the names and leftovers of kOps 1.25 rolls back from the
 //     last step that allows it. In classic-no-route its spec names a cloud controller manager that gives the canary no route.
 //   - karpenter, karpenter-rollback: a cluster with Karpenter groups, real CRDs and a fake controller migrates, or rolls back.

@@ -156,6 +156,9 @@ func (c *cluster) replaceControlPlaneNode(lost ...*vpc.Instance) error {
 	if err != nil {
 		return err
 	}
+	if c.classicOn136 {
+		c.reseedWorkers(successor)
+	}
 	within := controlPlaneRecovery
 	if !c.fakeCilium {
 		within += ciliumRestart // until then, no worker has a route to the successor

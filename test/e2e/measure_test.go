@@ -30,6 +30,8 @@ type measurement struct {
 	longOutages                      int // that exceed [cluster.allowedOutage]
 	// failingFor is the longest of [cluster.failingFor], where the plan has announced failures.
 	failingFor time.Duration
+	// hadDeadAddress means that the API's name has led to an address without a healthy target, although another address had one.
+	hadDeadAddress bool
 }
 
 // measure runs an operation, logs what went wrong on any node meanwhile, and adds the figures to the result line.
@@ -40,6 +42,7 @@ func (c *cluster) measure(name string, operation func()) (m measurement) {
 	if m.took = to.Sub(from); c.controlPlaneNodes == 1 {
 		c.readAnnouncement()
 	}
+	m.hadDeadAddress = c.aws != nil && c.aws.LastDeadAddress().After(from)
 	someRequestsFail := c.announced > 0 && c.controlPlaneNodes > 1
 	for _, i := range c.network.Instances() {
 		end := cmp.Or(i.Terminated(), to)
@@ -144,6 +147,9 @@ func (c *cluster) wantUndisturbed(m measurement, controlPlaneNodes, workers int)
 	}
 	if m.failingFor > c.announced {
 		c.Errorf("requests to the API failed until %.0f s after a control-plane instance was deleted; the plan has announced %v", m.failingFor.Seconds(), c.announced)
+	}
+	if m.hadDeadAddress {
+		c.Errorf("at %s the API's name led to an address without a healthy target", c.clock(c.aws.LastDeadAddress()))
 	}
 	if m.notReady > 0 {
 		c.Errorf("Nodes that were not being replaced became NotReady %d times", m.notReady)

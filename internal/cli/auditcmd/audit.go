@@ -122,8 +122,9 @@ With --fail-on blocker, the exit code is 0 when a migration can start. Like
 muster migrate, the audit then has kOps 1.36 preview the plan. The code is 1 if that kOps
 is missing, or if something that may hide a blocker could not be read. It is 3 if there
 is a blocker, an unfinished run, or nothing to migrate. If you may not read etcd's
-volumes, managed IAM policies or PersistentVolumes, the audit lists them as not checked,
-and the exit code does not change. To start a migration, you need those permissions.`,
+volumes, managed IAM policies, PersistentVolumes or the objects of add-ons, the audit
+lists them as not checked, and the exit code does not change. To start a migration, you
+need those permissions.`,
 		Example: "  muster audit cluster atlas.k8s.local --state s3://kops-state\n  muster audit cluster -f cluster.yaml -o sarif\n" +
 			"  muster audit cluster atlas.k8s.local --state s3://kops-state --ready-for 1.37",
 		RunE: func(cmd *cobra.Command, args []string) error {

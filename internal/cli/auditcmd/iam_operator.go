@@ -13,6 +13,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/shell"
 )
 
@@ -114,7 +115,7 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 	if name == "" {
 		name, matches = "*", "StringLike"
 	}
-	var see, roles, own, create, made []string
+	var see, roles, own, create, made, listeners []string
 	for _, a := range aws.ChangePermissions() {
 		service, call, _ := strings.Cut(a, ":")
 		switch {
@@ -124,6 +125,8 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 			see = append(see, a)
 		case call == "CreateListener": // which the tags of its load balancer allow
 			own, made = append(own, a), append(made, call)
+		case call == "DeleteListener": // kOps gives a listener no tags
+			listeners = append(listeners, a)
 		case call == "CreateTargetGroup":
 			create, made = append(create, a), append(made, call)
 		default:
@@ -142,9 +145,20 @@ func (o operatorOptions) changeStatements() []policy.Statement {
 		allowStatement("ChangeWorkersRole", roles, role("nodes")),
 		allowStatement("ChangeControlPlaneRoles", roles, role("masters"), role("apiservers")),
 		tagged(allowStatement("ChangeTheCluster", own, "*"), "aws:ResourceTag"),
+		allowStatement("DeleteListeners", listeners, "arn:"+o.partition+":elasticloadbalancing:*:*:listener/net/"+o.balancerNamePattern()+"/*"),
 		tagged(allowStatement("MakeOwn", create, "*"), "aws:RequestTag"),
 		tagged(allowStatement("TagAtBirth", []string{addTags}, "*"), "aws:RequestTag", policy.Condition{Operator: "StringEquals", Key: "elasticloadbalancing:CreateAction", Values: made}),
 	}
+}
+
+// balancerNamePattern returns a pattern for the names that kOps gives to the API's NLB. Each ends in a hash of six characters, which a
+// revision of the load balancer changes.
+func (o operatorOptions) balancerNamePattern() string {
+	if o.name == "" {
+		return "api-*"
+	}
+	name := kops.AWSName("api", o.name)
+	return name[:len(name)-6] + "*"
 }
 
 // roleNamePattern returns a pattern for a role that kOps made: names over 64 letters end in a hash of six instead.

@@ -69,6 +69,9 @@ func (p *policyChecker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if role := form.Get("RoleName"); role != "" {
 		call.Resource = "arn:aws:iam::123456789012:role/" + role
 	}
+	if listener := form.Get("ListenerArn"); listener != "" {
+		call.Resource = listener
+	}
 	if !strings.Contains(action, ":Describe") {
 		if err := p.addResourceTags(r.Context(), call.Context, form); err != nil {
 			p.t.Errorf("read the tags for %s: %v", body, err)
@@ -185,12 +188,16 @@ func TestAWSThePolicyAllowsMustersRequests(t *testing.T) {
 	must(err)
 	_, err = o.RecordsTo(ctx, "api-classic.example.com")
 	must(err)
-	_, _ = o.ClassicConnections(ctx, "api-classic", time.Hour) // the emulator does not speak CloudWatch's protocol
+	_, _ = o.ClassicConnections(ctx, "api-classic", time.Now().Add(-time.Hour)) // the emulator does not speak CloudWatch's protocol
+	must(o.Reattach(ctx, cloud.LoadBalancer{Name: "api-classic", Class: "classic"}))
 	must(o.DetachClassic(ctx, "api-classic"))
 	must(o.DeleteClassic(ctx, "api-classic"))
 
 	masters, nodes := create(awstest.NetworkBalancer)
-	must(o.Expose(ctx, cloud.Exposure{Balancer: checker.account.Balancer, CiliumEtcd: true})) // whose port the load balancer lacks
+	exposure := cloud.Exposure{Balancer: checker.account.Balancer, CiliumEtcd: true} // whose port the load balancer lacks
+	before, err := o.ReadAccess(ctx, exposure)
+	must(err)
+	must(o.Expose(ctx, exposure))
 	must(o.PutPolicy(ctx, "nodes."+name, "temporary", `{"Version":"2012-10-17","Statement":[{"Effect":"Allow","Action":"kms:GenerateRandom","Resource":"*"}]}`))
 	must(o.DeletePolicy(ctx, "nodes."+name, "temporary"))
 
@@ -216,7 +223,10 @@ func TestAWSThePolicyAllowsMustersRequests(t *testing.T) {
 	must(err)
 	must(o.Retire(ctx, masters.ID, old))
 	must(o.Shrink(ctx, masters.ID))
+	before.Rules = []string{}
+	must(o.Unexpose(ctx, exposure, before))
 	must(o.DetachBalancer(ctx, checker.account.Balancer))
+	must(o.DeleteNewBalancer(ctx, exposure, before))
 
 	for _, action := range aws.ChangePermissions() {
 		if _, called := checker.called.Load(action); !called {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 func TestAnOperatorChangesNothingButClusters(t *testing.T) {
@@ -35,6 +36,8 @@ func TestAnOperatorChangesNothingButClusters(t *testing.T) {
 					continue
 				case policy.MatchesAction("iam:*", action):
 					r.Resource = role + tt.role
+				case action == "elasticloadbalancing:DeleteListener":
+					r.Resource = "arn:aws:elasticloadbalancing:us-east-1:123456789012:listener/net/" + map[bool]string{true: kops.AWSName("api", tt.tag), false: "shop"}[tt.tag != ""] + "/1/2"
 				case tt.tag != "":
 					r.Context = map[string][]string{"aws:ResourceTag/KubernetesCluster": {tt.tag}, "aws:RequestTag/KubernetesCluster": {tt.tag}}
 				}

@@ -62,6 +62,9 @@ func cautionsOf(v verdict.Verdict, file plan.File, nodes map[string]cloudinit.Ev
 	if text := v.Input.Inspection.Previews.DescribeRestoredLifetimes(); text != "" {
 		all = append(all, caution{severity: audit.Medium, text: text})
 	}
+	if text := audit.DescribeNamesToMove(v.Input); text != "" {
+		all = append(all, caution{severity: audit.High, text: text})
+	}
 	for _, d := range file.Headline().Downtime {
 		all = append(all, caution{severity: audit.High, text: "API downtime: " + d.Description})
 	}

@@ -112,11 +112,15 @@ func printQuestion(w io.Writer, width int, q verdict.Question) (answers []string
 	case q.CanKeep():
 		offer(keepAnswer, "Keep today's state. Every update of this run leaves all resources of the type "+q.LeaveAlone+" alone. Your own updates will not.")
 	}
-	switch {
-	case q.CanChange && q.CanKeep():
-		offer(changeAnswer, "Let the update make the change.")
-	case q.CanChange:
-		offer(changeAnswer, "Let the update make the change. Muster knows no fix that keeps today's state.")
+	change := "Let the update make the change."
+	if !q.CanKeep() {
+		change += " Muster knows no fix that keeps today's state."
+	}
+	if !q.Save.IsZero() {
+		change += " To make your edit again afterwards, save the object first: " + q.Save.String()
+	}
+	if q.CanChange {
+		offer(changeAnswer, change)
 	}
 	offer(stopAnswer, "Stop, and change nothing.")
 	return answers

@@ -5,11 +5,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
+	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
@@ -71,6 +73,10 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 			rows.Add("roll back", o.commands().PreviewRollback())
 			rows.AddCommands("plan again", o.replanCommand(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
+			if slices.Contains(plan.IDs(cfg.Plan.Steps[:min(r.Reached, len(cfg.Plan.Steps))]), plan.StepExpose) {
+				fmt.Fprint(w, "Until then, run no update with a kOps before 1.36. It would turn cross-zone load\n"+
+					"balancing off, and the API's name could lead to a zone without an API server.\n")
+			}
 		}
 	case runstate.EndedWaiting, runstate.EndedPaused:
 		return o.waitError(r, cfg)

@@ -165,6 +165,7 @@ func (o *reconcileOptions) finish(ctx context.Context, s console.Streams, r open
 	err = o.reportEnd(s, result, cfg)
 	if o.output != "json" {
 		o.printGossipLeftovers(s.Out, left)
+		printRollbackDifferences(s.Out, result, cfg, r.Leftovers())
 		if o.short && result.Ended == runstate.EndedRolledBack {
 			o.printRollbackResult(ctx, s, cfg, r.history.Status.Reached)
 		} else {

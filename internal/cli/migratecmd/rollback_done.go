@@ -3,6 +3,7 @@ package migratecmd
 import (
 	"context"
 	"fmt"
+	"io"
 
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/statestore"
@@ -34,6 +35,22 @@ func (o *reconcileOptions) printRollbackResult(ctx context.Context, s console.St
 		tasks = append(tasks, newTask(fmt.Sprintf("Keep your pipelines on kOps %s, and enable them again.", version)))
 	}
 	printTasks(s.Out, s.Width(), append(tasks, newTask("Optionally, save the report of the run:", o.saveReportCommand())))
+}
+
+// printRollbackDifferences prints how a cluster on AWS differs from the state before the run, after a rollback of all steps. leftovers is
+// what that rollback could not restore.
+func printRollbackDifferences(w io.Writer, result reconcile.Result, cfg reconcile.Config, leftovers []string) {
+	if result.Ended != runstate.EndedRolledBack {
+		return
+	}
+	for _, what := range leftovers {
+		fmt.Fprintf(w, "Not restored: %s\n", what)
+	}
+	if cfg.To == 0 && cfg.Plan.Problem.RollbackRemoves(plan.StepExpose) {
+		fmt.Fprint(w, "These differ from before the run, and do no harm: the nodes that were replaced,\n"+
+			"the launch templates' versions, and files in the state store that only Muster\n"+
+			"or the newer kOps reads.\n")
+	}
 }
 
 func readReport(ctx context.Context, cfg reconcile.Config) (report.Migration, error) {

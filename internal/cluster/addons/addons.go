@@ -28,7 +28,30 @@ type Addon struct {
 	Hash     string `yaml:"manifestHash"`
 	// NeedsRollingUpdate names the Nodes that a change of the add-on marks for replacement, such as all; empty for none.
 	NeedsRollingUpdate string `yaml:"needsRollingUpdate"`
+	// Prune has the kinds of which kOps deletes the objects that have the add-on's labels, and that the manifest lacks.
+	Prune struct{ Kinds []PrunedKind }
 }
+
+// PrunedKind is a kind of object, in some namespaces or else in all.
+type PrunedKind struct {
+	Group, Kind string
+	Namespaces  []string
+}
+
+// PrunedKinds are all that kOps ever prunes (v1.36.2:upup/pkg/fi/cloudup/bootstrapchannelbuilder/pruning.go), by apiVersion.
+var PrunedKinds = map[string][]string{
+	"v1":                              {"ConfigMap", "Service", "ServiceAccount"},
+	"admissionregistration.k8s.io/v1": {"MutatingWebhookConfiguration", "ValidatingWebhookConfiguration"},
+	"apps/v1":                         {"DaemonSet", "Deployment", "StatefulSet"},
+	"policy/v1":                       {"PodDisruptionBudget"},
+	"rbac.authorization.k8s.io/v1":    {"ClusterRole", "ClusterRoleBinding", "Role", "RoleBinding"},
+}
+
+// The labels that kOps gives to each object of an add-on. The value of the second is kops.
+const (
+	NameLabel      = "addon.kops.k8s.io/name"
+	ManagedByLabel = "app.kubernetes.io/managed-by"
+)
 
 // Parse returns the entries of a channel, such as addons/bootstrap-channel.yaml in the state store. The result is not nil.
 func Parse(channel []byte) ([]Addon, error) {

@@ -127,6 +127,10 @@ type Group struct {
 	// Tags are those of an Auto Scaling group, and CapacityRebalance is its setting of that name; nil if the cloud has not returned it.
 	Tags              map[string]string `json:"-"`
 	CapacityRebalance *bool             `json:"-"`
+	// HealthCheckType lists the checks by which an Auto Scaling group replaces instances, such as EBS,ELB.
+	HealthCheckType string `json:"-"`
+	// Mixed is true if an Auto Scaling group has a mixed instances policy.
+	Mixed bool `json:"-"`
 }
 
 // Living returns the instances that are running or starting. A state that it does not know counts as living.
@@ -321,6 +325,7 @@ func (lb LoadBalancer) Listener(port int) (Listener, bool) {
 
 // Listener is one port of a load balancer.
 type Listener struct {
+	ID       string   `json:"-"` // read only for an NLB
 	Port     int      `json:"port"`
 	Protocol string   `json:"protocol"`
 	Check    string   `json:"check"`   // the health check, such as "HTTPS /healthz" or "TCP"

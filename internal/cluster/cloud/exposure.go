@@ -11,4 +11,20 @@ type Exposure struct {
 	BalancerGroup      string
 	ControlPlaneGroups []string
 	WorkerGroups       []string
+	// Labels are the spec's cloudLabels.
+	Labels map[string]string
+}
+
+// APIAccess is what an [Exposure] and a new load balancer change of existing resources.
+type APIAccess struct {
+	// CrossZone is the NLB's cross-zone load balancing; nil if it is unknown.
+	CrossZone *bool `json:"crossZone,omitempty"`
+	// Rules are the ingress rules of the load balancer and the control plane, in the provider's words; nil if they are unknown.
+	Rules []string `json:"rules"`
+}
+
+// Connections says how a load balancer was used during some time.
+type Connections struct {
+	// Made counts new connections. Open is the cloud's estimate of the most that were open at once, on both of its sides.
+	Made, Open int
 }

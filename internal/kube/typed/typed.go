@@ -13,6 +13,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
+	utilnet "k8s.io/apimachinery/pkg/util/net"
 	"k8s.io/client-go/gentype"
 	"k8s.io/client-go/rest"
 )
@@ -66,6 +67,13 @@ func New(config *rest.Config) (Client, error) {
 		}
 	}
 	return all, nil
+}
+
+// CloseIdleConnections makes the next request of a client open a new connection, unless other requests are under way.
+func CloseIdleConnections(c Client) {
+	if client, ok := c.CoreV1().RESTClient().(*rest.RESTClient); ok && client.Client != nil {
+		utilnet.CloseIdleConnectionsFor(client.Client.Transport)
+	}
 }
 
 type groups struct{ apps, core, policy group }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
 
@@ -39,6 +40,8 @@ type Change struct {
 	Text string
 	// OfMigration means that the migration or the new kOps release asks for the change, and not an edit of the operator's.
 	OfMigration bool
+	// AddonEdit is set if the resource is an object in the cluster, which somebody has edited there.
+	AddonEdit *addondiff.Edit
 }
 
 // String names the resource and what an update would do to it.
@@ -74,13 +77,13 @@ func (c Change) Checksum() string {
 
 // CanBeKept reports whether a lifecycle override can keep today's state. Other resources may depend on one that is missing, but none on a rule.
 func (c Change) CanBeKept() bool {
-	return kops.CanLeaveAlone(c.Resource.Type) && (c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask)
+	return c.AddonEdit == nil && kops.CanLeaveAlone(c.Resource.Type) && (c.Resource.Action == preview.Modify || c.Resource.Type == ruleTask)
 }
 
-// IsAlsoMadeByTerraform reports whether Terraform would make the change, too. It has each rule and each size, but leaves alone much
-// that kOps would remove, such as a policy that was attached to a role.
+// IsAlsoMadeByTerraform reports whether Terraform would make the change, too. It has each rule, each size and each add-on, but
+// leaves alone much that kOps would remove, such as a policy that was attached to a role.
 func (c Change) IsAlsoMadeByTerraform() bool {
-	return c.Resource.Type == ruleTask || c.Effect == Reduces
+	return c.Resource.Type == ruleTask || c.Effect == Reduces || c.AddonEdit != nil
 }
 
 // ThreatensData reports whether the change would replace a volume of etcd or a key, or tell etcd-manager to reshape its cluster.
@@ -92,6 +95,11 @@ func (c Change) ThreatensData() bool {
 
 // IsImpossible reports whether the cloud would refuse the change: no volume can shrink (EC2 API Reference, ModifyVolume).
 func (c Change) IsImpossible() bool { return c.Field.Name == "SizeGB" && c.Effect == Reduces }
+
+// ResetsClassicHealthCheck reports whether the change gives the API's Classic Load Balancer kOps's own health check again.
+func (c Change) ResetsClassicHealthCheck() bool {
+	return c.Resource.Type == kops.ClassicBalancerTask && c.Field.Name == "HealthCheck"
+}
 
 // RestoresLifetime reports whether the change restores a maximum instance lifetime that kOps has cleared without listing that. It does so
 // whenever it changes anything else of an Auto Scaling group (v1.36.2:upup/pkg/fi/cloudup/awstasks/autoscalinggroup.go:594).

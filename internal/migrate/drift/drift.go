@@ -14,6 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 )
 
@@ -25,6 +26,8 @@ type Cluster struct {
 	Cloud *cloud.Observation
 	// Edited means that the spec has edits that no update has applied.
 	Edited bool
+	// Addons are those that the cluster's API has shown; usually all.
+	Addons []addondiff.Addon
 }
 
 // judge classifies the changes of one preview.
@@ -33,13 +36,17 @@ type judge struct {
 	preview preview.Result
 }
 
-// Changes returns every change of a preview, with its effect. It leaves out the differences that kOps lists and never applies.
+// Changes returns every change of a preview, with its effect. It leaves out the differences that kOps lists and never applies, and adds
+// the edits in the cluster that new manifests of add-ons would undo.
 func (c Cluster) Changes(p preview.Result) (all []Change) {
 	j := judge{c, p}
 	add := func(r preview.Resource, f preview.Field, effect Effect, text string) {
 		change := Change{Resource: r, Field: f, Effect: effect, Text: text}
 		if j.isDoubtful(change) {
 			change.Effect, change.Text = Doubtful, text+", unless kOps has only failed to read it, as is common on this cloud"
+		}
+		if change.ResetsClassicHealthCheck() {
+			change.Text += ", which can take the API down"
 		}
 		all = append(all, change)
 	}
@@ -59,7 +66,7 @@ func (c Cluster) Changes(p preview.Result) (all []Change) {
 			add(r, preview.Field{Unreadable: true}, Unclassified, notUnderstood)
 		}
 	}
-	return all
+	return append(all, j.lostEdits()...)
 }
 
 const notUnderstood = "make a change that Muster cannot read from kOps's preview"

@@ -109,6 +109,8 @@ func (j judge) todaysState(c Change) (_ Edit, ok bool) {
 		return Edit{group: group, set: lists.Map(lost, func(i preview.Item) string { return path + "=" + i.Value })}
 	}
 	switch field := r.Type + "." + f.Name; {
+	case c.AddonEdit != nil:
+		return j.editForAddon(*c.AddonEdit)
 	case f.Unreadable:
 	case r.Type == ruleTask:
 		return j.todaysAccess(r)

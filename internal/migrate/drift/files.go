@@ -39,6 +39,8 @@ func (j judge) textEdit(r preview.Resource, f preview.Field) (Effect, string) {
 		return Removes, text
 	case differsOnlyInDigests(t): // a tag was pushed again, or the last update could not look it up
 		return Harmless, text
+	case j.followsTheAddon(r, t):
+		return Neutral, text
 	case len(lost) == 0 && len(gained) > 0 && j.Edited: // the operator has asked for it
 		return Harmless, text
 	case len(lost) > 0 && len(gained) == 0:
@@ -56,18 +58,21 @@ func withoutChecksum(line string) string {
 
 // followsTheGroups reports whether a file is only told the sizes and instance types that the groups have, or get in the same update.
 func (j judge) followsTheGroups(r preview.Resource, t *preview.Text) bool {
-	if j.Cloud == nil || t.Map(func(line string) string {
-		return machineTypeLine.ReplaceAllString(nodeGroupLine.ReplaceAllString(line, "$1$3"), "$1")
-	}).Differs() {
+	if j.Cloud == nil || t.Map(func(line string) string { return machineTypeLine.ReplaceAllString(withoutSizes(line), "$1") }).Differs() {
 		return false
 	}
 	_, gained := t.Lines()
-	return !slices.ContainsFunc(gained, func(line string) bool {
-		return !slices.ContainsFunc(j.Cloud.Groups, func(g cloud.Group) bool {
-			sizes := j.after(groupTask, g.ID, "MinSize", g.Min) + ":" + j.after(groupTask, g.ID, "MaxSize", g.Max)
-			return strings.HasSuffix(line, "--nodes="+sizes+":"+g.ID) ||
-				r.Name == "nodeupconfig-"+g.Name && strings.HasSuffix(line, ": "+j.after(templateTask, g.ID, "InstanceType", g.Template.MachineType))
-		})
+	return !slices.ContainsFunc(gained, func(line string) bool { return !j.isOfAGroup(r, line) })
+}
+
+func withoutSizes(line string) string { return nodeGroupLine.ReplaceAllString(line, "$1$3") }
+
+// isOfAGroup reports whether a line of a file has the sizes or the instance type that a group has after the update.
+func (j judge) isOfAGroup(r preview.Resource, line string) bool {
+	return j.Cloud != nil && slices.ContainsFunc(j.Cloud.Groups, func(g cloud.Group) bool {
+		sizes := j.after(groupTask, g.ID, "MinSize", g.Min) + ":" + j.after(groupTask, g.ID, "MaxSize", g.Max)
+		return strings.HasSuffix(line, "--nodes="+sizes+":"+g.ID) ||
+			r.Name == "nodeupconfig-"+g.Name && strings.HasSuffix(line, ": "+j.after(templateTask, g.ID, "InstanceType", g.Template.MachineType))
 	})
 }
 
@@ -187,6 +192,9 @@ func describeLine(line string) string {
 	if secretKey.MatchString(key) || !plainValue.MatchString(value) && (!publicKey.MatchString(key) || !word.MatchString(value)) {
 		return `"` + key + separator + `(not shown)"`
 	}
-	short := imageDigest.ReplaceAllStringFunc(value, func(digest string) string { return digest[:len("@sha256:")+12] })
-	return `"` + redact.Text(key+separator+short) + `"`
+	return `"` + redact.Text(key+separator+shortenDigests(value)) + `"`
+}
+
+func shortenDigests(text string) string {
+	return imageDigest.ReplaceAllStringFunc(text, func(digest string) string { return digest[:len("@sha256:")+12] })
 }

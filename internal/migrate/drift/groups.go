@@ -94,7 +94,7 @@ func (c Cluster) apiAccessAdmits(source string) bool {
 // apiAccessReplaces reports whether the API's load balancer only loses security groups whose clients spec.kubernetesApiAccess admits.
 func (c Cluster) apiAccessReplaces(r preview.Resource, f preview.Field) bool {
 	lost, gained := f.Diff()
-	if r.Type != classicBalancerTask || f.Name != "SecurityGroups" || len(gained) > 0 || r.Field("Listeners").Name != "" {
+	if r.Type != kops.ClassicBalancerTask || f.Name != "SecurityGroups" || len(gained) > 0 || r.Field("Listeners").Name != "" {
 		return false
 	}
 	return !slices.ContainsFunc(lost, func(group preview.Item) bool {

@@ -15,10 +15,10 @@ import (
 // It is all that can be told without a baseline. It also finds the settings that a launch template loses, which kOps lists only if it
 // writes a new version for another reason.
 func (c Cluster) Unexpected(migration preview.Result) (unexpected []Change) {
-	newBalancer := slices.ContainsFunc(migration.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == networkBalancerTask })
+	newBalancer := slices.ContainsFunc(migration.Resources, func(r preview.Resource) bool { return r.Action == preview.Create && r.Type == kops.NetworkBalancerTask })
 	for _, change := range c.Changes(migration) {
 		switch r, f := change.Resource, change.Field; {
-		case f.Unreadable:
+		case f.Unreadable, change.AddonEdit != nil:
 		case !change.Blocks(), change.Effect == Unclassified, f.Text != nil, slices.Contains(balancerTasks, r.Type), closesGossipPorts(change):
 			continue
 		case r.Action == preview.Create:
@@ -39,22 +39,20 @@ func (c Cluster) Unexpected(migration preview.Result) (unexpected []Change) {
 	return unexpected
 }
 
-// Beside returns the unexpected changes of a migration that its baseline lacks. Those are the migration's own, except for a setting that
-// was added by hand and that no preview lists by itself.
+// Beside returns the unexpected changes of a migration that its baseline lacks. Those are the migration's own, except for what was
+// changed by hand and what no preview lists by itself: a setting that was added, or an edit of an add-on.
 func Beside(baseline, unexpected []Change) (rest []Change) {
 	for _, c := range unexpected {
 		if !slices.ContainsFunc(baseline, c.HasSameSubject) {
-			c.OfMigration = c.Field.New != preview.Unset
+			c.OfMigration = c.Field.New != preview.Unset && c.AddonEdit == nil
 			rest = append(rest, c)
 		}
 	}
 	return rest
 }
 
-const classicBalancerTask, networkBalancerTask = "ClassicLoadBalancer", "NetworkLoadBalancer"
-
 // balancerTasks are the resources to which a migration adds kops-controller's port, or which it replaces.
-var balancerTasks = []string{classicBalancerTask, networkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup"}
+var balancerTasks = []string{kops.ClassicBalancerTask, kops.NetworkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup"}
 
 // detachesOtherBalancer reports whether an Auto Scaling group loses a Classic Load Balancer that is not the API's.
 func (c Cluster) detachesOtherBalancer(f preview.Field) bool {
@@ -93,13 +91,13 @@ func (c Cluster) Needed(migration, baseline preview.Result, createsBalancer bool
 	for _, change := range listed(migration) {
 		r := change.Resource
 		isEarlier := slices.ContainsFunc(earlier, func(e Change) bool { return e.HasSameSubject(change) && e.Field.Equal(change.Field) })
-		if !isEarlier && change.Effect != Neutral && kops.CanLeaveAlone(r.Type) && (!onAWS || r.AffectsControlPlaneAccess() && r.Type != classicBalancerTask) {
+		if !isEarlier && change.Effect != Neutral && change.AddonEdit == nil && kops.CanLeaveAlone(r.Type) && (!onAWS || r.AffectsControlPlaneAccess() && r.Type != kops.ClassicBalancerTask) {
 			types = lists.Union(types, []string{r.Type})
 		}
 	}
 	if migration.Uncreated > baseline.Uncreated { // kOps does not say of which type
 		types = lists.Union(types, slices.DeleteFunc(slices.Clone(overridden), func(task string) bool {
-			return onAWS && !slices.Contains([]string{networkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup", ruleTask}, task)
+			return onAWS && !slices.Contains([]string{kops.NetworkBalancerTask, "NetworkLoadBalancerListener", "TargetGroup", ruleTask}, task)
 		}))
 	}
 	return types

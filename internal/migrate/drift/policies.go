@@ -69,6 +69,23 @@ func (c Cluster) versions(r preview.Resource) (today string, readings []string) 
 	return today, slices.DeleteFunc(readings, func(text string) bool { return text != "" && !json.Valid([]byte(text)) }) // a passage in a wrong place
 }
 
+// PolicyVersions returns the documents that each inline policy of a role has today, or may have after the update of a preview.
+func (c Cluster) PolicyVersions(role cloud.Role, p preview.Result) map[string][]string {
+	all := map[string][]string{}
+	for name, document := range role.Policies {
+		all[name] = []string{document}
+	}
+	for _, r := range p.Resources {
+		if r.Type != kops.IAMRolePolicyTask || roleNameOf(r) != role.Name {
+			continue
+		}
+		if _, readings := c.versions(r); len(readings) > 0 {
+			all[r.Name] = append(all[r.Name], readings...)
+		}
+	}
+	return all
+}
+
 // A policyChange is an inline policy before and after an update, and all inline policies of its role before and after.
 type policyChange struct {
 	old, now      permissions

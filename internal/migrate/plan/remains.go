@@ -7,6 +7,24 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
+// RollbackRemoves reports whether a rollback deletes what a step has added to the cloud. Muster deletes nothing that is in Terraform's
+// state, or that the operator has created.
+func (p Problem) RollbackRemoves(id StepID) bool {
+	return p.Via == Kops && !p.UpdatesAllRoles() && (id == StepExpose || id.CreatesLoadBalancer() && p.ReplacesClassic())
+}
+
+// WithUnexpose returns the steps of a rollback from step reached to step to, followed by the one that undoes the step expose if that is
+// needed. The planner does not search for it, because no node is harmed by an open port.
+func (pl Plan) WithUnexpose(steps []Planned, reached, to int) []Planned {
+	if !pl.Problem.RollbackRemoves(StepExpose) || !slices.Contains(IDs(pl.Steps[to:reached]), StepExpose) || slices.Contains(IDs(steps), StepDetachBalancer) {
+		return steps
+	}
+	t := pl.Problem.unexposeStep()
+	return append(steps, Planned{
+		Number: len(steps) + 1, ID: t.ID, Reverts: true, Title: t.Title, Why: t.Why, Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: t.how,
+	})
+}
+
 // LeftBehind returns the resources of later steps that remain after a rollback to the given step, if those steps ran.
 func (pl Plan) LeftBehind(after int) (all []string) {
 	for _, s := range pl.Steps {
@@ -14,7 +32,7 @@ func (pl Plan) LeftBehind(after int) (all []string) {
 		if s.ID.CreatesLoadBalancer() && pl.Problem.ReplacesClassic() {
 			what = "the NLB, which has no targets then, and which the next migration uses again"
 		}
-		if what != "" && s.Number > after && pl.Problem.Via != Lab {
+		if what != "" && s.Number > after && pl.Problem.Via != Lab && !pl.Problem.RollbackRemoves(s.ID) {
 			all = append(all, fmt.Sprintf("%s (step %d)", what, s.Number))
 		}
 	}

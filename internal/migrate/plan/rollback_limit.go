@@ -79,6 +79,8 @@ func (p *Problem) whyNoRollback(stepID StepID) string {
 		return "the workers' previous launch templates have no API address, so workers launched from them would never join"
 	case p.firstStartState().RunningWorkers&^p.firstStartState().WorkerTemplates != 0 && stepID.Replaces() == cluster.RoleNode:
 		return "some workers were already outdated when the plan was made, and a rollback cannot launch such workers again"
+	case p.firstStartState().RunningWorkers == 0:
+		return "the cluster has no worker; if you start one worker first, the plan has a rollback"
 	case p.UpdatesAllRoles() && p.firstStartState().WorkerTemplates.Has(Gossip) && stepID.Updates() != "":
 		return "kOps would restore all instance groups at once, so new workers would need gossip while the control plane may no longer run it"
 	}

@@ -21,6 +21,7 @@ const (
 
 	StepRestoreClassic StepID = "restore-classic"
 	StepDetachBalancer StepID = "detach-balancer"
+	StepUnexpose       StepID = "unexpose"
 
 	StepKeepDNSController    StepID = "keep-dns-controller"
 	StepReleaseDNSController StepID = "release-dns-controller"
@@ -74,7 +75,7 @@ type stepTraits struct {
 	comesLast      bool // no step of a new plan follows it
 	unobservable   bool // neither the spec nor the cloud records its effect
 
-	leaves  string   // what it creates that no rollback removes, since workers use it until the last one is replaced
+	leaves  string   // what it creates that a rollback leaves, unless [Problem.RollbackRemoves] it
 	deletes string   // what it deletes that a rollback needs
 	confirm []string // what the operator should make sure of before approving it
 }
@@ -150,6 +151,7 @@ var stepTable = []stepTraits{
 	{id: StepNarrow, usedIn: inMigration, applies: true, summary: "remove IAM permissions", confirm: []string{"no workload relies on the IAM permissions that this step removes"}},
 	{id: StepClosePorts, usedIn: toNone, summary: "close the gossip ports", keepsTemplates: true},
 	{id: StepDetachBalancer, usedIn: inRollback, keepsTemplates: true},
+	{id: StepUnexpose, keepsTemplates: true}, // see [Plan.WithUnexpose]
 	{id: StepScrub, usedIn: toNone, summary: "delete old launch template versions", deletes: "the old launch template versions",
 		confirm: []string{"every client of the API works, including CI", "nothing outside kOps uses an old launch template version"}},
 	{

@@ -144,7 +144,7 @@ func (p *Problem) refillClassic() []transition {
 // detachBalancerStep returns the end of a rollback to the Classic Load Balancer. kOps would detach the NLB only with --prune, which also
 // deletes other things, and Terraform would delete its target groups while the Auto Scaling groups name them.
 func (p *Problem) detachBalancerStep() Step {
-	return Step{
+	t := Step{
 		ID:    StepDetachBalancer,
 		Title: "detach the NLB from the control plane",
 		Why:   "no node uses it any more; clients that have moved to it need the Classic Load Balancer's address again",
@@ -159,6 +159,11 @@ func (p *Problem) detachBalancerStep() Step {
 		how:       []string{"autoscaling:DetachLoadBalancerTargetGroups: the NLB's target groups, from each Auto Scaling group"},
 		terraform: func(w Workspace) shell.Script { return p.targetGroupScript(w, "detach") },
 	}
+	if p.RollbackRemoves(StepMakeBalancer) {
+		t.Title += ", and delete it"
+		t.how = append(t.how, "elasticloadbalancing:DeleteLoadBalancer: the NLB, after its listeners, target groups and security group rules")
+	}
+	return t
 }
 
 // isClassicRestored reports whether s has the class of origin and, if that is Classic, the same load balancers in service.

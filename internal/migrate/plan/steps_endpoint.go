@@ -52,17 +52,37 @@ func (p *Problem) addKopsControllerListenerStep() Step {
 		phases:        []transition{newPhase("kops-controller answers through the load balancer", func(_ *Problem, s *State) { s.NLBServesKopsController = true })},
 
 		how: p.linesIfOnAWS(
+			"elasticloadbalancing:ModifyLoadBalancerAttributes: enables cross-zone load balancing",
 			"ec2:AuthorizeSecurityGroupIngress: all traffic from the workers to the NLB, and TCP 3988 from the NLB to the control plane",
 			"elasticloadbalancing:CreateTargetGroup: port 3988, with the health check HTTPS /healthz, and kOps's name and tags",
 			"autoscaling:AttachLoadBalancerTargetGroups: to each Auto Scaling group of the control plane",
-			"elasticloadbalancing:CreateListener: TCP 3988; the same calls for port 4003 if Cilium uses etcd",
-			"elasticloadbalancing:ModifyLoadBalancerAttributes: enables cross-zone load balancing"),
+			"elasticloadbalancing:CreateListener: TCP 3988; the same calls for port 4003 if Cilium uses etcd"),
 		terraform: func(w Workspace) shell.Script { return p.applyScript(w, StepExpose, false).Then(p.attachScript(w)) },
 	}
 	if p.UpdatesAllRoles() {
 		t.how = []string{"you: " + p.ExposeAdvice()}
 	}
 	return t
+}
+
+func (p *Problem) unexposeStep() Step {
+	return Step{
+		ID:    StepUnexpose,
+		Title: "remove port 3988 from the " + p.loadBalancerNoun(),
+		Why:   "no worker uses it any more",
+		Cost:  Cost{Risk: 1, Minutes: 1},
+		preconditions: []condition{{"no worker uses the " + p.loadBalancerNoun(), func(_ *Problem, s State) bool {
+			return !(s.RunningWorkers | s.WorkerTemplates).hasAny(Hybrid, None)
+		}}},
+		phases: []transition{newPhase("the load balancer serves only the API", func(_ *Problem, s *State) { s.NLBServesKopsController, s.EndpointsVerified = false, false })},
+
+		how: []string{
+			"elasticloadbalancing:DeleteListener: TCP 3988, and 4003 if Cilium uses etcd",
+			"autoscaling:DetachLoadBalancerTargetGroups and elasticloadbalancing:DeleteTargetGroup: their target groups",
+			"ec2:RevokeSecurityGroupIngress: the rules that the run has added",
+			"elasticloadbalancing:ModifyLoadBalancerAttributes: sets cross-zone load balancing as it was",
+		},
+	}
 }
 
 // ExposeAdvice says how the load balancer gets kops-controller's port outside AWS, where only kOps changes it. On GCE, the patches

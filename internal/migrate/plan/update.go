@@ -17,8 +17,6 @@ type Update struct {
 	Overrides string
 	// SecurityOnly limits the update to IAM and security groups, which is kOps's phase security.
 	SecurityOnly bool
-	// Prune also deletes what kOps otherwise leaves for a later update.
-	Prune bool
 	// Downgrade means that the previous kOps runs it, after a newer one has updated the cluster.
 	Downgrade bool
 }
@@ -42,9 +40,6 @@ func (u Update) Flags() (flags []string) {
 	}
 	if u.SecurityOnly {
 		flags = append(flags, "--phase=security")
-	}
-	if u.Prune {
-		flags = append(flags, "--prune")
 	}
 	if u.Downgrade {
 		flags = append(flags, "--allow-kops-downgrade")

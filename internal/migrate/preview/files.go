@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/store"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // readFiles sets [Text.Today] of the state store's files that a preview modifies.
@@ -37,6 +38,13 @@ func readFiles(ctx context.Context, st store.Store, cluster string, resources []
 		texts[taskOfFile(cluster, key)].Today = string(object.Data)
 	}
 	return nil
+}
+
+// File returns the change of an object of a cluster's state store; nil if the preview has none.
+func (r Result) File(cluster, key string) *Text {
+	task := taskOfFile(cluster, key)
+	found, _ := lists.Find(r.Resources, func(r Resource) bool { return r.Name == task })
+	return found.Field("Contents").Text
 }
 
 // taskOfFile returns the name of the task that writes an object of the state store (v1.36.2:pkg/model/bootstrapscript.go,

@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/redact"
 )
 
@@ -27,7 +29,7 @@ const maxReason = 600
 
 var (
 	// fatalLine, panicLine and taskError are what kOps prints when it gives up, crashes, and retries a task.
-	fatalLine = regexp.MustCompile(`(?m)^Error: (.+)`)
+	fatalLine = regexp.MustCompile(`(?m)^(?:Error: |F\d{4} [^\]\n]*\] )(.+)`)
 	panicLine = regexp.MustCompile(`(?m)^panic: .+`)
 	taskError = regexp.MustCompile(`(?m)\] error running task "([^"]+)" \([^)]*\): (.+)`)
 
@@ -85,7 +87,12 @@ func unredactedFailureReason(kopsOutput string) string {
 		fatal = m[1]
 	}
 	if all := taskError.FindAllStringSubmatch(kopsOutput, -1); all != nil {
-		task = all[len(all)-1][1] + ": " + all[len(all)-1][2]
+		last := all[len(all)-1]
+		task = last[1] + ": " + last[2]
+		names := slices.Compact(slices.Sorted(slices.Values(lists.Map(all, func(m []string) string { return m[1] }))))
+		if others := slices.DeleteFunc(names, func(name string) bool { return name == last[1] }); len(others) > 0 {
+			task += " (kOps also failed at " + strings.Join(others, ", ") + ")"
+		}
 	}
 	return cmp.Or(panicLine.FindString(kopsOutput), task, fatal)
 }

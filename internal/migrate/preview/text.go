@@ -134,6 +134,26 @@ func (t *Text) Whole() (old string, readings []string) {
 	return strings.Join(today, "\n"), readings
 }
 
+// After returns the whole text after the update, with each passage in the first place that it fits. It is false if the text is nil, or unknown.
+func (t *Text) After() (_ string, ok bool) {
+	if t == nil {
+		return "", false
+	}
+	var done []string
+	rest := linesOf(t.Today)
+	for _, p := range t.Passages {
+		at := 0
+		for at+len(p.Old) <= len(rest) && !slices.Equal(rest[at:at+len(p.Old)], p.Old) {
+			at++
+		}
+		if at+len(p.Old) > len(rest) {
+			return "", false
+		}
+		done, rest = append(append(done, rest[:at]...), p.New...), rest[at+len(p.Old):]
+	}
+	return strings.Join(append(done, rest...), "\n") + "\n", true
+}
+
 func linesOf(text string) []string {
 	return slices.DeleteFunc(strings.Split(text, "\n"), func(line string) bool { return strings.TrimSpace(line) == "" })
 }

@@ -216,6 +216,7 @@ var toggles = map[plan.StepID]struct {
 	do   func(*fakeCluster)
 }{
 	"expose":                 {func(t *fakeCluster) bool { return t.Flags.NLBServesKopsController }, func(t *fakeCluster) { t.Flags.NLBServesKopsController = true }},
+	"unexpose":               {func(t *fakeCluster) bool { return !t.Flags.NLBServesKopsController }, func(t *fakeCluster) { t.Flags.NLBServesKopsController = false }},
 	"keep-dns-controller":    {func(t *fakeCluster) bool { return t.Flags.DNSControllerProtected }, func(t *fakeCluster) { t.Flags.DNSControllerProtected = true }},
 	"release-dns-controller": {func(t *fakeCluster) bool { return !t.Flags.DNSControllerProtected }, func(t *fakeCluster) { t.Flags.DNSControllerProtected = false }},
 	"add-policy":             {func(t *fakeCluster) bool { return t.Flags.WorkersTemporaryPolicy }, func(t *fakeCluster) { t.Flags.WorkersTemporaryPolicy = true }},

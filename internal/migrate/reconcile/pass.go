@@ -136,10 +136,11 @@ func (d *driver) rollbackSteps(ctx context.Context, to int) ([]plan.Planned, err
 			return nil, err
 		}
 	}
+	steps := d.Plan.WithUnexpose(way.Steps, d.pos.Reached, to)
 	if unassignsFloatingIPs(d.Plan.Problem, to) {
-		return withUnassignStep(way.Steps), nil
+		return withUnassignStep(steps), nil
 	}
-	return way.Steps, nil
+	return steps, nil
 }
 
 // unmet describes a precondition that is not known to be met.

@@ -165,7 +165,7 @@ func TestARollbackFromAnyStepRestoresTheInitialState(t *testing.T) {
 					t.Fatalf("rollback ended %+v", r)
 				}
 				is := s.backend.t.state()
-				if is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.ControlPlane.NoGossipKnown > 0 || is.SpecDNSNone || is.DNSControllerProtected || is.WorkersTemporaryPolicy || !is.WorkersCanListInstances || !is.DNSControllerDeployed {
+				if is.RunningWorkers != plan.ClassSet(plan.Gossip) || is.ControlPlane.NoGossipKnown > 0 || is.SpecDNSNone || is.DNSControllerProtected || is.WorkersTemporaryPolicy || !is.WorkersCanListInstances || !is.DNSControllerDeployed || is.NLBServesKopsController {
 					t.Errorf("the cluster is %v", is)
 				}
 				if p := s.position(t); p.FinalResult() != runstate.EndedRolledBack {

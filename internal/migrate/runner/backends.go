@@ -2,12 +2,14 @@ package runner
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"os"
 	"time"
 
 	"k8s.io/client-go/rest"
 
+	auditprobe "github.com/muster-dev/muster/internal/audit/probe"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/cloud/aws"
@@ -38,6 +40,8 @@ type Backends struct {
 	Kops  kopsbin.Opener
 	// API carries the requests to the cluster's API. If it is nil, they go over the network.
 	API http.RoundTripper
+	// Resolver looks up DNS names. If it is nil, none is looked up.
+	Resolver auditprobe.Resolver
 	// Etcd and Controllers probe the control-plane nodes through the cluster's API.
 	Etcd        func(via kube.Config) replace.EtcdProber
 	Controllers func(name string, caBundle []byte, via kube.Config) controllerprobe.Prober
@@ -76,8 +80,9 @@ func BackendsOf(ctx context.Context) Backends {
 		AWS: func(ctx context.Context, spec *cluster.Cluster) (AWSOperator, error) {
 			return aws.NewOperator(ctx, aws.Config{Cluster: spec.Name, Region: spec.AWSRegion()})
 		},
-		Kops: kopsbin.Open,
-		Etcd: func(via kube.Config) replace.EtcdProber { return etcdguard.PortForward{Via: via} },
+		Kops:     kopsbin.Open,
+		Resolver: net.DefaultResolver,
+		Etcd:     func(via kube.Config) replace.EtcdProber { return etcdguard.PortForward{Via: via} },
 		Controllers: func(name string, caBundle []byte, via kube.Config) controllerprobe.Prober {
 			return controllerprobe.PortForward{Cluster: name, CABundle: caBundle, Via: via}
 		},

@@ -76,7 +76,7 @@ func (r *Runner) newKopsExecutor(ctx context.Context) (_ *kopsexec.Executor, err
 		Config: step.Config{
 			Problem: file.Problem, Steps: plan.IDs(file.Steps), Shell: r.config.Shell, Store: r.config.Store, Provider: r.provider,
 			Controllers: r.controllerProber(), JoinWithin: o.JoinTimeout, Poll: o.Interval,
-			Run: runstate.RunID(file), Began: r.request.History.Began, AllowedChanges: o.Allow, Route: o.Route,
+			Run: runstate.RunID(file), Began: r.request.History.Began, AllowedChanges: o.Allow, Route: o.Route, Resolver: r.backends.Resolver,
 		},
 		Options: replace.Options{
 			Etcd: r.backends.Etcd(r.api), DrainWithin: o.DrainTimeout, MinReady: o.MinReady, PostDrainDelay: o.PostDrainDelay, IgnorePods: o.IgnorePods,
@@ -188,4 +188,12 @@ func (r *Runner) DescribeKeptNodes(ctx context.Context) string {
 		return executor.DescribeKeptNodes(ctx)
 	}
 	return ""
+}
+
+// Leftovers returns what a rollback in this process could not restore.
+func (r *Runner) Leftovers() []string {
+	if executor, ok := r.config.Executor.(*kopsexec.Executor); ok {
+		return executor.Leftovers()
+	}
+	return nil
 }

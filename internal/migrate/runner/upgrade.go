@@ -70,13 +70,20 @@ func (r *Runner) verdictOptions(ctx context.Context) verdict.Options {
 
 // previewWithKops has kOps preview the plan, and sets r.upgrade. If a preview fails, it sets r.unpreviewed.
 func (r *Runner) previewWithKops(ctx context.Context) error {
+	var podsErr error
 	check := func() {
 		r.upgrade = audit.CheckUpgrade(r.verdict.Input, r.config.Plan.Problem.To, r.acceptances()...)
 		r.upgrade.Blockers = append(r.upgrade.Blockers, audit.UnverifiableJoins(r.verdict.Input)...)
+		if podsErr != nil {
+			r.upgrade.NotChecked = append(r.upgrade.NotChecked, "whether the API server admits Muster's probe pods: "+humanize.FirstLine(podsErr))
+		}
 	}
 	r.verdict.Input.Inspection.Previews = audit.Previews{}
-	check()
 	executor, runsKops := r.config.Executor.(*kopsexec.Executor)
+	if runsKops && r.apiWorks {
+		r.verdict.Input.Inspection.Run.PodRefusal, podsErr = executor.CheckProbePods(ctx)
+	}
+	check()
 	if !runsKops || slices.ContainsFunc(r.upgrade.Blockers, func(f audit.Finding) bool { return f.IsKopsRefusal() || !r.request.DryRun }) {
 		return nil // the run is refused anyway, or kOps would repeat a blocker
 	}

@@ -32,6 +32,8 @@ type Record struct {
 	// Attempted has the checksum of each change that the last update of everything was to make. If kOps still lists one, with the same
 	// values, then no update will make it.
 	Attempted []string `json:"attempted,omitempty"`
+	// Pending has the checksum of each change that any update before the run would have made.
+	Pending []string `json:"pending,omitempty"`
 }
 
 // Add adds the changes of a preview to the record, and reports whether that has changed it.
@@ -55,6 +57,9 @@ func (r *Record) Attempt(changes []drift.Change) {
 
 // IsInert reports whether an update has failed to make a change.
 func (r Record) IsInert(c drift.Change) bool { return slices.Contains(r.Attempted, c.Checksum()) }
+
+// WasPending reports whether a change is from before the run, so that no update of the run has made it.
+func (r Record) WasPending(c drift.Change) bool { return slices.Contains(r.Pending, c.Checksum()) }
 
 // LacksDigest reports whether kOps could not look up the digest of an image.
 func (r Record) LacksDigest(image string) bool { return slices.Contains(r.Undigested, image) }

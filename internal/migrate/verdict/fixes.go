@@ -127,7 +127,7 @@ func (r *review) blocking(p previews, err error) ([]drift.Change, error) {
 
 // with returns the review of the cluster as some fixes would leave it. It fails if kOps refuses an edit, or the audit has a new blocker.
 func (r *review) with(ctx context.Context, fixes []remedy.Fix) (_ *review, err error) {
-	fixed := &review{Preview: r.Preview, seen: r.seen, in: r.in, plan: r.plan, mayLackDigest: r.mayLackDigest}
+	fixed := &review{Preview: r.Preview, seen: r.seen, in: r.in, plan: r.plan, addons: r.addons, mayLackDigest: r.mayLackDigest}
 	fixed.Overrides = kops.MergeOverrides(r.Overrides, overridesOf(fixes))
 	if fixed.Store, err = r.edited(ctx, editsOf(fixes)); err != nil {
 		return nil, err
@@ -198,6 +198,8 @@ func (r *review) describeFix(b *remedy.Blocker) string {
 		return "run Muster on a machine that reaches the images' registries, with kOps's feature flag ImageDigest on, so that kOps can look up their digests"
 	case b.ThreatensData() && b.Resource.Action == preview.Create:
 		return "if it was lost, restore it from a backup; if its tags were changed, put them back; or else revert the edit of the spec that asks for it"
+	case !b.UnlabelCommand(r.in.Shell()).IsZero():
+		return "remove the label by which kOps finds it: " + b.UnlabelCommand(r.in.Shell()).String()
 	case r.editor == nil:
 		sentences = []string{"pass kOps " + r.seen.Version + " with --kops-before, so that Muster can look for a fix"}
 	default:
@@ -207,11 +209,14 @@ func (r *review) describeFix(b *remedy.Blocker) string {
 	// An instance group also counts as edited if its resources were changed by hand.
 	edits, _ := r.in.UnappliedChanges() // the audit reports an incomplete list
 	mayAskForIt := func(e unapplied.Change) bool { return e.Group == "" || b.Resource.Name == "nodeupconfig-"+e.Group }
-	if b.Fix == nil && !b.OfMigration && slices.ContainsFunc(edits, mayAskForIt) {
+	if b.Fix == nil && !b.OfMigration && b.AddonEdit == nil && slices.ContainsFunc(edits, mayAskForIt) {
 		sentences = append(sentences, "If an edit of the spec asks for the change, you can revert that edit")
 	}
 	if b.Fix == nil {
 		sentences = append(sentences, consequenceOf(b.Change))
+	}
+	if save := b.SaveCommand(r.in.Shell()); b.Fix == nil && !save.IsZero() {
+		sentences = append(sentences, "To make your edit again afterwards, save the object first: "+save.String())
 	}
 	return strings.Join(sentences, ". ")
 }

@@ -4,9 +4,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 
 	"github.com/muster-dev/muster/internal/audit"
+	"github.com/muster-dev/muster/internal/audit/probe"
 	"github.com/muster-dev/muster/internal/audit/workload"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
@@ -57,6 +59,9 @@ func inspect(ctx context.Context, seen *observe.Cluster, o Options) (in audit.In
 	}
 	in = seen.Audit()
 	in.Reader, in.Workloads, in.Run = &o.Reader, found, progress
+	if api.Verified {
+		in.Names.Kubeconfig = hostOf(api.Config)
+	}
 	if in.ToKops = o.Ask.ToKops; o.FindKops != nil && len(in.Manifest.Mirrors()) > 0 {
 		in.MigrationKopsBinary = o.FindKops(in.MigrationKopsVersion())
 	}
@@ -106,6 +111,29 @@ func selectContext(ctx context.Context, seen *observe.Cluster, o Options, export
 		api.Err = noContext()
 	}
 	return api, err
+}
+
+// hostOf returns the host of a context's server; empty if the context cannot be opened.
+func hostOf(config kube.Config) string {
+	client, err := kube.Open(config)
+	if err != nil {
+		return ""
+	}
+	defer client.Close()
+	return client.Base.Hostname()
+}
+
+// resolveNames looks up whether the operator's names for the API lead to the Classic Load Balancer.
+func resolveNames(ctx context.Context, in audit.Input) map[string]cloud.Answer {
+	answers := map[string]cloud.Answer{}
+	for _, lb := range in.Cloud.ClassicBalancers() {
+		for _, name := range in.Manifest.Spec.OwnAPINames(in.Names.Kubeconfig) {
+			if answers[name] != cloud.Yes {
+				answers[name] = probe.LeadsTo(ctx, net.DefaultResolver, name, lb.DNSName)
+			}
+		}
+	}
+	return answers
 }
 
 func checkOpens(config kube.Config) error {

@@ -12,7 +12,8 @@ import (
 	"github.com/muster-dev/muster/internal/shell"
 )
 
-// A Question is about changes that the operator can keep an update from making, or agree to. They have the same fix, or it is only one.
+// A Question is about changes that the operator can keep an update from making, or agree to. Several are in one question if they
+// have the same fix, or if they have none and are edits of one object in the cluster.
 type Question struct {
 	Findings []audit.Finding
 	// Edit is the command that keeps today's state, or else LeaveAlone is the type of resource for a lifecycle override that does. Both
@@ -23,12 +24,21 @@ type Question struct {
 	Remarks []string
 	// CanChange is false if the cloud would refuse the change.
 	CanChange bool
+	// Save is the command that saves an object in the cluster before an update overwrites it; zero for any other change.
+	Save shell.Line
 
 	fix *remedy.Fix
 }
 
 // CanKeep reports whether Muster can keep today's state.
 func (q Question) CanKeep() bool { return q.fix != nil }
+
+func (q Question) hasSameAnswers(other Question) bool {
+	if q.CanKeep() || other.CanKeep() {
+		return q.CanKeep() && other.CanKeep() && q.fix.Is(*other.fix)
+	}
+	return !q.Save.IsZero() && q.Save == other.Save
+}
 
 // Questions returns the blockers as questions. It returns none unless answers can end all of them.
 func (v Verdict) Questions() (all []Question) {
@@ -39,8 +49,9 @@ func (v Verdict) Questions() (all []Question) {
 		q := Question{Findings: []audit.Finding{f}, CanChange: true}
 		if b, ok := lists.Find(v.blockers, func(b *remedy.Blocker) bool { return b.Checksum() == f.Values }); ok {
 			q.fix, q.Remarks, q.CanChange = b.Fix, describeFailures(b), !b.IsImpossible()
+			q.Save = b.SaveCommand(v.Input.Shell())
 		}
-		switch i := slices.IndexFunc(all, func(other Question) bool { return q.CanKeep() && other.CanKeep() && q.fix.Is(*other.fix) }); {
+		switch i := slices.IndexFunc(all, q.hasSameAnswers); {
 		case !f.IsChoice, !q.CanKeep() && !q.CanChange:
 			return nil
 		case i >= 0:

@@ -11,7 +11,9 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
 	"github.com/muster-dev/muster/internal/migrate/kopsbin"
@@ -30,6 +32,9 @@ type review struct {
 	in       audit.Input
 	plan     plan.Plan
 	accepted []audit.Acceptance
+	// api is the context that leads to the cluster; nil if none does.
+	api    *kube.Config
+	addons []addondiff.Addon
 	// mayLackDigest is nil until the first preview.
 	mayLackDigest func(image string) bool
 
@@ -44,6 +49,9 @@ type review struct {
 func (v *Verdict) newReview(seen *observe.Cluster, p Preview, accepted []audit.Acceptance) *review {
 	r := &review{Preview: p, seen: seen, in: v.Input, plan: v.Plan, accepted: accepted}
 	r.in.Now, r.in.Inspection.Previews = time.Now(), audit.Previews{}
+	if v.API.Verified && v.API.Err == nil {
+		r.api = &v.API.Config
+	}
 	return r
 }
 
@@ -64,9 +72,12 @@ func (r *review) run(ctx context.Context) (err error) {
 	if err != nil {
 		return fmt.Errorf("whether kOps %s accepts the spec: %w", r.Kops.Version, err)
 	}
+	if err := r.readAddons(ctx); err != nil {
+		return err
+	}
 	c := r.cluster()
 	r.addUnknownEtcdControl(p.migration)
-	r.found.LostActions = c.LostActions(p.migration)
+	r.found.LostActions, r.found.FullRoles = c.LostActions(p.migration), r.fullRoles(p.migration)
 	if r.plan.Problem.Via == plan.Terraform {
 		return r.addDrift(ctx, p)
 	}
@@ -75,7 +86,9 @@ func (r *review) run(ctx context.Context) (err error) {
 	}
 	r.shown = &shown.Record{Kops: []string{r.Kops.Version, r.seen.Version}, Needed: r.needed(p)}
 	r.shown.Add(c.Changes(p.migration), p.migration.Undigested)
-	r.shown.Add(c.Changes(p.baseline), p.baseline.Undigested)
+	baseline := c.Changes(p.baseline)
+	r.shown.Add(baseline, p.baseline.Undigested)
+	r.shown.Pending = lists.Map(baseline, drift.Change.Checksum)
 	if objection := r.objectToOverrides(p); objection != "" {
 		r.found.Objection = objection
 		return nil
@@ -84,7 +97,7 @@ func (r *review) run(ctx context.Context) (err error) {
 		return err
 	}
 	edits, _ := r.in.UnappliedChanges() // the audit reports an incomplete list
-	baseline := slices.DeleteFunc(c.Changes(p.baseline), func(change drift.Change) bool { return change.Effect == drift.Neutral })
+	baseline = slices.DeleteFunc(baseline, func(change drift.Change) bool { return change.Effect == drift.Neutral || change.AddonEdit != nil })
 	causes := preview.Causes{Kops: r.Kops.Version, LastKops: r.in.Version, Migrates: true, Edits: edits, Baseline: drift.Resources(baseline)}
 	r.summary = new(preview.Sort(c.Effective(p.migration.Resources), causes))
 	return r.addDrift(ctx, p)
@@ -92,7 +105,7 @@ func (r *review) run(ctx context.Context) (err error) {
 
 func (r *review) cluster() drift.Cluster {
 	edits, _ := r.in.UnappliedChanges() // the audit reports an incomplete list
-	return drift.Cluster{Name: r.seen.Spec.Name, Spec: r.in.Manifest.Spec, Cloud: r.seen.Cloud, Edited: len(edits) > 0}
+	return drift.Cluster{Name: r.seen.Spec.Name, Spec: r.in.Manifest.Spec, Cloud: r.seen.Cloud, Edited: len(edits) > 0, Addons: r.addons}
 }
 
 // changes returns those that the operator has to know of, each with its cause.
@@ -105,7 +118,13 @@ func (r *review) changes(p previews) []drift.Change {
 	case !p.hasBaseline:
 		return unexpected
 	}
-	baseline := c.Changes(p.baseline)
+	// The migration's manifests have all that the baseline's have, and are the ones that stay.
+	baseline := slices.DeleteFunc(c.Changes(p.baseline), func(change drift.Change) bool { return change.AddonEdit != nil && r.Kops != nil })
+	for i, change := range baseline {
+		if change.ResetsClassicHealthCheck() && r.plan.Problem.ReplacesClassic() {
+			baseline[i].Effect, baseline[i].Text = drift.Harmless, change.Text+". No update of the migration or of its rollback does that"
+		}
+	}
 	return append(baseline, drift.Beside(baseline, unexpected)...)
 }
 

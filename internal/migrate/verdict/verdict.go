@@ -128,6 +128,7 @@ func Of(ctx context.Context, seen *observe.Cluster, o Options) (v Verdict, err e
 		probing, cancel := context.WithTimeout(ctx, probesTimeout)
 		defer cancel()
 		v.Input.Probes = new(probe.Run(probing, v.Input, probe.Config{}))
+		v.Input.Names.LeadToClassic = resolveNames(probing, v.Input)
 	}
 	v.findPlan(ctx, seen, o)
 	v.audit(seen, o.Accepted)
@@ -157,6 +158,7 @@ func (v *Verdict) findPlan(ctx context.Context, seen *observe.Cluster, o Options
 	if v.Problem, v.Facts, v.PlanErr = seen.Problem(o.Ask); v.PlanErr != nil {
 		v.Problem = observe.ProblemOfSpec(v.Input, o.Ask)
 	}
+	v.Input.ViaKops = v.Problem.Via == plan.Kops
 	outline := observe.Outline(v.Problem)
 	v.Upgrade = observe.CheckUpgrade(v.Input, &v.Problem)
 	find := plan.Find

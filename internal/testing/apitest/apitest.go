@@ -64,8 +64,8 @@ func Start(t *testing.T, cluster string, ca *testca.Authority) *ControlPlane {
 		"--listen-peer-urls=http://"+peers, "--initial-advertise-peer-urls=http://"+peers, "--initial-cluster=one=http://"+peers)
 	_, port, _ := strings.Cut(api, ":")
 	Run(t, apiServer, "--etcd-servers=http://"+etcd, "--bind-address=127.0.0.1", "--secure-port="+port,
-		"--advertise-address=192.0.2.1", // for the kubernetes service, which nobody here asks
-		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=10.96.0.0/16", "--profiling=false",
+		"--advertise-address=192.0.2.1",                                                                                          // for the kubernetes service, which nobody here asks
+		"--endpoint-reconciler-type=none", "--service-cluster-ip-range=100.64.0.0/13", "--profiling=false", "--allow-privileged", // as kOps sets them
 		"--tls-cert-file="+file(testca.Cert), "--tls-private-key-file="+file(testca.Key), "--cert-dir="+file("certs"),
 		"--service-account-issuer=https://"+server, "--service-account-key-file="+file("accounts.key"), "--service-account-signing-key-file="+file("accounts.key"),
 		"--token-auth-file="+file("tokens"), "--client-ca-file="+file(testca.CA), "--authorization-mode=RBAC",

@@ -18,6 +18,8 @@ import (
 	elbv2types "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2/types"
 	"github.com/aws/aws-sdk-go-v2/service/iam"
 	iamtypes "github.com/aws/aws-sdk-go-v2/service/iam/types"
+
+	"github.com/muster-dev/muster/internal/kops"
 )
 
 // Cluster is a cluster in the emulator, as kOps creates it in one zone: groups, launch templates, security groups, roles and
@@ -158,7 +160,7 @@ func (w *Cluster) role(name, policy string) {
 }
 
 func (w *Cluster) networkBalancer() {
-	const name = "api-network"
+	name := kops.AWSName("api", w.Cluster)
 	lb, err := w.ELBv2.CreateLoadBalancer(w.ctx(), &elbv2.CreateLoadBalancerInput{
 		Name: aws.String(name), Type: elbv2types.LoadBalancerTypeEnumNetwork, Scheme: elbv2types.LoadBalancerSchemeEnumInternetFacing,
 		Subnets: []string{w.Subnet}, SecurityGroups: []string{w.SecurityGroups["api-elb"]},

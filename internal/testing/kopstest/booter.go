@@ -42,6 +42,8 @@ type Booter struct {
 	// Environment plays machines and the network between them in more detail. If nil, a model
 	// of nodeup on AWS decides whether an instance joins.
 	Environment Environment
+	// RealAddons leaves the add-ons to a test that applies them with the real kOps.
+	RealAddons bool
 
 	refuse atomic.Pointer[func(g cloud.Group, i cloud.Instance) bool]
 	// registry is the only one that kubelets can pull from; see [Booter.RestrictPulls].

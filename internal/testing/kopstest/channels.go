@@ -40,6 +40,9 @@ var dnsObjects = []struct{ collection, apiVersion, kind, name, rest string }{
 
 // prune plays kOps's channels for the dns-controller add-on, and Kubernetes's controllers for its Deployment.
 func (b *Booter) prune(ctx context.Context, seen *observe.Cluster, there map[string]place) error {
+	if b.RealAddons {
+		return b.runDNSController(ctx, there)
+	}
 	return errors.Join(b.applyAddon(ctx, seen.HasDNSController() == cloud.Yes), b.runDNSController(ctx, there))
 }
 
@@ -59,7 +62,7 @@ func (b *Booter) applyAddon(ctx context.Context, deployed bool) error {
 		switch missing := apierrors.IsNotFound(err); {
 		case missing && deployed:
 			body := fmt.Sprintf(`{"apiVersion":%q,"kind":%q,"metadata":{"name":%q,%s}%s}`, o.apiVersion, o.kind, o.name, dnsLabels, o.rest)
-			_, err = send(ctx, api.Post().SetHeader("Content-Type", "application/json"), o.collection, body)
+			_, err = send(ctx, api.Post().Param("fieldManager", "kops").SetHeader("Content-Type", "application/json"), o.collection, body)
 		case missing:
 			err = nil
 		case err != nil:

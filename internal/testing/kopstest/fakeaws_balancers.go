@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/testing/awstest"
 )
@@ -57,7 +58,52 @@ func (p FakeAWS) DetachClassic(ctx context.Context, name string) error {
 }
 
 // ClassicConnections implements step.Infrastructure. The account has no metrics.
-func (FakeAWS) ClassicConnections(context.Context, string, time.Duration) (int, error) { return 0, nil }
+func (FakeAWS) ClassicConnections(context.Context, string, time.Time) (cloud.Connections, error) {
+	return cloud.Connections{}, nil
+}
+
+// ReadAccess implements step.Infrastructure. There is one zone, and a rule goes when its port does.
+func (FakeAWS) ReadAccess(context.Context, cloud.Exposure) (cloud.APIAccess, error) {
+	return cloud.APIAccess{}, nil
+}
+
+// Unexpose implements step.Infrastructure.
+func (p FakeAWS) Unexpose(ctx context.Context, want cloud.Exposure, _ cloud.APIAccess) error {
+	return p.Change(ctx, func(s *FakeState) error {
+		for n, b := range s.Balancers {
+			if "arn:"+b.Name == want.Balancer {
+				s.Balancers[n].Ports = []int{443}
+			}
+		}
+		s.closeWorkersPorts()
+		return nil
+	})
+}
+
+func (s *FakeState) closeWorkersPorts() {
+	s.Rules = slices.DeleteFunc(s.Rules, func(r cloud.Rule) bool { return r.From == cloud.PartyLoadBalancer && r.Low != 443 })
+}
+
+// DeleteNewBalancer implements step.Infrastructure.
+func (p FakeAWS) DeleteNewBalancer(ctx context.Context, _ cloud.Exposure, _ cloud.APIAccess) error {
+	return p.Change(ctx, func(s *FakeState) error {
+		s.Balancers = slices.DeleteFunc(s.Balancers, func(b FakeBalancer) bool { return b.Class == "network" && !b.External })
+		s.closeWorkersPorts()
+		return nil
+	})
+}
+
+// Reattach implements step.Infrastructure.
+func (p FakeAWS) Reattach(ctx context.Context, lb cloud.LoadBalancer) error {
+	return p.Change(ctx, func(s *FakeState) error {
+		for n, g := range s.Groups {
+			if g.Role == cluster.RoleControlPlane {
+				s.Groups[n].Balancers = lists.Union(g.Balancers, []string{lb.Name})
+			}
+		}
+		return nil
+	})
+}
 
 // RecordsTo implements step.Infrastructure. The account has no hosted zone.
 func (FakeAWS) RecordsTo(context.Context, string) ([]string, error) { return nil, nil }

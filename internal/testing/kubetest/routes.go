@@ -289,6 +289,9 @@ func (s *Server) podRoutes(handle handleFunc) {
 		if err := s.Admit(p); err != nil {
 			return nil, status(http.StatusForbidden, metav1.StatusReasonForbidden, err.Error())
 		}
+		if r.URL.Query().Has("dryRun") {
+			return p, nil
+		}
 		s.version++
 		p.UID = types.UID("uid-" + strconv.Itoa(s.version))
 		s.pods[key] = p

@@ -176,6 +176,22 @@ func (s balancers) resolve(name string) []netip.Addr {
 	return nil
 }
 
+// leadsToDeadAddress reports whether a load balancer's name has an address without a healthy API server, although another zone has one.
+func (s balancers) leadsToDeadAddress() bool {
+	for _, b := range s.all {
+		api := s.groups[b.listeners[443]]
+		if b.crossZone || api == nil || len(api.addrs("", healthy)) == 0 {
+			continue
+		}
+		for zone, addr := range b.nodes {
+			if len(api.addrs(zone, healthy)) == 0 && slices.Contains(s.resolve(b.dnsName), addr) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // ruleset returns the load balancers as nftables rules for the router.
 //
 // They only rewrite a packet's destination, as AWS does while it preserves client IP addresses. A target that is sent to

@@ -60,6 +60,9 @@ func (c *Cloud) runBalancers(ctx context.Context) error {
 				}
 			}
 		}
+		if c.balancers.leadsToDeadAddress() {
+			c.lastDeadAddress = now
+		}
 		rules := c.balancers.ruleset()
 		c.mu.Unlock()
 
@@ -70,6 +73,13 @@ func (c *Cloud) runBalancers(ctx context.Context) error {
 			applied = rules
 		}
 	}
+}
+
+// LastDeadAddress returns when the API's name last led to an address without a healthy target, although another address had one.
+func (c *Cloud) LastDeadAddress() time.Time {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.lastDeadAddress
 }
 
 func (c *Cloud) recordHealth(g *targetGroup, id string, t *target, passed bool) {

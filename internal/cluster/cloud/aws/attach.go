@@ -9,6 +9,7 @@ import (
 	asgtypes "github.com/aws/aws-sdk-go-v2/service/autoscaling/types"
 	elbv2 "github.com/aws/aws-sdk-go-v2/service/elasticloadbalancingv2"
 
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 )
 
@@ -28,7 +29,7 @@ func (o *Operator) AttachTargetGroups(ctx context.Context, balancer string) (err
 	return err
 }
 
-// AttachNewBalancer attaches the control plane to all target groups of the NLB that Terraform has just created.
+// AttachNewBalancer attaches the control plane to all target groups of an NLB that no Auto Scaling group has, as after its creation by Terraform.
 func (o *Operator) AttachNewBalancer(ctx context.Context) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, o.timeout)
 	defer cancel()
@@ -75,17 +76,37 @@ func (o *Operator) DetachBalancer(ctx context.Context, balancer string) error {
 	defer cancel()
 	groups, err := o.targetGroupsOf(ctx, balancer)
 	if err == nil {
-		err = o.eachScalingGroup(ctx, nil, func(g asgtypes.AutoScalingGroup) error {
-			attached := slices.DeleteFunc(slices.Clone(groups), func(arn string) bool { return !slices.Contains(g.TargetGroupARNs, arn) })
-			if len(attached) == 0 {
-				return nil
-			}
-			_, err := callUnrecorded(ctx, detachTargets, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DetachLoadBalancerTargetGroups,
-				&autoscaling.DetachLoadBalancerTargetGroupsInput{AutoScalingGroupName: g.AutoScalingGroupName, TargetGroupARNs: attached})
-			return err
-		})
+		err = o.detachTargetGroups(ctx, groups)
 	}
 	return wrap(err, "detach the target groups of %s", balancer)
+}
+
+// detachTargetGroups detaches some target groups from each Auto Scaling group of the cluster.
+func (o *Operator) detachTargetGroups(ctx context.Context, arns []string) error {
+	return o.eachScalingGroup(ctx, nil, func(g asgtypes.AutoScalingGroup) error {
+		attached := slices.DeleteFunc(slices.Clone(arns), func(arn string) bool { return !slices.Contains(g.TargetGroupARNs, arn) })
+		if len(attached) == 0 {
+			return nil
+		}
+		_, err := callUnrecorded(ctx, detachTargets, aws.ToString(g.AutoScalingGroupName), o.autoscaling.DetachLoadBalancerTargetGroups,
+			&autoscaling.DetachLoadBalancerTargetGroupsInput{AutoScalingGroupName: g.AutoScalingGroupName, TargetGroupARNs: attached})
+		return err
+	})
+}
+
+// Reattach undoes [Operator.DetachBalancer] or [Operator.DetachClassic].
+func (o *Operator) Reattach(ctx context.Context, lb cloud.LoadBalancer) error {
+	if lb.Class != "classic" {
+		return o.AttachNewBalancer(ctx)
+	}
+	name := lb.Name
+	ctx, cancel := context.WithTimeout(ctx, o.timeout)
+	defer cancel()
+	return wrap(o.eachScalingGroup(ctx, []string{tagControlPlane, tagMaster, tagAPIServer}, func(g asgtypes.AutoScalingGroup) error {
+		_, err := callUnrecorded(ctx, attachClassic, aws.ToString(g.AutoScalingGroupName), o.autoscaling.AttachLoadBalancers,
+			&autoscaling.AttachLoadBalancersInput{AutoScalingGroupName: g.AutoScalingGroupName, LoadBalancerNames: []string{name}})
+		return err
+	}), "attach Classic Load Balancer %s", name)
 }
 
 // DetachClassic detaches a Classic Load Balancer, which need not exist any more, from the cluster's Auto Scaling groups.

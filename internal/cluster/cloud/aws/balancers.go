@@ -214,7 +214,7 @@ func (l *lookup) listeners(ctx context.Context, lbARN, lbName string) []cloud.Li
 	checks, targets := l.healthChecksAndTargets(ctx, lbARN, lbName)
 	var all []cloud.Listener
 	for _, f := range found {
-		one := cloud.Listener{Port: int(aws.ToInt32(f.Port)), Protocol: string(f.Protocol)}
+		one := cloud.Listener{ID: aws.ToString(f.ListenerArn), Port: int(aws.ToInt32(f.Port)), Protocol: string(f.Protocol)}
 		for _, g := range listenerTargetGroups(f) {
 			one.Check = checks[g]
 			one.Targets = appendTargets(one.Targets, targets[g])

@@ -136,6 +136,9 @@ func (l *lookup) classicTargetHealth(ctx context.Context, lbName string) ([]clou
 		switch aws.ToString(s.State) {
 		case "InService":
 			t.Health = cloud.TargetHealthy
+			if strings.Contains(aws.ToString(s.Description), "deregistration") { // ELB API Reference, InstanceState
+				t.Health = cloud.TargetDraining
+			}
 		case "OutOfService":
 			t.Health, t.Reason = cloud.TargetUnhealthy, oneLine(aws.ToString(s.Description))
 		}

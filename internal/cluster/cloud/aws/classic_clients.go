@@ -11,28 +11,41 @@ import (
 	metrictypes "github.com/aws/aws-sdk-go-v2/service/cloudwatch/types"
 	"github.com/aws/aws-sdk-go-v2/service/route53"
 	dnstypes "github.com/aws/aws-sdk-go-v2/service/route53/types"
+
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
 // clientsTimeout bounds each search for a load balancer's clients, since an operator waits for it.
 const clientsTimeout = 20 * time.Second
 
-// ClassicConnections counts the connections that a Classic Load Balancer has forwarded in the last period, which is a multiple of a
-// minute. For a TCP listener that is the metric RequestCount (User Guide, "CloudWatch metrics for your Classic Load Balancer").
-func (o *Operator) ClassicConnections(ctx context.Context, name string, period time.Duration) (n int, _ error) {
+// ClassicConnections reads from CloudWatch how a Classic Load Balancer was used since a time. For a TCP listener, RequestCount counts
+// connections as they are made, so only the estimate has those that stay open (User Guide, "CloudWatch metrics for your Classic Load Balancer").
+func (o *Operator) ClassicConnections(ctx context.Context, name string, since time.Time) (c cloud.Connections, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, clientsTimeout)
 	defer cancel()
-	now := time.Now()
-	out, err := callUnrecorded(ctx, getMetrics, name, o.cloudwatch.GetMetricStatistics, &cloudwatch.GetMetricStatisticsInput{
-		Namespace: new("AWS/ELB"), MetricName: new("RequestCount"), Dimensions: []metrictypes.Dimension{{Name: new("LoadBalancerName"), Value: &name}},
-		StartTime: new(now.Add(-period)), EndTime: &now, Period: new(int32(60)), Statistics: []metrictypes.Statistic{metrictypes.StatisticSum},
+	made, err := o.metricByMinute(ctx, name, "RequestCount", since)
+	if err != nil {
+		return c, err
+	}
+	for _, point := range made {
+		c.Made += int(aws.ToFloat64(point.Sum))
+	}
+	open, err := o.metricByMinute(ctx, name, "EstimatedALBActiveConnectionCount", since)
+	for _, point := range open {
+		c.Open = max(c.Open, int(aws.ToFloat64(point.Maximum)))
+	}
+	return c, err
+}
+
+func (o *Operator) metricByMinute(ctx context.Context, balancer, metric string, since time.Time) ([]metrictypes.Datapoint, error) {
+	out, err := callUnrecorded(ctx, getMetrics, balancer, o.cloudwatch.GetMetricStatistics, &cloudwatch.GetMetricStatisticsInput{
+		Namespace: new("AWS/ELB"), MetricName: &metric, Dimensions: []metrictypes.Dimension{{Name: new("LoadBalancerName"), Value: &balancer}},
+		StartTime: &since, EndTime: new(time.Now()), Period: new(int32(60)), Statistics: []metrictypes.Statistic{metrictypes.StatisticSum, metrictypes.StatisticMaximum},
 	})
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
-	for _, point := range out.Datapoints {
-		n += int(aws.ToFloat64(point.Sum))
-	}
-	return n, nil
+	return out.Datapoints, nil
 }
 
 // RecordsTo returns the names of the account's records in Route 53 that are an alias or a CNAME of a load balancer. With an error it

@@ -15,16 +15,20 @@ import (
 )
 
 // The emulator does not speak CloudWatch's protocol, Smithy RPC v2 CBOR. The answer is as in the API Reference, "GetMetricStatistics".
-func TestConnectionsToAClassicLoadBalancerAreSummed(t *testing.T) {
+func TestNewAndOpenConnectionsToAClassicLoadBalancerAreCounted(t *testing.T) {
 	cloudWatch := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		request, err := io.ReadAll(r.Body)
-		for _, want := range []string{"AWS/ELB", "RequestCount", "LoadBalancerName", "api-lyra", "Sum"} {
+		for _, want := range []string{"AWS/ELB", "LoadBalancerName", "api-lyra", "Sum", "Maximum"} {
 			if err != nil || !strings.Contains(string(request), want) {
 				t.Errorf("the request lacks %s: %q, %v", want, request, err)
 			}
 		}
 		w.Header().Set("Smithy-Protocol", "rpc-v2-cbor")
-		_, _ = w.Write(cbor.Encode(cbor.Map{"Datapoints": cbor.List{cbor.Map{"Sum": cbor.Float64(7)}, cbor.Map{"Sum": cbor.Float64(5)}}}))
+		points := cbor.List{cbor.Map{"Sum": cbor.Float64(7)}, cbor.Map{"Sum": cbor.Float64(5)}}
+		if !strings.Contains(string(request), "RequestCount") {
+			points = cbor.List{cbor.Map{"Maximum": cbor.Float64(3)}, cbor.Map{"Maximum": cbor.Float64(2)}}
+		}
+		_, _ = w.Write(cbor.Encode(cbor.Map{"Datapoints": points}))
 	}))
 	defer cloudWatch.Close()
 	for name, value := range awstest.Variables(cloudWatch.URL, t.TempDir()) {
@@ -34,7 +38,7 @@ func TestConnectionsToAClassicLoadBalancerAreSummed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if n, err := o.ClassicConnections(t.Context(), "api-lyra", time.Hour); err != nil || n != 12 {
-		t.Errorf("%d connections, %v; want 12", n, err)
+	if n, err := o.ClassicConnections(t.Context(), "api-lyra", time.Now().Add(-time.Hour)); err != nil || n.Made != 12 || n.Open != 3 {
+		t.Errorf("%+v, %v; want 12 new connections and 3 open ones", n, err)
 	}
 }

@@ -70,7 +70,7 @@ func (o *Operator) DeleteClassic(ctx context.Context, name string) error {
 		err = o.errForeign("load balancer " + name)
 	}
 	if err == nil {
-		_, err = callUnrecorded(ctx, deleteClassic, name, o.elb.DeleteLoadBalancer, &elb.DeleteLoadBalancerInput{LoadBalancerName: &name})
+		_, err = callUnrecorded(ctx, deleteBalancer, name, o.elb.DeleteLoadBalancer, &elb.DeleteLoadBalancerInput{LoadBalancerName: &name})
 	}
 	return wrap(err, "delete classic load balancer %s", name)
 }

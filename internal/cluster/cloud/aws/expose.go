@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -13,6 +14,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 )
 
 // service is an additional port of the API's load balancer, as kOps v1.36.2 builds it in
@@ -45,6 +47,12 @@ func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) 
 	if err != nil {
 		return err
 	}
+	// AWS publishes the address of a zone only if that has a healthy target in every target group, and all addresses if no zone has (AWS
+	// Knowledge Center, elb-dns-cross-zone-balance-configuration). Without cross-zone load balancing, a new listener would thus send the
+	// API's clients to zones without a control-plane node. kOps 1.36 turns it on too (pkg/model/awsmodel/api_loadbalancer.go).
+	if err := o.setCrossZone(ctx, want.Balancer, true); err != nil {
+		return err
+	}
 	if err := o.openSecurityGroups(ctx, lb.LoadBalancer, want, services); err != nil {
 		return err
 	}
@@ -53,17 +61,11 @@ func (o *Operator) Expose(ctx context.Context, want cloud.Exposure) (err error) 
 		return err
 	}
 	for _, s := range services {
-		if err := o.ensureListenerAndTargetGroup(ctx, lb, s, listeners.Listeners); err != nil {
+		if err := o.ensureListenerAndTargetGroup(ctx, lb, s, listeners.Listeners, want.Labels); err != nil {
 			return fmt.Errorf("port %d: %w", s.port, err)
 		}
 	}
-	// Without cross-zone load balancing, an address in a zone with no control-plane node does not respond, and workers
-	// get all addresses. kOps 1.36 turns it on with its first update (pkg/model/awsmodel/api_loadbalancer.go).
-	_, err = callUnrecorded(ctx, modifyBalancer, want.Balancer, o.elbv2.ModifyLoadBalancerAttributes, &elbv2.ModifyLoadBalancerAttributesInput{
-		LoadBalancerArn: &want.Balancer,
-		Attributes:      []types.LoadBalancerAttribute{{Key: aws.String("load_balancing.cross_zone.enabled"), Value: aws.String("true")}},
-	})
-	return err
+	return nil
 }
 
 // apiBalancer returns the load balancer with this ARN, or an error if it is not the cluster's API load balancer.
@@ -88,7 +90,7 @@ func (o *Operator) apiBalancer(ctx context.Context, arn string) (lb taggedBalanc
 }
 
 // ensureListenerAndTargetGroup makes lb forward the port of s to the control plane, creating what is missing.
-func (o *Operator) ensureListenerAndTargetGroup(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener) error {
+func (o *Operator) ensureListenerAndTargetGroup(ctx context.Context, lb taggedBalancer, s service, listeners []types.Listener, labels map[string]string) error {
 	at := slices.IndexFunc(listeners, func(l types.Listener) bool { return aws.ToInt32(l.Port) == s.port })
 	var group string
 	var err error
@@ -98,7 +100,7 @@ func (o *Operator) ensureListenerAndTargetGroup(ctx context.Context, lb taggedBa
 			return fmt.Errorf("the existing listener forwards to %d target groups, but kOps expects one; delete the listener, and run the command again: %w", len(targets), cloud.ErrUsage)
 		}
 		group = targets[0]
-	} else if group, err = o.ensureTargetGroup(ctx, lb, s); err != nil {
+	} else if group, err = o.ensureTargetGroup(ctx, lb, s, labels); err != nil {
 		return err
 	}
 	// Elastic Load Balancing is eventually consistent: any call may fail to find a target group that was just created.
@@ -142,35 +144,47 @@ func (o *Operator) connectTargetGroup(ctx context.Context, lb taggedBalancer, s 
 	return err
 }
 
-// ensureTargetGroup returns the target group of a service, and creates it if necessary. That of a revised load balancer has a
-// name of its own, since a target group serves one load balancer only (awstasks/targetgroup.go:348).
-func (o *Operator) ensureTargetGroup(ctx context.Context, lb taggedBalancer, s service) (arn string, err error) {
-	called := kops.AWSName(s.name, o.cluster)
-	name, revision := called, lb.tags[tagRevision]
-	if revision != "" {
-		name = kops.Truncate(called + revision)
+// targetGroupName returns the name of a service's target group. That of a revised load balancer has a name of its own, since a target
+// group serves one load balancer only (awstasks/targetgroup.go:348).
+func targetGroupName(service, cluster string, lb taggedBalancer) string {
+	if revision := lb.tags[tagRevision]; revision != "" {
+		return kops.Truncate(kops.AWSName(service, cluster) + revision)
 	}
+	return kops.AWSName(service, cluster)
+}
+
+// findTargetGroup returns the ARN of the target group with a name; empty if there is none.
+func (o *Operator) findTargetGroup(ctx context.Context, name string) (arn string, _ error) {
 	found, err := callUnrecorded(ctx, describeTargetGroups, name, o.elbv2.DescribeTargetGroups, &elbv2.DescribeTargetGroupsInput{Names: []string{name}})
-	if err == nil && len(found.TargetGroups) > 0 {
-		return aws.ToString(found.TargetGroups[0].TargetGroupArn), nil
-	}
-	if err != nil && !errors.Is(err, cloud.ErrNotFound) {
+	switch {
+	case errors.Is(err, cloud.ErrNotFound):
+	case err != nil:
 		return "", err
+	case len(found.TargetGroups) > 0:
+		arn = aws.ToString(found.TargetGroups[0].TargetGroupArn)
+	}
+	return arn, nil
+}
+
+// ensureTargetGroup returns the target group of a service, and creates it if necessary. It gets the tags that kOps would give it, with
+// the spec's labels, since an organization may refuse a resource without them (pkg/model/context.go, CloudTags).
+func (o *Operator) ensureTargetGroup(ctx context.Context, lb taggedBalancer, s service, labels map[string]string) (arn string, err error) {
+	name := targetGroupName(s.name, o.cluster, lb)
+	if arn, err = o.findTargetGroup(ctx, name); arn != "" || err != nil {
+		return arn, err
+	}
+	tags := map[string]string{tagCluster: o.cluster, "kubernetes.io/cluster/" + o.cluster: "owned"}
+	maps.Copy(tags, labels)
+	if tags[tagName] = kops.AWSName(s.name, o.cluster); lb.tags[tagRevision] != "" {
+		tags[tagRevision] = lb.tags[tagRevision]
 	}
 	in := &elbv2.CreateTargetGroupInput{
 		Name: &name, VpcId: lb.VpcId, Protocol: types.ProtocolEnumTcp, Port: &s.port, TargetType: types.TargetTypeEnumInstance,
 		HealthCheckProtocol: s.check, HealthCheckIntervalSeconds: aws.Int32(10), HealthyThresholdCount: aws.Int32(2), UnhealthyThresholdCount: aws.Int32(2),
-		Tags: []types.Tag{
-			{Key: aws.String(tagCluster), Value: &o.cluster},
-			{Key: aws.String("kubernetes.io/cluster/" + o.cluster), Value: aws.String("owned")},
-			{Key: aws.String(tagName), Value: &called},
-		},
+		Tags: lists.Map(slices.Sorted(maps.Keys(tags)), func(key string) types.Tag { return types.Tag{Key: &key, Value: new(tags[key])} }),
 	}
 	if s.path != "" {
 		in.HealthCheckPath = &s.path
-	}
-	if revision != "" {
-		in.Tags = append(in.Tags, types.Tag{Key: aws.String(tagRevision), Value: &revision})
 	}
 	created, err := callUnrecorded(ctx, createTargetGroup, name, o.elbv2.CreateTargetGroup, in)
 	if err != nil {

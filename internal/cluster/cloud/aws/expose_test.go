@@ -119,10 +119,10 @@ func TestExposeMakesWhatKopsAdopts(t *testing.T) {
 			if revision != "" {
 				f.answers["DescribeTags"][0].body = strings.ReplaceAll(f.answers["DescribeTags"][0].body, "</Tags>", "<member><Key>kops.k8s.io/revision</Key><Value>"+revision+"</Value></member></Tags>")
 			}
-			if err := operatorOn(t, f).Expose(t.Context(), cloud.Exposure{Balancer: "arn:lb/api"}); err != nil {
+			if err := operatorOn(t, f).Expose(t.Context(), cloud.Exposure{Balancer: "arn:lb/api", Labels: map[string]string{"team": "ops"}}); err != nil {
 				t.Fatal(err)
 			}
-			want := map[string]string{"KubernetesCluster": "lyra.k8s.local", "kubernetes.io/cluster/lyra.k8s.local": "owned", "Name": "kops-controller-lyra-k8s--3ru5o4"}
+			want := map[string]string{"team": "ops", "KubernetesCluster": "lyra.k8s.local", "kubernetes.io/cluster/lyra.k8s.local": "owned", "Name": "kops-controller-lyra-k8s--3ru5o4"}
 			if revision != "" {
 				want["kops.k8s.io/revision"] = revision
 			}
@@ -176,7 +176,7 @@ func TestExposeRefusesAnythingButTheAPIsLoadBalancer(t *testing.T) {
 }
 
 // As in kOps v1.36.2 (pkg/model/awsmodel/api_loadbalancer.go). Without cross-zone load balancing, an address in a zone
-// with no control-plane node would not respond.
+// with no control-plane node would not respond. A listener without a healthy target puts that address into DNS, so the order matters.
 func TestExposeServesEachPortFromEveryZone(t *testing.T) {
 	f := exposable("sg-api-elb")
 	if err := operatorOn(t, f).Expose(t.Context(), cloud.Exposure{Balancer: "arn:lb/api", CiliumEtcd: true}); err != nil {
@@ -186,8 +186,8 @@ func TestExposeServesEachPortFromEveryZone(t *testing.T) {
 		"CreateTargetGroup": {"Port", "HealthCheckProtocol", "HealthCheckPath"}, "CreateListener": {"Port", "Protocol"},
 		"ModifyLoadBalancerAttributes": {"Attributes.member.1.Key", "Attributes.member.1.Value"},
 	})
-	want := []string{"CreateTargetGroup 3988 HTTPS /healthz", "CreateListener 3988 TCP", "CreateTargetGroup 4003 TCP", "CreateListener 4003 TCP",
-		"ModifyLoadBalancerAttributes load_balancing.cross_zone.enabled true"}
+	want := []string{"ModifyLoadBalancerAttributes load_balancing.cross_zone.enabled true",
+		"CreateTargetGroup 3988 HTTPS /healthz", "CreateListener 3988 TCP", "CreateTargetGroup 4003 TCP", "CreateListener 4003 TCP"}
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("changes (-want +got):\n%s", diff)
 	}

@@ -153,7 +153,7 @@ func (l *lookup) groupFromASG(g asgtypes.AutoScalingGroup) *group {
 			Desired: int(aws.ToInt32(g.DesiredCapacity)),
 			Zones:   slices.Sorted(slices.Values(g.AvailabilityZones)),
 			Subnets: strings.Fields(strings.ReplaceAll(aws.ToString(g.VPCZoneIdentifier), ",", " ")),
-			Tags:    tags, CapacityRebalance: g.CapacityRebalance,
+			Tags:    tags, CapacityRebalance: g.CapacityRebalance, HealthCheckType: aws.ToString(g.HealthCheckType), Mixed: g.MixedInstancesPolicy != nil,
 		},
 		targets:  g.TargetGroupARNs,
 		classics: g.LoadBalancerNames,

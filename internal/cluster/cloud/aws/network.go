@@ -77,14 +77,7 @@ func (l *lookup) network(ctx context.Context, groups []*group, balancers []cloud
 
 func ingressOf(sg types.SecurityGroup) (rules []cloud.Ingress) {
 	for _, p := range sg.IpPermissions {
-		sources := cidrsOf(p)
-		for _, pair := range p.UserIdGroupPairs {
-			sources = append(sources, aws.ToString(pair.GroupId))
-		}
-		for _, list := range p.PrefixListIds {
-			sources = append(sources, aws.ToString(list.PrefixListId))
-		}
-		for _, source := range sources {
+		for _, source := range sourcesOf(p) {
 			rule := cloud.Ingress{Source: source}
 			rule.Protocol, rule.Low, rule.High = portsOf(p)
 			rules = append(rules, rule)
@@ -306,6 +299,18 @@ func (b *networkBuilder) allowFrom(rule cloud.Rule, from *party) {
 	}
 	rule.From = from.name
 	b.network.Rules = append(b.network.Rules, rule)
+}
+
+// sourcesOf returns a permission's CIDRs, and the IDs of its security groups and prefix lists.
+func sourcesOf(p types.IpPermission) []string {
+	sources := cidrsOf(p)
+	for _, pair := range p.UserIdGroupPairs {
+		sources = append(sources, aws.ToString(pair.GroupId))
+	}
+	for _, list := range p.PrefixListIds {
+		sources = append(sources, aws.ToString(list.PrefixListId))
+	}
+	return sources
 }
 
 func cidrsOf(p types.IpPermission) (ranges []string) {

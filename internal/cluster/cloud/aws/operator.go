@@ -67,80 +67,90 @@ func NewOperator(ctx context.Context, c Config) (*Operator, error) {
 
 // The calls of an operator in addition to those of a provider.
 const (
-	attachInstances     action = "autoscaling:AttachInstances"
-	attachTargets       action = "autoscaling:AttachLoadBalancerTargetGroups"
-	authorizeIngress    action = "ec2:AuthorizeSecurityGroupIngress"
-	createListener      action = "elasticloadbalancing:CreateListener"
-	createTags          action = "autoscaling:CreateOrUpdateTags"
-	createTargetGroup   action = "elasticloadbalancing:CreateTargetGroup"
-	deleteClassic       action = "elasticloadbalancing:DeleteLoadBalancer"
-	deleteRolePolicy    action = "iam:DeleteRolePolicy"
-	deleteTags          action = "autoscaling:DeleteTags"
-	deleteVersions      action = "ec2:DeleteLaunchTemplateVersions"
-	deregisterInstances action = "elasticloadbalancing:DeregisterInstancesFromLoadBalancer"
-	deregisterTargets   action = "elasticloadbalancing:DeregisterTargets"
-	describeActivities  action = "autoscaling:DescribeScalingActivities"
-	describeMembers     action = "autoscaling:DescribeAutoScalingInstances"
-	describeTemplates   action = "ec2:DescribeLaunchTemplates"
-	detachClassic       action = "autoscaling:DetachLoadBalancers"
-	detachInstances     action = "autoscaling:DetachInstances"
-	detachTargets       action = "autoscaling:DetachLoadBalancerTargetGroups"
-	getConsole          action = "ec2:GetConsoleOutput"
-	getMetrics          action = "cloudwatch:GetMetricStatistics"
-	getRole             action = "iam:GetRole"
-	listRecords         action = "route53:ListResourceRecordSets"
-	listZones           action = "route53:ListHostedZones"
-	markInstance        action = "ec2:CreateTags"
-	modifyBalancer      action = "elasticloadbalancing:ModifyLoadBalancerAttributes"
-	modifyHealthCheck   action = "elasticloadbalancing:ModifyTargetGroup"
-	modifyTargetGroup   action = "elasticloadbalancing:ModifyTargetGroupAttributes"
-	modifyTemplate      action = "ec2:ModifyLaunchTemplate"
-	putRolePolicy       action = "iam:PutRolePolicy"
-	registerInstances   action = "elasticloadbalancing:RegisterInstancesWithLoadBalancer"
-	registerTargets     action = "elasticloadbalancing:RegisterTargets"
-	tagBalancing        action = "elasticloadbalancing:AddTags"
-	terminate           action = "ec2:TerminateInstances"
-	terminateMember     action = "autoscaling:TerminateInstanceInAutoScalingGroup"
-	updateGroup         action = "autoscaling:UpdateAutoScalingGroup"
+	attachClassic              action = "autoscaling:AttachLoadBalancers"
+	attachInstances            action = "autoscaling:AttachInstances"
+	attachTargets              action = "autoscaling:AttachLoadBalancerTargetGroups"
+	authorizeIngress           action = "ec2:AuthorizeSecurityGroupIngress"
+	createListener             action = "elasticloadbalancing:CreateListener"
+	createTags                 action = "autoscaling:CreateOrUpdateTags"
+	createTargetGroup          action = "elasticloadbalancing:CreateTargetGroup"
+	deleteBalancer             action = "elasticloadbalancing:DeleteLoadBalancer"
+	deleteListener             action = "elasticloadbalancing:DeleteListener"
+	deleteRolePolicy           action = "iam:DeleteRolePolicy"
+	deleteTags                 action = "autoscaling:DeleteTags"
+	deleteTargetGroup          action = "elasticloadbalancing:DeleteTargetGroup"
+	deleteVersions             action = "ec2:DeleteLaunchTemplateVersions"
+	deregisterInstances        action = "elasticloadbalancing:DeregisterInstancesFromLoadBalancer"
+	deregisterTargets          action = "elasticloadbalancing:DeregisterTargets"
+	describeActivities         action = "autoscaling:DescribeScalingActivities"
+	describeBalancerAttributes action = "elasticloadbalancing:DescribeLoadBalancerAttributes"
+	describeMembers            action = "autoscaling:DescribeAutoScalingInstances"
+	describeTemplates          action = "ec2:DescribeLaunchTemplates"
+	detachClassic              action = "autoscaling:DetachLoadBalancers"
+	detachInstances            action = "autoscaling:DetachInstances"
+	detachTargets              action = "autoscaling:DetachLoadBalancerTargetGroups"
+	getConsole                 action = "ec2:GetConsoleOutput"
+	getMetrics                 action = "cloudwatch:GetMetricStatistics"
+	getRole                    action = "iam:GetRole"
+	listRecords                action = "route53:ListResourceRecordSets"
+	listZones                  action = "route53:ListHostedZones"
+	markInstance               action = "ec2:CreateTags"
+	modifyBalancer             action = "elasticloadbalancing:ModifyLoadBalancerAttributes"
+	modifyHealthCheck          action = "elasticloadbalancing:ModifyTargetGroup"
+	modifyTargetGroup          action = "elasticloadbalancing:ModifyTargetGroupAttributes"
+	modifyTemplate             action = "ec2:ModifyLaunchTemplate"
+	putRolePolicy              action = "iam:PutRolePolicy"
+	registerInstances          action = "elasticloadbalancing:RegisterInstancesWithLoadBalancer"
+	registerTargets            action = "elasticloadbalancing:RegisterTargets"
+	revokeIngress              action = "ec2:RevokeSecurityGroupIngress"
+	tagBalancing               action = "elasticloadbalancing:AddTags"
+	terminate                  action = "ec2:TerminateInstances"
+	terminateMember            action = "autoscaling:TerminateInstanceInAutoScalingGroup"
+	updateGroup                action = "autoscaling:UpdateAutoScalingGroup"
 )
 
 // changePermissions are the actions of an operator in addition to a provider's, and what each is for.
 var changePermissions = map[action]string{
-	attachInstances:     "reattach an instance whose replacement did not join",
-	attachTargets:       "attach the control plane to the target group for port 3988",
-	authorizeIngress:    "open port 3988 to the load balancer",
-	createListener:      "add port 3988 to the load balancer",
-	createTags:          "save an Auto Scaling group's sizes in a tag during a surge",
-	createTargetGroup:   "create the target group for port 3988",
-	deleteClassic:       "delete the Classic Load Balancer after the NLB has replaced it",
-	deleteRolePolicy:    "remove the temporary IAM policy",
-	deleteTags:          "remove the tag with an Auto Scaling group's saved sizes",
-	deleteVersions:      "delete old launch template versions, or in a rollback the migration's",
-	deregisterInstances: "deregister a control-plane node from the Classic Load Balancer",
-	deregisterTargets:   "deregister an instance from its load balancers",
-	describeActivities:  "read why an Auto Scaling group launches no instance",
-	describeMembers:     "find the Auto Scaling group of an instance",
-	describeTemplates:   "verify that a launch template belongs to the cluster",
-	detachClassic:       "detach the Classic Load Balancer before it is deleted",
-	detachTargets:       "detach the NLB in a rollback to the Classic Load Balancer",
-	detachInstances:     "launch the new instance before the old one is drained (surge)",
-	getConsole:          "read the console output of an instance that did not join",
-	getMetrics:          "count the connections to the Classic Load Balancer before it is deleted",
-	getRole:             "verify that an IAM role belongs to the cluster",
-	listRecords:         "find the DNS records that lead to the Classic Load Balancer",
-	listZones:           "find the DNS records that lead to the Classic Load Balancer",
-	markInstance:        "tag a detached instance, so that kOps still finds it",
-	modifyBalancer:      "enable cross-zone load balancing, as kOps 1.36 does",
-	modifyHealthCheck:   "keep requests from the successor of the only control-plane node while it boots",
-	modifyTargetGroup:   "set how connections end when a target is deregistered",
-	modifyTemplate:      "make the current launch template version the default",
-	putRolePolicy:       "add the temporary IAM policy",
-	registerInstances:   "register a control-plane node with its load balancer again",
-	registerTargets:     "register a control-plane node with its load balancer again",
-	tagBalancing:        "tag the resources for port 3988, so that kOps adopts them",
-	terminate:           "replace an instance",
-	terminateMember:     "terminate an instance without replacement",
-	updateGroup:         "change an Auto Scaling group's sizes temporarily, and restore its instance lifetime or launch template version",
+	attachClassic:              "attach the Classic Load Balancer again if the API does not answer without it",
+	attachInstances:            "reattach an instance whose replacement did not join",
+	attachTargets:              "attach the control plane to the target group for port 3988",
+	authorizeIngress:           "open port 3988 to the load balancer",
+	createListener:             "add port 3988 to the load balancer",
+	createTags:                 "save an Auto Scaling group's sizes in a tag during a surge",
+	createTargetGroup:          "create the target group for port 3988",
+	deleteBalancer:             "delete the Classic Load Balancer after the NLB has replaced it, or in a rollback the NLB",
+	deleteListener:             "remove port 3988 from the load balancer in a rollback",
+	deleteRolePolicy:           "remove the temporary IAM policy",
+	deleteTags:                 "remove the tag with an Auto Scaling group's saved sizes",
+	deleteTargetGroup:          "delete the target group for port 3988 in a rollback",
+	deleteVersions:             "delete old launch template versions, or in a rollback the migration's",
+	deregisterInstances:        "deregister a control-plane node from the Classic Load Balancer",
+	deregisterTargets:          "deregister an instance from its load balancers",
+	describeActivities:         "read why an Auto Scaling group launches no instance",
+	describeBalancerAttributes: "read whether cross-zone load balancing is on, which a rollback restores",
+	describeMembers:            "find the Auto Scaling group of an instance",
+	describeTemplates:          "verify that a launch template belongs to the cluster",
+	detachClassic:              "detach the Classic Load Balancer before it is deleted",
+	detachTargets:              "detach the target groups that a rollback deletes",
+	detachInstances:            "launch the new instance before the old one is drained (surge)",
+	getConsole:                 "read the console output of an instance that did not join",
+	getMetrics:                 "count the connections to the Classic Load Balancer before it is deleted",
+	getRole:                    "verify that an IAM role belongs to the cluster",
+	listRecords:                "find the DNS records that lead to the Classic Load Balancer",
+	listZones:                  "find the DNS records that lead to the Classic Load Balancer",
+	markInstance:               "tag a detached instance, so that kOps still finds it",
+	modifyBalancer:             "enable cross-zone load balancing, as kOps 1.36 does",
+	modifyHealthCheck:          "keep requests from the successor of the only control-plane node while it boots",
+	modifyTargetGroup:          "set how connections end when a target is deregistered",
+	modifyTemplate:             "make the current launch template version the default",
+	putRolePolicy:              "add the temporary IAM policy",
+	registerInstances:          "register a control-plane node with its load balancer again",
+	registerTargets:            "register a control-plane node with its load balancer again",
+	revokeIngress:              "close port 3988 in a rollback",
+	tagBalancing:               "tag the resources for port 3988, so that kOps adopts them",
+	terminate:                  "replace an instance",
+	terminateMember:            "terminate an instance without replacement",
+	updateGroup:                "change an Auto Scaling group's sizes temporarily, and restore its instance lifetime or launch template version",
 }
 
 // ChangePermissions returns the IAM actions, sorted, that executing a plan needs in addition to [Permissions].

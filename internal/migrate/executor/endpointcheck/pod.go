@@ -163,6 +163,11 @@ func (c Checker) RemoveProbes(ctx context.Context) error {
 // containerPrefix and a port make the name of the container that probes the port.
 const containerPrefix = "port-"
 
+// SamplePod returns a probe pod for a node, with an address that is reserved for documentation.
+func SamplePod(node, image string) *corev1.Pod {
+	return probePod(probePrefix+node+"-0", node, image, netip.MustParseAddr("192.0.2.1"), []int{kops.APIPort, kops.ControllerPort})
+}
+
 // probePod returns a host-network pod for a node, in which one readiness probe per port tests that addr is reachable.
 func probePod(name, node, image string, addr netip.Addr, ports []int) *corev1.Pod {
 	pod := probepod.New(name, node, 10*time.Minute)

@@ -15,11 +15,14 @@ import (
 )
 
 // AdviseApproval implements [reconcile.ApprovalAdviser]. Before the control plane is replaced it reports the etcd backups, what
-// is known about the successors, and an address of the API that outlasts the nodes. Before the Classic Load Balancer is deleted it
-// reports what still uses that.
+// is known about the successors, and an address of the API that outlasts the nodes. Before a Classic Load Balancer is replaced,
+// and before it is deleted, it reports what uses that.
 func (e *Executor) AdviseApproval(ctx context.Context, s plan.Planned) (lines []string) {
 	if s.ID.DeletesLoadBalancer() {
 		return loadbalancer.DescribeClassicClients(ctx, e.env)
+	}
+	if s.ID.CreatesLoadBalancer() && e.env.Problem.ReplacesClassic() {
+		return loadbalancer.DescribeNamesToMove(ctx, e.env)
 	}
 	if s.ID.Replaces() != cluster.RoleControlPlane {
 		return nil

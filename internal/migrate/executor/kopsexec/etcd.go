@@ -88,11 +88,3 @@ func (e *Executor) checkEtcdKeptItsData(ctx context.Context, s plan.Planned) err
 	}
 	return err
 }
-
-// CheckRollback returns an error if the nodes of the previous kOps could not start etcd.
-func (e *Executor) CheckRollback(ctx context.Context) error {
-	if e.env.OldKops == nil {
-		return nil // a rollback that needs it does not start
-	}
-	return e.env.Etcd().CheckRollback(ctx, e.env.OldKops.Version)
-}

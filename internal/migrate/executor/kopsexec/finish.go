@@ -5,12 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
@@ -77,13 +75,9 @@ func (e *Executor) planUpdates() bool {
 
 func (e *Executor) finalUpdateAction(w step.Snapshot, s plan.Planned, k *kopsbin.Kops) reconcile.Action {
 	u := kopsupdate.Update{Env: e.env, Kops: k, Rollback: s.Reverts}
-	when := "Only if its preview lists changes."
-	if s.Reverts && e.env.OnAWS() {
-		when += " With --prune for port 3988."
-	}
 	return reconcile.Action{
 		ID: finalUpdate, What: "apply what kops update cluster still lists", Timeout: step.UpdateTimeout + rollout.Timeout,
-		Commands: shell.Script{Notes: []string{when}, Commands: []shell.Line{k.Command(u.Args())}}.Lines(),
+		Commands: shell.Script{Notes: []string{"Only if its preview lists changes."}, Commands: []shell.Line{k.Command(u.Args())}}.Lines(),
 		Do: func(ctx context.Context, logf func(string)) (err error) {
 			if e.endsRollbacks(s) {
 				err = e.env.Etcd().Unpin(ctx, logf)
@@ -167,20 +161,13 @@ func (e *Executor) updateUntilNothingIsLeft(ctx context.Context, s plan.Planned,
 	return e.env.AwaitAddons(ctx, s, logf)
 }
 
-// previewFinalUpdate returns the final update, and all that it is needed for. A rollback's prunes if that removes nothing but the
-// control plane's part of the ports that the migration has added to the NLB. It could otherwise delete a Classic Load Balancer that
-// clients still use, or a rule that the operator has added.
+// previewFinalUpdate returns the final update, and all that it is needed for.
 func (e *Executor) previewFinalUpdate(ctx context.Context, u kopsupdate.Update, logf func(string)) (p kopsupdate.Previewed, pending []preview.Resource, err error) {
 	if p, err = u.Preview(ctx, preview.Edits{}, logf); err != nil {
 		return p, nil, err
 	}
 	changes, err := p.Pending(ctx)
-	pending = drift.Resources(slices.DeleteFunc(slices.Clone(changes), drift.Change.RestoresLifetime))
-	p.Prune = u.Rollback && len(p.Prunable) > 0 && !slices.ContainsFunc(p.Prunable, func(r preview.Resource) bool { return !e.isAddedForWorkers(r) })
-	if p.Prune {
-		pending = append(pending, p.Prunable...)
-	}
-	return p, pending, err
+	return p, drift.Resources(slices.DeleteFunc(slices.Clone(changes), drift.Change.RestoresLifetime)), err
 }
 
 // restoreLifetimes sets the maximum instance lifetimes that kOps has cleared. Another update could clear those of other groups.
@@ -199,16 +186,4 @@ func (e *Executor) restoreLifetimes(ctx context.Context, changes []drift.Change,
 		}
 	}
 	return nil
-}
-
-// isAddedForWorkers reports whether an item of kOps's preview is a target group attachment or a security group rule of the ports
-// that workers use on the NLB.
-func (e *Executor) isAddedForWorkers(r preview.Resource) bool {
-	for service, port := range map[string]int{"kops-controller": kops.ControllerPort, "etcd-cilium": kops.CiliumEtcdPort} {
-		attachment := r.Type == "autoscaling-elb-attachment" && strings.Contains(r.Name, ":targetgroup/"+kops.AWSName(service, e.env.Problem.Cluster)+"/")
-		if attachment || r.Type == "SecurityGroupRule" && strings.Contains(r.Name, fmt.Sprintf(" port=%d protocol=tcp group=sg-", port)) {
-			return true
-		}
-	}
-	return false
 }

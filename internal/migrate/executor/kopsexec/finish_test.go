@@ -63,43 +63,6 @@ func TestARunEndsWhenKopsHasNothingToUpdate(t *testing.T) {
 	}
 }
 
-func TestARollbackPrunesOnlyWhatTheMigrationHasAdded(t *testing.T) {
-	// As kOps 1.35.1 prints them.
-	ours := "  SecurityGroupRule    sg-545d29a4: port=3988 protocol=tcp group=sg-f489e9fc ip= ipv6=\n" +
-		"  autoscaling-elb-attachment control-plane-a.masters.lyra.k8s.local:arn:aws:elasticloadbalancing:us-east-1:123456789012:targetgroup/" +
-		kops.AWSName("kops-controller", "lyra.k8s.local") + "/91a0936062a0b7fa\n"
-	for items, want := range map[string]bool{
-		ours: true,
-		ours + "  SecurityGroupRule    sg-545d29a4: port=22 protocol=tcp ip=10.0.0.0/8 ipv6=\n": false,
-		ours + "  ClassicLoadBalancer  api-lyra\n":                                              false,
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			s, _ := fakeSetup(t, nil, "")
-			f := s.plan(cluster.None)
-			s.runUntil(f, plan.StepCanary)
-			pruned := false
-			e := s.executor(f, func(c *kopsexec.Config) {
-				start := c.OldKops.Start
-				c.OldKops.Start = func(ctx context.Context, args []string, out io.Writer) (err error) {
-					switch {
-					case slices.Contains(args, "--prune"):
-						pruned = true
-					case pruned || slices.Contains(args, "--yes"):
-						err = start(ctx, args, out)
-					default:
-						_, err = fmt.Fprintf(out, "Items will be deleted only when the --prune flag is specified:\n%s\nMust specify --yes to apply changes\n", items)
-					}
-					return err
-				}
-			})
-			r, err := reconcile.Run(t.Context(), reconcile.Config{Plan: f, Store: s.store, Executor: e, Owner: "test", Direction: journal.Back, Progress: &trace{t: t}})
-			if err != nil || r.Ended != runstate.EndedRolledBack || pruned != want {
-				t.Errorf("got %+v, %v; pruned is %t with:\n%s", r, err, pruned, items)
-			}
-		})
-	}
-}
-
 func TestAMigrationIsNotDoneWhileKopsWouldReplaceANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := fakeSetup(t, nil, "")

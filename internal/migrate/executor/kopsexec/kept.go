@@ -9,7 +9,9 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/cluster/cloud/bootconfig"
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -95,6 +97,9 @@ func (e *Executor) revertChanges(partlyMigrated bool) step.ChangesFunc {
 	}
 }
 
+// Leftovers returns what a rollback in this process could not restore.
+func (e *Executor) Leftovers() []string { return e.env.Leftovers() }
+
 // DescribeKeptNodes says which nodes kOps would replace although a rollback has kept them, and how to have it do so; "" if there
 // are none.
 func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
@@ -115,11 +120,21 @@ func (e *Executor) DescribeKeptNodes(ctx context.Context) string {
 	case len(ids) > 0:
 		text := fmt.Sprintf("kOps lists %s as NeedsUpdate, which the rollback had no need to replace.\n", humanize.Count(len(ids), "node"))
 		if includesOnlyControlPlaneNode(w, ids) {
-			text += "Replacing the only control-plane node takes the API down for some minutes.\n"
+			text += "Replacing the only control-plane node takes the API down for some minutes.\n" + describeLostSeeds(w)
 		}
 		return text + "To replace each anyway: " + command.Add("--yes").String()
 	}
 	return ""
+}
+
+// describeLostSeeds warns that workers which gossip would be slow to find the successor of the only control-plane node; usually empty.
+// The successor looks only for control-plane nodes, and a worker looks for those once an hour (v1.36.2:protokube/pkg/gossip/aws/seeds.go).
+func describeLostSeeds(w step.Snapshot) string {
+	gossips := func(g cloud.Group) bool { return bootconfig.Path(g.Template.Boot) == cloud.BootGossip }
+	if release, err := kops.ParseRelease(w.Version); err != nil || !release.Has(kops.ControlPlaneSeedsOnly) || !slices.ContainsFunc(w.GroupsOf(cluster.RoleNode), gossips) {
+		return ""
+	}
+	return "Workers then need up to an hour to find the new node, unless you restart protokube on them.\n"
 }
 
 func includesOnlyControlPlaneNode(w step.Snapshot, ids []string) bool {

@@ -76,3 +76,13 @@ func TestARollbackNamesTheNodesThatKopsStillLists(t *testing.T) {
 		})
 	}
 }
+
+func TestARollbackRemovesTheListenerForWorkers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := controlPlaneSetup(t, 1)
+		_, progress := s.rollBackBefore(plan.StepCanary, nil)
+		if lb, _ := s.see().Cloud.APIBalancer(); len(lb.Listeners) != 1 {
+			t.Errorf("the load balancer has the listeners %+v\n%s", lb.Listeners, progress)
+		}
+	})
+}

@@ -1,9 +1,13 @@
 package kopsexec_test
 
 import (
+	"errors"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
+
+	corev1 "k8s.io/api/core/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
@@ -26,4 +30,30 @@ func TestNothingIsDrainedForACanaryWhosePodsCannotBeReached(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestAPodNetworkThatDoesNotWorkTodayStopsTheRunBeforeAnyUpdate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, nil, "")
+		f, version := s.plan(cluster.Hybrid), s.see().Version
+		s.booter.CutOffPods(func(string) bool { return true })
+		s.wantStopWithoutLoss(f, nil, "no control-plane node reaches a pod on today's workers")
+		if now := s.see().Version; now != version {
+			t.Errorf("kOps %s has updated the cluster", now)
+		}
+	})
+}
+
+func TestAPolicyThatRefusesProbePodsIsFoundByADryRun(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := fakeSetup(t, nil, "")
+		e := s.executor(s.plan(cluster.None), nil)
+		if refusal, err := e.CheckProbePods(t.Context()); refusal != "" || err != nil || len(s.kube.Pods("kube-system/muster")) > 0 {
+			t.Errorf("without a policy: %q, %v", refusal, err)
+		}
+		s.kube.Admit = func(*corev1.Pod) error { return errors.New("every pod needs the label team") }
+		if refusal, err := e.CheckProbePods(t.Context()); !strings.Contains(refusal, "the label team") || err != nil {
+			t.Errorf("with a policy: %q, %v", refusal, err)
+		}
+	})
 }

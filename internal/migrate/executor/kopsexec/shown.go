@@ -33,10 +33,11 @@ func (e *Executor) PrepareStep(ctx context.Context, s plan.Planned, logf func(st
 	if err := e.checkEtcdKeptItsData(ctx, s); err != nil {
 		return err
 	}
-	if s.ID.DeletesLoadBalancer() {
-		if err := loadbalancer.MoveRequests(ctx, e.env, s, logf); err != nil {
-			return err
-		}
+	if err := loadbalancer.RememberAccess(ctx, e.env, s); err != nil {
+		return err
+	}
+	if err := loadbalancer.PrepareMove(ctx, e.env, s, logf); err != nil {
+		return err
 	}
 	switch {
 	case e.terraform != nil, s.Reverts, e.finalKops(s) == nil:

@@ -30,12 +30,13 @@ func (e *Executor) assembleSteps(floatingIPs floatingip.Config) step.Table {
 	if e.terraform != nil {
 		e.terraform.Wrap(steps)
 	}
+	loadbalancer.AwaitMovedNames(steps, e.env)
 	e.dnsController.Wrap(steps, e.replacer)
 	karpenterexec.Wrap(steps, e.env, e.replacer)
 	if e.env.Problem.ManagesFloatingIPs() {
 		floatingip.Wrap(steps, e.env, floatingIPs, e.endpoints, e.replacer)
 	}
-	podnetwork.Extend(e.env, e.replacer)
+	podnetwork.Extend(steps, e.env, e.replacer)
 	e.pinEtcd(steps)
 	e.keepNodes(steps)
 	e.awaitReplacedNodes(steps)

@@ -12,7 +12,6 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsupdate"
-	"github.com/muster-dev/muster/internal/migrate/executor/loadbalancer"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -38,11 +37,7 @@ func (up updater) steps() step.Table {
 		if !up.env.OnAWS() {
 			return step.Step{Actions: up.restoreAll, Changes: changesOfAllGroups, Needs: up.env.NeedOldKops()}
 		}
-		s := step.Step{Actions: up.restoreTemplates(role), Changes: up.updateChanges, Needs: up.env.NeedOldKops()}
-		if up.env.ViaTerraform() {
-			return s
-		}
-		return s.Then(step.Step{Changes: loadbalancer.CrossZoneChanges})
+		return step.Step{Actions: up.restoreTemplates(role), Changes: up.updateChanges, Needs: up.env.NeedOldKops()}
 	}
 	return step.Table{
 		plan.StepUpdateWorkers:       update(up.updateWorkers),

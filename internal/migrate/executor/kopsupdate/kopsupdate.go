@@ -17,7 +17,9 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/imagepin"
@@ -67,6 +69,7 @@ func (u Update) previewAndApply(ctx context.Context, logf func(string)) error {
 		return p.Apply(ctx, logf)
 	case u.IsUrgent(ctx):
 		logf("the API is down, so the update runs although " + humanize.Line(err.Error()))
+		u.Overrides = kops.LeaveAlone(balancersToKeep(p.seen)...)
 		_, err = u.run(ctx, u.Args(), kopsbin.AnyImage, logf)
 	}
 	return err
@@ -81,6 +84,9 @@ type Previewed struct {
 
 	seen    step.Snapshot
 	request preview.Request
+	addons  []addondiff.Addon
+	// wasPending reports whether an update before the run would have made the same change. It is nil except in a rollback.
+	wasPending func(drift.Change) bool
 }
 
 // Preview returns what an update of all instance groups would change now, after some edits. A limited update makes a part of these
@@ -107,8 +113,13 @@ func (u Update) Preview(ctx context.Context, edits preview.Edits, logf func(stri
 	if p.Result, err = preview.Run(ctx, u.Kops, p.request); err != nil {
 		return p, fmt.Errorf("kOps's preview of the update failed: %w%s", err, channelAdvice(err))
 	}
-	p.Changes = p.cluster().Changes(p.Result)
-	return p, nil
+	if p.addons, err = p.readAddons(ctx, logf); err != nil {
+		return p, err
+	}
+	if p.Changes = p.cluster().Changes(p.Result); u.Rollback {
+		err = p.keepWhatTheMigrationHasKept(ctx)
+	}
+	return p, err
 }
 
 // channelAdvice says how to go on if kOps's channel has begun to require a newer version during the run
@@ -138,6 +149,7 @@ func (p Previewed) Apply(ctx context.Context, logf func(string)) error {
 }
 
 func (p Previewed) apply(ctx context.Context, logf func(string)) error {
+	p.logPendingChanges(logf)
 	_, err := p.run(ctx, p.Args(), func(image string) bool { return p.request.MayLackDigest(image) || slices.Contains(p.Undigested, image) }, logf)
 	return err
 }

@@ -7,11 +7,15 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/drift"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/observe/liveaddons"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/preview"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
@@ -94,16 +98,35 @@ func (p Previewed) compare(ctx context.Context) (record *shown.Record, unseen []
 }
 
 func (p Previewed) cluster() drift.Cluster {
-	return drift.Cluster{Name: p.seen.Spec.Name, Spec: p.seen.Features.Spec, Cloud: p.seen.Cloud}
+	return drift.Cluster{Name: p.seen.Spec.Name, Spec: p.seen.Features.Spec, Cloud: p.seen.Cloud, Addons: p.addons}
 }
 
-// Pending returns the changes of the preview, except those that an earlier update of the run has failed to make.
+// readAddons reads the objects of the add-ons, if the update changes any. A run that has begun without the permission for that, as those of
+// earlier releases may, goes on. So does a rollback while the API is down.
+func (p Previewed) readAddons(ctx context.Context, logf func(string)) ([]addondiff.Addon, error) {
+	name := p.Env.Problem.Cluster
+	if p.Env.Kube == nil || p.File(name, store.Paths(name).BootstrapChannel()) == nil {
+		return nil, nil
+	}
+	all, err := liveaddons.Read(ctx, typed.Reader{Client: p.Env.Kube}, p.Env.Store, name)
+	switch {
+	case err == nil:
+		return all, nil
+	case liveaddons.IsDenied(err), p.IsUrgent(ctx):
+		logf("not checked: whether the update undoes an edit of an add-on: " + humanize.Line(err.Error()))
+		return nil, nil
+	}
+	return nil, fmt.Errorf("nothing was updated, because it is unknown whether that would undo an edit of an add-on: %w", err)
+}
+
+// Pending returns the changes of the preview, except those that an earlier update of the run has failed to make, and in a rollback those
+// from before the run.
 func (p Previewed) Pending(ctx context.Context) ([]drift.Change, error) {
 	record, err := readRecord(ctx, p.Env)
 	if record == nil {
 		return p.Changes, err
 	}
-	return slices.DeleteFunc(slices.Clone(p.Changes), record.IsInert), nil
+	return slices.DeleteFunc(slices.Clone(p.Changes), func(c drift.Change) bool { return record.IsInert(c) || p.Rollback && record.WasPending(c) }), nil
 }
 
 // recordAttempt follows a successful update. A limited one makes only some of the changes that its preview has.
@@ -150,7 +173,13 @@ func (p Previewed) unseenError(ctx context.Context, record *shown.Record, change
 	}
 	first := fmt.Sprintf("nothing was updated, because kOps would make %s that you were not shown, such as to %s; %s",
 		humanize.Count(len(changes), "change"), changes[0].Resource.Address(), ways)
-	return errors.New(strings.Join(append([]string{first}, lists.Map(changes, drift.Change.String)...), "\n"))
+	lines := append([]string{first}, lists.Map(changes, drift.Change.String)...)
+	for _, c := range changes {
+		if save := c.SaveCommand(p.Env.Shell); !save.IsZero() {
+			lines = lists.Union(lines, []string{"To make your edit again afterwards, save the object first: " + save.String()})
+		}
+	}
+	return errors.New(strings.Join(lines, "\n"))
 }
 
 // tryOverrides returns the lifecycle overrides that leave the resources of some changes alone, and whether a preview with them has none

@@ -27,7 +27,7 @@ func (b balancer) deleteClassic(ctx context.Context, w step.Snapshot, s plan.Pla
 	return lists.Map(names, func(name string) reconcile.Action { return DeleteClassicAction(b.env, s, name) }), err
 }
 
-// RetireClassic takes the Classic Load Balancer out of the spec and detaches it, which has to precede its deletion: an Auto Scaling
+// RetireClassic detaches the Classic Load Balancer and takes it out of the spec, which has to precede its deletion: an Auto Scaling
 // group with a load balancer that does not exist launches no instance.
 func RetireClassic(ctx context.Context, env *step.Env, s plan.Planned, name string, logf func(string)) error {
 	// Only workers matter: the control plane never uses it, and in a plan to hybrid stays outdated by the new load balancer's name.
@@ -37,10 +37,13 @@ func RetireClassic(ctx context.Context, env *step.Env, s plan.Planned, name stri
 	if err := MoveRequests(ctx, env, s, logf); err != nil {
 		return err
 	}
-	if err := EditSpec(ctx, env, s.ID, logf); err != nil {
+	if err := env.Infrastructure.DetachClassic(ctx, name); err != nil {
 		return err
 	}
-	return env.Infrastructure.DetachClassic(ctx, name)
+	if err := checkAPIWithout(ctx, env, cloud.LoadBalancer{ID: name, Name: name, Class: "classic"}, logf); err != nil {
+		return err
+	}
+	return EditSpec(ctx, env, s.ID, logf)
 }
 
 // DeleteClassicAction returns the action that deletes a Classic Load Balancer, also one that AWS no longer lists.

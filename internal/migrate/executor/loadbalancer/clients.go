@@ -13,44 +13,39 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/plan"
-	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
 )
 
-// MoveRequests makes this process use the load balancer that remains after a step, if its kubeconfig has the one that the step takes
-// out of service. It changes no file. It fails, and moves nothing, if the API does not answer there.
-func MoveRequests(ctx context.Context, env *step.Env, s plan.Planned, logf func(string)) error {
+const (
+	// countingPeriod is how far back the connections to a Classic Load Balancer are counted.
+	countingPeriod = time.Hour
+	// ownConnectionsLast is how long the figures may still have Muster's connections after it has moved: client-go closes idle ones after
+	// 90 s, and CloudWatch has one figure for each minute.
+	ownConnectionsLast = 3 * time.Minute
+	// leastPeriod is the shortest for which CloudWatch is asked, which publishes a minute's figure after it has ended.
+	leastPeriod = 2 * time.Minute
+)
+
+// DescribeNamesToMove says, before an NLB is created beside the Classic Load Balancer, which DNS records will have to move to it.
+func DescribeNamesToMove(ctx context.Context, env *step.Env) (lines []string) {
+	const notChecked = "not checked: the DNS records that lead to the Classic Load Balancer: "
 	w, err := env.ObserveCloud(ctx)
 	if err != nil {
-		return err
+		return []string{notChecked + humanize.Line(err.Error())}
 	}
-	nlb, _ := w.Balancer()
-	for _, classic := range w.Cloud.ClassicBalancers() {
-		from, to := classic, nlb
-		if s.ID == plan.StepDetachBalancer {
-			from, to = nlb, classic
+	for _, lb := range w.Cloud.ClassicBalancers() {
+		leading, _ := namesOf(ctx, env, w, lb) // the plan has named the others
+		records, err := env.Infrastructure.RecordsTo(ctx, lb.DNSName)
+		if names := lists.Union(leading, records); len(names) > 0 {
+			lines = append(lines, "after this step, and before the last, point these DNS records at the NLB: "+strings.Join(names, ", "))
 		}
-		if env.Route == nil || !isInKubeconfig(env, from) {
-			continue
+		if err != nil {
+			lines = append(lines, notChecked+humanize.Line(err.Error()))
 		}
-		env.Route.Move(from.DNSName, to.DNSName)
-		if api, err := env.AskAPI(ctx); api == recovery.Unreachable {
-			env.Route.Reset()
-			return fmt.Errorf("this machine would lose the API, which does not answer it at %s: %s", to.DNSName, humanize.Line(err.Error()))
-		}
-		logf("Muster now reaches the API at " + to.DNSName + "; your kubeconfig still has " + from.DNSName)
-		break
 	}
-	return nil
+	return lines
 }
-
-func isInKubeconfig(env *step.Env, lb cloud.LoadBalancer) bool {
-	return env.Kube != nil && lb.DNSName != "" && strings.EqualFold(env.Kube.CoreV1().RESTClient().Get().URL().Hostname(), lb.DNSName)
-}
-
-// countingPeriod is how far back the connections to a Classic Load Balancer are counted.
-const countingPeriod = time.Hour
 
 // DescribeClassicClients says what still uses the address of the Classic Load Balancer, and how to move it, one line each.
 func DescribeClassicClients(ctx context.Context, env *step.Env) (lines []string) {
@@ -60,12 +55,12 @@ func DescribeClassicClients(ctx context.Context, env *step.Env) (lines []string)
 	}
 	nlb, _ := w.Balancer()
 	for _, lb := range w.Cloud.ClassicBalancers() {
-		if l, _ := lb.Listener(kops.APIPort); l.Targets != nil && len(l.Targets) == 0 {
+		if !hasTargets(lb) {
 			lines = append(lines, lb.Name+" has no targets, so no client can be using it")
 			continue
 		}
 		lines = append(lines, "old address: "+lb.DNSName, "new address: "+nlb.DNSName)
-		lines = append(lines, findClients(ctx, env, lb)...)
+		lines = append(lines, findClients(ctx, env, w, lb)...)
 		how := "to move a client, give it the new address; its CA and credentials stay valid"
 		if env.Problem.To != cluster.None {
 			how += ", but it needs the tls-server-name " + kops.APIInternalPrefix + env.Problem.Cluster + " until the control plane is replaced"
@@ -75,7 +70,7 @@ func DescribeClassicClients(ctx context.Context, env *step.Env) (lines []string)
 	return lines
 }
 
-func findClients(ctx context.Context, env *step.Env, lb cloud.LoadBalancer) (lines []string) {
+func findClients(ctx context.Context, env *step.Env, w step.Snapshot, lb cloud.LoadBalancer) (lines []string) {
 	report := func(what string, found []string, err error) {
 		if len(found) > 0 {
 			lines = append(lines, fmt.Sprintf("warning: the old address is in %s: %s", what, joinFirstFew(found)))
@@ -84,17 +79,17 @@ func findClients(ctx context.Context, env *step.Env, lb cloud.LoadBalancer) (lin
 			lines = append(lines, fmt.Sprintf("not checked: %s: %s", what, humanize.Line(err.Error())))
 		}
 	}
-	if isInKubeconfig(env, lb) {
+	if strings.EqualFold(kubeconfigHost(env), lb.DNSName) {
 		lines = append(lines, "warning: the old address is in this machine's kubeconfig; Muster finishes through the new one")
 	}
-	switch n, err := env.Infrastructure.ClassicConnections(ctx, lb.Name, countingPeriod); {
-	case err != nil:
-		report("the connections of the last hour", nil, err)
-	case n > 0:
-		lines = append(lines, fmt.Sprintf("warning: CloudWatch counts %s to it in the last hour, including any of Muster's own", humanize.Count(n, "connection")))
-	default:
-		lines = append(lines, "CloudWatch counts no connection to it in the last hour")
+	leading, unknown := namesOf(ctx, env, w, lb)
+	if len(leading) > 0 {
+		lines = append(lines, "warning: the step waits until these names no longer lead to the old address: "+joinFirstFew(leading))
 	}
+	if len(unknown) > 0 {
+		lines = append(lines, "not checked: where these names lead, which this machine cannot resolve: "+joinFirstFew(unknown))
+	}
+	lines = append(lines, describeConnections(ctx, env, lb))
 	records, err := env.Infrastructure.RecordsTo(ctx, lb.DNSName)
 	report("records of Route 53", records, err)
 	for _, kind := range []struct{ resource, name string }{{"pods", "pods"}, {"configmaps", "ConfigMaps"}} {
@@ -102,6 +97,35 @@ func findClients(ctx context.Context, env *step.Env, lb cloud.LoadBalancer) (lin
 		report(kind.name, found, err)
 	}
 	return append(lines, "not checked: Secrets, other machines' kubeconfigs, and DNS records outside this account's Route 53")
+}
+
+// describeConnections says how a Classic Load Balancer was used in the last hour, or since the run has stopped using it.
+func describeConnections(ctx context.Context, env *step.Env, lb cloud.LoadBalancer) string {
+	const notChecked = "not checked: the connections to it: "
+	r, err := readRecord(ctx, env)
+	if err != nil {
+		return notChecked + humanize.Line(err.Error())
+	}
+	since, whose := time.Now().Add(-countingPeriod), ""
+	if clean := r.Moved.Add(ownConnectionsLast); clean.After(since) {
+		since, whose = clean, ", since Muster has left it"
+	} else if r.Moved.IsZero() && isInKubeconfig(ctx, env, lb) {
+		whose = ", with Muster's own"
+	}
+	period := time.Since(since).Truncate(time.Minute)
+	if period < leastPeriod {
+		wait := max(time.Until(since.Add(leastPeriod)).Round(time.Minute), time.Minute)
+		return notChecked + "Muster has only just left it; to see CloudWatch's figures without Muster's own, approve in " + humanize.Duration(wait)
+	}
+	switch c, err := env.Infrastructure.ClassicConnections(ctx, lb.Name, since); {
+	case err != nil:
+		return notChecked + humanize.Line(err.Error())
+	case c.Made+c.Open == 0:
+		return "CloudWatch counts no new and no open connection to it in the last " + humanize.Duration(period)
+	default:
+		return fmt.Sprintf("warning: CloudWatch counts %s to it in the last %s%s, and up to %d that were open at once",
+			humanize.Count(c.Made, "new connection"), humanize.Duration(period), whose, c.Open)
+	}
 }
 
 // findMentions returns, as NAMESPACE/NAME, the objects of a core resource that have a host name anywhere in them.

@@ -107,28 +107,3 @@ func checkTargets(w step.Snapshot, ports []int) (ok bool, why string) {
 	}
 	return true, strings.Join(descriptions, "; ")
 }
-
-// RestoreCrossZone enables cross-zone load balancing again, which every update by a kOps before 1.36 disables. Without
-// it, an address of the load balancer is unreachable while its zone's control-plane node is down, and migrated workers
-// still use it.
-func RestoreCrossZone(ctx context.Context, env *step.Env, w step.Snapshot, logf func(string)) error {
-	lb, _ := w.Balancer()
-	if _, exposed := lb.Listener(kops.ControllerPort); !exposed {
-		return nil
-	}
-	want, err := step.ExposureOf(w.Manifest, lb.ID)
-	if err != nil {
-		return err
-	}
-	logf("re-enabling cross-zone load balancing on " + lb.Name + ", for the workers that still use it")
-	return env.Infrastructure.Expose(ctx, want)
-}
-
-// CrossZoneChanges lists what [RestoreCrossZone] changes.
-func CrossZoneChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
-	lb, _ := w.Balancer()
-	if _, exposed := lb.Listener(kops.ControllerPort); !exposed {
-		return nil, nil
-	}
-	return []reconcile.Change{step.NewChange(reconcile.Update, "load balancer", lb.Name, "enable cross-zone load balancing again")}, nil
-}

@@ -8,7 +8,7 @@ import (
 
 type balancer struct{ env *step.Env }
 
-// Steps returns the steps make-balancer, expose and drop-classic, and for a rollback restore-classic and detach-balancer.
+// Steps returns the steps make-balancer, expose and drop-classic, and for a rollback restore-classic, detach-balancer and unexpose.
 func Steps(env *step.Env) step.Table {
 	b := balancer{env}
 	create := step.Step{Actions: b.createOnAWS, Changes: b.creationChanges}
@@ -19,15 +19,18 @@ func Steps(env *step.Env) step.Table {
 		create = step.Step{Actions: b.createBesideClassic, Changes: b.besideClassicChanges}
 	}
 	restore := step.Step{Actions: b.restoreClassic}
+	detach := step.Step{Actions: b.detach, Changes: b.detachChanges}
 	if !env.ViaTerraform() {
 		restore.Needs = env.NeedOldKops() // for the update that ends the rollback
+		detach = detach.Then(step.Step{Actions: b.deleteNew, Changes: b.deleteNewChanges})
 	}
 	return step.Table{
 		plan.StepMakeBalancer:   create,
 		plan.StepExpose:         {Actions: b.exposePorts, Changes: b.exposeChanges},
 		plan.StepDropClassic:    {Actions: b.deleteClassic, Changes: classicDeletions},
 		plan.StepRestoreClassic: restore,
-		plan.StepDetachBalancer: {Actions: b.detach, Changes: b.detachChanges},
+		plan.StepDetachBalancer: detach,
+		plan.StepUnexpose:       {Actions: b.unexpose, Changes: b.unexposeChanges},
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -47,7 +49,10 @@ func (b balancer) detach(_ context.Context, w step.Snapshot, s plan.Planned) ([]
 				return err
 			}
 			logf("detaching the target groups of " + lb.Name)
-			return b.env.Infrastructure.DetachBalancer(ctx, lb.ID)
+			if err := b.env.Infrastructure.DetachBalancer(ctx, lb.ID); err != nil {
+				return err
+			}
+			return checkAPIWithout(ctx, b.env, lb, logf)
 		},
 		Gates: []reconcile.Gate{b.env.BoolGate("no Auto Scaling group is attached to the NLB", 10*time.Minute, func(w step.Snapshot) (bool, string) {
 			if _, attached := w.Balancer(); attached {
@@ -62,4 +67,70 @@ func (b balancer) detachChanges(_ context.Context, w step.Snapshot, _ plan.Plann
 	return lists.Map(w.GroupsOf(cluster.RoleControlPlane), func(g cloud.Group) reconcile.Change {
 		return step.NewChange(reconcile.Update, "Auto Scaling group", g.ID, "detach the NLB's target groups")
 	}), nil
+}
+
+// deleteNew returns the action that deletes the NLB once it is detached.
+func (b balancer) deleteNew(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	const what = "delete the NLB"
+	return b.removal(w, s, "delete", what, func(ctx context.Context, logf func(string)) error {
+		want, before, err := b.readBefore(ctx, w, plan.StepMakeBalancer)
+		if err == nil {
+			err = b.env.Infrastructure.DeleteNewBalancer(ctx, want, before)
+		}
+		return b.leaveIfDenied(err, "the NLB, which has no targets, and which the next migration uses again", logf)
+	}), nil
+}
+
+func (b balancer) deleteNewChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
+	return []reconcile.Change{step.NewChange(reconcile.Delete, "load balancer", b.name(w), "the NLB, with its target groups and security group rules")}, nil
+}
+
+// unexpose returns the action that undoes the step expose.
+func (b balancer) unexpose(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	lb, exists := w.Balancer()
+	if !exists {
+		return nil, nil
+	}
+	return b.removal(w, s, "unexpose", s.Title, func(ctx context.Context, logf func(string)) error {
+		if err := b.env.RequireReplaced(ctx, logf, cluster.RoleNode); err != nil {
+			return err
+		}
+		want, before, err := b.readBefore(ctx, w, plan.StepExpose)
+		if err == nil {
+			err = b.env.Infrastructure.Unexpose(ctx, want, before)
+		}
+		left := "what the run has added to " + lb.Name + " for workers"
+		if l, listens := lb.Listener(kops.ControllerPort); listens {
+			left += ". It does no harm while cross-zone load balancing is on. Your next update turns that off, so first delete the listener: " +
+				b.env.Shell.AWS("elbv2 delete-listener --listener-arn %s", l.ID).String()
+		}
+		return b.leaveIfDenied(err, left, logf)
+	}), nil
+}
+
+func (b balancer) unexposeChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
+	return []reconcile.Change{
+		step.NewChange(reconcile.Delete, "listener", b.name(w), "those for workers, with their target groups and security group rules"),
+		step.NewChange(reconcile.Update, "load balancer", b.name(w), "set cross-zone load balancing as it was"),
+	}, nil
+}
+
+// removal returns an action that each process runs once, since an observation does not show all that it removes.
+func (b balancer) removal(w step.Snapshot, s plan.Planned, id, what string, remove func(context.Context, func(string)) error) []reconcile.Action {
+	if b.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+		return nil
+	}
+	return []reconcile.Action{{ID: id, What: what, Do: func(ctx context.Context, logf func(string)) error {
+		return b.env.MarkDoneOnSuccess(s, remove(ctx, logf))
+	}}}
+}
+
+// leaveIfDenied lets a rollback end with the permissions that earlier releases needed. left describes what it then leaves behind.
+func (b balancer) leaveIfDenied(err error, left string, logf func(string)) error {
+	if !errors.Is(err, cloud.ErrDenied) {
+		return err
+	}
+	logf("could not " + humanize.Line(err.Error()) + "; " + cloud.OperatorPolicyAdvice)
+	b.env.AddLeftover(left)
+	return nil
 }

@@ -19,7 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
-// A checker tests the workers of one roll. Only the roll's goroutine uses it.
+// A checker tests the workers of one action at a time. Only that action's goroutine uses it.
 type checker struct {
 	env  *step.Env
 	logf func(string)
@@ -31,30 +31,42 @@ type checker struct {
 	passed map[string]bool
 	// unreached has the last failure of each Node, which stands while its probe pod is created anew.
 	unreached map[string]string
+	// failures counts the failed probes of each Node since the last that has passed, and source those before that. Their sum selects the
+	// control-plane node that probes it.
+	failures map[string]int
+	source   int
 }
 
-// Extend adds the test to the replacement of workers, unless the operator has validation ignore its pods.
-func Extend(env *step.Env, r *replace.Replacer) {
+// Extend adds the test to the step prove and to the replacement of workers, unless the operator has validation ignore its pods.
+func Extend(steps step.Table, env *step.Env, r *replace.Replacer) {
 	if r.IgnoresPod(namespace, podPrefix) {
 		return
 	}
 	c := &checker{env: env, passed: map[string]bool{}}
 	r.Extend(replace.Extension{Prepare: c.begin, Amend: c.amend, Finish: c.finish})
+	steps[plan.StepProve] = steps[plan.StepProve].Then(step.Step{Actions: c.baseline})
 }
 
 func (c *checker) begin(ctx context.Context, r replace.Run) error {
-	c.testing, c.logf, c.exempt, c.unreached = r.Step.ID.Replaces() == cluster.RoleNode, r.Log, nil, map[string]string{}
-	if !c.testing {
+	c.reset(r.Log)
+	if c.testing = r.Step.ID.Replaces() == cluster.RoleNode; !c.testing {
 		return nil
 	}
 	return probepod.DeleteAll(ctx, c.env.Kube, podPrefix) // those of a killed process may probe other addresses
 }
 
+func (c *checker) reset(logf func(string)) {
+	c.logf, c.exempt, c.unreached, c.failures = logf, nil, map[string]string{}, map[string]int{}
+}
+
 func (c *checker) finish(ctx context.Context) {
-	if !c.testing {
-		return
+	if c.testing {
+		c.testing = false
+		c.deletePods(ctx)
 	}
-	c.testing = false
+}
+
+func (c *checker) deletePods(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
 	defer cancel()
 	_ = probepod.DeleteAll(ctx, c.env.Kube, podPrefix) // if this fails, they end by themselves, and the next roll deletes them

@@ -15,6 +15,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
+	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
@@ -43,16 +44,18 @@ func (c *checker) testAll(ctx context.Context, w step.Snapshot, s roll.Snapshot,
 		_, instance, _ := w.Instance(i.ID)
 		return host{i.Node.Name, w.PauseImage(group, cmp.Or(nodes.ForInstance(instance), &corev1.Node{}))}
 	}
-	var from host
+	var sources []host
 	for _, g := range s.Groups {
-		if at := slices.IndexFunc(g.Instances, func(i roll.Instance) bool { return i.Node != nil && i.Node.Problem == "" }); g.ControlPlane && at >= 0 {
-			from = cmp.Or(from, hostOf(g.Name, g.Instances[at]))
+		for _, i := range g.Instances {
+			if g.ControlPlane && i.Node != nil && i.Node.Problem == "" {
+				sources = append(sources, hostOf(g.Name, i))
+			}
 		}
 	}
 	for _, worker := range workers {
 		why := "no control-plane node is healthy"
-		if from.name != "" {
-			if why, err = c.test(ctx, from, hostOf(worker.group, worker.Instance)); err != nil {
+		if len(sources) > 0 {
+			if why, err = c.test(ctx, sources, hostOf(worker.group, worker.Instance)); err != nil {
 				why = humanize.Line(err.Error())
 			}
 		}
@@ -63,10 +66,10 @@ func (c *checker) testAll(ctx context.Context, w step.Snapshot, s roll.Snapshot,
 	return ctx.Err()
 }
 
-// test returns why no pod on a worker has been reached yet; empty if one has.
-func (c *checker) test(ctx context.Context, from, to host) (pending string, err error) {
-	target := probepod.New(podPrefix+to.name, to.name, lifetime)
-	target.Spec.HostNetwork, target.Spec.Containers = false, []corev1.Container{pause(to)}
+// test returns why no pod on a worker has been reached yet; empty if one has. After each failure it tries the next source, since the fault
+// may be that node's.
+func (c *checker) test(ctx context.Context, sources []host, to host) (pending string, err error) {
+	from, target := sources[(c.source+c.failures[to.name])%len(sources)], targetPod(to)
 	address, pending, err := c.addressOf(ctx, target)
 	if address == "" {
 		return pending, err
@@ -79,18 +82,24 @@ func (c *checker) test(ctx context.Context, from, to host) (pending string, err 
 	if err != nil {
 		return "", err
 	}
-	probesOther := prober.Spec.Containers[0].ReadinessProbe.TCPSocket.Host != address
+	probesOther, failed := prober.Spec.Containers[0].ReadinessProbe.TCPSocket.Host != address || prober.Spec.NodeName != from.name, false
 	for _, event := range events {
 		switch failure, isProbe := strings.CutPrefix(event.Message, probeFailed); {
 		case !isProbe || probesOther:
 		case strings.HasSuffix(failure, refused):
 			c.logf(fmt.Sprintf("%s has reached a pod on %s", from.name, to.name))
+			c.source += c.failures[to.name]
+			clear(c.failures)
 			return "", errors.Join(probepod.Delete(ctx, c.env.Kube, prober.Name), probepod.Delete(ctx, c.env.Kube, target.Name))
 		default:
+			failed = len(sources) > 1
 			c.unreached[to.name] = fmt.Sprintf("from %s, %s; %s", from.name, humanize.Line(failure), c.advice())
 		}
 	}
-	if dropping || probesOther || prober.Status.Phase == corev1.PodFailed {
+	if failed {
+		c.failures[to.name]++
+	}
+	if failed || dropping || probesOther || prober.Status.Phase == corev1.PodFailed {
 		err = probepod.Delete(ctx, c.env.Kube, prober.Name)
 	}
 	return cmp.Or(c.unreached[to.name], describe(prober)), err
@@ -141,6 +150,21 @@ func describe(pod *corev1.Pod) string {
 
 func pause(on host) corev1.Container {
 	return corev1.Container{Name: "pause", Image: on.image, ImagePullPolicy: corev1.PullIfNotPresent}
+}
+
+// SamplePods returns the pods of the test for a node, unless the operator has turned the test off.
+func SamplePods(r *replace.Replacer, node, image string) []*corev1.Pod {
+	if r.IgnoresPod(namespace, podPrefix) {
+		return nil
+	}
+	on := host{node, image}
+	return []*corev1.Pod{targetPod(on), proberPod(on, on, "192.0.2.1")}
+}
+
+func targetPod(on host) *corev1.Pod {
+	pod := probepod.New(podPrefix+on.name, on.name, lifetime)
+	pod.Spec.HostNetwork, pod.Spec.Containers = false, []corev1.Container{pause(on)}
+	return pod
 }
 
 // proberPod returns the pod whose kubelet connects to the address of a pod on another node.

@@ -53,6 +53,7 @@ func ExposureOf(manifest []byte, balancer string) (cloud.Exposure, error) {
 						EtcdManaged bool `yaml:"etcdManaged"`
 					}
 				}
+				CloudLabels           map[string]string `yaml:"cloudLabels"`
 				Role                  string
 				SecurityGroupOverride string `yaml:"securityGroupOverride"`
 			}
@@ -63,7 +64,7 @@ func ExposureOf(manifest []byte, balancer string) (cloud.Exposure, error) {
 		own := doc.Spec.SecurityGroupOverride
 		switch {
 		case doc.Kind == "Cluster":
-			want.CiliumEtcd = doc.Spec.Networking.Cilium.EtcdManaged
+			want.CiliumEtcd, want.Labels = doc.Spec.Networking.Cilium.EtcdManaged, doc.Spec.CloudLabels
 			want.BalancerGroup = doc.Spec.API.LoadBalancer.SecurityGroupOverride
 		case own == "":
 		case doc.Spec.Role == string(cluster.RoleNode):

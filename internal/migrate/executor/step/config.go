@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/muster-dev/muster/internal/audit/probe"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/kube"
@@ -47,7 +48,13 @@ type Machines interface {
 
 // Infrastructure changes everything but instances. Its methods are idempotent.
 type Infrastructure interface {
+	// Expose adds the workers' ports to the NLB, and turns cross-zone load balancing on. That has to stay on for as long as the NLB has
+	// their listeners, whose targets may be unhealthy. AWS would otherwise publish the addresses of zones without a control-plane node.
 	Expose(ctx context.Context, want cloud.Exposure) error
+	// ReadAccess returns what Unexpose and DeleteNewBalancer restore, which undo Expose and the creation of an NLB.
+	ReadAccess(ctx context.Context, want cloud.Exposure) (cloud.APIAccess, error)
+	Unexpose(ctx context.Context, want cloud.Exposure, before cloud.APIAccess) error
+	DeleteNewBalancer(ctx context.Context, want cloud.Exposure, before cloud.APIAccess) error
 	PutPolicy(ctx context.Context, role, name, document string) error
 	DeletePolicy(ctx context.Context, role, name string) error
 	DropVersions(ctx context.Context, template, keep string) (dropped int, err error)
@@ -59,9 +66,10 @@ type Infrastructure interface {
 	// Load Balancer.
 	DetachBalancer(ctx context.Context, id string) error
 	DetachClassic(ctx context.Context, name string) error
+	// Reattach undoes either.
+	Reattach(ctx context.Context, lb cloud.LoadBalancer) error
 	DeleteClassic(ctx context.Context, name string) error
-	// ClassicConnections counts the connections that a Classic Load Balancer has forwarded in the last period.
-	ClassicConnections(ctx context.Context, name string, period time.Duration) (int, error)
+	ClassicConnections(ctx context.Context, name string, since time.Time) (cloud.Connections, error)
 	// RecordsTo returns the names of the account's DNS records that lead to a DNS name.
 	RecordsTo(ctx context.Context, dnsName string) ([]string, error)
 }
@@ -82,6 +90,8 @@ type Config struct {
 	Kube typed.Client
 	// Route is that of Kube and of all other requests to the API. If it is nil, requests keep their address when a load balancer goes.
 	Route *kube.Route
+	// Resolver looks up the operator's names for the API. If it is nil, it is unknown where they lead.
+	Resolver probe.Resolver
 	// Kops runs the operator's kOps binary. If nil, a pass that needs it does not start, and NoKops gives the reason.
 	Kops   *kopsbin.Kops
 	NoKops error

@@ -12,6 +12,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -25,6 +26,7 @@ type Env struct {
 	mu         sync.Mutex           // guards what follows
 	completed  map[plan.StepID]bool // steps that succeeded in this process; observation cannot show that
 	inRollback bool                 // the last completed step belonged to a rollback
+	leftovers  []string
 }
 
 // NewEnv returns the environment of a configuration, with its defaults. It makes no API calls.
@@ -83,6 +85,20 @@ func (e *Env) MarkDoneOnSuccess(s plan.Planned, err error) error {
 		e.markDone(s)
 	}
 	return err
+}
+
+// AddLeftover notes something that differs from the state before the run, although a rollback was meant to restore that.
+func (e *Env) AddLeftover(what string) {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.leftovers = lists.Union(e.leftovers, []string{what})
+}
+
+// Leftovers returns what [Env.AddLeftover] has noted in this process.
+func (e *Env) Leftovers() []string {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return slices.Clone(e.leftovers)
 }
 
 // PollUntilDone polls until check reports nothing pending, or ctx ends. Errors are retried: API servers are unavailable

@@ -2,7 +2,6 @@
 package temporarypolicy
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +13,6 @@ import (
 	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -74,34 +72,6 @@ func (p temporaryPolicy) rolesNeedingPolicy(w step.Snapshot) (map[string]cluster
 	return roles, nil
 }
 
-// document returns the permissions that a node of kOps 1.35 in a gossip cluster needs to boot and that
-// the new kOps no longer grants.
-func (p temporaryPolicy) document(w step.Snapshot, role cluster.Role) (string, error) {
-	state := ""
-	for _, g := range w.Cloud.Groups {
-		boots := []*cloud.BootConfig{g.Template.Boot}
-		for _, i := range g.Instances {
-			boots = append(boots, i.Boot)
-		}
-		for _, b := range boots {
-			state = cmp.Or(b.StateStore(), state)
-		}
-	}
-	if state == "" {
-		return "", errors.New("no launch template contains the location of the state store")
-	}
-	partition := iam.PartitionOfCluster(w.Spec, w.Cloud.Roles)
-	before := iam.Terms{Role: role, DNSMode: cluster.Gossip, Release: kops.LastGossipOnlyRelease, Cluster: p.env.Problem.Cluster, Partition: partition, State: state}
-	after := before
-	after.DNSMode, after.Release = cluster.None, p.env.Problem.Release()
-	kept := iam.Needs(after)
-	needs := slices.DeleteFunc(iam.Needs(before), func(n iam.Need) bool {
-		return n.Caller != "nodeup" && n.Caller != "etcd-manager" && !n.Boot || slices.ContainsFunc(kept, func(k iam.Need) bool { return k.Name == n.Name })
-	})
-	document, err := iam.JSON(iam.PolicyOf(needs))
-	return string(document), err
-}
-
 func (p temporaryPolicy) add(_ context.Context, w step.Snapshot, _ plan.Planned) (all []reconcile.Action, err error) {
 	if !p.env.OnAWS() {
 		return nil, errors.New("only AWS has IAM roles that need a temporary policy")
@@ -120,7 +90,7 @@ func (p temporaryPolicy) add(_ context.Context, w step.Snapshot, _ plan.Planned)
 		if has, _ := hasPolicy(w); has && !w.IncludeDone {
 			continue
 		}
-		document, err := p.document(w, roles[role])
+		document, err := iam.TemporaryPolicy(w.Spec, w.Cloud, roles[role], p.env.Problem.Release())
 		if err != nil {
 			return nil, err
 		}

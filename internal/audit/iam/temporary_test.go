@@ -1,4 +1,4 @@
-package temporarypolicy
+package iam
 
 import (
 	"regexp"
@@ -6,16 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/muster-dev/muster/internal/audit/iam"
 	"github.com/muster-dev/muster/internal/audit/iam/policy"
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/migrate/executor/step"
-	"github.com/muster-dev/muster/internal/migrate/observe"
-	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/kops"
 )
-
-var lyra = temporaryPolicy{step.NewEnv(step.Config{Problem: plan.Problem{Cluster: "lyra.k8s.local"}})}
 
 // Of what differs between the policies of v1.35.1 and v1.36.2 (pkg/model/iam/iam_builder.go), these are called at boot.
 func TestTheTemporaryPolicyOfTheControlPlaneHasOnlyWhatItsNodesNeedToBoot(t *testing.T) {
@@ -24,7 +19,7 @@ func TestTheTemporaryPolicyOfTheControlPlaneHasOnlyWhatItsNodesNeedToBoot(t *tes
 		cluster.RoleControlPlane: "kms:GenerateRandom",
 		cluster.RoleAPIServer:    "ec2:DescribeInstances ec2:DescribeRegions kms:GenerateRandom",
 	} {
-		document, err := lyra.document(step.Snapshot{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, role)
+		document, err := TemporaryPolicy(&cluster.Cluster{Name: "lyra.k8s.local"}, seen, role, kops.MigrationRelease)
 		actions := regexp.MustCompile(`(ec2|kms|s3|iam|autoscaling):[A-Z][A-Za-z*]+`).FindAllString(document, -1)
 		slices.Sort(actions)
 		if got := strings.Join(actions, " "); err != nil || got != want {
@@ -42,11 +37,11 @@ func TestTemporaryPolicyLetsWorkerOf135Reboot(t *testing.T) {
 			Template:  cloud.Template{Boot: &cloud.BootConfig{Servers: []string{"https://10.0.0.9:3988/"}, KopsVersion: "1.36.2"}},
 			Instances: []cloud.Instance{{ID: "i-1", State: "running", Generation: cloud.GenerationOld, Boot: &cloud.BootConfig{ConfigBase: base, KopsVersion: "1.35.2"}}},
 		}}}
-		document, err := lyra.document(step.Snapshot{Cluster: &observe.Cluster{Spec: &cluster.Cluster{}, Cloud: seen}}, cluster.RoleNode)
+		document, err := TemporaryPolicy(&cluster.Cluster{Name: "lyra.k8s.local"}, seen, cluster.RoleNode, kops.MigrationRelease)
 		if err != nil {
 			t.Fatal(err)
 		}
-		held, err := iam.PoliciesOf(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{"bridge": document}})
+		held, err := PoliciesOf(cloud.Role{Kind: cloud.KindPolicy, Policies: map[string]string{"bridge": document}})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +73,7 @@ func TestTheTemporaryPolicyNamesTheClustersPartition(t *testing.T) {
 		"us-iso-east-1a": "aws-iso", "us-isob-east-1a": "aws-iso-b", "eu-isoe-west-1a": "aws-iso-e", "us-isof-south-1a": "aws-iso-f",
 	} {
 		spec := &cluster.Cluster{Subnets: []cluster.Subnet{{Zone: zone}}}
-		document, err := lyra.document(step.Snapshot{Cluster: &observe.Cluster{Spec: spec, Cloud: seen}}, cluster.RoleNode)
+		document, err := TemporaryPolicy(spec, seen, cluster.RoleNode, kops.MigrationRelease)
 		if n := strings.Count(document, `"arn:`); err != nil || n == 0 || strings.Count(document, `"arn:`+partition+":") != n {
 			t.Errorf("%s: %v; want only ARNs of %s in\n%s", zone, err, partition, document)
 		}

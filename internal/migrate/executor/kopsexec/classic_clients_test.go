@@ -1,0 +1,65 @@
+package kopsexec_test
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/runstate"
+	"github.com/muster-dev/muster/internal/testing/kubetest"
+)
+
+// cnames is a DNS zone.
+type cnames map[string]string
+
+func (z cnames) LookupCNAME(_ context.Context, host string) (string, error) { return z[host], nil }
+
+func (cnames) LookupNetIP(context.Context, string, string) ([]netip.Addr, error) { return nil, nil }
+
+func TestTheClassicLoadBalancerStaysWhileANameLeadsToIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ofSpec, ofKubeconfig = "k8s.example.com", "api.example.net"
+		s, _ := fakeSetup(t, withClassic, classicSpec+"  additionalSans:\n  - "+ofSpec+"\n")
+		f, old := s.plan(cluster.Hybrid), s.see().Cloud.ClassicBalancers()[0].DNSName
+		zone := cnames{ofSpec: old, ofKubeconfig: old}
+		resolving := func(c *kopsexec.Config) { c.Resolver = zone }
+		for _, name := range []string{ofKubeconfig, ofSpec} {
+			r, progress := s.reconcileOnce(f, reconcile.Config{}, resolving)
+			if r.Ended != runstate.EndedWaiting || r.StepID != plan.StepDropClassic || !strings.Contains(r.Why, name) || s.classicTargets() == 0 {
+				t.Fatalf("while %s leads there: %+v\n%s", name, r, progress)
+			}
+			delete(zone, name)
+		}
+		s.wantDone(f, resolving)
+	})
+}
+
+// A tunnel leads to the Classic Load Balancer, which no name shows.
+type tunnel struct{ *setup }
+
+func (s tunnel) RoundTrip(r *http.Request) (*http.Response, error) {
+	if r.URL.Path == "/readyz/etcd" && s.classicTargets() == 0 {
+		return nil, errors.New("connection reset by peer")
+	}
+	return s.kube.RoundTrip(r)
+}
+
+func TestTheClassicLoadBalancerIsAttachedAgainIfTheAPIDoesNotAnswerWithoutIt(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := classicSetup(t)
+		f := s.plan(cluster.Hybrid)
+		r, progress := s.reconcileOnce(f, reconcile.Config{}, func(c *kopsexec.Config) { c.Kube = kubetest.ClientBy(t, "", tunnel{s}) })
+		if r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, "was not deleted") || s.classicTargets() == 0 {
+			t.Fatalf("%+v\n%s", r, progress)
+		}
+		s.wantDone(f, nil)
+	})
+}

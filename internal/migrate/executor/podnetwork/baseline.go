@@ -1,0 +1,72 @@
+package podnetwork
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/roll/health"
+)
+
+// baselineTimeout bounds the test of the old workers.
+const baselineTimeout = 3 * time.Minute
+
+// baseline returns the action that makes the test with an old worker, before any update. If none passes, no canary would.
+func (c *checker) baseline(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
+	if c.env.IsDoneInThisProcess(s.ID) && !w.IncludeDone {
+		return nil, nil
+	}
+	return []reconcile.Action{{
+		ID: "pod-network", What: "test that the control plane reaches a pod on a worker",
+		Do: func(ctx context.Context, logf func(string)) error {
+			c.reset(logf)
+			defer c.deletePods(ctx)
+			if err := probepod.DeleteAll(ctx, c.env.Kube, podPrefix); err != nil {
+				return err
+			}
+			return c.env.MarkDoneOnSuccess(s, c.testOldWorkers(ctx, w))
+		},
+	}}, nil
+}
+
+// testOldWorkers waits until a pod on a worker has been reached. It tests two workers, since one may be broken by itself.
+func (c *checker) testOldWorkers(ctx context.Context, w step.Snapshot) error {
+	nodes, err := c.env.ListNodes(ctx)
+	if err != nil {
+		return err
+	}
+	sources, workers := workingHosts(w, nodes, cluster.RoleControlPlane), workingHosts(w, nodes, cluster.RoleNode)
+	if len(workers) == 0 || len(sources) == 0 { // then there is nothing to compare with, or the cluster does not validate
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, baselineTimeout)
+	defer cancel()
+	err = c.env.PollUntilDone(ctx, "reach a pod on a worker", func(ctx context.Context) (pending string, err error) {
+		for _, worker := range workers[:min(2, len(workers))] {
+			if pending, err = c.test(ctx, sources, worker); pending == "" || c.unreached[worker.name] == "" {
+				break
+			}
+		}
+		return pending, err
+	})
+	if err != nil {
+		return fmt.Errorf("no control-plane node reaches a pod on today's workers, so no new worker would pass that test: %w", err)
+	}
+	return nil
+}
+
+func workingHosts(w step.Snapshot, nodes step.NodeIndex, role cluster.Role) (hosts []host) {
+	for _, g := range w.GroupsOf(role) {
+		for _, i := range g.Living() {
+			if n := nodes.ForInstance(i); n != nil && health.NodeProblem(n) == "" {
+				hosts = append(hosts, host{n.Name, w.PauseImage(g.Name, n)})
+			}
+		}
+	}
+	return hosts
+}
