@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cli/console"
+	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
@@ -73,7 +74,7 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 			rows.Add("roll back", o.commands().PreviewRollback())
 			rows.AddCommands("plan again", o.replanCommand(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
-			if slices.Contains(plan.IDs(cfg.Plan.Steps[:min(r.Reached, len(cfg.Plan.Steps))]), plan.StepExpose) {
+			if done := cfg.Plan.Steps[:min(r.Reached, len(cfg.Plan.Steps))]; cfg.Plan.Problem.Cloud == cluster.AWS && slices.ContainsFunc(plan.IDs(done), plan.StepID.Exposes) {
 				fmt.Fprint(w, "Until then, run no update with a kOps before 1.36. It would turn cross-zone load\n"+
 					"balancing off, and the API's name could lead to a zone without an API server.\n")
 			}

@@ -24,7 +24,7 @@ func TestARollbackFromFloatingIPsLeavesOnlyTheReservations(t *testing.T) {
 
 func TestTheEndOfARunListsWhatRemains(t *testing.T) {
 	var f plan.File
-	f.Problem, f.Steps = plan.Problem{To: cluster.Hybrid, Via: plan.Kops}, make([]plan.Planned, 1)
+	f.Problem, f.Steps = plan.Problem{To: cluster.Hybrid, Via: plan.Terraform}, make([]plan.Planned, 1)
 	f.Steps[0].Number, f.Steps[0].ID = 1, plan.StepExpose
 	for _, c := range []struct {
 		result reconcile.Result

@@ -46,7 +46,7 @@ func printRollbackDifferences(w io.Writer, result reconcile.Result, cfg reconcil
 	for _, what := range leftovers {
 		fmt.Fprintf(w, "Not restored: %s\n", what)
 	}
-	if cfg.To == 0 && cfg.Plan.Problem.RollbackRemoves(plan.StepExpose) {
+	if p := cfg.Plan.Problem; cfg.To == 0 && p.Via == plan.Kops && !p.UpdatesAllRoles() {
 		fmt.Fprint(w, "These differ from before the run, and do no harm: the nodes that were replaced,\n"+
 			"the launch templates' versions, and files in the state store that only Muster\n"+
 			"or the newer kOps reads.\n")

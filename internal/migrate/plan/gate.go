@@ -48,7 +48,7 @@ func answerForAllStates(trueIn, states int) cloud.Answer {
 }
 
 func (p *Problem) stepByID(id StepID) (Step, error) {
-	all := append(p.steps(), p.unexposeStep()) // which no plan has
+	all := append(p.steps(), unexposeStep(p)) // which no plan has
 	i := slices.IndexFunc(all, func(t Step) bool { return t.ID == id })
 	if i < 0 {
 		return Step{}, fmt.Errorf("unknown step %q for a plan with --via %s", humanize.Short(id), p.Via)

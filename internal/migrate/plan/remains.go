@@ -7,19 +7,20 @@ import (
 	"github.com/muster-dev/muster/internal/cluster"
 )
 
-// RollbackRemoves reports whether a rollback deletes what a step has added to the cloud. Muster deletes nothing that is in Terraform's
+// IsRemovedByRollback reports whether a rollback deletes what a step has added to the cloud. Muster deletes nothing that is in Terraform's
 // state, or that the operator has created.
-func (p Problem) RollbackRemoves(id StepID) bool {
-	return p.Via == Kops && !p.UpdatesAllRoles() && (id == StepExpose || id.CreatesLoadBalancer() && p.ReplacesClassic())
+func (id StepID) IsRemovedByRollback(p Problem) bool {
+	return p.Via == Kops && !p.UpdatesAllRoles() && (id.Exposes() || id.CreatesLoadBalancer() && p.ReplacesClassic())
 }
 
 // WithUnexpose returns the steps of a rollback from step reached to step to, followed by the one that undoes the step expose if that is
 // needed. The planner does not search for it, because no node is harmed by an open port.
 func (pl Plan) WithUnexpose(steps []Planned, reached, to int) []Planned {
-	if !pl.Problem.RollbackRemoves(StepExpose) || !slices.Contains(IDs(pl.Steps[to:reached]), StepExpose) || slices.Contains(IDs(steps), StepDetachBalancer) {
+	needsIt := func(s Planned) bool { return s.ID.Exposes() && s.ID.IsRemovedByRollback(pl.Problem) }
+	if !slices.ContainsFunc(pl.Steps[to:reached], needsIt) || slices.ContainsFunc(IDs(steps), StepID.DetachesLoadBalancer) {
 		return steps
 	}
-	t := pl.Problem.unexposeStep()
+	t := unexposeStep(&pl.Problem)
 	return append(steps, Planned{
 		Number: len(steps) + 1, ID: t.ID, Reverts: true, Title: t.Title, Why: t.Why, Gates: []string{}, Effects: []string{}, Meanwhile: []string{}, How: t.how,
 	})
@@ -32,7 +33,7 @@ func (pl Plan) LeftBehind(after int) (all []string) {
 		if s.ID.CreatesLoadBalancer() && pl.Problem.ReplacesClassic() {
 			what = "the NLB, which has no targets then, and which the next migration uses again"
 		}
-		if what != "" && s.Number > after && pl.Problem.Via != Lab && !pl.Problem.RollbackRemoves(s.ID) {
+		if what != "" && s.Number > after && pl.Problem.Via != Lab && !s.ID.IsRemovedByRollback(pl.Problem) {
 			all = append(all, fmt.Sprintf("%s (step %d)", what, s.Number))
 		}
 	}

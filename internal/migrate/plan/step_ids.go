@@ -75,7 +75,7 @@ type stepTraits struct {
 	comesLast      bool // no step of a new plan follows it
 	unobservable   bool // neither the spec nor the cloud records its effect
 
-	leaves  string   // what it creates that a rollback leaves, unless [Problem.RollbackRemoves] it
+	leaves  string   // what it creates that a rollback leaves, unless [StepID.IsRemovedByRollback]
 	deletes string   // what it deletes that a rollback needs
 	confirm []string // what the operator should make sure of before approving it
 }
@@ -246,6 +246,12 @@ func (id StepID) CreatesLoadBalancer() bool { return id.SpecEdit() == SpecEdit{P
 
 // DeletesLoadBalancer reports whether the step deletes the Classic Load Balancer.
 func (id StepID) DeletesLoadBalancer() bool { return id == StepDropClassic }
+
+// DetachesLoadBalancer reports whether the step takes the NLB that a migration has created out of service.
+func (id StepID) DetachesLoadBalancer() bool { return id == StepDetachBalancer }
+
+// Exposes reports whether the step adds kops-controller's port to the load balancer.
+func (id StepID) Exposes() bool { return id == StepExpose }
 
 // DeletesForGood reports whether the step deletes something that a rollback needs.
 func (id StepID) DeletesForGood() bool { return id.traits().deletes != "" }

@@ -159,7 +159,7 @@ func (p *Problem) detachBalancerStep() Step {
 		how:       []string{"autoscaling:DetachLoadBalancerTargetGroups: the NLB's target groups, from each Auto Scaling group"},
 		terraform: func(w Workspace) shell.Script { return p.targetGroupScript(w, "detach") },
 	}
-	if p.RollbackRemoves(StepMakeBalancer) {
+	if StepMakeBalancer.IsRemovedByRollback(*p) {
 		t.Title += ", and delete it"
 		t.how = append(t.how, "elasticloadbalancing:DeleteLoadBalancer: the NLB, after its listeners, target groups and security group rules")
 	}

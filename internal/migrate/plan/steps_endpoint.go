@@ -65,7 +65,7 @@ func (p *Problem) addKopsControllerListenerStep() Step {
 	return t
 }
 
-func (p *Problem) unexposeStep() Step {
+func unexposeStep(p *Problem) Step {
 	return Step{
 		ID:    StepUnexpose,
 		Title: "remove port 3988 from the " + p.loadBalancerNoun(),

@@ -12,7 +12,7 @@ func TestEveryStepIsHandledOrRefusedByName(t *testing.T) {
 	refused := []plan.StepID{
 		plan.StepMakeBalancer, plan.StepHoldAddresses, plan.StepKeepDNSController, plan.StepReleaseDNSController,
 		plan.StepPreserveHosts, plan.StepUnpreserveHosts, plan.StepDropClassic, plan.StepRestoreClassic, plan.StepDetachBalancer,
-		plan.StepUpdateWorkersHeld, // only a plan via kOps has it
+		plan.StepUpdateWorkersHeld, plan.StepUnexpose, // only a run via kOps has them
 	}
 	e := executor(t, gossiping(t))
 	for _, id := range plan.StepIDs() {

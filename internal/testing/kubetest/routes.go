@@ -96,6 +96,7 @@ func (s *Server) discovery(handle handleFunc) {
 			{Name: "pods", Namespaced: true, Kind: "Pod"}, {Name: "pods/eviction", Namespaced: true, Group: "policy", Version: "v1", Kind: "Eviction"},
 		}}, nil
 	})
+	handle("GET /apis/{group}/{version}", func(*http.Request) (any, *metav1.Status) { return metav1.APIResourceList{}, nil })
 	handle("GET /api/v1/persistentvolumes", func(*http.Request) (any, *metav1.Status) { return corev1.PersistentVolumeList{}, nil })
 	handle("GET /apis/policy/v1/poddisruptionbudgets", func(*http.Request) (any, *metav1.Status) {
 		return policyv1.PodDisruptionBudgetList{Items: slices.Clone(s.budgets)}, nil

@@ -26,11 +26,13 @@ func (cnames) LookupNetIP(context.Context, string, string) ([]netip.Addr, error)
 
 func TestTheClassicLoadBalancerStaysWhileANameLeadsToIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		const ofSpec, ofKubeconfig = "k8s.example.com", "api.example.net"
+		const ofSpec, ofKubeconfig = "k8s.example.com", "admin.example.com"
 		s, _ := fakeSetup(t, withClassic, classicSpec+"  additionalSans:\n  - "+ofSpec+"\n")
-		f, old := s.plan(cluster.Hybrid), s.see().Cloud.ClassicBalancers()[0].DNSName
+		f, old := s.plan(cluster.None), s.see().Cloud.ClassicBalancers()[0].DNSName
 		zone := cnames{ofSpec: old, ofKubeconfig: old}
-		resolving := func(c *kopsexec.Config) { c.Resolver = zone }
+		resolving := func(c *kopsexec.Config) {
+			c.Resolver, c.Kube = zone, kubetest.ClientBy(t, "http://"+ofKubeconfig, s.kube)
+		}
 		for _, name := range []string{ofKubeconfig, ofSpec} {
 			r, progress := s.reconcileOnce(f, reconcile.Config{}, resolving)
 			if r.Ended != runstate.EndedWaiting || r.StepID != plan.StepDropClassic || !strings.Contains(r.Why, name) || s.classicTargets() == 0 {
@@ -55,7 +57,7 @@ func (s tunnel) RoundTrip(r *http.Request) (*http.Response, error) {
 func TestTheClassicLoadBalancerIsAttachedAgainIfTheAPIDoesNotAnswerWithoutIt(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s, _ := classicSetup(t)
-		f := s.plan(cluster.Hybrid)
+		f := s.plan(cluster.None)
 		r, progress := s.reconcileOnce(f, reconcile.Config{}, func(c *kopsexec.Config) { c.Kube = kubetest.ClientBy(t, "", tunnel{s}) })
 		if r.Ended != runstate.EndedStopped || !strings.Contains(r.Why, "was not deleted") || s.classicTargets() == 0 {
 			t.Fatalf("%+v\n%s", r, progress)

@@ -29,7 +29,7 @@ type move struct{ from, to cloud.LoadBalancer }
 func movesOf(w step.Snapshot, id plan.StepID) []move {
 	nlb, _ := w.Balancer()
 	return lists.Map(w.Cloud.ClassicBalancers(), func(classic cloud.LoadBalancer) move {
-		if id == plan.StepDetachBalancer {
+		if id.DetachesLoadBalancer() {
 			return move{nlb, classic}
 		}
 		return move{classic, nlb}
@@ -104,8 +104,10 @@ func PrepareMove(ctx context.Context, env *step.Env, s plan.Planned, logf func(s
 
 // AwaitMovedNames extends the steps that take a load balancer out of service. They wait until none of the operator's names leads to it.
 func AwaitMovedNames(steps step.Table, env *step.Env) {
-	for _, id := range []plan.StepID{plan.StepDropClassic, plan.StepDetachBalancer} {
-		steps[id] = step.Step{Actions: balancer{env}.moveNames}.Then(steps[id])
+	for id, s := range steps {
+		if id.DeletesLoadBalancer() || id.DetachesLoadBalancer() {
+			steps[id] = step.Step{Actions: balancer{env}.moveNames}.Then(s)
+		}
 	}
 }
 
@@ -129,6 +131,9 @@ func (b balancer) moveNames(ctx context.Context, w step.Snapshot, s plan.Planned
 // which this machine cannot tell.
 func namesOf(ctx context.Context, env *step.Env, w step.Snapshot, lb cloud.LoadBalancer) (leading, unknown []string) {
 	for _, name := range w.Features.Spec.OwnAPINames(kubeconfigHost(env)) {
+		if strings.EqualFold(name, lb.DNSName) { // which is no record of the operator's
+			continue
+		}
 		switch probe.LeadsTo(ctx, env.Resolver, name, lb.DNSName) {
 		case cloud.Yes:
 			leading = append(leading, name)

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
@@ -29,7 +30,7 @@ func readRecord(ctx context.Context, env *step.Env) (r record, err error) {
 
 // RememberAccess stores what a rollback has to restore of a step that is about to begin. It does nothing for most steps.
 func RememberAccess(ctx context.Context, env *step.Env, s plan.Planned) error {
-	if !env.Problem.RollbackRemoves(s.ID) {
+	if !s.ID.IsRemovedByRollback(env.Problem) {
 		return nil
 	}
 	r, err := readRecord(ctx, env)
@@ -53,12 +54,13 @@ func RememberAccess(ctx context.Context, env *step.Env, s plan.Planned) error {
 	return env.WriteJSON(ctx, recordKey(env), r)
 }
 
-// readBefore returns the load balancer's exposure, and what [RememberAccess] has stored for a step.
-func (b balancer) readBefore(ctx context.Context, w step.Snapshot, id plan.StepID) (want cloud.Exposure, before cloud.APIAccess, err error) {
+// readBefore returns the load balancer's exposure, and what [RememberAccess] has stored for the plan's step with a trait.
+func (b balancer) readBefore(ctx context.Context, w step.Snapshot, trait func(plan.StepID) bool) (want cloud.Exposure, before cloud.APIAccess, err error) {
 	if want, err = exposureOf(w); err != nil {
 		return want, before, err
 	}
 	r, err := readRecord(ctx, b.env)
+	id, _ := lists.Find(b.env.Steps, trait)
 	return want, r.Before[id], err
 }
 

@@ -73,7 +73,7 @@ func (b balancer) detachChanges(_ context.Context, w step.Snapshot, _ plan.Plann
 func (b balancer) deleteNew(_ context.Context, w step.Snapshot, s plan.Planned) ([]reconcile.Action, error) {
 	const what = "delete the NLB"
 	return b.removal(w, s, "delete", what, func(ctx context.Context, logf func(string)) error {
-		want, before, err := b.readBefore(ctx, w, plan.StepMakeBalancer)
+		want, before, err := b.readBefore(ctx, w, plan.StepID.CreatesLoadBalancer)
 		if err == nil {
 			err = b.env.Infrastructure.DeleteNewBalancer(ctx, want, before)
 		}
@@ -95,7 +95,7 @@ func (b balancer) unexpose(_ context.Context, w step.Snapshot, s plan.Planned) (
 		if err := b.env.RequireReplaced(ctx, logf, cluster.RoleNode); err != nil {
 			return err
 		}
-		want, before, err := b.readBefore(ctx, w, plan.StepExpose)
+		want, before, err := b.readBefore(ctx, w, plan.StepID.Exposes)
 		if err == nil {
 			err = b.env.Infrastructure.Unexpose(ctx, want, before)
 		}
