@@ -81,7 +81,9 @@ func (r *Runner) previewWithKops(ctx context.Context) error {
 	r.verdict.Input.Inspection.Previews = audit.Previews{}
 	executor, runsKops := r.config.Executor.(*kopsexec.Executor)
 	if runsKops && r.apiWorks {
-		r.verdict.Input.Inspection.Run.PodRefusal, podsErr = executor.CheckProbePods(ctx)
+		var refusal string
+		refusal, podsErr = executor.CheckProbePods(ctx)
+		r.verdict.SetPodRefusal(r.stored, refusal, r.acceptances())
 	}
 	check()
 	if !runsKops || slices.ContainsFunc(r.upgrade.Blockers, func(f audit.Finding) bool { return f.IsKopsRefusal() || !r.request.DryRun }) {

@@ -91,6 +91,14 @@ func (v Verdict) CanStart() bool {
 // IsUsageError reports whether no plan was made because of something that the operator has passed.
 func (v Verdict) IsUsageError() bool { return errors.Is(v.PlanErr, cloud.ErrUsage) }
 
+// SetPodRefusal adds to the verdict why the API server refuses the pods with which a run tests the network; empty if it admits them.
+func (v *Verdict) SetPodRefusal(seen *observe.Cluster, refusal string, accepted []audit.Acceptance) {
+	if refusal != v.Input.Inspection.Run.PodRefusal {
+		v.Input.Inspection.Run.PodRefusal = refusal
+		v.audit(seen, accepted)
+	}
+}
+
 // CanStartWith reports whether the same migration could start with another release of kOps. It does not read the cluster again.
 func (v Verdict) CanStartWith(ctx context.Context, seen *observe.Cluster, r kops.Release, accepted []audit.Acceptance) bool {
 	v.ask.ToKops = r
