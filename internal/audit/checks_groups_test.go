@@ -8,7 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 )
 
-// test/cluster sends these commands to the emulated AWS.
+// test/cluster sends such commands to the emulated AWS.
 func TestSettingsOfAGroupThatWouldStopARun(t *testing.T) {
 	checkType := func(group func(*Input) *cloud.Group, value string) change {
 		return func(in *Input) { group(in).HealthCheckType = value }

@@ -203,3 +203,12 @@ func TestAPlanWithOtherWordsIsStillAccepted(t *testing.T) {
 		t.Errorf("error %v, differences %q", err, differences)
 	}
 }
+
+func TestAPlanWithoutWorkersSaysThatOneWouldGiveItARollback(t *testing.T) {
+	p := plan.Gossiping(1, 0)
+	p.Starts[0].State.RunningWorkers = 0
+	f := plan.NewFile(plan.MustPlan(t, p), nil)
+	if h := f.Headline(); h.NoRollback == 0 || !strings.Contains(f.Steps[h.NoRollback-1].Why, "if you start one worker first") {
+		t.Errorf("%+v\n%+v", h, f.Steps)
+	}
+}

@@ -73,6 +73,9 @@ func (s *Server) RoundTrip(r *http.Request) (*http.Response, error) {
 	return w.Result(), nil
 }
 
+// CloseIdleConnections does nothing, since [Server.RoundTrip] makes no connection.
+func (*Server) CloseIdleConnections() {}
+
 // Client returns a real client of the server.
 func (s *Server) Client(t testing.TB) typed.Client {
 	t.Helper()

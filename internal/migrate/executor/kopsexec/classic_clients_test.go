@@ -8,9 +8,13 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
+	"github.com/muster-dev/muster/internal/kube"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
+	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
@@ -63,5 +67,37 @@ func TestTheClassicLoadBalancerIsAttachedAgainIfTheAPIDoesNotAnswerWithoutIt(t *
 			t.Fatalf("%+v\n%s", r, progress)
 		}
 		s.wantDone(f, nil)
+	})
+}
+
+// watches are clients that connected long ago. since is set to the start of the period that Muster asks for.
+type watches struct {
+	step.Infrastructure
+	since *time.Time
+}
+
+func (w watches) ClassicConnections(_ context.Context, _ string, since time.Time) (cloud.Connections, error) {
+	*w.since = since
+	return cloud.Connections{Open: 4}, nil
+}
+
+func TestConnectionsThatStayOpenAreCountedWithoutMustersOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, _ := classicSetup(t)
+		f, since := s.plan(cluster.None), time.Time{}
+		s.runUntil(f, plan.StepScrub)
+		e := s.executor(f, func(c *kopsexec.Config) {
+			c.Infrastructure, c.Route = watches{c.Infrastructure, &since}, new(kube.Route)
+			c.Kube = kubetest.ClientBy(t, "http://"+s.see().Cloud.ClassicBalancers()[0].DNSName, s.kube)
+		})
+		if err := e.PrepareStep(t.Context(), f.Steps[numberOf(f, plan.StepScrub)-1], func(string) {}); err != nil {
+			t.Fatal(err)
+		}
+		moved := time.Now()
+		time.Sleep(10 * time.Minute)
+		advice := strings.Join(e.AdviseApproval(t.Context(), f.Steps[len(f.Steps)-1]), "\n")
+		if !strings.Contains(advice, "up to 4 that were open at once") || !since.After(moved) {
+			t.Errorf("Muster has left the load balancer at %v, and counts from %v:\n%s", moved, since, advice)
+		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	"github.com/muster-dev/muster/internal/cluster"
+	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/migrate/executor/kopsexec"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -85,4 +86,27 @@ func TestARollbackRemovesTheListenerForWorkers(t *testing.T) {
 			t.Errorf("the load balancer has the listeners %+v\n%s", lb.Listeners, progress)
 		}
 	})
+}
+
+// withELBChecks gives every Auto Scaling group the health check type ELB.
+type withELBChecks struct{ cloud.Provider }
+
+func (p withELBChecks) Observe(ctx context.Context) (*cloud.Observation, error) {
+	seen, err := p.Provider.Observe(ctx)
+	for i := 0; err == nil && i < len(seen.Groups); i++ {
+		seen.Groups[i].HealthCheckType = "ELB"
+	}
+	return seen, err
+}
+
+func TestARollbackLaunchesNoControlPlaneNodeThatItsGroupWouldTerminate(t *testing.T) {
+	for next, isRefused := range map[plan.StepID]bool{plan.StepRollControlPlane: false, plan.StepScrub: true} {
+		synctest.Test(t, func(t *testing.T) {
+			s, _ := controlPlaneSetup(t, 1)
+			e := s.executor(s.migrateAndMark(next), func(c *kopsexec.Config) { c.Provider = withELBChecks{c.Provider} })
+			if err := e.CheckRollback(t.Context()); (err != nil) != isRefused || isRefused && !strings.Contains(err.Error(), "--health-check-type EC2") {
+				t.Errorf("before %s: %v", next, err)
+			}
+		})
+	}
 }

@@ -1,6 +1,7 @@
 package kopsexec
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -69,7 +70,10 @@ func (e *Executor) CheckRollback(ctx context.Context) error {
 		return err
 	}
 	for _, g := range w.Cloud.Groups {
-		hasNewNode := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool { return i.Boot != nil && i.Boot.KopsVersion != e.env.OldKops.Version })
+		hasNewNode := slices.ContainsFunc(g.Living(), func(i cloud.Instance) bool {
+			boot := cmp.Or(i.Boot, g.Template.Boot)
+			return boot == nil || boot.KopsVersion != e.env.OldKops.Version
+		})
 		if observed, next := audit.DescribeHealthCheckType(e.env.Shell, g); observed != "" && hasNewNode {
 			return &reconcile.RefusedError{Why: "cannot roll back, and nothing was changed: " + observed, Next: next}
 		}
