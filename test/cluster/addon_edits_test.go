@@ -71,9 +71,9 @@ var (
 		{object: "ConfigMap/cilium-config", command: editWith("s/monitor-aggregation: medium/monitor-aggregation: maximum/"),
 			holds: "maximum", named: []string{"data.monitor-aggregation", "maximum -> medium"}, fixed: true},
 		{object: "ConfigMap/cilium-config", command: editWith(`s/^data:/&\n  mtu: "1410"/`), holds: "1410", named: []string{"data.mtu", "1410 -> nothing"}},
-		{object: "ConfigMap/cilium-config", command: `patch OBJECT --patch '{"data":{"bpf-map-dynamic-size-ratio":"0.004"}}'`, holds: `0\.004`,
-			named: []string{"0.004 -> 0.0025"}}, // only kOps 1.36 has this key
-		{object: "ConfigMap/cilium-config", command: `patch OBJECT --patch '{"data":{"max-connected-clusters":"511"}}'`, holds: "511"},
+		{object: "ConfigMap/cilium-config", command: `patch OBJECT --patch '{"data":{"enable-host-firewall":"true"}}'`, holds: `enable-host-firewall": "true`,
+			named: []string{"data.enable-host-firewall", "true -> false"}}, // only kOps 1.36 has this key
+		{object: "ConfigMap/cilium-config", command: `patch OBJECT --patch '{"data":{"tunnel-port":"8473"}}'`, holds: "8473"}, // and neither has this one
 		{object: "Deployment/cluster-autoscaler", command: editWith("s/--scale-down-delay-after-add=10m0s/--scale-down-delay-after-add=30m0s/"),
 			holds: "30m0s", named: []string{"--scale-down-delay-after-add=30m0s -> --scale-down-delay-after-add=10m0s"}, fixed: true},
 		{object: "Service/metrics", command: "expose deployment aws-node-termination-handler --name metrics --port 8085", holds: "8085", named: []string{"delete it"}},

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"github.com/muster-dev/muster/internal/cluster/addons"
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/addondiff"
 	"github.com/muster-dev/muster/internal/migrate/preview"
@@ -18,14 +17,14 @@ import (
 
 // lostEdits returns a change for each edit of an add-on's object that the manifests of the preview would undo.
 func (j judge) lostEdits() (all []Change) {
-	channel, _ := j.preview.File(j.Name, store.Paths(j.Name).BootstrapChannel()).After()
+	channel, _ := j.preview.Channel(j.Name).After()
 	entries, _ := addons.Parse([]byte(channel)) // without them, an add-on changes if its file does
 	for _, a := range j.Addons {
 		next := addondiff.Manifest{Addon: a.Addon, Objects: a.Objects} // which stays if the preview does not show the new one
 		if entry, ok := lists.Find(entries, func(entry addons.Addon) bool { return entry.Name == a.Name }); ok {
 			next.Addon = entry
 		}
-		file := j.manifestOf(a)
+		file := j.preview.Manifest(j.Name, a.Addon)
 		if file == nil && next.Hash == a.Hash && next.ID == a.ID {
 			continue
 		}
@@ -35,11 +34,6 @@ func (j judge) lostEdits() (all []Change) {
 		all = append(all, lists.Map(a.Lost(next), changeOfAddon)...)
 	}
 	return all
-}
-
-// manifestOf returns the change of an add-on's file in the state store; nil if the preview has none.
-func (j judge) manifestOf(a addondiff.Addon) *preview.Text {
-	return j.preview.File(j.Name, path.Join(store.Paths(j.Name).Addons(), a.Manifest))
 }
 
 func objectsAfter(manifest *preview.Text) (_ []addondiff.Object, ok bool) {
@@ -62,7 +56,7 @@ func changeOfAddon(e addondiff.Edit) Change {
 // followsTheAddon reports whether the manifest of an add-on is only told what its objects in the cluster have already, and the sizes of
 // the groups. That is so once an edit has been put into the spec.
 func (j judge) followsTheAddon(r preview.Resource, t *preview.Text) bool {
-	i := slices.IndexFunc(j.Addons, func(a addondiff.Addon) bool { return j.manifestOf(a) == r.Field("Contents").Text })
+	i := slices.IndexFunc(j.Addons, func(a addondiff.Addon) bool { return j.preview.Manifest(j.Name, a.Addon) == r.Field("Contents").Text })
 	if i < 0 || t.Today == "" {
 		return false
 	}

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/muster-dev/muster/internal/cluster/addons"
 )
 
 // parsed reads a preview in which | stands for a tab.
@@ -85,11 +87,8 @@ func TestAPassageIsTriedInEachPlaceWhereItFits(t *testing.T) {
 }
 
 func TestEachChangedFileOfARealPreviewIsFoundInTheStateStore(t *testing.T) {
-	var found []string
-	for _, key := range []string{
-		"addons/coredns.addons.k8s.io/k8s-1.12.yaml", "addons/bootstrap-channel.yaml", "igconfig/node/nodes-us-east-1a/nodeupconfig.yaml",
-		"manifests/etcd/main-control-plane-us-east-1a.yaml",
-	} {
+	found := []string{taskOfChannel("prod.k8s.local"), taskOfAddon("prod.k8s.local", addons.Addon{Name: "coredns.addons.k8s.io", ID: "k8s-1.12"})}
+	for _, key := range []string{"igconfig/node/nodes-us-east-1a/nodeupconfig.yaml", "manifests/etcd/main-control-plane-us-east-1a.yaml"} {
 		found = append(found, taskOfFile("prod.k8s.local", "prod.k8s.local/"+key))
 	}
 	for _, name := range found {

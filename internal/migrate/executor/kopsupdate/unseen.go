@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/muster-dev/muster/internal/cluster/store"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
@@ -105,7 +104,7 @@ func (p Previewed) cluster() drift.Cluster {
 // earlier releases may, goes on. So does a rollback while the API is down.
 func (p Previewed) readAddons(ctx context.Context, logf func(string)) ([]addondiff.Addon, error) {
 	name := p.Env.Problem.Cluster
-	if p.Env.Kube == nil || p.File(name, store.Paths(name).BootstrapChannel()) == nil {
+	if p.Env.Kube == nil || p.Channel(name) == nil {
 		return nil, nil
 	}
 	all, err := liveaddons.Read(ctx, typed.Reader{Client: p.Env.Kube}, p.Env.Store, name)
