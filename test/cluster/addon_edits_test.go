@@ -78,9 +78,9 @@ var (
 			holds: "30m0s", named: []string{"--scale-down-delay-after-add=30m0s -> --scale-down-delay-after-add=10m0s"}, fixed: true},
 		{object: "Service/metrics", command: "expose deployment aws-node-termination-handler --name metrics --port 8085", holds: "8085", named: []string{"delete it"}},
 	}
+	// kOps 1.36.2 has the same manifest as 1.35.1, and so does not apply it.
 	editsOfCalico = []addonEdit{
-		{object: "DaemonSet/calico-node", command: "set env OBJECT --containers calico-node FELIX_LOGSEVERITYSCREEN=warning",
-			holds: `"warning"`, named: []string{"FELIX_LOGSEVERITYSCREEN", "warning -> info"}, fixed: true},
+		{object: "DaemonSet/calico-node", command: "set env OBJECT --containers calico-node FELIX_LOGSEVERITYSCREEN=warning", holds: `"warning"`},
 		{object: "DaemonSet/calico-node", command: "set env OBJECT --containers calico-node FELIX_USAGEREPORTINGENABLED=false", holds: "USAGEREPORTING"},
 	}
 	editsOfAmazonVPC = []addonEdit{

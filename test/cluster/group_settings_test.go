@@ -30,14 +30,14 @@ func TestThePrintedCommandsFixTheSettingsOfGroups(t *testing.T) {
 	s.call(update + workers.ID + " LaunchTemplate.LaunchTemplateId=" + workers.Template.ID + " LaunchTemplate.Version=1")
 
 	var restore string
-	for _, command := range printedAWSCommand.FindAllString(s.migrateCommand(4, "--dry-run"), -1) {
+	for _, command := range printedAWSCommand.FindAllString(s.migrateCommand(4, "--dry-run", "--via=kops"), -1) {
 		if strings.HasSuffix(command, "ELB") {
 			restore = command
 		} else {
 			s.typeLine(0, command)
 		}
 	}
-	s.migrateCommand(0, "--dry-run")
+	s.migrateCommand(0, "--dry-run", "--via=kops")
 	if s.typeLine(0, restore); s.group(controlPlane).HealthCheckType != "ELB" {
 		t.Errorf("%q has not restored the health check type", restore)
 	}
