@@ -17,7 +17,7 @@ func (s *setup) useClients() {
 	s.Setenv("PATH", filepath.Join(os.Getenv("KOPS_BINARIES"), "e2e/_clients/bin")+":"+os.Getenv("PATH"))
 }
 
-var printedAWSCommand = regexp.MustCompile(`(?m)^ +aws autoscaling (?:.*\\\n)*.*`)
+var printedAWSCommand = regexp.MustCompile(`(?m)^ +aws .*`)
 
 func TestThePrintedCommandsFixTheSettingsOfGroups(t *testing.T) {
 	fixture.UseRealKops(t)
