@@ -70,7 +70,7 @@ func (p *policyChecker) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		call.Resource = "arn:aws:iam::123456789012:role/" + role
 	}
 	if listener := form.Get("ListenerArn"); listener != "" {
-		call.Resource = listener
+		call.Resource = strings.Replace(listener, ":listener/app/", ":listener/net/", 1) // the emulator writes app for an NLB too
 	}
 	if !strings.Contains(action, ":Describe") {
 		if err := p.addResourceTags(r.Context(), call.Context, form); err != nil {

@@ -117,6 +117,11 @@ var surveyedClusters = map[string]func(*testing.T, survey){
 		s.useDebian11()
 		v.migrate(s, s.plan(cluster.None), nil, nil)
 	},
+	"a name of the operator's leads to the Classic Load Balancer": func(t *testing.T, v survey) {
+		s, _ := fakeSetup(t, withClassic, classicSpec+"  additionalSans:\n  - k8s.example.com\n")
+		zone := cnames{"k8s.example.com": s.see().Cloud.ClassicBalancers()[0].DNSName}
+		v.look(s, s.plan(cluster.None), func(c *kopsexec.Config) { c.Resolver = zone })
+	},
 	"a migration to floating IPs": func(t *testing.T, v survey) {
 		s, _ := listSetup(t)
 		v.migrate(s, s.planList(), nil, nil)
