@@ -3,6 +3,7 @@ package podnetwork
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -38,7 +39,7 @@ func (c *checker) baseline(_ context.Context, w step.Snapshot, s plan.Planned) (
 	}}, nil
 }
 
-// testOldWorkers waits until a pod on a worker has been reached. It tests two workers, since one may be broken by itself.
+// testOldWorkers waits until a pod on a worker has been reached. It tests two workers that have room, since one may be broken by itself.
 func (c *checker) testOldWorkers(ctx context.Context, w step.Snapshot) error {
 	nodes, err := c.env.ListNodes(ctx)
 	if err != nil {
@@ -51,6 +52,9 @@ func (c *checker) testOldWorkers(ctx context.Context, w step.Snapshot) error {
 	ctx, cancel := context.WithTimeout(ctx, max(baselineTimeout, baselinePolls*c.env.Poll))
 	defer cancel()
 	err = c.env.PollUntilDone(ctx, "reach a pod on a worker", func(ctx context.Context) (pending string, err error) {
+		if withRoom := slices.DeleteFunc(slices.Clone(workers), func(h host) bool { return c.full[h.name] }); len(withRoom) > 0 {
+			workers = withRoom
+		}
 		for _, worker := range workers[:min(2, len(workers))] {
 			if pending, err = c.test(ctx, sources, worker); pending == "" || c.unreached[worker.name] == "" {
 				break

@@ -31,6 +31,8 @@ type checker struct {
 	passed map[string]bool
 	// unreached has the last failure of each Node, which stands while its probe pod is created anew.
 	unreached map[string]string
+	// full has the Nodes that have rejected a target pod.
+	full map[string]bool
 	// failures counts the failed probes of each Node since the last that has passed, and source those before that. Their sum selects the
 	// control-plane node that probes it.
 	failures map[string]int
@@ -56,7 +58,7 @@ func (c *checker) begin(ctx context.Context, r replace.Run) error {
 }
 
 func (c *checker) reset(logf func(string)) {
-	c.logf, c.exempt, c.unreached, c.failures = logf, nil, map[string]string{}, map[string]int{}
+	c.logf, c.exempt, c.unreached, c.full, c.failures = logf, nil, map[string]string{}, map[string]bool{}, map[string]int{}
 }
 
 func (c *checker) finish(ctx context.Context) {

@@ -123,6 +123,7 @@ func (c *checker) addressOf(ctx context.Context, target *corev1.Pod) (address, p
 	if at := slices.IndexFunc(others.Items, hasAddress); at >= 0 {
 		return others.Items[at].Status.PodIP, "", nil
 	}
+	c.full[target.Spec.NodeName] = true
 	return "", describe(pod), probepod.Delete(ctx, c.env.Kube, pod.Name)
 }
 
