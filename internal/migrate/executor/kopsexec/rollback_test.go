@@ -106,8 +106,8 @@ func TestARollbackAfterTheCanariesReplacesOnlyThem(t *testing.T) {
 			t.Fatalf("back: %+v from %v\n%s", r, want, progress)
 		}
 		checkCanariesAlone(t, 1, want, shown, progress)
-		if !strings.Contains(progress.String(), "re-enabling cross-zone load balancing") {
-			t.Errorf("the canary was left with the load balancer as the previous kOps has it\n%s", progress)
+		if last := strings.LastIndex(progress.String(), "note terminating"); last < 0 || strings.Index(progress.String(), " unexpose\n") < last {
+			t.Errorf("port 3988 has to be removed, and only once the canary is gone\n%s", progress)
 		}
 		s.checkRestored(before, p, "back from after the canaries", progress)
 	})
