@@ -96,6 +96,11 @@ func (r *changeRecorder) Expose(ctx context.Context, want cloud.Exposure) error 
 	return r.Infrastructure.Expose(ctx, want)
 }
 
+func (r *changeRecorder) Unexpose(ctx context.Context, want cloud.Exposure, before cloud.APIAccess) error {
+	r.record(reconcile.Update, "load balancer "+strings.TrimPrefix(want.Balancer, "arn:"))
+	return r.Infrastructure.Unexpose(ctx, want, before)
+}
+
 // RoundTrip records every write but those of Nodes and pods, which follow from the instances that a dry run names.
 func (r *changeRecorder) RoundTrip(request *http.Request) (*http.Response, error) {
 	response, err := r.api.RoundTrip(request)

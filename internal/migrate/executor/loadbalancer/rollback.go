@@ -3,6 +3,7 @@ package loadbalancer
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -108,11 +109,14 @@ func (b balancer) unexpose(_ context.Context, w step.Snapshot, s plan.Planned) (
 	}), nil
 }
 
-func (b balancer) unexposeChanges(_ context.Context, w step.Snapshot, _ plan.Planned) ([]reconcile.Change, error) {
-	return []reconcile.Change{
-		step.NewChange(reconcile.Delete, "listener", b.name(w), "those for workers, with their target groups and security group rules"),
-		step.NewChange(reconcile.Update, "load balancer", b.name(w), "set cross-zone load balancing as it was"),
-	}, nil
+func (b balancer) unexposeChanges(_ context.Context, w step.Snapshot, _ plan.Planned) (all []reconcile.Change, _ error) {
+	lb, _ := w.Balancer()
+	for _, port := range []int{kops.ControllerPort, kops.CiliumEtcdPort} {
+		if _, listens := lb.Listener(port); listens {
+			all = append(all, step.NewChange(reconcile.Delete, "listener", fmt.Sprintf("%s:%d", b.name(w), port), "with its target group and security group rules"))
+		}
+	}
+	return append(all, step.NewChange(reconcile.Update, "load balancer", b.name(w), "set cross-zone load balancing as it was")), nil
 }
 
 // removal returns an action that each process runs once, since an observation does not show all that it removes.

@@ -36,6 +36,7 @@ func (c *checker) baseline(_ context.Context, w step.Snapshot, s plan.Planned) (
 			}
 			return c.env.MarkDoneOnSuccess(s, c.testOldWorkers(ctx, w))
 		},
+		Abort: func(ctx context.Context) (string, error) { return "", probepod.DeleteAll(ctx, c.env.Kube, podPrefix) },
 	}}, nil
 }
 
