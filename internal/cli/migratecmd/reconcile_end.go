@@ -75,8 +75,9 @@ func (o *reconcileOptions) reportEnd(s console.Streams, r reconcile.Result, cfg 
 			rows.AddCommands("plan again", o.replanCommand(cfg.Plan.Problem))
 			fmt.Fprintf(w, "The run's other changes, up to step %d, were not undone.\n%s\n", r.Reached, rows)
 			if done := cfg.Plan.Steps[:min(r.Reached, len(cfg.Plan.Steps))]; cfg.Plan.Problem.Cloud == cluster.AWS && slices.ContainsFunc(plan.IDs(done), plan.StepID.Exposes) {
-				fmt.Fprint(w, "Until then, run no update with a kOps before 1.36. It would turn cross-zone load\n"+
-					"balancing off, and the API's name could lead to a zone without an API server.\n")
+				fmt.Fprint(w, "Until you have rolled back or migrated, run no update with a kOps before 1.36.\n"+
+					"It would turn cross-zone load balancing off, and the API's name could then lead\n"+
+					"to a zone without an API server.\n")
 			}
 		}
 	case runstate.EndedWaiting, runstate.EndedPaused:
