@@ -93,8 +93,8 @@ func (o auditOptions) contexts() verdict.Contexts {
 // readError returns why the cloud, or the API of a kubeconfig that was named, could not be read; nil if they were.
 func (o auditOptions) readError(seen *observe.Cluster, v verdict.Verdict) error {
 	var problems []string
-	if seen.CloudError != "" {
-		problems = append(problems, "could not read the cloud: "+seen.CloudError)
+	if seen.CloudError != nil {
+		problems = append(problems, "could not read the cloud: "+seen.CloudError.Error())
 	}
 	switch pods := v.Input.Workloads; {
 	case o.kube == kube.Config{}:

@@ -28,7 +28,7 @@ func auditRoles(ctx context.Context, s console.Streams, o termsOptions) error {
 		return err
 	}
 	if seen.Cloud == nil {
-		return errors.New("could not read the cloud: " + seen.CloudError)
+		return fmt.Errorf("could not read the cloud: %v", seen.CloudError)
 	}
 	if err := seen.Inspect(ctx, nil); err != nil { // the last update and the last run affect the DNS mode
 		return err

@@ -50,7 +50,7 @@ func (o *clusterFlags) addTo(cmd *cobra.Command) {
 	o.passed.String("probe-image", "", same)
 	o.passed.StringSlice("ignore-pod", nil, same)
 	o.passed.String("accept", "", same)
-	for _, name := range []string{"interval", "probe-interval", "join-timeout", "drain-timeout", "min-ready", "post-drain-delay"} {
+	for _, name := range []string{"interval", "probe-interval", "max-api-outage", "join-timeout", "drain-timeout", "min-ready", "post-drain-delay"} {
 		o.passed.Duration(name, 0, same)
 	}
 	f := cmd.Flags()

@@ -2,7 +2,6 @@ package fleetcmd
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -102,8 +101,8 @@ func openStores(ctx context.Context, s console.Streams, urls []string) (all []st
 // observeQuietly observes a cluster's cloud as single-cluster commands do, but prints no progress.
 func observeQuietly(ctx context.Context, c *observe.Cluster) error {
 	err := statestore.ObserveCloud(ctx, console.Streams{}, c, statestore.CloudTimeout)
-	if c.CloudError != "" {
-		return errors.New(c.CloudError)
+	if c.CloudError != nil {
+		return c.CloudError
 	}
 	return err
 }

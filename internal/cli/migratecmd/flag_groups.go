@@ -18,7 +18,7 @@ var flagGroups = []struct {
 	{"Plan", append([]string{"accept"}, cmdflags.PlanFlags...)},
 	{"kOps", []string{kopsFlag, kopsBeforeFlag, overridesFlag, allowChangeFlag, "download-kops", "kops-mirror", replaceCredentialsFlag}},
 	{"Timeouts", []string{"join-timeout", "drain-timeout", "min-ready", "post-drain-delay", "interval"}},
-	{"Checks", []string{"ignore-pod", "probe-image", "probe-interval", commandFlag, "gate-prometheus", "gate-timeout"}},
+	{"Checks", []string{"ignore-pod", "probe-image", "probe-interval", "max-api-outage", commandFlag, "gate-prometheus", "gate-timeout"}},
 	{"Terraform", []string{"target-dir", terraformFlag, "terraform-root", "terraform-module", confirmedFlag, "apply-timeout"}},
 	{"Floating IPs", []string{"agent-url", "agent-sha256", "agent-image", "agent-mirror", "cloud-init"}},
 }

@@ -41,7 +41,7 @@ var flagKinds = map[string]flagKind{
 	commandFlag: commandLine,
 	contextFlag: fromJournal, overridesFlag: fromJournal, "terraform-module": fromJournal, "cloud-init": fromJournal, "ignore-pod": fromJournal,
 	"interval": fromJournal, "probe-interval": fromJournal, "min-ready": fromJournal, "post-drain-delay": fromJournal,
-	"join-timeout": fromJournal, "drain-timeout": fromJournal, "apply-timeout": fromJournal,
+	"join-timeout": fromJournal, "drain-timeout": fromJournal, "apply-timeout": fromJournal, "max-api-outage": fromJournal,
 	"gate-prometheus": fromJournal, "gate-timeout": fromJournal,
 }
 

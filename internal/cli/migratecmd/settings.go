@@ -8,6 +8,7 @@ import (
 	"github.com/muster-dev/muster/internal/cli/cmdflags"
 	"github.com/muster-dev/muster/internal/cli/console"
 	"github.com/muster-dev/muster/internal/cli/release"
+	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/probesource"
 	"github.com/muster-dev/muster/internal/migrate/runner"
 )
@@ -57,6 +58,7 @@ func (x *settings) addExecutorFlags(cmd *cobra.Command) {
 	f.DurationVar(&x.ApplyTimeout, "apply-timeout", 2*time.Hour, "how long to wait for you to apply a step; then the run stops (plans via terraform)")
 	f.StringVar(&x.ProbeImage, "probe-image", "", "container `image` with muster as its entry point, to probe the API from workers (default: no probes from workers)")
 	f.DurationVar(&x.ProbeInterval, "probe-interval", probesource.DefaultInterval, "pause between two probes of an API address; 20 are sent before the first change")
+	f.DurationVar(&x.MaxOutage, "max-api-outage", probe.DefaultMaxOutage, "how long the API may answer no probe, unless the plan announces that; then the run stops")
 }
 
 func (x *settings) validate() error {
@@ -66,7 +68,7 @@ func (x *settings) validate() error {
 		zero bool // 0 is allowed
 	}{
 		{"interval", x.Interval, true}, {"join-timeout", x.JoinTimeout, false}, {"drain-timeout", x.DrainTimeout, false}, {"apply-timeout", x.ApplyTimeout, false},
-		{"min-ready", x.MinReady, true}, {"post-drain-delay", x.PostDrainDelay, true},
+		{"min-ready", x.MinReady, true}, {"post-drain-delay", x.PostDrainDelay, true}, {"max-api-outage", x.MaxOutage, false},
 	} {
 		if d.is < 0 || d.is == 0 && !d.zero {
 			return console.Usagef("--%s %v; want a duration such as 90s or 15m", d.flag, d.is)

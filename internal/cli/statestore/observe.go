@@ -45,7 +45,7 @@ func ObserveCloud(ctx context.Context, s console.Streams, c *observe.Cluster, ti
 	case errors.Is(err, cloud.ErrUsage):
 		return console.UsageError{Err: err}
 	case err != nil:
-		c.CloudError = err.Error()
+		c.CloudError = err
 		return nil
 	}
 	if console.IsTerminal(s.Err) {

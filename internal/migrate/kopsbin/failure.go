@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"regexp"
 	"strings"
+
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 // RunError is a failed run of kops.
@@ -76,3 +78,16 @@ func (d *diagnosis) recordFailureCluesFromLine(line string) {
 
 // cause returns why kops failed, in one line.
 func (d *diagnosis) cause() string { return cmp.Or(d.denial, d.fatal, d.last) }
+
+// networkFailure matches the errors of Go's package net for a request that got no answer.
+var networkFailure = regexp.MustCompile(`\b(dial|read|write) (tcp|udp)\b|TLS handshake timeout`)
+
+// Classify marks an error of kops as [retry.Unanswered] if its text says that the network has failed. It leaves out the
+// failure of a task, which kops has retried for ten minutes.
+func Classify(err error) error {
+	failed, _ := errors.AsType[*RunError](err)
+	if hasRetried := failed != nil && failed.Done != ""; !hasRetried && networkFailure.MatchString(err.Error()) {
+		return retry.Unanswered(err)
+	}
+	return err
+}

@@ -73,7 +73,7 @@ func (k *Kops) run(ctx context.Context, args []string, logf, watch func(line str
 	case running.Err() != nil:
 		err = context.Cause(running)
 	}
-	return &RunError{Command: args[0], Err: err, Cause: d.cause(), Done: d.done, Output: out.kept.String()}
+	return Classify(&RunError{Command: args[0], Err: err, Cause: d.cause(), Done: d.done, Output: out.kept.String()})
 }
 
 // interruptGrace is how long kops may take to exit after an interrupt. An update that

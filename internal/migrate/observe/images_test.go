@@ -37,7 +37,7 @@ func TestAnAMIsNameIsReadIfThePinNeedsIt(t *testing.T) {
 	} {
 		c := &Cluster{Spec: &cluster.Cluster{Cloud: cluster.AWS, Groups: []cluster.Group{{Name: "nodes", Image: tt.image}}}}
 		err := c.Observe(t.Context(), flatcarCloud{err: tt.err})
-		if pin := imagepin.Images(c.Spec, c.Cloud)["nodes"]; err != nil || (c.CloudError == "") != tt.observed || pin != tt.pin {
+		if pin := imagepin.Images(c.Spec, c.Cloud)["nodes"]; err != nil || (c.CloudError == nil) != tt.observed || pin != tt.pin {
 			t.Errorf("%+v: got the pin %q, and the errors %v and %q", tt, pin, err, c.CloudError)
 		}
 	}

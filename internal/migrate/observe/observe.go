@@ -57,7 +57,7 @@ type Cluster struct {
 
 	// Cloud is nil if the cloud could not be observed; CloudError then has the reason.
 	Cloud      *cloud.Observation
-	CloudError string
+	CloudError error
 
 	// Nodes holds what a running node shows of cloud-init, by instance group; see [Cluster.InspectNodes].
 	Nodes map[string]cloudinit.Evidence
@@ -106,18 +106,26 @@ func (c *Cluster) Observe(ctx context.Context, p cloud.Provider) error {
 	case errors.Is(err, cloud.ErrUsage):
 		return err
 	case err != nil:
-		c.Cloud, c.CloudError, c.provider = nil, err.Error(), nil
+		c.Cloud, c.CloudError, c.provider = nil, err, nil
 	default:
 		c.SetObservation(p, observation)
 	}
 	return nil
 }
 
+// WhyUnobserved returns the text of CloudError; empty if that is nil.
+func (c *Cluster) WhyUnobserved() string {
+	if c.CloudError == nil {
+		return ""
+	}
+	return c.CloudError.Error()
+}
+
 // SetObservation stores in c what provider p has already read from the cloud, completed from the spec and state store.
 func (c *Cluster) SetObservation(p cloud.Provider, observation *cloud.Observation) {
 	survey.ApplySpec(c.Spec, c.lastUpdate, observation)
 	c.addKarpenterGroups(observation)
-	c.Cloud, c.CloudError, c.provider = observation, "", p
+	c.Cloud, c.CloudError, c.provider = observation, nil, p
 }
 
 // concurrentReads bounds the objects that are read at a time.
@@ -245,7 +253,7 @@ func (c *Cluster) Facts() describe.Facts {
 	}
 	in := c.Audit()
 	return describe.Facts{
-		Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.CloudError, NodeConfigs: c.Configs,
+		Spec: c.Spec, KopsVersion: c.Version, Permissions: in.Manifest.Permissions, Seen: c.Cloud, ObserveError: c.WhyUnobserved(), NodeConfigs: c.Configs,
 		Verdicts: in.Verdicts(), Gaps: gaps,
 	}
 }
@@ -277,7 +285,7 @@ func (c *Cluster) HasDNSController() cloud.Answer {
 // [cloud.ErrUsage], except that a migration from one that is too old has a blocker of [CheckUpgrade].
 func (c *Cluster) Problem(opts plan.Options) (plan.Problem, []plan.Fact, error) {
 	if c.Cloud == nil {
-		return plan.Problem{}, nil, fmt.Errorf("plan %s: cannot read its instances from the cloud: %s; for an estimate from the manifest alone, use muster plan -f", c.Spec.Name, c.CloudError)
+		return plan.Problem{}, nil, fmt.Errorf("plan %s: cannot read its instances from the cloud: %s; for an estimate from the manifest alone, use muster plan -f", c.Spec.Name, c.WhyUnobserved())
 	}
 	in := c.Audit()
 	release, from := in.AppliedRelease()

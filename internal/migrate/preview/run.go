@@ -96,7 +96,7 @@ func runKops(ctx context.Context, kops *kopsbin.Kops, args []string, mayLackDige
 	case ctx.Err() != nil:
 		err = ctx.Err()
 	case ran:
-		err = classifyFailure(out.text.String(), failed.Err)
+		err = kopsbin.Classify(classifyFailure(out.text.String(), failed.Err))
 	}
 	return out.text.String(), undigested, err
 }

@@ -13,8 +13,9 @@ import (
 // A gap is defined as in package probe: from the start of the last good probe before it to the start of the first good
 // one after. It counts in every period in which it ended or grew.
 type Meter struct {
-	mu    sync.Mutex // guards stats
-	stats map[route]*routeStats
+	mu      sync.Mutex // guards what follows
+	stats   map[route]*routeStats
+	outages map[string]*outageStats // by probe source
 }
 
 // maxProbeInterval is the longest pause between two probes of a working prober. A longer one means that nothing was
@@ -40,6 +41,7 @@ type routeStats struct {
 func (m *Meter) Add(source string, path Path, s Sample) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	m.outagesOf(source).add(path, s)
 	r := route{source, path}
 	t := m.stats[r]
 	if t == nil {
@@ -91,6 +93,11 @@ func (m *Meter) EndDowntime(source string) {
 			t.lastGood = t.last
 		}
 	})
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	o := m.outagesOf(source)
+	o.restart(o.last)
+	o.longest = Outage{}
 }
 
 // forEachPath calls f, under the lock, for each path of a probe source.

@@ -9,9 +9,11 @@ import (
 	"time"
 
 	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/lock"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
@@ -19,7 +21,7 @@ import (
 // checkLock reads the lock, and ends the run if it is no longer this process's. Renewal alone would notice that up to 40 s
 // later. It is safe for concurrent use.
 func (d *driver) checkLock(ctx context.Context) error {
-	_, err := retry(ctx, func(ctx context.Context) (struct{}, error) {
+	_, err := read(ctx, 0, func(ctx context.Context) (struct{}, error) {
 		err := d.clusterLock.Check(ctx)
 		if errors.Is(err, lock.ErrLost) {
 			d.loseLock(err)
@@ -58,7 +60,7 @@ func (d *driver) runAction(ctx context.Context, s plan.Planned, a Action) error 
 	output := &outputLog{progress: d.Progress}
 	var out journal.OutcomeDetail
 	var failed *journal.GateResult
-	if undone := d.doWithTimeout(ctx, a, output); undone != nil {
+	if undone := d.perform(ctx, s, a, output); undone != nil {
 		out.Error = undone.Error()
 	} else {
 		failed, err = d.checkGates(ctx, s, a, d.gatesOf(s, a))
@@ -121,6 +123,22 @@ func appendEvidence(failure, evidence string) (message string) {
 	return failure
 }
 
+// perform carries out an action. If a call of it gets no answer, the executor is asked what is left of the action, as after a crash.
+func (d *driver) perform(ctx context.Context, s plan.Planned, a Action, output *outputLog) error {
+	id, isFirst := a.ID, true
+	return retry.Call(ctx, func() error {
+		if !isFirst {
+			left, err := d.pendingActions(ctx, s)
+			if err = cmp.Or(err, d.checkLock(ctx)); err != nil {
+				return err
+			}
+			a, _ = lists.Find(left, func(a Action) bool { return a.ID == id })
+		}
+		isFirst = false
+		return d.doWithTimeout(ctx, a, output)
+	})
+}
+
 // doWithTimeout calls a.Do, if set, under the action's timeout or the default one, and logs its messages to output.
 func (d *driver) doWithTimeout(ctx context.Context, a Action, output *outputLog) error {
 	if a.Do == nil {
@@ -134,7 +152,7 @@ func (d *driver) doWithTimeout(ctx context.Context, a Action, output *outputLog)
 	defer cancel()
 	err := a.Do(doing, output.log)
 	if err != nil && doing.Err() != nil && ctx.Err() == nil {
-		return fmt.Errorf("timed out after %s: %w", humanize.Duration(limit), err)
+		return retry.Permanent(fmt.Errorf("timed out after %s: %w", humanize.Duration(limit), err))
 	}
 	return err
 }

@@ -16,13 +16,10 @@ const (
 	// baselineTimeout bounds the wait for the first probes: a pod may have to pull its image.
 	baselineTimeout = 3 * time.Minute
 	// baselineProbes is how many probes each probe source sends for a baseline.
-	baselineProbes = 20
-	// minTolerance is a gap that no kubelet notices: it renews its lease every ten
-	// seconds and is allowed forty.
-	minTolerance     = time.Second
+	baselineProbes   = 20
 	progressInterval = time.Second
-	// availabilityTimeout is how long a path to the API may take to recover.
-	availabilityTimeout = 30 * time.Second
+	// sampleTimeout is how long a probe source may take to report what it has measured.
+	sampleTimeout = 30 * time.Second
 )
 
 // measurement is a run's probe sources, running in the background.
@@ -78,7 +75,7 @@ func (w *measurement) failure(source string) error {
 // run if a probe source has no working path, since that source could not tell whether an action broke one.
 func (d *driver) measureBaseline(ctx context.Context) error {
 	next, ok := d.nextStep()
-	if !ok || len(d.ProbeSources) == 0 || d.tolerance != nil || d.isWithoutAPI() {
+	if !ok || len(d.ProbeSources) == 0 || d.hasBaseline || d.isWithoutAPI() {
 		return nil
 	}
 	if d.pos.Outage != nil && d.pos.Begun && d.downtime(next).Cause == plan.SingleControlPlaneNode {
@@ -93,30 +90,31 @@ func (d *driver) measureBaseline(ctx context.Context) error {
 		}
 	}
 	before := d.meter.Take()
-	d.tolerance = make(map[string]time.Duration)
+	d.hasBaseline = true
 	for _, v := range d.ProbeSources {
 		best, ok := probe.BestPath(before, v.Name())
-		switch {
+		switch outage := d.describeOutage(v.Name()); {
 		case w.failure(v.Name()) != nil:
 			return stopf("cannot probe the API from %s: %v", v.Name(), w.failure(v.Name()))
+		case outage != "":
+			return stopf("cannot reach the API from %s: %s", v.Name(), outage)
 		case !ok || best.Sent < baselineProbes:
 			return stopf("only %s came from %s in %s, and a baseline needs %d", humanize.Count(best.Sent, "API probe"), v.Name(), humanize.Duration(baselineTimeout), baselineProbes)
 		case best.Failed == best.Sent:
 			return stopf("cannot reach the API from %s: %s", v.Name(), best.LastErr)
 		}
-		d.tolerance[v.Name()] = max(2*longestAPIOutage(best), minTolerance)
 	}
 	return nil
 }
 
-// baselineComplete reports whether every probe source has sent enough probes, or one has failed.
+// baselineComplete reports whether every probe source has sent enough probes and reaches the API, or one has failed.
 func (d *driver) baselineComplete(w *measurement) bool {
 	recent := d.meter.SinceTake()
 	for _, v := range d.ProbeSources {
-		if w.failure(v.Name()) != nil {
+		if w.failure(v.Name()) != nil || d.describeOutage(v.Name()) != "" {
 			return true
 		}
-		if best, ok := probe.BestPath(recent, v.Name()); !ok || best.Sent < baselineProbes {
+		if best, ok := probe.BestPath(recent, v.Name()); !ok || best.Sent < baselineProbes || d.meter.Streak(v.Name()) == 0 {
 			return false
 		}
 	}
@@ -127,8 +125,8 @@ func longestAPIOutage(a probe.Availability) time.Duration {
 	return time.Duration(a.Longest * float64(time.Millisecond))
 }
 
-// availabilityGates returns a gate for each probe source: some path must work now, and must have worked since the last
-// outcome, apart from gaps within the tolerance. If the step has announced downtime, a path only has to recover.
+// availabilityGates returns a gate for each probe source: some path must work now, and there must have been no outage
+// beyond [Config.MaxOutage]. If the step has announced downtime, a path only has to recover.
 func (d *driver) availabilityGates(s plan.Planned) []Gate {
 	gates := make([]Gate, 0, len(d.ProbeSources))
 	for _, v := range d.ProbeSources {
@@ -141,10 +139,8 @@ func (d *driver) availabilityGates(s plan.Planned) []Gate {
 			continue
 		}
 		gates = append(gates, Gate{
-			Name: "the API stayed available from " + v.Name(), Within: availabilityTimeout,
-			Check: func(context.Context) (journal.Verdict, string) {
-				return checkAvailability(v.Name(), d.meter.SinceTake(), d.meter.Failing(), d.tolerance[v.Name()])
-			},
+			Name: "the API stayed available from " + v.Name(), Within: d.MaxOutage + sampleTimeout,
+			Check: func(context.Context) (journal.Verdict, string) { return d.checkAvailability(v.Name()) },
 		})
 	}
 	return gates
@@ -162,40 +158,33 @@ func (d *driver) answerGate(source string) Gate {
 			case d.meter.Streak(source) == 0:
 				return journal.Fail, "the API is unreachable now: " + best.LastErr
 			}
+			d.meter.EndDowntime(source)
 			return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed; gaps do not count while a control-plane node may be broken",
 				best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed))
 		},
 	}
 }
 
-// checkAvailability passes if source has a working path to the API whose longest recent gap is within tolerance.
-func checkAvailability(source string, recent, failing []probe.Availability, tolerance time.Duration) (journal.Verdict, string) {
-	fails := make(map[probe.Path]bool)
-	for _, f := range failing {
-		if f.ProbeSource == source {
-			fails[f.Path] = true
-		}
+// describeOutage describes a probe source's longest outage if that is beyond the limit; otherwise it returns "".
+func (d *driver) describeOutage(source string) string {
+	_, longest := d.meter.Outages(source)
+	if longest.Length <= d.MaxOutage || d.pos.SuccessorInDoubt {
+		return ""
 	}
-	var works []probe.Availability
-	sent := 0
-	for _, a := range recent {
-		if a.ProbeSource != source {
-			continue
-		}
-		sent += a.Sent
-		if !fails[a.Path] {
-			works = append(works, a)
-		}
-	}
-	best, ok := probe.BestPath(works, source)
-	switch {
-	case sent == 0:
-		return journal.Unknown, "no probe was sent"
+	return fmt.Sprintf("no probe was answered for %s, and --max-api-outage is %s: %s", humanize.Duration(longest.Length), humanize.Duration(d.MaxOutage), longest.LastErr)
+}
+
+// checkAvailability passes if a probe source reaches the API, and has had no outage beyond the limit.
+func (d *driver) checkAvailability(source string) (journal.Verdict, string) {
+	best, ok := probe.BestPath(d.meter.SinceTake(), source)
+	switch outage := d.describeOutage(source); {
+	case outage != "":
+		return FailedForGood, outage
 	case !ok:
-		return journal.Fail, "the API is unreachable now"
-	case longestAPIOutage(best) > tolerance:
-		return journal.Fail, fmt.Sprintf("even the best path, %s, had no answer for %s; the limit is %s", best.Path, humanize.Duration(longestAPIOutage(best)), humanize.Duration(tolerance))
+		return journal.Unknown, "no probe was sent"
+	case d.meter.Streak(source) == 0:
+		return journal.Fail, "the API is unreachable now: " + best.LastErr
 	}
-	return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, longest gap %s (limit %s)",
-		best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestAPIOutage(best)), humanize.Duration(tolerance))
+	return journal.Pass, fmt.Sprintf("%s: %s sent, %s failed, longest gap %s",
+		best.Path, humanize.Thousands(best.Sent), humanize.Thousands(best.Failed), humanize.Duration(longestAPIOutage(best)))
 }

@@ -70,7 +70,7 @@ func (d *driver) abandonAction(ctx context.Context, s plan.Planned, a Action, cl
 // halfDoneActions returns a step's remaining and unverified actions. It fails only if an open action concerns a node:
 // the steps of the new pass undo everything else.
 func (d *driver) halfDoneActions(ctx context.Context, s plan.Planned) ([]Action, error) {
-	actions, err := retry(ctx, func(ctx context.Context) ([]Action, error) { return d.pendingActions(ctx, s) })
+	actions, err := read(ctx, 0, func(ctx context.Context) ([]Action, error) { return d.pendingActions(ctx, s) })
 	if err == nil || ctx.Err() != nil {
 		return actions, err
 	}

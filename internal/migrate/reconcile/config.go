@@ -67,6 +67,9 @@ type Config struct {
 
 	// ProbeSources probe the API throughout the run. Without any, availability is neither measured nor checked.
 	ProbeSources []probe.ProbeSource
+	// MaxOutage is how long a probe source may reach the API on no path, unless the plan announces that. Default
+	// [probe.DefaultMaxOutage].
+	MaxOutage time.Duration
 	// Unmeasured are the probe sources that could not be set up, for the journal.
 	Unmeasured []journal.Unmeasured
 
@@ -193,6 +196,7 @@ func (c *Config) validate() error {
 		errs = append(errs, fmt.Errorf("reconcile: no step %d; the plan has steps 1 to %d, and 0 is the state before step 1", c.To, len(c.Plan.Steps)))
 	}
 	c.Shell.Name = c.Plan.Problem.Cluster
+	c.MaxOutage = cmp.Or(c.MaxOutage, probe.DefaultMaxOutage)
 	if c.Poll <= 0 {
 		c.Poll = defaultPoll
 	}

@@ -297,7 +297,7 @@ func (w watcher) Watch(ctx context.Context, sink func(probe.Path, probe.Sample))
 	return w.gives
 }
 
-func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
+func TestOnlyAnOutageBeyondTheLimitStopsARun(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		away  time.Duration // how long the API is away in the roll
@@ -306,9 +306,9 @@ func TestAvailabilityIsAGateWhoseToleranceWasMeasured(t *testing.T) {
 		why   string
 	}{
 		{"nothing is lost", 0, nil, runstate.EndedDone, ""},
-		{"a gap that nobody notices", 500 * time.Millisecond, nil, runstate.EndedDone, ""},
-		{"a gap that somebody does", 5 * time.Second, nil, runstate.EndedStopped, "the best path, load-balancer, had no answer for 5.1 s"},
-		{"it does not come back", time.Hour, nil, runstate.EndedStopped, "the API is unreachable now"},
+		{"a gap that nobody notices", 20 * time.Second, nil, runstate.EndedDone, ""},
+		{"a gap that somebody does", 30 * time.Second, nil, runstate.EndedStopped, "--max-api-outage is 25 s: connection refused"},
+		{"it does not come back", time.Hour, nil, runstate.EndedStopped, "no probe was answered for 2"},
 		{"it cannot be measured", 0, errors.New("no route"), runstate.EndedStopped, "cannot probe the API from operator: no route"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

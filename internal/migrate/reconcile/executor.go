@@ -1,13 +1,10 @@
 package reconcile
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 )
@@ -144,50 +141,3 @@ func (a Action) isCheckOnly() bool { return a.Do == nil && a.Roll == nil }
 
 // DefaultActionTimeout applies to an action without its own timeout.
 const DefaultActionTimeout = 15 * time.Minute
-
-// Gate is a condition that must hold. It is checked repeatedly until it passes or
-// times out, and then has its last verdict.
-type Gate struct {
-	Name string
-	// Within is how long it may take to pass. 0 checks once.
-	Within time.Duration
-	// Every is the interval between checks. Default one second.
-	Every time.Duration
-	// NeedsAPI means that it cannot pass while the API is down. A rollback that has yet to bring the API back leaves it out.
-	NeedsAPI bool
-	// Check checks once. It changes nothing. The reason is evidence.
-	Check func(ctx context.Context) (verdict journal.Verdict, reason string)
-}
-
-// Await checks until the gate passes or times out. An unknown verdict after a
-// failure does not replace it: the gate still fails, with both reasons. A check that
-// the timeout cut short does not replace the reason why an earlier one was unknown.
-func (g Gate) Await(ctx context.Context) journal.GateResult {
-	began := time.Now()
-	every := cmp.Or(g.Every, time.Second)
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(g.Within, singleCheckTimeout))
-	defer cancel()
-	failure := "" // reason of the last definite failure
-	var answer journal.GateResult
-	for {
-		verdict, reason := g.Check(ctx)
-		switch {
-		case verdict == journal.Fail:
-			failure = reason
-		case verdict == journal.Unknown && failure != "":
-			verdict, reason = journal.Fail, fmt.Sprintf("%s; the last attempt could not be evaluated: %s", failure, reason)
-		case verdict == journal.Unknown && ctx.Err() != nil && answer.Reason != "":
-			reason = answer.Reason
-		}
-		answer = journal.GateResult{Name: g.Name, Verdict: verdict, Reason: reason, Took: time.Since(began)}
-		if verdict == journal.Pass {
-			return answer
-		}
-		if time.Since(began)+every > g.Within || !sleep(ctx, every) {
-			if g.Within > 0 {
-				answer.Reason = fmt.Sprintf("%s (after %s)", reason, humanize.Duration(time.Since(began).Round(time.Second)))
-			}
-			return answer
-		}
-	}
-}

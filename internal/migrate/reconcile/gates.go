@@ -81,6 +81,3 @@ func (d *driver) withWaitLogging(g Gate) Gate {
 	}
 	return g
 }
-
-// singleCheckTimeout bounds a gate that is checked once.
-const singleCheckTimeout = 30 * time.Second

@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 // preconditionTimeout bounds the wait for a precondition, such as for a control-plane node to come back.
@@ -25,10 +26,10 @@ func (d *driver) preconditionGates(s plan.Planned) ([]Gate, error) {
 	gates := make([]Gate, len(needs))
 	for i, n := range needs {
 		fresh := true
-		gates[i] = Gate{Name: n.Description, Within: preconditionTimeout, Every: retryInterval, Check: func(ctx context.Context) (journal.Verdict, string) {
+		gates[i] = Gate{Name: n.Description, Within: preconditionTimeout, Every: retry.Interval, Check: func(ctx context.Context) (journal.Verdict, string) {
 			if !fresh {
 				if err := d.observe(ctx); err != nil {
-					return journal.Unknown, err.Error()
+					return Undecided(err)
 				}
 			}
 			fresh = false

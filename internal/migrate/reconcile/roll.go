@@ -137,9 +137,7 @@ func (s *supervisor) replacementActionFor(r roll.Replacement) Action {
 // Controls reads the operator's current --max-away, and whether a pause or an abort must halt the rolling update.
 func (s *supervisor) Controls(ctx context.Context) (roll.Controls, error) {
 	d := s.d
-	c, err := retry(ctx, func(ctx context.Context) (runstate.Control, error) {
-		return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
-	})
+	c, err := d.readControl(ctx)
 	return roll.Controls{MaxAway: c.Limit(d.Plan.Problem.Limit()), Pause: c.Paused != nil || c.Abort != nil && d.pos.Pass.Direction != journal.Abort}, err
 }
 

@@ -15,6 +15,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/probe"
 	"github.com/muster-dev/muster/internal/migrate/redact"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 	"github.com/muster-dev/muster/internal/migrate/subprocess"
 )
@@ -32,6 +33,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	}
 	times := timekeeper{cfg.Progress}
 	cfg.Progress = redactedProgress{cfg.Progress}
+	ctx = retry.WithLog(ctx, cfg.Progress.Note)
 	name := cfg.Plan.Problem.Cluster
 	reason := fmt.Sprintf("plan %s, %s, %s", runstate.RunID(cfg.Plan), cfg.Plan.Problem.DescribeModes(), cfg.Direction.Label())
 	if last, err := lock.Inspect(ctx, cfg.Store, runstate.LockKey(name)); err == nil && last.Abandoned(time.Now()) {
@@ -70,7 +72,7 @@ func Run(ctx context.Context, cfg Config) (Result, error) {
 	} else {
 		ending, done := context.WithTimeout(alive, cleanupTimeout)
 		defer done()
-		unreleased := held.Release(ending)
+		unreleased := retry.Call(ending, func() error { return held.Release(ending) })
 		result.KeptLock, err = unreleased != nil, joinErrors(err, unreleased)
 	}
 	if err != nil && d.acted {
@@ -93,15 +95,15 @@ type driver struct {
 	writer      journal.Writer
 	timekeeper  timekeeper
 
-	journal   *journal.Journal
-	pos       runstate.Position
-	snapshot  Snapshot // as last observed
-	meter     probe.Meter
-	probes    *measurement
-	tolerance map[string]time.Duration // tolerated gap by probe source; nil before the baseline
-	outage    outageWatch
-	acted     bool // this process may have changed the cluster
-	recovered bool // see [driver.recover]
+	journal     *journal.Journal
+	pos         runstate.Position
+	snapshot    Snapshot // as last observed
+	meter       probe.Meter
+	probes      *measurement
+	hasBaseline bool
+	outage      outageWatch
+	acted       bool // this process may have changed the cluster
+	recovered   bool // see [driver.recover]
 }
 
 // run runs or resumes the requested migration, rollback or abort, followed by an abort if one is requested meanwhile.
@@ -272,7 +274,7 @@ func (d *driver) observe(ctx context.Context) error { return d.observeFor(ctx, 0
 
 // observeFor is like observe, but retries for at least timeout.
 func (d *driver) observeFor(ctx context.Context, timeout time.Duration) error {
-	w, err := retryFor(ctx, timeout, d.Executor.ObserveCluster)
+	w, err := read(ctx, timeout, d.Executor.ObserveCluster)
 	if err != nil {
 		return fmt.Errorf("observe %s: %w", d.cluster, err)
 	}
@@ -281,29 +283,13 @@ func (d *driver) observeFor(ctx context.Context, timeout time.Duration) error {
 	return nil
 }
 
-// attempts and retryInterval apply to reads.
-const (
-	attempts      = 5
-	retryInterval = 5 * time.Second
-)
-
-// retry repeats a read until it succeeds, at most [attempts] times.
-func retry[T any](ctx context.Context, ask func(context.Context) (T, error)) (T, error) {
-	return retryFor(ctx, 0, ask)
-}
-
-// retryFor is [retry] with more attempts for as long as timeout has not passed.
-func retryFor[T any](ctx context.Context, timeout time.Duration, ask func(context.Context) (T, error)) (answer T, err error) {
-	for n, began := 0, time.Now(); n < attempts || time.Since(began) < timeout; n++ {
-		if n > 0 && !sleep(ctx, retryInterval) {
-			return answer, ctx.Err()
-		}
-		asking, cancel := context.WithTimeout(ctx, cleanupTimeout)
-		answer, err = ask(asking)
-		cancel()
-		if err == nil || ctx.Err() != nil {
-			return answer, err
-		}
-	}
+// read is [retry.Read] for a function with a result. Each attempt has a deadline.
+func read[T any](ctx context.Context, longer time.Duration, ask func(context.Context) (T, error)) (answer T, err error) {
+	err = retry.Read(ctx, longer, func() (err error) {
+		ctx, cancel := context.WithTimeout(ctx, cleanupTimeout)
+		defer cancel()
+		answer, err = ask(ctx)
+		return err
+	})
 	return answer, err
 }

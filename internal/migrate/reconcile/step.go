@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/runstate"
 )
 
@@ -134,7 +135,7 @@ const maxRounds = 3
 // autoscaler adds a node, a node fails. Actions that were done but not verified come first, so that their gates are
 // checked.
 func (d *driver) nextAction(ctx context.Context, s plan.Planned, checked map[string]bool, timeout time.Duration) (Action, bool, error) {
-	left, err := retryFor(ctx, timeout, func(ctx context.Context) ([]Action, error) { return d.pendingActions(ctx, s) })
+	left, err := read(ctx, timeout, func(ctx context.Context) ([]Action, error) { return d.pendingActions(ctx, s) })
 	if err != nil {
 		return Action{}, false, fmt.Errorf("determine the actions of step %d (%s): %w", s.Number, s.ID, err)
 	}
@@ -201,7 +202,7 @@ func (d *driver) beginStep(ctx context.Context, s plan.Planned) error {
 		return context.Cause(ctx)
 	}
 	if e, ok := d.Executor.(StepPreparer); ok {
-		if err := e.PrepareStep(ctx, s, d.Progress.Output); err != nil {
+		if err := retry.Call(ctx, func() error { return e.PrepareStep(ctx, s, d.Progress.Output) }); err != nil {
 			return stopUnknown(ctx, err)
 		}
 	}

@@ -26,9 +26,7 @@ func (d *driver) awaitControl(ctx context.Context, s plan.Planned) (waited bool,
 		if ctx.Err() != nil {
 			return false, context.Cause(ctx)
 		}
-		c, err := retry(ctx, func(ctx context.Context) (runstate.Control, error) {
-			return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
-		})
+		c, err := d.readControl(ctx)
 		if err != nil {
 			return false, stopUnknown(ctx, err)
 		}
@@ -119,9 +117,7 @@ func (d *driver) recheckApproval(ctx context.Context, s plan.Planned) error {
 	if !s.NeedsApproval {
 		return nil
 	}
-	c, err := retry(ctx, func(ctx context.Context) (runstate.Control, error) {
-		return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
-	})
+	c, err := d.readControl(ctx)
 	if err != nil {
 		return stopUnknown(ctx, err)
 	}
@@ -184,5 +180,12 @@ func allGatesPassNow(ctx context.Context, gates []Gate) bool {
 	return !slices.ContainsFunc(gates, func(g Gate) bool {
 		g.Within = 0
 		return g.Await(ctx).Verdict != journal.Pass
+	})
+}
+
+// readControl reads the operators' requests.
+func (d *driver) readControl(ctx context.Context) (runstate.Control, error) {
+	return read(ctx, 0, func(ctx context.Context) (runstate.Control, error) {
+		return runstate.ReadControl(ctx, d.Store, d.cluster, d.id)
 	})
 }

@@ -40,6 +40,8 @@ type instanceHistory struct {
 	done map[verb]time.Time
 	// successor is true once the instance has been chosen to take another's place.
 	successor bool
+	// unanswered counts the actions that have failed because a call got no answer.
+	unanswered int
 }
 
 // hasBegun reports whether the operation v, such as a drain, is in progress on the instance or has succeeded.

@@ -5,6 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/muster-dev/muster/internal/humanize"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 // ErrPaused reports that a roll ended on [Controls.Pause], with no replacement in progress.
@@ -18,6 +21,8 @@ const (
 	// observationBurst is how many observations may follow each other without a pause. The end of one replacement and the
 	// beginning of the next need about that many.
 	observationBurst = 4
+	// maxUnanswered is how many actions on one instance may get no answer, although the cluster could be observed before each.
+	maxUnanswered = 3
 )
 
 // Roll is one rolling replacement. It is not safe for concurrent use.
@@ -26,6 +31,8 @@ type Roll struct {
 	history *history
 	// last is the last complete snapshot.
 	last Snapshot
+	// unobserved is the error of the last observation; nil if it was complete.
+	unobserved error
 	// results receives the result of each action from its goroutine.
 	results chan result
 	// The next observation is due at due, and must not begin before earliest.
@@ -119,6 +126,9 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 		if ctx.Err() != nil {
 			return nil, d, context.Cause(ctx)
 		}
+		if retry.IsPermanent(r.unobserved) {
+			return nil, d, r.unobserved
+		}
 		if d = decideNext(v); len(d.finished) == 0 {
 			return v, d, nil
 		}
@@ -133,8 +143,8 @@ func (r *Roll) decide(ctx context.Context) (v *view, d decision, err error) {
 func (r *Roll) observe(ctx context.Context) *view {
 	began := time.Now()
 	s, err := r.Cluster.Observe(ctx)
-	if err != nil {
-		s = Snapshot{Unknown: err.Error()}
+	if r.unobserved = err; err != nil {
+		s = Snapshot{Unknown: humanize.Line(err.Error())}
 	}
 	if r.successorFirst {
 		s = s.withoutSuccessor()
@@ -169,7 +179,11 @@ func (r *Roll) awaitNextObservation(ctx context.Context, v *view) error {
 		case <-time.After(time.Until(due)):
 			return nil
 		case res := <-r.results:
-			if err := r.recordResult(res); err != nil {
+			err := r.recordResult(res)
+			if res.verb != terminate { // whose instance may be gone, so that no later decision would complete it
+				err = r.unlessUnanswered(ctx, res.action, err)
+			}
+			if err != nil {
 				return err
 			}
 			due = time.Now().Add(min(pause(), time.Until(due)))
@@ -181,6 +195,11 @@ func (r *Roll) awaitNextObservation(ctx context.Context, v *view) error {
 func (r *Roll) startAction(ctx, waits context.Context, a action) error {
 	if err := r.Supervisor.CheckLock(ctx); err != nil {
 		return err
+	}
+	if a.verb == terminate && r.BeforeTermination != nil {
+		if err := r.BeforeTermination(ctx); err != nil {
+			return r.unlessUnanswered(ctx, a, err)
+		}
 	}
 	if r.history.startsReplacement(a) {
 		if err := r.Supervisor.Begin(Replacement{Group: a.group, ID: a.instance.ID}); err != nil {
@@ -226,11 +245,6 @@ func (r *Roll) performAction(ctx context.Context, a action) error {
 		}
 		return nil
 	case terminate:
-		if r.BeforeTermination != nil {
-			if err := r.BeforeTermination(ctx); err != nil {
-				return err
-			}
-		}
 		if err := r.Supervisor.CheckLock(ctx); err != nil {
 			return err
 		}
@@ -280,6 +294,18 @@ func (r *Roll) setTaints(ctx context.Context, nodes []string, tainted bool) erro
 func (r *Roll) recordResult(res result) error {
 	r.history.endAction(res.action, res.err == nil, time.Now())
 	return res.err
+}
+
+// unlessUnanswered returns the error of an action, or nil if a call of it only got no answer. The next observation then decides again.
+func (r *Roll) unlessUnanswered(ctx context.Context, a action, err error) error {
+	h := r.history.instances[a.instance.ID]
+	if !retry.IsUnanswered(err) || ctx.Err() != nil || h.unanswered == maxUnanswered {
+		return err
+	}
+	h.unanswered++
+	delete(h.done, awaitHandover) // its moment will have passed
+	new(retry.Notice).Report(ctx, err)
+	return nil
 }
 
 func (r *Roll) finishReplacements(ctx context.Context, v *view, finished []*replacement) error {

@@ -76,6 +76,7 @@ func (r *Runner) newKopsExecutor(ctx context.Context) (_ *kopsexec.Executor, err
 		Config: step.Config{
 			Problem: file.Problem, Steps: plan.IDs(file.Steps), Shell: r.config.Shell, Store: r.config.Store, Provider: r.provider,
 			Controllers: r.controllerProber(), JoinWithin: o.JoinTimeout, Poll: o.Interval,
+			MaxOutage: o.MaxOutage, APIDown: r.config.APIDown || r.request.History.Status.Outage() != nil,
 			Run: runstate.RunID(file), Began: r.request.History.Began, AllowedChanges: o.Allow, Route: o.Route, Resolver: r.backends.Resolver,
 		},
 		Options: replace.Options{

@@ -13,9 +13,10 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/preflight"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
-// hostsCheckTimeout bounds the one attempt of [Runner.hostsGates], which observes the cluster and reads logs.
+// hostsCheckTimeout bounds the check of [Runner.hostsGates], which observes the cluster and reads logs.
 const hostsCheckTimeout = 3 * time.Minute
 
 // hostsGates checks on running nodes that the plan preserves the hosts block wherever cloud-init rewrites the file: before
@@ -25,7 +26,7 @@ func (r *Runner) hostsGates(s plan.Planned) []reconcile.Gate {
 		return nil
 	}
 	return []reconcile.Gate{{
-		Name: "migrated nodes keep api.internal in /etc/hosts after a reboot", Within: hostsCheckTimeout, Every: hostsCheckTimeout,
+		Name: "migrated nodes keep api.internal in /etc/hosts after a reboot", Within: hostsCheckTimeout, Every: retry.Interval,
 		Check: func(ctx context.Context) (journal.Verdict, string) { return r.checkHosts(ctx, s) },
 	}}
 }
@@ -43,9 +44,9 @@ func (r *Runner) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdic
 	}
 	switch {
 	case err != nil:
-		return journal.Unknown, err.Error()
+		return reconcile.Undecided(err)
 	case seen.Cloud == nil:
-		return journal.Unknown, seen.CloudError
+		return reconcile.Undecided(seen.CloudError)
 	}
 	switch unprotected, unknown := problem.CheckHosts(r.config.Plan.Problem, seen.Spec, seen.Nodes); {
 	case len(unprotected) > 0:
@@ -53,7 +54,7 @@ func (r *Runner) checkHosts(ctx context.Context, s plan.Planned) (journal.Verdic
 		if s.Number == 1 {
 			leave = r.config.Shell.Muster("reconcile abort")
 		}
-		return journal.Fail, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
+		return reconcile.FailedForGood, fmt.Sprintf("cloud-init can rewrite /etc/hosts in %s, and the plan adds no boothook there (muster explain MU506); "+
 			"end this run with %s, then make a plan that adds one: %s",
 			strings.Join(unprotected, ", "), leave, r.config.Plan.Problem.ReplanCommand(r.config.Shell).Add("--kubeconfig FILE"))
 	case len(unknown) > 0:

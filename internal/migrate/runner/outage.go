@@ -2,7 +2,6 @@ package runner
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/muster-dev/muster/internal/cluster"
@@ -40,7 +39,7 @@ func (b Backends) observeControlPlane(ctx context.Context, st store.Store, name 
 		return nil, nil, err
 	}
 	if seen.Cloud == nil {
-		return nil, nil, errors.New(seen.CloudError)
+		return nil, nil, seen.CloudError
 	}
 	if seen.Spec.Cloud != cluster.AWS {
 		return seen, nil, nil

@@ -79,7 +79,7 @@ type Options struct {
 	ProbeImage string
 	IgnorePods []string
 
-	ProbeInterval, Interval                 time.Duration
+	ProbeInterval, Interval, MaxOutage      time.Duration
 	JoinTimeout, DrainTimeout, ApplyTimeout time.Duration
 	MinReady, PostDrainDelay                time.Duration
 }

@@ -51,7 +51,7 @@ func Open(ctx context.Context, request Request, backends Backends, reporter Repo
 	r := &Runner{request: request, backends: backends, reporter: reporter, api: request.Kube(), config: reconcile.Config{
 		Plan: request.History.Plan, Store: request.Store, Direction: request.Direction, To: request.To,
 		Owner: request.Owner, BinaryVersion: request.BinaryVersion, Shell: request.Shell,
-		Wait: request.Wait, EndForApproval: request.EndForApproval, Gates: request.Gates,
+		Wait: request.Wait, EndForApproval: request.EndForApproval, Gates: request.Gates, MaxOutage: request.MaxOutage,
 	}}
 	r.api.Transport = backends.API
 	p := r.config.Plan.Problem

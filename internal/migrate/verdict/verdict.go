@@ -152,7 +152,7 @@ func (v *Verdict) audit(seen *observe.Cluster, accepted []audit.Acceptance) {
 	v.Report = audit.Run(v.Input, accepted)
 	switch {
 	case seen.Cloud == nil: // which is the cause of most other gaps
-		v.Report.Unread = []string{"the cloud: " + cmp.Or(humanize.Line(seen.CloudError), "it was not read")}
+		v.Report.Unread = []string{"the cloud: " + cmp.Or(humanize.Line(seen.WhyUnobserved()), "it was not read")}
 	case !v.Report.NeedsMigration && len(v.Plan.Steps) > 0 && v.API.Err != nil: // no check needs the API, but the last steps do
 		v.Report.Unread = append(v.Report.Unread, "the cluster's API: "+v.Input.APIError)
 	}

@@ -165,7 +165,7 @@ func (b *Booter) observe(ctx context.Context) (map[string]place, error) {
 		return nil, err
 	}
 	if seen.Cloud == nil {
-		return nil, errors.New(seen.CloudError)
+		return nil, seen.CloudError
 	}
 	list, err := b.Kube.CoreV1().Nodes().List(ctx, metav1.ListOptions{})
 	if err != nil {

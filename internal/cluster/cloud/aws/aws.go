@@ -16,9 +16,11 @@ import (
 	"fmt"
 	"math"
 	"net/http"
+	"net/url"
 	"os"
 	"regexp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/aws/aws-sdk-go-v2/aws"
@@ -120,13 +122,14 @@ type Provider struct {
 	region  string
 	timeout time.Duration
 
-	credentials aws.CredentialsProvider
-	ec2         ec2API
-	autoscaling autoscalingAPI
-	elbv2       elbv2API
-	elb         elbAPI
-	iam         iamAPI
-	imds        imdsAPI
+	credentials    aws.CredentialsProvider
+	hadCredentials atomic.Bool
+	ec2            ec2API
+	autoscaling    autoscalingAPI
+	elbv2          elbv2API
+	elb            elbAPI
+	iam            iamAPI
+	imds           imdsAPI
 
 	boots bootCache
 }
@@ -220,10 +223,14 @@ func (p *Provider) authenticate(ctx context.Context) error {
 		if ctx.Err() != nil {
 			return fmt.Errorf("find AWS credentials: %w: %w", ctx.Err(), cloud.ErrTransient)
 		}
+		if p.hadCredentials.Load() && errors.As(err, new(*url.Error)) {
+			return fmt.Errorf("renew the AWS credentials: %w", err) // the network has failed, so nothing was denied
+		}
 		if errors.Is(err, errRole) {
 			return fmt.Errorf("%s: %w", oneLine(err.Error()), cloud.ErrDenied)
 		}
 		return fmt.Errorf("no AWS credentials (tried environment, profile, instance); set AWS_PROFILE or log in: %w", cloud.ErrDenied)
 	}
+	p.hadCredentials.Store(true)
 	return nil
 }

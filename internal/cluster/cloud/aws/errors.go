@@ -77,8 +77,8 @@ func classifyError(a action, err, last error) error {
 		return classifyAPIError(a, api, err)
 	case isUntrustedCertificate(err):
 		return fmt.Errorf("%s: %s; set AWS_CA_BUNDLE if a proxy terminates TLS: %w", a, rootCause(err), cloud.ErrUsage)
-	case errors.As(err, &dns) && dns.IsNotFound:
-		return fmt.Errorf("%s: no such host %s; is the region right? %w", a, dns.Name, cloud.ErrUsage)
+	case errors.As(err, &dns) && dns.IsNotFound: // which a machine without a network may say, too
+		return fmt.Errorf("%s: %w; is the region right? %w", a, dns, cloud.ErrUsage)
 	case errors.As(err, &response) && response.HTTPStatusCode() != 0:
 		if s := response.HTTPStatusCode(); s == http.StatusForbidden || s == http.StatusUnauthorized {
 			return fmt.Errorf("%s: %s: %w", a, http.StatusText(s), cloud.ErrDenied)

@@ -17,6 +17,7 @@ import (
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/probepod"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 const (
@@ -73,6 +74,8 @@ func (p Images) Pull(ctx context.Context, images []string, log func(string)) (er
 		switch {
 		case len(images) == 0:
 			return nil
+		case retry.IsPermanent(err):
+			return fmt.Errorf("cannot tell whether a control-plane node can pull its images: %w", err)
 		case time.Since(began) >= PullTimeout:
 			return fmt.Errorf("cannot tell within %s whether a control-plane node can pull its images: %s", humanize.Duration(PullTimeout), pending)
 		}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
@@ -100,7 +99,7 @@ func (k Keeper) availableAndProtectedGate() reconcile.Gate {
 		status, err := k.observe(ctx)
 		switch {
 		case err != nil:
-			return journal.Unknown, humanize.Line(err.Error())
+			return reconcile.Undecided(err)
 		case !status.IsProtected():
 			return journal.Fail, k.unprotectedError(status).Error()
 		case !status.Available:

@@ -91,7 +91,7 @@ func (k Keeper) unpinAction() reconcile.Action {
 		Gates: []reconcile.Gate{{Name: "dns-controller is not pinned to a node", Within: time.Minute, Every: k.env.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
 			switch pinned, err := PinnedTo(ctx, k.env.Kube); {
 			case err != nil:
-				return journal.Unknown, err.Error()
+				return reconcile.Undecided(err)
 			case pinned != "":
 				return journal.Fail, "it is pinned to " + pinned
 			}

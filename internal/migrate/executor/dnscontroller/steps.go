@@ -12,7 +12,6 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
-	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kube/typed"
 	"github.com/muster-dev/muster/internal/migrate/executor/replace"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
@@ -114,7 +113,7 @@ func (k Keeper) release(ctx context.Context, w step.Snapshot, s plan.Planned) ([
 	released := func(ctx context.Context) (journal.Verdict, string) {
 		switch status, err := k.observe(ctx); {
 		case err != nil:
-			return journal.Unknown, humanize.Line(err.Error())
+			return reconcile.Undecided(err)
 		case status.HasAnnotation():
 			return journal.Fail, "its objects still have the annotation " + Annotation
 		}
@@ -163,14 +162,14 @@ func (k Keeper) checkRemoved(ctx context.Context, w step.Snapshot) (journal.Verd
 	if k.env.Problem.CanKeepDNSController() {
 		switch status, err := k.observe(ctx); {
 		case err != nil:
-			return journal.Unknown, humanize.Line(err.Error())
+			return reconcile.Undecided(err)
 		case status.HasAnnotation():
 			return journal.Fail, "the objects that Muster protected from pruning still exist"
 		}
 	}
 	pods, err := k.env.Kube.CoreV1().Pods(metav1.NamespaceSystem).List(ctx, metav1.ListOptions{LabelSelector: "k8s-app=dns-controller"})
 	if err != nil {
-		return journal.Unknown, humanize.Line(err.Error())
+		return reconcile.Undecided(err)
 	}
 	if slices.ContainsFunc(pods.Items, func(p corev1.Pod) bool { return p.DeletionTimestamp == nil }) {
 		return journal.Fail, "its pod is still running"

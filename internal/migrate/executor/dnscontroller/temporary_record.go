@@ -54,7 +54,7 @@ func (k Keeper) withdrawRecord(ctx context.Context, w step.Snapshot, s plan.Plan
 		Gates: []reconcile.Gate{{Name: "the state store lists no temporary gossip record", Check: func(ctx context.Context) (journal.Verdict, string) {
 			switch now, err := k.readRecord(ctx); {
 			case err != nil:
-				return journal.Unknown, err.Error()
+				return reconcile.Undecided(err)
 			case now.mayExist():
 				return journal.Fail, "dns-controller has not been restarted to overwrite the record"
 			}

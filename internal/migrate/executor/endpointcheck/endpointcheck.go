@@ -131,7 +131,7 @@ func (c Checker) verifyEndpoints(ctx context.Context, w step.Snapshot, s plan.Pl
 			ok, err := c.IsVerified(ctx, w)
 			switch {
 			case err != nil:
-				return journal.Unknown, err.Error()
+				return reconcile.Undecided(err)
 			case !ok:
 				return journal.Fail, "no successful probe of the current addresses is recorded"
 			}

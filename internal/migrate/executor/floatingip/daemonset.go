@@ -113,7 +113,7 @@ func (f manager) startDaemonSet(ctx context.Context, w step.Snapshot, _ plan.Pla
 func (f manager) checkAssigned(ctx context.Context, w step.Snapshot) (journal.Verdict, string) {
 	r, err := f.readReservations(ctx)
 	if err != nil {
-		return journal.Unknown, err.Error()
+		return reconcile.Undecided(err)
 	}
 	var descriptions []string
 	for _, g := range w.GroupsOf(cluster.RoleControlPlane) {

@@ -120,7 +120,7 @@ func (f manager) describeLeftover(ctx context.Context, w step.Snapshot) (string,
 func (f manager) checkResourcesDeleted(ctx context.Context, w step.Snapshot) (journal.Verdict, string) {
 	switch left, err := f.describeLeftover(ctx, w); {
 	case err != nil:
-		return journal.Unknown, err.Error()
+		return reconcile.Undecided(err)
 	case left != "":
 		return journal.Fail, left
 	}

@@ -115,7 +115,7 @@ func (k adapter) gate(name string, problem func(group) string) reconcile.Gate {
 	return k.env.VerdictGate(name, changeTimeout, func(ctx context.Context, w step.Snapshot) (journal.Verdict, string) {
 		groups, err := k.groups(ctx, w)
 		if err != nil {
-			return journal.Unknown, humanize.Line(err.Error())
+			return reconcile.Undecided(err)
 		}
 		for _, g := range groups {
 			if why := problem(g); why != "" {

@@ -20,7 +20,7 @@ func (e *Executor) nothingToReplaceAction() reconcile.Action {
 		Gates: []reconcile.Gate{e.env.VerdictGate("kops rolling-update cluster has no node to replace", 0, func(ctx context.Context, w step.Snapshot) (journal.Verdict, string) {
 			switch ids, err := e.needUpdate(ctx, w); {
 			case err != nil:
-				return journal.Unknown, err.Error()
+				return reconcile.Undecided(err)
 			case len(ids) > 0:
 				return journal.Fail, "it lists " + describeInstances(ids)
 			}

@@ -26,6 +26,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/terraform"
 )
 
@@ -188,7 +189,7 @@ func (e *Executor) unobservableAction(s plan.Planned) reconcile.Action {
 }
 
 // errUnresolved stops a run whose templates would start nodes that never join.
-var errUnresolved = errors.New("new workers would never join, because they request their configuration from a name that does not resolve")
+var errUnresolved = retry.Permanent(errors.New("new workers would never join, because they request their configuration from a name that does not resolve"))
 
 // unresolvedError reports that new workers would never join without the load balancer's addresses, and the fix.
 func (e *Executor) unresolvedError() error {
@@ -256,7 +257,7 @@ func (e *Executor) describeMissing(ctx context.Context, s plan.Planned) (string,
 func (e *Executor) checkApplied(ctx context.Context, s plan.Planned) (journal.Verdict, string) {
 	w, err := e.ObserveCluster(ctx)
 	if err != nil {
-		return journal.Unknown, err.Error()
+		return reconcile.Undecided(err)
 	}
 	if terraform.ChangesBoot(s.ID) && plan.AnyUnresolved(w.States) {
 		return journal.Fail, e.unresolvedError().Error()
@@ -264,7 +265,7 @@ func (e *Executor) checkApplied(ctx context.Context, s plan.Planned) (journal.Ve
 	left, done, err := e.remainingChanges(ctx, s, w)
 	switch {
 	case err != nil:
-		return journal.Unknown, err.Error()
+		return reconcile.Undecided(err)
 	case done == cloud.Yes:
 		return journal.Pass, "the state store and the cloud show nothing left to apply"
 	case done == cloud.No:

@@ -9,6 +9,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 // A task is something that the operator does while Muster waits.
@@ -60,7 +61,7 @@ func (e *Executor) request(ctx context.Context, t task, logf func(string)) error
 		}
 		missing, err := t.missing(ctx)
 		switch {
-		case errors.Is(err, errUnresolved):
+		case retry.IsPermanent(err):
 			return err
 		case err == nil && missing == "":
 			logf(fmt.Sprintf("applied after %s", formatElapsed(began)))

@@ -8,6 +8,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
@@ -59,7 +60,7 @@ func (a autoScaling) Register(ctx context.Context, i roll.Instance) error {
 }
 
 func (a autoScaling) Terminate(ctx context.Context, i roll.Instance, _ func(string)) error {
-	return a.machines.Terminate(ctx, i.ID)
+	return retry.Call(ctx, func() error { return a.machines.Terminate(ctx, i.ID) })
 }
 
 // restoreGroupSizes repairs the groups in which an earlier process may have been interrupted while it attached instances.

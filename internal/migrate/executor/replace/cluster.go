@@ -9,12 +9,15 @@ import (
 	"sync/atomic"
 	"time"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
@@ -56,7 +59,10 @@ func (c *rollCluster) Observe(ctx context.Context) (roll.Snapshot, error) {
 		return s, c.sup.APIUp()
 	}
 	if err = cmp.Or(c.reportAPI(ctx, w, s, api), err, lossErr); err != nil {
-		return roll.Snapshot{}, errors.New(humanize.Line(err.Error()))
+		if apierrors.IsForbidden(err) && c.step.ID.Replaces() == cluster.RoleControlPlane {
+			err = errors.New(err.Error()) // not permanent: a new API server denies requests until it has read the roles
+		}
+		return roll.Snapshot{}, err
 	}
 	if apiErr != nil {
 		s.Etcd = humanize.Line(apiErr.Error())
@@ -90,22 +96,24 @@ func (c *rollCluster) reportAPI(ctx context.Context, w step.Snapshot, s roll.Sna
 	return nil
 }
 
-// Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods are a definite result.
+// Drain cordons a node and evicts its pods, retrying errors within DrainWithin. Blocked pods and a denial are definite results.
 func (c *rollCluster) Drain(ctx context.Context, node string, log func(string)) error {
 	began, subject := time.Now(), "drain of "+node
 	config := drain.Config{Client: c.env.Kube, RetryInterval: min(c.env.Poll, drain.DefaultRetryInterval), OnWait: func(line string, first drain.BlockedPod) {
 		c.sup.Awaiting(roll.Wait{Subject: subject, What: line, Budget: first.Budget, Since: began, Until: began.Add(c.DrainWithin)})
 	}}
 	defer c.sup.Awaiting(roll.Wait{Subject: subject})
+	var notice retry.Notice
 	for {
 		left := c.DrainWithin - time.Since(began)
 		config.Timeout = max(left, time.Second)
 		err := drain.Node(ctx, config, node, log)
 		blocked, _ := errors.AsType[*drain.BlockedError](err)
-		if err == nil || ctx.Err() != nil || left <= 0 || blocked != nil && len(blocked.Pods) > 0 {
-			return err
+		isBlocked := blocked != nil && len(blocked.Pods) > 0 && !retry.IsUnanswered(err)
+		if err == nil || ctx.Err() != nil || left <= 0 || isBlocked || retry.IsPermanent(err) {
+			return retry.Permanent(err)
 		}
-		log("retrying the drain: " + humanize.Line(err.Error()))
+		notice.Report(ctx, err)
 		select {
 		case <-time.After(c.env.Poll):
 		case <-ctx.Done():

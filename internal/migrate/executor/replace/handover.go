@@ -16,6 +16,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/plan/problem"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/handover"
 )
@@ -51,7 +52,11 @@ type onlyControlPlaneGroup struct {
 }
 
 func (g *onlyControlPlaneGroup) Observe(ctx context.Context) (handover.Group, error) {
-	w, err := g.env.ObserveCloud(ctx)
+	var w step.Snapshot
+	err := retry.Call(ctx, func() (err error) {
+		w, err = g.env.ObserveCloud(ctx)
+		return err
+	})
 	if err != nil {
 		return handover.Group{}, err
 	}

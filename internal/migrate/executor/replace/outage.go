@@ -10,6 +10,8 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+
 	"github.com/muster-dev/muster/internal/cluster"
 	"github.com/muster-dev/muster/internal/cluster/cloud"
 	"github.com/muster-dev/muster/internal/humanize"
@@ -17,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/journal"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 	"github.com/muster-dev/muster/internal/migrate/roll/drain"
 	"github.com/muster-dev/muster/internal/migrate/roll/recovery"
@@ -45,7 +48,14 @@ func (r *Replacer) Recover(ctx context.Context, sup reconcile.Supervisor, j roll
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.env.JoinWithin)
 	defer cancel()
-	return r.env.PollUntilDone(ctx, "return the drained nodes to service", func(ctx context.Context) (string, error) { return "", r.uncordonAll(ctx) })
+	back := time.Now()
+	return r.env.PollUntilDone(ctx, "return the drained nodes to service", func(ctx context.Context) (string, error) {
+		err := r.uncordonAll(ctx)
+		if apierrors.IsForbidden(err) && time.Since(back) < retry.Patience { // a new API server denies requests until it has read the roles
+			return err.Error(), nil
+		}
+		return "", err
+	})
 }
 
 // uncordonAll undoes what a roll has done to the Nodes of running instances.

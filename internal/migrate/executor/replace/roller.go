@@ -10,6 +10,7 @@ import (
 	"github.com/muster-dev/muster/internal/migrate/executor/step"
 	"github.com/muster-dev/muster/internal/migrate/plan"
 	"github.com/muster-dev/muster/internal/migrate/reconcile"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 	"github.com/muster-dev/muster/internal/migrate/roll"
 )
 
@@ -68,7 +69,7 @@ func (r *roller) Run(ctx context.Context) error {
 		if x.Prepare == nil {
 			continue
 		}
-		if err := x.Prepare(ctx, r.run); err != nil {
+		if err := retry.Call(ctx, func() error { return x.Prepare(ctx, r.run) }); err != nil {
 			return err
 		}
 	}
@@ -79,7 +80,7 @@ func (r *roller) Run(ctx context.Context) error {
 		return err
 	}
 	if r.ControlPlane {
-		if err := r.pullBootImages(ctx); err != nil {
+		if err := retry.Call(ctx, func() error { return r.pullBootImages(ctx) }); err != nil {
 			return err
 		}
 	}

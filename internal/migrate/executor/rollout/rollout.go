@@ -19,6 +19,7 @@ import (
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/kops"
 	"github.com/muster-dev/muster/internal/kube/typed"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 const (
@@ -47,15 +48,17 @@ type Addons struct {
 func (a Addons) Await(ctx context.Context, logf func(string)) error {
 	logged := ""
 	for began := time.Now(); ; {
-		pending, required := a.advance(ctx, logf)
+		pending, required, err := a.advance(ctx, logf)
 		switch waited := time.Since(began); {
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
 		case pending == "":
 			return nil
+		case retry.IsPermanent(err) && !a.Optional:
+			return fmt.Errorf("wait for the add-ons: %w", err)
 		case waited >= Timeout:
 			return fmt.Errorf("%s after %s, so new nodes might fail or have to be replaced again", pending, humanize.Duration(Timeout))
-		case waited >= patience && (a.Optional || !required):
+		case waited >= patience && (a.Optional || !required), retry.IsPermanent(err):
 			logf("continuing, although " + pending)
 			return nil
 		case pending != logged:
@@ -70,7 +73,8 @@ func (a Addons) Await(ctx context.Context, logf func(string)) error {
 }
 
 // advance observes once, and helps rollouts that are stuck. It describes the most important thing that is pending, or returns "".
-func (a Addons) advance(ctx context.Context, logf func(string)) (pending string, required bool) {
+// The error is the cause if something required is unknown.
+func (a Addons) advance(ctx context.Context, logf func(string)) (pending string, required bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	unapplied, err := a.channel(ctx)
@@ -78,10 +82,10 @@ func (a Addons) advance(ctx context.Context, logf func(string)) (pending string,
 		unapplied, err = a.unappliedOf(ctx, unapplied)
 	}
 	if err != nil {
-		return "it is unknown whether the add-ons are applied: " + humanize.Line(err.Error()), true
+		return "it is unknown whether the add-ons are applied: " + humanize.Line(err.Error()), true, err
 	}
 	if err := a.deleteWorkloadsWithOtherSelectors(ctx, unapplied, logf); err != nil {
-		return "could not " + humanize.Line(err.Error()), true
+		return "could not " + humanize.Line(err.Error()), true, err
 	}
 	if pending, err = a.advanceDeployments(ctx, logf); err != nil {
 		pending = "it is unknown whether the add-ons are rolled out: " + humanize.Line(err.Error())
@@ -91,7 +95,7 @@ func (a Addons) advance(ctx context.Context, logf func(string)) (pending string,
 			pending, required = "the control plane has not applied the add-on "+humanize.Line(addon.Name), addon.NeedsRollingUpdate != "" || kops.ChangesSelectors(addon.Name)
 		}
 	}
-	return pending, required
+	return pending, required, nil
 }
 
 // channel returns the add-ons in the state store.

@@ -28,10 +28,22 @@ func (e *Env) AskAPI(ctx context.Context) (recovery.API, error) {
 }
 
 // IsAPIDown reports whether the API server is unreachable or lacks etcd. Without a client that is unknown, and so false.
+//
+// A rollback leaves out checks if it is, so one failed request decides only if the API is already known to be down.
 func (e *Env) IsAPIDown(ctx context.Context) bool {
 	if e.Kube == nil {
 		return false
 	}
-	api, _ := e.AskAPI(ctx)
-	return api != recovery.Ready
+	for began := time.Now(); ; {
+		api, _ := e.AskAPI(ctx)
+		if api == recovery.Ready || e.apiWasDown.Load() || time.Since(began) >= e.MaxOutage {
+			e.apiWasDown.Store(api != recovery.Ready)
+			return api != recovery.Ready
+		}
+		select {
+		case <-ctx.Done():
+			return false
+		case <-time.After(time.Second):
+		}
+	}
 }

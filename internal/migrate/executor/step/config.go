@@ -117,6 +117,9 @@ type Config struct {
 	JoinWithin time.Duration
 	// Poll is the interval between observations. Default 5 seconds, or [kops.Facts.Poll].
 	Poll time.Duration
+	// MaxOutage is how long the API must fail before it counts as down. Default 25 seconds. APIDown means that it is known to be down.
+	MaxOutage time.Duration
+	APIDown   bool
 }
 
 // Validate returns what is missing from the configuration.

@@ -15,6 +15,8 @@ import (
 	"github.com/muster-dev/muster/internal/lists"
 	"github.com/muster-dev/muster/internal/migrate/executor/controllerprobe"
 	"github.com/muster-dev/muster/internal/migrate/plan"
+	"github.com/muster-dev/muster/internal/migrate/probe"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 // Env is the environment of a run's steps. Its methods are safe for concurrent use.
@@ -22,6 +24,7 @@ type Env struct {
 	Config
 	controllers controllerprobe.Cache
 	cached      atomic.Pointer[cachedSnapshot]
+	apiWasDown  atomic.Bool // the last result of [Env.IsAPIDown]
 
 	mu         sync.Mutex           // guards what follows
 	completed  map[plan.StepID]bool // steps that succeeded in this process; observation cannot show that
@@ -34,7 +37,10 @@ func NewEnv(c Config) *Env {
 	c.Shell.Name = c.Problem.Cluster
 	c.JoinWithin = cmp.Or(c.JoinWithin, 15*time.Minute)
 	c.Poll = cmp.Or(c.Poll, kops.On(c.Problem.Cloud).Poll, 5*time.Second)
-	return &Env{Config: c, controllers: controllerprobe.Cache{Prober: c.Controllers}, completed: map[plan.StepID]bool{}}
+	c.MaxOutage = cmp.Or(c.MaxOutage, probe.DefaultMaxOutage)
+	e := &Env{Config: c, controllers: controllerprobe.Cache{Prober: c.Controllers}, completed: map[plan.StepID]bool{}}
+	e.apiWasDown.Store(c.APIDown)
+	return e
 }
 
 // OnAWS reports whether Muster changes the cloud itself. On other clouds only kOps does, and updates all instance groups at once.
@@ -101,10 +107,11 @@ func (e *Env) Leftovers() []string {
 	return slices.Clone(e.leftovers)
 }
 
-// PollUntilDone polls until check reports nothing pending, or ctx ends. Errors are retried: API servers are unavailable
-// at times, above all while they are replaced.
+// PollUntilDone polls until check reports nothing pending, or ctx ends. Errors are retried unless they are permanent: API servers
+// are unavailable at times, above all while they are replaced.
 func (e *Env) PollUntilDone(ctx context.Context, what string, check func(context.Context) (pending string, err error)) error {
 	last := "no check has finished"
+	var notice retry.Notice
 	for {
 		pending, err := check(ctx)
 		switch {
@@ -112,7 +119,10 @@ func (e *Env) PollUntilDone(ctx context.Context, what string, check func(context
 			return nil
 		case err == nil:
 			last = pending
+		case retry.IsPermanent(err):
+			return fmt.Errorf("%s: %w", what, err)
 		case ctx.Err() == nil:
+			notice.Report(ctx, err)
 			last = humanize.Line(err.Error())
 		}
 		select {

@@ -25,7 +25,7 @@ func (e *Env) VerdictGate(name string, within time.Duration, check func(context.
 	return reconcile.Gate{Name: name, Within: within, Every: e.Poll, Check: func(ctx context.Context) (journal.Verdict, string) {
 		w, err := e.Observe(ctx)
 		if err != nil {
-			return journal.Unknown, err.Error()
+			return reconcile.Undecided(err)
 		}
 		return check(ctx, w)
 	}}

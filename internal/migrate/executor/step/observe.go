@@ -48,7 +48,7 @@ func (e *Env) ObserveCloud(ctx context.Context) (Snapshot, error) {
 		return Snapshot{}, fmt.Errorf("observe %s: %w", e.Problem.Cluster, ctx.Err())
 	}
 	if seen.Cloud == nil {
-		return Snapshot{}, fmt.Errorf("list the instances of %s: %s", e.Problem.Cluster, seen.CloudError)
+		return Snapshot{}, fmt.Errorf("list the instances of %s: %w", e.Problem.Cluster, seen.CloudError)
 	}
 	if gap, incomplete := seen.Cloud.Incomplete(); incomplete {
 		return Snapshot{}, fmt.Errorf("the observation of %s is incomplete: %s", e.Problem.Cluster, gap)

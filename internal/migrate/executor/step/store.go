@@ -92,7 +92,7 @@ func (e *Env) EditManifests(ctx context.Context, w Snapshot, s plan.Planned, che
 		Gates: []reconcile.Gate{e.VerdictGate(checkName, time.Minute, func(ctx context.Context, w Snapshot) (journal.Verdict, string) {
 			switch left, err := e.PendingEdits(ctx, w, edit); {
 			case err != nil:
-				return journal.Unknown, err.Error()
+				return reconcile.Undecided(err)
 			case len(left) > 0:
 				return journal.Fail, store.Where(e.Store, left[0].Key) + " still needs the change"
 			}

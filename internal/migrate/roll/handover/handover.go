@@ -24,6 +24,7 @@ import (
 
 	"github.com/muster-dev/muster/internal/humanize"
 	"github.com/muster-dev/muster/internal/lists"
+	"github.com/muster-dev/muster/internal/migrate/retry"
 )
 
 // Group is the instance group of the only control-plane node.
@@ -153,7 +154,7 @@ func (h *Handover) Launch(ctx context.Context, old, node string) error {
 			}
 			pending = fmt.Sprintf(stageProblems[stage], h.successor.ID)
 		}
-		if _, final := errors.AsType[*BootError](err); final {
+		if _, final := errors.AsType[*BootError](err); final || retry.IsPermanent(err) {
 			return err
 		}
 		if errors.Is(err, ErrCannotWatch) {
